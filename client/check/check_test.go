@@ -45,16 +45,8 @@ func listen(t *testing.T, serve func(net.Conn)) string {
 	return l.Addr().String()
 }
 
-// closed returns an address on which nothing is listening.
-func closed(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = l.Close() }()
-	return l.Addr().String()
-}
+// closed is an address on which nothing listens. The port is outside the ephemeral range, so no test can get it.
+const closed = "127.0.0.1:1"
 
 // reads discards all input until the other side closes the connection.
 func reads(c net.Conn) { _, _ = io.Copy(io.Discard, c) }
@@ -81,7 +73,7 @@ func TestTCP(t *testing.T) {
 	}{
 		"somebody listens":       {listen(t, reads), ""},
 		"somebody greets":        {listen(t, greets), ""},
-		"nobody listens":         {closed(t), "connection refused"},
+		"nobody listens":         {closed, "connection refused"},
 		"an engine's proxy does": {listen(t, func(net.Conn) {}), "the connection was accepted, but closed immediately"},
 		"no port":                {"", `the instance has no port "http"`},
 	} {
@@ -138,10 +130,14 @@ func TestHTTP(t *testing.T) {
 		"an odd status":  {get("/599"), address, "599"},
 		"too slow": {api.Check{Path: "/hangs", Method: "GET", Timeout: 50 * time.Millisecond}, address,
 			"no response within 50ms"},
-		"nobody": {get("/"), closed(t), "connection refused"},
+		"nobody": {get("/"), closed, "connection refused"},
 		"closed": {get("/"), listen(t, func(c net.Conn) { _, _ = http.ReadRequest(bufio.NewReader(c)) }),
 			"the connection was closed without a response"},
-		"another's words": {get("/"), listen(t, func(c net.Conn) { fmt.Fprint(c, "SSH-2.0-x\r\n") }),
+		"early hints": {get("/"), listen(t, func(c net.Conn) {
+			fmt.Fprint(c, "HTTP/1.1 103 Early Hints\r\n\r\nHTTP/1.1 502 Bad Gateway\r\nContent-Length: 0\r\n\r\n")
+			reads(c)
+		}), "502 Bad Gateway"},
+		"another protocol": {get("/"), listen(t, func(c net.Conn) { fmt.Fprint(c, "SSH-2.0-x\r\n") }),
 			`malformed HTTP response "SSH-2.0-x"`},
 	} {
 		c.check.Type = api.CheckHTTP
@@ -151,7 +147,7 @@ func TestHTTP(t *testing.T) {
 			t.Errorf("%s: %q, want %q", name, first, c.want)
 		}
 		if again := probe(c.check, c.address); again != first {
-			t.Errorf("%s: first %q, then %q: what changes each time cannot be told from news", name, first, again)
+			t.Errorf("%s: first %q, then %q: the same failure must give the same text", name, first, again)
 		}
 	}
 }
@@ -194,14 +190,16 @@ func TestGRPC(t *testing.T) {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
 		}
 	}
-	if got := probe(api.Check{Type: api.CheckGRPC}, closed(t)); got != "connection refused" {
+	if got := probe(api.Check{Type: api.CheckGRPC}, closed); got != "connection refused" {
 		t.Errorf("nobody listens: %q", got)
 	}
 	plain := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(plain.Close)
-	if got := probe(api.Check{Type: api.CheckGRPC}, plain.Listener.Addr().String()); !strings.HasPrefix(got,
-		"the server does not support gRPC (") {
-		t.Errorf("of HTTP/1: %q", got)
+	for range 200 { // the underlying error depends on timing, but the result must not
+		const want = "connected, but received no gRPC response: the port must serve gRPC without TLS"
+		if got := probe(api.Check{Type: api.CheckGRPC}, plain.Listener.Addr().String()); got != want {
+			t.Fatalf("HTTP/1 server: got %q, want %q", got, want)
+		}
 	}
 }
 

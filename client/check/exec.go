@@ -50,7 +50,7 @@ func (h *head) firstLine() string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for text := range strings.Lines(string(h.kept)) {
-		if text = line(text); text != "" {
+		if text = oneLine(text); text != "" {
 			return text
 		}
 	}

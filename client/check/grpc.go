@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 )
@@ -19,6 +20,10 @@ const (
 	grpcPrefix  = 5 // each message starts with a compression flag and its length
 	grpcServing = 1
 )
+
+// errNoGRPC replaces all errors between connecting and receiving the response header. A server that doesn't speak
+// HTTP/2 causes a different read, write or protocol error each time, and each new text would cause a status update.
+var errNoGRPC = errors.New("connected, but received no gRPC response: the port must serve gRPC without TLS")
 
 func servingNames() []string { return []string{"UNKNOWN", "SERVING", "NOT_SERVING", "SERVICE_UNKNOWN"} }
 
@@ -33,7 +38,10 @@ func (p *Prober) probeGRPC(ctx context.Context, address string) error {
 	request.Header.Set("User-Agent", "cube-check")
 	answer, err := p.grpc.RoundTrip(request)
 	if err != nil {
-		return err
+		if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
+			return err
+		}
+		return errNoGRPC
 	}
 	defer func() { _ = answer.Body.Close() }()
 	if answer.StatusCode != http.StatusOK {

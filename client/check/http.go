@@ -1,0 +1,70 @@
+package check
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+
+	"cube/api"
+)
+
+// A probe reads at most this many bytes of a response.
+const (
+	maxHeader = 64 << 10
+	maxBody   = 1 << 10
+)
+
+func probeHTTP(ctx context.Context, c *api.Check, address string) error {
+	request, err := http.NewRequestWithContext(ctx, c.Method, "http://"+address+c.Path, strings.NewReader(c.Body))
+	if err != nil {
+		return err
+	}
+	request.Header.Set("User-Agent", "cube-check")
+	for name, value := range c.Headers {
+		if strings.EqualFold(name, "Host") {
+			request.Host = value
+			continue
+		}
+		request.Header.Set(name, value)
+	}
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close() }()
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	resp, err := roundTrip(conn, request)
+	if err != nil {
+		return err
+	}
+	if resp.StatusCode < http.StatusBadRequest { // redirects count as success and are not followed
+		return nil
+	}
+	status := strings.TrimSpace(fmt.Sprintf("%d %s", resp.StatusCode, http.StatusText(resp.StatusCode)))
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxBody)) // a partial body is sufficient
+	if text := oneLine(string(body)); text != "" && !strings.HasPrefix(text, "<") {
+		status += ": " + text
+	}
+	return errors.New(status)
+}
+
+// roundTrip writes a request and then reads the final response. It avoids http.Transport, which reads and writes
+// concurrently and therefore returns unpredictable errors if the server speaks first, as SSH and MySQL do.
+func roundTrip(conn net.Conn, request *http.Request) (*http.Response, error) {
+	request.Close = true
+	if err := request.Write(conn); err != nil {
+		return nil, err
+	}
+	reader := bufio.NewReader(io.LimitReader(conn, maxHeader+maxBody))
+	for {
+		resp, err := http.ReadResponse(reader, request)
+		if err != nil || resp.StatusCode >= http.StatusOK || resp.StatusCode == http.StatusSwitchingProtocols {
+			return resp, err
+		}
+	}
+}

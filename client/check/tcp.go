@@ -1,0 +1,35 @@
+package check
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"os"
+	"syscall"
+	"time"
+)
+
+// proxyDelay is how long a TCP connection has to stay open for the check to pass. Docker's proxy accepts connections on
+// every published port, but closes them immediately if nothing is listening in the container.
+const proxyDelay = 100 * time.Millisecond
+
+func probeTCP(ctx context.Context, address string) error {
+	var d net.Dialer
+	conn, err := d.DialContext(ctx, "tcp", address)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close() }()
+	if err := conn.SetReadDeadline(time.Now().Add(proxyDelay)); err != nil {
+		return err
+	}
+	switch _, err := conn.Read(make([]byte, 1)); {
+	case err == nil, errors.Is(err, os.ErrDeadlineExceeded): // the server has sent data or is waiting for a request
+		return nil
+	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET):
+		return errors.New("the connection was accepted, but closed immediately")
+	default:
+		return err
+	}
+}
