@@ -13,7 +13,6 @@ import (
 
 	"go.uber.org/goleak"
 
-	"cube/agent/server/sessions"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/memnet"
@@ -48,7 +47,7 @@ func TestOneServer(t *testing.T) {
 		go func() { polled <- n.poll() }()
 		synctest.Wait()
 		report := n.run(m, poll.Assignments)
-		if len(report.Unknown) > 0 || report.Spacing != sessions.MinSpacing {
+		if len(report.Unknown) > 0 || report.Spacing != 0 {
 			t.Errorf("report returned %+v", report)
 		}
 		status, meta, err := m.Job(ctx, "web", api.Query{})

@@ -10,17 +10,19 @@ const (
 	// maxRate is how many requests of one kind per second a server accepts from all its nodes together. A request costs
 	// both sides 20 us of CPU time, so this is 5% of a core.
 	maxRate = 2500
-	// MinSpacing is long enough to collect a few changes into one request. MaxSpacing is the longest time that a busy
-	// server makes a node wait.
-	MinSpacing = 50 * time.Millisecond
+	// quietRate is the number of requests per second below which batching would save too little to justify a delay.
+	quietRate = maxRate / 10
+	// batchSpacing is long enough to batch a few changes into one request.
+	batchSpacing = 50 * time.Millisecond
+	// MaxSpacing is the longest delay that a busy server imposes on a node.
 	MaxSpacing = time.Second
 	// rateWindow is the time over which requests are counted.
 	rateWindow = 500 * time.Millisecond
 )
 
-// Rate tells nodes how often they may send requests of one kind, depending on how many of these requests arrive. Up to
-// half of maxRate, each node may send one every MinSpacing. At maxRate and above, the spacing is such that all nodes
-// together stay at maxRate. In between, the spacing grows gradually, so that it settles instead of oscillating. The
+// Rate tells nodes how often they may send requests of one kind, depending on how many of these requests arrive. Below
+// quietRate, requests are not delayed. Under moderate load, each node may send one every batchSpacing. Under heavy
+// load, the spacing keeps the total at maxRate. It changes gradually between these levels to avoid oscillation. The
 // zero value is ready to use. It is safe for concurrent use.
 type Rate struct {
 	mu        sync.Mutex
@@ -42,9 +44,15 @@ func (r *Rate) Spacing(nodes int, now time.Time) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.update(now)
-	longest := min(max(time.Duration(nodes)*time.Second/maxRate, MinSpacing), MaxSpacing)
-	load := min(max(2*r.perSecond/maxRate-1, 0), 1)
-	return MinSpacing + time.Duration(load*float64(longest-MinSpacing))
+	longest := min(max(time.Duration(nodes)*time.Second/maxRate, batchSpacing), MaxSpacing)
+	// Include the requests that are not in the average yet, so that a burst is batched from its start.
+	recent := r.perSecond + float64(r.count)/rateWindow.Seconds()
+	return ramp(recent, quietRate, batchSpacing) + ramp(r.perSecond, maxRate/2, longest-batchSpacing)
+}
+
+// ramp returns a delay that grows linearly from 0 to limit as rate grows from threshold to twice the threshold.
+func ramp(rate, threshold float64, limit time.Duration) time.Duration {
+	return time.Duration(min(max(rate/threshold-1, 0), 1) * float64(limit))
 }
 
 // update adds the counted requests to the average, at most ten times per window. The caller holds r.mu.

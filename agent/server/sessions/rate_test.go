@@ -12,7 +12,8 @@ func TestRate(t *testing.T) {
 		wish     float64 // requests per second that each node wants to send
 		from, to float64 // expected requests per second of all nodes
 	}{
-		"few busy nodes":      {100, 1000, 1900, 2000}, // each node sends every MinSpacing
+		"one busy node":       {1, 100, 100, 100},      // not delayed at all
+		"few busy nodes":      {100, 1000, 1900, 2000}, // each node sends every batchSpacing
 		"many busy nodes":     {2500, 1000, 2000, 3000},
 		"too many busy nodes": {10_000, 1000, 9000, 10_000}, // each node sends every MaxSpacing
 		"many quiet nodes":    {2500, 0.2, 480, 520},
@@ -40,8 +41,25 @@ func TestRate(t *testing.T) {
 		if rate := float64(made) / (whole - settled).Seconds(); rate < c.from || rate > c.to {
 			t.Errorf("%s: %.0f requests per second, want %.0f to %.0f", name, rate, c.from, c.to)
 		}
-		if got := p.Spacing(c.nodes, now.Add(whole+time.Minute)); got != MinSpacing {
+		if got := p.Spacing(c.nodes, now.Add(whole+time.Minute)); got != 0 {
 			t.Errorf("%s: spacing is %s after a minute without requests", name, got)
 		}
+	}
+}
+
+func TestRateDelaysOnlyBursts(t *testing.T) {
+	var r Rate
+	now := time.Unix(0, 0)
+	for range 50 {
+		r.Count(now)
+	}
+	if got := r.Spacing(2500, now); got != 0 {
+		t.Errorf("spacing after 50 requests in a quiet cluster is %s, want 0", got)
+	}
+	for range 450 {
+		r.Count(now)
+	}
+	if got := r.Spacing(2500, now); got != batchSpacing {
+		t.Errorf("spacing after a burst of 500 requests is %s, want %s", got, batchSpacing)
 	}
 }
