@@ -18,6 +18,15 @@ help: ## show this help
 build: ## build bin/cube
 	CGO_ENABLED=0 $(GO) build $(TAGS) -trimpath -ldflags '$(LDFLAGS)' -o $(BIN) .
 
+PLATFORMS ?= darwin/arm64 windows/amd64
+
+.PHONY: cross
+cross: ## build the command line, without the agent, for macOS and Windows
+	for platform in $(PLATFORMS); do \
+		CGO_ENABLED=0 GOOS=$${platform%/*} GOARCH=$${platform#*/} \
+			$(GO) build $(TAGS) -trimpath -ldflags '$(LDFLAGS)' -o bin/$$platform/ .; \
+	done
+
 .PHONY: dev
 dev: build ## build and run a single agent (cube agent -dev)
 	$(BIN) agent -dev

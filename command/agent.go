@@ -1,3 +1,5 @@
+//go:build linux
+
 package command
 
 import (
@@ -11,6 +13,13 @@ import (
 
 	"cube/agent"
 )
+
+// addAgentCommands enables the commands that depend on package agent, which only builds on Linux.
+func (m *Meta) addAgentCommands() {
+	m.Agent = newAgentCommand
+	m.Supervise = newSuperviseCommand
+	m.Recover = agent.Recover
+}
 
 // agentFlags are the command line settings of an agent. They override the configuration files.
 type agentFlags struct {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/hashicorp/cli"
 
-	"cube/agent"
 	"cube/api"
 	"cube/api/rest"
 	"cube/internal/version"
@@ -23,9 +22,7 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	m.Stdout = out
 	m.Version = version.Number
 	m.Connect = func(address string) (api.Cluster, error) { return rest.NewClient(address) }
-	m.Agent = newAgentCommand
-	m.Supervise = newSuperviseCommand
-	m.Recover = agent.Recover
+	m.addAgentCommands()
 	code := m.main(args)
 	if out.err != nil && code == exitOK {
 		fmt.Fprintf(stderr, "Error writing output: %s\n", printable(out.err.Error()))

@@ -57,7 +57,7 @@ func newMeta(stdin io.Reader, stdout, stderr io.Writer) *Meta {
 
 func terminalSize(w io.Writer) (columns, rows int, ok bool) {
 	f, isFile := w.(*os.File)
-	if !isFile || !term.IsTerminal(int(f.Fd())) {
+	if !isFile || !term.IsTerminal(int(f.Fd())) || enableEscapes(f) != nil {
 		return 0, 0, false
 	}
 	columns, rows, err := term.GetSize(int(f.Fd()))

@@ -185,7 +185,7 @@ func terminalOf(stream any) (*os.File, bool) {
 }
 
 func sizeOf(terminal *os.File) api.WindowSize {
-	columns, rows, err := term.GetSize(int(terminal.Fd()))
+	columns, rows, err := term.GetSize(int(screenOf(terminal).Fd()))
 	if err != nil {
 		return api.WindowSize{}
 	}
@@ -207,20 +207,19 @@ func passSignals(parent context.Context, terminal *os.File, tty bool) (ctx conte
 	ctx, cancel := context.WithCancel(parent)
 	p = &signalRelay{numbers: make(chan syscall.Signal, maxSignals), sizes: make(chan api.WindowSize, 1)}
 	got := make(chan os.Signal, 16)
-	signal.Notify(got, syscall.SIGINT, syscall.SIGTERM, syscall.SIGQUIT, syscall.SIGHUP, syscall.SIGUSR1,
-		syscall.SIGUSR2, syscall.SIGWINCH)
+	signal.Notify(got, forwardedSignals()...)
+	resized := resizeEvents(ctx)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		for asked := 0; ; {
 			select {
+			case <-resized:
+				if tty {
+					p.resize(sizeOf(terminal))
+				}
 			case n := <-got:
 				switch n {
-				case syscall.SIGWINCH:
-					if tty {
-						p.resize(sizeOf(terminal))
-					}
-					continue
 				case syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP:
 					if asked++; asked >= maxSignals || tty || !p.begun.Load() {
 						cancel()

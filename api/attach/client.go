@@ -9,8 +9,6 @@ import (
 	"io"
 	"syscall"
 
-	"golang.org/x/sys/unix"
-
 	"cube/api"
 )
 
@@ -129,7 +127,7 @@ func (c *Client) control(l *link, exited <-chan struct{}) {
 				signals = nil
 				continue
 			}
-			err = l.send(kindSignal, []byte(unix.SignalName(n)))
+			err = l.send(kindSignal, []byte(signalName(n)))
 		case <-exited:
 			return
 		case <-l.life.Done():

@@ -10,8 +10,6 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"cube/api"
 )
 
@@ -97,7 +95,7 @@ func take(k kind, payload []byte, in *input, sizes chan api.WindowSize, signals 
 		}
 		sizes <- size // cannot block, because this is the only sender
 	case kindSignal:
-		n := unix.SignalNum(string(payload))
+		n := signalNumber(string(payload))
 		if n == 0 {
 			return fmt.Errorf("%w: unknown signal %.20q", errProtocol, payload)
 		}

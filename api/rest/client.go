@@ -189,9 +189,10 @@ func (c *Client) explain(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
+	const refusedOnWindows = syscall.Errno(10061) // WSAECONNREFUSED
 	var dns *net.DNSError
 	switch {
-	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, syscall.ENOENT):
+	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, refusedOnWindows), errors.Is(err, syscall.ENOENT):
 		return api.Errorf(api.CodeUnavailable,
 			"cannot connect to a Cube agent at %s. Start one with 'cube agent -dev', or set -address or CUBE_ADDR",
 			c.shown)

@@ -1,0 +1,32 @@
+//go:build !linux
+
+package command
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/hashicorp/cli"
+)
+
+// addAgentCommands makes the commands that require Linux fail with an explanation.
+func (m *Meta) addAgentCommands() {
+	m.Agent = func(m *Meta) cli.Command { return unsupportedAgent{m} }
+	m.Recover = func(string) (string, error) {
+		return "", errors.New("servers only run on Linux. Run this command on the server's machine")
+	}
+}
+
+// unsupportedAgent replaces 'cube agent'. It ignores its flags, so that users don't get an error about an unknown flag.
+type unsupportedAgent struct{ meta *Meta }
+
+func (unsupportedAgent) Synopsis() string { return "Run a server, a client or both (Linux only)" }
+
+func (unsupportedAgent) Help() string {
+	return "Agents only run on Linux. Start one on a Linux machine or VM, and set CUBE_ADDR to its address."
+}
+
+func (a unsupportedAgent) Run([]string) int {
+	fmt.Fprintln(a.meta.Stderr, "Error: "+a.Help())
+	return exitError
+}

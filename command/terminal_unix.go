@@ -1,0 +1,31 @@
+//go:build unix
+
+package command
+
+import (
+	"context"
+	"os"
+	"os/signal"
+	"syscall"
+)
+
+// forwardedSignals returns the signals that 'cube task exec' forwards to the remote command.
+func forwardedSignals() []os.Signal {
+	return []os.Signal{
+		syscall.SIGINT, syscall.SIGTERM, syscall.SIGQUIT, syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2,
+	}
+}
+
+// resizeEvents returns a channel that receives a value when the terminal is resized, until ctx is done.
+func resizeEvents(ctx context.Context) <-chan os.Signal {
+	events := make(chan os.Signal, 1)
+	signal.Notify(events, syscall.SIGWINCH)
+	context.AfterFunc(ctx, func() { signal.Stop(events) })
+	return events
+}
+
+// screenOf returns the file that reports the window size of the terminal with the given input.
+func screenOf(input *os.File) *os.File { return input }
+
+// enableEscapes prepares a terminal for ANSI escape sequences. Unix terminals need no setup.
+func enableEscapes(*os.File) error { return nil }

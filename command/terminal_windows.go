@@ -1,0 +1,29 @@
+package command
+
+import (
+	"context"
+	"os"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/windows"
+)
+
+// forwardedSignals returns the signals that 'cube task exec' forwards to the remote command.
+func forwardedSignals() []os.Signal { return []os.Signal{syscall.SIGINT, syscall.SIGTERM} }
+
+// resizeEvents returns a channel that tells the caller when to poll the window size. Windows has no resize signal.
+func resizeEvents(context.Context) <-chan time.Time { return time.Tick(250 * time.Millisecond) }
+
+// screenOf returns the file that reports the window size. On Windows, only the console's output has a size.
+func screenOf(*os.File) *os.File { return os.Stdout }
+
+// enableEscapes makes a console interpret ANSI escape sequences. It fails on legacy consoles.
+func enableEscapes(console *os.File) error {
+	handle := windows.Handle(console.Fd())
+	var mode uint32
+	if err := windows.GetConsoleMode(handle, &mode); err != nil {
+		return err
+	}
+	return windows.SetConsoleMode(handle, mode|windows.ENABLE_VIRTUAL_TERMINAL_PROCESSING)
+}
