@@ -46,7 +46,7 @@ func (m *Meta) commands() map[string]cli.CommandFactory {
 func (m *Meta) leaves() []*command {
 	return append(newDeploymentChanges(m),
 		newTaskRun(m), newTaskPlan(m), newTaskExplain(m), newTaskValidate(m), newTaskHistory(m), newTaskTimeline(m),
-		newTaskTag(m), newTaskRevert(m),
+		newTaskInspect(m), newTaskTag(m), newTaskRevert(m),
 		newTaskScale(m), newTaskRestart(m), newTaskDispatch(m), newTaskConvert(m), newTaskFmt(m), newTaskInit(m),
 		newTaskStatus(m), newTaskStop(m), newTaskLogs(m), newTaskExec(m),
 		newAllocStatus(m), newAllocLogs(m), newAllocStop(m),

@@ -26,7 +26,7 @@ var otherNouns = map[string]string{"job": "task", "allocation": "alloc", "evalua
 var otherVerbs = map[string]string{
 	"up": "task run", "create": "task run", "start": "task run", "apply": "task run", "deploy": "task run",
 	"down": "task stop", "kill": "task stop", "rm": "task stop", "delete": "task stop",
-	"ps": "task status", "ls": "task status", "list": "task status", "inspect": "task status",
+	"ps": "task status", "ls": "task status", "list": "task status", "describe": "task status",
 	"allocs": "task status", "config": "task validate", "rollback": "task revert", "undo": "task revert",
 	"deployments": "deployment list", "monitor": "events",
 	"alloc list": "task status", "alloc ls": "task status", "alloc exec": "task exec", "alloc restart": "task restart",

@@ -35,18 +35,23 @@ $ cube task history -version stable web`,
 		},
 		run: reading(&read, "reading the history of %q",
 			func(ctx context.Context, s *session, c api.Cluster, args []string) ([]*api.Revision, error) {
-				history, err := ask(ctx, s, &read, func(ctx context.Context, q api.Query) ([]*api.Revision,
-					api.ReadMeta, error) {
-					return c.JobHistory(ctx, args[0], q)
-				})
-				if err == nil && version != "" {
-					return oneVersion(history, version)
-				}
-				return history, err
+				return readHistory(ctx, s, c, &read, args[0], version)
 			}, func(s *session, f format, history []*api.Revision) {
 				printHistory(s, f, history, diff || version != "")
 			}),
 	}
+}
+
+// readHistory returns the given version of a job, or all versions if version is empty.
+func readHistory(ctx context.Context, s *session, c api.Cluster, read *readFlags,
+	job, version string) ([]*api.Revision, error) {
+	history, err := ask(ctx, s, read, func(ctx context.Context, q api.Query) ([]*api.Revision, api.ReadMeta, error) {
+		return c.JobHistory(ctx, job, q)
+	})
+	if err != nil || version == "" {
+		return history, err
+	}
+	return oneVersion(history, version)
 }
 
 // oneVersion finds a version by number, tag, "current" or "previous", by the same rules as the servers.

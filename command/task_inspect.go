@@ -1,0 +1,66 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"flag"
+	"fmt"
+
+	"cube/api"
+)
+
+func newTaskInspect(m *Meta) *command {
+	var read readFlags
+	var version string
+	return &command{
+		meta: m, name: "task inspect", args: "<name>", min: 1, max: 1, predict: predictJobs,
+		synopsis: "Print the task file of a job",
+		prose: `
+Prints a job's task file exactly as it was submitted. Any variables that were set and any later change of the count
+are reported on standard error. Sensitive values are never shown.
+
+With -json, prints the full job specification, including defaults.`,
+		example: `
+$ cube task inspect web > web.hcl
+$ cube task inspect -version 2 web`,
+		flags: func(f *flag.FlagSet) {
+			read.declare(f)
+			f.StringVar(&version, "version", "",
+				"Print this `version` instead of the current one: a number, a tag or previous.")
+		},
+		run: reading(&read, "inspecting %q",
+			func(ctx context.Context, s *session, c api.Cluster, args []string) (*api.Job, error) {
+				history, err := readHistory(ctx, s, c, &read, args[0], cmp.Or(version, api.VersionCurrent))
+				if err != nil {
+					return nil, err
+				}
+				job := history[0].Job
+				switch {
+				case job.Source != nil || read.json || read.template != "":
+					return job, nil
+				case job.Parent != "":
+					return nil, api.Errorf(api.CodeNotFound,
+						"job %q has no task file of its own. Run 'cube task inspect %s'", job.Name, job.Parent)
+				}
+				return nil, api.Errorf(api.CodeNotFound,
+					"job %q was submitted as JSON and has no task file. Use -json", job.Name)
+			}, printTaskFile),
+	}
+}
+
+// printTaskFile prints a job's source. Notes go to standard error, so that the output can be redirected to a file.
+func printTaskFile(s *session, _ format, job *api.Job) {
+	text := job.Source.HCL
+	if s.isTerminal() {
+		text = printableLines(text)
+	}
+	fmt.Fprint(s.Stdout, text)
+	for _, name := range sortedKeys(job.Source.Variables) {
+		fmt.Fprintf(s.Stderr, "Note: submitted with -var %s\n",
+			printable(shellWord(name+"="+job.Source.Variables[name])))
+	}
+	if job.Scaled != nil {
+		fmt.Fprintf(s.Stderr, "Note: the job was scaled after this file was submitted (%s)\n",
+			printable(string(job.Scaled.What)))
+	}
+}
