@@ -14,15 +14,6 @@ import (
 	"cube/api"
 )
 
-const (
-	maxWork     = 8 << 20 // bytes that can be processed while evaluating a whole file; each reference counts
-	maxOperands = 64      // number of operands of arithmetic, comparisons and indexes in an expression
-	maxExponent = 128     // binary exponent of a number: far above any real quantity, and cheap to format
-	maxIndex    = 256     // length of a key in [ ], in bytes
-	bytesAValue = 16      // cost of an element, in addition to its text
-	bytesACall  = 4 << 10 // cost of a call, in addition to its arguments
-)
-
 // allowed defines what an expression can contain, and how its value is used.
 type allowed uint8
 
@@ -32,9 +23,6 @@ const (
 	textWanted                          // the field is text, so numbers are converted to text
 	forLater                            // the value is stored with its marks, and used by other expressions
 )
-
-// sensitive marks the value of a sensitive variable, and every value that is computed from it.
-type sensitive struct{}
 
 // expression checks an expression before it is evaluated. It keeps the ${names} that the client replaces later as text,
 // rejects expressions whose cost has no upper bound, and collects the references and the cost.
@@ -122,84 +110,11 @@ func (e *expression) Exit(n hclsyntax.Node) hcl.Diagnostics {
 
 func takesNumbers(op *hclsyntax.Operation) bool { return op.Impl.Params()[0].Type == cty.Number }
 
-// unifies reports whether a node converts the values in it to a common type. The time that this takes grows with the
-// square of their number: lists of 30,000 and 20,000 numbers in one condition took 100 seconds.
-func unifies(n hclsyntax.Node) bool {
-	switch n := n.(type) {
-	case *hclsyntax.ConditionalExpr:
-		return true
-	case *hclsyntax.BinaryOpExpr:
-		return n.Op == hclsyntax.OpEqual || n.Op == hclsyntax.OpNotEqual
-	}
-	return false
-}
-
 func loops(n hclsyntax.Node) int {
 	if _, ok := n.(*hclsyntax.ForExpr); ok {
 		return 1
 	}
 	return 0
-}
-
-// opaque returns 1 for a node whose result depends on the text of its operands. A ${name} that is replaced later would
-// make the result wrong.
-func opaque(n hclsyntax.Node) int {
-	switch n := n.(type) {
-	case *hclsyntax.BinaryOpExpr, *hclsyntax.UnaryOpExpr, *hclsyntax.IndexExpr:
-		return 1
-	case *hclsyntax.FunctionCallExpr:
-		if changesText(n.Name) {
-			return 1
-		}
-	}
-	return 0
-}
-
-// keep replaces ${name} with a literal, so that the name stays in the text for the client.
-func (e *expression) keep(part hclsyntax.Expression) hclsyntax.Expression {
-	t, ok := part.(*hclsyntax.ScopeTraversalExpr)
-	if !ok || !runtimeRoot(t.Traversal.RootName()) {
-		return part
-	}
-	name, ok := dotted(t.Traversal)
-	// Keep an invalid name as well, so that it is reported only once.
-	kept := &hclsyntax.LiteralValueExpr{Val: cty.StringVal("${" + name + "}"), SrcRange: t.SrcRange}
-	if !ok {
-		e.addf(t.SrcRange, "[ ] is not supported for run-time names; write ${%s.KEY}", t.Traversal.RootName())
-		return kept
-	}
-	if !strings.HasPrefix(name, "CUBE_") {
-		if err := api.CheckAttribute(name); err != nil {
-			e.addf(t.SrcRange, "%s", err)
-			return kept
-		}
-	} else if strings.Contains(name, ".") {
-		e.addf(t.SrcRange, "%s has no attributes; write ${%s}", t.Traversal.RootName(), t.Traversal.RootName())
-		return kept
-	}
-	e.runtime = true
-	if e.opaque > 0 {
-		e.addf(t.SrcRange, "%s is only known when an instance starts, so it cannot be compared or changed here", name)
-	}
-	return kept
-}
-
-func runtimeRoot(root string) bool { return api.IsRuntimeName(root) || api.IsRuntimeName(root+".x") }
-
-// dotted returns a traversal that consists of names only, as text.
-func dotted(t hcl.Traversal) (string, bool) {
-	var parts []string
-	for _, step := range t {
-		switch step := step.(type) {
-		case hcl.TraverseRoot:
-			parts = append(parts, step.Name)
-		case hcl.TraverseAttr:
-			parts = append(parts, step.Name)
-		default:
-			return "", false
-		}
-	}
-	return strings.Join(parts, "."), true
 }
 
 // refer resolves var.x or local.x.
@@ -319,28 +234,6 @@ func (p *parser) settle(x hclsyntax.Expression, v cty.Value, may allowed) (cty.V
 	return v, true
 }
 
-// affordable reports whether the expression is within the evaluation limits.
-func (e *expression) affordable(x hclsyntax.Expression, may allowed) bool {
-	operands := len(e.numbers) + len(e.keys)
-	e.p.work += e.cost * (1 + operands) // each operand is also evaluated separately
-	switch {
-	case e.failed:
-	case operands > maxOperands:
-		e.addf(x.Range(), "the expression is too long: the limit is %d operands", maxOperands)
-	case e.p.work > maxWork:
-		e.failed = true
-		if !e.p.exhausted {
-			e.addf(x.Range(), "the values in this file are too large: the limit is %d MiB", maxWork>>20)
-		}
-		e.p.exhausted = true
-	case e.runtime && may&runtimeNames == 0:
-		e.addf(x.Range(),
-			"run-time names such as ${node.name} are only allowed in image, command, args, user, work_dir, env and "+
-				"config")
-	}
-	return !e.failed
-}
-
 // valueIn evaluates an expression with the values that it refers to.
 func (p *parser) valueIn(x hclsyntax.Expression, e *expression) (v cty.Value, ok bool) {
 	ctx := &hcl.EvalContext{Variables: map[string]cty.Value{}, Functions: p.functions}
@@ -360,35 +253,4 @@ func (p *parser) valueIn(x hclsyntax.Expression, e *expression) (v cty.Value, ok
 		return cty.NilVal, false
 	}
 	return v, true
-}
-
-// checkOperands checks that arithmetic operands are numbers of an ordinary size, and that keys are short. HCL would
-// also convert text such as "1e9999999", and results could grow until it takes minutes to format them.
-func (p *parser) checkOperands(e *expression, ctx *hcl.EvalContext) bool {
-	check := func(x hclsyntax.Expression, fits func(cty.Value) bool, fault string) bool {
-		v, diags := x.Value(ctx)
-		if diags.HasErrors() {
-			p.addHCL(diags)
-			return false
-		}
-		if v, _ = v.UnmarkDeep(); v.IsNull() || !fits(v) {
-			p.addf(x.Range(), "%s", fault)
-			return false
-		}
-		return true
-	}
-	number := func(v cty.Value) bool { return v.Type() == cty.Number && ordinary(v.AsBigFloat()) }
-	key := func(v cty.Value) bool { return number(v) || v.Type() == cty.String && len(v.AsString()) <= maxIndex }
-	// Check inner operands first, so that all parts of an operand are known to be small.
-	for _, x := range slices.Backward(e.numbers) {
-		if !check(x, number, "must be a number, and not an extremely large or small one") {
-			return false
-		}
-	}
-	for _, x := range slices.Backward(e.keys) {
-		if !check(x, key, "must be a number or a short string") {
-			return false
-		}
-	}
-	return true
 }

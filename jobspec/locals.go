@@ -16,6 +16,13 @@ type local struct {
 
 type localState uint8
 
+const (
+	localNew localState = iota
+	localBusy
+	localDone
+	localFailed
+)
+
 func (p *parser) local(l *local, place hcl.Range) (value cty.Value, runtime, ok bool) {
 	switch l.state {
 	case localBusy:

@@ -1,7 +1,6 @@
 package jobspec
 
 import (
-	_ "embed"
 	"fmt"
 	"maps"
 	"slices"
@@ -114,18 +113,4 @@ func (p *parser) readFile(root *hclsyntax.Body) []*api.Job {
 		j.Source = source
 	}
 	return jobs
-}
-
-// source returns the text and the variables that are stored with each job. It leaves out sensitive variables.
-func (p *parser) source() *api.Source {
-	s := &api.Source{FileName: p.file, HCL: string(p.src)}
-	for name, text := range p.given {
-		if v := p.variables[name]; v != nil && !v.sensitive {
-			if s.Variables == nil {
-				s.Variables = map[string]string{}
-			}
-			s.Variables[name] = text
-		}
-	}
-	return s
 }

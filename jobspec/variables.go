@@ -2,7 +2,6 @@ package jobspec
 
 import (
 	"cmp"
-	_ "embed"
 	"fmt"
 	"maps"
 	"math/big"
@@ -156,33 +155,6 @@ func (p *parser) lookUp(root, name string, place hcl.Range) (value cty.Value, ru
 	return p.local(l, place)
 }
 
-// reason returns details for a message about a value, or "" if they could reveal a secret.
-func reason(err error, secret bool) string {
-	if secret {
-		return ""
-	}
-	return ", " + err.Error()
-}
-
-// markDeep marks a value as sensitive. In a list or map it marks the elements: the keys of a map are not secret.
-func markDeep(v cty.Value) cty.Value {
-	if v.Type().IsPrimitiveType() || v.LengthInt() == 0 {
-		return v.Mark(sensitive{})
-	}
-	if v.Type().IsListType() {
-		elements := v.AsValueSlice()
-		for i := range elements {
-			elements[i] = elements[i].Mark(sensitive{})
-		}
-		return cty.ListVal(elements)
-	}
-	elements := v.AsValueMap()
-	for k := range elements {
-		elements[k] = elements[k].Mark(sensitive{})
-	}
-	return cty.MapVal(elements)
-}
-
 // fromText converts the value that the user has set for a variable.
 func (p *parser) fromText(text string, kind cty.Type) (cty.Value, error) {
 	if len(text) > api.MaxSourceBytes || notText([]byte(text)) >= 0 {
@@ -271,10 +243,3 @@ func ParseVariables(src []byte, fileName string) (map[string]string, error) {
 	}
 	return out, nil
 }
-
-const (
-	localNew localState = iota
-	localBusy
-	localDone
-	localFailed
-)

@@ -73,19 +73,6 @@ func unrouted(next http.Handler) http.Handler {
 	})
 }
 
-// Local reports whether the agent that receives a request answers it directly, without involving the leader.
-func Local(r *http.Request) bool {
-	switch r.URL.Path {
-	case "/v1/health", "/v1/leader", "/v1/members", "/v1/metrics", "/v1/validate", "/v1/events", "/v1/operator/leave":
-		return true
-	}
-	return isSet(r.URL.Query(), "stale") && (r.Method == http.MethodGet || r.URL.Path == "/v1/simulate")
-}
-
-// AnsweredByAny reports whether any server may answer a request while there is no leader. Users need the list of
-// servers to find out why there is none.
-func AnsweredByAny(r *http.Request) bool { return r.URL.Path == "/v1/operator/raft/peers" }
-
 // guard turns a panic into an error response, and sets the common headers.
 func (h *handler) guard(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -134,32 +134,6 @@ func (c *compose) readServices(root, services *tree) {
 	}
 }
 
-// completed returns the services that must run to completion before other services start.
-func completed(services *tree) map[string]bool {
-	out := map[string]bool{}
-	for _, e := range services.entries {
-		for _, d := range e.value.get("depends_on").pairsOf() {
-			if d.value.get("condition").scalar() == "service_completed_successfully" {
-				out[d.key] = true
-			}
-		}
-	}
-	return out
-}
-
-// kindOf returns the job type of a service.
-func kindOf(t *tree, completes bool) api.JobType {
-	switch mode := t.get("deploy").get("mode").scalar(); {
-	case mode == "global-job", mode == "global" && completes:
-		return api.JobSysbatch
-	case mode == "global":
-		return api.JobSystem
-	case mode == "replicated-job" || completes:
-		return api.JobBatch
-	}
-	return api.JobService
-}
-
 // find records a finding about a key of the service.
 func (s *service) find(line int, key, why, instead string) {
 	s.compose.find(line, s.path+"."+key, why, instead)

@@ -3,7 +3,6 @@ package convert
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"cube/api"
 )
@@ -47,96 +46,4 @@ func (s *service) waitFor(name, condition string, line int) {
 	if as != "" {
 		b.attr("condition", as, line)
 	}
-}
-
-// findHostNames reports addresses that contain the name of another service: Cube does not resolve these names. A file
-// that converts without a warning and then cannot find its database would be worse than none.
-func (s *service) findHostNames() {
-	check := func(key string, t *tree) {
-		text := t.text
-		if resolved, ok := s.resolved(text, 0); ok {
-			text = resolved
-		}
-		for _, other := range s.services {
-			s.findHostName(t.line, key, text, other)
-		}
-	}
-	for _, key := range []string{"environment", "command", "entrypoint", "healthcheck"} {
-		t := s.body.get(key)
-		if t == nil {
-			continue
-		}
-		for _, e := range t.entries {
-			e.value.scalars(func(v *tree) { check(key+"."+e.key, v) })
-		}
-		for _, item := range t.items {
-			name, _, _ := strings.Cut(item.text, "=")
-			item.scalars(func(v *tree) { check(key+"."+strings.TrimSpace(name), v) })
-		}
-		if t.isScalar() {
-			check(key, t)
-		}
-	}
-}
-
-// findHostName reports a string that contains a name of a service as a host. A service can also use its own name.
-func (s *service) findHostName(line int, key, text string, other *service) {
-	for _, name := range other.hostNames() {
-		switch {
-		case other != s && namesHost(key, text, name):
-			s.find(line, short(key), "Cube does not resolve the service name "+short(name),
-				"use the address of a node, and a static port of "+other.task.label)
-			return
-		case other == s && namesHost("", text, name):
-			s.find(line, short(key), "Cube does not resolve the service name "+short(name),
-				"use localhost, or the address of the node if other tasks use it")
-			return
-		}
-	}
-}
-
-// hostNames returns the names by which other containers can reach a service in Compose.
-func (s *service) hostNames() []string {
-	out := []string{s.name}
-	if name := s.body.get("container_name").scalar(); name != "" {
-		out = append(out, name)
-	}
-	for _, network := range s.body.get("networks").pairsOf() {
-		for _, alias := range network.value.get("aliases").itemsOf() {
-			if alias.text != "" {
-				out = append(out, alias.text)
-			}
-		}
-	}
-	return out
-}
-
-// namesHost reports whether a string contains a name as a host: before a port, after // or @, or alone in a variable
-// whose name says that it is a host.
-func namesHost(key, text, name string) bool {
-	if _, value, ok := strings.Cut(text, "="); ok && value == name || text == name {
-		words := []string{"HOST", "ADDR", "SERVER", "NODE", "BROKER", "ENDPOINT"}
-		return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(strings.ToUpper(key), w) })
-	}
-	for from := 0; ; {
-		i := strings.Index(text[from:], name)
-		if i < 0 {
-			return false
-		}
-		before, after := text[:from+i], text[from+i+len(name):]
-		from += i + len(name)
-		starts := before == "" || strings.ContainsAny(before[len(before)-1:], "/@,= ;'\"([")
-		port := startsWithPort(after)
-		host := (strings.HasSuffix(before, "//") || strings.HasSuffix(before, "@")) && (after == "" || after[0] == '/')
-		if starts && (port || host) {
-			return true
-		}
-	}
-}
-
-// startsWithPort reports whether a string starts with a colon and a port. A single digit is more likely another number.
-func startsWithPort(text string) bool {
-	port, ok := strings.CutPrefix(text, ":")
-	digits := len(port) - len(strings.TrimLeft(port, "0123456789"))
-	return ok && (digits > 1 || strings.HasPrefix(port, "$"))
 }

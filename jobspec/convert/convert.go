@@ -4,12 +4,7 @@
 // to, and does not call functions in the source. The result is always a valid task file.
 package convert
 
-import (
-	"fmt"
-
-	"cube/api"
-	"cube/jobspec"
-)
+import "fmt"
 
 // Options contains information that is missing in the source.
 type Options struct {
@@ -60,41 +55,4 @@ func (c *conversion) finish(values map[string]string) (*Result, error) {
 			Why: fmt.Sprintf("%d more findings are not listed", c.unlisted)})
 	}
 	return &Result{HCL: hcl, Findings: c.findings}, nil
-}
-
-// settle renders the draft until package jobspec accepts it. It removes everything that jobspec rejects, and reports
-// the reasons. So the result is always a valid task file, and the converters do not have to repeat Cube's rules.
-func (c *conversion) settle(values map[string]string) ([]byte, error) {
-	const name = "converted.hcl"
-	for range maxRounds {
-		text := c.draft.render()
-		if len(text) > api.MaxSourceBytes {
-			return nil, api.Errorf(api.CodeInvalid, "%s: the task file would be too large: the limit is %d bytes",
-				c.FileName, api.MaxSourceBytes)
-		}
-		faults := jobspec.Faults(text, name, values)
-		if len(faults) == 0 {
-			return jobspec.Format(text, name)
-		}
-		removed := map[*node]bool{}
-		for _, f := range faults {
-			path := c.draft.at(f.Line)
-			if len(path) == 0 {
-				return nil, api.Errorf(api.CodeInvalid, "%s: nothing in this file can run in Cube: %s",
-					c.FileName, c.firstDropped(f.Text))
-			}
-			value := path[len(path)-1]
-			if value.convert(f.Text) || c.replaceImage(path, f.Text) {
-				continue
-			}
-			n := lost(path)
-			if !removed[n] {
-				c.drop(n.origin, title(path), value.reason(f.Text), "")
-			}
-			removed[n] = true
-		}
-		c.draft.remove(removed)
-	}
-	return nil, api.Errorf(api.CodeInvalid, "%s: too much of this file cannot run in Cube, for example: %s",
-		c.FileName, c.firstDropped("?"))
 }

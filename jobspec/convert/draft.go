@@ -2,7 +2,6 @@ package convert
 
 import (
 	"bytes"
-	"regexp"
 	"slices"
 	"strings"
 )
@@ -111,32 +110,6 @@ func (n *node) remove(removed map[*node]bool) {
 	})
 }
 
-// convert changes a number or boolean in quotes to one without, or the other way around. Compose and Nomad convert
-// these to the type that a key needs; a task file does not. It reports false if the value is something else, or has
-// been converted before.
-func (n *node) convert(rejected string) bool {
-	inner := strings.Trim(n.value, `"`)
-	if n.isBlock || n.before != "" || !regexp.MustCompile(`^(-?\d+(\.\d+)?|true|false)$`).MatchString(inner) {
-		return false
-	}
-	n.before = n.value
-	n.rejected = rejected
-	if inner == n.value {
-		inner = quote(inner)
-	}
-	n.value = inner
-	return true
-}
-
-// reason returns why a value was rejected. If convert has changed a number to text, it returns why the number was
-// rejected.
-func (n *node) reason(rejected string) string {
-	if strings.HasPrefix(n.value, `"`) && n.rejected != "" {
-		return n.rejected
-	}
-	return rejected
-}
-
 // at returns the nodes at a line of the latest rendering, outermost first.
 func (n *node) at(line int) []*node {
 	for _, c := range n.children {
@@ -145,24 +118,6 @@ func (n *node) at(line int) []*node {
 		}
 	}
 	return nil
-}
-
-// lost returns the node to remove if the last one of a path is invalid: the outermost block that would have another
-// meaning without it. A constraint without its operator is another constraint, but a check without its timeout is still
-// the same check.
-func lost(path []*node) *node {
-	optional := map[string][]string{
-		"constraint": {}, "volume": {}, "periodic": {}, "parameterized": {}, "dispatch_payload": {},
-		"affinity": {"weight"}, "spread": {"weight"}, "depends_on": {"timeout"}, "variable": {"description"},
-		"check": {"interval", "timeout", "start_period", "success_before_passing", "failures_before_critical",
-			"restart_after"},
-	}
-	for i, n := range path[:len(path)-1] {
-		if keys, ok := optional[n.key]; ok && n.isBlock && !slices.Contains(keys, path[i+1].key) {
-			return n
-		}
-	}
-	return path[len(path)-1]
 }
 
 // title names the last node of a path in a finding: by its path in the source, or by the nearest one around it.

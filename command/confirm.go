@@ -1,0 +1,28 @@
+package command
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"strings"
+)
+
+// confirm asks the user to confirm an action that cannot be undone.
+func (s *session) confirm(yes bool, question string) error {
+	if yes {
+		return nil
+	}
+	if !s.isTerminal() {
+		return errors.New("this cannot be undone. To confirm it without a terminal, use -yes")
+	}
+	fmt.Fprintf(s.Stdout, "%s [y/N] ", question)
+	answer, err := bufio.NewReader(s.Stdin).ReadString('\n')
+	if err != nil && answer == "" {
+		return fmt.Errorf("failed to read the answer: %w", err)
+	}
+	switch strings.ToLower(strings.TrimSpace(answer)) {
+	case "y", "yes":
+		return nil
+	}
+	return errors.New("cancelled, nothing was changed")
+}

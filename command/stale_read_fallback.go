@@ -1,0 +1,34 @@
+package command
+
+import (
+	"context"
+	"fmt"
+
+	"cube/api"
+)
+
+// ask calls f to read something. If no leader answers, it reads from any server and warns the user.
+func ask[T any](ctx context.Context, s *session, r *readFlags,
+	f func(context.Context, api.Query) (T, api.ReadMeta, error)) (T, error) {
+	v, meta, err := f(ctx, api.Query{Stale: r.stale})
+	if noLeaderAnswered(err) && !r.stale {
+		if old, _, again := f(ctx, api.Query{Stale: true}); again == nil {
+			why := "the cluster has no leader"
+			if api.CodeOf(err) == api.CodeUnavailable {
+				why = printableLines(err.Error())
+			}
+			fmt.Fprintf(s.Stderr, "Warning: %s. The data may be out of date\n", why)
+			return old, nil
+		}
+	}
+	if err == nil && meta.Stale && !r.stale {
+		fmt.Fprintln(s.Stderr, "Warning: not confirmed by the leader. The data may be out of date")
+	}
+	return v, err
+}
+
+// noLeaderAnswered reports whether a server other than the leader may still answer a read that failed with err.
+func noLeaderAnswered(err error) bool {
+	code := api.CodeOf(err)
+	return code == api.CodeNoLeader || code == api.CodeUnavailable
+}

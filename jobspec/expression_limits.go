@@ -1,0 +1,83 @@
+package jobspec
+
+import (
+	"slices"
+
+	"github.com/hashicorp/hcl/v2"
+	"github.com/hashicorp/hcl/v2/hclsyntax"
+	"github.com/zclconf/go-cty/cty"
+)
+
+const (
+	maxWork     = 8 << 20 // bytes that can be processed while evaluating a whole file; each reference counts
+	maxOperands = 64      // number of operands of arithmetic, comparisons and indexes in an expression
+	maxExponent = 128     // binary exponent of a number: far above any real quantity, and cheap to format
+	maxIndex    = 256     // length of a key in [ ], in bytes
+	bytesAValue = 16      // cost of an element, in addition to its text
+	bytesACall  = 4 << 10 // cost of a call, in addition to its arguments
+)
+
+// affordable reports whether the expression is within the evaluation limits.
+func (e *expression) affordable(x hclsyntax.Expression, may allowed) bool {
+	operands := len(e.numbers) + len(e.keys)
+	e.p.work += e.cost * (1 + operands) // each operand is also evaluated separately
+	switch {
+	case e.failed:
+	case operands > maxOperands:
+		e.addf(x.Range(), "the expression is too long: the limit is %d operands", maxOperands)
+	case e.p.work > maxWork:
+		e.failed = true
+		if !e.p.exhausted {
+			e.addf(x.Range(), "the values in this file are too large: the limit is %d MiB", maxWork>>20)
+		}
+		e.p.exhausted = true
+	case e.runtime && may&runtimeNames == 0:
+		e.addf(x.Range(),
+			"run-time names such as ${node.name} are only allowed in image, command, args, user, work_dir, env and "+
+				"config")
+	}
+	return !e.failed
+}
+
+// unifies reports whether a node converts the values in it to a common type. The time that this takes grows with the
+// square of their number: lists of 30,000 and 20,000 numbers in one condition took 100 seconds.
+func unifies(n hclsyntax.Node) bool {
+	switch n := n.(type) {
+	case *hclsyntax.ConditionalExpr:
+		return true
+	case *hclsyntax.BinaryOpExpr:
+		return n.Op == hclsyntax.OpEqual || n.Op == hclsyntax.OpNotEqual
+	}
+	return false
+}
+
+// checkOperands checks that arithmetic operands are numbers of an ordinary size, and that keys are short. HCL would
+// also convert text such as "1e9999999", and results could grow until it takes minutes to format them.
+func (p *parser) checkOperands(e *expression, ctx *hcl.EvalContext) bool {
+	check := func(x hclsyntax.Expression, fits func(cty.Value) bool, fault string) bool {
+		v, diags := x.Value(ctx)
+		if diags.HasErrors() {
+			p.addHCL(diags)
+			return false
+		}
+		if v, _ = v.UnmarkDeep(); v.IsNull() || !fits(v) {
+			p.addf(x.Range(), "%s", fault)
+			return false
+		}
+		return true
+	}
+	number := func(v cty.Value) bool { return v.Type() == cty.Number && ordinary(v.AsBigFloat()) }
+	key := func(v cty.Value) bool { return number(v) || v.Type() == cty.String && len(v.AsString()) <= maxIndex }
+	// Check inner operands first, so that all parts of an operand are known to be small.
+	for _, x := range slices.Backward(e.numbers) {
+		if !check(x, number, "must be a number, and not an extremely large or small one") {
+			return false
+		}
+	}
+	for _, x := range slices.Backward(e.keys) {
+		if !check(x, key, "must be a number or a short string") {
+			return false
+		}
+	}
+	return true
+}

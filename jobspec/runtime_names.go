@@ -1,0 +1,72 @@
+package jobspec
+
+import (
+	"strings"
+
+	"github.com/hashicorp/hcl/v2"
+	"github.com/hashicorp/hcl/v2/hclsyntax"
+	"github.com/zclconf/go-cty/cty"
+
+	"cube/api"
+)
+
+// keep replaces ${name} with a literal, so that the name stays in the text for the client.
+func (e *expression) keep(part hclsyntax.Expression) hclsyntax.Expression {
+	t, ok := part.(*hclsyntax.ScopeTraversalExpr)
+	if !ok || !runtimeRoot(t.Traversal.RootName()) {
+		return part
+	}
+	name, ok := dotted(t.Traversal)
+	// Keep an invalid name as well, so that it is reported only once.
+	kept := &hclsyntax.LiteralValueExpr{Val: cty.StringVal("${" + name + "}"), SrcRange: t.SrcRange}
+	if !ok {
+		e.addf(t.SrcRange, "[ ] is not supported for run-time names; write ${%s.KEY}", t.Traversal.RootName())
+		return kept
+	}
+	if !strings.HasPrefix(name, "CUBE_") {
+		if err := api.CheckAttribute(name); err != nil {
+			e.addf(t.SrcRange, "%s", err)
+			return kept
+		}
+	} else if strings.Contains(name, ".") {
+		e.addf(t.SrcRange, "%s has no attributes; write ${%s}", t.Traversal.RootName(), t.Traversal.RootName())
+		return kept
+	}
+	e.runtime = true
+	if e.opaque > 0 {
+		e.addf(t.SrcRange, "%s is only known when an instance starts, so it cannot be compared or changed here", name)
+	}
+	return kept
+}
+
+func runtimeRoot(root string) bool { return api.IsRuntimeName(root) || api.IsRuntimeName(root+".x") }
+
+// dotted returns a traversal that consists of names only, as text.
+func dotted(t hcl.Traversal) (string, bool) {
+	var parts []string
+	for _, step := range t {
+		switch step := step.(type) {
+		case hcl.TraverseRoot:
+			parts = append(parts, step.Name)
+		case hcl.TraverseAttr:
+			parts = append(parts, step.Name)
+		default:
+			return "", false
+		}
+	}
+	return strings.Join(parts, "."), true
+}
+
+// opaque returns 1 for a node whose result depends on the text of its operands. A ${name} that is replaced later would
+// make the result wrong.
+func opaque(n hclsyntax.Node) int {
+	switch n := n.(type) {
+	case *hclsyntax.BinaryOpExpr, *hclsyntax.UnaryOpExpr, *hclsyntax.IndexExpr:
+		return 1
+	case *hclsyntax.FunctionCallExpr:
+		if changesText(n.Name) {
+			return 1
+		}
+	}
+	return 0
+}

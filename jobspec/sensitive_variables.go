@@ -1,0 +1,51 @@
+package jobspec
+
+import (
+	"github.com/zclconf/go-cty/cty"
+
+	"cube/api"
+)
+
+// sensitive marks the value of a sensitive variable, and every value that is computed from it.
+type sensitive struct{}
+
+// markDeep marks a value as sensitive. In a list or map it marks the elements: the keys of a map are not secret.
+func markDeep(v cty.Value) cty.Value {
+	if v.Type().IsPrimitiveType() || v.LengthInt() == 0 {
+		return v.Mark(sensitive{})
+	}
+	if v.Type().IsListType() {
+		elements := v.AsValueSlice()
+		for i := range elements {
+			elements[i] = elements[i].Mark(sensitive{})
+		}
+		return cty.ListVal(elements)
+	}
+	elements := v.AsValueMap()
+	for k := range elements {
+		elements[k] = elements[k].Mark(sensitive{})
+	}
+	return cty.MapVal(elements)
+}
+
+// reason returns details for a message about a value, or "" if they could reveal a secret.
+func reason(err error, secret bool) string {
+	if secret {
+		return ""
+	}
+	return ", " + err.Error()
+}
+
+// source returns the text and the variables that are stored with each job. It leaves out sensitive variables.
+func (p *parser) source() *api.Source {
+	s := &api.Source{FileName: p.file, HCL: string(p.src)}
+	for name, text := range p.given {
+		if v := p.variables[name]; v != nil && !v.sensitive {
+			if s.Variables == nil {
+				s.Variables = map[string]string{}
+			}
+			s.Variables[name] = text
+		}
+	}
+	return s
+}
