@@ -61,7 +61,7 @@ type allocation struct {
 	Failures       int       // consecutive failed stops or removals
 
 	Acked uint64       // the latest Status.Seq that the servers have acknowledged
-	Hooks []allocation `json:",omitempty"` // sidecars, prestarts and poststops; see hooks.go
+	Hooks []allocation `json:",omitempty"` // sidecars, prestarts and poststops; see sidecars_hooks.go
 	transient
 }
 

@@ -14,7 +14,7 @@ type clusterState struct {
 	Epoch   uint32
 	Index   uint64 // the latest index that the node has seen
 	Servers []string
-	// DisconnectedSince is zero while the node is connected; see stop_disconnected.go.
+	// DisconnectedSince is zero while the node is connected; see stop_on_client_after.go.
 	DisconnectedSince time.Time `json:",omitzero"`
 }
 

@@ -59,7 +59,7 @@ type link struct {
 	// cancelPoll cancels the poll in flight after pollIndex has changed. It is nil if there is none.
 	cancelPoll        func()
 	conn              Conn      // nil if there is no session
-	disconnectedSince time.Time // see stop_disconnected.go; zero while connected
+	disconnectedSince time.Time // see stop_on_client_after.go; zero while connected
 	connChanged       signal.Broadcast
 	loggedErrors      map[string]string // latest logged error of each server
 }
