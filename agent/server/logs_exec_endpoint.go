@@ -3,54 +3,9 @@ package server
 import (
 	"context"
 	"io"
-	"net/http"
-	"time"
 
 	"cube/api"
 )
-
-// NodeTransport returns a transport for requests to a node, over its session with this server. ok is false if there is
-// no such session, or if the state does not know the node's current incarnation yet.
-func (s *Server) NodeTransport(nodeID string) (rt http.RoundTripper, ok bool) {
-	n := s.machine.Snapshot().Node(nodeID)
-	if n == nil {
-		return nil, false
-	}
-	return s.registry.Transport(nodeID, n.Incarnation)
-}
-
-// SessionServer returns the server that has a node's session. ok is false if there is none. Only the leader knows the
-// sessions of other servers.
-func (s *Server) SessionServer(nodeID string) (serverID string, ok bool) {
-	if _, here := s.NodeTransport(nodeID); here {
-		return s.cfg.ID, true
-	}
-	n, t := s.machine.Snapshot().Node(nodeID), s.leadership.Load()
-	if n == nil || t == nil {
-		return "", false
-	}
-	holder := t.directory.Holder(nodeID, n.Incarnation, time.Now())
-	return holder, holder != "" && holder != s.cfg.ID
-}
-
-// workerOf returns the client for a node, directly or through the server that has its session.
-func (s *Server) workerOf(nodeID string) (api.Worker, error) {
-	if rt, ok := s.NodeTransport(nodeID); ok {
-		return s.cfg.NewWorker(rt), nil
-	}
-	if holder, ok := s.SessionServer(nodeID); ok {
-		return s.cfg.NewWorker(relay{s.Transport(holder), nodeID}), nil
-	}
-	if _, err := s.leading(); err != nil {
-		return nil, err
-	}
-	name := nodeID
-	if n := s.machine.Snapshot().Node(nodeID); n != nil {
-		name = n.Name
-	}
-	return nil, api.Errorf(api.CodeUnavailable,
-		"node %s is not connected: its logs and live data are unavailable until it reconnects", name)
-}
 
 // allocationRow finds an allocation, for a request to its node.
 func (s *Server) allocationRow(id string) (row api.AllocationRow, err error) {

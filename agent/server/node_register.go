@@ -4,10 +4,8 @@ import (
 	"context"
 	"time"
 
-	"cube/agent/server/sessions"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/signal"
 )
 
 const (
@@ -104,48 +102,4 @@ func checkRegistration(r *api.Registration) error {
 			len(r.Inventory), maxInventory)
 	}
 	return nil
-}
-
-// checkIdentity rejects a node if another running agent uses the same ID. The most likely reason is a copied data
-// directory.
-func (s *Server) checkIdentity(ctx context.Context, l *leadership, known, claimed *api.Node) error {
-	if known == nil || known.Incarnation == claimed.Incarnation {
-		return nil
-	}
-	if err := s.awaitSessions(ctx, l); err != nil {
-		return err
-	}
-	if l.directory.Holder(known.ID, known.Incarnation, time.Now()) == "" {
-		return nil
-	}
-	worker, err := s.workerOf(known.ID)
-	if err != nil {
-		return nil // it disconnected in the meantime
-	}
-	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
-	defer cancel()
-	if err := worker.Ping(ctx); err != nil {
-		return nil
-	}
-	return api.Errorf(api.CodeConflict,
-		"node %s is already connected from %s. If its data directory was copied, start one of the two agents with "+
-			"-new-identity", known.ID, known.Address)
-}
-
-// awaitSessions waits until all servers have reported their sessions to this leader, or have had enough time to do so.
-func (s *Server) awaitSessions(ctx context.Context, l *leadership) error {
-	var servers []string
-	for _, peer := range s.node.Servers() {
-		servers = append(servers, string(peer.ID))
-	}
-	deadline := time.Now().Add(sessions.FirstReports)
-	for {
-		changed := l.directory.Changed.Wait()
-		if l.directory.Settled(servers, time.Now()) {
-			return nil
-		}
-		if !signal.Wait(ctx, changed, deadline) {
-			return ctx.Err()
-		}
-	}
 }

@@ -3,27 +3,12 @@ package raftnode
 import (
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"sync/atomic"
-	"time"
 
 	"github.com/hashicorp/raft"
 
 	"cube/api"
 	"cube/fsm"
-)
-
-// A snapshot is due when the log since the last one is as large as that snapshot, within these limits. The number of
-// entries would be a bad measure, because their sizes differ by a factor of 1000. A small state is written quickly, and
-// keeps the log short. That matters after a restart, because a server cannot vote while it replays its log.
-const (
-	minSnapshotBytes = 16 << 20
-	maxSnapshotBytes = 64 << 20
-	// pauseEvery is how long a snapshot is written between two pauses. Each pause is as long as the write before it.
-	// Snapshots are not urgent, and writing a million allocations would keep a core busy for seconds.
-	pauseEvery = 5 * time.Millisecond
-	// maxPause is the maximum pause, for example after a write that waited for a slow disk.
-	maxPause = 10 * pauseEvery
 )
 
 // adapter applies committed log entries to the state machine. If an entry cannot be decoded, the adapter stops: it does
@@ -52,16 +37,6 @@ func newAdapter(m *fsm.Machine, fail func(error), audit func(*fsm.Snapshot)) *ad
 	a.setLimit(0)
 	return a
 }
-
-// setLimit sets the limit for the next snapshot from the size of the last one.
-func (a *adapter) setLimit(bytes int64) {
-	limit := min(max(bytes, minSnapshotBytes), maxSnapshotBytes)
-	a.limit.Store(limit + a.stagger(limit))
-}
-
-// stagger returns a random addition to the limit. All servers apply the same entries, and should not write their
-// snapshots at the same time.
-func stagger(limit int64) int64 { return rand.Int64N(limit / 2) }
 
 // Apply implements raft.FSM. The response is an fsm.Result.
 func (a *adapter) Apply(l *raft.Log) any {
@@ -96,23 +71,6 @@ func (a *adapter) ApplyBatch(logs []*raft.Log) []any {
 		a.applied(logs[len(logs)-1])
 	}
 	return out
-}
-
-// count signals due when a snapshot is due, and again each time the log has grown by the limit.
-func (a *adapter) count(n int) {
-	limit := a.limit.Load()
-	due := a.bytes / limit
-	a.bytes += int64(n)
-	if a.bytes/limit > due {
-		a.signal()
-	}
-}
-
-func (a *adapter) signal() {
-	select {
-	case a.due <- struct{}{}:
-	default: // already signaled
-	}
 }
 
 // Snapshot implements raft.FSM. It is cheap, because the state is copied on write.

@@ -10,7 +10,6 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
 
-	"cube/api"
 	"cube/client/driver"
 )
 
@@ -207,45 +206,6 @@ func (d *Driver) removeContainer(ctx context.Context, id string, force bool) err
 		return d.await(within, id, container.WaitConditionRemoved)
 	}
 	return fmt.Errorf("failed to remove container %.12s: %w", id, errors.New(d.reason(err)))
-}
-
-func startFailed(permanent bool, err error) startResult {
-	return startResult{err: &driver.StartError{Failure: api.FailureStart, Permanent: permanent, Err: err}}
-}
-
-// startError determines the kind of failure from the engine's message.
-func startError(c *driver.Config, text string) error {
-	if strings.Contains(text, "address already in use") || strings.Contains(text, "port is already allocated") {
-		port := takenPort(c, text)
-		return &driver.StartError{Failure: api.FailurePortTaken, Port: port,
-			Err: fmt.Errorf("port %d of %s is in use by another program", port, c.Address)}
-	}
-	if trouble := deviceError(c, text); trouble != "" {
-		return startFailed(true, errors.New(trouble)).err // retrying cannot help until the machine is fixed
-	}
-	// These errors are permanent, because the command, user or address is wrong.
-	permanent := false
-	for _, s := range []string{"executable file not found", "no such file or directory", "permission denied",
-		"unable to find user", "cannot assign requested address"} {
-		permanent = permanent || strings.Contains(text, s)
-	}
-	return startFailed(permanent, fmt.Errorf("failed to start a container from %s: %s", c.Image, text)).err
-}
-
-// takenPort returns the host port named in the engine's message. If the message does not name one, it returns the first
-// port in c.
-func takenPort(c *driver.Config, text string) int {
-	for _, p := range c.Ports {
-		for _, end := range []string{" ", ":"} {
-			if strings.Contains(text, fmt.Sprintf(":%d%s", p.Host, end)) {
-				return p.Host
-			}
-		}
-	}
-	if len(c.Ports) == 0 {
-		return 0
-	}
-	return c.Ports[0].Host
 }
 
 // parseTime parses one of the engine's timestamps. The engine's value for "never" becomes the zero time.

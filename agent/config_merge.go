@@ -1,0 +1,129 @@
+package agent
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"sort"
+	"time"
+
+	"cube/api"
+	"cube/client/device"
+	"cube/client/volume"
+)
+
+// LoadConfig merges the configuration at path into c. The path is a file, or a directory whose *.hcl files are loaded
+// in alphabetical order. Errors, such as unknown keys, include the position in the file.
+func (c *Config) LoadConfig(path string) error {
+	info, err := os.Stat(path)
+	if err != nil {
+		return fmt.Errorf("failed to read the configuration: %w", err)
+	}
+	if !info.IsDir() {
+		return c.loadFile(path)
+	}
+	files, err := filepath.Glob(filepath.Join(path, "*.hcl"))
+	if err != nil {
+		return fmt.Errorf("failed to list the configuration files in %s: %w", path, err)
+	}
+	sort.Strings(files)
+	if len(files) == 0 {
+		return fmt.Errorf("%s does not contain any *.hcl files", path)
+	}
+	for _, f := range files {
+		if err := c.loadFile(f); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *Config) merge(path string, f *configFile) error {
+	set(&c.Name, f.Name)
+	set(&c.Datacenter, f.Datacenter)
+	set(&c.DataDir, f.DataDir)
+	set(&c.Bind, f.Bind)
+	set(&c.Advertise, f.Advertise)
+	set(&c.HTTP, f.HTTP)
+	set(&c.InsecureBind, f.InsecureBind)
+	set(&c.LogLevel, f.LogLevel)
+	set(&c.LogJSON, f.LogJSON)
+	set(&c.Debug, f.Debug)
+	c.Join = append(c.Join, f.Join...)
+	if s := f.Server; s != nil {
+		c.Server.Enabled = s.Enabled == nil || *s.Enabled
+		set(&c.Server.BootstrapExpect, s.BootstrapExpect)
+		set(&c.Server.Scheduler, s.Scheduler)
+		for _, t := range s.Preempt {
+			c.Server.Preempt = append(c.Server.Preempt, api.JobType(t))
+		}
+		set(&c.Server.RaftMultiplier, s.RaftMultiplier)
+		if err := setDuration(&c.Server.Graces.Node, s.NodeGrace, path, "server.node_grace"); err != nil {
+			return err
+		}
+		if err := setDuration(&c.Server.Graces.Disconnect, s.DisconnectAfter, path,
+			"server.disconnect_after"); err != nil {
+			return err
+		}
+		if r := s.Rebalance; r != nil {
+			b := api.DefaultRebalanceBudget()
+			b.Per = api.DefaultRebalancePer
+			if c.Server.Rebalance != nil {
+				b = *c.Server.Rebalance
+			}
+			set(&b.MaxMoves, r.MaxMoves)
+			set(&b.MinGain, r.MinGain)
+			if err := setDuration(&b.Per, r.Per, path, "server.rebalance.per"); err != nil {
+				return err
+			}
+			c.Server.Rebalance = &b
+		}
+	}
+	if s := f.Client; s != nil {
+		for _, d := range s.Devices {
+			c.Client.Devices = append(c.Client.Devices, device.Block(d))
+		}
+		if _, err := device.Static(c.Client.Devices); err != nil { // also finds duplicate IDs across files
+			return fmt.Errorf("%s: client: %w", path, err)
+		}
+		for _, v := range s.Volumes {
+			c.Client.Volumes = append(c.Client.Volumes, volume.Block(v))
+		}
+		if _, err := volume.Static(c.Client.Volumes); err != nil {
+			return fmt.Errorf("%s: client: %w", path, err)
+		}
+		c.Client.Enabled = s.Enabled == nil || *s.Enabled
+		set(&c.Client.RawExec, s.RawExec)
+		for k, v := range s.Meta {
+			if c.Client.Meta == nil {
+				c.Client.Meta = map[string]string{}
+			}
+			c.Client.Meta[k] = v
+		}
+		if r := s.Reserved; r != nil {
+			if r.CPU < 0 || r.Memory < 0 || r.Disk < 0 {
+				return fmt.Errorf("%s: client.reserved: amounts must not be negative", path)
+			}
+			c.Client.Reserved = api.Resources{CPU: int64(r.CPU * 1000), Memory: r.Memory, Disk: r.Disk}
+		}
+	}
+	return nil
+}
+
+func set[T any](to *T, from *T) {
+	if from != nil {
+		*to = *from
+	}
+}
+
+func setDuration(to *time.Duration, from *string, path, key string) error {
+	if from == nil {
+		return nil
+	}
+	d, err := time.ParseDuration(*from)
+	if err != nil || d <= 0 {
+		return fmt.Errorf("%s: %s must be a positive duration such as 30s, got %q", path, key, *from)
+	}
+	*to = d
+	return nil
+}

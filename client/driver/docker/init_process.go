@@ -1,0 +1,59 @@
+package docker
+
+import (
+	"context"
+	"path"
+	"slices"
+
+	"github.com/containerd/errdefs"
+	dockerspec "github.com/moby/docker-image-spec/specs-go/v1"
+
+	"cube/client/driver"
+)
+
+// needsInit reports whether a container needs Docker's init process as process 1. Init reaps processes whose parent has
+// exited. Without it, such processes fill the process table as zombies, for example if an exec check leaves child
+// processes behind. Containers that start an init program of their own don't get Docker's, because most of these
+// programs only work as process 1.
+func (d *Driver) needsInit(ctx context.Context, c *driver.Config, o *options) (bool, error) {
+	if o.init != nil {
+		return *o.init, nil
+	}
+	if d.noInit.Load() {
+		return false, nil
+	}
+	ctx, cancel := d.withTimeout(context.WithoutCancel(ctx))
+	defer cancel()
+	i, err := d.engine.ImageInspect(ctx, c.Image)
+	if errdefs.IsInvalidArgument(err) {
+		return false, nil // creating the container will fail with a better message
+	}
+	if err != nil {
+		return false, err
+	}
+	return !isInit(firstProgram(i.Config, c, o)), nil
+}
+
+// firstProgram returns the program that a container starts, or "" if it has none.
+func firstProgram(image *dockerspec.DockerOCIImageConfig, c *driver.Config, o *options) string {
+	var entrypoint, command []string
+	if image != nil {
+		entrypoint, command = image.Entrypoint, image.Cmd
+	}
+	if len(o.entrypoint) > 0 {
+		entrypoint, command = o.entrypoint, nil
+	}
+	if c.Command != "" {
+		command = []string{c.Command}
+	}
+	if line := slices.Concat(entrypoint, command); len(line) > 0 {
+		return line[0]
+	}
+	return ""
+}
+
+// isInit reports whether a program is an init process.
+func isInit(program string) bool {
+	return slices.Contains([]string{"init", "s6-svscan", "tini", "tini-static", "dumb-init", "catatonit", "docker-init",
+		"systemd", "runit", "runsvdir", "my_init"}, path.Base(program))
+}

@@ -1,0 +1,54 @@
+package docker
+
+import (
+	"context"
+	"syscall"
+	"time"
+
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/events"
+	"github.com/docker/docker/api/types/filters"
+
+	"cube/client/driver"
+)
+
+// The engine's out-of-memory event can arrive this long before or after the container ends. If an event is older, the
+// main process has survived it.
+const (
+	oomEarly = time.Second
+	oomLate  = 200 * time.Millisecond
+)
+
+// checkOOM sets OOMKilled if the engine sent an out-of-memory event for the container. The engine learns about the kill
+// and about the exit separately, and only sets OOMKilled itself if it learns about the kill first.
+func (d *Driver) checkOOM(ctx context.Context, id string, s *container.State) {
+	if !hasEnded(s) || s.OOMKilled || s.ExitCode != 128+int(syscall.SIGKILL) {
+		return
+	}
+	ctx, cancel := d.withTimeout(ctx)
+	defer cancel()
+	messages, errs := d.engine.Events(ctx, events.ListOptions{
+		Since:   parseTime(s.FinishedAt).Add(-oomEarly).Format(time.RFC3339Nano),
+		Until:   time.Now().Add(oomLate).Format(time.RFC3339Nano),
+		Filters: filters.NewArgs(filters.Arg("container", id), filters.Arg("event", string(events.ActionOOM))),
+	})
+	select {
+	case <-messages:
+		s.OOMKilled = true
+	case <-errs: // there was no such event, or the engine did not answer
+	}
+}
+
+// exitOf returns how the container ended. Docker reports a process that was killed by a signal with the exit code 128
+// plus the signal number. This cannot be distinguished from a program that exits with such a code. If a container runs
+// out of memory while it starts, the engine only reports that it was killed.
+func exitOf(s *container.State) driver.Exit {
+	x := driver.Exit{Code: s.ExitCode, OOM: s.OOMKilled, Message: s.Error, FinishedAt: parseTime(s.FinishedAt)}
+	if n := s.ExitCode - 128; n > 0 && n < 65 {
+		x.Signal = n
+	}
+	if x.OOM && x.Signal == 0 && x.Code == 0 {
+		x.Signal = int(syscall.SIGKILL)
+	}
+	return x
+}

@@ -1,0 +1,33 @@
+package client
+
+import (
+	"errors"
+	"time"
+
+	"cube/api"
+	"cube/client/driver"
+)
+
+func (a *allocation) startFailed(err error, p *policy, now time.Time) {
+	a.Exit = nil
+	if a.Stage == stageStopping {
+		a.finishStop()
+		return
+	}
+	var start *driver.StartError
+	failure, permanent := api.FailureStart, false
+	if errors.As(err, &start) {
+		permanent = start.Permanent
+		if start.Failure != api.FailureNone {
+			failure = start.Failure
+		}
+	}
+	a.setStatus(func(s *api.AllocationStatus) { s.Failure, s.FinishedAt = failure, now.UnixMilli() })
+	if failure == api.FailurePortTaken {
+		// A restart would not help. The scheduler has to choose another port or node.
+		a.setStatus(func(s *api.AllocationStatus) { s.Port = uint16(start.Port) })
+		a.finish(api.PhaseFailed, api.NewReason(api.ReasonStartFailed, err))
+		return
+	}
+	a.restartOrFail(p, restartRequest{reason: api.NewReason(api.ReasonStartFailed, err), slowly: permanent}, now)
+}
