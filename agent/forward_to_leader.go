@@ -49,7 +49,7 @@ func (f *forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	hops, _ := strconv.Atoi(r.Header.Get(headerHops)) // 0 if the header is missing or invalid
 	patience := server.LeaderWait
-	if rest.AnsweredByAny(r) {
+	if rest.AllowedWithoutLeader(r) {
 		patience = electionWait
 	}
 	var body *replayBody
@@ -79,7 +79,7 @@ func (f *forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	})
 	switch {
 	case answered:
-	case rest.AnsweredByAny(r):
+	case rest.AllowedWithoutLeader(r):
 		f.next.ServeHTTP(w, r)
 	case unreachable != nil:
 		rest.WriteError(w, api.Errorf(api.CodeUnavailable, "this server cannot reach the leader: %w", unreachable))

@@ -88,7 +88,7 @@ func serverHandlers(s serverSide, metrics http.Handler,
 	inside.Handle("/v1/dispatch/ephemeral-disk/*", rest.NewMigrationHandler(s, sender))
 	inside.Mount("/", routes)
 	inside.MethodNotAllowed(routes.ServeHTTP) // let the routes also reject methods that chi does not know
-	return routes, session.Handler{HTTP: inside, Call: rest.MachineCalls(s, s, sender)}
+	return routes, session.Handler{HTTP: inside, Call: rest.NewRPCHandler(s, s, sender)}
 }
 
 // withMetrics serves this agent's own metrics, even if another server is the leader. It passes all other requests to

@@ -96,9 +96,9 @@ func (f *agentFlags) config() (agent.Config, error) {
 func newAgentCommand(m *Meta) cli.Command {
 	var f agentFlags
 	return &command{
-		meta: m, name: "agent", offline: true, reads: true,
+		meta: m, name: "agent", offline: true, readsInput: true,
 		synopsis: "Run a server, a client or both on this machine",
-		prose: `
+		description: `
 Runs an agent until it is interrupted. A server without -join starts a new cluster. Other servers and clients join
 through any agent that is already a member.
 

@@ -14,7 +14,7 @@ func newAllocLogs(m *Meta) *command {
 	return &command{
 		meta: m, name: "alloc logs", args: "<allocation>", min: 1, max: 1, predict: predictAllocations,
 		synopsis: "Show the logs of one instance",
-		prose: `
+		description: `
 Shows the logs of one instance, including the last 256 KiB from before each restart. To see all instances of a task,
 use 'cube task logs'.`,
 		example: `
@@ -33,13 +33,13 @@ $ cube alloc logs -part proxy 3afe8858`,
 			}
 			to := io.WriteCloser(nopCloser{s.Stdout})
 			if s.isTerminal() {
-				to = &lineSplitter{each: func(line []byte) error {
+				to = &lineSplitter{onLine: func(line []byte) error {
 					_, err := io.WriteString(s.Stdout, printableColours(string(line))+"\n")
 					return err
 				}}
 			}
-			out := &output{session: s, cluster: cluster, id: args[0], name: args[0], request: request, to: to,
-				resume: withGap}
+			out := &logFollower{session: s, cluster: cluster, id: args[0], name: args[0], request: request, to: to,
+				resume: resumeFromEnd}
 			if request.Follow {
 				// Check first that the agent answers and knows the allocation. follow retries after errors, so it would
 				// wait forever for an allocation that doesn't exist.
@@ -47,9 +47,9 @@ $ cube alloc logs -part proxy 3afe8858`,
 					err = out.follow(ctx)
 				}
 			} else {
-				var broke error
-				broke, err = out.copy(ctx)
-				err = errors.Join(broke, err)
+				var streamErr error
+				streamErr, err = out.copy(ctx)
+				err = errors.Join(streamErr, err)
 			}
 			// Ctrl-C is the normal way to stop following.
 			if err := errors.Join(err, to.Close()); err != nil && ctx.Err() == nil {

@@ -14,7 +14,7 @@ func newAllocStatus(m *Meta) *command {
 	return &command{
 		meta: m, name: "alloc status", args: "[allocation]", max: 1, predict: predictAllocations,
 		synopsis: "List instances, or show one of them",
-		prose: `
+		description: `
 Lists the instances of all jobs. With an allocation ID or a prefix of one, shows that instance: its state, resources,
 addresses, devices, checks, sidecars and hooks, and earlier instances with the same name. If the instance is failing,
 also shows its last log lines.
@@ -36,15 +36,16 @@ $ cube alloc status 3afe8858`,
 			if len(args) == 0 {
 				return listAllocations(ctx, s, cluster, &read)
 			}
-			measured := askUsage(ctx, cluster, api.UsageQuery{Allocations: args, Stale: read.stale})
-			a, err := ask(ctx, s, &read, func(ctx context.Context, q api.Query) (*api.Allocation, api.ReadMeta, error) {
-				return cluster.Allocation(ctx, args[0], q)
-			})
+			awaitUsage := readUsageAsync(ctx, cluster, api.UsageQuery{Allocations: args, Stale: read.stale})
+			a, err := query(ctx, s, &read,
+				func(ctx context.Context, q api.Query) (*api.Allocation, api.ReadMeta, error) {
+					return cluster.Allocation(ctx, args[0], q)
+				})
 			if err != nil {
 				return failed(err, "reading allocation %q", args[0])
 			}
-			report := &allocationReport{Allocation: a, Others: othersOf(ctx, cluster, &read, a)}
-			used := measured()
+			report := &allocationReport{Allocation: a, Others: otherAllocations(ctx, cluster, &read, a)}
+			used := awaitUsage()
 			if used.UsageReport != nil && len(used.Instances) == 1 {
 				report.Usage = &used.Instances[0]
 			}
@@ -59,7 +60,7 @@ $ cube alloc status 3afe8858`,
 }
 
 func listAllocations(ctx context.Context, s *session, cluster api.Cluster, read *readFlags) error {
-	allocs, err := ask(ctx, s, read, cluster.ListAllocations)
+	allocs, err := query(ctx, s, read, cluster.ListAllocations)
 	if err != nil {
 		return failed(err, "listing the allocations")
 	}
@@ -84,8 +85,8 @@ type allocationReport struct {
 	Others []*api.Allocation  `json:",omitempty"` // other allocations of the same slot, newest first
 }
 
-// othersOf returns the other allocations of a's slot. If they cannot be read, the status is shown without them.
-func othersOf(ctx context.Context, cluster api.Cluster, read *readFlags, a *api.Allocation) []*api.Allocation {
+// otherAllocations returns the other allocations of a's slot. If they cannot be read, the status is shown without them.
+func otherAllocations(ctx context.Context, cluster api.Cluster, read *readFlags, a *api.Allocation) []*api.Allocation {
 	all, _, err := cluster.JobAllocations(ctx, a.Job, api.Query{Stale: read.stale})
 	if err != nil {
 		return nil
@@ -124,15 +125,15 @@ func printAllocation(s *session, f format, report *allocationReport, used usage)
 	if a.Phase == api.PhaseRunning {
 		b.add("Used", "CPU %s, memory %s", used.cpu(a), used.memory(a))
 	}
-	b.addIf("Replaces", idIf(f, a.Replaces))
-	b.addIf("Replaced By", idIf(f, a.ReplacedBy))
+	b.addIf("Replaces", optionalID(f, a.Replaces))
+	b.addIf("Replaced By", optionalID(f, a.ReplacedBy))
 	b.add("Created", "%s", f.ago(a.CreatedAt))
 	b.add("Started", "%s", f.ago(a.StartedAt))
 	if !a.StartedAt.IsZero() {
 		b.add("Finished", "%s", f.ago(a.FinishedAt))
 	}
 	s.print(b.render(s.style))
-	printHeld(s, f, a)
+	printAllocResources(s, f, a)
 	if report.Usage != nil {
 		printChecks(s, report.Usage.Checks)
 		printParts(s, f, report.Usage.Parts)
@@ -146,7 +147,7 @@ func printAllocation(s *session, f format, report *allocationReport, used usage)
 	}
 }
 
-func printHeld(s *session, f format, a *api.Allocation) {
+func printAllocResources(s *session, f format, a *api.Allocation) {
 	if len(a.Ports) > 0 {
 		s.section("Addresses")
 		t := newTable("Label", "Address", "To")
@@ -158,7 +159,7 @@ func printHeld(s *session, f format, a *api.Allocation) {
 	if len(a.Devices) > 0 {
 		s.section("Devices")
 		t := newTable("Type", "ID", "Share")
-		t.whole = []string{"ID"}
+		t.noTruncate = []string{"ID"}
 		for _, d := range a.Devices {
 			t.add(d.Type, d.ID, api.FormatShare(d.Share))
 		}
@@ -186,7 +187,7 @@ func printOthers(s *session, f format, a *api.Allocation, others []*api.Allocati
 	s.printTable(f, t)
 }
 
-func idIf(f format, id string) string {
+func optionalID(f format, id string) string {
 	if id == "" {
 		return ""
 	}

@@ -13,7 +13,7 @@ func newAllocStop(m *Meta) *command {
 	return &command{
 		meta: m, name: "alloc stop", args: "<allocation>", min: 1, max: 1, predict: predictAllocations,
 		synopsis: "Stop an instance and start a new one",
-		prose: `
+		description: `
 Stops one instance. The scheduler then starts a replacement, possibly on another node. To stop a whole job, use 'cube
 task stop'.
 

@@ -15,7 +15,7 @@ func newClusterStatus(m *Meta) *command {
 	return &command{
 		meta: m, name: "cluster status",
 		synopsis: "Show the health of the cluster",
-		prose: `
+		description: `
 Shows the servers, nodes, jobs, reserved resources and blocked jobs. Also shows how many servers the cluster can lose,
 and whether it can lose any one node and still run everything.
 
@@ -24,9 +24,9 @@ capacity. In a large cluster that is nearly full, it only checks the fullest nod
 see what would happen without a particular node, use 'cube sim node-down'.`,
 		example: "$ cube cluster status",
 		flags:   read.declare,
-		run: reading(&read, "reading the cluster's status",
+		run: readAndShow(&read, "reading the cluster's status",
 			func(ctx context.Context, s *session, c api.Cluster, _ []string) (*api.ClusterStatus, error) {
-				return ask(ctx, s, &read, c.ClusterStatus)
+				return query(ctx, s, &read, c.ClusterStatus)
 			}, printCluster),
 	}
 }
@@ -38,11 +38,11 @@ func printCluster(s *session, f format, c *api.ClusterStatus) {
 	b.add("Servers", "%s", serversLine(c))
 	b.add("Nodes", "%s", nodesLine(&c.Nodes))
 	b.add("Jobs", "%s",
-		counts([]counted{{c.Jobs.Running, "running"}, {c.Jobs.Pending, "pending"}, {c.Jobs.Degraded, "degraded"},
+		counts([]labeledCount{{c.Jobs.Running, "running"}, {c.Jobs.Pending, "pending"}, {c.Jobs.Degraded, "degraded"},
 			{c.Jobs.Failed, "failed"}, {c.Jobs.Complete, "complete"}, {c.Jobs.Waiting, "waiting"},
 			{c.Jobs.Stopped, "stopped"}}))
 	b.add("Instances", "%s",
-		counts([]counted{{c.Phases.Running, "running"}, {c.Phases.Preparing + c.Phases.Pending, "starting"},
+		counts([]labeledCount{{c.Phases.Running, "running"}, {c.Phases.Preparing + c.Phases.Pending, "starting"},
 			{c.Phases.Queued, "not placed"}, {c.Phases.Failed, "failed"}}))
 	s.print(b.render(s.style))
 	if c.NodeLossCheck != nil {
@@ -79,24 +79,24 @@ func printServers(s *session, f format, c *api.ClusterStatus) {
 	s.section("Servers")
 	t := newTable("Name", "Address", "Voter", "Leader", "Status", "Behind", "Version")
 	t.colourColumn(4, s.style.state)
-	t.whole, t.spare = []string{"Address"}, []string{"Version"}
+	t.noTruncate, t.optional = []string{"Address"}, []string{"Version"}
 	t.blank = "-"
 	for i := range c.Servers {
-		of := &c.Servers[i]
-		status, behind := "healthy", strconv.FormatUint(of.Behind, 10)
-		if !of.Healthy {
+		server := &c.Servers[i]
+		status, behind := "healthy", strconv.FormatUint(server.Behind, 10)
+		if !server.Healthy {
 			status = "unhealthy"
 		}
-		if of.Index == 0 {
+		if server.Index == 0 {
 			behind = ""
 		}
-		t.add(of.Name, of.Address, strconv.FormatBool(of.Voter), strconv.FormatBool(of.Leader), status, behind,
-			of.Version)
+		t.add(server.Name, server.Address, strconv.FormatBool(server.Voter), strconv.FormatBool(server.Leader), status,
+			behind, server.Version)
 	}
 	s.printTable(f, t)
 	for i := range c.Servers {
-		if of := &c.Servers[i]; of.Trouble != "" {
-			s.print(printable(of.Name+": "+of.Trouble) + "\n")
+		if server := &c.Servers[i]; server.Trouble != "" {
+			s.print(printable(server.Name+": "+server.Trouble) + "\n")
 		}
 	}
 }
@@ -138,7 +138,7 @@ func serversLine(c *api.ClusterStatus) string {
 }
 
 func nodesLine(n *api.NodeCounts) string {
-	line := counts([]counted{{n.Ready, "ready"}, {n.Ineligible, "ineligible"}, {n.Initializing, "initializing"},
+	line := counts([]labeledCount{{n.Ready, "ready"}, {n.Ineligible, "ineligible"}, {n.Initializing, "initializing"},
 		{n.Down, "down"}})
 	if n.Disconnected > 0 {
 		line += fmt.Sprintf(" (%d disconnected)", n.Disconnected)
@@ -146,17 +146,17 @@ func nodesLine(n *api.NodeCounts) string {
 	return line
 }
 
-type counted struct {
-	n    int
-	what string
+type labeledCount struct {
+	n     int
+	label string
 }
 
 // counts lists the counts that are not zero: "3 running, 1 pending".
-func counts(of []counted) string {
+func counts(all []labeledCount) string {
 	var parts []string
-	for _, c := range of {
+	for _, c := range all {
 		if c.n > 0 {
-			parts = append(parts, fmt.Sprintf("%d %s", c.n, c.what))
+			parts = append(parts, fmt.Sprintf("%d %s", c.n, c.label))
 		}
 	}
 	if len(parts) == 0 {

@@ -13,17 +13,17 @@ import (
 
 // command is one command, such as `cube task run`. It implements cli.Command and cli.CommandAutocomplete.
 type command struct {
-	meta     *Meta
-	name     string // "task run"
-	args     string // the arguments in the usage line: "<file>"
-	min, max int    // number of arguments; max is -1 if there is no limit
-	synopsis string
-	prose    string // description in the help, wrapped when it is printed
-	example  string // example in the help, printed as is
-	offline  bool   // needs no agent, so it has no -address flag
-	// reads is set for commands that read files or standard input. Reading cannot be canceled through a context, so
-	// Ctrl-C kills the process until the command calls Meta.Interrupt itself.
-	reads bool
+	meta        *Meta
+	name        string // "task run"
+	args        string // the arguments in the usage line: "<file>"
+	min, max    int    // number of arguments; max is -1 if there is no limit
+	synopsis    string
+	description string // description in the help, wrapped when it is printed
+	example     string // example in the help, printed as is
+	offline     bool   // needs no agent, so it has no -address flag
+	// readsInput is set for commands that read files or standard input. Reading cannot be canceled through a context,
+	// so Ctrl-C kills the process until the command calls Meta.Interrupt itself.
+	readsInput bool
 	// errorCode is the exit code after an error, if it is not 1.
 	errorCode int
 	flags     func(*flag.FlagSet)
@@ -36,15 +36,15 @@ func (c *command) Synopsis() string { return c.synopsis }
 
 // Run implements cli.Command: it parses the arguments, runs the command, prints its error and returns the exit code.
 func (c *command) Run(args []string) int {
-	s := &session{Meta: c.meta, failed: cmp.Or(c.errorCode, exitError)}
+	s := &session{Meta: c.meta, errorCode: cmp.Or(c.errorCode, exitError)}
 	positional, err := c.parse(&s.general, args)
 	if err != nil {
 		fmt.Fprintf(c.meta.Stderr, "Error: %s\nFor help, run 'cube %s -h'\n", printable(err.Error()), c.name)
-		return s.failed
+		return s.errorCode
 	}
 	s.style = s.Meta.styleFor(s.general.noColor)
 	ctx := c.meta.Context
-	if !c.reads {
+	if !c.readsInput {
 		var stop context.CancelFunc
 		ctx, stop = c.meta.Interrupt(ctx)
 		defer stop()

@@ -8,24 +8,24 @@ import (
 	"github.com/hashicorp/cli"
 )
 
-// noun is a command that only groups others, such as `cube task`. It prints its help.
-type noun struct {
-	meta     *Meta
-	name     string
-	synopsis string
-	prose    string
-	example  string
-	verbs    []string // its subcommands
+// commandGroup is a command that only groups others, such as `cube task`. It prints its help.
+type commandGroup struct {
+	meta        *Meta
+	name        string
+	synopsis    string
+	description string
+	example     string
+	subcommands []string // its subcommands
 }
 
 // Synopsis implements cli.Command.
-func (n *noun) Synopsis() string { return n.synopsis }
+func (n *commandGroup) Synopsis() string { return n.synopsis }
 
 // Help implements cli.Command. The list of subcommands is added by package cli.
-func (n *noun) Help() string {
+func (n *commandGroup) Help() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "Usage: cube %s <subcommand> [options] [args]\n\n", n.name)
-	writeParagraphs(&b, n.prose)
+	writeParagraphs(&b, n.description)
 	b.WriteString("\n  Example:\n\n")
 	for line := range strings.Lines(strings.Trim(n.example, "\n") + "\n") {
 		b.WriteString("      " + line)
@@ -36,16 +36,16 @@ func (n *noun) Help() string {
 
 // Run implements cli.Command. It is only called with an unknown subcommand, because `cube task` alone means `cube task
 // -help`.
-func (n *noun) Run(args []string) int {
+func (n *commandGroup) Run(args []string) int {
 	if len(args) == 0 {
 		return cli.RunResultHelp
 	}
-	unknownCommand(n.meta, n.name+" ", args, n.verbs)
+	unknownCommand(n.meta, n.name+" ", args, n.subcommands)
 	return exitError
 }
 
-// nounAlone reports whether args are only the name of a noun.
-func (m *Meta) nounAlone(commands map[string]cli.CommandFactory, args []string) ([]string, bool) {
+// isGroupName reports whether args are only the name of a noun.
+func (m *Meta) isGroupName(commands map[string]cli.CommandFactory, args []string) ([]string, bool) {
 	factory, ok := commands[strings.Join(args, " ")]
 	if !ok {
 		return nil, false
@@ -54,6 +54,6 @@ func (m *Meta) nounAlone(commands map[string]cli.CommandFactory, args []string) 
 	if err != nil {
 		return nil, false
 	}
-	_, isNoun := c.(*noun)
-	return slices.Clone(args), isNoun
+	_, isGroup := c.(*commandGroup)
+	return slices.Clone(args), isGroup
 }

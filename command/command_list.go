@@ -22,28 +22,28 @@ func (m *Meta) commands() map[string]cli.CommandFactory {
 	if m.Supervise != nil {
 		all[hiddenSupervise] = func() (cli.Command, error) { return m.Supervise(m), nil }
 	}
-	for _, c := range m.leaves() {
+	for _, c := range m.leafCommands() {
 		all[c.name] = func() (cli.Command, error) { return c, nil }
 		if verb, ok := strings.CutPrefix(c.name, "task "); ok && slices.Contains(commonCommands(), verb) {
 			short := *c
 			short.name = verb
-			short.prose += "\n\nShort for: cube " + c.name
+			short.description += "\n\nShort for: cube " + c.name
 			all[verb] = func() (cli.Command, error) { return &short, nil }
 		}
 	}
-	for _, n := range nouns(m) {
+	for _, n := range commandGroups(m) {
 		for name := range all {
 			if verb, ok := strings.CutPrefix(name, n.name+" "); ok && !strings.Contains(verb, " ") {
-				n.verbs = append(n.verbs, verb)
+				n.subcommands = append(n.subcommands, verb)
 			}
 		}
-		slices.Sort(n.verbs)
+		slices.Sort(n.subcommands)
 		all[n.name] = func() (cli.Command, error) { return n, nil }
 	}
 	return all
 }
 
-func (m *Meta) leaves() []*command {
+func (m *Meta) leafCommands() []*command {
 	return append(newDeploymentChanges(m),
 		newTaskRun(m), newTaskPlan(m), newTaskExplain(m), newTaskValidate(m), newTaskHistory(m), newTaskTimeline(m),
 		newTaskInspect(m), newTaskTag(m), newTaskRevert(m),
@@ -73,27 +73,27 @@ func topCommands(commands map[string]cli.CommandFactory) []string {
 	return words
 }
 
-// nouns returns the commands that only group others, the deepest first.
-func nouns(m *Meta) []*noun {
-	return []*noun{
+// commandGroups returns the commands that only group others, the deepest first.
+func commandGroups(m *Meta) []*commandGroup {
+	return []*commandGroup{
 		{meta: m, name: "operator raft", synopsis: "List and remove Raft peers",
-			prose:   "Raft peers are the servers that store the cluster's state and vote on changes.",
-			example: "$ cube operator raft list-peers"},
+			description: "Raft peers are the servers that store the cluster's state and vote on changes.",
+			example:     "$ cube operator raft list-peers"},
 		{meta: m, name: "operator snapshot", synopsis: "Save and restore the cluster's state",
-			prose: `
+			description: `
 A snapshot contains the state of the servers: jobs, allocations, nodes and evaluations. It does not contain logs or
 volumes.`,
 			example: "$ cube operator snapshot save cube.snap"},
 		{meta: m, name: "operator", synopsis: "Manage Raft peers and snapshots",
-			prose:   "Commands for cluster operators.",
-			example: "$ cube operator raft list-peers"},
+			description: "Commands for cluster operators.",
+			example:     "$ cube operator raft list-peers"},
 		{meta: m, name: "deployment", synopsis: "Inspect, promote, pause and fail deployments",
-			prose: `
+			description: `
 A deployment rolls out one version of a service job. It ends when all instances run that version and are healthy, when
 it fails, or when a newer version is submitted.`,
 			example: "$ cube deployment status web"},
 		{meta: m, name: "task", synopsis: "Run and manage tasks",
-			prose: `
+			description: `
 A task runs an image or a command, in one or more instances. A task file defines one or more tasks. They belong to a
 job, which is named after the task if the file does not name it. Where a command takes a <name>, give the name of the
 job, or job/task for one of its tasks.`,
@@ -104,28 +104,28 @@ $ cube task status web
 $ cube task logs web -f
 $ cube task stop web`},
 		{meta: m, name: "alloc", synopsis: "Inspect or stop a single instance",
-			prose: `
+			description: `
 An allocation is one instance of a task on a node, such as web[0]. You can shorten its ID to any unique prefix.`,
 			example: "$ cube alloc status 3afe8858"},
 		{meta: m, name: "node", synopsis: "Inspect and drain nodes",
-			prose: `
+			description: `
 A node is a machine that runs a Cube client. You can refer to it by name, ID, or any unique prefix of the ID.`,
 			example: "$ cube node status"},
 		{meta: m, name: "volume", synopsis: "Manage volumes on nodes",
-			prose: `
+			description: `
 A volume is a directory on one node that tasks can mount. Its data survives when instances stop. Volumes are defined
 in the configuration of the node's agent or created with these commands.`,
 			example: `
 $ cube volume create -node n1 db-data
 $ cube volume list`},
 		{meta: m, name: "cluster", synopsis: "Show the health of the cluster",
-			prose:   "Shows the state of all servers, nodes and jobs.",
-			example: "$ cube cluster status"},
+			description: "Shows the state of all servers, nodes and jobs.",
+			example:     "$ cube cluster status"},
 		{meta: m, name: "server", synopsis: "List cluster members or remove a server",
-			prose:   "Servers store the cluster's state and schedule instances.",
-			example: "$ cube server members"},
+			description: "Servers store the cluster's state and schedule instances.",
+			example:     "$ cube server members"},
 		{meta: m, name: "eval", synopsis: "Inspect the scheduler's evaluations",
-			prose: `
+			description: `
 The scheduler evaluates a job whenever something that affects it changes. An evaluation records the cause and the
 result.`,
 			example: "$ cube eval status"},

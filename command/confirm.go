@@ -16,11 +16,11 @@ func (s *session) confirm(yes bool, question string) error {
 		return errors.New("this cannot be undone. To confirm it without a terminal, use -yes")
 	}
 	fmt.Fprintf(s.Stdout, "%s [y/N] ", question)
-	answer, err := bufio.NewReader(s.Stdin).ReadString('\n')
-	if err != nil && answer == "" {
+	reply, err := bufio.NewReader(s.Stdin).ReadString('\n')
+	if err != nil && reply == "" {
 		return fmt.Errorf("failed to read the answer: %w", err)
 	}
-	switch strings.ToLower(strings.TrimSpace(answer)) {
+	switch strings.ToLower(strings.TrimSpace(reply)) {
 	case "y", "yes":
 		return nil
 	}

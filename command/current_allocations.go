@@ -10,8 +10,9 @@ type slotKey struct {
 
 func slotOf(a *api.Allocation) slotKey { return slotKey{a.Task, a.Slot} }
 
-// holders returns the newest allocation of each slot. allocs must be sorted by task, then slot, then newest first.
-func holders(allocs []*api.Allocation) []*api.Allocation {
+// newestPerSlot returns the newest allocation of each slot. allocs must be sorted by task, then slot, then newest
+// first.
+func newestPerSlot(allocs []*api.Allocation) []*api.Allocation {
 	seen := map[slotKey]bool{}
 	var out []*api.Allocation
 	for _, a := range allocs {

@@ -67,8 +67,8 @@ func terminalSize(w io.Writer) (columns, rows int, ok bool) {
 	return columns, rows, true
 }
 
-// who returns the user who is running the command, such as "alice@laptop". Cube records it with every change.
-func (m *Meta) who() string {
+// userAtHost returns the user who is running the command, such as "alice@laptop". Cube records it with every change.
+func (m *Meta) userAtHost() string {
 	name := m.Getenv("USER")
 	if name == "" { // for example in a cron job
 		if u, err := user.Current(); err == nil {

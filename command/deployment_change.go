@@ -28,13 +28,13 @@ func newDeploymentChanges(m *Meta) []*command {
 	}
 }
 
-func newDeploymentChange(m *Meta, action, synopsis, prose string) *command {
+func newDeploymentChange(m *Meta, action, synopsis, description string) *command {
 	var reason string
 	var read readFlags
 	return &command{
 		meta: m, name: "deployment " + action, args: "<deployment>", min: 1, max: 1, predict: predictJobs,
 		synopsis: synopsis,
-		prose: prose +
+		description: description +
 			"\n\n<deployment> is the ID of a deployment or a unique prefix of it, or the name of a job for its " +
 			"latest deployment.",
 		example: "$ cube deployment " + action + " web",

@@ -14,16 +14,16 @@ func newDeploymentList(m *Meta) *command {
 	return &command{
 		meta: m, name: "deployment list", args: "[job]", max: 1, predict: predictJobs,
 		synopsis: "List deployments",
-		prose: `
+		description: `
 Lists the deployments of all jobs or of one job, newest first. Cube keeps the last ten deployments
 of each job.`,
 		example: `
 $ cube deployment list
 $ cube deployment list web`,
 		flags: read.declare,
-		run: reading(&read, "listing the deployments",
+		run: readAndShow(&read, "listing the deployments",
 			func(ctx context.Context, s *session, c api.Cluster, args []string) ([]*api.DeploymentView, error) {
-				all, err := ask(ctx, s, &read, c.ListDeployments)
+				all, err := query(ctx, s, &read, c.ListDeployments)
 				return slices.DeleteFunc(all, func(d *api.DeploymentView) bool {
 					return len(args) > 0 && d.Job != args[0]
 				}), err

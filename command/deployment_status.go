@@ -13,15 +13,15 @@ func newDeploymentStatus(m *Meta) *command {
 	return &command{
 		meta: m, name: "deployment status", args: "<deployment>", min: 1, max: 1, predict: predictJobs,
 		synopsis: "Show a deployment",
-		prose: `
+		description: `
 Shows the progress of a deployment for each task, what it is waiting for, and when it times out.
 
 <deployment> is the ID of a deployment or a unique prefix of it, or the name of a job for its latest deployment.`,
 		example: "$ cube deployment status web",
 		flags:   read.declare,
-		run: reading(&read, "reading deployment %q",
+		run: readAndShow(&read, "reading deployment %q",
 			func(ctx context.Context, s *session, c api.Cluster, args []string) (*api.DeploymentView, error) {
-				return ask(ctx, s, &read, func(ctx context.Context, q api.Query) (*api.DeploymentView,
+				return query(ctx, s, &read, func(ctx context.Context, q api.Query) (*api.DeploymentView,
 					api.ReadMeta, error) {
 					return c.Deployment(ctx, args[0], q)
 				})

@@ -19,11 +19,11 @@ func unknownCommand(m *Meta, parent string, args, known []string) {
 	fmt.Fprintf(m.Stderr, "\nFor help, run 'cube %s-h'\n", parent)
 }
 
-// otherNouns maps nouns of Nomad to those of Cube.
-var otherNouns = map[string]string{"job": "task", "allocation": "alloc", "evaluation": "eval", "client": "node"}
+// foreignGroups maps nouns of Nomad to those of Cube.
+var foreignGroups = map[string]string{"job": "task", "allocation": "alloc", "evaluation": "eval", "client": "node"}
 
-// otherVerbs maps commands of Compose and Nomad to those of Cube. Commands without a noun are about tasks.
-var otherVerbs = map[string]string{
+// foreignCommands maps commands of Compose and Nomad to those of Cube. Commands without a noun are about tasks.
+var foreignCommands = map[string]string{
 	"up": "task run", "create": "task run", "start": "task run", "apply": "task run", "deploy": "task run",
 	"down": "task stop", "kill": "task stop", "rm": "task stop", "delete": "task stop",
 	"ps": "task status", "ls": "task status", "list": "task status", "describe": "task status",
@@ -41,16 +41,16 @@ var otherVerbs = map[string]string{
 // similar word.
 func suggest(commands map[string]cli.CommandFactory, parent string, args, known []string) string {
 	word := args[0]
-	if noun := otherNouns[word]; noun != "" && parent == "" {
+	if noun := foreignGroups[word]; noun != "" && parent == "" {
 		if len(args) == 1 || strings.HasPrefix(args[1], "-") {
 			return noun
 		}
 		if verb := noun + " " + args[1]; commands[verb] != nil {
 			return verb
 		}
-		return cmp.Or(otherVerb(noun+" ", args[1]), noun)
+		return cmp.Or(foreignCommand(noun+" ", args[1]), noun)
 	}
-	if verb := otherVerb(parent, word); verb != "" {
+	if verb := foreignCommand(parent, word); verb != "" {
 		return verb
 	}
 	for _, name := range sortedKeys(commands) {
@@ -64,12 +64,12 @@ func suggest(commands map[string]cli.CommandFactory, parent string, args, known 
 	return ""
 }
 
-// otherVerb looks up a verb of another tool, or returns "".
-func otherVerb(parent, verb string) string {
+// foreignCommand looks up a verb of another tool, or returns "".
+func foreignCommand(parent, verb string) string {
 	if parent == "task " {
 		parent = ""
 	}
-	return otherVerbs[parent+verb]
+	return foreignCommands[parent+verb]
 }
 
 // nearest returns the candidate that is most similar to word, or "" if none is similar enough.

@@ -67,7 +67,7 @@ func filling(t *testing.T, name string) string {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, isNoun := c.(*noun); isNoun || !strings.Contains(full, " ") && commands["task "+full] != nil {
+		if _, isNoun := c.(*commandGroup); isNoun || !strings.Contains(full, " ") && commands["task "+full] != nil {
 			continue
 		}
 		anchor := strings.ReplaceAll("cube "+full, " ", "-")
@@ -99,7 +99,7 @@ func TestHelp(t *testing.T) {
 				t.Errorf("the help of %s does not hold %q:\n%s", name, want, help)
 			}
 		}
-		if _, isNoun := c.(*noun); !isNoun && !strings.Contains(help, "General Options:\n") {
+		if _, isNoun := c.(*commandGroup); !isNoun && !strings.Contains(help, "General Options:\n") {
 			t.Errorf("the help of %s lists no general options", name)
 		}
 		for line := range strings.Lines(help) {

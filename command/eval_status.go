@@ -11,21 +11,21 @@ import (
 
 func newEvalStatus(m *Meta) *command {
 	var read readFlags
-	all := reading(&read, "listing the evaluations",
+	all := readAndShow(&read, "listing the evaluations",
 		func(ctx context.Context, s *session, c api.Cluster, _ []string) ([]*api.EvaluationView, error) {
-			return ask(ctx, s, &read, c.ListEvaluations)
+			return query(ctx, s, &read, c.ListEvaluations)
 		}, printEvaluationList)
-	one := reading(&read, "reading evaluation %q",
+	one := readAndShow(&read, "reading evaluation %q",
 		func(ctx context.Context, s *session, c api.Cluster, args []string) (*api.EvaluationView, error) {
 			evaluation := func(ctx context.Context, q api.Query) (*api.EvaluationView, api.ReadMeta, error) {
 				return c.Evaluation(ctx, args[0], q)
 			}
-			return ask(ctx, s, &read, evaluation)
+			return query(ctx, s, &read, evaluation)
 		}, printEvaluation)
 	return &command{
 		meta: m, name: "eval status", args: "[evaluation]", max: 1, predict: predictEvaluations,
 		synopsis: "List evaluations, or show one of them",
-		prose: `
+		description: `
 Lists evaluations, newest first. With an evaluation ID or a prefix of one, shows its cause, how many instances were
 placed and stopped, and why others were not placed.
 

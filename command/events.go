@@ -38,12 +38,12 @@ func (o *eventFlags) declare(f *flag.FlagSet) {
 	f.BoolVar(&o.verbose, "verbose", false, "Show exact times, indexes and evaluation IDs.")
 }
 
-func (o *eventFlags) request(given func(name string) bool) (api.EventRequest, error) {
+func (o *eventFlags) request(isSet func(name string) bool) (api.EventRequest, error) {
 	r := api.EventRequest{Job: o.job, Node: o.node, Follow: o.follow, Tail: o.last}
 	if o.last < -1 {
 		return r, errors.New("-n must be a number of events, or -1 for all")
 	}
-	if given("since") {
+	if isSet("since") {
 		r.After = &o.since
 	}
 	for t := range strings.SplitSeq(o.topics, ",") {
@@ -64,7 +64,7 @@ func newEvents(m *Meta) *command {
 	return &command{
 		meta: m, name: "events",
 		synopsis: "Show events in the cluster",
-		prose: `
+		description: `
 Shows recent events of jobs, deployments, evaluations, instances and nodes, with their causes. The
 events come from the memory of one server. With -f, the command keeps showing new events. If the server fails, the
 command continues with another one, without gaps or duplicates.
@@ -102,21 +102,21 @@ $ cube events -since 4711 -json`,
 
 // show prints events until there are no more. If the stream breaks, it continues after the last event.
 func (o *eventFlags) show(ctx context.Context, s *session, cluster api.Cluster, r api.EventRequest) error {
-	silent, shown := false, false
+	warned, shown := false, false
 	for {
 		err := cluster.Events(ctx, r, func(b api.EventBatch) error {
-			r.After, silent, shown = &b.Index, false, shown || len(b.Events) > 0
+			r.After, warned, shown = &b.Index, false, shown || len(b.Events) > 0
 			return o.print(s, b)
 		})
 		if err == nil && !shown && !o.json && !o.follow {
 			s.print("No matching events in the memory of this server\n")
 		}
-		if !o.follow || r.After == nil || !unreachable(err) || ctx.Err() != nil {
+		if !o.follow || r.After == nil || !isTransient(err) || ctx.Err() != nil {
 			return err
 		}
-		if !silent {
+		if !warned {
 			fmt.Fprintf(s.Stderr, "Connection lost, retrying: %s\n", printable(err.Error()))
-			silent = true
+			warned = true
 		}
 		if !signal.Pause(ctx, retryPause) {
 			return ctx.Err()
@@ -145,11 +145,11 @@ func (o *eventFlags) print(s *session, b api.EventBatch) error {
 
 // eventLine formats an event: its time, its job and what happened.
 func eventLine(e *api.EventView, now time.Time, verbose bool) string {
-	of := ""
+	prefix := ""
 	if e.Job != "" && e.Instances == "" {
-		of = e.Job + ": "
+		prefix = e.Job + ": "
 	}
-	line := moment(e.At, now, verbose) + "  " + printable(of+e.Text)
+	line := formatEventTime(e.At, now, verbose) + "  " + printable(prefix+e.Text)
 	if verbose {
 		line += verboseEvent(e)
 	}
@@ -168,8 +168,8 @@ func verboseEvent(e *api.EventView) string {
 	return " [" + strings.Join(parts, ", ") + "]"
 }
 
-// moment formats a time: without the date if it is today, in full with -verbose.
-func moment(t, now time.Time, verbose bool) string {
+// formatEventTime formats a time: without the date if it is today, in full with -verbose.
+func formatEventTime(t, now time.Time, verbose bool) string {
 	t = t.In(now.Location())
 	switch {
 	case verbose:

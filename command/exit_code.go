@@ -18,16 +18,16 @@ const (
 
 // failure is an error together with what Cube was doing when it happened.
 type failure struct {
-	doing string
-	err   error
+	action string
+	err    error
 }
 
-func (f *failure) Error() string { return f.doing + ": " + f.err.Error() }
+func (f *failure) Error() string { return f.action + ": " + f.err.Error() }
 func (f *failure) Unwrap() error { return f.err }
 
 // failed adds what Cube was doing to an error. It is printed as "Error <doing>: <cause>".
 func failed(err error, format string, args ...any) error {
-	return &failure{doing: fmt.Sprintf(format, args...), err: err}
+	return &failure{action: fmt.Sprintf(format, args...), err: err}
 }
 
 // exitCode ends a command with this code. Everything has already been printed.
@@ -49,13 +49,13 @@ func (s *session) report(err error) int {
 	case errors.As(err, &f) && api.CodeOf(f.err) == api.CodeNotFound: // the error names what is missing
 		fmt.Fprintf(s.Stderr, "Error: %s\n", printableLines(f.err.Error()))
 	case errors.As(err, &f):
-		fmt.Fprintf(s.Stderr, "Error %s: %s\n", printable(f.doing),
+		fmt.Fprintf(s.Stderr, "Error %s: %s\n", printable(f.action),
 			strings.TrimRight(printableLines(f.err.Error()), "\n"))
 		s.hint(f.err)
 	default:
 		fmt.Fprintf(s.Stderr, "Error: %s\n", printableLines(err.Error()))
 	}
-	return s.failed
+	return s.errorCode
 }
 
 // hint suggests what to do next, depending on the error code.

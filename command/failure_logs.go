@@ -60,7 +60,7 @@ func newestFailing(allocs []*api.Allocation, now time.Time) (shown []*api.Alloca
 func failingInSlot(slot []*api.Allocation, now time.Time) *api.Allocation {
 	for i, a := range slot {
 		switch {
-		case (i == 0 || a.Phase == api.PhaseFailed) && isFailing(a, now) && hasWritten(a, a.Part):
+		case (i == 0 || a.Phase == api.PhaseFailed) && isFailing(a, now) && mayHaveLogs(a, a.Part):
 			return a
 		case a.Phase == api.PhaseComplete || a.Phase == api.PhaseRunning && a.Health == api.HealthHealthy:
 			return nil
@@ -155,8 +155,8 @@ func isFailing(a *api.Allocation, now time.Time) bool {
 // failingInstances returns the failing instances that have written logs.
 func failingInstances(allocs []*api.Allocation, now time.Time) []*api.Allocation {
 	var out []*api.Allocation
-	for _, a := range holders(allocs) {
-		if isFailing(a, now) && hasWritten(a, a.Part) {
+	for _, a := range newestPerSlot(allocs) {
+		if isFailing(a, now) && mayHaveLogs(a, a.Part) {
 			out = append(out, a)
 		}
 	}
@@ -177,11 +177,11 @@ func printTails(ctx context.Context, s *session, cluster api.Cluster, allocs []*
 	}
 	_ = g.Wait() // the functions never return errors
 	for i, a := range allocs {
-		of := printable(a.Name)
+		name := printable(a.Name)
 		if part := a.Part; part != "" {
-			of = part + " of " + of
+			name = part + " of " + name
 		}
-		fmt.Fprintf(s.Stdout, "\n%s\n%s", s.style.heading("Last output of "+of), tails[i])
+		fmt.Fprintf(s.Stdout, "\n%s\n%s", s.style.heading("Last output of "+name), tails[i])
 	}
 	if more > 0 {
 		fmt.Fprintf(s.Stdout, "\n%s. To see their logs, run 'cube alloc logs'\n", moreFailing(more))

@@ -568,7 +568,7 @@ func (c *fakeCluster) status(name string) *api.JobStatus {
 			cmp.Compare(b.CreateIndex, a.CreateIndex))
 	})
 	occupied := 0
-	for _, a := range holders(s.Allocations) {
+	for _, a := range newestPerSlot(s.Allocations) {
 		if !a.Phase.Terminal() || a.Desired == api.DesiredRun {
 			occupied++
 		}

@@ -54,7 +54,7 @@ func (c *command) Help() string {
 		b.WriteString(" " + c.args)
 	}
 	b.WriteString("\n\n")
-	writeParagraphs(&b, c.prose)
+	writeParagraphs(&b, c.description)
 	if c.example != "" {
 		b.WriteString("\n  Example:\n\n")
 		for line := range strings.Lines(strings.Trim(c.example, "\n") + "\n") {

@@ -29,7 +29,7 @@ func printInstances(s *session, f format, allocs []*api.Allocation, withHealth b
 	if withHealth {
 		t.colourColumn(healthColumn, s.style.state)
 	}
-	t.whole, t.spare = []string{"Address"}, []string{"Desired", "Version"}
+	t.noTruncate, t.optional = []string{"Address"}, []string{"Desired", "Version"}
 	var notes []string
 	last := slotKey{slot: -1}
 	for _, a := range allocs {
@@ -137,8 +137,8 @@ func devices(f format, a *api.Allocation) string {
 	var all []string
 	for _, d := range a.Devices {
 		id := d.ID
-		if !f.verbose && len(id) > shownDevice {
-			id = strings.ToValidUTF8(id[:shownDevice], "") + "..."
+		if !f.verbose && len(id) > shortDeviceID {
+			id = strings.ToValidUTF8(id[:shortDeviceID], "") + "..."
 		}
 		if d.Share != api.WholeDevice {
 			id += "(" + api.FormatShare(d.Share) + ")"
@@ -148,5 +148,5 @@ func devices(f format, a *api.Allocation) string {
 	return strings.Join(all, ",")
 }
 
-// shownDevice is the length of device IDs in a list: enough to tell UUIDs such as GPU-1f0e0c9a-... apart.
-const shownDevice = 12
+// shortDeviceID is the length of device IDs in a list: enough to tell UUIDs such as GPU-1f0e0c9a-... apart.
+const shortDeviceID = 12

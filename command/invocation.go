@@ -10,9 +10,9 @@ import (
 // session is one run of a command.
 type session struct {
 	*Meta
-	style   style
-	general generalFlags
-	failed  int // exit code after an error
+	style     style
+	general   generalFlags
+	errorCode int // exit code after an error
 }
 
 // generalFlags are the flags of every command. Offline commands have no -address.

@@ -26,7 +26,7 @@ func (o *runFlags) declareFollow(f *flag.FlagSet) {
 }
 
 // changeJob sends a change to one job and waits for the result.
-func changeJob(ctx context.Context, s *session, o *runFlags, doing, name string,
+func changeJob(ctx context.Context, s *session, o *runFlags, action, name string,
 	change func(context.Context, api.Cluster, api.WriteMeta) (*api.Registered, error)) error {
 	cluster, err := s.cluster()
 	if err != nil {
@@ -37,7 +37,7 @@ func changeJob(ctx context.Context, s *session, o *runFlags, doing, name string,
 	})
 	switch {
 	case err != nil:
-		return failed(err, "%s %q", doing, name)
+		return failed(err, "%s %q", action, name)
 	case o.json:
 		_, err = (&readFlags{json: true}).emit(s, registered)
 		return err

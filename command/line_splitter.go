@@ -9,7 +9,7 @@ const maxLogLine = 96 << 10
 // lineSplitter calls each for every line that is written to it, without the line break. The bytes are only valid
 // during the call.
 type lineSplitter struct {
-	each    func(line []byte) error
+	onLine  func(line []byte) error
 	partial []byte
 }
 
@@ -46,5 +46,5 @@ func (s *lineSplitter) Close() error {
 func (s *lineSplitter) flush() error {
 	line := s.partial
 	s.partial = s.partial[:0]
-	return s.each(line)
+	return s.onLine(line)
 }

@@ -9,8 +9,8 @@ import (
 	"cube/internal/signal"
 )
 
-// output copies the logs of one instance.
-type output struct {
+// logFollower copies the logs of one instance.
+type logFollower struct {
 	*session
 	cluster api.Cluster
 	id      string // ID of the allocation
@@ -18,22 +18,22 @@ type output struct {
 	request api.LogRequest
 	to      io.Writer
 	// resume changes a request so that it continues after an interruption. whole is false if lines may be missing.
-	resume func(r api.LogRequest) (rest api.LogRequest, whole bool)
-	told   bool // the user was told that the instance has ended
-	flowed bool // the latest stream delivered data
+	resume       func(r api.LogRequest) (next api.LogRequest, lossless bool)
+	endReported  bool // the user was told that the instance has ended
+	receivedData bool // the latest stream delivered data
 }
 
-// withGap resumes a stream whose last line is not known, so lines may be missing.
-func withGap(r api.LogRequest) (api.LogRequest, bool) {
+// resumeFromEnd resumes a stream whose last line is not known, so lines may be missing.
+func resumeFromEnd(r api.LogRequest) (api.LogRequest, bool) {
 	r.Tail = 0
 	return r, false
 }
 
 // copy copies the logs once. broke is an error that a retry may fix, and err is any other error.
-func (o *output) copy(ctx context.Context) (broke, err error) {
+func (o *logFollower) copy(ctx context.Context) (streamErr, err error) {
 	body, err := o.cluster.Logs(ctx, o.id, o.request)
 	if err != nil {
-		if unreachable(err) {
+		if isTransient(err) {
 			return err, nil
 		}
 		return nil, err
@@ -41,7 +41,7 @@ func (o *output) copy(ctx context.Context) (broke, err error) {
 	defer body.Close()
 	in := &sourceReader{Reader: body}
 	n, err := io.Copy(o.to, in)
-	o.flowed = n > 0
+	o.receivedData = n > 0
 	if in.err != nil {
 		return in.err, nil
 	} else if err != nil {
@@ -52,27 +52,27 @@ func (o *output) copy(ctx context.Context) (broke, err error) {
 
 // follow copies the logs until the instance ends. The stream can break while the instance keeps running, because a
 // server or the node's agent failed. follow then opens it again.
-func (o *output) follow(ctx context.Context) error {
-	silent := false
+func (o *logFollower) follow(ctx context.Context) error {
+	warned := false
 	for {
-		broke, err := o.copy(ctx)
-		if broke == nil || ctx.Err() != nil {
+		streamErr, err := o.copy(ctx)
+		if streamErr == nil || ctx.Err() != nil {
 			return err
 		}
-		rest, whole := o.resume(o.request)
-		o.request = rest
-		if !silent || o.flowed { // report every interruption once
+		next, lossless := o.resume(o.request)
+		o.request = next
+		if !warned || o.receivedData { // report every interruption once
 			gap := ""
-			if !whole {
+			if !lossless {
 				gap = " (some lines will be missing)"
 			}
-			o.warn("%s: connection lost, retrying"+gap+": %s", printable(broke.Error()))
-			silent = true
+			o.warn("%s: connection lost, retrying"+gap+": %s", printable(streamErr.Error()))
+			warned = true
 		}
-		o.flowed = false
+		o.receivedData = false
 		a, _, err := o.cluster.Allocation(ctx, o.id, api.Query{Stale: true})
 		if err == nil && a.Phase.Terminal() {
-			o.told = true
+			o.endReported = true
 			o.warn("%s has ended. To see its last lines, run 'cube alloc logs %s'", format{}.id(o.id))
 			return nil
 		}
@@ -83,7 +83,7 @@ func (o *output) follow(ctx context.Context) error {
 }
 
 // warn prints a message about the instance to standard error. The first verb in format is the instance's name.
-func (o *output) warn(format string, args ...any) {
+func (o *logFollower) warn(format string, args ...any) {
 	fmt.Fprintf(o.Stderr, format+"\n", append([]any{printable(o.name)}, args...)...)
 }
 

@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// followHold is how long a line waits for earlier lines of other instances while logs are followed. Lines can
+	// followDelay is how long a line waits for earlier lines of other instances while logs are followed. Lines can
 	// arrive that late, and the delay is too short to notice.
-	followHold = 100 * time.Millisecond
+	followDelay = 100 * time.Millisecond
 	// mergeTimeout is how long a line waits if logs are not followed. A node may need time to read its files, but a
 	// node that does not answer must not block the others for long.
 	mergeTimeout = 3 * time.Second
@@ -27,9 +27,9 @@ const (
 // but the lines of one instance never are.
 type logMerger struct {
 	out        io.Writer
-	safe       bool // for terminals: escape control characters, except colours
+	escape     bool // for terminals: escape control characters, except colours
 	timestamps bool // show timestamps
-	hold       time.Duration
+	maxDelay   time.Duration
 	now        func() time.Time
 
 	mu      sync.Mutex // guards the fields below and the queues of the streams
@@ -39,16 +39,16 @@ type logMerger struct {
 }
 
 func newLogMerger(out io.Writer, hold time.Duration, now func() time.Time) *logMerger {
-	return &logMerger{out: out, hold: hold, now: now, changed: make(chan struct{}, 1)}
+	return &logMerger{out: out, maxDelay: hold, now: now, changed: make(chan struct{}, 1)}
 }
 
 // logStream is the log of one instance in a logMerger. One goroutine writes to it.
 type logStream struct {
 	lineSplitter
-	merge  *logMerger
-	ctx    context.Context // cancels the wait for free space in the queue
-	prefix string
-	room   chan struct{} // has one element if the queue has free space again
+	merger  *logMerger
+	ctx     context.Context // cancels the wait for free space in the queue
+	prefix  string
+	notFull chan struct{} // has one element if the queue has free space again
 
 	// Only the writing goroutine uses these fields.
 	seen     bool      // at least one line has arrived
@@ -73,8 +73,8 @@ type logLine struct {
 // open adds an instance, with a prefix for its lines. Lines with the same time are sorted by the order of the open
 // calls.
 func (m *logMerger) open(ctx context.Context, prefix string) *logStream {
-	s := &logStream{merge: m, ctx: ctx, prefix: prefix, room: make(chan struct{}, 1)}
-	s.each = s.take
+	s := &logStream{merger: m, ctx: ctx, prefix: prefix, notFull: make(chan struct{}, 1)}
+	s.onLine = s.enqueue
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.streams = append(m.streams, s)
@@ -107,7 +107,7 @@ func (m *logMerger) run(ctx context.Context) error {
 			return nil
 		case line != nil:
 			text := line.text
-			if m.safe {
+			if m.escape {
 				text = printableColours(text)
 			}
 			if _, err := io.WriteString(m.out, prefix+text+"\n"); err != nil {
@@ -152,21 +152,21 @@ func (m *logMerger) next(now time.Time) (line *logLine, prefix string, wait time
 	if first == nil {
 		return nil, "", 0, m.closed && len(m.streams) == 0
 	}
-	if waited := now.Sub(oldest); !all && !full && waited < m.hold {
-		return nil, "", m.hold - waited, false
+	if waited := now.Sub(oldest); !all && !full && waited < m.maxDelay {
+		return nil, "", m.maxDelay - waited, false
 	}
 	l := first.queue[0]
 	first.queue[0] = logLine{}
 	first.queue, first.bytes = first.queue[1:], first.bytes-len(l.text)
 	select {
-	case first.room <- struct{}{}:
+	case first.notFull <- struct{}{}:
 	default:
 	}
 	return &l, first.prefix, 0, false
 }
 
-// take adds a line to the queue. It blocks while the queue is full.
-func (s *logStream) take(line []byte) error {
+// enqueue adds a line to the queue. It blocks while the queue is full.
+func (s *logStream) enqueue(line []byte) error {
 	at, text := api.CutLogTime(string(line))
 	if s.skip > 0 && at.Equal(s.last) {
 		s.skip--
@@ -178,24 +178,24 @@ func (s *logStream) take(line []byte) error {
 	} else {
 		s.last, s.repeated = at, 1
 	}
-	if s.merge.timestamps {
+	if s.merger.timestamps {
 		text = string(api.AppendLogTime(nil, at)) + text
 	}
 	for {
-		s.merge.mu.Lock()
+		s.merger.mu.Lock()
 		if s.bytes < mergeBuffer {
 			if at.After(s.order) {
 				s.order = at
 			}
-			s.queue = append(s.queue, logLine{text, s.order, s.merge.now()})
+			s.queue = append(s.queue, logLine{text, s.order, s.merger.now()})
 			s.bytes += len(text)
-			s.merge.mu.Unlock()
-			s.merge.signal()
+			s.merger.mu.Unlock()
+			s.merger.signal()
 			return nil
 		}
-		s.merge.mu.Unlock()
+		s.merger.mu.Unlock()
 		select {
-		case <-s.room:
+		case <-s.notFull:
 		case <-s.ctx.Done():
 			return s.ctx.Err()
 		}
@@ -204,7 +204,7 @@ func (s *logStream) take(line []byte) error {
 
 // resume changes a request so that it continues after the last line. whole is false if lines may be missing, because
 // the time of a line is unknown.
-func (s *logStream) resume(r api.LogRequest) (rest api.LogRequest, whole bool) {
+func (s *logStream) resume(r api.LogRequest) (next api.LogRequest, lossless bool) {
 	s.partial = nil // the whole line will arrive again
 	switch {
 	case s.untimed:
@@ -221,9 +221,9 @@ func (s *logStream) resume(r api.LogRequest) (rest api.LogRequest, whole bool) {
 // Close marks the end of the instance's log.
 func (s *logStream) Close() error {
 	err := s.lineSplitter.Close()
-	s.merge.mu.Lock()
+	s.merger.mu.Lock()
 	s.ended = true
-	s.merge.mu.Unlock()
-	s.merge.signal()
+	s.merger.mu.Unlock()
+	s.merger.signal()
 	return err
 }

@@ -26,19 +26,19 @@ type logReader struct {
 	request   api.LogRequest
 	job, task string
 	instance  int // -1: all
-	merge     *logMerger
+	merger    *logMerger
 
 	// Only run uses these fields.
-	attached map[string]bool // allocations whose logs are being shown
-	refused  bool            // the user was told that there are too many instances
-	padding  int             // length of the longest name so far
+	attached    map[string]bool // allocations whose logs are being shown
+	limitWarned bool            // the user was told that there are too many instances
+	padding     int             // length of the longest name so far
 
 	missing atomic.Int32 // number of instances whose logs could not be read
 }
 
-// latest returns the newest child of a periodic or parameterized job. Such a job has no instances of its own, so its
-// logs are those of the latest run.
-func (l *logReader) latest(ctx context.Context, parent *api.JobStatus) (*api.JobStatus, uint64, error) {
+// latestChild returns the newest child of a periodic or parameterized job. Such a job has no instances of its own, so
+// its logs are those of the latest run.
+func (l *logReader) latestChild(ctx context.Context, parent *api.JobStatus) (*api.JobStatus, uint64, error) {
 	if parent.Launches == nil || len(parent.Launches.Children) == 0 {
 		return nil, 0, api.Errorf(api.CodeNotFound, "job %q has not run yet. To run it now: cube task dispatch %[1]s",
 			l.job)
@@ -52,7 +52,7 @@ func (l *logReader) latest(ctx context.Context, parent *api.JobStatus) (*api.Job
 func (l *logReader) run(ctx context.Context) error {
 	status, index, err := l.status(ctx, 0)
 	if err == nil && status.Job.Launches() {
-		status, index, err = l.latest(ctx, status)
+		status, index, err = l.latestChild(ctx, status)
 	}
 	if err != nil {
 		return err
@@ -67,7 +67,7 @@ func (l *logReader) run(ctx context.Context) error {
 	defer cancel()
 	written := make(chan error, 1)
 	go func() {
-		written <- l.merge.run(ctx)
+		written <- l.merger.run(ctx)
 		cancel()
 	}()
 	var streams sync.WaitGroup
@@ -80,7 +80,7 @@ func (l *logReader) run(ctx context.Context) error {
 		cancel()
 	}
 	streams.Wait()
-	l.merge.finish()
+	l.merger.finish()
 	if err := errors.Join(<-written, err); err != nil {
 		return err
 	}
@@ -95,12 +95,12 @@ func (l *logReader) followAll(ctx context.Context, status *api.JobStatus, index 
 	for tail := l.request.Tail; ; tail = -1 { // show later instances from their beginning
 		request := l.request
 		request.Tail = tail
-		l.attach(ctx, append(following(l.ofJob(status), l.request.Part), l.replaced(status)...), streams,
-			func(a *api.Allocation, out *output) {
+		l.attach(ctx, append(allocsToFollow(l.selectAllocs(status), l.request.Part), l.replaced(status)...), streams,
+			func(a *api.Allocation, out *logFollower) {
 				out.request = request
 				l.follow(ctx, a, out)
 			})
-		if ended(status) {
+		if jobFinished(status) {
 			return nil
 		}
 		var err error
@@ -112,10 +112,10 @@ func (l *logReader) followAll(ctx context.Context, status *api.JobStatus, index 
 
 // showOnce shows the logs without following them.
 func (l *logReader) showOnce(ctx context.Context, status *api.JobStatus, streams *sync.WaitGroup) {
-	l.attach(ctx, append(holders(l.ofJob(status)), l.replaced(status)...), streams,
-		func(a *api.Allocation, out *output) {
-			broke, err := out.copy(ctx)
-			l.reportMissing(ctx, a, errors.Join(broke, err))
+	l.attach(ctx, append(newestPerSlot(l.selectAllocs(status)), l.replaced(status)...), streams,
+		func(a *api.Allocation, out *logFollower) {
+			streamErr, err := out.copy(ctx)
+			l.reportMissing(ctx, a, errors.Join(streamErr, err))
 		})
 	if len(l.attached) == 0 {
 		fmt.Fprintln(l.Stderr, "No instance has started yet")
@@ -124,24 +124,24 @@ func (l *logReader) showOnce(ctx context.Context, status *api.JobStatus, streams
 
 // attach starts showing the logs of allocations that are not shown yet.
 func (l *logReader) attach(ctx context.Context, allocs []*api.Allocation, streams *sync.WaitGroup,
-	show func(*api.Allocation, *output)) {
+	show func(*api.Allocation, *logFollower)) {
 	for _, a := range allocs {
-		if l.attached[a.ID] || !hasWritten(a, l.request.Part) {
+		if l.attached[a.ID] || !mayHaveLogs(a, l.request.Part) {
 			continue
 		}
 		if len(l.attached) >= maxLogStreams {
-			if !l.refused {
+			if !l.limitWarned {
 				fmt.Fprintf(l.Stderr, "Showing only the first %d instances. To show another one, use -instance\n",
 					maxLogStreams)
 			}
-			l.refused = true
+			l.limitWarned = true
 			return
 		}
 		l.attached[a.ID] = true
 		name := printable(a.Name)
 		prefix := l.style.instance(a.Slot, name+strings.Repeat(" ", max(0, l.padding-ansi.StringWidth(name)))+" | ")
-		to := l.merge.open(ctx, prefix) // open before any line is written, so that lines are sorted
-		out := &output{session: l.session, cluster: l.cluster, id: a.ID, name: a.Name, request: l.request, to: to,
+		to := l.merger.open(ctx, prefix) // open before any line is written, so that lines are sorted
+		out := &logFollower{session: l.session, cluster: l.cluster, id: a.ID, name: a.Name, request: l.request, to: to,
 			resume: to.resume}
 		streams.Go(func() {
 			show(a, out)
@@ -152,12 +152,12 @@ func (l *logReader) attach(ctx context.Context, allocs []*api.Allocation, stream
 
 // next waits until the job has changed after index, and returns it. It retries while the servers are unreachable.
 func (l *logReader) next(ctx context.Context, index uint64) (*api.JobStatus, uint64, error) {
-	for said := false; ; said = true {
+	for warned := false; ; warned = true {
 		status, now, err := l.status(ctx, index)
-		if err == nil || !unreachable(err) || ctx.Err() != nil {
+		if err == nil || !isTransient(err) || ctx.Err() != nil {
 			return status, now, err
 		}
-		if !said {
+		if !warned {
 			fmt.Fprintf(l.Stderr, "Servers unreachable, retrying: %s\n", printable(err.Error()))
 		}
 		if !signal.Pause(ctx, retryPause) {
@@ -167,9 +167,9 @@ func (l *logReader) next(ctx context.Context, index uint64) (*api.JobStatus, uin
 	}
 }
 
-// ofJob returns the allocations to show: running ones, and ended ones of slots that the job still has. With -instance,
-// it returns them all.
-func (l *logReader) ofJob(status *api.JobStatus) []*api.Allocation {
+// selectAllocs returns the allocations to show: running ones, and ended ones of slots that the job still has. With
+// -instance, it returns them all.
+func (l *logReader) selectAllocs(status *api.JobStatus) []*api.Allocation {
 	if l.instance >= 0 {
 		return status.Allocations
 	}
@@ -199,10 +199,10 @@ func (l *logReader) status(ctx context.Context, index uint64) (*api.JobStatus, u
 }
 
 // follow shows the logs of one instance until it ends. An error does not affect the logs of the other instances.
-func (l *logReader) follow(ctx context.Context, a *api.Allocation, out *output) {
+func (l *logReader) follow(ctx context.Context, a *api.Allocation, out *logFollower) {
 	err := out.follow(ctx)
 	l.reportMissing(ctx, a, err)
-	if err == nil && ctx.Err() == nil && !a.Phase.Terminal() && !out.told {
+	if err == nil && ctx.Err() == nil && !a.Phase.Terminal() && !out.endReported {
 		fmt.Fprintf(l.Stderr, "%s (%s) has ended\n", printable(a.Name), format{}.id(a.ID))
 	}
 }
@@ -228,19 +228,19 @@ func (l *logReader) replaced(status *api.JobStatus) []*api.Allocation {
 	})
 }
 
-// hasWritten reports whether an instance may have logs. Hooks and sidecars can write before the main container starts.
-func hasWritten(a *api.Allocation, part string) bool {
+// mayHaveLogs reports whether an instance may have logs. Hooks and sidecars can write before the main container starts.
+func mayHaveLogs(a *api.Allocation, part string) bool {
 	return !a.StartedAt.IsZero() || part != "" && (a.Phase != api.PhasePending || a.Restarts > 0)
 }
 
-// following returns the allocations to follow: all that are running, and the newest one of each slot without a running
-// one.
-func following(allocs []*api.Allocation, part string) []*api.Allocation {
+// allocsToFollow returns the allocations to follow: all that are running, and the newest one of each slot without a
+// running one.
+func allocsToFollow(allocs []*api.Allocation, part string) []*api.Allocation {
 	var out []*api.Allocation
 	have := map[slotKey]bool{}
 	for _, live := range []bool{true, false} {
 		for _, a := range allocs {
-			if !hasWritten(a, part) || a.Phase.Terminal() == live || !live && have[slotOf(a)] {
+			if !mayHaveLogs(a, part) || a.Phase.Terminal() == live || !live && have[slotOf(a)] {
 				continue
 			}
 			have[slotOf(a)] = true
@@ -250,8 +250,8 @@ func following(allocs []*api.Allocation, part string) []*api.Allocation {
 	return out
 }
 
-// ended reports whether the job will not write any more logs.
-func ended(status *api.JobStatus) bool {
+// jobFinished reports whether the job will not write any more logs.
+func jobFinished(status *api.JobStatus) bool {
 	switch {
 	case status.Job.Stopped, status.Summary.Status == api.JobComplete, status.Summary.Status == api.JobFailed:
 	default:

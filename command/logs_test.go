@@ -195,7 +195,7 @@ func TestAllocLogsAreUnchanged(t *testing.T) {
 func TestLineSplitter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
-		m := newLogMerger(&out, followHold, time.Now)
+		m := newLogMerger(&out, followDelay, time.Now)
 		a, b := m.open(t.Context(), "a | "), m.open(t.Context(), "b | ")
 		done := make(chan error)
 		go func() { done <- m.run(t.Context()) }()
@@ -223,7 +223,7 @@ func TestLineSplitter(t *testing.T) {
 
 func TestEndlessLineIsWritten(t *testing.T) {
 	out := 0
-	w := &lineSplitter{each: func(line []byte) error { out += len(line); return nil }}
+	w := &lineSplitter{onLine: func(line []byte) error { out += len(line); return nil }}
 	for range 100 {
 		w.Write(bytes.Repeat([]byte("x"), 1000))
 	}
@@ -330,7 +330,7 @@ func TestSlowReaderCostsNoMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		out, in := io.Pipe()
-		m := newLogMerger(in, followHold, time.Now)
+		m := newLogMerger(in, followDelay, time.Now)
 		line := []byte("- " + strings.Repeat("x", 1000) + "\n")
 		var streams sync.WaitGroup
 		var taken [3]int

@@ -56,7 +56,7 @@ func (m *Meta) main(args []string) int {
 	if len(args) == 0 {
 		args = []string{"-help"}
 	}
-	if n, ok := m.nounAlone(commands, args); ok {
+	if n, ok := m.isGroupName(commands, args); ok {
 		args = append(n, "-help")
 	}
 	c := &cli.CLI{

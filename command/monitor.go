@@ -39,7 +39,7 @@ func newMonitor(s *session, cluster api.Cluster, timeout timeoutFlag, verbose bo
 		m.screen = &terminalScreen{out: s.Stdout, now: s.Now, size: s.Size, style: s.style, verbose: verbose,
 			started: s.Now()}
 	} else {
-		m.screen = &plainScreen{out: s.Stdout, now: s.Now, verbose: verbose, last: map[string]shown{}}
+		m.screen = &plainScreen{out: s.Stdout, now: s.Now, verbose: verbose, last: map[string]printedLine{}}
 	}
 	return m
 }
@@ -117,12 +117,12 @@ func (m *monitor) wait(ctx context.Context, conditions map[string]condition,
 // reportConnection prints a message when the servers become unreachable or reachable again. It returns whether they are
 // unreachable now.
 func (m *monitor) reportConnection(offline bool, err error) bool {
-	now := err != nil && unreachable(err)
+	now := err != nil && isTransient(err)
 	switch {
 	case now && !offline:
-		m.screen.say(false, "Servers unreachable, retrying: "+printable(err.Error()))
+		m.screen.log(false, "Servers unreachable, retrying: "+printable(err.Error()))
 	case !now && offline:
-		m.screen.say(false, "Connected to the servers again")
+		m.screen.log(false, "Connected to the servers again")
 	}
 	return now
 }
@@ -160,29 +160,29 @@ func (m *monitor) timeOut(conditions map[string]condition) result {
 func (m *monitor) report(r result, detached string) error {
 	m.screen.finish()
 	if r.detached {
-		m.screen.say(true, detached)
+		m.screen.log(true, detached)
 		return nil
 	}
 	var err error
 	for _, job := range sortedKeys(r.outcomes) {
 		o := r.outcomes[job]
 		if o.state == met {
-			m.screen.say(true, sentence(o.summary))
+			m.screen.log(true, capitalize(o.summary))
 			continue
 		}
 		err = exitCode(exitNotPlaced)
-		text := sentence(o.summary)
+		text := capitalize(o.summary)
 		if r.timedOut {
 			text = fmt.Sprintf("Timed out after %s: %s", duration(m.timeout.Duration), o.summary)
 		}
-		m.screen.say(true, text)
+		m.screen.log(true, text)
 		m.print(indented(slices.DeleteFunc(o.reasons, func(line string) bool { return m.printed[line] })))
 	}
 	return err
 }
 
-// sentence capitalizes the first letter.
-func sentence(s string) string { return strings.ToUpper(s[:1]) + s[1:] }
+// capitalize capitalizes the first letter.
+func capitalize(s string) string { return strings.ToUpper(s[:1]) + s[1:] }
 
 func linesOf(conditions map[string]condition) []instanceLine {
 	var lines []instanceLine

@@ -18,7 +18,7 @@ type drainFlags struct {
 	force, ignoreSystem            bool
 	message                        string
 	cancel, keepIneligible, detach bool
-	given                          func(name string) bool
+	isSet                          func(name string) bool
 }
 
 func (o *drainFlags) declare(f *flag.FlagSet) {
@@ -30,7 +30,7 @@ func (o *drainFlags) declare(f *flag.FlagSet) {
 	f.BoolVar(&o.cancel, "cancel", false, "Cancel the drain. Instances that have already moved do not move back.")
 	f.BoolVar(&o.keepIneligible, "keep-ineligible", false, "With -cancel: keep the node ineligible.")
 	f.BoolVar(&o.detach, "detach", false, "Do not wait until the drain is complete.")
-	o.given = func(name string) (yes bool) {
+	o.isSet = func(name string) (yes bool) {
 		f.Visit(func(g *flag.Flag) { yes = yes || g.Name == name })
 		return yes
 	}
@@ -40,7 +40,7 @@ func (o *drainFlags) declare(f *flag.FlagSet) {
 func (o *drainFlags) check() error {
 	if o.cancel {
 		for _, other := range []string{"deadline", "force", "ignore-system", "message"} {
-			if o.given(other) {
+			if o.isSet(other) {
 				return fmt.Errorf("-cancel cannot be combined with -%s", other)
 			}
 		}
@@ -49,7 +49,7 @@ func (o *drainFlags) check() error {
 	switch {
 	case o.keepIneligible:
 		return errors.New("-keep-ineligible requires -cancel. A drained node always stays ineligible")
-	case o.force && o.given("deadline"):
+	case o.force && o.isSet("deadline"):
 		return errors.New("-force cannot be combined with -deadline")
 	case o.deadline == 0:
 		return errors.New("-deadline must be positive. To stop all instances immediately, use -force")
@@ -72,7 +72,7 @@ func newNodeDrain(m *Meta) *command {
 	return &command{
 		meta: m, name: "node drain", args: "<node>", min: 1, max: 1, predict: predictNodes,
 		synopsis: "Move all instances off a node",
-		prose: `
+		description: `
 Drains a node: the scheduler stops placing instances on it, and moves the existing ones to other nodes. The migrate
 block of each task limits how many instances move at a time. The next instance moves when the previous one is healthy
 on its new node. Instances of batch jobs can finish. Instances of system jobs stop last. At the deadline, all remaining
@@ -116,12 +116,12 @@ $ cube node drain -cancel n2`,
 	}
 }
 
-func cancelDrain(ctx context.Context, s *session, cluster api.Cluster, id, typed string, keep bool) error {
+func cancelDrain(ctx context.Context, s *session, cluster api.Cluster, id, nameOrID string, keep bool) error {
 	node, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.NodeView, error) {
 		return cluster.CancelDrain(ctx, id, api.CancelDrainRequest{KeepIneligible: keep}, w)
 	})
 	if err != nil {
-		return failed(err, "cancelling the drain of node %q", typed)
+		return failed(err, "cancelling the drain of node %q", nameOrID)
 	}
 	fmt.Fprintf(s.Stdout, "Cancelled the drain of node %s (%s). The node is %s\n", printable(node.Name),
 		format{}.id(node.ID), eligibility(node))
@@ -133,7 +133,7 @@ func followDrain(ctx context.Context, s *session, cluster api.Cluster, node *api
 	ctx, stop := s.Interrupt(ctx)
 	defer stop()
 	m := newMonitor(s, cluster, timeoutFlag{}, false)
-	m.screen.say(true,
+	m.screen.log(true,
 		printable(fmt.Sprintf("Node %s (%s): %s", node.Name, format{}.id(node.ID), drainText(node.Drain, s.Now()))))
 	last, offline := "", false
 	for index := uint64(0); ; {
@@ -142,11 +142,11 @@ func followDrain(ctx context.Context, s *session, cluster api.Cluster, node *api
 		switch {
 		case ctx.Err() != nil:
 			m.screen.finish()
-			m.screen.say(true,
+			m.screen.log(true,
 				fmt.Sprintf("Detached. To check the drain, run 'cube node status %s'. To cancel it, run 'cube node "+
 					"drain -cancel %s'", printable(node.Name), printable(node.Name)))
 			return nil
-		case err != nil && !unreachable(err):
+		case err != nil && !isTransient(err):
 			return failed(err, "reading the drain of node %q", node.Name)
 		}
 		offline = m.reportConnection(offline, err)
@@ -155,30 +155,30 @@ func followDrain(ctx context.Context, s *session, cluster api.Cluster, node *api
 			continue
 		}
 		if !status.Drain.Active() {
-			return concludeDrain(m, status)
+			return printDrainResult(m, status)
 		}
 		if m.screen.refreshEvery() > 0 {
 			m.screen.show(drainLines(status))
 		} else if text := strings.Join(status.Lines(), ", "); text != last {
-			m.screen.say(false, printable(text))
+			m.screen.log(false, printable(text))
 			last = text
 		}
 	}
 }
 
-// concludeDrain prints the result of a drain.
-func concludeDrain(m *monitor, status *api.DrainStatus) error {
+// printDrainResult prints the result of a drain.
+func printDrainResult(m *monitor, status *api.DrainStatus) error {
 	m.screen.finish()
 	d := status.Drain
 	if d == nil {
-		m.screen.say(true, printable("The drain of node "+status.NodeName+" was cancelled"))
+		m.screen.log(true, printable("The drain of node "+status.NodeName+" was cancelled"))
 		return exitCode(exitNotPlaced)
 	}
 	how := ""
 	if !d.EndedAt.Before(d.Deadline) {
 		how = ". The deadline was reached, and the remaining instances were stopped"
 	}
-	m.screen.say(true,
+	m.screen.log(true,
 		printable(fmt.Sprintf("Node %s is drained: %s moved or stopped in %s%s", status.NodeName,
 			countOf(d.Instances, "instance"), duration(d.EndedAt.Sub(d.StartedAt)), how)))
 	return nil

@@ -15,7 +15,7 @@ func newNodeEligibility(m *Meta) *command {
 	return &command{
 		meta: m, name: "node eligibility", args: "<node>", min: 1, max: 1, predict: predictNodes,
 		synopsis: "Allow or prevent new instances on a node",
-		prose: `
+		description: `
 Sets whether the scheduler may place new instances on a node. Running instances are not affected. 'cube node status'
 and 'cube task explain' show who changed it and why.`,
 		example: `

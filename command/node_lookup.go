@@ -7,8 +7,8 @@ import (
 )
 
 // resolveNode returns the ID of the node with this name or ID prefix. Servers resolve prefixes, but not names.
-func resolveNode(ctx context.Context, cluster api.Cluster, typed string, q api.Query) (string, error) {
-	node, _, err := cluster.Node(ctx, typed, q)
+func resolveNode(ctx context.Context, cluster api.Cluster, nameOrID string, q api.Query) (string, error) {
+	node, _, err := cluster.Node(ctx, nameOrID, q)
 	if err == nil {
 		return node.ID, nil
 	}
@@ -21,12 +21,12 @@ func resolveNode(ctx context.Context, cluster api.Cluster, typed string, q api.Q
 	}
 	found := ""
 	for _, n := range nodes {
-		if n.Name != typed {
+		if n.Name != nameOrID {
 			continue
 		}
 		if found != "" {
 			return "", api.Errorf(api.CodeAmbiguous, "several nodes are named %q. Use an ID from 'cube node status'",
-				typed)
+				nameOrID)
 		}
 		found = n.ID
 	}

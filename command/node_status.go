@@ -15,7 +15,7 @@ func newNodeStatus(m *Meta) *command {
 	return &command{
 		meta: m, name: "node status", args: "[node]", max: 1, predict: predictNodes,
 		synopsis: "List nodes, or show one of them",
-		prose: `
+		description: `
 Lists the nodes with their reserved and total CPU, memory and disk, and the time of their last contact. Problems, such
 as a Docker engine that does not respond, are listed below the table.
 
@@ -52,7 +52,7 @@ $ cube node status -self`,
 			if len(args) == 1 {
 				return nodeDetail(ctx, s, cluster, &read, args[0])
 			}
-			nodes, err := ask(ctx, s, &read, cluster.ListNodes)
+			nodes, err := query(ctx, s, &read, cluster.ListNodes)
 			if err != nil {
 				return failed(err, "listing the nodes")
 			}
@@ -74,7 +74,7 @@ func printNodes(s *session, f format, nodes []*api.NodeView) {
 		"Last Contact")
 	t.colourColumn(3, s.style.state)
 	t.colourColumn(4, s.style.state)
-	t.spare = []string{"Version", "Disk", "DC"}
+	t.optional = []string{"Version", "Disk", "DC"}
 	var notes []string
 	for _, n := range nodes {
 		t.add(f.id(n.ID), n.Name, n.Datacenter, string(n.Status), eligibility(n), cpuShare(n.Held.CPU, n.Resources.CPU),
@@ -86,8 +86,8 @@ func printNodes(s *session, f format, nodes []*api.NodeView) {
 		case n.Ineligible && n.EligibilityBy+n.EligibilityReason != "":
 			notes = append(notes, printable(n.Name+": "+eligibilityText(f, n)))
 		}
-		for _, trouble := range nodeProblems(n) {
-			notes = append(notes, printable(n.Name+": "+trouble))
+		for _, problem := range nodeProblems(n) {
+			notes = append(notes, printable(n.Name+": "+problem))
 		}
 	}
 	s.printTable(f, t)

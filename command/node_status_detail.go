@@ -30,37 +30,37 @@ type nodeReport struct {
 	Events    []*api.EventView `json:",omitempty"` // the latest ones, newest last
 }
 
-func nodeDetail(ctx context.Context, s *session, cluster api.Cluster, read *readFlags, typed string) error {
-	node, err := ask(ctx, s, read, func(ctx context.Context, q api.Query) (*api.NodeView, api.ReadMeta, error) {
-		id, err := resolveNode(ctx, cluster, typed, q)
+func nodeDetail(ctx context.Context, s *session, cluster api.Cluster, read *readFlags, nameOrID string) error {
+	node, err := query(ctx, s, read, func(ctx context.Context, q api.Query) (*api.NodeView, api.ReadMeta, error) {
+		id, err := resolveNode(ctx, cluster, nameOrID, q)
 		if err != nil {
 			return nil, api.ReadMeta{}, err
 		}
 		return cluster.Node(ctx, id, q)
 	})
 	if err != nil {
-		return failed(err, "reading node %q", typed)
+		return failed(err, "reading node %q", nameOrID)
 	}
-	measured := askUsage(ctx, cluster, api.UsageQuery{Nodes: []string{node.ID}, Stale: read.stale})
+	awaitUsage := readUsageAsync(ctx, cluster, api.UsageQuery{Nodes: []string{node.ID}, Stale: read.stale})
 	report := nodeReport{NodeView: node}
 	report.Instances,
-		err = ask(ctx, s, read, func(ctx context.Context, q api.Query) ([]*api.Allocation, api.ReadMeta, error) {
+		err = query(ctx, s, read, func(ctx context.Context, q api.Query) ([]*api.Allocation, api.ReadMeta, error) {
 		return cluster.NodeAllocations(ctx, node.ID, q)
 	})
 	if err != nil {
-		return failed(err, "reading the allocations of node %q", typed)
+		return failed(err, "reading the allocations of node %q", nameOrID)
 	}
 	if node.Drain.Active() {
 		report.Draining,
-			err = ask(ctx, s, read, func(ctx context.Context, q api.Query) (*api.DrainStatus, api.ReadMeta, error) {
+			err = query(ctx, s, read, func(ctx context.Context, q api.Query) (*api.DrainStatus, api.ReadMeta, error) {
 			return cluster.NodeDrain(ctx, node.ID, q)
 		})
 		if err != nil {
-			return failed(err, "reading the drain of node %q", typed)
+			return failed(err, "reading the drain of node %q", nameOrID)
 		}
 	}
-	report.Events = latestOfEach(eventsOfNode(ctx, cluster, node.ID), nodeEvents)
-	used := measured()
+	report.Events = latestPerTopic(eventsOfNode(ctx, cluster, node.ID), nodeEvents)
+	used := awaitUsage()
 	report.Usage = used.UsageReport
 	if done, err := read.emit(s, report); done {
 		return err
@@ -100,8 +100,8 @@ func eventsOfNode(ctx context.Context, cluster api.Cluster, node string) (events
 	return events
 }
 
-// latestOfEach keeps the latest n events of each topic, in order.
-func latestOfEach(events []*api.EventView, n int) []*api.EventView {
+// latestPerTopic keeps the latest n events of each topic, in order.
+func latestPerTopic(events []*api.EventView, n int) []*api.EventView {
 	var kept []*api.EventView
 	seen := map[api.Topic]int{}
 	for _, e := range slices.Backward(events) {
@@ -150,7 +150,7 @@ func yesNo(v bool) string {
 func printResources(s *session, f format, n *api.NodeView, sum usageSum) {
 	s.section("Resources")
 	t := newTable("", "Capacity", "Reserved", "Used by Instances", "Used in Total")
-	t.blank = unmeasured
+	t.blank = unknownValue
 	load := n.Load
 	if load == nil || n.Status == api.NodeDown { // the last load of a node that is down is meaningless
 		load = &api.NodeLoad{}
@@ -196,7 +196,7 @@ func printNodeInstances(s *session, f format, allocs []*api.Allocation, used usa
 			"Address")
 		t.colourColumn(4, s.style.state)
 		t.colourColumn(5, s.style.state)
-		t.whole, t.spare = []string{"Address"}, []string{"Desired", "Version"}
+		t.noTruncate, t.optional = []string{"Address"}, []string{"Desired", "Version"}
 		for _, a := range shown {
 			t.add(a.Name, f.id(a.ID), strconv.FormatUint(a.JobVersion, 10), a.Desired.String(), a.Phase.String(),
 				healthOf(a), used.cpu(a), used.memory(a), strconv.Itoa(a.Restarts), f.ago(a.CreatedAt), addresses(a))
@@ -224,8 +224,8 @@ func printDrivers(s *session, n *api.NodeView) {
 	s.print(t.render(s.style, 0)) // never shorten the reason: it says what to do
 }
 
-// chosenAttributes are the attributes that are always shown.
-func chosenAttributes() []string {
+// defaultAttributes are the attributes that are always shown.
+func defaultAttributes() []string {
 	return []string{"cpu.arch", "cpu.cores", "cpu.model", "driver.docker.version", "kernel.name", "kernel.version",
 		"os.name", "os.version"}
 }
@@ -234,7 +234,7 @@ func chosenAttributes() []string {
 func printAttributes(s *session, f format, n *api.NodeView) {
 	shown := map[string]string{}
 	for name, value := range n.Attributes {
-		if f.verbose || slices.Contains(chosenAttributes(), name) {
+		if f.verbose || slices.Contains(defaultAttributes(), name) {
 			shown[name] = value
 		}
 	}
@@ -251,7 +251,7 @@ func printDevices(s *session, f format, n *api.NodeView) {
 		held[u.ID] = u.Held
 	}
 	t := newTable("Type", "Model", "ID", "Reserved", "Attributes")
-	t.whole, t.spare = []string{"ID"}, []string{"Attributes"}
+	t.noTruncate, t.optional = []string{"ID"}, []string{"Attributes"}
 	for _, g := range n.Devices {
 		for _, id := range g.IDs {
 			t.add(g.Type, g.Model, id, deviceShare(held[id]), pairs(g.Attributes))

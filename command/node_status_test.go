@@ -119,7 +119,7 @@ func TestLatestOfEach(t *testing.T) {
 		}
 	}
 	var got []string
-	for _, e := range latestOfEach(events, 3) {
+	for _, e := range latestPerTopic(events, 3) {
 		got = append(got, e.Text)
 	}
 	if want := "n0 n1 a6 a7 a8"; strings.Join(got, " ") != want {

@@ -14,12 +14,12 @@ func newRaftListPeers(m *Meta) *command {
 	return &command{
 		meta: m, name: "operator raft list-peers",
 		synopsis: "List the Raft peers",
-		prose: `
+		description: `
 Lists the servers in the Raft configuration. Shows which one is the leader, which ones are voters, and when each was
 last seen. Works without a leader.`,
 		example: "$ cube operator raft list-peers",
 		flags:   read.declare,
-		run: reading(&read, "listing the Raft peers",
+		run: readAndShow(&read, "listing the Raft peers",
 			func(ctx context.Context, _ *session, c api.Cluster, _ []string) ([]api.RaftPeer, error) {
 				return c.RaftPeers(ctx)
 			}, printPeers),
@@ -28,7 +28,7 @@ last seen. Works without a leader.`,
 
 func printPeers(s *session, f format, peers []api.RaftPeer) {
 	t := newTable("Name", "ID", "Address", "State", "Voter", "Last Seen")
-	t.whole = []string{"Address"}
+	t.noTruncate = []string{"Address"}
 	for _, p := range peers {
 		state := "follower"
 		if p.Leader {
@@ -43,7 +43,7 @@ func newRaftRemovePeer(m *Meta) *command {
 	return &command{
 		meta: m, name: "operator raft remove-peer", args: "<server>", min: 1, max: 1, predict: predictPeers,
 		synopsis: "Remove a dead server from the Raft peers",
-		prose: `
+		description: `
 Removes a server that will not come back from the Raft configuration, so that it no longer counts towards the
 majority. <server> is its name, ID or ID prefix. To remove a running server, use 'cube server leave'.`,
 		example: "$ cube operator raft remove-peer 8c1d22e0",
@@ -73,34 +73,35 @@ majority. <server> is its name, ID or ID prefix. To remove a running server, use
 }
 
 // resolvePeer finds a server by ID, ID prefix or name.
-func resolvePeer(peers []api.RaftPeer, typed string) (string, error) {
+func resolvePeer(peers []api.RaftPeer, nameOrID string) (string, error) {
 	var found []string
 	for _, p := range peers {
-		if p.ID == typed {
+		if p.ID == nameOrID {
 			return p.ID, nil
 		}
-		if p.Name == typed || len(typed) < len(p.ID) && p.ID[:len(typed)] == typed {
+		if p.Name == nameOrID || len(nameOrID) < len(p.ID) && p.ID[:len(nameOrID)] == nameOrID {
 			found = append(found, p.ID)
 		}
 	}
 	switch len(found) {
 	case 0:
-		return "", api.Errorf(api.CodeNotFound, "no Raft peer matches %q. Check 'cube operator raft list-peers'", typed)
+		return "", api.Errorf(api.CodeNotFound, "no Raft peer matches %q. Check 'cube operator raft list-peers'",
+			nameOrID)
 	case 1:
 		return found[0], nil
 	}
 	return "",
 		api.Errorf(api.CodeAmbiguous, "%q matches %d servers. Use a full ID from 'cube operator raft list-peers "+
-			"-verbose'", typed, len(found))
+			"-verbose'", nameOrID, len(found))
 }
 
 func newRaftRecover(m *Meta) *command {
 	var dataDir string
 	var yes bool
 	return &command{
-		meta: m, name: "operator raft recover", offline: true, reads: true,
+		meta: m, name: "operator raft recover", offline: true, readsInput: true,
 		synopsis: "Make a stopped server the only voter",
-		prose: `
+		description: `
 Recovers a cluster that has lost the majority of its servers for good. Stop the server that should continue, run this
 command on its machine, start it again, and let new servers join it. Changes that were not replicated to this
 server are lost.

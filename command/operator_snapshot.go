@@ -13,7 +13,7 @@ func newSnapshotSave(m *Meta) *command {
 	return &command{
 		meta: m, name: "operator snapshot save", args: "<file>", min: 1, max: 1, predict: predictFiles,
 		synopsis: "Save the cluster's state to a file",
-		prose: `
+		description: `
 Saves the state of the cluster to a file. Use - for standard output. The file is created only when the snapshot is
 complete. It contains the variables and environment of all jobs, so keep it secret.`,
 		example: "$ cube operator snapshot save cube.snap",
@@ -46,9 +46,10 @@ complete. It contains the variables and environment of all jobs, so keep it secr
 func newSnapshotRestore(m *Meta) *command {
 	var yes bool
 	return &command{
-		meta: m, name: "operator snapshot restore", args: "<file>", min: 1, max: 1, predict: predictFiles, reads: true,
-		synopsis: "Restore the cluster's state from a file",
-		prose: `
+		meta: m, name: "operator snapshot restore", args: "<file>", min: 1, max: 1, predict: predictFiles,
+		readsInput: true,
+		synopsis:   "Restore the cluster's state from a file",
+		description: `
 Replaces the state of the cluster with a snapshot. Use - for standard input. All changes made after the snapshot are
 lost. If the snapshot is damaged or has a newer format, nothing is changed.`,
 		example: "$ cube operator snapshot restore cube.snap",
@@ -72,7 +73,7 @@ lost. If the snapshot is damaged or has a newer format, nothing is changed.`,
 			}
 			// Do not retry: if it is unknown whether the restore happened, the user must decide.
 			if err := cluster.RestoreSnapshot(ctx, body,
-				api.WriteMeta{RequestID: newRequestID(), Who: s.who()}); err != nil {
+				api.WriteMeta{RequestID: newRequestID(), Who: s.userAtHost()}); err != nil {
 				return failed(err, "restoring %q", args[0])
 			}
 			fmt.Fprintf(s.Stdout, "Restored snapshot %s\n", printable(args[0]))

@@ -7,8 +7,8 @@ import (
 
 // screen shows the progress of a monitor. It is not safe for concurrent use.
 type screen interface {
-	// say prints a permanent line. Headings start a new section.
-	say(heading bool, text string)
+	// log prints a permanent line. Headings start a new section.
+	log(heading bool, text string)
 	// show updates the state of the instances.
 	show(lines []instanceLine)
 	// finish leaves the instances on the screen as they are. Later lines are printed below them.
@@ -28,8 +28,8 @@ type instanceLine struct {
 
 func (l *instanceLine) shortID(verbose bool) string { return format{verbose: verbose}.id(l.id) }
 
-// word returns the phase with the number of restarts.
-func (l *instanceLine) word() string {
+// status returns the phase with the number of restarts.
+func (l *instanceLine) status() string {
 	if l.restarts > 0 {
 		return fmt.Sprintf("%s (restart %d)", l.phase, l.restarts)
 	}

@@ -15,10 +15,10 @@ type plainScreen struct {
 	out     io.Writer
 	now     func() time.Time
 	verbose bool
-	last    map[string]shown // by instance name
+	last    map[string]printedLine // by instance name
 }
 
-type shown struct {
+type printedLine struct {
 	line instanceLine
 	at   time.Time
 }
@@ -27,7 +27,7 @@ func (p *plainScreen) refreshEvery() time.Duration { return 0 }
 
 func (p *plainScreen) finish() {}
 
-func (p *plainScreen) say(heading bool, text string) {
+func (p *plainScreen) log(heading bool, text string) {
 	fmt.Fprintln(p.out, stamped(heading, clockText(p.now(), p.verbose), text))
 }
 
@@ -43,7 +43,7 @@ func (p *plainScreen) show(lines []instanceLine) {
 		if same && now.Sub(old.at) < noteInterval {
 			continue
 		}
-		p.last[l.name] = shown{l, now}
+		p.last[l.name] = printedLine{l, now}
 		if !known && l.id == "" {
 			continue // not placed yet
 		}
@@ -51,10 +51,10 @@ func (p *plainScreen) show(lines []instanceLine) {
 		if l.id != "" {
 			text += fmt.Sprintf(" %s on %s", l.shortID(p.verbose), orNone(l.node))
 		}
-		text += ": " + l.word()
+		text += ": " + l.status()
 		if l.note != "" {
 			text += ": " + l.note
 		}
-		p.say(false, printable(text))
+		p.log(false, printable(text))
 	}
 }

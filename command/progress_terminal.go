@@ -28,7 +28,7 @@ func (t *terminalScreen) refreshEvery() time.Duration { return frameInterval }
 
 func (t *terminalScreen) finish() { t.drawn, t.lines = 0, nil }
 
-func (t *terminalScreen) say(heading bool, text string) {
+func (t *terminalScreen) log(heading bool, text string) {
 	line := stamped(heading, clockText(t.now(), t.verbose), text)
 	if heading {
 		line = t.style.heading(line)
@@ -43,12 +43,12 @@ func (t *terminalScreen) show(lines []instanceLine) {
 
 // draw erases the last frame, prints the permanent lines, and draws the frame again. It writes everything at once to
 // avoid flicker.
-func (t *terminalScreen) draw(stays string, lines []instanceLine) {
+func (t *terminalScreen) draw(permanent string, lines []instanceLine) {
 	var b strings.Builder
 	if t.drawn > 0 {
 		fmt.Fprintf(&b, "\x1b[%dA", t.drawn)
 	}
-	b.WriteString("\r\x1b[J" + stays)
+	b.WriteString("\r\x1b[J" + permanent)
 	columns, rows, ok := t.size()
 	if !ok {
 		columns, rows = 80, 24
@@ -73,21 +73,21 @@ func (t *terminalScreen) frame(lines []instanceLine, columns, rows int) []string
 			done++
 		}
 	}
-	chosen, room := lines, max(1, rows-4)
-	if len(lines) > room {
-		chosen = make([]instanceLine, 0, room)
+	selected, available := lines, max(1, rows-4)
+	if len(lines) > available {
+		selected = make([]instanceLine, 0, available)
 		for _, want := range []bool{false, true} {
 			for _, l := range lines {
-				if l.done == want && len(chosen) < room {
-					chosen = append(chosen, l)
+				if l.done == want && len(selected) < available {
+					selected = append(selected, l)
 				}
 			}
 		}
 	}
-	frame := t.align(chosen)
+	frame := t.align(selected)
 	count := fmt.Sprintf("    %d of %s done, %s", done, countOf(len(lines), "instance"),
 		duration(t.now().Sub(t.started)))
-	if more := len(lines) - len(chosen); more > 0 {
+	if more := len(lines) - len(selected); more > 0 {
 		count += fmt.Sprintf("; %d not shown", more)
 	}
 	return append(frame, t.style.paint(faint, count))
@@ -97,7 +97,7 @@ func (t *terminalScreen) align(lines []instanceLine) []string {
 	cells := make([][]string, len(lines))
 	widths := make([]int, 4)
 	for i, l := range lines {
-		cells[i] = []string{printable(l.name), l.shortID(t.verbose), printable(orNone(l.node)), l.word(),
+		cells[i] = []string{printable(l.name), l.shortID(t.verbose), printable(orNone(l.node)), l.status(),
 			printable(l.note)}
 		for c := range widths {
 			widths[c] = max(widths[c], ansi.StringWidth(cells[i][c]))

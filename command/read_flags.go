@@ -85,9 +85,9 @@ func (r *readFlags) emit(s *session, v any) (done bool, err error) {
 	return false, nil
 }
 
-// reading returns the run function of a command that reads and shows an object. what describes the read in errors; %q
-// in it is replaced by the first argument.
-func reading[T any](r *readFlags, what string,
+// readAndShow returns the run function of a command that reads and shows an object. what describes the read in errors;
+// %q in it is replaced by the first argument.
+func readAndShow[T any](r *readFlags, what string,
 	read func(ctx context.Context, s *session, c api.Cluster, args []string) (T, error),
 	show func(*session, format, T)) func(context.Context, *session, []string) error {
 	return func(ctx context.Context, s *session, args []string) error {
@@ -100,11 +100,11 @@ func reading[T any](r *readFlags, what string,
 		}
 		v, err := read(ctx, s, cluster, args)
 		if err != nil {
-			doing := what
+			action := what
 			if len(args) > 0 {
-				doing = strings.ReplaceAll(what, "%q", strconv.Quote(args[0]))
+				action = strings.ReplaceAll(what, "%q", strconv.Quote(args[0]))
 			}
-			return failed(err, "%s", doing)
+			return failed(err, "%s", action)
 		}
 		if done, err := r.emit(s, v); done {
 			return err

@@ -13,23 +13,23 @@ import (
 type rebalanceFlags struct {
 	plan, status, cancel, detach bool
 	budget                       api.RebalanceBudget
-	given                        func(name string) bool
+	isSet                        func(name string) bool
 }
 
 func (o *rebalanceFlags) declare(f *flag.FlagSet) {
-	usual := api.DefaultRebalanceBudget()
+	defaults := api.DefaultRebalanceBudget()
 	f.BoolVar(&o.plan, "plan", false, "Show which instances would move, without moving them.")
 	f.BoolVar(&o.status, "status", false, "Show the progress or result of the latest rebalance.")
 	f.BoolVar(&o.cancel, "cancel", false, "Cancel the rebalance. Moves in progress still finish.")
 	f.BoolVar(&o.detach, "detach", false, "Do not wait until all moves have finished.")
-	f.IntVar(&o.budget.MaxMoves, "max-moves", usual.MaxMoves,
+	f.IntVar(&o.budget.MaxMoves, "max-moves", defaults.MaxMoves,
 		"Maximum `number` of instances that move at the same time. With -per: maximum number of moves in that time.")
-	f.DurationVar(&o.budget.Per, "per", usual.Per,
+	f.DurationVar(&o.budget.Per, "per", defaults.Per,
 		"Start at most -max-moves moves in this `duration`, such as 10m. By default, a move starts as soon as another "+
 			"one has finished.")
-	f.Float64Var(&o.budget.MinGain, "min-gain", usual.MinGain,
+	f.Float64Var(&o.budget.MinGain, "min-gain", defaults.MinGain,
 		"Minimum gain of a move, in `points`. A point is one hundredth of the scheduler's score.")
-	o.given = func(name string) (yes bool) {
+	o.isSet = func(name string) (yes bool) {
 		f.Visit(func(g *flag.Flag) { yes = yes || g.Name == name })
 		return yes
 	}
@@ -51,7 +51,7 @@ func (o *rebalanceFlags) check(json bool) error {
 	}
 	if what == "-status" || what == "-cancel" {
 		for _, other := range []string{"max-moves", "per", "min-gain"} {
-			if o.given(other) {
+			if o.isSet(other) {
 				return fmt.Errorf("%s cannot be combined with -%s", what, other)
 			}
 		}
@@ -69,9 +69,9 @@ func newRebalance(m *Meta) *command {
 	var o rebalanceFlags
 	var read readFlags
 	return &command{
-		meta: m, name: "rebalance", reads: true, errorCode: exitPlanError,
+		meta: m, name: "rebalance", readsInput: true, errorCode: exitPlanError,
 		synopsis: "Move instances to better nodes",
-		prose: `
+		description: `
 Moves instances to nodes where the scheduler would place them now, for example after a node has joined. A new
 instance starts first, and the old one stops when the new one is healthy, so the number of healthy instances does not
 drop. Which node is better depends on the scheduling algorithm: binpack fills up nodes, the others distribute load
@@ -114,20 +114,20 @@ $ cube rebalance -cancel`,
 			case o.cancel:
 				return cancelRebalance(ctx, s, cluster)
 			}
-			begun, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.RebalanceStatus, error) {
+			started, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.RebalanceStatus, error) {
 				return cluster.BeginRebalance(ctx, api.RebalanceRequest{Budget: o.budget}, w)
 			})
 			switch {
 			case err != nil:
 				return failed(err, "rebalancing")
-			case len(begun.Moves) == 0:
+			case len(started.Moves) == 0:
 				s.print("Nothing to move\n")
 				return nil
 			case o.detach:
-				s.print(printable(rebalanceText(begun, s.Now())) + "\n")
+				s.print(printable(rebalanceText(started, s.Now())) + "\n")
 				return nil
 			}
-			return followRebalance(ctx, s, cluster, begun)
+			return followRebalance(ctx, s, cluster, started)
 		},
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"cube/api"
 )
 
-// plannedMoves is how many moves a plan shows without -verbose.
-const plannedMoves = 20
+// maxShownMoves is how many moves a plan shows without -verbose.
+const maxShownMoves = 20
 
 func planRebalance(ctx context.Context, s *session, cluster api.Cluster, read *readFlags,
 	budget api.RebalanceBudget) error {
@@ -38,7 +38,7 @@ func printRebalancePlan(s *session, all bool, p *api.RebalancePlan) {
 		t.blank = "-"
 		shown := len(p.Moves)
 		if !all {
-			shown = min(shown, plannedMoves)
+			shown = min(shown, maxShownMoves)
 		}
 		for _, m := range p.Moves[:shown] {
 			t.add(m.Name, m.From, m.To, fmt.Sprintf("%.1f", m.Gain), m.Why)
@@ -50,7 +50,7 @@ func printRebalancePlan(s *session, all bool, p *api.RebalancePlan) {
 		s.section("Nodes")
 		t = newTable("Node", "CPU", "Memory", "Disk", "Leaving", "Arriving")
 		t.blank = "-"
-		for i := range p.Nodes[:min(len(p.Nodes), simulatedJobs)] {
+		for i := range p.Nodes[:min(len(p.Nodes), maxShownJobs)] {
 			n := &p.Nodes[i]
 			cells := usageCells(&n.Before, &n.After, "")
 			t.add(n.Name, cells[0], cells[1], cells[2], strconv.Itoa(n.Leave), strconv.Itoa(n.Arrive))

@@ -11,7 +11,7 @@ import (
 )
 
 func showRebalance(ctx context.Context, s *session, cluster api.Cluster, read *readFlags) error {
-	status, err := ask(ctx, s, read, cluster.Rebalance)
+	status, err := query(ctx, s, read, cluster.Rebalance)
 	if err != nil {
 		return failed(err, "reading the rebalance")
 	}
@@ -45,11 +45,11 @@ func cancelRebalance(ctx context.Context, s *session, cluster api.Cluster) error
 }
 
 // followRebalance shows the progress of the moves until they have finished.
-func followRebalance(ctx context.Context, s *session, cluster api.Cluster, begun *api.RebalanceStatus) error {
+func followRebalance(ctx context.Context, s *session, cluster api.Cluster, started *api.RebalanceStatus) error {
 	ctx, stop := s.Interrupt(ctx)
 	defer stop()
 	m := newMonitor(s, cluster, timeoutFlag{}, false)
-	m.screen.say(true, printable(rebalanceText(begun, s.Now())))
+	m.screen.log(true, printable(rebalanceText(started, s.Now())))
 	last, offline := "", false
 	for index := uint64(0); ; {
 		status, meta, err := cluster.Rebalance(ctx, api.Query{Index: index, Wait: watchWait})
@@ -57,11 +57,11 @@ func followRebalance(ctx context.Context, s *session, cluster api.Cluster, begun
 		switch {
 		case ctx.Err() != nil:
 			m.screen.finish()
-			m.screen.say(true,
+			m.screen.log(true,
 				"Detached. To check the rebalance, run 'cube rebalance -status'. To cancel it, run 'cube rebalance "+
 					"-cancel'")
 			return nil
-		case err != nil && !unreachable(err):
+		case err != nil && !isTransient(err):
 			return failed(err, "reading the rebalance")
 		}
 		offline = m.reportConnection(offline, err)
@@ -70,26 +70,26 @@ func followRebalance(ctx context.Context, s *session, cluster api.Cluster, begun
 			continue
 		}
 		if !status.Active() {
-			return concludeRebalance(m, status, s.Now())
+			return printRebalanceResult(m, status, s.Now())
 		}
 		if m.screen.refreshEvery() > 0 {
 			m.screen.show(moveLines(status))
 		} else if text := strings.Join(moveTexts(status), ", "); text != last {
-			m.screen.say(false, printable(text))
+			m.screen.log(false, printable(text))
 			last = text
 		}
 	}
 }
 
-// concludeRebalance prints the result, and why some instances did not move.
-func concludeRebalance(m *monitor, status *api.RebalanceStatus, now time.Time) error {
+// printRebalanceResult prints the result, and why some instances did not move.
+func printRebalanceResult(m *monitor, status *api.RebalanceStatus, now time.Time) error {
 	m.screen.finish()
 	for i := range status.Moves {
 		if v := &status.Moves[i]; v.Stage == api.MoveDropped {
-			m.screen.say(true, printable(fmt.Sprintf("%s was not moved from %s: %s", v.Name, v.From, v.Text)))
+			m.screen.log(true, printable(fmt.Sprintf("%s was not moved from %s: %s", v.Name, v.From, v.Text)))
 		}
 	}
-	m.screen.say(true, printable(rebalanceText(status, now)))
+	m.screen.log(true, printable(rebalanceText(status, now)))
 	if status.Count(api.MoveDone) < len(status.Moves) {
 		return exitCode(exitNotPlaced)
 	}

@@ -14,7 +14,7 @@ const usageTimeout = 3 * time.Second
 // usage is the CPU and memory usage of instances. The zero value means that it is unknown.
 type usage struct {
 	*api.UsageReport // nil if it could not be read
-	of               map[string]*api.InstanceUsage
+	byAlloc          map[string]*api.InstanceUsage
 }
 
 // readUsage reads the usage of instances. If that fails, the command continues without it.
@@ -29,24 +29,24 @@ func readUsage(ctx context.Context, cluster api.Cluster, q api.UsageQuery) usage
 }
 
 func newUsage(report *api.UsageReport) usage {
-	u := usage{UsageReport: report, of: make(map[string]*api.InstanceUsage, len(report.Instances))}
+	u := usage{UsageReport: report, byAlloc: make(map[string]*api.InstanceUsage, len(report.Instances))}
 	for i := range report.Instances {
 		if one := &report.Instances[i]; !one.At.IsZero() {
-			u.of[one.Allocation] = one
+			u.byAlloc[one.Allocation] = one
 		}
 	}
 	return u
 }
 
-// askUsage is like readUsage, but reads in the background. The function it returns waits for the result.
-func askUsage(ctx context.Context, cluster api.Cluster, q api.UsageQuery) func() usage {
-	answer := make(chan usage, 1)
-	go func() { answer <- readUsage(ctx, cluster, q) }()
-	return func() usage { return <-answer }
+// readUsageAsync is like readUsage, but reads in the background. The function it returns waits for the result.
+func readUsageAsync(ctx context.Context, cluster api.Cluster, q api.UsageQuery) func() usage {
+	reply := make(chan usage, 1)
+	go func() { reply <- readUsage(ctx, cluster, q) }()
+	return func() usage { return <-reply }
 }
 
-// unmeasured stands for an unknown value.
-const unmeasured = "-"
+// unknownValue stands for an unknown value.
+const unknownValue = "-"
 
 // cpu returns the used and reserved CPU of an instance: "0.12/0.5", or "-/0.5" if the usage is unknown. Ended instances
 // have "-".
@@ -65,12 +65,12 @@ func (u usage) memory(a *api.Allocation) string {
 
 func (u usage) share(a *api.Allocation, reserved string, used func(*api.InstanceUsage) string) string {
 	if a.Phase.Terminal() {
-		return unmeasured
+		return unknownValue
 	}
-	if i := u.of[a.ID]; i != nil {
+	if i := u.byAlloc[a.ID]; i != nil {
 		return used(i)
 	}
-	return unmeasured + "/" + reserved
+	return unknownValue + "/" + reserved
 }
 
 // usageSum is the sum of several instances. Only measured instances count in used and reserved.
@@ -85,7 +85,7 @@ func (u usage) sum(allocs []*api.Allocation) (s usageSum) {
 			continue
 		}
 		s.running++
-		if i := u.of[a.ID]; i != nil {
+		if i := u.byAlloc[a.ID]; i != nil {
 			s.measured++
 			s.used = s.used.Add(api.Resources{CPU: i.CPU, Memory: i.Memory})
 			s.reserved = s.reserved.Add(api.Resources{CPU: a.Resources.CPU, Memory: a.Resources.Memory})

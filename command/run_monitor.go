@@ -24,9 +24,9 @@ func newRunMonitor(s *session, cluster api.Cluster, o *runFlags) *runMonitor {
 }
 
 // add adds a job to wait for.
-func (m *runMonitor) add(j api.RegisteredJob, toEnd bool) {
+func (m *runMonitor) add(j api.RegisteredJob, untilDone bool) {
 	c := newRunCondition(j, m.Now())
-	c.toEnd = toEnd
+	c.untilDone = untilDone
 	m.jobs[j.Name] = c
 }
 
@@ -37,7 +37,7 @@ func (m *runMonitor) run(ctx context.Context) error {
 		conditions[name] = c
 	}
 	detached := fmt.Sprintf("Detached. To check the job, run 'cube task status %s'", sortedKeys(m.jobs)[0])
-	return m.report(m.wait(ctx, conditions, m.observed), detached)
+	return m.report(m.wait(ctx, conditions, m.onUpdate), detached)
 }
 
 // waitForRun waits until the jobs of a submission are running.
@@ -52,22 +52,22 @@ func waitForRun(ctx context.Context, s *session, cluster api.Cluster, o *runFlag
 		if !j.Changed {
 			text = fmt.Sprintf("No changes: job %q is at version %d", j.Name, j.Version)
 		}
-		m.screen.say(true, text)
+		m.screen.log(true, text)
 	}
 	if len(m.jobs) == 0 {
-		m.screen.say(true, "Nothing to run: the file defines no tasks")
+		m.screen.log(true, "Nothing to run: the file defines no tasks")
 		return nil
 	}
 	err := m.run(ctx)
 	if err != nil {
-		m.help(ctx)
+		m.troubleshoot(ctx)
 	}
 	return err
 }
 
-// observed prints why instances are not placed, as soon as the scheduler has reported it, and checks whether there are
+// onUpdate prints why instances are not placed, as soon as the scheduler has reported it, and checks whether there are
 // any nodes.
-func (m *runMonitor) observed(ctx context.Context, job string) {
+func (m *runMonitor) onUpdate(ctx context.Context, job string) {
 	c := m.jobs[job]
 	if c.status == nil || c.status.Job.Version != c.version || c.status.Evaluation == nil {
 		return
@@ -84,7 +84,7 @@ func (m *runMonitor) observed(ctx context.Context, job string) {
 	}
 	m.explained[job] = text
 	for _, line := range lines {
-		m.screen.say(false, line)
+		m.screen.log(false, line)
 		m.printed[line] = true
 	}
 }
@@ -105,9 +105,9 @@ func (m *runMonitor) noNodes(ctx context.Context) bool {
 	return err == nil && len(nodes) == 0
 }
 
-// help prints information that can help if some instances are not running: how to add a client if there is none,
-// problems with drivers, how to go back to the version before, and the last output of failing instances.
-func (m *runMonitor) help(ctx context.Context) {
+// troubleshoot prints information that can help if some instances are not running: how to add a client if there is
+// none, problems with drivers, how to go back to the version before, and the last output of failing instances.
+func (m *runMonitor) troubleshoot(ctx context.Context) {
 	var failing []*api.Allocation
 	noNodes, retrying := false, false
 	for _, job := range sortedKeys(m.jobs) {

@@ -9,7 +9,7 @@ func newServerLeave(m *Meta) *command {
 	return &command{
 		meta: m, name: "server leave",
 		synopsis: "Make a server leave the cluster",
-		prose: `
+		description: `
 Removes the server at -address from the cluster and shuts it down. If it is the leader, another server first
 becomes the leader. When the server is started again, it rejoins the cluster.`,
 		example: "$ cube server leave -address 10.0.0.3:5555",

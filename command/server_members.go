@@ -13,12 +13,12 @@ func newServerMembers(m *Meta) *command {
 	return &command{
 		meta: m, name: "server members",
 		synopsis: "List cluster members",
-		prose: `
+		description: `
 Lists all servers and clients that are known through gossip, with their gossip addresses, as used for -join. Works
 without a leader.`,
 		example: "$ cube server members",
 		flags:   read.declare,
-		run: reading(&read, "listing the members", func(ctx context.Context, _ *session, c api.Cluster,
+		run: readAndShow(&read, "listing the members", func(ctx context.Context, _ *session, c api.Cluster,
 			_ []string) ([]api.Member, error) {
 			return c.Members(ctx)
 		}, printMembers),
@@ -28,7 +28,7 @@ without a leader.`,
 func printMembers(s *session, f format, members []api.Member) {
 	t := newTable("Name", "Address", "Port", "Role", "Status", "Leader", "Version", "Datacenter")
 	t.colourColumn(4, s.style.state)
-	t.whole, t.spare = []string{"Address"}, []string{"Version"}
+	t.noTruncate, t.optional = []string{"Address"}, []string{"Version"}
 	for _, m := range members {
 		host, port, err := net.SplitHostPort(m.GossipAddr)
 		if err != nil {

@@ -14,17 +14,17 @@ import (
 	"cube/api/wording"
 )
 
-// simulatedJobs is how many jobs a simulation shows without -verbose.
-const simulatedJobs = 20
+// maxShownJobs is how many jobs a simulation shows without -verbose.
+const maxShownJobs = 20
 
 func newSim(m *Meta) *command {
 	var variables variableFlags
 	var read readFlags
 	return &command{
 		meta: m, name: "sim", args: "node-down|drain|scale|run <target> ...", min: 2, max: -1,
-		predict: predictSimArgs, reads: true, errorCode: exitPlanError,
+		predict: predictSimArgs, readsInput: true, errorCode: exitPlanError,
 		synopsis: "Simulate losing a node and other changes",
-		prose: `
+		description: `
 Shows what would happen after one or more changes, without making them. The simulation uses the real scheduler and the
 current state of the cluster.
 
@@ -62,7 +62,7 @@ $ cube sim run web.hcl node-down n1`,
 			if err != nil {
 				return err
 			}
-			sim, err := ask(ctx, s, &read, func(ctx context.Context, q api.Query) (*api.Simulation,
+			sim, err := query(ctx, s, &read, func(ctx context.Context, q api.Query) (*api.Simulation,
 				api.ReadMeta, error) {
 				return cluster.Simulate(ctx, request, q)
 			})
@@ -89,35 +89,36 @@ func simChanges() []string { return []string{"node-down", "drain", "scale", "run
 
 // parseSimArgs parses the arguments, which come in pairs.
 func parseSimArgs(s *session, variables *variableFlags, args []string) (r api.SimulationRequest, err error) {
-	wrong := func(format string, a ...any) error { return fmt.Errorf(format, a...) }
+	errorf := func(format string, a ...any) error { return fmt.Errorf(format, a...) }
 	for i := 0; i < len(args); i += 2 {
 		word := args[i]
 		if !slices.Contains(simChanges(), word) {
 			if near := nearest(word, simChanges()); near != "" {
-				return r, wrong("unknown change %.40q. Did you mean %s?", word, near)
+				return r, errorf("unknown change %.40q. Did you mean %s?", word, near)
 			}
-			return r, wrong("unknown change %.40q: must be one of %s", word, strings.Join(simChanges(), ", "))
+			return r, errorf("unknown change %.40q: must be one of %s", word, strings.Join(simChanges(), ", "))
 		}
 		if i+1 == len(args) {
-			return r, wrong("missing argument after %s, as in 'cube sim node-down n3' or 'cube sim scale web=12'", word)
+			return r, errorf("missing argument after %s, as in 'cube sim node-down n3' or 'cube sim scale web=12'",
+				word)
 		}
-		of, what := args[i+1], api.Supposition{}
+		arg, what := args[i+1], api.Supposition{}
 		switch word {
 		case "node-down":
-			what.NodeDown = of
+			what.NodeDown = arg
 		case "drain":
-			what.Drain = of
+			what.Drain = arg
 		case "scale":
-			at := strings.LastIndexByte(of, '=')
-			count, err := strconv.Atoi(of[at+1:])
+			at := strings.LastIndexByte(arg, '=')
+			count, err := strconv.Atoi(arg[at+1:])
 			if at < 1 || err != nil || count < 0 || count > api.MaxTaskInstances {
-				return r, wrong("invalid scale %.80q: use a name and a count from 0 to %d, such as web=12", of,
+				return r, errorf("invalid scale %.80q: use a name and a count from 0 to %d, such as web=12", arg,
 					api.MaxTaskInstances)
 			}
-			job, task := splitName(of[:at])
+			job, task := splitName(arg[:at])
 			what.Scale = &api.ScaleSupposition{Job: job, Task: task, Count: count}
 		case "run":
-			submission, err := variables.submission(s, of)
+			submission, err := variables.submission(s, arg)
 			if err != nil {
 				return r, err
 			}
@@ -169,7 +170,7 @@ func printOutcomes(s *session, all bool, sim *api.Simulation) {
 	left := 0
 	for i := range sim.Jobs {
 		j := &sim.Jobs[i]
-		if i >= simulatedJobs && !all {
+		if i >= maxShownJobs && !all {
 			left++
 			continue
 		}
@@ -223,12 +224,12 @@ func totalsText(t *api.Totals) string {
 
 // usageCells shows the reserved CPU, memory and disk before and after: "12% -> 93%".
 func usageCells(before, after *api.Fill, gone string) (cells [3]string) {
-	for i, of := range [3][4]int64{
+	for i, arg := range [3][4]int64{
 		{before.Held.CPU, before.Total.CPU, after.Held.CPU, after.Total.CPU},
 		{before.Held.Memory, before.Total.Memory, after.Held.Memory, after.Total.Memory},
 		{before.Held.Disk, before.Total.Disk, after.Held.Disk, after.Total.Disk},
 	} {
-		was, is := percent(of[0], of[1]), percent(of[2], of[3])
+		was, is := percent(arg[0], arg[1]), percent(arg[2], arg[3])
 		switch {
 		case gone != "":
 			cells[i] = was + " -> -"

@@ -7,11 +7,11 @@ import (
 	"cube/api"
 )
 
-// ask calls f to read something. If no leader answers, it reads from any server and warns the user.
-func ask[T any](ctx context.Context, s *session, r *readFlags,
+// query calls f to read something. If no leader answers, it reads from any server and warns the user.
+func query[T any](ctx context.Context, s *session, r *readFlags,
 	f func(context.Context, api.Query) (T, api.ReadMeta, error)) (T, error) {
 	v, meta, err := f(ctx, api.Query{Stale: r.stale})
-	if noLeaderAnswered(err) && !r.stale {
+	if leaderUnavailable(err) && !r.stale {
 		if old, _, again := f(ctx, api.Query{Stale: true}); again == nil {
 			why := "the cluster has no leader"
 			if api.CodeOf(err) == api.CodeUnavailable {
@@ -27,8 +27,8 @@ func ask[T any](ctx context.Context, s *session, r *readFlags,
 	return v, err
 }
 
-// noLeaderAnswered reports whether a server other than the leader may still answer a read that failed with err.
-func noLeaderAnswered(err error) bool {
+// leaderUnavailable reports whether a server other than the leader may still answer a read that failed with err.
+func leaderUnavailable(err error) bool {
 	code := api.CodeOf(err)
 	return code == api.CodeNoLeader || code == api.CodeUnavailable
 }

@@ -13,12 +13,12 @@ const minColumn = shortID
 // table is a table with a header. Libraries such as text/tabwriter cannot leave out or shorten columns on narrow
 // terminals.
 type table struct {
-	header []string
-	rows   [][]string
-	colour map[int]func(string) string // by column; called with the cell's text
-	whole  []string                    // columns that are never shortened
-	spare  []string                    // columns to leave out on narrow terminals, the least important first
-	blank  string                      // text of empty cells; <none> by default
+	header     []string
+	rows       [][]string
+	colour     map[int]func(string) string // by column; called with the cell's text
+	noTruncate []string                    // columns that are never shortened
+	optional   []string                    // columns to leave out on narrow terminals, the least important first
+	blank      string                      // text of empty cells; <none> by default
 }
 
 func newTable(header ...string) *table { return &table{header: header, blank: none} }
@@ -88,7 +88,7 @@ func (t *table) fit(width int) (columns, widths []int) {
 	if width == 0 {
 		return columns, widths
 	}
-	for _, name := range t.spare {
+	for _, name := range t.optional {
 		if total <= width {
 			break
 		}
@@ -100,7 +100,7 @@ func (t *table) fit(width int) (columns, widths []int) {
 		widest := -1
 		for _, i := range columns {
 			if widths[i] > minColumn && (widest < 0 || widths[i] > widths[widest]) &&
-				!slices.Contains(t.whole, t.header[i]) {
+				!slices.Contains(t.noTruncate, t.header[i]) {
 				widest = i
 			}
 		}

@@ -30,13 +30,13 @@ type converter struct {
 func newTaskConvert(m *Meta) *command {
 	var o converter
 	return &command{
-		meta: m, name: "task convert", args: "<file>", min: 1, max: 1, offline: true, reads: true,
+		meta: m, name: "task convert", args: "<file>", min: 1, max: 1, offline: true, readsInput: true,
 		predict: func(*Meta) complete.Predictor {
 			return complete.PredictOr(complete.PredictFiles("*.y*ml"), complete.PredictFiles("*.hcl"),
 				complete.PredictFiles("*.nomad"))
 		},
 		synopsis: "Convert a Compose file or a Nomad job",
-		prose: `
+		description: `
 Converts a Compose file or a Nomad job to a task file. Prints it to standard output, or writes it to a file with -o.
 Settings that could not be converted are listed on standard error, with advice. Comments in the task file mark the
 places that need a decision. Use - to read from standard input.

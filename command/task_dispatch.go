@@ -22,9 +22,9 @@ type dispatchFlags struct {
 func newTaskDispatch(m *Meta) *command {
 	var o dispatchFlags
 	return &command{
-		meta: m, name: "task dispatch", args: "<name>", min: 1, max: 1, predict: predictJobs, reads: true,
+		meta: m, name: "task dispatch", args: "<name>", min: 1, max: 1, predict: predictJobs, readsInput: true,
 		synopsis: "Run a parameterized or periodic job now",
-		prose: `
+		description: `
 Runs a parameterized job with a payload and metadata, or runs a periodic job now, in addition to its schedule. Each
 run is a separate job. Its instances can read the payload from the file set in dispatch_payload, and the metadata from
 CUBE_META_<key>.
@@ -119,7 +119,7 @@ func followDispatch(ctx context.Context, s *session, cluster api.Cluster, o *run
 	defer stop()
 	m := newRunMonitor(s, cluster, o)
 	m.add(job, true)
-	m.screen.say(true, text)
+	m.screen.log(true, text)
 	err := m.run(ctx)
 	if status := m.jobs[job.Name].status; err != nil && status != nil {
 		printTails(ctx, s, cluster, failingInstances(status.Allocations, s.Now()))

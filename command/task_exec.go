@@ -37,9 +37,9 @@ func newTaskExec(m *Meta) *command {
 	o := execFlags{env: keyValues{}}
 	return &command{
 		meta: m, name: "task exec", args: "<name> -- <command> [<argument> ...]", min: 2, max: -1, predict: predictJobs,
-		errorCode: exitExec, reads: true,
+		errorCode: exitExec, readsInput: true,
 		synopsis: "Run a command in a running instance",
-		prose: `
+		description: `
 Runs a command in a running instance, with the instance's environment, directory and user. Put -- in front of the
 command. It does not run in a shell.
 
@@ -125,23 +125,23 @@ func (s *session) instanceFor(ctx context.Context, cluster api.Cluster, name str
 		}
 		return running[0], nil
 	}
-	of := func(a *api.Allocation) bool { return a.Slot == instance }
-	if i := slices.IndexFunc(running, of); i >= 0 {
+	inSlot := func(a *api.Allocation) bool { return a.Slot == instance }
+	if i := slices.IndexFunc(running, inSlot); i >= 0 {
 		return running[i], nil
 	}
-	if i := slices.IndexFunc(status.Allocations, of); i >= 0 {
+	if i := slices.IndexFunc(status.Allocations, inSlot); i >= 0 {
 		return nil, api.Errorf(api.CodeConflict, "instance %d is not running: it is %s", instance,
 			status.Allocations[i].Phase)
 	}
-	var there []string
+	var slots []string
 	for _, a := range running {
-		there = append(there, strconv.Itoa(a.Slot))
+		slots = append(slots, strconv.Itoa(a.Slot))
 	}
-	if len(there) == 0 {
+	if len(slots) == 0 {
 		return nil, api.Errorf(api.CodeNotFound, "instance %d not found, no instance is running", instance)
 	}
 	return nil, api.Errorf(api.CodeNotFound, "instance %d not found. Running instances: %s", instance,
-		api.FirstOf(there, 10))
+		api.FirstOf(slots, 10))
 }
 
 // exec runs the command and connects its streams. It restores the terminal before it returns.
@@ -152,29 +152,29 @@ func (s *session) exec(ctx context.Context, cluster api.Cluster, a *api.Allocati
 	if o.stdin {
 		p.Stdin = s.Stdin
 	}
-	keyboard, typed := terminalOf(s.Stdin)
-	if o.tty && !typed {
+	stdin, isTTY := terminalOf(s.Stdin)
+	if o.tty && !isTTY {
 		return -1, api.Errorf(api.CodeInvalid, "-t requires standard input to be a terminal. In scripts, leave it out")
 	}
-	ctx, signals, stop := passSignals(ctx, keyboard, o.tty)
+	ctx, signals, stop := relaySignals(ctx, stdin, o.tty)
 	defer stop()
-	p.Signals, p.Resize = signals.numbers, signals.sizes
+	p.Signals, p.Resize = signals.signals, signals.sizes
 	if o.tty {
-		r.Size = sizeOf(keyboard)
+		r.Size = sizeOf(stdin)
 	}
 	conn, err := cluster.Exec(ctx, a.ID, r)
 	if err != nil {
 		return -1, err
 	}
 	if o.tty && o.stdin {
-		before, err := term.MakeRaw(int(keyboard.Fd()))
+		before, err := term.MakeRaw(int(stdin.Fd()))
 		if err != nil {
 			conn.Close()
 			return -1, fmt.Errorf("failed to configure the terminal: %w", err)
 		}
-		defer func() { _ = term.Restore(int(keyboard.Fd()), before) }() // fails only if the terminal no longer exists
+		defer func() { _ = term.Restore(int(stdin.Fd()), before) }() // fails only if the terminal no longer exists
 	}
-	signals.begun.Store(true)
+	signals.started.Store(true)
 	return p.Run(ctx, conn)
 }
 
@@ -195,24 +195,24 @@ func sizeOf(terminal *os.File) api.WindowSize {
 // signalRelay passes signals and window sizes to the command. If the node is too slow to accept them, they are dropped,
 // except for the latest size.
 type signalRelay struct {
-	numbers chan syscall.Signal
+	signals chan syscall.Signal
 	sizes   chan api.WindowSize
-	begun   atomic.Bool // the command has been started
+	started atomic.Bool // the command has been started
 }
 
-// passSignals forwards signals to the command until stop is called. ctx ends if this process should exit, because the
+// relaySignals forwards signals to the command until stop is called. ctx ends if this process should exit, because the
 // command has not started yet or has ignored several signals.
-func passSignals(parent context.Context, terminal *os.File, tty bool) (ctx context.Context, p *signalRelay,
+func relaySignals(parent context.Context, terminal *os.File, tty bool) (ctx context.Context, p *signalRelay,
 	stop func()) {
 	ctx, cancel := context.WithCancel(parent)
-	p = &signalRelay{numbers: make(chan syscall.Signal, maxSignals), sizes: make(chan api.WindowSize, 1)}
+	p = &signalRelay{signals: make(chan syscall.Signal, maxSignals), sizes: make(chan api.WindowSize, 1)}
 	got := make(chan os.Signal, 16)
 	signal.Notify(got, forwardedSignals()...)
 	resized := resizeEvents(ctx)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		for asked := 0; ; {
+		for received := 0; ; {
 			select {
 			case <-resized:
 				if tty {
@@ -221,12 +221,12 @@ func passSignals(parent context.Context, terminal *os.File, tty bool) (ctx conte
 			case n := <-got:
 				switch n {
 				case syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP:
-					if asked++; asked >= maxSignals || tty || !p.begun.Load() {
+					if received++; received >= maxSignals || tty || !p.started.Load() {
 						cancel()
 					}
 				}
 				select {
-				case p.numbers <- n.(syscall.Signal):
+				case p.signals <- n.(syscall.Signal):
 				default:
 				}
 			case <-ctx.Done():

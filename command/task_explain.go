@@ -22,7 +22,7 @@ func newTaskExplain(m *Meta) *command {
 	return &command{
 		meta: m, name: "task explain", args: "<name>", min: 1, max: 1, predict: predictJobs,
 		synopsis: "Explain where instances can and cannot run",
-		prose: `
+		description: `
 Shows which nodes could run another instance of each task now, with their scores, and what rules out the other nodes.
 If no node fits, shows what would have to change for the closest match. Also shows why each existing instance was
 placed. If there are many nodes, they are grouped by reason. To check one node in detail, use -node.
@@ -132,8 +132,8 @@ func printDiagnosis(s *session, f format, d *api.JobDiagnosis, oneNode bool) {
 		default:
 			printCandidates(s, f, t)
 		}
-		if pins := t.Limit; pins != "" && !oneNode {
-			s.print(printable(pins) + "\n")
+		if limit := t.Limit; limit != "" && !oneNode {
+			s.print(printable(limit) + "\n")
 		}
 		if t.Nearest >= 0 && t.Nearest < len(t.Nodes) {
 			n := &t.Nodes[t.Nearest]
@@ -277,10 +277,10 @@ func printNodeGroups(s *session, f format, t *api.TaskDiagnosis) {
 	counts, examples := map[string]int{}, map[string]string{}
 	fit := 0
 	for _, n := range bestFirst(t.Nodes) {
-		var filters, said []string
+		var filters, failures []string
 		for i := range n.Failures {
 			filters = append(filters, wording.Filter(n.Failures[i].Filter))
-			said = append(said, wording.Failure(&n.Failures[i], f.now))
+			failures = append(failures, wording.Failure(&n.Failures[i], f.now))
 		}
 		if n.Score != nil {
 			if fit++; fit <= best {
@@ -290,7 +290,7 @@ func printNodeGroups(s *session, f format, t *api.TaskDiagnosis) {
 		}
 		key := strings.Join(filters, ", ")
 		if counts[key]++; counts[key] == 1 {
-			examples[key] = n.Name + ": " + strings.Join(said, "; ")
+			examples[key] = n.Name + ": " + strings.Join(failures, "; ")
 		}
 	}
 	if fit > best {

@@ -66,11 +66,11 @@ func howToConvert(path string) string {
 	if out == base {
 		out = "converted.hcl"
 	}
-	from := shellWord(path)
+	from := shellQuote(path)
 	if path == "-" { // only Nomad jobs are recognized without a file name
 		out, from = "converted.hcl", "-from nomad -"
 	}
-	return fmt.Sprintf("To convert it to a task file, run: cube task convert -o %s %s", shellWord(out), from)
+	return fmt.Sprintf("To convert it to a task file, run: cube task convert -o %s %s", shellQuote(out), from)
 }
 
 // checkUTF8 rejects invalid UTF-8, which JSON would silently replace.

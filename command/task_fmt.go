@@ -15,9 +15,9 @@ func newTaskFmt(m *Meta) *command {
 	var o formatter
 	return &command{
 		meta: m, name: "task fmt", args: "[file or directory ...]", max: -1, predict: predictTaskFiles, offline: true,
-		reads:    true,
-		synopsis: "Format task files",
-		prose: `
+		readsInput: true,
+		synopsis:   "Format task files",
+		description: `
 Formats task files and prints the names of the files it changed. For a directory, formats all .hcl files in it. The
 default is the current directory. With -, reads standard input and writes to standard output.`,
 		example: `

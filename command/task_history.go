@@ -19,7 +19,7 @@ func newTaskHistory(m *Meta) *command {
 	return &command{
 		meta: m, name: "task history", args: "<name>", min: 1, max: 1, predict: predictJobs,
 		synopsis: "Show the versions of a job",
-		prose: `
+		description: `
 Lists the versions of a job, newest first, with their tags, when and by whom they were submitted, and where they came
 from. Cube keeps the last 10 versions, all versions that are still running, and all tagged versions.
 
@@ -33,7 +33,7 @@ $ cube task history -version stable web`,
 			f.BoolVar(&diff, "diff", false, "Show what each version changed.")
 			f.StringVar(&version, "version", "", "Show only this `version`: a number, a tag, previous or current.")
 		},
-		run: reading(&read, "reading the history of %q",
+		run: readAndShow(&read, "reading the history of %q",
 			func(ctx context.Context, s *session, c api.Cluster, args []string) ([]*api.Revision, error) {
 				return readHistory(ctx, s, c, &read, args[0], version)
 			}, func(s *session, f format, history []*api.Revision) {
@@ -45,17 +45,17 @@ $ cube task history -version stable web`,
 // readHistory returns the given version of a job, or all versions if version is empty.
 func readHistory(ctx context.Context, s *session, c api.Cluster, read *readFlags,
 	job, version string) ([]*api.Revision, error) {
-	history, err := ask(ctx, s, read, func(ctx context.Context, q api.Query) ([]*api.Revision, api.ReadMeta, error) {
+	history, err := query(ctx, s, read, func(ctx context.Context, q api.Query) ([]*api.Revision, api.ReadMeta, error) {
 		return c.JobHistory(ctx, job, q)
 	})
 	if err != nil || version == "" {
 		return history, err
 	}
-	return oneVersion(history, version)
+	return findVersion(history, version)
 }
 
-// oneVersion finds a version by number, tag, "current" or "previous", by the same rules as the servers.
-func oneVersion(history []*api.Revision, text string) ([]*api.Revision, error) {
+// findVersion finds a version by number, tag, "current" or "previous", by the same rules as the servers.
+func findVersion(history []*api.Revision, text string) ([]*api.Revision, error) {
 	at := -1
 	switch text {
 	case api.VersionCurrent:
@@ -84,7 +84,7 @@ func oneVersion(history []*api.Revision, text string) ([]*api.Revision, error) {
 
 func printHistory(s *session, f format, history []*api.Revision, diffs bool) {
 	t := newTable("Version", "Submitted", "By", "Tags", "Modify Index", "Source")
-	t.spare = []string{"By", "Modify Index"}
+	t.optional = []string{"By", "Modify Index"}
 	for _, r := range history {
 		j := r.Job
 		t.add(strconv.FormatUint(j.Version, 10), f.ago(j.SubmittedAt), j.SubmittedBy, strings.Join(j.Tags, ","),
@@ -100,7 +100,7 @@ func printHistory(s *session, f format, history []*api.Revision, diffs bool) {
 		case r.Job.Version == 1:
 			s.print("first version\n")
 		case r.Job.IsRestart():
-			s.print(fmt.Sprintf("%s%s, no other changes\n", r.Job.Origin, byWhom(r.Job.SubmittedBy)))
+			s.print(fmt.Sprintf("%s%s, no other changes\n", r.Job.Origin, byUser(r.Job.SubmittedBy)))
 		case r.Diff == nil:
 			s.print("cannot compare: the previous version was deleted\n")
 		case r.Diff.Kind == api.DiffNone:
@@ -111,8 +111,8 @@ func printHistory(s *session, f format, history []*api.Revision, diffs bool) {
 	}
 }
 
-// byWhom returns " by <who>", or "" if that is unknown.
-func byWhom(who string) string {
+// byUser returns " by <who>", or "" if that is unknown.
+func byUser(who string) string {
 	if who == "" {
 		return ""
 	}
@@ -123,7 +123,7 @@ func byWhom(who string) string {
 func versionSource(f format, j *api.Job) string {
 	text := wording.Reason(j.MadeFrom())
 	if sc := j.Scaled; sc != nil {
-		text = strings.TrimPrefix(text+"; "+fmt.Sprintf("scaled %s%s, %s", sc.What, byWhom(sc.By), f.ago(sc.At)), "; ")
+		text = strings.TrimPrefix(text+"; "+fmt.Sprintf("scaled %s%s, %s", sc.What, byUser(sc.By), f.ago(sc.At)), "; ")
 	}
 	if j.Stable {
 		text = strings.TrimPrefix(text+"; stable", "; ")

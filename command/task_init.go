@@ -14,7 +14,7 @@ func newTaskInit(m *Meta) *command {
 	return &command{
 		meta: m, name: "task init", args: "[file]", max: 1, offline: true,
 		synopsis: "Create an example task file",
-		prose: `
+		description: `
 Creates an example task file, named web.hcl by default. Does not overwrite existing files.`,
 		example: `
 $ cube task init

@@ -15,7 +15,7 @@ func newTaskInspect(m *Meta) *command {
 	return &command{
 		meta: m, name: "task inspect", args: "<name>", min: 1, max: 1, predict: predictJobs,
 		synopsis: "Print the task file of a job",
-		prose: `
+		description: `
 Prints a job's task file exactly as it was submitted. Any variables that were set and any later change of the count
 are reported on standard error. Sensitive values are never shown.
 
@@ -28,7 +28,7 @@ $ cube task inspect -version 2 web`,
 			f.StringVar(&version, "version", "",
 				"Print this `version` instead of the current one: a number, a tag or previous.")
 		},
-		run: reading(&read, "inspecting %q",
+		run: readAndShow(&read, "inspecting %q",
 			func(ctx context.Context, s *session, c api.Cluster, args []string) (*api.Job, error) {
 				history, err := readHistory(ctx, s, c, &read, args[0], cmp.Or(version, api.VersionCurrent))
 				if err != nil {
@@ -57,7 +57,7 @@ func printTaskFile(s *session, _ format, job *api.Job) {
 	fmt.Fprint(s.Stdout, text)
 	for _, name := range sortedKeys(job.Source.Variables) {
 		fmt.Fprintf(s.Stderr, "Note: submitted with -var %s\n",
-			printable(shellWord(name+"="+job.Source.Variables[name])))
+			printable(shellQuote(name+"="+job.Source.Variables[name])))
 	}
 	if job.Scaled != nil {
 		fmt.Fprintf(s.Stderr, "Note: the job was scaled after this file was submitted (%s)\n",

@@ -12,7 +12,7 @@ func newTaskLogs(m *Meta) *command {
 	return &command{
 		meta: m, name: "task logs", args: "<name>", min: 1, max: 1, predict: predictJobs,
 		synopsis: "Show a task's logs",
-		prose: `
+		description: `
 Shows the logs of all instances of a job, or of one of its tasks (job/task). Each line starts with the name of its
 instance, and the lines are sorted by time. The logs include the last 256 KiB from before each restart. With -since,
 they also include instances that have been replaced. For a periodic or parameterized job, shows the latest run.
@@ -42,11 +42,11 @@ $ cube task logs web -part proxy`,
 			job, task := splitName(args[0])
 			l := &logReader{
 				session: s, cluster: cluster, request: request, job: job, task: task, instance: instance,
-				merge: newLogMerger(s.Stdout, mergeTimeout, s.Now), attached: map[string]bool{},
+				merger: newLogMerger(s.Stdout, mergeTimeout, s.Now), attached: map[string]bool{},
 			}
-			l.merge.safe, l.merge.timestamps = s.isTerminal(), o.timestamps
+			l.merger.escape, l.merger.timestamps = s.isTerminal(), o.timestamps
 			if request.Follow {
-				l.merge.hold = followHold
+				l.merger.maxDelay = followDelay
 			}
 			if err := l.run(ctx); err != nil && ctx.Err() == nil { // Ctrl-C is the normal way to stop following
 				var code exitCode

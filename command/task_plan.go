@@ -21,10 +21,10 @@ func newTaskPlan(m *Meta) *command {
 	var variables variableFlags
 	var read readFlags
 	return &command{
-		meta: m, name: "task plan", args: "<file>", min: 1, max: 1, predict: predictTaskFiles, reads: true,
+		meta: m, name: "task plan", args: "<file>", min: 1, max: 1, predict: predictTaskFiles, readsInput: true,
 		errorCode: exitPlanError,
 		synopsis:  "Show what running a task file would change",
-		prose: `
+		description: `
 Shows what 'cube task run' would change, without changing anything: the differences from the current version (+ added,
 - removed, ~ changed), which instances would be replaced, how they would be updated, where new ones would run, and what
 would not fit. Use - to read from standard input.
@@ -58,7 +58,7 @@ Exit codes: 0 if there are no changes, 1 if there are, 255 on an error.`,
 				return err
 			}
 			if !done {
-				printForecast(s, forecast, variables.repeatFlags(submission.Source)+" "+shellWord(args[0]))
+				printForecast(s, forecast, variables.repeatFlags(submission.Source)+" "+shellQuote(args[0]))
 			}
 			if forecast.Changes() {
 				return exitCode(exitChanges)
@@ -165,8 +165,8 @@ func nodeCounts(nodes []api.NodeCount) string {
 	return strings.Join(parts, ", ")
 }
 
-// shellWord quotes a word for a shell if necessary.
-func shellWord(word string) string {
+// shellQuote quotes a word for a shell if necessary.
+func shellQuote(word string) string {
 	plain := func(r rune) bool {
 		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' ||
 			strings.ContainsRune("-_./+:@%=", r)

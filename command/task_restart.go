@@ -13,7 +13,7 @@ func newTaskRestart(m *Meta) *command {
 	return &command{
 		meta: m, name: "task restart", args: "<name>", min: 1, max: 1, predict: predictJobs,
 		synopsis: "Restart a job",
-		prose: `
+		description: `
 Replaces the instances of a job with new ones, step by step as in an update, according to each task's update block. If
 a new instance does not become healthy, the restart stops and the remaining instances keep running. Instances that
 failed permanently are started again.

@@ -11,7 +11,7 @@ func newTaskRevert(m *Meta) *command {
 	return &command{
 		meta: m, name: "task revert", args: "<name> [version]", min: 1, max: 2, predict: predictJobs,
 		synopsis: "Revert a job to an earlier version",
-		prose: `
+		description: `
 Reverts a job to an earlier version, by submitting that version again as a new one. By default, this is the latest
 stable version that differs from the current one. A version is stable if its deployment succeeded. To choose another
 version, give its number, its tag or previous. 'cube task history' lists all versions. If the job is stopped, it starts

@@ -13,7 +13,7 @@ func newTaskScale(m *Meta) *command {
 	return &command{
 		meta: m, name: "task scale", args: "<name> <count>", min: 2, max: 2, predict: predictJobs,
 		synopsis: "Change the number of instances of a task",
-		prose: `
+		description: `
 Changes the number of instances of a task. The remaining instances are not restarted. If the job has several tasks, use
 job/task. Scaling does not create a new version. It does not change your task file either: when you run the file again,
 its count applies again.

@@ -13,7 +13,7 @@ func newTaskStatus(m *Meta) *command {
 	return &command{
 		meta: m, name: "task status", args: "[name]", max: 1, predict: predictJobs,
 		synopsis: "List jobs, or show one job and its instances",
-		prose: `
+		description: `
 Lists all jobs. With the name of a job, or job/task for one of its tasks, shows its instances, why some are not
 running, recent events, and the last log lines of failing instances. Each instance is followed by the one it
 replaced. With -verbose, all earlier instances are listed.
@@ -34,7 +34,7 @@ $ cube task status web`,
 			if len(args) == 1 {
 				return jobDetail(ctx, s, cluster, &read, args[0])
 			}
-			jobs, err := ask(ctx, s, &read, cluster.ListJobs)
+			jobs, err := query(ctx, s, &read, cluster.ListJobs)
 			if err != nil {
 				return failed(err, "listing the jobs")
 			}
@@ -57,9 +57,9 @@ type jobReport struct {
 
 func jobDetail(ctx context.Context, s *session, cluster api.Cluster, read *readFlags, name string) error {
 	job, task := splitName(name)
-	measured := askUsage(ctx, cluster, api.UsageQuery{Jobs: []string{job}, Stale: read.stale})
-	happened := askTimeline(ctx, cluster, read, job)
-	status, err := ask(ctx, s, read, func(ctx context.Context, q api.Query) (*api.JobStatus, api.ReadMeta, error) {
+	awaitUsage := readUsageAsync(ctx, cluster, api.UsageQuery{Jobs: []string{job}, Stale: read.stale})
+	awaitTimeline := readTimelineAsync(ctx, cluster, read, job)
+	status, err := query(ctx, s, read, func(ctx context.Context, q api.Query) (*api.JobStatus, api.ReadMeta, error) {
 		status, meta, err := cluster.Job(ctx, job, q)
 		if err == nil {
 			status, err = onlyTask(status, task)
@@ -69,7 +69,7 @@ func jobDetail(ctx context.Context, s *session, cluster api.Cluster, read *readF
 	if err != nil {
 		return failed(err, "reading the status of %q", name)
 	}
-	used, events := measured(), recent(ofTask(happened(), task))
+	used, events := awaitUsage(), recent(filterByTask(awaitTimeline(), task))
 	current, _ := currentInstances(status)
 	failing, more := newestFailing(current, s.Now())
 	outputs := readLastOutputs(ctx, cluster, failing)
@@ -155,21 +155,21 @@ func orAny(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// askTimeline reads the job's timeline in the background. The function it returns waits for the result. If the
+// readTimelineAsync reads the job's timeline in the background. The function it returns waits for the result. If the
 // timeline cannot be read, the status is shown without it.
-func askTimeline(ctx context.Context, cluster api.Cluster, read *readFlags, job string) func() []*api.EventView {
-	answer := make(chan []*api.EventView, 1)
+func readTimelineAsync(ctx context.Context, cluster api.Cluster, read *readFlags, job string) func() []*api.EventView {
+	reply := make(chan []*api.EventView, 1)
 	go func() {
 		events, _, err := cluster.JobTimeline(ctx, job, api.Query{Stale: read.stale})
-		if noLeaderAnswered(err) && !read.stale {
+		if leaderUnavailable(err) && !read.stale {
 			events, _, err = cluster.JobTimeline(ctx, job, api.Query{Stale: true})
 		}
 		if err != nil {
 			events = nil
 		}
-		answer <- events
+		reply <- events
 	}()
-	return func() []*api.EventView { return <-answer }
+	return func() []*api.EventView { return <-reply }
 }
 
 // recent returns the latest events.

@@ -32,7 +32,7 @@ func newTaskStop(m *Meta) *command {
 	return &command{
 		meta: m, name: "task stop", args: "<name>", min: 1, max: 1, predict: predictJobs,
 		synopsis: "Stop a job",
-		prose: `
+		description: `
 Stops all instances of a job. The job and its version history are kept, and 'cube task run' starts it again. With
 -purge, the job is deleted once all its instances have stopped.
 
@@ -83,7 +83,7 @@ func waitForStop(ctx context.Context, s *session, cluster api.Cluster, o stopFla
 	defer stop()
 	m := newMonitor(s, cluster, o.timeout, o.verbose)
 	if eval.ID != "" { // empty if the job was already stopped
-		m.screen.say(true, fmt.Sprintf("Stopping %s (evaluation %s)", c.what, format{verbose: o.verbose}.id(eval.ID)))
+		m.screen.log(true, fmt.Sprintf("Stopping %s (evaluation %s)", c.name, format{verbose: o.verbose}.id(eval.ID)))
 	}
 	r := m.wait(ctx, map[string]condition{job: c}, nil)
 	err := m.report(r, fmt.Sprintf("Detached. To check the job, run 'cube task status %s'", job))
@@ -93,7 +93,7 @@ func waitForStop(ctx context.Context, s *session, cluster api.Cluster, o stopFla
 	if err := purgeJob(ctx, s, cluster, job); err != nil {
 		return err
 	}
-	m.screen.say(true, fmt.Sprintf("Job %q has been purged", job))
+	m.screen.log(true, fmt.Sprintf("Job %q has been purged", job))
 	return nil
 }
 

@@ -14,7 +14,7 @@ func newTaskTag(m *Meta) *command {
 	return &command{
 		meta: m, name: "task tag", args: "<name> <version> <tag>", min: 2, max: 3, predict: predictJobs,
 		synopsis: "Tag a version of a job",
-		prose: `
+		description: `
 Tags a version of a job, for example as stable. Tagged versions are kept, and you can use the tag with 'cube task
 revert'. The version is a number, another tag, previous or current. If another version already has the tag, the tag
 moves. A job can have up to 10 tags.

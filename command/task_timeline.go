@@ -15,7 +15,7 @@ func newTaskTimeline(m *Meta) *command {
 	return &command{
 		meta: m, name: "task timeline", args: "<name>", min: 1, max: 1, predict: predictJobs,
 		synopsis: "Show what happened to a job, and why",
-		prose: `
+		description: `
 Shows the history of a job, newest last: new versions and who submitted them, where and why instances were placed,
 restarts, failures, lost nodes and stops. Repeated events are combined into one line with the time of the latest one.
 For a periodic or parameterized job, shows its runs. With job/task, shows only the instances of that task.
@@ -40,14 +40,14 @@ $ cube task timeline -n 10 shop/web`,
 				return err
 			}
 			job, task := splitName(args[0])
-			events, err := ask(ctx, s, &read, func(ctx context.Context, q api.Query) ([]*api.EventView,
+			events, err := query(ctx, s, &read, func(ctx context.Context, q api.Query) ([]*api.EventView,
 				api.ReadMeta, error) {
 				return cluster.JobTimeline(ctx, job, q)
 			})
 			if err != nil {
 				return failed(err, "reading the timeline of %q", args[0])
 			}
-			events = ofTask(events, task)
+			events = filterByTask(events, task)
 			if last >= 0 {
 				events = events[max(0, len(events)-last):]
 			}
@@ -69,15 +69,15 @@ $ cube task timeline -n 10 shop/web`,
 
 // timelineLine formats an event of a timeline.
 func timelineLine(e *api.EventView, f format) string {
-	line := moment(e.At, f.now, f.verbose) + "  " + printable(e.Text)
+	line := formatEventTime(e.At, f.now, f.verbose) + "  " + printable(e.Text)
 	if f.verbose {
 		line += verboseEvent(e)
 	}
 	return line
 }
 
-// ofTask returns the events of one task, or all events if task is empty.
-func ofTask(events []*api.EventView, task string) []*api.EventView {
+// filterByTask returns the events of one task, or all events if task is empty.
+func filterByTask(events []*api.EventView, task string) []*api.EventView {
 	if task == "" {
 		return events
 	}

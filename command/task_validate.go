@@ -14,9 +14,9 @@ func newTaskValidate(m *Meta) *command {
 	var read readFlags
 	return &command{
 		meta: m, name: "task validate", args: "<file>", min: 1, max: 1, predict: predictTaskFiles, offline: true,
-		reads:    true,
-		synopsis: "Check a task file",
-		prose: `
+		readsInput: true,
+		synopsis:   "Check a task file",
+		description: `
 Checks a task file without a connection to the cluster. Use - to read from standard input. With -json or -t, prints
 the jobs in the file with all defaults.`,
 		example: "$ cube task validate web.hcl",

@@ -20,7 +20,7 @@ func newTop(m *Meta) *command {
 	return &command{
 		meta: m, name: "top",
 		synopsis: "Show live resource usage of nodes and jobs",
-		prose: `
+		description: `
 Shows the CPU and memory usage of all nodes and jobs, updated every two seconds.
 
 Keys: up and down (or k and j) select a row, Tab switches between the tables, Enter shows the instances of a node or
@@ -40,17 +40,17 @@ $ cube top -job web`,
 			if err != nil {
 				return err
 			}
-			place, err := o.place(ctx, cluster)
+			scope, err := o.scope(ctx, cluster)
 			if err != nil {
 				return err
 			}
 			if o.once || o.read.json || o.read.parsed != nil {
-				return topOnce(ctx, s, cluster, &o, place)
+				return topOnce(ctx, s, cluster, &o, scope)
 			}
 			if !s.isTerminal() {
 				return failed(errors.New("standard output is not a terminal. Use -once instead"), "showing the cluster")
 			}
-			return watchTop(ctx, s, newTopModel(ctx, s, cluster, place, o.order))
+			return watchTop(ctx, s, newTopModel(ctx, s, cluster, scope, o.order))
 		},
 	}
 }
@@ -81,34 +81,34 @@ func (o *topOptions) check() error {
 	return o.read.check()
 }
 
-// place returns what to show first. It checks that the node or job exists.
-func (o *topOptions) place(ctx context.Context, cluster api.Cluster) (topPlace, error) {
+// scope returns what to show first. It checks that the node or job exists.
+func (o *topOptions) scope(ctx context.Context, cluster api.Cluster) (topScope, error) {
 	switch {
 	case o.job != "":
-		like, _, err := cluster.ListJobs(ctx, api.Query{Prefix: o.job})
-		if err == nil && !slices.ContainsFunc(like, func(j *api.JobSummary) bool { return j.Name == o.job }) {
+		matches, _, err := cluster.ListJobs(ctx, api.Query{Prefix: o.job})
+		if err == nil && !slices.ContainsFunc(matches, func(j *api.JobSummary) bool { return j.Name == o.job }) {
 			err = api.Errorf(api.CodeNotFound, "job %.80q not found", o.job)
 		}
 		if err != nil {
-			return topPlace{}, failed(err, "reading job %q", o.job)
+			return topScope{}, failed(err, "reading job %q", o.job)
 		}
-		return topPlace{job: o.job}, nil
+		return topScope{job: o.job}, nil
 	case o.node != "":
 		id, err := resolveNode(ctx, cluster, o.node, api.Query{})
 		if err != nil {
-			return topPlace{}, failed(err, "reading node %q", o.node)
+			return topScope{}, failed(err, "reading node %q", o.node)
 		}
 		n, _, err := cluster.Node(ctx, id, api.Query{})
 		if err != nil {
-			return topPlace{}, failed(err, "reading node %q", o.node)
+			return topScope{}, failed(err, "reading node %q", o.node)
 		}
-		return topPlace{node: n.ID, name: n.Name}, nil
+		return topScope{node: n.ID, name: n.Name}, nil
 	}
-	return topPlace{}, nil
+	return topScope{}, nil
 }
 
 // topOnce prints the current state.
-func topOnce(ctx context.Context, s *session, cluster api.Cluster, o *topOptions, place topPlace) error {
+func topOnce(ctx context.Context, s *session, cluster api.Cluster, o *topOptions, scope topScope) error {
 	var d topData
 	var err error
 	if d.Nodes, _, err = cluster.ListNodes(ctx, api.Query{}); err != nil {
@@ -119,15 +119,15 @@ func topOnce(ctx context.Context, s *session, cluster api.Cluster, o *topOptions
 	}
 	var q api.UsageQuery
 	switch {
-	case place.whole():
+	case scope.isCluster():
 		for _, j := range d.Jobs {
 			q.Jobs = append(q.Jobs, j.Name)
 		}
 	default:
-		if d.Instances, _, err = instancesAt(ctx, cluster, place, 0); err != nil {
-			return failed(err, "reading the instances of %q", place.job+place.name)
+		if d.Instances, _, err = instancesIn(ctx, cluster, scope, 0); err != nil {
+			return failed(err, "reading the instances of %q", scope.job+scope.name)
 		}
-		q = place.usage()
+		q = scope.usage()
 	}
 	if len(q.Jobs)+len(q.Nodes) > 0 {
 		d.Usage = readUsage(ctx, cluster, q).UsageReport
@@ -136,7 +136,7 @@ func topOnce(ctx context.Context, s *session, cluster api.Cluster, o *topOptions
 		return err
 	}
 	s.print(d.summary() + "\n")
-	for _, t := range d.tables(format{now: s.Now()}, place, o.order) {
+	for _, t := range d.tables(format{now: s.Now()}, scope, o.order) {
 		s.print("\n" + strings.Join(t.lines(s.style, 0, 0, len(t.rows), ""), "\n") + "\n")
 	}
 	for _, note := range (usage{UsageReport: d.Usage}).notes() {
@@ -145,14 +145,14 @@ func topOnce(ctx context.Context, s *session, cluster api.Cluster, o *topOptions
 	return nil
 }
 
-// instancesAt reads the instances of a node or a job, once they have changed after index.
-func instancesAt(ctx context.Context, cluster api.Cluster, p topPlace, index uint64) ([]*api.Allocation,
+// instancesIn reads the instances of a node or a job, once they have changed after index.
+func instancesIn(ctx context.Context, cluster api.Cluster, p topScope, index uint64) ([]*api.Allocation,
 	uint64, error) {
-	read, of := cluster.NodeAllocations, p.node
+	read, id := cluster.NodeAllocations, p.node
 	if p.job != "" {
-		read, of = cluster.JobAllocations, p.job
+		read, id = cluster.JobAllocations, p.job
 	}
-	all, meta, err := read(ctx, of, api.Query{Index: index})
+	all, meta, err := read(ctx, id, api.Query{Index: index})
 	return all, meta.Index, err
 }
 

@@ -30,7 +30,7 @@ type topModel struct {
 	reading readers
 
 	data          topData
-	place         topPlace
+	scope         topScope
 	generation    int // incremented when the place changes, to drop results for the old one
 	order         string
 	table         int       // index of the active table
@@ -63,8 +63,8 @@ func (r *readers) close() {
 	r.group.Wait()
 }
 
-func newTopModel(ctx context.Context, s *session, cluster api.Cluster, p topPlace, order string) *topModel {
-	m := &topModel{session: s, ctx: ctx, cluster: cluster, place: p, order: order}
+func newTopModel(ctx context.Context, s *session, cluster api.Cluster, p topScope, order string) *topModel {
+	m := &topModel{session: s, ctx: ctx, cluster: cluster, scope: p, order: order}
 	m.width, m.height, _ = s.Size()
 	return m
 }
@@ -87,12 +87,12 @@ type (
 		generation int
 		err        error
 	}
-	// figures are the measured load of nodes and usage of instances.
-	figures struct {
+	// usageRead are the measured load of nodes and usage of instances.
+	usageRead struct {
 		loads      map[string]*api.NodeView // by ID
 		usage      *api.UsageReport
 		generation int
-		again      bool // measure again after measureInterval
+		repeat     bool // measure again after measureInterval
 	}
 	measureNow struct{}
 )
@@ -135,12 +135,12 @@ func (m *topModel) readJobs(after time.Duration, index uint64) tea.Cmd {
 }
 
 func (m *topModel) readInstances(after time.Duration, index uint64) tea.Cmd {
-	place, generation := m.place, m.generation
-	if place.whole() {
+	scope, generation := m.scope, m.generation
+	if scope.isCluster() {
 		return nil
 	}
 	return m.inBackground(after, func(ctx context.Context) tea.Msg {
-		all, next, err := instancesAt(ctx, m.cluster, place, index)
+		all, next, err := instancesIn(ctx, m.cluster, scope, index)
 		return instancesRead{all, next, generation, err}
 	})
 }
@@ -149,14 +149,14 @@ func (m *topModel) readInstances(after time.Duration, index uint64) tea.Cmd {
 func (m *topModel) measure(again bool) tea.Cmd {
 	var nodes []string
 	var q api.UsageQuery
-	if m.place.whole() {
-		nodes, q.Jobs = m.shown()
+	if m.scope.isCluster() {
+		nodes, q.Jobs = m.visible()
 	} else {
-		q = m.place.usage()
+		q = m.scope.usage()
 	}
 	generation := m.generation
 	return m.inBackground(0, func(ctx context.Context) tea.Msg {
-		f := figures{loads: map[string]*api.NodeView{}, generation: generation, again: again}
+		f := usageRead{loads: map[string]*api.NodeView{}, generation: generation, repeat: again}
 		for _, id := range nodes {
 			if n, _, err := m.cluster.Node(ctx, id, api.Query{}); err == nil {
 				f.loads[n.ID] = n
@@ -199,9 +199,9 @@ func (m *topModel) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		return m, m.readInstances(minReadInterval, msg.index)
 	case measureNow:
 		return m, m.measure(true)
-	case figures:
-		m.take(msg)
-		if msg.again {
+	case usageRead:
+		m.updateUsage(msg)
+		if msg.repeat {
 			return m, m.later(measureInterval, measureNow{})
 		}
 	}
@@ -217,7 +217,7 @@ func (m *topModel) failed(err error) bool {
 	return err != nil
 }
 
-func (m *topModel) take(f figures) {
+func (m *topModel) updateUsage(f usageRead) {
 	for i, n := range m.data.Nodes {
 		if fresh := f.loads[n.ID]; fresh != nil {
 			m.data.Nodes[i] = fresh
@@ -247,43 +247,43 @@ func (m *topModel) key(k string) tea.Cmd {
 		m.moveSelection(1)
 	case "enter":
 		t := m.tables()[m.table]
-		if i := m.index(t, m.table); i >= 0 && !t.rows[i].into.whole() {
-			return m.enter(t.rows[i].into)
+		if i := m.index(t, m.table); i >= 0 && !t.rows[i].target.isCluster() {
+			return m.enter(t.rows[i].target)
 		}
 	case "esc", "backspace", "left":
-		if !m.place.whole() {
-			return m.enter(topPlace{})
+		if !m.scope.isCluster() {
+			return m.enter(topScope{})
 		}
 	}
 	return nil
 }
 
 // enter changes the place. When going back, it activates the table that the user came from.
-func (m *topModel) enter(p topPlace) tea.Cmd {
+func (m *topModel) enter(p topScope) tea.Cmd {
 	m.table = 0
-	if p.whole() && m.place.job != "" {
+	if p.isCluster() && m.scope.job != "" {
 		m.table = 1
 	}
-	m.place = p
+	m.scope = p
 	m.data.Usage = nil
 	m.data.Instances = nil
-	m.selected[inside] = ""
+	m.selected[instanceTableIndex] = ""
 	m.generation++
 	return tea.Batch(m.readInstances(0, 0), m.measure(false))
 }
 
 func (m *topModel) tables() []*topTable {
-	return m.data.tables(format{now: m.Now()}, m.place, m.order)
+	return m.data.tables(format{now: m.Now()}, m.scope, m.order)
 }
 
-// inside is the index of the table of instances in topModel.selected.
-const inside = 2
+// instanceTableIndex is the index of the table of instances in topModel.selected.
+const instanceTableIndex = 2
 
 func (m *topModel) slot(table int) int {
-	if m.place.whole() {
+	if m.scope.isCluster() {
 		return table
 	}
-	return inside
+	return instanceTableIndex
 }
 
 // index returns the index of the selected row of a table, or -1 if it is empty.
@@ -312,32 +312,32 @@ type span struct{ first, rows int }
 
 // layout divides the screen among the tables. Each also needs a title, a header and an empty line.
 func (m *topModel) layout(tables []*topTable) []span {
-	room := m.height - topFrame - 3*len(tables)
+	available := m.height - topFrame - 3*len(tables)
 	spans := make([]span, len(tables))
 	for i, t := range tables {
-		share := max(1, room/(len(tables)-i))
+		share := max(1, available/(len(tables)-i))
 		if i == 0 && len(tables) > 1 {
-			share = max(share, room-len(tables[1].rows)) // use what the other table does not need
+			share = max(share, available-len(tables[1].rows)) // use what the other table does not need
 		}
 		s := span{rows: min(len(t.rows), share)}
-		room -= s.rows
-		if chosen := m.index(t, i); chosen >= s.rows {
-			s.first = chosen - s.rows + 1
+		available -= s.rows
+		if selected := m.index(t, i); selected >= s.rows {
+			s.first = selected - s.rows + 1
 		}
 		spans[i] = s
 	}
 	return spans
 }
 
-// shown returns the nodes and jobs on the screen.
-func (m *topModel) shown() (nodes, jobs []string) {
+// visible returns the nodes and jobs on the screen.
+func (m *topModel) visible() (nodes, jobs []string) {
 	tables := m.tables()
 	for i, s := range m.layout(tables) {
 		for _, r := range tables[i].rows[s.first : s.first+s.rows] {
-			if r.into.job != "" {
-				jobs = append(jobs, r.into.job)
+			if r.target.job != "" {
+				jobs = append(jobs, r.target.job)
 			} else {
-				nodes = append(nodes, r.into.node)
+				nodes = append(nodes, r.target.node)
 			}
 		}
 	}
@@ -356,11 +356,11 @@ func (m *topModel) screen() []string {
 	lines := []string{m.data.summary(), ""}
 	tables := m.tables()
 	for i, s := range m.layout(tables) {
-		chosen := ""
+		selected := ""
 		if at := m.index(tables[i], i); i == m.table && at >= 0 {
-			chosen = tables[i].rows[at].key
+			selected = tables[i].rows[at].key
 		}
-		lines = append(lines, tables[i].lines(m.style, m.width, s.first, s.rows, chosen)...)
+		lines = append(lines, tables[i].lines(m.style, m.width, s.first, s.rows, selected)...)
 		lines = append(lines, "")
 	}
 	foot := "q quit  Enter show instances  Esc back  Tab next table  n c m sort by name, CPU, memory (now: " + m.order +

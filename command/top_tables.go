@@ -18,22 +18,22 @@ type topData struct {
 	Usage     *api.UsageReport  `json:",omitempty"` // usage of the jobs or instances on the screen
 }
 
-// topPlace is what cube top shows: one node, one job or, if it is zero, everything.
-type topPlace struct {
+// topScope is what cube top shows: one node, one job or, if it is zero, everything.
+type topScope struct {
 	node string // its ID
 	name string
 	job  string
 }
 
 // usage returns the query for the usage of the instances at a place.
-func (p topPlace) usage() api.UsageQuery {
+func (p topScope) usage() api.UsageQuery {
 	if p.job != "" {
 		return api.UsageQuery{Jobs: []string{p.job}}
 	}
 	return api.UsageQuery{Nodes: []string{p.node}}
 }
 
-func (p topPlace) whole() bool { return p == topPlace{} }
+func (p topScope) isCluster() bool { return p == topScope{} }
 
 // Sort orders.
 const (
@@ -46,7 +46,7 @@ const (
 type topRow struct {
 	cells       []string
 	key         string   // node, job or allocation; keeps the row selected when it moves
-	into        topPlace // what Enter shows; can be zero
+	target      topScope // what Enter shows; can be zero
 	cpu, memory int64    // usage
 }
 
@@ -71,9 +71,9 @@ func (t *topTable) sort(order string) {
 }
 
 // lines formats the title, the header and the given rows, with a mark in front of the selected one.
-func (t *topTable) lines(s style, width, first, rows int, chosen string) []string {
+func (t *topTable) lines(s style, width, first, rows int, selected string) []string {
 	plain := newTable(t.columns...)
-	plain.blank = unmeasured
+	plain.blank = unknownValue
 	plain.colourColumn(t.state, s.state)
 	for _, r := range t.rows {
 		plain.add(r.cells...)
@@ -86,7 +86,7 @@ func (t *topTable) lines(s style, width, first, rows int, chosen string) []strin
 	out := []string{s.heading(title), "  " + text[0]}
 	for i := first; i < min(first+rows, len(t.rows)); i++ {
 		mark := "  "
-		if t.rows[i].key == chosen && chosen != "" {
+		if t.rows[i].key == selected && selected != "" {
 			mark = "> "
 		}
 		out = append(out, mark+text[1+i])
@@ -95,13 +95,13 @@ func (t *topTable) lines(s style, width, first, rows int, chosen string) []strin
 }
 
 // tables returns the tables at a place.
-func (d *topData) tables(f format, p topPlace, order string) []*topTable {
+func (d *topData) tables(f format, p topScope, order string) []*topTable {
 	used := usage{}
 	if d.Usage != nil {
 		used = newUsage(d.Usage)
 	}
 	var all []*topTable
-	if p.whole() {
+	if p.isCluster() {
 		all = []*topTable{d.nodeTable(f), d.jobTable(used)}
 	} else {
 		all = []*topTable{d.instanceTable(f, used, p)}
@@ -116,8 +116,8 @@ func (d *topData) nodeTable(f format) *topTable {
 	t := &topTable{title: "Nodes", state: 1, columns: []string{"Node", "Status", "CPU Used", "CPU Reserved",
 		"Memory Used", "Memory Reserved", "Running", "Last Contact"}}
 	for _, n := range d.Nodes {
-		row := topRow{key: n.ID, into: topPlace{node: n.ID, name: n.Name}}
-		cpu, memory := unmeasured, unmeasured
+		row := topRow{key: n.ID, target: topScope{node: n.ID, name: n.Name}}
+		cpu, memory := unknownValue, unknownValue
 		if n.Load != nil {
 			row.cpu, row.memory = n.Load.CPU, n.Load.Memory
 			cpu, memory = api.FormatCPU(n.Load.CPU), api.FormatMiB(n.Load.Memory)
@@ -135,7 +135,7 @@ func (d *topData) nodeTable(f format) *topTable {
 
 func (d *topData) jobTable(used usage) *topTable {
 	sums := map[string]*usageSum{}
-	for _, i := range used.of {
+	for _, i := range used.byAlloc {
 		s := sums[i.Job]
 		if s == nil {
 			s = &usageSum{}
@@ -147,8 +147,8 @@ func (d *topData) jobTable(used usage) *topTable {
 	}
 	t := &topTable{title: "Tasks", state: 2, columns: []string{"Job", "Type", "Status", "Running", "CPU", "Memory"}}
 	for _, j := range d.Jobs {
-		row := topRow{key: j.Name, into: topPlace{job: j.Name}}
-		cpu, memory := unmeasured, unmeasured
+		row := topRow{key: j.Name, target: topScope{job: j.Name}}
+		cpu, memory := unknownValue, unknownValue
 		if s := sums[j.Name]; s != nil {
 			row.cpu, row.memory = s.used.CPU, s.used.Memory
 			cpu, memory = cpuShare(s.used.CPU, s.reserved.CPU), mibShare(s.used.Memory, s.reserved.Memory)
@@ -162,7 +162,7 @@ func (d *topData) jobTable(used usage) *topTable {
 	return t
 }
 
-func (d *topData) instanceTable(f format, used usage, p topPlace) *topTable {
+func (d *topData) instanceTable(f format, used usage, p topScope) *topTable {
 	t := &topTable{title: "Instances of " + p.job, state: 3,
 		columns: []string{"Instance", "ID", "Node", "Status", "Health", "CPU", "Memory", "Restarts", "Age", "Address"}}
 	if p.job == "" {
@@ -175,7 +175,7 @@ func (d *topData) instanceTable(f format, used usage, p topPlace) *topTable {
 		}
 		seen[slotOf(a)] = true
 		row := topRow{key: a.ID}
-		if i := used.of[a.ID]; i != nil {
+		if i := used.byAlloc[a.ID]; i != nil {
 			row.cpu, row.memory = i.CPU, i.Memory
 		}
 		row.cells = []string{a.Name, f.id(a.ID), a.NodeName, a.Phase.String(), healthOf(a), used.cpu(a), used.memory(a),

@@ -54,7 +54,7 @@ func TestTopErrors(t *testing.T) {
 // on returns a model with the cluster's rows on a terminal of this size.
 func on(t *testing.T, c *fakeCluster, p *terminal, columns, rows int) *topModel {
 	t.Helper()
-	m := newTopModel(t.Context(), &session{Meta: p.meta}, c, topPlace{}, byName)
+	m := newTopModel(t.Context(), &session{Meta: p.meta}, c, topScope{}, byName)
 	m.Update(tea.WindowSizeMsg{Width: columns, Height: rows})
 	nodes, _, _ := c.ListNodes(t.Context(), api.Query{})
 	jobs, _, _ := c.ListJobs(t.Context(), api.Query{})
@@ -181,7 +181,7 @@ func TestTopFitsTheTerminal(t *testing.T) {
 		if got := m.chosenLine(t); !strings.HasPrefix(got, "web ") {
 			t.Errorf("the last row is chosen and not on the screen:\n%s", strings.Join(m.screen(), "\n"))
 		}
-		if _, jobs := m.shown(); len(jobs) == 0 || len(jobs) > 24 {
+		if _, jobs := m.visible(); len(jobs) == 0 || len(jobs) > 24 {
 			t.Errorf("%d jobs are measured", len(jobs))
 		}
 	})

@@ -79,7 +79,7 @@ func (v *variableFlags) collect(m *Meta, source []byte) (map[string]string, erro
 func (v *variableFlags) repeatFlags(source string) string {
 	var out strings.Builder
 	for _, path := range v.files {
-		out.WriteString(" -var-file " + shellWord(path))
+		out.WriteString(" -var-file " + shellQuote(path))
 	}
 	sensitive := map[string]bool{}
 	if body, err := jobspec.Syntax([]byte(source), ""); err == nil { // the servers have already accepted it
@@ -91,7 +91,7 @@ func (v *variableFlags) repeatFlags(source string) string {
 	}
 	for _, name := range sortedKeys(v.values) {
 		if !sensitive[name] {
-			out.WriteString(" -var " + shellWord(name+"="+v.values[name]))
+			out.WriteString(" -var " + shellQuote(name+"="+v.values[name]))
 		}
 	}
 	return out.String()

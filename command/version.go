@@ -9,7 +9,7 @@ func newVersion(m *Meta) *command {
 	return &command{
 		meta: m, name: "version", offline: true,
 		synopsis: "Print the version of Cube",
-		prose: `
+		description: `
 Prints the version of this binary. To see the versions of all agents, run 'cube server members'.`,
 		example: "$ cube version",
 		run: func(_ context.Context, s *session, _ []string) error {

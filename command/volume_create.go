@@ -16,7 +16,7 @@ func newVolumeCreate(m *Meta) *command {
 	return &command{
 		meta: m, name: "volume create", args: "<name>", min: 1, max: 1,
 		synopsis: "Create a volume on a node",
-		prose: `
+		description: `
 Creates a volume: an empty directory on a node that tasks can mount by its name. It exists until you run 'cube volume
 delete'. Tasks that use the volume only run on this node.
 

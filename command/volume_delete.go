@@ -14,7 +14,7 @@ func newVolumeDelete(m *Meta) *command {
 	return &command{
 		meta: m, name: "volume delete", args: "<name>", min: 1, max: 1, predict: predictVolumes,
 		synopsis: "Delete a volume",
-		prose: `
+		description: `
 Deletes a volume that was created with 'cube volume create'. The volume must not be in use.
 
 The data stays on the node, and a new volume with the same name contains it again. To also delete the data, use -data.`,

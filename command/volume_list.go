@@ -11,13 +11,13 @@ func newVolumeList(m *Meta) *command {
 	return &command{
 		meta: m, name: "volume list", max: 0,
 		synopsis: "List the volumes of all nodes",
-		prose: `
+		description: `
 Lists the volumes of all nodes. Volumes with the same name on different nodes have different data.`,
 		example: "$ cube volume list",
 		flags:   read.declare,
-		run: reading(&read, "listing the volumes", func(ctx context.Context, s *session, c api.Cluster,
+		run: readAndShow(&read, "listing the volumes", func(ctx context.Context, s *session, c api.Cluster,
 			_ []string) ([]*api.VolumeView, error) {
-			return ask(ctx, s, &read, c.ListVolumes)
+			return query(ctx, s, &read, c.ListVolumes)
 		}, printVolumes),
 	}
 }
@@ -28,7 +28,7 @@ func printVolumes(s *session, f format, all []*api.VolumeView) {
 		return
 	}
 	t := newTable("Name", "Node", "Access", "Used By", "Source", "Path")
-	t.whole, t.spare = []string{"Name"}, []string{"Path"}
+	t.noTruncate, t.optional = []string{"Name"}, []string{"Path"}
 	for _, v := range all {
 		t.add(v.Name, v.NodeName, accessText(v), usedBy(v), volumeSource(v), v.Path)
 	}

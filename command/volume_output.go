@@ -10,7 +10,7 @@ import (
 // printNodeVolumes lists the volumes of a node.
 func printNodeVolumes(s *session, f format, n *api.NodeView) {
 	t := newTable("Name", "Access", "Used By", "Path")
-	t.whole, t.spare = []string{"Name"}, []string{"Path"}
+	t.noTruncate, t.optional = []string{"Name"}, []string{"Path"}
 	for i := range n.Volumes {
 		v := &n.Volumes[i]
 		t.add(v.Name, v.Access(), n.VolumeUse[v.Name].String(), v.Path)

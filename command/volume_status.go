@@ -12,13 +12,13 @@ func newVolumeStatus(m *Meta) *command {
 	return &command{
 		meta: m, name: "volume status", args: "<name>", min: 1, max: 1, predict: predictVolumes,
 		synopsis: "Show a volume and the instances that use it",
-		prose: `
+		description: `
 Shows a volume and the instances that use it. If several nodes have a volume with this name, shows all of them.`,
 		example: "$ cube volume status db-data",
 		flags:   read.declare,
-		run: reading(&read, "reading volume %q", func(ctx context.Context, s *session, c api.Cluster,
+		run: readAndShow(&read, "reading volume %q", func(ctx context.Context, s *session, c api.Cluster,
 			args []string) ([]*api.VolumeView, error) {
-			all, err := ask(ctx, s, &read, func(ctx context.Context, q api.Query) ([]*api.VolumeView,
+			all, err := query(ctx, s, &read, func(ctx context.Context, q api.Query) ([]*api.VolumeView,
 				api.ReadMeta, error) {
 				q.Prefix = args[0]
 				return c.ListVolumes(ctx, q)

@@ -36,16 +36,16 @@ const (
 	unmet // and will probably never be met
 )
 
-func isMet(format string, args ...any) outcome {
+func metOutcome(format string, args ...any) outcome {
 	return outcome{state: met, summary: fmt.Sprintf(format, args...)}
 }
 
-func isUnmet(summary string, reasons ...string) outcome {
+func unmetOutcome(summary string, reasons ...string) outcome {
 	return outcome{state: unmet, summary: summary, reasons: reasons}
 }
 
-// unreachable reports whether an error is temporary, so that a retry can help.
-func unreachable(err error) bool {
+// isTransient reports whether an error is temporary, so that a retry can help.
+func isTransient(err error) bool {
 	switch api.CodeOf(err) {
 	case "", api.CodeNotFound, api.CodeInvalid, api.CodeForbidden, api.CodeAmbiguous, api.CodeNotYet,
 		api.CodeIncompatible:

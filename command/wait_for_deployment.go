@@ -14,7 +14,7 @@ func (c *runCondition) checkDeployment() outcome {
 	case d == nil:
 		return outcome{}
 	case d.Version > c.version && d.Automatic && d.Before == c.version:
-		return isUnmet(fmt.Sprintf("job %q version %d failed and was replaced by version %d", c.name, c.version,
+		return unmetOutcome(fmt.Sprintf("job %q version %d failed and was replaced by version %d", c.name, c.version,
 			d.Version),
 			printable(c.status.Job.Origin))
 	case d.Version != c.version:
@@ -22,10 +22,10 @@ func (c *runCondition) checkDeployment() outcome {
 	}
 	switch d.Status {
 	case api.DeploymentFailed, api.DeploymentReverted:
-		return isUnmet(fmt.Sprintf("deployment of job %q version %d failed", c.name, c.version),
+		return unmetOutcome(fmt.Sprintf("deployment of job %q version %d failed", c.name, c.version),
 			append([]string{printable(d.Reason)}, c.reasons(d.Reason)...)...)
 	case api.DeploymentPaused:
-		return isUnmet(fmt.Sprintf("deployment of job %q version %d is paused", c.name, c.version),
+		return unmetOutcome(fmt.Sprintf("deployment of job %q version %d is paused", c.name, c.version),
 			"To resume it: cube deployment resume "+c.name)
 	case api.DeploymentRunning:
 		return c.checkCanaries(d)
@@ -55,7 +55,7 @@ func (c *runCondition) checkCanaries(d *api.DeploymentView) outcome {
 		reverts = reverts || t.Update.AutoRevert
 	}
 	if canaries > 0 && ready && !automatic {
-		return isMet("job %q version %d: %d of %d canaries healthy. To update the rest, run 'cube deployment "+
+		return metOutcome("job %q version %d: %d of %d canaries healthy. To update the rest, run 'cube deployment "+
 			"promote %s'",
 			c.name, c.version, canaries, canaries, c.name)
 	}

@@ -11,25 +11,25 @@ import (
 )
 
 const (
-	// stuckFor is how long to wait for progress before giving up. It gives the scheduler time to react, and new clients
-	// time to join.
-	stuckFor = 5 * time.Second
-	// startTries is the number of failed starts after which an instance counts as failing.
-	startTries = 3
-	// crashTries is the number of exits after which an instance counts as failing. It is higher than startTries,
+	// progressTimeout is how long to wait for progress before giving up. It gives the scheduler time to react, and new
+	// clients time to join.
+	progressTimeout = 5 * time.Second
+	// maxFailedStarts is the number of failed starts after which an instance counts as failing.
+	maxFailedStarts = 3
+	// maxCrashes is the number of exits after which an instance counts as failing. It is higher than maxFailedStarts,
 	// because a task may have to wait for another one. With the default delays, that takes about 15 seconds.
-	crashTries = 5
+	maxCrashes = 5
 )
 
 // runCondition is met when all instances of one version of a job are healthy or, in a batch job, have completed. The
 // servers count the instances and decide which are healthy. runCondition only decides when to give up early.
 type runCondition struct {
-	name    string
-	version uint64
-	toEnd   bool // wait until all instances have completed
+	name      string
+	version   uint64
+	untilDone bool // wait until all instances have completed
 
 	status     *api.JobStatus
-	gone       error     // why the job can no longer be read
+	readErr    error     // why the job can no longer be read
 	noNodes    bool      // the cluster has no nodes
 	progress   string    // state of the instances when they last made progress
 	progressAt time.Time // when the instances last made progress
@@ -41,8 +41,8 @@ func newRunCondition(r api.RegisteredJob, now time.Time) *runCondition {
 
 func (c *runCondition) observe(status *api.JobStatus, err error, now time.Time) {
 	if err != nil {
-		if !unreachable(err) {
-			c.gone = err
+		if !isTransient(err) {
+			c.readErr = err
 		}
 		return
 	}
@@ -61,8 +61,8 @@ func (c *runCondition) observe(status *api.JobStatus, err error, now time.Time) 
 
 func (c *runCondition) check(now time.Time) outcome {
 	switch {
-	case c.gone != nil:
-		return isUnmet(fmt.Sprintf("failed to read job %q", c.name), printable(c.gone.Error()))
+	case c.readErr != nil:
+		return unmetOutcome(fmt.Sprintf("failed to read job %q", c.name), printable(c.readErr.Error()))
 	case c.status == nil:
 		return outcome{}
 	}
@@ -72,19 +72,19 @@ func (c *runCondition) check(now time.Time) outcome {
 	case deployment.state != waiting:
 		return deployment
 	case job.Version > c.version:
-		return isUnmet(fmt.Sprintf("job %q was changed: version %d was submitted", c.name, job.Version))
+		return unmetOutcome(fmt.Sprintf("job %q was changed: version %d was submitted", c.name, job.Version))
 	case job.Stopped:
-		return isUnmet(fmt.Sprintf("job %q was stopped", c.name))
+		return unmetOutcome(fmt.Sprintf("job %q was stopped", c.name))
 	case job.Version < c.version:
 		return outcome{} // the answer came from a server that is behind
 	case job.Launches():
-		return isMet("job %q version %d is registered. %s", c.name, c.version, firstRun(c.status, now))
-	case c.status.Summary.Status == api.JobComplete && c.evaluated() && !c.toEnd:
-		return isMet("job %q version %d is complete", c.name, c.version)
-	case c.toEnd && c.status.Summary.Status == api.JobFailed:
-		return isUnmet(fmt.Sprintf("job %q has failed", c.name), c.reasons("")...)
+		return metOutcome("job %q version %d is registered. %s", c.name, c.version, firstRun(c.status, now))
+	case c.status.Summary.Status == api.JobComplete && c.evaluated() && !c.untilDone:
+		return metOutcome("job %q version %d is complete", c.name, c.version)
+	case c.untilDone && c.status.Summary.Status == api.JobFailed:
+		return unmetOutcome(fmt.Sprintf("job %q has failed", c.name), c.reasons("")...)
 	case e != nil && e.Status == api.EvalFailed:
-		return isUnmet(fmt.Sprintf("the scheduler failed to evaluate job %q", c.name), printable(e.Message))
+		return unmetOutcome(fmt.Sprintf("the scheduler failed to evaluate job %q", c.name), printable(e.Message))
 	}
 	instances := c.checkInstances(now)
 	if instances.state == met && c.deploying() || instances.state == unmet && deployment.hasDeadline {
@@ -105,27 +105,28 @@ func (c *runCondition) checkInstances(now time.Time) outcome {
 	ready, starting, failing := c.count()
 	desired := c.desired()
 	everyNode := c.status.Job.Type.EveryNode()
-	giveUp := c.progressAt.Add(stuckFor)
+	giveUp := c.progressAt.Add(progressTimeout)
 	var result outcome
 	switch {
 	case everyNode && !c.evaluated() && failing == 0:
 		return outcome{} // the scheduler has not chosen nodes for the job yet
 	case everyNode && desired == 0:
-		result = isUnmet(fmt.Sprintf("job %q version %d is not running on any node", c.name, c.version),
+		result = unmetOutcome(fmt.Sprintf("job %q version %d is not running on any node", c.name, c.version),
 			c.reasons("")...)
-	case ready >= desired && c.toEnd:
-		return isMet("job %q is complete", c.name)
+	case ready >= desired && c.untilDone:
+		return metOutcome("job %q is complete", c.name)
 	case ready >= desired:
-		return isMet("job %q version %d: %d of %d instances %s", c.name, c.version, ready, desired, c.wanted())
+		return metOutcome("job %q version %d: %d of %d instances %s", c.name, c.version, ready, desired,
+			c.targetState())
 	case c.noNodes:
-		result = isUnmet("the cluster has no clients")
+		result = unmetOutcome("the cluster has no clients")
 	case failing > 0 && starting == 0:
 		which := "instances"
 		if c.outdated() > 0 { // the outdated instances are running, too
 			which = "instances of this version"
 		}
-		result = isUnmet(fmt.Sprintf("job %q version %d was submitted, but %d of %d %s are %s",
-			c.name, c.version, ready, desired, which, c.wanted()), c.reasons("")...)
+		result = unmetOutcome(fmt.Sprintf("job %q version %d was submitted, but %d of %d %s are %s",
+			c.name, c.version, ready, desired, which, c.targetState()), c.reasons("")...)
 	default:
 		return outcome{}
 	}
@@ -152,9 +153,9 @@ func (c *runCondition) count() (ready, starting, failing int) {
 			(a.JobVersion >= c.version || c.evaluated()):
 			ready++
 		case a.JobVersion < c.version:
-		case a.Phase == api.PhaseRunning && a.Health == api.HealthHealthy && !c.toEnd:
+		case a.Phase == api.PhaseRunning && a.Health == api.HealthHealthy && !c.untilDone:
 			ready++
-		case a.Desired == api.DesiredRun && c.fails(a, task):
+		case a.Desired == api.DesiredRun && c.isFailing(a, task):
 			failing++
 		default:
 			starting++
@@ -170,15 +171,15 @@ func (c *runCondition) count() (ready, starting, failing int) {
 // instances returns the current instance of each slot, as the servers count them.
 func (c *runCondition) instances() []*api.Allocation {
 	job := c.status.Job
-	return slices.DeleteFunc(holders(c.status.Allocations), func(a *api.Allocation) bool {
+	return slices.DeleteFunc(newestPerSlot(c.status.Allocations), func(a *api.Allocation) bool {
 		task := job.Task(a.Task)
 		return task == nil || a.Slot >= job.Slots(task) ||
 			a.Phase.Terminal() && (a.Desired == api.DesiredStop || a.Phase == api.PhaseLost && job.Type.EveryNode())
 	})
 }
 
-// fails reports whether an instance will probably not become healthy on its own.
-func (c *runCondition) fails(a *api.Allocation, task *api.Task) bool {
+// isFailing reports whether an instance will probably not become healthy on its own.
+func (c *runCondition) isFailing(a *api.Allocation, task *api.Task) bool {
 	switch {
 	case a.Phase == api.PhaseFailed:
 		// It may work on another node, so the first reschedule is worth waiting for.
@@ -186,11 +187,11 @@ func (c *runCondition) fails(a *api.Allocation, task *api.Task) bool {
 		return retry == nil || retry.Attempt > 1
 	case a.Phase == api.PhaseRunning:
 		restarts := slices.ContainsFunc(task.Checks, func(check api.Check) bool { return check.RestartAfter > 0 })
-		return a.Health == api.HealthUnhealthy && !restarts && !c.toEnd
+		return a.Health == api.HealthUnhealthy && !restarts && !c.untilDone
 	case a.StartedAt.IsZero():
-		return a.Restarts >= startTries || a.Restarts > 0 && a.Phase == api.PhasePending
+		return a.Restarts >= maxFailedStarts || a.Restarts > 0 && a.Phase == api.PhasePending
 	}
-	return a.Restarts >= crashTries
+	return a.Restarts >= maxCrashes
 }
 
 // notPlaced returns how many instances the scheduler cannot place. If the command waits for the job to complete, it
@@ -202,7 +203,7 @@ func (c *runCondition) notPlaced() (n int) {
 	}
 	for i := range e.Explanations {
 		x := &e.Explanations[i]
-		if x.Retry == nil && (x.GaveUp || e.Status == api.EvalBlocked && !c.toEnd) {
+		if x.Retry == nil && (x.GaveUp || e.Status == api.EvalBlocked && !c.untilDone) {
 			n += x.Wanted - x.Placed
 		}
 	}
@@ -254,18 +255,18 @@ func (c *runCondition) outdated() (n int) {
 
 func (c *runCondition) timedOut() outcome {
 	if c.status == nil {
-		return isUnmet(fmt.Sprintf("failed to read job %q", c.name))
+		return unmetOutcome(fmt.Sprintf("failed to read job %q", c.name))
 	}
 	ready, _, _ := c.count()
 	summary := fmt.Sprintf("job %q version %d has %d of %d instances %s",
-		c.name, c.version, ready, c.desired(), c.wanted())
-	return isUnmet(summary, c.reasons("")...)
+		c.name, c.version, ready, c.desired(), c.targetState())
+	return unmetOutcome(summary, c.reasons("")...)
 }
 
-// wanted returns the state that instances must reach.
-func (c *runCondition) wanted() string {
+// targetState returns the state that instances must reach.
+func (c *runCondition) targetState() string {
 	switch {
-	case c.toEnd:
+	case c.untilDone:
 		return "complete"
 	case hasChecks(c.status.Job):
 		return "healthy"

@@ -11,21 +11,21 @@ import (
 // stopCondition is met when a job, or one of its allocations, has stopped.
 type stopCondition struct {
 	allocation string // ID; empty for the whole job
-	what       string // its name in messages: `job "web"`
+	name       string // its name in messages: `job "web"`
 
-	status *api.JobStatus
-	gone   error
-	shown  map[string]bool // allocations that were running at some point, so their end is shown
+	status  *api.JobStatus
+	readErr error
+	shown   map[string]bool // allocations that were running at some point, so their end is shown
 }
 
 func newStopCondition(allocation, what string) *stopCondition {
-	return &stopCondition{allocation: allocation, what: what, shown: map[string]bool{}}
+	return &stopCondition{allocation: allocation, name: what, shown: map[string]bool{}}
 }
 
 func (c *stopCondition) observe(status *api.JobStatus, err error, _ time.Time) {
 	if err != nil {
-		if !unreachable(err) {
-			c.gone = err
+		if !isTransient(err) {
+			c.readErr = err
 		}
 		return
 	}
@@ -70,14 +70,14 @@ func (c *stopCondition) lines() []instanceLine {
 
 func (c *stopCondition) check(time.Time) outcome {
 	switch {
-	case api.CodeOf(c.gone) == api.CodeNotFound: // purged
-		return isMet("%s has stopped", c.what)
-	case c.gone != nil:
-		return isUnmet("failed to read "+c.what, printable(c.gone.Error()))
+	case api.CodeOf(c.readErr) == api.CodeNotFound: // purged
+		return metOutcome("%s has stopped", c.name)
+	case c.readErr != nil:
+		return unmetOutcome("failed to read "+c.name, printable(c.readErr.Error()))
 	case c.status == nil:
 		return outcome{}
 	case c.allocation == "" && !c.status.Job.Stopped:
-		return isUnmet(c.what + " was started again")
+		return unmetOutcome(c.name + " was started again")
 	}
 	for _, a := range c.instances() {
 		if !a.Phase.Terminal() {
@@ -85,13 +85,13 @@ func (c *stopCondition) check(time.Time) outcome {
 		}
 	}
 	if len(c.shown) == 0 {
-		return isMet("%s is stopped", c.what)
+		return metOutcome("%s is stopped", c.name)
 	}
-	return isMet("%s has stopped", c.what)
+	return metOutcome("%s has stopped", c.name)
 }
 
 func (c *stopCondition) timedOut() outcome {
-	result := isUnmet(c.what + " has not stopped yet")
+	result := unmetOutcome(c.name + " has not stopped yet")
 	if c.status == nil {
 		return result
 	}

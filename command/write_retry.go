@@ -20,11 +20,11 @@ const (
 // write sends a change and retries it until the result is known. All attempts have the same request ID, so the change
 // is never made twice. If the agent does not respond to the first attempt, write fails immediately.
 func write[T any](ctx context.Context, s *session, f func(context.Context, api.WriteMeta) (T, error)) (T, error) {
-	meta := api.WriteMeta{RequestID: newRequestID(), Who: s.who()}
-	begun := s.Now()
+	meta := api.WriteMeta{RequestID: newRequestID(), Who: s.userAtHost()}
+	started := s.Now()
 	for try := 0; ; try++ {
 		v, err := f(ctx, meta)
-		if err == nil || !worthAnotherTry(err, try) || s.Now().Sub(begun) > writeTimeout {
+		if err == nil || !shouldRetryWrite(err, try) || s.Now().Sub(started) > writeTimeout {
 			return v, err
 		}
 		if try == 0 {
@@ -36,7 +36,7 @@ func write[T any](ctx context.Context, s *session, f func(context.Context, api.W
 	}
 }
 
-func worthAnotherTry(err error, try int) bool {
+func shouldRetryWrite(err error, try int) bool {
 	if api.NothingWritten(err) {
 		return true
 	}

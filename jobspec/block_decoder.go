@@ -20,23 +20,23 @@ import (
 // body reads the attributes and blocks of one block. It remembers each key that a reader asks for. finish then rejects
 // all others, so no separate list of the valid keys is needed.
 type body struct {
-	p      *parser
-	block  *hclsyntax.Block
-	what   string            // name of the block in messages
-	before int               // number of faults in the file when this block was opened
-	attrs  []string          // attributes that a reader asked for
-	blocks []string          // block types that a reader asked for
-	hints  map[string]string // hints for common misplaced keys
+	p            *parser
+	block        *hclsyntax.Block
+	title        string            // name of the block in messages
+	errorsAtOpen int               // number of faults in the file when this block was opened
+	attrs        []string          // attributes that a reader asked for
+	blocks       []string          // block types that a reader asked for
+	hints        map[string]string // hints for common misplaced keys
 
 	finished bool
 }
 
 func (p *parser) open(block *hclsyntax.Block, what string) *body {
-	return &body{p: p, block: block, what: what, before: p.faults, hints: map[string]string{}}
+	return &body{p: p, block: block, title: what, errorsAtOpen: p.errorCount, hints: map[string]string{}}
 }
 
-// faulty reports whether the block has a fault so far.
-func (b *body) faulty() bool { return b.p.faults > b.before }
+// hasErrors reports whether the block has a fault so far.
+func (b *body) hasErrors() bool { return b.p.errorCount > b.errorsAtOpen }
 
 // attributes lists a body's attributes in the order of the text.
 func attributes(b *hclsyntax.Body) []*hclsyntax.Attribute {
@@ -63,57 +63,57 @@ func (b *body) attr(name string) *hclsyntax.Attribute {
 }
 
 // value evaluates an attribute. ok is false if it is missing or invalid.
-func (b *body) value(name string, may allowed) (v cty.Value, place hcl.Range, ok bool) {
+func (b *body) value(name string, opts evalOptions) (v cty.Value, rng hcl.Range, ok bool) {
 	a := b.attr(name)
 	if a == nil {
-		return cty.NilVal, place, false
+		return cty.NilVal, rng, false
 	}
-	place = a.Expr.Range()
-	if v, ok = b.p.value(a.Expr, may); ok && v.IsNull() {
-		b.p.addf(place, "%s must not be null; remove it to use the default", name)
+	rng = a.Expr.Range()
+	if v, ok = b.p.value(a.Expr, opts); ok && v.IsNull() {
+		b.p.addf(rng, "%s must not be null; remove it to use the default", name)
 		ok = false
 	}
-	return v, place, ok
+	return v, rng, ok
 }
 
 // typed evaluates an attribute that must have this type. It does not convert the value.
-func (b *body) typed(name string, kind cty.Type, may allowed) (v cty.Value, place hcl.Range, ok bool) {
-	if v, place, ok = b.value(name, may); ok && v.Type() != kind {
-		b.p.addf(place, "%s must be %s, not %s", name, kindName(kind), kindName(v.Type()))
+func (b *body) typed(name string, kind cty.Type, opts evalOptions) (v cty.Value, rng hcl.Range, ok bool) {
+	if v, rng, ok = b.value(name, opts); ok && v.Type() != kind {
+		b.p.addf(rng, "%s must be %s, not %s", name, typeName(kind), typeName(v.Type()))
 		ok = false
 	}
-	return v, place, ok
+	return v, rng, ok
 }
 
 func (b *body) text(name string, to *string) bool { return b.textWith(name, to, 0) }
 
-func (b *body) textWith(name string, to *string, may allowed) bool {
-	v, _, ok := b.typed(name, cty.String, may)
+func (b *body) textWith(name string, to *string, opts evalOptions) bool {
+	v, _, ok := b.typed(name, cty.String, opts)
 	if ok {
 		*to = v.AsString()
 	}
 	return ok
 }
 
-func (b *body) flag(name string, to *bool) {
+func (b *body) boolean(name string, to *bool) {
 	if v, _, ok := b.typed(name, cty.Bool, 0); ok {
 		*to = v.True()
 	}
 }
 
-// whole reads a whole number between least and most.
-func (b *body) whole(name string, to *int, least, most int) bool {
-	v, place, ok := b.typed(name, cty.Number, 0)
+// integer reads a whole number between least and most.
+func (b *body) integer(name string, to *int, minValue, maxValue int) bool {
+	v, rng, ok := b.typed(name, cty.Number, 0)
 	if !ok {
 		return false
 	}
 	n, exact := v.AsBigFloat().Int64()
 	if exact != big.Exact {
-		b.p.addf(place, "%s must be a whole number, got %s", name, v.AsBigFloat().Text('f', -1))
+		b.p.addf(rng, "%s must be a whole number, got %s", name, v.AsBigFloat().Text('f', -1))
 		return false
 	}
-	if n < int64(least) || n > int64(most) {
-		b.p.addf(place, "%s must be between %d and %d, got %d", name, least, most, n)
+	if n < int64(minValue) || n > int64(maxValue) {
+		b.p.addf(rng, "%s must be between %d and %d, got %d", name, minValue, maxValue, n)
 		return false
 	}
 	*to = int(n)
@@ -121,48 +121,48 @@ func (b *body) whole(name string, to *int, least, most int) bool {
 }
 
 func (b *body) duration(name string, to *time.Duration) {
-	v, place, ok := b.value(name, 0)
+	v, rng, ok := b.value(name, 0)
 	if !ok {
 		return
 	}
 	if v.Type() != cty.String {
-		b.p.addf(place, `%s must be a duration in quotes, such as "10s" or "1m30s"`, name)
+		b.p.addf(rng, `%s must be a duration in quotes, such as "10s" or "1m30s"`, name)
 		return
 	}
 	d, err := time.ParseDuration(v.AsString())
 	if err != nil {
-		b.p.addf(place, `invalid %s %.40q: use a duration such as "10s" or "1m30s"`, name, v.AsString())
+		b.p.addf(rng, `invalid %s %.40q: use a duration such as "10s" or "1m30s"`, name, v.AsString())
 		return
 	}
 	*to = d
 }
 
-// positive reads a duration that must not be 0, because package api treats 0 as not set. without says what happens if
-// the attribute is removed, for the error message.
-func (b *body) positive(name string, to *time.Duration, without string) {
-	before := b.p.faults
+// positiveDuration reads a duration that must not be 0, because package api treats 0 as not set. without says what
+// happens if the attribute is removed, for the error message.
+func (b *body) positiveDuration(name string, to *time.Duration, ifUnset string) {
+	before := b.p.errorCount
 	b.duration(name, to)
-	if a := b.attr(name); a != nil && *to == 0 && b.p.faults == before {
-		b.p.addf(a.Expr.Range(), "%s must be positive, got 0s; remove it to %s", name, without)
+	if a := b.attr(name); a != nil && *to == 0 && b.p.errorCount == before {
+		b.p.addf(a.Expr.Range(), "%s must be positive, got 0s; remove it to %s", name, ifUnset)
 	}
 }
 
-// texts reads a list of strings. It also accepts numbers and booleans, and converts them to strings.
-func (b *body) texts(name string, to *[]string, may allowed) {
-	v, place, ok := b.value(name, may|textWanted)
+// stringList reads a list of strings. It also accepts numbers and booleans, and converts them to strings.
+func (b *body) stringList(name string, to *[]string, opts evalOptions) {
+	v, rng, ok := b.value(name, opts|wantString)
 	if !ok {
 		return
 	}
 	if t := v.Type(); !t.IsTupleType() && !t.IsListType() {
-		b.p.addf(place, `%s must be a list such as ["a", "b"], not %s`, name, kindName(t))
+		b.p.addf(rng, `%s must be a list such as ["a", "b"], not %s`, name, typeName(t))
 		return
 	}
 	var list []string
 	for it := v.ElementIterator(); it.Next(); {
 		_, element := it.Element()
-		s, err := written(element)
+		s, err := toString(element)
 		if err != nil {
-			b.p.addf(place, "%s[%d] %s", name, len(list), err)
+			b.p.addf(rng, "%s[%d] %s", name, len(list), err)
 			return
 		}
 		list = append(list, s)
@@ -170,45 +170,46 @@ func (b *body) texts(name string, to *[]string, may allowed) {
 	*to = list
 }
 
-// pairs reads a map of strings, written as an attribute or as a block. It returns the keys of sensitive values, sorted.
-func (b *body) pairs(name string, to *map[string]string, may allowed) (secret []string) {
+// stringMap reads a map of strings, written as an attribute or as a block. It returns the keys of sensitive values,
+// sorted.
+func (b *body) stringMap(name string, to *map[string]string, opts evalOptions) (secret []string) {
 	out := map[string]string{}
-	may |= textWanted
-	set := func(key string, v cty.Value, place hcl.Range) {
+	opts |= wantString
+	set := func(key string, v cty.Value, rng hcl.Range) {
 		v, marks := v.Unmark()
 		if len(marks) > 0 {
 			secret = append(secret, key)
 		}
-		s, err := written(v)
+		s, err := toString(v)
 		if err != nil {
-			b.p.addf(place, "%s: %.80s %s", name, key, err)
+			b.p.addf(rng, "%s: %.80s %s", name, key, err)
 			return
 		}
 		out[key] = s
 	}
-	b.block1(name, func(inner *body) {
+	b.singleBlock(name, func(inner *body) {
 		for _, a := range attributes(inner.block.Body) {
-			if v, ok := b.p.value(a.Expr, may); ok {
+			if v, ok := b.p.value(a.Expr, opts); ok {
 				set(a.Name, v, a.Expr.Range())
 			}
 		}
 		for _, c := range inner.block.Body.Blocks {
 			b.p.addf(c.TypeRange, "%s can only contain NAME = value, not blocks", name)
 		}
-		inner.forget()
+		inner.allowAnyKey()
 	})
-	if v, place, ok := b.value(name, may); ok {
+	if v, rng, ok := b.value(name, opts); ok {
 		switch t := v.Type(); {
 		case len(out) > 0:
 			b.p.addf(b.attr(name).NameRange, "%s is defined both as a block and as an attribute; use one of them", name)
 		case v.IsMarked():
-			b.p.addf(place, "a name in %s must not be sensitive; only values can be", name)
+			b.p.addf(rng, "a name in %s must not be sensitive; only values can be", name)
 		case !t.IsObjectType() && !t.IsMapType():
-			b.p.addf(place, `%s must be a map such as { NAME = "value" }, not %s`, name, kindName(t))
+			b.p.addf(rng, `%s must be a map such as { NAME = "value" }, not %s`, name, typeName(t))
 		default:
 			for it := v.ElementIterator(); it.Next(); {
 				k, element := it.Element()
-				set(k.AsString(), element, place)
+				set(k.AsString(), element, rng)
 			}
 		}
 	}
@@ -222,8 +223,8 @@ func (b *body) pairs(name string, to *map[string]string, may allowed) (secret []
 // each reads all blocks of a type. They must have the given number of labels, and the labels must be unique.
 func (b *body) each(kind string, labels int, read func(*body)) {
 	b.blocks = append(b.blocks, kind)
-	if b.p.survey != nil {
-		b.p.survey.visit(b, kind, labels, read)
+	if b.p.collector != nil {
+		b.p.collector.visit(b, kind, labels, read)
 		return
 	}
 	seen := map[string]hcl.Range{}
@@ -240,12 +241,12 @@ func (b *body) each(kind string, labels int, read func(*body)) {
 			continue
 		}
 		if labels == 1 {
-			place := block.LabelRanges[0]
+			rng := block.LabelRanges[0]
 			if other, ok := seen[block.Labels[0]]; ok {
-				b.p.addf(place, "%s %q is already defined at %s", kind, block.Labels[0], b.p.place(other))
+				b.p.addf(rng, "%s %q is already defined at %s", kind, block.Labels[0], b.p.position(other))
 				continue
 			}
-			seen[block.Labels[0]] = place
+			seen[block.Labels[0]] = rng
 		}
 		inner := b.p.open(block, kind)
 		read(inner)
@@ -253,13 +254,13 @@ func (b *body) each(kind string, labels int, read func(*body)) {
 	}
 }
 
-// block1 reads a block that can be defined only once.
-func (b *body) block1(kind string, read func(*body)) {
+// singleBlock reads a block that can be defined only once.
+func (b *body) singleBlock(kind string, read func(*body)) {
 	var first *hclsyntax.Block
 	b.each(kind, 0, func(inner *body) {
 		if first != nil {
-			b.p.addf(inner.block.DefRange(), "%s is already defined at %s", kind, b.p.place(first.DefRange()))
-			inner.forget()
+			b.p.addf(inner.block.DefRange(), "%s is already defined at %s", kind, b.p.position(first.DefRange()))
+			inner.allowAnyKey()
 			return
 		}
 		first = inner.block
@@ -267,9 +268,9 @@ func (b *body) block1(kind string, read func(*body)) {
 	})
 }
 
-// forget makes finish accept every key. It is used for blocks that accept any key, and for blocks that are not read
-// because of another fault.
-func (b *body) forget() {
+// allowAnyKey makes finish accept every key. It is used for blocks that accept any key, and for blocks that are not
+// read because of another fault.
+func (b *body) allowAnyKey() {
 	for name := range b.block.Body.Attributes {
 		b.attrs = append(b.attrs, name)
 	}
@@ -286,8 +287,8 @@ func (b *body) finish() {
 	}
 	b.finished = true
 	known := slices.Concat(b.attrs, b.blocks)
-	if b.p.survey != nil {
-		b.p.survey.note(b.block, known)
+	if b.p.collector != nil {
+		b.p.collector.record(b.block, known)
 		return
 	}
 	for _, a := range attributes(b.block.Body) {
@@ -296,7 +297,7 @@ func (b *body) finish() {
 		case slices.Contains(b.blocks, a.Name):
 			b.p.addf(a.NameRange, "%s is a block: write %s { ... } without =", a.Name, a.Name)
 		default:
-			b.unknown(a.Name, a.NameRange, known)
+			b.reportUnknownKey(a.Name, a.NameRange, known)
 		}
 	}
 	for _, block := range b.block.Body.Blocks {
@@ -305,36 +306,36 @@ func (b *body) finish() {
 		case slices.Contains(b.attrs, block.Type):
 			b.p.addf(block.TypeRange, "%s is not a block: write %s = ...", block.Type, block.Type)
 		default:
-			b.unknown(block.Type, block.TypeRange, known)
+			b.reportUnknownKey(block.Type, block.TypeRange, known)
 		}
 	}
 }
 
-func (b *body) unknown(name string, place hcl.Range, known []string) {
+func (b *body) reportUnknownKey(name string, rng hcl.Range, known []string) {
 	if b.p.full() {
-		b.p.faults++
+		b.p.errorCount++
 		return
 	}
-	if later(name) {
-		b.p.add(place, api.CodeNotYet, fmt.Sprintf("%s is not supported yet", name))
+	if isPlannedKey(name) {
+		b.p.add(rng, api.CodeNotYet, fmt.Sprintf("%s is not supported yet", name))
 		return
 	}
-	hint := cmp.Or(b.hints[name], b.p.home(name, b), didYouMean(name, known))
+	hint := cmp.Or(b.hints[name], b.p.misplacedKeyHint(name, b), didYouMean(name, known))
 	if hint == "" {
-		hint = fmt.Sprintf("; %s accepts %s", b.what,
+		hint = fmt.Sprintf("; %s accepts %s", b.title,
 			cmp.Or(strings.Join(slices.Compact(slices.Sorted(slices.Values(known))), ", "), "none"))
 	}
-	b.p.addf(place, "unknown key %q%s", name, hint)
+	b.p.addf(rng, "unknown key %q%s", name, hint)
 }
 
-// later reports whether a key is planned, but not supported yet.
-func later(key string) bool {
+// isPlannedKey reports whether a key is planned, but not supported yet.
+func isPlannedKey(key string) bool {
 	return slices.Contains([]string{"artifact", "service", "template"}, key)
 }
 
 // locate finds the value at a path: blocks, then a key. If the value is missing, it returns the nearest block around it
 // and the rest of the path.
-func (b *body) locate(path []string) (place hcl.Range, left []string) {
+func (b *body) locate(path []string) (rng hcl.Range, left []string) {
 	here := b.block
 	for i, step := range path {
 		if a := here.Body.Attributes[step]; a != nil {
@@ -351,9 +352,9 @@ func (b *body) locate(path []string) (place hcl.Range, left []string) {
 	return here.DefRange(), nil
 }
 
-// refuse reports an error from package api at the invalid value. outer is the number of elements of the error's path
-// that lead to this block.
-func (b *body) refuse(err error, outer int) {
+// reportError reports an error from package api at the invalid value. outer is the number of elements of the error's
+// path that lead to this block.
+func (b *body) reportError(err error, outer int) {
 	code := api.CodeInvalid
 	if api.CodeOf(err) == api.CodeNotYet {
 		code = api.CodeNotYet
@@ -363,10 +364,10 @@ func (b *body) refuse(err error, outer int) {
 		b.p.add(b.block.DefRange(), code, err.Error())
 		return
 	}
-	place, left := b.locate(fault.Path[outer:])
+	rng, left := b.locate(fault.Path[outer:])
 	text := fault.Err.Error() // the position makes the path redundant
 	if len(left) > 1 {
 		text = (&api.Fault{Path: left, Err: fault.Err}).Error()
 	}
-	b.p.add(place, code, text)
+	b.p.add(rng, code, text)
 }

@@ -4,8 +4,8 @@ import "cube/api"
 
 // readChecks reads the health checks. The task's ports must already have been read.
 func (p *parser) readChecks(b *body, t *api.Task) {
-	const most = 1000 // maximum number of consecutive results
-	sound := !b.faulty()
+	const maxThreshold = 1000 // maximum number of consecutive results
+	taskValid := !b.hasErrors()
 	b.each("check", 1, func(r *body) {
 		c := api.DefaultCheck(r.block.Labels[0])
 		if err := api.CheckName(c.Name); err != nil {
@@ -17,22 +17,22 @@ func (p *parser) readChecks(b *body, t *api.Task) {
 		r.text("port", &c.Port)
 		r.text("path", &c.Path)
 		r.text("method", &c.Method)
-		r.pairs("headers", &c.Headers, 0)
+		r.stringMap("headers", &c.Headers, 0)
 		r.text("body", &c.Body)
-		r.texts("command", &c.Command, 0)
+		r.stringList("command", &c.Command, 0)
 		r.duration("interval", &c.Interval)
-		r.positive("timeout", &c.Timeout, "use the default")
+		r.positiveDuration("timeout", &c.Timeout, "use the default")
 		r.duration("start_period", &c.StartPeriod)
-		r.whole("success_before_passing", &c.SuccessBeforePassing, 1, most)
-		r.whole("failures_before_critical", &c.FailuresBeforeCritical, 1, most)
-		r.whole("restart_after", &c.RestartAfter, 0, most)
-		if r.finish(); sound && !r.faulty() {
-			alone := api.DefaultTask("x")
-			alone.Image = "x"
-			alone.Ports = t.Ports
-			alone.Checks = []api.Check{c}
-			if err := checkTask(alone, api.JobService); err != nil {
-				r.refuse(err, 2)
+		r.integer("success_before_passing", &c.SuccessBeforePassing, 1, maxThreshold)
+		r.integer("failures_before_critical", &c.FailuresBeforeCritical, 1, maxThreshold)
+		r.integer("restart_after", &c.RestartAfter, 0, maxThreshold)
+		if r.finish(); taskValid && !r.hasErrors() {
+			stub := api.DefaultTask("x")
+			stub.Image = "x"
+			stub.Ports = t.Ports
+			stub.Checks = []api.Check{c}
+			if err := checkTask(stub, api.JobService); err != nil {
+				r.reportError(err, 2)
 			}
 		}
 		t.Checks = append(t.Checks, c)

@@ -19,15 +19,15 @@ func readCondition(r *body, attribute, operator, value *string) {
 func readOperand(r *body, operator, value *string) {
 	*operator = api.OpEqual
 	r.text("operator", operator)
-	if v, place, ok := r.value("value", textWanted); ok {
-		s, err := written(v)
+	if v, rng, ok := r.value("value", wantString); ok {
+		s, err := toString(v)
 		if err != nil {
-			r.p.addf(place, "value %s", err)
+			r.p.addf(rng, "value %s", err)
 			return
 		}
 		*value = s
 		if err := r.p.checkOperand(*operator, s); err != nil {
-			r.p.addf(place, "%s", err)
+			r.p.addf(rng, "%s", err)
 		}
 	}
 }
@@ -88,13 +88,15 @@ func checkSemver(value string) error {
 	return nil
 }
 
-// sound validates one condition on nodes.
-func (p *parser) sound(r *body, put func(*api.Task)) bool { return p.soundOf(r, "node.name", 2, put) }
+// validCondition validates one condition on nodes.
+func (p *parser) validCondition(r *body, apply func(*api.Task)) bool {
+	return p.validConditionAt(r, "node.name", 2, apply)
+}
 
-// soundOf validates a condition in a separate task, so that a fault is reported in the condition's block. outer is the
-// number of elements of a fault's path that lead to that block.
-func (p *parser) soundOf(r *body, example string, outer int, put func(*api.Task)) bool {
-	if r.finish(); r.faulty() {
+// validConditionAt validates a condition in a separate task, so that a fault is reported in the condition's block.
+// outer is the number of elements of a fault's path that lead to that block.
+func (p *parser) validConditionAt(r *body, example string, outer int, apply func(*api.Task)) bool {
+	if r.finish(); r.hasErrors() {
 		return false
 	}
 	if given := r.block.Body.Attributes; given["attribute"] == nil && given["distinct_hosts"] == nil {
@@ -103,11 +105,11 @@ func (p *parser) soundOf(r *body, example string, outer int, put func(*api.Task)
 	}
 	t := api.DefaultTask("x")
 	t.Image = "x"
-	put(t)
+	apply(t)
 	err := checkTask(t, api.JobService)
 	if err == nil {
 		return true
 	}
-	r.refuse(err, outer)
+	r.reportError(err, outer)
 	return false
 }

@@ -14,11 +14,11 @@ import (
 func (p *parser) readDevices(b *body, t *api.Task) {
 	b.each("device", 1, func(r *body) {
 		d := api.DeviceRequest{Type: r.block.Labels[0], Count: 1, Share: api.WholeDevice}
-		r.whole("count", &d.Count, 1, api.MaxDevices)
-		if v, place, ok := r.value("share", 0); ok {
-			n, err := thousandths(v)
+		r.integer("count", &d.Count, 1, api.MaxDevices)
+		if v, rng, ok := r.value("share", 0); ok {
+			n, err := parseShare(v)
 			if err != nil {
-				p.addf(place, "share %s", err)
+				p.addf(rng, "share %s", err)
 			}
 			d.Share = n
 		}
@@ -30,7 +30,7 @@ func (p *parser) readDevices(b *body, t *api.Task) {
 					p.addf(c.attr("attribute").Expr.Range(), "%s", err)
 				}
 			}
-			if p.soundOf(c, "device.model", 4, func(t *api.Task) {
+			if p.validConditionAt(c, "device.model", 4, func(t *api.Task) {
 				t.Devices = []api.DeviceRequest{{Type: "x", Constraints: []api.Constraint{on}}}
 			}) {
 				d.Constraints = append(d.Constraints, on)
@@ -40,11 +40,11 @@ func (p *parser) readDevices(b *body, t *api.Task) {
 	})
 }
 
-// thousandths reads a fraction of a device. Shares are added up in whole thousandths, so finer fractions are not
+// parseShare reads a fraction of a device. Shares are added up in whole thousandths, so finer fractions are not
 // allowed.
-func thousandths(v cty.Value) (int, error) {
+func parseShare(v cty.Value) (int, error) {
 	if v.Type() != cty.Number {
-		return 0, fmt.Errorf("must be a fraction of one device, such as 0.5, not %s", kindName(v.Type()))
+		return 0, fmt.Errorf("must be a fraction of one device, such as 0.5, not %s", typeName(v.Type()))
 	}
 	got := v.AsBigFloat().Text('g', 6)
 	share, _ := new(big.Float).Mul(v.AsBigFloat(), big.NewFloat(api.WholeDevice)).Float64()

@@ -23,9 +23,9 @@ const (
 
 // problem is a fault in a file, with its position.
 type problem struct {
-	place hcl.Range
-	text  string
-	code  api.Code
+	rng  hcl.Range
+	text string
+	code api.Code
 }
 
 // problems collects the faults in a file.
@@ -33,19 +33,19 @@ type problems struct {
 	file string
 	src  []byte
 	list []problem
-	// faults is the total number of faults, including those that are not reported because they only follow from another
-	// fault.
-	faults int
+	// errorCount is the total number of faults, including those that are not reported because they only follow from
+	// another fault.
+	errorCount int
 }
 
 // addf records a fault. The message starts with a lowercase letter, and contains neither a position nor a final period.
-func (p *problems) addf(place hcl.Range, format string, args ...any) {
-	p.add(place, api.CodeInvalid, fmt.Sprintf(format, args...))
+func (p *problems) addf(rng hcl.Range, format string, args ...any) {
+	p.add(rng, api.CodeInvalid, fmt.Sprintf(format, args...))
 }
 
-func (p *problems) add(place hcl.Range, code api.Code, text string) {
-	p.faults++
-	p.list = append(p.list, problem{place, text, code})
+func (p *problems) add(rng hcl.Range, code api.Code, text string) {
+	p.errorCount++
+	p.list = append(p.list, problem{rng, text, code})
 }
 
 // full reports whether there are enough faults to stop the search.
@@ -54,15 +54,15 @@ func (p *problems) full() bool { return len(p.list) >= maxCounted }
 // addHCL records errors from the HCL library.
 func (p *problems) addHCL(diags hcl.Diagnostics) {
 	for _, d := range diags {
-		place := hcl.Range{Start: hcl.InitialPos}
+		rng := hcl.Range{Start: hcl.InitialPos}
 		if d.Subject != nil {
-			place = *d.Subject
+			rng = *d.Subject
 		}
 		text := lowerFirst(d.Summary)
 		if d.Detail != "" {
 			text += ": " + lowerFirst(api.Shorten(strings.Join(strings.Fields(d.Detail), " "), maxDetail))
 		}
-		p.addf(place, "%s", strings.TrimSuffix(text, "."))
+		p.addf(rng, "%s", strings.TrimSuffix(text, "."))
 	}
 }
 
@@ -78,7 +78,7 @@ func (p *problems) at(offset int) hcl.Range {
 // sorted returns all faults in the order of the text, without duplicates.
 func (p *problems) sorted() []problem {
 	list := slices.Clone(p.list)
-	slices.SortStableFunc(list, func(a, b problem) int { return cmp.Compare(a.place.Start.Byte, b.place.Start.Byte) })
+	slices.SortStableFunc(list, func(a, b problem) int { return cmp.Compare(a.rng.Start.Byte, b.rng.Start.Byte) })
 	return slices.Compact(list)
 }
 
@@ -108,9 +108,9 @@ func (p *problems) err() error {
 
 // write formats a fault: position and message, then the source line and a line of ^ below it.
 func (p *problems) write(b *strings.Builder, one problem) {
-	start, end := one.place.Start.Byte, one.place.End.Byte
-	fmt.Fprintf(b, "%s:%d:%d: %s\n", p.file, one.place.Start.Line, one.place.Start.Column,
-		visible(api.Shorten(one.text, maxText)))
+	start, end := one.rng.Start.Byte, one.rng.End.Byte
+	fmt.Fprintf(b, "%s:%d:%d: %s\n", p.file, one.rng.Start.Line, one.rng.Start.Column,
+		sanitize(api.Shorten(one.text, maxText)))
 	if start > len(p.src) || end <= start {
 		return // the fault concerns the whole text
 	}
@@ -128,11 +128,11 @@ func (p *problems) write(b *strings.Builder, one problem) {
 		return
 	}
 	width := utf8.RuneCount(p.src[start:max(start, min(to, end))])
-	fmt.Fprintf(b, "    %s\n    %s%s\n", visible(line), blank(p.src[from:start]), strings.Repeat("^", max(width, 1)))
+	fmt.Fprintf(b, "    %s\n    %s%s\n", sanitize(line), padding(p.src[from:start]), strings.Repeat("^", max(width, 1)))
 }
 
-// blank returns spaces as wide as s on a screen.
-func blank(s []byte) string {
+// padding returns spaces as wide as s on a screen.
+func padding(s []byte) string {
 	return strings.Map(func(r rune) rune {
 		if r == '\t' {
 			return r
@@ -141,9 +141,9 @@ func blank(s []byte) string {
 	}, string(s))
 }
 
-// visible replaces each character that a terminal would interpret instead of show: control characters, and those that
+// sanitize replaces each character that a terminal would interpret instead of show: control characters, and those that
 // change the direction of text.
-func visible(s string) string {
+func sanitize(s string) string {
 	return strings.Map(func(r rune) rune {
 		switch {
 		case r == '\t':

@@ -6,13 +6,13 @@ import "cube/api"
 // if they repeat the default.
 func (p *parser) readDisconnect(r *body, t *api.Task, kind api.JobType) {
 	d := &t.Disconnect
-	r.positive("lost_after", &d.LostAfter, "replace instances as soon as their node is down")
-	r.flag("replace", &d.Replace)
+	r.positiveDuration("lost_after", &d.LostAfter, "replace instances as soon as their node is down")
+	r.boolean("replace", &d.Replace)
 	r.text("reconcile", &d.Reconcile)
-	r.positive("stop_on_client_after", &d.StopOnClientAfter, "keep instances running")
+	r.positiveDuration("stop_on_client_after", &d.StopOnClientAfter, "keep instances running")
 	for _, key := range []string{"replace", "reconcile"} {
 		switch a := r.attr(key); {
-		case a == nil || r.faulty():
+		case a == nil || r.hasErrors():
 		case kind.EveryNode():
 			p.addf(a.NameRange, "%s is not allowed in a %s job: its instances never move to other nodes", key, kind)
 		case d.LostAfter == 0:
@@ -20,7 +20,7 @@ func (p *parser) readDisconnect(r *body, t *api.Task, kind api.JobType) {
 				"%s requires lost_after: without it, instances are replaced as soon as their node is down", key)
 		}
 	}
-	if d.LostAfter == 0 && d.StopOnClientAfter == 0 && !r.faulty() {
+	if d.LostAfter == 0 && d.StopOnClientAfter == 0 && !r.hasErrors() {
 		p.addf(r.block.DefRange(), "disconnect is empty: set lost_after, stop_on_client_after or both")
 	}
 }

@@ -61,7 +61,7 @@ func TestReferenceIsComplete(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	names := append(slices.Collect(maps.Keys(surveyTaskFile())), api.Algorithms()...)
+	names := append(slices.Collect(maps.Keys(collectKeys())), api.Algorithms()...)
 	names = append(names, api.Drivers()...)
 	for _, driver := range api.Drivers() {
 		options, _ := api.DriverOptions(driver)

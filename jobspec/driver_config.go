@@ -14,34 +14,34 @@ import (
 func readConfig(b *body, t *api.Task) {
 	options, known := api.DriverOptions(t.Driver)
 	if !known {
-		b.forget() // package api reports the invalid driver name
+		b.allowAnyKey() // package api reports the invalid driver name
 		return
 	}
-	b.what = fmt.Sprintf("the %s driver", t.Driver)
+	b.title = fmt.Sprintf("the %s driver", t.Driver)
 	config := map[string]any{}
-	check := func(name string, v any, place hcl.Range) {
+	check := func(name string, v any, rng hcl.Range) {
 		if err := api.CheckOptions(t.Driver, map[string]any{name: v}); err != nil {
 			var fault *api.Fault
 			if errors.As(err, &fault) {
 				err = fault.Err // the position makes the path redundant
 			}
-			b.p.addf(place, "%s", err)
+			b.p.addf(rng, "%s", err)
 		}
 		config[name] = v
 	}
 	for _, o := range options {
 		if o.Kind == api.OptionMap {
 			var m map[string]string
-			if b.pairs(o.Name, &m, runtimeNames); m != nil {
+			if b.stringMap(o.Name, &m, runtimeNames); m != nil {
 				config[o.Name] = plainMap(m)
 			}
 			continue
 		}
-		if v, place, ok := b.value(o.Name, runtimeNames); ok {
+		if v, rng, ok := b.value(o.Name, runtimeNames); ok {
 			if plain, err := plainValue(v); err != nil {
-				b.p.addf(place, "%s %s", o.Name, err)
+				b.p.addf(rng, "%s %s", o.Name, err)
 			} else {
-				check(o.Name, plain, place)
+				check(o.Name, plain, rng)
 			}
 		}
 	}

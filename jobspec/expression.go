@@ -14,35 +14,35 @@ import (
 	"cube/api"
 )
 
-// allowed defines what an expression can contain, and how its value is used.
-type allowed uint8
+// evalOptions defines what an expression can contain, and how its value is used.
+type evalOptions uint8
 
 const (
-	runtimeNames    allowed = 1 << iota // names such as ${node.name}, which the client replaces in this field
-	sensitiveValues                     // sensitive values, which this field keeps secret
-	textWanted                          // the field is text, so numbers are converted to text
-	forLater                            // the value is stored with its marks, and used by other expressions
+	runtimeNames    evalOptions = 1 << iota // names such as ${node.name}, which the client replaces in this field
+	sensitiveValues                         // sensitive values, which this field keeps secret
+	wantString                              // the field is text, so numbers are converted to text
+	keepMarks                               // the value is stored with its marks, and used by other expressions
 )
 
 // expression checks an expression before it is evaluated. It keeps the ${names} that the client replaces later as text,
 // rejects expressions whose cost has no upper bound, and collects the references and the cost.
 type expression struct {
-	p       *parser
-	refs    map[string]map[string]cty.Value // "var" or "local" -> name -> value
-	cost    int
-	values  int                    // number of values so far, including nested ones
-	joined  []int                  // values at the start of each enclosing node for which unifies is true
-	numbers []hclsyntax.Expression // operands that must be numbers, outer ones first
-	keys    []hclsyntax.Expression // keys of index expressions
-	loops   int                    // number of enclosing for expressions, which define their own names
-	opaque  int                    // number of enclosing comparisons, upper() calls and indexes, which read text
-	runtime bool                   // whether the expression contains a run-time name
-	failed  bool
+	p           *parser
+	refs        map[string]map[string]cty.Value // "var" or "local" -> name -> value
+	cost        int
+	values      int                    // number of values so far, including nested ones
+	unifyStarts []int                  // values at the start of each enclosing node for which unifies is true
+	numbers     []hclsyntax.Expression // operands that must be numbers, outer ones first
+	keys        []hclsyntax.Expression // keys of index expressions
+	loops       int                    // number of enclosing for expressions, which define their own names
+	opaque      int                    // number of enclosing comparisons, upper() calls and indexes, which read text
+	runtime     bool                   // whether the expression contains a run-time name
+	failed      bool
 }
 
-func (e *expression) addf(place hcl.Range, format string, args ...any) {
+func (e *expression) addf(rng hcl.Range, format string, args ...any) {
 	e.failed = true
-	e.p.addf(place, format, args...)
+	e.p.addf(rng, format, args...)
 }
 
 // Enter implements hclsyntax.Walker.
@@ -51,20 +51,20 @@ func (e *expression) Enter(n hclsyntax.Node) hcl.Diagnostics {
 	switch n := n.(type) {
 	case *hclsyntax.TemplateExpr:
 		for i, part := range n.Parts {
-			n.Parts[i] = e.keep(part)
+			n.Parts[i] = e.deferRuntimeName(part)
 		}
 	case *hclsyntax.TemplateWrapExpr:
-		n.Wrapped = e.keep(n.Wrapped)
+		n.Wrapped = e.deferRuntimeName(n.Wrapped)
 	case *hclsyntax.LiteralValueExpr:
 		if n.Val.Type() == cty.Number && !n.Val.IsMarked() && n.SrcRange.CanSliceBytes(e.p.src) {
-			n.Val = asWritten(n.Val, string(n.SrcRange.SliceBytes(e.p.src)))
+			n.Val = withSourceText(n.Val, string(n.SrcRange.SliceBytes(e.p.src)))
 		}
 		e.cost += sizeOf(n.Val)
 		e.values++
 	case *hclsyntax.ScopeTraversalExpr:
-		e.refer(n)
+		e.resolve(n)
 	case *hclsyntax.FunctionCallExpr:
-		e.cost += bytesACall
+		e.cost += costPerCall
 		if _, ok := e.p.functions[n.Name]; !ok {
 			names := slices.Sorted(maps.Keys(e.p.functions))
 			e.addf(n.NameRange, "unknown function %q%s", n.Name,
@@ -86,7 +86,7 @@ func (e *expression) Enter(n hclsyntax.Node) hcl.Diagnostics {
 		e.addf(n.Range(), "[*] is not supported in a task file")
 	}
 	if unifies(n) {
-		e.joined = append(e.joined, e.values)
+		e.unifyStarts = append(e.unifyStarts, e.values)
 	}
 	e.opaque += opaque(n)
 	e.loops += loops(n)
@@ -98,10 +98,10 @@ func (e *expression) Exit(n hclsyntax.Node) hcl.Diagnostics {
 	n = operandOf(n)
 	setOperands(n)
 	if unifies(n) {
-		last := len(e.joined) - 1
-		within := e.values - e.joined[last]
+		last := len(e.unifyStarts) - 1
+		within := e.values - e.unifyStarts[last]
 		e.cost += within * within
-		e.joined = e.joined[:last]
+		e.unifyStarts = e.unifyStarts[:last]
 	}
 	e.opaque -= opaque(n)
 	e.loops -= loops(n)
@@ -117,8 +117,8 @@ func loops(n hclsyntax.Node) int {
 	return 0
 }
 
-// refer resolves var.x or local.x.
-func (e *expression) refer(t *hclsyntax.ScopeTraversalExpr) {
+// resolve resolves var.x or local.x.
+func (e *expression) resolve(t *hclsyntax.ScopeTraversalExpr) {
 	root := t.Traversal.RootName()
 	switch {
 	case e.loops > 0:
@@ -157,7 +157,7 @@ func (e *expression) refer(t *hclsyntax.ScopeTraversalExpr) {
 			return
 		}
 	}
-	value, runtime, ok := e.p.lookUp(root, name, t.SrcRange)
+	value, runtime, ok := e.p.lookup(root, name, t.SrcRange)
 	if !ok {
 		e.failed = true
 		return
@@ -174,7 +174,7 @@ func (e *expression) refer(t *hclsyntax.ScopeTraversalExpr) {
 	e.refs[root][name] = value
 	if part, diags := t.Traversal[2:].TraverseRel(value); !diags.HasErrors() {
 		e.cost += sizeOf(part)
-		e.values += valuesIn(part)
+		e.values += countValues(part)
 	}
 }
 
@@ -190,52 +190,52 @@ func (p *parser) rootHint(root string) string {
 }
 
 // value evaluates an expression. If ok is false, the fault has been recorded.
-func (p *parser) value(x hclsyntax.Expression, may allowed) (v cty.Value, ok bool) {
-	v, _, ok = p.evaluate(x, may)
+func (p *parser) value(x hclsyntax.Expression, opts evalOptions) (v cty.Value, ok bool) {
+	v, _, ok = p.evaluate(x, opts)
 	return v, ok
 }
 
 // evaluate is like value, and also reports whether the value contains run-time names.
-func (p *parser) evaluate(x hclsyntax.Expression, may allowed) (v cty.Value, runtime, ok bool) {
+func (p *parser) evaluate(x hclsyntax.Expression, opts evalOptions) (v cty.Value, runtime, ok bool) {
 	if p.full() || p.exhausted {
-		p.faults++
+		p.errorCount++
 		return cty.NilVal, false, false
 	}
 	e := &expression{p: p, refs: map[string]map[string]cty.Value{}}
 	_ = hclsyntax.Walk(x, e) // the walker reports faults itself
-	if e.affordable(x, may) {
-		v, ok = p.valueIn(x, e)
+	if e.withinLimits(x, opts) {
+		v, ok = p.evalChecked(x, e)
 	}
-	if ok && may&forLater == 0 {
-		v, ok = p.settle(x, v, may)
+	if ok && opts&keepMarks == 0 {
+		v, ok = p.finalize(x, v, opts)
 	}
 	if !ok {
-		p.faults++
+		p.errorCount++
 		return cty.NilVal, false, false
 	}
 	return v, e.runtime, true
 }
 
-// settle converts a value to the form that its field needs, and rejects values that the field must not contain.
-func (p *parser) settle(x hclsyntax.Expression, v cty.Value, may allowed) (cty.Value, bool) {
+// finalize converts a value to the form that its field needs, and rejects values that the field must not contain.
+func (p *parser) finalize(x hclsyntax.Expression, v cty.Value, opts evalOptions) (cty.Value, bool) {
 	if text, lost := lostDigits(v); lost {
 		p.addf(x.Range(),
 			"the number %s would lose digits here; put it in quotes, or declare its variable with type = string", text)
 		return v, false
 	}
-	if may&textWanted != 0 {
+	if opts&wantString != 0 {
 		v = numbersToText(v)
 	}
-	v = withoutDigits(v)
-	if may&sensitiveValues == 0 && v.ContainsMarked() {
+	v = withoutSourceText(v)
+	if opts&sensitiveValues == 0 && v.ContainsMarked() {
 		p.addf(x.Range(), "sensitive variables are only allowed in env")
 		return v, false
 	}
 	return v, true
 }
 
-// valueIn evaluates an expression with the values that it refers to.
-func (p *parser) valueIn(x hclsyntax.Expression, e *expression) (v cty.Value, ok bool) {
+// evalChecked evaluates an expression with the values that it refers to.
+func (p *parser) evalChecked(x hclsyntax.Expression, e *expression) (v cty.Value, ok bool) {
 	ctx := &hcl.EvalContext{Variables: map[string]cty.Value{}, Functions: p.functions}
 	for root, values := range e.refs {
 		ctx.Variables[root] = cty.ObjectVal(values)

@@ -9,16 +9,16 @@ import (
 )
 
 const (
-	maxWork     = 8 << 20 // bytes that can be processed while evaluating a whole file; each reference counts
-	maxOperands = 64      // number of operands of arithmetic, comparisons and indexes in an expression
-	maxExponent = 128     // binary exponent of a number: far above any real quantity, and cheap to format
-	maxIndex    = 256     // length of a key in [ ], in bytes
-	bytesAValue = 16      // cost of an element, in addition to its text
-	bytesACall  = 4 << 10 // cost of a call, in addition to its arguments
+	maxWork      = 8 << 20 // bytes that can be processed while evaluating a whole file; each reference counts
+	maxOperands  = 64      // number of operands of arithmetic, comparisons and indexes in an expression
+	maxExponent  = 128     // binary exponent of a number: far above any real quantity, and cheap to format
+	maxIndex     = 256     // length of a key in [ ], in bytes
+	costPerValue = 16      // cost of an element, in addition to its text
+	costPerCall  = 4 << 10 // cost of a call, in addition to its arguments
 )
 
-// affordable reports whether the expression is within the evaluation limits.
-func (e *expression) affordable(x hclsyntax.Expression, may allowed) bool {
+// withinLimits reports whether the expression is within the evaluation limits.
+func (e *expression) withinLimits(x hclsyntax.Expression, opts evalOptions) bool {
 	operands := len(e.numbers) + len(e.keys)
 	e.p.work += e.cost * (1 + operands) // each operand is also evaluated separately
 	switch {
@@ -31,7 +31,7 @@ func (e *expression) affordable(x hclsyntax.Expression, may allowed) bool {
 			e.addf(x.Range(), "the values in this file are too large: the limit is %d MiB", maxWork>>20)
 		}
 		e.p.exhausted = true
-	case e.runtime && may&runtimeNames == 0:
+	case e.runtime && opts&runtimeNames == 0:
 		e.addf(x.Range(),
 			"run-time names such as ${node.name} are only allowed in image, command, args, user, work_dir, env and "+
 				"config")
@@ -54,19 +54,19 @@ func unifies(n hclsyntax.Node) bool {
 // checkOperands checks that arithmetic operands are numbers of an ordinary size, and that keys are short. HCL would
 // also convert text such as "1e9999999", and results could grow until it takes minutes to format them.
 func (p *parser) checkOperands(e *expression, ctx *hcl.EvalContext) bool {
-	check := func(x hclsyntax.Expression, fits func(cty.Value) bool, fault string) bool {
+	check := func(x hclsyntax.Expression, fits func(cty.Value) bool, message string) bool {
 		v, diags := x.Value(ctx)
 		if diags.HasErrors() {
 			p.addHCL(diags)
 			return false
 		}
 		if v, _ = v.UnmarkDeep(); v.IsNull() || !fits(v) {
-			p.addf(x.Range(), "%s", fault)
+			p.addf(x.Range(), "%s", message)
 			return false
 		}
 		return true
 	}
-	number := func(v cty.Value) bool { return v.Type() == cty.Number && ordinary(v.AsBigFloat()) }
+	number := func(v cty.Value) bool { return v.Type() == cty.Number && inRange(v.AsBigFloat()) }
 	key := func(v cty.Value) bool { return number(v) || v.Type() == cty.String && len(v.AsString()) <= maxIndex }
 	// Check inner operands first, so that all parts of an operand are known to be small.
 	for _, x := range slices.Backward(e.numbers) {

@@ -33,9 +33,9 @@ func functions() map[string]function.Function {
 	}
 }
 
-// changesText reports whether a function changes letters. Such a function would break a ${name} that the client
+// changesCase reports whether a function changes letters. Such a function would break a ${name} that the client
 // replaces later.
-func changesText(function string) bool { return function == "lower" || function == "upper" }
+func changesCase(function string) bool { return function == "lower" || function == "upper" }
 
 // textFunction returns a function with a string as its result, limited by maxResult.
 func textFunction(params []function.Parameter, f func([]cty.Value) (string, error)) function.Function {
@@ -67,11 +67,11 @@ func join(args []cty.Value) (string, error) {
 	separator, size := args[0].AsString(), 0
 	var parts []string
 	if t := args[1].Type(); !t.IsTupleType() && !t.IsListType() {
-		return "", fmt.Errorf("the second argument must be a list, not %s", kindName(t))
+		return "", fmt.Errorf("the second argument must be a list, not %s", typeName(t))
 	}
 	for it := args[1].ElementIterator(); it.Next(); {
 		_, element := it.Element()
-		part, err := written(element)
+		part, err := toString(element)
 		if err != nil {
 			return "", fmt.Errorf("element %d %w", len(parts), err)
 		}

@@ -18,18 +18,18 @@ func (p *parser) readJob(block *hclsyntax.Block) *api.Job {
 	}
 	b := p.open(block, "a job")
 	j := &api.Job{Name: name, Priority: api.DefaultPriority}
-	p.readHead(b, j)
-	b.pairs("meta", &j.Meta, 0)
+	p.readJobSettings(b, j)
+	b.stringMap("meta", &j.Meta, 0)
 	b.each("task", 1, func(t *body) {
-		t.what = "a task in a job"
+		t.title = "a task in a job"
 		if task := p.readTask(t, j); task != nil {
 			j.Tasks = append(j.Tasks, task)
 		}
 	})
-	if b.finish(); b.faulty() {
+	if b.finish(); b.hasErrors() {
 		return nil
 	}
-	return p.accept(b, j)
+	return p.validateJob(b, j)
 }
 
 // readBareTask reads a task block at the top level: it stands for a job of the same name with only this task.
@@ -40,13 +40,13 @@ func (p *parser) readBareTask(block *hclsyntax.Block) *api.Job {
 	}
 	b := p.open(block, "a task")
 	j := &api.Job{Name: name, Priority: api.DefaultPriority}
-	p.readHead(b, j)
+	p.readJobSettings(b, j)
 	task := p.readTask(b, j)
-	if b.faulty() {
+	if b.hasErrors() {
 		return nil
 	}
 	j.Tasks = []*api.Task{task}
-	return p.accept(b, j)
+	return p.validateJob(b, j)
 }
 
 // jobName returns the name of a job, which must be valid and unique.
@@ -55,44 +55,44 @@ func (p *parser) jobName(block *hclsyntax.Block) (string, bool) {
 	if !ok {
 		return "", false
 	}
-	place := block.LabelRanges[0]
+	rng := block.LabelRanges[0]
 	if err := api.CheckName(name); err != nil {
-		p.addf(place, "%s name %.80q %s", block.Type, name, err)
+		p.addf(rng, "%s name %.80q %s", block.Type, name, err)
 		return "", false
 	}
 	if other, ok := p.jobs[name]; ok {
-		p.addf(place, "%s %q is already defined at %s", block.Type, name, p.place(other))
+		p.addf(rng, "%s %q is already defined at %s", block.Type, name, p.position(other))
 		return "", false
 	}
-	p.jobs[name] = place
+	p.jobs[name] = rng
 	return name, true
 }
 
-// readHead reads the settings of a job. A task at the top level also accepts them.
-func (p *parser) readHead(b *body, j *api.Job) {
+// readJobSettings reads the settings of a job. A task at the top level also accepts them.
+func (p *parser) readJobSettings(b *body, j *api.Job) {
 	var kind string
-	b.texts("datacenters", &j.Datacenters, 0)
-	b.whole("priority", &j.Priority, api.MinPriority, api.MaxPriority)
+	b.stringList("datacenters", &j.Datacenters, 0)
+	b.integer("priority", &j.Priority, api.MinPriority, api.MaxPriority)
 	b.text("scheduler", &j.Scheduler)
 	b.text("type", &kind)
 	j.Type = api.JobType(kind)
-	b.block1("periodic", func(r *body) {
+	b.singleBlock("periodic", func(r *body) {
 		j.Periodic = &api.Periodic{}
-		r.texts("crons", &j.Periodic.Crons, 0)
+		r.stringList("crons", &j.Periodic.Crons, 0)
 		r.text("time_zone", &j.Periodic.TimeZone)
-		r.flag("prohibit_overlap", &j.Periodic.ProhibitOverlap)
+		r.boolean("prohibit_overlap", &j.Periodic.ProhibitOverlap)
 		r.text("on_missed", &j.Periodic.OnMissed)
 	})
-	b.block1("parameterized", func(r *body) {
+	b.singleBlock("parameterized", func(r *body) {
 		j.Parameterized = &api.Parameterized{}
 		r.text("payload", &j.Parameterized.Payload)
-		r.texts("meta_required", &j.Parameterized.MetaRequired, 0)
-		r.texts("meta_optional", &j.Parameterized.MetaOptional, 0)
+		r.stringList("meta_required", &j.Parameterized.MetaRequired, 0)
+		r.stringList("meta_optional", &j.Parameterized.MetaOptional, 0)
 	})
 }
 
-// accept validates a job that was read without a fault. b is the block of the job or of its only task.
-func (p *parser) accept(b *body, j *api.Job) *api.Job {
+// validateJob validates a job that was read without a fault. b is the block of the job or of its only task.
+func (p *parser) validateJob(b *body, j *api.Job) *api.Job {
 	slices.Sort(j.Datacenters)
 	j.Canonicalize()
 	if err := j.Validate(); err != nil {
@@ -101,7 +101,7 @@ func (p *parser) accept(b *body, j *api.Job) *api.Job {
 		if errors.As(err, &fault) && b.block.Type == "task" && fault.Path[0] == fmt.Sprintf("task %q", j.Name) {
 			outer = 1
 		}
-		b.refuse(err, outer)
+		b.reportError(err, outer)
 		return nil
 	}
 	return j

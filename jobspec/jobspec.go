@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	maxFileName = 1024    // bytes: the name is stored with the job
-	maxKept     = 4 << 20 // total size of the text in the jobs of a file, because they share one Raft log entry
+	maxFileName     = 1024    // bytes: the name is stored with the job
+	maxStoredSource = 4 << 20 // total size of the text in the jobs of a file, because they share one Raft log entry
 )
 
 // File is the content of a task file.
@@ -43,22 +43,23 @@ func Parse(src []byte, fileName string, vars map[string]string) (*File, error) {
 	return file, nil
 }
 
-// Fault is an error in a task file, with its position.
-type Fault struct {
+// Diagnostic is an error in a task file, with its position.
+type Diagnostic struct {
 	Line, Column int
 	Text         string // one line, without the position
 }
 
-// Faults lists the faults that Parse finds, in the order of the text. It is for programs that write task files; the
-// error of Parse is for users.
-func Faults(src []byte, fileName string, vars map[string]string) []Fault {
+// Diagnostics lists the faults that Parse finds, in the order of the text. It is for programs that write task files;
+// the error of Parse is for users.
+func Diagnostics(src []byte, fileName string, vars map[string]string) []Diagnostic {
 	p := newParser(src, fileName, vars)
 	if body := p.parse(); body != nil {
 		p.readFile(body)
 	}
-	var out []Fault
+	var out []Diagnostic
 	for _, one := range p.sorted() {
-		out = append(out, Fault{one.place.Start.Line, one.place.Start.Column, visible(api.Shorten(one.text, maxText))})
+		out = append(out, Diagnostic{one.rng.Start.Line, one.rng.Start.Column,
+			sanitize(api.Shorten(one.text, maxText))})
 	}
 	return out
 }

@@ -23,14 +23,14 @@ const (
 	localFailed
 )
 
-func (p *parser) local(l *local, place hcl.Range) (value cty.Value, runtime, ok bool) {
+func (p *parser) local(l *local, rng hcl.Range) (value cty.Value, runtime, ok bool) {
 	switch l.state {
 	case localBusy:
-		p.addf(place, "local.%s refers to itself", l.attr.Name)
+		p.addf(rng, "local.%s refers to itself", l.attr.Name)
 		return cty.NilVal, false, false
 	case localNew:
 		l.state = localBusy
-		if l.value, l.runtime, ok = p.evaluate(l.attr.Expr, runtimeNames|forLater); ok {
+		if l.value, l.runtime, ok = p.evaluate(l.attr.Expr, runtimeNames|keepMarks); ok {
 			l.state = localDone
 		} else {
 			l.state = localFailed
@@ -46,7 +46,7 @@ func (p *parser) declareLocals(b *hclsyntax.Block) {
 	}
 	for _, a := range attributes(b.Body) {
 		if other := p.locals[a.Name]; other != nil {
-			p.addf(a.NameRange, "local %q is already defined at %s", a.Name, p.place(other.attr.NameRange))
+			p.addf(a.NameRange, "local %q is already defined at %s", a.Name, p.position(other.attr.NameRange))
 			continue
 		}
 		p.locals[a.Name] = &local{attr: a}

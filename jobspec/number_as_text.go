@@ -8,16 +8,16 @@ import (
 	"github.com/zclconf/go-cty/cty"
 )
 
-// digits marks a number with its original text if the number alone would lose information. For example, the version
+// sourceText marks a number with its original text if the number alone would lose information. For example, the version
 // 1.20 is not 1.2. Where text is expected, the original text is used. Elsewhere, the value is an ordinary number.
-type digits string
+type sourceText string
 
-// asWritten marks a number that was written as text.
-func asWritten(v cty.Value, text string) cty.Value {
-	if usual, err := written(v); err != nil || usual == text {
+// withSourceText marks a number that was written as text.
+func withSourceText(v cty.Value, text string) cty.Value {
+	if usual, err := toString(v); err != nil || usual == text {
 		return v
 	}
-	return v.Mark(digits(text))
+	return v.Mark(sourceText(text))
 }
 
 // numbersToText converts all numbers in a value to strings.
@@ -26,11 +26,11 @@ func numbersToText(v cty.Value) cty.Value {
 		if v.Type() != cty.Number || v.IsNull() || !v.IsKnown() {
 			return v, nil
 		}
-		text, err := written(v)
+		text, err := toString(v)
 		if err != nil {
 			return v, nil
 		}
-		_, marks := withoutDigits(v).Unmark()
+		_, marks := withoutSourceText(v).Unmark()
 		return cty.StringVal(text).WithMarks(marks), nil
 	})
 	if err != nil {
@@ -39,15 +39,15 @@ func numbersToText(v cty.Value) cty.Value {
 	return out
 }
 
-// withoutDigits removes the marks of this kind.
-func withoutDigits(v cty.Value) cty.Value {
+// withoutSourceText removes the marks of this kind.
+func withoutSourceText(v cty.Value) cty.Value {
 	if !v.ContainsMarked() {
 		return v
 	}
 	v, marked := v.UnmarkDeepWithPaths()
 	for i := range marked {
 		marked[i].Marks = maps.Clone(marked[i].Marks)
-		maps.DeleteFunc(marked[i].Marks, func(mark any, _ struct{}) bool { _, ok := mark.(digits); return ok })
+		maps.DeleteFunc(marked[i].Marks, func(mark any, _ struct{}) bool { _, ok := mark.(sourceText); return ok })
 	}
 	return v.MarkWithPaths(marked)
 }
@@ -60,7 +60,7 @@ func lostDigits(v cty.Value) (text string, lost bool) {
 	}
 	_ = cty.Walk(v, func(_ cty.Path, v cty.Value) (bool, error) { // it never fails
 		for mark := range v.Marks() {
-			if d, ok := mark.(digits); ok && v.Type() == cty.String {
+			if d, ok := mark.(sourceText); ok && v.Type() == cty.String {
 				text, lost = string(d), true
 			}
 		}
@@ -84,7 +84,7 @@ type valueOperand struct{ hclsyntax.Expression }
 // Value implements hcl.Expression.
 func (o valueOperand) Value(ctx *hcl.EvalContext) (cty.Value, hcl.Diagnostics) {
 	v, diags := o.Expression.Value(ctx)
-	return withoutDigits(v), diags
+	return withoutSourceText(v), diags
 }
 
 // operandOf returns the expression inside an operand. An expression that is evaluated twice already contains operands.

@@ -15,30 +15,30 @@ import (
 // parser parses one file. It can only be used once.
 type parser struct {
 	problems
-	functions map[string]function.Function
-	given     map[string]string // values of variables
-	variables map[string]*variable
-	locals    map[string]*local
-	declared  bool                 // all variables and locals have been declared
-	jobs      map[string]hcl.Range // position of each name
-	work      int                  // bytes handled by evaluation, see maxWork
-	patterns  int                  // instructions of all regular expressions, see api.MaxPatternSize
-	exhausted bool                 // a limit was reached and reported: the rest is skipped
-	survey    *survey              // set while the accepted keys are collected, see surveyTaskFile
-	homes     map[string][]home    // result of the survey; nil until an unknown key is found
+	functions    map[string]function.Function
+	inputs       map[string]string // values of variables
+	variables    map[string]*variable
+	locals       map[string]*local
+	declared     bool                     // all variables and locals have been declared
+	jobs         map[string]hcl.Range     // position of each name
+	work         int                      // bytes handled by evaluation, see maxWork
+	patterns     int                      // instructions of all regular expressions, see api.MaxPatternSize
+	exhausted    bool                     // a limit was reached and reported: the rest is skipped
+	collector    *keyCollector            // set while the accepted keys are collected, see collectKeys
+	keyLocations map[string][]keyLocation // result of the survey; nil until an unknown key is found
 }
 
 func newParser(src []byte, fileName string, vars map[string]string) *parser {
 	return &parser{
-		problems:  problems{file: visible(api.Shorten(fileName, maxFileName)), src: src},
-		functions: functions(), given: vars, variables: map[string]*variable{}, locals: map[string]*local{},
+		problems:  problems{file: sanitize(api.Shorten(fileName, maxFileName)), src: src},
+		functions: functions(), inputs: vars, variables: map[string]*variable{}, locals: map[string]*local{},
 		jobs: map[string]hcl.Range{},
 	}
 }
 
 // parse returns the syntax tree, or nil if there is a fault.
 func (p *parser) parse() *hclsyntax.Body {
-	if !p.guard() {
+	if !p.checkLimits() {
 		return nil
 	}
 	f, diags := hclsyntax.ParseConfig(p.src, p.file, hcl.InitialPos)
@@ -49,14 +49,14 @@ func (p *parser) parse() *hclsyntax.Body {
 	return f.Body.(*hclsyntax.Body)
 }
 
-// place formats a position for a message.
-func (p *parser) place(r hcl.Range) string {
+// position formats a position for a message.
+func (p *parser) position(r hcl.Range) string {
 	return fmt.Sprintf("%s:%d:%d", p.file, r.Start.Line, r.Start.Column)
 }
 
 // readFile reads the blocks of a file: first variables and locals, then the jobs that use them.
 func (p *parser) readFile(root *hclsyntax.Body) []*api.Job {
-	file := &body{p: p, block: &hclsyntax.Block{Body: root}, what: "a task file"}
+	file := &body{p: p, block: &hclsyntax.Block{Body: root}, title: "a task file"}
 	file.blocks = []string{"task", "job", "variable", "locals"}
 	file.finish()
 	for _, b := range root.Blocks {
@@ -105,7 +105,7 @@ func (p *parser) readFile(root *hclsyntax.Body) []*api.Job {
 	for _, text := range source.Variables {
 		kept += len(text)
 	}
-	if kept*len(jobs) > maxKept {
+	if kept*len(jobs) > maxStoredSource {
 		p.addf(hcl.Range{Start: hcl.InitialPos},
 			"the file is too large for %d jobs, because each job stores the whole file: split the file", len(jobs))
 	}

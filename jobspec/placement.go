@@ -11,7 +11,7 @@ func (p *parser) readPlacement(b *body, t *api.Task) {
 	b.each("constraint", 0, func(r *body) {
 		var c api.Constraint
 		distinct := false
-		r.flag("distinct_hosts", &distinct)
+		r.boolean("distinct_hosts", &distinct)
 		readCondition(r, &c.Attribute, &c.Operator, &c.Value)
 		if distinct {
 			if len(r.block.Body.Attributes) > 1 {
@@ -21,11 +21,11 @@ func (p *parser) readPlacement(b *body, t *api.Task) {
 		} else if r.attr("distinct_hosts") != nil {
 			return // false has no effect
 		}
-		together := []api.Constraint{c}
+		constraints := []api.Constraint{c}
 		if i := slices.IndexFunc(t.Constraints, c.Excludes); i >= 0 {
-			together = []api.Constraint{t.Constraints[i], c}
+			constraints = []api.Constraint{t.Constraints[i], c}
 		}
-		if p.sound(r, func(t *api.Task) { t.Constraints = together }) {
+		if p.validCondition(r, func(t *api.Task) { t.Constraints = constraints }) {
 			t.Constraints = append(t.Constraints, c)
 		}
 	})
@@ -33,7 +33,7 @@ func (p *parser) readPlacement(b *body, t *api.Task) {
 		a := api.Affinity{Weight: api.DefaultWeight}
 		readCondition(r, &a.Attribute, &a.Operator, &a.Value)
 		p.readWeight(r, &a.Weight, -100)
-		if p.sound(r, func(t *api.Task) { t.Affinities = []api.Affinity{a} }) {
+		if p.validCondition(r, func(t *api.Task) { t.Affinities = []api.Affinity{a} }) {
 			t.Affinities = append(t.Affinities, a)
 		}
 	})
@@ -46,18 +46,18 @@ func (p *parser) readPlacement(b *body, t *api.Task) {
 			if target.attr("percent") == nil {
 				p.addf(target.block.DefRange(), "percent is missing")
 			}
-			target.whole("percent", &st.Percent, 0, 100)
+			target.integer("percent", &st.Percent, 0, 100)
 			s.Targets = append(s.Targets, st)
 		})
-		if p.sound(r, func(t *api.Task) { t.Spreads = []api.Spread{s} }) {
+		if p.validCondition(r, func(t *api.Task) { t.Spreads = []api.Spread{s} }) {
 			t.Spreads = append(t.Spreads, s)
 		}
 	})
 }
 
 // readWeight reads a weight. It rejects 0, which package api treats as the default.
-func (p *parser) readWeight(r *body, to *int, least int) {
-	if r.whole("weight", to, least, 100) && *to == 0 {
+func (p *parser) readWeight(r *body, to *int, minValue int) {
+	if r.integer("weight", to, minValue, 100) && *to == 0 {
 		p.addf(r.attr("weight").Expr.Range(), "weight must not be 0; remove the block instead")
 	}
 }

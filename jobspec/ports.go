@@ -8,8 +8,8 @@ func (p *parser) readPorts(b *body, t *api.Task) {
 	static := map[int]string{}
 	b.each("port", 1, func(r *body) {
 		port := api.Port{Label: r.block.Labels[0]}
-		r.whole("to", &port.To, 1, maxPort)
-		r.whole("static", &port.Static, 1, maxPort)
+		r.integer("to", &port.To, 1, maxPort)
+		r.integer("static", &port.Static, 1, maxPort)
 		if other, ok := static[port.Static]; ok && port.Static != 0 {
 			p.addf(r.attr("static").Expr.Range(), "static port %d is already used by port %q", port.Static, other)
 		}

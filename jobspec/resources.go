@@ -21,18 +21,18 @@ func sizes(r *api.Resources) []size {
 }
 
 func readResources(b *body, r *api.Resources) {
-	if v, place, ok := b.value("cpu", 0); ok {
+	if v, rng, ok := b.value("cpu", 0); ok {
 		n, err := milliCores(v)
 		if err != nil {
-			b.p.addf(place, "%s", err)
+			b.p.addf(rng, "%s", err)
 		}
 		r.CPU = n
 	}
 	for _, s := range sizes(r) {
-		if v, place, ok := b.value(s.name, 0); ok {
+		if v, rng, ok := b.value(s.name, 0); ok {
 			n, err := mebibytes(v)
 			if err != nil {
-				b.p.addf(place, "%s %s", s.name, err)
+				b.p.addf(rng, "%s %s", s.name, err)
 			}
 			*s.to = n
 		}
@@ -54,7 +54,7 @@ func milliCores(v cty.Value) (int64, error) {
 		number, factor = n, big.NewFloat(1)
 	}
 	if number.Type() != cty.Number {
-		return 0, fmt.Errorf("cpu must be %s, not %s", cpuForms, kindName(v.Type()))
+		return 0, fmt.Errorf("cpu must be %s, not %s", cpuForms, typeName(v.Type()))
 	}
 	milli, _ := new(big.Float).Mul(number.AsBigFloat(), factor).Float64()
 	if milli > 1<<40 || milli < -1<<40 {
@@ -89,5 +89,5 @@ func mebibytes(v cty.Value) (int64, error) {
 		}
 		return (n + 1<<20 - 1) >> 20, nil
 	}
-	return 0, fmt.Errorf(`must be a number of MiB, or a size such as "512MiB", not %s`, kindName(v.Type()))
+	return 0, fmt.Errorf(`must be a number of MiB, or a size such as "512MiB", not %s`, typeName(v.Type()))
 }

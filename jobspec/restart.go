@@ -9,7 +9,7 @@ import (
 // readRestart reads how a failed instance restarts on its node. A delay that is longer than the default max_delay also
 // raises max_delay.
 func readRestart(r *body, policy *api.Restart) {
-	r.whole("attempts", &policy.Attempts, -1, api.MaxTaskInstances)
+	r.integer("attempts", &policy.Attempts, -1, api.MaxTaskInstances)
 	r.duration("interval", &policy.Interval)
 	r.duration("delay", &policy.Delay)
 	r.duration("max_delay", &policy.MaxDelay)
@@ -25,12 +25,12 @@ const rescheduleInterval = 24 * time.Hour
 // readReschedule reads how an instance is replaced once its restart policy gives up. The defaults depend on the job
 // type.
 func (p *parser) readReschedule(b *body, t *api.Task, kind api.JobType) {
-	b.block1("reschedule", func(r *body) {
+	b.singleBlock("reschedule", func(r *body) {
 		policy := api.DefaultReschedule(kind)
 		unlimited := policy.Attempts < 0
-		r.flag("unlimited", &unlimited)
+		r.boolean("unlimited", &unlimited)
 		attempts := r.attr("attempts")
-		if a := r.attr("unlimited"); a != nil && !r.faulty() {
+		if a := r.attr("unlimited"); a != nil && !r.hasErrors() {
 			switch {
 			case unlimited && attempts != nil:
 				p.addf(a.NameRange, "unlimited = true is not allowed with attempts; use one of them")
@@ -42,7 +42,7 @@ func (p *parser) readReschedule(b *body, t *api.Task, kind api.JobType) {
 		switch {
 		case attempts != nil:
 			policy.Interval = rescheduleInterval
-			r.whole("attempts", &policy.Attempts, 0, api.MaxTaskInstances)
+			r.integer("attempts", &policy.Attempts, 0, api.MaxTaskInstances)
 		case unlimited:
 			policy.Attempts = -1
 			policy.Interval = 0

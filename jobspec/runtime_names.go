@@ -10,8 +10,8 @@ import (
 	"cube/api"
 )
 
-// keep replaces ${name} with a literal, so that the name stays in the text for the client.
-func (e *expression) keep(part hclsyntax.Expression) hclsyntax.Expression {
+// deferRuntimeName replaces ${name} with a literal, so that the name stays in the text for the client.
+func (e *expression) deferRuntimeName(part hclsyntax.Expression) hclsyntax.Expression {
 	t, ok := part.(*hclsyntax.ScopeTraversalExpr)
 	if !ok || !runtimeRoot(t.Traversal.RootName()) {
 		return part
@@ -64,7 +64,7 @@ func opaque(n hclsyntax.Node) int {
 	case *hclsyntax.BinaryOpExpr, *hclsyntax.UnaryOpExpr, *hclsyntax.IndexExpr:
 		return 1
 	case *hclsyntax.FunctionCallExpr:
-		if changesText(n.Name) {
+		if changesCase(n.Name) {
 			return 1
 		}
 	}

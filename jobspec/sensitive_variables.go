@@ -9,8 +9,8 @@ import (
 // sensitive marks the value of a sensitive variable, and every value that is computed from it.
 type sensitive struct{}
 
-// markDeep marks a value as sensitive. In a list or map it marks the elements: the keys of a map are not secret.
-func markDeep(v cty.Value) cty.Value {
+// markSensitive marks a value as sensitive. In a list or map it marks the elements: the keys of a map are not secret.
+func markSensitive(v cty.Value) cty.Value {
 	if v.Type().IsPrimitiveType() || v.LengthInt() == 0 {
 		return v.Mark(sensitive{})
 	}
@@ -28,8 +28,8 @@ func markDeep(v cty.Value) cty.Value {
 	return cty.MapVal(elements)
 }
 
-// reason returns details for a message about a value, or "" if they could reveal a secret.
-func reason(err error, secret bool) string {
+// errorDetail returns details for a message about a value, or "" if they could reveal a secret.
+func errorDetail(err error, secret bool) string {
 	if secret {
 		return ""
 	}
@@ -39,7 +39,7 @@ func reason(err error, secret bool) string {
 // source returns the text and the variables that are stored with each job. It leaves out sensitive variables.
 func (p *parser) source() *api.Source {
 	s := &api.Source{FileName: p.file, HCL: string(p.src)}
-	for name, text := range p.given {
+	for name, text := range p.inputs {
 		if v := p.variables[name]; v != nil && !v.sensitive {
 			if s.Variables == nil {
 				s.Variables = map[string]string{}

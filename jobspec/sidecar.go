@@ -8,37 +8,37 @@ import (
 
 // readParts reads the sidecars and hooks of a task. The task's driver and volumes must already have been read.
 func (p *parser) readParts(b *body, t *api.Task) {
-	sound := !b.faulty()
+	taskValid := !b.hasErrors()
 	for _, kind := range api.PartKinds() {
 		b.each(string(kind), 1, func(r *body) {
 			part := api.DefaultPart(kind, r.block.Labels[0])
-			r.what = "a " + string(kind)
+			r.title = "a " + string(kind)
 			r.hints = partHints(kind)
 			r.textWith("image", &part.Image, runtimeNames)
 			r.textWith("command", &part.Command, runtimeNames)
-			r.texts("args", &part.Args, runtimeNames)
-			part.Sensitive = r.pairs("env", &part.Env, runtimeNames|sensitiveValues)
+			r.stringList("args", &part.Args, runtimeNames)
+			part.Sensitive = r.stringMap("env", &part.Env, runtimeNames|sensitiveValues)
 			r.textWith("user", &part.User, runtimeNames)
 			r.textWith("work_dir", &part.WorkDir, runtimeNames)
-			r.texts("volumes", &part.Volumes, 0)
+			r.stringList("volumes", &part.Volumes, 0)
 			if kind != api.PartSidecar {
-				r.positive("timeout", &part.Timeout, "use the default")
+				r.positiveDuration("timeout", &part.Timeout, "use the default")
 			}
-			r.block1("resources", func(r *body) { readResources(r, &part.Resources) })
-			alone := api.DefaultTask("x")
-			alone.Driver = t.Driver
-			r.block1("config", func(c *body) { readConfig(c, alone) })
-			part.Config = alone.Config
-			if r.finish(); sound && !r.faulty() {
-				alone.Image = "x"
-				alone.Command = "x"
-				alone.Config = nil
+			r.singleBlock("resources", func(r *body) { readResources(r, &part.Resources) })
+			stub := api.DefaultTask("x")
+			stub.Driver = t.Driver
+			r.singleBlock("config", func(c *body) { readConfig(c, stub) })
+			part.Config = stub.Config
+			if r.finish(); taskValid && !r.hasErrors() {
+				stub.Image = "x"
+				stub.Command = "x"
+				stub.Config = nil
 				if api.TraitsOf(t.Driver).HostFiles {
-					alone.Image = ""
+					stub.Image = ""
 				}
-				alone.Volumes, alone.Parts = slices.Clone(t.Volumes), []api.Part{part}
-				if err := checkTask(alone, api.JobService); err != nil {
-					r.refuse(err, 2)
+				stub.Volumes, stub.Parts = slices.Clone(t.Volumes), []api.Part{part}
+				if err := checkTask(stub, api.JobService); err != nil {
+					r.reportError(err, 2)
 				}
 			}
 			t.Parts = append(t.Parts, part)

@@ -21,8 +21,8 @@ const (
 	maxTokens  = 150_000 // a token costs the lexer about 100 bytes, and the parser several times as much
 )
 
-// guard reports whether the text is safe to parse.
-func (p *parser) guard() bool {
+// checkLimits reports whether the text is safe to parse.
+func (p *parser) checkLimits() bool {
 	switch {
 	case len(p.src) > api.MaxSourceBytes:
 		p.src = nil // don't show source lines in the message
@@ -32,7 +32,7 @@ func (p *parser) guard() bool {
 		p.addf(hcl.Range{Start: hcl.InitialPos}, "the file starts with a byte order mark; save it as UTF-8 without one")
 		return false
 	}
-	if i := notText(p.src); i >= 0 {
+	if i := firstInvalidByte(p.src); i >= 0 {
 		what := "a NUL character"
 		if p.src[i] != 0 {
 			what = "invalid UTF-8"
@@ -40,17 +40,17 @@ func (p *parser) guard() bool {
 		p.addf(p.at(i), "the file contains %s", what)
 		return false
 	}
-	if n := tokensAtMost(p.src); n > maxTokens {
+	if n := estimateTokens(p.src); n > maxTokens {
 		p.addf(hcl.Range{Start: hcl.InitialPos}, "the file is too large: it has about %d tokens, and the limit is %d",
 			n, maxTokens)
 		return false
 	}
 	tokens, _ := hclsyntax.LexConfig(p.src, p.file, hcl.InitialPos) // ignore errors: the parser reports them, too
-	return p.guardTokens(tokens)
+	return p.checkNesting(tokens)
 }
 
-// notText returns the position of the first byte that is NUL or not UTF-8, or -1.
-func notText(src []byte) int {
+// firstInvalidByte returns the position of the first byte that is NUL or not UTF-8, or -1.
+func firstInvalidByte(src []byte) int {
 	for i := 0; i < len(src); {
 		r, n := utf8.DecodeRune(src[i:])
 		if r == 0 || r == utf8.RuneError && n == 1 {
@@ -61,9 +61,9 @@ func notText(src []byte) int {
 	return -1
 }
 
-// tokensAtMost returns an upper bound for the number of tokens, without running the lexer. It counts words in strings
+// estimateTokens returns an upper bound for the number of tokens, without running the lexer. It counts words in strings
 // as well.
-func tokensAtMost(src []byte) int {
+func estimateTokens(src []byte) int {
 	n := 0
 	inWord := false
 	for _, c := range src {
@@ -84,9 +84,9 @@ type level struct {
 	chain int // operators since the start of the expression
 }
 
-// guardTokens limits how deeply the parser recurses. Brackets must match. Otherwise, the parser could recurse deeper
+// checkNesting limits how deeply the parser recurses. Brackets must match. Otherwise, the parser could recurse deeper
 // than this function expects.
-func (p *parser) guardTokens(tokens hclsyntax.Tokens) bool {
+func (p *parser) checkNesting(tokens hclsyntax.Tokens) bool {
 	stack := make([]level, 1, maxNesting+1)
 	for _, t := range tokens {
 		top := &stack[len(stack)-1]
@@ -111,8 +111,8 @@ func (p *parser) guardTokens(tokens hclsyntax.Tokens) bool {
 			p.addf(top.open.Range, "the string is not closed on this line; use <<EOT ... EOT for several lines")
 			return false
 		case t.Type == hclsyntax.TokenNumberLit:
-			if fault := numberFault(t.Bytes); fault != "" {
-				p.addf(t.Range, "%s", fault)
+			if message := numberError(t.Bytes); message != "" {
+				p.addf(t.Range, "%s", message)
 				return false
 			}
 		case t.Type == hclsyntax.TokenComma, endsLine(t) && (len(stack) == 1 || top.open.Type == hclsyntax.TokenOBrace):
@@ -133,7 +133,7 @@ func (p *parser) guardTokens(tokens hclsyntax.Tokens) bool {
 	return true
 }
 
-func numberFault(digits []byte) string {
+func numberError(digits []byte) string {
 	switch {
 	case bytes.ContainsAny(digits, "eE"):
 		return "numbers with an exponent are not supported"
@@ -199,5 +199,5 @@ func quoted(t hclsyntax.Token) string {
 	if t.Type == hclsyntax.TokenOHeredoc || t.Type == hclsyntax.TokenCHeredoc {
 		return "the heredoc"
 	}
-	return visible(string(bytes.TrimSpace(t.Bytes)))
+	return sanitize(string(bytes.TrimSpace(t.Bytes)))
 }

@@ -9,31 +9,31 @@ import (
 // readTask reads and validates a task. It returns nil if there is a fault.
 func (p *parser) readTask(b *body, j *api.Job) *api.Task {
 	t := api.DefaultTask(b.block.Labels[0])
-	b.whole("count", &t.Count, 0, api.MaxTaskInstances)
+	b.integer("count", &t.Count, 0, api.MaxTaskInstances)
 	if a := b.attr("count"); a != nil && j.Type.EveryNode() && t.Count == 1 { // package api treats 1 as the default
 		p.addf(a.Expr.Range(), "count is not allowed in a %s job, which runs one instance on every node", j.Type)
 	}
 	b.text("driver", &t.Driver)
 	b.textWith("image", &t.Image, runtimeNames)
 	b.textWith("command", &t.Command, runtimeNames)
-	b.texts("args", &t.Args, runtimeNames)
-	t.Sensitive = b.pairs("env", &t.Env, runtimeNames|sensitiveValues)
+	b.stringList("args", &t.Args, runtimeNames)
+	t.Sensitive = b.stringMap("env", &t.Env, runtimeNames|sensitiveValues)
 	b.textWith("user", &t.User, runtimeNames)
 	b.textWith("work_dir", &t.WorkDir, runtimeNames)
 	b.duration("shutdown_delay", &t.ShutdownDelay)
-	b.positive("max_run_duration", &t.MaxRunDuration, "run without a limit")
+	b.positiveDuration("max_run_duration", &t.MaxRunDuration, "run without a limit")
 	b.duration("kill_timeout", &t.KillTimeout)
 	b.text("kill_signal", &t.KillSignal)
-	b.pairs("meta", &t.Meta, 0)
+	b.stringMap("meta", &t.Meta, 0)
 	p.readPorts(b, t)
-	b.block1("resources", func(r *body) {
+	b.singleBlock("resources", func(r *body) {
 		readResources(r, &t.Resources)
 		p.readDevices(r, t)
 	})
-	b.block1("restart", func(r *body) { readRestart(r, &t.Restart) })
+	b.singleBlock("restart", func(r *body) { readRestart(r, &t.Restart) })
 	readEphemeralDisk(b, t)
 	p.readVolumes(b, t)
-	b.block1("dispatch_payload", func(r *body) {
+	b.singleBlock("dispatch_payload", func(r *body) {
 		t.DispatchPayload = &api.DispatchPayload{}
 		r.text("file", &t.DispatchPayload.File)
 	})
@@ -41,21 +41,21 @@ func (p *parser) readTask(b *body, j *api.Job) *api.Task {
 	p.readReschedule(b, t, j.Type)
 	p.readChecks(b, t)
 	readMigrate(b, t)
-	b.block1("disconnect", func(r *body) { p.readDisconnect(r, t, j.Type) })
-	b.block1("update", func(r *body) { readUpdate(r, &t.Update) })
+	b.singleBlock("disconnect", func(r *body) { p.readDisconnect(r, t, j.Type) })
+	b.singleBlock("update", func(r *body) { readUpdate(r, &t.Update) })
 	p.readPlacement(b, t)
 	b.each("depends_on", 1, func(r *body) {
 		d := api.Dependency{Task: r.block.Labels[0]}
 		r.text("condition", &d.Condition)
-		r.positive("timeout", &d.Timeout, "wait without a limit")
+		r.positiveDuration("timeout", &d.Timeout, "wait without a limit")
 		t.DependsOn = append(t.DependsOn, d)
 	})
-	b.block1("config", func(c *body) { readConfig(c, t) })
-	if b.finish(); b.faulty() {
+	b.singleBlock("config", func(c *body) { readConfig(c, t) })
+	if b.finish(); b.hasErrors() {
 		return nil
 	}
 	if err := checkTask(t, j.Type); err != nil {
-		b.refuse(err, 1)
+		b.reportError(err, 1)
 		return nil
 	}
 	return t

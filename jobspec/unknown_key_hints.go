@@ -13,28 +13,28 @@ import (
 	"cube/api"
 )
 
-// home is a block that accepts a key.
-type home struct {
+// keyLocation is a block that accepts a key.
+type keyLocation struct {
 	block string // as in a task file: port "name"
 	kind  string // type of the block, such as port
 	depth int    // number of enclosing blocks
 }
 
-// survey collects the keys that each block accepts. To do this, the readers read an empty task file that contains every
-// block once, and survey records the keys that they ask for. So there is no second list of keys to maintain.
-type survey struct {
-	homes map[string][]home // by key, outermost first
-	depth int
+// keyCollector collects the keys that each block accepts. To do this, the readers read an empty task file that contains
+// every block once, and survey records the keys that they ask for. So there is no second list of keys to maintain.
+type keyCollector struct {
+	locations map[string][]keyLocation // by key, outermost first
+	depth     int
 }
 
-func surveyTaskFile() map[string][]home {
+func collectKeys() map[string][]keyLocation {
 	p := newParser(nil, "", nil)
-	p.survey = &survey{homes: map[string][]home{}}
+	p.collector = &keyCollector{locations: map[string][]keyLocation{}}
 	p.readJob(emptyBlock("job", 1))
-	for _, homes := range p.survey.homes {
-		slices.SortStableFunc(homes, func(a, b home) int { return cmp.Compare(a.depth, b.depth) })
+	for _, locs := range p.collector.locations {
+		slices.SortStableFunc(locs, func(a, b keyLocation) int { return cmp.Compare(a.depth, b.depth) })
 	}
-	return p.survey.homes
+	return p.collector.locations
 }
 
 func emptyBlock(kind string, labels int) *hclsyntax.Block {
@@ -44,7 +44,7 @@ func emptyBlock(kind string, labels int) *hclsyntax.Block {
 }
 
 // visit reads an empty block of a kind.
-func (s *survey) visit(outer *body, kind string, labels int, read func(*body)) {
+func (s *keyCollector) visit(outer *body, kind string, labels int, read func(*body)) {
 	inner := outer.p.open(emptyBlock(kind, labels), kind)
 	s.depth++
 	read(inner)
@@ -52,30 +52,31 @@ func (s *survey) visit(outer *body, kind string, labels int, read func(*body)) {
 	s.depth--
 }
 
-// note records the keys that were asked for in a block.
-func (s *survey) note(block *hclsyntax.Block, keys []string) {
+// record records the keys that were asked for in a block.
+func (s *keyCollector) record(block *hclsyntax.Block, keys []string) {
 	title := strings.Join(append([]string{block.Type}, slices.Repeat([]string{`"name"`}, len(block.Labels))...), " ")
 	for _, key := range slices.Compact(slices.Sorted(slices.Values(keys))) {
-		s.homes[key] = append(s.homes[key], home{block: title, kind: block.Type, depth: s.depth})
+		s.locations[key] = append(s.locations[key], keyLocation{block: title, kind: block.Type, depth: s.depth})
 	}
 }
 
-// home returns a hint for a key that a block does not accept: the outermost blocks that do. It returns "" if there are
-// none.
-func (p *parser) home(key string, here *body) string {
-	if p.homes == nil {
-		p.homes = surveyTaskFile()
+// misplacedKeyHint returns a hint for a key that a block does not accept: the outermost blocks that do. It returns ""
+// if there are none.
+func (p *parser) misplacedKeyHint(key string, here *body) string {
+	if p.keyLocations == nil {
+		p.keyLocations = collectKeys()
 	}
-	homes := slices.DeleteFunc(slices.Clone(p.homes[key]), func(h home) bool { return h.kind == here.block.Type })
-	if len(homes) == 0 {
+	locs := slices.DeleteFunc(slices.Clone(p.keyLocations[key]),
+		func(h keyLocation) bool { return h.kind == here.block.Type })
+	if len(locs) == 0 {
 		return ""
 	}
-	homes = slices.DeleteFunc(homes, func(h home) bool { return h.depth > homes[0].depth })
-	if len(homes) == 1 {
-		return fmt.Sprintf("; it belongs in %s { ... }", homes[0].block)
+	locs = slices.DeleteFunc(locs, func(h keyLocation) bool { return h.depth > locs[0].depth })
+	if len(locs) == 1 {
+		return fmt.Sprintf("; it belongs in %s { ... }", locs[0].block)
 	}
-	kinds := make([]string, len(homes))
-	for i, h := range homes {
+	kinds := make([]string, len(locs))
+	for i, h := range locs {
 		kinds[i] = h.kind
 	}
 	last := len(kinds) - 1
@@ -84,14 +85,14 @@ func (p *parser) home(key string, here *body) string {
 
 // didYouMean suggests the word that is closest to a misspelled one. It returns "" if none is close.
 func didYouMean(word string, words []string) string {
-	const most = 2 // maximum number of changed letters, as in Terraform
+	const maxDistance = 2 // maximum number of changed letters, as in Terraform
 	if len(word) > api.MaxNameLength {
 		return ""
 	}
-	best, least := "", min(most+1, len(word))
+	best, bestDistance := "", min(maxDistance+1, len(word))
 	for _, w := range slices.Sorted(slices.Values(words)) {
-		if d := levenshtein.Distance(word, w, nil); d < least {
-			best, least = w, d
+		if d := levenshtein.Distance(word, w, nil); d < bestDistance {
+			best, bestDistance = w, d
 		}
 	}
 	if best == "" {

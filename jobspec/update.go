@@ -4,14 +4,14 @@ import "cube/api"
 
 // readUpdate reads how a new version is rolled out. A longer min_healthy_time raises the deadlines that are not set.
 func readUpdate(r *body, u *api.Update) {
-	r.whole("max_parallel", &u.MaxParallel, 1, api.MaxTaskInstances)
+	r.integer("max_parallel", &u.MaxParallel, 1, api.MaxTaskInstances)
 	r.text("order", &u.Order)
 	r.duration("min_healthy_time", &u.MinHealthyTime)
 	r.duration("healthy_deadline", &u.HealthyDeadline)
 	r.duration("progress_deadline", &u.ProgressDeadline)
-	r.whole("canary", &u.Canary, 0, api.MaxTaskInstances)
-	r.flag("auto_promote", &u.AutoPromote)
-	r.flag("auto_revert", &u.AutoRevert)
+	r.integer("canary", &u.Canary, 0, api.MaxTaskInstances)
+	r.boolean("auto_promote", &u.AutoPromote)
+	r.boolean("auto_revert", &u.AutoRevert)
 	if r.attr("healthy_deadline") == nil {
 		u.HealthyDeadline = max(u.HealthyDeadline, 2*u.MinHealthyTime)
 	}
@@ -27,10 +27,10 @@ func readMigrate(b *body, t *api.Task) {
 	if t.MovesData() {
 		t.Migrate.Order = api.OrderStopFirst
 	}
-	b.block1("migrate", func(r *body) {
-		r.whole("max_parallel", &t.Migrate.MaxParallel, 1, api.MaxTaskInstances)
+	b.singleBlock("migrate", func(r *body) {
+		r.integer("max_parallel", &t.Migrate.MaxParallel, 1, api.MaxTaskInstances)
 		r.text("order", &t.Migrate.Order)
-		r.positive("min_healthy_time", &t.Migrate.MinHealthyTime, asUpdate)
-		r.positive("healthy_deadline", &t.Migrate.HealthyDeadline, asUpdate)
+		r.positiveDuration("min_healthy_time", &t.Migrate.MinHealthyTime, asUpdate)
+		r.positiveDuration("healthy_deadline", &t.Migrate.HealthyDeadline, asUpdate)
 	})
 }

@@ -10,12 +10,12 @@ import (
 	"github.com/zclconf/go-cty/cty/convert"
 )
 
-// written converts a string, number or boolean to text. A number keeps its original text (see digits).
-func written(v cty.Value) (string, error) {
+// toString converts a string, number or boolean to text. A number keeps its original text (see digits).
+func toString(v cty.Value) (string, error) {
 	if v.IsMarked() {
 		plain, marks := v.Unmark()
 		for mark := range marks {
-			if text, ok := mark.(digits); ok {
+			if text, ok := mark.(sourceText); ok {
 				return string(text), nil
 			}
 		}
@@ -23,7 +23,7 @@ func written(v cty.Value) (string, error) {
 	}
 	if v.IsNull() || !v.Type().IsPrimitiveType() {
 		return "", fmt.Errorf("must be a string, not %s",
-			cmp.Or(map[bool]string{true: "null"}[v.IsNull()], kindName(v.Type())))
+			cmp.Or(map[bool]string{true: "null"}[v.IsNull()], typeName(v.Type())))
 	}
 	if v.Type() == cty.Number {
 		if n, exact := v.AsBigFloat().Int64(); exact == big.Exact {
@@ -49,7 +49,7 @@ func checkDeep(v cty.Value, depth int) error {
 		return fmt.Errorf("the value is nested too deeply: the limit is %d", maxNesting)
 	case v.IsNull() || !v.IsKnown():
 		return nil
-	case v.Type() == cty.Number && !ordinary(v.AsBigFloat()):
+	case v.Type() == cty.Number && !inRange(v.AsBigFloat()):
 		return fmt.Errorf("the number is too large or too small")
 	case !v.CanIterateElements():
 		return nil
@@ -63,17 +63,17 @@ func checkDeep(v cty.Value, depth int) error {
 	return nil
 }
 
-func ordinary(f *big.Float) bool {
+func inRange(f *big.Float) bool {
 	return !f.IsInf() && (f.Sign() == 0 || f.MantExp(nil) <= maxExponent && f.MantExp(nil) >= -maxExponent)
 }
 
-// valuesIn counts a value and all values inside it.
-func valuesIn(v cty.Value) int {
+// countValues counts a value and all values inside it.
+func countValues(v cty.Value) int {
 	n := 1
 	if v, _ = v.Unmark(); !v.IsNull() && v.IsKnown() && v.CanIterateElements() {
 		for it := v.ElementIterator(); it.Next(); {
 			_, element := it.Element()
-			n += valuesIn(element)
+			n += countValues(element)
 		}
 	}
 	return n
@@ -83,12 +83,12 @@ func valuesIn(v cty.Value) int {
 func sizeOf(v cty.Value) int {
 	v, _ = v.Unmark()
 	if v.IsNull() || !v.IsKnown() {
-		return bytesAValue
+		return costPerValue
 	}
 	if v.Type() == cty.String {
-		return bytesAValue + len(v.AsString())
+		return costPerValue + len(v.AsString())
 	}
-	n := bytesAValue
+	n := costPerValue
 	if v.CanIterateElements() {
 		for it := v.ElementIterator(); it.Next(); {
 			k, element := it.Element()

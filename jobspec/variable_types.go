@@ -8,8 +8,8 @@ import (
 	"github.com/zclconf/go-cty/cty"
 )
 
-// kindOf returns the type of a variable that does not declare one.
-func kindOf(v cty.Value) (cty.Type, bool) {
+// inferType returns the type of a variable that does not declare one.
+func inferType(v cty.Value) (cty.Type, bool) {
 	t := v.Type()
 	if t.IsPrimitiveType() {
 		return t, true
@@ -35,8 +35,8 @@ func kindOf(v cty.Value) (cty.Type, bool) {
 	return cty.Map(element), true
 }
 
-// ofKind converts a value to a declared type. It only converts numbers and booleans in lists and maps of strings.
-func ofKind(v cty.Value, kind cty.Type) (cty.Value, error) {
+// convertTo converts a value to a declared type. It only converts numbers and booleans in lists and maps of strings.
+func convertTo(v cty.Value, kind cty.Type) (cty.Value, error) {
 	t := v.Type()
 	switch {
 	case v.IsNull():
@@ -44,17 +44,17 @@ func ofKind(v cty.Value, kind cty.Type) (cty.Value, error) {
 	case t == kind:
 		return v, nil
 	case kind.IsPrimitiveType(), kind.IsListType() != t.IsTupleType(), kind.IsMapType() != t.IsObjectType():
-		return cty.NilVal, fmt.Errorf("got %s", kindName(t))
+		return cty.NilVal, fmt.Errorf("got %s", typeName(t))
 	}
 	want := kind.ElementType()
 	list, pairs := []cty.Value{}, map[string]cty.Value{}
 	for it := v.ElementIterator(); it.Next(); {
 		k, e := it.Element()
 		if e.IsNull() || e.Type() != want && want != cty.String {
-			return cty.NilVal, fmt.Errorf("but contains %s", kindName(e.Type()))
+			return cty.NilVal, fmt.Errorf("but contains %s", typeName(e.Type()))
 		}
 		if want == cty.String {
-			text, err := written(e)
+			text, err := toString(e)
 			if err != nil {
 				return cty.NilVal, fmt.Errorf("and each element %w", err)
 			}
@@ -109,8 +109,8 @@ func primitive(name string) (cty.Type, bool) {
 	return cty.NilType, false
 }
 
-// kindName returns the name of a type for messages.
-func kindName(t cty.Type) string {
+// typeName returns the name of a type for messages.
+func typeName(t cty.Type) string {
 	switch {
 	case t == cty.String:
 		return "a string"

@@ -19,12 +19,12 @@ const maxNames = 1000 // maximum number of variables, and of locals, in a file
 
 // variable is a variable block and, after setVariables, its value.
 type variable struct {
-	place     hcl.Range
-	kind      cty.Type  // declared type; cty.NilType if there is none
-	standard  cty.Value // default value; cty.NilVal if there is none
-	sensitive bool
-	value     cty.Value
-	missing   bool // it has no valid value, which has been reported
+	rng          hcl.Range
+	typ          cty.Type  // declared type; cty.NilType if there is none
+	defaultValue cty.Value // default value; cty.NilVal if there is none
+	sensitive    bool
+	value        cty.Value
+	missing      bool // it has no valid value, which has been reported
 }
 
 // declareVariable reads a variable block.
@@ -34,59 +34,59 @@ func (p *parser) declareVariable(block *hclsyntax.Block) {
 	if !ok {
 		return
 	}
-	place := block.LabelRanges[0]
+	rng := block.LabelRanges[0]
 	if other := p.variables[name]; other != nil {
-		p.addf(place, "variable %q is already defined at %s", name, p.place(other.place))
+		p.addf(rng, "variable %q is already defined at %s", name, p.position(other.rng))
 		return
 	}
 	if !hclsyntax.ValidIdentifier(name) {
-		p.addf(place, "invalid variable name %q: use letters, digits, _ and -, and start with a letter", name)
+		p.addf(rng, "invalid variable name %q: use letters, digits, _ and -, and start with a letter", name)
 		return
 	}
-	v := &variable{place: place, kind: cty.NilType, standard: cty.NilVal}
+	v := &variable{rng: rng, typ: cty.NilType, defaultValue: cty.NilVal}
 	if len(p.variables) < maxNames {
 		p.variables[name] = v
 	} else if !p.exhausted {
 		p.exhausted = true
-		p.addf(place, "at most %d variables are allowed in a file", maxNames)
+		p.addf(rng, "at most %d variables are allowed in a file", maxNames)
 	}
 	if a := b.attr("type"); a != nil {
-		v.kind = p.declaredType(a.Expr)
+		v.typ = p.declaredType(a.Expr)
 	}
 	var description string
 	b.text("description", &description)
-	b.flag("sensitive", &v.sensitive)
+	b.boolean("sensitive", &v.sensitive)
 	if a := b.attr("default"); a != nil {
 		p.declareDefault(v, name, a)
 	}
 	b.finish()
-	v.missing = v.missing || b.faulty() // otherwise the missing value would be reported as well
+	v.missing = v.missing || b.hasErrors() // otherwise the missing value would be reported as well
 }
 
 func (p *parser) declareDefault(v *variable, name string, a *hclsyntax.Attribute) {
-	standard, ok := p.value(a.Expr, forLater)
+	defaultValue, ok := p.value(a.Expr, keepMarks)
 	switch {
 	case !ok:
 		v.missing = true
 		return
-	case standard.IsNull():
+	case defaultValue.IsNull():
 		p.addf(a.Expr.Range(), "default must not be null; remove it to make the variable required")
 	case v.sensitive:
 		p.addf(a.NameRange, "default is not allowed in a sensitive variable, because the file is stored with the job: "+
 			"set the value with CUBE_VAR_%s", name)
 	default:
-		if v.kind == cty.NilType {
-			if v.kind, ok = kindOf(standard); !ok {
+		if v.typ == cty.NilType {
+			if v.typ, ok = inferType(defaultValue); !ok {
 				p.addf(a.Expr.Range(), "default must be a string, a number, true or false, or a list or map of these")
 				break
 			}
 		}
-		converted, err := ofKind(standard, v.kind)
+		converted, err := convertTo(defaultValue, v.typ)
 		if err != nil {
-			p.addf(a.Expr.Range(), "default must be %s, as declared by type, %s", kindName(v.kind), err)
+			p.addf(a.Expr.Range(), "default must be %s, as declared by type, %s", typeName(v.typ), err)
 			break
 		}
-		v.standard = converted
+		v.defaultValue = converted
 		return
 	}
 	v.missing = true
@@ -94,7 +94,7 @@ func (p *parser) declareDefault(v *variable, name string, a *hclsyntax.Attribute
 
 // setVariables sets the value of each variable. It rejects values for variables that are not declared.
 func (p *parser) setVariables() {
-	for _, name := range slices.Sorted(maps.Keys(p.given)) {
+	for _, name := range slices.Sorted(maps.Keys(p.inputs)) {
 		if p.variables[name] == nil {
 			p.addf(hcl.Range{Start: hcl.InitialPos},
 				"a value was given for variable %.80q, which the file does not declare%s", name,
@@ -103,44 +103,44 @@ func (p *parser) setVariables() {
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.variables)) {
 		v := p.variables[name]
-		if v.kind == cty.NilType {
-			v.kind = cty.String
+		if v.typ == cty.NilType {
+			v.typ = cty.String
 		}
-		text, given := p.given[name]
+		text, given := p.inputs[name]
 		switch {
 		case given:
-			value, err := p.fromText(text, v.kind)
+			value, err := p.parseInput(text, v.typ)
 			if err != nil {
-				p.addf(v.place, "the value of variable %q must be %s%s", name, kindName(v.kind),
-					reason(err, v.sensitive))
+				p.addf(v.rng, "the value of variable %q must be %s%s", name, typeName(v.typ),
+					errorDetail(err, v.sensitive))
 				v.missing = true
 				continue
 			}
 			v.value, v.missing = value, false
-		case v.standard != cty.NilVal:
-			v.value = v.standard
+		case v.defaultValue != cty.NilVal:
+			v.value = v.defaultValue
 		case !v.missing:
 			v.missing = true
-			p.addf(v.place,
+			p.addf(v.rng,
 				"variable %q has no value; set it with -var %s=..., in a -var-file, or with CUBE_VAR_%s in the "+
 					"environment", name, name, name)
 		}
 		if v.sensitive && !v.missing {
-			v.value = markDeep(v.value)
+			v.value = markSensitive(v.value)
 		}
 	}
 }
 
-// lookUp returns the value of a variable or local, and whether it contains run-time names.
-func (p *parser) lookUp(root, name string, place hcl.Range) (value cty.Value, runtime, ok bool) {
+// lookup returns the value of a variable or local, and whether it contains run-time names.
+func (p *parser) lookup(root, name string, rng hcl.Range) (value cty.Value, runtime, ok bool) {
 	if !p.declared {
-		p.addf(place, "default must not refer to other values, such as %s.%s", root, name)
+		p.addf(rng, "default must not refer to other values, such as %s.%s", root, name)
 		return cty.NilVal, false, false
 	}
 	if root == "var" {
 		v := p.variables[name]
 		if v == nil {
-			p.addf(place, "variable %q is not declared%s", name,
+			p.addf(rng, "variable %q is not declared%s", name,
 				cmp.Or(didYouMean(name, slices.Collect(maps.Keys(p.variables))),
 					fmt.Sprintf("; add variable %q {}", name)))
 			return cty.NilVal, false, false
@@ -149,15 +149,15 @@ func (p *parser) lookUp(root, name string, place hcl.Range) (value cty.Value, ru
 	}
 	l := p.locals[name]
 	if l == nil {
-		p.addf(place, "local %q is not defined%s", name, didYouMean(name, slices.Collect(maps.Keys(p.locals))))
+		p.addf(rng, "local %q is not defined%s", name, didYouMean(name, slices.Collect(maps.Keys(p.locals))))
 		return cty.NilVal, false, false
 	}
-	return p.local(l, place)
+	return p.local(l, rng)
 }
 
-// fromText converts the value that the user has set for a variable.
-func (p *parser) fromText(text string, kind cty.Type) (cty.Value, error) {
-	if len(text) > api.MaxSourceBytes || notText([]byte(text)) >= 0 {
+// parseInput converts the value that the user has set for a variable.
+func (p *parser) parseInput(text string, kind cty.Type) (cty.Value, error) {
+	if len(text) > api.MaxSourceBytes || firstInvalidByte([]byte(text)) >= 0 {
 		return cty.NilVal, fmt.Errorf("got invalid text")
 	}
 	p.work += len(text)
@@ -175,13 +175,13 @@ func (p *parser) fromText(text string, kind cty.Type) (cty.Value, error) {
 		if err != nil {
 			return cty.NilVal, err
 		}
-		return asWritten(n, text), nil
+		return withSourceText(n, text), nil
 	}
 	v, ok := literal(text)
 	if !ok {
 		return cty.NilVal, fmt.Errorf(`written as in a task file, such as ["a", "b"] or {a = "b"}`)
 	}
-	return ofKind(v, kind)
+	return convertTo(v, kind)
 }
 
 // literal reads an expression without references.
@@ -192,7 +192,7 @@ func literal(text string) (cty.Value, bool) {
 	if body == nil || len(body.Attributes) != 1 || len(body.Blocks) > 0 || body.Attributes[name] == nil {
 		return cty.NilVal, false
 	}
-	return p.value(body.Attributes[name].Expr, runtimeNames|forLater)
+	return p.value(body.Attributes[name].Expr, runtimeNames|keepMarks)
 }
 
 func numberFromText(text string) (cty.Value, error) {
@@ -227,13 +227,13 @@ func ParseVariables(src []byte, fileName string) (map[string]string, error) {
 		p.addf(b.DefRange(), "a variables file contains only name = value; blocks belong in the task file")
 	}
 	for _, a := range attributes(body) {
-		v, ok := p.value(a.Expr, runtimeNames|textWanted)
+		v, ok := p.value(a.Expr, runtimeNames|wantString)
 		switch {
 		case !ok:
 		case v.IsNull():
 			p.addf(a.Expr.Range(), "%s must not be null; remove it to use the default", a.Name)
 		case v.Type().IsPrimitiveType():
-			out[a.Name], _ = written(v)
+			out[a.Name], _ = toString(v)
 		default:
 			out[a.Name] = string(a.Expr.Range().SliceBytes(p.src))
 		}

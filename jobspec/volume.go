@@ -3,10 +3,10 @@ package jobspec
 import "cube/api"
 
 func readEphemeralDisk(b *body, t *api.Task) {
-	b.block1("ephemeral_disk", func(r *body) {
+	b.singleBlock("ephemeral_disk", func(r *body) {
 		t.EphemeralDisk = &api.EphemeralDisk{}
 		r.text("destination", &t.EphemeralDisk.Destination)
-		r.flag("sticky", &t.EphemeralDisk.Sticky)
+		r.boolean("sticky", &t.EphemeralDisk.Sticky)
 		r.text("move", &t.EphemeralDisk.Move)
 	})
 }
@@ -18,7 +18,7 @@ func (p *parser) readVolumes(b *body, t *api.Task) {
 		r.text("destination", &v.Destination)
 		r.text("access", &v.Access)
 		readOnly := false
-		if r.flag("read_only", &readOnly); readOnly {
+		if r.boolean("read_only", &readOnly); readOnly {
 			if v.Access != "" && v.Access != api.AccessMultiReader {
 				p.addf(r.attr("read_only").Expr.Range(), "read_only = true requires access = %q, got %q",
 					api.AccessMultiReader, v.Access)

@@ -227,7 +227,7 @@ func handler(s *Server) session.Handler {
 		io.Copy(w, resp.Body)
 	})
 	r.Mount("/", rest.NewHandler(s, hclog.NewNullLogger()))
-	return session.Handler{HTTP: r, Call: rest.MachineCalls(s, s, func(ctx context.Context) (api.Role, string) {
+	return session.Handler{HTTP: r, Call: rest.NewRPCHandler(s, s, func(ctx context.Context) (api.Role, string) {
 		h, _ := session.From(ctx)
 		return h.Role, h.Sender
 	})}

@@ -192,11 +192,11 @@ func TestClientNoticesLostNode(t *testing.T) {
 		"closed": func(conn net.Conn) { conn.Close() },
 		"silent": func(conn net.Conn) { _, _ = io.Copy(io.Discard, conn) },
 		"closed within a frame": func(conn net.Conn) {
-			_, _ = conn.Write([]byte{byte(kindOutput), 0, 0})
+			_, _ = conn.Write([]byte{byte(kindStdout), 0, 0})
 			conn.Close()
 		},
 		"frame too large": func(conn net.Conn) {
-			_, _ = conn.Write([]byte{byte(kindOutput), 1, 0, 0, 0})
+			_, _ = conn.Write([]byte{byte(kindStdout), 1, 0, 0, 0})
 			conn.Close()
 		},
 		"unknown frame":      func(conn net.Conn) { _, _ = conn.Write(frame('?', nil)); conn.Close() },
@@ -207,7 +207,7 @@ func TestClientNoticesLostNode(t *testing.T) {
 				client, end := net.Pipe()
 				go node(end)
 				code, err := (&Client{Stdout: io.Discard, Stderr: io.Discard}).Run(t.Context(), client)
-				if code != -1 || !errors.Is(err, ErrGone) && !errors.Is(err, errProtocol) {
+				if code != -1 || !errors.Is(err, ErrConnectionLost) && !errors.Is(err, errProtocol) {
 					t.Errorf("got exit code %d and error %v", code, err)
 				}
 			})
@@ -247,7 +247,7 @@ func TestInputBeyondWindowIsRejected(t *testing.T) {
 		})
 		go func() { _, _ = io.Copy(io.Discard, s.client) }()
 		for range window/maxPayload + 1 {
-			if _, err := s.client.Write(frame(kindInput, make([]byte, maxPayload))); err != nil {
+			if _, err := s.client.Write(frame(kindStdin, make([]byte, maxPayload))); err != nil {
 				break
 			}
 		}

@@ -26,52 +26,52 @@ type Client struct {
 // If Run returns an error, the exit code is only valid if it is 126 or 127, which mean that the command could not be
 // started. If ctx is canceled, Run stops the command, but does not wait for it to exit.
 func (c *Client) Run(ctx context.Context, conn io.ReadWriteCloser) (code int, err error) {
-	l := newLink(ctx, conn)
-	stop := context.AfterFunc(l.life, func() { conn.Close() })
+	ep := newEndpoint(ctx, conn)
+	stop := context.AfterFunc(ep.ctx, func() { conn.Close() })
 	defer stop()
-	free, exited := newSendWindow(), make(chan struct{})
-	l.start(func(error) {}) // ignore write errors: reading returns the exit status or a better error
-	l.all.Go(func() { l.watch(exited) })
-	l.all.Go(func() { c.control(l, exited) })
+	credit, exited := newSendWindow(), make(chan struct{})
+	ep.start(func(error) {}) // ignore write errors: reading returns the exit status or a better error
+	ep.wg.Go(func() { ep.keepAlive(exited) })
+	ep.wg.Go(func() { c.control(ep, exited) })
 	if c.Stdin != nil {
-		go func() { _ = c.input(l, free) }() // write errors are ignored, see above
+		go func() { _ = c.input(ep, credit) }() // write errors are ignored, see above
 	}
 
-	end := exitStatus{Code: -1}
-	err = l.read(func(k kind, payload []byte) error { return c.take(k, payload, free, &end) })
+	status := exitStatus{Code: -1}
+	err = ep.read(func(k kind, payload []byte) error { return c.handleFrame(k, payload, credit, &status) })
 	if errors.Is(err, errExited) {
 		err = nil
-	} else if why := context.Cause(l.life); why != nil {
+	} else if why := context.Cause(ep.ctx); why != nil {
 		err = why
 	}
 	close(exited)
-	l.end(errExited)
+	ep.cancel(errExited)
 	conn.Close()
-	close(l.quit)
-	l.all.Wait()
-	if err == nil && end.Error != nil {
-		err = end.Error
+	close(ep.quit)
+	ep.wg.Wait()
+	if err == nil && status.Error != nil {
+		err = status.Error
 	}
-	return end.Code, err
+	return status.Code, err
 }
 
 // errExited stops the reading of frames after the exit status has arrived.
 var errExited = errors.New("the command has exited")
 
-// take handles a frame from the node.
-func (c *Client) take(k kind, payload []byte, free *sendWindow, end *exitStatus) error {
+// handleFrame handles a frame from the node.
+func (c *Client) handleFrame(k kind, payload []byte, credit *sendWindow, status *exitStatus) error {
 	switch k {
-	case kindOutput:
+	case kindStdout:
 		return write(c.Stdout, payload)
-	case kindErrors:
+	case kindStderr:
 		return write(c.Stderr, payload)
 	case kindWindow:
 		if len(payload) != 4 {
 			return fmt.Errorf("%w: invalid window update of %d bytes", errProtocol, len(payload))
 		}
-		free.grow(int(binary.BigEndian.Uint32(payload)))
+		credit.grow(int(binary.BigEndian.Uint32(payload)))
 	case kindExit:
-		if err := json.Unmarshal(payload, end); err != nil {
+		if err := json.Unmarshal(payload, status); err != nil {
 			return fmt.Errorf("%w: %w", errProtocol, err)
 		}
 		return errExited
@@ -90,27 +90,27 @@ func write(w io.Writer, p []byte) error {
 }
 
 // input sends Stdin to the node as fast as the send window allows.
-func (c *Client) input(l *link, free *sendWindow) error {
+func (c *Client) input(ep *endpoint, credit *sendWindow) error {
 	for buffer := make([]byte, maxPayload); ; {
-		n, err := free.wait(l.life, len(buffer))
+		n, err := credit.wait(ep.ctx, len(buffer))
 		if err != nil {
 			return err
 		}
 		n, err = c.Stdin.Read(buffer[:n])
 		if n > 0 {
-			free.spend(n)
-			if err := l.send(kindInput, buffer[:n]); err != nil {
+			credit.consume(n)
+			if err := ep.send(kindStdin, buffer[:n]); err != nil {
 				return err
 			}
 		}
 		if err != nil {
-			return l.send(kindEnd, nil) // even after a read error, because no more input will follow
+			return ep.send(kindEOF, nil) // even after a read error, because no more input will follow
 		}
 	}
 }
 
 // control sends signals and changes of the terminal size.
-func (c *Client) control(l *link, exited <-chan struct{}) {
+func (c *Client) control(ep *endpoint, exited <-chan struct{}) {
 	sizes, signals := c.Resize, c.Signals
 	for {
 		var err error
@@ -121,16 +121,16 @@ func (c *Client) control(l *link, exited <-chan struct{}) {
 				continue
 			}
 			rows := binary.BigEndian.AppendUint16(nil, size.Rows)
-			err = l.send(kindSize, binary.BigEndian.AppendUint16(rows, size.Columns))
+			err = ep.send(kindSize, binary.BigEndian.AppendUint16(rows, size.Columns))
 		case n, ok := <-signals:
 			if !ok {
 				signals = nil
 				continue
 			}
-			err = l.send(kindSignal, []byte(signalName(n)))
+			err = ep.send(kindSignal, []byte(signalName(n)))
 		case <-exited:
 			return
-		case <-l.life.Done():
+		case <-ep.ctx.Done():
 			return
 		}
 		if err != nil {

@@ -21,91 +21,92 @@ const (
 	linger = 5 * time.Second
 )
 
-// ErrGone is wrapped by all errors about a lost connection.
-var ErrGone = errors.New("connection lost")
+// ErrConnectionLost is wrapped by all errors about a lost connection.
+var ErrConnectionLost = errors.New("connection lost")
 
-// link is one end of a connection.
-type link struct {
-	conn io.ReadWriteCloser
-	out  chan []byte
-	quit chan struct{}   // closed after the last frame has been sent to out
-	life context.Context // done when the connection or the command ends
-	end  context.CancelCauseFunc
+// endpoint is one end of a connection.
+type endpoint struct {
+	conn   io.ReadWriteCloser
+	out    chan []byte
+	quit   chan struct{}   // closed after the last frame has been sent to out
+	ctx    context.Context // done when the connection or the command ends
+	cancel context.CancelCauseFunc
 
-	began time.Time
-	heard atomic.Int64 // when data last arrived, in nanoseconds since began
-	busy  atomic.Bool  // true while a received frame is being processed, which can take any amount of time
+	started  time.Time
+	lastRead atomic.Int64 // when data last arrived, in nanoseconds since began
+	busy     atomic.Bool  // true while a received frame is being processed, which can take any amount of time
 
-	all sync.WaitGroup
+	wg sync.WaitGroup
 }
 
-func newLink(ctx context.Context, conn io.ReadWriteCloser) *link {
-	l := &link{conn: conn, out: make(chan []byte), quit: make(chan struct{}), began: time.Now()}
-	l.life, l.end = context.WithCancelCause(ctx)
-	return l
+func newEndpoint(ctx context.Context, conn io.ReadWriteCloser) *endpoint {
+	ep := &endpoint{conn: conn, out: make(chan []byte), quit: make(chan struct{}), started: time.Now()}
+	ep.ctx, ep.cancel = context.WithCancelCause(ctx)
+	return ep
 }
 
 // start starts the goroutine that writes frames. If writing fails, it calls broken once and discards all further
 // frames.
-func (l *link) start(broken func(error)) {
-	l.all.Go(func() {
+func (ep *endpoint) start(onError func(error)) {
+	ep.wg.Go(func() {
 		working := true
 		for {
 			select {
-			case f := <-l.out:
+			case f := <-ep.out:
 				if !working {
 					continue
 				}
-				if _, err := l.conn.Write(f); err != nil {
+				if _, err := ep.conn.Write(f); err != nil {
 					working = false
-					broken(gone(err))
+					onError(connectionLost(err))
 				}
-			case <-l.quit:
+			case <-ep.quit:
 				return
 			}
 		}
 	})
 }
 
-// watch sends keepalives and ends the link if the other side is silent for too long. It returns when done is closed.
-func (l *link) watch(done <-chan struct{}) {
+// keepAlive sends keepalives and ends the link if the other side is silent for too long. It returns when done is
+// closed.
+func (ep *endpoint) keepAlive(done <-chan struct{}) {
 	t := time.NewTicker(keepaliveInterval)
 	defer t.Stop()
 	for {
 		select {
 		case <-t.C:
-			if !l.busy.Load() && time.Since(l.began)-time.Duration(l.heard.Load()) > idleTimeout {
-				l.end(gone(errors.New("no data received for a minute")))
+			if !ep.busy.Load() && time.Since(ep.started)-time.Duration(ep.lastRead.Load()) > idleTimeout {
+				ep.cancel(connectionLost(errors.New("no data received for a minute")))
 				return
 			}
 			select {
-			case l.out <- frame(kindKeepalive, nil):
+			case ep.out <- frame(kindKeepalive, nil):
 			default: // another frame is being sent, which also keeps the connection alive
 			}
 		case <-done:
 			return
-		case <-l.life.Done():
+		case <-ep.ctx.Done():
 			return
 		}
 	}
 }
 
 // read passes every frame to the given function, until the connection ends or the function returns an error.
-func (l *link) read(each func(kind, []byte) error) error {
-	in := &frameReader{in: l.conn}
+func (ep *endpoint) read(handle func(kind, []byte) error) error {
+	in := &frameReader{in: ep.conn}
 	for {
 		k, payload, err := in.next()
 		if err != nil {
 			if errors.Is(err, errProtocol) {
 				return err
 			}
-			return gone(err)
+			return connectionLost(err)
 		}
-		l.heard.Store(int64(time.Since(l.began)))
-		l.busy.Store(true)
-		err = each(k, payload)
-		l.heard.Store(int64(time.Since(l.began)))
-		l.busy.Store(false)
+		ep.lastRead.Store(int64(time.Since(ep.started)))
+		ep.busy.Store(true)
+		err = handle(k, payload)
+		ep.lastRead.Store(int64(time.Since(ep.started)))
+		ep.busy.Store(false)
 		if err != nil {
 			return err
 		}
@@ -114,38 +115,38 @@ func (l *link) read(each func(kind, []byte) error) error {
 
 // send passes a frame to the goroutine that writes frames, and blocks until all earlier frames have been written. If
 // the link has ended, it returns the reason.
-func (l *link) send(k kind, payload []byte) error {
+func (ep *endpoint) send(k kind, payload []byte) error {
 	select {
-	case l.out <- frame(k, payload):
+	case ep.out <- frame(k, payload):
 		return nil
-	case <-l.life.Done():
-		return context.Cause(l.life)
+	case <-ep.ctx.Done():
+		return context.Cause(ep.ctx)
 	}
 }
 
 // stream is an io.Writer that sends frames of one kind.
 type stream struct {
-	l *link
-	k kind
+	ep *endpoint
+	k  kind
 }
 
 func (s stream) Write(p []byte) (n int, err error) {
 	for len(p) > 0 {
-		piece := p[:min(len(p), maxPayload)]
-		if err := s.l.send(s.k, piece); err != nil {
+		chunk := p[:min(len(p), maxPayload)]
+		if err := s.ep.send(s.k, chunk); err != nil {
 			return n, err
 		}
-		n += len(piece)
-		p = p[len(piece):]
+		n += len(chunk)
+		p = p[len(chunk):]
 	}
 	return n, nil
 }
 
-func gone(err error) error {
+func connectionLost(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrClosedPipe) {
-		return api.Errorf(api.CodeUnavailable, "the connection to the command was closed: %w", ErrGone)
+		return api.Errorf(api.CodeUnavailable, "the connection to the command was closed: %w", ErrConnectionLost)
 	}
-	return api.Errorf(api.CodeUnavailable, "lost the connection to the command (%w): %w", ErrGone, err)
+	return api.Errorf(api.CodeUnavailable, "lost the connection to the command (%w): %w", ErrConnectionLost, err)
 }
 
 // exitStatus is the payload of kindExit.

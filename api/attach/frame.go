@@ -11,12 +11,12 @@ import (
 type kind byte
 
 const (
-	kindInput     kind = 'i' // standard input
-	kindEnd       kind = 'e' // end of the input
+	kindStdin     kind = 'i' // standard input
+	kindEOF       kind = 'e' // end of the input
 	kindSize      kind = 's' // terminal size: rows and columns, two bytes each
 	kindSignal    kind = 'g' // signal for the command, by name, such as SIGTERM
-	kindOutput    kind = 'o' // standard output
-	kindErrors    kind = 'r' // standard error
+	kindStdout    kind = 'o' // standard output
+	kindStderr    kind = 'r' // standard error
 	kindWindow    kind = 'w' // window update: how many more bytes of input the client may send (four bytes)
 	kindExit      kind = 'x' // exit status as JSON; the node's last frame
 	kindKeepalive kind = 'h' // keepalive, without a payload

@@ -29,33 +29,35 @@ const maxSignals = 16
 // command's streams fail.
 func Serve(ctx context.Context, conn io.ReadWriteCloser,
 	run func(ctx context.Context, c *Command) (code int, err error)) {
-	l := newLink(ctx, conn)
-	defer l.end(nil)
-	in := newInput(l.life, func(n int) error {
-		return l.send(kindWindow, binary.BigEndian.AppendUint32(nil, uint32(n)))
+	ep := newEndpoint(ctx, conn)
+	defer ep.cancel(nil)
+	in := newInput(ep.ctx, func(n int) error {
+		return ep.send(kindWindow, binary.BigEndian.AppendUint32(nil, uint32(n)))
 	})
 	sizes, signals := make(chan api.WindowSize, 1), make(chan syscall.Signal, maxSignals)
-	l.start(func(err error) { l.end(err) })
+	ep.start(func(err error) { ep.cancel(err) })
 	closed, exited := make(chan struct{}), make(chan struct{})
-	l.all.Go(func() {
+	ep.wg.Go(func() {
 		defer close(closed)
-		l.end(l.read(func(k kind, payload []byte) error { return take(k, payload, in, sizes, signals) }))
+		ep.cancel(ep.read(func(k kind, payload []byte) error {
+			return handleClientFrame(k, payload, in, sizes, signals)
+		}))
 		conn.Close()
 	})
-	l.all.Go(func() { l.watch(exited) })
-	code, err := run(l.life, &Command{Stdin: in, Stdout: stream{l, kindOutput}, Stderr: stream{l, kindErrors},
+	ep.wg.Go(func() { ep.keepAlive(exited) })
+	code, err := run(ep.ctx, &Command{Stdin: in, Stdout: stream{ep, kindStdout}, Stderr: stream{ep, kindStderr},
 		Resize: sizes, Signals: signals})
 	in.Close()
 	close(exited)
 
 	// Send the exit status even if ctx is canceled. The client closes the connection once it has received the status.
 	// If it does not, the connection is closed after linger.
-	late := time.AfterFunc(linger, func() { conn.Close() })
-	defer late.Stop()
-	l.out <- exitFrame(code, err)
-	close(l.quit)
+	timer := time.AfterFunc(linger, func() { conn.Close() })
+	defer timer.Stop()
+	ep.out <- exitFrame(code, err)
+	close(ep.quit)
 	<-closed
-	l.all.Wait()
+	ep.wg.Wait()
 }
 
 func exitFrame(code int, err error) []byte {
@@ -77,12 +79,13 @@ func exitFrame(code int, err error) []byte {
 	return frame(kindExit, text)
 }
 
-// take handles a frame from the client. It never blocks.
-func take(k kind, payload []byte, in *input, sizes chan api.WindowSize, signals chan<- syscall.Signal) error {
+// handleClientFrame handles a frame from the client. It never blocks.
+func handleClientFrame(k kind, payload []byte, in *input, sizes chan api.WindowSize,
+	signals chan<- syscall.Signal) error {
 	switch k {
-	case kindInput:
+	case kindStdin:
 		return in.add(payload)
-	case kindEnd:
+	case kindEOF:
 		in.end()
 	case kindSize:
 		if len(payload) != 4 {

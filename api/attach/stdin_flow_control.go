@@ -10,19 +10,19 @@ import (
 // input buffers data for the command's standard input. Its size is limited to the window, so the goroutine that reads
 // the connection never has to wait for the command.
 type input struct {
-	life context.Context
-	more func(n int) error // tells the client that it may send n more bytes
+	ctx context.Context
+	ack func(n int) error // tells the client that it may send n more bytes
 
 	mu      sync.Mutex // guards the fields below
-	held    []byte
+	buffer  []byte
 	ended   bool // no more data will arrive
 	closed  bool
 	read    int           // bytes read since the last window update
 	changed chan struct{} // capacity 1; signals a change
 }
 
-func newInput(life context.Context, more func(int) error) *input {
-	return &input{life: life, more: more, changed: make(chan struct{}, 1)}
+func newInput(ctx context.Context, ack func(int) error) *input {
+	return &input{ctx: ctx, ack: ack, changed: make(chan struct{}, 1)}
 }
 
 func (i *input) wake() {
@@ -39,10 +39,10 @@ func (i *input) add(p []byte) error {
 	switch {
 	case i.closed:
 		return nil
-	case i.ended || len(i.held)+len(p) > window:
+	case i.ended || len(i.buffer)+len(p) > window:
 		return fmt.Errorf("%w: the input exceeds the window", errProtocol)
 	}
-	i.held = append(i.held, p...)
+	i.buffer = append(i.buffer, p...)
 	i.wake()
 	return nil
 }
@@ -63,17 +63,17 @@ func (i *input) Read(p []byte) (int, error) {
 			i.mu.Unlock()
 			return 0, io.ErrClosedPipe
 		}
-		if len(i.held) > 0 {
-			n := copy(p, i.held)
-			i.held = i.held[n:]
+		if len(i.buffer) > 0 {
+			n := copy(p, i.buffer)
+			i.buffer = i.buffer[n:]
 			i.read += n
 			freed := 0
-			if i.read >= window/2 || len(i.held) == 0 {
+			if i.read >= window/2 || len(i.buffer) == 0 {
 				freed, i.read = i.read, 0
 			}
 			i.mu.Unlock()
 			if freed > 0 {
-				if err := i.more(freed); err != nil {
+				if err := i.ack(freed); err != nil {
 					return n, err
 				}
 			}
@@ -86,8 +86,8 @@ func (i *input) Read(p []byte) (int, error) {
 		}
 		select {
 		case <-i.changed:
-		case <-i.life.Done():
-			return 0, context.Cause(i.life)
+		case <-i.ctx.Done():
+			return 0, context.Cause(i.ctx)
 		}
 	}
 }
@@ -96,27 +96,29 @@ func (i *input) Read(p []byte) (int, error) {
 func (i *input) Close() error {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.closed, i.held = true, nil
+	i.closed, i.buffer = true, nil
 	i.wake()
 	return nil
 }
 
 // sendWindow counts how many bytes of input the client may still send.
 type sendWindow struct {
-	mu   sync.Mutex
-	left int
-	more chan struct{} // capacity 1; signals that left has increased
+	mu        sync.Mutex
+	remaining int
+	grown     chan struct{} // capacity 1; signals that left has increased
 }
 
-func newSendWindow() *sendWindow { return &sendWindow{left: window, more: make(chan struct{}, 1)} }
+func newSendWindow() *sendWindow {
+	return &sendWindow{remaining: window, grown: make(chan struct{}, 1)}
+}
 
 // grow handles a window update.
 func (a *sendWindow) grow(n int) {
 	a.mu.Lock()
-	a.left += n
+	a.remaining += n
 	a.mu.Unlock()
 	select {
-	case a.more <- struct{}{}:
+	case a.grown <- struct{}{}:
 	default:
 	}
 }
@@ -125,21 +127,21 @@ func (a *sendWindow) grow(n int) {
 func (a *sendWindow) wait(ctx context.Context, limit int) (int, error) {
 	for {
 		a.mu.Lock()
-		n := min(a.left, limit)
+		n := min(a.remaining, limit)
 		a.mu.Unlock()
 		if n > 0 {
 			return n, nil
 		}
 		select {
-		case <-a.more:
+		case <-a.grown:
 		case <-ctx.Done():
 			return 0, context.Cause(ctx)
 		}
 	}
 }
 
-func (a *sendWindow) spend(n int) {
+func (a *sendWindow) consume(n int) {
 	a.mu.Lock()
-	a.left -= n
+	a.remaining -= n
 	a.mu.Unlock()
 }

@@ -23,9 +23,9 @@ const DefaultAddress = "http://127.0.0.1:5555"
 
 // Client implements api.Cluster over HTTP. It is safe for concurrent use.
 type Client struct {
-	base  string // scheme://host, no trailing slash
-	shown string // the address as given by the user, for error messages
-	http  *http.Client
+	base    string // scheme://host, no trailing slash
+	address string // the address as given by the user, for error messages
+	http    *http.Client
 }
 
 var _ api.Cluster = (*Client)(nil)
@@ -42,7 +42,7 @@ func NewClient(address string) (*Client, error) {
 		MaxIdleConnsPerHost: 64,
 		IdleConnTimeout:     90 * time.Second,
 	}
-	c := &Client{shown: address, http: &http.Client{Transport: transport}}
+	c := &Client{address: address, http: &http.Client{Transport: transport}}
 	if path, ok := strings.CutPrefix(address, "unix://"); ok {
 		if path == "" {
 			return nil, api.Errorf(api.CodeInvalid, "address %q has no path: use unix:///path/to/socket", address)
@@ -59,27 +59,27 @@ func NewClient(address string) (*Client, error) {
 	u, err := url.Parse(address)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || strings.Trim(u.Path, "/") != "" {
 		return nil, api.Errorf(api.CodeInvalid, "address must be http://host:port, host:port or unix:///path, got %q",
-			c.shown)
+			c.address)
 	}
 	if u.Port() == "" {
 		u.Host = net.JoinHostPort(u.Hostname(), "5555")
 	} else if n, err := strconv.ParseUint(u.Port(), 10, 16); err != nil || n == 0 {
-		return nil, api.Errorf(api.CodeInvalid, "address %q: port must be between 1 and 65535, got %s", c.shown,
+		return nil, api.Errorf(api.CodeInvalid, "address %q: port must be between 1 and 65535, got %s", c.address,
 			u.Port())
 	}
 	c.base = (&url.URL{Scheme: u.Scheme, Host: u.Host}).String() // escapes an IPv6 zone
-	c.shown = c.base
+	c.address = c.base
 	return c, nil
 }
 
 // NewTransportClient returns a client that sends its requests through rt. Agents use it to send requests over their
 // sessions.
 func NewTransportClient(rt http.RoundTripper) *Client {
-	return &Client{base: "http://cube", shown: "the server", http: &http.Client{Transport: rt}}
+	return &Client{base: "http://cube", address: "the server", http: &http.Client{Transport: rt}}
 }
 
 // Address returns the address that appears in error messages.
-func (c *Client) Address() string { return c.shown }
+func (c *Client) Address() string { return c.address }
 
 func queryValues(q api.Query) url.Values {
 	v := url.Values{}
@@ -118,7 +118,7 @@ func get[T any](ctx context.Context, c *Client, path string, q api.Query) (v T, 
 	meta.Index, _ = strconv.ParseUint(resp.Header.Get(HeaderIndex), 10, 64) // some responses do not have this header
 	meta.Stale = resp.Header.Get(HeaderStale) == "true"
 	if err := json.NewDecoder(resp.Body).Decode(&v); err != nil {
-		return v, meta, fmt.Errorf("failed to read the response to GET %s from %s: %w", path, c.shown, err)
+		return v, meta, fmt.Errorf("failed to read the response to GET %s from %s: %w", path, c.address, err)
 	}
 	return v, meta, nil
 }
@@ -136,7 +136,7 @@ func post[T any](ctx context.Context, c *Client, path string, body any, m api.Wr
 	}
 	defer resp.Body.Close()
 	if err := json.NewDecoder(resp.Body).Decode(&v); err != nil {
-		return v, fmt.Errorf("failed to read the response to POST %s from %s: %w", path, c.shown, err)
+		return v, fmt.Errorf("failed to read the response to POST %s from %s: %w", path, c.address, err)
 	}
 	return v, nil
 }
@@ -162,13 +162,13 @@ func (c *Client) send(ctx context.Context, method, path string, header http.Head
 	}
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return nil, c.explain(ctx, err)
+		return nil, c.connectionError(ctx, err)
 	}
 	if resp.StatusCode/100 == 2 {
 		return resp, nil
 	}
 	defer resp.Body.Close()
-	return nil, responseError(resp, c.shown)
+	return nil, responseError(resp, c.address)
 }
 
 // responseError returns the *api.Error in a response. If there is none, it returns an error that quotes the response.
@@ -184,8 +184,8 @@ func responseError(resp *http.Response, from string) error {
 	return api.Errorf(api.CodeInternal, "%s responded with %s: %.200s", from, resp.Status, strings.TrimSpace(string(b)))
 }
 
-// explain adds advice to the error of a request that did not reach the agent.
-func (c *Client) explain(ctx context.Context, err error) error {
+// connectionError adds advice to the error of a request that did not reach the agent.
+func (c *Client) connectionError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -195,15 +195,15 @@ func (c *Client) explain(ctx context.Context, err error) error {
 	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, refusedOnWindows), errors.Is(err, syscall.ENOENT):
 		return api.Errorf(api.CodeUnavailable,
 			"cannot connect to a Cube agent at %s. Start one with 'cube agent -dev', or set -address or CUBE_ADDR",
-			c.shown)
+			c.address)
 	case errors.Is(err, syscall.EACCES):
-		return api.Errorf(api.CodeUnavailable, "permission denied on %s", c.shown)
+		return api.Errorf(api.CodeUnavailable, "permission denied on %s", c.address)
 	case errors.As(err, &dns):
-		return api.Errorf(api.CodeUnavailable, "unknown host in address %s", c.shown)
+		return api.Errorf(api.CodeUnavailable, "unknown host in address %s", c.address)
 	}
 	var u *url.Error
 	if errors.As(err, &u) {
 		err = u.Err
 	}
-	return api.Errorf(api.CodeUnavailable, "failed to connect to the Cube agent at %s: %w", c.shown, err)
+	return api.Errorf(api.CodeUnavailable, "failed to connect to the Cube agent at %s: %w", c.address, err)
 }

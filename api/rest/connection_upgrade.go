@@ -57,16 +57,16 @@ func (h *hijacked) Read(p []byte) (int, error) { return h.in.Read(p) }
 
 // splice copies data in both directions until one side ends or ctx does. Then it closes both.
 func splice(ctx context.Context, a, b io.ReadWriteCloser) {
-	both := func() { a.Close(); b.Close() }
-	stop := context.AfterFunc(ctx, both)
+	closeBoth := func() { a.Close(); b.Close() }
+	stop := context.AfterFunc(ctx, closeBoth)
 	defer stop()
 	var copying sync.WaitGroup
-	for _, way := range [][2]io.ReadWriteCloser{{a, b}, {b, a}} {
+	for _, pair := range [][2]io.ReadWriteCloser{{a, b}, {b, a}} {
 		copying.Go(func() {
-			defer both()
+			defer closeBoth()
 			buffer := make([]byte, 32<<10)
 			// Ignore the error, because both sides notice when the connection ends.
-			_, _ = io.CopyBuffer(struct{ io.Writer }{way[0]}, struct{ io.Reader }{way[1]}, buffer)
+			_, _ = io.CopyBuffer(struct{ io.Writer }{pair[0]}, struct{ io.Reader }{pair[1]}, buffer)
 		})
 	}
 	copying.Wait()

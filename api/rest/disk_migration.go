@@ -17,10 +17,10 @@ import (
 // make requests on behalf of any node.
 func NewMigrationHandler(e api.DataMigrator, sender func(context.Context) (api.Role, string)) http.Handler {
 	r := chi.NewRouter()
-	fetch := numbered(func(w http.ResponseWriter, r *http.Request, id api.ID) {
+	fetch := withAllocID(func(w http.ResponseWriter, r *http.Request, id api.ID) {
 		node := chi.URLParam(r, "node")
 		if role, who := sender(r.Context()); role != api.RoleServer && who != node {
-			writeError(w, notItself(role, who, node))
+			writeError(w, wrongNodeError(role, who, node))
 			return
 		}
 		previous, err := strconv.ParseUint(chi.URLParam(r, "previous"), 10, 64)
@@ -28,8 +28,8 @@ func NewMigrationHandler(e api.DataMigrator, sender func(context.Context) (api.R
 			writeError(w, api.Errorf(api.CodeInvalid, "invalid allocation ID %.40q", chi.URLParam(r, "previous")))
 			return
 		}
-		serveEphemeralDisk(w, r, func(ctx context.Context, taken bool) (io.ReadCloser, error) {
-			return e.Fetch(ctx, node, api.FetchRequest{Allocation: id, Previous: api.ID(previous), Copied: taken})
+		serveEphemeralDisk(w, r, func(ctx context.Context, copied bool) (io.ReadCloser, error) {
+			return e.Fetch(ctx, node, api.FetchRequest{Allocation: id, Previous: api.ID(previous), Copied: copied})
 		})
 	})
 	r.Get(pathFetch+"{node}/{id}/{previous}", fetch)
@@ -39,16 +39,16 @@ func NewMigrationHandler(e api.DataMigrator, sender func(context.Context) (api.R
 
 // serveEphemeralDisk streams a directory. A DELETE request means that the directory has arrived and can be deleted.
 func serveEphemeralDisk(w http.ResponseWriter, r *http.Request,
-	open func(ctx context.Context, taken bool) (io.ReadCloser, error)) {
-	taken := r.Method == http.MethodDelete
-	in, err := open(r.Context(), taken)
+	open func(ctx context.Context, copied bool) (io.ReadCloser, error)) {
+	copied := r.Method == http.MethodDelete
+	in, err := open(r.Context(), copied)
 	if err != nil {
 		writeError(w, err)
 		return
 	}
 	w.Header().Set("Content-Type", "application/x-tar")
 	w.WriteHeader(http.StatusOK)
-	if taken {
+	if copied {
 		return
 	}
 	defer in.Close()
@@ -58,9 +58,9 @@ func serveEphemeralDisk(w http.ResponseWriter, r *http.Request,
 }
 
 // fetch sends a request to serveEphemeralDisk.
-func fetch(ctx context.Context, client *http.Client, path, from string, taken bool) (io.ReadCloser, error) {
+func fetch(ctx context.Context, client *http.Client, path, from string, copied bool) (io.ReadCloser, error) {
 	method := http.MethodGet
-	if taken {
+	if copied {
 		method = http.MethodDelete
 	}
 	req, err := http.NewRequestWithContext(ctx, method, "http://cube"+path, nil)
@@ -71,7 +71,7 @@ func fetch(ctx context.Context, client *http.Client, path, from string, taken bo
 	if err != nil {
 		return nil, api.Errorf(api.CodeUnavailable, "no response from %s: %w", from, err)
 	}
-	if resp.StatusCode/100 == 2 && !taken {
+	if resp.StatusCode/100 == 2 && !copied {
 		return resp.Body, nil
 	}
 	defer resp.Body.Close()

@@ -40,11 +40,11 @@ func (h *handler) events(w http.ResponseWriter, r *http.Request) {
 	}
 	control := http.NewResponseController(w)
 	lines := json.NewEncoder(w)
-	begun := false
+	started := false
 	err = h.cluster.Events(r.Context(), req, func(b api.EventBatch) error {
-		if !begun {
+		if !started {
 			w.Header().Set("Content-Type", "application/x-ndjson")
-			begun = true
+			started = true
 		}
 		_ = control.SetWriteDeadline(time.Now().Add(eventWriteTimeout)) // fails only in tests without a connection
 		for _, e := range b.Events {
@@ -59,7 +59,7 @@ func (h *handler) events(w http.ResponseWriter, r *http.Request) {
 	})
 	switch {
 	case err == nil || r.Context().Err() != nil:
-	case !begun:
+	case !started:
 		writeError(w, err)
 	default:
 		lines.Encode(eventLine{Error: &api.Error{Code: api.CodeOf(err),
@@ -90,7 +90,7 @@ func parseEventRequest(v url.Values) (api.EventRequest, error) {
 }
 
 // Events implements api.Events.
-func (c *Client) Events(ctx context.Context, r api.EventRequest, take func(api.EventBatch) error) error {
+func (c *Client) Events(ctx context.Context, r api.EventRequest, handle func(api.EventBatch) error) error {
 	v := url.Values{"tail": {strconv.Itoa(r.Tail)}}
 	for _, t := range r.Topics {
 		v.Add("topic", string(t))
@@ -121,7 +121,7 @@ func (c *Client) Events(ctx context.Context, r api.EventRequest, take func(api.E
 		case errors.Is(err, io.EOF) && !r.Follow && marked && len(batch.Events) == 0:
 			return nil
 		case err != nil:
-			return api.Errorf(api.CodeUnavailable, "the events from %s were interrupted: %w", c.shown, err)
+			return api.Errorf(api.CodeUnavailable, "the events from %s were interrupted: %w", c.address, err)
 		case line.Error != nil:
 			return line.Error
 		case line.Type != "":
@@ -130,7 +130,7 @@ func (c *Client) Events(ctx context.Context, r api.EventRequest, take func(api.E
 		}
 		marked = true
 		batch.Index = line.Index
-		if err := take(batch); err != nil {
+		if err := handle(batch); err != nil {
 			return err
 		}
 		batch = api.EventBatch{}

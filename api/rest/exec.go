@@ -82,7 +82,7 @@ func upgraded(resp *http.Response, from string) (io.ReadWriteCloser, error) {
 func (c *Client) Exec(ctx context.Context, id string, r api.ExecRequest) (io.ReadWriteCloser, error) {
 	resp, err := requestExec(ctx, c.http, c.base+path("allocations", id, "exec"), r)
 	if err != nil {
-		return nil, c.explain(ctx, err)
+		return nil, c.connectionError(ctx, err)
 	}
-	return upgraded(resp, c.shown)
+	return upgraded(resp, c.address)
 }

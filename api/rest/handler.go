@@ -33,7 +33,7 @@ type handler struct {
 func NewHandler(c api.Cluster, logger hclog.Logger) http.Handler {
 	h := &handler{cluster: c, logger: logger}
 	r := chi.NewRouter()
-	r.Use(h.guard)
+	r.Use(h.recoverPanics)
 	r.NotFound(func(w http.ResponseWriter, r *http.Request) {
 		writeError(w, api.Errorf(api.CodeNotFound, "unknown route %s %s", r.Method, r.URL.Path))
 	})
@@ -59,12 +59,12 @@ func NewHandler(c api.Cluster, logger hclog.Logger) http.Handler {
 	protection.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		writeError(w, api.Errorf(api.CodeForbidden, "cross-origin requests are not allowed"))
 	}))
-	return protection.Handler(unrouted(r))
+	return protection.Handler(resetRouteContext(r))
 }
 
-// unrouted removes the state that an earlier router left in the request context. Otherwise, this router would not match
-// from the beginning of the path.
-func unrouted(next http.Handler) http.Handler {
+// resetRouteContext removes the state that an earlier router left in the request context. Otherwise, this router would
+// not match from the beginning of the path.
+func resetRouteContext(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if chi.RouteContext(r.Context()) != nil {
 			r = r.WithContext(context.WithValue(r.Context(), chi.RouteCtxKey, (*chi.Context)(nil)))
@@ -73,8 +73,8 @@ func unrouted(next http.Handler) http.Handler {
 	})
 }
 
-// guard turns a panic into an error response, and sets the common headers.
-func (h *handler) guard(next http.Handler) http.Handler {
+// recoverPanics turns a panic into an error response, and sets the common headers.
+func (h *handler) recoverPanics(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		defer func() {
 			v := recover()

@@ -12,18 +12,18 @@ import (
 	"cube/api"
 )
 
-// maxMachineBody is the maximum size of a request or response between agents, in bytes.
-const maxMachineBody = 1 << 20
+// maxInternalBody is the maximum size of a request or response between agents, in bytes.
+const maxInternalBody = 1 << 20
 
-// exchange returns a handler for requests between agents, with JSON bodies.
-func exchange[In, Out any](f func(ctx context.Context, in *In) (*Out, error)) http.HandlerFunc {
+// internalHandler returns a handler for requests between agents, with JSON bodies.
+func internalHandler[In, Out any](f func(ctx context.Context, in *In) (*Out, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		b, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxMachineBody))
+		b, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxInternalBody))
 		if err != nil {
 			var tooLarge *http.MaxBytesError
 			if errors.As(err, &tooLarge) {
 				err = api.Errorf(api.CodeTooLarge, "%s: the request body must have at most %d bytes", r.URL.Path,
-					maxMachineBody)
+					maxInternalBody)
 			}
 			writeError(w, err)
 			return
@@ -38,20 +38,20 @@ func exchange[In, Out any](f func(ctx context.Context, in *In) (*Out, error)) ht
 			writeError(w, err)
 			return
 		}
-		answer, err := json.Marshal(out)
+		body, err := json.Marshal(out)
 		if err != nil {
 			writeError(w, fmt.Errorf("failed to encode the response to %s: %w", r.URL.Path, err))
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")
-		w.Write(answer) // fails if the client has disconnected
+		w.Write(body) // fails if the client has disconnected
 	}
 }
 
-// machine sends requests over a session to handlers created by exchange.
-type machine struct{ http *http.Client }
+// internalClient sends requests over a session to handlers created by exchange.
+type internalClient struct{ http *http.Client }
 
-func call[In, Out any](ctx context.Context, m machine, path string, in *In) (*Out, error) {
+func call[In, Out any](ctx context.Context, m internalClient, path string, in *In) (*Out, error) {
 	b, err := json.Marshal(in)
 	if err != nil {
 		return nil, fmt.Errorf("failed to encode the request to %s: %w", path, err)
@@ -72,7 +72,7 @@ func call[In, Out any](ctx context.Context, m machine, path string, in *In) (*Ou
 	if resp.StatusCode/100 != 2 {
 		return nil, responseError(resp, "the other agent")
 	}
-	b, err = io.ReadAll(io.LimitReader(resp.Body, maxMachineBody))
+	b, err = io.ReadAll(io.LimitReader(resp.Body, maxInternalBody))
 	if err != nil {
 		return nil, api.Errorf(api.CodeUnavailable, "failed to read the response to %s: %w", path, err)
 	}

@@ -21,10 +21,10 @@ func jobHandle() *codec.MsgpackHandle {
 
 // EncodeJob encodes a job for JobSpec.Body, without its source text.
 func EncodeJob(j *api.Job) ([]byte, error) {
-	lean := *j
-	lean.Source = nil
+	stripped := *j
+	stripped.Source = nil
 	var b []byte
-	if err := codec.NewEncoderBytes(&b, jobHandle()).Encode(&lean); err != nil {
+	if err := codec.NewEncoderBytes(&b, jobHandle()).Encode(&stripped); err != nil {
 		return nil, fmt.Errorf("failed to encode job %q: %w", j.Name, err)
 	}
 	return b, nil

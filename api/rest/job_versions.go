@@ -17,14 +17,14 @@ func (h *handler) historyRoutes(r chi.Router) {
 	r.Post("/jobs/{name}/dispatch", writeBody("name", h.cluster.DispatchJob))
 }
 
-// scaling is the body of POST /v1/jobs/NAME/scale: an api.ScaleRequest that distinguishes a missing count from 0.
-type scaling struct {
+// scaleBody is the body of POST /v1/jobs/NAME/scale: an api.ScaleRequest that distinguishes a missing count from 0.
+type scaleBody struct {
 	Task       string `json:",omitempty"`
 	Count      *int
 	CheckIndex *uint64 `json:",omitempty"`
 }
 
-func (h *handler) scaleJob(ctx context.Context, name string, in scaling, m api.WriteMeta) (*api.Registered, error) {
+func (h *handler) scaleJob(ctx context.Context, name string, in scaleBody, m api.WriteMeta) (*api.Registered, error) {
 	if in.Count == nil {
 		return nil, api.Errorf(api.CodeInvalid, `Count is required, for example {"Count": 3}`)
 	}

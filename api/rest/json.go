@@ -75,12 +75,12 @@ func decodeJSON(b []byte, v any) error {
 	if err := api.DecodeJSON(b, v); err != nil {
 		return err
 	}
-	return findRepeated(b)
+	return checkDuplicateKeys(b)
 }
 
-// findRepeated returns an error if an object of a valid JSON text has the same name twice. The decoder would silently
-// use the last value.
-func findRepeated(b []byte) error {
+// checkDuplicateKeys returns an error if an object of a valid JSON text has the same name twice. The decoder would
+// silently use the last value.
+func checkDuplicateKeys(b []byte) error {
 	var open []map[string]bool // names in the open objects, outermost first; nil for a list
 	isValue := false           // the next token is a value, not a name
 	for d := json.NewDecoder(bytes.NewReader(b)); ; {

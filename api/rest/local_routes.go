@@ -11,6 +11,6 @@ func Local(r *http.Request) bool {
 	return isSet(r.URL.Query(), "stale") && (r.Method == http.MethodGet || r.URL.Path == "/v1/simulate")
 }
 
-// AnsweredByAny reports whether any server may answer a request while there is no leader. Users need the list of
+// AllowedWithoutLeader reports whether any server may answer a request while there is no leader. Users need the list of
 // servers to find out why there is none.
-func AnsweredByAny(r *http.Request) bool { return r.URL.Path == "/v1/operator/raft/peers" }
+func AllowedWithoutLeader(r *http.Request) bool { return r.URL.Path == "/v1/operator/raft/peers" }

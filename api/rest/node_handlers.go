@@ -28,32 +28,32 @@ const (
 // NewWorkerHandler returns a handler for the requests that servers send to a node.
 func NewWorkerHandler(worker api.Worker) http.Handler {
 	r := chi.NewRouter()
-	r.Post(pathPing, exchange(func(ctx context.Context, _ *struct{}) (*struct{}, error) {
+	r.Post(pathPing, internalHandler(func(ctx context.Context, _ *struct{}) (*struct{}, error) {
 		return &struct{}{}, worker.Ping(ctx)
 	}))
-	r.Post(pathStats, exchange(func(ctx context.Context, _ *struct{}) (*api.NodeLoad, error) {
+	r.Post(pathStats, internalHandler(func(ctx context.Context, _ *struct{}) (*api.NodeLoad, error) {
 		return worker.Stats(ctx)
 	}))
-	r.Post(pathUsage, exchange(func(ctx context.Context, ids *[]api.ID) (*[]api.AllocationUsage, error) {
+	r.Post(pathUsage, internalHandler(func(ctx context.Context, ids *[]api.ID) (*[]api.AllocationUsage, error) {
 		measured, err := worker.Usage(ctx, *ids)
 		return &measured, err
 	}))
-	r.Post(pathVolume, exchange(func(ctx context.Context, c *api.VolumeChange) (*api.VolumeDone, error) {
+	r.Post(pathVolume, internalHandler(func(ctx context.Context, c *api.VolumeChange) (*api.VolumeDone, error) {
 		return worker.Volume(ctx, *c)
 	}))
-	r.Get(pathLogs+"{id}", numbered(func(w http.ResponseWriter, r *http.Request, id api.ID) {
+	r.Get(pathLogs+"{id}", withAllocID(func(w http.ResponseWriter, r *http.Request, id api.ID) {
 		serveLogs(w, r, func(ctx context.Context, req api.LogRequest) (io.ReadCloser, error) {
 			return worker.Logs(ctx, id, req)
 		})
 	}))
-	r.Post(pathExec+"{id}", numbered(func(w http.ResponseWriter, r *http.Request, id api.ID) {
+	r.Post(pathExec+"{id}", withAllocID(func(w http.ResponseWriter, r *http.Request, id api.ID) {
 		serveExec(w, r, func(ctx context.Context, req api.ExecRequest) (io.ReadWriteCloser, error) {
 			return worker.Exec(ctx, id, req)
 		})
 	}))
-	serveData := numbered(func(w http.ResponseWriter, r *http.Request, id api.ID) {
-		serveEphemeralDisk(w, r, func(ctx context.Context, taken bool) (io.ReadCloser, error) {
-			return worker.EphemeralDisk(ctx, id, taken)
+	serveData := withAllocID(func(w http.ResponseWriter, r *http.Request, id api.ID) {
+		serveEphemeralDisk(w, r, func(ctx context.Context, copied bool) (io.ReadCloser, error) {
+			return worker.EphemeralDisk(ctx, id, copied)
 		})
 	})
 	r.Get(pathEphemeralDisk+"{id}", serveData)
@@ -61,8 +61,8 @@ func NewWorkerHandler(worker api.Worker) http.Handler {
 	return r
 }
 
-// numbered returns a handler that parses the ID of an allocation in the path.
-func numbered(h func(http.ResponseWriter, *http.Request, api.ID)) http.HandlerFunc {
+// withAllocID returns a handler that parses the ID of an allocation in the path.
+func withAllocID(h func(http.ResponseWriter, *http.Request, api.ID)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		id, err := strconv.ParseUint(chi.URLParam(r, "id"), 10, 64)
 		if err != nil {
@@ -74,22 +74,24 @@ func numbered(h func(http.ResponseWriter, *http.Request, api.ID)) http.HandlerFu
 }
 
 // worker implements api.Worker over a session.
-type worker struct{ machine }
+type worker struct{ internalClient }
 
 // NewWorker returns a client for the node at the other end of a session.
-func NewWorker(rt http.RoundTripper) api.Worker { return worker{machine{&http.Client{Transport: rt}}} }
+func NewWorker(rt http.RoundTripper) api.Worker {
+	return worker{internalClient{&http.Client{Transport: rt}}}
+}
 
 func (w worker) Ping(ctx context.Context) error {
-	_, err := call[struct{}, struct{}](ctx, w.machine, pathPing, &struct{}{})
+	_, err := call[struct{}, struct{}](ctx, w.internalClient, pathPing, &struct{}{})
 	return err
 }
 
 func (w worker) Stats(ctx context.Context) (*api.NodeLoad, error) {
-	return call[struct{}, api.NodeLoad](ctx, w.machine, pathStats, &struct{}{})
+	return call[struct{}, api.NodeLoad](ctx, w.internalClient, pathStats, &struct{}{})
 }
 
 func (w worker) Usage(ctx context.Context, allocations []api.ID) ([]api.AllocationUsage, error) {
-	measured, err := call[[]api.ID, []api.AllocationUsage](ctx, w.machine, pathUsage, &allocations)
+	measured, err := call[[]api.ID, []api.AllocationUsage](ctx, w.internalClient, pathUsage, &allocations)
 	if api.CodeOf(err) == api.CodeNotFound {
 		err = api.Errorf(api.CodeNotYet, "the agent does not support resource usage: update the agent")
 	}
@@ -125,9 +127,9 @@ func (w worker) Exec(ctx context.Context, allocation api.ID, r api.ExecRequest) 
 }
 
 func (w worker) Volume(ctx context.Context, c api.VolumeChange) (*api.VolumeDone, error) {
-	return call[api.VolumeChange, api.VolumeDone](ctx, w.machine, pathVolume, &c)
+	return call[api.VolumeChange, api.VolumeDone](ctx, w.internalClient, pathVolume, &c)
 }
 
-func (w worker) EphemeralDisk(ctx context.Context, allocation api.ID, taken bool) (io.ReadCloser, error) {
-	return fetch(ctx, w.http, pathEphemeralDisk+strconv.FormatUint(uint64(allocation), 10), "the node", taken)
+func (w worker) EphemeralDisk(ctx context.Context, allocation api.ID, copied bool) (io.ReadCloser, error) {
+	return fetch(ctx, w.http, pathEphemeralDisk+strconv.FormatUint(uint64(allocation), 10), "the node", copied)
 }

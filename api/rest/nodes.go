@@ -8,8 +8,8 @@ import (
 	"cube/api"
 )
 
-// eligibility is the body of POST /v1/nodes/ID/eligibility. Eligible must not be missing.
-type eligibility struct {
+// eligibilityBody is the body of POST /v1/nodes/ID/eligibility. Eligible must not be missing.
+type eligibilityBody struct {
 	Eligible *bool
 	Reason   string `json:",omitempty"`
 }
@@ -25,7 +25,7 @@ func (h *handler) nodeRoutes(r chi.Router) {
 	r.Get("/usage", h.usage)
 }
 
-func (h *handler) setEligibility(ctx context.Context, id string, in eligibility,
+func (h *handler) setEligibility(ctx context.Context, id string, in eligibilityBody,
 	m api.WriteMeta) (*api.NodeView, error) {
 	if in.Eligible == nil {
 		return nil, api.Errorf(api.CodeInvalid, `Eligible is missing: send {"Eligible": true} or {"Eligible": false}`)
@@ -52,7 +52,7 @@ func (c *Client) NodeAllocations(ctx context.Context, id string, q api.Query) ([
 func (c *Client) SetNodeEligibility(ctx context.Context, id string, r api.EligibilityRequest,
 	w api.WriteMeta) (*api.NodeView, error) {
 	return post[*api.NodeView](ctx, c, path("nodes", id, "eligibility"),
-		eligibility{Eligible: &r.Eligible, Reason: r.Reason}, w)
+		eligibilityBody{Eligible: &r.Eligible, Reason: r.Reason}, w)
 }
 
 // DrainNode implements api.Drains.

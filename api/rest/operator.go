@@ -17,8 +17,8 @@ const maxSnapshotBody = 4 << 30
 
 func (h *handler) operatorRoutes(r chi.Router) {
 	r.Get("/health", h.health)
-	r.Get("/leader", h.fact(func(ctx context.Context) (any, error) { return h.cluster.Leader(ctx) }))
-	r.Get("/members", h.fact(func(ctx context.Context) (any, error) {
+	r.Get("/leader", h.unindexedRead(func(ctx context.Context) (any, error) { return h.cluster.Leader(ctx) }))
+	r.Get("/members", h.unindexedRead(func(ctx context.Context) (any, error) {
 		m, err := h.cluster.Members(ctx)
 		if m == nil {
 			m = []api.Member{}
@@ -26,7 +26,7 @@ func (h *handler) operatorRoutes(r chi.Router) {
 		return m, err
 	}))
 	r.Get("/status", readAll(h, h.cluster.ClusterStatus))
-	r.Get("/operator/raft/peers", h.fact(func(ctx context.Context) (any, error) {
+	r.Get("/operator/raft/peers", h.unindexedRead(func(ctx context.Context) (any, error) {
 		p, err := h.cluster.RaftPeers(ctx)
 		if p == nil {
 			p = []api.RaftPeer{}
@@ -59,9 +59,9 @@ func (h *handler) health(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, status, v)
 }
 
-// fact returns a handler for reads without an index of their own. The response contains the latest index that the agent
-// has applied.
-func (h *handler) fact(f func(ctx context.Context) (any, error)) http.HandlerFunc {
+// unindexedRead returns a handler for reads without an index of their own. The response contains the latest index that
+// the agent has applied.
+func (h *handler) unindexedRead(f func(ctx context.Context) (any, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		v, err := f(r.Context())
 		if err != nil {
@@ -102,14 +102,14 @@ func (h *handler) restoreSnapshot(w http.ResponseWriter, r *http.Request) {
 func (c *Client) Health(ctx context.Context) (*api.Health, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.base+path("health"), nil)
 	if err != nil {
-		return nil, api.Errorf(api.CodeInvalid, "failed to create the health request to %s: %w", c.shown, err)
+		return nil, api.Errorf(api.CodeInvalid, "failed to create the health request to %s: %w", c.address, err)
 	}
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return nil, c.explain(ctx, err)
+		return nil, c.connectionError(ctx, err)
 	}
 	defer resp.Body.Close()
-	return decodeHealth(resp, c.shown)
+	return decodeHealth(resp, c.address)
 }
 
 // Leader implements api.Operator.

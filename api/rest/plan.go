@@ -50,11 +50,11 @@ func (h *handler) simulate(w http.ResponseWriter, r *http.Request) {
 		if err != nil {
 			return nil, err
 		}
-		var asked api.SimulationRequest
-		if err := readJSON(w, r, &asked); err != nil {
+		var req api.SimulationRequest
+		if err := readJSON(w, r, &req); err != nil {
 			return nil, err
 		}
-		s, meta, err := h.cluster.Simulate(ctx, asked, q)
+		s, meta, err := h.cluster.Simulate(ctx, req, q)
 		if err == nil && meta.Stale {
 			w.Header().Set(HeaderStale, "true")
 		}

@@ -8,16 +8,16 @@ import (
 	"cube/api"
 )
 
-// CallFunc makes or answers a call between agents. Sessions make calls, and MachineCalls returns a function that
+// CallFunc makes or answers a call between agents. Sessions make calls, and NewRPCHandler returns a function that
 // answers them.
 type CallFunc = func(ctx context.Context, method string, body []byte) ([]byte, error)
 
 // senderFunc returns the role and the ID of the agent that made a call, given the context of the call.
 type senderFunc = func(context.Context) (api.Role, string)
 
-// MachineCalls returns a function that answers agents' calls to a server. Nodes can only make calls on their own
+// NewRPCHandler returns a function that answers agents' calls to a server. Nodes can only make calls on their own
 // behalf. Some calls are reserved for servers.
-func MachineCalls(d api.Dispatcher, p api.Peer, sender senderFunc) CallFunc {
+func NewRPCHandler(d api.Dispatcher, p api.Peer, sender senderFunc) CallFunc {
 	methods := make(map[string]CallFunc)
 	registering := func(in *api.Registration) string {
 		if in.Node == nil {
@@ -53,47 +53,48 @@ type coder[T any] struct {
 	decode func([]byte) (*T, error)
 }
 
-// plain returns a coder for JSON, which is used for infrequent calls.
-func plain[T any]() coder[T] {
+// jsonCoder returns a coder for JSON, which is used for infrequent calls.
+func jsonCoder[T any]() coder[T] {
 	return coder[T]{
 		func(v *T) ([]byte, error) { return json.Marshal(v) },
 		func(b []byte) (*T, error) { v := new(T); return v, json.Unmarshal(b, v) },
 	}
 }
 
-// laid returns a coder for a handwritten layout, which is used for frequent calls.
-func laid[T any](encode func(*T) []byte, decode func([]byte) (*T, error)) coder[T] {
+// binaryCoder returns a coder for a handwritten layout, which is used for frequent calls.
+func binaryCoder[T any](encode func(*T) []byte, decode func([]byte) (*T, error)) coder[T] {
 	return coder[T]{func(v *T) ([]byte, error) { return encode(v), nil }, decode}
 }
 
 func registerMethod() method[api.Registration, api.RegistrationAnswer] {
 	return method[api.Registration, api.RegistrationAnswer]{
-		"register", plain[api.Registration](), plain[api.RegistrationAnswer]()}
+		"register", jsonCoder[api.Registration](), jsonCoder[api.RegistrationAnswer]()}
 }
 
 func enrollMethod() method[api.Registration, api.RegistrationAnswer] {
 	return method[api.Registration, api.RegistrationAnswer]{
-		"enroll", plain[api.Registration](), plain[api.RegistrationAnswer]()}
+		"enroll", jsonCoder[api.Registration](), jsonCoder[api.RegistrationAnswer]()}
 }
 
 func sessionsMethod() method[api.SessionReport, api.SessionAnswer] {
 	return method[api.SessionReport, api.SessionAnswer]{
-		"sessions", plain[api.SessionReport](), plain[api.SessionAnswer]()}
+		"sessions", jsonCoder[api.SessionReport](), jsonCoder[api.SessionAnswer]()}
 }
 
 func pollMethod() method[api.PollRequest, api.PollAnswer] {
 	return method[api.PollRequest, api.PollAnswer]{
-		"poll", laid(encodePollRequest, decodePollRequest), laid(encodePollAnswer, decodePollAnswer)}
+		"poll", binaryCoder(encodePollRequest, decodePollRequest), binaryCoder(encodePollAnswer, decodePollAnswer)}
 }
 
 func reportMethod() method[api.Report, api.ReportAnswer] {
 	return method[api.Report, api.ReportAnswer]{
-		"report", laid(encodeReport, decodeReport), laid(encodeReportAnswer, decodeReportAnswer)}
+		"report", binaryCoder(encodeReport, decodeReport), binaryCoder(encodeReportAnswer, decodeReportAnswer)}
 }
 
 func deliverMethod() method[api.ReportBatch, api.ReportBatchAnswer] {
 	return method[api.ReportBatch, api.ReportBatchAnswer]{
-		"deliver", laid(encodeReportBatch, decodeReportBatch), laid(encodeReportBatchAnswer, decodeReportBatchAnswer)}
+		"deliver", binaryCoder(encodeReportBatch, decodeReportBatch),
+		binaryCoder(encodeReportBatchAnswer, decodeReportBatchAnswer)}
 }
 
 // handlerFunc answers a call.
@@ -137,13 +138,13 @@ func (m method[In, Out]) call(ctx context.Context, call CallFunc, in *In) (*Out,
 func fromNode[In, Out any](sender senderFunc, node func(*In) string, f handlerFunc[In, Out]) handlerFunc[In, Out] {
 	return func(ctx context.Context, in *In) (*Out, error) {
 		if role, id := sender(ctx); role != api.RoleClient || node(in) != id {
-			return nil, notItself(role, id, node(in))
+			return nil, wrongNodeError(role, id, node(in))
 		}
 		return f(ctx, in)
 	}
 }
 
-func notItself(role api.Role, id, node string) *api.Error {
+func wrongNodeError(role api.Role, id, node string) *api.Error {
 	return api.Errorf(api.CodeForbidden, "%s %.32s made a request for node %.32s, but nodes can only make requests "+
 		"for themselves", role, id, node)
 }

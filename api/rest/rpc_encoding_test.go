@@ -126,7 +126,7 @@ func (m machines) Deliver(_ context.Context, b *api.ReportBatch) (*api.ReportBat
 func TestCalls(t *testing.T) {
 	ctx := t.Context()
 	calls := func(m machines, role api.Role, id string) CallFunc {
-		return MachineCalls(m, m, func(context.Context) (api.Role, string) { return role, id })
+		return NewRPCHandler(m, m, func(context.Context) (api.Role, string) { return role, id })
 	}
 	asNode, asServer := calls(machines{}, api.RoleClient, "n1"), calls(machines{}, api.RoleServer, "s1")
 	d, p := NewDispatcher(asNode), NewPeer(asServer)

@@ -45,7 +45,8 @@ func idle(b *testing.B, both bool) {
 			over.Go(func() { dialled.Call(b.Context(), "poll", nil) })
 			ends = append(ends, dialled)
 		} else {
-			if err := greet(b.Context(), conn, Hello{Protocol: RPC, Role: api.RoleClient, Sender: "n1"}); err != nil {
+			if err := clientHandshake(b.Context(), conn,
+				Hello{Protocol: RPC, Role: api.RoleClient, Sender: "n1"}); err != nil {
 				b.Fatal(err)
 			}
 			if _, err := conn.Write(frame(frameCall, 1, []byte("\x04poll"))); err != nil {

@@ -9,9 +9,9 @@ import (
 	"cube/api"
 )
 
-// maxAnswering is how many calls can be answered at the same time. A node only makes a few. A server forwards hundreds
-// when all of its nodes register.
-const maxAnswering = 8192
+// maxIncomingCalls is how many calls can be answered at the same time. A node only makes a few. A server forwards
+// hundreds when all of its nodes register.
+const maxIncomingCalls = 8192
 
 // CallFunc answers a call. Each method has its own format for the request and the response. The caller gets errors as
 // *api.Error.
@@ -29,9 +29,9 @@ func (s *Session) Call(ctx context.Context, method string, body []byte) ([]byte,
 	if len(method) > 255 || 1+len(method)+len(body) > maxFrame {
 		return nil, tooLarge(method, len(body))
 	}
-	answer := make(chan reply, 1)
-	number := s.asked.add(answer)
-	defer s.asked.take(number)
+	replyCh := make(chan reply, 1)
+	number := s.outgoing.add(replyCh)
+	defer s.outgoing.remove(number)
 	if s.ended() {
 		return nil, s.Err()
 	}
@@ -39,72 +39,72 @@ func (s *Session) Call(ctx context.Context, method string, body []byte) ([]byte,
 		return nil, s.Err()
 	}
 	select {
-	case r := <-answer:
+	case r := <-replyCh:
 		return r.body, r.err
 	case <-ctx.Done():
-		if s.asked.take(number) != nil {
+		if s.outgoing.remove(number) != nil {
 			_ = s.write(frame(frameCancel, number)) // an error ends the session, and so this call
 		}
 		return nil, ctx.Err()
 	case <-s.done:
 	}
 	select {
-	case r := <-answer: // the response arrived at the last moment
+	case r := <-replyCh: // the response arrived at the last moment
 		return r.body, r.err
 	default:
 		return nil, s.Err()
 	}
 }
 
-// answered passes a response to the caller, unless the call was canceled.
-func (s *Session) answered(kind byte, number uint32, body []byte) {
-	answer := s.asked.take(number)
+// handleResponse passes a response to the caller, unless the call was canceled.
+func (s *Session) handleResponse(kind byte, number uint32, body []byte) {
+	replyCh := s.outgoing.remove(number)
 	switch {
-	case answer == nil:
-	case kind == frameAnswer:
-		answer <- reply{body: body}
+	case replyCh == nil:
+	case kind == frameResponse:
+		replyCh <- reply{body: body}
 	default:
 		code, message, _ := bytes.Cut(body, []byte("\n"))
-		answer <- reply{err: api.Errorf(api.Code(code), "%s", message)}
+		replyCh <- reply{err: api.Errorf(api.Code(code), "%s", message)}
 	}
 }
 
-// answer answers a call in a goroutine. Serve waits for it.
-func (s *Session) answer(base context.Context, call CallFunc, number uint32, body []byte) error {
+// handleCall answers a call in a goroutine. Serve waits for it.
+func (s *Session) handleCall(base context.Context, call CallFunc, number uint32, body []byte) error {
 	if len(body) == 0 || len(body) < 1+int(body[0]) {
 		return fmt.Errorf("%w: incomplete call", errProtocol)
 	}
 	method, body := string(body[1:1+int(body[0])]), body[1+int(body[0]):]
 	ctx, cancel := context.WithCancel(base)
-	switch err := s.answering.start(number, cancel); {
+	switch err := s.incoming.start(number, cancel); {
 	case errors.Is(err, errProtocol):
 		cancel()
 		return err
 	case err != nil:
 		cancel()
-		s.calls.Go(func() { _ = s.write(failure(number, err)) }) // an error ends the session
+		s.calls.Go(func() { _ = s.write(errorFrame(number, err)) }) // an error ends the session
 		return nil
 	}
 	s.calls.Go(func() {
 		defer cancel()
-		out, err := run(ctx, call, method, body)
-		if s.answering.stop(number); ctx.Err() != nil {
+		out, err := safeCall(ctx, call, method, body)
+		if s.incoming.stop(number); ctx.Err() != nil {
 			return // the call was canceled
 		}
 		if err == nil && len(out) > maxFrame {
 			err = tooLarge(method, len(out))
 		}
-		f := failure(number, err)
+		f := errorFrame(number, err)
 		if err == nil {
-			f = frame(frameAnswer, number, out)
+			f = frame(frameResponse, number, out)
 		}
 		_ = s.write(f) // an error ends the session
 	})
 	return nil
 }
 
-// run turns a panic into an error, so that a call cannot crash this agent.
-func run(ctx context.Context, call CallFunc, method string, body []byte) (out []byte, err error) {
+// safeCall turns a panic into an error, so that a call cannot crash this agent.
+func safeCall(ctx context.Context, call CallFunc, method string, body []byte) (out []byte, err error) {
 	defer func() {
 		if v := recover(); v != nil {
 			err = api.Errorf(api.CodeInternal, "%s failed: %v", method, v)
@@ -113,8 +113,8 @@ func run(ctx context.Context, call CallFunc, method string, body []byte) (out []
 	return call(ctx, method, body)
 }
 
-// failure returns the frame for an error, or nil if there is none.
-func failure(number uint32, err error) []byte {
+// errorFrame returns the frame for an error, or nil if there is none.
+func errorFrame(number uint32, err error) []byte {
 	if err == nil {
 		return nil
 	}
@@ -122,7 +122,7 @@ func failure(number uint32, err error) []byte {
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		code = api.CodeUnavailable
 	}
-	return frame(frameFail, number, fmt.Appendf(nil, "%s\n%s", code, oneLine(err.Error())))
+	return frame(frameError, number, fmt.Appendf(nil, "%s\n%s", code, oneLine(err.Error())))
 }
 
 func noCalls(_ context.Context, method string, _ []byte) ([]byte, error) {

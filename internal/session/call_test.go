@@ -32,8 +32,8 @@ func TestCall(t *testing.T) {
 				t.Errorf("got %q, %v; want %q", got, err, want)
 			}
 		}
-		if n := dialled.answering.calls; len(n) != 0 || len(dialled.asked.waits) != 0 {
-			t.Errorf("%d and %d calls are left", len(n), len(dialled.asked.waits))
+		if n := dialled.incoming.calls; len(n) != 0 || len(dialled.outgoing.pending) != 0 {
+			t.Errorf("%d and %d calls are left", len(n), len(dialled.outgoing.pending))
 		}
 	})
 }
@@ -182,7 +182,7 @@ func TestInvalidFrames(t *testing.T) {
 				w := newWire(t)
 				incoming := w.accept(t.Context(), nil)
 				conn := w.dial(t)
-				if err := greet(t.Context(), conn, Hello{Protocol: RPC, Role: api.RoleClient,
+				if err := clientHandshake(t.Context(), conn, Hello{Protocol: RPC, Role: api.RoleClient,
 					Sender: "n1"}); err != nil {
 					t.Fatal(err)
 				}

@@ -13,7 +13,7 @@ import (
 // must call Serve, which reads the connection.
 func Dial(ctx context.Context, conn net.Conn, h Hello) (*Session, error) {
 	h.Protocol = RPC
-	if err := greet(ctx, conn, h); err != nil {
+	if err := clientHandshake(ctx, conn, h); err != nil {
 		return nil, err
 	}
 	return open(conn, Hello{Protocol: RPC, ClusterID: h.ClusterID, Role: api.RoleServer, Sender: h.Target,
@@ -23,7 +23,7 @@ func Dial(ctx context.Context, conn net.Conn, h Hello) (*Session, error) {
 // DialRaw is like Dial, but returns the connection itself, for Raft.
 func DialRaw(ctx context.Context, conn net.Conn, h Hello) (net.Conn, error) {
 	h.Protocol = Raft
-	if err := greet(ctx, conn, h); err != nil {
+	if err := clientHandshake(ctx, conn, h); err != nil {
 		return nil, err
 	}
 	return conn, nil
@@ -33,7 +33,7 @@ func DialRaw(ctx context.Context, conn net.Conn, h Hello) (net.Conn, error) {
 // that error, too. A nil check accepts everything. Accept takes at most five seconds, but fails immediately if the data
 // is not a preamble. After an error, conn is closed. Call Accept in its own goroutine, and then Serve.
 func Accept(ctx context.Context, conn net.Conn, check func(Hello) error) (*Incoming, error) {
-	h, err := admit(ctx, conn, check)
+	h, err := serverHandshake(ctx, conn, check)
 	if err != nil {
 		return nil, err
 	}
@@ -44,12 +44,12 @@ func Accept(ctx context.Context, conn net.Conn, check func(Hello) error) (*Incom
 }
 
 func open(conn net.Conn, peer Hello, dialled bool) *Session {
-	s := &Session{peer: peer, conn: conn, began: time.Now(), done: make(chan struct{})}
-	s.pulse.accepts, s.pulse.quiet = !dialled, minQuiet
+	s := &Session{peer: peer, conn: conn, started: time.Now(), done: make(chan struct{})}
+	s.keepalive.isServer, s.keepalive.interval = !dialled, minPingInterval
 	if dialled {
-		s.pulse.quiet = maxQuiet // until the first ping contains the actual value
+		s.keepalive.interval = maxPingInterval // until the first ping contains the actual value
 	}
-	s.out = newFrameWriter(conn, func() { s.sent.Store(int64(s.now())) })
+	s.out = newFrameWriter(conn, func() { s.lastWrite.Store(int64(s.now())) })
 	s.streams.session, s.streams.dialled = s, dialled
 	return s
 }

@@ -70,13 +70,13 @@ func pair(b *testing.B, lis net.Listener, s *stub, over *sync.WaitGroup) (*Sessi
 	if err != nil {
 		b.Fatal(err)
 	}
-	call := rest.MachineCalls(s, s, func(ctx context.Context) (api.Role, string) {
+	call := rest.NewRPCHandler(s, s, func(ctx context.Context) (api.Role, string) {
 		h, _ := From(ctx)
 		return h.Role, h.Sender
 	})
 	quiet := func() time.Duration { return 5 * time.Second } // as on a server with a thousand sessions
 	in := <-taken
-	over.Go(func() { in.Serve(b.Context(), Handler{Call: call, Quiet: quiet}) })
+	over.Go(func() { in.Serve(b.Context(), Handler{Call: call, PingInterval: quiet}) })
 	over.Go(func() { dialled.Serve(b.Context(), Handler{}) })
 	return dialled, rest.NewDispatcher(dialled.Call)
 }

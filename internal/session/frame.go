@@ -19,13 +19,13 @@ import (
 //
 // An unknown kind ends the session.
 const (
-	frameCall   = 1 // body: length of the method's name (1 byte), the name, the request
-	frameAnswer = 2 // body: the response
-	frameFail   = 3 // body: the error code, a newline, the message
-	frameCancel = 4 // the caller is no longer waiting
-	framePing   = 5 // requests a pong; the body, only from the accepting side: milliseconds until its next ping
-	framePong   = 6
-	frameMux    = 7 // body: yamux data
+	frameCall     = 1 // body: length of the method's name (1 byte), the name, the request
+	frameResponse = 2 // body: the response
+	frameError    = 3 // body: the error code, a newline, the message
+	frameCancel   = 4 // the caller is no longer waiting
+	framePing     = 5 // requests a pong; the body, only from the accepting side: milliseconds until its next ping
+	framePong     = 6
+	frameMux      = 7 // body: yamux data
 
 	frameHeader = 9
 	// maxFrame is the maximum size of a body. The largest are the registration of a full node and its first poll
@@ -93,8 +93,8 @@ func (f *frameReader) next() (kind byte, call uint32, body []byte, err error) {
 // frames that other goroutines have queued in the meantime. So no goroutine is needed for writing, and the other
 // callers do not wait.
 type frameWriter struct {
-	conn  net.Conn
-	wrote func() // called after each write
+	conn    net.Conn
+	onWrite func() // called after each write
 
 	mu    sync.Mutex
 	space sync.Cond // signals that the queue was emptied, or that err is set
@@ -103,8 +103,8 @@ type frameWriter struct {
 	err   error // the first write error
 }
 
-func newFrameWriter(conn net.Conn, wrote func()) *frameWriter {
-	w := &frameWriter{conn: conn, wrote: wrote}
+func newFrameWriter(conn net.Conn, onWrite func()) *frameWriter {
+	w := &frameWriter{conn: conn, onWrite: onWrite}
 	w.space.L = &w.mu
 	return w
 }
@@ -146,7 +146,7 @@ func (w *frameWriter) put(b []byte) error {
 		return err
 	}
 	_, err := w.conn.Write(b)
-	w.wrote()
+	w.onWrite()
 	return err
 }
 

@@ -27,8 +27,8 @@ const (
 	headerSize = len(magic) + 4
 	maxBody    = 1200 // a hello is at most 8 + 4*256 bytes
 
-	verdictAccept = 1
-	verdictRefuse = 2
+	statusAccepted = 1
+	statusRejected = 2
 )
 
 // handshakeTimeout limits the preamble. It is enough for a slow network and a busy machine.
@@ -137,8 +137,8 @@ func decodeHello(kind byte, body []byte) (Hello, error) {
 	return h, nil // later versions may send more data
 }
 
-// greet sends the hello and waits for the response.
-func greet(ctx context.Context, conn net.Conn, h Hello) error {
+// clientHandshake sends the hello and waits for the response.
+func clientHandshake(ctx context.Context, conn net.Conn, h Hello) error {
 	return handshake(ctx, conn, func() error {
 		body, err := h.encode()
 		if err != nil {
@@ -147,15 +147,15 @@ func greet(ctx context.Context, conn net.Conn, h Hello) error {
 		if err := writeFrame(conn, byte(h.Protocol), body); err != nil {
 			return api.Errorf(api.CodeUnavailable, "failed to connect to %s: %w", conn.RemoteAddr(), err)
 		}
-		ver, verdict, body, err := readFrame(conn)
+		ver, status, body, err := readFrame(conn)
 		switch {
 		case errors.Is(err, errProtocol):
 			return api.Errorf(api.CodeIncompatible, "failed to connect to %s: %w", conn.RemoteAddr(), err)
 		case err != nil:
 			return api.Errorf(api.CodeUnavailable, "failed to connect to %s: %w", conn.RemoteAddr(), err)
-		case verdict == verdictAccept && ver == version:
+		case status == statusAccepted && ver == version:
 			return nil
-		case verdict != verdictRefuse:
+		case status != statusRejected:
 			return api.Errorf(api.CodeIncompatible,
 				"failed to connect to %s: it uses version %d of the protocol, but this agent uses version %d",
 				conn.RemoteAddr(), ver, version)
@@ -168,27 +168,27 @@ func greet(ctx context.Context, conn net.Conn, h Hello) error {
 	})
 }
 
-// admit reads a hello, checks it and responds.
-func admit(ctx context.Context, conn net.Conn, check func(Hello) error) (h Hello, err error) {
+// serverHandshake reads a hello, checks it and responds.
+func serverHandshake(ctx context.Context, conn net.Conn, check func(Hello) error) (h Hello, err error) {
 	err = handshake(ctx, conn, func() error {
 		ver, kind, body, err := readFrame(conn)
 		if err != nil {
 			return err
 		}
 		if ver != version {
-			return refuse(conn, api.Errorf(api.CodeIncompatible,
+			return reject(conn, api.Errorf(api.CodeIncompatible,
 				"this agent uses version %d of the protocol, not %d: update the servers before the clients",
 				version, ver))
 		}
 		if h, err = decodeHello(kind, body); err != nil {
-			return refuse(conn, err)
+			return reject(conn, err)
 		}
 		if check != nil {
 			if err := check(h); err != nil {
-				return refuse(conn, err)
+				return reject(conn, err)
 			}
 		}
-		return writeFrame(conn, verdictAccept, nil)
+		return writeFrame(conn, statusAccepted, nil)
 	})
 	if err != nil {
 		return h, fmt.Errorf("connection from %s: %w", conn.RemoteAddr(), err)
@@ -196,12 +196,12 @@ func admit(ctx context.Context, conn net.Conn, check func(Hello) error) (h Hello
 	return h, nil
 }
 
-// refuse sends the reason for a refusal and returns it.
-func refuse(conn net.Conn, reason error) error {
+// reject sends the reason for a refusal and returns it.
+func reject(conn net.Conn, reason error) error {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "%s\n%s", api.CodeOf(reason), oneLine(reason.Error()))
 	b.Truncate(min(b.Len(), maxBody))
-	if err := writeFrame(conn, verdictRefuse, b.Bytes()); err != nil {
+	if err := writeFrame(conn, statusRejected, b.Bytes()); err != nil {
 		return errors.Join(reason, err)
 	}
 	return fmt.Errorf("connection refused: %w", reason)

@@ -21,8 +21,8 @@ const (
 	headerTimeout = 10 * time.Second
 	// backlog is how many new streams can wait for the other side.
 	backlog = 64
-	// muxPiece is the maximum size of a yamux data frame. It is small, so that calls do not wait long behind it.
-	muxPiece = 32 << 10
+	// maxMuxChunk is the maximum size of a yamux data frame. It is small, so that calls do not wait long behind it.
+	maxMuxChunk = 32 << 10
 )
 
 // transport sends requests on the streams of a session.
@@ -68,8 +68,8 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 	resp, err := t.pool.RoundTrip(req)
 	if err != nil && req.Context().Err() == nil {
-		if gone := t.s.Err(); gone != nil {
-			return nil, gone
+		if sessionErr := t.s.Err(); sessionErr != nil {
+			return nil, sessionErr
 		}
 		return nil, api.Errorf(api.CodeUnavailable, "%s %s over the session with %s failed: %w", req.Method,
 			req.URL.Path, t.s.RemoteAddr(), err)

@@ -11,41 +11,43 @@ import (
 
 // pings returns how many pings s has sent.
 func (s *Session) pings() int {
-	s.pulse.mu.Lock()
-	defer s.pulse.mu.Unlock()
-	return s.pulse.pings
+	s.keepalive.mu.Lock()
+	defer s.keepalive.mu.Unlock()
+	return s.keepalive.pings
 }
 
 func TestPulse(t *testing.T) {
 	const s = time.Second
 	for name, c := range map[string]struct {
-		p                *pulse
+		p                *keepalive
 		now, heard, sent time.Duration
-		verdict          verdict
+		verdict          keepaliveAction
 		next             time.Duration
 	}{
-		"the accepting side, in good time": {&pulse{accepts: true, quiet: 5 * s}, 4 * s, 2 * s, s, isAlive, 6 * s},
-		"nothing was heard": {&pulse{accepts: true, quiet: 5 * s}, 7 * s, 2 * s, 6 * s, needsPing,
+		"the accepting side, in good time": {&keepalive{isServer: true, interval: 5 * s}, 4 * s, 2 * s, s, actionWait,
+			6 * s},
+		"nothing was heard": {&keepalive{isServer: true, interval: 5 * s}, 7 * s, 2 * s, 6 * s, actionPing,
 			10 * s},
-		"nothing was sent": {&pulse{accepts: true, quiet: 5 * s}, 7 * s, 6 * s, 2 * s, needsPing,
+		"nothing was sent": {&keepalive{isServer: true, interval: 5 * s}, 7 * s, 6 * s, 2 * s, actionPing,
 			10 * s},
-		"it waits": {&pulse{accepts: true, quiet: 5 * s, waiting: true, asked: 7 * s},
-			8 * s, 6 * s, 7 * s, isAlive, 10 * s},
-		"it has waited": {&pulse{accepts: true, quiet: 5 * s, waiting: true, asked: 7 * s},
-			10 * s, 6 * s, 7 * s, isAlive, 10*s + graceTime},
-		"it has waited and late": {&pulse{accepts: true, quiet: 5 * s, waiting: true, late: true,
-			asked: 7 * s}, 11 * s, 6 * s, 7 * s, isSilent, 0},
-		"an answer that came while it slept": {&pulse{accepts: true, quiet: 5 * s, waiting: true, late: true,
-			asked: 7 * s}, 90 * s, 89 * s, 89 * s, isAlive, 94 * s},
-		"the dialling side listens": {&pulse{quiet: 5 * s}, 9 * s, 2 * s, 0, isAlive, 10 * s},
-		"the dialling side, for too long": {&pulse{quiet: 5 * s}, 10 * s, 2 * s, 9 * s, isAlive,
-			10*s + graceTime},
-		"the dialling side, for too long, looks": {&pulse{quiet: 5 * s, late: true}, 11 * s, 2 * s, 9 * s, isSilent,
+		"it waits": {&keepalive{isServer: true, interval: 5 * s, waiting: true, pingSentAt: 7 * s},
+			8 * s, 6 * s, 7 * s, actionWait, 10 * s},
+		"it has waited": {&keepalive{isServer: true, interval: 5 * s, waiting: true, pingSentAt: 7 * s},
+			10 * s, 6 * s, 7 * s, actionWait, 10*s + gracePeriod},
+		"it has waited and late": {&keepalive{isServer: true, interval: 5 * s, waiting: true, inGrace: true,
+			pingSentAt: 7 * s}, 11 * s, 6 * s, 7 * s, actionClose, 0},
+		"an answer that came while it slept": {&keepalive{isServer: true, interval: 5 * s, waiting: true, inGrace: true,
+			pingSentAt: 7 * s}, 90 * s, 89 * s, 89 * s, actionWait, 94 * s},
+		"the dialling side listens": {&keepalive{interval: 5 * s}, 9 * s, 2 * s, 0, actionWait, 10 * s},
+		"the dialling side, for too long": {&keepalive{interval: 5 * s}, 10 * s, 2 * s, 9 * s, actionWait,
+			10*s + gracePeriod},
+		"the dialling side, for too long, looks": {&keepalive{interval: 5 * s, inGrace: true}, 11 * s, 2 * s, 9 * s,
+			actionClose,
 			0},
-		"the dialling side asked": {&pulse{quiet: 5 * s, waiting: true, asked: 3 * s}, 6 * s, 2 * s,
-			3 * s, isAlive, 6*s + graceTime},
+		"the dialling side asked": {&keepalive{interval: 5 * s, waiting: true, pingSentAt: 3 * s}, 6 * s, 2 * s,
+			3 * s, actionWait, 6*s + gracePeriod},
 	} {
-		verdict, next := c.p.look(c.now, c.heard, c.sent)
+		verdict, next := c.p.check(c.now, c.heard, c.sent)
 		if verdict != c.verdict || next != c.next {
 			t.Errorf("%s: %d at %s, want %d at %s", name, verdict, next, c.verdict, c.next)
 		}
@@ -54,11 +56,11 @@ func TestPulse(t *testing.T) {
 
 // TestProbeDuringPing checks that no second ping is sent while one is waiting for a response.
 func TestProbeDuringPing(t *testing.T) {
-	p := pulse{accepts: true, quiet: minQuiet, waiting: true, asked: 5 * time.Second}
-	if _, ok := p.ask(6*time.Second, 4*time.Second); ok {
+	p := keepalive{isServer: true, interval: minPingInterval, waiting: true, pingSentAt: 5 * time.Second}
+	if _, ok := p.probe(6*time.Second, 4*time.Second); ok {
 		t.Error("sent a second ping")
 	}
-	if at, ok := p.ask(6*time.Second, 5*time.Second); !ok || at != 9*time.Second {
+	if at, ok := p.probe(6*time.Second, 5*time.Second); !ok || at != 9*time.Second {
 		t.Errorf("%s, %t after the response", at, ok)
 	}
 }
@@ -71,7 +73,7 @@ func TestIdleSessions(t *testing.T) {
 			memnet.Bubble(t, func(t *testing.T) {
 				w := newWire(t)
 				dialled, taken := w.calls(t, Handler{},
-					Handler{Quiet: func() time.Duration { return 10 * time.Second }})
+					Handler{PingInterval: func() time.Duration { return 10 * time.Second }})
 				time.Sleep(time.Hour + time.Second)
 				if got := taken.pings(); got < 359 || got > 361 {
 					t.Errorf("%d pings in an hour", got)
@@ -89,8 +91,8 @@ func TestIdleSessions(t *testing.T) {
 				for _, s := range []*Session{taken, dialled} {
 					<-s.Done()
 					took := time.Since(cut)
-					if limit := silence + graceTime; doubts && took > limit ||
-						!doubts && (took < silence || took > limit+10*time.Second) {
+					if limit := pingTimeout + gracePeriod; doubts && took > limit ||
+						!doubts && (took < pingTimeout || took > limit+10*time.Second) {
 						t.Errorf("it took %s", took)
 					}
 					if err := s.Err(); !strings.Contains(err.Error(), "no response") {

@@ -18,18 +18,18 @@ import (
 // Session is an RPC connection between two agents. Both can make requests (see Call and Transport). All methods are
 // safe for concurrent use.
 type Session struct {
-	peer  Hello
-	conn  net.Conn
-	out   *frameWriter
-	began time.Time
-	done  chan struct{} // closed when the session has ended
+	peer    Hello
+	conn    net.Conn
+	out     *frameWriter
+	started time.Time
+	done    chan struct{} // closed when the session has ended
 
-	heard, sent atomic.Int64 // when data last arrived and was last sent, in nanoseconds since began
+	lastRead, lastWrite atomic.Int64 // when data last arrived and was last sent, in nanoseconds since began
 
-	asked     asked
-	answering answering
+	outgoing  outgoingCalls
+	incoming  incomingCalls
 	calls     sync.WaitGroup // answers to calls from the other side
-	pulse     pulse
+	keepalive keepalive
 	streams   streams
 
 	mu     sync.Mutex        // guards the fields below
@@ -43,12 +43,12 @@ type Session struct {
 type Handler struct {
 	Call CallFunc
 	HTTP http.Handler
-	// Quiet returns how long the session can be idle before the accepting side sends a ping: from one second, the
-	// default, to fifteen. It is called for each ping.
-	Quiet func() time.Duration
+	// PingInterval returns how long the session can be idle before the accepting side sends a ping: from one second,
+	// the default, to fifteen. It is called for each ping.
+	PingInterval func() time.Duration
 }
 
-func (s *Session) now() time.Duration { return time.Since(s.began) }
+func (s *Session) now() time.Duration { return time.Since(s.started) }
 
 // Serve runs the session: it reads the connection, answers requests and sends pings. It returns the reason why the
 // session ended, after all requests have been handled. When ctx ends, Serve closes the session. The contexts of
@@ -64,11 +64,11 @@ func (s *Session) Serve(ctx context.Context, h Handler) error {
 	if h.HTTP == nil {
 		h.HTTP = http.NotFoundHandler()
 	}
-	if h.Quiet == nil {
-		h.Quiet = func() time.Duration { return minQuiet }
+	if h.PingInterval == nil {
+		h.PingInterval = func() time.Duration { return minPingInterval }
 	}
 	s.streams.serve(base, h.HTTP)
-	s.watch(h.Quiet)
+	s.startKeepalive(h.PingInterval)
 	s.end(s.read(base, h))
 	cancel()
 	s.calls.Wait()
@@ -89,14 +89,14 @@ func (s *Session) read(base context.Context, h Handler) error {
 		}
 		switch kind {
 		case frameCall:
-			err = s.answer(base, h.Call, number, body)
-		case frameAnswer, frameFail:
-			s.answered(kind, number, body)
+			err = s.handleCall(base, h.Call, number, body)
+		case frameResponse, frameError:
+			s.handleResponse(kind, number, body)
 		case frameCancel:
-			s.answering.cancel(number)
+			s.incoming.cancel(number)
 		case framePing:
 			if len(body) >= 4 {
-				s.pulse.setQuiet(time.Duration(binary.BigEndian.Uint32(body)) * time.Millisecond)
+				s.keepalive.setInterval(time.Duration(binary.BigEndian.Uint32(body)) * time.Millisecond)
 			}
 			// Don't write in this goroutine: if both sides only wrote and did not read, they would block each other.
 			s.calls.Go(func() { _ = s.write(frame(framePong, 0)) })
@@ -118,7 +118,7 @@ type timedReader struct{ *Session }
 func (c timedReader) Read(b []byte) (int, error) {
 	n, err := c.conn.Read(b)
 	if n > 0 {
-		c.heard.Store(int64(c.now()))
+		c.lastRead.Store(int64(c.now()))
 	}
 	return n, err
 }
@@ -132,37 +132,37 @@ func (s *Session) write(f []byte) error {
 	return nil
 }
 
-// watch starts the timer for the pulse. The accepting side sends a ping immediately, to tell the other side its idle
-// time.
-func (s *Session) watch(quiet func() time.Duration) {
+// startKeepalive starts the timer for the pulse. The accepting side sends a ping immediately, to tell the other side
+// its idle time.
+func (s *Session) startKeepalive(interval func() time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.reason != nil {
 		return
 	}
-	if !s.pulse.accepts {
-		s.timer = time.AfterFunc(maxQuiet+silence, func() { s.look(nil) })
+	if !s.keepalive.isServer {
+		s.timer = time.AfterFunc(maxPingInterval+pingTimeout, func() { s.checkKeepalive(nil) })
 		return
 	}
-	s.timer = time.AfterFunc(s.pulse.setQuiet(quiet()), func() { s.look(quiet) })
-	s.calls.Go(func() { _ = s.write(s.pulse.ping()) }) // an error ends the session
+	s.timer = time.AfterFunc(s.keepalive.setInterval(interval()), func() { s.checkKeepalive(interval) })
+	s.calls.Go(func() { _ = s.write(s.keepalive.ping()) }) // an error ends the session
 }
 
-// look runs when the timer fires.
-func (s *Session) look(quiet func() time.Duration) {
-	verdict, next := s.pulse.look(s.now(), time.Duration(s.heard.Load()), time.Duration(s.sent.Load()))
-	if verdict == isSilent {
-		s.end(errSilent)
+// checkKeepalive runs when the timer fires.
+func (s *Session) checkKeepalive(interval func() time.Duration) {
+	action, next := s.keepalive.check(s.now(), time.Duration(s.lastRead.Load()), time.Duration(s.lastWrite.Load()))
+	if action == actionClose {
+		s.end(errPingTimeout)
 		return
 	}
-	s.lookAt(next)
-	if verdict == needsPing {
-		s.pulse.setQuiet(quiet())
-		_ = s.write(s.pulse.ping())
+	s.scheduleCheck(next)
+	if action == actionPing {
+		s.keepalive.setInterval(interval())
+		_ = s.write(s.keepalive.ping())
 	}
 }
 
-func (s *Session) lookAt(at time.Duration) {
+func (s *Session) scheduleCheck(at time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.timer != nil && s.reason == nil {
@@ -173,14 +173,14 @@ func (s *Session) lookAt(at time.Duration) {
 // Probe sends a ping. The session ends if nothing arrives within three seconds. Call it when there is a reason to
 // believe that the other side is dead. Thanks to Probe, idle sessions need few regular pings.
 func (s *Session) Probe() {
-	if at, ok := s.pulse.ask(s.now(), time.Duration(s.heard.Load())); ok && !s.ended() {
-		s.lookAt(at)
-		_ = s.write(s.pulse.ping())
+	if at, ok := s.keepalive.probe(s.now(), time.Duration(s.lastRead.Load())); ok && !s.ended() {
+		s.scheduleCheck(at)
+		_ = s.write(s.keepalive.ping())
 	}
 }
 
 // Heard returns when data last arrived, or when the session began.
-func (s *Session) Heard() time.Time { return s.began.Add(time.Duration(s.heard.Load())) }
+func (s *Session) Heard() time.Time { return s.started.Add(time.Duration(s.lastRead.Load())) }
 
 // Peer describes the other side. On the accepting side it is the Hello. On the dialing side, Sender is the target of
 // the Hello.
@@ -201,8 +201,8 @@ func (s *Session) ended() bool {
 	}
 }
 
-// errSilent ends a session if the other side does not respond.
-var errSilent = errors.New("silence")
+// errPingTimeout ends a session if the other side does not respond.
+var errPingTimeout = errors.New("silence")
 
 // Err returns why the session ended, as an *api.Error with CodeUnavailable. It returns nil before that.
 func (s *Session) Err() error {
@@ -217,8 +217,8 @@ func (s *Session) Err() error {
 		return api.Errorf(api.CodeUnavailable, "the connection to %s was closed", peer)
 	case errors.Is(why, io.EOF):
 		return api.Errorf(api.CodeUnavailable, "%s closed the connection", peer)
-	case errors.Is(why, errSilent):
-		return api.Errorf(api.CodeUnavailable, "no response from %s for %s", peer, silence)
+	case errors.Is(why, errPingTimeout):
+		return api.Errorf(api.CodeUnavailable, "no response from %s for %s", peer, pingTimeout)
 	case !errors.Is(why, net.ErrClosed):
 		return api.Errorf(api.CodeUnavailable, "the connection to %s failed: %w", peer, why)
 	}

@@ -33,7 +33,8 @@ func TestNoResponseEndsSession(t *testing.T) {
 		cut := time.Now()
 		for name, s := range map[string]*Session{"node": dialled, "server": taken} {
 			<-s.Done()
-			if took := time.Since(cut); took < silence-minQuiet || took > silence+graceTime+minQuiet {
+			if took := time.Since(cut); took < pingTimeout-minPingInterval ||
+				took > pingTimeout+gracePeriod+minPingInterval {
 				t.Errorf("the %s noticed after %s", name, took)
 			}
 			if err := s.Err(); api.CodeOf(err) != api.CodeUnavailable ||

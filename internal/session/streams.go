@@ -128,30 +128,30 @@ func (t *streams) deliver(b []byte) error {
 // muxPipe is the connection that yamux uses. It sends data in frames of the session.
 type muxPipe struct {
 	*Session
-	in   chan []byte
-	left []byte // unread rest of the latest data; used only by yamux's receiver
+	in     chan []byte
+	unread []byte // unread rest of the latest data; used only by yamux's receiver
 }
 
 func (p *muxPipe) Read(b []byte) (int, error) {
-	for len(p.left) == 0 {
+	for len(p.unread) == 0 {
 		select {
-		case p.left = <-p.in:
+		case p.unread = <-p.in:
 		case <-p.done:
 			return 0, io.EOF
 		}
 	}
-	n := copy(b, p.left)
-	p.left = p.left[n:]
+	n := copy(b, p.unread)
+	p.unread = p.unread[n:]
 	return n, nil
 }
 
 func (p *muxPipe) Write(b []byte) (n int, err error) {
-	for piece := b; len(piece) > 0; piece = b[n:] {
-		piece = piece[:min(len(piece), muxPiece)]
-		if err := p.write(frame(frameMux, 0, piece)); err != nil {
+	for chunk := b; len(chunk) > 0; chunk = b[n:] {
+		chunk = chunk[:min(len(chunk), maxMuxChunk)]
+		if err := p.write(frame(frameMux, 0, chunk)); err != nil {
 			return n, err
 		}
-		n += len(piece)
+		n += len(chunk)
 	}
 	return n, nil
 }
@@ -174,17 +174,18 @@ func (l *listener) Accept() (net.Conn, error) {
 		// Don't return err itself: after a timeout, http.Server would retry forever.
 		return nil, net.ErrClosed
 	}
-	return &served{stream}, nil
+	return &serverStream{stream}, nil
 }
 
 func (l *listener) Close() error   { return nil }
 func (l *listener) Addr() net.Addr { return l.mux.LocalAddr() }
 
-// served is a stream with a request from the other side. HTTP clients never close only one half of a connection. So the
-// end of the input means that the client is gone, and closing the stream ends a handler that is blocked in a write.
-type served struct{ *yamux.Stream }
+// serverStream is a stream with a request from the other side. HTTP clients never close only one half of a connection.
+// So the end of the input means that the client is gone, and closing the stream ends a handler that is blocked in a
+// write.
+type serverStream struct{ *yamux.Stream }
 
-func (c *served) Read(b []byte) (int, error) {
+func (c *serverStream) Read(b []byte) (int, error) {
 	n, err := c.Stream.Read(b)
 	if errors.Is(err, io.EOF) {
 		c.Stream.Close()

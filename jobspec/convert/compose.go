@@ -11,11 +11,11 @@ import (
 // compose converts one Compose file.
 type compose struct {
 	conversion
-	variables map[string]*composeVariable
-	order     []*composeVariable // in the order of the text
-	services  []*service
-	unlimited []string       // tasks without a memory limit
-	users     map[string]int // number of mounts of each volume
+	variables   map[string]*composeVariable
+	order       []*composeVariable // in the order of the text
+	services    []*service
+	unlimited   []string       // tasks without a memory limit
+	mountCounts map[string]int // number of mounts of each volume
 }
 
 // service is a service of a Compose file, and the task that it becomes.
@@ -42,8 +42,8 @@ func Compose(src []byte, o Options) (*Result, error) {
 	if !root.isMap() || services == nil || !services.isMap() || len(services.entries) == 0 {
 		return nil, api.Errorf(api.CodeInvalid, "%s: not a Compose file: it defines no services", o.FileName)
 	}
-	c := &compose{conversion: newConversion(o), variables: map[string]*composeVariable{}, users: map[string]int{}}
-	services.scalars(func(t *tree) { c.learn(t.text, t.line, 0) })
+	c := &compose{conversion: newConversion(o), variables: map[string]*composeVariable{}, mountCounts: map[string]int{}}
+	services.scalars(func(t *tree) { c.collectDefaults(t.text, t.line, 0) })
 	c.readTopLevel(root)
 	if second > 0 {
 		c.drop(second, "document", "only the first document of a file is converted", useConfig)
@@ -62,12 +62,12 @@ func (c *compose) readTopLevel(root *tree) {
 		case e.key == "include":
 			c.drop(e.line, "include", "other files are not read", useConfig)
 		case e.key == "networks" || e.key == "secrets" || e.key == "configs":
-			instead := "use ports of the nodes to connect tasks"
+			advice := "use ports of the nodes to connect tasks"
 			if e.key != "networks" {
-				instead = unsupported()[e.key]
+				advice = unsupported()[e.key]
 			}
 			for _, inner := range e.value.entries {
-				c.drop(inner.line, e.key+"."+short(inner.key), "Cube has no "+e.key, instead)
+				c.drop(inner.line, e.key+"."+short(inner.key), "Cube has no "+e.key, advice)
 			}
 		case e.key == "volumes":
 			for _, volume := range e.value.entries {
@@ -87,33 +87,33 @@ func (c *compose) readTopLevel(root *tree) {
 func (c *compose) readServices(root, services *tree) {
 	jobName := cmp.Or(c.Name, "app")
 	if t := root.get("name"); t != nil {
-		if s, ok := c.plain(t, "name"); ok {
+		if s, ok := c.constant(t, "name"); ok {
 			jobName = s
 		}
 	}
-	jobs, tasks := names{}, names{}
-	jobName = jobs.take(dnsLabel(jobName, "app"))
+	jobs, tasks := nameSet{}, nameSet{}
+	jobName = jobs.unique(dnsLabel(jobName, "app"))
 	job := &node{key: "job", label: jobName, origin: root.line, isBlock: true, what: "name"}
-	finished := completed(services)
-	c.countUsers(services)
+	finished := oneShotServices(services)
+	c.countMounts(services)
 	for _, e := range services.entries {
 		path := "services." + short(e.key)
 		if !e.value.isMap() {
 			c.drop(e.line, path, "it is empty", "")
 			continue
 		}
-		name := tasks.take(dnsLabel(e.key, "task"))
+		name := tasks.unique(dnsLabel(e.key, "task"))
 		if name != e.key {
-			c.find(e.line, path, "renamed to "+name, validNames)
+			c.warn(e.line, path, "renamed to "+name, validNames)
 		}
-		s := &service{compose: c, name: e.key, path: path, body: e.value, kind: kindOf(e.value, finished[e.key])}
+		s := &service{compose: c, name: e.key, path: path, body: e.value, kind: jobType(e.value, finished[e.key])}
 		s.task = &node{key: "task", label: name, origin: e.line, isBlock: true, what: path}
 		c.services = append(c.services, s)
 		if s.kind == api.JobService {
 			job.children = append(job.children, s.task)
 			continue
 		}
-		own := c.draft.block("job", jobs.take(dnsLabel(jobName+"-"+name, name)), e.line).named(path)
+		own := c.draft.block("job", jobs.unique(dnsLabel(jobName+"-"+name, name)), e.line).named(path)
 		own.attr("type", quote(string(s.kind)), e.line)
 		own.children = append(own.children, s.task)
 		if s.kind == api.JobSystem {
@@ -129,22 +129,22 @@ func (c *compose) readServices(root, services *tree) {
 		s.read()
 	}
 	if len(c.unlimited) > 0 {
-		c.find(services.line, "services", "no memory limit for "+strings.Join(c.unlimited, ", ")+
+		c.warn(services.line, "services", "no memory limit for "+strings.Join(c.unlimited, ", ")+
 			": Cube's default is 128 MiB, and a container that needs more is killed", "set resources { memory = ... }")
 	}
 }
 
-// find records a finding about a key of the service.
-func (s *service) find(line int, key, why, instead string) {
-	s.compose.find(line, s.path+"."+key, why, instead)
+// warn records a finding about a key of the service.
+func (s *service) warn(line int, key, why, advice string) {
+	s.compose.warn(line, s.path+"."+key, why, advice)
 }
 
 // drop records that a key was not converted.
-func (s *service) drop(line int, key, why, instead string) {
-	s.compose.drop(line, s.path+"."+key, why, instead)
+func (s *service) drop(line int, key, why, advice string) {
+	s.compose.drop(line, s.path+"."+key, why, advice)
 }
 
-// decide records a finding that requires a decision by the user, and also adds it to the task file.
-func (s *service) decide(n *node, line int, key, why, instead string) {
-	s.compose.decide(n, line, s.path+"."+key, why, instead)
+// annotate records a finding that requires a decision by the user, and also adds it to the task file.
+func (s *service) annotate(n *node, line int, key, why, advice string) {
+	s.compose.annotate(n, line, s.path+"."+key, why, advice)
 }

@@ -17,7 +17,7 @@ func (s *service) commandLine(e entry) ([]text, bool) {
 	}
 	out := make([]text, len(list))
 	for i, word := range list {
-		out[i] = s.fill(word, e.line, false, 0)
+		out[i] = s.expand(word, e.line, false, 0)
 	}
 	return out, true
 }
@@ -43,7 +43,8 @@ func (s *service) readEntrypoint(e entry) {
 		s.drop(e.line, "entrypoint", "Cube cannot remove the entry point of an image",
 			"write the program in config { entrypoint = [...] }")
 	default:
-		s.task.one("config", e.line).attr("entrypoint", list(expressions(line)), e.line).named(s.path + ".entrypoint")
+		config := s.task.ensure("config", e.line)
+		config.attr("entrypoint", list(expressions(line)), e.line).named(s.path + ".entrypoint")
 	}
 }
 

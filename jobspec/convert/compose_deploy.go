@@ -9,7 +9,7 @@ func (s *service) readDeploy(e entry) {
 		case d.value.isNull():
 		case d.key == "replicas":
 			s.readCount(d, "deploy.replicas")
-		case d.key == "mode": // see kindOf
+		case d.key == "mode": // see jobType
 		case d.key == "resources":
 			s.readResources(d)
 		case d.key == "restart_policy":
@@ -32,11 +32,13 @@ func (s *service) readDeploy(e entry) {
 func (s *service) readUpdate(e entry) {
 	for _, u := range e.value.entries {
 		key := "deploy.update_config." + short(u.key)
-		v, ok := s.plain(u.value, s.path+"."+key)
+		v, ok := s.constant(u.value, s.path+"."+key)
 		if !ok {
 			continue
 		}
-		set := func(as, value string) { s.task.one("update", u.line).attr(as, value, u.line).named(s.path + "." + key) }
+		set := func(as, value string) {
+			s.task.ensure("update", u.line).attr(as, value, u.line).named(s.path + "." + key)
+		}
 		switch {
 		case u.key == "monitor":
 			if d, ok := s.duration(u.value, key); ok {

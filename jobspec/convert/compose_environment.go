@@ -42,6 +42,6 @@ func (s *service) readEnvFile(e entry) {
 			files = append(files, short(t.text))
 		}
 	})
-	s.decide(s.task.one("env", e.line), e.line, "env_file", "other files are not read",
+	s.annotate(s.task.ensure("env", e.line), e.line, "env_file", "other files are not read",
 		"copy the lines of "+strings.Join(files, ", ")+" to env, and use variables with sensitive = true for secrets")
 }

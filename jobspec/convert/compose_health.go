@@ -31,7 +31,7 @@ func (s *service) readHealth(e entry) {
 	if p, clear := readProbe(command); clear {
 		check.attr("type", `"http"`, e.line)
 		// writePorts later replaces the index with the port's label.
-		check.attr("port", strconv.Itoa(s.listensOn(p.port, e.line)), e.line)
+		check.attr("port", strconv.Itoa(s.portIndex(p.port, e.line)), e.line)
 		p.write(check, e.line)
 	} else {
 		check.attr("type", `"exec"`, e.line)
@@ -39,10 +39,10 @@ func (s *service) readHealth(e entry) {
 			line = []string{"/bin/sh", "-c", shell}
 		}
 		for _, word := range line {
-			check.item("command", s.fill(word, test.line, false, 0).String(), e.line)
+			check.item("command", s.expand(word, test.line, false, 0).String(), e.line)
 		}
 	}
-	s.healthTimes(check, e)
+	s.readHealthTiming(check, e)
 	s.task.children = append(s.task.children, check)
 }
 
@@ -66,7 +66,7 @@ func (s *service) healthCommand(test *tree) (line []string, shell string, ok boo
 	return nil, "", false
 }
 
-func (s *service) healthTimes(check *node, e entry) {
+func (s *service) readHealthTiming(check *node, e entry) {
 	interval := api.DefaultCheckInterval
 	for _, h := range e.value.entries {
 		key := "healthcheck." + short(h.key)
@@ -98,7 +98,7 @@ func (s *service) healthTimes(check *node, e entry) {
 		interval = given
 	}
 	if timeout, _ := time.ParseDuration(strings.Trim(d, `"`)); timeout > interval {
-		s.find(t.line, "healthcheck.timeout", "shortened to the interval, "+api.Brief(interval), "")
+		s.warn(t.line, "healthcheck.timeout", "shortened to the interval, "+api.Brief(interval), "")
 		d = quote(api.Brief(interval))
 	}
 	check.attr("timeout", d, t.line)

@@ -39,12 +39,12 @@ func (s *service) findHostNames() {
 func (s *service) findHostName(line int, key, text string, other *service) {
 	for _, name := range other.hostNames() {
 		switch {
-		case other != s && namesHost(key, text, name):
-			s.find(line, short(key), "Cube does not resolve the service name "+short(name),
+		case other != s && containsHost(key, text, name):
+			s.warn(line, short(key), "Cube does not resolve the service name "+short(name),
 				"use the address of a node, and a static port of "+other.task.label)
 			return
-		case other == s && namesHost("", text, name):
-			s.find(line, short(key), "Cube does not resolve the service name "+short(name),
+		case other == s && containsHost("", text, name):
+			s.warn(line, short(key), "Cube does not resolve the service name "+short(name),
 				"use localhost, or the address of the node if other tasks use it")
 			return
 		}
@@ -67,9 +67,9 @@ func (s *service) hostNames() []string {
 	return out
 }
 
-// namesHost reports whether a string contains a name as a host: before a port, after // or @, or alone in a variable
+// containsHost reports whether a string contains a name as a host: before a port, after // or @, or alone in a variable
 // whose name says that it is a host.
-func namesHost(key, text, name string) bool {
+func containsHost(key, text, name string) bool {
 	if _, value, ok := strings.Cut(text, "="); ok && value == name || text == name {
 		words := []string{"HOST", "ADDR", "SERVER", "NODE", "BROKER", "ENDPOINT"}
 		return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(strings.ToUpper(key), w) })

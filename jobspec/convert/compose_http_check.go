@@ -74,7 +74,7 @@ func readProbe(line []string) (probe, bool) {
 			return p, false
 		}
 	}
-	return p, p.aim(target)
+	return p, p.setURL(target)
 }
 
 // withoutShell removes the parts of a command that do not change its result: || exit 1, > /dev/null.
@@ -121,8 +121,8 @@ func flagOf(tool, word string) (takes, known bool) {
 	return false, false
 }
 
-// aim parses the URL, which must point to the container itself.
-func (p *probe) aim(target string) bool {
+// setURL parses the URL, which must point to the container itself.
+func (p *probe) setURL(target string) bool {
 	if !strings.Contains(target, "://") {
 		target = "http://" + target
 	}

@@ -2,8 +2,8 @@ package convert
 
 import "cube/api"
 
-// kindOf returns the job type of a service.
-func kindOf(t *tree, completes bool) api.JobType {
+// jobType returns the job type of a service.
+func jobType(t *tree, completes bool) api.JobType {
 	switch mode := t.get("deploy").get("mode").scalar(); {
 	case mode == "global-job", mode == "global" && completes:
 		return api.JobSysbatch
@@ -15,8 +15,8 @@ func kindOf(t *tree, completes bool) api.JobType {
 	return api.JobService
 }
 
-// completed returns the services that must run to completion before other services start.
-func completed(services *tree) map[string]bool {
+// oneShotServices returns the services that must run to completion before other services start.
+func oneShotServices(services *tree) map[string]bool {
 	out := map[string]bool{}
 	for _, e := range services.entries {
 		for _, d := range e.value.get("depends_on").pairsOf() {

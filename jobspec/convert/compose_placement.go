@@ -25,7 +25,7 @@ func (s *service) readPlacement(e entry) {
 				}
 			}
 		case "max_replicas_per_node":
-			if v, _ := s.plain(p.value, s.path+"."+key); v == "1" {
+			if v, _ := s.constant(p.value, s.path+"."+key); v == "1" {
 				s.task.block("constraint", "", p.line).attr("distinct_hosts", "true", p.line)
 			} else {
 				s.drop(p.line, key, "Cube can limit a node to one instance, but not to several", "")
@@ -37,7 +37,7 @@ func (s *service) readPlacement(e entry) {
 }
 
 func (s *service) readConstraint(t *tree, key string) {
-	v, ok := s.plain(t, s.path+"."+key)
+	v, ok := s.constant(t, s.path+"."+key)
 	if !ok {
 		return
 	}
@@ -60,7 +60,7 @@ func (s *service) readConstraint(t *tree, key string) {
 	}
 	b.attr("value", quote(strings.TrimSpace(value)), t.line)
 	if strings.HasPrefix(attribute, "meta.") {
-		s.find(t.line, key, "the node label becomes "+attribute, "set it in meta in the nodes' configuration")
+		s.warn(t.line, key, "the node label becomes "+attribute, "set it in meta in the nodes' configuration")
 	}
 }
 
@@ -83,7 +83,7 @@ func (s *service) readPlatform(e entry) {
 	if v, ok := s.resolved(e.value.text, 0); ok && v == "" {
 		return
 	}
-	v, ok := s.plain(e.value, s.path+".platform")
+	v, ok := s.constant(e.value, s.path+".platform")
 	if !ok {
 		return
 	}

@@ -87,9 +87,9 @@ func (s *service) addPorts(target *tree, published, what, name, host string) {
 	p := port{label: name, line: target.line, what: what}
 	if host, _ := s.resolved(host, 0); host != "" && host != "0.0.0.0" && host != "::" {
 		p.note = "Compose publishes it on " + short(host) + " only, and Cube on the address of the node"
-		s.compose.find(target.line, what, p.note, "use a firewall to restrict access")
+		s.compose.warn(target.line, what, p.note, "use a firewall to restrict access")
 	}
-	text, ok := s.plain(target, what)
+	text, ok := s.constant(target, what)
 	if !ok {
 		return
 	}
@@ -114,15 +114,15 @@ func (s *service) addPorts(target *tree, published, what, name, host string) {
 			s.compose.drop(target.line, what, "the published ports "+short(published)+" do not match "+short(text), "")
 			return
 		case last == first && to > from:
-			s.compose.find(target.line, what, "it gets any free port, not one of "+short(published), "")
+			s.compose.warn(target.line, what, "it gets any free port, not one of "+short(published), "")
 			from = 0
 		}
 	}
 	for i := range last - first + 1 {
 		p.to = first + i
 		p.static = ""
-		if dynamic(from + i) {
-			s.compose.find(target.line, what, dynamicPort(from+i), fixedPort)
+		if isDynamic(from + i) {
+			s.compose.warn(target.line, what, dynamicPort(from+i), fixedPort)
 		} else if from > 0 {
 			p.static = strconv.Itoa(from + i)
 		}
@@ -140,7 +140,7 @@ func portRange(s string) (first, last int, ok bool) {
 // ports on the nodes.
 func (s *service) readExpose(e entry) {
 	for i, item := range e.value.items {
-		text, ok := s.plain(item, fmt.Sprintf("%s.expose[%d]", s.path, i))
+		text, ok := s.constant(item, fmt.Sprintf("%s.expose[%d]", s.path, i))
 		if !ok {
 			continue
 		}
@@ -151,13 +151,13 @@ func (s *service) readExpose(e entry) {
 			continue
 		}
 		for n := first; n <= last; n++ {
-			s.listensOn(n, item.line)
+			s.portIndex(n, item.line)
 		}
 	}
 }
 
-// listensOn returns the index of a port, and adds it if necessary.
-func (s *service) listensOn(to, line int) int {
+// portIndex returns the index of a port, and adds it if necessary.
+func (s *service) portIndex(to, line int) int {
 	if i := slices.IndexFunc(s.ports, func(p port) bool { return p.to == to }); i >= 0 {
 		return i
 	}
@@ -167,11 +167,11 @@ func (s *service) listensOn(to, line int) int {
 
 // writePorts writes all ports with their labels, and puts the labels into the checks.
 func (s *service) writePorts() {
-	labels := names{}
+	labels := nameSet{}
 	fixed := false
 	for i := range s.ports {
 		p := &s.ports[i]
-		p.label = labels.take(portLabel(p.label, p.to))
+		p.label = labels.unique(portLabel(p.label, p.to))
 		b := s.task.block("port", p.label, p.line).named(p.what)
 		if p.note != "" {
 			b.note(p.note)
@@ -190,7 +190,7 @@ func (s *service) writePorts() {
 		}
 	}
 	if count := s.task.find("count"); count != nil && count.value != "0" && fixed {
-		s.find(count.origin, "ports", "only one instance per node can have a fixed port",
+		s.warn(count.origin, "ports", "only one instance per node can have a fixed port",
 			"remove static to use free ports")
 	}
 }

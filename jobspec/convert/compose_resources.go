@@ -38,7 +38,7 @@ func (s *service) readReservation(e entry) {
 }
 
 func (s *service) writeCPU(e entry, key string) {
-	v, ok := s.plain(e.value, s.path+"."+key)
+	v, ok := s.constant(e.value, s.path+"."+key)
 	if !ok {
 		return
 	}
@@ -47,18 +47,18 @@ func (s *service) writeCPU(e entry, key string) {
 		s.drop(e.line, key, "it must be a number of cores, got "+short(v), "")
 		return
 	}
-	s.task.one("resources", e.line).attr("cpu", n.Text('f', -1), e.line).named(s.path + "." + key)
+	s.task.ensure("resources", e.line).attr("cpu", n.Text('f', -1), e.line).named(s.path + "." + key)
 }
 
 func (s *service) writeMemory(e entry, key string) {
-	if v, ok := s.plain(e.value, s.path+"."+key); ok {
-		s.task.one("resources", e.line).attr("memory", quote(binarySize(v)), e.line).named(s.path + "." + key)
+	if v, ok := s.constant(e.value, s.path+"."+key); ok {
+		s.task.ensure("resources", e.line).attr("memory", quote(binarySize(v)), e.line).named(s.path + "." + key)
 	}
 }
 
 // readSwap converts memswap_limit, which limits memory and swap together.
 func (s *service) readSwap(e entry) {
-	total, ok := s.plain(e.value, s.path+".memswap_limit")
+	total, ok := s.constant(e.value, s.path+".memswap_limit")
 	if !ok || total == "0" { // 0: no limit is set
 		return
 	}
@@ -77,7 +77,7 @@ func (s *service) readSwap(e entry) {
 	case !ok:
 		s.drop(e.line, "memswap_limit", "it must be at least mem_limit", "set resources { swap = ... }")
 	case swap != "":
-		s.task.one("resources", e.line).attr("swap", quote(swap), e.line).named(s.path + ".memswap_limit")
+		s.task.ensure("resources", e.line).attr("swap", quote(swap), e.line).named(s.path + ".memswap_limit")
 	}
 }
 
@@ -131,7 +131,7 @@ func (s *service) readDevices(e entry) {
 }
 
 func (s *service) writeGPU(line int, count, ids *tree) {
-	resources := s.task.one("resources", line)
+	resources := s.task.ensure("resources", line)
 	if resources.find("device") != nil {
 		return
 	}
@@ -143,12 +143,12 @@ func (s *service) writeGPU(line int, count, ids *tree) {
 			device.attr("count", n, line)
 		}
 	case ids != nil:
-		s.decide(device, line, key+".device_ids", "Cube chooses the devices", "")
+		s.annotate(device, line, key+".device_ids", "Cube chooses the devices", "")
 		if len(ids.items) > 1 {
 			device.attr("count", strconv.Itoa(len(ids.items)), line)
 		}
 	default:
-		s.decide(device, line, key+".count", "Cube cannot request all devices", "set count")
+		s.annotate(device, line, key+".count", "Cube cannot request all devices", "set count")
 	}
 }
 

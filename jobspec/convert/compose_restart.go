@@ -13,7 +13,7 @@ func (s *service) readRestart(e entry) {
 	if s.body.get("deploy").get("restart_policy") != nil {
 		return
 	}
-	v, ok := s.plain(e.value, s.path+".restart")
+	v, ok := s.constant(e.value, s.path+".restart")
 	if !ok {
 		return
 	}
@@ -21,10 +21,10 @@ func (s *service) readRestart(e entry) {
 	switch condition {
 	case "always", "unless-stopped":
 		if s.kind.Completes() {
-			s.find(e.line, "restart", "an instance that exits with 0 does not restart: it has completed", "")
+			s.warn(e.line, "restart", "an instance that exits with 0 does not restart: it has completed", "")
 		}
 	case "no", "false":
-		s.never(e.line, "restart")
+		s.disableRestart(e.line, "restart")
 	case "on-failure":
 		s.onFailure(e.line, "restart")
 		if n, err := strconv.Atoi(attempts); err == nil && n > 0 {
@@ -35,23 +35,23 @@ func (s *service) readRestart(e entry) {
 	}
 }
 
-// never disables restarts.
-func (s *service) never(line int, key string) {
+// disableRestart disables restarts.
+func (s *service) disableRestart(line int, key string) {
 	s.attempts("0", line)
 	if !s.kind.Completes() {
-		s.decide(s.task.one("restart", line), line, key, "an instance of a service fails if it exits, even with 0",
+		s.annotate(s.task.ensure("restart", line), line, key, "an instance of a service fails if it exits, even with 0",
 			runsToCompletion)
 	}
 }
 
 func (s *service) onFailure(line int, key string) {
 	if !s.kind.Completes() {
-		s.find(line, key, "an instance of a service restarts even if it exits with 0", runsToCompletion)
+		s.warn(line, key, "an instance of a service restarts even if it exits with 0", runsToCompletion)
 	}
 }
 
 func (s *service) attempts(n string, line int) {
-	restart := s.task.one("restart", line)
+	restart := s.task.ensure("restart", line)
 	restart.attr("attempts", n, line)
 	restart.attr("mode", `"fail"`, line)
 }
@@ -59,9 +59,9 @@ func (s *service) attempts(n string, line int) {
 func (s *service) readRestartPolicy(e entry) {
 	const key = "deploy.restart_policy"
 	if t := e.value.get("condition"); t != nil {
-		switch condition, _ := s.plain(t, s.path+"."+key+".condition"); condition {
+		switch condition, _ := s.constant(t, s.path+"."+key+".condition"); condition {
 		case "none":
-			s.never(e.line, key)
+			s.disableRestart(e.line, key)
 			return
 		case "on-failure":
 			s.onFailure(e.line, key)
@@ -72,7 +72,7 @@ func (s *service) readRestartPolicy(e entry) {
 		case "condition":
 		case "delay":
 			if d, ok := s.duration(r.value, key+".delay"); ok {
-				s.task.one("restart", r.line).attr("delay", d, r.line)
+				s.task.ensure("restart", r.line).attr("delay", d, r.line)
 			}
 		case "max_attempts":
 			if n, ok := s.number(r.value, s.path+"."+key+".max_attempts"); ok && n != "0" {
@@ -80,7 +80,7 @@ func (s *service) readRestartPolicy(e entry) {
 			}
 		case "window":
 			if d, ok := s.duration(r.value, key+".window"); ok && d != `"0s"` {
-				s.task.one("restart", r.line).attr("interval", d, r.line).named(s.path + "." + key + ".window")
+				s.task.ensure("restart", r.line).attr("interval", d, r.line).named(s.path + "." + key + ".window")
 			}
 		default:
 			s.drop(r.line, key+"."+short(r.key), "unknown key", "")
@@ -90,7 +90,7 @@ func (s *service) readRestartPolicy(e entry) {
 
 // duration writes a duration. Compose and Cube use the same notation.
 func (s *service) duration(t *tree, key string) (string, bool) {
-	v, ok := s.plain(t, s.path+"."+key)
+	v, ok := s.constant(t, s.path+"."+key)
 	if !ok {
 		return "", false
 	}

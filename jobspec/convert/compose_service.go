@@ -45,7 +45,7 @@ func (s *service) read() {
 		for _, e := range s.body.entries {
 			switch {
 			case e.key != h.key || e.value.isNull() && e.key != "command" && e.key != "entrypoint":
-			case e.value.shapedLike(h.shapes):
+			case e.value.hasShape(h.shapes):
 				h.read(e)
 			default:
 				s.drop(e.line, e.key, "it must be "+expected(h.shapes), "")
@@ -54,28 +54,28 @@ func (s *service) read() {
 	}
 	for _, e := range s.body.entries {
 		known := slices.ContainsFunc(handlers, func(h handler) bool { return h.key == e.key })
-		switch instead, rejected := unsupported()[e.key]; {
+		switch advice, rejected := unsupported()[e.key]; {
 		case known || strings.HasPrefix(e.key, "x-") || e.value.isNull():
 		case rejected && !e.value.isDefault():
-			s.drop(e.line, e.key, "", instead)
+			s.drop(e.line, e.key, "", advice)
 		case !rejected:
 			s.drop(e.line, short(e.key), "unknown key", "")
 		}
 	}
 	if s.task.find("image") == nil && s.body.get("provider") == nil {
 		image := s.task.attr("image", placeholder(s.jobName(), s.name), s.task.origin)
-		s.decide(image, s.task.origin, "image", "the image is missing", writeImage)
+		s.annotate(image, s.task.origin, "image", "the image is missing", writeImage)
 	}
 	s.writePorts()
 	s.findHostNames()
 	if r := s.task.find("resources"); r == nil || r.find("memory") == nil {
-		s.task.one("resources", s.task.origin).note("memory: the default limit is 128 MiB")
+		s.task.ensure("resources", s.task.origin).note("memory: the default limit is 128 MiB")
 		s.unlimited = append(s.unlimited, s.task.label)
 	}
 }
 
-// shapedLike reports whether a value has one of these shapes. An empty value has every shape.
-func (t *tree) shapedLike(shapes string) bool {
+// hasShape reports whether a value has one of these shapes. An empty value has every shape.
+func (t *tree) hasShape(shapes string) bool {
 	switch {
 	case t.isNull():
 		return true
@@ -111,7 +111,7 @@ func (s *service) option(as string) func(entry) {
 		if e.value.isList() && len(e.value.items) == 0 {
 			return
 		}
-		config := s.task.one("config", e.line)
+		config := s.task.ensure("config", e.line)
 		if as == "hostname" {
 			config.attr(as, s.text(e.value, false).String(), e.line).named(s.path + "." + e.key)
 			return
@@ -129,8 +129,8 @@ func (s *service) option(as string) func(entry) {
 // flag returns a function that sets a driver option if the value equals when.
 func (s *service) flag(as, when string) func(entry) {
 	return func(e entry) {
-		if v, ok := s.plain(e.value, s.path+"."+e.key); ok && v == when {
-			s.task.one("config", e.line).attr(as, "true", e.line)
+		if v, ok := s.constant(e.value, s.path+"."+e.key); ok && v == when {
+			s.task.ensure("config", e.line).attr(as, "true", e.line)
 		}
 	}
 }
@@ -141,7 +141,7 @@ func (s *service) readBuild(e entry) {
 		return
 	}
 	image := s.task.attr("image", placeholder(s.jobName(), s.name), e.line)
-	s.decide(image, e.line, "build", "Cube does not build images", buildImage)
+	s.annotate(image, e.line, "build", "Cube does not build images", buildImage)
 }
 
 func (s *service) jobName() string {
@@ -155,7 +155,7 @@ func (s *service) jobName() string {
 func (s *service) readProfiles(e entry) {
 	if len(e.value.items) > 0 {
 		count := s.task.attr("count", "0", e.line)
-		s.decide(count, e.line, "profiles", "it does not start by default", "set count, or use 'cube task scale'")
+		s.annotate(count, e.line, "profiles", "it does not start by default", "set count, or use 'cube task scale'")
 	}
 }
 
@@ -169,13 +169,13 @@ func (s *service) readCount(e entry, key string) {
 }
 
 func (s *service) readInit(e entry) {
-	if v, ok := s.plain(e.value, s.path+".init"); ok {
-		s.task.one("config", e.line).attr("init", v, e.line)
+	if v, ok := s.constant(e.value, s.path+".init"); ok {
+		s.task.ensure("config", e.line).attr("init", v, e.line)
 	}
 }
 
 func (s *service) readSignal(e entry) {
-	v, ok := s.plain(e.value, s.path+".stop_signal")
+	v, ok := s.constant(e.value, s.path+".stop_signal")
 	if !ok {
 		return
 	}
@@ -195,10 +195,10 @@ func (s *service) readGrace(e entry) {
 }
 
 func (s *service) readPull(e entry) {
-	switch v, ok := s.plain(e.value, s.path+".pull_policy"); {
+	switch v, ok := s.constant(e.value, s.path+".pull_policy"); {
 	case !ok || v == "missing" || v == "if_not_present":
 	case v == "always":
-		s.task.one("config", e.line).attr("force_pull", "true", e.line)
+		s.task.ensure("config", e.line).attr("force_pull", "true", e.line)
 	default:
 		s.drop(e.line, "pull_policy", "Cube pulls missing images, or all of them with force_pull = true", "")
 	}
@@ -207,14 +207,14 @@ func (s *service) readPull(e entry) {
 // readHosts reads entries of the form host:address or host=address, in a list or a map.
 func (s *service) readHosts(e entry) {
 	add := func(host string) {
-		s.task.one("config", e.line).item("extra_hosts", host, e.line).named(s.path + ".extra_hosts")
+		s.task.ensure("config", e.line).item("extra_hosts", host, e.line).named(s.path + ".extra_hosts")
 	}
 	for _, item := range e.value.items {
 		line := item.text
 		if name, address, ok := strings.Cut(line, "="); ok && !strings.Contains(name, ":") {
 			line = name + ":" + strings.Trim(address, "[]")
 		}
-		add(s.fill(line, item.line, false, 0).String())
+		add(s.expand(line, item.line, false, 0).String())
 	}
 	for _, h := range e.value.entries {
 		add(append(literal(h.key+":"), s.text(h.value, false)...).String())
@@ -232,7 +232,7 @@ func (s *service) readLabels(e entry) {
 		labels = append(labels, l)
 	}
 	if len(labels) > 0 {
-		s.task.one("config", e.line).pairs("labels", labels, e.line)
+		s.task.ensure("config", e.line).pairs("labels", labels, e.line)
 	}
 }
 
@@ -241,7 +241,7 @@ func (s *service) labels(e entry) []pair {
 	var out []pair
 	for _, item := range e.value.items {
 		if name, value, _ := strings.Cut(item.text, "="); item.isScalar() {
-			out = append(out, pair{name, s.fill(value, item.line, false, 0).String(), item.line})
+			out = append(out, pair{name, s.expand(value, item.line, false, 0).String(), item.line})
 		}
 	}
 	for _, l := range e.value.entries {
@@ -264,12 +264,12 @@ func (s *service) readLogging(e entry) {
 		path := s.path + ".logging.options." + o.key
 		switch o.key {
 		case "max-size":
-			if v, ok := s.plain(o.value, path); ok {
-				s.task.one("config", o.line).attr("log_max_size", quote(binarySize(v)), o.line).named(path)
+			if v, ok := s.constant(o.value, path); ok {
+				s.task.ensure("config", o.line).attr("log_max_size", quote(binarySize(v)), o.line).named(path)
 			}
 		case "max-file":
 			if n, ok := s.number(o.value, path); ok {
-				s.task.one("config", o.line).attr("log_max_files", n, o.line).named(path)
+				s.task.ensure("config", o.line).attr("log_max_files", n, o.line).named(path)
 			}
 		default:
 			s.drop(o.line, "logging.options."+short(o.key), "", "")

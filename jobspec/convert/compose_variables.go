@@ -18,11 +18,11 @@ type composeVariable struct {
 	message  string   // message in ${NAME:?message}
 	number   bool     // it is used as a number
 	used     bool
-	plain    bool // it is used where sensitive variables are not allowed
+	public   bool // it is used where sensitive variables are not allowed
 }
 
-// hasDefault returns the default of the variable, if it has one.
-func (v *composeVariable) hasDefault() (string, bool) {
+// defaultValue returns the default of the variable, if it has one.
+func (v *composeVariable) defaultValue() (string, bool) {
 	switch {
 	case len(v.defaults) == 1 && !v.derived:
 		return v.defaults[0], true
@@ -128,8 +128,8 @@ func braced(s string) (reference, int) {
 	return reference{}, 0
 }
 
-// learn collects the defaults of all variables before any of them is written.
-func (c *compose) learn(s string, line, depth int) {
+// collectDefaults collects the defaults of all variables before any of them is written.
+func (c *compose) collectDefaults(s string, line, depth int) {
 	if depth > maxDepth {
 		return
 	}
@@ -152,7 +152,7 @@ func (c *compose) learn(s string, line, depth int) {
 		case ":?", "?":
 			v.message = ref.word
 		}
-		c.learn(ref.word, line, depth+1)
+		c.collectDefaults(ref.word, line, depth+1)
 	}
 }
 
@@ -176,12 +176,12 @@ func (c *compose) variable(name string, line int) *composeVariable {
 }
 
 // text converts a string with variables. secret reports whether sensitive variables are allowed in it.
-func (c *compose) text(t *tree, secret bool) text { return c.fill(t.text, t.line, secret, 0) }
+func (c *compose) text(t *tree, secret bool) text { return c.expand(t.text, t.line, secret, 0) }
 
-func (c *compose) fill(s string, line int, secret bool, depth int) text {
+func (c *compose) expand(s string, line int, secret bool, depth int) text {
 	parts, ok := scan(s)
 	if !ok && depth == 0 {
-		c.find(line, strconv.Quote(short(s)), "a $ that does not start a variable is kept", "write $$ instead")
+		c.warn(line, strconv.Quote(short(s)), "a $ that does not start a variable is kept", "write $$ instead")
 	}
 	out := text{}
 	for _, p := range parts {
@@ -201,7 +201,7 @@ func (c *compose) fill(s string, line int, secret bool, depth int) text {
 // expression converts one reference.
 func (c *compose) expression(ref reference, line int, secret bool, depth int) string {
 	v := c.variable(ref.name, line)
-	v.used, v.plain = true, v.plain || !secret
+	v.used, v.public = true, v.public || !secret
 	name := "var." + identifier(ref.name)
 	if depth > 8 { // task files have a similar limit
 		return name
@@ -212,11 +212,11 @@ func (c *compose) expression(ref reference, line int, secret bool, depth int) st
 		if ref.word == "" {
 			return name
 		}
-		if _, simple := v.hasDefault(); !simple || v.derived || len(v.defaults) > 1 {
-			return empty + " ? " + c.fill(ref.word, line, secret, depth+1).String() + " : " + name
+		if _, simple := v.defaultValue(); !simple || v.derived || len(v.defaults) > 1 {
+			return empty + " ? " + c.expand(ref.word, line, secret, depth+1).String() + " : " + name
 		}
 	case ":+", "+":
-		return empty + ` ? "" : ` + c.fill(ref.word, line, secret, depth+1).String()
+		return empty + ` ? "" : ` + c.expand(ref.word, line, secret, depth+1).String()
 	}
 	return name
 }
@@ -251,7 +251,7 @@ func (c *compose) resolved(s string, depth int) (string, bool) {
 			b.WriteString(word)
 		case ":+", "+":
 		default:
-			d, ok := c.variable(ref.name, 1).hasDefault()
+			d, ok := c.variable(ref.name, 1).defaultValue()
 			if !ok {
 				return "", false
 			}
@@ -261,9 +261,9 @@ func (c *compose) resolved(s string, depth int) (string, bool) {
 	return b.String(), true
 }
 
-// plain returns a scalar in which all variables are replaced with their defaults, and records a finding if there were
-// any.
-func (c *compose) plain(t *tree, what string) (string, bool) {
+// constant returns a scalar in which all variables are replaced with their defaults, and records a finding if there
+// were any.
+func (c *compose) constant(t *tree, what string) (string, bool) {
 	if !t.isScalar() {
 		c.drop(t.line, what, "it must be a single value", "")
 		return "", false
@@ -275,7 +275,7 @@ func (c *compose) plain(t *tree, what string) (string, bool) {
 	case !ok:
 		c.drop(t.line, what, "it cannot be a variable, and "+short(t.text)+" has no default", "write the value")
 	case refers:
-		c.find(t.line, what, "it cannot be a variable, so the default "+short(s)+" is used",
+		c.warn(t.line, what, "it cannot be a variable, so the default "+short(s)+" is used",
 			"change it in the task file")
 	}
 	return s, ok
@@ -287,18 +287,18 @@ func (c *compose) number(t *tree, what string) (string, bool) {
 		if parts, _ := scan(t.text); len(parts) == 1 {
 			if ref, ok := parts[0].(reference); ok {
 				v := c.variable(ref.name, t.line)
-				d, given := v.hasDefault()
+				d, given := v.defaultValue()
 				_, err := strconv.Atoi(d)
 				if !v.derived && len(v.defaults) <= 1 && (!given || err == nil) {
 					v.number = true
 					v.used = true
-					v.plain = true
+					v.public = true
 					return "var." + identifier(ref.name), true
 				}
 			}
 		}
 	}
-	s, ok := c.plain(t, what)
+	s, ok := c.constant(t, what)
 	if !ok {
 		return "", false
 	}
@@ -320,7 +320,7 @@ func (c *compose) declare() map[string]string {
 			continue
 		}
 		b := (&node{}).block("variable", identifier(v.name), v.line).named("${" + v.name + "}")
-		d, ok := v.hasDefault()
+		d, ok := v.defaultValue()
 		if v.number {
 			b.attr("type", "number", v.line)
 		}
@@ -334,7 +334,7 @@ func (c *compose) declare() map[string]string {
 		case ok:
 			b.attr("default", quote(d), v.line)
 		default:
-			if !v.plain && secretName(v.name) {
+			if !v.public && secretName(v.name) {
 				b.attr("sensitive", "true", v.line)
 			}
 			given[b.label] = "1"

@@ -69,23 +69,23 @@ func (s *service) readVolumes(e entry) {
 		if source, ok := s.resolved(m.source, 0); ok {
 			m.source = source
 		}
-		destination := s.fill(m.target, v.line, false, 0)
+		destination := s.expand(m.target, v.line, false, 0)
 		volume := m.kind == "" || m.kind == "volume"
 		switch named := m.source != "" && !strings.ContainsAny(m.source, "./~$\\"); {
 		case m.kind == "tmpfs":
 			if m.options != "" {
-				destination = append(destination, s.fill(":"+m.options, v.line, false, 0)...)
+				destination = append(destination, s.expand(":"+m.options, v.line, false, 0)...)
 			}
-			s.task.one("config", v.line).item("tmpfs", destination.String(), v.line).named(s.path + ".volumes")
+			s.task.ensure("config", v.line).item("tmpfs", destination.String(), v.line).named(s.path + ".volumes")
 		case named && volume:
 			if written != m.source {
-				s.find(v.line, "volumes", "its name cannot be a variable, so the default "+short(m.source)+" is used",
+				s.warn(v.line, "volumes", "its name cannot be a variable, so the default "+short(m.source)+" is used",
 					"")
 			}
 			s.readNamed(v.line, m, destination.String())
 		case m.source == "" && volume && s.task.find("ephemeral_disk") == nil:
-			disk := s.task.one("ephemeral_disk", v.line).named(s.path + ".volumes")
-			disk.attr("destination", directory(destination.String()), v.line)
+			disk := s.task.ensure("ephemeral_disk", v.line).named(s.path + ".volumes")
+			disk.attr("destination", cleanPath(destination.String()), v.line)
 			disk.attr("sticky", "true", v.line)
 		default:
 			s.notMounted(s.task, v.line, s.path+".volumes", m, addMount)
@@ -103,13 +103,13 @@ func (s *service) readNamed(line int, m mount, destination string) {
 	switch {
 	case m.readOnly:
 		volume.attr("read_only", "true", line)
-	case s.users[m.source] > 1 || replicas != "" && replicas != "1":
+	case s.mountCounts[m.source] > 1 || replicas != "" && replicas != "1":
 		volume.attr("access", `"multi-writer"`, line)
 	}
 }
 
-// countUsers counts the mounts of each volume.
-func (c *compose) countUsers(services *tree) {
+// countMounts counts the mounts of each volume.
+func (c *compose) countMounts(services *tree) {
 	for _, e := range services.entries {
 		for _, v := range e.value.get("volumes").itemsOf() {
 			source := v.get("source").scalar()
@@ -117,7 +117,7 @@ func (c *compose) countUsers(services *tree) {
 				source = fields(v.text)[0]
 			}
 			if source, ok := c.resolved(source, 0); ok {
-				c.users[source]++
+				c.mountCounts[source]++
 			}
 		}
 	}

@@ -45,11 +45,11 @@ func newConversion(o Options) conversion {
 
 // finish writes the task file. The values are for variables without a default.
 func (c *conversion) finish(values map[string]string) (*Result, error) {
-	hcl, err := c.settle(values)
+	hcl, err := c.renderValid(values)
 	if err != nil {
 		return nil, err
 	}
-	c.findings = together(c.findings)
+	c.findings = mergeFindings(c.findings)
 	if c.unlisted > 0 {
 		c.findings = append(c.findings, Finding{File: c.FileName, Line: 1, What: "file",
 			Why: fmt.Sprintf("%d more findings are not listed", c.unlisted)})

@@ -8,18 +8,18 @@ import (
 
 // node is a part of the task file that is being written: a block, or an attribute with the text of its expression.
 type node struct {
-	key      string
-	label    string // label of a block; can be empty
-	value    string // expression of an attribute
-	children []*node
-	notes    []string // comments above it
-	origin   int      // line in the source
-	what     string   // path in the source
-	from, to int      // lines in the latest rendering
-	isBlock  bool
-	free     bool   // its keys are names that the user chose, in the user's order
-	before   string // the value before convert changed it
-	rejected string // why jobspec rejected that value
+	key       string
+	label     string // label of a block; can be empty
+	value     string // expression of an attribute
+	children  []*node
+	notes     []string // comments above it
+	origin    int      // line in the source
+	what      string   // path in the source
+	from, to  int      // lines in the latest rendering
+	isBlock   bool
+	keepOrder bool   // its keys are names that the user chose, in the user's order
+	original  string // the value before convert changed it
+	rejected  string // why jobspec rejected that value
 }
 
 // attr sets an attribute.
@@ -41,8 +41,8 @@ func (n *node) block(kind, label string, line int) *node {
 	return b
 }
 
-// one returns the block of a type, and adds it if there is none.
-func (n *node) one(kind string, line int) *node {
+// ensure returns the block of a type, and adds it if there is none.
+func (n *node) ensure(kind string, line int) *node {
 	if b := n.find(kind); b != nil {
 		return b
 	}
@@ -88,12 +88,12 @@ func (n *node) note(text string) {
 	}
 }
 
-// copied returns a deep copy, for settings that several tasks inherit.
-func (n *node) copied() *node {
+// clone returns a deep copy, for settings that several tasks inherit.
+func (n *node) clone() *node {
 	c := *n
 	c.children = nil
 	for _, child := range n.children {
-		c.children = append(c.children, child.copied())
+		c.children = append(c.children, child.clone())
 	}
 	return &c
 }
@@ -205,7 +205,7 @@ func (n *node) write(w *writer) {
 
 // ordered returns the attributes, then the blocks, each in the usual order of a task file.
 func (n *node) ordered() []*node {
-	usual := usualOrder()
+	usual := keyOrder()
 	place := func(key string) int {
 		if i := slices.Index(usual, key); i >= 0 {
 			return i
@@ -219,7 +219,7 @@ func (n *node) ordered() []*node {
 			return 1
 		case !a.isBlock && b.isBlock:
 			return -1
-		case n.free:
+		case n.keepOrder:
 			return 0
 		}
 		return place(a.key) - place(b.key)
@@ -227,8 +227,8 @@ func (n *node) ordered() []*node {
 	return list
 }
 
-// usualOrder lists the keys that have a usual place. All others come last.
-func usualOrder() []string {
+// keyOrder lists the keys that have a usual place. All others come last.
+func keyOrder() []string {
 	return strings.Fields(`
 		type description default datacenters priority
 		crons time_zone prohibit_overlap payload meta_required meta_optional file

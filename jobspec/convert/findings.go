@@ -25,38 +25,38 @@ func (f Finding) String() string {
 }
 
 const (
-	maxFindings = 1000 // maximum length of the list
-	maxTogether = 400  // maximum total size of the paths that share a finding, in bytes
-	dropped     = "not converted"
+	maxFindings    = 1000 // maximum length of the list
+	maxMergedPaths = 400  // maximum total size of the paths that share a finding, in bytes
+	dropped        = "not converted"
 )
 
-// find records a finding.
-func (c *conversion) find(line int, what, why, instead string) {
+// warn records a finding.
+func (c *conversion) warn(line int, what, why, advice string) {
 	if len(c.findings) == maxFindings {
 		c.unlisted++
 		return
 	}
 	c.findings = append(c.findings, Finding{c.FileName, max(line, 1), printable(what), printable(why),
-		printable(instead)})
+		printable(advice)})
 }
 
 // drop records that something is missing in the task file. The reason may be "".
-func (c *conversion) drop(line int, what, why, instead string) {
+func (c *conversion) drop(line int, what, why, advice string) {
 	if why != "" {
 		why = ": " + why
 	}
-	c.find(line, what, dropped+why, instead)
+	c.warn(line, what, dropped+why, advice)
 }
 
-// decide records a finding that requires a decision by the user, and also adds it to the task file as a comment.
-func (c *conversion) decide(n *node, line int, what, why, instead string) {
-	c.find(line, what, why, instead)
-	n.note(strings.TrimSuffix(why+"; "+instead, "; "))
+// annotate records a finding that requires a decision by the user, and also adds it to the task file as a comment.
+func (c *conversion) annotate(n *node, line int, what, why, advice string) {
+	c.warn(line, what, why, advice)
+	n.note(strings.TrimSuffix(why+"; "+advice, "; "))
 }
 
-// together sorts findings, and combines identical findings for the same line. They occur because the content of a YAML
-// anchor is converted wherever it is used.
-func together(findings []Finding) []Finding {
+// mergeFindings sorts findings, and combines identical findings for the same line. They occur because the content of a
+// YAML anchor is converted wherever it is used.
+func mergeFindings(findings []Finding) []Finding {
 	slices.SortStableFunc(findings, func(a, b Finding) int { return cmp.Compare(a.Line, b.Line) })
 	var out []Finding
 	for _, f := range findings {
@@ -66,7 +66,7 @@ func together(findings []Finding) []Finding {
 		switch {
 		case i < 0:
 			out = append(out, f)
-		case !slices.Contains(strings.Split(out[i].What, ", "), f.What) && len(out[i].What) < maxTogether:
+		case !slices.Contains(strings.Split(out[i].What, ", "), f.What) && len(out[i].What) < maxMergedPaths:
 			out[i].What += ", " + f.What
 		}
 	}
@@ -74,13 +74,13 @@ func together(findings []Finding) []Finding {
 }
 
 // firstDropped explains an empty result: it returns the first part that was not converted.
-func (c *conversion) firstDropped(otherwise string) string {
+func (c *conversion) firstDropped(fallback string) string {
 	for _, f := range c.findings {
 		if strings.HasPrefix(f.Why, dropped) {
 			return f.String()
 		}
 	}
-	return otherwise
+	return fallback
 }
 
 // printable replaces control characters, which a terminal would interpret, with spaces.
@@ -95,9 +95,9 @@ func printable(s string) string {
 
 // short truncates text from the source for a message.
 func short(s string) string {
-	const most = 60
-	if len(s) <= most {
+	const maxLength = 60
+	if len(s) <= maxLength {
 		return s
 	}
-	return strings.ToValidUTF8(s[:most], "") + "..."
+	return strings.ToValidUTF8(s[:maxLength], "") + "..."
 }

@@ -13,16 +13,16 @@ type text []part
 
 // part is a literal or an expression.
 type part struct {
-	literal    string
-	expression string // without ${}
-	atStart    bool   // a run-time name: it needs quotes even if it is alone
+	literal     string
+	expression  string // without ${}
+	needsQuotes bool   // a run-time name: it needs quotes even if it is alone
 }
 
 func literal(s string) text { return text{{literal: s}} }
 
 // String returns the text as an HCL expression.
 func (t text) String() string {
-	if len(t) == 1 && t[0].expression != "" && !t[0].atStart {
+	if len(t) == 1 && t[0].expression != "" && !t[0].needsQuotes {
 		return t[0].expression
 	}
 	var b strings.Builder
@@ -99,8 +99,8 @@ func (n *node) pairs(key string, entries []pair, line int) {
 	}
 	plain := !slices.ContainsFunc(entries, func(p pair) bool { return !hclsyntax.ValidIdentifier(p.key) })
 	if plain {
-		b := n.one(key, line)
-		b.free = true
+		b := n.ensure(key, line)
+		b.keepOrder = true
 		for _, p := range entries {
 			b.attr(p.key, p.value, p.line)
 		}

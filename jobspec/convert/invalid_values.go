@@ -9,9 +9,10 @@ import (
 	"cube/jobspec"
 )
 
-// settle renders the draft until package jobspec accepts it. It removes everything that jobspec rejects, and reports
-// the reasons. So the result is always a valid task file, and the converters do not have to repeat Cube's rules.
-func (c *conversion) settle(values map[string]string) ([]byte, error) {
+// renderValid renders the draft until package jobspec accepts it. It removes everything that jobspec rejects, and
+// reports the reasons. So the result is always a valid task file, and the converters do not have to repeat Cube's
+// rules.
+func (c *conversion) renderValid(values map[string]string) ([]byte, error) {
 	const name = "converted.hcl"
 	for range maxRounds {
 		text := c.draft.render()
@@ -19,22 +20,22 @@ func (c *conversion) settle(values map[string]string) ([]byte, error) {
 			return nil, api.Errorf(api.CodeInvalid, "%s: the task file would be too large: the limit is %d bytes",
 				c.FileName, api.MaxSourceBytes)
 		}
-		faults := jobspec.Faults(text, name, values)
-		if len(faults) == 0 {
+		diags := jobspec.Diagnostics(text, name, values)
+		if len(diags) == 0 {
 			return jobspec.Format(text, name)
 		}
 		removed := map[*node]bool{}
-		for _, f := range faults {
+		for _, f := range diags {
 			path := c.draft.at(f.Line)
 			if len(path) == 0 {
 				return nil, api.Errorf(api.CodeInvalid, "%s: nothing in this file can run in Cube: %s",
 					c.FileName, c.firstDropped(f.Text))
 			}
 			value := path[len(path)-1]
-			if value.convert(f.Text) || c.replaceImage(path, f.Text) {
+			if value.toggleQuotes(f.Text) || c.replaceImage(path, f.Text) {
 				continue
 			}
-			n := lost(path)
+			n := nodeToRemove(path)
 			if !removed[n] {
 				c.drop(n.origin, title(path), value.reason(f.Text), "")
 			}
@@ -46,10 +47,10 @@ func (c *conversion) settle(values map[string]string) ([]byte, error) {
 		c.FileName, c.firstDropped("?"))
 }
 
-// lost returns the node to remove if the last one of a path is invalid: the outermost block that would have another
-// meaning without it. A constraint without its operator is another constraint, but a check without its timeout is still
-// the same check.
-func lost(path []*node) *node {
+// nodeToRemove returns the node to remove if the last one of a path is invalid: the outermost block that would have
+// another meaning without it. A constraint without its operator is another constraint, but a check without its timeout
+// is still the same check.
+func nodeToRemove(path []*node) *node {
 	optional := map[string][]string{
 		"constraint": {}, "volume": {}, "periodic": {}, "parameterized": {}, "dispatch_payload": {},
 		"affinity": {"weight"}, "spread": {"weight"}, "depends_on": {"timeout"}, "variable": {"description"},
@@ -64,15 +65,15 @@ func lost(path []*node) *node {
 	return path[len(path)-1]
 }
 
-// convert changes a number or boolean in quotes to one without, or the other way around. Compose and Nomad convert
+// toggleQuotes changes a number or boolean in quotes to one without, or the other way around. Compose and Nomad convert
 // these to the type that a key needs; a task file does not. It reports false if the value is something else, or has
 // been converted before.
-func (n *node) convert(rejected string) bool {
+func (n *node) toggleQuotes(rejected string) bool {
 	inner := strings.Trim(n.value, `"`)
-	if n.isBlock || n.before != "" || !regexp.MustCompile(`^(-?\d+(\.\d+)?|true|false)$`).MatchString(inner) {
+	if n.isBlock || n.original != "" || !regexp.MustCompile(`^(-?\d+(\.\d+)?|true|false)$`).MatchString(inner) {
 		return false
 	}
-	n.before = n.value
+	n.original = n.value
 	n.rejected = rejected
 	if inner == n.value {
 		inner = quote(inner)

@@ -10,7 +10,7 @@ import (
 )
 
 // dnsLabel converts a name to one that Cube accepts.
-func dnsLabel(name, otherwise string) string {
+func dnsLabel(name, fallback string) string {
 	var b strings.Builder
 	for _, r := range strings.ToLower(name) {
 		switch {
@@ -24,13 +24,13 @@ func dnsLabel(name, otherwise string) string {
 	if len(s) > api.MaxNameLength {
 		s = s[:api.MaxNameLength]
 	}
-	return cmp.Or(strings.Trim(s, "-"), otherwise)
+	return cmp.Or(strings.Trim(s, "-"), fallback)
 }
 
-// names makes names unique.
-type names map[string]bool
+// nameSet makes names unique.
+type nameSet map[string]bool
 
-func (n names) take(wanted string) string {
+func (n nameSet) unique(wanted string) string {
 	name := wanted
 	for i := 2; n[name]; i++ {
 		suffix := fmt.Sprintf("-%d", i)

@@ -12,14 +12,14 @@ import (
 // nomad converts one file with a Nomad job.
 type nomad struct {
 	conversion
-	src       []byte
-	job       *node
-	name      string // name of the Nomad job
-	tasks     names
-	everyNode bool              // one instance runs on every node, so there are no counts
-	values    map[string]string // values for variables without a default, to validate the result
-	meta      []string          // keys that a dispatch sets
-	launched  bool              // the job only runs when it is launched
+	src          []byte
+	job          *node
+	name         string // name of the Nomad job
+	tasks        nameSet
+	everyNode    bool              // one instance runs on every node, so there are no counts
+	values       map[string]string // values for variables without a default, to validate the result
+	meta         []string          // keys that a dispatch sets
+	hasChildJobs bool              // the job only runs when it is launched
 }
 
 // Nomad converts a Nomad job to a job with the same tasks. Cube has no groups, so each task gets the settings of its
@@ -31,7 +31,7 @@ func Nomad(src []byte, o Options) (*Result, error) {
 		return nil, err
 	}
 	o.CoreMHz = cmp.Or(o.CoreMHz, DefaultCoreMHz)
-	n := &nomad{conversion: newConversion(o), src: src, tasks: names{}, values: map[string]string{}}
+	n := &nomad{conversion: newConversion(o), src: src, tasks: nameSet{}, values: map[string]string{}}
 	var job *hclsyntax.Block
 	for _, b := range body.Blocks {
 		switch {
@@ -54,8 +54,8 @@ func Nomad(src []byte, o Options) (*Result, error) {
 	}
 	n.readJob(job)
 	result, err := n.finish(n.values)
-	if err == nil && n.launched && n.job.find("periodic") == nil && n.job.find("parameterized") == nil {
-		result.Findings = together(append(result.Findings, Finding{File: n.FileName, Line: line(job), What: "job",
+	if err == nil && n.hasChildJobs && n.job.find("periodic") == nil && n.job.find("parameterized") == nil {
+		result.Findings = mergeFindings(append(result.Findings, Finding{File: n.FileName, Line: line(job), What: "job",
 			Why: "its schedule was not converted, so it runs as soon as it is submitted"}))
 	}
 	return result, err

@@ -9,7 +9,7 @@ import (
 
 // readServices converts the checks of services: those of the task, and those of the group that belong to the task.
 func (t *nomadTask) readServices() {
-	taken := names{}
+	taken := nameSet{}
 	for _, b := range t.blocks("service") {
 		t.readService(b, taken)
 	}
@@ -20,7 +20,7 @@ func (t *nomadTask) readServices() {
 		task, _ := plainAttribute(b, "task")
 		port, _ := plainAttribute(b, "port")
 		number := port != "" && strings.Trim(port, "0123456789") == "" && task == ""
-		if t.group.alone || task == t.out.label || number || t.port(port) != nil && port != "" {
+		if t.group.singleTask || task == t.out.label || number || t.port(port) != nil && port != "" {
 			t.readService(b, taken)
 			return true
 		}
@@ -28,7 +28,7 @@ func (t *nomadTask) readServices() {
 	})
 }
 
-func (t *nomadTask) readService(b *hclsyntax.Block, taken names) {
+func (t *nomadTask) readService(b *hclsyntax.Block, taken nameSet) {
 	r := t.open(b, t.path+".service")
 	name, ok := plainAttribute(b, "name")
 	if !ok {
@@ -50,14 +50,14 @@ func (t *nomadTask) readService(b *hclsyntax.Block, taken names) {
 	}
 	r.skip(strings.Fields(`name provider task tags meta canary_tags canary_meta address_mode enable_tag_override on_update
 		cluster tagged_addresses weights`)...)
-	r.find(r.line, r.path, "Cube has no service registry",
+	r.warn(r.line, r.path, "Cube has no service registry",
 		"see the addresses with 'cube task status', or use a static port")
-	r.rest()
+	r.reportUnused()
 }
 
 // readCheck converts a check, except for its restart settings. It returns nil if Cube has no such check.
-func (t *nomadTask) readCheck(r *reader, service, port string, taken names) *node {
-	defer r.rest()
+func (t *nomadTask) readCheck(r *reader, service, port string, taken nameSet) *node {
+	defer r.reportUnused()
 	r.skip(strings.Fields(`protocol initial_status address_mode expose on_update failures_before_warning notes task name
 		check_restart`)...)
 	kind, _ := r.constant("type")
@@ -68,7 +68,7 @@ func (t *nomadTask) readCheck(r *reader, service, port string, taken names) *nod
 	if p, ok := r.constant("port"); ok {
 		port = t.portOf(p, r.line)
 	}
-	check := (&node{}).block("check", taken.take(dnsLabel(name, "check")), r.line).named(r.path)
+	check := (&node{}).block("check", taken.unique(dnsLabel(name, "check")), r.line).named(r.path)
 	switch kind {
 	case "http", "tcp", "grpc":
 		if protocol, _ := r.constant("protocol"); protocol == "https" {
@@ -88,7 +88,7 @@ func (t *nomadTask) readCheck(r *reader, service, port string, taken names) *nod
 		return nil
 	}
 	if r.attr("path"); kind == "http" {
-		if path := r.carry("path", check, "path"); path != nil && strings.HasPrefix(path.value, `"`) {
+		if path := r.copyAs("path", check, "path"); path != nil && strings.HasPrefix(path.value, `"`) {
 			path.value = `"/` + strings.TrimPrefix(path.value[1:], "/")
 		}
 	}
@@ -123,7 +123,7 @@ func (r *reader) headers() (out []pair) {
 		}
 	}
 	for _, b := range r.blocks("header") {
-		for _, a := range inOrder(b.Body) {
+		for _, a := range sortedAttributes(b.Body) {
 			add(a.Name, a.Expr)
 		}
 	}

@@ -31,7 +31,7 @@ func (r *reader) readCondition(kind, more string) *node {
 	}
 	r.copy(out, "value "+more)
 	for key := range strings.FieldsSeq(short) {
-		if r.carry(key, out, "value") != nil {
+		if r.copyAs(key, out, "value") != nil {
 			operator = key
 		}
 	}
@@ -84,7 +84,7 @@ func (r *reader) readSpread() *node {
 	for _, b := range r.blocks("target") {
 		if t := r.open(b, r.path+".target"); len(b.Labels) == 1 {
 			t.copy(out.block("target", b.Labels[0], t.line), "percent -value")
-			t.rest()
+			t.reportUnused()
 		}
 	}
 	return out

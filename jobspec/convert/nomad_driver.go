@@ -15,20 +15,20 @@ func (t *nomadTask) readDriver() bool {
 	switch t.driver {
 	case "docker":
 	case "podman":
-		t.find(t.line, t.path+".driver", "converted to the docker driver", "")
+		t.warn(t.line, t.path+".driver", "converted to the docker driver", "")
 		t.driver = "docker"
 	case "raw_exec":
 		t.out.attr("driver", `"raw_exec"`, t.line)
 	case "exec", "exec2":
 		driver := t.out.attr("driver", `"raw_exec"`, t.line)
-		t.decide(driver, t.line, t.path+".driver", "it becomes raw_exec, which does not isolate the process",
+		t.annotate(driver, t.line, t.path+".driver", "it becomes raw_exec, which does not isolate the process",
 			"put it into an image, and use docker")
 	case "":
 		t.drop(t.line, t.path, "the driver is missing", "")
 		return false
 	default:
 		image := t.out.attr("image", t.placeholder(), t.line)
-		t.decide(image, t.line, t.path+".driver", "Cube has no driver "+short(t.driver),
+		t.annotate(image, t.line, t.path+".driver", "Cube has no driver "+short(t.driver),
 			"put the program into an image, and write its name here")
 		t.driver = "docker"
 		for _, b := range t.blocks("config") {
@@ -47,18 +47,18 @@ func (t *nomadTask) readConfig() {
 			t.readDocker(c)
 		}
 		c.copy(t.out, "command args work_dir")
-		c.rest()
+		c.reportUnused()
 	}
 	if t.driver == "docker" && t.out.find("image") == nil {
 		image := t.out.attr("image", t.placeholder(), t.line)
-		t.decide(image, t.line, t.path+".config.image", "the image is missing", writeImage)
+		t.annotate(image, t.line, t.path+".config.image", "the image is missing", writeImage)
 	}
 }
 
 func (t *nomadTask) placeholder() string { return placeholder(t.job.label, t.out.label) }
 
 func (t *nomadTask) readDocker(c *reader) {
-	if image := c.carry("image", t.out, "image"); image != nil {
+	if image := c.copyAs("image", t.out, "image"); image != nil {
 		image.value = regexp.MustCompile(`^"(https?|docker)://`).ReplaceAllString(image.value, `"`)
 	} else if c.attr("image") != nil { // carry has reported why
 		t.out.attr("image", t.placeholder(), c.line).note(writeImage)
@@ -68,7 +68,7 @@ func (t *nomadTask) readDocker(c *reader) {
 	c.copy(options, "hostname init entrypoint force_pull cap_drop extra_hosts readonly_rootfs=read_only")
 	options.pairs("labels", c.pairs("labels"), c.line)
 	if len(options.children) > 0 {
-		config := t.out.one("config", c.line)
+		config := t.out.ensure("config", c.line)
 		config.children = append(config.children, options.children...)
 	}
 	if a := c.attr("ports"); a != nil {
@@ -101,13 +101,13 @@ func (t *nomadTask) readBinds(what string, x hclsyntax.Expression) {
 		items = tuple.Exprs
 	}
 	for _, item := range items {
-		m := shortMount(t.written(item))
-		instead := addMount
+		m := shortMount(t.sourceText(item))
+		advice := addMount
 		if !strings.HasPrefix(m.source, "/") && !strings.HasPrefix(m.source, "$") { // of a template or an artifact
-			instead = addFiles
+			advice = addFiles
 			m.readOnly = true
 		}
-		t.notMounted(t.out, item.Range().Start.Line, what, m, instead)
+		t.notMounted(t.out, item.Range().Start.Line, what, m, advice)
 	}
 }
 
@@ -117,7 +117,7 @@ func (t *nomadTask) readMount(m *reader) {
 	m.skip("volume_options", "bind_options", "tmpfs_options")
 	if kind == "tmpfs" {
 		target, _ := m.constant("target")
-		t.out.one("config", m.line).item("tmpfs", quote(target), m.line).named(m.path)
+		t.out.ensure("config", m.line).item("tmpfs", quote(target), m.line).named(m.path)
 		return
 	}
 	bind := mount{source: m.text("source"), target: m.text("target"), readOnly: m.text("readonly") == "true"}
@@ -131,7 +131,7 @@ func (t *nomadTask) readLogs(r *reader) {
 		r.drop(r.line, r.path, "raw_exec always keeps 5 files of 10 MiB", "")
 		return
 	}
-	config := t.out.one("config", r.line)
+	config := t.out.ensure("config", r.line)
 	r.copy(config, "max_files=log_max_files")
 	if size, ok := r.constant("max_file_size"); ok {
 		config.attr("log_max_size", quote(size+"MiB"), r.line).named(r.path)

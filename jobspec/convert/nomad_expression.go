@@ -37,24 +37,24 @@ func (n *nomad) expression(x hclsyntax.Expression, what string) (string, bool) {
 	case *hclsyntax.ObjectConsExpr:
 		return n.object(x, what)
 	}
-	if why := foreign(x); why != "" {
+	if why := unsupportedReason(x); why != "" {
 		n.drop(x.Range().Start.Line, what, why, "write the value")
 		return "", false
 	}
 	return string(x.Range().SliceBytes(n.src)), true
 }
 
-// foreign returns why Cube does not support an expression, or "".
-func foreign(x hclsyntax.Expression) string {
-	w := &foreignWalker{}
+// unsupportedReason returns why Cube does not support an expression, or "".
+func unsupportedReason(x hclsyntax.Expression) string {
+	w := &supportChecker{}
 	_ = hclsyntax.Walk(x, w) // the walker records the result itself
 	return w.why
 }
 
-type foreignWalker struct{ why string }
+type supportChecker struct{ why string }
 
 // Enter implements hclsyntax.Walker.
-func (w *foreignWalker) Enter(n hclsyntax.Node) hcl.Diagnostics {
+func (w *supportChecker) Enter(n hclsyntax.Node) hcl.Diagnostics {
 	switch n := n.(type) {
 	case *hclsyntax.FunctionCallExpr:
 		if !slices.Contains([]string{"join", "jsonencode", "lower", "upper", "tostring"}, n.Name) {
@@ -71,7 +71,7 @@ func (w *foreignWalker) Enter(n hclsyntax.Node) hcl.Diagnostics {
 }
 
 // Exit implements hclsyntax.Walker.
-func (w *foreignWalker) Exit(hclsyntax.Node) hcl.Diagnostics { return nil }
+func (w *supportChecker) Exit(hclsyntax.Node) hcl.Diagnostics { return nil }
 
 // template converts a string with expressions in it.
 func (n *nomad) template(x *hclsyntax.TemplateExpr, what string) (string, bool) {
@@ -94,7 +94,7 @@ func (n *nomad) template(x *hclsyntax.TemplateExpr, what string) (string, bool) 
 				continue
 			}
 		}
-		if why := foreign(p); why != "" {
+		if why := unsupportedReason(p); why != "" {
 			n.drop(p.Range().Start.Line, what, why, "write the value")
 			return "", false
 		}
@@ -104,7 +104,7 @@ func (n *nomad) template(x *hclsyntax.TemplateExpr, what string) (string, bool) 
 		return `""`, true
 	}
 	if len(out) == 1 && out[0].expression != "" { // "${var.x}" stays a string
-		out[0].atStart = true
+		out[0].needsQuotes = true
 	}
 	return out.String(), true
 }

@@ -7,12 +7,12 @@ import (
 // group is a group of a Nomad job. Cube has no groups, so the tasks of a group get its settings.
 type group struct {
 	*reader
-	name     string
-	alone    bool // it has one task, apart from the sidecars and hooks of that task
-	part     bool // the task that is being read becomes a sidecar or hook
-	settings *node
-	ports    []nomadPort
-	services []*hclsyntax.Block
+	name       string
+	singleTask bool // it has one task, apart from the sidecars and hooks of that task
+	part       bool // the task that is being read becomes a sidecar or hook
+	settings   *node
+	ports      []nomadPort
+	services   []*hclsyntax.Block
 
 	// listeners are the tasks that listen on the ports that no config names.
 	listeners map[string]*hclsyntax.Block
@@ -24,9 +24,9 @@ func (n *nomad) readGroup(b *hclsyntax.Block, from inherited) {
 	r := n.open(b, "group."+short(b.Labels[0]))
 	g := &group{reader: r, name: b.Labels[0], settings: &node{isBlock: true}, claims: map[string]*hclsyntax.Block{}}
 	tasks, parts := partsOf(r.blocks("task"))
-	g.alone = len(tasks) == 1
+	g.singleTask = len(tasks) == 1
 	if len(tasks) > 1 {
-		n.find(r.line, r.path, "its tasks can run on different nodes, and do not share a network",
+		n.warn(r.line, r.path, "its tasks can run on different nodes, and do not share a network",
 			"let them connect through ports")
 	}
 	r.copy(g.settings, "count shutdown_delay")
@@ -42,7 +42,7 @@ func (n *nomad) readGroup(b *hclsyntax.Block, from inherited) {
 		}
 	}
 	for _, t := range tasks {
-		main, taken := n.readTask(t, g, common), names{}
+		main, taken := n.readTask(t, g, common), nameSet{}
 		if hook, _ := lifecycle(t); main == nil || hook != "" {
 			continue
 		}
@@ -51,7 +51,7 @@ func (n *nomad) readGroup(b *hclsyntax.Block, from inherited) {
 		}
 	}
 	for _, p := range g.ports {
-		if !p.taken {
+		if !p.used {
 			n.drop(p.node.origin, p.node.what, "no task in the group uses it in config { ports = [...] }",
 				"define port \""+p.node.label+"\" in the task that listens on it")
 		}
@@ -59,5 +59,5 @@ func (n *nomad) readGroup(b *hclsyntax.Block, from inherited) {
 	for _, s := range g.services {
 		n.drop(line(s), r.path+".service", "no task in the group has its port", "define a check in the task")
 	}
-	r.rest()
+	r.reportUnused()
 }

@@ -15,8 +15,8 @@ type inherited struct {
 	meta      []pair
 }
 
-// own sets a block that replaces an inherited one. An empty block is ignored.
-func (in *inherited) own(n *node) {
+// override sets a block that replaces an inherited one. An empty block is ignored.
+func (in *inherited) override(n *node) {
 	if n == nil || n.isBlock && len(n.children) == 0 {
 		return
 	}
@@ -40,28 +40,28 @@ func policies() map[string]string {
 // inherit reads the settings of a job, group or task, and adds them to the inherited settings.
 func (r *reader) inherit(from inherited) inherited {
 	out := inherited{slices.Clone(from.placement), from.blocks, slices.Clone(from.meta)}
-	r.each("constraint", func(c *reader) { out.place(c.readCondition("constraint", "")) })
-	r.each("affinity", func(c *reader) { out.place(c.readCondition("affinity", "weight")) })
-	r.each("spread", func(c *reader) { out.place(c.readSpread()) })
+	r.each("constraint", func(c *reader) { out.addPlacement(c.readCondition("constraint", "")) })
+	r.each("affinity", func(c *reader) { out.addPlacement(c.readCondition("affinity", "weight")) })
+	r.each("spread", func(c *reader) { out.addPlacement(c.readSpread()) })
 	old := &node{key: "disconnect", origin: r.line, isBlock: true, what: r.path} // as in older files
 	r.copy(old, "max_client_disconnect=lost_after stop_after_client_disconnect=stop_on_client_after")
-	alone, _ := r.constant("prevent_reschedule_on_lost")
-	r.keepAlone(old, alone == "true", "prevent_reschedule_on_lost")
-	out.own(old)
+	noReplace, _ := r.constant("prevent_reschedule_on_lost")
+	r.disableReplace(old, noReplace == "true", "prevent_reschedule_on_lost")
+	out.override(old)
 	for _, kind := range slices.Sorted(maps.Keys(policies())) {
 		r.each(kind, func(c *reader) {
 			block := &node{key: kind, origin: c.line, isBlock: true, what: c.path}
 			c.copy(block, policies()[kind])
 			c.finishPolicy(block)
-			out.own(block)
+			out.override(block)
 		})
 	}
-	out.own(r.carry("max_run_duration", &node{isBlock: true}, "max_run_duration"))
+	out.override(r.copyAs("max_run_duration", &node{isBlock: true}, "max_run_duration"))
 	slices.SortFunc(out.blocks, func(a, b *node) int { return strings.Compare(a.key, b.key) })
 	return out
 }
 
-func (in *inherited) place(n *node) {
+func (in *inherited) addPlacement(n *node) {
 	if len(n.children) > 0 {
 		in.placement = append(in.placement, n)
 	}
@@ -87,23 +87,23 @@ func (r *reader) finishPolicy(out *node) {
 		}
 	case "disconnect":
 		replace, _ := r.constant("replace")
-		r.keepAlone(out, replace == "false", "replace")
+		r.disableReplace(out, replace == "false", "replace")
 		keep, _ := r.constant("reconcile")
 		switch {
 		case out.find("lost_after") == nil || replace == "false" || r.everyNode: // there is no second instance
 		case slices.Contains(api.Reconciles(), keep):
 			out.attr("reconcile", quote(keep), r.line)
 		default:
-			r.find(r.line, r.path, "after a reconnect, Cube keeps the original instance if it is healthy",
+			r.warn(r.line, r.path, "after a reconnect, Cube keeps the original instance if it is healthy",
 				`or set reconcile = "keep_replacement" or "longest_running"`)
 		}
 	}
 }
 
-// keepAlone converts a setting that keeps a disconnected instance without a replacement until it is lost.
-func (r *reader) keepAlone(out *node, alone bool, key string) {
+// disableReplace converts a setting that keeps a disconnected instance without a replacement until it is lost.
+func (r *reader) disableReplace(out *node, noReplace bool, key string) {
 	switch {
-	case !alone || r.everyNode:
+	case !noReplace || r.everyNode:
 	case out.find("lost_after") == nil:
 		r.drop(r.line, r.path+"."+key, "Cube replaces instances as soon as their node is down",
 			"set lost_after to wait before that")

@@ -19,7 +19,7 @@ func (n *nomad) readJob(b *hclsyntax.Block) {
 	}
 	label := dnsLabel(n.name, "job")
 	if label != n.name {
-		n.find(line(b), "job", "renamed to "+label, validNames)
+		n.warn(line(b), "job", "renamed to "+label, validNames)
 	}
 	n.job = n.draft.block("job", label, line(b)).named("job")
 	if kind, ok := r.constant("type"); ok && kind != string(api.JobService) {
@@ -49,20 +49,20 @@ func (n *nomad) readJob(b *hclsyntax.Block) {
 		n.readGroup(g, common)
 	}
 	for _, t := range r.blocks("task") { // Nomad creates a group for each
-		n.readTask(t, &group{name: n.name, alone: true}, common)
+		n.readTask(t, &group{name: n.name, singleTask: true}, common)
 	}
-	r.rest()
+	r.reportUnused()
 }
 
 // readPeriodic converts a schedule. settle later removes schedules that Cube does not support.
 func (n *nomad) readPeriodic(r *reader) {
-	n.launched = true
+	n.hasChildJobs = true
 	if enabled, _ := r.constant("enabled"); enabled == "false" {
 		r.skip("cron", "crons", "time_zone", "prohibit_overlap", "spec_type")
 		n.drop(r.line, r.path, "the schedule is disabled", "")
 		return
 	}
-	out := n.job.one("periodic", r.line).named(r.path)
+	out := n.job.ensure("periodic", r.line).named(r.path)
 	for _, key := range []string{"cron", "crons"} {
 		a := r.attr(key)
 		if a == nil {
@@ -74,7 +74,7 @@ func (n *nomad) readPeriodic(r *reader) {
 			plain = true
 		}
 		if !plain {
-			r.carry(key, out, "crons")
+			r.copyAs(key, out, "crons")
 			continue
 		}
 		for i := range lines {
@@ -100,8 +100,8 @@ func fiveFields(line string) string {
 
 // readParameterized converts the dispatch settings.
 func (n *nomad) readParameterized(r *reader) {
-	n.launched = true
-	out := n.job.one("parameterized", r.line).named(r.path)
+	n.hasChildJobs = true
+	out := n.job.ensure("parameterized", r.line).named(r.path)
 	r.copy(out, "payload")
 	for _, key := range []string{"meta_required", "meta_optional"} {
 		a := r.attr(key)
@@ -116,8 +116,8 @@ func (n *nomad) readParameterized(r *reader) {
 		at := a.NameRange.Start.Line
 		quoted := make([]string, len(keys))
 		for i, old := range keys {
-			if keys[i] = variableEnd(old); keys[i] != old {
-				n.find(at, r.path+"."+key, short(old)+" is renamed to "+short(keys[i]), "")
+			if keys[i] = envSuffix(old); keys[i] != old {
+				n.warn(at, r.path+"."+key, short(old)+" is renamed to "+short(keys[i]), "")
 			}
 			quoted[i] = quote(keys[i])
 		}
@@ -126,8 +126,8 @@ func (n *nomad) readParameterized(r *reader) {
 	}
 }
 
-// variableEnd returns a meta key as it appears in the name of its variable.
-func variableEnd(key string) string {
+// envSuffix returns a meta key as it appears in the name of its variable.
+func envSuffix(key string) string {
 	return strings.Map(func(r rune) rune {
 		if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' {
 			return r

@@ -14,7 +14,7 @@ import (
 type nomadPort struct {
 	label string
 	node  *node
-	taken bool // a task uses it
+	used  bool // a task uses it
 }
 
 // readNetwork reads the ports of a group, or of a single task in older files.
@@ -31,14 +31,14 @@ func (r *reader) readNetwork() []nomadPort {
 		p := r.open(b, r.path+".port."+short(b.Labels[0]))
 		out := &node{key: "port", label: portName(b.Labels[0]), origin: p.line, isBlock: true, what: p.path}
 		p.copy(out, "static to -ignore_collision")
-		if static, err := strconv.Atoi(out.text("static")); err == nil && dynamic(static) {
+		if static, err := strconv.Atoi(out.text("static")); err == nil && isDynamic(static) {
 			out.remove(map[*node]bool{out.find("static"): true})
-			p.find(p.line, p.path+".static", dynamicPort(static), fixedPort)
+			p.warn(p.line, p.path+".static", dynamicPort(static), fixedPort)
 		}
 		if strings.HasPrefix(out.text("to"), "-") { // -1: the same port as on the node, which is the default
 			out.remove(map[*node]bool{out.find("to"): true})
 		}
-		p.rest()
+		p.reportUnused()
 		ports = append(ports, nomadPort{label: b.Labels[0], node: out})
 	}
 	return ports
@@ -49,8 +49,8 @@ const (
 	fixedPort  = "choose another port if it must be fixed"
 )
 
-// dynamic reports whether Cube assigns a port itself.
-func dynamic(port int) bool { return port >= api.MinDynamicPort && port <= api.MaxDynamicPort }
+// isDynamic reports whether Cube assigns a port itself.
+func isDynamic(port int) bool { return port >= api.MinDynamicPort && port <= api.MaxDynamicPort }
 
 func dynamicPort(port int) string {
 	return fmt.Sprintf("port %d is in the range of dynamic ports, %d to %d, so it becomes any free one",
@@ -90,9 +90,9 @@ func listeners(ports []nomadPort, tasks []*hclsyntax.Block) map[string]*hclsynta
 func (t *nomadTask) writePorts() {
 	for i, p := range t.group.ports {
 		listens := t.group.listeners[p.label]
-		if t.group.alone || slices.Contains(t.ports, p.label) || listens != nil && listens.Body == t.body {
-			t.group.ports[i].taken = true
-			t.out.children = append(t.out.children, p.node.copied())
+		if t.group.singleTask || slices.Contains(t.ports, p.label) || listens != nil && listens.Body == t.body {
+			t.group.ports[i].used = true
+			t.out.children = append(t.out.children, p.node.clone())
 		}
 	}
 	for _, p := range t.ownPorts {
@@ -105,7 +105,7 @@ func (t *nomadTask) writePorts() {
 	}
 	for _, label := range t.ports {
 		if t.port(label) == nil {
-			t.find(t.line, t.path+".config.ports", "the group has no port "+short(label), "")
+			t.warn(t.line, t.path+".config.ports", "the group has no port "+short(label), "")
 		}
 	}
 }

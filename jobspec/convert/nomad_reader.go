@@ -11,10 +11,10 @@ import (
 // reader reads a block of a Nomad file. It remembers the keys that were asked for, and reports all others at the end.
 type reader struct {
 	*nomad
-	body             *hclsyntax.Body
-	path             string // for findings
-	line             int
-	attributes, kind []string // attributes and block types that were requested so far
+	body                   *hclsyntax.Body
+	path                   string // for findings
+	line                   int
+	attributes, blockTypes []string // attributes and block types that were requested so far
 }
 
 func line(b *hclsyntax.Block) int { return b.TypeRange.Start.Line }
@@ -31,7 +31,7 @@ func (r *reader) attr(name string) *hclsyntax.Attribute {
 
 // blocks returns the blocks of a type.
 func (r *reader) blocks(kind string) []*hclsyntax.Block {
-	r.kind = append(r.kind, kind)
+	r.blockTypes = append(r.blockTypes, kind)
 	var out []*hclsyntax.Block
 	for _, b := range r.body.Blocks {
 		if b.Type == kind {
@@ -50,28 +50,28 @@ func (r *reader) each(kind string, read func(*reader)) {
 		}
 		inner := r.open(b, path)
 		read(inner)
-		inner.rest()
+		inner.reportUnused()
 	}
 }
 
 // skip ignores keys without a finding, because they have no effect in Cube.
 func (r *reader) skip(keys ...string) {
 	r.attributes = append(r.attributes, keys...)
-	r.kind = append(r.kind, keys...)
+	r.blockTypes = append(r.blockTypes, keys...)
 }
 
-// rest reports the keys that were not asked for.
-func (r *reader) rest() {
+// reportUnused reports the keys that were not asked for.
+func (r *reader) reportUnused() {
 	report := func(seen []string, key string, line int) {
 		if !slices.Contains(seen, key) {
 			r.drop(line, r.path+"."+short(key), "", unsupported()[key])
 		}
 	}
-	for _, a := range inOrder(r.body) {
+	for _, a := range sortedAttributes(r.body) {
 		report(r.attributes, a.Name, a.NameRange.Start.Line)
 	}
 	for _, b := range r.body.Blocks {
-		report(r.kind, b.Type, line(b))
+		report(r.blockTypes, b.Type, line(b))
 	}
 }
 
@@ -87,12 +87,12 @@ func (r *reader) copy(to *node, keys string) {
 		if !renamed {
 			as = key
 		}
-		r.carry(key, to, as)
+		r.copyAs(key, to, as)
 	}
 }
 
-// carry copies one attribute and returns it, or nil.
-func (r *reader) carry(key string, to *node, as string) *node {
+// copyAs copies one attribute and returns it, or nil.
+func (r *reader) copyAs(key string, to *node, as string) *node {
 	a := r.attr(key)
 	if a == nil {
 		return nil
@@ -120,13 +120,13 @@ func (r *reader) constant(key string) (value string, ok bool) {
 // text returns the value of an attribute for a message.
 func (r *reader) text(key string) string {
 	if a := r.attr(key); a != nil {
-		return r.written(a.Expr)
+		return r.sourceText(a.Expr)
 	}
 	return ""
 }
 
-// written returns an expression as it is in the source, without quotes.
-func (n *nomad) written(x hclsyntax.Expression) string {
+// sourceText returns an expression as it is in the source, without quotes.
+func (n *nomad) sourceText(x hclsyntax.Expression) string {
 	return strings.Trim(string(x.Range().SliceBytes(n.src)), `"`)
 }
 
@@ -138,7 +138,7 @@ func (r *reader) pairs(key string) (out []pair) {
 		}
 	}
 	for _, b := range r.blocks(key) {
-		for _, a := range inOrder(b.Body) {
+		for _, a := range sortedAttributes(b.Body) {
 			add(a.Name, a.Expr, a.NameRange.Start.Line)
 		}
 	}
@@ -162,8 +162,8 @@ func (r *reader) pairs(key string) (out []pair) {
 	return out
 }
 
-// inOrder returns the attributes in the order of the text.
-func inOrder(body *hclsyntax.Body) []*hclsyntax.Attribute {
+// sortedAttributes returns the attributes in the order of the text.
+func sortedAttributes(body *hclsyntax.Body) []*hclsyntax.Attribute {
 	list := make([]*hclsyntax.Attribute, 0, len(body.Attributes))
 	for _, a := range body.Attributes {
 		list = append(list, a)

@@ -6,8 +6,8 @@ import "strings"
 const defaultMemory = "300"
 
 func (t *nomadTask) readResources(r *reader) {
-	out := t.out.one("resources", r.line)
-	if r.carry("cores", out, "cpu") == nil {
+	out := t.out.ensure("resources", r.line)
+	if r.copyAs("cores", out, "cpu") == nil {
 		t.readMHz(r, out)
 	}
 	r.copy(out, "memory disk -cpu")
@@ -15,18 +15,18 @@ func (t *nomadTask) readResources(r *reader) {
 		out.attr("memory", defaultMemory, r.line).note("Nomad's default")
 	}
 	if s := t.group.settings; s != nil && s.find("disk") != nil && out.find("disk") == nil {
-		out.children = append(out.children, s.find("disk").copied())
+		out.children = append(out.children, s.find("disk").clone())
 	}
 	t.readSwap(out)
 	for _, b := range r.blocks("device") {
 		if len(b.Labels) == 1 {
 			d := r.open(b, r.path+".device."+short(b.Labels[0]))
 			t.readDevice(d, b.Labels[0], out)
-			d.rest()
+			d.reportUnused()
 		}
 	}
 	r.each("network", func(c *reader) { t.ownPorts = append(t.ownPorts, c.readNetwork()...) })
-	r.rest()
+	r.reportUnused()
 }
 
 // readSwap converts the memory_swap of a podman task.

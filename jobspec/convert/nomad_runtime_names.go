@@ -33,16 +33,16 @@ func runtimeName(t hcl.Traversal) (string, bool) {
 // runtime converts a run-time name. One that Cube does not have is kept as text, and reported.
 func (n *nomad) runtime(x hclsyntax.Expression, name, what string) text {
 	if cube, ok := n.cubeName(name); ok {
-		return text{{expression: cube, atStart: true}}
+		return text{{expression: cube, needsQuotes: true}}
 	}
-	why, instead := "Cube has no ${"+short(name)+"}, so it stays as text", ""
+	why, advice := "Cube has no ${"+short(name)+"}, so it stays as text", ""
 	switch {
 	case strings.HasSuffix(name, "_DIR"):
-		instead = "write a path in the container"
+		advice = "write a path in the container"
 	case strings.HasPrefix(name, "NOMAD_META_"):
-		instead = "write the value"
+		advice = "write the value"
 	}
-	n.find(x.Range().Start.Line, what, why, instead)
+	n.warn(x.Range().Start.Line, what, why, advice)
 	return literal("${" + name + "}")
 }
 

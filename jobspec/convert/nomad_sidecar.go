@@ -11,8 +11,8 @@ func lifecycle(b *hclsyntax.Block) (hook string, sidecar bool) {
 	for _, l := range b.Body.Blocks {
 		if l.Type == "lifecycle" {
 			hook, _ = plainAttribute(l, "hook")
-			beside, _ := plainAttribute(l, "sidecar")
-			return hook, beside == "true" && hook != "poststop"
+			sidecarAttr, _ := plainAttribute(l, "sidecar")
+			return hook, sidecarAttr == "true" && hook != "poststop"
 		}
 	}
 	return "", false
@@ -31,8 +31,8 @@ func partKind(b *hclsyntax.Block) string {
 	return ""
 }
 
-// inContainers reports whether the driver of a task supports sidecars and hooks.
-func inContainers(b *hclsyntax.Block) bool {
+// usesContainers reports whether the driver of a task supports sidecars and hooks.
+func usesContainers(b *hclsyntax.Block) bool {
 	driver, _ := plainAttribute(b, "driver")
 	return driver == "docker" || driver == "podman"
 }
@@ -40,13 +40,13 @@ func inContainers(b *hclsyntax.Block) bool {
 // partsOf separates the tasks of a group that become sidecars and hooks of its only other task.
 func partsOf(tasks []*hclsyntax.Block) (mains, parts []*hclsyntax.Block) {
 	for _, b := range tasks {
-		if partKind(b) != "" && inContainers(b) && len(b.Labels) == 1 {
+		if partKind(b) != "" && usesContainers(b) && len(b.Labels) == 1 {
 			parts = append(parts, b)
 		} else {
 			mains = append(mains, b)
 		}
 	}
-	if main := mainTask(mains); main == nil || !inContainers(main) {
+	if main := mainTask(mains); main == nil || !usesContainers(main) {
 		return tasks, nil
 	}
 	return mains, parts
@@ -79,20 +79,20 @@ func (t *nomadTask) readLifecycle() bool {
 	ok := true
 	t.each("lifecycle", func(r *reader) {
 		hook, _ := r.constant("hook")
-		beside, _ := r.constant("sidecar")
+		sidecarAttr, _ := r.constant("sidecar")
 		why := "a " + short(hook) + " hook requires one other task in the group, which must use docker"
 		if hook != "prestart" && hook != "poststop" {
 			why = "Cube has no " + short(hook) + " hooks"
 		}
 		switch {
-		case beside == "true" && hook != "poststop":
-			r.find(r.line, r.path, "it becomes a task that starts and stops on its own", "")
+		case sidecarAttr == "true" && hook != "poststop":
+			r.warn(r.line, r.path, "it becomes a task that starts and stops on its own", "")
 		case t.everyNode: // its count cannot be 0
 			ok = false
 			r.drop(r.line, t.path, why, "run it by hand")
 		default:
 			count := t.out.attr("count", "0", r.line)
-			t.decide(count, r.line, r.path, "it does not start: "+why, "run it by hand, or set count")
+			t.annotate(count, r.line, r.path, "it does not start: "+why, "run it by hand, or set count")
 		}
 	})
 	return ok
@@ -100,34 +100,34 @@ func (t *nomadTask) readLifecycle() bool {
 
 // readPart converts a task that becomes a sidecar or hook of main. It is first converted like a task. Then the settings
 // that a sidecar or hook can have are added to main.
-func (n *nomad) readPart(b *hclsyntax.Block, g *group, main *nomadTask, taken names) {
+func (n *nomad) readPart(b *hclsyntax.Block, g *group, main *nomadTask, taken nameSet) {
 	t := n.readTask(b, &group{name: g.name, ports: g.ports, claims: g.claims, part: true}, inherited{})
 	if t == nil {
 		return
 	}
 	n.job.remove(map[*node]bool{t.out: true})
 	kind := partKind(b)
-	out := main.out.block(kind, taken.take(dnsLabel(b.Labels[0], kind)), t.line).named(t.path)
+	out := main.out.block(kind, taken.unique(dnsLabel(b.Labels[0], kind)), t.line).named(t.path)
 	out.notes = t.out.notes
 	if hook, _ := lifecycle(b); hook == "prestart" && kind == "sidecar" {
-		t.find(t.line, t.path+".lifecycle", "it starts after the task, not before", "let the task wait for it")
+		t.warn(t.line, t.path+".lifecycle", "it starts after the task, not before", "let the task wait for it")
 	}
 	for _, c := range t.out.children {
 		switch c.key {
 		case "image", "command", "args", "env", "user", "work_dir":
 			out.children = append(out.children, c)
 		case "resources":
-			t.without(c, "device")
+			t.dropKeys(c, "device")
 			out.children = append(out.children, c)
 		case "config":
 			if kind == "sidecar" {
-				t.without(c, "hostname", "extra_hosts")
+				t.dropKeys(c, "hostname", "extra_hosts")
 			}
 			if len(c.children) > 0 {
 				out.children = append(out.children, c)
 			}
 		case "volume":
-			if name := main.share(c); name != "" {
+			if name := main.shareVolume(c); name != "" {
 				out.item("volumes", quote(name), t.line)
 			} else {
 				t.drop(c.origin, t.path+".volume_mount",
@@ -145,8 +145,8 @@ func (n *nomad) readPart(b *hclsyntax.Block, g *group, main *nomadTask, taken na
 	}
 }
 
-// without removes keys that a sidecar or hook cannot have.
-func (t *nomadTask) without(n *node, keys ...string) {
+// dropKeys removes keys that a sidecar or hook cannot have.
+func (t *nomadTask) dropKeys(n *node, keys ...string) {
 	n.children = slices.DeleteFunc(n.children, func(c *node) bool {
 		gone := slices.Contains(keys, c.key)
 		if gone {
@@ -156,9 +156,9 @@ func (t *nomadTask) without(n *node, keys ...string) {
 	})
 }
 
-// share returns the name of the task's volume for a sidecar or hook, and adds the volume to the task if necessary. It
-// returns "" if the task has the volume at another path, or another volume at this path.
-func (t *nomadTask) share(v *node) string {
+// shareVolume returns the name of the task's volume for a sidecar or hook, and adds the volume to the task if
+// necessary. It returns "" if the task has the volume at another path, or another volume at this path.
+func (t *nomadTask) shareVolume(v *node) string {
 	for _, have := range t.out.children {
 		if have.key != "volume" {
 			continue

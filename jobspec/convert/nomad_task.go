@@ -29,7 +29,7 @@ func (n *nomad) readTask(b *hclsyntax.Block, g *group, from inherited) *nomadTas
 	}
 	name := b.Labels[0]
 	path := "task." + short(name)
-	if g.name != n.name || !g.alone {
+	if g.name != n.name || !g.singleTask {
 		path = "group." + short(g.name) + "." + path
 	}
 	t := &nomadTask{reader: n.open(b, path), group: g}
@@ -40,7 +40,7 @@ func (n *nomad) readTask(b *hclsyntax.Block, g *group, from inherited) *nomadTas
 	if !t.readDriver() || !t.readLifecycle() {
 		return nil
 	}
-	t.out.label = n.tasks.take(t.out.label)
+	t.out.label = n.tasks.unique(t.out.label)
 	n.job.children = append(n.job.children, t.out)
 	t.readConfig()
 	t.copy(t.out, "user shutdown_delay kill_signal kill_timeout")
@@ -57,13 +57,13 @@ func (n *nomad) readTask(b *hclsyntax.Block, g *group, from inherited) *nomadTas
 	}
 	t.writePorts()
 	for _, block := range slices.Concat(common.blocks, common.placement) {
-		t.out.children = append(t.out.children, block.copied())
+		t.out.children = append(t.out.children, block.clone())
 	}
 	t.readPayload()
 	t.readServices()
 	t.each("logs", t.readLogs)
 	t.readClaims()
-	t.rest()
+	t.reportUnused()
 	return t
 }
 
@@ -77,11 +77,11 @@ func (t *nomadTask) groupSettings() {
 		case t.out.find(s.key) != nil || s.key == "disk":
 		case s.key == "count" && (t.everyNode || s.value == "1"):
 		default:
-			t.out.children = append(t.out.children, s.copied())
+			t.out.children = append(t.out.children, s.clone())
 		}
 	}
 	if t.group.disk != nil {
-		t.out.children = append(t.out.children, t.group.disk.copied())
+		t.out.children = append(t.out.children, t.group.disk.clone())
 	}
 }
 
@@ -92,9 +92,9 @@ func (t *nomadTask) readPayload() {
 		if !ok {
 			return
 		}
-		out := t.out.one("dispatch_payload", r.line).named(r.path)
+		out := t.out.ensure("dispatch_payload", r.line).named(r.path)
 		out.attr("file", quote(path.Base(file)), r.line)
-		t.decide(out, r.line, r.path, "the payload is at the path in CUBE_PAYLOAD_FILE, not in local/",
+		t.annotate(out, r.line, r.path, "the payload is at the path in CUBE_PAYLOAD_FILE, not in local/",
 			"use ${CUBE_PAYLOAD_FILE} in args and env")
 	})
 }

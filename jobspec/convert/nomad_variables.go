@@ -28,7 +28,7 @@ func (n *nomad) readVariable(b *hclsyntax.Block) {
 	if a := r.attr("default"); a != nil && !isNull(a.Expr) {
 		r.copy(out, "default")
 	} else {
-		n.values[name] = exampleOf(kind, len(n.values))
+		n.values[name] = dummyValue(kind, len(n.values))
 	}
 	if sensitive, _ := r.constant("sensitive"); sensitive == "true" {
 		if out.find("default") == nil {
@@ -38,11 +38,11 @@ func (n *nomad) readVariable(b *hclsyntax.Block) {
 				"remove the default, and add sensitive = true")
 		}
 	}
-	r.rest()
+	r.reportUnused()
 }
 
-// exampleOf returns a value of a type. Numbers are all different, because two ports must not be the same.
-func exampleOf(kind string, count int) string {
+// dummyValue returns a value of a type. Numbers are all different, because two ports must not be the same.
+func dummyValue(kind string, count int) string {
 	switch kind, _, _ := strings.Cut(kind, "("); kind {
 	case "list", "set":
 		return "[]"
@@ -58,7 +58,7 @@ func exampleOf(kind string, count int) string {
 
 // readVariables converts the short form: names with defaults.
 func (n *nomad) readVariables(b *hclsyntax.Block) {
-	for _, a := range inOrder(b.Body) {
+	for _, a := range sortedAttributes(b.Body) {
 		what := "variables." + short(a.Name)
 		if value, ok := n.expression(a.Expr, what); ok {
 			at := a.NameRange.Start.Line
@@ -71,8 +71,8 @@ func (n *nomad) readVariables(b *hclsyntax.Block) {
 }
 
 func (n *nomad) readLocals(b *hclsyntax.Block) {
-	out := &node{key: "locals", origin: line(b), isBlock: true, free: true}
-	for _, a := range inOrder(b.Body) {
+	out := &node{key: "locals", origin: line(b), isBlock: true, keepOrder: true}
+	for _, a := range sortedAttributes(b.Body) {
 		what := "locals." + a.Name
 		if value, ok := n.expression(a.Expr, what); ok {
 			out.attr(a.Name, value, a.NameRange.Start.Line).named(what)

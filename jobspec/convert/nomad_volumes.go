@@ -12,8 +12,8 @@ const (
 	addMount = addFiles + ", or add the directory to the node's configuration and use volume"
 )
 
-// directory normalizes a path, because Cube only accepts clean paths. The path is an expression.
-func directory(expression string) string {
+// cleanPath normalizes a path, because Cube only accepts clean paths. The path is an expression.
+func cleanPath(expression string) string {
 	inner, quoted := strings.CutPrefix(expression, `"`)
 	inner = strings.TrimSuffix(inner, `"`)
 	switch {
@@ -35,14 +35,14 @@ func (c *conversion) addVolume(task *node, line int, what, source, destination s
 		return nil
 	}
 	v := task.block("volume", name, line).named(what)
-	v.attr("destination", directory(destination), line)
-	c.find(line, what, "the task only runs on nodes with a volume "+name,
+	v.attr("destination", cleanPath(destination), line)
+	c.warn(line, what, "the task only runs on nodes with a volume "+name,
 		"create it with 'cube volume create -node NODE "+name+"'")
 	return v
 }
 
 // notMounted records that a container has no access to a directory or file on the machine.
-func (c *conversion) notMounted(task *node, line int, what string, m mount, instead string) {
+func (c *conversion) notMounted(task *node, line int, what string, m mount, advice string) {
 	why := short(m.target) + " is not mounted"
 	if m.source != "" {
 		why = short(m.source) + " at " + why
@@ -50,7 +50,7 @@ func (c *conversion) notMounted(task *node, line int, what string, m mount, inst
 	if !m.readOnly {
 		why += ", and " + lostData
 	}
-	c.decide(task, line, what, why, instead)
+	c.annotate(task, line, what, why, advice)
 }
 
 // readClaims converts the volumes that a task mounts.
@@ -62,7 +62,7 @@ func (t *nomadTask) readClaims() {
 		r.skip("propagation_mode", "selinux_label")
 		lost := func(why string) {
 			volume := "volume " + short(name) + " at " + short(at)
-			t.decide(t.out, r.line, r.path, volume+" is missing: "+why+", and "+lostData, "")
+			t.annotate(t.out, r.line, r.path, volume+" is missing: "+why+", and "+lostData, "")
 		}
 		claim := t.group.claims[name]
 		if claim == nil {
@@ -101,7 +101,7 @@ func (t *nomadTask) readClaims() {
 
 // readDisk reads the ephemeral disk of a group. If the disk is sticky, Nomad keeps the data in /alloc/data.
 func (r *reader) readDisk(g *group) {
-	r.carry("size", g.settings, "disk")
+	r.copyAs("size", g.settings, "disk")
 	sticky, _ := r.constant("sticky")
 	migrate, _ := r.constant("migrate")
 	if sticky != "true" && migrate != "true" {
