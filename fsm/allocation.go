@@ -8,7 +8,7 @@ import (
 )
 
 // allocation is a row of the largest table. It contains no pointers, so the garbage collector does not scan millions of
-// rows. job, task and node are name handles (see names.go). Messages and ports have their own tables.
+// rows. job, task and node are name handles (see name_intern.go). Messages and ports have their own tables.
 type allocation struct {
 	id         api.ID
 	replaces   api.ID

@@ -29,8 +29,8 @@ func evaluationStatuses() []api.EvaluationStatus {
 		api.EvalFailed, api.EvalWaiting}
 }
 
-// evaluationTables contains all evaluations, and queues of the open ones (see queue.go). Thanks to the queues, the cost
-// of finding work for the scheduler only depends on the amount of work.
+// evaluationTables contains all evaluations, and queues of the open ones (see evaluation_queue.go). Thanks to the
+// queues, the cost of finding work for the scheduler only depends on the amount of work.
 type evaluationTables struct {
 	rows       *btree.BTreeG[evaluationRow]
 	byJob      *btree.BTreeG[evaluationKey]
