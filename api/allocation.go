@@ -71,27 +71,27 @@ func enumParse[E ~uint8](v *E, b []byte, names []string, what string) error {
 type Failure uint8
 
 const (
-	FailureNone      Failure = iota
-	FailureExit              // the instance exited on its own
-	FailureStart             // the instance could not be started: image, command or engine error
-	FailureOOM               // out of memory
-	FailurePortTaken         // another program used one of its ports; the replacement gets different ports
-	FailureCheck             // restarted by a check with restart_after
-	FailureTime              // ran longer than MaxRunDuration
-	FailureCut               // stopped by its client after StopOnClientAfter without contact with a server
-	FailureImage             // the image does not exist, or its registry denies access; the client keeps trying
+	FailureNone       Failure = iota
+	FailureExit               // the instance exited on its own
+	FailureStart              // the instance could not be started: image, command or engine error
+	FailureOOM                // out of memory
+	FailurePortTaken          // another program used one of its ports; the replacement gets different ports
+	FailureCheck              // restarted by a check with restart_after
+	FailureTimeout            // ran longer than MaxRunDuration
+	FailureDisconnect         // stopped by its client after StopOnClientAfter without contact with a server
+	FailureImage              // the image does not exist, or its registry denies access; the client keeps trying
 )
 
-// Blameless reports whether the failure was not the instance's own fault. Such an instance is replaced immediately, and
+// External reports whether the failure was not the instance's own fault. Such an instance is replaced immediately, and
 // the replacement does not count as a reschedule attempt.
-func (f Failure) Blameless() bool { return f == FailurePortTaken || f == FailureCut }
+func (f Failure) External() bool { return f == FailurePortTaken || f == FailureDisconnect }
 
 // Reason returns the reason for replacing an instance after this failure. node is the name of the node it failed on.
 func (f Failure) Reason(node string) Reason {
 	switch f {
 	case FailurePortTaken:
 		return NewReason(ReasonPortTakenOn, node)
-	case FailureCut:
+	case FailureDisconnect:
 		return NewReason(ReasonCutOffOn, node)
 	}
 	return NewReason(ReasonFailedOn, node)
@@ -162,10 +162,12 @@ func (r *AllocationRow) Live() bool { return !r.Phase.Terminal() }
 // Wanted reports whether the instance should be running, which means that it has not ended and is not being stopped.
 func (r *AllocationRow) Wanted() bool { return r.Live() && r.Desired == DesiredRun }
 
-// FailedForGood reports whether the instance failed and has no restarts left. A failure does not count if another
+// FailedPermanently reports whether the instance failed and has no restarts left. A failure does not count if another
 // program used one of its ports, or if its client lost contact with all servers. Such an instance is replaced
 // immediately.
-func (r *AllocationRow) FailedForGood() bool { return r.Phase == PhaseFailed && !r.Failure.Blameless() }
+func (r *AllocationRow) FailedPermanently() bool {
+	return r.Phase == PhaseFailed && !r.Failure.External()
+}
 
 // Allocation is an allocation as shown by the HTTP API and the CLI.
 type Allocation struct {

@@ -35,9 +35,9 @@ func (j *Job) Canonicalize() {
 	}
 }
 
-// Asked returns a copy of the job with only the fields that users set. Canonicalizing the copy does not change j,
+// UserSpec returns a copy of the job with only the fields that users set. Canonicalizing the copy does not change j,
 // except for the tasks, which both jobs share.
-func (j *Job) Asked() *Job {
+func (j *Job) UserSpec() *Job {
 	out := j.spec()
 	out.Tasks = slices.Clone(j.Tasks)
 	if p := j.Periodic; p != nil {

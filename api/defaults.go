@@ -101,9 +101,9 @@ func DefaultDisconnect() Disconnect { return Disconnect{Replace: true, Reconcile
 const DefaultPoststopTimeout = time.Minute
 
 // DefaultPart returns a sidecar or hook with all defaults set.
-func DefaultPart(kind PartKind, name string) Part {
-	p := Part{Name: name, Kind: kind, Resources: Resources{CPU: DefaultCPU, Memory: DefaultMemory}}
-	if kind == PartPoststop {
+func DefaultPart(kind PartKind, name string) TaskPart {
+	p := TaskPart{Name: name, Kind: kind, Resources: Resources{CPU: DefaultCPU, Memory: DefaultMemory}}
+	if kind == KindPoststop {
 		p.Timeout = DefaultPoststopTimeout
 	}
 	return p

@@ -14,16 +14,16 @@ import (
 type Dependency struct {
 	Task      string // name of the other task
 	Condition string
-	// Timeout limits how long the task waits (see GivesUp). 0 means no limit. After the timeout, the deployment fails.
+	// Timeout limits how long the task waits (see Deadline). 0 means no limit. After the timeout, the deployment fails.
 	// The condition is then only checked again when the job is evaluated for another reason.
 	Timeout time.Duration `json:",omitempty"`
 }
 
-// GivesUp returns when a task stops waiting for a dependency, or the zero time if it never does. The timeout starts
+// Deadline returns when a task stops waiting for a dependency, or the zero time if it never does. The timeout starts
 // when the version is submitted, when a count is changed, or when the deployment is started or resumed, whichever is
 // latest. deployment can be nil. Ignore the result if the task has started an instance since then, because that means
 // the condition was met.
-func (d Dependency) GivesUp(j *Job, deployment *Deployment) time.Time {
+func (d Dependency) Deadline(j *Job, deployment *Deployment) time.Time {
 	if d.Timeout == 0 {
 		return time.Time{}
 	}
@@ -61,16 +61,16 @@ func (j *Job) validateDependencies() error {
 			block := fmt.Sprintf("depends_on %q", d.Task)
 			err := j.validateDependency(t, d)
 			if i > 0 && t.DependsOn[i-1].Task == d.Task {
-				err = faultf("", "depends_on %q is defined twice", d.Task)
+				err = errorAt("", "depends_on %q is defined twice", d.Task)
 			}
 			if err != nil {
 				return in(fmt.Sprintf("task %q", t.Name), in(block, err))
 			}
 		}
 	}
-	if circle := j.circle(); circle != nil {
-		return in(fmt.Sprintf("task %q", circle[0]), in(fmt.Sprintf("depends_on %q", circle[1]),
-			faultf("", "circular dependency: %s", strings.Join(circle, " -> "))))
+	if cycle := j.findCycle(); cycle != nil {
+		return in(fmt.Sprintf("task %q", cycle[0]), in(fmt.Sprintf("depends_on %q", cycle[1]),
+			errorAt("", "circular dependency: %s", strings.Join(cycle, " -> "))))
 	}
 	return nil
 }
@@ -78,7 +78,7 @@ func (j *Job) validateDependencies() error {
 func (j *Job) validateDependency(t *Task, d Dependency) error {
 	switch {
 	case d.Task == t.Name:
-		return faultf("", "a task cannot depend on itself")
+		return errorAt("", "a task cannot depend on itself")
 	case j.Task(d.Task) == nil:
 		var others []string
 		for _, o := range j.Tasks {
@@ -87,38 +87,38 @@ func (j *Job) validateDependency(t *Task, d Dependency) error {
 			}
 		}
 		if len(others) == 0 {
-			return faultf("", "task %.80q not found: %s is the only task in the job", d.Task, t.Name)
+			return errorAt("", "task %.80q not found: %s is the only task in the job", d.Task, t.Name)
 		}
-		return faultf("", "task %.80q not found: must be one of %s", d.Task, strings.Join(others, ", "))
+		return errorAt("", "task %.80q not found: must be one of %s", d.Task, strings.Join(others, ", "))
 	case !slices.Contains(DependConditions(), d.Condition):
 		return notOneOf("condition", d.Condition, DependConditions()...)
 	case d.Timeout != 0 && d.Timeout < time.Second:
-		return faultf("timeout", "timeout must be at least 1s, got %s; remove it to wait without a limit",
+		return errorAt("timeout", "timeout must be at least 1s, got %s; remove it to wait without a limit",
 			Brief(d.Timeout))
 	case d.Condition == DependComplete && j.Type != JobBatch:
-		return faultf("condition", "condition \"complete\" is only allowed in batch jobs: a %s job does not complete",
+		return errorAt("condition", "condition \"complete\" is only allowed in batch jobs: a %s job does not complete",
 			j.Type)
 	}
 	return nil
 }
 
-// circle returns a circular dependency as a path that ends with its first task, or nil if there is none. It visits each
-// task once.
-func (j *Job) circle() []string {
+// findCycle returns a circular dependency as a path that ends with its first task, or nil if there is none. It visits
+// each task once.
+func (j *Job) findCycle() []string {
 	const (
 		open = iota + 1 // on the current path
 		done
 	)
 	state := make(map[string]int, len(j.Tasks))
-	var way []string
+	var path []string
 	var visit func(t *Task) []string
 	visit = func(t *Task) []string {
 		state[t.Name] = open
-		way = append(way, t.Name)
+		path = append(path, t.Name)
 		for _, d := range t.DependsOn {
 			switch state[d.Task] {
 			case open:
-				return append(slices.Clone(way[slices.Index(way, d.Task):]), d.Task)
+				return append(slices.Clone(path[slices.Index(path, d.Task):]), d.Task)
 			case done:
 			default:
 				if found := visit(j.Task(d.Task)); found != nil {
@@ -127,7 +127,7 @@ func (j *Job) circle() []string {
 			}
 		}
 		state[t.Name] = done
-		way = way[:len(way)-1]
+		path = path[:len(path)-1]
 		return nil
 	}
 	for _, t := range j.Tasks {

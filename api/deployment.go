@@ -92,9 +92,9 @@ func (d *Deployment) Change() Reason {
 	return NewReason(ReasonDeployment, d.Version, change)
 }
 
-// Held reports whether the task must not be updated further: its canaries have not been promoted, or the deployment is
-// paused or has failed. It returns false for a nil deployment.
-func (d *Deployment) Held(task string) bool {
+// OnHold reports whether the task must not be updated further: its canaries have not been promoted, or the deployment
+// is paused or has failed. It returns false for a nil deployment.
+func (d *Deployment) OnHold(task string) bool {
 	if d == nil {
 		return false
 	}
@@ -150,14 +150,14 @@ const (
 
 // Changes that the leader makes to active deployments.
 const (
-	MoveProgress = "progress" // record progress
-	MovePromote  = "promote"  // promote healthy canaries, for jobs with auto_promote
-	MoveSucceed  = "succeed"
-	MoveFail     = "fail"
+	StepProgress = "progress" // record progress
+	StepPromote  = "promote"  // promote healthy canaries, for jobs with auto_promote
+	StepSucceed  = "succeed"
+	StepFail     = "fail"
 )
 
-// DeploymentOrder is a user's request to change a deployment.
-type DeploymentOrder struct {
+// DeploymentAction is a user's request to change a deployment.
+type DeploymentAction struct {
 	Action string // DeploymentPause, DeploymentResume, DeploymentPromote or DeploymentFail
 	Reason string `json:",omitempty"` // stored with the deployment; at most MaxStatusMessage bytes
 }
@@ -170,5 +170,5 @@ type Deployments interface {
 	Deployment(ctx context.Context, id string, q Query) (*DeploymentView, ReadMeta, error)
 	// SteerDeployment performs an action and returns the changed deployment. It returns CodeConflict if the
 	// deployment's status does not allow the action, for example if there are no healthy canaries to promote.
-	SteerDeployment(ctx context.Context, id string, o DeploymentOrder, w WriteMeta) (*DeploymentView, error)
+	SteerDeployment(ctx context.Context, id string, o DeploymentAction, w WriteMeta) (*DeploymentView, error)
 }

@@ -79,12 +79,12 @@ func (d differ) block(block, name string, a, b reflect.Value) *Diff {
 	case !b.IsValid():
 		out.Kind = DiffRemoved
 	}
-	if t := present.Type(); t == reflect.TypeFor[Task]() || t == reflect.TypeFor[Part]() {
+	if t := present.Type(); t == reflect.TypeFor[Task]() || t == reflect.TypeFor[TaskPart]() {
 		d = differ{secrets: secretsOf(a, b)}
 	}
 	for i := range present.NumField() {
 		f := present.Type().Field(i)
-		if f.IsExported() && !identity(present.Type(), f.Name) {
+		if f.IsExported() && !isHeaderField(present.Type(), f.Name) {
 			d.field(out, f, i, a, b)
 		}
 	}
@@ -96,8 +96,8 @@ func (d differ) block(block, name string, a, b reflect.Value) *Diff {
 
 // field compares one field of two structs and adds any changes to out.
 func (d differ) field(out *Diff, f reflect.StructField, i int, a, b reflect.Value) {
-	x, y := part(a, i), part(b, i)
-	if out.Kind != DiffEdited && isDefault(cmpValid(a, b), i) {
+	x, y := fieldAt(a, i), fieldAt(b, i)
+	if out.Kind != DiffEdited && isDefault(firstValid(a, b), i) {
 		return
 	}
 	fields, blocks := len(out.Fields), len(out.Blocks)
@@ -106,15 +106,15 @@ func (d differ) field(out *Diff, f reflect.StructField, i int, a, b reflect.Valu
 	case f.Type.Kind() == reflect.Struct:
 		d.add(out, d.block(name, "", x, y))
 	case f.Type.Kind() == reflect.Pointer && f.Type.Elem().Kind() == reflect.Struct:
-		d.add(out, d.block(name, "", pointed(x), pointed(y)))
+		d.add(out, d.block(name, "", deref(x), deref(y)))
 	case f.Type.Kind() == reflect.Slice && isStruct(f.Type.Elem()):
 		d.list(out, singular(name), x, y)
 	case f.Type.Kind() == reflect.Map:
 		d.add(out, d.pairs(f.Name, name, x, y))
 	default:
-		d.value(out, name, written(out.Block, f.Name, x), written(out.Block, f.Name, y), false)
+		d.value(out, name, formatValue(out.Block, f.Name, x), formatValue(out.Block, f.Name, y), false)
 	}
-	if !forces(a, b, i) {
+	if !forcesReplace(a, b, i) {
 		return
 	}
 	for k := fields; k < len(out.Fields); k++ {
@@ -150,9 +150,9 @@ func (d differ) value(out *Diff, name, a, b string, differs bool) {
 // list compares two lists of blocks. It matches blocks by their label or, if there are no unique labels, by their whole
 // content.
 func (d differ) list(out *Diff, block string, a, b reflect.Value) {
-	x, y := keyed(a, false), keyed(b, false)
+	x, y := indexByKey(a, false), indexByKey(b, false)
 	if x == nil || y == nil {
-		x, y = keyed(a, true), keyed(b, true)
+		x, y = indexByKey(a, true), indexByKey(b, true)
 	}
 	var keys []string
 	for k := range x {
@@ -166,7 +166,7 @@ func (d differ) list(out *Diff, block string, a, b reflect.Value) {
 	slices.Sort(keys)
 	for _, k := range keys {
 		old, new := x[k], y[k]
-		present := cmpValid(old, new)
+		present := firstValid(old, new)
 		if inner := d.block(blockOf(block, present), label(present), old, new); inner != nil {
 			out.Blocks = append(out.Blocks, inner)
 		}
@@ -195,14 +195,14 @@ func (d differ) pairs(field, name string, a, b reflect.Value) *Diff {
 		old, new := x[k], y[k]
 		differs := old != new
 		if field == "Env" && d.secrets[k] {
-			old, new = hidden(old), hidden(new)
+			old, new = redact(old), redact(new)
 		}
 		d.value(out, k, old, new, differs)
 	}
 	return out
 }
 
-func hidden(s string) string {
+func redact(s string) string {
 	if s == "" {
 		return ""
 	}
@@ -223,8 +223,8 @@ func secretsOf(a, b reflect.Value) map[string]bool {
 	return out
 }
 
-// forces reports whether changing field i of a task from a to b replaces running instances.
-func forces(a, b reflect.Value, i int) bool {
+// forcesReplace reports whether changing field i of a task from a to b replaces running instances.
+func forcesReplace(a, b reflect.Value, i int) bool {
 	if !a.IsValid() || !b.IsValid() || a.Type() != reflect.TypeFor[Task]() {
 		return false
 	}
@@ -239,34 +239,34 @@ func isDefault(v reflect.Value, i int) bool {
 	if v.Field(i).IsZero() {
 		return true
 	}
-	var usual reflect.Value
+	var defaults reflect.Value
 	switch v.Type() {
 	case reflect.TypeFor[Task]():
-		usual = reflect.ValueOf(*DefaultTask(""))
-	case reflect.TypeFor[Part]():
-		usual = reflect.ValueOf(DefaultPart(v.Interface().(Part).Kind, ""))
+		defaults = reflect.ValueOf(*DefaultTask(""))
+	case reflect.TypeFor[TaskPart]():
+		defaults = reflect.ValueOf(DefaultPart(v.Interface().(TaskPart).Kind, ""))
 	case reflect.TypeFor[Check]():
-		usual = reflect.ValueOf(DefaultCheck(""))
+		defaults = reflect.ValueOf(DefaultCheck(""))
 	case reflect.TypeFor[Job]():
-		usual = reflect.ValueOf(Job{Type: JobService, Priority: DefaultPriority})
+		defaults = reflect.ValueOf(Job{Type: JobService, Priority: DefaultPriority})
 	default:
 		return false
 	}
-	return reflect.DeepEqual(v.Field(i).Interface(), usual.Field(i).Interface())
+	return reflect.DeepEqual(v.Field(i).Interface(), defaults.Field(i).Interface())
 }
 
 // blockOf returns the name of v's block in a task file. It returns usual, except for sidecars and hooks, whose blocks
 // are named after their kind.
-func blockOf(usual string, v reflect.Value) string {
-	if p, ok := v.Interface().(Part); ok {
+func blockOf(defaults string, v reflect.Value) string {
+	if p, ok := v.Interface().(TaskPart); ok {
 		return string(p.Kind)
 	}
-	return usual
+	return defaults
 }
 
-// identity reports whether a field is part of the block's header in a task file, such as its label.
-func identity(t reflect.Type, field string) bool {
-	return labelField(t) == field && field != "" || t == reflect.TypeFor[Part]() && field == "Kind"
+// isHeaderField reports whether a field is part of the block's header in a task file, such as its label.
+func isHeaderField(t reflect.Type, field string) bool {
+	return labelField(t) == field && field != "" || t == reflect.TypeFor[TaskPart]() && field == "Kind"
 }
 
 // labelField returns the name of the field that is the block's label in a task file, or "" if the block has no label.
@@ -289,9 +289,9 @@ func label(v reflect.Value) string {
 	return ""
 }
 
-// keyed returns the structs of a list by key, or nil if two of them have the same key. If whole is set, the entire
+// indexByKey returns the structs of a list by key, or nil if two of them have the same key. If whole is set, the entire
 // content of a struct is its key.
-func keyed(list reflect.Value, whole bool) map[string]reflect.Value {
+func indexByKey(list reflect.Value, whole bool) map[string]reflect.Value {
 	out := map[string]reflect.Value{}
 	if !list.IsValid() {
 		return out
@@ -328,7 +328,7 @@ func keyOf(v reflect.Value) string {
 		return w.Attribute
 	case SpreadTarget:
 		return w.Value
-	case Part:
+	case TaskPart:
 		return string(w.Kind) + " " + w.Name
 	}
 	if l := label(v); l != "" {
@@ -338,8 +338,8 @@ func keyOf(v reflect.Value) string {
 	return string(b)
 }
 
-// written formats a value as in a task file. It returns "" if the value is not set.
-func written(block, field string, v reflect.Value) string {
+// formatValue formats a value as in a task file. It returns "" if the value is not set.
+func formatValue(block, field string, v reflect.Value) string {
 	if !v.IsValid() {
 		return ""
 	}
@@ -371,13 +371,13 @@ func written(block, field string, v reflect.Value) string {
 	case block == "resources" && field == "CPU", block == "device" && field == "Share":
 		return FormatCPU(v.Int())
 	case block == "resources":
-		return writtenMiB(v.Int())
+		return formatExactMiB(v.Int())
 	}
 	return plainJSON(v.Interface())
 }
 
-// writtenMiB writes a size in the largest unit that is exact: 4096 is "4 GiB", 1536 is "1536 MiB".
-func writtenMiB(mib int64) string {
+// formatExactMiB writes a size in the largest unit that is exact: 4096 is "4 GiB", 1536 is "1536 MiB".
+func formatExactMiB(mib int64) string {
 	if mib != 0 && mib%1024 == 0 {
 		return fmt.Sprintf("%d GiB", mib/1024)
 	}
@@ -430,21 +430,21 @@ func singular(name string) string {
 	return strings.TrimSuffix(name, "s")
 }
 
-func part(v reflect.Value, i int) reflect.Value {
+func fieldAt(v reflect.Value, i int) reflect.Value {
 	if !v.IsValid() {
 		return v
 	}
 	return v.Field(i)
 }
 
-func pointed(v reflect.Value) reflect.Value {
+func deref(v reflect.Value) reflect.Value {
 	if !v.IsValid() {
 		return v
 	}
 	return v.Elem()
 }
 
-func cmpValid(a, b reflect.Value) reflect.Value {
+func firstValid(a, b reflect.Value) reflect.Value {
 	if a.IsValid() {
 		return a
 	}

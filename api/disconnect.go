@@ -13,8 +13,8 @@ const (
 	ReconcileLongest     = "longest_running"
 )
 
-// Reconciles lists the values of Disconnect.Reconcile.
-func Reconciles() []string {
+// ReconcileModes lists the values of Disconnect.Reconcile.
+func ReconcileModes() []string {
 	return []string{ReconcileOriginal, ReconcileReplacement, ReconcileLongest}
 }
 
@@ -53,30 +53,30 @@ func (d *Disconnect) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// Keeps reports whether instances are kept for a while after their node is declared down.
-func (d Disconnect) Keeps() bool { return d.LostAfter > 0 }
+// Tolerated reports whether instances are kept for a while after their node is declared down.
+func (d Disconnect) Tolerated() bool { return d.LostAfter > 0 }
 
 func (d Disconnect) validate() error {
 	switch {
 	case d.IsZero():
 		return nil
 	case d.LostAfter < 0 || d.LostAfter > 0 && d.LostAfter < time.Second || d.LostAfter > MaxLostAfter:
-		return faultf("lost_after", "lost_after must be between 1s and 1 year, got %s; remove it to replace instances "+
-			"as soon as their node is down", Brief(d.LostAfter))
-	case !slices.Contains(Reconciles(), d.Reconcile):
-		return notOneOf("reconcile", d.Reconcile, Reconciles()...)
-	case !d.Keeps() && !d.Replace:
-		return faultf("replace",
+		return errorAt("lost_after", "lost_after must be between 1s and 1 year, got %s; "+
+			"remove it to replace instances as soon as their node is down", Brief(d.LostAfter))
+	case !slices.Contains(ReconcileModes(), d.Reconcile):
+		return notOneOf("reconcile", d.Reconcile, ReconcileModes()...)
+	case !d.Tolerated() && !d.Replace:
+		return errorAt("replace",
 			"replace requires lost_after: without it, instances are replaced as soon as their node is down")
-	case !d.Keeps() && d.Reconcile != ReconcileOriginal:
-		return faultf("reconcile", "reconcile requires lost_after: without it, only the replacement remains")
+	case !d.Tolerated() && d.Reconcile != ReconcileOriginal:
+		return errorAt("reconcile", "reconcile requires lost_after: without it, only the replacement remains")
 	case !d.Replace && d.Reconcile != ReconcileOriginal:
-		return faultf("reconcile",
+		return errorAt("reconcile",
 			"reconcile is not allowed with replace = false: there is no second instance to choose from")
 	case d.StopOnClientAfter != 0 && (d.StopOnClientAfter < MinStopOnClientAfter || d.StopOnClientAfter > MaxLostAfter):
 		return outOfRange("stop_on_client_after", MinStopOnClientAfter, MaxLostAfter, d.StopOnClientAfter)
-	case d.Keeps() && d.StopOnClientAfter >= d.LostAfter:
-		return faultf("stop_on_client_after", "stop_on_client_after must be less than lost_after (%s), got %s: "+
+	case d.Tolerated() && d.StopOnClientAfter >= d.LostAfter:
+		return errorAt("stop_on_client_after", "stop_on_client_after must be less than lost_after (%s), got %s: "+
 			"otherwise, an instance could still run when its replacement starts", Brief(d.LostAfter),
 			Brief(d.StopOnClientAfter))
 	}
@@ -89,9 +89,9 @@ func (d Disconnect) validateFor(kind JobType) error {
 	case !kind.EveryNode() || d.IsZero():
 		return nil
 	case !d.Replace:
-		return faultf("replace", "replace is not allowed in a %s job: its instances never move to other nodes", kind)
+		return errorAt("replace", "replace is not allowed in a %s job: its instances never move to other nodes", kind)
 	case d.Reconcile != ReconcileOriginal:
-		return faultf("reconcile", "reconcile is not allowed in a %s job: its instances never move to other nodes",
+		return errorAt("reconcile", "reconcile is not allowed in a %s job: its instances never move to other nodes",
 			kind)
 	}
 	return nil

@@ -163,9 +163,9 @@ type Migrate struct {
 	HealthyDeadline time.Duration `json:",omitempty"`
 }
 
-// Move returns how long the replacement of a moved instance must run before it can count as healthy, and how long it
-// can take to become healthy.
-func (t *Task) Move() (minHealthy, deadline time.Duration) {
+// MigrateTimes returns how long the replacement of a moved instance must run before it can count as healthy, and how
+// long it can take to become healthy.
+func (t *Task) MigrateTimes() (minHealthy, deadline time.Duration) {
 	minHealthy, deadline = t.Update.MinHealthyTime, t.Update.HealthyDeadline
 	if m := t.Migrate.MinHealthyTime; m != 0 {
 		minHealthy, deadline = m, max(deadline, 2*m)
@@ -189,7 +189,7 @@ func (m *Migrate) UnmarshalJSON(b []byte) error {
 
 func (t *Task) validateMigrate() error {
 	m := t.Migrate
-	minHealthy, deadline := t.Move()
+	minHealthy, deadline := t.MigrateTimes()
 	switch {
 	case m.MaxParallel < 1 || m.MaxParallel > MaxTaskInstances:
 		return outOfRange("max_parallel", 1, MaxTaskInstances, m.MaxParallel)
@@ -198,10 +198,10 @@ func (t *Task) validateMigrate() error {
 	case m.MinHealthyTime < 0 || m.MinHealthyTime > maxTimeout:
 		return outOfRange("min_healthy_time", 0, maxTimeout, m.MinHealthyTime)
 	case m.HealthyDeadline < 0 || m.HealthyDeadline > maxDeadline:
-		return faultf("healthy_deadline", "healthy_deadline must be positive and at most %s, got %s",
+		return errorAt("healthy_deadline", "healthy_deadline must be positive and at most %s, got %s",
 			Brief(maxDeadline), Brief(m.HealthyDeadline))
 	case m.HealthyDeadline > 0 && deadline <= minHealthy:
-		return faultf("healthy_deadline", "healthy_deadline must be greater than min_healthy_time (%s), got %s",
+		return errorAt("healthy_deadline", "healthy_deadline must be greater than min_healthy_time (%s), got %s",
 			Brief(minHealthy), Brief(deadline))
 	}
 	return nil

@@ -37,10 +37,10 @@ func CheckOptions(driver string, options map[string]any) error {
 		i := slices.IndexFunc(known, func(o DriverOption) bool { return o.Name == name })
 		if i < 0 {
 			return Errorf(CodeInvalid, "%w", in("config",
-				faultf(name, "the %s driver does not support option %.40q", driver, name)))
+				errorAt(name, "the %s driver does not support option %.40q", driver, name)))
 		}
 		if err := known[i].check(options[name]); err != nil {
-			return Errorf(CodeInvalid, "%w", in("config", faultf(name, "%s %w", name, err)))
+			return Errorf(CodeInvalid, "%w", in("config", errorAt(name, "%s %w", name, err)))
 		}
 	}
 	return nil

@@ -9,8 +9,8 @@ type EphemeralDisk struct {
 	// Sticky places the next instance of a slot on the same node if possible, and gives it the previous instance's
 	// directory.
 	Sticky bool `json:",omitempty"`
-	// Move specifies whether a sticky directory moves with its slot to another node: MoveMust, MoveNever, or "" for
-	// MoveTry.
+	// Move specifies whether a sticky directory moves with its slot to another node: DiskMoveMust, DiskMoveNever, or ""
+	// for DiskMoveTry.
 	Move string `json:",omitempty"`
 }
 
@@ -18,7 +18,7 @@ type EphemeralDisk struct {
 func (t *Task) Sticky() bool { return t.EphemeralDisk != nil && t.EphemeralDisk.Sticky }
 
 // MovesData reports whether directories move between nodes.
-func (t *Task) MovesData() bool { return t.Sticky() && t.EphemeralDisk.Move != MoveNever }
+func (t *Task) MovesData() bool { return t.Sticky() && t.EphemeralDisk.Move != DiskMoveNever }
 
 func (t *Task) canonicalizeEphemeralDisk() {
 	if t.EphemeralDisk == nil {
@@ -28,7 +28,7 @@ func (t *Task) canonicalizeEphemeralDisk() {
 	if !TraitsOf(t.Driver).HostFiles {
 		d.Destination = cmp.Or(d.Destination, DefaultEphemeralDisk)
 	}
-	if d.Move == MoveTry {
+	if d.Move == DiskMoveTry {
 		d.Move = ""
 	}
 	t.EphemeralDisk = &d
@@ -41,7 +41,7 @@ func (t *Task) validateEphemeralDisk() error {
 	}
 	hostFiles := TraitsOf(t.Driver).HostFiles
 	if hostFiles && d.Destination != "" {
-		return in("ephemeral_disk", faultf("destination",
+		return in("ephemeral_disk", errorAt("destination",
 			"destination is not supported by the %s driver: the path is in CUBE_ALLOC_DIR", t.Driver))
 	}
 	if !hostFiles {
@@ -51,32 +51,32 @@ func (t *Task) validateEphemeralDisk() error {
 	}
 	for i := range t.Volumes {
 		if v := &t.Volumes[i]; v.Destination == d.Destination && d.Destination != "" {
-			return in("ephemeral_disk", faultf("destination", "destination %.80q is already used by volume %q",
+			return in("ephemeral_disk", errorAt("destination", "destination %.80q is already used by volume %q",
 				d.Destination, v.Name))
 		}
 	}
 	switch d.Move {
-	case "", MoveTry, MoveMust, MoveNever:
+	case "", DiskMoveTry, DiskMoveMust, DiskMoveNever:
 	default:
-		return in("ephemeral_disk", notOneOf("move", d.Move, MoveTry, MoveMust, MoveNever))
+		return in("ephemeral_disk", notOneOf("move", d.Move, DiskMoveTry, DiskMoveMust, DiskMoveNever))
 	}
 	if d.Move != "" && !d.Sticky {
-		return in("ephemeral_disk", faultf("move", "move requires sticky = true"))
+		return in("ephemeral_disk", errorAt("move", "move requires sticky = true"))
 	}
 	if t.MovesData() && t.Migrate.Order == OrderStartFirst {
 		return in("migrate",
-			faultf("order", "order = %q is not allowed with a sticky ephemeral_disk, because its data can only move "+
+			errorAt("order", "order = %q is not allowed with a sticky ephemeral_disk, because its data can only move "+
 				"while no instance runs: use %q, or move = %q in ephemeral_disk", OrderStartFirst, OrderStopFirst,
-				MoveNever))
+				DiskMoveNever))
 	}
 	if d.Sticky && t.Update.Canary > 0 {
 		return in("update",
-			faultf("canary",
+			errorAt("canary",
 				"canary is not allowed with a sticky ephemeral_disk, which only one instance can use at a time"))
 	}
 	if d.Sticky && t.Update.Order == OrderStartFirst {
 		return in("update",
-			faultf("order", "order = %q is not allowed with a sticky ephemeral_disk, which only one instance can use "+
+			errorAt("order", "order = %q is not allowed with a sticky ephemeral_disk, which only one instance can use "+
 				"at a time: use %q", OrderStartFirst, OrderStopFirst))
 	}
 	return nil
@@ -85,7 +85,7 @@ func (t *Task) validateEphemeralDisk() error {
 // Values of EphemeralDisk.Move, which specifies what happens to the data in a sticky directory if the next instance
 // runs on another node.
 const (
-	MoveTry   = "try"   // move it if possible; otherwise start with an empty directory
-	MoveMust  = "must"  // move it; the instance does not start without it
-	MoveNever = "never" // leave it on the old node
+	DiskMoveTry   = "try"   // move it if possible; otherwise start with an empty directory
+	DiskMoveMust  = "must"  // move it; the instance does not start without it
+	DiskMoveNever = "never" // leave it on the old node
 )

@@ -20,7 +20,7 @@ const (
 	CodeUnknown      Code = "unknown"       // leadership was lost during a write; it may or may not have happened
 	CodeUnavailable  Code = "unavailable"   // a required node or server cannot be reached
 	CodeForbidden    Code = "forbidden"     // the configuration does not allow it
-	CodeNotYet       Code = "not_supported" // valid, but this version of Cube does not support it
+	CodeNotSupported Code = "not_supported" // valid, but this version of Cube does not support it
 	CodeInternal     Code = "internal"      // a bug or an I/O error
 	CodeTooOld       Code = "too_old"       // the requested data has already been deleted
 	CodeIncompatible Code = "incompatible"  // a format or protocol that is newer than this binary
@@ -29,7 +29,7 @@ const (
 // HTTPStatus returns the HTTP status for the code.
 func (c Code) HTTPStatus() int {
 	switch c {
-	case CodeInvalid, CodeAmbiguous, CodeNotYet:
+	case CodeInvalid, CodeAmbiguous, CodeNotSupported:
 		return 400
 	case CodeForbidden:
 		return 403

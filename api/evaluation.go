@@ -26,19 +26,18 @@ const (
 	CauseAllocStop  = "alloc-stop"
 	CauseNodeDown   = "node-down"
 	CauseNodeUp     = "node-up"
-	CauseReturn     = "node-return"  // a disconnected node reconnected
-	CauseDrain      = "node-drain"   // a drain started or was cancelled
-	CauseRebalance  = "rebalance"    // an instance must move to a better node, or its move was cancelled
-	CauseAllocEnded = "alloc-ended"  // an instance ended or was lost
-	CauseUpdate     = "update"       // a rolling update can replace the next instances
-	CauseRevert     = "job-revert"   // the job was reverted to an older version
-	CauseScale      = "job-scale"    // the count of a task changed
-	CauseRestart    = "job-restart"  // a user restarted instances
-	CauseDeployment = "deployment"   // a deployment was promoted, paused, resumed or failed
-	CausePreempted  = "preempted"    // instances were preempted by a job with a higher priority
-	CauseLaunch     = "launch"       // a periodic or parameterized job launched the job
-	CauseRestore    = "restore"      // a snapshot was restored
-	CauseQuarantine = "port-expired" // not used yet
+	CauseReconnect  = "node-return" // a disconnected node reconnected
+	CauseDrain      = "node-drain"  // a drain started or was cancelled
+	CauseRebalance  = "rebalance"   // an instance must move to a better node, or its move was cancelled
+	CauseAllocEnded = "alloc-ended" // an instance ended or was lost
+	CauseUpdate     = "update"      // a rolling update can replace the next instances
+	CauseRevert     = "job-revert"  // the job was reverted to an older version
+	CauseScale      = "job-scale"   // the count of a task changed
+	CauseRestart    = "job-restart" // a user restarted instances
+	CauseDeployment = "deployment"  // a deployment was promoted, paused, resumed or failed
+	CausePreempted  = "preempted"   // instances were preempted by a job with a higher priority
+	CauseLaunch     = "launch"      // a periodic or parameterized job launched the job
+	CauseRestore    = "restore"     // a snapshot was restored
 )
 
 // Evaluation is a request to the scheduler to evaluate a job. It is stored in the state.
@@ -70,20 +69,21 @@ type Evaluation struct {
 	ModifyIndex   uint64
 }
 
-// Kept returns the number of instances for which capacity is reserved, so that jobs with lower priority cannot use it.
-func (e *Evaluation) Kept() int {
+// NumReserved returns the number of instances for which capacity is reserved, so that jobs with lower priority cannot
+// use it.
+func (e *Evaluation) NumReserved() int {
 	if e.Status != EvalBlocked {
 		return 0
 	}
 	return len(e.Reservations)
 }
 
-// Interrupts reports whether the evaluation's cause is unrelated to the replacement of last. This is the case if the
+// UnrelatedTo reports whether the evaluation's cause is unrelated to the replacement of last. This is the case if the
 // instance is being replaced by an update to version, and a change on another node triggered an evaluation during that
 // update.
-func (e *Evaluation) Interrupts(last *AllocationRow, version uint64) bool {
+func (e *Evaluation) UnrelatedTo(last *AllocationRow, version uint64) bool {
 	switch e.Cause {
-	case CauseNodeDown, CauseNodeUp, CauseReturn, CauseDrain, CauseRebalance:
+	case CauseNodeDown, CauseNodeUp, CauseReconnect, CauseDrain, CauseRebalance:
 		return last.Version < version && last.Node != e.Node && !last.Disconnected && last.Phase != PhaseLost &&
 			last.Phase != PhaseFailed
 	}

@@ -63,9 +63,9 @@ const (
 
 // eventType describes an event type.
 type eventType struct {
-	name  string
-	topic Topic
-	kept  bool // whether the event appears in the job's timeline
+	name       string
+	topic      Topic
+	inTimeline bool // whether the event appears in the job's timeline
 }
 
 // eventTypes is indexed by EventType. If you add a type, also add its text to package wording.
@@ -142,8 +142,8 @@ func (t EventType) Topic() Topic {
 	return ""
 }
 
-// Kept reports whether events of this type appear in a job's timeline.
-func (t EventType) Kept() bool { return t < eventTypeCount && eventTypes[t].kept }
+// InTimeline reports whether events of this type appear in a job's timeline.
+func (t EventType) InTimeline() bool { return t < eventTypeCount && eventTypes[t].inTimeline }
 
 // Event records one change of the state. Events are derived from log entries, so all servers record the same events in
 // the same order. Fields that do not apply to the type are zero.

@@ -54,8 +54,8 @@ const (
 	FilterOther         FilterKind = "other"         // all filters that are not listed
 )
 
-// Amount reports whether the filter compares the free amount of a resource on a node with the requested amount.
-func (k FilterKind) Amount() bool {
+// Numeric reports whether the filter compares the free amount of a resource on a node with the requested amount.
+func (k FilterKind) Numeric() bool {
 	return k == FilterCPU || k == FilterMemory || k == FilterDisk || k == FilterDynamicPorts
 }
 

@@ -113,10 +113,10 @@ func (t *Task) validateChecks() error {
 		c := &t.Checks[i]
 		block := fmt.Sprintf("check %q", c.Name)
 		if err := CheckName(c.Name); err != nil {
-			return faultf(block, "check name %.80q %w", c.Name, err)
+			return errorAt(block, "check name %.80q %w", c.Name, err)
 		}
 		if i > 0 && t.Checks[i-1].Name == c.Name {
-			return faultf(block, "check %q is defined twice", c.Name)
+			return errorAt(block, "check %q is defined twice", c.Name)
 		}
 		for _, check := range []func() error{c.validateType, func() error { return c.validatePort(t) },
 			c.validateRequest, c.validateTimes} {
@@ -131,11 +131,11 @@ func (t *Task) validateChecks() error {
 func (c *Check) validateType() error {
 	switch {
 	case c.Type == "":
-		return faultf("type", "type is missing: must be one of %s", typeNames())
+		return errorAt("type", "type is missing: must be one of %s", typeNames())
 	case !slices.Contains(CheckTypes(), c.Type):
 		return notOneOf("type", string(c.Type), typeNames())
 	case c.Type == CheckExec && len(c.Command) == 0:
-		return faultf("command", "command is missing: an exec check requires one, such as [\"pg_isready\"]")
+		return errorAt("command", "command is missing: an exec check requires one, such as [\"pg_isready\"]")
 	}
 	// Keys that are only allowed for one type of check, in the same order as in the documentation.
 	for _, field := range []struct {
@@ -148,7 +148,7 @@ func (c *Check) validateType() error {
 		{"body", c.Body != "", CheckHTTP}, {"command", len(c.Command) > 0, CheckExec},
 	} {
 		if field.set && c.Type != field.owns {
-			return faultf(field.key, "%s is only allowed in %s checks", field.key, field.owns)
+			return errorAt(field.key, "%s is only allowed in %s checks", field.key, field.owns)
 		}
 	}
 	return nil
@@ -170,30 +170,30 @@ func (c *Check) validatePort(t *Task) error {
 	_, known := t.Port(c.Port)
 	switch {
 	case c.Type == CheckExec && c.Port != "":
-		return faultf("port", "port is not allowed in exec checks")
+		return errorAt("port", "port is not allowed in exec checks")
 	case c.Type == CheckExec || known:
 		return nil
 	case len(t.Ports) == 0:
-		return faultf("port", "%s checks require a port, but the task defines none", c.Type)
+		return errorAt("port", "%s checks require a port, but the task defines none", c.Type)
 	case c.Port == "":
-		return faultf("port", "port is missing: must be one of %s", strings.Join(labels, ", "))
+		return errorAt("port", "port is missing: must be one of %s", strings.Join(labels, ", "))
 	}
-	return faultf("port", "port %.80q is not defined: must be one of %s", c.Port, strings.Join(labels, ", "))
+	return errorAt("port", "port %.80q is not defined: must be one of %s", c.Port, strings.Join(labels, ", "))
 }
 
 func (c *Check) validateRequest() error {
 	// RFC 9110, section 5.6.2
 	const token = "!#$%&'*+-.^_`|~0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
-	foreign := func(s string) bool { return s == "" || len(s) > maxKey || strings.Trim(s, token) != "" }
+	invalid := func(s string) bool { return s == "" || len(s) > maxKey || strings.Trim(s, token) != "" }
 	switch {
 	case len(c.Command) > maxEntries:
 		return tooMany("command", "words in command", maxEntries, len(c.Command))
 	case len(c.Command) > 0 && c.Command[0] == "":
-		return faultf("command", "command must not start with an empty word")
+		return errorAt("command", "command must not start with an empty word")
 	case len(c.Headers) > maxEntries:
 		return tooMany("headers", "headers", maxEntries, len(c.Headers))
 	case len(c.Body) > maxValue:
-		return faultf("body", "body must have at most %d bytes, got %d", maxValue, len(c.Body))
+		return errorAt("body", "body must have at most %d bytes, got %d", maxValue, len(c.Body))
 	}
 	for _, word := range c.Command {
 		if err := checkText("command", word); err != nil {
@@ -206,30 +206,30 @@ func (c *Check) validateRequest() error {
 	switch {
 	case !strings.HasPrefix(c.Path, "/") || len(c.Path) > maxText || !printable(c.Path) ||
 		strings.ContainsAny(c.Path, " #"):
-		return faultf("path", "invalid path %.80q: use a path such as /health", c.Path)
-	case foreign(c.Method):
-		return faultf("method", "invalid HTTP method %.40q", c.Method)
+		return errorAt("path", "invalid path %.80q: use a path such as /health", c.Path)
+	case invalid(c.Method):
+		return errorAt("method", "invalid HTTP method %.40q", c.Method)
 	}
 	for _, name := range sortedKeys(c.Headers) {
 		switch value := c.Headers[name]; {
-		case foreign(name):
-			return faultf("headers", "headers: invalid header name %.80q", name)
+		case invalid(name):
+			return errorAt("headers", "headers: invalid header name %.80q", name)
 		case len(value) > maxText || !printable(value):
-			return in("headers", faultf(name, "%s must have at most %d printable bytes", name, maxText))
+			return in("headers", errorAt(name, "%s must have at most %d printable bytes", name, maxText))
 		}
 	}
 	return nil
 }
 
 func (c *Check) validateTimes() error {
-	const most = 1000 // maximum number of consecutive results
+	const limit = 1000 // maximum number of consecutive results
 	switch {
 	case c.Interval < minInterval || c.Interval > maxTimeout:
 		return outOfRange("interval", minInterval, maxTimeout, c.Interval)
 	case c.Timeout <= 0:
-		return faultf("timeout", "timeout must be positive, got %s", Brief(c.Timeout))
+		return errorAt("timeout", "timeout must be positive, got %s", Brief(c.Timeout))
 	case c.Timeout > c.Interval:
-		return faultf("timeout", "timeout must not be longer than interval (%s), got %s",
+		return errorAt("timeout", "timeout must not be longer than interval (%s), got %s",
 			Brief(c.Interval), Brief(c.Timeout))
 	case c.StartPeriod < 0 || c.StartPeriod > maxTimeout:
 		return outOfRange("start_period", 0, maxTimeout, c.StartPeriod)
@@ -240,8 +240,8 @@ func (c *Check) validateTimes() error {
 		least int
 	}{{"success_before_passing", c.SuccessBeforePassing, 1}, {"failures_before_critical", c.FailuresBeforeCritical, 1},
 		{"restart_after", c.RestartAfter, 0}} {
-		if n.value < n.least || n.value > most {
-			return outOfRange(n.key, n.least, most, n.value)
+		if n.value < n.least || n.value > limit {
+			return outOfRange(n.key, n.least, limit, n.value)
 		}
 	}
 	return nil

@@ -60,6 +60,6 @@ func sameJSON(a, b any) bool {
 // SameTask reports whether two tasks are equal.
 func SameTask(a, b *Task) bool { return sameJSON(a, b) }
 
-// CanReturnTo reports whether a revert of the current version j can choose version v by itself: v must be stable and
+// CanRevertTo reports whether a revert of the current version j can choose version v by itself: v must be stable and
 // have different content.
-func (j *Job) CanReturnTo(v *Job) bool { return v.Stable && !SpecEqual(v, j) }
+func (j *Job) CanRevertTo(v *Job) bool { return v.Stable && !SpecEqual(v, j) }

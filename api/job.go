@@ -102,11 +102,11 @@ func (j *Job) Slots(t *Task) int {
 // Bare reports whether the job consists of one task with the same name as the job.
 func (j *Job) Bare() bool { return len(j.Tasks) == 1 && j.Tasks[0].Name == j.Name }
 
-// MadeFrom returns the origin of this version: the name of its task file, or what created it from an older version. It
-// is empty for a job that was submitted as JSON.
-func (j *Job) MadeFrom() Reason {
+// Provenance returns the origin of this version: the name of its task file, or what created it from an older version.
+// It is empty for a job that was submitted as JSON.
+func (j *Job) Provenance() Reason {
 	if j.Origin == "" && j.Source != nil {
-		return Said(j.Source.FileName)
+		return TextReason(j.Source.FileName)
 	}
 	return j.Origin
 }
@@ -145,9 +145,9 @@ const (
 	JobDead     = "stopped"  // stopped, and no instances are left
 )
 
-// Judge returns the job's status. The other fields of s must already be set. live is the number of allocations that are
-// not terminal, and open reports whether the job has an open evaluation.
-func (s *JobSummary) Judge(j *Job, live int, open bool) string {
+// DeriveStatus returns the job's status. The other fields of s must already be set. live is the number of allocations
+// that are not terminal, and open reports whether the job has an open evaluation.
+func (s *JobSummary) DeriveStatus(j *Job, live int, open bool) string {
 	c := &s.Counts
 	switch {
 	case j.Stopped && live == 0:

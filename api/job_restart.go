@@ -97,9 +97,9 @@ func (j *Job) instances(task string, slots []int) string {
 	return FirstOf(names, 3)
 }
 
-// Carry returns the restarts that are still in progress, for the next version of the job. needed reports whether a
+// Pending returns the restarts that are still in progress, for the next version of the job. needed reports whether a
 // renewal still has instances to replace.
-func (r *Restarted) Carry(needed func(Renewal) bool) *Restarted {
+func (r *Restarted) Pending(needed func(Renewal) bool) *Restarted {
 	if r == nil {
 		return nil
 	}
@@ -115,10 +115,10 @@ func (r *Restarted) Carry(needed func(Renewal) bool) *Restarted {
 	return &Restarted{Renewals: left}
 }
 
-// Restartable returns the instance numbers that a restart replaces, sorted and without duplicates, or an error if the
+// CheckRestart returns the instance numbers that a restart replaces, sorted and without duplicates, or an error if the
 // request is invalid. It does not check whether an instance of a system job exists, or which instances are complete,
 // because only the state knows that.
-func (j *Job) Restartable(r RestartRequest) ([]int, error) {
+func (j *Job) CheckRestart(r RestartRequest) ([]int, error) {
 	var names []string
 	for _, t := range j.Tasks {
 		names = append(names, t.Name)
@@ -152,9 +152,9 @@ func (j *Job) Restartable(r RestartRequest) ([]int, error) {
 }
 
 // FirstOf returns up to most names and the number of the others, such as "a, b and 3 more".
-func FirstOf(names []string, most int) string {
-	if len(names) <= most {
+func FirstOf(names []string, limit int) string {
+	if len(names) <= limit {
 		return strings.Join(names, ", ")
 	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:limit], ", "), len(names)-limit)
 }

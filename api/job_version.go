@@ -58,14 +58,14 @@ type ScaleRequest struct {
 	CheckIndex *uint64 `json:",omitempty"` // see RevertRequest.CheckIndex
 }
 
-// Scalable returns the index of the task to scale, or an error if it cannot be scaled. task can be "" if the job has
+// CheckScale returns the index of the task to scale, or an error if it cannot be scaled. task can be "" if the job has
 // only one task.
-func (j *Job) Scalable(task string, count int) (int, error) {
+func (j *Job) CheckScale(task string, count int) (int, error) {
 	var names []string
 	for _, t := range j.Tasks {
 		names = append(names, t.Name)
 	}
-	place := slices.Index(names, task)
+	index := slices.Index(names, task)
 	switch {
 	case count < 0 || count > MaxTaskInstances:
 		return 0, Errorf(CodeInvalid, "%w", outOfRange("count", 0, MaxTaskInstances, count))
@@ -79,11 +79,11 @@ func (j *Job) Scalable(task string, count int) (int, error) {
 	case task == "":
 		return 0, Errorf(CodeInvalid, "job %.80q has %d tasks: choose one, such as %s/%s", j.Name, len(names), j.Name,
 			names[0])
-	case place < 0:
+	case index < 0:
 		return 0, Errorf(CodeNotFound, "job %.80q has no task %.80q. Available: %s", j.Name, task, strings.Join(names,
 			", "))
 	}
-	return place, nil
+	return index, nil
 }
 
 // History reads the versions of a job and makes changes based on existing versions.

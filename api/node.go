@@ -72,9 +72,9 @@ func checkReason(name, text string) error {
 	return nil
 }
 
-// Closed returns why a node that is up does not accept new instances, including the responsible user and their message.
-// It is empty if the node is eligible.
-func (n *Node) Closed() Reason {
+// IneligibleReason returns why a node that is up does not accept new instances, including the responsible user and
+// their message. It is empty if the node is eligible.
+func (n *Node) IneligibleReason() Reason {
 	switch {
 	case n.Drain.Active():
 		return NewReason(ReasonNodeDraining, n.Drain.By, n.Drain.Message)
@@ -104,38 +104,38 @@ func (n *Node) UnreadySince() (t time.Time) {
 // resources and new problems.
 func (n *Node) Changes(old *Node) Reason {
 	var changes []Reason
-	say := func(code ReasonCode, args ...any) { changes = append(changes, NewReason(code, args...)) }
+	add := func(code ReasonCode, args ...any) { changes = append(changes, NewReason(code, args...)) }
 	for _, v := range n.Volumes {
 		at := slices.IndexFunc(old.Volumes, func(o NodeVolume) bool { return o.Name == v.Name })
 		switch {
 		case at < 0:
-			say(ReasonVolumeAdded, v.Name)
+			add(ReasonVolumeAdded, v.Name)
 		case !old.Volumes[at].Same(v):
-			say(ReasonVolumeChanged, v.Name)
+			add(ReasonVolumeChanged, v.Name)
 		}
 	}
 	for _, v := range old.Volumes {
 		if !slices.ContainsFunc(n.Volumes, func(o NodeVolume) bool { return o.Name == v.Name }) {
-			say(ReasonVolumeRemoved, v.Name)
+			add(ReasonVolumeRemoved, v.Name)
 		}
 	}
 	if !reflect.DeepEqual(n.Devices, old.Devices) {
-		say(ReasonDevicesChanged, deviceCount(n.Devices), deviceCount(old.Devices))
+		add(ReasonDevicesChanged, deviceCount(n.Devices), deviceCount(old.Devices))
 	}
 	for _, name := range slices.Sorted(maps.Keys(n.Drivers)) {
 		switch was, is := old.Drivers[name].Healthy, n.Drivers[name].Healthy; {
 		case is && !was:
-			say(ReasonDriverHealthy, name)
+			add(ReasonDriverHealthy, name)
 		case was && !is:
-			say(ReasonDriverUnhealthy, name, n.Drivers[name].Reason)
+			add(ReasonDriverUnhealthy, name, n.Drivers[name].Reason)
 		}
 	}
 	if n.Resources != old.Resources {
-		say(ReasonResourcesChanged, n.Resources.CPU, n.Resources.Memory, n.Resources.Disk)
+		add(ReasonResourcesChanged, n.Resources.CPU, n.Resources.Memory, n.Resources.Disk)
 	}
 	for _, name := range slices.Sorted(maps.Keys(n.Attributes)) { // attributes that end with .trouble describe problems
 		if value := n.Attributes[name]; strings.HasSuffix(name, ".trouble") && value != old.Attributes[name] {
-			changes = append(changes, Said(value))
+			changes = append(changes, TextReason(value))
 		}
 	}
 	return JoinReasons(changes...)
@@ -207,8 +207,8 @@ type NodeView struct {
 	DeviceUse []DeviceUse `json:",omitempty"`
 	// VolumeUse contains the current use of each volume, by name. It includes used volumes that the node no longer
 	// reports.
-	VolumeUse   map[string]VolumeHold `json:",omitempty"`
-	Load        *NodeLoad             `json:",omitempty"`
-	LastContact time.Time             // zero if the node has not contacted the current leader
-	Connected   bool                  // whether it has a session with a server
+	VolumeUse   map[string]VolumeUsers `json:",omitempty"`
+	Load        *NodeLoad              `json:",omitempty"`
+	LastContact time.Time              // zero if the node has not contacted the current leader
+	Connected   bool                   // whether it has a session with a server
 }

@@ -32,9 +32,9 @@ const (
 // PayloadDirectory is the directory in the container that contains the payload.
 const PayloadDirectory = "/dispatch"
 
-// longestDispatched is the maximum length of a parameterized job's name. This leaves room for the hyphen and eight
+// maxParameterizedName is the maximum length of a parameterized job's name. This leaves room for the hyphen and eight
 // digits in the names of launched jobs.
-const longestDispatched = MaxNameLength - len("-01234567")
+const maxParameterizedName = MaxNameLength - len("-01234567")
 
 // Parameterized makes a job run on request. Each dispatch launches a separate job with the same content. The
 // parameterized job itself has no instances.
@@ -116,9 +116,9 @@ func (r *DispatchRequest) Check() error {
 	return nil
 }
 
-// Dispatchable checks whether a request can launch the job. It runs when log entries are applied, so later versions of
+// CheckDispatch checks whether a request can launch the job. It runs when log entries are applied, so later versions of
 // Cube must accept all requests that it accepts today.
-func (j *Job) Dispatchable(r *DispatchRequest) error {
+func (j *Job) CheckDispatch(r *DispatchRequest) error {
 	if err := r.Check(); err != nil {
 		return err
 	}
@@ -188,15 +188,15 @@ func (j *Job) validateParameterized() error {
 	var err error
 	switch {
 	case j.Periodic != nil:
-		err = faultf("",
+		err = errorAt("",
 			"a job cannot be both parameterized and periodic. 'cube task dispatch' also works for periodic jobs")
 	case !j.Type.Completes():
-		err = faultf("", "parameterized is only allowed in batch and sysbatch jobs: a %s job runs until it is stopped",
+		err = errorAt("", "parameterized is only allowed in batch and sysbatch jobs: a %s job runs until it is stopped",
 			j.Type)
-	case len(j.Name) > longestDispatched:
-		err = faultf("",
+	case len(j.Name) > maxParameterizedName:
+		err = errorAt("",
 			"the name of a parameterized job must have at most %d characters: each dispatch adds a suffix",
-			longestDispatched)
+			maxParameterizedName)
 	case !slices.Contains([]string{PayloadOptional, PayloadRequired, PayloadForbidden}, p.Payload):
 		err = notOneOf("payload", p.Payload, PayloadOptional, PayloadRequired, PayloadForbidden)
 	case len(p.MetaRequired)+len(p.MetaOptional) > maxDispatchKeys:
@@ -208,11 +208,11 @@ func (j *Job) validateParameterized() error {
 		for _, key := range keys {
 			switch {
 			case err != nil:
-			case !endsVariable(key):
-				err = faultf(name, "%s: invalid key %.80q: use letters, digits and _, because the key becomes part of "+
-					"a variable name such as CUBE_META_size", name, key)
+			case !isEnvSuffix(key):
+				err = errorAt(name, "%s: invalid key %.80q: use letters, digits and _, "+
+					"because the key becomes part of a variable name such as CUBE_META_size", name, key)
 			case seen[key]:
-				err = faultf(name, "%s: %.80q is listed twice", name, key)
+				err = errorAt(name, "%s: %.80q is listed twice", name, key)
 			}
 			seen[key] = true
 		}
@@ -223,8 +223,8 @@ func (j *Job) validateParameterized() error {
 	return j.validatePayloadFiles()
 }
 
-// endsVariable reports whether key is valid as the last part of a variable name.
-func endsVariable(key string) bool {
+// isEnvSuffix reports whether key is valid as the last part of a variable name.
+func isEnvSuffix(key string) bool {
 	return key != "" && len(key) <= MaxNameLength && !strings.ContainsFunc(key, func(r rune) bool {
 		return r != '_' && (r < '0' || r > '9') && (r < 'a' || r > 'z') && (r < 'A' || r > 'Z')
 	})
@@ -246,26 +246,26 @@ func (t *Task) validatePayloadFile(p *Parameterized) error {
 	file := t.DispatchPayload.File
 	switch {
 	case p == nil:
-		return faultf("", "dispatch_payload is only allowed in parameterized jobs")
+		return errorAt("", "dispatch_payload is only allowed in parameterized jobs")
 	case p.Payload == PayloadForbidden:
-		return faultf("", "dispatch_payload is not allowed with payload = %q in parameterized", PayloadForbidden)
+		return errorAt("", "dispatch_payload is not allowed with payload = %q in parameterized", PayloadForbidden)
 	case file == "":
-		return faultf("file", "file is missing: choose a name for the file with the payload, such as input.json")
+		return errorAt("file", "file is missing: choose a name for the file with the payload, such as input.json")
 	case strings.Contains(file, "/") || file == "." || file == ".." || len(file) > maxFileName || !printable(file):
-		return faultf("file", "file must be a file name without a directory, got %.80q", file)
+		return errorAt("file", "file must be a file name without a directory, got %.80q", file)
 	}
 	if TraitsOf(t.Driver).HostFiles && t.User != "" {
-		return faultf("", "dispatch_payload is not supported for %s tasks that set user, because that user cannot "+
+		return errorAt("", "dispatch_payload is not supported for %s tasks that set user, because that user cannot "+
 			"read the agent's directory", t.Driver)
 	}
 	for i := range t.Volumes {
 		if v := &t.Volumes[i]; v.Destination == PayloadDirectory {
-			return faultf("", "the payload is mounted at %s, which is already used by volume %q", PayloadDirectory,
+			return errorAt("", "the payload is mounted at %s, which is already used by volume %q", PayloadDirectory,
 				v.Name)
 		}
 	}
 	if d := t.EphemeralDisk; d != nil && d.Destination == PayloadDirectory {
-		return faultf("", "the payload is mounted at %s, which is already used by ephemeral_disk", PayloadDirectory)
+		return errorAt("", "the payload is mounted at %s, which is already used by ephemeral_disk", PayloadDirectory)
 	}
 	return nil
 }

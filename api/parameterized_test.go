@@ -79,7 +79,7 @@ func TestDispatchable(t *testing.T) {
 		if err := j.Validate(); err != nil {
 			t.Fatal(err)
 		}
-		err, got := j.Dispatchable(&c.request), ""
+		err, got := j.CheckDispatch(&c.request), ""
 		if err != nil {
 			got = fmt.Sprintf("%s %s", CodeOf(err), err)
 		}

@@ -32,9 +32,9 @@ func LaunchName(parent string, due time.Time) string {
 	return parent + due.UTC().Format("-20060102-1504")
 }
 
-// longestLauncher is the maximum length of a periodic job's name. This leaves room for the time in the names of
+// maxPeriodicName is the maximum length of a periodic job's name. This leaves room for the time in the names of
 // launched jobs.
-const longestLauncher = MaxNameLength - len("-20060102-1504")
+const maxPeriodicName = MaxNameLength - len("-20060102-1504")
 
 // Launches reports whether the job launches other jobs instead of running instances itself.
 func (j *Job) Launches() bool { return j.Periodic != nil || j.Parameterized != nil }
@@ -55,10 +55,10 @@ type LaunchStatus struct {
 // MaxShownChildren is the maximum number of children in a status.
 const MaxShownChildren = 100
 
-// Known returns the number of children.
-func (s *LaunchStatus) Known() (n int) {
-	for _, of := range s.Counts {
-		n += of
+// Total returns the number of children.
+func (s *LaunchStatus) Total() (n int) {
+	for _, count := range s.Counts {
+		n += count
 	}
 	return n
 }
@@ -122,26 +122,26 @@ func (j *Job) validateLaunches() error {
 	switch {
 	case !j.Type.Completes():
 		return in("periodic",
-			faultf("", "periodic is only allowed in batch and sysbatch jobs: a %s job runs until it is stopped",
+			errorAt("", "periodic is only allowed in batch and sysbatch jobs: a %s job runs until it is stopped",
 				j.Type))
-	case len(j.Name) > longestLauncher:
+	case len(j.Name) > maxPeriodicName:
 		return in("periodic",
-			faultf("",
+			errorAt("",
 				"the name of a periodic job must have at most %d characters: each launch adds the time as a suffix",
-				longestLauncher))
+				maxPeriodicName))
 	case len(p.Crons) == 0:
-		return in("periodic", faultf("crons", `crons is missing: list cron expressions such as ["30 2 * * *"]`))
+		return in("periodic", errorAt("crons", `crons is missing: list cron expressions such as ["30 2 * * *"]`))
 	case len(p.Crons) > maxCrons:
 		return in("periodic", tooMany("crons", "crons", maxCrons, len(p.Crons)))
 	case p.OnMissed != MissedSkip && p.OnMissed != MissedRun:
 		return in("periodic", notOneOf("on_missed", p.OnMissed, MissedSkip, MissedRun))
 	}
 	if _, err := p.zone(); err != nil {
-		return in("periodic", faultf("time_zone", "%w", err))
+		return in("periodic", errorAt("time_zone", "%w", err))
 	}
 	for _, line := range p.Crons {
 		if _, err := cron.Parse(line); err != nil {
-			return in("periodic", faultf("crons", "crons: %w", err))
+			return in("periodic", errorAt("crons", "crons: %w", err))
 		}
 	}
 	return nil

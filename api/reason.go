@@ -92,13 +92,13 @@ func ReasonParts(r Reason) []ReasonPart {
 	return parts
 }
 
-// Said returns a reason that contains text from outside Cube, such as a user's message. If the text is empty, so is the
-// reason.
-func Said(text string) Reason {
+// TextReason returns a reason that contains text from outside Cube, such as a user's message. If the text is empty, so
+// is the reason.
+func TextReason(text string) Reason {
 	if text == "" {
 		return ""
 	}
-	return NewReason(ReasonSaid, text)
+	return NewReason(ReasonText, text)
 }
 
 // LimitReason shortens a reason to at most size bytes. It drops parts from the end and, if only one part is left,

@@ -2,8 +2,8 @@ package api
 
 // Codes that describe what happens to jobs, deployments and nodes. The comments list the arguments in order.
 const (
-	// ReasonSaid is text from outside Cube, quoted verbatim: a user's message, a driver's error or a file name.
-	ReasonSaid ReasonCode = "said"
+	// ReasonText is text from outside Cube, quoted verbatim: a user's message, a driver's error or a file name.
+	ReasonText ReasonCode = "said"
 
 	// How a version of a job was created if it was not submitted (Job.Origin).
 	ReasonReverted        ReasonCode = "reverted"          // version; tag, if the user selected the version by a tag

@@ -80,14 +80,14 @@ type MoveStage string
 
 const (
 	MoveWaiting MoveStage = "waiting" // not started
-	MoveUnder   MoveStage = "moving"  // the replacement is not placed or not healthy yet
+	MoveActive  MoveStage = "moving"  // the replacement is not placed or not healthy yet
 	MoveUndone  MoveStage = "undone"  // the replacement was not healthy in time and is being stopped
 	MoveDone    MoveStage = "done"    // the instance has moved
 	MoveDropped MoveStage = "dropped" // the instance stays on its node
 )
 
-// Over reports whether the move has ended.
-func (s MoveStage) Over() bool { return s == MoveDone || s == MoveDropped }
+// Terminal reports whether the move has ended.
+func (s MoveStage) Terminal() bool { return s == MoveDone || s == MoveDropped }
 
 // Move moves an instance to another node.
 type Move struct {
@@ -103,8 +103,8 @@ type Move struct {
 	Reason     Reason    `json:",omitempty"` // why the move was dropped or undone
 }
 
-// Under reports whether the scheduler must act on the move.
-func (m *Move) Under() bool { return m.Stage == MoveUnder || m.Stage == MoveUndone }
+// InProgress reports whether the scheduler must act on the move.
+func (m *Move) InProgress() bool { return m.Stage == MoveActive || m.Stage == MoveUndone }
 
 // RebalanceRequest starts or previews a rebalance.
 type RebalanceRequest struct{ Budget RebalanceBudget } // zero value: DefaultRebalanceBudget
@@ -125,9 +125,9 @@ type RebalancePlan struct {
 	Nodes     []NodeOutcome // nodes that instances leave or move to, fullest first
 	Before    Levels
 	After     Levels
-	Looked    int       // number of instances that were considered
-	Left      []LeftOut `json:",omitempty"` // instances that were not considered, by reason
-	Index     uint64    // Raft index of the state that the plan is based on
+	Looked    int         // number of instances that were considered
+	Left      []SkipCount `json:",omitempty"` // instances that were not considered, by reason
+	Index     uint64      // Raft index of the state that the plan is based on
 }
 
 // PlannedMove is a move that a rebalance would make.
@@ -145,14 +145,14 @@ type Levels struct {
 	Used                    int     // number of nodes with instances
 }
 
-// LeftOut is the number of instances that a rebalance does not consider for a given reason.
-type LeftOut struct {
+// SkipCount is the number of instances that a rebalance does not consider for a given reason.
+type SkipCount struct {
 	Instances int
 	Why       string
 }
 
-// Sentence summarizes the plan in one line.
-func (p *RebalancePlan) Sentence() string {
+// Summary summarizes the plan in one line.
+func (p *RebalancePlan) Summary() string {
 	switch {
 	case len(p.Moves) == 0 && p.Looked == 0:
 		return "Nothing to move: no instances can be moved"

@@ -93,24 +93,24 @@ func (r Reschedule) validate(t *Task) error {
 	case r == (Reschedule{}):
 		return nil
 	case r.Attempts < -1 || r.Attempts > MaxTaskInstances:
-		return faultf("attempts", "attempts must be between 0 and %d, or -1 for no limit, got %d", MaxTaskInstances,
+		return errorAt("attempts", "attempts must be between 0 and %d, or -1 for no limit, got %d", MaxTaskInstances,
 			r.Attempts)
 	case r.Attempts < 0 && r.Interval != 0:
-		return faultf("interval", "interval requires attempts: without them, the number of attempts is unlimited")
+		return errorAt("interval", "interval requires attempts: without them, the number of attempts is unlimited")
 	case r.Attempts > 0 && (r.Interval < minInterval || r.Interval > year):
 		return outOfRange("interval", minInterval, year, r.Interval)
 	case r.Delay < 0 || r.Delay > maxTimeout:
 		return outOfRange("delay", 0, maxTimeout, r.Delay)
 	case r.Attempts < 0 && r.Delay < minInterval:
-		return faultf("delay", "delay must be at least %s with unlimited attempts, got %s", Brief(minInterval),
+		return errorAt("delay", "delay must be at least %s with unlimited attempts, got %s", Brief(minInterval),
 			Brief(r.Delay))
 	case r.MaxDelay < r.Delay || r.MaxDelay > maxTimeout:
-		return faultf("max_delay", "max_delay must be between delay (%s) and %s, got %s", Brief(r.Delay),
+		return errorAt("max_delay", "max_delay must be between delay (%s) and %s, got %s", Brief(r.Delay),
 			Brief(maxTimeout), Brief(r.MaxDelay))
 	case !slices.Contains(DelayFunctions(), r.DelayFunction):
 		return notOneOf("delay_function", r.DelayFunction, DelayFunctions()...)
 	case r.Attempts != 0 && t.Restart.Mode != RestartFail && t.MaxRunDuration == 0:
-		return faultf("",
+		return errorAt("",
 			"reschedule requires a restart policy that can fail: add restart { attempts = 3, mode = \"fail\" }")
 	}
 	return nil

@@ -36,9 +36,9 @@ func (r Resources) Fits(free Resources) bool {
 	return r.CPU <= free.CPU && r.Memory <= free.Memory && r.Disk <= free.Disk
 }
 
-// Lacking returns the name of the first resource that free has too little of, and both amounts. If r fits, the name is
-// "".
-func (r Resources) Lacking(free Resources) (name, wanted, seen string) {
+// Shortfall returns the name of the first resource that free has too little of, and both amounts. If r fits, the name
+// is "".
+func (r Resources) Shortfall(free Resources) (name, wanted, seen string) {
 	switch {
 	case r.CPU > free.CPU:
 		return "cpu", FormatCPU(r.CPU), FormatCPU(free.CPU)
@@ -61,11 +61,11 @@ func (r Resources) validate() error {
 		got := amount.format(amount.value)
 		switch {
 		case amount.value < 0:
-			return faultf(amount.key, "%s must not be negative, got %s", amount.key, got)
+			return errorAt(amount.key, "%s must not be negative, got %s", amount.key, got)
 		case amount.value < amount.least:
-			return faultf(amount.key, "%s must be at least %s, got %s", amount.key, amount.format(amount.least), got)
+			return errorAt(amount.key, "%s must be at least %s, got %s", amount.key, amount.format(amount.least), got)
 		case amount.value > maxResource:
-			return faultf(amount.key, "%s must be at most %s, got %s", amount.key, amount.format(maxResource), got)
+			return errorAt(amount.key, "%s must be at most %s, got %s", amount.key, amount.format(maxResource), got)
 		}
 	}
 	return nil

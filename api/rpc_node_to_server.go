@@ -40,14 +40,14 @@ type InventoryItem struct {
 	Phase    Phase
 }
 
-// Verdict tells a node what to do with an instance in its inventory.
-type Verdict uint8
+// Directive tells a node what to do with an instance in its inventory.
+type Directive uint8
 
 const (
-	VerdictRun     Verdict = iota // keep it running
-	VerdictStop                   // stop it: it should no longer be running
-	VerdictUnknown                // stop it: the state does not contain it
-	VerdictLeave                  // stop it gracefully: its resources are still reserved
+	DirectiveRun      Directive = iota // keep it running
+	DirectiveStop                      // stop it: it should no longer be running
+	DirectiveUnknown                   // stop it: the state does not contain it
+	DirectiveShutdown                  // stop it gracefully: its resources are still reserved
 )
 
 // RegistrationAnswer is the response to a Registration.
@@ -55,11 +55,11 @@ type RegistrationAnswer struct {
 	ClusterID string
 	Epoch     uint32
 	Index     uint64
-	Verdicts  []Verdict // in the order of the inventory
-	Ready     bool      // the node is ready now; otherwise, it must first stop instances and then report Ready
-	Anew      bool      // the node was disconnected, so it must report the status of all running instances before Ready
-	Servers   []string  // RPC addresses of the servers, which the node saves
-	Elsewhere bool      // see PollAnswer.Elsewhere
+	Verdicts  []Directive // in the order of the inventory
+	Ready     bool        // the node is ready now; otherwise, it must first stop instances and then report Ready
+	Anew      bool        // after a disconnect, the node must report all running instances before Ready
+	Servers   []string    // RPC addresses of the servers, which the node saves
+	Elsewhere bool        // see PollAnswer.Elsewhere
 }
 
 // PollRequest asks for changes since an index.

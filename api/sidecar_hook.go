@@ -11,17 +11,17 @@ import (
 type PartKind string
 
 const (
-	PartPrestart PartKind = "prestart" // runs to completion before each start of the main container, one after another
-	PartSidecar  PartKind = "sidecar"  // runs next to the main container, and shares its network
-	PartPoststop PartKind = "poststop" // runs once, after the final exit of the main container
+	KindPrestart PartKind = "prestart" // runs to completion before each start of the main container, one after another
+	KindSidecar  PartKind = "sidecar"  // runs next to the main container, and shares its network
+	KindPoststop PartKind = "poststop" // runs once, after the final exit of the main container
 )
 
 // PartKinds lists the kinds in the order in which they run.
-func PartKinds() []PartKind { return []PartKind{PartPrestart, PartSidecar, PartPoststop} }
+func PartKinds() []PartKind { return []PartKind{KindPrestart, KindSidecar, KindPoststop} }
 
-// Part is a sidecar or hook of a task. It runs as part of each instance: it is placed together with the main container,
-// and shares the instance's ports.
-type Part struct {
+// TaskPart is a sidecar or hook of a task. It runs as part of each instance: it is placed together with the main
+// container, and shares the instance's ports.
+type TaskPart struct {
 	Name      string
 	Kind      PartKind
 	Image     string            `json:",omitempty"`
@@ -44,19 +44,19 @@ type Part struct {
 const MaxTaskParts = 16
 
 // UnmarshalJSON sets the defaults for missing keys. Unknown keys are errors.
-func (p *Part) UnmarshalJSON(b []byte) error {
-	type plain Part // has no UnmarshalJSON method, which would recurse
+func (p *TaskPart) UnmarshalJSON(b []byte) error {
+	type plain TaskPart // has no UnmarshalJSON method, which would recurse
 	v := plain(DefaultPart("", ""))
 	if err := DecodeJSON(b, &v); err != nil {
 		return err
 	}
-	*p = Part(v)
+	*p = TaskPart(v)
 	return nil
 }
 
 // Part returns the sidecar or hook with this name, or nil.
-func (t *Task) Part(name string) *Part {
-	i := slices.IndexFunc(t.Parts, func(p Part) bool { return p.Name == name })
+func (t *Task) Part(name string) *TaskPart {
+	i := slices.IndexFunc(t.Parts, func(p TaskPart) bool { return p.Name == name })
 	if i < 0 {
 		return nil
 	}
@@ -64,7 +64,7 @@ func (t *Task) Part(name string) *Part {
 }
 
 // AsTask returns a copy of task t with the part's own settings, and with only those volumes that the part mounts.
-func (p *Part) AsTask(t *Task) *Task {
+func (p *TaskPart) AsTask(t *Task) *Task {
 	c := *t
 	c.Image = p.Image
 	c.Command = p.Command
@@ -84,17 +84,17 @@ func (p *Part) AsTask(t *Task) *Task {
 	return &c
 }
 
-// Holds returns the resources that an instance of the task reserves on its node. These are enough for the main
+// Reserved returns the resources that an instance of the task reserves on its node. These are enough for the main
 // container with its sidecars, and for each prestart and poststop, which run while the other containers do not.
-func (t *Task) Holds() Resources {
+func (t *Task) Reserved() Resources {
 	held := Resources{}.Add(t.Resources) // Add ignores Swap, which is not reserved
 	for i := range t.Parts {
-		if p := &t.Parts[i]; p.Kind == PartSidecar {
+		if p := &t.Parts[i]; p.Kind == KindSidecar {
 			held = held.Add(p.Resources)
 		}
 	}
 	for i := range t.Parts {
-		if p := &t.Parts[i]; p.Kind != PartSidecar {
+		if p := &t.Parts[i]; p.Kind != KindSidecar {
 			held = held.Max(p.Resources)
 		}
 	}
@@ -104,10 +104,10 @@ func (t *Task) Holds() Resources {
 // canonicalizeParts sorts sidecars and hooks by the order in which they run. Prestarts and poststops keep the order of
 // the task file.
 func (t *Task) canonicalizeParts() {
-	slices.SortStableFunc(t.Parts, func(a, b Part) int {
+	slices.SortStableFunc(t.Parts, func(a, b TaskPart) int {
 		kinds := PartKinds()
 		byKind := cmp.Compare(slices.Index(kinds, a.Kind), slices.Index(kinds, b.Kind))
-		if byKind == 0 && a.Kind == PartSidecar {
+		if byKind == 0 && a.Kind == KindSidecar {
 			return cmp.Compare(a.Name, b.Name)
 		}
 		return byKind
@@ -116,7 +116,7 @@ func (t *Task) canonicalizeParts() {
 		p := &t.Parts[i]
 		slices.Sort(p.Volumes)
 		slices.Sort(p.Sensitive)
-		if p.Kind == PartPoststop && p.Timeout == 0 {
+		if p.Kind == KindPoststop && p.Timeout == 0 {
 			p.Timeout = DefaultPoststopTimeout
 		}
 	}
@@ -131,30 +131,30 @@ func (t *Task) validateParts() error {
 		block := fmt.Sprintf("%s %q", p.Kind, p.Name)
 		if !slices.Contains(PartKinds(), p.Kind) {
 			return in(fmt.Sprintf("part %q", p.Name),
-				notOneOf("kind", string(p.Kind), string(PartPrestart), string(PartSidecar), string(PartPoststop)))
+				notOneOf("kind", string(p.Kind), string(KindPrestart), string(KindSidecar), string(KindPoststop)))
 		}
 		if err := CheckName(p.Name); err != nil {
-			return in(block, faultf("", "the name %w", err))
+			return in(block, errorAt("", "the name %w", err))
 		}
-		if slices.ContainsFunc(t.Parts[:i], func(o Part) bool { return o.Name == p.Name }) {
-			return in(block, faultf("", "the task already has a sidecar or hook named %q", p.Name))
+		if slices.ContainsFunc(t.Parts[:i], func(o TaskPart) bool { return o.Name == p.Name }) {
+			return in(block, errorAt("", "the task already has a sidecar or hook named %q", p.Name))
 		}
 		if TraitsOf(t.Driver).HostNetwork {
-			return in(block, faultf("", "%s is not supported by the %s driver, which does not run containers", p.Kind,
+			return in(block, errorAt("", "%s is not supported by the %s driver, which does not run containers", p.Kind,
 				t.Driver))
 		}
 		if err := p.validate(t); err != nil {
 			return in(block, err)
 		}
 	}
-	if held := t.Holds(); len(t.Parts) > 0 && (held.CPU > maxResource || held.Memory > maxResource ||
+	if held := t.Reserved(); len(t.Parts) > 0 && (held.CPU > maxResource || held.Memory > maxResource ||
 		held.Disk > maxResource) {
-		return faultf("resources", "the task and its sidecars request more resources than any machine has")
+		return errorAt("resources", "the task and its sidecars request more resources than any machine has")
 	}
 	return nil
 }
 
-func (p *Part) validate(t *Task) error {
+func (p *TaskPart) validate(t *Task) error {
 	// These settings are the same as for a task, so use the same checks.
 	c := p.AsTask(t)
 	for _, check := range []func() error{c.validateProgram, c.validateEnvironment} {
@@ -165,22 +165,22 @@ func (p *Part) validate(t *Task) error {
 	for i, name := range p.Volumes {
 		switch {
 		case !slices.ContainsFunc(t.Volumes, func(v VolumeRequest) bool { return v.Name == name }):
-			return faultf("volumes", "volumes: the task does not define volume %.80q", name)
+			return errorAt("volumes", "volumes: the task does not define volume %.80q", name)
 		case i > 0 && p.Volumes[i-1] == name:
-			return faultf("volumes", "volumes: %q is listed twice", name)
+			return errorAt("volumes", "volumes: %q is listed twice", name)
 		}
 	}
 	switch {
-	case p.Kind == PartSidecar && p.Timeout != 0:
-		return faultf("timeout", "timeout is not allowed in a sidecar, which runs as long as the main container")
-	case p.Kind != PartSidecar && p.Timeout != 0 && (p.Timeout < time.Second || p.Timeout > maxTimeout):
+	case p.Kind == KindSidecar && p.Timeout != 0:
+		return errorAt("timeout", "timeout is not allowed in a sidecar, which runs as long as the main container")
+	case p.Kind != KindSidecar && p.Timeout != 0 && (p.Timeout < time.Second || p.Timeout > maxTimeout):
 		return outOfRange("timeout", time.Second, maxTimeout, p.Timeout)
 	}
-	if p.Kind == PartSidecar {
+	if p.Kind == KindSidecar {
 		for _, name := range []string{"extra_hosts", "hostname"} {
 			if _, ok := p.Config[name]; ok {
 				return in("config",
-					faultf(name,
+					errorAt(name,
 						"%s belongs in the task's config, because sidecars share the network of the main container",
 						name))
 			}

@@ -10,15 +10,15 @@ import (
 func TestHolds(t *testing.T) {
 	task := DefaultTask("web")
 	task.Resources = Resources{CPU: 100, Memory: 128, Disk: 10, Swap: 64}
-	add := func(kind PartKind, r Resources) { task.Parts = append(task.Parts, Part{Kind: kind, Resources: r}) }
-	if got := task.Holds(); got != (Resources{CPU: 100, Memory: 128, Disk: 10}) { // swap is not reserved
+	add := func(kind PartKind, r Resources) { task.Parts = append(task.Parts, TaskPart{Kind: kind, Resources: r}) }
+	if got := task.Reserved(); got != (Resources{CPU: 100, Memory: 128, Disk: 10}) { // swap is not reserved
 		t.Errorf("without sidecars: got %+v", got)
 	}
-	add(PartPrestart, Resources{CPU: 500, Memory: 64, Swap: 64})
-	add(PartSidecar, Resources{CPU: 50, Memory: 32})
-	add(PartSidecar, Resources{CPU: 50, Memory: 32, Disk: 5})
-	add(PartPoststop, Resources{CPU: 100, Memory: 512})
-	if got, want := task.Holds(), (Resources{CPU: 500, Memory: 512, Disk: 15}); got != want {
+	add(KindPrestart, Resources{CPU: 500, Memory: 64, Swap: 64})
+	add(KindSidecar, Resources{CPU: 50, Memory: 32})
+	add(KindSidecar, Resources{CPU: 50, Memory: 32, Disk: 5})
+	add(KindPoststop, Resources{CPU: 100, Memory: 512})
+	if got, want := task.Reserved(), (Resources{CPU: 500, Memory: 512, Disk: 15}); got != want {
 		t.Errorf("got %+v, want %+v: the sum of what runs at the same time, and enough for each hook", got,
 			want)
 	}
@@ -47,7 +47,7 @@ func TestCanonicalizeParts(t *testing.T) {
 	if p := j.Tasks[0].Part("tidy"); p.Timeout != DefaultPoststopTimeout || p.Resources.Memory != DefaultMemory {
 		t.Errorf("defaults are %+v", p)
 	}
-	if err := json.Unmarshal([]byte(`{"Name":"x","Ports":[]}`), &Part{}); err == nil {
+	if err := json.Unmarshal([]byte(`{"Name":"x","Ports":[]}`), &TaskPart{}); err == nil {
 		t.Error("accepted an unknown field")
 	}
 	if b, err := json.Marshal(DefaultTask("web")); err != nil || strings.Contains(string(b), "Part") {
@@ -57,20 +57,20 @@ func TestCanonicalizeParts(t *testing.T) {
 }
 
 func TestRedactAndDiffParts(t *testing.T) {
-	with := func(change func(*Part)) *Job {
+	with := func(change func(*TaskPart)) *Job {
 		task := DefaultTask("web")
 		task.Image = "i"
-		p := DefaultPart(PartSidecar, "proxy")
+		p := DefaultPart(KindSidecar, "proxy")
 		p.Image = "proxy:1"
 		p.Env = map[string]string{"KEY": "secret"}
 		p.Sensitive = []string{"KEY"}
 		if change != nil {
 			change(&p)
-			task.Parts = []Part{p}
+			task.Parts = []TaskPart{p}
 		}
 		return &Job{Name: "web", Type: JobService, Priority: DefaultPriority, Tasks: []*Task{task}}
 	}
-	same := func(*Part) {}
+	same := func(*TaskPart) {}
 	if got := with(same).Redacted().Tasks[0].Parts[0].Env["KEY"]; got != RedactedValue {
 		t.Errorf("the sensitive value is %q", got)
 	}
@@ -85,10 +85,10 @@ func TestRedactAndDiffParts(t *testing.T) {
 	if string(b) != want {
 		t.Errorf("new sidecar: got %s\nwant %s", b, want)
 	}
-	if SameInstance(with(same).Tasks[0], with(func(p *Part) { p.Image = "proxy:2" }).Tasks[0]) {
+	if SameInstance(with(same).Tasks[0], with(func(p *TaskPart) { p.Image = "proxy:2" }).Tasks[0]) {
 		t.Error("SameInstance ignores a changed sidecar")
 	}
-	d = DiffJobs(with(same), with(func(p *Part) { p.Kind, p.Timeout = PartPrestart, time.Minute }))
+	d = DiffJobs(with(same), with(func(p *TaskPart) { p.Kind, p.Timeout = KindPrestart, time.Minute }))
 	if blocks := d.Blocks[0].Blocks; len(blocks) != 2 || blocks[0].Block+blocks[1].Block != "prestartsidecar" {
 		t.Errorf("sidecar that becomes a prestart: got %+v", blocks)
 	}

@@ -6,19 +6,19 @@ import (
 	"strings"
 )
 
-// MaxSuppositions is the maximum number of suppositions in one simulation.
-const MaxSuppositions = 100
+// MaxAssumptions is the maximum number of suppositions in one simulation.
+const MaxAssumptions = 100
 
-// Supposition is a hypothetical change to the cluster. Exactly one field is set.
-type Supposition struct {
-	NodeDown string            `json:",omitempty"` // name or ID of a node that fails, with all its instances
-	Drain    string            `json:",omitempty"` // name or ID of a node that is drained completely
-	Scale    *ScaleSupposition `json:",omitempty"`
-	Run      *Submission       `json:",omitempty"`
+// Assumption is a hypothetical change to the cluster. Exactly one field is set.
+type Assumption struct {
+	NodeDown string           `json:",omitempty"` // name or ID of a node that fails, with all its instances
+	Drain    string           `json:",omitempty"` // name or ID of a node that is drained completely
+	Scale    *ScaleAssumption `json:",omitempty"`
+	Run      *Submission      `json:",omitempty"`
 }
 
-// ScaleSupposition changes the count of a task.
-type ScaleSupposition struct {
+// ScaleAssumption changes the count of a task.
+type ScaleAssumption struct {
 	Job   string
 	Task  string `json:",omitempty"` // optional if the job has only one task
 	Count int
@@ -26,13 +26,13 @@ type ScaleSupposition struct {
 
 // SimulationRequest asks what would happen after a series of changes.
 type SimulationRequest struct {
-	Suppose []Supposition // applied in this order
+	Suppose []Assumption // applied in this order
 }
 
 // Check returns an error if the request is invalid.
 func (r *SimulationRequest) Check() error {
-	if n := len(r.Suppose); n == 0 || n > MaxSuppositions {
-		return Errorf(CodeInvalid, "a simulation must have between 1 and %d suppositions, got %d", MaxSuppositions, n)
+	if n := len(r.Suppose); n == 0 || n > MaxAssumptions {
+		return Errorf(CodeInvalid, "a simulation must have between 1 and %d suppositions, got %d", MaxAssumptions, n)
 	}
 	for i := range r.Suppose {
 		s, parts := &r.Suppose[i], 0
@@ -146,8 +146,8 @@ func (f *Fill) Fullest() (percent float64, resource string) {
 // Fits reports whether all instances can be placed.
 func (s *Simulation) Fits() bool { return s.Missing == 0 }
 
-// Verdict summarizes the simulation in one sentence.
-func (s *Simulation) Verdict() string {
+// Summary summarizes the simulation in one sentence.
+func (s *Simulation) Summary() string {
 	var parts []string
 	noun := " instance"
 	for _, p := range []struct {

@@ -48,7 +48,7 @@ type Task struct {
 	DispatchPayload *DispatchPayload `json:",omitempty"` // nil: instances do not get the payload as a file
 
 	// Parts are the sidecars and hooks of each instance, in the order of PartKinds.
-	Parts []Part `json:",omitempty"`
+	Parts []TaskPart `json:",omitempty"`
 
 	// Sensitive lists the env keys whose values come from sensitive variables. Redacted hides these values.
 	Sensitive []string `json:",omitempty"`
@@ -111,7 +111,7 @@ const RedactedValue = "<sensitive>"
 func (j *Job) Redacted() *Job {
 	var out *Job
 	for i, t := range j.Tasks {
-		secret := func(p Part) bool { return len(p.Sensitive) > 0 }
+		secret := func(p TaskPart) bool { return len(p.Sensitive) > 0 }
 		if len(t.Sensitive) == 0 && !slices.ContainsFunc(t.Parts, secret) {
 			continue
 		}

@@ -44,7 +44,7 @@ func (u Update) IsZero() bool { return u == DefaultUpdate() }
 
 // MarshalJSON omits all default values except MinHealthyTime. See IsZero.
 func (u Update) MarshalJSON() ([]byte, error) {
-	said := struct {
+	out := struct {
 		MaxParallel      int    `json:",omitempty"`
 		Order            string `json:",omitempty"`
 		MinHealthyTime   time.Duration
@@ -54,20 +54,20 @@ func (u Update) MarshalJSON() ([]byte, error) {
 		AutoPromote      bool          `json:",omitempty"`
 		AutoRevert       bool          `json:",omitempty"`
 	}(u)
-	usual := DefaultUpdate()
-	if said.MaxParallel == usual.MaxParallel {
-		said.MaxParallel = 0
+	defaults := DefaultUpdate()
+	if out.MaxParallel == defaults.MaxParallel {
+		out.MaxParallel = 0
 	}
-	if said.Order == usual.Order {
-		said.Order = ""
+	if out.Order == defaults.Order {
+		out.Order = ""
 	}
-	if said.HealthyDeadline == usual.HealthyDeadline {
-		said.HealthyDeadline = 0
+	if out.HealthyDeadline == defaults.HealthyDeadline {
+		out.HealthyDeadline = 0
 	}
-	if said.ProgressDeadline == usual.ProgressDeadline {
-		said.ProgressDeadline = 0
+	if out.ProgressDeadline == defaults.ProgressDeadline {
+		out.ProgressDeadline = 0
 	}
-	return json.Marshal(said)
+	return json.Marshal(out)
 }
 
 // RollOut describes how the given number of instances would be replaced in a job of this type.
@@ -113,21 +113,21 @@ func (u Update) validate() error {
 	case u.MinHealthyTime < 0 || u.MinHealthyTime > maxTimeout:
 		return outOfRange("min_healthy_time", 0, maxTimeout, u.MinHealthyTime)
 	case u.HealthyDeadline <= 0 || u.HealthyDeadline > maxDeadline:
-		return faultf("healthy_deadline", "healthy_deadline must be positive and at most %s, got %s",
+		return errorAt("healthy_deadline", "healthy_deadline must be positive and at most %s, got %s",
 			Brief(maxDeadline), Brief(u.HealthyDeadline))
 	case u.HealthyDeadline <= u.MinHealthyTime:
-		return faultf("healthy_deadline", "healthy_deadline must be greater than min_healthy_time (%s), got %s",
+		return errorAt("healthy_deadline", "healthy_deadline must be greater than min_healthy_time (%s), got %s",
 			Brief(u.MinHealthyTime), Brief(u.HealthyDeadline))
 	case u.ProgressDeadline <= 0 || u.ProgressDeadline > maxDeadline:
-		return faultf("progress_deadline", "progress_deadline must be positive and at most %s, got %s",
+		return errorAt("progress_deadline", "progress_deadline must be positive and at most %s, got %s",
 			Brief(maxDeadline), Brief(u.ProgressDeadline))
 	case u.ProgressDeadline < u.HealthyDeadline:
-		return faultf("progress_deadline", "progress_deadline must not be less than healthy_deadline (%s), got %s",
+		return errorAt("progress_deadline", "progress_deadline must not be less than healthy_deadline (%s), got %s",
 			Brief(u.HealthyDeadline), Brief(u.ProgressDeadline))
 	case u.Canary < 0 || u.Canary > MaxTaskInstances:
 		return outOfRange("canary", 0, MaxTaskInstances, u.Canary)
 	case u.AutoPromote && u.Canary == 0:
-		return faultf("auto_promote", "auto_promote requires canary")
+		return errorAt("auto_promote", "auto_promote requires canary")
 	}
 	return nil
 }
@@ -138,11 +138,11 @@ func (u Update) validateFor(kind JobType) error {
 	case kind == JobService:
 		return nil
 	case u.Order != OrderStopFirst:
-		return faultf("order", "order = %q is only allowed in %s jobs, not in a %s job", u.Order, JobService, kind)
+		return errorAt("order", "order = %q is only allowed in %s jobs, not in a %s job", u.Order, JobService, kind)
 	case u.Canary > 0:
-		return faultf("canary", "canary is only allowed in %s jobs, not in a %s job", JobService, kind)
+		return errorAt("canary", "canary is only allowed in %s jobs, not in a %s job", JobService, kind)
 	case u.AutoRevert:
-		return faultf("auto_revert", "auto_revert is only allowed in %s jobs, not in a %s job", JobService, kind)
+		return errorAt("auto_revert", "auto_revert is only allowed in %s jobs, not in a %s job", JobService, kind)
 	}
 	return nil
 }

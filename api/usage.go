@@ -70,7 +70,7 @@ type SilentNode struct {
 	Reason string
 }
 
-// Measures returns the resource usage of instances. It queries their nodes and waits for at most 2.5 seconds.
-type Measures interface {
+// UsageReader returns the resource usage of instances. It queries their nodes and waits for at most 2.5 seconds.
+type UsageReader interface {
 	Usage(ctx context.Context, q UsageQuery) (*UsageReport, error)
 }

@@ -19,7 +19,7 @@ type Cluster interface {
 	Rebalances
 	Allocations
 	Evaluations
-	Measures
+	UsageReader
 	Events
 	Deployments
 	Operator

@@ -25,8 +25,8 @@ const (
 )
 
 // Validate checks a canonical job. The error is one line and names the field, such as task "web": port "http": static
-// must be between 1 and 65535, got 65536. Its code is CodeInvalid, or CodeNotYet for a feature that is not implemented
-// yet.
+// must be between 1 and 65535, got 65536. Its code is CodeInvalid, or CodeNotSupported for a feature that is not
+// implemented yet.
 func (j *Job) Validate() error {
 	if err := j.ValidateTasks(); err != nil {
 		return err
@@ -45,7 +45,7 @@ func (j *Job) ValidateTasks() error {
 	if err := checkName("job name", j.Name); err != nil {
 		return err
 	}
-	err := j.validateHead()
+	err := j.validateSettings()
 	patterns := 0
 	for i, t := range j.Tasks {
 		if err != nil {
@@ -70,13 +70,13 @@ func (j *Job) ValidateTasks() error {
 		return nil
 	}
 	code := CodeInvalid
-	if CodeOf(err) == CodeNotYet {
-		code = CodeNotYet
+	if CodeOf(err) == CodeNotSupported {
+		code = CodeNotSupported
 	}
 	return Errorf(code, "job %q: %w", j.Name, err)
 }
 
-func (j *Job) validateHead() error {
+func (j *Job) validateSettings() error {
 	switch j.Type {
 	case JobService, JobBatch, JobSystem, JobSysbatch:
 	default:
@@ -90,18 +90,18 @@ func (j *Job) validateHead() error {
 		return notOneOf("scheduler", j.Scheduler, Algorithms()...)
 	}
 	if j.Scheduler != "" && j.Type.EveryNode() {
-		return faultf("scheduler", "scheduler is not allowed in a %s job, which runs on every node", j.Type)
+		return errorAt("scheduler", "scheduler is not allowed in a %s job, which runs on every node", j.Type)
 	}
 	if len(j.Datacenters) > maxEntries {
 		return tooMany("datacenters", "datacenters", maxEntries, len(j.Datacenters))
 	}
 	for _, dc := range j.Datacenters {
 		if dc == "" || len(dc) > maxKey || !printable(dc) {
-			return faultf("datacenters", "invalid datacenter name %.80q", dc)
+			return errorAt("datacenters", "invalid datacenter name %.80q", dc)
 		}
 	}
 	if len(j.Tasks) == 0 {
-		return faultf("", "a job must have at least one task")
+		return errorAt("", "a job must have at least one task")
 	}
 	if len(j.Tasks) > MaxJobTasks {
 		return tooMany("", "tasks", MaxJobTasks, len(j.Tasks))
@@ -138,14 +138,14 @@ func CheckName(name string) error {
 
 func (t *Task) validate() error {
 	if err := CheckName(t.Name); err != nil {
-		return faultf("", "the name %w", err)
+		return errorAt("", "the name %w", err)
 	}
 	if t.Count < 0 || t.Count > MaxTaskInstances {
 		return outOfRange("count", 0, MaxTaskInstances, t.Count)
 	}
 	for _, check := range []func() error{
 		t.validateProgram, t.validateEnvironment, t.validatePorts, t.validateChecks, t.validateVolumes,
-		t.validateEphemeralDisk, t.validateParts, t.validateEnd, t.validatePlacement,
+		t.validateEphemeralDisk, t.validateParts, t.validateShutdown, t.validatePlacement,
 	} {
 		if err := check(); err != nil {
 			return err
@@ -163,7 +163,7 @@ func (t *Task) validateKind(kind JobType) error {
 	switch d := t.MaxRunDuration; {
 	case d == 0:
 	case !kind.Completes():
-		return faultf("max_run_duration",
+		return errorAt("max_run_duration",
 			"max_run_duration is only allowed in batch and sysbatch jobs: a %s job runs until it is stopped", kind)
 	case d < time.Second || d > maxRun:
 		return outOfRange("max_run_duration", time.Second, maxRun, d)
@@ -176,15 +176,15 @@ func (t *Task) validateKind(kind JobType) error {
 	}
 	switch {
 	case t.Count != 1: // the default
-		return faultf("count", "count is not allowed in a %s job, which runs one instance on every node", kind)
+		return errorAt("count", "count is not allowed in a %s job, which runs one instance on every node", kind)
 	case len(t.Affinities) > 0:
-		return faultf("affinity",
+		return errorAt("affinity",
 			"affinity is not allowed in a %s job, which runs on every node: use constraint to exclude nodes", kind)
 	case len(t.DependsOn) > 0:
 		return in(fmt.Sprintf("depends_on %q", t.DependsOn[0].Task),
-			faultf("", "%w", Errorf(CodeNotYet, "depends_on is not supported in a %s job yet", kind)))
+			errorAt("", "%w", Errorf(CodeNotSupported, "depends_on is not supported in a %s job yet", kind)))
 	case len(t.Spreads) > 0:
-		return faultf("spread", "spread is not allowed in a %s job, which runs one instance on every node", kind)
+		return errorAt("spread", "spread is not allowed in a %s job, which runs one instance on every node", kind)
 	}
 	return nil
 }
@@ -197,22 +197,22 @@ func (t *Task) validateProgram() error {
 	traits := TraitsOf(t.Driver)
 	switch {
 	case traits.NeedsImage && t.Image == "":
-		return faultf("image", "image is missing: the %s driver requires one", t.Driver)
+		return errorAt("image", "image is missing: the %s driver requires one", t.Driver)
 	case traits.NeedsCommand && t.Command == "":
-		return faultf("command", "command is missing: the %s driver requires one", t.Driver)
+		return errorAt("command", "command is missing: the %s driver requires one", t.Driver)
 	case traits.HostFiles && t.Image != "":
-		return faultf("image", "image is not supported by the %s driver", t.Driver)
+		return errorAt("image", "image is not supported by the %s driver", t.Driver)
 	case len(t.Image) > maxImageName || strings.HasPrefix(t.Image, "-") || strings.ContainsAny(t.Image, " \t") ||
 		!printable(t.Image):
-		return faultf("image", "invalid image %.80q", t.Image)
+		return errorAt("image", "invalid image %.80q", t.Image)
 	case !traits.HostFiles && t.WorkDir != "" && t.WorkDir[0] != '/' && !strings.HasPrefix(t.WorkDir, "${"):
-		return faultf("work_dir", "work_dir must be an absolute path, got %.80q", t.WorkDir)
+		return errorAt("work_dir", "work_dir must be an absolute path, got %.80q", t.WorkDir)
 	case len(t.Args) > maxEntries:
 		return tooMany("args", "args", maxEntries, len(t.Args))
 	}
 	if !strings.Contains(t.Image, "${") && t.Image != "" { // with variables, the client checks the final name
 		if _, err := reference.ParseAnyReference(t.Image); err != nil {
-			return faultf("image", "invalid image %.80q: %w", t.Image, err)
+			return errorAt("image", "invalid image %.80q: %w", t.Image, err)
 		}
 	}
 	for _, text := range t.Args {
@@ -225,7 +225,7 @@ func (t *Task) validateProgram() error {
 
 func checkText(key, text string) error {
 	if len(text) > maxText || strings.ContainsRune(text, 0) {
-		return faultf(key, "%s must have at most %d bytes and no NUL character, got %.40q", key, maxText, text)
+		return errorAt(key, "%s must have at most %d bytes and no NUL character, got %.40q", key, maxText, text)
 	}
 	return nil
 }
@@ -237,14 +237,14 @@ func (t *Task) validateEnvironment() error {
 	for _, key := range sortedKeys(t.Env) {
 		switch {
 		case key == "" || len(key) > maxKey || strings.ContainsAny(key, "=\x00\n") || !printable(key):
-			return faultf("env", "env: invalid variable name %.80q", key)
+			return errorAt("env", "env: invalid variable name %.80q", key)
 		case len(t.Env[key]) > maxValue || strings.ContainsRune(t.Env[key], 0):
-			return in("env", faultf(key, "%s must have at most %d bytes and no NUL character", key, maxValue))
+			return in("env", errorAt(key, "%s must have at most %d bytes and no NUL character", key, maxValue))
 		}
 	}
 	for _, key := range t.Sensitive {
 		if _, ok := t.Env[key]; !ok {
-			return faultf("env", "sensitive: env has no variable %.80q", key)
+			return errorAt("env", "sensitive: env has no variable %.80q", key)
 		}
 	}
 	return checkPairs("meta", t.Meta)
@@ -256,10 +256,10 @@ func checkPairs(what string, m map[string]string) error {
 	}
 	for _, key := range sortedKeys(m) {
 		if key == "" || len(key) > maxKey || !printable(key) {
-			return faultf(what, "%s: invalid key %.80q", what, key)
+			return errorAt(what, "%s: invalid key %.80q", what, key)
 		}
 		if len(m[key]) > maxText {
-			return in(what, faultf(key, "%s must have at most %d bytes", key, maxText))
+			return in(what, errorAt(key, "%s must have at most %d bytes", key, maxText))
 		}
 	}
 	return nil
@@ -272,17 +272,17 @@ func (t *Task) validatePorts() error {
 	taken := map[int]string{}
 	for i, p := range t.Ports {
 		if err := CheckName(strings.ReplaceAll(strings.ToLower(p.Label), "_", "-")); err != nil {
-			return faultf(fmt.Sprintf("port %q", p.Label), "port label %.80q %w", p.Label, err)
+			return errorAt(fmt.Sprintf("port %q", p.Label), "port label %.80q %w", p.Label, err)
 		}
 		if i > 0 && t.Ports[i-1].Label == p.Label {
-			return faultf(fmt.Sprintf("port %q", p.Label), "port %q is defined twice", p.Label)
+			return errorAt(fmt.Sprintf("port %q", p.Label), "port %q is defined twice", p.Label)
 		}
 		if err := p.validate(); err != nil {
 			return in(fmt.Sprintf("port %q", p.Label), err)
 		}
 		if other, ok := taken[p.Static]; ok && p.Static != 0 {
 			return in(fmt.Sprintf("port %q", p.Label),
-				faultf("static", "static port %d is already used by port %q", p.Static, other))
+				errorAt("static", "static port %d is already used by port %q", p.Static, other))
 		}
 		taken[p.Static] = p.Label
 	}
@@ -296,7 +296,7 @@ func (p Port) validate() error {
 	case p.To < 0 || p.To > 65535:
 		return outOfRange("to", 1, 65535, p.To)
 	case p.Static >= MinDynamicPort && p.Static <= MaxDynamicPort:
-		return faultf("static",
+		return errorAt("static",
 			"static port %d is in the range of dynamic ports (%d to %d): choose another port, or remove static",
 			p.Static, MinDynamicPort, MaxDynamicPort)
 	}
@@ -306,7 +306,7 @@ func (p Port) validate() error {
 func (r Restart) validate() error {
 	switch {
 	case r.Attempts < -1 || r.Attempts > MaxTaskInstances:
-		return faultf("attempts", "attempts must be between 0 and %d, or -1 for no limit, got %d", MaxTaskInstances,
+		return errorAt("attempts", "attempts must be between 0 and %d, or -1 for no limit, got %d", MaxTaskInstances,
 			r.Attempts)
 	case r.Mode != RestartDelay && r.Mode != RestartFail:
 		return notOneOf("mode", r.Mode, RestartDelay, RestartFail)
@@ -315,13 +315,13 @@ func (r Restart) validate() error {
 	case r.Delay < 0 || r.Delay > maxTimeout:
 		return outOfRange("delay", 0, maxTimeout, r.Delay)
 	case r.MaxDelay < r.Delay || r.MaxDelay > maxTimeout:
-		return faultf("max_delay", "max_delay must be between delay (%s) and %s, got %s", Brief(r.Delay),
+		return errorAt("max_delay", "max_delay must be between delay (%s) and %s, got %s", Brief(r.Delay),
 			Brief(maxTimeout), Brief(r.MaxDelay))
 	case r.Attempts == 0 && r.Mode == RestartDelay:
-		return faultf("attempts",
+		return errorAt("attempts",
 			"attempts = 0 requires mode = \"fail\": with mode \"delay\", the task would never restart")
 	case r.Attempts < 0 && r.Mode == RestartFail:
-		return faultf("mode", "mode = \"fail\" requires attempts, the number of restarts allowed within interval")
+		return errorAt("mode", "mode = \"fail\" requires attempts, the number of restarts allowed within interval")
 	}
 	return nil
 }
@@ -332,7 +332,7 @@ func KillSignals() []string {
 		"SIGKILL"}
 }
 
-func (t *Task) validateEnd() error {
+func (t *Task) validateShutdown() error {
 	if t.KillTimeout < 0 || t.KillTimeout > maxTimeout {
 		return outOfRange("kill_timeout", 0, maxTimeout, t.KillTimeout)
 	}

@@ -23,10 +23,10 @@ func (t *Task) validateDevices() error {
 	for i, d := range t.Devices {
 		block := fmt.Sprintf("device %q", d.Type)
 		if err := CheckName(d.Type); err != nil {
-			return faultf(block, "device type %.80q %w", d.Type, err)
+			return errorAt(block, "device type %.80q %w", d.Type, err)
 		}
 		if i > 0 && t.Devices[i-1].Type == d.Type {
-			return faultf(block, "device %q is defined twice: use count to request several devices", d.Type)
+			return errorAt(block, "device %q is defined twice: use count to request several devices", d.Type)
 		}
 		if err := d.validate(); err != nil {
 			return in(block, err)
@@ -42,7 +42,7 @@ func (d DeviceRequest) validate() error {
 	case d.Share < 1 || d.Share > WholeDevice:
 		return outOfRange("share", "0.001", 1, FormatShare(d.Share))
 	case d.Share < WholeDevice && d.Count > 1:
-		return faultf("share", "share = %s requires count = 1, got %d", FormatShare(d.Share), d.Count)
+		return errorAt("share", "share = %s requires count = 1, got %d", FormatShare(d.Share), d.Count)
 	case len(d.Constraints) > maxConditions:
 		return tooMany("", "constraints", maxConditions, len(d.Constraints))
 	}
@@ -57,7 +57,7 @@ func (d DeviceRequest) validate() error {
 // validateDevice checks a constraint on devices.
 func (c Constraint) validateDevice() error {
 	if c.Operator == OpDistinctHosts {
-		return faultf("operator", "distinct_hosts is not supported for devices: use a constraint in the task")
+		return errorAt("operator", "distinct_hosts is not supported for devices: use a constraint in the task")
 	}
 	return c.validate(CheckDeviceAttribute)
 }

@@ -92,7 +92,7 @@ func TestInvalidDevices(t *testing.T) {
 	}
 	j = withDevices()
 	j.Tasks[0].Devices[0].Share = 2000
-	var f *Fault
+	var f *FieldError
 	if err := j.Validate(); !errors.As(err, &f) ||
 		strings.Join(f.Path, "/") != `task "web"/resources/device "gpu"/share` {
 		t.Errorf("%v: got path %v", err, f)

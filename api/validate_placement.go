@@ -24,7 +24,7 @@ func (t *Task) validatePlacement() error {
 		}
 		if o := slices.IndexFunc(t.Constraints[:i], c.Excludes); o >= 0 {
 			return in(fmt.Sprintf("constraint %d", i+1),
-				faultf("value", "%s must be %.80q here, but %.80q in another constraint, so no node can match. To "+
+				errorAt("value", "%s must be %.80q here, but %.80q in another constraint, so no node can match. To "+
 					"allow several values, use regexp", c.Attribute, c.Value, t.Constraints[o].Value))
 		}
 	}
@@ -49,9 +49,9 @@ func (c Constraint) Excludes(o Constraint) bool {
 func (a Affinity) validate() error {
 	switch {
 	case a.Operator == OpDistinctHosts:
-		return faultf("operator", "distinct_hosts is only allowed in constraint: use spread instead")
+		return errorAt("operator", "distinct_hosts is only allowed in constraint: use spread instead")
 	case a.Weight < -maxPercentage || a.Weight > maxPercentage || a.Weight == 0:
-		return faultf("weight", "weight must be between -100 and 100, and not 0, got %d", a.Weight)
+		return errorAt("weight", "weight must be between -100 and 100, and not 0, got %d", a.Weight)
 	}
 	return Constraint{a.Attribute, a.Operator, a.Value}.Validate()
 }
@@ -91,29 +91,29 @@ func (c Constraint) validate(check func(name string) error) error {
 	}
 	if c.Operator == OpDistinctHosts {
 		if c.Attribute != "" {
-			return faultf("attribute", "attribute is not allowed with distinct_hosts")
+			return errorAt("attribute", "attribute is not allowed with distinct_hosts")
 		}
 		return nil
 	}
 	if err := check(c.Attribute); err != nil {
-		return faultf("attribute", "%w", err)
+		return errorAt("attribute", "%w", err)
 	}
 	switch {
 	case slices.ContainsFunc(RuntimeRoots(), func(root string) bool { return strings.Contains(c.Value, "${"+root) }):
-		return faultf("value",
+		return errorAt("value",
 			"value must not contain node attributes, got %.80q: constraints are checked before a node is chosen",
 			c.Value)
 	case len(c.Value) > maxPattern:
-		return faultf("value", "value must have at most %d bytes, got %d", maxPattern, len(c.Value))
+		return errorAt("value", "value must have at most %d bytes, got %d", maxPattern, len(c.Value))
 	case c.Value == "" && c.Operator != OpIsSet && c.Operator != OpEqual && c.Operator != OpNotEqual:
-		return faultf("value", "value is missing: operator %s requires one", c.Operator)
+		return errorAt("value", "value is missing: operator %s requires one", c.Operator)
 	case c.Operator == OpRegexp:
 		if PatternSize(c.Value) > MaxPatternSize {
-			return faultf("value",
+			return errorAt("value",
 				"regular expression %.80q is too large: repetitions such as {100} multiply its size", c.Value)
 		}
 		if _, err := regexp.Compile(c.Value); err != nil {
-			return faultf("value", "invalid regular expression %q: %s", c.Value,
+			return errorAt("value", "invalid regular expression %q: %s", c.Value,
 				strings.TrimPrefix(err.Error(), "error parsing regexp: "))
 		}
 	}
@@ -122,7 +122,7 @@ func (c Constraint) validate(check func(name string) error) error {
 
 func (s Spread) validate() error {
 	if err := CheckAttribute(s.Attribute); err != nil {
-		return faultf("attribute", "%w", err)
+		return errorAt("attribute", "%w", err)
 	}
 	if s.Weight < 1 || s.Weight > maxPercentage {
 		return outOfRange("weight", 1, maxPercentage, s.Weight)
@@ -136,12 +136,12 @@ func (s Spread) validate() error {
 			return in(fmt.Sprintf("target %q", t.Value), outOfRange("percent", 0, maxPercentage, t.Percent))
 		}
 		if slices.ContainsFunc(s.Targets[:i], func(o SpreadTarget) bool { return o.Value == t.Value }) {
-			return faultf(fmt.Sprintf("target %q", t.Value), "target %.80q is defined twice", t.Value)
+			return errorAt(fmt.Sprintf("target %q", t.Value), "target %.80q is defined twice", t.Value)
 		}
 		sum += t.Percent
 	}
 	if sum > maxPercentage {
-		return faultf("", "the percentages of all targets must add up to at most 100, got %d", sum)
+		return errorAt("", "the percentages of all targets must add up to at most 100, got %d", sum)
 	}
 	return nil
 }
@@ -157,13 +157,13 @@ func PatternSize(pattern string) int {
 	if err != nil {
 		return 0
 	}
-	return expanded(re)
+	return expandedSize(re)
 }
 
-func expanded(re *syntax.Regexp) int {
+func expandedSize(re *syntax.Regexp) int {
 	n := 1 + len(re.Rune)
 	for _, sub := range re.Sub {
-		n += expanded(sub)
+		n += expandedSize(sub)
 	}
 	if re.Op == syntax.OpRepeat {
 		n *= max(re.Min, re.Max, 1)

@@ -29,9 +29,9 @@ func validJob() *Job {
 	ready.Interval = time.Second
 	t.Checks = []Check{ready, live}
 	t.Config = map[string]any{"hostname": "h"}
-	proxy, tidy := DefaultPart(PartSidecar, "proxy"), DefaultPart(PartPoststop, "tidy")
+	proxy, tidy := DefaultPart(KindSidecar, "proxy"), DefaultPart(KindPoststop, "tidy")
 	proxy.Image, tidy.Image = "proxy:1", "hello:1"
-	t.Parts = []Part{tidy, proxy}
+	t.Parts = []TaskPart{tidy, proxy}
 	j := &Job{Name: "shop", Tasks: []*Task{t}}
 	j.Canonicalize()
 	return j
@@ -220,7 +220,7 @@ func TestInvalidJobs(t *testing.T) {
 			k.Config = nil
 			k.Command = "x"
 		}, "sidecar is not supported by the raw_exec driver, which does not run containers"},
-		"too many parts": {func(_ *Job, k *Task) { k.Parts = make([]Part, MaxTaskParts+1) },
+		"too many parts": {func(_ *Job, k *Task) { k.Parts = make([]TaskPart, MaxTaskParts+1) },
 			"at most 16 sidecar, prestart and poststop blocks are allowed, got 17"},
 		"datacenter control": {func(j *Job, _ *Task) { j.Datacenters = []string{"a\n"} }, "datacenter"},
 	}
@@ -333,7 +333,7 @@ func TestFaultPaths(t *testing.T) {
 		j := validJob()
 		break_(j, j.Tasks[0])
 		err := j.Validate()
-		var f *Fault
+		var f *FieldError
 		if !errors.As(err, &f) || strings.Join(f.Path, "/") != path {
 			t.Errorf("%v: got path %v, want %s", err, f, path)
 			continue

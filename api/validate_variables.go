@@ -69,7 +69,7 @@ func (j *Job) checkVariables(t *Task) error {
 		if len(unknown) == 0 {
 			return nil
 		}
-		return faultf(key, "%s: unknown variable ${%s}: %s", key, unknown[0], similar(unknown[0], known))
+		return errorAt(key, "%s: unknown variable ${%s}: %s", key, unknown[0], suggestVariables(unknown[0], known))
 	}
 	for _, f := range []struct{ key, text string }{{"image", t.Image}, {"command", t.Command}, {"user", t.User},
 		{"work_dir", t.WorkDir}} {
@@ -111,8 +111,8 @@ func checkStrings(key string, value any, check func(key, text string) error) err
 	return nil
 }
 
-// similar lists the known variables of the same kind, such as those for the task's ports.
-func similar(name string, known []string) string {
+// suggestVariables lists the known variables of the same kind, such as those for the task's ports.
+func suggestVariables(name string, known []string) string {
 	kind := name
 	if parts := strings.SplitN(name, "_", 3); len(parts) == 3 {
 		kind = parts[0] + "_" + parts[1] + "_"

@@ -10,7 +10,7 @@ func TestUnknownVariablesAreInvalid(t *testing.T) {
 		task := DefaultTask("tram")
 		task.Image = "tram/line:7"
 		task.Ports = []Port{{Label: "http"}, {Label: "grpc-web"}}
-		task.Parts = []Part{{Name: "proxy", Kind: PartSidecar, Image: "proxy:1", Resources: task.Resources}}
+		task.Parts = []TaskPart{{Name: "proxy", Kind: KindSidecar, Image: "proxy:1", Resources: task.Resources}}
 		j := &Job{Name: "tram", Type: JobService, Tasks: []*Task{task}}
 		j.Canonicalize()
 		change(j)

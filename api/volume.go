@@ -28,11 +28,11 @@ type VolumeOrigin struct {
 
 // Same reports whether two volumes are equal.
 func (v NodeVolume) Same(o NodeVolume) bool {
-	alike := v.Name == o.Name && v.Path == o.Path && v.ReadOnly == o.ReadOnly && v.SingleWriter == o.SingleWriter
+	equal := v.Name == o.Name && v.Path == o.Path && v.ReadOnly == o.ReadOnly && v.SingleWriter == o.SingleWriter
 	if v.Made == nil || o.Made == nil {
-		return alike && v.Made == o.Made
+		return equal && v.Made == o.Made
 	}
-	return alike && v.Made.By == o.Made.By && v.Made.At.Equal(o.Made.At)
+	return equal && v.Made.By == o.Made.By && v.Made.At.Equal(o.Made.At)
 }
 
 // Access returns the widest access that a task can request.
@@ -61,8 +61,10 @@ const (
 	AccessMultiReader  = "multi-reader"  // the instance only reads
 )
 
-// Accesses lists the access modes, with the default first.
-func Accesses() []string { return []string{AccessSingleWriter, AccessMultiWriter, AccessMultiReader} }
+// AccessModes lists the access modes, with the default first.
+func AccessModes() []string {
+	return []string{AccessSingleWriter, AccessMultiWriter, AccessMultiReader}
+}
 
 // Reads reports whether the request is read-only.
 func (r *VolumeRequest) Reads() bool { return r.Access == AccessMultiReader }
@@ -147,25 +149,25 @@ func (t *Task) validateVolumes() error {
 		v := &t.Volumes[i]
 		block := fmt.Sprintf("volume %q", v.Name)
 		if err := CheckName(v.Name); err != nil {
-			return faultf(block, "volume name %.80q %w", v.Name, err)
+			return errorAt(block, "volume name %.80q %w", v.Name, err)
 		}
 		if err := v.validate(t.Driver); err != nil {
 			return in(block, err)
 		}
 		if t.Update.Order == OrderStartFirst && v.Access == AccessSingleWriter {
 			return in("update",
-				faultf("order", "order = %q is not allowed with the single-writer volume %q, because both instances "+
+				errorAt("order", "order = %q is not allowed with the single-writer volume %q, because both instances "+
 					"would write to it: use %q, or access = %q", OrderStartFirst, v.Name, OrderStopFirst,
 					AccessMultiWriter))
 		}
 		for _, o := range t.Volumes[:i] {
 			switch {
 			case o.Name == v.Name:
-				return faultf(block, "volume %q is defined twice", v.Name)
+				return errorAt(block, "volume %q is defined twice", v.Name)
 			case o.Source == v.Source:
-				return in(block, faultf("source", "source %q is already used by volume %q", v.Source, o.Name))
+				return in(block, errorAt("source", "source %q is already used by volume %q", v.Source, o.Name))
 			case o.Destination == v.Destination && v.Destination != "":
-				return in(block, faultf("destination", "destination %.80q is already used by volume %q", v.Destination,
+				return in(block, errorAt("destination", "destination %.80q is already used by volume %q", v.Destination,
 					o.Name))
 			}
 		}
@@ -175,20 +177,20 @@ func (t *Task) validateVolumes() error {
 
 func (r *VolumeRequest) validate(driver string) error {
 	if err := CheckName(r.Source); err != nil {
-		return faultf("source", "source %.80q %w", r.Source, err)
+		return errorAt("source", "source %.80q %w", r.Source, err)
 	}
-	if !slices.Contains(Accesses(), r.Access) {
-		return notOneOf("access", r.Access, Accesses()...)
+	if !slices.Contains(AccessModes(), r.Access) {
+		return notOneOf("access", r.Access, AccessModes()...)
 	}
 	hostFiles := TraitsOf(driver).HostFiles
 	switch {
 	case hostFiles && r.Destination != "":
-		return faultf("destination", "destination is not supported by the %s driver: the path is in CUBE_VOLUME_%s",
+		return errorAt("destination", "destination is not supported by the %s driver: the path is in CUBE_VOLUME_%s",
 			driver, VolumeKey(r.Name))
 	case hostFiles:
 		return nil
 	case r.Destination == "":
-		return faultf("destination", "destination is missing: the path inside the container, such as /var/lib/data")
+		return errorAt("destination", "destination is missing: the path inside the container, such as /var/lib/data")
 	}
 	return checkDestination(r.Destination)
 }
@@ -196,11 +198,11 @@ func (r *VolumeRequest) validate(driver string) error {
 // checkDestination checks the path of a directory inside a container.
 func checkDestination(path string) error {
 	if err := checkDirectory(path); err != nil {
-		return faultf("destination", "destination %.80q %w", path, err)
+		return errorAt("destination", "destination %.80q %w", path, err)
 	}
 	for _, kernel := range []string{"/proc", "/sys", "/dev"} {
 		if path == kernel || strings.HasPrefix(path, kernel+"/") {
-			return faultf("destination", "destination must not be in %s, got %.80q", kernel, path)
+			return errorAt("destination", "destination must not be in %s, got %.80q", kernel, path)
 		}
 	}
 	return nil

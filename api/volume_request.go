@@ -33,8 +33,8 @@ func (o *VolumeOrder) Check() error {
 	if o.Node == "" {
 		return Errorf(CodeInvalid, "volume %s: node is missing", o.Name)
 	}
-	if o.Access != "" && !slices.Contains(Accesses(), o.Access) {
-		return Errorf(CodeInvalid, "%w", notOneOf("access", o.Access, Accesses()...))
+	if o.Access != "" && !slices.Contains(AccessModes(), o.Access) {
+		return Errorf(CodeInvalid, "%w", notOneOf("access", o.Access, AccessModes()...))
 	}
 	return nil
 }
@@ -53,7 +53,7 @@ type VolumeView struct {
 	NodeID     string
 	NodeName   string
 	NodeStatus NodeStatus
-	Hold       VolumeHold
+	Hold       VolumeUsers
 	Claims     []VolumeClaim `json:",omitempty"` // instances that have not ended, sorted by name
 	Gone       bool          `json:",omitempty"` // the node no longer reports it, but it is still in use
 	// Kept means that files were not deleted. After CreateVolume, the new volume contains the files of an earlier one.

@@ -4,14 +4,14 @@ import (
 	"fmt"
 )
 
-// VolumeHold counts the instances that are using a volume.
-type VolumeHold struct {
+// VolumeUsers counts the instances that are using a volume.
+type VolumeUsers struct {
 	Readers, Writers int
 	Single           bool // a writer that requires exclusive access
 }
 
 // Add counts another instance with this access mode.
-func (h *VolumeHold) Add(access string) {
+func (h *VolumeUsers) Add(access string) {
 	if access == AccessMultiReader {
 		h.Readers++
 		return
@@ -20,8 +20,8 @@ func (h *VolumeHold) Add(access string) {
 	h.Single = h.Single || access == AccessSingleWriter
 }
 
-// Admits reports whether another instance with this access mode can use the volume.
-func (h VolumeHold) Admits(access string) bool {
+// Allows reports whether another instance with this access mode can use the volume.
+func (h VolumeUsers) Allows(access string) bool {
 	switch access {
 	case AccessMultiReader:
 		return true
@@ -32,7 +32,7 @@ func (h VolumeHold) Admits(access string) bool {
 }
 
 // String describes the current use of the volume, such as "1 writer" or "2 writers and 3 readers".
-func (h VolumeHold) String() string {
+func (h VolumeUsers) String() string {
 	count := func(n int, what string) string {
 		if n != 1 {
 			what += "s"

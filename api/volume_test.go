@@ -16,13 +16,13 @@ func TestVolumeHold(t *testing.T) {
 		{"single-writer multi-reader", "no", "no", "yes"},
 		{"multi-writer multi-writer", "no", "yes", "yes"},
 	} {
-		var h VolumeHold
+		var h VolumeUsers
 		for access := range strings.FieldsSeq(c.held) {
 			h.Add(access)
 		}
 		for access, want := range map[string]string{AccessSingleWriter: c.single, AccessMultiWriter: c.multi,
 			AccessMultiReader: c.reader} {
-			if h.Admits(access) != (want == "yes") {
+			if h.Allows(access) != (want == "yes") {
 				t.Errorf("%s with other users %q (%s): want %s", access, c.held, h, want)
 			}
 		}

@@ -149,7 +149,7 @@ func TestFits(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := Resources{CPU: rapid.Int64Range(0, 2000).Draw(t, "cpu"),
 			Memory: rapid.Int64Range(0, 1000).Draw(t, "memory"), Disk: rapid.Int64Range(0, 20).Draw(t, "disk")}
-		lacking, _, _ := r.Lacking(free)
+		lacking, _, _ := r.Shortfall(free)
 		if r.Fits(free) != (lacking == "") || r.Add(free).Sub(free) != r {
 			t.Fatalf("%+v in %+v: fits %v, lacks %q", r, free, r.Fits(free), lacking)
 		}

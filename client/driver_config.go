@@ -56,7 +56,7 @@ func (c *Client) prepareStart(r *startRequest) (*driver.Config, error) {
 }
 
 // task returns the allocation's task and the hook to start. The hook is nil if the main instance should start.
-func (r *startRequest) task() (*api.Task, *api.Part, error) {
+func (r *startRequest) task() (*api.Task, *api.TaskPart, error) {
 	a, name := r.main, r.instance.Part
 	t := r.spec.task(a.Task)
 	if t == nil && r.spec.err != nil {
@@ -167,7 +167,7 @@ func mountAllocationDir(j *api.Job, t *api.Task, dir string, env map[string]stri
 // configureHook returns the driver configuration for h, a hook of the allocation a. The hook gets environment variables
 // for the ports of the main instance, but only the main instance publishes them.
 func configureHook(
-	j *api.Job, a, h *allocation, t *api.Task, hook *api.Part, n *api.Node, o driver.Owner, id, dir string,
+	j *api.Job, a, h *allocation, t *api.Task, hook *api.TaskPart, n *api.Node, o driver.Owner, id, dir string,
 ) (*driver.Config, error) {
 	withPorts := *h
 	withPorts.Ports = a.Ports
@@ -176,7 +176,7 @@ func configureHook(
 		return nil, err
 	}
 	c.Ports, c.Env["CUBE_PART_NAME"] = nil, hook.Name
-	if hook.Kind == api.PartSidecar {
+	if hook.Kind == api.KindSidecar {
 		c.NetworkOf = a.Instance.Data
 	}
 	return c, nil

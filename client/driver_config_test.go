@@ -193,14 +193,14 @@ func TestConfigureHook(t *testing.T) {
 	task.Volumes = []api.VolumeRequest{{Name: "data", Source: "data", Destination: "/d",
 		Access: api.AccessSingleWriter}, {Name: "logs", Source: "logs", Destination: "/l",
 		Access: api.AccessSingleWriter}}
-	p := api.DefaultPart(api.PartSidecar, "proxy")
+	p := api.DefaultPart(api.KindSidecar, "proxy")
 	p.Image, p.Env = "proxy:${CUBE_PORT_http}", map[string]string{"B": "${CUBE_TASK_NAME}"}
 	p.Volumes, p.Resources.Memory = []string{"logs"}, 32
 	node := &api.Node{ID: "n", Name: "n", Address: "10.0.0.1",
 		Volumes: []api.NodeVolume{{Name: "data", Path: "/srv/data"}, {Name: "logs", Path: "/srv/logs"}}}
 	a := run(2)
 	a.Ports = []api.PortBinding{{Label: "http", Host: 20001, To: 8080}}
-	m := allocation{ID: 7, assigned: a.hookAssigned("proxy", 2, api.PartSidecar)}
+	m := allocation{ID: 7, assigned: a.hookAssigned("proxy", 2, api.KindSidecar)}
 	m.Status.Restarts = 1
 	c, err := configureHook(&api.Job{}, &a, &m, task, &p, node, driver.Owner{}, "7", "/dir")
 	if err != nil {
@@ -215,7 +215,7 @@ func TestConfigureHook(t *testing.T) {
 		c.Env["CUBE_ADDR_http"] != "10.0.0.1:20001" {
 		t.Errorf("its environment is %v", c.Env)
 	}
-	p.Kind = api.PartPrestart
+	p.Kind = api.KindPrestart
 	if c, err = configureHook(&api.Job{}, &a, &m, task, &p, node, driver.Owner{}, "7", "/dir"); err != nil ||
 		c.NetworkOf != "" {
 		t.Errorf("a prestart is beside %q, %v", c.NetworkOf, err)

@@ -57,7 +57,7 @@ func (a *allocation) healthyAt(p *policy) time.Time {
 // running. Completed sidecars of batch jobs count as running.
 func (a *allocation) sidecarsRunningSince(p *policy) (since time.Time, ok bool) {
 	for i := range p.Hooks {
-		if p.Hooks[i].Kind != api.PartSidecar {
+		if p.Hooks[i].Kind != api.KindSidecar {
 			continue
 		}
 		h := a.hook(p.Hooks[i].Name, a.Status.Restarts)
@@ -132,7 +132,7 @@ func (a *allocation) sidecarFault() api.Reason {
 	for i := range a.Hooks {
 		h := &a.Hooks[i]
 		down := h.Stage != stageRunning && h.Status.Restarts > 0 && h.Status.Phase != api.PhaseComplete
-		if h.Kind == api.PartSidecar && a.currentHook(h) && down {
+		if h.Kind == api.KindSidecar && a.currentHook(h) && down {
 			return h.hookReason(h.Status.Message)
 		}
 	}

@@ -30,7 +30,7 @@ func (r *runner) inventory() []api.InventoryItem {
 
 // applyVerdicts applies the servers' answer to an inventory. restored is true if the servers' state was restored from a
 // snapshot since the last registration. ready is true if the servers are not waiting for the stops.
-func (r *runner) applyVerdicts(items []api.InventoryItem, verdicts []api.Verdict, restored, ready bool) {
+func (r *runner) applyVerdicts(items []api.InventoryItem, verdicts []api.Directive, restored, ready bool) {
 	first := !r.registered
 	r.registered, r.pending.unready = true, !ready
 	clear(r.pending.allocs)
@@ -42,7 +42,7 @@ func (r *runner) applyVerdicts(items []api.InventoryItem, verdicts []api.Verdict
 		seq := a.Status.Seq
 		*a = judge(*a, verdicts[i], r.policy(a), restored, time.Now(), r.c.cfg.Tuning.OrphanAfter)
 		if a.StopReason != "" && a.Stage != stageTerminal {
-			if verdicts[i] != api.VerdictLeave { // with VerdictLeave, the servers keep the resources reserved
+			if verdicts[i] != api.DirectiveShutdown { // with DirectiveShutdown, the servers keep the resources reserved
 				r.pending.allocs[a.ID] = struct{}{}
 			}
 			r.log.Info("stopping instance", "instance", api.InstanceName(a.Job, a.Task, a.Slot), "allocation",
@@ -61,17 +61,18 @@ func (r *runner) applyVerdicts(items []api.InventoryItem, verdicts []api.Verdict
 // judge applies the servers' verdict on one allocation. If the servers' state was restored from an old snapshot, it may
 // not contain allocations that should be running. Unknown allocations therefore keep running for orphanAfter, which
 // gives operators time to restore a newer snapshot.
-func judge(a allocation, v api.Verdict, p *policy, restored bool, now time.Time, orphanAfter time.Duration) allocation {
+func judge(a allocation, v api.Directive, p *policy, restored bool, now time.Time,
+	orphanAfter time.Duration) allocation {
 	if a.Stage == stageTerminal {
 		return a
 	}
 	switch v {
-	case api.VerdictRun:
+	case api.DirectiveRun:
 		a.OrphanDeadline = time.Time{}
 	// There is no shutdown delay, because the servers may already have assigned the resources to other instances.
-	case api.VerdictStop:
+	case api.DirectiveStop:
 		a.stopNow(api.NewReason(api.ReasonStopped))
-	case api.VerdictLeave:
+	case api.DirectiveShutdown:
 		a.stopAfter(p.shutdownDelay(), api.NewReason(api.ReasonStopped), now)
 	default:
 		switch {

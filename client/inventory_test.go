@@ -13,18 +13,18 @@ func TestJudge(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		a       allocation
-		verdict api.Verdict
+		verdict api.Directive
 		strange bool
 		stage   stage
 		orphan  time.Time
 	}{
-		{"run", run(0), api.VerdictRun, false, stageRunning, time.Time{}},
-		{"run again", orphan, api.VerdictRun, true, stageRunning, time.Time{}},
-		{"stop", run(0), api.VerdictStop, true, stageStopping, time.Time{}},
-		{"leave", run(0), api.VerdictLeave, true, stageStopping, time.Time{}},
-		{"unknown", run(0), api.VerdictUnknown, false, stageStopping, time.Time{}},
-		{"unknown to a restored state", run(0), api.VerdictUnknown, true, stageRunning, at(610)},
-		{"unknown still", orphan, api.VerdictUnknown, false, stageRunning, at(100)},
+		{"run", run(0), api.DirectiveRun, false, stageRunning, time.Time{}},
+		{"run again", orphan, api.DirectiveRun, true, stageRunning, time.Time{}},
+		{"stop", run(0), api.DirectiveStop, true, stageStopping, time.Time{}},
+		{"leave", run(0), api.DirectiveShutdown, true, stageStopping, time.Time{}},
+		{"unknown", run(0), api.DirectiveUnknown, false, stageStopping, time.Time{}},
+		{"unknown to a restored state", run(0), api.DirectiveUnknown, true, stageRunning, at(610)},
+		{"unknown still", orphan, api.DirectiveUnknown, false, stageRunning, at(100)},
 	} {
 		if a := judge(c.a, c.verdict, nil, c.strange, at(10), 10*time.Minute); a.Stage != c.stage ||
 			!a.OrphanDeadline.Equal(c.orphan) {

@@ -22,7 +22,7 @@ func (a *allocation) stopOverdue(p *policy, now time.Time) {
 	if p.RunsOnce {
 		reason = api.NewReason(api.ReasonHookTimeout, brief(p.MaxRun))
 	}
-	a.setStatus(func(s *api.AllocationStatus) { s.Failure = api.FailureTime })
+	a.setStatus(func(s *api.AllocationStatus) { s.Failure = api.FailureTimeout })
 	if p.RunsOnce || p.Restart.Mode != api.RestartFail {
 		a.stopFailed(reason)
 		return

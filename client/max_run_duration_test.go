@@ -43,7 +43,8 @@ func TestMaxRunDuration(t *testing.T) {
 			t.Errorf("%s: it was ended before its time", c.name)
 		}
 		a = step(a, evTick{}, p, over)
-		if a.Stage != c.stage || wording.Reason(a.Status.Message) != c.message || a.Status.Failure != api.FailureTime ||
+		if a.Stage != c.stage || wording.Reason(a.Status.Message) != c.message ||
+			a.Status.Failure != api.FailureTimeout ||
 			a.Status.Phase.Terminal() {
 			t.Errorf("%s: %d, %+v", c.name, a.Stage, a.Status)
 		}
@@ -57,7 +58,7 @@ func TestMaxRunDuration(t *testing.T) {
 		a = step(a, evExited{Key: a.key(), Exit: driver.Exit{FinishedAt: over.Add(time.Second)}}, p,
 			over.Add(time.Second))
 		a = step(a, evStopped{}, p, over.Add(time.Second))
-		if s := a.Status; s.Phase != api.PhaseFailed || s.Failure != api.FailureTime ||
+		if s := a.Status; s.Phase != api.PhaseFailed || s.Failure != api.FailureTimeout ||
 			wording.Reason(s.Message) != c.message {
 			t.Errorf("%s: it ends as %+v", c.name, s)
 		}
@@ -79,7 +80,7 @@ func TestMaxRunDurationWhileAgentIsDown(t *testing.T) {
 		w.after(20 * time.Minute)
 		w.up()
 		w.after(2 * time.Minute)
-		if st := w.wantPhase(long, 0, api.PhaseFailed); st.Failure != api.FailureTime ||
+		if st := w.wantPhase(long, 0, api.PhaseFailed); st.Failure != api.FailureTimeout ||
 			wording.Reason(st.Message) != "exceeded max_run_duration (10m)" {
 			t.Errorf("it ends as %+v", st)
 		}

@@ -262,17 +262,17 @@ func (c *memConn) Register(ctx context.Context, r *api.Registration) (*api.Regis
 	a := &api.RegistrationAnswer{ClusterID: s.cluster, Epoch: s.epoch, Index: s.index, Ready: true,
 		Elsewhere: s.busy[c.addr]}
 	for _, item := range r.Inventory {
-		v := api.VerdictUnknown
+		v := api.DirectiveUnknown
 		if w := s.rows[item.ID]; w != nil && w.node == r.Node.ID {
-			v = api.VerdictRun
+			v = api.DirectiveRun
 			switch {
 			case w.SkipShutdownDelay || w.status.Phase.Terminal():
-				v = api.VerdictStop
+				v = api.DirectiveStop
 			case w.Desired == api.DesiredStop:
-				v = api.VerdictLeave
+				v = api.DirectiveShutdown
 			}
 		}
-		if v != api.VerdictRun && v != api.VerdictLeave {
+		if v != api.DirectiveRun && v != api.DirectiveShutdown {
 			a.Ready = false
 		}
 		a.Verdicts = append(a.Verdicts, v)

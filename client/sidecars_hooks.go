@@ -108,11 +108,11 @@ func (a *allocation) applyHookFailures(p *policy, now time.Time) {
 		}
 		reason := h.hookReason(h.Status.Message)
 		switch {
-		case h.Kind == api.PartPrestart && a.Stage == stagePending:
+		case h.Kind == api.KindPrestart && a.Stage == stagePending:
 			a.recordHookFailure(h)
 			a.restartOrFail(p, restartRequest{reason: reason}, now)
 			return
-		case h.Kind == api.PartSidecar && a.Stage == stageRunning:
+		case h.Kind == api.KindSidecar && a.Stage == stageRunning:
 			a.recordHookFailure(h)
 			a.stopFailed(reason)
 			return
@@ -146,11 +146,11 @@ func (a *allocation) mayRunHook(h *allocation, mayStart bool) bool {
 		return true
 	}
 	switch h.Kind {
-	case api.PartPrestart:
+	case api.KindPrestart:
 		return a.currentHook(h) && a.Stage == stagePending
-	case api.PartSidecar:
+	case api.KindSidecar:
 		return a.hasInstance() || a.waitsForOld() // sidecars stop after the main instance
-	case api.PartPoststop:
+	case api.KindPoststop:
 		return a.Stage == stageCleanup && mayStart
 	}
 	// The hook's kind is unknown until the job specification arrives.
@@ -174,18 +174,18 @@ func (a *allocation) addHooks(p *policy, mayStart bool) {
 				ID: a.ID, Stage: stagePending, Status: api.AllocationStatus{ID: a.ID},
 				assigned: a.hookAssigned(hook.Name, a.Status.Restarts, kind),
 			}
-			if kind == api.PartPrestart {
+			if kind == api.KindPrestart {
 				added.Due = a.Due
 			}
 			a.Hooks = append(a.Hooks, added)
 			h = &a.Hooks[len(a.Hooks)-1]
 		}
 		switch kind {
-		case api.PartPrestart:
+		case api.KindPrestart:
 			if !h.ended() || h.Status.Phase != api.PhaseComplete {
 				return // the next prestart has to wait until this one has succeeded
 			}
-		case api.PartPoststop:
+		case api.KindPoststop:
 			if !h.ended() {
 				return // the next poststop has to wait until this one has ended, whatever its result
 			}
@@ -198,16 +198,16 @@ func (a *allocation) hooksToStart(mayStart bool) api.PartKind {
 	switch a.Stage {
 	case stagePending:
 		if a.previousRunEnded() {
-			return api.PartPrestart
+			return api.KindPrestart
 		}
 	case stageRunning:
-		return api.PartSidecar
+		return api.KindSidecar
 	case stageCleanup:
 		othersRun := slices.ContainsFunc(a.Hooks, func(h allocation) bool {
-			return h.Kind != api.PartPoststop && !h.ended()
+			return h.Kind != api.KindPoststop && !h.ended()
 		})
 		if mayStart && a.Status.StartedAt != 0 && !othersRun {
-			return api.PartPoststop
+			return api.KindPoststop
 		}
 	}
 	return ""
@@ -228,7 +228,7 @@ func (a *allocation) waitsForHooks(p *policy) bool {
 		return true
 	}
 	for i := range p.Hooks {
-		if p.Hooks[i].Kind != api.PartPrestart {
+		if p.Hooks[i].Kind != api.KindPrestart {
 			continue
 		}
 		if h := a.hook(p.Hooks[i].Name, a.Status.Restarts); h == nil || !h.ended() ||
@@ -242,14 +242,14 @@ func (a *allocation) waitsForHooks(p *policy) bool {
 // keepsEnded reports whether an ended hook must not be removed yet. The container of a prestart is kept until the main
 // instance has started, because it proves that the prestart has run, even after a restart of the agent.
 func (a *allocation) keepsEnded(h *allocation) bool {
-	return h.Kind == api.PartPrestart && a.currentHook(h) && (a.Stage == stagePending || a.Stage == stageStarting)
+	return h.Kind == api.KindPrestart && a.currentHook(h) && (a.Stage == stagePending || a.Stage == stageStarting)
 }
 
 // finishCleanup makes the allocation terminal after its last hook has ended.
 func (a *allocation) finishCleanup() {
 	phase, message := a.Outcome.Phase, a.Outcome.Message
 	for i := range a.Hooks {
-		if h := &a.Hooks[i]; h.Kind == api.PartPoststop && h.Status.Phase == api.PhaseFailed {
+		if h := &a.Hooks[i]; h.Kind == api.KindPoststop && h.Status.Phase == api.PhaseFailed {
 			message = api.JoinReasons(message, h.hookReason(h.Status.Message))
 		}
 	}
@@ -269,11 +269,11 @@ func (a *allocation) reportHookProgress() {
 			continue
 		}
 		switch {
-		case h.Kind == api.PartPrestart && a.Stage == stagePending:
+		case h.Kind == api.KindPrestart && a.Stage == stagePending:
 			a.setStatus(func(s *api.AllocationStatus) {
 				s.Phase, s.Message = api.PhasePreparing, h.hookReason(progress)
 			})
-		case h.Kind == api.PartPoststop && a.Stage == stageCleanup:
+		case h.Kind == api.KindPoststop && a.Stage == stageCleanup:
 			a.setStatus(func(s *api.AllocationStatus) {
 				s.Message = api.JoinReasons(a.Outcome.Message, h.hookReason(progress))
 			})

@@ -24,15 +24,15 @@ func part(kind api.PartKind, name string, script map[string]any) func(*api.Job) 
 }
 
 func sidecar(name string, script map[string]any) func(*api.Job) {
-	return part(api.PartSidecar, name, script)
+	return part(api.KindSidecar, name, script)
 }
 
 func prestart(name string, script map[string]any) func(*api.Job) {
-	return part(api.PartPrestart, name, script)
+	return part(api.KindPrestart, name, script)
 }
 
 func poststop(name string, script map[string]any) func(*api.Job) {
-	return part(api.PartPoststop, name, script)
+	return part(api.KindPoststop, name, script)
 }
 
 func restarts(r api.Restart) func(*api.Job) { return func(j *api.Job) { j.Tasks[0].Restart = r } }
@@ -178,7 +178,7 @@ func TestPrestartStartFailsOrTimesOut(t *testing.T) {
 		w.after(10 * time.Second)
 		st = w.wantMessage(slow, 1, api.PhasePending,
 			"prestart migrate: timed out after 10s; restart 1 in 1s")
-		if st.Failure != api.FailureTime {
+		if st.Failure != api.FailureTimeout {
 			t.Errorf("it is %+v", st)
 		}
 	})

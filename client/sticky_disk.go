@@ -86,7 +86,7 @@ func (r *runner) migrateData(a *allocation) {
 	r.cancels[ref] = cancel
 	migration := &migrate.Migration{
 		Dir: r.c.dir.allocation(id), Previous: previous, MountPath: t.EphemeralDisk.Destination,
-		Required: t.EphemeralDisk.Move == api.MoveMust,
+		Required: t.EphemeralDisk.Move == api.DiskMoveMust,
 		Fetch: func(ctx context.Context, previous api.ID, taken bool) (io.ReadCloser, error) {
 			return r.c.link.fetch(ctx, api.FetchRequest{Allocation: ref.ID, Previous: previous, Copied: taken})
 		},

@@ -139,7 +139,7 @@ func TestStickyDataFromAnotherNode(t *testing.T) {
 		w.wantMessage(lost, 1, api.PhasePending,
 			"exit code 1; failed to fetch data from node n0: node n0 is down; "+
 				"starting with an empty directory; restart 1 in 1s")
-		must := place(3, named("three"), func(j *api.Job) { j.Meta = map[string]string{"move": api.MoveMust} })
+		must := place(3, named("three"), func(j *api.Job) { j.Meta = map[string]string{"move": api.DiskMoveMust} })
 		w.after(500 * time.Millisecond)
 		w.wantMessage(must, 1, api.PhasePending,
 			"start failed: failed to fetch data from node n0: node n0 is down; restart 1 in 1s")

@@ -81,7 +81,7 @@ func (a *allocation) disconnectDeadline(p *policy) time.Time {
 func (a *allocation) stopDisconnected(p *policy, now time.Time) {
 	without := now.Sub(a.disconnected).Round(time.Second)
 	reason := api.NewReason(api.ReasonDisconnected, brief(without), brief(p.StopDisconnected))
-	a.setStatus(func(s *api.AllocationStatus) { s.Failure = api.FailureCut })
+	a.setStatus(func(s *api.AllocationStatus) { s.Failure = api.FailureDisconnect })
 	if a.Stage == stagePending && !a.waitsForOld() {
 		a.finish(api.PhaseFailed, reason)
 		return

@@ -58,7 +58,7 @@ func TestStopDisconnected(t *testing.T) {
 		default:
 			continue
 		}
-		if s := a.Status; s.Phase != api.PhaseFailed || s.Failure != api.FailureCut ||
+		if s := a.Status; s.Phase != api.PhaseFailed || s.Failure != api.FailureDisconnect ||
 			wording.Reason(s.Message) != text {
 			t.Errorf("%s: it ends as %+v", c.name, s)
 		}
@@ -86,7 +86,7 @@ func TestStopOnClientAfter(t *testing.T) {
 		w.wantCount(3)
 		w.s.cut(3*time.Minute, w)
 		w.wantCount(2)
-		if st := w.wantPhase(short, 0, api.PhaseFailed); st.Failure != api.FailureCut ||
+		if st := w.wantPhase(short, 0, api.PhaseFailed); st.Failure != api.FailureDisconnect ||
 			wording.Reason(st.Message) != "disconnected from all servers for 2m (stop_on_client_after is 2m)" {
 			t.Errorf("it is reported as %+v", st)
 		}

@@ -16,9 +16,9 @@ type policy struct {
 	MinHealthy       time.Duration // see api.Update and api.Task.Move
 	Memory           int64         // memory limit in MiB
 	ShutdownDelay    time.Duration
-	MaxRun           time.Duration // 0 means no limit
-	StopDisconnected time.Duration // how long an instance may keep running on a disconnected node; 0 means forever
-	Hooks            []api.Part    // in the order of the task file
+	MaxRun           time.Duration  // 0 means no limit
+	StopDisconnected time.Duration  // how long an instance may keep running on a disconnected node; 0 means forever
+	Hooks            []api.TaskPart // in the order of the task file
 }
 
 // shutdownDelay returns how long an instance keeps running after a stop was requested.
@@ -52,7 +52,7 @@ func (p *policy) hook(name string) *policy {
 		h := &p.Hooks[i]
 		switch {
 		case h.Name != name:
-		case h.Kind == api.PartSidecar:
+		case h.Kind == api.KindSidecar:
 			return &policy{Restart: p.Restart, Batch: p.Batch, Memory: h.Resources.Memory}
 		default:
 			return &policy{RunsOnce: true, Batch: true, Memory: h.Resources.Memory, MaxRun: h.Timeout}
@@ -94,7 +94,7 @@ func newPolicy(j *api.Job, t *api.Task, moved bool) *policy {
 		Hooks: t.Parts,
 	}
 	if moved {
-		p.MinHealthy, _ = t.Move()
+		p.MinHealthy, _ = t.MigrateTimes()
 	}
 	return p
 }

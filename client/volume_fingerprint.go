@@ -39,7 +39,7 @@ func (c *Client) fingerprintVolumes() {
 // triggers a registration that includes the changed volumes.
 func (c *Client) Volume(ctx context.Context, change api.VolumeChange) (*api.VolumeDone, error) {
 	if c.cfg.Volumes == nil {
-		return nil, api.Errorf(api.CodeNotYet, "node %s does not support creating volumes", c.cfg.Name)
+		return nil, api.Errorf(api.CodeNotSupported, "node %s does not support creating volumes", c.cfg.Name)
 	}
 	if change.Step == api.VolumeWithdraw || change.Step == api.VolumeRemove {
 		user := ""

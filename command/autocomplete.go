@@ -25,7 +25,7 @@ func (c *command) AutocompleteFlags() complete.Flags {
 		case f.Name == "data-dir":
 			flags["-"+f.Name] = complete.PredictDirs("*")
 		case f.Name == "access":
-			flags["-"+f.Name] = complete.PredictSet(api.Accesses()...)
+			flags["-"+f.Name] = complete.PredictSet(api.AccessModes()...)
 		case f.Name == "log-level":
 			flags["-"+f.Name] = complete.PredictSet("trace", "debug", "info", "warn", "error")
 		default:

@@ -68,7 +68,7 @@ func printChildJobs(s *session, f format, b *block, status *api.JobStatus) {
 		jobs[i] = &shown[i]
 	}
 	printJobs(s, f, jobs)
-	if more := l.Known() - len(shown); more > 0 {
+	if more := l.Total() - len(shown); more > 0 {
 		s.print("\n" +
 			s.style.paint(faint, fmt.Sprintf("%d older runs not shown. To see up to %d, use -verbose", more,
 				api.MaxShownChildren)) + "\n")

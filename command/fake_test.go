@@ -304,7 +304,7 @@ func sameJob(a, b *api.Job) bool {
 }
 
 func (c *fakeCluster) ValidateJobs(context.Context, api.Submission) (*api.Validation, error) {
-	return nil, api.Errorf(api.CodeNotYet, "not in tests")
+	return nil, api.Errorf(api.CodeNotSupported, "not in tests")
 }
 
 func (c *fakeCluster) PlanJobs(_ context.Context, s api.Submission) (*api.Forecast, error) {
@@ -410,7 +410,7 @@ func (c *fakeCluster) DispatchJob(_ context.Context, name string, r api.Dispatch
 	if parent == nil {
 		return nil, api.Errorf(api.CodeNotFound, "no job is named %q", name)
 	}
-	if err := parent.Dispatchable(&r); err != nil {
+	if err := parent.CheckDispatch(&r); err != nil {
 		return nil, err
 	}
 	for _, j := range c.jobs {
@@ -614,7 +614,7 @@ func (c *fakeCluster) status(name string) *api.JobStatus {
 }
 
 func (c *fakeCluster) JobVersions(context.Context, string, api.Query) ([]*api.Job, api.ReadMeta, error) {
-	return nil, api.ReadMeta{}, api.Errorf(api.CodeNotYet, "not in tests")
+	return nil, api.ReadMeta{}, api.Errorf(api.CodeNotSupported, "not in tests")
 }
 
 func (c *fakeCluster) JobAllocations(ctx context.Context, name string, q api.Query) ([]*api.Allocation,
@@ -627,7 +627,7 @@ func (c *fakeCluster) JobAllocations(ctx context.Context, name string, q api.Que
 }
 
 func (c *fakeCluster) JobEvaluations(context.Context, string, api.Query) ([]*api.EvaluationView, api.ReadMeta, error) {
-	return nil, api.ReadMeta{}, api.Errorf(api.CodeNotYet, "not in tests")
+	return nil, api.ReadMeta{}, api.Errorf(api.CodeNotSupported, "not in tests")
 }
 
 // byPrefix finds the only row whose ID has the prefix.
@@ -732,7 +732,7 @@ func (c *fakeCluster) PlanRebalance(_ context.Context, r api.RebalanceRequest) (
 		return nil, err
 	}
 	p := &api.RebalancePlan{Algorithm: "binpack", Moves: []api.PlannedMove{}, Looked: 4,
-		Left: []api.LeftOut{{Instances: 2, Why: "batch jobs are not moved"}}}
+		Left: []api.SkipCount{{Instances: 2, Why: "batch jobs are not moved"}}}
 	if r.Budget.MinGain < 50 {
 		of := func(cpu int64) api.Fill {
 			return api.Fill{Held: api.Resources{CPU: cpu}, Total: api.Resources{CPU: 1000}}
@@ -777,7 +777,7 @@ func (c *fakeCluster) Rebalance(_ context.Context, q api.Query) (*api.RebalanceS
 		Budget: api.DefaultRebalanceBudget()}
 	for i := range uint64(3) {
 		v := api.MoveView{Allocation: "f00d", Name: fmt.Sprintf("web[%d]", i), From: "n1", To: "n4", Gain: 33,
-			Stage: api.MoveUnder, Text: "waits to be healthy on n4"}
+			Stage: api.MoveActive, Text: "waits to be healthy on n4"}
 		switch {
 		case i < q.Index && i == 2:
 			v.Stage, v.Text = api.MoveDropped, "n4 no longer has enough capacity"
@@ -1035,7 +1035,7 @@ func (c *fakeCluster) Deployment(_ context.Context, id string, q api.Query) (*ap
 	return nil, api.ReadMeta{}, api.Errorf(api.CodeNotFound, "no deployment matches %q (ID prefix or job name)", id)
 }
 
-func (c *fakeCluster) SteerDeployment(ctx context.Context, id string, o api.DeploymentOrder,
+func (c *fakeCluster) SteerDeployment(ctx context.Context, id string, o api.DeploymentAction,
 	w api.WriteMeta) (*api.DeploymentView, error) {
 	d, _, err := c.Deployment(ctx, id, api.Query{})
 	if err != nil {

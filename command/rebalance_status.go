@@ -100,7 +100,7 @@ func printRebalanceResult(m *monitor, status *api.RebalanceStatus, now time.Time
 func moveLines(status *api.RebalanceStatus) []instanceLine {
 	out := []instanceLine{{name: movedText(status), done: true}}
 	for i := range status.Moves {
-		if v := &status.Moves[i]; !v.Stage.Over() {
+		if v := &status.Moves[i]; !v.Stage.Terminal() {
 			out = append(out, instanceLine{name: v.Name, id: v.Allocation, node: v.To, phase: v.Phase.String(),
 				note: v.Text})
 		}
@@ -112,7 +112,7 @@ func moveLines(status *api.RebalanceStatus) []instanceLine {
 func moveTexts(status *api.RebalanceStatus) []string {
 	out := []string{movedText(status)}
 	for i := range status.Moves {
-		if v := &status.Moves[i]; v.Stage == api.MoveUnder || v.Stage == api.MoveUndone {
+		if v := &status.Moves[i]; v.Stage == api.MoveActive || v.Stage == api.MoveUndone {
 			out = append(out, v.Name+" "+v.Text)
 		}
 	}

@@ -102,7 +102,7 @@ func parseSimArgs(s *session, variables *variableFlags, args []string) (r api.Si
 			return r, errorf("missing argument after %s, as in 'cube sim node-down n3' or 'cube sim scale web=12'",
 				word)
 		}
-		arg, what := args[i+1], api.Supposition{}
+		arg, what := args[i+1], api.Assumption{}
 		switch word {
 		case "node-down":
 			what.NodeDown = arg
@@ -116,7 +116,7 @@ func parseSimArgs(s *session, variables *variableFlags, args []string) (r api.Si
 					api.MaxTaskInstances)
 			}
 			job, task := splitName(arg[:at])
-			what.Scale = &api.ScaleSupposition{Job: job, Task: task, Count: count}
+			what.Scale = &api.ScaleAssumption{Job: job, Task: task, Count: count}
 		case "run":
 			submission, err := variables.submission(s, arg)
 			if err != nil {
@@ -134,7 +134,7 @@ func printSimulation(s *session, all bool, sim *api.Simulation) {
 	if !sim.Fits() {
 		paint = red
 	}
-	s.print(s.style.paint(paint, sim.Verdict()) + "\n")
+	s.print(s.style.paint(paint, sim.Summary()) + "\n")
 	if len(sim.Jobs) > 0 {
 		s.section("Jobs")
 		printOutcomes(s, all, sim)

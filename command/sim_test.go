@@ -77,7 +77,7 @@ func TestSim(t *testing.T) {
 	golden(t, "sim", p.stdout.String())
 	r := c.asks.(api.SimulationRequest)
 	if err := r.Check(); err != nil || len(r.Suppose) != 4 || r.Suppose[0].NodeDown != "n3" ||
-		*r.Suppose[1].Scale != (api.ScaleSupposition{Job: "shop", Task: "pay", Count: 2}) ||
+		*r.Suppose[1].Scale != (api.ScaleAssumption{Job: "shop", Task: "pay", Count: 2}) ||
 		r.Suppose[2].Drain != "n4" || r.Suppose[3].Run.Source == "" {
 		t.Errorf("asked %v: %+v", err, r)
 	}

@@ -51,7 +51,7 @@ func populated(c *fakeCluster) (web string) {
 	down := api.FilterResult{Filter: api.Filter{Kind: api.FilterReady},
 		Seen: api.NewReason(api.ReasonNodeStatus, "down")}
 	core := api.FilterResult{Filter: api.Filter{Kind: api.FilterConstraint, Name: "attr.class = edge"},
-		Wanted: api.NewReason(api.ReasonSaid, "edge"), Seen: api.NewReason(api.ReasonSaid, "core")}
+		Wanted: api.NewReason(api.ReasonText, "edge"), Seen: api.NewReason(api.ReasonText, "core")}
 	c.do(func() {
 		c.jobs["web"], c.jobs["shop"] = job, shop
 		c.evals = append(c.evals,

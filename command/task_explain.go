@@ -157,7 +157,7 @@ func deploymentText(d *api.DeploymentView) string {
 
 // createdBy returns who created the current version, and from what.
 func createdBy(d *api.JobDiagnosis) (text string) {
-	if d.MadeBy != "" && !strings.HasPrefix(d.MadeBy, "leader/") { // MadeFrom explains versions created by servers
+	if d.MadeBy != "" && !strings.HasPrefix(d.MadeBy, "leader/") { // Provenance explains versions created by servers
 		text = ", by " + d.MadeBy
 	}
 	if d.MadeFrom != "" {

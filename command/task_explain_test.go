@@ -22,7 +22,7 @@ func someDiagnosis(now time.Time) *api.JobDiagnosis {
 	}
 	class := api.FilterFailure{
 		FilterResult: api.FilterResult{Filter: api.Filter{Kind: api.FilterConstraint, Name: "attr.class = edge"},
-			Wanted: api.NewReason(api.ReasonSaid, "= edge"), Seen: api.NewReason(api.ReasonSaid, "core")},
+			Wanted: api.NewReason(api.ReasonText, "= edge"), Seen: api.NewReason(api.ReasonText, "core")},
 	}
 	return &api.JobDiagnosis{
 		Job: "web",

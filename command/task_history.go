@@ -121,7 +121,7 @@ func byUser(who string) string {
 
 // versionSource describes where a version came from, and whether it was scaled, became stable or was stopped.
 func versionSource(f format, j *api.Job) string {
-	text := wording.Reason(j.MadeFrom())
+	text := wording.Reason(j.Provenance())
 	if sc := j.Scaled; sc != nil {
 		text = strings.TrimPrefix(text+"; "+fmt.Sprintf("scaled %s%s, %s", sc.What, byUser(sc.By), f.ago(sc.At)), "; ")
 	}

@@ -26,7 +26,7 @@ $ cube volume create -node n1 db-data
 $ cube volume create -node n1 -access single-writer queue`,
 		flags: func(f *flag.FlagSet) {
 			f.StringVar(&node, "node", "", "`Node` for the volume, given by name or ID prefix.")
-			f.StringVar(&access, "access", "", "`Access` that tasks may request: "+strings.Join(api.Accesses(),
+			f.StringVar(&access, "access", "", "`Access` that tasks may request: "+strings.Join(api.AccessModes(),
 				", ")+". Default: "+api.AccessMultiWriter+".")
 			read.declareData(f)
 		},

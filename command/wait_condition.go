@@ -47,7 +47,7 @@ func unmetOutcome(summary string, reasons ...string) outcome {
 // isTransient reports whether an error is temporary, so that a retry can help.
 func isTransient(err error) bool {
 	switch api.CodeOf(err) {
-	case "", api.CodeNotFound, api.CodeInvalid, api.CodeForbidden, api.CodeAmbiguous, api.CodeNotYet,
+	case "", api.CodeNotFound, api.CodeInvalid, api.CodeForbidden, api.CodeAmbiguous, api.CodeNotSupported,
 		api.CodeIncompatible:
 		return false
 	}

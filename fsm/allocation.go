@@ -115,7 +115,7 @@ func (s *state) insert(j *job, a allocation, ports []api.PortBinding, devices []
 	s.allocations.bySlot.Set(a.slotKey())
 	s.allocations.byNode.Set(a.nodeKey())
 	s.bindPorts(a, ports)
-	s.hold(a)
+	s.addToNode(a)
 	s.claimDevices(a, devices)
 	s.touchAllocation(a)
 }
@@ -149,7 +149,7 @@ func (s *state) change(j *job, old, a allocation) {
 	}
 	noImage := a.failure == api.FailureImage && old.failure != api.FailureImage
 	if ended || noImage || old.countsHealthy() && !a.countsHealthy() {
-		t.worsened = s.index
+		t.degraded = s.index
 	}
 	if ended || a.phase == api.PhaseRunning && old.phase != api.PhaseRunning || a.health == api.HealthHealthy &&
 		old.health != a.health {
@@ -179,13 +179,13 @@ func (s *state) deleteAllocation(a allocation) {
 	s.allocations.messages.Delete(messages{id: a.id})
 	s.allocations.trackers.Delete(tracker{id: a.id})
 	s.unbindPorts(a.id)
-	s.forgetClaims(a.id)
+	s.deleteClaims(a.id)
 	t.countSlot(j, s.allocations.representativeOf(a.position), 1)
 	t.allocations = s.index
 	s.jobs.counters.Set(t)
 	s.updateSurplus(a)
 	if j.everyNode() {
-		s.leaveSlot(j, a)
+		s.releaseSlot(j, a)
 	}
 	node, _ := s.nodes.get(s.names[a.node])
 	node.touched = s.index
@@ -216,7 +216,7 @@ func (s *state) touchAllocation(a allocation) {
 }
 
 // persistAllocations writes each allocation together with its ports and messages.
-func (t *tables) persistAllocations(k *sink) {
+func (t *tables) persistAllocations(k *snapshotWriter) {
 	t.allocations.rows.Scan(func(a allocation) bool {
 		k.Uvarint(uint64(a.id))
 		k.Uvarint(uint64(a.replaces))
@@ -256,7 +256,7 @@ func (t *tables) persistAllocations(k *sink) {
 	})
 }
 
-func (l *loading) restoreAllocation(r *reader) {
+func (l *loader) restoreAllocation(r *reader) {
 	if l.nodes == nil {
 		l.begin()
 	}
@@ -274,7 +274,7 @@ func (l *loading) restoreAllocation(r *reader) {
 	const boundSize = 5
 	ports := wire.Slice[binding](r.Count(boundSize))
 	for i := range ports {
-		ports[i] = binding{owner: a.id, place: uint8(i), label: s.handle(r), host: r.Uint16(), to: r.Uint16()}
+		ports[i] = binding{owner: a.id, index: uint8(i), label: s.handle(r), host: r.Uint16(), to: r.Uint16()}
 	}
 	if r.Err != nil {
 		return

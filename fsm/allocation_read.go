@@ -95,7 +95,7 @@ func (t *tables) eachByTask(name string, visit func(allocation) bool) {
 		}
 	}
 	slices.SortFunc(tasks, func(a, b uint32) int { return strings.Compare(t.names[a], t.names[b]) })
-	going := true
+	more := true
 	for _, task := range tasks {
 		var hint btree.PathHint
 		t.allocations.bySlot.Ascend(slotKey{job: j.handle, task: task}, func(k slotKey) bool {
@@ -103,10 +103,10 @@ func (t *tables) eachByTask(name string, visit func(allocation) bool) {
 				return false
 			}
 			a, _ := t.allocations.rows.GetHint(allocation{id: k.id}, &hint)
-			going = visit(a)
-			return going
+			more = visit(a)
+			return more
 		})
-		if !going {
+		if !more {
 			return
 		}
 	}

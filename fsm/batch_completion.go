@@ -80,11 +80,12 @@ func (s *Snapshot) Completed(name, task string, number uint64, slot uint32) bool
 }
 
 // persistCompleted sorts the rows by name, because handles differ between servers.
-func (t *jobTables) persistCompleted(k *sink) {
+func (t *jobTables) persistCompleted(k *snapshotWriter) {
 	rows := make([]completedSlots, 0, t.completed.Len())
 	t.completed.Scan(func(c completedSlots) bool { rows = append(rows, c); return true })
 	slices.SortFunc(rows, func(a, b completedSlots) int {
-		return cmp.Or(cmp.Compare(k.places[a.job], k.places[b.job]), cmp.Compare(k.places[a.task], k.places[b.task]),
+		return cmp.Or(cmp.Compare(k.nameIndex[a.job], k.nameIndex[b.job]),
+			cmp.Compare(k.nameIndex[a.task], k.nameIndex[b.task]),
 			cmp.Compare(a.lineage, b.lineage), cmp.Compare(a.word, b.word))
 	})
 	for _, c := range rows {

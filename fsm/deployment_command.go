@@ -28,7 +28,7 @@ func (s *state) beginDeployment(j, before *api.Job, r registration) {
 	s.cancelDeployment(j.Name, api.NewReason(api.ReasonSuperseded, j.Version), r.who)
 	if d != nil {
 		s.putDeployment(d)
-		s.forgetDeployments(j.Name, api.KeptDeployments)
+		s.pruneDeployments(j.Name, api.KeptDeployments)
 	}
 }
 
@@ -50,8 +50,8 @@ func (s *state) putDeployment(d *api.Deployment) {
 	s.touch(WatchKey{Table: TableDeployments, Key: d.Job})
 }
 
-// forgetDeployments deletes old deployments of a job. It only keeps the given number of the newest ones.
-func (s *state) forgetDeployments(job string, keep int) {
+// pruneDeployments deletes old deployments of a job. It only keeps the given number of the newest ones.
+func (s *state) pruneDeployments(job string, keep int) {
 	all := s.deployments.OfJob(job)
 	for _, d := range all[min(keep, len(all)):] {
 		s.deployments.Delete(d)
@@ -63,7 +63,7 @@ func (s *state) forgetDeployments(job string, keep int) {
 // SteerDeployment is a user's request to change a deployment.
 type SteerDeployment struct {
 	ID api.ID
-	api.DeploymentOrder
+	api.DeploymentAction
 }
 
 func (*SteerDeployment) kind() Kind { return kindSteerDeployment }
@@ -73,19 +73,19 @@ func (s *state) steerDeployment(b *SteerDeployment, who string) Result {
 	if old == nil {
 		return refused(s.index, api.Errorf(api.CodeNotFound, "deployment %s not found", s.text.Format(b.ID)))
 	}
-	d, err := deployment.Steer(old, b.DeploymentOrder, s.deploymentInputs(old, who))
+	d, err := deployment.Steer(old, b.DeploymentAction, s.deploymentInputs(old, who))
 	if err != nil {
 		return refused(s.index, err)
 	}
 	d.Reason = api.LimitReason(d.Reason, api.MaxStatusMessage)
-	s.moveDeployment(d)
+	s.updateDeployment(d)
 	return s.done()
 }
 
 // AdvanceDeployments applies the changes that the leader has decided on, based on the progress of deployments. Outdated
 // changes are ignored. If a deployment fails and the job has auto_revert, the job is reverted to its last stable
 // version.
-type AdvanceDeployments struct{ Moves []deployment.Move }
+type AdvanceDeployments struct{ Moves []deployment.Step }
 
 func (*AdvanceDeployments) kind() Kind { return kindAdvanceDeployments }
 
@@ -96,7 +96,7 @@ func (s *state) advanceDeployments(b *AdvanceDeployments, who string) Result {
 			continue
 		}
 		if d := deployment.Apply(old, &b.Moves[i], s.deploymentInputs(old, who)); d != nil {
-			s.moveDeployment(d)
+			s.updateDeployment(d)
 		}
 	}
 	return s.done()
@@ -122,9 +122,9 @@ func (s *state) deploymentInputs(d *api.Deployment, who string) deployment.Input
 	}
 }
 
-// moveDeployment stores a changed deployment and applies the consequences, which can be a new stable version, a revert,
-// or an evaluation.
-func (s *state) moveDeployment(d *api.Deployment) {
+// updateDeployment stores a changed deployment and applies the consequences, which can be a new stable version, a
+// revert, or an evaluation.
+func (s *state) updateDeployment(d *api.Deployment) {
 	old := s.deployments.Get(d.ID)
 	row := s.jobs.get(d.Job)
 	if d.Status == api.DeploymentFailed {
@@ -165,7 +165,7 @@ func (s *Snapshot) Deployment(job string) *api.Deployment {
 // Deployments returns the table of deployments. The caller must not change it.
 func (s *Snapshot) Deployments() *deployment.Table { return &s.deployments }
 
-func (t *tables) persistDeployments(k *sink) {
+func (t *tables) persistDeployments(k *snapshotWriter) {
 	t.deployments.Each(func(d *api.Deployment) bool {
 		k.json(d)
 		return k.row()

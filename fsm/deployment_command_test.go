@@ -26,7 +26,8 @@ func (c *cluster) deploy(image string, edit ...func(*api.Update)) *api.Deploymen
 func (c *cluster) judge(to, reason string) *api.Deployment {
 	c.t.Helper()
 	d := c.m.Snapshot().Deployment("web")
-	c.ok(&AdvanceDeployments{Moves: []deployment.Move{{ID: d.ID, Seen: d.ModifyIndex, To: to, Reason: api.Said(reason),
+	c.ok(&AdvanceDeployments{Moves: []deployment.Step{{ID: d.ID, Seen: d.ModifyIndex, To: to,
+		Reason:  api.TextReason(reason),
 		Healthy: 1,
 		Tasks:   d.Tasks}}})
 	return c.m.Snapshot().Deployments().Get(d.ID)
@@ -34,7 +35,7 @@ func (c *cluster) judge(to, reason string) *api.Deployment {
 
 func (c *cluster) steer(id api.ID, action string) Result {
 	c.t.Helper()
-	return c.apply(&SteerDeployment{ID: id, DeploymentOrder: api.DeploymentOrder{Action: action}})
+	return c.apply(&SteerDeployment{ID: id, DeploymentAction: api.DeploymentAction{Action: action}})
 }
 
 func autoRevert(u *api.Update) { u.AutoRevert = true }
@@ -42,16 +43,16 @@ func autoRevert(u *api.Update) { u.AutoRevert = true }
 func TestFailedDeploymentRevertsOnce(t *testing.T) {
 	c := newCluster(t)
 	c.deploy("v1", autoRevert)
-	if d := c.judge(api.MoveFail, "web[0] failed"); d.Status != api.DeploymentFailed ||
+	if d := c.judge(api.StepFail, "web[0] failed"); d.Status != api.DeploymentFailed ||
 		!strings.Contains(wording.Reason(d.Reason), "no stable version") {
 		t.Fatalf("the first version was reverted: %+v", d)
 	}
 	c.deploy("v2", autoRevert)
-	equal(t, "status", c.judge(api.MoveSucceed, "").Status, api.DeploymentSuccessful)
+	equal(t, "status", c.judge(api.StepSucceed, "").Status, api.DeploymentSuccessful)
 	equal(t, "stable", c.m.Snapshot().JobVersion("web", 2).Stable, true)
 
 	c.deploy("v3", autoRevert)
-	d := c.judge(api.MoveFail, "web[0] failed")
+	d := c.judge(api.StepFail, "web[0] failed")
 	equal(t, "status", d.Status, api.DeploymentReverted)
 	equal(t, "reverted to", d.RevertedTo, uint64(4))
 	now := c.m.Snapshot().Job("web")
@@ -60,13 +61,13 @@ func TestFailedDeploymentRevertsOnce(t *testing.T) {
 		"rolled back to version 2 because version 3 failed: web[0] failed")
 	equal(t, "the new version is not stable yet", now.Stable, false)
 
-	d = c.judge(api.MoveFail, "web[1] failed")
+	d = c.judge(api.StepFail, "web[1] failed")
 	equal(t, "the revert's own failure", d.Status, api.DeploymentFailed)
 	equal(t, "reason", wording.Reason(d.Reason), "web[1] failed; not rolled back: this version is itself a rollback")
 	equal(t, "version", c.m.Snapshot().Job("web").Version, uint64(4))
 
 	c.deploy("v5")
-	equal(t, "without auto_revert", c.judge(api.MoveFail, "slow").Status, api.DeploymentFailed)
+	equal(t, "without auto_revert", c.judge(api.StepFail, "slow").Status, api.DeploymentFailed)
 	equal(t, "version", c.m.Snapshot().Job("web").Version, uint64(5))
 }
 
@@ -74,8 +75,8 @@ func TestStaleDeploymentMoveIsIgnored(t *testing.T) {
 	c := newCluster(t)
 	d := c.deploy("v1")
 	c.steer(d.ID, api.DeploymentPause)
-	late := deployment.Move{ID: d.ID, Seen: d.ModifyIndex, To: api.MoveFail}
-	c.ok(&AdvanceDeployments{Moves: []deployment.Move{late, {ID: 12345}}})
+	late := deployment.Step{ID: d.ID, Seen: d.ModifyIndex, To: api.StepFail}
+	c.ok(&AdvanceDeployments{Moves: []deployment.Step{late, {ID: 12345}}})
 	equal(t, "status", c.m.Snapshot().Deployment("web").Status, api.DeploymentPaused)
 	c.ok(&StopJob{Name: "web"})
 	equal(t, "of a stopped job", c.m.Snapshot().Deployment("web").Status, api.DeploymentCancelled)
@@ -83,7 +84,7 @@ func TestStaleDeploymentMoveIsIgnored(t *testing.T) {
 	next := c.deploy("v3")
 	equal(t, "of an older version", wording.Reason(c.m.Snapshot().Deployments().Get(old.ID).Reason),
 		"replaced by version 3")
-	c.ok(&AdvanceDeployments{Moves: []deployment.Move{{ID: old.ID, Seen: old.ModifyIndex, To: api.MoveSucceed}}})
+	c.ok(&AdvanceDeployments{Moves: []deployment.Step{{ID: old.ID, Seen: old.ModifyIndex, To: api.StepSucceed}}})
 	equal(t, "the newer one", c.m.Snapshot().Deployment("web").Status, next.Status)
 }
 
@@ -98,7 +99,7 @@ func TestDeploymentActions(t *testing.T) {
 	c.nodes("n1")
 	c.deploy("v1")
 	ids := c.run("web", 2, "n1")
-	c.judge(api.MoveSucceed, "")
+	c.judge(api.StepSucceed, "")
 	d := c.deploy("v2", func(u *api.Update) { u.Canary = 1 })
 	equal(t, "canaries", d.Tasks[0].Canaries, 1)
 	conflicts("task web has 0 of 1 healthy canaries", c.steer(d.ID, api.DeploymentPromote))
@@ -125,7 +126,7 @@ func TestDeploymentActions(t *testing.T) {
 	equal(t, "reason", wording.Reason(c.m.Snapshot().Deployment("web").Reason), "marked as failed")
 	conflicts("is failed, so you cannot fail it", c.steer(d.ID, api.DeploymentFail))
 	equal(t, "try again", c.steer(d.ID, api.DeploymentResume).Err, nil)
-	c.refused(api.CodeInvalid, &SteerDeployment{ID: d.ID, DeploymentOrder: api.DeploymentOrder{Action: "dance"}})
+	c.refused(api.CodeInvalid, &SteerDeployment{ID: d.ID, DeploymentAction: api.DeploymentAction{Action: "dance"}})
 	c.refused(api.CodeNotFound, &SteerDeployment{ID: 99999})
 	c.deploy("v3")
 	conflicts("is cancelled, so you cannot resume it", c.steer(d.ID, api.DeploymentResume))
@@ -140,9 +141,9 @@ func TestCanariesOnlyForReplacedTasks(t *testing.T) {
 	equal(t, "of a version that was never promoted", c.deploy("v2", canary, autoRevert).Tasks[0].Canaries, 1)
 	c.ok(&StopJob{Name: "web"})
 	equal(t, "a job that was stopped", c.deploy("v4", canary).Tasks[0].Canaries, 0)
-	c.judge(api.MoveSucceed, "")
+	c.judge(api.StepSucceed, "")
 	c.deploy("v5", canary, autoRevert)
-	c.judge(api.MoveFail, "web[0] failed")
+	c.judge(api.StepFail, "web[0] failed")
 	equal(t, "an automatic revert", c.m.Snapshot().Deployment("web").Automatic, true)
 	equal(t, "its canaries", c.m.Snapshot().Deployment("web").Tasks[0].Canaries, 0)
 }
@@ -150,14 +151,14 @@ func TestCanariesOnlyForReplacedTasks(t *testing.T) {
 func TestLastStableVersionIsKept(t *testing.T) {
 	c := newCluster(t)
 	c.deploy("good")
-	c.judge(api.MoveSucceed, "")
+	c.judge(api.StepSucceed, "")
 	for i := range 15 {
 		c.deploy(fmt.Sprint("bad", i))
 	}
 	equals(t, "kept", c.kept("web"), []uint64{16, 15, 14, 13, 12, 11, 10, 9, 8, 7, 1})
 	equal(t, "deployments", c.m.Snapshot().Deployments().Len(), api.KeptDeployments)
 	c.deploy("better")
-	c.judge(api.MoveSucceed, "")
+	c.judge(api.StepSucceed, "")
 	c.deploy("next")
 	equals(t, "kept", c.kept("web"), []uint64{18, 17, 16, 15, 14, 13, 12, 11, 10, 9})
 	c.ok(&StopJob{Name: "web"})
@@ -175,7 +176,7 @@ func deploymentStory(t failer) *cluster {
 	for _, id := range ids {
 		c.report(id, api.PhaseRunning)
 	}
-	c.judge(api.MoveSucceed, "2 of 2 healthy")
+	c.judge(api.StepSucceed, "2 of 2 healthy")
 	d := c.deploy("v2", autoRevert, func(u *api.Update) {
 		u.Canary = 1
 		u.MaxParallel = 2
@@ -185,13 +186,13 @@ func deploymentStory(t failer) *cluster {
 	canary := c.put(p, 0, "n2")
 	canary.Replaces, canary.Beside = ids[0], true
 	c.ok(&CommitPlan{Plan: p})
-	c.judge(api.MoveProgress, "")
+	c.judge(api.StepProgress, "")
 	c.steer(d.ID, api.DeploymentPause)
 	c.steer(d.ID, api.DeploymentResume)
 	c.report(c.live("web")[1], api.PhaseRunning)
 	c.steer(d.ID, api.DeploymentPromote)
-	c.judge(api.MoveFail, "web[1] was not healthy within 5m0s")
-	c.judge(api.MoveFail, "web[1] failed")
+	c.judge(api.StepFail, "web[1] was not healthy within 5m0s")
+	c.judge(api.StepFail, "web[1] failed")
 	c.deploy("v4")
 	c.request("r1", &RevertJob{Name: "web", To: "1"})
 	return c
@@ -201,12 +202,12 @@ func TestRevertToLatestStableVersion(t *testing.T) {
 	c := newCluster(t)
 	c.deploy("v1")
 	c.refusedSaying(api.CodeNotFound, `job "web" has no earlier version to revert to`, &RevertJob{Name: "web"})
-	c.judge(api.MoveSucceed, "")
+	c.judge(api.StepSucceed, "")
 	c.refusedSaying(api.CodeNotFound, `job "web" has no earlier version to revert to`, &RevertJob{Name: "web"})
 	c.deploy("v2")
-	c.judge(api.MoveFail, "web[0] failed")
+	c.judge(api.StepFail, "web[0] failed")
 	c.deploy("v3")
-	c.judge(api.MoveFail, "web[0] failed")
+	c.judge(api.StepFail, "web[0] failed")
 	c.ok(&RevertJob{Name: "web"})
 	job := c.m.Snapshot().Job("web")
 	equal(t, "image", job.Tasks[0].Image, "v1")
@@ -216,16 +217,16 @@ func TestRevertToLatestStableVersion(t *testing.T) {
 func TestScaledToZeroProvesNothing(t *testing.T) {
 	c := newCluster(t)
 	c.deploy("v1", autoRevert)
-	c.judge(api.MoveSucceed, "")
+	c.judge(api.StepSucceed, "")
 	c.deploy("v2", autoRevert)
 	c.ok(&ScaleJob{Name: "web", Count: 0})
 	d := c.m.Snapshot().Deployment("web")
 	tasks := []api.DeploymentTask{{Task: "web"}}
-	c.ok(&AdvanceDeployments{Moves: []deployment.Move{{ID: d.ID, Seen: d.ModifyIndex, To: api.MoveSucceed,
+	c.ok(&AdvanceDeployments{Moves: []deployment.Step{{ID: d.ID, Seen: d.ModifyIndex, To: api.StepSucceed,
 		Tasks: tasks}}})
 	equal(t, "status", c.m.Snapshot().Deployment("web").Status, api.DeploymentSuccessful)
 	equal(t, "stable", c.m.Snapshot().Job("web").Stable, false)
 	c.deploy("v3", autoRevert)
-	c.judge(api.MoveFail, "web[0] failed")
+	c.judge(api.StepFail, "web[0] failed")
 	equal(t, "image after the rollback", c.m.Snapshot().Job("web").Tasks[0].Image, "v1")
 }

@@ -16,12 +16,12 @@ type claim struct {
 	owner  api.ID
 	kind   uint32 // handle of the device type
 	device uint32 // handle of the device ID
-	place  uint16
+	index  uint16
 	share  int16 // thousandths
 }
 
 func newClaims() *btree.BTreeG[claim] {
-	return newTree(func(a, b claim) bool { return a.owner < b.owner || a.owner == b.owner && a.place < b.place })
+	return newTree(func(a, b claim) bool { return a.owner < b.owner || a.owner == b.owner && a.index < b.index })
 }
 
 func (t *tables) claimsOf(owner api.ID) []claim {
@@ -42,10 +42,10 @@ type deviceUse struct {
 	held int16  // thousandths
 }
 
-// fitDevices updates the row's devices to those that the node reports, in the order of their groups and IDs. Devices
+// syncDevices updates the row's devices to those that the node reports, in the order of their groups and IDs. Devices
 // that the node no longer has are appended as long as they are in use. This way, a device that disappears and returns
 // keeps its usage, even if it returns in another group.
-func (s *state) fitDevices(n *nodeRow) {
+func (s *state) syncDevices(n *nodeRow) {
 	before := n.devices
 	n.devices = nil
 	for g := range n.node.Devices {
@@ -55,25 +55,25 @@ func (s *state) fitDevices(n *nodeRow) {
 		}
 	}
 	for _, d := range before {
-		if d.held > 0 && placeOf(n.devices, d.id) < 0 {
+		if d.held > 0 && indexOf(n.devices, d.id) < 0 {
 			n.devices = append(n.devices, d)
 		}
 	}
 }
 
-func placeOf(devices []deviceUse, id uint32) int {
+func indexOf(devices []deviceUse, id uint32) int {
 	return slices.IndexFunc(devices, func(d deviceUse) bool { return d.id == id })
 }
 
 func heldOf(devices []deviceUse, id uint32) int16 {
-	if i := placeOf(devices, id); i >= 0 {
+	if i := indexOf(devices, id); i >= 0 {
 		return devices[i].held
 	}
 	return 0
 }
 
-// announced counts the devices that the node reports. These come first in nodeRow.devices.
-func announced(n *api.Node) int {
+// numReported counts the devices that the node reports. These come first in nodeRow.devices.
+func numReported(n *api.Node) int {
 	count := 0
 	for i := range n.Devices {
 		count += len(n.Devices[i].IDs)
@@ -84,19 +84,20 @@ func announced(n *api.Node) int {
 // claimDevices assigns devices to a new allocation.
 func (s *state) claimDevices(a allocation, claims []api.DeviceClaim) {
 	for i, c := range claims {
-		s.claims.Set(claim{owner: a.id, kind: s.intern(c.Type), device: s.intern(c.ID), place: uint16(i),
+		s.claims.Set(claim{owner: a.id, kind: s.intern(c.Type), device: s.intern(c.ID), index: uint16(i),
 			share: int16(c.Share)})
 	}
 	if len(claims) > 0 {
-		s.shiftDevices(a, 1)
+		s.adjustDevices(a, 1)
 	}
 }
 
 // freeDevices releases the devices of an ended allocation.
-func (s *state) freeDevices(a allocation) { s.shiftDevices(a, -1) }
+func (s *state) freeDevices(a allocation) { s.adjustDevices(a, -1) }
 
-// shiftDevices adds an allocation's shares to the usage of its node's devices (sign = 1) or subtracts them (sign = -1).
-func (s *state) shiftDevices(a allocation, sign int16) {
+// adjustDevices adds an allocation's shares to the usage of its node's devices (sign = 1) or subtracts them (sign =
+// -1).
+func (s *state) adjustDevices(a allocation, sign int16) {
 	claims := s.claimsOf(a.id)
 	if len(claims) == 0 {
 		return
@@ -104,20 +105,20 @@ func (s *state) shiftDevices(a allocation, sign int16) {
 	n, _ := s.nodes.get(s.names[a.node])
 	n.devices = slices.Clone(n.devices)
 	for _, c := range claims {
-		n.shift(c, sign)
+		n.adjust(c, sign)
 	}
 	s.nodes.rows.Set(n)
 }
 
-// shift changes n.devices in place. If the node no longer has a device, it is removed as soon as nothing uses it
+// adjust changes n.devices in place. If the node no longer has a device, it is removed as soon as nothing uses it
 // anymore.
-func (n *nodeRow) shift(c claim, sign int16) {
-	i := placeOf(n.devices, c.device)
+func (n *nodeRow) adjust(c claim, sign int16) {
+	i := indexOf(n.devices, c.device)
 	if i < 0 {
 		i = len(n.devices)
 		n.devices = append(n.devices, deviceUse{id: c.device})
 	}
-	if n.devices[i].held += sign * c.share; n.devices[i].held == 0 && i >= announced(n.node) {
+	if n.devices[i].held += sign * c.share; n.devices[i].held == 0 && i >= numReported(n.node) {
 		n.devices = slices.Delete(n.devices, i, i+1)
 	}
 }
@@ -127,15 +128,15 @@ func (s *state) recountDevices() {
 	last := api.ID(0)
 	s.claims.Scan(func(c claim) bool {
 		if a, _ := s.allocations.get(c.owner); c.owner != last && a.live() {
-			s.shiftDevices(a, 1)
+			s.adjustDevices(a, 1)
 		}
 		last = c.owner
 		return true
 	})
 }
 
-// forgetClaims deletes the claims of an allocation.
-func (s *state) forgetClaims(owner api.ID) {
+// deleteClaims deletes the claims of an allocation.
+func (s *state) deleteClaims(owner api.ID) {
 	for _, c := range s.claimsOf(owner) {
 		s.claims.Delete(c)
 	}
@@ -203,7 +204,7 @@ func (s *Snapshot) DevicesHeld() iter.Seq2[int, []int16] {
 		var held []int16
 		s.nodes.rows.Scan(func(n nodeRow) bool {
 			held = held[:0]
-			for _, d := range n.devices[:min(announced(n.node), len(n.devices))] {
+			for _, d := range n.devices[:min(numReported(n.node), len(n.devices))] {
 				held = append(held, d.held)
 			}
 			ordinal++
@@ -213,7 +214,7 @@ func (s *Snapshot) DevicesHeld() iter.Seq2[int, []int16] {
 }
 
 // persistClaims writes the claims of each allocation as one row.
-func (t *tables) persistClaims(k *sink) {
+func (t *tables) persistClaims(k *snapshotWriter) {
 	var row []claim
 	write := func() {
 		if len(row) == 0 {
@@ -245,7 +246,7 @@ func (s *state) restoreClaims(r *reader) {
 	owner := api.ID(r.Uvarint())
 	claims := wire.Slice[claim](r.Count(claimSize))
 	for i := range claims {
-		claims[i] = claim{owner: owner, place: uint16(i), kind: s.handle(r), device: s.handle(r),
+		claims[i] = claim{owner: owner, index: uint16(i), kind: s.handle(r), device: s.handle(r),
 			share: int16(r.Uint16())}
 		if claims[i].share < 1 || claims[i].share > api.WholeDevice {
 			r.Fail("allocation %d has an invalid device share: %d thousandths", owner, claims[i].share)

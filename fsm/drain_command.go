@@ -43,12 +43,12 @@ func (s *state) drainNode(b *DrainNode, who string) Result {
 	n.node = changed
 	s.putNode(n)
 	s.emit(s.drainEvent(changed))
-	hit := map[string]bool{}
+	affected := map[string]bool{}
 	for _, a := range s.liveAllocations(n.handle) {
-		hit[s.names[a.job]] = true
+		affected[s.names[a.job]] = true
 	}
-	for _, name := range slices.Sorted(maps.Keys(hit)) {
-		if j := s.jobs.get(name); !s.settled(j) {
+	for _, name := range slices.Sorted(maps.Keys(affected)) {
+		if j := s.jobs.get(name); !s.fullyStopped(j) {
 			s.evaluate(j, api.CauseDrain, n.id, nil)
 		}
 	}

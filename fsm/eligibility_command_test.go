@@ -16,7 +16,7 @@ func TestEligibilityRecordsUserAndReason(t *testing.T) {
 	c.nodes("n1", "n2")
 	word := func() string {
 		n := c.m.Snapshot().Node("n1")
-		return wording.Reason(n.Closed()) + "|" + n.EligibilityBy + "|" + n.EligibilityReason
+		return wording.Reason(n.IneligibleReason()) + "|" + n.EligibilityBy + "|" + n.EligibilityReason
 	}
 	c.as("bob", &SetEligibility{Node: "n1", Ineligible: true, Reason: "new disks"})
 	equal(t, "said once", word(), "ineligible by bob: new disks|bob|new disks")

@@ -121,7 +121,7 @@ func (s *state) putEvaluation(j *job, old, e *api.Evaluation) {
 	s.jobs.counters.Set(t)
 	s.evaluations.rows.Set(evaluationRow{e.ID, e})
 	s.enqueue(e, t.progress)
-	if old != nil && e.Kept() < old.Kept() {
+	if old != nil && e.NumReserved() < old.NumReserved() {
 		s.resourcesFreed()
 	}
 	s.touch(WatchKey{Table: TableEvaluations, ID: e.ID})
@@ -131,19 +131,19 @@ func (s *state) putEvaluation(j *job, old, e *api.Evaluation) {
 	}
 }
 
-// settled reports whether there is nothing left to schedule for a job, which means that it is stopped and all its live
-// allocations are stopping.
-func (t *tables) settled(j *job) bool {
+// fullyStopped reports whether there is nothing left to schedule for a job, which means that it is stopped and all its
+// live allocations are stopping.
+func (t *tables) fullyStopped(j *job) bool {
 	current := j.current()
 	return current == nil || current.Stopped && t.counters(j.handle).wanted == 0
 }
 
-// ended evaluates a job after one of its allocations has ended, unless the job already has an open evaluation or
-// nothing needs to be replaced. Completed batch instances and instances above the count are not replaced.
-func (s *state) ended(j *job, a allocation) {
+// evaluateAfterEnd evaluates a job after one of its allocations has ended, unless the job already has an open
+// evaluation or nothing needs to be replaced. Completed batch instances and instances above the count are not replaced.
+func (s *state) evaluateAfterEnd(j *job, a allocation) {
 	done := a.desired == api.DesiredRun && a.phase == api.PhaseComplete && j.current().Type.Completes()
 	surplus := a.desired == api.DesiredStop && a.slot >= j.count(a.task)
-	if !done && !surplus && !s.settled(j) && s.counters(j.handle).open == 0 {
+	if !done && !surplus && !s.fullyStopped(j) && s.counters(j.handle).open == 0 {
 		s.evaluate(j, api.CauseAllocEnded, "", nil)
 	}
 }
@@ -215,7 +215,7 @@ func (s *Snapshot) Open(name string) *api.Evaluation {
 	return s.evaluations.get(s.counters(j.handle).open)
 }
 
-func (t *evaluationTables) persist(k *sink) {
+func (t *evaluationTables) persist(k *snapshotWriter) {
 	t.rows.Scan(func(r evaluationRow) bool {
 		k.json(r.e)
 		return k.row()

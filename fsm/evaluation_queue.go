@@ -50,7 +50,7 @@ func (s *state) enqueue(e *api.Evaluation, progress uint64) {
 		s.evaluations.pending.Set(queued{rank(e), 0, e.ID})
 	case api.EvalBlocked:
 		s.evaluations.blocked.Set(queued{rank(e), e.SeenIndex, e.ID})
-		if e.Kept() > 0 {
+		if e.NumReserved() > 0 {
 			s.evaluations.reserving.Set(queued{rank(e), 0, e.ID})
 		}
 	}
@@ -181,17 +181,17 @@ func runnableKey(e *api.Evaluation) queued {
 func (s *Snapshot) takeFreed(limit int, out *[]*api.Evaluation) {
 	n := 0
 	for next := (queued{}); n < limit; {
-		leap := false
+		skip := false
 		s.evaluations.blocked.Ascend(next, func(l queued) bool {
 			if l.seen >= s.freed {
-				next, leap = queued{rank: l.rank + 1}, true
+				next, skip = queued{rank: l.rank + 1}, true
 				return false
 			}
 			*out = append(*out, s.evaluations.get(l.id))
 			n++
 			return n < limit
 		})
-		if !leap {
+		if !skip {
 			return
 		}
 	}

@@ -63,7 +63,7 @@ func (s *state) causeOf(e *api.Evaluation, p *api.Placement) (cause string, deta
 	case row.Phase == api.PhaseFailed && row.Version == p.Version:
 		n, _ := s.nodes.get(row.Node)
 		return api.CauseAllocEnded, last.failure.Reason(n.node.Name)
-	case e != nil && e.Interrupts(&row, p.Version):
+	case e != nil && e.UnrelatedTo(&row, p.Version):
 		return api.CauseUpdate, ""
 	}
 	return "", ""
@@ -198,7 +198,7 @@ func (s *state) drainEvent(n *api.Node) api.Event {
 	case n.Drain.Active() && n.Drain.Stage == api.DrainForced:
 		e.Type, e.Detail = api.EventDraining, api.NewReason(api.ReasonDrainDeadline)
 	case n.Drain.Active():
-		e.Type, e.Detail = api.EventDraining, api.Said(n.Drain.Message)
+		e.Type, e.Detail = api.EventDraining, api.TextReason(n.Drain.Message)
 	case n.Drain != nil:
 		e.Type = api.EventDrained
 	case n.Ineligible:

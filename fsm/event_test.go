@@ -107,7 +107,7 @@ func timelineStory(t failer) *cluster {
 	p := c.plan("sum", api.EvalComplete)
 	p.Jobs[0].InPlace = []api.ID{id}
 	c.ok(&CommitPlan{Plan: p})
-	c.ok(&NodesDown{Nodes: []string{"n4"}, Reason: api.Said("no session for 30s")})
+	c.ok(&NodesDown{Nodes: []string{"n4"}, Reason: api.TextReason("no session for 30s")})
 	c.wait(30 * 24 * time.Hour)
 	c.ok(&Reap{Nodes: []string{"n4"}})
 	return c
@@ -142,7 +142,7 @@ func life(c *cluster) {
 	p.Jobs[0].Stops = []api.Stop{{Allocation: ids[2], Reason: "count reduced by bob"}}
 	c.ok(&CommitPlan{Plan: p})
 	c.report(ids[2], api.PhaseComplete)
-	c.as("leader/liveness", &NodesDown{Nodes: []string{"n1"}, Reason: api.Said("no session for 30s")})
+	c.as("leader/liveness", &NodesDown{Nodes: []string{"n1"}, Reason: api.TextReason("no session for 30s")})
 	p = c.plan("web", api.EvalComplete)
 	c.put(p, 0, "n2").Replaces = ids[0]
 	c.ok(&CommitPlan{Plan: p})
@@ -306,10 +306,10 @@ func TestDeploymentEvents(t *testing.T) {
 	}
 	d := c.m.Snapshot().Deployment("web")
 	for _, action := range []string{api.DeploymentPause, api.DeploymentResume} {
-		c.as("bob", &SteerDeployment{ID: d.ID, DeploymentOrder: api.DeploymentOrder{Action: action}})
+		c.as("bob", &SteerDeployment{ID: d.ID, DeploymentAction: api.DeploymentAction{Action: action}})
 	}
 	c.as("leader/deployments", &SteerDeployment{ID: d.ID,
-		DeploymentOrder: api.DeploymentOrder{Action: api.DeploymentFail, Reason: "web[0] is not healthy"}})
+		DeploymentAction: api.DeploymentAction{Action: api.DeploymentFail, Reason: "web[0] is not healthy"}})
 	moved := slices.DeleteFunc(slices.Clone(o.events),
 		func(e api.Event) bool { return e.Type.Topic() != api.TopicDeployment })
 	wants(t, "the events of the deployments", c.lineages(moved), `
@@ -328,7 +328,7 @@ func TestPlacementEventCause(t *testing.T) {
 	c.nodes("n1", "n2")
 	c.deploy("one")
 	c.run("web", 2, "n1")
-	c.judge(api.MoveSucceed, "")
+	c.judge(api.StepSucceed, "")
 	first := func() (id api.ID) {
 		for row := range c.m.Snapshot().JobRows("web") {
 			if row.Slot == 0 {
@@ -349,12 +349,12 @@ func TestPlacementEventCause(t *testing.T) {
 	c.report(first(), api.PhaseFailed)
 	again(2, "n1", false)
 	c.report(first(), api.PhaseFailed)
-	c.judge(api.MoveFail, "web[0] failed")
+	c.judge(api.StepFail, "web[0] failed")
 	again(2, "n2", false)
 	c.report(first(), api.PhaseFailed)
 	id := c.m.Snapshot().Deployment("web").ID
-	c.as("bob", &SteerDeployment{ID: id, DeploymentOrder: api.DeploymentOrder{Action: api.DeploymentResume}})
-	c.as("bob", &SteerDeployment{ID: id, DeploymentOrder: api.DeploymentOrder{Action: api.DeploymentPause}})
+	c.as("bob", &SteerDeployment{ID: id, DeploymentAction: api.DeploymentAction{Action: api.DeploymentResume}})
+	c.as("bob", &SteerDeployment{ID: id, DeploymentAction: api.DeploymentAction{Action: api.DeploymentPause}})
 	again(1, "n1", false)
 	c.as("bob", &DrainNode{Node: "n1", Begin: &api.DrainRequest{Message: "kernel update"}})
 	again(1, "n2", true)
@@ -379,7 +379,7 @@ func TestPlacementAfterUpdateHasNoFailure(t *testing.T) {
 	c.nodes("n1", "n2")
 	c.deploy("one")
 	id := c.run("web", 1, "n1")[0]
-	for _, f := range []api.Failure{api.FailureCut, api.FailurePortTaken, api.FailureOOM} {
+	for _, f := range []api.Failure{api.FailureDisconnect, api.FailurePortTaken, api.FailureOOM} {
 		row, _ := c.m.Snapshot().Row(id)
 		c.report(id, api.PhaseFailed, func(s *api.AllocationStatus) { s.Failure = f })
 		p := c.plan("web", api.EvalComplete)
@@ -410,7 +410,7 @@ func TestNodeDownDuringUpdate(t *testing.T) {
 	c.nodes("n1", "n2", "n3")
 	c.deploy("one")
 	ids := c.run("web", 2, "n1")
-	c.judge(api.MoveSucceed, "")
+	c.judge(api.StepSucceed, "")
 	place := func(slot int, node string) {
 		p := c.plan("web", api.EvalBlocked)
 		placement := c.put(p, uint32(slot), node)

@@ -164,10 +164,10 @@ func restartStory(t failer) *cluster {
 	web, sum := c.run("web", 3, "n1", "n2"), c.run("sum", 2, "n1")
 	c.report(web[0], api.PhaseRunning)
 	c.report(sum[0], api.PhaseComplete)
-	c.judge(api.MoveSucceed, "")
+	c.judge(api.StepSucceed, "")
 	c.request("r1", &RestartJob{Name: "web", RestartRequest: api.RestartRequest{Instances: []int{2, 0}}})
 	c.refused(api.CodeConflict, &RestartJob{Name: "web"})
-	c.judge(api.MoveFail, "web[0] failed")
+	c.judge(api.StepFail, "web[0] failed")
 	c.ok(&RestartJob{Name: "web"})
 	c.register(imageJob("web", "v4", 3))
 	c.ok(&RestartJob{Name: "sum", RestartRequest: api.RestartRequest{Task: "sum"}})
@@ -183,7 +183,7 @@ func rebalanceStory(t failer) *cluster {
 	for _, id := range web {
 		c.report(id, api.PhaseRunning)
 	}
-	c.judge(api.MoveSucceed, "")
+	c.judge(api.StepSucceed, "")
 	c.ok(&Rebalance{Begin: &balance.Request{Budget: api.RebalanceBudget{MaxMoves: 3, MinGain: 0.5}, Automatic: true,
 		Moves: append(c.moves("n2", web[0]), c.moves("n1", web[1], web[1])...)}})
 	c.ok(&Rebalance{})

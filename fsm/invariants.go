@@ -17,7 +17,7 @@ func (c *checker) devices() {
 		if sum := c.nodes[n.handle]; sum != nil {
 			held = sum.devices
 		}
-		has := announced(n.node)
+		has := numReported(n.node)
 		c.that(len(n.devices) >= has, "node %s has %d devices, but counters for %d", n.id, has, len(n.devices))
 		seen, claimed := map[uint32]bool{}, 0
 		for i, d := range n.devices {
@@ -50,8 +50,8 @@ func (c *checker) devices() {
 	c.s.claims.Scan(func(d claim) bool {
 		_, ok := c.s.allocations.get(d.owner)
 		c.that(ok, "allocation %d has a device claim, but does not exist", d.owner)
-		follows := d.owner == last.owner && d.place == last.place+1 || d.owner != last.owner && d.place == 0
-		c.that(follows, "claim %d of allocation %d is out of order", d.place, d.owner)
+		follows := d.owner == last.owner && d.index == last.index+1 || d.owner != last.owner && d.index == 0
+		c.that(follows, "claim %d of allocation %d is out of order", d.index, d.owner)
 		c.that(d.share > 0 && d.share <= api.WholeDevice, "allocation %d claims %d thousandths of a device", d.owner,
 			d.share)
 		last = d
@@ -62,7 +62,7 @@ func (c *checker) devices() {
 // volumes checks that volumes with a single writer have only one.
 func (c *checker) volumes() {
 	c.s.nodes.rows.Scan(func(n nodeRow) bool {
-		for name, hold := range c.s.volumeHolds(n.handle) {
+		for name, hold := range c.s.volumeUsers(n.handle) {
 			c.that(!hold.Single || hold.Writers == 1, "volume %s on node %s allows a single writer, but is used by %s",
 				name, n.id, hold)
 		}
@@ -211,11 +211,11 @@ func (c *checker) slots() {
 		c.that(ok, "the slot index contains allocation %d, which does not exist", k.id)
 		if c.s.jobs.get(c.s.names[k.job]).everyNode() && node == 0 {
 			node = a.node
-			place := slotKey{job: k.job, task: k.task, slot: node}
-			other, twice := nodes[place]
+			pos := slotKey{job: k.job, task: k.task, slot: node}
+			other, twice := nodes[pos]
 			c.that(!twice, "slots %d and %d of %s/%s are both on node %s", other, k.slot, c.s.names[k.job],
 				c.s.names[k.task], c.s.names[node])
-			nodes[place] = k.slot
+			nodes[pos] = k.slot
 		}
 		c.that(node == 0 || a.node == node, "slot %d of %s/%s is on both node %s and node %s", k.slot,
 			c.s.names[k.job], c.s.names[k.task], c.s.names[node], c.s.names[a.node])
@@ -243,7 +243,7 @@ func (c *checker) nodeRows() {
 		if sum == nil {
 			sum = &nodeSum{}
 		}
-		_, away := slices.BinarySearch(c.s.nodes.away, n.handle)
+		_, away := slices.BinarySearch(c.s.nodes.disconnected, n.handle)
 		c.that(away == n.node.Disconnected(), "node %s is disconnected: %v, but in the list of disconnected nodes: %v",
 			n.id, n.node.Disconnected(), away)
 		c.that(n.id == n.node.ID && c.s.names[n.handle] == n.id, "the handle of node %s belongs to %q", n.id,
@@ -366,7 +366,7 @@ func (c *checker) evaluations() {
 			if moved {
 				progressed++
 			}
-			if e.Kept() > 0 {
+			if e.NumReserved() > 0 {
 				reserving++
 				c.that(isQueued(t.reserving, queued{rank(e), 0, e.ID}),
 					"evaluation %d has reservations, but is not in the queue of reserving evaluations", e.ID)
@@ -394,9 +394,9 @@ func (c *checker) evaluations() {
 		c.that(sum.kept == kept[j.name] && sum.open == open[j.name],
 			"job %q counts %d evaluations with %d open, want %d with %d open",
 			j.name, sum.kept, sum.open, kept[j.name], open[j.name])
-		_, crowded := t.overLimit.Get(j.handle)
-		c.that(crowded == (sum.kept > keptEvaluations), "job %q has %d evaluations, but marked for deletion is %v",
-			j.name, sum.kept, crowded)
+		_, overLimit := t.overLimit.Get(j.handle)
+		c.that(overLimit == (sum.kept > keptEvaluations), "job %q has %d evaluations, but marked for deletion is %v",
+			j.name, sum.kept, overLimit)
 		return true
 	})
 }
@@ -440,7 +440,7 @@ func (c *checker) timelines() {
 	rows := map[string]int{}
 	c.s.timeline.Scan(func(number uint64, m *api.TimelineEntry) bool {
 		c.that(c.s.jobs.get(m.Job).current() != nil, "moment %d is for job %q, which does not exist", number, m.Job)
-		c.that(m.Type.Kept() && m.Count > 0 && m.Since <= m.At && m.At <= c.s.now && m.Index <= c.s.index,
+		c.that(m.Type.InTimeline() && m.Count > 0 && m.Since <= m.At && m.At <= c.s.now && m.Index <= c.s.index,
 			"moment %d of job %q is invalid: %v, %d times from %d to %d", number, m.Job, m.Type, m.Count, m.Since, m.At)
 		rows[m.Job]++
 		return true

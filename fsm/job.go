@@ -92,7 +92,7 @@ func (s *state) putJob(j *job) {
 	s.jobs.rows.Set(j)
 	s.touch(WatchKey{Table: TableJobs, Key: j.name})
 	s.updateSystemJobs(j)
-	if s.jobs.launches.Note(j.name, j.current()) {
+	if s.jobs.launches.Update(j.name, j.current()) {
 		s.touch(LaunchesKey())
 	}
 }
@@ -145,19 +145,19 @@ func (s *Snapshot) Jobs() iter.Seq[*api.Job] {
 	}
 }
 
-func (t *tables) persistJobs(k *sink) {
+func (t *tables) persistJobs(k *snapshotWriter) {
 	t.jobs.rows.Scan(func(j *job) bool {
 		k.name(j.handle)
 		k.Uvarint(j.next)
 		k.Uvarint(uint64(len(j.versions)))
 		for _, v := range j.versions {
 			k.json(v.job)
-			for _, line := range v.lineages {
-				k.Uvarint(line)
+			for _, lineage := range v.lineages {
+				k.Uvarint(lineage)
 			}
 		}
 		sum := t.counters(j.handle)
-		for _, index := range []uint64{sum.progress, sum.ended, sum.worsened, sum.allocations, sum.evaluations} {
+		for _, index := range []uint64{sum.progress, sum.ended, sum.degraded, sum.allocations, sum.evaluations} {
 			k.Uvarint(index)
 		}
 		return k.row()
@@ -174,7 +174,7 @@ func (s *state) restoreJob(r *reader) {
 			return
 		}
 	}
-	t := counters{job: j.handle, progress: r.Uvarint(), ended: r.Uvarint(), worsened: r.Uvarint(),
+	t := counters{job: j.handle, progress: r.Uvarint(), ended: r.Uvarint(), degraded: r.Uvarint(),
 		allocations: r.Uvarint(), evaluations: r.Uvarint()}
 	if s.jobs.get(j.name) != nil {
 		r.Fail("job %q appears twice", j.name)
@@ -184,7 +184,7 @@ func (s *state) restoreJob(r *reader) {
 	}
 	s.jobs.rows.Set(j)
 	s.updateSystemJobs(j)
-	s.jobs.launches.Note(j.name, j.current())
+	s.jobs.launches.Update(j.name, j.current())
 	if len(j.versions) > 0 {
 		s.jobs.counters.Set(t)
 	}

@@ -17,7 +17,7 @@ type counters struct {
 	open           api.ID                   // the open evaluation, or 0
 	progress       uint64                   // index of the latest progress (see jobProgressed)
 	ended          uint64                   // index at which an allocation last ended
-	worsened       uint64                   // index of the latest change that can fail a deployment; see CurrentHealth
+	degraded       uint64                   // index of the latest change that can fail a deployment; see CurrentHealth
 	allocations    uint64                   // index of the latest change to an allocation
 	evaluations    uint64                   // index of the latest change to an evaluation
 }
@@ -135,9 +135,9 @@ func (t *tables) desired(j *api.Job, sum *counters) (n int) {
 	return n
 }
 
-// unsettled reports whether it is still unknown on which nodes a system job will run, because the scheduler has not
-// evaluated it yet or no node matches.
-func (t *tables) unsettled(sum *counters, desired int) bool {
+// nodesUndecided reports whether it is still unknown on which nodes a system job will run, because the scheduler has
+// not evaluated it yet or no node matches.
+func (t *tables) nodesUndecided(sum *counters, desired int) bool {
 	e := t.evaluations.get(sum.open)
 	return desired == 0 || e != nil && e.Status == api.EvalPending
 }
@@ -159,8 +159,8 @@ func (s *Snapshot) Summary(name string) api.JobSummary {
 		Running: int(t.counts[api.PhaseRunning]), Complete: int(t.counts[api.PhaseComplete]),
 		Failed: int(t.counts[api.PhaseFailed]), Lost: int(t.counts[api.PhaseLost]),
 	}
-	sum.Status = sum.Judge(j, int(t.live), t.open != 0)
-	if j.Type.EveryNode() && !j.Stopped && !j.Launches() && s.unsettled(&t, sum.Desired) {
+	sum.Status = sum.DeriveStatus(j, int(t.live), t.open != 0)
+	if j.Type.EveryNode() && !j.Stopped && !j.Launches() && s.nodesUndecided(&t, sum.Desired) {
 		sum.Status = api.JobPending
 	}
 	return sum
@@ -169,10 +169,10 @@ func (s *Snapshot) Summary(name string) api.JobSummary {
 // CurrentHealth returns how many instances of the job's current version should run, how many of them are healthy, and
 // the index at which an instance of the job last ended, became unhealthy, had to stop or failed to get its image. It
 // only reads counters, so it is cheap.
-func (s *Snapshot) CurrentHealth(job string) (placed, healthy int, worsened uint64) {
+func (s *Snapshot) CurrentHealth(job string) (placed, healthy int, degraded uint64) {
 	if j := s.jobs.get(job); j != nil {
 		t := s.counters(j.handle)
-		return int(t.current), int(t.currentHealthy), t.worsened
+		return int(t.current), int(t.currentHealthy), t.degraded
 	}
 	return 0, 0, 0
 }

@@ -64,10 +64,10 @@ func (s *state) newVersion(j *api.Job, before *job) version {
 }
 
 // replaceVersion replaces the version at a position, and returns the new row.
-func (s *state) replaceVersion(row *job, place int, v *api.Job) *job {
+func (s *state) replaceVersion(row *job, pos int, v *api.Job) *job {
 	next := *row
 	next.versions = slices.Clone(row.versions)
-	next.versions[place].job = v
+	next.versions[pos].job = v
 	s.putJob(&next)
 	return &next
 }
@@ -235,11 +235,11 @@ func (s *Snapshot) FindVersion(name, text string) (*api.Job, error) {
 	if j.current() == nil {
 		return nil, noJob(name)
 	}
-	place, err := j.find(text)
+	pos, err := j.find(text)
 	if err != nil {
 		return nil, err
 	}
-	return j.versions[place].job, nil
+	return j.versions[pos].job, nil
 }
 
 // JobVersion returns a version of a job, or nil if the version is no longer kept.

@@ -17,7 +17,7 @@ func (s *state) launchJob(b *LaunchJob, who string) Result {
 	if parent == nil {
 		return refused(s.index, noJob(b.Name))
 	}
-	jobs := launch.Jobs{Known: s.isJob, Finished: s.finished, Job: s.currentJob}
+	jobs := launch.Jobs{Exists: s.isJob, Finished: s.finished, Job: s.currentJob}
 	if b.Dispatch != nil {
 		return s.dispatchJob(b, parent, jobs, who)
 	}
@@ -45,9 +45,9 @@ func (s *state) dispatchJob(b *LaunchJob, parent *api.Job, jobs launch.Jobs, who
 		return refused(s.index, err)
 	}
 	r := s.done()
-	if d.Known != nil {
-		r.Registered = []RegisteredJob{{Name: d.Known.Name, Version: d.Known.Version,
-			Evaluation: s.counters(s.jobs.get(d.Known.Name).handle).open}}
+	if d.Existing != nil {
+		r.Registered = []RegisteredJob{{Name: d.Existing.Name, Version: d.Existing.Version,
+			Evaluation: s.counters(s.jobs.get(d.Existing.Name).handle).open}}
 		return r
 	}
 	s.touch(WatchKey{Table: TableJobs, Key: b.Name}) // wakes watchers of the parent
@@ -78,24 +78,24 @@ func (t *tables) expiredChildren(parent string) []string {
 // expiredAmong returns those of the given jobs that were launched by another job, have finished and no longer need to
 // be kept. It checks the children of each parent only once.
 func (t *tables) expiredAmong(names []string) map[string]bool {
-	spent, looked := map[string]bool{}, map[string]bool{}
+	expired, visited := map[string]bool{}, map[string]bool{}
 	for _, name := range names {
 		current := t.jobs.get(name).current()
-		if current == nil || current.Parent == "" || looked[current.Parent] {
+		if current == nil || current.Parent == "" || visited[current.Parent] {
 			continue
 		}
-		looked[current.Parent] = true
+		visited[current.Parent] = true
 		for _, child := range t.expiredChildren(current.Parent) {
-			spent[child] = true
+			expired[child] = true
 		}
 	}
-	return spent
+	return expired
 }
 
 // removable reports whether it is certain that no instance of a finished job is still running.
 func (t *tables) removable(name string) bool {
 	yes := true
-	t.eachOfJob(t.jobs.get(name).handle, func(a allocation) bool { yes = t.gone(&a); return yes })
+	t.eachOfJob(t.jobs.get(name).handle, func(a allocation) bool { yes = t.confirmedGone(&a); return yes })
 	return yes
 }
 
@@ -109,8 +109,8 @@ func (s *state) removeChild(name string) {
 		s.deleteAllocation(a)
 	}
 	if len(ended) <= maxReaped {
-		s.forgetJob(j)
-		s.timeline.Forget(name) // also deletes the purge event
+		s.deleteJob(j)
+		s.timeline.Delete(name) // also deletes the purge event
 		s.jobs.rows.Delete(j)
 	}
 }

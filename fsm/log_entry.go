@@ -26,8 +26,8 @@ var (
 // so that Decode can distinguish damaged entries from newer ones.
 const prefixSize = 1 + 1 + 4
 
-// crcPlace is the offset of the CRC in the prefix.
-const crcPlace = 2
+// crcOffset is the offset of the CRC in the prefix.
+const crcOffset = 2
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
@@ -51,12 +51,12 @@ func (c *Command) Encode() ([]byte, error) {
 	w.String(c.Who)
 	w.String(c.Why)
 	w.Bytes(body)
-	binary.LittleEndian.PutUint32(w.B[crcPlace:], entryCRC(w.B))
+	binary.LittleEndian.PutUint32(w.B[crcOffset:], entryCRC(w.B))
 	return w.B, nil
 }
 
 func entryCRC(b []byte) uint32 {
-	return crc32.Update(crc32.Checksum(b[:crcPlace], castagnoli), castagnoli, b[prefixSize:])
+	return crc32.Update(crc32.Checksum(b[:crcOffset], castagnoli), castagnoli, b[prefixSize:])
 }
 
 // Decode decodes a log entry that Encode returned. The error wraps ErrDamaged, ErrUnknownKind or ErrNewer. The command

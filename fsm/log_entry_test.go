@@ -155,8 +155,8 @@ func everyCommand() []*Command {
 		&TagVersion{Name: "web", Version: "3", Tag: "stable"},
 		&TagVersion{Name: "web", Tag: "stable", Remove: true},
 		&RevertJob{Name: "web", To: "stable", CheckIndex: &nine},
-		&SteerDeployment{ID: 9, DeploymentOrder: api.DeploymentOrder{Action: api.DeploymentFail, Reason: "slow"}},
-		&AdvanceDeployments{Moves: []deployment.Move{{ID: 9, Seen: 8, To: api.MoveFail, Reason: "web[0] failed",
+		&SteerDeployment{ID: 9, DeploymentAction: api.DeploymentAction{Action: api.DeploymentFail, Reason: "slow"}},
+		&AdvanceDeployments{Moves: []deployment.Step{{ID: 9, Seen: 8, To: api.StepFail, Reason: "web[0] failed",
 			Healthy: 2, Tasks: []api.DeploymentTask{{Task: "web", Desired: 3}}}}},
 		&ScaleJob{Name: "shop", Task: "web", CheckIndex: &nine},
 		&RestartJob{Name: "shop", RestartRequest: api.RestartRequest{Task: "web", Instances: []int{0, 2},
@@ -207,7 +207,7 @@ func TestDecodeErrors(t *testing.T) {
 	reseal := func(edit func([]byte)) []byte {
 		b := bytes.Clone(raw)
 		edit(b)
-		binary.LittleEndian.PutUint32(b[crcPlace:], entryCRC(b))
+		binary.LittleEndian.PutUint32(b[crcOffset:], entryCRC(b))
 		return b
 	}
 	for _, tc := range []struct {
@@ -278,7 +278,7 @@ func FuzzDecode(f *testing.F) {
 	f.Fuzz(func(t *testing.T, kind uint8, body []byte) {
 		w := wire.Writer{B: []byte{kind, entryFormat, 0, 0, 0, 0, 0, 0, 0, 0}}
 		w.Bytes(body)
-		binary.LittleEndian.PutUint32(w.B[crcPlace:], entryCRC(w.B))
+		binary.LittleEndian.PutUint32(w.B[crcOffset:], entryCRC(w.B))
 		c, err := Decode(w.B)
 		if err != nil {
 			return

@@ -132,7 +132,7 @@ func (s *state) apply(index uint64, c *Command) Result {
 	s.changed[TableAny] = index
 	s.by = userOf(c.Who)
 	s.expireQuarantines()
-	replay, hash, err := s.recall(c)
+	replay, hash, err := s.findRetry(c)
 	if err != nil {
 		return refused(index, err)
 	}
@@ -143,7 +143,7 @@ func (s *state) apply(index uint64, c *Command) Result {
 	if result.Err == nil {
 		s.remember(c, hash, result)
 	}
-	s.timeline.Note(s.events)
+	s.timeline.Record(s.events)
 	return result
 }
 

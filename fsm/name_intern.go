@@ -19,7 +19,7 @@ func (s *state) intern(name string) uint32 {
 
 // persistNames writes all names that are used in rows, in sorted order. Rows then refer to names by their position in
 // this list, which is the same on all servers.
-func (t *tables) persistNames(k *sink) {
+func (t *tables) persistNames(k *snapshotWriter) {
 	used := make([]bool, len(t.names))
 	t.jobs.rows.Scan(func(j *job) bool {
 		used[j.handle] = true
@@ -47,9 +47,9 @@ func (t *tables) persistNames(k *sink) {
 		}
 	}
 	slices.SortFunc(handles, func(a, b uint32) int { return strings.Compare(t.names[a], t.names[b]) })
-	k.places = make([]uint32, len(t.names))
-	for place, h := range handles {
-		k.places[h] = uint32(place)
+	k.nameIndex = make([]uint32, len(t.names))
+	for pos, h := range handles {
+		k.nameIndex[h] = uint32(pos)
 		k.String(t.names[h])
 		k.row()
 	}
@@ -66,10 +66,10 @@ func (s *state) restoreName(r *reader) {
 
 // handle reads a reference to a name. restoreName interned the names in order, so the handle is the position plus 1.
 func (s *state) handle(r *reader) uint32 {
-	place := r.Uvarint()
-	if place+1 >= uint64(len(s.names)) {
+	pos := r.Uvarint()
+	if pos+1 >= uint64(len(s.names)) {
 		r.Fail("reference to an unknown name")
 		return 0
 	}
-	return uint32(place) + 1
+	return uint32(pos) + 1
 }

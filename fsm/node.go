@@ -21,13 +21,13 @@ type nodeRow struct {
 	held    api.Resources
 	excess  api.Resources // how far held exceeds the node's resources, because the node has shrunk
 	touched uint64        // index of the latest change to one of its allocations
-	devices []deviceUse   // see fitDevices; never changed in place
+	devices []deviceUse   // see syncDevices; never changed in place
 }
 
 type nodeTables struct {
-	rows  *btree.BTreeG[nodeRow] // by ID
-	order *nodeOrder             // replaced when a node is added or deleted
-	away  []uint32               // sorted handles of disconnected nodes with live allocations; never changed in place
+	rows         *btree.BTreeG[nodeRow] // by ID
+	order        *nodeOrder             // replaced when a node is added or deleted
+	disconnected []uint32               // handles of disconnected nodes with live allocations; sorted, copy-on-write
 
 	rebalance *api.Rebalance // the latest one, or nil; immutable
 }
@@ -37,7 +37,7 @@ func newNodeTables() nodeTables {
 }
 
 func (t *nodeTables) copy() nodeTables {
-	return nodeTables{rows: t.rows.Copy(), order: t.order, away: t.away, rebalance: t.rebalance}
+	return nodeTables{rows: t.rows.Copy(), order: t.order, disconnected: t.disconnected, rebalance: t.rebalance}
 }
 
 func (t *nodeTables) get(id string) (nodeRow, bool) { return t.rows.Get(nodeRow{id: id}) }
@@ -99,8 +99,8 @@ func (s *state) putNode(n nodeRow) {
 	}
 }
 
-// status returns a copy of the row in which the node has the new status.
-func (s *state) status(n nodeRow, to api.NodeStatus, reason string) nodeRow {
+// withStatus returns a copy of the row in which the node has the new status.
+func (s *state) withStatus(n nodeRow, to api.NodeStatus, reason string) nodeRow {
 	changed := *n.node
 	if changed.Status != to {
 		changed.StatusAt = time.Unix(0, s.now).UTC()
@@ -145,7 +145,7 @@ func (s *state) registerNode(b *RegisterNode) Result {
 	node.EligibilityBy = ""
 	node.EligibilityReason = ""
 	node.Drain, node.Disconnection = nil, nil
-	status, news := api.NodeInitializing, api.Event{Type: api.EventRegistered, Node: node.ID}
+	status, event := api.NodeInitializing, api.Event{Type: api.EventRegistered, Node: node.ID}
 	row, known := s.nodes.get(node.ID)
 	if known {
 		old := row.node
@@ -159,7 +159,7 @@ func (s *state) registerNode(b *RegisterNode) Result {
 		node.Disconnection = old.Disconnection
 		if old.Status == api.NodeReady && old.Incarnation == node.Incarnation {
 			status = api.NodeReady // the same process is reporting a change, so there is nothing to clean up
-			news.Type, news.Detail = api.EventChanged, node.Changes(old)
+			event.Type, event.Detail = api.EventChanged, node.Changes(old)
 		}
 	} else {
 		row.id, row.handle = node.ID, s.intern(node.ID)
@@ -175,10 +175,10 @@ func (s *state) registerNode(b *RegisterNode) Result {
 	}
 	row.node = &node
 	row.excess = excessOf(&row)
-	s.fitDevices(&row)
-	s.putNode(s.status(row, status, ""))
-	if news.Type == api.EventRegistered || news.Detail != "" {
-		s.emit(news)
+	s.syncDevices(&row)
+	s.putNode(s.withStatus(row, status, ""))
+	if event.Type == api.EventRegistered || event.Detail != "" {
+		s.emit(event)
 	}
 	if status == api.NodeReady && node.Status != status {
 		s.emit(api.Event{Type: api.EventReady, Node: node.ID})
@@ -207,7 +207,7 @@ func (s *state) nodeReady(b *NodeReady) Result {
 	case n.node.Status == api.NodeDown:
 		return refused(s.index, api.Errorf(api.CodeConflict, "node %s is down and must register first", b.Node))
 	case n.node.Status == api.NodeInitializing:
-		ready := s.status(n, api.NodeReady, "")
+		ready := s.withStatus(n, api.NodeReady, "")
 		s.putNode(s.reconnected(ready))
 		s.emit(api.Event{Type: api.EventReady, Node: b.Node})
 		if n.node.Disconnected() {
@@ -229,8 +229,8 @@ func minResources(a, b api.Resources) api.Resources {
 	return api.Resources{CPU: min(a.CPU, b.CPU), Memory: min(a.Memory, b.Memory), Disk: min(a.Disk, b.Disk)}
 }
 
-// hold adds a new allocation to the node's counters.
-func (s *state) hold(a allocation) {
+// addToNode adds a new allocation to the node's counters.
+func (s *state) addToNode(a allocation) {
 	n, _ := s.nodes.get(s.names[a.node])
 	n.held = n.held.Add(a.held)
 	n.live++
@@ -309,7 +309,7 @@ func (s *Snapshot) FindNodes(prefix string) []*api.Node {
 	return out
 }
 
-func (t *nodeTables) persist(k *sink) {
+func (t *nodeTables) persist(k *snapshotWriter) {
 	t.rows.Scan(func(n nodeRow) bool {
 		k.json(n.node)
 		k.resources(n.excess)
@@ -328,7 +328,7 @@ func (s *state) restoreNode(r *reader) {
 	}
 	if r.Err == nil {
 		n.id, n.handle = n.node.ID, handle
-		s.fitDevices(&n)
+		s.syncDevices(&n)
 		s.nodes.rows.Set(n)
 		s.nodes.updateDisconnected(n.handle, n.node.Disconnected())
 	}

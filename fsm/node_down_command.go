@@ -17,20 +17,20 @@ func (*NodesDown) kind() Kind { return kindNodesDown }
 // nodesDown marks the nodes as down, ends their allocations and evaluates the affected jobs, all in one entry. This
 // way, readers never see running allocations on a node that is down. It skips nodes that are unknown or already down.
 func (s *state) nodesDown(b *NodesDown) Result {
-	hit := map[string]string{} // for each affected job: its first node that went down
+	affected := map[string]string{} // for each affected job: its first node that went down
 	for _, id := range b.Nodes {
 		n, ok := s.nodes.get(id)
 		if !ok || n.node.Status == api.NodeDown {
 			continue
 		}
-		s.putNode(s.status(n, api.NodeDown, b.Reason))
+		s.putNode(s.withStatus(n, api.NodeDown, b.Reason))
 		s.emit(api.Event{Type: api.EventDown, Node: id, Detail: b.Reason})
 		reason := api.NewReason(api.ReasonNodeDown, n.node.Name, b.Reason)
 		kept := false
 		for _, a := range s.liveAllocations(n.handle) {
 			j := s.jobs.get(s.names[a.job])
-			if hit[j.name] == "" {
-				hit[j.name] = id
+			if affected[j.name] == "" {
+				affected[j.name] = id
 			}
 			if s.keptWhileDisconnected(j, &a) {
 				kept = true
@@ -41,7 +41,7 @@ func (s *state) nodesDown(b *NodesDown) Result {
 		s.updateDisconnection(id, kept)
 	}
 	s.jobs.rows.Scan(func(j *job) bool { // in name order, because map order differs between servers
-		if node := hit[j.name]; node != "" && !s.settled(j) {
+		if node := affected[j.name]; node != "" && !s.fullyStopped(j) {
 			s.evaluate(j, api.CauseNodeDown, node, nil)
 		}
 		return true
@@ -57,7 +57,7 @@ func (t *tables) keptWhileDisconnected(j *job, a *allocation) bool {
 		return false
 	}
 	i := v.task(a.task)
-	return i >= 0 && v.job.Tasks[i].Disconnect.Keeps()
+	return i >= 0 && v.job.Tasks[i].Disconnect.Tolerated()
 }
 
 // markLost ends an allocation whose node is down.
@@ -116,8 +116,8 @@ func (s *state) evaluateKept(n nodeRow) {
 	}
 	slices.Sort(jobs)
 	for _, name := range slices.Compact(jobs) {
-		if j := s.jobs.get(name); !s.settled(j) {
-			s.evaluate(j, api.CauseReturn, n.id, nil)
+		if j := s.jobs.get(name); !s.fullyStopped(j) {
+			s.evaluate(j, api.CauseReconnect, n.id, nil)
 		}
 	}
 }
@@ -125,23 +125,23 @@ func (s *state) evaluateKept(n nodeRow) {
 // updateDisconnected maintains the list of disconnected nodes. In most clusters the list is empty, so isDisconnected
 // costs almost nothing.
 func (t *nodeTables) updateDisconnected(node uint32, away bool) {
-	at, listed := slices.BinarySearch(t.away, node)
+	at, listed := slices.BinarySearch(t.disconnected, node)
 	switch {
 	case listed == away:
 	case listed:
-		t.away = slices.Delete(slices.Clone(t.away), at, at+1)
+		t.disconnected = slices.Delete(slices.Clone(t.disconnected), at, at+1)
 	default:
-		t.away = slices.Insert(slices.Clone(t.away), at, node)
+		t.disconnected = slices.Insert(slices.Clone(t.disconnected), at, node)
 	}
 }
 
 // isDisconnected reports whether the allocation's node is disconnected. The row of such an allocation contains the last
 // status that the node reported.
 func (t *tables) isDisconnected(a *allocation) bool {
-	if len(t.nodes.away) == 0 || !a.live() {
+	if len(t.nodes.disconnected) == 0 || !a.live() {
 		return false
 	}
-	_, away := slices.BinarySearch(t.nodes.away, a.node)
+	_, away := slices.BinarySearch(t.nodes.disconnected, a.node)
 	return away
 }
 

@@ -109,7 +109,7 @@ func TestDisconnectedNode(t *testing.T) {
 	c.ok(&NodeReady{Node: "n1", Incarnation: 1})
 	equal(t, "it is back", row(web[0]).Disconnected, false)
 	equal(t, "health after the report", row(web[0]).Health, api.HealthHealthy)
-	equal(t, "cause of the job's evaluation", c.m.Snapshot().Open("web").Cause, api.CauseReturn)
+	equal(t, "cause of the job's evaluation", c.m.Snapshot().Open("web").Cause, api.CauseReconnect)
 	equal(t, "the replacement has ended", row(next).Phase.Terminal(), false)
 
 	c.stops("web", api.EvalComplete, web[0])

@@ -77,7 +77,7 @@ func (s *state) checkNode(p *api.Placement, task *api.Task) string {
 		return "it requests more than 255 ports"
 	}
 	if free := n.node.Resources.Sub(n.held); !p.Held.Fits(free) {
-		name, wanted, seen := p.Held.Lacking(free)
+		name, wanted, seen := p.Held.Shortfall(free)
 		return fmt.Sprintf("not enough %s on the node (%s requested, %s free)", name, wanted, seen)
 	}
 	for i, port := range p.Ports {

@@ -12,19 +12,19 @@ import (
 // dictionary numbers values in the order of their first use. An entry contains each value only once, and then refers to
 // it by its number.
 type dictionary[T comparable] struct {
-	places map[T]uint64
-	values []T
+	indexes map[T]uint64
+	values  []T
 }
 
-func (d *dictionary[T]) place(v T) uint64 {
-	if p, ok := d.places[v]; ok {
+func (d *dictionary[T]) index(v T) uint64 {
+	if p, ok := d.indexes[v]; ok {
 		return p
 	}
-	if d.places == nil {
-		d.places = map[T]uint64{}
+	if d.indexes == nil {
+		d.indexes = map[T]uint64{}
 	}
 	p := uint64(len(d.values))
-	d.places[v] = p
+	d.indexes[v] = p
 	d.values = append(d.values, v)
 	return p
 }
@@ -61,7 +61,7 @@ func encodePlan(p *api.Plan) ([]byte, error) {
 	return append(head.B, w.B...), nil
 }
 
-func (w *planWriter) name(s string) { w.Uvarint(w.names.place(s)) }
+func (w *planWriter) name(s string) { w.Uvarint(w.names.index(s)) }
 
 func (w *planWriter) jobPlan(p *api.JobPlan) error {
 	w.Uvarint(uint64(p.Evaluation))
@@ -121,7 +121,7 @@ func (w *planWriter) placements(placements []api.Placement) {
 		w.Uvarint(uint64(placements[i].Replaces))
 	}
 	for i := range placements {
-		w.Uvarint(w.sizes.place(placements[i].Held))
+		w.Uvarint(w.sizes.index(placements[i].Held))
 	}
 	for i := range placements {
 		w.Uvarint(uint64(len(placements[i].Ports)))
@@ -160,7 +160,7 @@ func (w *planWriter) reservations(list []api.Reservation) {
 	w.Uvarint(uint64(len(list)))
 	for _, p := range list {
 		w.name(p.Node)
-		w.Uvarint(w.sizes.place(p.Resources))
+		w.Uvarint(w.sizes.index(p.Resources))
 	}
 }
 

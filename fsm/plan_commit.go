@@ -104,7 +104,7 @@ func (s *state) applyJobPlan(j *job, p *api.JobPlan, r *Result) jobResult {
 // preempt stops allocations of jobs with a lower priority than j and evaluates these jobs. It returns the number of
 // stopped allocations.
 func (s *state) preempt(j *job, list []api.Preemption) (stopped int) {
-	var hit []string
+	var affected []string
 	for _, x := range list {
 		other := s.jobs.get(x.Job)
 		if other.current() == nil || other.current().Priority >= j.current().Priority {
@@ -113,13 +113,13 @@ func (s *state) preempt(j *job, list []api.Preemption) (stopped int) {
 		if s.stop(other, api.Stop{Allocation: x.Allocation, Reason: x.Reason}) {
 			stopped++
 			s.emitPreempted(x)
-			if !slices.Contains(hit, x.Job) {
-				hit = append(hit, x.Job)
+			if !slices.Contains(affected, x.Job) {
+				affected = append(affected, x.Job)
 			}
 		}
 	}
-	for _, name := range hit {
-		if other := s.jobs.get(name); !s.settled(other) {
+	for _, name := range affected {
+		if other := s.jobs.get(name); !s.fullyStopped(other) {
 			s.evaluate(other, api.CausePreempted, "", nil)
 		}
 	}
@@ -149,7 +149,7 @@ func (s *state) finishEvaluation(j *job, old *api.Evaluation, base uint64, p *ap
 	e.Placed += o.placed
 	e.Stopped += o.stopped
 	e.Message = api.LimitReason(p.Message, api.MaxExplanationSize)
-	e.Explanations = shortened(p.Explanations)
+	e.Explanations = limitExplanations(p.Explanations)
 	if current := j.current(); current != nil {
 		e.JobVersion = current.Version
 	}
@@ -188,8 +188,8 @@ func (s *state) mayClose(j *job, e *api.Evaluation, base uint64, p *api.JobPlan)
 	return false
 }
 
-// shortened limits the size of each explanation. It first drops the filters that excluded the fewest nodes.
-func shortened(explanations []api.Explanation) []api.Explanation {
+// limitExplanations limits the size of each explanation. It first drops the filters that excluded the fewest nodes.
+func limitExplanations(explanations []api.Explanation) []api.Explanation {
 	for i := range explanations {
 		if explanationSize(&explanations[i]) > api.MaxExplanationSize {
 			return shortenAll(explanations)

@@ -17,7 +17,7 @@ type heldPort struct {
 // allocation's row.
 type binding struct {
 	owner api.ID
-	place uint8
+	index uint8
 	host  uint16
 	to    uint16
 	label uint32
@@ -34,7 +34,7 @@ func newPortTables() portTables {
 	return portTables{
 		held: newTree(heldLess),
 		bindings: newTree(func(a, b binding) bool {
-			return a.owner < b.owner || a.owner == b.owner && a.place < b.place
+			return a.owner < b.owner || a.owner == b.owner && a.index < b.index
 		}),
 		quarantine: newTree(quarantineLess),
 		expiry: newTree(func(a, b quarantine) bool {
@@ -69,7 +69,7 @@ func (t *portTables) of(owner api.ID) []binding {
 
 func (s *state) bindPorts(a allocation, ports []api.PortBinding) {
 	for i, p := range ports {
-		s.ports.bindings.Set(binding{owner: a.id, place: uint8(i), host: uint16(p.Host), to: uint16(p.To),
+		s.ports.bindings.Set(binding{owner: a.id, index: uint8(i), host: uint16(p.Host), to: uint16(p.To),
 			label: s.intern(p.Label)})
 		s.ports.held.Set(heldPort{node: a.node, port: uint16(p.Host), owner: a.id})
 	}

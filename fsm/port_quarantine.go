@@ -16,11 +16,11 @@ const (
 // quarantine is a host port that a program outside Cube uses. The scheduler avoids it for a while. After that, the row
 // is kept for maxQuarantine, so that the next quarantine of the port can be longer.
 type quarantine struct {
-	node  uint32
-	port  uint16
-	over  bool          // the port can be used again
-	wait  time.Duration // duration of the quarantine
-	until int64         // state time when the quarantine ends or, if over is set, when the row is deleted
+	node    uint32
+	port    uint16
+	expired bool          // the port can be used again
+	wait    time.Duration // duration of the quarantine
+	until   int64         // state time when the quarantine ends or, if over is set, when the row is deleted
 }
 
 func quarantineLess(a, b quarantine) bool {
@@ -29,7 +29,7 @@ func quarantineLess(a, b quarantine) bool {
 
 func (t *portTables) isQuarantined(node uint32, port uint16) bool {
 	q, ok := t.quarantine.Get(quarantine{node: node, port: port})
-	return ok && !q.over
+	return ok && !q.expired
 }
 
 func (s *state) quarantinePort(node uint32, port uint16) {
@@ -51,11 +51,11 @@ func (s *state) expireQuarantines() {
 			return
 		}
 		s.ports.expiry.Delete(first)
-		if first.over {
+		if first.expired {
 			s.ports.quarantine.Delete(first)
 			continue
 		}
-		first.over, first.until = true, first.until+int64(maxQuarantine)
+		first.expired, first.until = true, first.until+int64(maxQuarantine)
 		s.ports.quarantine.Set(first)
 		s.ports.expiry.Set(first)
 		s.resourcesFreed()
@@ -84,23 +84,23 @@ func (s *Snapshot) Quarantine(node int, port int) time.Duration {
 		return 0
 	}
 	q, ok := s.ports.quarantine.Get(quarantine{node: s.nodes.order.handle(&s.nodes, node), port: uint16(port)})
-	if !ok || q.over {
+	if !ok || q.expired {
 		return 0
 	}
 	return q.wait
 }
 
 // persistQuarantines sorts the rows by node name and port, because handles differ between servers.
-func (t *portTables) persistQuarantines(k *sink) {
+func (t *portTables) persistQuarantines(k *snapshotWriter) {
 	rows := make([]quarantine, 0, t.quarantine.Len())
 	t.quarantine.Scan(func(q quarantine) bool { rows = append(rows, q); return true })
 	slices.SortFunc(rows, func(a, b quarantine) int {
-		return cmp.Or(cmp.Compare(k.places[a.node], k.places[b.node]), cmp.Compare(a.port, b.port))
+		return cmp.Or(cmp.Compare(k.nameIndex[a.node], k.nameIndex[b.node]), cmp.Compare(a.port, b.port))
 	})
 	for _, q := range rows {
 		k.name(q.node)
 		k.Uint16(q.port)
-		k.Bool(q.over)
+		k.Bool(q.expired)
 		k.Varint(int64(q.wait))
 		k.Varint(q.until)
 		k.row()
@@ -108,7 +108,7 @@ func (t *portTables) persistQuarantines(k *sink) {
 }
 
 func (s *state) restoreQuarantine(r *reader) {
-	q := quarantine{node: s.handle(r), port: r.Uint16(), over: r.Bool(), wait: time.Duration(r.Varint()),
+	q := quarantine{node: s.handle(r), port: r.Uint16(), expired: r.Bool(), wait: time.Duration(r.Varint()),
 		until: r.Varint()}
 	if r.Err == nil {
 		s.ports.quarantine.Set(q)

@@ -151,14 +151,15 @@ func (h *history) step() {
 	case 16:
 		if d := h.deployment(); d != nil {
 			h.apply(&SteerDeployment{ID: d.ID,
-				DeploymentOrder: api.DeploymentOrder{Action: pick(h, []string{api.DeploymentPause, api.DeploymentResume,
-					api.DeploymentPromote, api.DeploymentFail, "dance"}, "action")}})
+				DeploymentAction: api.DeploymentAction{Action: pick(h,
+					[]string{api.DeploymentPause, api.DeploymentResume,
+						api.DeploymentPromote, api.DeploymentFail, "dance"}, "action")}})
 		}
 	case 17:
 		if d := h.deployment(); d != nil {
-			h.apply(&AdvanceDeployments{Moves: []deployment.Move{{ID: d.ID, Seen: d.ModifyIndex, Reason: "so",
+			h.apply(&AdvanceDeployments{Moves: []deployment.Step{{ID: d.ID, Seen: d.ModifyIndex, Reason: "so",
 				Tasks: d.Tasks, Healthy: h.n(3, "healthy"),
-				To: pick(h, []string{api.MoveProgress, api.MovePromote, api.MoveSucceed, api.MoveSucceed, api.MoveFail},
+				To: pick(h, []string{api.StepProgress, api.StepPromote, api.StepSucceed, api.StepSucceed, api.StepFail},
 					"move")}}})
 		}
 	case 0, 1:

@@ -20,14 +20,14 @@ func (*Rebalance) kind() Kind { return kindRebalance }
 func (s *state) rebalance(b *Rebalance, who string) Result {
 	var next *api.Rebalance
 	var err error
-	var look []int
+	var toEvaluate []int
 	switch {
 	case b.Begin != nil:
 		next, err = balance.Begin(s.nodes.rebalance, b.Begin, userOf(who), s.time())
 	case b.Cancel:
 		next, err = balance.Cancel(s.nodes.rebalance, s.time())
 	default:
-		next, look = balance.Step(s.nodes.rebalance, s.moveState, s.time())
+		next, toEvaluate = balance.Step(s.nodes.rebalance, s.moveState, s.time())
 	}
 	switch {
 	case err != nil:
@@ -38,12 +38,12 @@ func (s *state) rebalance(b *Rebalance, who string) Result {
 	s.nodes.rebalance = next
 	s.touch(WatchKey{Table: TableRebalance})
 	s.by = userOf(next.By) // for the events of the evaluations
-	for _, i := range look {
+	for _, i := range toEvaluate {
 		m := &next.Moves[i]
-		if m.Stage == api.MoveUnder {
+		if m.Stage == api.MoveActive {
 			m.Begun = s.index
 		}
-		if j := s.jobs.get(m.Job); !s.settled(j) {
+		if j := s.jobs.get(m.Job); !s.fullyStopped(j) {
 			s.evaluate(j, api.CauseRebalance, m.To, nil)
 		}
 	}
@@ -54,19 +54,19 @@ func (s *state) rebalance(b *Rebalance, who string) Result {
 func (t *tables) moveState(m *api.Move) (f balance.State) {
 	f.Target = m.To
 	f.Deadline = api.DefaultHealthyDeadline
-	f.TargetClosed = true
+	f.TargetUnready = true
 	if n, ok := t.nodes.get(m.To); ok {
-		f.Target, f.TargetClosed = n.node.Name, !n.node.Ready()
+		f.Target, f.TargetUnready = n.node.Name, !n.node.Ready()
 	}
 	a, ok := t.allocations.get(m.Allocation)
 	j := t.jobs.get(m.Job)
 	current := j.current()
 	if !ok || current == nil || current.Task(m.Task) == nil {
-		f.Gone = true
+		f.Ended = true
 		return f
 	}
-	f.Runs, f.Gone = a.wanted() && !current.Stopped, !a.live()
-	_, f.Deadline = current.Task(m.Task).Move()
+	f.Running, f.Ended = a.wanted() && !current.Stopped, !a.live()
+	_, f.Deadline = current.Task(m.Task).MigrateTimes()
 	e := t.evaluations.get(t.counters(j.handle).open)
 	f.Evaluated = e == nil || e.Status != api.EvalPending && e.SeenIndex >= m.Begun
 	for _, other := range t.allocations.ofSlot(a.job, a.task, a.slot) {
@@ -78,8 +78,8 @@ func (t *tables) moveState(m *api.Move) (f balance.State) {
 			f.Failed = endReason(&other, t.messages(other.id).message)
 		}
 	}
-	if f.NotNow = t.cannotMove(&a, current); f.HasReplacement {
-		f.NotNow = api.NewReason(api.ReasonBeingReplaced)
+	if f.Blocked = t.cannotMove(&a, current); f.HasReplacement {
+		f.Blocked = api.NewReason(api.ReasonBeingReplaced)
 	}
 	return f
 }
@@ -124,7 +124,7 @@ func (s *Snapshot) RebalanceDue(now int64) (due bool, next int64) {
 	return false, next
 }
 
-func (t *nodeTables) persistRebalance(k *sink) {
+func (t *nodeTables) persistRebalance(k *snapshotWriter) {
 	if t.rebalance != nil {
 		k.json(t.rebalance)
 		k.row()

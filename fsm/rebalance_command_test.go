@@ -66,7 +66,7 @@ func TestRebalanceBudget(t *testing.T) {
 	for _, id := range web {
 		c.report(id, api.PhaseRunning)
 	}
-	c.judge(api.MoveSucceed, "")
+	c.judge(api.StepSucceed, "")
 	c.ok(&CommitPlan{Plan: c.plan("web", api.EvalComplete)})
 	budget := api.RebalanceBudget{MaxMoves: 1, Per: time.Minute, MinGain: 5}
 	c.refused(api.CodeConflict, &Rebalance{Cancel: true})

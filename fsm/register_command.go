@@ -160,7 +160,7 @@ func (s *state) registerJob(spec *api.Job, r registration) RegisteredJob {
 	s.putJob(next)
 	s.recount(next)
 	s.emit(api.Event{Type: api.EventSubmitted, Job: next.name, Version: accepted.Version, By: s.by,
-		Detail: accepted.MadeFrom()})
+		Detail: accepted.Provenance()})
 	s.beginDeployment(&accepted, old, r)
 	return RegisteredJob{Name: next.name, Version: accepted.Version, Changed: true,
 		Evaluation: s.evaluate(next, r.cause, "", nil)}

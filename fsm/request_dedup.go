@@ -34,8 +34,8 @@ func newRequestTable() requestTable {
 
 func (t *requestTable) copy() requestTable { return requestTable{t.rows.Copy()} }
 
-// recall returns the hash of the command's body and, if the same request was already applied, the original result.
-func (s *state) recall(c *Command) (*Result, [sha256.Size]byte, error) {
+// findRetry returns the hash of the command's body and, if the same request was already applied, the original result.
+func (s *state) findRetry(c *Command) (*Result, [sha256.Size]byte, error) {
 	var hash [sha256.Size]byte
 	if c.RequestID == "" || c.Body == nil {
 		return nil, hash, nil
@@ -80,7 +80,7 @@ func (s *state) keepRequest(q *request) {
 	s.replies[q.id] = q
 }
 
-func (t *requestTable) persist(k *sink) {
+func (t *requestTable) persist(k *snapshotWriter) {
 	t.rows.Scan(func(q *request) bool {
 		k.Uvarint(q.index)
 		k.String(q.id)

@@ -27,14 +27,14 @@ func (s *Snapshot) RescheduleHistory(id api.ID) api.RescheduleHistory {
 		return api.RescheduleHistory{}
 	}
 	row, _ := s.allocations.trackers.Get(tracker{id: id})
-	past := api.RescheduleHistory{Tracker: row.RescheduleTracker, PlacedAt: last.createdAt, EndedAt: last.modifiedAt}
+	history := api.RescheduleHistory{Tracker: row.RescheduleTracker, PlacedAt: last.createdAt, EndedAt: last.modifiedAt}
 	for _, a := range slices.Backward(s.allocations.ofSlot(last.job, last.task, last.slot)) {
-		failed := a.phase == api.PhaseFailed && !a.failure.Blameless() && a.desired == api.DesiredRun
-		if node := s.names[a.node]; failed && a.version == last.version && !slices.Contains(past.FailedNodes, node) {
-			past.FailedNodes = append(past.FailedNodes, node)
+		failed := a.phase == api.PhaseFailed && !a.failure.External() && a.desired == api.DesiredRun
+		if node := s.names[a.node]; failed && a.version == last.version && !slices.Contains(history.FailedNodes, node) {
+			history.FailedNodes = append(history.FailedNodes, node)
 		}
 	}
-	return past
+	return history
 }
 
 func (w *writer) rescheduleTracker(t api.RescheduleTracker) {
@@ -47,7 +47,7 @@ func (r *reader) rescheduleTracker() api.RescheduleTracker {
 	return api.RescheduleTracker{Since: r.Varint(), Used: r.Uvarint32(), Streak: r.Uvarint32()}
 }
 
-func (t *allocationTables) persistTrackers(k *sink) {
+func (t *allocationTables) persistTrackers(k *snapshotWriter) {
 	t.trackers.Scan(func(row tracker) bool {
 		k.Uvarint(uint64(row.id))
 		k.rescheduleTracker(row.RescheduleTracker)

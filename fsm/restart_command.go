@@ -24,7 +24,7 @@ func (s *state) restartJob(b *RestartJob, who string) Result {
 	if err := s.checkIndex(b.CheckIndex, old); err != nil {
 		return refused(s.index, err)
 	}
-	slots, err := old.Restartable(b.RestartRequest)
+	slots, err := old.CheckRestart(b.RestartRequest)
 	if err == nil {
 		err = s.restartable(row, b.Task, slots)
 	}
@@ -57,17 +57,17 @@ func (s *state) restartable(row *job, task string, slots []int) error {
 		if task != "" && t.Name != task {
 			continue
 		}
-		there := s.placedSlots(row, i)
+		existing := s.placedSlots(row, i)
 		for _, slot := range slots {
-			if _, found := slices.BinarySearch(there, slot); !found {
+			if _, found := slices.BinarySearch(existing, slot); !found {
 				return api.Errorf(api.CodeNotFound, "instance %s not found",
 					api.InstanceName(row.name, t.Name, uint32(slot)))
 			}
 		}
 		if len(slots) > 0 {
-			there = slots
+			existing = slots
 		}
-		left = left || slices.ContainsFunc(there,
+		left = left || slices.ContainsFunc(existing,
 			func(slot int) bool { return !s.completed(row, v.job.Version, v.handles[i], uint32(slot)) })
 	}
 	if !left && v.job.Type.Completes() {
@@ -102,7 +102,7 @@ func (s *state) pendingRestarts(j *job) *api.Restarted {
 	if current == nil || current.Restarted == nil {
 		return nil
 	}
-	return current.Restarted.Carry(func(r api.Renewal) (needed bool) {
+	return current.Restarted.Pending(func(r api.Renewal) (needed bool) {
 		s.eachOfJob(j.handle, func(a allocation) bool {
 			needed = a.wanted() && r.Covers(s.names[a.task], a.slot, uint64(a.version))
 			return !needed

@@ -45,9 +45,9 @@ func (s *state) reap(b *Reap) Result {
 			s.deleteEvaluation(id)
 		}
 	}
-	spent := s.expiredAmong(b.Jobs)
+	expired := s.expiredAmong(b.Jobs)
 	for _, name := range b.Jobs {
-		if spent[name] && s.removable(name) {
+		if expired[name] && s.removable(name) {
 			s.removeChild(name)
 		} else {
 			s.purgeJob(name)
@@ -82,9 +82,9 @@ func (t *tables) expired(n *nodeRow) bool {
 		t.now-n.node.StatusAt.UnixNano() >= int64(nodeRetention)
 }
 
-// gone reports whether it is certain that the container of an ended allocation no longer exists. A lost allocation may
-// still be running until its node has reconnected and cleaned up, or until the node is deleted.
-func (t *tables) gone(a *allocation) bool {
+// confirmedGone reports whether it is certain that the container of an ended allocation no longer exists. A lost
+// allocation may still be running until its node has reconnected and cleaned up, or until the node is deleted.
+func (t *tables) confirmedGone(a *allocation) bool {
 	if a.phase != api.PhaseLost {
 		return !a.live()
 	}
@@ -97,11 +97,11 @@ func (t *tables) gone(a *allocation) bool {
 // only the node has expired, the latest failure of a slot is kept, because the scheduler needs it to reschedule the
 // instance. This does not apply to system jobs, which are not rescheduled.
 func (t *tables) reapable(a *allocation) bool {
-	if !t.gone(a) {
+	if !t.confirmedGone(a) {
 		return false
 	}
 	ended := t.endedOf(a.job, a.task, a.slot)
-	if place := slices.IndexFunc(ended, func(o allocation) bool { return o.id == a.id }); place < len(ended)-keptEnded {
+	if pos := slices.IndexFunc(ended, func(o allocation) bool { return o.id == a.id }); pos < len(ended)-keptEnded {
 		return true
 	}
 	j := t.jobs.get(t.names[a.job])
@@ -109,9 +109,9 @@ func (t *tables) reapable(a *allocation) bool {
 		return true
 	}
 	n, _ := t.nodes.get(t.names[a.node])
-	tells := !j.everyNode() && a.phase == api.PhaseFailed && a.slot < j.count(a.task) &&
+	lastFailure := !j.everyNode() && a.phase == api.PhaseFailed && a.slot < j.count(a.task) &&
 		t.allocations.newest(a.job, a.task, a.slot) == a.id
-	return t.expired(&n) && !tells
+	return t.expired(&n) && !lastFailure
 }
 
 // surplusEvaluation reports whether an evaluation is closed and its job has enough newer ones.
@@ -142,19 +142,19 @@ func (s *state) purgeJob(name string) {
 	if !empty {
 		return
 	}
-	s.forgetJob(j)
+	s.deleteJob(j)
 }
 
-// forgetJob deletes a job's versions and everything that belongs to these versions. The job must have no allocations.
-func (s *state) forgetJob(j *job) {
+// deleteJob deletes a job's versions and everything that belongs to these versions. The job must have no allocations.
+func (s *state) deleteJob(j *job) {
 	for _, id := range s.evaluationsOf(j.handle) {
 		s.deleteEvaluation(id)
 	}
-	s.forgetDeployments(j.name, 0)
-	s.jobs.launches.Forget(j.current())
+	s.pruneDeployments(j.name, 0)
+	s.jobs.launches.Delete(j.current())
 	purged := &job{name: j.name, handle: j.handle, next: j.next}
 	s.dropCompleted(purged)
-	s.timeline.Forget(j.name)
+	s.timeline.Delete(j.name)
 	s.emit(api.Event{Type: api.EventPurged, Job: j.name, By: s.by})
 	s.jobs.counters.Delete(counters{job: j.handle})
 	s.putJob(purged)
@@ -169,7 +169,7 @@ func (s *state) deleteNode(n nodeRow) {
 	s.nodes.updateDisconnected(n.handle, false)
 	s.nodes.order = &nodeOrder{}
 	s.touch(WatchKey{Table: TableNodes, Key: n.id})
-	s.emit(api.Event{Type: api.EventDeregistered, Node: n.id, Detail: api.Said(n.node.Name)})
+	s.emit(api.Event{Type: api.EventDeregistered, Node: n.id, Detail: api.TextReason(n.node.Name)})
 	s.deleted[TableNodes], s.deleted[TableNodeAllocations] = s.index, s.index
 }
 
@@ -181,7 +181,7 @@ func (s *Snapshot) Garbage(limit int) *Reap {
 	s.allocations.surplus.Scan(func(k slotKey) bool {
 		ended := s.endedOf(k.job, k.task, k.slot)
 		for i := range ended[:max(0, len(ended)-keptEnded)] {
-			if left > 0 && s.gone(&ended[i]) {
+			if left > 0 && s.confirmedGone(&ended[i]) {
 				r.Allocations = append(r.Allocations, ended[i].id)
 				left--
 			}

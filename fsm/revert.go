@@ -26,11 +26,11 @@ func (s *state) revertJob(b *RevertJob, who string) Result {
 	if err := s.checkIndex(b.CheckIndex, row.current()); err != nil {
 		return refused(s.index, err)
 	}
-	place, err := row.revertTarget(b.To)
+	pos, err := row.revertTarget(b.To)
 	if err != nil {
 		return refused(s.index, err)
 	}
-	spec := *row.versions[place].job
+	spec := *row.versions[pos].job
 	tag := ""
 	if b.To != "" && b.To != strconv.FormatUint(spec.Version, 10) {
 		tag = b.To
@@ -46,21 +46,21 @@ func (j *job) revertTarget(to string) (int, error) {
 	if to != "" {
 		return j.find(to)
 	}
-	place := j.lastStable()
-	if place < 0 && len(j.versions) == 1 {
+	pos := j.lastStable()
+	if pos < 0 && len(j.versions) == 1 {
 		return 0, api.Errorf(api.CodeNotFound, "job %.80q has no earlier version to revert to", j.name)
 	}
-	if place < 0 {
+	if pos < 0 {
 		return 0, api.Errorf(api.CodeNotFound,
 			"job %.80q has no other stable version to revert to. Specify one of these: %s", j.name, j.versionNames())
 	}
-	return place, nil
+	return pos, nil
 }
 
 // lastStable returns the position of the latest stable version whose content differs from the current version, or -1.
 func (j *job) lastStable() int {
 	return slices.IndexFunc(j.versions, func(v version) bool {
-		return j.current().CanReturnTo(v.job)
+		return j.current().CanRevertTo(v.job)
 	})
 }
 
@@ -81,12 +81,12 @@ func (s *state) revertFailed(d *api.Deployment) {
 		d.Reason = api.JoinReasons(d.Reason, api.NewReason(api.ReasonSameAsBefore))
 		return
 	}
-	place := row.lastStable()
-	if place < 0 {
+	pos := row.lastStable()
+	if pos < 0 {
 		d.Reason = api.JoinReasons(d.Reason, api.NewReason(api.ReasonNoStableVersion))
 		return
 	}
-	spec := *row.versions[place].job
+	spec := *row.versions[pos].job
 	d.Status, d.RevertedTo = api.DeploymentReverted, row.next
 	spec.SubmittedBy, spec.Origin = d.By, api.NewReason(api.ReasonRolledBack, spec.Version, d.Version, d.Reason)
 	s.putDeployment(d) // must happen first, because the new version cancels active deployments

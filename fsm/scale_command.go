@@ -28,12 +28,12 @@ func (s *state) scaleJob(b *ScaleJob, who string) Result {
 	if err := s.checkIndex(b.CheckIndex, old); err != nil {
 		return refused(s.index, err)
 	}
-	place, err := old.Scalable(b.Task, b.Count)
+	pos, err := old.CheckScale(b.Task, b.Count)
 	if err != nil {
 		return refused(s.index, err)
 	}
 	r := s.done()
-	before := old.Tasks[place]
+	before := old.Tasks[pos]
 	if before.Count == b.Count {
 		r.Registered = []RegisteredJob{{Name: old.Name, Version: old.Version, Evaluation: s.counters(row.handle).open}}
 		return r
@@ -42,7 +42,7 @@ func (s *state) scaleJob(b *ScaleJob, who string) Result {
 	task.Count = b.Count
 	scaled.Tasks = slices.Clone(old.Tasks)
 	what := api.NewReason(api.ReasonScaled, task.Name, before.Count, b.Count)
-	scaled.Tasks[place], scaled.ModifyIndex = &task, s.index
+	scaled.Tasks[pos], scaled.ModifyIndex = &task, s.index
 	scaled.Scaled = &api.Scaling{At: time.Unix(0, s.now).UTC(), By: who, What: what}
 	next := s.replaceVersion(row, 0, &scaled)
 	s.recount(next)

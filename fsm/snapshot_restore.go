@@ -16,8 +16,8 @@ import (
 	"cube/api"
 )
 
-// source reads a snapshot and computes its digest.
-type source struct {
+// snapshotReader reads a snapshot and computes its digest.
+type snapshotReader struct {
 	from   *bufio.Reader
 	sum    hash.Hash
 	format uint16
@@ -36,8 +36,8 @@ func readError(err error) error {
 	return fmt.Errorf("%w: %w", errReading, err)
 }
 
-func openSnapshot(r io.Reader) (*source, error) {
-	src := &source{from: bufio.NewReaderSize(r, blockSize), sum: sha256.New()}
+func openSnapshot(r io.Reader) (*snapshotReader, error) {
+	src := &snapshotReader{from: bufio.NewReaderSize(r, blockSize), sum: sha256.New()}
 	head, err := src.take(uint64(len(snapshotMagic) + 2))
 	if err != nil {
 		return nil, err
@@ -54,7 +54,7 @@ func openSnapshot(r io.Reader) (*source, error) {
 }
 
 // take reads n bytes. It allocates memory only as data arrives, because n may be corrupt.
-func (src *source) take(n uint64) ([]byte, error) {
+func (src *snapshotReader) take(n uint64) ([]byte, error) {
 	if n > maxBlock {
 		return nil, fmt.Errorf("invalid block size %d", n)
 	}
@@ -66,7 +66,7 @@ func (src *source) take(n uint64) ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-func (src *source) ReadByte() (byte, error) {
+func (src *snapshotReader) ReadByte() (byte, error) {
 	c, err := src.from.ReadByte()
 	if err != nil {
 		return 0, readError(err)
@@ -77,7 +77,7 @@ func (src *source) ReadByte() (byte, error) {
 
 // section reads the section with the given tag and calls row until all its blocks are consumed. If row is nil, the
 // blocks are only added to the digest.
-func (src *source) section(tag uint8, row func(*reader)) error {
+func (src *snapshotReader) section(tag uint8, row func(*reader)) error {
 	if found, err := src.ReadByte(); err != nil {
 		return err
 	} else if found != tag {
@@ -101,7 +101,7 @@ func (src *source) section(tag uint8, row func(*reader)) error {
 }
 
 // end verifies the digest, and checks that nothing follows it.
-func (src *source) end() error {
+func (src *snapshotReader) end() error {
 	if tag, err := src.ReadByte(); err != nil {
 		return err
 	} else if tag != sectionEnd {
@@ -166,7 +166,7 @@ func restore(r io.Reader) (*state, error) {
 	if err != nil {
 		return nil, snapshotError(err)
 	}
-	l := loading{state: s}
+	l := loader{state: s}
 	for _, section := range []struct {
 		tag uint8
 		row func(*reader)
@@ -207,10 +207,10 @@ func (s *state) restoreState(r *reader) {
 	}
 }
 
-// loading collects the keys of the allocation indexes during a restore. Sorting and loading them at the end takes a
+// loader collects the keys of the allocation indexes during a restore. Sorting and loading them at the end takes a
 // third of the time that it would take to insert them one by one. nodes and jobs record for each handle whether it is
 // the name of a node or of a job.
-type loading struct {
+type loader struct {
 	*state
 	last   api.ID
 	nodes  []bool
@@ -221,14 +221,14 @@ type loading struct {
 }
 
 // begin runs before the first allocation is restored, when all nodes and jobs are known.
-func (l *loading) begin() {
+func (l *loader) begin() {
 	l.nodes, l.jobs = make([]bool, len(l.names)), make([]bool, len(l.names))
 	l.state.nodes.rows.Scan(func(n nodeRow) bool { l.nodes[n.handle] = true; return true })
 	l.state.jobs.rows.Scan(func(j *job) bool { l.jobs[j.handle] = j.current() != nil; return true })
 }
 
 // end fills the indexes that are not ordered by allocation ID.
-func (l *loading) end() {
+func (l *loader) end() {
 	load(l.allocations.bySlot, l.bySlot, slotLess)
 	load(l.allocations.byNode, l.byNode, nodeLess)
 	load(l.ports.held, l.held, heldLess)

@@ -47,16 +47,17 @@ const (
 	sectionCount
 )
 
-// sink writes a snapshot and computes its digest. It stops writing after the first error and remembers that error.
-type sink struct {
-	writer           // the current block
-	to     io.Writer // destination of finished blocks
-	sum    hash.Hash // digest of everything written
-	places []uint32  // position of each handle's name in the names section
-	err    error
+// snapshotWriter writes a snapshot and computes its digest. It stops writing after the first error and remembers that
+// error.
+type snapshotWriter struct {
+	writer              // the current block
+	to        io.Writer // destination of finished blocks
+	sum       hash.Hash // digest of everything written
+	nameIndex []uint32  // position of each handle's name in the names section
+	err       error
 }
 
-func (k *sink) raw(p []byte) {
+func (k *snapshotWriter) raw(p []byte) {
 	if k.err == nil {
 		k.sum.Write(p)
 		_, k.err = k.to.Write(p)
@@ -64,21 +65,21 @@ func (k *sink) raw(p []byte) {
 }
 
 // section writes a section. fill must call row after each row.
-func (k *sink) section(tag uint8, fill func()) {
+func (k *snapshotWriter) section(tag uint8, fill func()) {
 	k.raw([]byte{tag})
 	fill()
 	k.flush()
 	k.raw([]byte{0})
 }
 
-func (k *sink) row() bool {
+func (k *snapshotWriter) row() bool {
 	if len(k.B) >= blockSize {
 		k.flush()
 	}
 	return k.err == nil
 }
 
-func (k *sink) flush() {
+func (k *snapshotWriter) flush() {
 	if len(k.B) > 0 {
 		k.raw(binary.AppendUvarint(nil, uint64(len(k.B))))
 		k.raw(k.B)
@@ -86,9 +87,9 @@ func (k *sink) flush() {
 	}
 }
 
-func (k *sink) name(handle uint32) { k.Uvarint(uint64(k.places[handle])) }
+func (k *snapshotWriter) name(handle uint32) { k.Uvarint(uint64(k.nameIndex[handle])) }
 
-func (k *sink) json(v any) {
+func (k *snapshotWriter) json(v any) {
 	b, err := json.Marshal(v)
 	if err != nil && k.err == nil {
 		k.err = err
@@ -116,7 +117,7 @@ func (s *Snapshot) Fingerprint() [32]byte {
 }
 
 func (t *tables) persist(w io.Writer) (digest [sha256.Size]byte, err error) {
-	k := &sink{to: w, sum: sha256.New()}
+	k := &snapshotWriter{to: w, sum: sha256.New()}
 	k.raw(binary.LittleEndian.AppendUint16([]byte(snapshotMagic), snapshotFormat))
 	k.section(sectionState, func() { t.persistState(k) })
 	k.section(sectionNames, func() { t.persistNames(k) })
@@ -140,7 +141,7 @@ func (t *tables) persist(w io.Writer) (digest [sha256.Size]byte, err error) {
 	return digest, k.err
 }
 
-func (t *tables) persistState(k *sink) {
+func (t *tables) persistState(k *snapshotWriter) {
 	k.Uvarint(t.index)
 	k.String(t.clusterID)
 	k.Uvarint(uint64(t.epoch))

@@ -73,7 +73,7 @@ func (s *state) applyStatus(old allocation, st *api.AllocationStatus) {
 	if a.phase == api.PhaseComplete && a.desired == api.DesiredRun && j.current().Type.Completes() {
 		s.complete(j, a)
 	}
-	s.ended(j, a)
+	s.evaluateAfterEnd(j, a)
 }
 
 // encodeReports encodes the statuses in columns, because similar values next to each other compress well.

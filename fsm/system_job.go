@@ -55,9 +55,9 @@ func (s *state) checkNodeSlot(j *job, task uint32, p *api.Placement) (reason str
 	return reason
 }
 
-// leaveSlot must be called after deleting an allocation of a system job. If it was the last one in its slot, the slot
+// releaseSlot must be called after deleting an allocation of a system job. If it was the last one in its slot, the slot
 // can move to another node.
-func (s *state) leaveSlot(j *job, a allocation) {
+func (s *state) releaseSlot(j *job, a allocation) {
 	if s.allocations.newest(a.job, a.task, a.slot) != 0 {
 		return
 	}

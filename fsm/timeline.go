@@ -6,7 +6,7 @@ import "cube/api"
 func (s *Snapshot) Timeline(job string) []*api.TimelineEntry { return s.timeline.Of(job) }
 
 // persistTimeline writes the rows, ordered by job.
-func (t *tables) persistTimeline(k *sink) {
+func (t *tables) persistTimeline(k *snapshotWriter) {
 	t.timeline.Scan(func(number uint64, m *api.TimelineEntry) bool {
 		k.Uvarint(number)
 		k.json(m)

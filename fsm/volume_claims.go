@@ -12,23 +12,23 @@ func (t *tables) checkVolumes(n *api.Node, node uint32, task *api.Task) string {
 	if len(task.Volumes) == 0 {
 		return ""
 	}
-	held := t.volumeHolds(node)
+	held := t.volumeUsers(node)
 	for i := range task.Volumes {
 		v := &task.Volumes[i]
 		if reason := n.LacksVolume(v); reason != "" {
 			return reason
 		}
-		if hold := held[v.Source]; !hold.Admits(v.Access) {
+		if hold := held[v.Source]; !hold.Allows(v.Access) {
 			return api.NewReason(api.ReasonVolumeInUse, v.Source, hold.Writers, hold.Readers)
 		}
 	}
 	return ""
 }
 
-// volumeHolds returns the current use of each of a node's volumes, by name. It visits all live allocations on the node.
+// volumeUsers returns the current use of each of a node's volumes, by name. It visits all live allocations on the node.
 // Do not range over the result, because map order is random.
-func (t *tables) volumeHolds(node uint32) map[string]api.VolumeHold {
-	held := map[string]api.VolumeHold{}
+func (t *tables) volumeUsers(node uint32) map[string]api.VolumeUsers {
+	held := map[string]api.VolumeUsers{}
 	t.eachOfNode(node, 0, func(a allocation) bool {
 		if !a.live() {
 			return true
@@ -61,14 +61,14 @@ func (t *tables) volumesOf(a *allocation) []api.VolumeRequest {
 
 // VolumesHeld returns the current use of each volume of the node with this ordinal, by name. It visits all live
 // allocations on the node, so only call it for tasks with volumes.
-func (s *Snapshot) VolumesHeld(node int) map[string]api.VolumeHold {
-	return s.volumeHolds(s.nodes.order.handle(&s.nodes, node))
+func (s *Snapshot) VolumesHeld(node int) map[string]api.VolumeUsers {
+	return s.volumeUsers(s.nodes.order.handle(&s.nodes, node))
 }
 
 // NodeVolumes is like VolumesHeld, but takes a node ID.
-func (s *Snapshot) NodeVolumes(id string) map[string]api.VolumeHold {
+func (s *Snapshot) NodeVolumes(id string) map[string]api.VolumeUsers {
 	if n, ok := s.nodes.get(id); ok {
-		return s.volumeHolds(n.handle)
+		return s.volumeUsers(n.handle)
 	}
 	return nil
 }

@@ -72,7 +72,7 @@ func TestSingleWriterVolume(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		c := newCluster(t)
 		c.volumeNodes("n1", "n2")
-		accesses := api.Accesses()
+		accesses := api.AccessModes()
 		for _, access := range accesses {
 			c.register(withVolume(access, 3, "data", access))
 		}

@@ -317,7 +317,7 @@ func (b *body) reportUnknownKey(name string, rng hcl.Range, known []string) {
 		return
 	}
 	if isPlannedKey(name) {
-		b.p.add(rng, api.CodeNotYet, fmt.Sprintf("%s is not supported yet", name))
+		b.p.add(rng, api.CodeNotSupported, fmt.Sprintf("%s is not supported yet", name))
 		return
 	}
 	hint := cmp.Or(b.hints[name], b.p.misplacedKeyHint(name, b), didYouMean(name, known))
@@ -356,10 +356,10 @@ func (b *body) locate(path []string) (rng hcl.Range, left []string) {
 // path that lead to this block.
 func (b *body) reportError(err error, outer int) {
 	code := api.CodeInvalid
-	if api.CodeOf(err) == api.CodeNotYet {
-		code = api.CodeNotYet
+	if api.CodeOf(err) == api.CodeNotSupported {
+		code = api.CodeNotSupported
 	}
-	var fault *api.Fault
+	var fault *api.FieldError
 	if !errors.As(err, &fault) || len(fault.Path) <= outer {
 		b.p.add(b.block.DefRange(), code, err.Error())
 		return
@@ -367,7 +367,7 @@ func (b *body) reportError(err error, outer int) {
 	rng, left := b.locate(fault.Path[outer:])
 	text := fault.Err.Error() // the position makes the path redundant
 	if len(left) > 1 {
-		text = (&api.Fault{Path: left, Err: fault.Err}).Error()
+		text = (&api.FieldError{Path: left, Err: fault.Err}).Error()
 	}
 	b.p.add(rng, code, text)
 }

@@ -88,10 +88,10 @@ func (p *problems) err() error {
 		return nil
 	}
 	list := p.sorted()
-	code := api.CodeNotYet
+	code := api.CodeNotSupported
 	var b strings.Builder
 	for i, one := range list {
-		if one.code != api.CodeNotYet {
+		if one.code != api.CodeNotSupported {
 			code = api.CodeInvalid
 		}
 		if i < maxProblems {

@@ -21,7 +21,7 @@ func readConfig(b *body, t *api.Task) {
 	config := map[string]any{}
 	check := func(name string, v any, rng hcl.Range) {
 		if err := api.CheckOptions(t.Driver, map[string]any{name: v}); err != nil {
-			var fault *api.Fault
+			var fault *api.FieldError
 			if errors.As(err, &fault) {
 				err = fault.Err // the position makes the path redundant
 			}

@@ -97,7 +97,7 @@ func (p *parser) validateJob(b *body, j *api.Job) *api.Job {
 	j.Canonicalize()
 	if err := j.Validate(); err != nil {
 		outer := 0
-		var fault *api.Fault
+		var fault *api.FieldError
 		if errors.As(err, &fault) && b.block.Type == "task" && fault.Path[0] == fmt.Sprintf("task %q", j.Name) {
 			outer = 1
 		}

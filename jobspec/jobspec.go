@@ -29,7 +29,7 @@ type File struct {
 // The file name is for messages and for the Source of the jobs, which contains the text and the variables that are not
 // sensitive.
 //
-// An error is an *api.Error. Its code is CodeNotYet if all faults are features that Cube does not support yet,
+// An error is an *api.Error. Its code is CodeNotSupported if all faults are features that Cube does not support yet,
 // otherwise CodeInvalid. Its message shows each fault with its position and the source line.
 func Parse(src []byte, fileName string, vars map[string]string) (*File, error) {
 	p := newParser(src, fileName, vars)

@@ -21,7 +21,7 @@ func (p *parser) readParts(b *body, t *api.Task) {
 			r.textWith("user", &part.User, runtimeNames)
 			r.textWith("work_dir", &part.WorkDir, runtimeNames)
 			r.stringList("volumes", &part.Volumes, 0)
-			if kind != api.PartSidecar {
+			if kind != api.KindSidecar {
 				r.positiveDuration("timeout", &part.Timeout, "use the default")
 			}
 			r.singleBlock("resources", func(r *body) { readResources(r, &part.Resources) })
@@ -36,7 +36,7 @@ func (p *parser) readParts(b *body, t *api.Task) {
 				if api.TraitsOf(t.Driver).HostFiles {
 					stub.Image = ""
 				}
-				stub.Volumes, stub.Parts = slices.Clone(t.Volumes), []api.Part{part}
+				stub.Volumes, stub.Parts = slices.Clone(t.Volumes), []api.TaskPart{part}
 				if err := checkTask(stub, api.JobService); err != nil {
 					r.reportError(err, 2)
 				}
@@ -54,9 +54,9 @@ func partHints(kind api.PartKind) map[string]string {
 		"device": "; only the main container can have devices",
 	}
 	switch kind {
-	case api.PartSidecar:
+	case api.KindSidecar:
 		hints["timeout"] = "; a sidecar runs as long as the main container"
-	case api.PartPoststop:
+	case api.KindPoststop:
 		hints["restart"] = "; a poststop runs only once"
 	}
 	return hints

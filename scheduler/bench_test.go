@@ -89,7 +89,7 @@ func BenchmarkChurn(b *testing.B) {
 	}
 	for _, k := range kinds {
 		for _, batch := range []int{1, 10} {
-			for _, memory := range []*scheduler.Memory{nil, {}} {
+			for _, memory := range []*scheduler.Cache{nil, {}} {
 				name := "warm"
 				if memory == nil {
 					name = "cold"
@@ -101,7 +101,7 @@ func BenchmarkChurn(b *testing.B) {
 	}
 }
 
-func churn(b *testing.B, batch int, memory *scheduler.Memory, edit func(*api.Job), nodes ...func(int, *api.Node)) {
+func churn(b *testing.B, batch int, memory *scheduler.Cache, edit func(*api.Job), nodes ...func(int, *api.Node)) {
 	const jobs = 1000
 	constrained := func(j *api.Job) {
 		j.Tasks[0].Constraints = []api.Constraint{{Attribute: "attr.kernel.version", Operator: "version",
@@ -124,7 +124,7 @@ func churn(b *testing.B, batch int, memory *scheduler.Memory, edit func(*api.Job
 			some = append(some, e)
 			placed++
 		}
-		p := scheduler.Schedule(w, some, scheduler.Options{Memory: memory})
+		p := scheduler.Schedule(w, some, scheduler.Options{Cache: memory})
 		if len(p.Jobs) != batch || len(p.Jobs[0].Placements) != 1 {
 			b.Fatalf("%d of %d jobs, the first %s: %s", len(p.Jobs), batch, p.Jobs[0].Status, p.Jobs[0].Message)
 		}
@@ -203,7 +203,7 @@ func BenchmarkRebalance(b *testing.B) {
 			}
 			b.ReportAllocs()
 			for b.Loop() {
-				if out := scheduler.Rebalance(w, 10, 5, scheduler.Options{Algorithm: a}); out.Looked != 100_000 {
+				if out := scheduler.Rebalance(w, 10, 5, scheduler.Options{Algorithm: a}); out.Examined != 100_000 {
 					b.Fatalf("%+v", out)
 				}
 			}

@@ -13,25 +13,25 @@ import (
 	"cube/api"
 )
 
-// askConstraint adds a filter for a constraint. If the constraint is invalid, no node passes, and the explanation says
-// why.
-func (r *request) askConstraint(c api.Constraint) {
+// requireConstraint adds a filter for a constraint. If the constraint is invalid, no node passes, and the explanation
+// says why.
+func (r *request) requireConstraint(c api.Constraint) {
 	wanted := strings.TrimSuffix(c.Operator+" "+c.Value, " ")
 	f := filter{
 		Filter: api.Filter{Kind: api.FilterConstraint, Name: api.Shorten(c.Attribute+" "+wanted, maxFilterName)},
 		wanted: value(wanted),
 	}
-	set, broken := r.view.setWhere(c.Attribute, c.Operator, c.Value)
+	set, invalid := r.view.setWhere(c.Attribute, c.Operator, c.Value)
 	seen := func(n *api.Node) api.Reason {
-		if broken != nil {
-			return api.NewReason(api.ReasonBadConstraint, broken)
+		if invalid != nil {
+			return api.NewReason(api.ReasonBadConstraint, invalid)
 		}
 		if v, ok := n.Attribute(c.Attribute); ok {
 			return value(v)
 		}
 		return api.NewReason(api.ReasonNotSet)
 	}
-	r.stays.intersect(r.fixSet(conditionKey(c.Attribute, c.Operator, c.Value), f, set, seen))
+	r.allowed.intersect(r.addFixedSet(conditionKey(c.Attribute, c.Operator, c.Value), f, set, seen))
 }
 
 func attributeTest(attribute string, match matcher) func(*api.Node) bool {
@@ -70,26 +70,26 @@ func newMatcher(operator, operand string) (matcher, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%q: %w", operand, err)
 		}
-		return remembered(re.MatchString), nil
+		return memoize(re.MatchString), nil
 	case api.OpVersion:
 		wanted, err := looseVersion(operand)
 		if err != nil {
 			return nil, err
 		}
-		return remembered(wanted), nil
+		return memoize(wanted), nil
 	case api.OpSemver:
 		wanted, err := semverRange(operand)
 		if err != nil {
 			return nil, err
 		}
-		return remembered(wanted), nil
+		return memoize(wanted), nil
 	}
 	return nil, fmt.Errorf("unknown operator %q", operator)
 }
 
-// remembered returns a matcher that caches the results of an expensive test. Many nodes share the same value, so each
+// memoize returns a matcher that caches the results of an expensive test. Many nodes share the same value, so each
 // value is tested only once.
-func remembered(test func(value string) bool) matcher {
+func memoize(test func(value string) bool) matcher {
 	known := map[string]bool{}
 	return func(value string, set bool) bool {
 		if !set {

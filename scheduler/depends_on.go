@@ -11,11 +11,11 @@ import (
 type wait struct {
 	reason api.Reason // "" if the task does not have to wait
 	due    time.Time  // when the wait times out; zero if it never does
-	over   bool       // the wait has timed out, or the dependency can never be met
+	failed bool       // the wait has timed out, or the dependency can never be met
 }
 
-// waiting explains which dependency the task is waiting for. The evaluation stays open until the wait is over.
-func (c *reconciler) waiting(t *api.Task, slots []slot, e *api.Explanation, waits wait) *api.Explanation {
+// explainWait explains which dependency the task is waiting for. The evaluation stays open until the wait is over.
+func (c *reconciler) explainWait(t *api.Task, slots []slot, e *api.Explanation, waits wait) *api.Explanation {
 	if e == nil {
 		e = &api.Explanation{Task: t.Name, Wanted: len(slots), Placed: len(slots)}
 		for _, s := range slots {
@@ -29,10 +29,10 @@ func (c *reconciler) waiting(t *api.Task, slots []slot, e *api.Explanation, wait
 		}
 	}
 	e.Note = api.JoinReasons(e.Note, waits.reason)
-	e.GaveUp = waits.over
-	c.say(api.ReasonAbout, t.Name, waits.reason)
-	if !waits.over {
-		c.answer.Status = api.EvalBlocked
+	e.GaveUp = waits.failed
+	c.report(api.ReasonAbout, t.Name, waits.reason)
+	if !waits.failed {
+		c.result.Status = api.EvalBlocked
 	}
 	if !waits.due.IsZero() {
 		c.wake(waits.due)
@@ -47,20 +47,20 @@ func (c *reconciler) unmet(t *api.Task) wait {
 	var first []any
 	for _, d := range t.DependsOn {
 		on := c.job.Task(d.Task)
-		n := c.meeting(on, d.Condition)
+		n := c.countReady(on, d.Condition)
 		if n >= on.Count {
 			continue
 		}
 		if why := c.neverReady(on); why != "" {
-			return wait{over: true, reason: api.NewReason(api.ReasonDependencyFailed, on.Name, d.Condition, why)}
+			return wait{failed: true, reason: api.NewReason(api.ReasonDependencyFailed, on.Name, d.Condition, why)}
 		}
-		timeout := d.GivesUp(c.job, c.state.Deployment(c.job.Name))
+		timeout := d.Deadline(c.job, c.state.Deployment(c.job.Name))
 		// If the task has started before, the timeout no longer applies.
-		if !timeout.IsZero() && c.begun(t, timeout.Add(-d.Timeout)) {
+		if !timeout.IsZero() && c.placedSince(t, timeout.Add(-d.Timeout)) {
 			timeout = time.Time{}
 		}
 		if !timeout.IsZero() && timeout.UnixNano() <= c.options.Now {
-			return wait{over: true, reason: api.NewReason(api.ReasonDependencyTimeout, on.Name, d.Condition, n,
+			return wait{failed: true, reason: api.NewReason(api.ReasonDependencyTimeout, on.Name, d.Condition, n,
 				on.Count, d.Timeout)}
 		}
 		if first == nil {
@@ -79,36 +79,36 @@ func (c *reconciler) unmet(t *api.Task) wait {
 	return wait{reason: api.NewReason(api.ReasonDependency, first...), due: due}
 }
 
-// begun reports whether an instance of the task's current version was placed after the given time.
-func (c *reconciler) begun(t *api.Task, since time.Time) bool {
+// placedSince reports whether an instance of the task's current version was placed after the given time.
+func (c *reconciler) placedSince(t *api.Task, since time.Time) bool {
 	return slices.ContainsFunc(c.rows, func(row api.AllocationRow) bool {
 		return row.Task == t.Name && row.Version == c.job.Version && row.CreatedAt >= since.UnixNano()
 	})
 }
 
-// begins reports whether the next instance of a slot has to wait for dependencies. It does if it is the first instance,
-// if the task has changed since the last instance, or if the job was stopped in between. last is the last instance, or
-// nil if there was none.
-func (c *reconciler) begins(r *request, last *api.AllocationRow) bool {
+// isFirstStart reports whether the next instance of a slot has to wait for dependencies. It does if it is the first
+// instance, if the task has changed since the last instance, or if the job was stopped in between. last is the last
+// instance, or nil if there was none.
+func (c *reconciler) isFirstStart(r *request, last *api.AllocationRow) bool {
 	if last == nil || last.Version == c.job.Version {
 		return last == nil
 	}
 	old := c.state.JobVersion(c.job.Name, last.Version)
-	return old != nil && old.Stopped || !c.same(r, last)
+	return old != nil && old.Stopped || !c.unchanged(r, last)
 }
 
 // neverReady returns the reason why a task can never meet a condition unless the job changes. Either one of its
 // instances has failed and will not be placed again, or the task depends on another task that will never be ready.
 // neverReady returns "" if the task may still meet the condition.
 func (c *reconciler) neverReady(t *api.Task) (why api.Reason) {
-	if why, known := c.vain[t.Name]; known {
+	if why, known := c.unsatisfiable[t.Name]; known {
 		return why
 	}
-	if c.vain == nil {
-		c.vain = map[string]api.Reason{}
+	if c.unsatisfiable == nil {
+		c.unsatisfiable = map[string]api.Reason{}
 	}
-	c.vain[t.Name] = "" // until the result is known
-	r := &request{task: t, waits: c.unmet(t).over}
+	c.unsatisfiable[t.Name] = "" // until the result is known
+	r := &request{task: t, waits: c.unmet(t).failed}
 	for n, rows := range c.bySlot(t) {
 		switch s := c.slot(r, uint32(n), rows); {
 		case s.absent != nil: // the disconnected instance may reconnect
@@ -121,12 +121,12 @@ func (c *reconciler) neverReady(t *api.Task) (why api.Reason) {
 			break
 		}
 	}
-	c.vain[t.Name] = why
+	c.unsatisfiable[t.Name] = why
 	return why
 }
 
-// meeting returns how many of the task's slots meet a dependency's condition in the current version.
-func (c *reconciler) meeting(t *api.Task, condition string) (n int) {
+// countReady returns how many of the task's slots meet a dependency's condition in the current version.
+func (c *reconciler) countReady(t *api.Task, condition string) (n int) {
 	r := &request{task: t}
 	for _, rows := range c.bySlot(t) {
 		if len(rows) == 0 {
@@ -135,7 +135,7 @@ func (c *reconciler) meeting(t *api.Task, condition string) (n int) {
 		if c.job.Type.Completes() && c.state.Completed(c.job.Name, t.Name, c.job.Version, rows[0].Slot) {
 			n++ // counts even if a later attempt failed
 		} else if slices.ContainsFunc(rows, func(row api.AllocationRow) bool {
-			return (row.Version == c.job.Version || c.same(r, &row)) && !row.Disconnected &&
+			return (row.Version == c.job.Version || c.unchanged(r, &row)) && !row.Disconnected &&
 				row.Phase == api.PhaseRunning &&
 				row.Desired == api.DesiredRun &&
 				(condition == api.DependRunning || condition == api.DependHealthy && row.Health == api.HealthHealthy)

@@ -23,12 +23,13 @@ type devices struct {
 	kinds  []deviceKind // all distinct kinds of groups
 	types  []deviceType // in the order in which they occur on the nodes
 
-	suits    lru[suits] // keyed by the type and constraints of the request
-	nodeFits *nodeFits  // nil until binpack needs it
+	matches  lru[deviceMatch] // keyed by the type and constraints of the request
+	nodeFits *nodeFits        // nil until binpack needs it
 }
 
-// suits says which kinds of groups match a device request. If a constraint is invalid, err is set and no kind matches.
-type suits struct {
+// deviceMatch says which kinds of groups match a device request. If a constraint is invalid, err is set and no kind
+// matches.
+type deviceMatch struct {
 	kinds []bool
 	err   error
 }
@@ -41,16 +42,17 @@ type deviceKind struct {
 
 // deviceType contains the number of devices of one type on each node, and their free capacity.
 type deviceType struct {
-	name  string
-	total []int16 // number of devices
-	whole []int16 // number of completely free devices
-	most  []int16 // free thousandths of the least used device
-	free  []int32 // free thousandths of all devices
+	name    string
+	total   []int16 // number of devices
+	whole   []int16 // number of completely free devices
+	maxFree []int16 // free thousandths of the least used device
+	free    []int32 // free thousandths of all devices
 }
 
 // newDevices reads the devices of all nodes. held yields the used shares, like State.DevicesHeld.
 func newDevices(nodes []*api.Node, held iter.Seq2[int, []int16]) *devices {
-	d := &devices{groups: make([]int32, len(nodes)+1), first: make([]int32, 1), suits: newLRU[suits](maxConditions)}
+	d := &devices{groups: make([]int32, len(nodes)+1), first: make([]int32, 1),
+		matches: newLRU[deviceMatch](maxConditions)}
 	byHash := map[uint64][]int32{} // kinds by hash; never iterated
 	for i, n := range nodes {
 		for g := range n.Devices {
@@ -66,19 +68,20 @@ func newDevices(nodes []*api.Node, held iter.Seq2[int, []int16]) *devices {
 	for i := range d.types {
 		t, size := &d.types[i], len(nodes)
 		columns := make([]int16, 3*size)
-		t.total, t.whole, t.most, t.free = columns[:size], columns[size:2*size], columns[2*size:], make([]int32, size)
+		t.total, t.whole, t.maxFree = columns[:size], columns[size:2*size], columns[2*size:]
+		t.free = make([]int32, size)
 	}
 	for i := range nodes {
-		d.reckon(i)
+		d.recompute(i)
 	}
 	for node, shares := range held {
-		d.hold(node, shares)
+		d.setUsed(node, shares)
 	}
 	return d
 }
 
-// hold updates the used shares of a node's devices, and reports whether they have changed.
-func (d *devices) hold(node int, shares []int16) (changed bool) {
+// setUsed updates the used shares of a node's devices, and reports whether they have changed.
+func (d *devices) setUsed(node int, shares []int16) (changed bool) {
 	left := d.of(node)
 	for i, share := range shares {
 		if l := api.WholeDevice - share; l != left[i] {
@@ -86,7 +89,7 @@ func (d *devices) hold(node int, shares []int16) (changed bool) {
 		}
 	}
 	if changed {
-		d.reckon(node)
+		d.recompute(node)
 	}
 	return changed
 }
@@ -122,8 +125,8 @@ func (d *devices) of(node int) []int16 {
 // group returns the free thousandths of each device of a group.
 func (d *devices) group(g int32) []int16 { return d.left[d.first[g]:d.first[g+1]] }
 
-// typed returns the columns of a device type, or nil if no node has such a device.
-func (d *devices) typed(name string) *deviceType {
+// byType returns the columns of a device type, or nil if no node has such a device.
+func (d *devices) byType(name string) *deviceType {
 	if d == nil {
 		return nil
 	}
@@ -135,14 +138,14 @@ func (d *devices) typed(name string) *deviceType {
 	return nil
 }
 
-// reckon updates the deviceType columns for a node.
-func (d *devices) reckon(node int) {
+// recompute updates the deviceType columns for a node.
+func (d *devices) recompute(node int) {
 	from, to := d.groups[node], d.groups[node+1]
 	for g := from; g < to; g++ {
 		t := &d.types[d.kinds[d.kind[g]].typ]
 		t.total[node] = 0
 		t.whole[node] = 0
-		t.most[node] = 0
+		t.maxFree[node] = 0
 		t.free[node] = 0
 	}
 	for g := from; g < to; g++ {
@@ -152,7 +155,7 @@ func (d *devices) reckon(node int) {
 			if left == api.WholeDevice {
 				t.whole[node]++
 			}
-			t.most[node] = max(t.most[node], left)
+			t.maxFree[node] = max(t.maxFree[node], left)
 			t.free[node] += int32(max(left, 0))
 		}
 	}
@@ -170,7 +173,7 @@ func (d *devices) take(node int, groups []api.DeviceGroup, claims []api.DeviceCl
 			at += int32(len(groups[i].IDs))
 		}
 	}
-	d.reckon(node)
+	d.recompute(node)
 }
 
 // hash returns a hash of a node's free resources. Nodes with equal free resources have the same hash.

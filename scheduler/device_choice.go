@@ -11,35 +11,35 @@ import (
 // deviceAsk is a task's device request, together with the matching kinds of devices.
 type deviceAsk struct {
 	*api.DeviceRequest
-	suits []bool      // whether each kind of device group matches
-	typ   *deviceType // nil if no node has a device of this type
+	matches []bool      // whether each kind of device group matches
+	typ     *deviceType // nil if no node has a device of this type
 }
 
-// askDevice adds two filters for a device request. The first checks that the node has a matching group with enough
+// requireDevice adds two filters for a device request. The first checks that the node has a matching group with enough
 // devices, which does not change within a batch. The second checks that enough of them are free.
-func (r *request) askDevice(request *api.DeviceRequest) {
+func (r *request) requireDevice(request *api.DeviceRequest) {
 	d := r.view.devices
-	ask := deviceAsk{DeviceRequest: request, typ: d.typed(request.Type)}
+	ask := deviceAsk{DeviceRequest: request, typ: d.byType(request.Type)}
 	condition := deviceCondition(request)
-	var broken error
+	var invalid error
 	if ask.typ != nil {
-		s := d.suiting(condition, request)
-		ask.suits, broken = s.kinds, s.err
+		s := d.matching(condition, request)
+		ask.matches, invalid = s.kinds, s.err
 	}
 	key := fmt.Sprintf("device %d %s", request.Count, condition)
 	set := r.view.largeEnough(key, &ask)
-	r.open.intersect(set)
+	r.feasible.intersect(set)
 	r.shape = append(r.shape, fmt.Sprintf("%s share %d\n", key, request.Share)...)
 	has := api.Filter{Kind: api.FilterDevice, Name: request.Type}
 	free := api.Filter{Kind: api.FilterFreeDevice, Name: request.Type}
 	r.fixed = append(r.fixed, filter{Filter: has, wanted: ask.wantedKind(), passes: set.has,
 		seen: func(node int) api.Reason {
-			if broken != nil {
-				return api.NewReason(api.ReasonBadConstraint, broken)
+			if invalid != nil {
+				return api.NewReason(api.ReasonBadConstraint, invalid)
 			}
 			return ask.seenKind(r.view.nodes[node])
 		}})
-	r.others = append(r.others, filter{Filter: free, wanted: ask.wantedRoom(), given: set.has,
+	r.others = append(r.others, filter{Filter: free, wanted: ask.wantedRoom(), applies: set.has,
 		passes: func(node int) bool { return ask.fits(d, node) },
 		seen:   func(node int) api.Reason { return ask.seenRoom(d, node) },
 		amount: func(node int) (int64, int64) { return ask.amount(d, node) }})
@@ -69,26 +69,26 @@ func deviceCondition(request *api.DeviceRequest) string {
 	return b.String()
 }
 
-// suiting returns the kinds of groups that match a request. The result is cached under the condition.
-func (d *devices) suiting(condition string, request *api.DeviceRequest) suits {
-	if s, ok := d.suits.get(condition); ok {
+// matching returns the kinds of groups that match a request. The result is cached under the condition.
+func (d *devices) matching(condition string, request *api.DeviceRequest) deviceMatch {
+	if s, ok := d.matches.get(condition); ok {
 		return s
 	}
-	s := suits{kinds: make([]bool, len(d.kinds))}
+	s := deviceMatch{kinds: make([]bool, len(d.kinds))}
 	for k := range d.kinds {
 		s.kinds[k] = d.kinds[k].group.Type == request.Type
 	}
 	for _, c := range request.Constraints {
 		match, err := newMatcher(c.Operator, c.Value)
 		if err != nil {
-			s = suits{make([]bool, len(d.kinds)), err}
+			s = deviceMatch{make([]bool, len(d.kinds)), err}
 			break
 		}
 		for k := range d.kinds {
 			s.kinds[k] = s.kinds[k] && match(d.kinds[k].group.Attribute(c.Attribute))
 		}
 	}
-	d.suits.put(condition, s)
+	d.matches.put(condition, s)
 	return s
 }
 
@@ -96,7 +96,7 @@ func (d *devices) suiting(condition string, request *api.DeviceRequest) suits {
 func (a *deviceAsk) largest(d *devices, node int) int {
 	most := 0
 	for g := d.groups[node]; g < d.groups[node+1]; g++ {
-		if a.suits[d.kind[g]] {
+		if a.matches[d.kind[g]] {
 			most = max(most, len(d.group(g)))
 		}
 	}
@@ -106,7 +106,7 @@ func (a *deviceAsk) largest(d *devices, node int) int {
 // fits reports whether a matching group has enough free devices. The node must have a matching group that is large
 // enough. For nodes with a single group, and for most full nodes, the deviceType columns are enough to decide.
 func (a *deviceAsk) fits(d *devices, node int) bool {
-	if a.Share < api.WholeDevice && int(a.typ.most[node]) < a.Share ||
+	if a.Share < api.WholeDevice && int(a.typ.maxFree[node]) < a.Share ||
 		a.Share == api.WholeDevice && int(a.typ.whole[node]) < a.Count {
 		return false
 	}
@@ -115,7 +115,7 @@ func (a *deviceAsk) fits(d *devices, node int) bool {
 		return true
 	}
 	for g := from; g < to; g++ {
-		if a.suits[d.kind[g]] && a.Fits(d.group(g)) {
+		if a.matches[d.kind[g]] && a.Fits(d.group(g)) {
 			return true
 		}
 	}
@@ -143,7 +143,7 @@ func (r *request) claim(node int) []api.DeviceClaim {
 func (a *deviceAsk) best(d *devices, node int) int32 {
 	best, least := int32(-1), int32(0)
 	for g := d.groups[node]; g < d.groups[node+1]; g++ {
-		if a.suits[d.kind[g]] && a.Fits(d.group(g)) {
+		if a.matches[d.kind[g]] && a.Fits(d.group(g)) {
 			if spare := a.spare(d.group(g)); best < 0 || spare < least {
 				best, least = g, spare
 			}
@@ -213,7 +213,7 @@ func (a *deviceAsk) amount(d *devices, node int) (ask, free int64) {
 	for g := d.groups[node]; g < d.groups[node+1]; g++ {
 		left := d.group(g)
 		switch {
-		case !a.suits[d.kind[g]] || len(left) < a.Count:
+		case !a.matches[d.kind[g]] || len(left) < a.Count:
 		case a.Share < api.WholeDevice:
 			have = max(have, int(slices.Max(left)))
 		default:
@@ -228,7 +228,7 @@ func (a *deviceAsk) seenRoom(d *devices, node int) api.Reason {
 	var seen []api.Reason
 	for g := d.groups[node]; g < d.groups[node+1]; g++ {
 		left := d.group(g)
-		if !a.suits[d.kind[g]] || len(left) < a.Count {
+		if !a.matches[d.kind[g]] || len(left) < a.Count {
 			continue
 		}
 		model := d.kinds[d.kind[g]].group.Model

@@ -16,10 +16,10 @@ const (
 	// A task requests one device together with 1/4, 2/4, 3/4, 4/4 or 6/4 of the CPU and memory that tasks usually use
 	// per device in this cluster.
 	assumedAmounts = 5
-	// manyWeight is the weight of a task that requests several devices. A task with one device has a weight of 1. Tasks
-	// with several devices make up about a twentieth of the total weight. This is enough to protect the empty nodes
-	// that they need.
-	manyWeight = 0.2
+	// multiDeviceWeight is the weight of a task that requests several devices. A task with one device has a weight of
+	// 1. Tasks with several devices make up about a twentieth of the total weight. This is enough to protect the empty
+	// nodes that they need.
+	multiDeviceWeight = 0.2
 	// priorUse prevents extreme values for the usual CPU and memory while few devices are in use. The usual amount is
 	// the average over all devices in use. This average is calculated as if an additional fraction of all devices were
 	// in use, together with the same fraction of their machines' CPU and memory.
@@ -52,7 +52,7 @@ type fitEstimate struct {
 // newFitEstimate reads all nodes. It returns nil if no device of the type has free capacity.
 func newFitEstimate(v *view, typ int32) *fitEstimate {
 	p := &fitEstimate{devices: v.devices, typ: typ}
-	largest, left := p.learn(v)
+	largest, left := p.measureUsage(v)
 	if left == 0 {
 		return nil
 	}
@@ -77,7 +77,7 @@ func newFitEstimate(v *view, typ int32) *fitEstimate {
 	for i := range p.price {
 		p.price[i] = 1
 		if i >= assumedShares*assumedAmounts {
-			p.price[i] = manyWeight
+			p.price[i] = multiDeviceWeight
 		}
 		weight += p.price[i]
 	}
@@ -89,9 +89,9 @@ func newFitEstimate(v *view, typ int32) *fitEstimate {
 	return p
 }
 
-// learn computes the CPU and memory that tasks usually use per device. It returns the size of the largest group and the
-// free thousandths of all devices.
-func (p *fitEstimate) learn(v *view) (largest int, left int64) {
+// measureUsage computes the CPU and memory that tasks usually use per device. It returns the size of the largest group
+// and the free thousandths of all devices.
+func (p *fitEstimate) measureUsage(v *view) (largest int, left int64) {
 	d := v.devices
 	t := &d.types[p.typ]
 	var all, held, cpu, memory int64 // all and held are in thousandths of a device
@@ -113,17 +113,17 @@ func (p *fitEstimate) learn(v *view) (largest int, left int64) {
 	}
 	held = all - left
 	if all > 0 {
-		beside := (float64(held) + priorUse*float64(all)) / api.WholeDevice
-		p.cpu = int64((float64(cpu) + priorUse*float64(has.CPU)) / beside)
-		p.memory = int64((float64(memory) + priorUse*float64(has.Memory)) / beside)
+		inUse := (float64(held) + priorUse*float64(all)) / api.WholeDevice
+		p.cpu = int64((float64(cpu) + priorUse*float64(has.CPU)) / inUse)
+		p.memory = int64((float64(memory) + priorUse*float64(has.Memory)) / inUse)
 	}
 	return largest, left
 }
 
 func (p *fitEstimate) has(node int) bool { return p.devices.types[p.typ].total[node] > 0 }
 
-// worth returns how useful a node's free devices are for future tasks.
-func (p *fitEstimate) worth(node int, cpu, memory int64, left []int16) float64 {
+// value returns how useful a node's free devices are for future tasks.
+func (p *fitEstimate) value(node int, cpu, memory int64, left []int16) float64 {
 	if !p.has(node) {
 		return 0
 	}
@@ -183,16 +183,16 @@ func (p *fitEstimate) estimate(node int, cpu, memory int64, left []int16) {
 		most[i] = affordable / q
 	}
 	for s, sum := range shares {
-		bound(p.usable[s*assumedAmounts:], sum, &most, int64(s+1)*assumedStep)
+		capUsable(p.usable[s*assumedAmounts:], sum, &most, int64(s+1)*assumedStep)
 	}
 	for c, n := range p.counts {
-		bound(whole[c*assumedAmounts:], whole[c*assumedAmounts], &most, int64(n)*api.WholeDevice)
+		capUsable(whole[c*assumedAmounts:], whole[c*assumedAmounts], &most, int64(n)*api.WholeDevice)
 	}
 }
 
-// bound stores how much of sum the tasks can use with each assumed amount of CPU and memory. It stores zero if the
+// capUsable stores how much of sum the tasks can use with each assumed amount of CPU and memory. It stores zero if the
 // result is less than need.
-func bound(into []int64, sum int64, most *[assumedAmounts]int64, need int64) {
+func capUsable(into []int64, sum int64, most *[assumedAmounts]int64, need int64) {
 	if sum == 0 {
 		return
 	}
@@ -207,13 +207,13 @@ func bound(into []int64, sum int64, most *[assumedAmounts]int64, need int64) {
 // nodeFits contains the fit estimates for all device types in the view.
 type nodeFits struct {
 	fitEstimate []*fitEstimate
-	worth       []float64 // value of each node's free devices; NaN if it has to be computed again
+	value       []float64 // value of each node's free devices; NaN if it has to be computed again
 	left        []int16   // reused buffer
 
-	// seen caches the loss of the current task on nodes that were already checked, keyed by a hash of their free
+	// losses caches the loss of the current task on nodes that were already checked, keyed by a hash of their free
 	// resources. In most clusters, many nodes are alike. Each task and each placement starts a new round, which
 	// invalidates all earlier entries.
-	seen [256]struct {
+	losses [256]struct {
 		round int
 		node  int
 		loss  float64
@@ -223,32 +223,32 @@ type nodeFits struct {
 
 // changed must be called after the free resources of a node have changed.
 func (o *nodeFits) changed(node int) {
-	o.worth[node] = math.NaN()
+	o.value[node] = math.NaN()
 	o.round++
 }
 
 // nodeFits returns the estimates. They are computed once for each batch.
 func (v *view) nodeFits() *nodeFits {
 	if v.devices.nodeFits == nil {
-		o := &nodeFits{worth: make([]float64, len(v.nodes))}
+		o := &nodeFits{value: make([]float64, len(v.nodes))}
 		for typ := range v.devices.types {
 			if p := newFitEstimate(v, int32(typ)); p != nil {
 				o.fitEstimate = append(o.fitEstimate, p)
 			}
 		}
-		for i := range o.worth {
-			o.worth[i] = math.NaN()
+		for i := range o.value {
+			o.value[i] = math.NaN()
 		}
 		v.devices.nodeFits = o
 	}
 	return v.devices.nodeFits
 }
 
-// worthOf returns how useful a node's devices would be with the given free resources.
-func (o *nodeFits) worthOf(node int, cpu, memory int64, left []int16) float64 {
+// valueOf returns how useful a node's devices would be with the given free resources.
+func (o *nodeFits) valueOf(node int, cpu, memory int64, left []int16) float64 {
 	sum := 0.0
 	for _, p := range o.fitEstimate {
-		sum += p.worth(node, cpu, memory, left)
+		sum += p.value(node, cpu, memory, left)
 	}
 	return sum
 }
@@ -264,17 +264,17 @@ func (r *request) leastLoss() scoring {
 		if d.groups[node] == d.groups[node+1] {
 			return r.bestFit(node) / (1 + lossWeight)
 		}
-		seen := &o.seen[d.hash(node, r.view.free[node])%uint64(len(o.seen))]
-		if seen.round != o.round || !r.view.alike(seen.node, node) {
+		seen := &o.losses[d.hash(node, r.view.free[node])%uint64(len(o.losses))]
+		if seen.round != o.round || !r.view.equivalent(seen.node, node) {
 			seen.round, seen.node, seen.loss = o.round, node, r.loss(o, node)
 		}
 		lost := seen.loss
-		return (r.fullAfter(node)-lossWeight*lost/(1+lost))/(1+lossWeight) - r.aversion(node)
+		return (r.fullAfter(node)-lossWeight*lost/(1+lost))/(1+lossWeight) - r.antiAffinity(node)
 	}
 }
 
-// alike reports whether an instance would cause the same loss on two nodes.
-func (v *view) alike(a, b int) bool {
+// equivalent reports whether an instance would cause the same loss on two nodes.
+func (v *view) equivalent(a, b int) bool {
 	d := v.devices
 	groups := d.groups[a+1] - d.groups[a]
 	if v.free[a].CPU != v.free[b].CPU || v.free[a].Memory != v.free[b].Memory || d.groups[b+1]-d.groups[b] != groups {
@@ -291,10 +291,10 @@ func (v *view) alike(a, b int) bool {
 
 // loss returns how many devices future tasks would lose if the node ran an instance of the task.
 func (r *request) loss(o *nodeFits, node int) float64 {
-	v, d, ask := r.view, r.view.devices, r.task.Holds()
+	v, d, ask := r.view, r.view.devices, r.task.Reserved()
 	cpu, memory := v.free[node].CPU, v.free[node].Memory
-	if math.IsNaN(o.worth[node]) {
-		o.worth[node] = o.worthOf(node, cpu, memory, d.of(node))
+	if math.IsNaN(o.value[node]) {
+		o.value[node] = o.valueOf(node, cpu, memory, d.of(node))
 	}
 	o.left = append(o.left[:0], d.of(node)...)
 	for i := range r.devices {
@@ -306,5 +306,5 @@ func (r *request) loss(o *nodeFits, node int) float64 {
 			own[place] -= int16(a.Share)
 		}
 	}
-	return max(o.worth[node]-o.worthOf(node, cpu-ask.CPU, memory-ask.Memory, o.left), 0)
+	return max(o.value[node]-o.valueOf(node, cpu-ask.CPU, memory-ask.Memory, o.left), 0)
 }

@@ -125,7 +125,7 @@ func TestFitEstimateIgnoresOrder(t *testing.T) {
 			r.count(nil, nil)
 			score, all := r.leastLoss(), map[string]float64{}
 			for i, n := range v.nodes {
-				if r.open.has(i) && r.fits(i) {
+				if r.feasible.has(i) && r.fits(i) {
 					all[n.Name] = score(i)
 				}
 			}
@@ -165,15 +165,15 @@ func TestLossIsExact(t *testing.T) {
 		r.count(nil, nil)
 		o := v.nodeFits()
 		for node := range v.nodes {
-			if !r.open.has(node) || !r.fits(node) {
+			if !r.feasible.has(node) || !r.fits(node) {
 				continue
 			}
 			worth := func() float64 {
-				return o.worthOf(node, v.free[node].CPU, v.free[node].Memory,
+				return o.valueOf(node, v.free[node].CPU, v.free[node].Memory,
 					v.devices.of(node))
 			}
 			expected, before := r.loss(o, node), worth()
-			r.give(node, grant{devices: r.claim(node)})
+			r.assign(node, grant{devices: r.claim(node)})
 			if got := before - worth(); got != expected {
 				t.Fatalf("node %d: expected a loss of %v, got %v", node, expected, got)
 			}

@@ -19,8 +19,8 @@ func (c *reconciler) disconnectedSlot(r *request, number uint32, in occupants) s
 	switch {
 	case in.successor != nil:
 		s.state, s.last = c.holderState(in.successor), in.successor
-	case in.leaves() != nil: // a slot cannot have a third instance
-		s.beside, s.next = in.leaves(), slotStopping
+	case in.outgoing() != nil: // a slot cannot have a third instance
+		s.beside, s.next = in.outgoing(), slotStopping
 	case r.task.Disconnect.Replace && !c.job.Type.EveryNode():
 		s = c.slotWithout(r, number, h, in.ended)
 		s.absent = h

@@ -9,10 +9,10 @@ import (
 
 // drainProgress contains the slots of a task with instances on draining nodes, grouped by the progress of their moves.
 type drainProgress struct {
-	moving []int // an instance is leaving, and its successor is starting
-	out    []int // the instance is missing, or was placed on another node but is not healthy yet
-	failed []int // there is no healthy instance, and it is not known when there will be one
-	stuck  []int // an instance has to leave, but its successor has failed
+	moving  []int // an instance is leaving, and its successor is starting
+	pending []int // the instance is missing, or was placed on another node but is not healthy yet
+	failed  []int // there is no healthy instance, and it is not known when there will be one
+	stuck   []int // an instance has to leave, but its successor has failed
 
 	unhealthy []int // an unhealthy instance has to leave, so moving it does not interrupt anything
 	healthy   []int // a healthy instance has to leave
@@ -29,7 +29,7 @@ type drainProgress struct {
 // count, because it was probably just moved. Failed slots do not count. Otherwise, a single broken instance would keep
 // all others on the node until the drain's deadline.
 func (p *drainProgress) next(m api.Migrate) []int {
-	busy := len(p.moving) + len(p.out)
+	busy := len(p.moving) + len(p.pending)
 	if m.Order == api.OrderStopFirst {
 		busy += len(p.failed) + len(p.stuck)
 	}
@@ -55,7 +55,7 @@ func (c *reconciler) leaving(r *request, s *slot) *api.AllocationRow {
 	case c.evicting(s.last) != nil && (s.state != slotOutdated || r.before != nil):
 		return s.last
 	case (s.next == slotStarting || s.next == slotHealthy) && c.evicting(s.beside) != nil &&
-		(s.state != slotOutdated || c.state.Deployment(c.job.Name).Held(r.task.Name)):
+		(s.state != slotOutdated || c.state.Deployment(c.job.Name).OnHold(r.task.Name)):
 		return s.beside
 	}
 	return nil
@@ -65,14 +65,14 @@ func (c *reconciler) leaving(r *request, s *slot) *api.AllocationRow {
 // migrate block, and reports what the remaining instances are waiting for.
 func (c *reconciler) drain(r *request, slots []slot) {
 	draining := c.view.set("drain", func(n *api.Node) bool { return n.Drain.Active() })
-	if c.cut || c.job.Type.EveryNode() || !slices.ContainsFunc(draining, func(word uint64) bool { return word != 0 }) {
+	if c.full || c.job.Type.EveryNode() || !slices.ContainsFunc(draining, func(word uint64) bool { return word != 0 }) {
 		return
 	}
 	if !slices.ContainsFunc(slots, func(s slot) bool { return c.leaving(r, &s) != nil }) {
-		c.leftToUpdate(r, slots)
+		c.reportHeldUpdate(r, slots)
 		return
 	}
-	c.answer.Status = api.EvalBlocked
+	c.result.Status = api.EvalBlocked
 	c.abandonLate(r, slots)
 	p := c.drainProgress(r, slots)
 	c.wakeForLate(r.task, slots, &p)
@@ -83,7 +83,7 @@ func (c *reconciler) drain(r *request, slots []slot) {
 		}
 		p.moving = append(p.moving, i)
 	}
-	if c.cut {
+	if c.full {
 		return
 	}
 	if len(p.stuck) > 0 { // only report the first one
@@ -93,16 +93,16 @@ func (c *reconciler) drain(r *request, slots []slot) {
 	switch {
 	case len(p.moving) > 0:
 		s := &slots[slices.Min(p.moving)]
-		c.say(api.ReasonDraining, c.drainedFor(s), c.arrives(r, s))
-	case len(p.out) > 0:
-		c.say(api.ReasonDrainWaits, c.waitsFor(r.task, &slots[p.out[0]]))
+		c.report(api.ReasonDraining, c.drainingNodeName(s), c.moveStatus(r, s))
+	case len(p.pending) > 0:
+		c.report(api.ReasonDrainWaits, c.waitsFor(r.task, &slots[p.pending[0]]))
 	case len(p.failed) > 0 && r.task.Migrate.Order == api.OrderStopFirst:
-		c.say(api.ReasonDrainWaits, c.waitsFor(r.task, &slots[p.failed[0]]))
+		c.report(api.ReasonDrainWaits, c.waitsFor(r.task, &slots[p.failed[0]]))
 	}
 }
 
-// drainedFor returns the name of the node that an instance of the slot is leaving.
-func (c *reconciler) drainedFor(s *slot) string {
+// drainingNodeName returns the name of the node that an instance of the slot is leaving.
+func (c *reconciler) drainingNodeName(s *slot) string {
 	if n := c.evicting(s.last); n != nil {
 		return n.Name
 	}
@@ -119,10 +119,10 @@ func (c *reconciler) drainProgress(r *request, slots []slot) (p drainProgress) {
 			s.state == slotOutdated && r.before == nil && s.last.Health != api.HealthHealthy && c.leaving(r, s) == nil:
 			p.failed = append(p.failed, i)
 		case s.state == slotIgnored, s.missing():
-			p.out = append(p.out, i)
+			p.pending = append(p.pending, i)
 		// placed by this plan
 		case (s.state == slotStarting || s.state == slotHealthy) && (s.last == nil || !s.last.Live()):
-			p.out = append(p.out, i)
+			p.pending = append(p.pending, i)
 		case s.state == slotStarting, s.state == slotHealthy, s.state == slotOutdated:
 			list := c.listOfStaying(r.task, s, &p)
 			if row := c.leaving(r, s); row != nil {
@@ -145,12 +145,12 @@ func (c *reconciler) listOfStaying(t *api.Task, s *slot, p *drainProgress) *[]in
 		return nil
 	case s.isUpdating():
 		return &p.failed
-	case !unhealthy && (!s.two() || s.next == slotStopping):
+	case !unhealthy && (!s.hasTwo() || s.next == slotStopping):
 		return nil
-	case !s.two() && c.due(t, s.last) <= c.options.Now:
+	case !s.hasTwo() && c.healthyBy(t, s.last) <= c.options.Now:
 		return &p.failed
 	}
-	return &p.out
+	return &p.pending
 }
 
 // listOfLeaving returns the list for a slot with an instance that has to leave its node, or nil if the instance cannot
@@ -164,20 +164,21 @@ func (p *drainProgress) listOfLeaving(s *slot, leaving *api.AllocationRow) *[]in
 		return &p.unhealthy
 	case s.next == slotStopping && !unhealthy && s.beside.Replaces == s.last.ID:
 		return nil // its successor has just been stopped
-	case s.two():
+	case s.hasTwo():
 		return &p.moving
 	case s.next == slotFailed && s.beside.Version == s.last.Version:
 		return &p.stuck
 	case unhealthy:
 		return &p.unhealthy
-	case s.triedInVain():
+	case s.moveTimedOut():
 		return &p.last
 	}
 	return &p.healthy
 }
 
-// triedInVain reports whether the last attempt to move the holder failed because its successor was not healthy in time.
-func (s *slot) triedInVain() bool {
+// moveTimedOut reports whether the last attempt to move the holder failed because its successor was not healthy in
+// time.
+func (s *slot) moveTimedOut() bool {
 	return s.next == slotVacant && s.beside != nil && s.beside.Version == s.last.Version
 }
 
@@ -189,11 +190,11 @@ func (c *reconciler) moveOut(r *request, s *slot, rankings map[*request]*ranking
 		as = r.before
 	}
 	if rankings[as] == nil {
-		as.count(c.rows, c.answer.Placements)
+		as.count(c.rows, c.result.Placements)
 		rankings[as] = c.rank(as)
 	}
 	var away []int32
-	if s.triedInVain() && s.beside.NodeOrdinal >= 0 {
+	if s.moveTimedOut() && s.beside.NodeOrdinal >= 0 {
 		away = []int32{int32(s.beside.NodeOrdinal)}
 	}
 	n := c.evicting(row)
@@ -203,19 +204,19 @@ func (c *reconciler) moveOut(r *request, s *slot, rankings map[*request]*ranking
 	}
 	begun := c.replace(replacement{slot: s, order: r.task.Migrate.Order, as: as, reason: reason,
 		place: func() (int, grant, bool) { return rankings[as].nextAvoiding(away) }})
-	if !begun && !c.cut {
+	if !begun && !c.full {
 		c.cannotLeave(r, s, row, api.NewReason(api.ReasonNoOtherNode), true)
 	}
 	if begun && s.next == slotStarting {
-		_, deadline := r.task.Move()
+		_, deadline := r.task.MigrateTimes()
 		c.wake(time.Unix(0, c.options.Now).Add(deadline))
 	}
 	return begun
 }
 
-// due returns the time by which a moved instance has to be healthy, in Unix nanoseconds.
-func (c *reconciler) due(t *api.Task, row *api.AllocationRow) int64 {
-	_, deadline := t.Move()
+// healthyBy returns the time by which a moved instance has to be healthy, in Unix nanoseconds.
+func (c *reconciler) healthyBy(t *api.Task, row *api.AllocationRow) int64 {
+	_, deadline := t.MigrateTimes()
 	return row.CreatedAt + int64(deadline)
 }
 
@@ -228,11 +229,11 @@ func (c *reconciler) abandonLate(r *request, slots []slot) {
 		if row == nil || s.next != slotStarting || s.isUpdating() || s.state == slotStarting || s.beside == nil {
 			continue
 		}
-		if due := c.due(r.task, s.beside); due > c.options.Now {
+		if due := c.healthyBy(r.task, s.beside); due > c.options.Now {
 			c.wake(time.Unix(0, due))
 			continue
 		}
-		_, deadline := r.task.Move()
+		_, deadline := r.task.MigrateTimes()
 		where := ""
 		if s.beside.NodeOrdinal >= 0 {
 			where = c.view.nodes[s.beside.NodeOrdinal].Name
@@ -247,30 +248,30 @@ func (c *reconciler) abandonLate(r *request, slots []slot) {
 // wakeForLate schedules an evaluation for the time at which an instance that is holding up the others exceeds its time
 // limit.
 func (c *reconciler) wakeForLate(t *api.Task, slots []slot, p *drainProgress) {
-	for _, i := range p.out {
+	for _, i := range p.pending {
 		if s := &slots[i]; (s.state == slotStarting || s.state == slotOutdated) && s.last != nil && s.last.Live() {
-			c.wake(time.Unix(0, c.due(t, s.last)))
+			c.wake(time.Unix(0, c.healthyBy(t, s.last)))
 		}
 	}
 }
 
-// leavesBack reports whether a drain has moved, or tried to move, an instance without updating it to the current
+// movedAtOldVersion reports whether a drain has moved, or tried to move, an instance without updating it to the current
 // version. This happens while a deployment is held back, because no update would move the instance off its node.
-func (c *reconciler) leavesBack(r *request, holder, successor *api.AllocationRow) bool {
+func (c *reconciler) movedAtOldVersion(r *request, holder, successor *api.AllocationRow) bool {
 	return successor.Version == holder.Version && holder.Version != c.job.Version && c.evicting(holder) != nil &&
-		c.evicting(successor) == nil && !c.job.Type.EveryNode() && c.state.Deployment(c.job.Name).Held(r.task.Name)
+		c.evicting(successor) == nil && !c.job.Type.EveryNode() && c.state.Deployment(c.job.Name).OnHold(r.task.Name)
 }
 
-// leftToUpdate reports an instance on a draining node that has to wait for the update, although the update is held
+// reportHeldUpdate reports an instance on a draining node that has to wait for the update, although the update is held
 // back. The drain cannot move the instance, because there is no working version to run it in.
-func (c *reconciler) leftToUpdate(r *request, slots []slot) {
-	if r.before != nil || !c.state.Deployment(c.job.Name).Held(r.task.Name) {
+func (c *reconciler) reportHeldUpdate(r *request, slots []slot) {
+	if r.before != nil || !c.state.Deployment(c.job.Name).OnHold(r.task.Name) {
 		return
 	}
 	for i := range slots {
 		if s := &slots[i]; s.state == slotOutdated && c.evicting(s.last) != nil {
-			c.answer.Status = api.EvalBlocked
-			c.say(api.ReasonDrainUpdate, c.evicting(s.last).Name,
+			c.result.Status = api.EvalBlocked
+			c.report(api.ReasonDrainUpdate, c.evicting(s.last).Name,
 				api.InstanceName(c.job.Name, r.task.Name, s.number))
 			return
 		}
@@ -287,11 +288,11 @@ func (c *reconciler) cannotLeave(r *request, s *slot, row *api.AllocationRow, wh
 	}
 }
 
-// arrives returns a reason that says what a move is waiting for.
-func (c *reconciler) arrives(r *request, s *slot) api.Reason {
+// moveStatus returns a reason that says what a move is waiting for.
+func (c *reconciler) moveStatus(r *request, s *slot) api.Reason {
 	name := api.InstanceName(c.job.Name, r.task.Name, s.number)
-	for i := range c.answer.Placements {
-		if p := &c.answer.Placements[i]; p.Task == r.task.Name && p.Slot == s.number {
+	for i := range c.result.Placements {
+		if p := &c.result.Placements[i]; p.Task == r.task.Name && p.Slot == s.number {
 			return api.NewReason(api.ReasonAwaitStart, name, c.view.nodes[c.view.ordinal(p.Node)].Name)
 		}
 	}

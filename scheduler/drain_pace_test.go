@@ -21,7 +21,7 @@ import (
 //	o  the instance is not healthy yet
 //	f  the instance has failed
 func progress(slots string) (p drainProgress) {
-	lists := map[rune]*[]int{'L': &p.healthy, 'i': &p.unhealthy, 't': &p.last, 'M': &p.moving, 'o': &p.out,
+	lists := map[rune]*[]int{'L': &p.healthy, 'i': &p.unhealthy, 't': &p.last, 'M': &p.moving, 'o': &p.pending,
 		'f': &p.failed}
 	for i, letter := range slots {
 		if list := lists[letter]; list != nil {

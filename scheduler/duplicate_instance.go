@@ -19,7 +19,7 @@ func (c *reconciler) stopSurplus(r *request) {
 			c.stop(successor, api.NewReason(api.ReasonNeverTookOver))
 		case c.reconnected(r, h, successor):
 			c.reconnect(r, h, successor)
-		case successor.Version != c.job.Version && !c.leavesBack(r, h, successor):
+		case successor.Version != c.job.Version && !c.movedAtOldVersion(r, h, successor):
 			c.stop(successor, api.NewReason(api.ReasonOvertaken, c.job.Version))
 		}
 	}

@@ -30,15 +30,15 @@ func Diagnose(s State, job *api.Job, task string, o Options) api.TaskDiagnosis {
 			d.Nodes = append(d.Nodes, nd)
 			continue
 		}
-		for f := range r.objections(node) {
+		for f := range r.failedFilters(node) {
 			nd.Failures = append(nd.Failures, f.failure(n))
 		}
 		if len(nd.Failures) == 0 {
-			own, wished, crowd := base(node), score(node), 0.0
+			own, total, penalty := base(node), score(node), 0.0
 			for i := range spreads {
-				crowd += spreads[i].cost(spreads[i].of[node])
+				penalty += spreads[i].cost(spreads[i].of[node])
 			}
-			nd.Score = &api.Score{Total: wished - crowd, Algorithm: own, Affinity: wished - own, Spread: -crowd}
+			nd.Score = &api.Score{Total: total - penalty, Algorithm: own, Affinity: total - own, Spread: -penalty}
 		}
 		d.Nodes = append(d.Nodes, nd)
 	}
@@ -56,10 +56,10 @@ func (r *request) nearest(nodes []api.NodeDiagnosis) int {
 			continue // the node already has its instance
 		}
 		rank := [3]float64{}
-		for f := range r.objections(node) {
+		for f := range r.failedFilters(node) {
 			rank[0]++
-			rank[2] += f.short()
-			if !f.Kind.Amount() {
+			rank[2] += f.shortfall()
+			if !f.Kind.Numeric() {
 				rank[1]++
 			}
 		}
@@ -96,14 +96,14 @@ func (r *request) filterNames() []api.Filter {
 func (f *refusal) failure(n *api.Node) api.FilterFailure {
 	out := api.FilterFailure{FilterResult: api.FilterResult{Filter: f.Filter, Wanted: f.wanted, Seen: f.seen}}
 	switch {
-	case f.Kind.Amount():
+	case f.Kind.Numeric():
 		out.Need = f.ask
 		out.Least = f.free
 		out.Most = f.free
 	case f.Kind == api.FilterReady:
 		out.Since = n.UnreadySince()
 		if n.Status == api.NodeReady {
-			out.Seen = n.Closed() // says who made the node ineligible, and why
+			out.Seen = n.IneligibleReason() // says who made the node ineligible, and why
 		}
 	}
 	return out

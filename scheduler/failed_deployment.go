@@ -13,14 +13,14 @@ import (
 // automatic rollback, because the previous version is then the one that failed.
 func (c *reconciler) previous(r *request) *request {
 	d := c.state.Deployment(c.job.Name)
-	if !d.Held(r.task.Name) || d.Automatic {
+	if !d.OnHold(r.task.Name) || d.Automatic {
 		return nil
 	}
 	failed := map[uint64]bool{} // for each older version, whether one of its instances failed
 	for _, rows := range c.bySlot(r.task) {
 		in := c.occupants(rows)
 		if last := in.last(); c.outdated(r, last) {
-			failed[last.Version] = failed[last.Version] || last.FailedForGood() && last.Desired == api.DesiredRun
+			failed[last.Version] = failed[last.Version] || last.FailedPermanently() && last.Desired == api.DesiredRun
 		}
 	}
 	var before *api.Job
@@ -48,5 +48,5 @@ func (c *reconciler) fillInPrevious(before *request, s *slot) {
 
 // outdated reports whether an instance has an older version that differs from the current one. row can be nil.
 func (c *reconciler) outdated(r *request, row *api.AllocationRow) bool {
-	return row != nil && row.Version != c.job.Version && !c.same(r, row)
+	return row != nil && row.Version != c.job.Version && !c.unchanged(r, row)
 }

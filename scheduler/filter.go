@@ -12,20 +12,20 @@ import (
 // filter is a condition that a node must meet to run an instance. It also explains why a node does not meet it.
 type filter struct {
 	api.Filter
-	wanted api.Reason
-	given  func(node int) bool // whether the filter applies to the node; nil if it always does
-	passes func(node int) bool
-	seen   func(node int) api.Reason        // the node's actual value
-	amount func(node int) (ask, free int64) // requested and free amount; nil for filters without an amount
+	wanted  api.Reason
+	applies func(node int) bool // whether the filter applies to the node; nil if it always does
+	passes  func(node int) bool
+	seen    func(node int) api.Reason        // the node's actual value
+	amount  func(node int) (ask, free int64) // requested and free amount; nil for filters without an amount
 }
 
-// fix adds a filter whose result does not change within a batch. key identifies the condition across all jobs.
-func (r *request) fix(key string, f filter, test func(*api.Node) bool, seen func(*api.Node) api.Reason) bitmap {
-	return r.fixSet(key, f, r.view.set(key, test), seen)
+// addFixed adds a filter whose result does not change within a batch. key identifies the condition across all jobs.
+func (r *request) addFixed(key string, f filter, test func(*api.Node) bool, seen func(*api.Node) api.Reason) bitmap {
+	return r.addFixedSet(key, f, r.view.set(key, test), seen)
 }
 
-func (r *request) fixSet(key string, f filter, set bitmap, seen func(*api.Node) api.Reason) bitmap {
-	r.open.intersect(set)
+func (r *request) addFixedSet(key string, f filter, set bitmap, seen func(*api.Node) api.Reason) bitmap {
+	r.feasible.intersect(set)
 	r.shape = append(append(r.shape, key...), '\n')
 	f.passes = set.has
 	f.seen = func(node int) api.Reason { return seen(r.view.nodes[node]) }
@@ -33,32 +33,33 @@ func (r *request) fixSet(key string, f filter, set bitmap, seen func(*api.Node) 
 	return set
 }
 
-func (r *request) askReady() {
-	r.fix("ready", filter{Filter: api.Filter{Kind: api.FilterReady}}, (*api.Node).Ready, func(n *api.Node) api.Reason {
-		switch {
-		case n.Status == api.NodeReady && n.Drain.Active():
-			return api.NewReason(api.ReasonNodeDraining)
-		case n.Status == api.NodeReady:
-			return api.NewReason(api.ReasonNodeIneligible)
-		}
-		return api.NewReason(api.ReasonNodeStatus, n.Status)
-	})
+func (r *request) requireReady() {
+	r.addFixed("ready", filter{Filter: api.Filter{Kind: api.FilterReady}}, (*api.Node).Ready,
+		func(n *api.Node) api.Reason {
+			switch {
+			case n.Status == api.NodeReady && n.Drain.Active():
+				return api.NewReason(api.ReasonNodeDraining)
+			case n.Status == api.NodeReady:
+				return api.NewReason(api.ReasonNodeIneligible)
+			}
+			return api.NewReason(api.ReasonNodeStatus, n.Status)
+		})
 }
 
-func (r *request) askDatacenter() {
+func (r *request) requireDatacenter() {
 	if len(r.job.Datacenters) == 0 {
 		return
 	}
 	f := filter{Filter: api.Filter{Kind: api.FilterDatacenter}, wanted: value(strings.Join(r.job.Datacenters, ", "))}
 	datacenters := r.job.Datacenters // copied because the filter outlives the batch and must not keep the job in memory
-	r.stays.intersect(r.fix(fmt.Sprintf("datacenter %q", datacenters), f,
+	r.allowed.intersect(r.addFixed(fmt.Sprintf("datacenter %q", datacenters), f,
 		func(n *api.Node) bool { return slices.Contains(datacenters, n.Datacenter) },
 		func(n *api.Node) api.Reason { return value(n.Datacenter) }))
 }
 
-func (r *request) askDriver() {
+func (r *request) requireDriver() {
 	name := r.task.Driver
-	r.fix("driver "+strconv.Quote(name), filter{Filter: api.Filter{Kind: api.FilterDriver, Name: name}},
+	r.addFixed("driver "+strconv.Quote(name), filter{Filter: api.Filter{Kind: api.FilterDriver, Name: name}},
 		func(n *api.Node) bool { return n.Drivers[name].Detected && n.Drivers[name].Healthy },
 		func(n *api.Node) api.Reason {
 			switch d := n.Drivers[name]; {
@@ -71,7 +72,7 @@ func (r *request) askDriver() {
 		})
 }
 
-func (r *request) askDistinctHosts() {
+func (r *request) requireDistinctHosts() {
 	r.others = append(r.others, filter{
 		Filter: api.Filter{Kind: api.FilterDistinctHosts},
 		passes: func(node int) bool { return r.view.counts.live[node] == 0 },
@@ -81,5 +82,5 @@ func (r *request) askDistinctHosts() {
 
 // value returns a reason that contains a value from a node or task file, shortened for explanations.
 func value(text string) api.Reason {
-	return api.NewReason(api.ReasonSaid, api.Shorten(text, maxFilterValue))
+	return api.NewReason(api.ReasonText, api.Shorten(text, maxFilterValue))
 }

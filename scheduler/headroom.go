@@ -10,17 +10,17 @@ import (
 // Headroom checks whether instances can certainly be placed, without placing them. It is only valid for the state that
 // it was created from. It is not safe for concurrent use.
 type Headroom struct {
-	view     *view
-	roomiest []int32 // nodes, sorted by free resources in descending order
-	tasks    map[*api.Task]*taskRoom
-	// ports is 1 + the number of free dynamic ports of each node, up to enoughPorts. It is 0 if they have not been
+	view   *view
+	byFree []int32 // nodes, sorted by free resources in descending order
+	tasks  map[*api.Task]*taskRoom
+	// ports is 1 + the number of free dynamic ports of each node, up to maxCountedPorts. It is 0 if they have not been
 	// counted yet.
 	ports []int16
 }
 
-// enoughPorts is the maximum number of free ports that are counted on a node. No node needs more than that for its
+// maxCountedPorts is the maximum number of free ports that are counted on a node. No node needs more than that for its
 // instances.
-const enoughPorts = 256
+const maxCountedPorts = 256
 
 // taskRoom contains the cached data of one task.
 type taskRoom struct {
@@ -30,9 +30,9 @@ type taskRoom struct {
 	static  bool // the task has static ports
 }
 
-// Want describes how many instances of a task to place. Count instances must be placed, and up to Others more may be
+// Demand describes how many instances of a task to place. Count instances must be placed, and up to Others more may be
 // placed.
-type Want struct {
+type Demand struct {
 	Job           *api.Job
 	Task          *api.Task // one of the job's tasks
 	Count, Others int
@@ -42,15 +42,15 @@ type Want struct {
 func NewHeadroom(s State) *Headroom {
 	b := &batch{view: newView(s, Options{})}
 	for e := range s.WithReservations() { // reserved resources are not available to lower-priority jobs
-		b.keep(e.Job, e.Reservations)
+		b.applyReservations(e.Job, e.Reservations)
 	}
 	r := &Headroom{view: b.view, tasks: map[*api.Task]*taskRoom{}}
 	free := make([]float64, len(r.view.nodes))
 	for i := range r.view.nodes {
-		r.roomiest = append(r.roomiest, int32(i))
+		r.byFree = append(r.byFree, int32(i))
 		free[i] = 1 - max(r.view.cpu[i], r.view.memory[i])
 	}
-	slices.SortStableFunc(r.roomiest, func(a, b int32) int { return cmp.Compare(free[b], free[a]) })
+	slices.SortStableFunc(r.byFree, func(a, b int32) int { return cmp.Compare(free[b], free[a]) })
 	return r
 }
 
@@ -65,22 +65,22 @@ func NewHeadroom(s State) *Headroom {
 // A node can also be blocked in other ways: by another instance of a task with distinct hosts, by a static port or by a
 // device. Each of these blocks only one node, so the sum leaves out the same number of nodes, starting with the
 // largest.
-func (r *Headroom) Suffices(wants []Want, without int) bool {
+func (r *Headroom) Suffices(wants []Demand, without int) bool {
 	var load api.Resources
-	instances, bound, served := 0, 0, 0 // all instances, those with dynamic ports, and those with devices
+	instances, withPorts, withDevices := 0, 0, 0 // all instances, those with dynamic ports, and those with devices
 	ports := 0
 	for i := range wants {
 		w, n := &wants[i], wants[i].Count+wants[i].Others
-		ask := w.Task.Holds()
+		ask := w.Task.Reserved()
 		load = load.Add(api.Resources{CPU: int64(n) * ask.CPU, Memory: int64(n) * ask.Memory,
 			Disk: int64(n) * ask.Disk})
 		instances += n
 		ports += n * len(w.Task.Ports)
 		if len(w.Task.Ports) > 0 {
-			bound += n
+			withPorts += n
 		}
 		if len(w.Task.Devices) > 0 {
-			served += n
+			withDevices += n
 		}
 	}
 	for i := range wants {
@@ -94,22 +94,22 @@ func (r *Headroom) Suffices(wants []Want, without int) bool {
 			others += w.Count + w.Others - 1
 		}
 		if t.static {
-			others += bound - 1
+			others += withPorts - 1
 		}
 		if t.devices {
-			others += served - 1
+			others += withDevices - 1
 		}
-		if !r.holds(t, load, min(others, instances-1), ports, without) {
+		if !r.cannotFill(t, load, min(others, instances-1), ports, without) {
 			return false
 		}
 	}
 	return true
 }
 
-// holds reports whether the load, without one instance of the task, is too small to fill all nodes. others is the
+// cannotFill reports whether the load, without one instance of the task, is too small to fill all nodes. others is the
 // number of nodes that may be blocked in other ways.
-func (r *Headroom) holds(t *taskRoom, load api.Resources, others, ports, without int) bool {
-	ask := t.request.task.Holds()
+func (r *Headroom) cannotFill(t *taskRoom, load api.Resources, others, ports, without int) bool {
+	ask := t.request.task.Reserved()
 	rest := load.Sub(ask)
 	kinds := 0.0
 	for _, amount := range [3]int64{rest.CPU, rest.Memory, rest.Disk} {
@@ -118,15 +118,15 @@ func (r *Headroom) holds(t *taskRoom, load api.Resources, others, ports, without
 		}
 	}
 	// No node contributes more than most to the sum, so leaving out a node never reduces it by more than that.
-	most := kinds + 1
-	enough := kinds + float64(others)*most
+	ceiling := kinds + 1
+	enough := kinds + float64(others)*ceiling
 	sum := 0.0
-	for _, n := range r.roomiest {
+	for _, n := range r.byFree {
 		node := int(n)
 		if node == without || !t.nodes.has(node) || !r.portsLeft(t, node, ports) {
 			continue
 		}
-		sum += min(most, fillable(r.view.free[node].Sub(ask), rest, most))
+		sum += min(ceiling, fillable(r.view.free[node].Sub(ask), rest, ceiling))
 		if sum > enough {
 			return true
 		}
@@ -136,9 +136,9 @@ func (r *Headroom) holds(t *taskRoom, load api.Resources, others, ports, without
 
 // fillable returns the smallest fraction of the load that fills a node. over is the node's free capacity beyond the
 // needs of one instance.
-func fillable(over, load api.Resources, most float64) float64 {
-	part := most
-	for _, of := range [3][2]int64{{over.CPU, load.CPU}, {over.Memory, load.Memory}, {over.Disk, load.Disk}} {
+func fillable(spare, load api.Resources, ceiling float64) float64 {
+	part := ceiling
+	for _, of := range [3][2]int64{{spare.CPU, load.CPU}, {spare.Memory, load.Memory}, {spare.Disk, load.Disk}} {
 		if of[1] > 0 && of[0] < of[1] { // otherwise, the load is too small to use up this resource
 			part = min(part, float64(of[0]+1)/float64(of[1]))
 		}
@@ -155,12 +155,12 @@ func (r *Headroom) portsLeft(t *taskRoom, node, ports int) bool {
 		r.ports = make([]int16, len(r.view.nodes))
 	}
 	if r.ports[node] == 0 {
-		r.ports[node] = int16(1 + r.view.freeDynamicPorts(node, nil, enoughPorts))
+		r.ports[node] = int16(1 + r.view.freeDynamicPorts(node, nil, maxCountedPorts))
 	}
 	return int(r.ports[node])-1 >= ports
 }
 
-func (r *Headroom) task(w *Want) *taskRoom {
+func (r *Headroom) task(w *Demand) *taskRoom {
 	if t := r.tasks[w.Task]; t != nil {
 		return t
 	}
@@ -174,7 +174,7 @@ func (r *Headroom) task(w *Want) *taskRoom {
 		}
 		q.count(rows, nil)
 	}
-	q.open.each(func(node int) { t.nodes.put(node, q.fits(node)) })
+	q.feasible.each(func(node int) { t.nodes.put(node, q.fits(node)) })
 	r.tasks[w.Task] = t
 	return t
 }

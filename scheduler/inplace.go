@@ -13,31 +13,31 @@ func (c *reconciler) updateInPlace(r *request) {
 				continue
 			}
 			if row.Version != c.job.Version {
-				if !c.same(r, row) || !r.keeps(row.NodeOrdinal) || !c.take() {
+				if !c.unchanged(r, row) || !r.canStayOn(row.NodeOrdinal) || !c.takeBudget() {
 					continue
 				}
-				c.answer.InPlace = append(c.answer.InPlace, row.ID)
+				c.result.InPlace = append(c.result.InPlace, row.ID)
 				row.Version = c.job.Version // only changes our copy of the row
 			}
-			r.kept(row.NodeOrdinal)
+			r.markKept(row.NodeOrdinal)
 		}
 	}
 }
 
-// same reports whether an instance of an older version can be kept. This is the case if its program and settings are
-// the same in the current version, and no restart was requested. The comparison is expensive, so its result is cached
-// for each version.
-func (c *reconciler) same(r *request, row *api.AllocationRow) bool {
-	same, known := r.same[row.Version]
+// unchanged reports whether an instance of an older version can be kept. This is the case if its program and settings
+// are the same in the current version, and no restart was requested. The comparison is expensive, so its result is
+// cached for each version.
+func (c *reconciler) unchanged(r *request, row *api.AllocationRow) bool {
+	same, known := r.unchanged[row.Version]
 	if !known {
 		if old := c.state.JobVersion(c.job.Name, row.Version); old != nil {
 			before := old.Task(r.task.Name)
 			same = before != nil && api.SameInstance(before, r.task)
 		}
-		if r.same == nil {
-			r.same = map[uint64]bool{}
+		if r.unchanged == nil {
+			r.unchanged = map[uint64]bool{}
 		}
-		r.same[row.Version] = same
+		r.unchanged[row.Version] = same
 	}
 	return same && !c.job.Renews(row.Task, row.Slot, row.Version)
 }

@@ -4,26 +4,26 @@ import "cube/api"
 
 // counts contains the number of instances of a task and its job on each node.
 type counts struct {
-	task []int32 // live instances of the task that should keep running
-	job  []int32 // live instances of the job that should keep running
-	live []int32 // live instances of the task, including those that are stopping
-	some []int32 // nodes with at least one nonzero count; no duplicates
+	task    []int32 // live instances of the task that should keep running
+	job     []int32 // live instances of the job that should keep running
+	live    []int32 // live instances of the task, including those that are stopping
+	touched []int32 // nodes with at least one nonzero count; no duplicates
 }
 
-// note must be called before each increase of a node's counts, so that clear can find the node.
-func (c *counts) note(node int) {
+// touch must be called before each increase of a node's counts, so that clear can find the node.
+func (c *counts) touch(node int) {
 	if c.task[node]|c.job[node]|c.live[node] == 0 {
-		c.some = append(c.some, int32(node))
+		c.touched = append(c.touched, int32(node))
 	}
 }
 
 func (c *counts) clear() {
-	for _, node := range c.some {
+	for _, node := range c.touched {
 		c.task[node] = 0
 		c.job[node] = 0
 		c.live[node] = 0
 	}
-	c.some = c.some[:0]
+	c.touched = c.touched[:0]
 }
 
 // count fills the view's counts with the instances of the task and its job, including those placed by this plan.
@@ -38,7 +38,7 @@ func (r *request) count(rows []api.AllocationRow, placed []api.Placement) {
 		if !row.Live() || row.NodeOrdinal < 0 || row.Task != r.task.Name && row.Desired != api.DesiredRun {
 			continue
 		}
-		c.note(row.NodeOrdinal)
+		c.touch(row.NodeOrdinal)
 		if row.Task == r.task.Name {
 			c.live[row.NodeOrdinal]++
 		}
@@ -51,7 +51,7 @@ func (r *request) count(rows []api.AllocationRow, placed []api.Placement) {
 	}
 	for i := range placed {
 		node := r.view.ordinal(placed[i].Node)
-		c.note(node)
+		c.touch(node)
 		c.job[node]++
 		if placed[i].Task == r.task.Name {
 			c.task[node]++

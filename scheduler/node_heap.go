@@ -18,16 +18,16 @@ import (
 // Most evaluations only place a few instances. If possible, the first ones use ratings, which are shared by all
 // requests of the same shape. The heaps are only built and reordered when the next instance needs them.
 type ranking struct {
-	request *request
-	score   scoring
-	ratings *ratings
-	looks   int // how many more instances may be placed with the ratings
-	spreads []spreadTable
-	made    bool // the groups have been created
-	groups  []group
-	order   []int32 // heap of the groups that still have nodes
-	used    bool    // the first group's best node has changed, and the order has not been restored
-	before  func(a, b int32) bool
+	request   *request
+	score     scoring
+	ratings   *ratings
+	scansLeft int // how many more instances may be placed with the ratings
+	spreads   []spreadTable
+	built     bool // the groups have been created
+	groups    []group
+	order     []int32 // heap of the groups that still have nodes
+	dirty     bool    // the first group's best node has changed, and the order has not been restored
+	before    func(a, b int32) bool
 }
 
 // group contains the nodes with the same values of the spread attributes.
@@ -64,17 +64,17 @@ func newRanking(r *request, score scoring, rows []api.AllocationRow) *ranking {
 	return k
 }
 
-// make ranks all nodes in their current state.
-func (k *ranking) make() {
+// build ranks all nodes in their current state.
+func (k *ranking) build() {
 	r := k.request
-	k.made = true
+	k.built = true
 	if len(k.spreads) == 0 {
 		// The buffer can be reused, because a batch only ranks nodes for one task at a time.
 		k.groups = []group{{nodes: r.view.scratch[:0]}}
 	}
 	places := map[string]int32{} // index of each group, by its values
 	var key []byte
-	r.open.each(func(node int) {
+	r.feasible.each(func(node int) {
 		if !r.fits(node) {
 			return
 		}
@@ -151,17 +151,17 @@ func (k *ranking) betterGroup(a, b int32) bool {
 // no node can run the instance.
 func (k *ranking) next() (node int, given grant, ok bool) {
 	r := k.request
-	if k.looks > 0 {
-		k.looks--
+	if k.scansLeft > 0 {
+		k.scansLeft--
 		if node = k.best(); node < 0 {
 			return 0, grant{}, false
 		}
 		if given.ports, ok = r.view.bind(node, r.task.Ports); ok {
 			given.devices = r.claim(node)
-			r.give(node, given)
+			r.assign(node, given)
 			return node, given, true
 		}
-		k.looks = 0 // the ratings ignore ports, but a group can drop a node without free ports
+		k.scansLeft = 0 // the ratings ignore ports, but a group can drop a node without free ports
 	}
 	return k.take(nil)
 }
@@ -172,7 +172,7 @@ func (k *ranking) nextAvoiding(from []int32) (node int, given grant, ok bool) {
 	if len(from) == 0 {
 		return k.next()
 	}
-	k.looks = 0
+	k.scansLeft = 0
 	for {
 		if node, given, ok = k.take(from); ok || len(from) == 0 {
 			return node, given, ok
@@ -182,34 +182,34 @@ func (k *ranking) nextAvoiding(from []int32) (node int, given grant, ok bool) {
 }
 
 // take places an instance on the best node that is not in the list; see next.
-func (k *ranking) take(but []int32) (node int, given grant, ok bool) {
-	if !k.made {
-		k.make()
+func (k *ranking) take(exclude []int32) (node int, given grant, ok bool) {
+	if !k.built {
+		k.build()
 	}
-	if k.used {
-		k.mend()
+	if k.dirty {
+		k.fix()
 	}
 	r := k.request
-	var aside []placed
-	if len(but) > 0 {
-		defer func() { k.bringBack(aside) }()
+	var skipped []skippedNode
+	if len(exclude) > 0 {
+		defer func() { k.reinsert(skipped) }()
 	}
 	for len(k.order) > 0 {
 		g := &k.groups[k.order[0]]
-		if slices.Contains(but, g.nodes[0].node) {
-			aside = append(aside, placed{k.order[0], g.nodes[0]})
+		if slices.Contains(exclude, g.nodes[0].node) {
+			skipped = append(skipped, skippedNode{k.order[0], g.nodes[0]})
 			g.drop()
-			k.mend()
+			k.fix()
 			continue
 		}
 		node = int(g.nodes[0].node)
 		if given.ports, ok = r.view.bind(node, r.task.Ports); !ok {
 			g.drop()
-			k.mend()
+			k.fix()
 			continue
 		}
 		given.devices = r.claim(node)
-		r.give(node, given)
+		r.assign(node, given)
 		for i, value := range g.values {
 			k.spreads[i].counts[value]++
 		}
@@ -218,25 +218,25 @@ func (k *ranking) take(but []int32) (node int, given grant, ok bool) {
 		} else {
 			g.drop()
 		}
-		k.used = true
+		k.dirty = true
 		return node, given, true
 	}
 	return 0, grant{}, false
 }
 
-// placed is a node that was removed from its group, together with this group.
-type placed struct {
+// skippedNode is a node that was removed from its group, together with this group.
+type skippedNode struct {
 	group int32
 	candidate
 }
 
-// bringBack puts nodes back into their groups.
-func (k *ranking) bringBack(nodes []placed) {
+// reinsert puts nodes back into their groups.
+func (k *ranking) reinsert(nodes []skippedNode) {
 	if len(nodes) == 0 {
 		return
 	}
-	if k.used {
-		k.mend()
+	if k.dirty {
+		k.fix()
 	}
 	for _, n := range nodes {
 		g := &k.groups[n.group]
@@ -259,9 +259,9 @@ func (g *group) drop() {
 	g.nodes = g.nodes[:last]
 }
 
-// mend restores the order of the first group after its first node has changed, and then reorders the groups.
-func (k *ranking) mend() {
-	k.used = false
+// fix restores the order of the first group after its first node has changed, and then reorders the groups.
+func (k *ranking) fix() {
+	k.dirty = false
 	g := &k.groups[k.order[0]]
 	if g.heaped {
 		siftDown(g.nodes, 0, better)

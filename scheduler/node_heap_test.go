@@ -153,7 +153,7 @@ func rankedRequest(w *schedtest.World, job *api.Job, o Options) *ranking {
 func (k *ranking) nextByScan(but []int32) (node int, ok bool) {
 	r := k.request
 	var best candidate
-	r.open.each(func(i int) {
+	r.feasible.each(func(i int) {
 		if !r.fits(i) || slices.Contains(but, int32(i)) {
 			return
 		}
@@ -168,7 +168,7 @@ func (k *ranking) nextByScan(but []int32) (node int, ok bool) {
 		return 0, false
 	}
 	node = int(best.node)
-	r.give(node, grant{devices: r.claim(node)})
+	r.assign(node, grant{devices: r.claim(node)})
 	for i := range k.spreads {
 		k.spreads[i].counts[k.spreads[i].of[node]]++
 	}

@@ -37,10 +37,10 @@ func (v *view) load() *measured {
 // usedCPU returns the used fraction of a node's CPU, which is the measured load plus the placements in this plan. ok is
 // false if the load is unknown.
 func (m *measured) usedCPU(v *view, node int) (used float64, ok bool) {
-	return m.cpu[node] + float64(v.given[node].CPU)*m.perCPU[node], m.cpu[node] >= 0
+	return m.cpu[node] + float64(v.planned[node].CPU)*m.perCPU[node], m.cpu[node] >= 0
 }
 
 // usedMemory is like usedCPU, but for memory.
 func (m *measured) usedMemory(v *view, node int) (used float64, ok bool) {
-	return m.memory[node] + float64(v.given[node].Memory)*m.perMemory[node], m.memory[node] >= 0
+	return m.memory[node] + float64(v.planned[node].Memory)*m.perMemory[node], m.memory[node] >= 0
 }

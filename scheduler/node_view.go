@@ -18,7 +18,7 @@ type view struct {
 	base  uint64
 
 	free        []api.Resources // free resources of each node, after the placements in this plan
-	given       []api.Resources // resources that this plan uses on each node
+	planned     []api.Resources // resources that this plan uses on each node
 	cpu, memory []float64       // reserved fraction of each node's CPU and memory
 	changes     []int32         // changed nodes, in the order of the changes
 	ratings     lru[*ratings]
@@ -26,11 +26,11 @@ type view struct {
 	taken map[nodePort]api.ReasonCode // ports that this plan assigns or reserves, with the reason why they are taken
 	// portCursor is where the search for dynamic ports continues on each node. It is 0 if no search has started.
 	portCursor  []int32
-	counts      counts                            // counts for the task that is being placed
-	devices     *devices                          // nil if no node has devices
-	held        map[int]map[string]api.VolumeHold // volumes in use, for the nodes that were needed in this batch
-	scratch     []candidate                       // reused buffer for a ranking
-	lastRotated int                               // last node used by round-robin in this batch; -1 if none
+	counts      counts                             // counts for the task that is being placed
+	devices     *devices                           // nil if no node has devices
+	held        map[int]map[string]api.VolumeUsers // volumes in use, for the nodes that were needed in this batch
+	scratch     []candidate                        // reused buffer for a ranking
+	lastRotated int                                // last node used by round-robin in this batch; -1 if none
 
 	loadOf      func(nodeID string) (api.NodeLoad, bool)
 	measured    *measured    // nil until an algorithm needs it
@@ -47,7 +47,7 @@ func newView(s State, o Options) *view {
 	v.nodeCache = newNodeCache(v.nodes)
 	size := len(v.nodes)
 	v.free = make([]api.Resources, size)
-	v.given = make([]api.Resources, size)
+	v.planned = make([]api.Resources, size)
 	v.scratch = make([]candidate, size)
 	v.portCursor = make([]int32, size)
 	floats := make([]float64, 2*size)
@@ -56,7 +56,7 @@ func newView(s State, o Options) *view {
 	v.counts = counts{task: ints[:size], job: ints[size : 2*size], live: ints[2*size:]}
 	for i := range v.nodes {
 		v.free[i] = v.total[i].Sub(held[i])
-		v.reckon(i)
+		v.recompute(i)
 	}
 	if slices.ContainsFunc(v.nodes, func(n *api.Node) bool { return len(n.Devices) > 0 }) {
 		v.devices = newDevices(v.nodes, s.DevicesHeld())
@@ -72,22 +72,22 @@ func (v *view) begin(s State, o Options) {
 	v.measured, v.opportunity = nil, nil
 	clear(v.taken)
 	v.held = nil
-	clear(v.given)
+	clear(v.planned)
 	clear(v.portCursor)
 	v.counts.clear()
 	if v.devices != nil {
 		v.devices.nodeFits = nil
 	}
-	v.ratings.keep(func(r *ratings) bool { return r.lasting })
+	v.ratings.keep(func(r *ratings) bool { return r.reusable })
 	if len(v.changes) > len(v.nodes) { // after so many changes, it is cheaper to read all nodes
 		v.changes = v.changes[:0]
 		v.ratings.keep(func(*ratings) bool { return false })
 	}
 }
 
-// follow updates the view to another state for a new batch. It returns false if the view has to be rebuilt because
+// refresh updates the view to another state for a new batch. It returns false if the view has to be rebuilt because
 // nodes were added or removed, or because too much has changed.
-func (v *view) follow(s State, o Options) bool {
+func (v *view) refresh(s State, o Options) bool {
 	i := 0
 	for n, held := range s.Nodes() {
 		if i == len(v.nodes) {
@@ -99,7 +99,7 @@ func (v *view) follow(s State, o Options) bool {
 		}
 		if free := v.total[i].Sub(held); fresh || free != v.free[i] {
 			v.free[i] = free
-			v.reckon(i)
+			v.recompute(i)
 			v.changes = append(v.changes, int32(i))
 		}
 		i++
@@ -109,7 +109,7 @@ func (v *view) follow(s State, o Options) bool {
 	}
 	if v.devices != nil {
 		for node, held := range s.DevicesHeld() {
-			if v.devices.hold(node, held) {
+			if v.devices.setUsed(node, held) {
 				v.changes = append(v.changes, int32(node))
 			}
 		}
@@ -118,8 +118,8 @@ func (v *view) follow(s State, o Options) bool {
 	return true
 }
 
-// reckon updates the columns that depend on the free resources of a node.
-func (v *view) reckon(node int) {
+// recompute updates the columns that depend on the free resources of a node.
+func (v *view) recompute(node int) {
 	total, free := &v.total[node], &v.free[node]
 	v.cpu[node] = float64(total.CPU-free.CPU) * v.perCPU[node]
 	v.memory[node] = float64(total.Memory-free.Memory) * v.perMemory[node]
@@ -131,19 +131,19 @@ type grant struct {
 	devices []api.DeviceClaim
 }
 
-// give assigns a node's resources, ports and devices to an instance.
-func (v *view) give(node int, held api.Resources, g grant) {
+// assign assigns a node's resources, ports and devices to an instance.
+func (v *view) assign(node int, held api.Resources, g grant) {
 	v.free[node] = v.free[node].Sub(held)
-	v.given[node] = v.given[node].Add(held)
+	v.planned[node] = v.planned[node].Add(held)
 	for _, p := range g.ports {
 		v.taken[nodePort{node, p.Host}] = api.ReasonPortHeld
 	}
 	if len(g.devices) > 0 {
 		v.devices.take(node, v.nodes[node].Devices, g.devices)
 	}
-	v.reckon(node)
+	v.recompute(node)
 	if v.opportunity != nil {
-		v.opportunity.reckon(v, node)
+		v.opportunity.recompute(v, node)
 	}
 	if v.devices != nil && v.devices.nodeFits != nil {
 		v.devices.nodeFits.changed(node)
@@ -156,18 +156,18 @@ func (v *view) reserve(node int, room api.Resources) (rest api.Resources) {
 	free := v.free[node]
 	there := api.Resources{CPU: min(room.CPU, max(free.CPU, 0)), Memory: min(room.Memory, max(free.Memory, 0)),
 		Disk: min(room.Disk, max(free.Disk, 0))}
-	v.give(node, there, grant{})
+	v.assign(node, there, grant{})
 	return room.Sub(there)
 }
 
-// keep reserves the static ports and volumes of a task on a node.
-func (v *view) keep(node int, t *api.Task) {
+// reserveClaims reserves the static ports and volumes of a task on a node.
+func (v *view) reserveClaims(node int, t *api.Task) {
 	for _, p := range t.Ports {
 		if p.Static != 0 {
 			v.taken[nodePort{node, p.Static}] = api.ReasonPortReserved
 		}
 	}
-	v.hold(node, t.Volumes)
+	v.useVolumes(node, t.Volumes)
 }
 
 // ordinal returns the position of the node with the given ID, or where it would be inserted.

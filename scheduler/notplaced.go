@@ -28,26 +28,26 @@ type refusal struct {
 	ask, free int64
 }
 
-// short returns the missing part of the request, between 0 and 1.
-func (f *refusal) short() float64 {
+// shortfall returns the missing part of the request, between 0 and 1.
+func (f *refusal) shortfall() float64 {
 	return float64(f.ask-f.free) / float64(f.ask)
 }
 
 // refusal returns the first filter that a node does not pass. ok is false if the node can run another instance now.
 func (r *request) refusal(node int) (f refusal, ok bool) {
-	for f := range r.objections(node) {
+	for f := range r.failedFilters(node) {
 		return f, true
 	}
 	return refusal{}, false
 }
 
-// objections yields all filters that the node does not pass, in order.
-func (r *request) objections(node int) iter.Seq[refusal] {
+// failedFilters yields all filters that the node does not pass, in order.
+func (r *request) failedFilters(node int) iter.Seq[refusal] {
 	return func(yield func(refusal) bool) {
 		rank := 0
 		for _, filters := range [2][]filter{r.fixed, r.others} {
 			for i := range filters {
-				if f := &filters[i]; (f.given == nil || f.given(node)) && !f.passes(node) {
+				if f := &filters[i]; (f.applies == nil || f.applies(node)) && !f.passes(node) {
 					ask, free := int64(1), int64(0)
 					if f.amount != nil {
 						ask, free = f.amount(node)
@@ -68,7 +68,7 @@ func (r *request) objections(node int) iter.Seq[refusal] {
 				rank++
 			}
 		}
-		ask, free := r.task.Holds(), r.view.free[node]
+		ask, free := r.task.Reserved(), r.view.free[node]
 		if ask.CPU > free.CPU && !yield(amountRefusal(rank, api.FilterCPU, ask.CPU, free.CPU)) ||
 			ask.Memory > free.Memory && !yield(amountRefusal(rank+1, api.FilterMemory, ask.Memory, free.Memory)) ||
 			ask.Disk > free.Disk && !yield(amountRefusal(rank+2, api.FilterDisk, ask.Disk, free.Disk)) {
@@ -104,7 +104,7 @@ func (r *request) explainAmong(e *api.Explanation, nodes iter.Seq[int]) {
 		if !ok {
 			continue // only possible if the filters contradict each other, which the tests rule out
 		}
-		if nearest < 0 || f.rank > miss.rank || f.rank == miss.rank && f.short() < miss.short() {
+		if nearest < 0 || f.rank > miss.rank || f.rank == miss.rank && f.shortfall() < miss.shortfall() {
 			nearest, miss = node, f
 		}
 		s := sums[f.rank]
@@ -141,7 +141,7 @@ func newRefusals(f refusal) *refusals {
 
 func (s *refusals) add(f *refusal) {
 	s.nodes++
-	if !f.Kind.Amount() {
+	if !f.Kind.Numeric() {
 		s.seen[f.seen]++
 		return
 	}
@@ -150,7 +150,7 @@ func (s *refusals) add(f *refusal) {
 
 // result returns the range of the free amounts, or the most common values.
 func (s *refusals) result() api.FilterResult {
-	if s.Kind.Amount() {
+	if s.Kind.Numeric() {
 		return api.FilterResult{Filter: s.Filter, Need: s.ask, Least: s.low, Most: s.high}
 	}
 	values := slices.Sorted(maps.Keys(s.seen))

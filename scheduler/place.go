@@ -33,7 +33,7 @@ func (c *reconciler) place(r *request, slots []slot) *api.Explanation {
 			vacant -= c.fill(r.before, slots, slotPrevious)
 		}
 	}
-	if c.cut || vacant+len(failed)+later == 0 {
+	if c.full || vacant+len(failed)+later == 0 {
 		return nil
 	}
 	e := &api.Explanation{Task: r.task.Name, Wanted: wanted, Placed: wanted - vacant - waiting - later - len(failed)}
@@ -42,12 +42,12 @@ func (c *reconciler) place(r *request, slots []slot) *api.Explanation {
 		c.messages = append(c.messages, e.Note)
 	}
 	if later > 0 {
-		e.Retry = c.await(r.task, slots)
+		e.Retry = c.scheduleRetry(r.task, slots)
 		c.messages = append(c.messages, e.Retry.Reason())
 	}
 	if vacant > 0 {
-		c.answer.Status = api.EvalBlocked
-		c.say(api.ReasonNotPlaced, r.task.Name, vacant, wanted)
+		c.result.Status = api.EvalBlocked
+		c.report(api.ReasonNotPlaced, r.task.Name, vacant, wanted)
 		r.explain(e)
 		c.preempt(r, vacant, c.anywhere, e)
 	}
@@ -56,10 +56,10 @@ func (c *reconciler) place(r *request, slots []slot) *api.Explanation {
 
 // fill places instances in vacant slots of one kind until all such slots are filled, no node fits, or the plan is full.
 func (c *reconciler) fill(r *request, slots []slot, vacant slotState) (placed int) {
-	r.count(c.rows, c.answer.Placements)
+	r.count(c.rows, c.result.Placements)
 	if r.task.Sticky() {
 		placed = c.fillSticky(r, slots, vacant)
-		r.count(c.rows, c.answer.Placements)
+		r.count(c.rows, c.result.Placements)
 	}
 	ranking := c.rank(r)
 	for i := range slots {
@@ -67,11 +67,11 @@ func (c *reconciler) fill(r *request, slots []slot, vacant slotState) (placed in
 		if s.state != vacant {
 			continue
 		}
-		if c.left == 0 {
-			c.cut = true
+		if c.budget == 0 {
+			c.full = true
 			break
 		}
-		node, given, ok := ranking.nextAvoiding(s.retry.away(c.view))
+		node, given, ok := ranking.nextAvoiding(s.retry.avoid(c.view))
 		if !ok {
 			break
 		}
@@ -86,11 +86,11 @@ func (c *reconciler) fill(r *request, slots []slot, vacant slotState) (placed in
 func (c *reconciler) fillSticky(r *request, slots []slot, vacant slotState) (placed int) {
 	for i := range slots {
 		s := &slots[i]
-		if s.state != vacant || s.last == nil || c.left == 0 {
+		if s.state != vacant || s.last == nil || c.budget == 0 {
 			continue
 		}
 		node := s.last.NodeOrdinal
-		if node < 0 || !r.open.has(node) || slices.Contains(s.retry.away(c.view), int32(node)) {
+		if node < 0 || !r.feasible.has(node) || slices.Contains(s.retry.avoid(c.view), int32(node)) {
 			continue
 		}
 		if given, ok := r.grantOn(node); ok {
@@ -103,18 +103,18 @@ func (c *reconciler) fillSticky(r *request, slots []slot, vacant slotState) (pla
 
 // put adds a placement to the plan and returns it. The plan must have room for one more change.
 func (c *reconciler) put(r *request, s *slot, node int, given grant) *api.Placement {
-	c.take()
+	c.takeBudget()
 	p := api.Placement{Task: r.task.Name, Slot: s.number, Version: r.job.Version, Node: c.view.nodes[node].ID,
-		Held: r.task.Holds(), Ports: given.ports, Devices: given.devices}
+		Held: r.task.Reserved(), Ports: given.ports, Devices: given.devices}
 	if s.last != nil {
 		p.Replaces = s.last.ID
 	}
 	if s.retry != nil {
 		p.Tracker = s.retry.tracker
-		c.noteReturn(r.task, s, node)
+		c.reportSameNode(r.task, s, node)
 	}
 	p.Beside = s.absent != nil
-	c.answer.Placements = append(c.answer.Placements, p)
+	c.result.Placements = append(c.result.Placements, p)
 	if c.capacity != nil {
 		c.capacity.Take(node, p.Held)
 	}
@@ -123,7 +123,7 @@ func (c *reconciler) put(r *request, s *slot, node int, given grant) *api.Placem
 	} else {
 		s.state = slotStarting
 	}
-	return &c.answer.Placements[len(c.answer.Placements)-1]
+	return &c.result.Placements[len(c.result.Placements)-1]
 }
 
 // grantOn reserves resources for an instance on a node. ok is false if the instance does not fit.
@@ -135,7 +135,7 @@ func (r *request) grantOn(node int) (given grant, ok bool) {
 		return grant{}, false
 	}
 	given.devices = r.claim(node)
-	r.give(node, given)
+	r.assign(node, given)
 	return given, true
 }
 
@@ -143,10 +143,10 @@ func (r *request) grantOn(node int) (given grant, ok bool) {
 func (c *reconciler) placeOn(r *request, id string) func() (node int, given grant, ok bool) {
 	return func() (node int, given grant, ok bool) {
 		node = c.view.ordinal(id)
-		if node >= len(c.view.nodes) || c.view.nodes[node].ID != id || !r.open.has(node) {
+		if node >= len(c.view.nodes) || c.view.nodes[node].ID != id || !r.feasible.has(node) {
 			return 0, grant{}, false
 		}
-		r.count(c.rows, c.answer.Placements)
+		r.count(c.rows, c.result.Placements)
 		given, ok = r.grantOn(node)
 		return node, given, ok
 	}

@@ -11,8 +11,8 @@ import (
 // maxMessage is the maximum size of JobPlan.Message in bytes. This is a line or two in a terminal.
 const maxMessage = 512
 
-// say adds a reason to the plan's message.
-func (c *reconciler) say(code api.ReasonCode, args ...any) {
+// report adds a reason to the plan's message.
+func (c *reconciler) report(code api.ReasonCode, args ...any) {
 	c.messages = append(c.messages, api.NewReason(code, args...))
 }
 

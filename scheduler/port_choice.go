@@ -12,7 +12,7 @@ type nodePort struct{ node, port int }
 // dynamicPorts is the number of host ports that can be assigned dynamically.
 const dynamicPorts = api.MaxDynamicPort - api.MinDynamicPort + 1
 
-func (r *request) askPort(port int) {
+func (r *request) requirePort(port int) {
 	r.others = append(r.others, filter{
 		Filter: api.Filter{Kind: api.FilterPort, Name: strconv.Itoa(port)},
 		passes: func(node int) bool { return r.view.portFree(node, port) },

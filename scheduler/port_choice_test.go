@@ -84,7 +84,7 @@ func TestSidecarsNeedRoom(t *testing.T) {
 		Drivers: map[string]api.DriverInfo{"docker": {Detected: true, Healthy: true}}})
 	task := api.DefaultTask("web")
 	task.Count = 3
-	task.Parts = []api.Part{api.DefaultPart(api.PartPrestart, "migrate"), api.DefaultPart(api.PartSidecar, "proxy")}
+	task.Parts = []api.TaskPart{api.DefaultPart(api.KindPrestart, "migrate"), api.DefaultPart(api.KindSidecar, "proxy")}
 	task.Parts[0].Resources = api.Resources{CPU: 1000, Memory: 100}
 	task.Parts[1].Resources = api.Resources{CPU: 100, Memory: 300}
 	w.PutJob(&api.Job{Name: "web", Type: api.JobService, Version: 1, Tasks: []*api.Task{task}})

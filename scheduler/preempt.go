@@ -18,34 +18,34 @@ func (c *reconciler) preempt(r *request, vacant int, nodes func(i int) iter.Seq[
 	if c.capacity == nil {
 		c.capacity = preempt.NewCapacity(c.instancesOn)
 	}
-	reserved, gone := 0, []string(nil)
+	reserved, victims := 0, []string(nil)
 	for i := range vacant {
-		node, stops, ok := c.capacity.Reserve(r.task.Holds(), c.job.Priority, r.lackingRoom(nodes(i)))
+		node, stops, ok := c.capacity.Reserve(r.task.Reserved(), c.job.Priority, r.preemptible(nodes(i)))
 		if !ok {
 			continue
 		}
 		reserved++
-		c.answer.Reservations = append(c.answer.Reservations,
-			api.Reservation{Node: c.view.nodes[node].ID, Resources: r.task.Holds()})
-		c.view.reserve(node, r.task.Holds()) // c.capacity tracks resources that will become free
-		c.view.keep(node, r.task)
-		c.view.counts.note(node)
+		c.result.Reservations = append(c.result.Reservations,
+			api.Reservation{Node: c.view.nodes[node].ID, Resources: r.task.Reserved()})
+		c.view.reserve(node, r.task.Reserved()) // c.capacity tracks resources that will become free
+		c.view.reserveClaims(node, r.task)
+		c.view.counts.touch(node)
 		c.view.counts.live[node]++
 		for _, i := range stops {
-			if !c.take() {
+			if !c.takeBudget() {
 				return
 			}
-			c.answer.Preemptions = append(c.answer.Preemptions, api.Preemption{Allocation: i.ID, Job: i.Job,
+			c.result.Preemptions = append(c.result.Preemptions, api.Preemption{Allocation: i.ID, Job: i.Job,
 				Reason: api.NewReason(api.ReasonPreempted, c.job.Name, c.job.Priority, i.Priority)})
-			gone = append(gone, i.Name+" on "+c.view.nodes[node].Name)
+			victims = append(victims, i.Name+" on "+c.view.nodes[node].Name)
 		}
 	}
 	if reserved == 0 {
 		return
 	}
 	note := api.NewReason(api.ReasonRoomSoon, reserved)
-	if len(gone) > 0 {
-		note = Preempting(reserved, gone)
+	if len(victims) > 0 {
+		note = Preempting(reserved, victims)
 	}
 	e.Note = api.JoinReasons(e.Note, note)
 	c.messages = append(c.messages, note)
@@ -61,11 +61,11 @@ func (c *reconciler) mayPreempt(r *request) bool {
 	return slices.Contains(c.options.Preempt, c.job.Type) && len(r.task.Devices) == 0
 }
 
-// lackingRoom yields only the nodes that pass all filters except those for resources.
-func (r *request) lackingRoom(nodes iter.Seq[int]) iter.Seq[int] {
+// preemptible yields only the nodes that pass all filters except those for resources.
+func (r *request) preemptible(nodes iter.Seq[int]) iter.Seq[int] {
 	return func(yield func(int) bool) {
 		for node := range nodes {
-			if r.open.has(node) && !slices.ContainsFunc(r.others, func(f filter) bool { return !f.passes(node) }) &&
+			if r.feasible.has(node) && !slices.ContainsFunc(r.others, func(f filter) bool { return !f.passes(node) }) &&
 				!yield(node) {
 				return
 			}

@@ -34,7 +34,7 @@ func TestSchedulerProperties(t *testing.T) {
 type history struct {
 	world    *schedtest.World
 	versions map[string]uint64
-	memory   scheduler.Memory
+	memory   scheduler.Cache
 }
 
 var jobNames = []string{"web", "db", "sum"}
@@ -235,7 +235,7 @@ func (h *history) schedule(t *rapid.T) {
 	if again := scheduler.Schedule(h.world, backwards, o); !reflect.DeepEqual(p, again) {
 		t.Fatalf("two plans for one state:\n%s\n%s", text(p), text(again))
 	}
-	o.Memory = &h.memory
+	o.Cache = &h.memory
 	if warm := scheduler.Schedule(h.world, evals, o); !reflect.DeepEqual(p, warm) {
 		t.Fatalf("a Memory changes the plan:\n%s\n%s", text(p), text(warm))
 	}

@@ -26,10 +26,10 @@ type Relocation struct {
 
 // Relocations is the result of Rebalance.
 type Relocations struct {
-	Moves  []Relocation // in the order in which they should be made
-	More   bool         // there may be more moves after these
-	Looked int          // number of instances examined
-	Left   []Unmovable  // instances that cannot move, largest group first
+	Moves    []Relocation // in the order in which they should be made
+	More     bool         // there may be more moves after these
+	Examined int          // number of instances examined
+	Skipped  []Unmovable  // instances that cannot move, largest group first
 }
 
 // Unmovable counts the instances that cannot move for a certain reason.
@@ -53,20 +53,20 @@ const maxPasses = 16
 func Rebalance(s Cluster, limit int, minGain float64, o Options) *Relocations {
 	b := &batch{state: s, options: o, view: newView(s, o)}
 	for e := range s.WithReservations() {
-		b.keep(e.Job, e.Reservations)
+		b.applyReservations(e.Job, e.Reservations)
 	}
-	h := &search{batch: b, out: &Relocations{}, least: minGain / 100, left: map[api.Reason]int{}}
+	h := &search{batch: b, out: &Relocations{}, minGain: minGain / 100, skipped: map[api.Reason]int{}}
 	h.vacated = &vacated{State: s}
 	b.view.state = h.vacated
-	h.weigh()
+	h.initAverages()
 	for job := range s.Jobs() {
-		h.admit(job)
+		h.addJob(job)
 	}
 	h.run(limit)
-	for why, n := range h.left { // sorted below
-		h.out.Left = append(h.out.Left, Unmovable{Instances: n, Why: why})
+	for why, n := range h.skipped { // sorted below
+		h.out.Skipped = append(h.out.Skipped, Unmovable{Instances: n, Why: why})
 	}
-	slices.SortFunc(h.out.Left, func(a, b Unmovable) int {
+	slices.SortFunc(h.out.Skipped, func(a, b Unmovable) int {
 		return cmp.Or(cmp.Compare(b.Instances, a.Instances), cmp.Compare(a.Why, b.Why))
 	})
 	return h.out
@@ -87,8 +87,8 @@ func (s *vacated) PortHeld(node, port int) bool {
 type search struct {
 	*batch
 	out     *Relocations
-	least   float64            // minimum gain, as a score
-	left    map[api.Reason]int // instances that cannot move, by reason
+	minGain float64            // minimum gain, as a score
+	skipped map[api.Reason]int // instances that cannot move, by reason
 	vacated *vacated
 	tasks   []*movableTask
 	queue   []*movableTask // heap of the tasks that may have a move, ordered by their last known gain
@@ -100,15 +100,15 @@ type search struct {
 
 // movableTask is a task with instances that can move.
 type movableTask struct {
-	job   *api.Job
-	task  *api.Task
-	own   []int // movable instances of the task, as indexes into whole
-	whole *[]seat
-	best  option
+	job       *api.Job
+	task      *api.Task
+	movable   []int // movable instances of the task, as indexes into whole
+	instances *[]location
+	best      option
 }
 
-// seat is an instance and the node that it has after the moves so far.
-type seat struct {
+// location is an instance and the node that it has after the moves so far.
+type location struct {
 	row   *api.AllocationRow
 	node  int
 	moved bool
@@ -116,10 +116,10 @@ type seat struct {
 
 // option is the best move that is currently possible for a task.
 type option struct {
-	seat, to int // seat is -1 if there is no move
-	gain     float64
-	why      [3]float64
-	again    bool // another instance also has a good move, but was already moved in this plan
+	instance, to int // seat is -1 if there is no move
+	gain         float64
+	why          [3]float64
+	again        bool // another instance also has a good move, but was already moved in this plan
 }
 
 // run makes moves until no good one is left or the limit is reached. A move can change the gain of others, so run
@@ -129,7 +129,7 @@ func (h *search) run(limit int) {
 	for range maxPasses {
 		h.queue = h.queue[:0]
 		for _, t := range h.tasks {
-			if h.findBest(t); t.best.seat >= 0 {
+			if h.findBest(t); t.best.instance >= 0 {
 				h.queue = append(h.queue, t)
 			}
 		}
@@ -138,7 +138,7 @@ func (h *search) run(limit int) {
 		for len(h.queue) > 0 {
 			t := h.queue[0]
 			before := t.best.gain
-			if h.findBest(t); t.best.seat >= 0 && t.best.gain >= before {
+			if h.findBest(t); t.best.instance >= 0 && t.best.gain >= before {
 				if len(h.out.Moves) == limit {
 					h.out.More = true
 					return
@@ -147,7 +147,7 @@ func (h *search) run(limit int) {
 				made = true
 				h.findBest(t)
 			}
-			if t.best.seat < 0 {
+			if t.best.instance < 0 {
 				last := len(h.queue) - 1
 				h.queue[0] = h.queue[last]
 				h.queue = h.queue[:last]
@@ -166,13 +166,13 @@ func (h *search) run(limit int) {
 
 // move makes a task's best move.
 func (h *search) move(t *movableTask) {
-	s := &(*t.whole)[t.best.seat]
+	s := &(*t.instances)[t.best.instance]
 	v, from := h.view, s.node
 	h.out.Moves = append(h.out.Moves, Relocation{Row: *s.row, To: t.best.to, Gain: 100 * t.best.gain,
 		Why: h.describeGain(t)})
 	v.free[from] = v.free[from].Add(t.task.Resources)
-	v.given[from] = v.given[from].Sub(t.task.Resources)
-	v.give(from, api.Resources{}, grant{})
+	v.planned[from] = v.planned[from].Sub(t.task.Resources)
+	v.assign(from, api.Resources{}, grant{})
 	var ports []api.PortBinding
 	for _, p := range t.task.Ports {
 		if p.Static == 0 {
@@ -183,7 +183,7 @@ func (h *search) move(t *movableTask) {
 		delete(h.vacated.ports, nodePort{t.best.to, p.Static})
 		ports = append(ports, api.PortBinding{Host: p.Static})
 	}
-	v.give(t.best.to, t.task.Resources, grant{ports: ports})
+	v.assign(t.best.to, t.task.Resources, grant{ports: ports})
 	s.node, s.moved = t.best.to, true
 }
 

@@ -8,8 +8,8 @@ import (
 
 // rows returns the job's instances, with the nodes that they have after the moves so far.
 func (t *movableTask) rows() []api.AllocationRow {
-	out := make([]api.AllocationRow, len(*t.whole))
-	for i, s := range *t.whole {
+	out := make([]api.AllocationRow, len(*t.instances))
+	for i, s := range *t.instances {
 		out[i] = *s.row
 		out[i].NodeOrdinal = s.node
 	}
@@ -26,7 +26,7 @@ type front struct {
 // findBest finds the best move for a task. Removing an instance from its node does not change the scores of other
 // nodes, so all instances can choose from the same few nodes.
 func (h *search) findBest(t *movableTask) {
-	t.best = option{seat: -1}
+	t.best = option{instance: -1}
 	rows := t.rows()
 	c := &reconciler{batch: h.batch, job: t.job, rows: rows}
 	r := newRequest(h.view, t.job, t.task)
@@ -37,20 +37,20 @@ func (h *search) findBest(t *movableTask) {
 	a.spreads = k.spreads
 	fronts := h.fronts(k)
 	seen := map[int]bool{}
-	for _, i := range t.own {
-		s := &(*t.whole)[i]
-		if seen[s.node] && !s.moved || !r.open.has(s.node) {
+	for _, i := range t.movable {
+		s := &(*t.instances)[i]
+		if seen[s.node] && !s.moved || !r.feasible.has(s.node) {
 			// The node was already checked for another instance, or it accepts no instances and therefore has no score.
 			continue
 		}
 		seen[s.node] = seen[s.node] || !s.moved
 		o := h.bestFor(t, &a, k, fronts, s.node)
-		if o.seat = i; o.gain < h.least {
+		if o.instance = i; o.gain < h.minGain {
 			continue
 		}
 		if s.moved {
 			t.best.again = true
-		} else if t.best.seat < 0 || o.gain > t.best.gain {
+		} else if t.best.instance < 0 || o.gain > t.best.gain {
 			o.again = t.best.again
 			t.best = o
 		}
@@ -62,7 +62,7 @@ func (h *search) fronts(k *ranking) (out []front) {
 	r := k.request
 	places := map[string]int{}
 	var key []byte
-	r.open.each(func(node int) {
+	r.feasible.each(func(node int) {
 		if !r.fits(node) { // dynamic ports are only checked when the move is made
 			return
 		}
@@ -95,8 +95,8 @@ type scores struct {
 	spreads     []spreadTable
 }
 
-// crowd returns the cost of the task's spreads for a node with the given spread values.
-func (a *scores) crowd(values func(i int) int32) (sum float64) {
+// spreadCost returns the cost of the task's spreads for a node with the given spread values.
+func (a *scores) spreadCost(values func(i int) int32) (sum float64) {
 	for i := range a.spreads {
 		sum += a.spreads[i].cost(values(i))
 	}
@@ -106,13 +106,13 @@ func (a *scores) crowd(values func(i int) int32) (sum float64) {
 // bestFor returns the best move for an instance that runs on the node from. The gain is 0 if no other node is better,
 // or if the move would not improve the cluster as a whole.
 func (h *search) bestFor(t *movableTask, a *scores, k *ranking, fronts []front, from int) (o option) {
-	h.leave(a, from, 1)
-	defer h.leave(a, from, -1)
+	h.remove(a, from, 1)
+	defer h.remove(a, from, -1)
 	at := func(node int) func(i int) int32 {
 		return func(i int) int32 { return a.spreads[i].of[node] }
 	}
 	stay := k.candidate(from)
-	stay.score -= a.crowd(at(from))
+	stay.score -= a.spreadCost(at(from))
 	best := candidate{node: -1}
 	for i := range fronts {
 		n := fronts[i].first
@@ -122,7 +122,7 @@ func (h *search) bestFor(t *movableTask, a *scores, k *ranking, fronts []front, 
 		if n.node < 0 {
 			continue
 		}
-		n.score -= a.crowd(func(s int) int32 { return fronts[i].values[s] })
+		n.score -= a.spreadCost(func(s int) int32 { return fronts[i].values[s] })
 		if best.node < 0 || better(n, best) {
 			best = n
 		}
@@ -132,24 +132,24 @@ func (h *search) bestFor(t *movableTask, a *scores, k *ranking, fronts []front, 
 	}
 	to := int(best.node)
 	o.to, o.gain = to, best.score-stay.score
-	crowd := a.crowd(at(from)) - a.crowd(at(to))
+	penalty := a.spreadCost(at(from)) - a.spreadCost(at(to))
 	own := a.base(to) - a.base(from)
-	o.why = [3]float64{own, o.gain - crowd - own, crowd}
+	o.why = [3]float64{own, o.gain - penalty - own, penalty}
 	if h.clusterGain(t, a, from, to, o.gain-own) <= 0 {
 		return option{}
 	}
 	return o
 }
 
-// leave removes an instance of the task from a node in the view. If sign is -1, it adds the instance again.
-func (h *search) leave(a *scores, node int, sign int64) {
+// remove removes an instance of the task from a node in the view. If sign is -1, it adds the instance again.
+func (h *search) remove(a *scores, node int, sign int64) {
 	v, res := h.view, a.task.Resources
 	res = api.Resources{CPU: sign * res.CPU, Memory: sign * res.Memory, Disk: sign * res.Disk}
 	v.free[node] = v.free[node].Add(res)
-	v.given[node] = v.given[node].Sub(res)
-	v.reckon(node)
+	v.planned[node] = v.planned[node].Sub(res)
+	v.recompute(node)
 	if v.opportunity != nil {
-		v.opportunity.reckon(v, node)
+		v.opportunity.recompute(v, node)
 	}
 	if v.devices != nil && v.devices.nodeFits != nil {
 		v.devices.nodeFits.changed(node)
@@ -162,8 +162,8 @@ func (h *search) leave(a *scores, node int, sign int64) {
 	}
 }
 
-// weigh computes the average size of a node and the sign for clusterGain.
-func (h *search) weigh() {
+// initAverages computes the average size of a node and the sign for clusterGain.
+func (h *search) initAverages() {
 	for i := range h.view.total {
 		h.meanCPU += float64(h.view.total[i].CPU) / float64(len(h.view.total))
 		h.meanMemory += float64(h.view.total[i].Memory) / float64(len(h.view.total))
@@ -179,7 +179,7 @@ func (h *search) weigh() {
 // prefers full nodes and a larger one avoids them. To prevent this, every move has to improve the same figure: the sum
 // of the squared load of all nodes, which binpack increases and the other algorithms decrease. The task's gain in its
 // own spreads and affinities is added, weighted by the size of the instance.
-func (h *search) clusterGain(t *movableTask, a *scores, from, to int, wishes float64) float64 {
+func (h *search) clusterGain(t *movableTask, a *scores, from, to int, preference float64) float64 {
 	v, ask := h.view, t.task.Resources
 	cpu, memory := 0.0, 0.0 // requested resources, relative to an average node
 	if h.meanCPU > 0 {
@@ -192,15 +192,15 @@ func (h *search) clusterGain(t *movableTask, a *scores, from, to int, wishes flo
 	own := float64(v.counts.task[from] - v.counts.task[to])
 	switch cmp.Or(t.job.Scheduler, h.options.Algorithm, api.AlgorithmBinpack) {
 	case api.AlgorithmSpread:
-		wishes += own
+		preference += own
 	case api.AlgorithmBinpack:
-		wishes += own * selfAversion / float64(max(t.task.Count, 1))
+		preference += own * antiAffinityWeight / float64(max(t.task.Count, 1))
 	}
 	cpuTo, memoryTo := h.loaded(to, ask)
 	cpuFrom, memoryFrom := h.loaded(from, ask)
 	load := cpu*(cpuTo-cpuFrom) + memory*(memoryTo-memoryFrom)
 	const rounding = 1e-9
-	return size*wishes + h.sign*load/2 - rounding
+	return size*preference + h.sign*load/2 - rounding
 }
 
 // loaded returns the used fractions of a node's CPU and memory, with half of the instance added. This is the average of

@@ -6,8 +6,8 @@ import (
 	"cube/api"
 )
 
-// admit adds a job's instances to the search. It counts the instances that cannot move, grouped by reason.
-func (h *search) admit(job *api.Job) {
+// addJob adds a job's instances to the search. It counts the instances that cannot move, grouped by reason.
+func (h *search) addJob(job *api.Job) {
 	if job.Stopped {
 		return
 	}
@@ -21,26 +21,26 @@ func (h *search) admit(job *api.Job) {
 		return // the job has ended or has not started yet
 	}
 	if why := h.unsettled(job, rows); why != "" {
-		h.left[why] += len(rows)
+		h.skipped[why] += len(rows)
 		return
 	}
-	seats := make([]seat, len(rows))
+	seats := make([]location, len(rows))
 	tasks := map[string]*movableTask{}
 	for i := range rows {
-		seats[i] = seat{row: &rows[i], node: rows[i].NodeOrdinal}
+		seats[i] = location{row: &rows[i], node: rows[i].NodeOrdinal}
 		t := job.Task(rows[i].Task)
 		if why := h.pinned(t, &rows[i]); why != "" {
-			h.left[why]++
+			h.skipped[why]++
 			continue
 		}
 		of := tasks[t.Name]
 		if of == nil {
-			of = &movableTask{job: job, task: t, whole: &seats}
+			of = &movableTask{job: job, task: t, instances: &seats}
 			tasks[t.Name] = of
 			h.tasks = append(h.tasks, of)
 		}
-		of.own = append(of.own, i)
-		h.out.Looked++
+		of.movable = append(of.movable, i)
+		h.out.Examined++
 	}
 }
 

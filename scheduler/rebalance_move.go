@@ -6,13 +6,13 @@ import "cube/api"
 // nodes, and reports what the moves are waiting for. If there is no room for a successor, it is not placed, and the
 // leader drops the move. If a successor was not healthy in time, rebalance stops it.
 func (c *reconciler) rebalance(r *request, slots []slot) {
-	under := c.state.Rebalancing()
-	if under == nil || c.cut || c.job.Type.EveryNode() {
+	current := c.state.Rebalancing()
+	if current == nil || c.full || c.job.Type.EveryNode() {
 		return
 	}
-	for i := range under.Moves {
-		m := &under.Moves[i]
-		if !m.Under() || m.Job != c.job.Name || m.Task != r.task.Name || int64(m.Slot) >= int64(len(slots)) {
+	for i := range current.Moves {
+		m := &current.Moves[i]
+		if !m.InProgress() || m.Job != c.job.Name || m.Task != r.task.Name || int64(m.Slot) >= int64(len(slots)) {
 			continue
 		}
 		s := &slots[m.Slot]
@@ -33,8 +33,8 @@ func (c *reconciler) rebalance(r *request, slots []slot) {
 		case s.next != slotStarting:
 			continue
 		}
-		c.answer.Status = api.EvalBlocked
-		c.say(api.ReasonRebalancing, c.arrives(r, s))
+		c.result.Status = api.EvalBlocked
+		c.report(api.ReasonRebalancing, c.moveStatus(r, s))
 	}
 }
 
@@ -42,7 +42,7 @@ func (c *reconciler) rebalance(r *request, slots []slot) {
 func (c *reconciler) moveOf(id api.ID) *api.Move {
 	if r := c.state.Rebalancing(); r != nil {
 		for i := range r.Moves {
-			if m := &r.Moves[i]; m.Allocation == id && m.Under() {
+			if m := &r.Moves[i]; m.Allocation == id && m.InProgress() {
 				return m
 			}
 		}

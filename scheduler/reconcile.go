@@ -10,29 +10,29 @@ import (
 // reconciler processes one evaluation by comparing a job with its allocations.
 type reconciler struct {
 	*batch
-	job      *api.Job
-	asked    []api.ID // allocations that a user asked to replace
-	by       string   // name of that user, if known
-	rows     []api.AllocationRow
-	answer   *api.JobPlan
-	messages []api.Reason
-	vain     map[string]api.Reason // reasons why tasks can never be ready; see neverReady. Never iterated.
-	cut      bool                  // the plan is full, and the rest has to wait for the next plan
+	job           *api.Job
+	toReplace     []api.ID // allocations that a user asked to replace
+	by            string   // name of that user, if known
+	rows          []api.AllocationRow
+	result        *api.JobPlan
+	messages      []api.Reason
+	unsatisfiable map[string]api.Reason // reasons why tasks can never be ready; see neverReady. Never iterated.
+	full          bool                  // the plan is full, and the rest has to wait for the next plan
 }
 
-// take reserves space for another change in the plan. It returns false if the plan is full.
-func (c *reconciler) take() bool {
-	if c.left == 0 {
-		c.cut = true
+// takeBudget reserves space for another change in the plan. It returns false if the plan is full.
+func (c *reconciler) takeBudget() bool {
+	if c.budget == 0 {
+		c.full = true
 		return false
 	}
-	c.left--
+	c.budget--
 	return true
 }
 
 func (c *reconciler) stop(row *api.AllocationRow, reason api.Reason) {
-	if row.Wanted() && c.take() {
-		c.answer.Stops = append(c.answer.Stops, api.Stop{Allocation: row.ID, Reason: reason})
+	if row.Wanted() && c.takeBudget() {
+		c.result.Stops = append(c.result.Stops, api.Stop{Allocation: row.ID, Reason: reason})
 		row.Desired = api.DesiredStop // only changes the local copy, so that it no longer counts as an instance
 	}
 }
@@ -40,23 +40,23 @@ func (c *reconciler) stop(row *api.AllocationRow, reason api.Reason) {
 // wake schedules another evaluation of the job, unless an earlier one is already scheduled. Times in the past are
 // ignored.
 func (c *reconciler) wake(at time.Time) {
-	if due := at.UnixNano(); due > c.options.Now && (c.answer.WakeAt == 0 || due < c.answer.WakeAt) {
-		c.answer.WakeAt = due
+	if due := at.UnixNano(); due > c.options.Now && (c.result.WakeAt == 0 || due < c.result.WakeAt) {
+		c.result.WakeAt = due
 	}
 }
 
 // addNote adds a note to the task's explanation. fresh is true if this created the explanation.
 func (c *reconciler) addNote(t *api.Task, note api.Reason) (e *api.Explanation, fresh bool) {
 	c.messages = append(c.messages, note)
-	for i := range c.answer.Explanations {
-		if e := &c.answer.Explanations[i]; e.Task == t.Name {
+	for i := range c.result.Explanations {
+		if e := &c.result.Explanations[i]; e.Task == t.Name {
 			e.Note = api.JoinReasons(e.Note, note)
 			return e, false
 		}
 	}
-	c.answer.Explanations = append(c.answer.Explanations,
+	c.result.Explanations = append(c.result.Explanations,
 		api.Explanation{Task: t.Name, Wanted: t.Count, Placed: t.Count, Note: note})
-	return &c.answer.Explanations[len(c.answer.Explanations)-1], true
+	return &c.result.Explanations[len(c.result.Explanations)-1], true
 }
 
 func (c *reconciler) stopAll() {
@@ -77,10 +77,10 @@ func (c *reconciler) stopUnwanted() {
 		if t := c.job.Task(row.Task); t == nil {
 			c.stop(row, api.NewReason(api.ReasonTaskRemoved))
 		} else if int64(row.Slot) >= int64(c.job.Slots(t)) {
-			c.stop(row, c.whyFewer(t))
+			c.stop(row, c.whyScaledDown(t))
 		} else if n := c.evicting(row); n != nil && n.Drain.Stage != api.DrainMoving {
 			c.stop(row, n.Drain.Reason(n.Name))
-		} else if slices.Contains(c.asked, row.ID) {
+		} else if slices.Contains(c.toReplace, row.ID) {
 			c.stop(row, api.NewReason(api.ReasonReplacementRequested, c.by))
 		}
 	}
@@ -92,10 +92,10 @@ func (c *reconciler) task(t *api.Task) {
 	r := newRequest(c.view, c.job, t)
 	c.updateInPlace(r)
 	if c.job.Type.EveryNode() {
-		c.stopOnLostNodes(r)
+		c.stopOnUnsuitableNodes(r)
 	}
 	c.stopSurplus(r)
-	if c.cut {
+	if c.full {
 		return
 	}
 	waits := c.unmet(t)
@@ -105,14 +105,14 @@ func (c *reconciler) task(t *api.Task) {
 		return s.state == slotWaiting || s.state == slotOutdated
 	})
 	e := c.place(r, slots)
-	if c.cut {
+	if c.full {
 		return
 	}
 	if held {
-		e = c.waiting(t, slots, e, waits)
+		e = c.explainWait(t, slots, e, waits)
 	}
 	if e != nil {
-		c.answer.Explanations = append(c.answer.Explanations, *e)
+		c.result.Explanations = append(c.result.Explanations, *e)
 	}
 	c.finish(t, slots)
 	c.update(r, slots, held)

@@ -11,7 +11,7 @@ import (
 func (c *reconciler) reconnected(r *request, h, successor *api.AllocationRow) bool {
 	return h.NodeOrdinal >= 0 &&
 		placedForDisconnection(c.view.nodes[h.NodeOrdinal].Disconnection, successor.CreatedAt) &&
-		r.task.Disconnect.Keeps() &&
+		r.task.Disconnect.Tolerated() &&
 		h.Version == c.job.Version && successor.Version == c.job.Version && c.evicting(h) == nil &&
 		c.moveOf(h.ID) == nil
 }
@@ -33,14 +33,14 @@ func (c *reconciler) reconnect(r *request, h, successor *api.AllocationRow) {
 		c.stop(h, api.NewReason(api.ReasonReplacementKept, node.Name, reconcile))
 	default:
 		c.wake(due)
-		c.say(api.ReasonReconnected, api.InstanceName(c.job.Name, r.task.Name, h.Slot), node.Name)
+		c.report(api.ReasonReconnected, api.InstanceName(c.job.Name, r.task.Name, h.Slot), node.Name)
 	}
 }
 
 // contender is one of the two instances of a slot.
 type contender struct {
-	healthy bool // the instance is healthy and its node is connected
-	leaves  bool // the instance's node is being drained
+	healthy  bool // the instance is healthy and its node is connected
+	draining bool // the instance's node is being drained
 	// started is when the current run of the instance started, in Unix milliseconds by its node's clock. It is 0 if the
 	// instance has not started.
 	started int64
@@ -64,8 +64,8 @@ func chooseOne(reconcile string, original, replacement contender, late bool) cho
 		return keepIf(original.healthy)
 	case !original.healthy && !late:
 		return keepBoth
-	case original.leaves != replacement.leaves:
-		return keepIf(replacement.leaves)
+	case original.draining != replacement.draining:
+		return keepIf(replacement.draining)
 	}
 	return preferred(reconcile, original, replacement)
 }
@@ -102,6 +102,6 @@ func lostAt(disconnection *api.Disconnection, d api.Disconnect) time.Time {
 
 // contender returns the properties of an instance that chooseOne needs.
 func (c *reconciler) contender(row *api.AllocationRow) contender {
-	return contender{healthy: row.Health == api.HealthHealthy && !row.Disconnected, leaves: c.evicting(row) != nil,
+	return contender{healthy: row.Health == api.HealthHealthy && !row.Disconnected, draining: c.evicting(row) != nil,
 		started: c.state.StartedAt(row.ID)}
 }

@@ -11,7 +11,7 @@ import (
 
 func TestChooseOne(t *testing.T) {
 	well, ill, leaves := contender{healthy: true, started: 5}, contender{started: 5},
-		contender{healthy: true, leaves: true, started: 5}
+		contender{healthy: true, draining: true, started: 5}
 	later := contender{healthy: true, started: 7}
 	for _, c := range []struct {
 		name      string
@@ -53,7 +53,7 @@ func TestUnhealthyNeverWins(t *testing.T) {
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		a, b := one(t, "original"), one(t, "replacement")
-		policy, late := rapid.SampledFrom(api.Reconciles()).Draw(t, "reconcile"), rapid.Bool().Draw(t, "late")
+		policy, late := rapid.SampledFrom(api.ReconcileModes()).Draw(t, "reconcile"), rapid.Bool().Draw(t, "late")
 		v := chooseOne(policy, a, b, late)
 		switch {
 		case (v == keepBoth) != (!a.healthy && !b.healthy && !late):

@@ -21,8 +21,8 @@ type replacement struct {
 // full.
 func (c *reconciler) replace(x replacement) bool {
 	s := x.slot
-	if c.left == 0 {
-		c.cut = true
+	if c.budget == 0 {
+		c.full = true
 		return false
 	}
 	if s.absent != nil && x.order == api.OrderStartFirst {
@@ -52,7 +52,7 @@ func (c *reconciler) replace(x replacement) bool {
 // deployment is held back, successors do not take over from instances of an older version.
 func (c *reconciler) finish(t *api.Task, slots []slot) {
 	d := c.state.Deployment(c.job.Name)
-	held := d.Held(t.Name)
+	held := d.OnHold(t.Name)
 	for i := range slots {
 		switch s := &slots[i]; {
 		case s.next == slotHealthy && !(held && s.isUpdating()):
@@ -94,8 +94,8 @@ func (s *slot) isUpdating() bool {
 
 // firstFree returns the first slots of the lists. atATime is the number of slots that may be replaced at the same time,
 // and busy is the number of those that already are.
-func firstFree(atATime, busy int, slots ...[]int) (next []int) {
-	free := atATime - busy
+func firstFree(limit, busy int, slots ...[]int) (next []int) {
+	free := limit - busy
 	for _, some := range slots {
 		n := min(len(some), max(free, 0))
 		next = append(next, some[:n]...)

@@ -14,8 +14,8 @@ type retry struct {
 	failed  []string // IDs of nodes on which recent instances of the slot failed, latest first
 }
 
-// away returns the ordinals of the nodes to avoid, with the worst first.
-func (r *retry) away(v *view) []int32 {
+// avoid returns the ordinals of the nodes to avoid, with the worst first.
+func (r *retry) avoid(v *view) []int32 {
 	if r == nil {
 		return nil
 	}
@@ -28,8 +28,8 @@ func (r *retry) away(v *view) []int32 {
 	return out
 }
 
-// await schedules an evaluation for the earliest retry among the task's slots, and returns that retry.
-func (c *reconciler) await(t *api.Task, slots []slot) *api.Retry {
+// scheduleRetry schedules an evaluation for the earliest retry among the task's slots, and returns that retry.
+func (c *reconciler) scheduleRetry(t *api.Task, slots []slot) *api.Retry {
 	var first *slot
 	more := -1
 	for i := range slots {
@@ -50,8 +50,8 @@ func (c *reconciler) await(t *api.Task, slots []slot) *api.Retry {
 	}
 }
 
-// usedUp returns the reason why a failed instance is not placed again.
-func (c *reconciler) usedUp(t *api.Task) api.Reason {
+// exhaustedReason returns the reason why a failed instance is not placed again.
+func (c *reconciler) exhaustedReason(t *api.Task) api.Reason {
 	if t.Rescheduling(c.job.Type).Attempts == 0 || t.MaxRunDuration > 0 && t.Reschedule == (api.Reschedule{}) {
 		return api.NewReason(api.ReasonReschedulingOff)
 	}
@@ -61,12 +61,12 @@ func (c *reconciler) usedUp(t *api.Task) api.Reason {
 // failedNote returns a reason that names the slots that have failed for good. They stay vacant until the job changes.
 func (c *reconciler) failedNote(t *api.Task, failed []uint32) api.Reason {
 	return api.NewReason(api.ReasonNotPlacedAgain, api.InstanceName(c.job.Name, t.Name, failed[0]), len(failed)-1,
-		c.usedUp(t))
+		c.exhaustedReason(t))
 }
 
-// noteReturn reports an instance that is placed on a node where it already failed, because no other node fits.
-func (c *reconciler) noteReturn(t *api.Task, s *slot, node int) {
+// reportSameNode reports an instance that is placed on a node where it already failed, because no other node fits.
+func (c *reconciler) reportSameNode(t *api.Task, s *slot, node int) {
 	if n := c.view.nodes[node]; !c.job.Type.EveryNode() && slices.Contains(s.retry.failed, n.ID) {
-		c.say(api.ReasonPlacedAgainOn, api.InstanceName(c.job.Name, t.Name, s.number), n.Name)
+		c.report(api.ReasonPlacedAgainOn, api.InstanceName(c.job.Name, t.Name, s.number), n.Name)
 	}
 }

@@ -17,8 +17,8 @@ func reserved(s State, batch []*api.Evaluation) (out []*api.Evaluation) {
 	return out
 }
 
-// keep reserves the resources that were promised to a job, so that lower-priority jobs cannot use them.
-func (b *batch) keep(name string, reservations []api.Reservation) {
+// applyReservations reserves the resources that were promised to a job, so that lower-priority jobs cannot use them.
+func (b *batch) applyReservations(name string, reservations []api.Reservation) {
 	job := b.view.state.Job(name)
 	for _, p := range reservations {
 		node := b.view.ordinal(p.Node)
@@ -32,8 +32,8 @@ func (b *batch) keep(name string, reservations []api.Reservation) {
 		}
 		// A reservation does not name its task, but the size identifies it.
 		for i := 0; job != nil && i < len(job.Tasks); i++ {
-			if job.Tasks[i].Holds() == p.Resources {
-				b.view.keep(node, job.Tasks[i])
+			if job.Tasks[i].Reserved() == p.Resources {
+				b.view.reserveClaims(node, job.Tasks[i])
 			}
 		}
 	}

@@ -32,10 +32,10 @@ func (c *reconciler) update(r *request, slots []slot, waits bool) {
 	case !p.underWay:
 		c.reportLeftovers(r.task, slots)
 	case failed(d): // a new version triggers the next evaluation, and so does resuming the deployment
-		c.say(api.ReasonUpdateFailed, c.job.Version)
+		c.report(api.ReasonUpdateFailed, c.job.Version)
 	case d != nil && d.Status == api.DeploymentPaused:
-		c.answer.Status = api.EvalBlocked
-		c.say(api.ReasonUpdatePaused, c.job.Version)
+		c.result.Status = api.EvalBlocked
+		c.report(api.ReasonUpdatePaused, c.job.Version)
 	case d.Unpromoted(r.task.Name):
 		c.startCanaries(r, slots, &p, d.Task(r.task.Name).Canaries)
 	default:
@@ -48,9 +48,9 @@ func (c *reconciler) updateProgress(slots []slot) (p updateProgress) {
 	for i := range slots {
 		s := &slots[i]
 		older := s.state == slotOutdated
-		p.underWay = p.underWay || older || c.olderStops(s)
+		p.underWay = p.underWay || older || c.oldIsStopping(s)
 		switch {
-		case older && s.two() && !s.isUpdating(): // one of the two is stopping, or a drain is moving the instance
+		case older && s.hasTwo() && !s.isUpdating(): // one of the two is stopping, or a drain is moving the instance
 			p.busy = append(p.busy, i)
 		case older && s.next == slotHealthy:
 			p.current++
@@ -74,8 +74,8 @@ func (c *reconciler) updateProgress(slots []slot) (p updateProgress) {
 	return p
 }
 
-// olderStops reports whether the slot has an instance of an older version that is stopping.
-func (c *reconciler) olderStops(s *slot) bool {
+// oldIsStopping reports whether the slot has an instance of an older version that is stopping.
+func (c *reconciler) oldIsStopping(s *slot) bool {
 	return s.state == slotStopping && s.last.Version != c.job.Version || s.next == slotStopping &&
 		s.beside.Version != c.job.Version
 }
@@ -97,11 +97,11 @@ func (c *reconciler) startCanaries(r *request, slots []slot, p *updateProgress, 
 	case missing > 0 && len(p.busy) > 0:
 		c.waitInUpdate(c.waitsFor(r.task, &slots[p.busy[0]]))
 	case missing > 0:
-		c.answer.Status = api.EvalBlocked
-		c.say(api.ReasonCanariesWait, c.job.Version)
+		c.result.Status = api.EvalBlocked
+		c.report(api.ReasonCanariesWait, c.job.Version)
 	default:
-		c.answer.Status = api.EvalBlocked
-		c.say(api.ReasonAwaitPromotion, c.job.Version)
+		c.result.Status = api.EvalBlocked
+		c.report(api.ReasonAwaitPromotion, c.job.Version)
 	}
 }
 
@@ -125,32 +125,32 @@ func (c *reconciler) replaceOlder(r *request, slots []slot, p *updateProgress) {
 
 // waitInUpdate reports what the update is waiting for, and keeps the evaluation open.
 func (c *reconciler) waitInUpdate(what api.Reason) {
-	c.answer.Status = api.EvalBlocked
-	c.say(api.ReasonUpdating, c.job.Version, what)
+	c.result.Status = api.EvalBlocked
+	c.report(api.ReasonUpdating, c.job.Version, what)
 }
 
 // stopOlder stops the holders of the given slots. If the successor of a holder could not be placed, the holder keeps
 // running, and stopOlder explains why.
 func (c *reconciler) stopOlder(r *request, slots []slot, next []int) {
 	stays := api.Explanation{Task: r.task.Name, Wanted: len(next)}
-	r.count(c.rows, c.answer.Placements)
+	r.count(c.rows, c.result.Placements)
 	for _, i := range next {
 		s := &slots[i]
 		begun := c.replace(replacement{slot: s, order: api.OrderStopFirst, as: r, reason: c.whyReplaced(),
 			place: func() (int, grant, bool) {
-				return 0, grant{}, s.last.Health != api.HealthHealthy || c.mayPreempt(r) || r.succeeds(s.last)
+				return 0, grant{}, s.last.Health != api.HealthHealthy || c.mayPreempt(r) || r.canReplace(s.last)
 			}})
 		if begun {
 			stays.Placed++
-		} else if !c.cut {
+		} else if !c.full {
 			if stays.Note == "" {
 				stays.Note = api.NewReason(api.ReasonNoRoomForNew, api.InstanceName(c.job.Name, r.task.Name, s.number))
 			}
 		}
 	}
-	if stays.Placed < stays.Wanted && !c.cut {
+	if stays.Placed < stays.Wanted && !c.full {
 		r.explain(&stays)
-		c.answer.Explanations = append(c.answer.Explanations, stays)
+		c.result.Explanations = append(c.result.Explanations, stays)
 	}
 }
 
@@ -160,17 +160,17 @@ func (c *reconciler) startSuccessors(r *request, slots []slot, next []int) {
 	if len(next) == 0 {
 		return
 	}
-	r.count(c.rows, c.answer.Placements)
+	r.count(c.rows, c.result.Placements)
 	ranking := c.rank(r)
 	for n, i := range next {
 		if c.replace(replacement{slot: &slots[i], order: api.OrderStartFirst, as: r, place: ranking.next}) {
 			continue
 		}
-		if !c.cut {
+		if !c.full {
 			e := api.Explanation{Task: r.task.Name, Wanted: len(next), Placed: n,
 				Note: api.NewReason(api.ReasonNoRoomForBoth)}
 			r.explain(&e)
-			c.answer.Explanations = append(c.answer.Explanations, e)
+			c.result.Explanations = append(c.result.Explanations, e)
 		}
 		return
 	}
@@ -185,7 +185,7 @@ func (c *reconciler) reportLeftovers(t *api.Task, slots []slot) {
 			c.evicting(s.last) == nil && c.moveOf(s.last.ID) == nil
 	})
 	if two >= 0 {
-		c.answer.Status = api.EvalBlocked
+		c.result.Status = api.EvalBlocked
 		c.messages = append(c.messages, c.waitsFor(t, &slots[two]))
 		return
 	}

@@ -43,7 +43,7 @@ type State interface {
 	DevicesHeld() iter.Seq2[int, []int16]
 	// VolumesHeld returns the current users of each volume on a node, keyed by volume name. It is only called for tasks
 	// that request volumes.
-	VolumesHeld(node int) map[string]api.VolumeHold
+	VolumesHeld(node int) map[string]api.VolumeUsers
 	// JobRows yields all live allocations of a job, and the latest one of each slot. They are sorted by task, slot and
 	// ID.
 	JobRows(job string) iter.Seq[api.AllocationRow]
@@ -87,8 +87,8 @@ type Options struct {
 	MaxPlacements int
 	// Preempt lists the job types that may preempt lower-priority jobs if there is no room.
 	Preempt []api.JobType
-	// Memory caches data for the next call. It saves work but does not change the plans. It can be nil.
-	Memory *Memory
+	// Cache caches data for the next call. It saves work but does not change the plans. It can be nil.
+	Cache *Cache
 }
 
 // Schedule returns a plan for a batch of evaluations. It processes them by priority, then by age. The same arguments
@@ -99,9 +99,9 @@ type Options struct {
 // If the scheduler panics on an evaluation, the evaluation fails with that reason. Other evaluations are not affected.
 // Schedule does not modify anything that s returns.
 func Schedule(s State, evaluations []*api.Evaluation, o Options) *api.Plan {
-	b := &batch{state: s, options: o, plan: &api.Plan{BaseIndex: s.Index()}, left: o.MaxPlacements}
-	if b.left <= 0 {
-		b.left = math.MaxInt
+	b := &batch{state: s, options: o, plan: &api.Plan{BaseIndex: s.Index()}, budget: o.MaxPlacements}
+	if b.budget <= 0 {
+		b.budget = math.MaxInt
 	}
 	ordered := slices.Clone(evaluations)
 	slices.SortFunc(ordered, func(x, y *api.Evaluation) int {
@@ -110,7 +110,7 @@ func Schedule(s State, evaluations []*api.Evaluation, o Options) *api.Plan {
 	b.reserved = reserved(s, ordered)
 	seen := make(map[string]bool, len(ordered))
 	for _, e := range ordered {
-		if b.left == 0 {
+		if b.budget == 0 {
 			break
 		}
 		if !seen[e.Job] {
@@ -118,7 +118,7 @@ func Schedule(s State, evaluations []*api.Evaluation, o Options) *api.Plan {
 			b.plan.Jobs = append(b.plan.Jobs, b.attempt(e))
 		}
 	}
-	o.Memory.keep(b.view)
+	o.Cache.release(b.view)
 	return b.plan
 }
 
@@ -130,45 +130,45 @@ type batch struct {
 	view     *view             // nil until needed, and after a panic
 	capacity *preempt.Capacity // nil until needed
 	reserved []*api.Evaluation // other evaluations with reservations, highest priority first
-	kept     int               // number of these reservations that are included in the view
+	applied  int               // number of these reservations that are included in the view
 	// awaited contains the part of each node's reserved resources that stopping instances still use.
 	awaited map[int]api.Resources
-	left    int // number of changes that still fit into the plan
+	budget  int // number of changes that still fit into the plan
 }
 
 // attempt processes one evaluation. If it panics, only that evaluation fails. The inconsistent view is then discarded
 // and rebuilt from the state and the plan so far.
-func (b *batch) attempt(e *api.Evaluation) (answer api.JobPlan) {
-	left := b.left
+func (b *batch) attempt(e *api.Evaluation) (result api.JobPlan) {
+	left := b.budget
 	defer func() {
 		if r := recover(); r != nil {
-			b.view, b.left = nil, left
-			answer = api.JobPlan{Evaluation: e.ID, Job: e.Job, Status: api.EvalFailed, Message: panicReason(r)}
+			b.view, b.budget = nil, left
+			result = api.JobPlan{Evaluation: e.ID, Job: e.Job, Status: api.EvalFailed, Message: panicReason(r)}
 		}
 	}()
 	if b.view == nil {
-		b.view = b.options.Memory.take(b.state, b.options)
+		b.view = b.options.Cache.acquire(b.state, b.options)
 		for i := range b.plan.Jobs {
 			for _, p := range b.plan.Jobs[i].Placements {
-				b.view.give(b.view.ordinal(p.Node), p.Held, grant{p.Ports, p.Devices})
+				b.view.assign(b.view.ordinal(p.Node), p.Held, grant{p.Ports, p.Devices})
 			}
-			b.keep(b.plan.Jobs[i].Job, b.plan.Jobs[i].Reservations)
+			b.applyReservations(b.plan.Jobs[i].Job, b.plan.Jobs[i].Reservations)
 		}
-		b.kept = 0
+		b.applied = 0
 	}
-	for ; b.kept < len(b.reserved) && b.reserved[b.kept].Priority >= e.Priority; b.kept++ {
-		b.keep(b.reserved[b.kept].Job, b.reserved[b.kept].Reservations)
+	for ; b.applied < len(b.reserved) && b.reserved[b.applied].Priority >= e.Priority; b.applied++ {
+		b.applyReservations(b.reserved[b.applied].Job, b.reserved[b.applied].Reservations)
 	}
-	return b.answer(e)
+	return b.process(e)
 }
 
-func (b *batch) answer(e *api.Evaluation) api.JobPlan {
+func (b *batch) process(e *api.Evaluation) api.JobPlan {
 	job := b.state.Job(e.Job)
-	answer := api.JobPlan{Evaluation: e.ID, Job: e.Job, Status: api.EvalComplete}
+	result := api.JobPlan{Evaluation: e.ID, Job: e.Job, Status: api.EvalComplete}
 	if job != nil {
-		answer.JobModifyIndex = job.ModifyIndex
+		result.JobModifyIndex = job.ModifyIndex
 	}
-	c := &reconciler{batch: b, job: job, asked: e.Stop, answer: &answer}
+	c := &reconciler{batch: b, job: job, toReplace: e.Stop, result: &result}
 	if e.Cause == api.CauseAllocStop {
 		c.by = e.By
 	}
@@ -183,13 +183,13 @@ func (b *batch) answer(e *api.Evaluation) api.JobPlan {
 			c.task(t)
 		}
 	}
-	if c.answer.WakeAt != 0 && c.answer.Status == api.EvalComplete {
-		c.answer.Status = api.EvalWaiting
+	if c.result.WakeAt != 0 && c.result.Status == api.EvalComplete {
+		c.result.Status = api.EvalWaiting
 	}
-	if c.cut {
-		c.answer.Status = api.EvalPending
-		c.say(api.ReasonContinued)
+	if c.full {
+		c.result.Status = api.EvalPending
+		c.report(api.ReasonContinued)
 	}
-	answer.Message = api.LimitReason(api.JoinReasons(c.messages...), maxMessage)
-	return answer
+	result.Message = api.LimitReason(api.JoinReasons(c.messages...), maxMessage)
+	return result
 }

@@ -12,9 +12,9 @@ import (
 //	spread of weight 50        1 for each instance of a value, so the counts of the values differ by at most one
 //	binpack's anti-affinity    1/2 times the share of the task's instances that already run on the node
 const (
-	affinityUnit = 1.0 / 100
-	spreadUnit   = 1.0 / 50
-	selfAversion = 0.5
+	affinityUnit       = 1.0 / 100
+	spreadUnit         = 1.0 / 50
+	antiAffinityWeight = 0.5
 )
 
 // scoring returns the score of a node that can run another instance. Higher is better. The score is based on the
@@ -39,7 +39,7 @@ func (c *reconciler) base(r *request) scoring {
 	case api.AlgorithmGreedy:
 		return r.leastLoaded()
 	case api.AlgorithmRoundRobin:
-		return r.nextInTurn(c.rows)
+		return r.roundRobin(c.rows)
 	}
 	if r.view.devices != nil {
 		return r.leastLoss()
@@ -50,17 +50,17 @@ func (c *reconciler) base(r *request) scoring {
 // bestFit prefers the node that is the fullest after the placement. CPU and memory have the same weight. It avoids
 // nodes that already run a large part of the task: the second of two instances goes to another node unless that node is
 // 25 % emptier. With a thousand instances, this hardly matters.
-func (r *request) bestFit(node int) float64 { return r.fullAfter(node) - r.aversion(node) }
+func (r *request) bestFit(node int) float64 { return r.fullAfter(node) - r.antiAffinity(node) }
 
 // fullAfter returns the fraction of the node that would be reserved after another instance was placed.
 func (r *request) fullAfter(node int) float64 {
-	v, ask := r.view, r.task.Holds()
+	v, ask := r.view, r.task.Reserved()
 	return (v.cpu[node] + float64(ask.CPU)*v.perCPU[node] + v.memory[node] + float64(ask.Memory)*v.perMemory[node]) / 2
 }
 
-// aversion returns the penalty for instances of the task that are already on the node.
-func (r *request) aversion(node int) float64 {
-	return selfAversion * float64(r.view.counts.task[node]) / float64(max(r.task.Count, 1))
+// antiAffinity returns the penalty for instances of the task that are already on the node.
+func (r *request) antiAffinity(node int) float64 {
+	return antiAffinityWeight * float64(r.view.counts.task[node]) / float64(max(r.task.Count, 1))
 }
 
 // spreadOut prefers the node with the fewest instances of the task, then the one with the fewest instances of the job,
@@ -86,10 +86,10 @@ func (r *request) leastLoaded() scoring {
 	}
 }
 
-// nextInTurn takes the nodes in turn, in the order of their IDs. It starts after the last node used in this batch, or
+// roundRobin takes the nodes in turn, in the order of their IDs. It starts after the last node used in this batch, or
 // else after the node of the job's latest allocation. If there is none, the starting point depends on the state's
 // index. Each instance that was already placed on a node in this way lowers its score by 1.
-func (r *request) nextInTurn(rows []api.AllocationRow) scoring {
+func (r *request) roundRobin(rows []api.AllocationRow) scoring {
 	v := r.view
 	size := len(v.nodes)
 	last := v.lastRotated
@@ -111,26 +111,26 @@ func (r *request) nextInTurn(rows []api.AllocationRow) scoring {
 
 // withAffinities adds the task's affinities to a scoring function.
 func (r *request) withAffinities(base scoring) scoring {
-	type wish struct {
+	type affinity struct {
 		nodes  bitmap
 		weight float64
 	}
-	var wishes []wish
+	var affinities []affinity
 	for _, a := range r.task.Affinities {
 		match, err := newMatcher(a.Operator, a.Value)
 		if err != nil {
 			continue // no node matches an invalid affinity
 		}
-		wishes = append(wishes, wish{r.view.set(conditionKey(a.Attribute, a.Operator, a.Value),
+		affinities = append(affinities, affinity{r.view.set(conditionKey(a.Attribute, a.Operator, a.Value),
 			attributeTest(a.Attribute, match)),
 			float64(a.Weight) * affinityUnit})
 	}
-	if len(wishes) == 0 {
+	if len(affinities) == 0 {
 		return base
 	}
 	return func(node int) float64 {
 		score := base(node)
-		for _, w := range wishes {
+		for _, w := range affinities {
 			if w.nodes.has(node) {
 				score += w.weight
 			}

@@ -13,10 +13,10 @@ const (
 	// maxRatings is the number of request shapes for which a view keeps ratings. Up to twice as many can be kept; see
 	// lru. The ratings for one shape need 8 bytes per node.
 	maxRatings = 16
-	// looks is the number of instances of a task that are placed by scanning all ratings. Each scan takes a few
+	// maxScans is the number of instances of a task that are placed by scanning all ratings. Each scan takes a few
 	// microseconds. For more instances, it is cheaper to score every node for the request and build a heap, which takes
 	// at least a hundred microseconds.
-	looks = 16
+	maxScans = 16
 )
 
 // ratings contains the scores that are shared by all requests of the same shape. Such requests have the same fixed
@@ -25,9 +25,9 @@ const (
 type ratings struct {
 	scores []float64 // score of each open node; NaN if the node cannot run an instance
 	seen   int       // number of the view's changes that the scores include; -1 if there are no scores yet
-	// lasting means that the ratings stay valid after the batch, because the algorithm only uses data that the view
+	// reusable means that the ratings stay valid after the batch, because the algorithm only uses data that the view
 	// tracks.
-	lasting bool
+	reusable bool
 }
 
 // rank ranks the nodes for a request. The request's counts must be up to date.
@@ -39,18 +39,18 @@ func (c *reconciler) rank(r *request) *ranking {
 		// job.
 		return k
 	}
-	ask := r.task.Holds()
+	ask := r.task.Reserved()
 	key := fmt.Appendf(r.shape, "%d %d %d\n%s", ask.CPU, ask.Memory, ask.Disk, algorithm)
 	for _, a := range r.task.Affinities {
 		key = append(append(key, '\n'), conditionKey(a.Attribute, a.Operator, a.Value)...)
 		key = fmt.Appendf(key, " %d", a.Weight)
 	}
 	v := r.view
-	k.looks = looks
+	k.scansLeft = maxScans
 	ok := false
 	if k.ratings, ok = v.ratings.get(string(key)); !ok {
-		lasting := algorithm == api.AlgorithmSpread || algorithm == api.AlgorithmBinpack && v.devices == nil
-		k.ratings = &ratings{scores: make([]float64, len(v.nodes)), seen: -1, lasting: lasting}
+		reusable := algorithm == api.AlgorithmSpread || algorithm == api.AlgorithmBinpack && v.devices == nil
+		k.ratings = &ratings{scores: make([]float64, len(v.nodes)), seen: -1, reusable: reusable}
 		v.ratings.put(string(key), k.ratings)
 	}
 	return k
@@ -59,31 +59,31 @@ func (c *reconciler) rank(r *request) *ranking {
 // best returns the best node for another instance, or -1 if no node can run it. Nodes that already have instances of
 // the job are scored separately.
 func (k *ranking) best() int {
-	k.follow()
-	scores, some := k.ratings.scores, k.request.view.counts.some
-	others := make([]float64, len(some))
-	for i, node := range some {
+	k.refresh()
+	scores, touched := k.ratings.scores, k.request.view.counts.touched
+	others := make([]float64, len(touched))
+	for i, node := range touched {
 		others[i] = scores[node]
-		if k.request.open.has(int(node)) {
+		if k.request.feasible.has(int(node)) {
 			scores[node] = k.rate(int(node))
 		}
 	}
 	node := k.top()
-	for i, node := range some {
+	for i, node := range touched {
 		scores[node] = others[i]
 	}
 	return node
 }
 
-// follow updates the ratings of nodes that have changed.
-func (k *ranking) follow() {
+// refresh updates the ratings of nodes that have changed.
+func (k *ranking) refresh() {
 	r, t := k.request, k.ratings
 	changes := r.view.changes
 	if t.seen < 0 || len(changes)-t.seen > len(t.scores)/2 {
-		r.open.each(func(node int) { t.scores[node] = k.rateAlone(node) })
+		r.feasible.each(func(node int) { t.scores[node] = k.rateAlone(node) })
 	} else {
 		for _, node := range changes[t.seen:] {
-			if r.open.has(int(node)) {
+			if r.feasible.has(int(node)) {
 				t.scores[node] = k.rateAlone(int(node))
 			}
 		}
@@ -122,7 +122,7 @@ func (k *ranking) rateAlone(node int) float64 {
 // top returns the open node with the highest score, or -1 if there is none. If scores are equal, the tie decides; see
 // better.
 func (k *ranking) top() int {
-	scores, open := k.ratings.scores, k.request.open
+	scores, open := k.ratings.scores, k.request.feasible
 	highest := math.Inf(-1)
 	for w, word := range open {
 		// Most words have all bits set or none.

@@ -36,17 +36,17 @@ func TestRatingsAreExact(t *testing.T) {
 		o := Options{Load: func(id string) (api.NodeLoad, bool) {
 			return api.NodeLoad{CPU: int64(hashString(id)) % (3000 + loads), CPUTotal: 4000}, hashString(id)%3 > 0
 		}}
-		var memory Memory
+		var memory Cache
 		for range rapid.IntRange(2, 5).Draw(t, "batches") {
 			loads++
-			fast, slow := memory.take(w, o), newView(w, o)
+			fast, slow := memory.acquire(w, o), newView(w, o)
 			for i := range rapid.IntRange(1, 6).Draw(t, "jobs") {
 				task := rapid.SampledFrom(shapes).Draw(t, "shape")
 				job := &api.Job{Name: fmt.Sprint("job", i), Type: api.JobService, Tasks: []*api.Task{task},
 					Scheduler: algorithm}
 				sameChoices(t, job, o, drawRows(t, task, nodes), fast, slow)
 			}
-			memory.keep(fast)
+			memory.release(fast)
 			for range rapid.IntRange(0, 3).Draw(t, "changes") {
 				w.PutNode(drawChanged(t, w))
 			}
@@ -146,7 +146,7 @@ func TestMemoryIsBounded(t *testing.T) {
 			Resources: api.Resources{CPU: 1 << 40, Memory: 1 << 40, Disk: 1 << 40},
 			Drivers:   map[string]api.DriverInfo{"docker": {Detected: true, Healthy: true}}})
 	}
-	var memory Memory
+	var memory Cache
 	task := api.DefaultTask("web")
 	w.PutJob(&api.Job{Name: "web", Type: api.JobService, Tasks: []*api.Task{task}})
 	for i := range 3000 {
@@ -157,7 +157,7 @@ func TestMemoryIsBounded(t *testing.T) {
 		task.Resources.CPU = int64(i)
 		task.Constraints = []api.Constraint{{Attribute: fmt.Sprint("meta.k", i), Operator: "=", Value: "v"},
 			{Attribute: "meta.k", Operator: "=", Value: fmt.Sprint(i)}}
-		p := Schedule(w, []*api.Evaluation{{ID: 1, Job: "web"}}, Options{Memory: &memory})
+		p := Schedule(w, []*api.Evaluation{{ID: 1, Job: "web"}}, Options{Cache: &memory})
 		if len(p.Jobs) != 1 || p.Jobs[0].Status == api.EvalFailed {
 			t.Fatalf("plan %d: %+v", i, p)
 		}

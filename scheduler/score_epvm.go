@@ -18,12 +18,12 @@ type opportunity struct {
 // An instance that requests the fraction a increases the cost by n^u (n^a - 1). The score is the negative of this
 // increase, divided by the maximum cost.
 func (r *request) marginalCost() scoring {
-	v, ask := r.view, r.task.Holds()
+	v, ask := r.view, r.task.Reserved()
 	o := v.costs()
-	most := 2 * math.Expm1(o.log)
+	maxCost := 2 * math.Expm1(o.log)
 	growCPU, growMemory := growth(o.log, ask.CPU), growth(o.log, ask.Memory)
 	return func(node int) float64 {
-		return -(o.cpu[node]*growCPU(v.perCPU[node]) + o.memory[node]*growMemory(v.perMemory[node])) / most
+		return -(o.cpu[node]*growCPU(v.perCPU[node]) + o.memory[node]*growMemory(v.perMemory[node])) / maxCost
 	}
 }
 
@@ -45,13 +45,13 @@ func (v *view) costs() *opportunity {
 		size := len(v.nodes)
 		v.opportunity = &opportunity{math.Log(float64(max(size, 2))), make([]float64, size), make([]float64, size)}
 		for i := range v.nodes {
-			v.opportunity.reckon(v, i)
+			v.opportunity.recompute(v, i)
 		}
 	}
 	return v.opportunity
 }
 
-func (o *opportunity) reckon(v *view, node int) {
+func (o *opportunity) recompute(v *view, node int) {
 	cpu, memory := v.cpu[node], v.memory[node]
 	if used, ok := v.measured.usedCPU(v, node); ok {
 		cpu = max(cpu, used)

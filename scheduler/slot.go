@@ -50,8 +50,8 @@ type slot struct {
 	retry *retry // set if the last holder has failed and will be replaced
 }
 
-// two reports whether a slot has two instances, which is the maximum.
-func (s *slot) two() bool {
+// hasTwo reports whether a slot has two instances, which is the maximum.
+func (s *slot) hasTwo() bool {
 	return s.next == slotStarting || s.next == slotHealthy || s.next == slotStopping
 }
 
@@ -95,8 +95,8 @@ func (c *reconciler) occupants(rows []api.AllocationRow) (in occupants) {
 	return in
 }
 
-// leaves returns the instance that was told to stop, or nil if there is none.
-func (in *occupants) leaves() *api.AllocationRow { return cmp.Or(in.stopping, in.lost) }
+// outgoing returns the instance that was told to stop, or nil if there is none.
+func (in *occupants) outgoing() *api.AllocationRow { return cmp.Or(in.stopping, in.lost) }
 
 // last returns the holder, or else the last instance. It returns nil if there never was one.
 func (in *occupants) last() *api.AllocationRow {
@@ -134,11 +134,11 @@ func (c *reconciler) slot(r *request, number uint32, rows []api.AllocationRow) s
 		if in.successor.Health == api.HealthHealthy {
 			s.next = slotHealthy
 		}
-	case in.leaves() != nil: // a slot cannot have a third instance
-		s.beside, s.next = in.leaves(), slotStopping
+	case in.outgoing() != nil: // a slot cannot have a third instance
+		s.beside, s.next = in.outgoing(), slotStopping
 	case in.ended != nil && in.ended.Replaces == in.holder.ID:
 		if c.endedState(in.ended, c.job.Version) == slotFailed ||
-			in.ended.FailedForGood() && c.leavesBack(r, in.holder, in.ended) {
+			in.ended.FailedPermanently() && c.movedAtOldVersion(r, in.holder, in.ended) {
 			s.beside, s.next = in.ended, slotFailed
 		} else if in.ended.Desired == api.DesiredStop {
 			s.beside = in.ended
@@ -174,7 +174,7 @@ func (c *reconciler) emptySlot(r *request, number uint32, in occupants) slot {
 	if s.state == slotVacant && r.before != nil && (s.last == nil || c.outdated(r, s.last)) {
 		c.fillInPrevious(r.before, &s)
 	}
-	if s.state == slotVacant && r.waits && c.begins(r, s.last) {
+	if s.state == slotVacant && r.waits && c.isFirstStart(r, s.last) {
 		s.state = slotWaiting
 	}
 	return s
@@ -195,11 +195,11 @@ func (c *reconciler) slotWithout(r *request, number uint32, lost, ended *api.All
 // be filled. The reschedule policy is not applied yet.
 func (c *reconciler) endedState(row *api.AllocationRow, version uint64) slotState {
 	switch {
-	case row.Desired == api.DesiredStop || slices.Contains(c.asked, row.ID) || row.Version != version:
+	case row.Desired == api.DesiredStop || slices.Contains(c.toReplace, row.ID) || row.Version != version:
 		return slotVacant
 	case row.Phase == api.PhaseComplete && c.job.Type.Completes():
 		return slotDone
-	case row.FailedForGood():
+	case row.FailedPermanently():
 		return slotFailed
 	}
 	return slotVacant
@@ -212,7 +212,7 @@ func (c *reconciler) endedSlot(t *api.Task, number uint32, row *api.AllocationRo
 	case row.Version != c.job.Version || row.Desired == api.DesiredStop:
 	case s.state == slotVacant: // the instance was lost or its port was taken, so this does not count as an attempt
 		s.retry = c.sameAttempt(row)
-	case s.state == slotFailed && row.Failure == api.FailureTime && t.Reschedule == (api.Reschedule{}):
+	case s.state == slotFailed && row.Failure == api.FailureTimeout && t.Reschedule == (api.Reschedule{}):
 		// After a timeout, the next attempt would probably time out too, so a user has to request it.
 	case s.state == slotFailed:
 		c.reschedule(t, &s, slotVacant)
@@ -224,12 +224,12 @@ func (c *reconciler) endedSlot(t *api.Task, number uint32, row *api.AllocationRo
 // the given state if the next attempt can start now, or slotRetry if it has to wait. If there are no attempts left, the
 // state does not change.
 func (c *reconciler) reschedule(t *api.Task, s *slot, due slotState) {
-	past := c.state.RescheduleHistory(s.last.ID)
-	tracker, at, ok := t.Rescheduling(c.job.Type).Next(past)
+	history := c.state.RescheduleHistory(s.last.ID)
+	tracker, at, ok := t.Rescheduling(c.job.Type).Next(history)
 	if !ok {
 		return
 	}
-	s.retry, s.state = &retry{tracker, at, past.FailedNodes}, slotRetry
+	s.retry, s.state = &retry{tracker, at, history.FailedNodes}, slotRetry
 	if at <= c.options.Now {
 		s.state = due
 	}
@@ -238,11 +238,11 @@ func (c *reconciler) reschedule(t *api.Task, s *slot, due slotState) {
 // sameAttempt returns the retry for replacing an instance that did not fail by itself. The number of attempts stays the
 // same.
 func (c *reconciler) sameAttempt(row *api.AllocationRow) *retry {
-	past := c.state.RescheduleHistory(row.ID)
-	if past.Tracker == (api.RescheduleTracker{}) && len(past.FailedNodes) == 0 {
+	history := c.state.RescheduleHistory(row.ID)
+	if history.Tracker == (api.RescheduleTracker{}) && len(history.FailedNodes) == 0 {
 		return nil
 	}
-	return &retry{tracker: past.Tracker, failed: past.FailedNodes}
+	return &retry{tracker: history.Tracker, failed: history.FailedNodes}
 }
 
 // rowsOf returns the job's rows, starting with the first row of the task.

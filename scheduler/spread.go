@@ -14,8 +14,8 @@ type spreadTable struct {
 	unit   []float64
 }
 
-// leastShare replaces a share of zero. Such values are only used if no others are available, but still evenly.
-const leastShare = 1.0 / 1000
+// minShare replaces a share of zero. Such values are only used if no others are available, but still evenly.
+const minShare = 1.0 / 1000
 
 func (t *spreadTable) cost(value int32) float64 { return float64(t.counts[value]+1) * t.unit[value] }
 
@@ -35,7 +35,7 @@ func newSpreadTable(r *request, s api.Spread, rows []api.AllocationRow) spreadTa
 	known := map[string]int32{}
 	var names []string
 	unset := int32(-1)
-	r.open.each(func(node int) {
+	r.feasible.each(func(node int) {
 		name, ok := v.nodes[node].Attribute(s.Attribute)
 		value, seen := known[name]
 		if !ok {
@@ -97,7 +97,7 @@ func spreadUnits(s api.Spread, names []string, unset int32) []float64 {
 		case !ok:
 			share = left / float64(others)
 		}
-		units[i] = float64(s.Weight) * spreadUnit / (max(share, leastShare) * float64(max(total, 1)))
+		units[i] = float64(s.Weight) * spreadUnit / (max(share, minShare) * float64(max(total, 1)))
 	}
 	return units
 }

@@ -15,8 +15,8 @@ func (c *reconciler) whyReplaced() api.Reason {
 	return api.NewReason(api.ReasonReplaced, c.job.Version, by, origin)
 }
 
-// whyFewer returns the reason for stopping instances after a task's count was reduced.
-func (c *reconciler) whyFewer(t *api.Task) api.Reason {
+// whyScaledDown returns the reason for stopping instances after a task's count was reduced.
+func (c *reconciler) whyScaledDown(t *api.Task) api.Reason {
 	by := c.job.SubmittedBy
 	if s := c.job.Scaled; s != nil {
 		if args := reasonArgs(s.What, api.ReasonScaled); len(args) > 0 && args[0] == t.Name {

@@ -196,11 +196,11 @@ func (s *story) rebalance(d *datadriven.TestData) (string, error) {
 	}
 	found := scheduler.Rebalance(s.world, most, least, o)
 	var b strings.Builder
-	fmt.Fprintf(&b, "%d looked at, more %t\n", found.Looked, found.More)
+	fmt.Fprintf(&b, "%d looked at, more %t\n", found.Examined, found.More)
 	for _, m := range found.Moves {
 		fmt.Fprintf(&b, "%s -> %s: %.1f (%s)\n", s.name(m.Row.ID), nodes[m.To], m.Gain, wording.Reason(m.Why))
 	}
-	for _, l := range found.Left {
+	for _, l := range found.Skipped {
 		fmt.Fprintf(&b, "%d left: %s\n", l.Instances, wording.Reason(l.Why))
 	}
 	return b.String(), err
@@ -214,13 +214,13 @@ func (s *story) move(d *datadriven.TestData) {
 	case "undo":
 		r := *s.world.Rebalancing()
 		r.Moves = slices.Clone(r.Moves)
-		r.Moves[0].Stage, r.Moves[0].Reason = api.MoveUndone, api.NewReason(api.ReasonSaid, "not healthy in time")
+		r.Moves[0].Stage, r.Moves[0].Reason = api.MoveUndone, api.NewReason(api.ReasonText, "not healthy in time")
 		s.world.PutRebalance(&r)
 	default:
 		row := s.slotRows(d.CmdArgs[0].Key, true)[0]
 		s.world.PutRebalance(&api.Rebalance{Stage: api.RebalanceMoving, By: "alice",
 			Moves: []api.Move{{Allocation: row.ID, Job: row.Job, Task: row.Task,
-				Slot: row.Slot, From: row.Node, To: d.CmdArgs[1].Key, Stage: api.MoveUnder, Begun: s.world.Index()}}})
+				Slot: row.Slot, From: row.Node, To: d.CmdArgs[1].Key, Stage: api.MoveActive, Begun: s.world.Index()}}})
 	}
 }
 
@@ -245,7 +245,8 @@ func disconnectLine(t *api.Task, words []string) (err error) {
 // keeps reports whether an allocation is kept for a while when its node goes down.
 func (s *story) keeps(row *api.AllocationRow) bool {
 	j := s.world.JobVersion(row.Job, row.Version)
-	return j != nil && j.Task(row.Task) != nil && j.Task(row.Task).Disconnect.Keeps() && row.Desired == api.DesiredRun
+	return j != nil && j.Task(row.Task) != nil && j.Task(row.Task).Disconnect.Tolerated() &&
+		row.Desired == api.DesiredRun
 }
 
 func (s *story) nodeBack(id string) {

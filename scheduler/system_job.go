@@ -28,7 +28,7 @@ func (c *reconciler) slotsOfNodes(r *request) []slot {
 		next = number + 1
 		out = append(out, s)
 	}
-	r.open.each(func(node int) {
+	r.feasible.each(func(node int) {
 		if has.has(node) {
 			return
 		}
@@ -52,25 +52,26 @@ func (c *reconciler) slotsOfNodes(r *request) []slot {
 func (c *reconciler) slotOfNode(r *request, number uint32, rows []api.AllocationRow) slot {
 	s := c.slot(r, number, rows)
 	s.node = s.last.NodeOrdinal
-	open := s.node >= 0 && r.open.has(s.node)
+	open := s.node >= 0 && r.feasible.has(s.node)
 	switch s.state {
 	case slotVacant, slotFailed, slotRetry, slotOutdated:
 		if !open {
 			s.state = slotIgnored
 		}
 	case slotStopping:
-		if s.node < 0 || !r.stays.has(s.node) {
+		if s.node < 0 || !r.allowed.has(s.node) {
 			s.state = slotIgnored
 		}
 	}
 	return s
 }
 
-// stopOnLostNodes stops the instances of older versions on nodes that no longer match the task.
-func (c *reconciler) stopOnLostNodes(r *request) {
+// stopOnUnsuitableNodes stops the instances of older versions on nodes that no longer match the task.
+func (c *reconciler) stopOnUnsuitableNodes(r *request) {
 	for _, rows := range c.heldSlots(r.task) {
 		for i := range rows {
-			if row := &rows[i]; row.Version != c.job.Version && (row.NodeOrdinal < 0 || !r.stays.has(row.NodeOrdinal)) {
+			if row := &rows[i]; row.Version != c.job.Version &&
+				(row.NodeOrdinal < 0 || !r.allowed.has(row.NodeOrdinal)) {
 				c.stop(row, api.NewReason(api.ReasonNodeUnwanted))
 			}
 		}
@@ -80,15 +81,15 @@ func (c *reconciler) stopOnLostNodes(r *request) {
 // placeOnNodes fills each vacant slot on its node. If instances are missing, it explains why their nodes cannot run
 // them. If no node matches the task at all, it explains why.
 func (c *reconciler) placeOnNodes(r *request, slots []slot, wanted, later int, failed []uint32) *api.Explanation {
-	r.count(c.rows, c.answer.Placements)
+	r.count(c.rows, c.result.Placements)
 	var missing []int // nodes without an instance, by ordinal
 	for i := range slots {
 		s := &slots[i]
 		if s.state != slotVacant {
 			continue
 		}
-		if c.left == 0 {
-			c.cut = true
+		if c.budget == 0 {
+			c.full = true
 			return nil
 		}
 		if given, ok := r.grantOn(s.node); ok {
@@ -107,7 +108,7 @@ func (c *reconciler) placeOnNodes(r *request, slots []slot, wanted, later int, f
 		return nil
 	}
 	if later > 0 {
-		e.Retry = c.await(r.task, slots)
+		e.Retry = c.scheduleRetry(r.task, slots)
 		c.messages = append(c.messages, e.Retry.Reason())
 	}
 	if len(failed) > 0 {
@@ -115,8 +116,8 @@ func (c *reconciler) placeOnNodes(r *request, slots []slot, wanted, later int, f
 		c.messages = append(c.messages, e.Note)
 	}
 	if len(missing) > 0 {
-		c.answer.Status = api.EvalBlocked
-		c.say(api.ReasonNotPlacedOn, r.task.Name, len(missing), wanted)
+		c.result.Status = api.EvalBlocked
+		c.report(api.ReasonNotPlacedOn, r.task.Name, len(missing), wanted)
 		r.explainAmong(e, slices.Values(missing))
 		c.preempt(r, len(missing), func(i int) iter.Seq[int] { return slices.Values(missing[i : i+1]) }, e)
 	}
@@ -127,7 +128,7 @@ func (c *reconciler) placeOnNodes(r *request, slots []slot, wanted, later int, f
 // that keep an existing one.
 func (c *reconciler) wantedOnNodes(r *request) (n int) {
 	for node := range c.view.nodes {
-		if r.open.has(node) || c.view.counts.task[node] > 0 {
+		if r.feasible.has(node) || c.view.counts.task[node] > 0 {
 			n++
 		}
 	}

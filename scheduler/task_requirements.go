@@ -16,16 +16,16 @@ type request struct {
 
 	// Nodes first have to pass the fixed filters, which do not change within a batch and are stored as bitmaps. Then
 	// the other filters and the resources are checked. Dynamic ports are only checked on the chosen node.
-	fixed  []filter
-	others []filter
-	open   bitmap // nodes that pass all fixed filters
-	stays  bitmap // nodes on which existing instances may stay
+	fixed    []filter
+	others   []filter
+	feasible bitmap // nodes that pass all fixed filters
+	allowed  bitmap // nodes on which existing instances may stay
 
 	dynamic  int    // number of dynamic ports
 	distinct bool   // at most one instance per node
 	hosts    []bool // nodes that keep an instance; only set if distinct is true
-	// same caches whether the instances of each older version can be kept; see reconciler.same.
-	same map[uint64]bool
+	// unchanged caches whether the instances of each older version can be kept; see reconciler.same.
+	unchanged map[uint64]bool
 	// before is the same task in the previous version. It is only set while the deployment is held back.
 	before  *request
 	waits   bool        // the task has to wait for its dependencies
@@ -36,48 +36,48 @@ type request struct {
 }
 
 func newRequest(v *view, job *api.Job, t *api.Task) *request {
-	r := &request{view: v, job: job, task: t, seed: hashString(job.Name), stays: newBitmap(len(v.nodes))}
-	for i := range r.stays {
-		r.stays[i] = ^uint64(0)
+	r := &request{view: v, job: job, task: t, seed: hashString(job.Name), allowed: newBitmap(len(v.nodes))}
+	for i := range r.allowed {
+		r.allowed[i] = ^uint64(0)
 	}
-	for i := len(v.nodes); i < 64*len(r.stays); i++ {
-		r.stays[i>>6] &^= 1 << (i & 63)
+	for i := len(v.nodes); i < 64*len(r.allowed); i++ {
+		r.allowed[i>>6] &^= 1 << (i & 63)
 	}
-	r.open = slices.Clone(r.stays)
+	r.feasible = slices.Clone(r.allowed)
 
-	r.askReady()
-	r.askDatacenter()
-	r.askDriver()
+	r.requireReady()
+	r.requireDatacenter()
+	r.requireDriver()
 	for _, c := range t.Constraints {
 		if c.Operator == api.OpDistinctHosts {
 			r.distinct = true
 		} else {
-			r.askConstraint(c)
+			r.requireConstraint(c)
 		}
 	}
 	if r.distinct {
 		r.hosts = make([]bool, len(v.nodes))
-		r.askDistinctHosts()
+		r.requireDistinctHosts()
 	}
 	for _, p := range t.Ports {
 		if p.Static == 0 {
 			r.dynamic++
 		} else {
-			r.askPort(p.Static)
+			r.requirePort(p.Static)
 		}
 	}
 	for i := range t.Devices {
-		r.askDevice(&t.Devices[i])
+		r.requireDevice(&t.Devices[i])
 	}
 	for i := range t.Volumes {
-		r.askVolume(t.Volumes[i])
+		r.requireVolume(t.Volumes[i])
 	}
 	return r
 }
 
 // fits reports whether a node that passes the fixed filters can run another instance. It ignores dynamic ports.
 func (r *request) fits(node int) bool {
-	if !r.task.Holds().Fits(r.view.free[node]) {
+	if !r.task.Reserved().Fits(r.view.free[node]) {
 		return false
 	}
 	for i := range r.others {
@@ -88,39 +88,39 @@ func (r *request) fits(node int) bool {
 	return true
 }
 
-// succeeds reports whether a successor could be placed after an instance has stopped, either on the same node or on
+// canReplace reports whether a successor could be placed after an instance has stopped, either on the same node or on
 // another one that could run it now. Only the resources of the old instance count as free, not its ports and devices.
-func (r *request) succeeds(old *api.AllocationRow) bool {
+func (r *request) canReplace(old *api.AllocationRow) bool {
 	own := old.NodeOrdinal
-	if own >= 0 && r.open.has(own) && r.task.Holds().Fits(r.view.free[own].Add(old.Held)) {
+	if own >= 0 && r.feasible.has(own) && r.task.Reserved().Fits(r.view.free[own].Add(old.Held)) {
 		return true
 	}
 	for node := 0; node < len(r.view.nodes) && !r.job.Type.EveryNode(); node++ {
-		if r.open.has(node) && r.fits(node) {
+		if r.feasible.has(node) && r.fits(node) {
 			return true
 		}
 	}
 	return false
 }
 
-// keeps reports whether an instance may stay on a node.
-func (r *request) keeps(node int) bool {
-	return node >= 0 && r.stays.has(node) && !(r.distinct && r.hosts[node])
+// canStayOn reports whether an instance may stay on a node.
+func (r *request) canStayOn(node int) bool {
+	return node >= 0 && r.allowed.has(node) && !(r.distinct && r.hosts[node])
 }
 
-// kept records that an instance stays on a node.
-func (r *request) kept(node int) {
+// markKept records that an instance stays on a node.
+func (r *request) markKept(node int) {
 	if r.distinct && node >= 0 {
 		r.hosts[node] = true
 	}
 }
 
-// give assigns a node's resources to an instance.
-func (r *request) give(node int, g grant) {
+// assign assigns a node's resources to an instance.
+func (r *request) assign(node int, g grant) {
 	v := r.view
-	v.give(node, r.task.Holds(), g)
-	v.hold(node, r.task.Volumes)
-	v.counts.note(node)
+	v.assign(node, r.task.Reserved(), g)
+	v.useVolumes(node, r.task.Volumes)
+	v.counts.touch(node)
 	v.counts.task[node]++
 	v.counts.job[node]++
 	v.counts.live[node]++

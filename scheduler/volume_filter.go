@@ -6,20 +6,20 @@ import (
 	"cube/api"
 )
 
-// askVolume adds two filters for a volume request. The first checks that the node has the volume. The second checks
+// requireVolume adds two filters for a volume request. The first checks that the node has the volume. The second checks
 // that the current users of the volume allow another one.
-func (r *request) askVolume(wanted api.VolumeRequest) {
-	r.fix(
+func (r *request) requireVolume(wanted api.VolumeRequest) {
+	r.addFixed(
 		fmt.Sprintf("volume %s %s", wanted.Source, wanted.Access),
 		filter{Filter: api.Filter{Kind: api.FilterVolume, Name: wanted.Source}},
 		func(n *api.Node) bool { return n.LacksVolume(&wanted) == "" },
 		func(n *api.Node) api.Reason { return n.LacksVolume(&wanted) },
 	)
 	r.others = append(r.others, filter{
-		Filter: api.Filter{Kind: api.FilterFreeVolume, Name: wanted.Source},
-		wanted: api.NewReason(api.ReasonVolumeAccess, wanted.Access),
-		given:  func(node int) bool { return r.view.nodes[node].LacksVolume(&wanted) == "" },
-		passes: func(node int) bool { return r.view.volumes(node)[wanted.Source].Admits(wanted.Access) },
+		Filter:  api.Filter{Kind: api.FilterFreeVolume, Name: wanted.Source},
+		wanted:  api.NewReason(api.ReasonVolumeAccess, wanted.Access),
+		applies: func(node int) bool { return r.view.nodes[node].LacksVolume(&wanted) == "" },
+		passes:  func(node int) bool { return r.view.volumes(node)[wanted.Source].Allows(wanted.Access) },
 		seen: func(node int) api.Reason {
 			held := r.view.volumes(node)[wanted.Source]
 			return api.NewReason(api.ReasonVolumeHeld, held.Writers, held.Readers)
@@ -28,19 +28,19 @@ func (r *request) askVolume(wanted api.VolumeRequest) {
 }
 
 // volumes returns the users of each volume on a node, including the instances placed in this batch.
-func (v *view) volumes(node int) map[string]api.VolumeHold {
+func (v *view) volumes(node int) map[string]api.VolumeUsers {
 	held, known := v.held[node]
 	if !known {
 		if held = v.state.VolumesHeld(node); held == nil {
-			held = map[string]api.VolumeHold{}
+			held = map[string]api.VolumeUsers{}
 		}
 		set(&v.held, node, held)
 	}
 	return held
 }
 
-// hold records an instance as a user of the volumes.
-func (v *view) hold(node int, wanted []api.VolumeRequest) {
+// useVolumes records an instance as a user of the volumes.
+func (v *view) useVolumes(node int, wanted []api.VolumeRequest) {
 	for i := range wanted {
 		held := v.volumes(node)
 		hold := held[wanted[i].Source]

@@ -20,10 +20,10 @@ func viewDeployment(s *fsm.Snapshot, d *api.Deployment) *api.DeploymentView {
 	}
 	v := d.View(s.Text())
 	if job := s.Job(d.Job); d.Status.Active() && job != nil {
-		now := rollout.Judge(d, job, loops.DeploymentRows(s, d.Job), time.Now())
+		now := rollout.Assess(d, job, loops.DeploymentRows(s, d.Job), time.Now())
 		v.Tasks = now.Tasks
 		v.Reason = now.Reason
-		v.Deadline = now.Fails
+		v.Deadline = now.Deadline
 	}
 	v.Reason = wording.Reason(v.Reason)
 	return v
@@ -86,7 +86,7 @@ func (s *Server) Deployment(ctx context.Context, id string, q api.Query) (*api.D
 }
 
 // SteerDeployment implements api.Deployments.
-func (s *Server) SteerDeployment(_ context.Context, id string, o api.DeploymentOrder,
+func (s *Server) SteerDeployment(_ context.Context, id string, o api.DeploymentAction,
 	w api.WriteMeta) (*api.DeploymentView, error) {
 	if err := s.checkWrite(w); err != nil {
 		return nil, err
@@ -99,7 +99,7 @@ func (s *Server) SteerDeployment(_ context.Context, id string, o api.DeploymentO
 	if err != nil {
 		return nil, err
 	}
-	if _, err := s.proposer.apply(&fsm.SteerDeployment{ID: d.ID, DeploymentOrder: o}, person(w)); err != nil {
+	if _, err := s.proposer.apply(&fsm.SteerDeployment{ID: d.ID, DeploymentAction: o}, person(w)); err != nil {
 		return nil, err
 	}
 	snapshot := s.machine.Snapshot()

@@ -21,7 +21,7 @@ func (s *Server) ExplainJob(ctx context.Context, name string) (*api.JobDiagnosis
 			return nil, jobNotFound(name)
 		}
 		d := &api.JobDiagnosis{Job: name, Summary: snapshot.Summary(name), MadeAt: job.SubmittedAt,
-			MadeBy: job.SubmittedBy, MadeFrom: wording.Reason(job.MadeFrom()),
+			MadeBy: job.SubmittedBy, MadeFrom: wording.Reason(job.Provenance()),
 			Deployment: viewDeployment(snapshot, snapshot.Deployment(name)), Index: snapshot.Index()}
 		if all := snapshot.JobEvaluations(name); len(all) > 0 {
 			d.Evaluation = evaluationView(snapshot, newest(all))
@@ -81,7 +81,7 @@ func reasons(snapshot *fsm.Snapshot, job, task string) (out []api.InstanceReason
 			case !ok:
 			case last.Phase == api.PhaseFailed && last.Version == row.Version:
 				r.CauseText = wording.Reason(last.Failure.Reason(snapshot.NodeName(last.Node)))
-			case e.Interrupts(&last, row.Version):
+			case e.UnrelatedTo(&last, row.Version):
 				r.CauseText = fmt.Sprintf("update to version %d", row.Version)
 			}
 			if n := snapshot.Node(e.Node); n != nil {

@@ -129,7 +129,7 @@ func (worker) EphemeralDisk(_ context.Context, id api.ID, taken bool) (io.ReadCl
 }
 
 func (worker) Volume(context.Context, api.VolumeChange) (*api.VolumeDone, error) {
-	return nil, api.Errorf(api.CodeNotYet, "not supported by the fake node")
+	return nil, api.Errorf(api.CodeNotSupported, "not supported by the fake node")
 }
 
 func (worker) Exec(context.Context, api.ID, api.ExecRequest) (io.ReadWriteCloser, error) {

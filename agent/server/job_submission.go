@@ -66,7 +66,7 @@ func (s *Server) jobsOf(ctx context.Context, sub api.Submission) ([]*api.Job, er
 	}
 	defer leave()
 	if sub.Job != nil {
-		job := sub.Job.Asked() // a copy, because the state keeps its tasks
+		job := sub.Job.UserSpec() // a copy, because the state keeps its tasks
 		job.Canonicalize()
 		if err := job.Validate(); err != nil {
 			return nil, err

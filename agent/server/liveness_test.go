@@ -72,7 +72,7 @@ func TestNodeFails(t *testing.T) {
 		answer := one.register(leader,
 			api.InventoryItem{ID: before.Assignments[0].ID, Phase: api.PhaseRunning},
 			api.InventoryItem{ID: api.MakeID(9, 9), Phase: api.PhaseRunning})
-		if answer.Ready || answer.Verdicts[0] != api.VerdictStop || answer.Verdicts[1] != api.VerdictUnknown {
+		if answer.Ready || answer.Verdicts[0] != api.DirectiveStop || answer.Verdicts[1] != api.DirectiveUnknown {
 			t.Errorf("registration returned %+v", answer)
 		}
 		if _, err := leader.Report(context.Background(),

@@ -7,21 +7,21 @@ import (
 
 // judgeInventory decides what to do with each instance that exists on a node. clean is false if any of them must be
 // stopped first.
-func judgeInventory(snapshot *fsm.Snapshot, r *api.Registration) (verdicts []api.Verdict, clean bool) {
-	verdicts = make([]api.Verdict, len(r.Inventory))
+func judgeInventory(snapshot *fsm.Snapshot, r *api.Registration) (verdicts []api.Directive, clean bool) {
+	verdicts = make([]api.Directive, len(r.Inventory))
 	clean = true
 	for i, item := range r.Inventory {
 		row, ok := snapshot.Row(item.ID)
 		switch {
 		case !ok:
-			verdicts[i] = api.VerdictUnknown
+			verdicts[i] = api.DirectiveUnknown
 		case row.Node != r.Node.ID || row.Phase.Terminal() || row.SkipShutdownDelay && row.Desired == api.DesiredStop:
-			verdicts[i] = api.VerdictStop
+			verdicts[i] = api.DirectiveStop
 		case row.Desired == api.DesiredStop:
-			verdicts[i] = api.VerdictLeave // stopping can take a long time, so do not wait for it
+			verdicts[i] = api.DirectiveShutdown // stopping can take a long time, so do not wait for it
 			continue
 		default:
-			verdicts[i] = api.VerdictRun
+			verdicts[i] = api.DirectiveRun
 			continue
 		}
 		if !item.Phase.Terminal() {

@@ -68,7 +68,7 @@ func (s *Server) Enroll(ctx context.Context, r *api.Registration) (*api.Registra
 // this server is still the leader: a leader that was replaced without noticing would stop instances that it doesn't
 // know about.
 func (s *Server) admitNode(ctx context.Context, l *leadership,
-	r *api.Registration) (*fsm.Snapshot, []api.Verdict, error) {
+	r *api.Registration) (*fsm.Snapshot, []api.Directive, error) {
 	snapshot := s.machine.Snapshot()
 	known := snapshot.Node(r.Node.ID)
 	verdicts, clean := judgeInventory(snapshot, r)

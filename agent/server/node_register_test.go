@@ -87,7 +87,7 @@ func TestNodeGoesDownDuringRegistration(t *testing.T) {
 		if took := time.Since(began); took < time.Second {
 			t.Errorf("the registration did not wait for the old process: %s", took)
 		}
-		if answer.Verdicts[0] != api.VerdictStop || answer.Ready {
+		if answer.Verdicts[0] != api.DirectiveStop || answer.Ready {
 			t.Errorf("a lost instance got verdict %d, and ready is %v", answer.Verdicts[0], answer.Ready)
 		}
 	})

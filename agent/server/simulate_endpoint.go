@@ -102,7 +102,7 @@ func (s *Server) Simulate(ctx context.Context, r api.SimulationRequest,
 }
 
 // resolveStep replaces node names with IDs.
-func resolveStep(snapshot *fsm.Snapshot, from *api.Supposition, to *whatif.Step) error {
+func resolveStep(snapshot *fsm.Snapshot, from *api.Assumption, to *whatif.Step) error {
 	to.Scale = from.Scale
 	for _, of := range []struct {
 		name string

@@ -86,7 +86,7 @@ func TestPlanExplainAndSimulate(t *testing.T) {
 		before = m.machine.Snapshot().Index()
 		file := api.Submission{Source: secretFile, Variables: map[string]string{"key": "other"}}
 		for _, q := range []api.Query{{}, {Stale: true}} {
-			sim, meta, err := m.Simulate(ctx, api.SimulationRequest{Suppose: []api.Supposition{{NodeDown: "node-1"},
+			sim, meta, err := m.Simulate(ctx, api.SimulationRequest{Suppose: []api.Assumption{{NodeDown: "node-1"},
 				{Run: &file}}}, q)
 			if err != nil || sim.Missing != 1 || sim.Fits() || len(sim.Jobs) != 1 || meta.Stale != q.Stale ||
 				m.machine.Snapshot().Index() != before {
@@ -95,15 +95,15 @@ func TestPlanExplainAndSimulate(t *testing.T) {
 		}
 		for _, of := range []struct {
 			code    api.Code
-			suppose []api.Supposition
+			suppose []api.Assumption
 		}{
-			{api.CodeInvalid, nil}, {api.CodeInvalid, make([]api.Supposition, 1)},
-			{api.CodeInvalid, make([]api.Supposition, api.MaxSuppositions+1)},
-			{api.CodeInvalid, []api.Supposition{{NodeDown: "node-1", Drain: "node-1"}}},
-			{api.CodeNotFound, []api.Supposition{{NodeDown: "node-9"}}},
-			{api.CodeNotFound, []api.Supposition{{Scale: &api.ScaleSupposition{Job: "nope"}}}},
-			{api.CodeInvalid, []api.Supposition{{Scale: &api.ScaleSupposition{Job: "web", Count: -1}}}},
-			{api.CodeInvalid, []api.Supposition{{Run: &api.Submission{}}}},
+			{api.CodeInvalid, nil}, {api.CodeInvalid, make([]api.Assumption, 1)},
+			{api.CodeInvalid, make([]api.Assumption, api.MaxAssumptions+1)},
+			{api.CodeInvalid, []api.Assumption{{NodeDown: "node-1", Drain: "node-1"}}},
+			{api.CodeNotFound, []api.Assumption{{NodeDown: "node-9"}}},
+			{api.CodeNotFound, []api.Assumption{{Scale: &api.ScaleAssumption{Job: "nope"}}}},
+			{api.CodeInvalid, []api.Assumption{{Scale: &api.ScaleAssumption{Job: "web", Count: -1}}}},
+			{api.CodeInvalid, []api.Assumption{{Run: &api.Submission{}}}},
 		} {
 			_, _, err := m.Simulate(ctx, api.SimulationRequest{Suppose: of.suppose}, api.Query{})
 			wantCode(t, err, of.code)

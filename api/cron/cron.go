@@ -21,9 +21,9 @@ type Schedule struct{ minutes, hours, days, months, weekdays uint64 }
 
 // field describes one of the five fields.
 type field struct {
-	name        string
-	least, most int
-	names       []string // names of the values, starting with least; can be nil
+	name     string
+	min, max int
+	names    []string // names of the values, starting with least; can be nil
 }
 
 func fields() [5]field {
@@ -92,18 +92,18 @@ func (f field) parse(part string) (set uint64, err error) {
 	span, stepText, stepped := strings.Cut(part, "/")
 	step := 1
 	if stepped {
-		if step, err = strconv.Atoi(stepText); err != nil || step < 1 || step > f.most {
-			return 0, fmt.Errorf("%s %.40q: the step must be between 1 and %d", f.name, part, f.most)
+		if step, err = strconv.Atoi(stepText); err != nil || step < 1 || step > f.max {
+			return 0, fmt.Errorf("%s %.40q: the step must be between 1 and %d", f.name, part, f.max)
 		}
 	}
-	from, to := f.least, f.most
+	from, to := f.min, f.max
 	if span != "*" {
 		first, last, ranged := strings.Cut(span, "-")
 		if from, err = f.value(first); err != nil {
 			return 0, err
 		}
 		if to = from; stepped {
-			to = f.most
+			to = f.max
 		}
 		if ranged {
 			if to, err = f.value(last); err != nil {
@@ -123,16 +123,16 @@ func (f field) parse(part string) (set uint64, err error) {
 func (f field) value(text string) (int, error) {
 	for i, name := range f.names {
 		if text == name {
-			return f.least + i, nil
+			return f.min + i, nil
 		}
 	}
 	n, err := strconv.Atoi(text)
-	if err != nil || n < f.least || n > f.most {
+	if err != nil || n < f.min || n > f.max {
 		or := ""
 		if f.names != nil {
 			or = fmt.Sprintf(", or %s to %s", f.names[0], f.names[len(f.names)-1])
 		}
-		return 0, fmt.Errorf("%s must be between %d and %d%s, got %.40q", f.name, f.least, f.most, or, text)
+		return 0, fmt.Errorf("%s must be between %d and %d%s, got %.40q", f.name, f.min, f.max, or, text)
 	}
 	return n, nil
 }
@@ -167,9 +167,9 @@ func (s *Schedule) onDay(day time.Time) bool {
 	return inMonth && inWeek
 }
 
-// farthest is the number of days that Next searches. The longest time between two due days is 8 years: from 29 February
-// 2096 to 29 February 2104, because 2100 is not a leap year.
-const farthest = 9 * 366
+// maxSearchDays is the number of days that Next searches. The longest time between two due days is 8 years: from 29
+// February 2096 to 29 February 2104, because 2100 is not a leap year.
+const maxSearchDays = 9 * 366
 
 // Next returns the first instant after the given one at which the schedule is due in the given time zone.
 func (s *Schedule) Next(after time.Time, zone *time.Location) time.Time {
@@ -178,7 +178,7 @@ func (s *Schedule) Next(after time.Time, zone *time.Location) time.Time {
 	local := after.In(zone)
 	year, month, day := local.Date()
 	now := local.Hour()*60 + local.Minute()
-	for n := range farthest {
+	for n := range maxSearchDays {
 		date := time.Date(year, month, day+n, 0, 0, 0, 0, time.UTC)
 		if !s.onDay(date) {
 			continue
@@ -191,7 +191,7 @@ func (s *Schedule) Next(after time.Time, zone *time.Location) time.Time {
 				if s.minutes>>minute&1 == 0 {
 					continue
 				}
-				t := instant(date.Unix()+int64(hour*60+minute)*60, zone)
+				t := resolveLocal(date.Unix()+int64(hour*60+minute)*60, zone)
 				if t.After(after) {
 					return t
 				}
@@ -201,14 +201,14 @@ func (s *Schedule) Next(after time.Time, zone *time.Location) time.Time {
 	return time.Time{} // cannot happen, because Parse rejects schedules that are never due
 }
 
-// instant returns when clocks in a time zone first show a local time. shown is that time in seconds since 1970, as if
-// it were UTC. If the clocks skip this time, instant returns the end of the gap.
-func instant(shown int64, zone *time.Location) time.Time {
-	const mostOffset = 24 * 60 * 60 // larger than the offset of any zone
-	for at := time.Unix(shown-mostOffset, 0).In(zone); ; {
+// resolveLocal returns when clocks in a time zone first show a local time. shown is that time in seconds since 1970, as
+// if it were UTC. If the clocks skip this time, instant returns the end of the gap.
+func resolveLocal(wall int64, zone *time.Location) time.Time {
+	const maxOffset = 24 * 60 * 60 // larger than the offset of any zone
+	for at := time.Unix(wall-maxOffset, 0).In(zone); ; {
 		_, offset := at.Zone()
 		begin, end := at.ZoneBounds()
-		t := shown - int64(offset)
+		t := wall - int64(offset)
 		if !begin.IsZero() && t < begin.Unix() {
 			return begin // the clocks skip this time
 		}

@@ -25,7 +25,7 @@ func (c *Client) Deployment(ctx context.Context, id string, q api.Query) (*api.D
 }
 
 // SteerDeployment implements api.Deployments.
-func (c *Client) SteerDeployment(ctx context.Context, id string, o api.DeploymentOrder,
+func (c *Client) SteerDeployment(ctx context.Context, id string, o api.DeploymentAction,
 	w api.WriteMeta) (*api.DeploymentView, error) {
 	return post[*api.DeploymentView](ctx, c, path("deployments", id), o, w)
 }

@@ -93,7 +93,7 @@ func (w worker) Stats(ctx context.Context) (*api.NodeLoad, error) {
 func (w worker) Usage(ctx context.Context, allocations []api.ID) ([]api.AllocationUsage, error) {
 	measured, err := call[[]api.ID, []api.AllocationUsage](ctx, w.internalClient, pathUsage, &allocations)
 	if api.CodeOf(err) == api.CodeNotFound {
-		err = api.Errorf(api.CodeNotYet, "the agent does not support resource usage: update the agent")
+		err = api.Errorf(api.CodeNotSupported, "the agent does not support resource usage: update the agent")
 	}
 	if err != nil {
 		return nil, err

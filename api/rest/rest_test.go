@@ -113,7 +113,7 @@ func (e *echo) ListDeployments(_ context.Context, q api.Query) ([]*api.Deploymen
 func (e *echo) Deployment(_ context.Context, id string, q api.Query) (*api.DeploymentView, api.ReadMeta, error) {
 	return &api.DeploymentView{ID: id, Status: api.DeploymentRunning}, e.meta(q), e.err
 }
-func (e *echo) SteerDeployment(_ context.Context, id string, o api.DeploymentOrder,
+func (e *echo) SteerDeployment(_ context.Context, id string, o api.DeploymentAction,
 	w api.WriteMeta) (*api.DeploymentView, error) {
 	e.sent, e.write = o, w
 	return &api.DeploymentView{ID: id, Status: api.DeploymentPaused}, e.err
@@ -193,7 +193,7 @@ func (e *echo) NodeDrain(_ context.Context, id string, q api.Query) (*api.DrainS
 func (e *echo) ListVolumes(_ context.Context, q api.Query) ([]*api.VolumeView, api.ReadMeta, error) {
 	return []*api.VolumeView{{NodeVolume: api.NodeVolume{Name: "db", Path: "/v",
 		Made: &api.VolumeOrigin{By: "ann", At: time.Unix(9, 0).UTC()}}, NodeID: "n1",
-		Hold: api.VolumeHold{Writers: 1}}}, e.meta(q), e.err
+		Hold: api.VolumeUsers{Writers: 1}}}, e.meta(q), e.err
 }
 func (e *echo) CreateVolume(_ context.Context, o api.VolumeOrder, w api.WriteMeta) (*api.VolumeView, error) {
 	e.sent, e.write = o, w
@@ -416,7 +416,7 @@ func TestEveryMethod(t *testing.T) {
 			return c.RevertJob(ctx, "a/b", api.RevertRequest{To: "good", CheckIndex: &nine}, w)
 		},
 		"SteerDeployment": func(c api.Cluster) (any, error) {
-			return c.SteerDeployment(ctx, "web", api.DeploymentOrder{Action: api.DeploymentPause, Reason: "lunch"}, w)
+			return c.SteerDeployment(ctx, "web", api.DeploymentAction{Action: api.DeploymentPause, Reason: "lunch"}, w)
 		},
 		"ScaleJob": func(c api.Cluster) (any, error) {
 			return c.ScaleJob(ctx, "web", api.ScaleRequest{Task: "x", Count: 3, CheckIndex: new(uint64)}, w)
@@ -491,8 +491,8 @@ func TestPlanRoutes(t *testing.T) {
 	}
 	for _, stale := range []bool{false, true} {
 		q := api.Query{Stale: stale}
-		suppose := api.SimulationRequest{Suppose: []api.Supposition{{NodeDown: "n/1"},
-			{Scale: &api.ScaleSupposition{Job: "web", Count: 2}}}}
+		suppose := api.SimulationRequest{Suppose: []api.Assumption{{NodeDown: "n/1"},
+			{Scale: &api.ScaleAssumption{Job: "web", Count: 2}}}}
 		wantSim, wantMeta, _ := direct.Simulate(t.Context(), suppose, q)
 		if sim, meta, err := c.Simulate(t.Context(), suppose, q); err != nil || !cmp.Equal(wantSim, sim) ||
 			meta != wantMeta {

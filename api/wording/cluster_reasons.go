@@ -10,7 +10,7 @@ import (
 
 // clusterTexts contains the text for each code in api/reason_cluster.go.
 var clusterTexts = map[api.ReasonCode]string{
-	api.ReasonSaid: "{1}",
+	api.ReasonText: "{1}",
 
 	api.ReasonLaunched:        "started {1}",
 	api.ReasonMetadata:        "metadata: {1}",
@@ -68,8 +68,8 @@ var clusterPhrases = map[api.ReasonCode]func(a arguments) string{
 		}
 		return text
 	},
-	api.ReasonLaunchSkipped: func(a arguments) string { return "run at " + a.moment(1) + " skipped" + a.because(2) },
-	api.ReasonLaunchedFor:   func(a arguments) string { return "scheduled for " + a.moment(1) },
+	api.ReasonLaunchSkipped: func(a arguments) string { return "run at " + a.timestamp(1) + " skipped" + a.because(2) },
+	api.ReasonLaunchedFor:   func(a arguments) string { return "scheduled for " + a.timestamp(1) },
 	api.ReasonDispatched: func(a arguments) string {
 		text := "dispatched"
 		if id := a.text(1); id != "" {
@@ -140,8 +140,8 @@ func deployment(a arguments) string {
 	return "deployment of version " + a.text(1) + " " + verb
 }
 
-// moment formats a time for users.
-func (a arguments) moment(n int) string {
+// timestamp formats a time for users.
+func (a arguments) timestamp(n int) string {
 	t, err := time.Parse(time.RFC3339, a.text(n))
 	if err != nil {
 		return a.text(n)

@@ -35,7 +35,7 @@ func Event(m *api.TimelineEntry, ids api.IDText, name func(id string) string) *a
 	if m.Evaluation != 0 {
 		v.Evaluation = ids.Format(m.Evaluation)
 	}
-	what, why := sentence(m, v.Nodes)
+	what, why := describe(m, v.Nodes)
 	v.Text = what
 	if why != "" {
 		v.Text += ": " + why
@@ -43,14 +43,14 @@ func Event(m *api.TimelineEntry, ids api.IDText, name func(id string) string) *a
 	return v
 }
 
-// sentence returns what happened, and the reason if it is known.
-func sentence(m *api.TimelineEntry, nodes []string) (what, why string) {
+// describe returns what happened, and the reason if it is known.
+func describe(m *api.TimelineEntry, nodes []string) (what, why string) {
 	detail := Reason(m.Detail)
 	switch m.Type.Topic() {
 	case api.TopicNode:
 		return "node " + strings.Join(nodes, ", ") + " " + nodeVerbs[m.Type] + by(m), detail
 	case api.TopicAllocation:
-		return instanceSentence(m, nodes, detail)
+		return describeInstances(m, nodes, detail)
 	}
 	switch m.Type {
 	case api.EventSubmitted:
@@ -62,7 +62,7 @@ func sentence(m *api.TimelineEntry, nodes []string) (what, why string) {
 	case api.EventPurged:
 		return "job purged" + by(m), ""
 	case api.EventEvalCreated:
-		return "evaluation created", because(m)
+		return "evaluation created", causeText(m)
 	case api.EventEvaluated:
 		return "evaluation " + detail, ""
 	}
@@ -86,34 +86,34 @@ var nodeVerbs = map[api.EventType]string{
 	api.EventChanged:      "changed",
 }
 
-// instanceSentence is like sentence, but for events about instances.
-func instanceSentence(m *api.TimelineEntry, nodes []string, detail string) (what, why string) {
+// describeInstances is like sentence, but for events about instances.
+func describeInstances(m *api.TimelineEntry, nodes []string, detail string) (what, why string) {
 	who := subject(m)
 	verb := func(one, several string) string {
 		if m.Incomplete&api.GapSlots == 0 && distinct(m) == 1 {
-			return who + " " + one + often(m)
+			return who + " " + one + repeats(m)
 		}
-		return who + " " + several + often(m)
+		return who + " " + several + repeats(m)
 	}
 	switch m.Type {
 	case api.EventStopRequested:
 		return "replacement of " + who + " requested" + by(m), ""
 	case api.EventPlaced:
-		return who + " placed" + often(m) + on(m, nodes), because(m)
+		return who + " placed" + repeats(m) + onNodes(m, nodes), causeText(m)
 	case api.EventStarted:
-		return who + " started" + often(m) + on(m, nodes), detail
+		return who + " started" + repeats(m) + onNodes(m, nodes), detail
 	case api.EventUpdated:
-		return fmt.Sprintf("%s updated to version %d without a restart%s", who, m.Version, often(m)), ""
+		return fmt.Sprintf("%s updated to version %d without a restart%s", who, m.Version, repeats(m)), ""
 	case api.EventStopping:
-		return "stopping " + who + often(m), detail
+		return "stopping " + who + repeats(m), detail
 	case api.EventTerminated:
-		return who + " stopped" + often(m), detail
+		return who + " stopped" + repeats(m), detail
 	case api.EventHealthy:
 		return verb("is healthy", "are healthy"), detail
 	case api.EventUnhealthy:
 		return verb("is unhealthy", "are unhealthy"), detail
 	}
-	return who + " " + m.Type.String() + often(m), detail // restarted, completed, failed, lost
+	return who + " " + m.Type.String() + repeats(m), detail // restarted, completed, failed, lost
 }
 
 // subject returns the names of the instances or, if there are too many to list, their number.
@@ -153,8 +153,8 @@ func distinct(m *api.TimelineEntry) (n uint32) {
 	return n
 }
 
-// often returns " 3 times in 5m" if the event happened more than once to each instance.
-func often(m *api.TimelineEntry) string {
+// repeats returns " 3 times in 5m" if the event happened more than once to each instance.
+func repeats(m *api.TimelineEntry) string {
 	named := m.Incomplete&api.GapSlots == 0
 	if !named && m.Type != api.EventRestarted || named && m.Count <= distinct(m) {
 		return ""
@@ -166,8 +166,8 @@ func often(m *api.TimelineEntry) string {
 	return text
 }
 
-// on returns " on n1, n2", or the number of nodes if there are more than three.
-func on(m *api.TimelineEntry, nodes []string) string {
+// onNodes returns " on n1, n2", or the number of nodes if there are more than three.
+func onNodes(m *api.TimelineEntry, nodes []string) string {
 	switch {
 	case len(nodes) == 0:
 		return ""
@@ -186,9 +186,9 @@ func by(m *api.TimelineEntry) string {
 	return " by " + m.By
 }
 
-// because returns why an evaluation or placement happened. It prefers the event's detail to its cause, because the
+// causeText returns why an evaluation or placement happened. It prefers the event's detail to its cause, because the
 // detail is more specific.
-func because(m *api.TimelineEntry) string {
+func causeText(m *api.TimelineEntry) string {
 	if m.Detail != "" {
 		return Reason(m.Detail)
 	}
@@ -211,7 +211,7 @@ var causes = map[string]string{
 	api.CauseAllocStop:  "replacement of an instance requested",
 	api.CauseNodeDown:   "a node went down",
 	api.CauseNodeUp:     "a node became available",
-	api.CauseReturn:     "a disconnected node reconnected",
+	api.CauseReconnect:  "a disconnected node reconnected",
 	api.CauseDrain:      "a drain started or was cancelled",
 	api.CauseRebalance:  "rebalancing",
 	api.CauseAllocEnded: "an instance ended",
@@ -223,7 +223,6 @@ var causes = map[string]string{
 	api.CauseDeployment: "deployment status changed",
 	api.CausePreempted:  "preempted by a job of higher priority",
 	api.CauseRestore:    "snapshot restored",
-	api.CauseQuarantine: "a port became available",
 }
 
 // Cause returns why a job was evaluated, such as "a node went down". It returns unknown causes unchanged.

@@ -14,7 +14,7 @@ func remedy(d *api.NodeDiagnosis) string {
 	var less, without, conditions []string
 	for i := range d.Failures {
 		f := &d.Failures[i]
-		missing := amount(f.Kind, f.Need-f.Least)
+		missing := formatAmount(f.Kind, f.Need-f.Least)
 		switch f.Kind {
 		case api.FilterReady:
 			conditions = append(conditions, "the node were ready")

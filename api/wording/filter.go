@@ -36,8 +36,8 @@ func Wanted(f *api.FilterResult) string { return wanted(f.Kind, list(f.Wanted), 
 
 func wanted(kind api.FilterKind, value string, need int64) string {
 	switch {
-	case kind.Amount():
-		return amount(kind, need)
+	case kind.Numeric():
+		return formatAmount(kind, need)
 	case value != "":
 		return value
 	}
@@ -61,12 +61,12 @@ func seen(kind api.FilterKind, values string, least, most int64) string {
 	switch {
 	case kind == api.FilterDistinctHosts:
 		return "has an instance"
-	case !kind.Amount():
+	case !kind.Numeric():
 		return values
 	case least == most:
-		return amount(kind, least) + " free"
+		return formatAmount(kind, least) + " free"
 	}
-	low, high := amount(kind, least), amount(kind, most)
+	low, high := formatAmount(kind, least), formatAmount(kind, most)
 	if number, unit, _ := strings.Cut(low, " "); strings.HasSuffix(high, " "+unit) {
 		low = number // "96 to 128 MiB", not "96 MiB to 128 MiB"
 	}
@@ -82,7 +82,7 @@ func list(r api.Reason) string {
 	return strings.Join(values, ", ")
 }
 
-func amount(kind api.FilterKind, n int64) string {
+func formatAmount(kind api.FilterKind, n int64) string {
 	switch kind {
 	case api.FilterCPU:
 		return api.FormatCPU(n)

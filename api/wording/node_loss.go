@@ -15,7 +15,7 @@ func NodeLossCheck(s *api.NodeLossCheck) string {
 		switch {
 		case l.Lacks.Kind == api.FilterReady:
 			line += ": no other node is ready"
-		case l.Lacks.Kind.Amount():
+		case l.Lacks.Kind.Numeric():
 			line += ": not enough " + resource(l.Lacks)
 		case l.Lacks.Kind != "":
 			line += ": " + Filter(l.Lacks)

@@ -24,7 +24,7 @@ func TestRetry(t *testing.T) {
 		t.Errorf("as a reason %q, want %q", got, want)
 	}
 	e := &api.Explanation{Task: "web", Wanted: 3, Placed: 1, Retry: &api.Retry{Instance: "web[2]", At: at, Attempt: 1},
-		Note: api.NewReason(api.ReasonSaid, "more")}
+		Note: api.NewReason(api.ReasonText, "more")}
 	want := "web: 2 of 3 instances not placed: web[2] failed: rescheduling now (attempt 1); more"
 	if got := strings.Join(Explanation(e, at), "\n"); got != want {
 		t.Errorf("%q, want %q", got, want)
@@ -32,7 +32,7 @@ func TestRetry(t *testing.T) {
 }
 
 func TestExplanation(t *testing.T) {
-	said := func(text string) api.Reason { return api.NewReason(api.ReasonSaid, text) }
+	said := func(text string) api.Reason { return api.NewReason(api.ReasonText, text) }
 	for _, c := range []struct {
 		result         api.FilterResult
 		reason, remedy string

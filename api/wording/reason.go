@@ -36,8 +36,8 @@ func part(p api.ReasonPart) string {
 	}
 	for _, phrases := range []map[api.ReasonCode]func(arguments) string{instancePhrases, schedulerPhrases,
 		clusterPhrases} {
-		if say, ok := phrases[p.Code]; ok {
-			return say(args)
+		if format, ok := phrases[p.Code]; ok {
+			return format(args)
 		}
 	}
 	return strings.Join(append([]string{string(p.Code)}, args...), " ")

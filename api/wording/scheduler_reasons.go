@@ -117,9 +117,9 @@ var schedulerPhrases = map[api.ReasonCode]func(a arguments) string{
 	api.ReasonNodeWasDrained: func(a arguments) string { return "drained" + a.who(1, 2) },
 	api.ReasonVolumeInUse: func(a arguments) string {
 		return "volume " + a.text(1) + " is in use by " +
-			a.holders(2)
+			a.volumeUsers(2)
 	},
-	api.ReasonVolumeHeld: func(a arguments) string { return a.holders(1) },
+	api.ReasonVolumeHeld: func(a arguments) string { return a.volumeUsers(1) },
 	api.ReasonDevices: func(a arguments) string {
 		text := strings.TrimSpace(a.text(1) + " " + a.text(2))
 		if conditions := a.text(3); conditions != "" {
@@ -193,10 +193,10 @@ var schedulerPhrases = map[api.ReasonCode]func(a arguments) string{
 			&api.DisconnectedInstance{Since: a.time(2), LostAt: a.time(3)})
 	},
 	api.ReasonAwaitStart: func(a arguments) string {
-		return "waiting for " + a.text(1) + " to start" + a.then(" on ", 2)
+		return "waiting for " + a.text(1) + " to start" + a.prefixed(" on ", 2)
 	},
 	api.ReasonAwaitHealth: func(a arguments) string {
-		return "waiting for " + a.text(1) + " to be healthy" + a.then(" on ", 2)
+		return "waiting for " + a.text(1) + " to be healthy" + a.prefixed(" on ", 2)
 	},
 	api.ReasonGain: func(a arguments) string {
 		var parts []string
@@ -207,8 +207,8 @@ var schedulerPhrases = map[api.ReasonCode]func(a arguments) string{
 	},
 }
 
-// then returns the given words followed by an argument, or "" if the argument is empty.
-func (a arguments) then(words string, n int) string {
+// prefixed returns the given words followed by an argument, or "" if the argument is empty.
+func (a arguments) prefixed(words string, n int) string {
 	if text := a.text(n); text != "" {
 		return words + text
 	}
@@ -217,7 +217,7 @@ func (a arguments) then(words string, n int) string {
 
 // notHealthyOn returns the node where an instance did not become healthy, and the deadline that it missed.
 func (a arguments) notHealthyOn(node int) string {
-	return "not healthy" + a.then(" on ", node) + " within " + a.text(node+1)
+	return "not healthy" + a.prefixed(" on ", node) + " within " + a.text(node+1)
 }
 
 // reconnect explains which of two instances is kept after a node has reconnected, and why.
@@ -267,7 +267,7 @@ func (a arguments) time(n int) time.Time {
 }
 
 // because returns an argument that contains a reason, with a colon before it, or "" if the argument is empty.
-func (a arguments) because(n int) string { return a.then(": ", n) }
+func (a arguments) because(n int) string { return a.prefixed(": ", n) }
 
 // who returns the responsible user and their reason, such as " by alice: new disks".
 func (a arguments) who(by, message int) string {
@@ -281,8 +281,8 @@ func (a arguments) who(by, message int) string {
 	return text
 }
 
-// holders returns how many instances use a volume, such as "1 writer and 2 readers".
-func (a arguments) holders(writers int) string {
+// volumeUsers returns how many instances use a volume, such as "1 writer and 2 readers".
+func (a arguments) volumeUsers(writers int) string {
 	var who []string
 	if a.number(writers) > 0 {
 		who = append(who, a.count(writers, "writer"))

@@ -159,7 +159,7 @@ type Driver interface {
 	// instances. r.Part selects a sidecar or hook.
 	Logs(ctx context.Context, allocation api.ID, r api.LogRequest) (io.ReadCloser, error)
 	// Usage returns the current resource usage of a running instance. It returns CodeConflict if the instance is not
-	// running, and CodeNotYet if this node cannot measure usage.
+	// running, and CodeNotSupported if this node cannot measure usage.
 	Usage(ctx context.Context, h Handle) (Usage, error)
 	// Exec runs a command in a running instance. It returns the exit code after the command has ended and all of its
 	// output has been written. If the command was ended by a signal, the code is 128 plus the signal number.

@@ -118,7 +118,7 @@ func (s *Store) Change(c api.VolumeChange) (*api.VolumeDone, error) {
 		done.Kept = !c.Data
 		return done, s.remove(c.Name, c.Data)
 	default:
-		return nil, api.Errorf(api.CodeNotYet,
+		return nil, api.Errorf(api.CodeNotSupported,
 			"the node's agent does not support the volume operation %.20q: update the agent", c.Step)
 	}
 	return done, nil

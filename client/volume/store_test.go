@@ -147,7 +147,7 @@ func TestInvalidChanges(t *testing.T) {
 	n.refuses(api.VolumeChange{Step: api.VolumeWithdraw, Name: "assets"}, api.CodeConflict, "remove it there")
 	n.refuses(api.VolumeChange{Step: api.VolumeRemove, Name: "nothing"}, api.CodeNotFound, "volume nothing not found")
 	n.change(api.VolumeChange{Step: api.VolumeMake, Name: "data"})
-	n.refuses(api.VolumeChange{Step: "paint", Name: "data"}, api.CodeNotYet, "update the agent")
+	n.refuses(api.VolumeChange{Step: "paint", Name: "data"}, api.CodeNotSupported, "update the agent")
 	n.offers("assets multi-reader, data multi-writer")
 }
 

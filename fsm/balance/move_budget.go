@@ -11,16 +11,16 @@ import (
 
 // State is the current state of an instance that is being moved.
 type State struct {
-	Runs           bool          // the instance is live and not stopping
-	NotNow         api.Reason    // why the instance cannot move now; "" if it can move
-	Gone           bool          // the instance has ended
+	Running        bool          // the instance is live and not stopping
+	Blocked        api.Reason    // why the instance cannot move now; "" if it can move
+	Ended          bool          // the instance has ended
 	HasReplacement bool          // the instance has a live replacement
 	OnTarget       bool          // the replacement is on the target node
 	Failed         api.Reason    // how a replacement failed since the move began; "" if none has
 	Evaluated      bool          // the scheduler has evaluated the job since the move began
 	Deadline       time.Duration // how long the replacement can take to become healthy
 	Target         string        // name of the target node
-	TargetClosed   bool          // the target node does not accept new instances
+	TargetUnready  bool          // the target node does not accept new instances
 }
 
 // Request starts a rebalance. The Stage of its moves is ignored.
@@ -64,7 +64,7 @@ func Cancel(r *api.Rebalance, now time.Time) (*api.Rebalance, error) {
 			s.drop(m, api.ReasonMoveCancelled)
 		}
 	}
-	s.settle()
+	s.finishIfDone()
 	return &s.next, nil
 }
 
@@ -73,7 +73,7 @@ func Cancel(r *api.Rebalance, now time.Time) (*api.Rebalance, error) {
 //
 // If other instances are moving away from a node, a move to that node waits for them, because it may need their
 // resources. After a move to a node has failed, no other instances move there.
-func Step(r *api.Rebalance, stateOf func(*api.Move) State, now time.Time) (next *api.Rebalance, look []int) {
+func Step(r *api.Rebalance, stateOf func(*api.Move) State, now time.Time) (next *api.Rebalance, evaluate []int) {
 	if !r.Active() {
 		return nil, nil
 	}
@@ -81,15 +81,15 @@ func Step(r *api.Rebalance, stateOf func(*api.Move) State, now time.Time) (next 
 	s.next.Moves = slices.Clone(r.Moves)
 	for i := range s.next.Moves {
 		if s.advance(&s.next.Moves[i]) {
-			look = append(look, i)
+			evaluate = append(evaluate, i)
 		}
 	}
-	look = append(look, s.begin()...)
-	s.settle()
+	evaluate = append(evaluate, s.begin()...)
+	s.finishIfDone()
 	if !s.changed {
 		return nil, nil
 	}
-	return &s.next, look
+	return &s.next, evaluate
 }
 
 // Next returns when to call Step again even if nothing happens. This is the next deadline, or the time when the budget
@@ -107,7 +107,7 @@ func Next(r *api.Rebalance, stateOf func(*api.Move) State) (at time.Time) {
 	var begun []time.Time
 	for i := range r.Moves {
 		m := &r.Moves[i]
-		if m.Stage == api.MoveUnder {
+		if m.Stage == api.MoveActive {
 			earlier(m.BegunAt.Add(stateOf(m).Deadline))
 		}
 		if !m.BegunAt.IsZero() {
@@ -145,26 +145,26 @@ func (s *step) dropFor(m *api.Move, why api.Reason) {
 }
 
 // advance updates a move that has begun. It returns true if the move's job needs an evaluation.
-func (s *step) advance(m *api.Move) (look bool) {
-	if m.Under() {
-		look = s.follow(m)
+func (s *step) advance(m *api.Move) (evaluate bool) {
+	if m.InProgress() {
+		evaluate = s.update(m)
 	}
 	if m.Stage == api.MoveUndone || m.Stage == api.MoveDropped && !m.BegunAt.IsZero() {
 		s.failed[m.To] = true
 	}
-	return look
+	return evaluate
 }
 
-// follow updates a move in progress based on the state of its instance and the replacement.
-func (s *step) follow(m *api.Move) (look bool) {
+// update updates a move in progress based on the state of its instance and the replacement.
+func (s *step) update(m *api.Move) (evaluate bool) {
 	f := s.state(m)
 	switch {
-	case f.Gone && f.OnTarget:
+	case f.Ended && f.OnTarget:
 		m.Stage = api.MoveDone
 		m.EndedAt = s.now
 		s.changed = true
-	case !f.Runs && f.OnTarget: // wait until the instance has stopped
-	case !f.Runs:
+	case !f.Running && f.OnTarget: // wait until the instance has stopped
+	case !f.Running:
 		s.drop(m, api.ReasonMoveEnded)
 	case m.Stage == api.MoveUndone:
 		if !f.HasReplacement {
@@ -173,7 +173,7 @@ func (s *step) follow(m *api.Move) (look bool) {
 	case f.OnTarget:
 		if !s.now.Before(m.BegunAt.Add(f.Deadline)) {
 			m.Stage, m.Reason = api.MoveUndone, api.NewReason(api.ReasonMoveLate, f.Target, api.Brief(f.Deadline))
-			s.changed, look = true, true
+			s.changed, evaluate = true, true
 		}
 	case f.HasReplacement:
 		s.drop(m, api.ReasonBeingReplaced)
@@ -182,16 +182,16 @@ func (s *step) follow(m *api.Move) (look bool) {
 	case f.Evaluated:
 		s.drop(m, api.ReasonMoveNoRoom, f.Target)
 	}
-	return look
+	return evaluate
 }
 
 // begin begins as many moves as the budget allows.
 func (s *step) begin() (begun []int) {
-	under, recent := 0, 0
+	active, recent := 0, 0
 	for i := range s.next.Moves {
 		m := &s.next.Moves[i]
-		if m.Under() {
-			under++
+		if m.InProgress() {
+			active++
 		}
 		if !m.BegunAt.IsZero() && m.BegunAt.Add(s.next.Budget.Per).After(s.now) {
 			recent++
@@ -207,31 +207,32 @@ func (s *step) begin() (begun []int) {
 			s.drop(m, api.ReasonMoveFailedBefore, f.Target)
 			continue
 		}
-		if under >= s.next.Budget.MaxMoves || recent >= s.next.Budget.MaxMoves {
+		if active >= s.next.Budget.MaxMoves || recent >= s.next.Budget.MaxMoves {
 			return begun
 		}
 		switch {
-		case f.Gone || !f.Runs:
+		case f.Ended || !f.Running:
 			s.drop(m, api.ReasonMoveEnded)
-		case f.NotNow != "":
-			s.dropFor(m, f.NotNow)
-		case f.TargetClosed:
+		case f.Blocked != "":
+			s.dropFor(m, f.Blocked)
+		case f.TargetUnready:
 			s.drop(m, api.ReasonMoveClosed, f.Target)
-		case slices.ContainsFunc(s.next.Moves[:i], func(o api.Move) bool { return !o.Stage.Over() && o.From == m.To }):
+		case slices.ContainsFunc(s.next.Moves[:i],
+			func(o api.Move) bool { return !o.Stage.Terminal() && o.From == m.To }):
 		default:
-			m.Stage = api.MoveUnder
+			m.Stage = api.MoveActive
 			m.BegunAt = s.now
 			s.changed = true
-			under, recent = under+1, recent+1
+			active, recent = active+1, recent+1
 			begun = append(begun, i)
 		}
 	}
 	return begun
 }
 
-// settle ends the rebalance when all moves have ended.
-func (s *step) settle() {
-	if slices.ContainsFunc(s.next.Moves, func(m api.Move) bool { return !m.Stage.Over() }) {
+// finishIfDone ends the rebalance when all moves have ended.
+func (s *step) finishIfDone() {
+	if slices.ContainsFunc(s.next.Moves, func(m api.Move) bool { return !m.Stage.Terminal() }) {
 		return
 	}
 	if s.next.Stage == api.RebalanceMoving {

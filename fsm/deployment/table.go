@@ -81,8 +81,8 @@ func (t *Table) Active(visit func(*api.Deployment) bool) {
 	t.active.Scan(func(id api.ID) bool { return visit(t.Get(id)) })
 }
 
-// Actives returns the number of active deployments.
-func (t *Table) Actives() int { return t.active.Len() }
+// NumActive returns the number of active deployments.
+func (t *Table) NumActive() int { return t.active.Len() }
 
 // Set adds or replaces a deployment.
 func (t *Table) Set(d *api.Deployment) {

@@ -49,9 +49,9 @@ type Inputs struct {
 }
 
 // Steer returns the deployment after a user's action. It does not change old.
-func Steer(old *api.Deployment, o api.DeploymentOrder, f Inputs) (*api.Deployment, error) {
+func Steer(old *api.Deployment, o api.DeploymentAction, f Inputs) (*api.Deployment, error) {
 	d := *old
-	d.By, d.Reason = f.Who, api.Said(o.Reason)
+	d.By, d.Reason = f.Who, api.TextReason(o.Reason)
 	conflict := func(format string, args ...any) error {
 		return api.Errorf(api.CodeConflict, "the deployment of version %d of job %.80q %s", d.Version, d.Job,
 			fmt.Sprintf(format, args...))
@@ -118,18 +118,18 @@ func promote(d *api.Deployment, f Inputs, conflict func(string, ...any) error) e
 	return nil
 }
 
-// Move is a change that the leader decided on. It is only valid as long as the deployment's modify index equals Seen.
-type Move struct {
+// Step is a change that the leader decided on. It is only valid as long as the deployment's modify index equals Seen.
+type Step struct {
 	ID      api.ID
 	Seen    uint64
-	To      string     // one of the api.Move constants, such as api.MoveProgress
+	To      string     // one of the api.Move constants, such as api.StepProgress
 	Reason  api.Reason `json:",omitempty"`
 	Healthy int        `json:",omitempty"`
 	Tasks   []api.DeploymentTask
 }
 
 // Apply returns the deployment after a move, or nil if the move is outdated. It does not change old.
-func Apply(old *api.Deployment, m *Move, f Inputs) *api.Deployment {
+func Apply(old *api.Deployment, m *Step, f Inputs) *api.Deployment {
 	if old == nil || old.ModifyIndex != m.Seen || !old.Status.Active() || !f.Current {
 		return nil
 	}
@@ -145,16 +145,16 @@ func Apply(old *api.Deployment, m *Move, f Inputs) *api.Deployment {
 	}
 	d.Reason = m.Reason
 	switch m.To {
-	case api.MoveProgress:
+	case api.StepProgress:
 		d.ProgressAt = f.Now
-	case api.MovePromote:
+	case api.StepPromote:
 		refused := func(string, ...any) error { return api.Errorf(api.CodeConflict, "not yet") }
 		if promote(&d, f, refused) != nil {
 			return nil
 		}
-	case api.MoveSucceed:
+	case api.StepSucceed:
 		d.Status = api.DeploymentSuccessful
-	case api.MoveFail:
+	case api.StepFail:
 		d.Status = api.DeploymentFailed
 	default:
 		return nil

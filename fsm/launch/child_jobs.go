@@ -54,9 +54,9 @@ func (t *Table) Copy() Table {
 // Len returns the number of launched jobs.
 func (t *Table) Len() int { return t.children.Len() }
 
-// Note updates the table after a job has changed. current is the job's current version, or nil if the job was purged.
+// Update updates the table after a job has changed. current is the job's current version, or nil if the job was purged.
 // Note reports whether the launch schedule may have changed.
-func (t *Table) Note(name string, current *api.Job) (news bool) {
+func (t *Table) Update(name string, current *api.Job) (changed bool) {
 	_, was := t.periodic.Get(name)
 	if is := current != nil && current.Periodic != nil && !current.Stopped; is {
 		t.periodic.Set(name)
@@ -72,8 +72,8 @@ func (t *Table) Note(name string, current *api.Job) (news bool) {
 	return was || current != nil && current.Periodic != nil
 }
 
-// Forget removes a purged job, given its last version.
-func (t *Table) Forget(current *api.Job) {
+// Delete removes a purged job, given its last version.
+func (t *Table) Delete(current *api.Job) {
 	if current.Parent != "" {
 		t.children.Delete(child{parent: current.Parent, create: current.CreateIndex})
 		if d := current.Dispatched; d != nil {

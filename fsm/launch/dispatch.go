@@ -7,8 +7,8 @@ import (
 // Dispatch is the result of a dispatch request. Either Child is a new job to submit, or Known is the job that an
 // earlier attempt of the same request launched.
 type Dispatch struct {
-	Child *api.Job
-	Known *api.Job
+	Child    *api.Job
+	Existing *api.Job
 }
 
 // Dispatch launches a job for a user's request. newDigits must return 8 new digits for each call. They become part of
@@ -18,10 +18,10 @@ type Dispatch struct {
 // returns that job, even if its parent has changed in the meantime.
 func (t *Table) Dispatch(parent *api.Job, r *api.DispatchRequest, jobs Jobs, who string,
 	newDigits func() string) (d Dispatch, err error) {
-	if d.Known, err = t.known(parent.Name, r, jobs); err != nil || d.Known != nil {
+	if d.Existing, err = t.findByRequest(parent.Name, r, jobs); err != nil || d.Existing != nil {
 		return d, err
 	}
-	if err := parent.Dispatchable(r); err != nil {
+	if err := parent.CheckDispatch(r); err != nil {
 		return d, err
 	}
 	if p := parent.Periodic; p != nil && p.ProhibitOverlap {
@@ -37,7 +37,7 @@ func (t *Table) Dispatch(parent *api.Job, r *api.DispatchRequest, jobs Jobs, who
 			parent.Name, api.MaxUnfinished)
 	}
 	name := parent.Name + "-" + newDigits()
-	for jobs.Known(name) { // try again if this name is already used by another job
+	for jobs.Exists(name) { // try again if this name is already used by another job
 		name = parent.Name + "-" + newDigits()
 	}
 	d.Child = childOf(parent, name, api.NewReason(api.ReasonDispatched, r.ID))
@@ -45,9 +45,9 @@ func (t *Table) Dispatch(parent *api.Job, r *api.DispatchRequest, jobs Jobs, who
 	return d, nil
 }
 
-// known returns the job that a request with this ID has already launched, or nil. If the ID was used for a different
-// request, it returns CodeConflict.
-func (t *Table) known(parent string, r *api.DispatchRequest, jobs Jobs) (*api.Job, error) {
+// findByRequest returns the job that a request with this ID has already launched, or nil. If the ID was used for a
+// different request, it returns CodeConflict.
+func (t *Table) findByRequest(parent string, r *api.DispatchRequest, jobs Jobs) (*api.Job, error) {
 	if r.ID == "" {
 		return nil, nil
 	}
@@ -64,12 +64,12 @@ func (t *Table) known(parent string, r *api.DispatchRequest, jobs Jobs) (*api.Jo
 }
 
 // unfinished returns up to most launched jobs of a parent that have not finished, newest first.
-func (t *Table) unfinished(parent string, most int, jobs Jobs) (names []string) {
+func (t *Table) unfinished(parent string, limit int, jobs Jobs) (names []string) {
 	t.Each(parent, func(name string) bool {
 		if !jobs.Finished(name) {
 			names = append(names, name)
 		}
-		return len(names) < most
+		return len(names) < limit
 	})
 	return names
 }

@@ -20,7 +20,7 @@ type Request struct {
 
 // Jobs provides information about other jobs.
 type Jobs struct {
-	Known    func(name string) bool     // reports whether the job exists
+	Exists   func(name string) bool     // reports whether the job exists
 	Finished func(name string) bool     // reports whether the job has no live allocations and nothing left to schedule
 	Job      func(name string) *api.Job // returns the current version of the job
 }
@@ -28,7 +28,7 @@ type Jobs struct {
 // Launch processes a scheduled time. It returns the parent with the time recorded, and the job to submit. If no job can
 // be launched, child is nil, and the parent contains the reason. Launch rejects a time that is not later than the last
 // one. This can happen if a request is repeated or comes from an old leader.
-func (t *Table) Launch(o *Request, parent *api.Job, jobs Jobs, now time.Time) (noted, child *api.Job, err error) {
+func (t *Table) Launch(o *Request, parent *api.Job, jobs Jobs, now time.Time) (updated, child *api.Job, err error) {
 	due := time.Unix(o.Time, 0).UTC()
 	switch {
 	case parent.Periodic == nil || parent.Stopped:
@@ -58,7 +58,7 @@ func (t *Table) Launch(o *Request, parent *api.Job, jobs Jobs, now time.Time) (n
 
 // blockedBy returns why a job cannot be launched now, or "" if it can be launched.
 func (t *Table) blockedBy(parent *api.Job, name string, jobs Jobs) api.Reason {
-	if jobs.Known(name) {
+	if jobs.Exists(name) {
 		return api.NewReason(api.ReasonJobExists, name)
 	}
 	if parent.Periodic.ProhibitOverlap {

@@ -43,19 +43,19 @@ func (w *world) put(j *api.Job) {
 		own.CreateIndex = w.index
 	}
 	w.jobs[j.Name] = &own
-	w.table.Note(j.Name, &own)
+	w.table.Update(j.Name, &own)
 }
 
 func (w *world) forget(name string) {
-	w.table.Forget(w.jobs[name])
-	w.table.Note(name, nil)
+	w.table.Delete(w.jobs[name])
+	w.table.Update(name, nil)
 	delete(w.jobs, name)
 	delete(w.finished, name)
 }
 
 func (w *world) known() Jobs {
 	return Jobs{
-		Known:    func(name string) bool { return w.jobs[name] != nil },
+		Exists:   func(name string) bool { return w.jobs[name] != nil },
 		Finished: func(name string) bool { return w.finished[name] },
 		Job:      func(name string) *api.Job { return w.jobs[name] },
 	}
@@ -141,8 +141,8 @@ func TestRepeatedRequestLaunchesOnce(t *testing.T) {
 		switch {
 		case err != nil:
 			return fmt.Sprintf("%s %s", api.CodeOf(err), err)
-		case d.Known != nil:
-			return "known " + d.Known.Name
+		case d.Existing != nil:
+			return "known " + d.Existing.Name
 		}
 		return "new " + d.Child.Name
 	}
@@ -252,9 +252,9 @@ func TestRandomLaunches(t *testing.T) {
 					}
 					requests[key] = d.Child.Name
 					begun(d.Child)
-				case d.Known != nil:
-					if id == "" || requests[key] != d.Known.Name {
-						t.Fatalf("%q finds %s", key, d.Known.Name)
+				case d.Existing != nil:
+					if id == "" || requests[key] != d.Existing.Name {
+						t.Fatalf("%q finds %s", key, d.Existing.Name)
 					}
 				case parent == "resize" || overlap || err == nil:
 					t.Fatalf("%q: %v", key, err)
@@ -287,7 +287,7 @@ func (w *world) check(t *rapid.T, overlap bool) {
 	})
 	children := map[string][]string{} // newest first
 	for _, j := range byAge {
-		again.Note(j.Name, j)
+		again.Update(j.Name, j)
 		if j.Parent != "" {
 			children[j.Parent] = slices.Insert(children[j.Parent], 0, j.Name)
 		}

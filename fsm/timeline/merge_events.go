@@ -8,9 +8,10 @@ import (
 )
 
 const (
-	// searched is how many of a job's latest rows are searched for one that an event can be merged into. This way, even
-	// if two kinds of events alternate, for example in a crash loop during a slow update, each kind gets only one row.
-	searched = 8
+	// mergeWindow is how many of a job's latest rows are searched for one that an event can be merged into. This way,
+	// even if two kinds of events alternate, for example in a crash loop during a slow update, each kind gets only one
+	// row.
+	mergeWindow = 8
 	// maxGap is the longest time between two events that share a row. Later events start a new row.
 	maxGap = 10 * time.Minute
 	// maxListed is the maximum number of slot ranges, and of nodes, that a row can list.

@@ -60,10 +60,10 @@ func (t *Table) Copy() Table { return Table{rows: t.rows.Copy(), counts: t.count
 // Len returns the number of rows.
 func (t *Table) Len() int { return t.rows.Len() }
 
-// Note adds the events of a log entry. It does not keep a reference to the slice.
-func (t *Table) Note(events []api.Event) {
+// Record adds the events of a log entry. It does not keep a reference to the slice.
+func (t *Table) Record(events []api.Event) {
 	for i := range events {
-		if events[i].Type.Kept() {
+		if events[i].Type.InTimeline() {
 			t.collect(&events[i])
 		}
 	}
@@ -107,7 +107,7 @@ func (t *Table) store(m *api.TimelineEntry) {
 		if seen++; sameRow(&r.entry.Event, &m.Event) && m.At-r.entry.At <= int64(maxGap) {
 			first = r
 		}
-		return first.entry == nil && seen < searched
+		return first.entry == nil && seen < mergeWindow
 	})
 	if first.entry == nil {
 		t.rows.Set(row{m.Job, last + 1, &added})
@@ -147,8 +147,8 @@ func (t *Table) Of(job string) []*api.TimelineEntry {
 	return out
 }
 
-// Forget deletes the rows of a job.
-func (t *Table) Forget(job string) {
+// Delete deletes the rows of a job.
+func (t *Table) Delete(job string) {
 	var gone []row
 	t.rows.Ascend(row{job: job}, func(r row) bool {
 		if r.job == job {
@@ -170,7 +170,7 @@ func (t *Table) Scan(visit func(number uint64, m *api.TimelineEntry) bool) {
 // Load adds a row from Scan during a restore. It returns false if the row is out of order.
 func (t *Table) Load(number uint64, m *api.TimelineEntry) bool {
 	last, some := t.rows.Max()
-	if number == 0 || !m.Type.Kept() || some && (m.Job < last.job || m.Job == last.job && number <= last.number) {
+	if number == 0 || !m.Type.InTimeline() || some && (m.Job < last.job || m.Job == last.job && number <= last.number) {
 		return false
 	}
 	t.rows.Load(row{m.Job, number, m})

@@ -31,12 +31,12 @@ func TestSimilarEventsShareARow(t *testing.T) {
 	tab := New()
 	for i := range 20 {
 		at := time.Duration(i) * 30 * time.Second
-		tab.Note([]api.Event{restarted(1, at, "exit code 1"), restarted(2, at, "out of memory"),
+		tab.Record([]api.Event{restarted(1, at, "exit code 1"), restarted(2, at, "out of memory"),
 			restarted(3, at, "exit code 1")})
 	}
-	tab.Note([]api.Event{restarted(1, time.Hour, "exit code 1")})
+	tab.Record([]api.Event{restarted(1, time.Hour, "exit code 1")})
 	before := tab.Copy()
-	tab.Note([]api.Event{{Type: api.EventStopped, Job: "web", At: int64(time.Hour), By: "ada"},
+	tab.Record([]api.Event{{Type: api.EventStopped, Job: "web", At: int64(time.Hour), By: "ada"},
 		{Type: api.EventEvalCreated, Job: "web"}, {Type: api.EventDown, Node: "n1"}})
 	want := []string{
 		"web[2] restarted 20 times in 9m30s: out of memory", "web[1,3] restarted 40 times in 9m30s: exit code 1",
@@ -51,7 +51,7 @@ func TestSimilarEventsShareARow(t *testing.T) {
 	if all := tab.lines("web"); len(all) != 4 || all[3] != "job stopped by ada" || before.Len() != 3 {
 		t.Errorf("%q; the copy has %d rows", all, before.Len())
 	}
-	tab.Forget("web")
+	tab.Delete("web")
 	if tab.Len() != 0 || len(before.Of("web")) != 3 {
 		t.Errorf("%d rows are left, the copy has %d", tab.Len(), len(before.Of("web")))
 	}
@@ -64,8 +64,8 @@ func TestLongListsAreCounted(t *testing.T) {
 		events = append(events, api.Event{Type: api.EventPlaced, Job: "web", Task: "web", Slot: slot * 2,
 			Node: fmt.Sprintf("n%03d", slot), Version: 3, Cause: api.CauseRegister, By: "ada"})
 	}
-	tab.Note(events)
-	tab.Note(events[:5])
+	tab.Record(events)
+	tab.Record(events[:5])
 	want := []string{"1005 instances of web placed on more than 8 nodes: version 3"}
 	if got := tab.lines("web"); !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
@@ -113,7 +113,7 @@ func TestBounds(t *testing.T) {
 				e.Job = rapid.SampledFrom([]string{"web", "db"}).Draw(t, "job")
 				events = append(events, e)
 			}
-			tab.Note(events)
+			tab.Record(events)
 			at += rapid.SampledFrom([]time.Duration{time.Second, time.Hour}).Draw(t, "pause")
 		}
 		again := New()
@@ -137,8 +137,8 @@ func TestBounds(t *testing.T) {
 				}
 			}
 		}
-		again.Note([]api.Event{restarted(1, at, "once more")})
-		tab.Note([]api.Event{restarted(1, at, "once more")})
+		again.Record([]api.Event{restarted(1, at, "once more")})
+		tab.Record([]api.Event{restarted(1, at, "once more")})
 		if !slices.Equal(again.lines("web"), tab.lines("web")) {
 			t.Fatalf("the two go on in different ways")
 		}

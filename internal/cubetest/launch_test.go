@@ -116,7 +116,7 @@ task "resize" {
 			if err != nil {
 				return err
 			}
-			if status.Launches.Counts[api.JobComplete] != requests || status.Launches.Known() != requests {
+			if status.Launches.Counts[api.JobComplete] != requests || status.Launches.Total() != requests {
 				return fmt.Errorf("counts: %v", status.Launches.Counts)
 			}
 			return nil

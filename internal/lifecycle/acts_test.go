@@ -66,7 +66,7 @@ func (w *world) drawTask(job *api.Job, name string, n int) *api.Task {
 		task.Disconnect.LostAfter = time.Duration(1+w.pick("lost_after", 20)) * time.Minute
 		if !job.Type.EveryNode() {
 			if task.Disconnect.Replace = w.pick("replace", 3) > 0; task.Disconnect.Replace {
-				task.Disconnect.Reconcile = rapid.SampledFrom(api.Reconciles()).Draw(w.t, "reconcile")
+				task.Disconnect.Reconcile = rapid.SampledFrom(api.ReconcileModes()).Draw(w.t, "reconcile")
 			}
 		}
 	}
@@ -144,7 +144,7 @@ func (w *world) steer() {
 		api.DeploymentFail}).Draw(w.t, "order")
 	if d := w.m.Snapshot().Deployment(w.drawJob().Name); d != nil {
 		w.note("alice: %s the deployment of %s", order, d.Job)
-		w.propose("alice", &fsm.SteerDeployment{ID: d.ID, DeploymentOrder: api.DeploymentOrder{Action: order}}, nil)
+		w.propose("alice", &fsm.SteerDeployment{ID: d.ID, DeploymentAction: api.DeploymentAction{Action: order}}, nil)
 	}
 }
 

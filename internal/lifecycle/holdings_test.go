@@ -33,7 +33,7 @@ func (w *world) drawHoldings(job *api.Job, task *api.Task) {
 	}
 	switch w.pick("holds", 4) {
 	case 0:
-		access := rapid.SampledFrom(api.Accesses()).Draw(w.t, "access")
+		access := rapid.SampledFrom(api.AccessModes()).Draw(w.t, "access")
 		task.Volumes = []api.VolumeRequest{{Name: "data", Destination: "/data", Access: access}}
 		if access == api.AccessSingleWriter {
 			task.Update.Order = api.OrderStopFirst
@@ -43,7 +43,7 @@ func (w *world) drawHoldings(job *api.Job, task *api.Task) {
 			return
 		}
 		task.EphemeralDisk = &api.EphemeralDisk{Sticky: true,
-			Move: rapid.SampledFrom([]string{api.MoveTry, api.MoveNever}).Draw(w.t, "move data")}
+			Move: rapid.SampledFrom([]string{api.DiskMoveTry, api.DiskMoveNever}).Draw(w.t, "move data")}
 		task.Update.Order, task.Migrate.Order = api.OrderStopFirst, api.OrderStopFirst
 		task.Update.Canary, task.Update.AutoPromote = 0, false
 	}
@@ -70,7 +70,7 @@ func modest(job *api.Job, task *api.Task) {
 // checkExclusive checks that a new instance does not share a port with another instance on the machine, or a volume
 // that only one may write to. It considers what is actually running on the machine, not what the state says.
 func (w *world) checkExclusive(m *machine, id api.ID, i *instance) {
-	hold := map[string]api.VolumeHold{}
+	hold := map[string]api.VolumeUsers{}
 	for _, other := range m.live() {
 		o := m.instances[other]
 		for _, p := range o.ports {
@@ -85,7 +85,7 @@ func (w *world) checkExclusive(m *machine, id api.ID, i *instance) {
 		}
 	}
 	for _, v := range i.task.Volumes {
-		if of := hold[v.Source]; !of.Admits(v.Access) {
+		if of := hold[v.Source]; !of.Allows(v.Access) {
 			w.fatalf("#%d starts on %s with volume %s as %s, which is in use as %s", id, m.id, v.Source, v.Access, of)
 		}
 	}
@@ -140,7 +140,7 @@ func (w *world) takes(s *fsm.Snapshot, node string, t *api.Task, p *api.Plan) bo
 			}
 		}
 		static := slices.ContainsFunc(t.Ports, func(p api.Port) bool { return p.Static != 0 })
-		return t.Holds().Fits(free) && !static
+		return t.Reserved().Fits(free) && !static
 	}
 	return false
 }

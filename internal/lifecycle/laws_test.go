@@ -30,7 +30,7 @@ func (w *world) causes(before, after *fsm.Snapshot) {
 			(a.DesiredReason == "" || !told(row.ID, api.EventStopping)):
 			w.fatalf("%s #%d is being stopped without a recorded reason (%q)", name, row.ID, a.DesiredReason)
 		case row.Phase == api.PhaseLost && was.Live() && row.Desired == api.DesiredRun &&
-			after.JobVersion(row.Job, row.Version).Task(row.Task).Disconnect.Keeps():
+			after.JobVersion(row.Job, row.Version).Task(row.Task).Disconnect.Tolerated():
 			w.fatalf("%s #%d is lost, but should be kept for a while", name, row.ID)
 		case row.Phase == api.PhaseLost && was.Live() && (a.Message == "" || !told(row.ID, api.EventLost)):
 			w.fatalf("%s #%d is lost without a recorded reason (%q)", name, row.ID, a.Message)
@@ -238,7 +238,7 @@ func (w *world) judgePlacements(s *fsm.Snapshot, job *api.Job, t *api.Task, p *a
 		e := s.Evaluation(p.Evaluation)
 		if row := b.newest; slices.Contains(e.Stop, row.ID) {
 			continue // a user wants a new instance now
-		} else if row.Phase == api.PhaseFailed && row.Desired == api.DesiredRun && !row.Failure.Blameless() &&
+		} else if row.Phase == api.PhaseFailed && row.Desired == api.DesiredRun && !row.Failure.External() &&
 			row.Version == a.Version && a.Version == job.Version && !a.Beside {
 			_, due, ok := placed.Task(t.Name).Rescheduling(job.Type).Next(s.RescheduleHistory(row.ID))
 			if !ok || due > w.at.UnixNano() {
@@ -292,11 +292,11 @@ func (w *world) atRest() {
 		}
 	}
 	s.Deployments().Active(func(d *api.Deployment) bool {
-		v := rollout.Judge(d, s.Job(d.Job), loops.DeploymentRows(s, d.Job), w.at)
-		if v.Move == "" && v.Next.IsZero() {
+		v := rollout.Assess(d, s.Job(d.Job), loops.DeploymentRows(s, d.Job), w.at)
+		if v.Step == "" && v.Next.IsZero() {
 			w.fatalf("an active deployment has no deadline: %+v", d)
 		}
-		if v.Move != "" && v.Move != api.MoveProgress {
+		if v.Step != "" && v.Step != api.StepProgress {
 			w.fatalf("the deployment of %s should change, but nothing is scheduled: %+v", d.Job, v)
 		}
 		return true
@@ -324,7 +324,7 @@ func (w *world) atRest() {
 func (w *world) gaveUp(s *fsm.Snapshot, job *api.Job) bool {
 	for _, t := range job.Tasks {
 		for _, d := range t.DependsOn {
-			if at := d.GivesUp(job, s.Deployment(job.Name)); !at.IsZero() && !at.After(w.at) {
+			if at := d.Deadline(job, s.Deployment(job.Name)); !at.IsZero() && !at.After(w.at) {
 				return true
 			}
 		}

@@ -62,7 +62,7 @@ func (w *world) judgeMoves(s *fsm.Snapshot) {
 	under, recent := 0, 0
 	for i := range r.Moves {
 		m := &r.Moves[i]
-		if m.Under() {
+		if m.InProgress() {
 			under++
 		}
 		if !m.BegunAt.IsZero() && m.BegunAt.Add(r.Budget.Per).After(time.Unix(0, s.Now())) {

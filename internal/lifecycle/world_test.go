@@ -48,7 +48,7 @@ type entry struct {
 
 // leader is the memory of a leader. A new leader starts with an empty one.
 type leader struct {
-	memory       scheduler.Memory
+	memory       scheduler.Cache
 	deployer     *loops.Deployments
 	planning     bool // a plan is in the log; the same applies to the fields below
 	judging      bool
@@ -227,7 +227,7 @@ func (w *world) plan() bool {
 		return false
 	}
 	options := w.options()
-	options.Memory = &l.memory
+	options.Cache = &l.memory
 	p := scheduler.Schedule(s, open, options)
 	w.judgePlan(s, p)
 	l.planning = true

@@ -91,7 +91,7 @@ func (r *reader) finishPolicy(out *node) {
 		keep, _ := r.constant("reconcile")
 		switch {
 		case out.find("lost_after") == nil || replace == "false" || r.everyNode: // there is no second instance
-		case slices.Contains(api.Reconciles(), keep):
+		case slices.Contains(api.ReconcileModes(), keep):
 			out.attr("reconcile", quote(keep), r.line)
 		default:
 			r.warn(r.line, r.path, "after a reconnect, Cube keeps the original instance if it is healthy",

@@ -34,15 +34,15 @@ func TestCanaryMovesWhileItWaits(t *testing.T) {
 		{"the next one starts", 1, []api.AllocationRow{row(3, 2, time.Hour, api.DesiredRun, api.HealthUnknown)},
 			time.Hour, ""},
 		{"the next one is never healthy", 1, []api.AllocationRow{row(3, 2, time.Hour, api.DesiredRun,
-			api.HealthUnknown)}, time.Hour + task.Update.HealthyDeadline, api.MoveFail},
-		{"none comes for a day", 1, nil, api.MaxHold, api.MoveFail},
-		{"there never was a healthy one", 0, nil, time.Hour, api.MoveFail},
+			api.HealthUnknown)}, time.Hour + task.Update.HealthyDeadline, api.StepFail},
+		{"none comes for a day", 1, nil, api.MaxHold, api.StepFail},
+		{"there never was a healthy one", 0, nil, time.Hour, api.StepFail},
 	} {
 		d := &api.Deployment{Job: "web", Version: 2, Status: api.DeploymentRunning, Since: start, ProgressAt: start,
 			Healthy: c.was,
 			Tasks:   []api.DeploymentTask{{Task: "web", Canaries: 1, Desired: 2, Healthy: c.was}}}
-		if v := rollout.Judge(d, job, slices.Values(append([]api.AllocationRow{old}, c.canary...)),
-			start.Add(c.after)); v.Move != c.want {
+		if v := rollout.Assess(d, job, slices.Values(append([]api.AllocationRow{old}, c.canary...)),
+			start.Add(c.after)); v.Step != c.want {
 			t.Errorf("%s: %+v, want %q", c.name, v, c.want)
 		}
 	}

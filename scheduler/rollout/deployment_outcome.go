@@ -12,19 +12,19 @@ import (
 	"cube/api"
 )
 
-// Verdict is the result of Judge for an active deployment.
-type Verdict struct {
-	Move    string     // change to store, such as api.MoveProgress; "" if there is none
+// Outcome is the result of Judge for an active deployment.
+type Outcome struct {
+	Step    string     // change to store, such as api.StepProgress; "" if there is none
 	Reason  api.Reason // reason for the change, or what the deployment is waiting for
 	Culprit api.ID     // instance that caused the failure, if any
 	Tasks   []api.DeploymentTask
 	Healthy int // number of healthy instances of the version
 	// Next is when to judge the deployment again if nothing happens before that. It is set for every active deployment.
-	Next  time.Time
-	Fails time.Time // when the deployment fails if there is no progress
+	Next     time.Time
+	Deadline time.Time // when the deployment fails if there is no progress
 }
 
-// Judge decides whether a deployment continues, succeeds or fails. job is the current version. rows are its live
+// Assess decides whether a deployment continues, succeeds or fails. job is the current version. rows are its live
 // allocations and the latest one of each slot, sorted by task and slot. now is the current time.
 //
 // A deployment fails if an instance of its version fails for good, if its image does not exist, or if it does not
@@ -33,11 +33,11 @@ type Verdict struct {
 // a task has waited too long for a dependency (depends_on), or if nobody promotes or resumes the deployment within
 // api.MaxHold. It succeeds when each slot has one healthy instance of the version and no other instance that should
 // keep running.
-func Judge(d *api.Deployment, job *api.Job, rows iter.Seq[api.AllocationRow], now time.Time) Verdict {
-	j := judgement{d: d, job: job, now: now, tasks: map[string]*count{}}
+func Assess(d *api.Deployment, job *api.Job, rows iter.Seq[api.AllocationRow], now time.Time) Outcome {
+	j := assessment{d: d, job: job, now: now, tasks: map[string]*count{}}
 	for _, t := range job.Tasks {
-		c := &count{task: t, well: make([]bool, t.Count), up: make([]bool, t.Count), extra: make([]bool, t.Count),
-			kept: make([]bool, t.Count)}
+		c := &count{task: t, healthy: make([]bool, t.Count), running: make([]bool, t.Count),
+			extra: make([]bool, t.Count), kept: make([]bool, t.Count)}
 		c.DeploymentTask = api.DeploymentTask{Task: t.Name, Desired: t.Count}
 		if was := d.Task(t.Name); was != nil {
 			c.Canaries, c.Promoted = was.Canaries, was.Promoted
@@ -55,31 +55,31 @@ func Judge(d *api.Deployment, job *api.Job, rows iter.Seq[api.AllocationRow], no
 		}
 	}
 	for _, t := range job.Tasks {
-		j.tasks[t.Name].presume()
+		j.tasks[t.Name].addDisconnected()
 	}
-	j.waits()
-	return j.verdict()
+	j.checkDependencies()
+	return j.outcome()
 }
 
-// judgement is the state of one call of Judge.
-type judgement struct {
-	d     *api.Deployment
-	job   *api.Job
-	now   time.Time
-	tasks map[string]*count // by name; never iterated
-	cause api.Reason        // why the deployment fails
-	guilt api.ID            // instance that caused the failure, if any
-	next  time.Time         // when the next healthy_deadline of an instance expires
+// assessment is the state of one call of Judge.
+type assessment struct {
+	d       *api.Deployment
+	job     *api.Job
+	now     time.Time
+	tasks   map[string]*count // by name; never iterated
+	cause   api.Reason        // why the deployment fails
+	culprit api.ID            // instance that caused the failure, if any
+	next    time.Time         // when the next healthy_deadline of an instance expires
 }
 
 // count contains the results for one task.
 type count struct {
 	api.DeploymentTask
-	task  *api.Task
-	well  []bool // slots with a healthy instance of the version
-	up    []bool // slots with a running instance of the version
-	extra []bool // slots with another instance that should keep running
-	kept  []bool // slots with a healthy but disconnected instance of the version
+	task    *api.Task
+	healthy []bool // slots with a healthy instance of the version
+	running []bool // slots with a running instance of the version
+	extra   []bool // slots with another instance that should keep running
+	kept    []bool // slots with a healthy but disconnected instance of the version
 	// newest is when the latest instance of the version was placed.
 	newest time.Time
 	// surplus is set if an instance of an older version should keep running, but its slot exceeds the task's count.
@@ -88,7 +88,7 @@ type count struct {
 	surplus bool
 }
 
-func (j *judgement) count(c *count, row *api.AllocationRow) {
+func (j *assessment) count(c *count, row *api.AllocationRow) {
 	ours, wanted := row.Version == j.d.Version, row.Wanted()
 	if placed := time.Unix(0, row.CreatedAt); ours && placed.After(c.newest) {
 		c.newest = placed
@@ -100,11 +100,11 @@ func (j *judgement) count(c *count, row *api.AllocationRow) {
 		c.extra[row.Slot] = c.extra[row.Slot] || wanted
 	case wanted:
 		c.Placed++
-		c.up[row.Slot] = c.up[row.Slot] || row.Phase == api.PhaseRunning
+		c.running[row.Slot] = c.running[row.Slot] || row.Phase == api.PhaseRunning
 		if row.Health == api.HealthHealthy {
 			c.Healthy++
-			c.extra[row.Slot] = c.extra[row.Slot] || c.well[row.Slot]
-			c.well[row.Slot] = true
+			c.extra[row.Slot] = c.extra[row.Slot] || c.healthy[row.Slot]
+			c.healthy[row.Slot] = true
 			return
 		}
 		c.extra[row.Slot] = true
@@ -119,17 +119,17 @@ func (j *judgement) count(c *count, row *api.AllocationRow) {
 		default:
 			j.next = api.Earliest(j.next, due)
 		}
-	case row.FailedForGood() && row.Desired == api.DesiredRun && j.isNew(row):
+	case row.FailedPermanently() && row.Desired == api.DesiredRun && j.isNew(row):
 		c.Unhealthy++
 		j.blame(row, api.ReasonInstanceFailed)
 	}
 }
 
-// presume counts disconnected instances without a replacement by their last known state.
-func (c *count) presume() {
+// addDisconnected counts disconnected instances without a replacement by their last known state.
+func (c *count) addDisconnected() {
 	for slot, kept := range c.kept {
-		if kept && !c.well[slot] && !c.extra[slot] {
-			c.well[slot], c.up[slot] = true, true
+		if kept && !c.healthy[slot] && !c.extra[slot] {
+			c.healthy[slot], c.running[slot] = true, true
 			c.Placed++
 			c.Healthy++
 		}
@@ -138,12 +138,12 @@ func (c *count) presume() {
 
 // isNew reports whether an instance was placed after the deployment started or was last resumed. Earlier failures do
 // not count again, because the user may have fixed their cause before resuming the deployment.
-func (j *judgement) isNew(row *api.AllocationRow) bool {
+func (j *assessment) isNew(row *api.AllocationRow) bool {
 	return !time.Unix(0, row.CreatedAt).Before(j.d.Since)
 }
 
 // since returns when an instance's healthy_deadline starts.
-func (j *judgement) since(row *api.AllocationRow) time.Time {
+func (j *assessment) since(row *api.AllocationRow) time.Time {
 	if j.isNew(row) {
 		return time.Unix(0, row.CreatedAt)
 	}
@@ -151,25 +151,26 @@ func (j *judgement) since(row *api.AllocationRow) time.Time {
 }
 
 // blame makes the deployment fail because of an instance. Only the first reason is recorded.
-func (j *judgement) blame(row *api.AllocationRow, code api.ReasonCode, args ...any) {
+func (j *assessment) blame(row *api.AllocationRow, code api.ReasonCode, args ...any) {
 	if j.cause == "" {
 		args = append([]any{api.InstanceName(row.Job, row.Task, row.Slot)}, args...)
-		j.cause, j.guilt = api.NewReason(code, args...), row.ID
+		j.cause, j.culprit = api.NewReason(code, args...), row.ID
 	}
 }
 
-// waits makes the deployment fail if a task could not start because it has waited too long for a dependency.
-func (j *judgement) waits() {
+// checkDependencies makes the deployment fail if a task could not start because it has waited too long for a
+// dependency.
+func (j *assessment) checkDependencies() {
 	for _, t := range j.job.Tasks {
 		c := j.tasks[t.Name]
 		if c.Placed >= c.Desired {
 			continue
 		}
 		for _, d := range t.DependsOn {
-			due, on := d.GivesUp(j.job, j.d), j.tasks[d.Task]
-			met := on.up
+			due, on := d.Deadline(j.job, j.d), j.tasks[d.Task]
+			met := on.running
 			if d.Condition == api.DependHealthy {
-				met = on.well
+				met = on.healthy
 			}
 			switch {
 			case due.IsZero() || !slices.Contains(met, false):
@@ -178,13 +179,13 @@ func (j *judgement) waits() {
 				j.next = api.Earliest(j.next, due)
 			case j.cause == "":
 				j.cause = api.NewReason(api.ReasonAbout, t.Name, api.NewReason(api.ReasonDependencyTimeout, d.Task,
-					d.Condition, trues(met), len(met), d.Timeout))
+					d.Condition, countTrue(met), len(met), d.Timeout))
 			}
 		}
 	}
 }
 
-func trues(list []bool) (n int) {
+func countTrue(list []bool) (n int) {
 	for _, is := range list {
 		if is {
 			n++
@@ -195,22 +196,22 @@ func trues(list []bool) (n int) {
 
 // resized reports whether a task's count differs from the stored one. The new count is stored immediately, because
 // promotions are checked against it, and because added instances get their own progress_deadline.
-func (j *judgement) resized() bool {
+func (j *assessment) resized() bool {
 	return slices.ContainsFunc(j.job.Tasks, func(t *api.Task) bool {
 		was := j.d.Task(t.Name)
 		return was != nil && was.Desired != t.Count
 	})
 }
 
-// progressEvery limits how often progress is stored: at most this many times during the shortest progress_deadline.
+// maxProgressWrites limits how often progress is stored: at most this many times during the shortest progress_deadline.
 // Without this limit, a deployment of a hundred thousand instances would write as many log entries.
-const progressEvery = 20
+const maxProgressWrites = 20
 
 // sum contains the results for all tasks together.
 type sum struct {
 	complete bool // all tasks are complete; see count.complete
-	// patience is the shortest progress_deadline of the incomplete tasks.
-	patience time.Duration
+	// deadline is the shortest progress_deadline of the incomplete tasks.
+	deadline time.Duration
 	desired  int
 	healthy  int
 
@@ -220,7 +221,7 @@ type sum struct {
 	autoPromote bool
 }
 
-func (j *judgement) sum() sum {
+func (j *assessment) sum() sum {
 	s := sum{complete: true, ready: true, wereReady: true, autoPromote: true}
 	for _, t := range j.job.Tasks {
 		c := j.tasks[t.Name]
@@ -228,8 +229,8 @@ func (j *judgement) sum() sum {
 		s.desired += c.Desired
 		if !c.complete() {
 			s.complete = false
-			if s.patience == 0 || t.Update.ProgressDeadline < s.patience {
-				s.patience = t.Update.ProgressDeadline
+			if s.deadline == 0 || t.Update.ProgressDeadline < s.deadline {
+				s.deadline = t.Update.ProgressDeadline
 			}
 		}
 		if c.Canaries > 0 && !c.Promoted {
@@ -246,37 +247,37 @@ func (j *judgement) sum() sum {
 // complete reports whether each slot of the task has one healthy instance of the version and no other instance that
 // should keep running.
 func (c *count) complete() bool {
-	return !c.surplus && !slices.Contains(c.well, false) && !slices.Contains(c.extra, true)
+	return !c.surplus && !slices.Contains(c.healthy, false) && !slices.Contains(c.extra, true)
 }
 
-func (j *judgement) verdict() Verdict {
+func (j *assessment) outcome() Outcome {
 	s := j.sum()
-	v := Verdict{Healthy: s.healthy}
+	v := Outcome{Healthy: s.healthy}
 	for _, t := range j.job.Tasks {
 		v.Tasks = append(v.Tasks, j.tasks[t.Name].DeploymentTask)
 	}
-	fail := func(reason api.Reason) { v.Move, v.Reason = api.MoveFail, reason }
+	fail := func(reason api.Reason) { v.Step, v.Reason = api.StepFail, reason }
 	wait := func(until time.Time, then, meanwhile api.Reason) {
-		if v.Reason, v.Fails = meanwhile, until; !until.After(j.now) {
+		if v.Reason, v.Deadline = meanwhile, until; !until.After(j.now) {
 			fail(then)
 		}
 	}
 	progress := api.NewReason(api.ReasonHealthyCount, s.healthy, s.desired)
-	cameForward := s.healthy > j.d.Healthy
-	writeDown := j.d.ProgressAt.Add(s.patience / progressEvery)
+	progressed := s.healthy > j.d.Healthy
+	storeAt := j.d.ProgressAt.Add(s.deadline / maxProgressWrites)
 	switch {
 	case j.d.Status == api.DeploymentPaused:
 		wait(j.d.ModifiedAt.Add(api.MaxHold), api.NewReason(api.ReasonPausedTooLong, api.MaxHold),
 			cmp.Or(j.d.Reason, api.NewReason(api.ReasonPaused)))
 	case s.complete && !s.unpromoted:
-		v.Move, v.Reason = api.MoveSucceed, progress
+		v.Step, v.Reason = api.StepSucceed, progress
 	case j.cause != "":
-		v.Culprit = j.guilt
+		v.Culprit = j.culprit
 		fail(j.cause)
 	case s.unpromoted && s.ready && s.autoPromote:
-		v.Move, v.Reason = api.MovePromote, api.NewReason(api.ReasonCanariesHealthy)
-	case j.resized(), cameForward && !j.now.Before(writeDown):
-		v.Move = api.MoveProgress
+		v.Step, v.Reason = api.StepPromote, api.NewReason(api.ReasonCanariesHealthy)
+	case j.resized(), progressed && !j.now.Before(storeAt):
+		v.Step = api.StepProgress
 	case s.unpromoted && (s.ready || s.wereReady):
 		meanwhile := api.NewReason(api.ReasonAwaitPromotion, j.d.Version)
 		if !s.ready { // a canary was moved or lost, and its successor has its own deadline
@@ -285,16 +286,16 @@ func (j *judgement) verdict() Verdict {
 		wait(j.d.ProgressAt.Add(api.MaxHold), api.NewReason(api.ReasonNotPromoted, api.MaxHold),
 			meanwhile)
 	default:
-		wait(j.d.ProgressAt.Add(s.patience), api.NewReason(api.ReasonNoProgress, s.healthy, s.desired,
-			s.patience), progress)
+		wait(j.d.ProgressAt.Add(s.deadline), api.NewReason(api.ReasonNoProgress, s.healthy, s.desired,
+			s.deadline), progress)
 	}
-	v.Next = v.Fails
-	if v.Move == "" && cameForward {
-		v.Next = api.Earliest(v.Next, writeDown)
+	v.Next = v.Deadline
+	if v.Step == "" && progressed {
+		v.Next = api.Earliest(v.Next, storeAt)
 	}
-	if v.Move == "" && j.d.Status == api.DeploymentRunning {
+	if v.Step == "" && j.d.Status == api.DeploymentRunning {
 		v.Next = api.Earliest(v.Next, j.next)
-		v.Fails = api.Earliest(v.Fails, j.next)
+		v.Deadline = api.Earliest(v.Deadline, j.next)
 	}
 	return v
 }

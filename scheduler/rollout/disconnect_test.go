@@ -35,22 +35,22 @@ func TestDisconnectedInstance(t *testing.T) {
 		after time.Duration
 		want  string
 	}{
-		{"it was healthy", []api.AllocationRow{away(api.HealthHealthy)}, time.Second, api.MoveSucceed},
+		{"it was healthy", []api.AllocationRow{away(api.HealthHealthy)}, time.Second, api.StepSucceed},
 		{"it was not healthy", []api.AllocationRow{away(api.HealthUnhealthy)}, late, ""},
 		{"it is not healthy in time", []api.AllocationRow{away(api.HealthUnhealthy)}, 10 * time.Minute,
-			api.MoveFail},
+			api.StepFail},
 		{"its replacement starts", []api.AllocationRow{away(api.HealthHealthy), beside(api.HealthUnknown)}, time.Second,
 			""},
 		{"its replacement is healthy", []api.AllocationRow{away(api.HealthUnhealthy), beside(api.HealthHealthy)}, late,
-			api.MoveSucceed},
+			api.StepSucceed},
 		{"its replacement never is", []api.AllocationRow{away(api.HealthHealthy), beside(api.HealthUnhealthy)}, late,
-			api.MoveFail},
+			api.StepFail},
 		{"it is of the previous version", []api.AllocationRow{row(func(r *api.AllocationRow) {
 			r.Disconnected, r.Version = true, 1
 		})}, time.Second, ""},
 	} {
-		v := rollout.Judge(d, job, slices.Values(c.rows), start.Add(c.after))
-		if v.Move != c.want && !(c.want == "" && v.Move == api.MoveProgress) ||
+		v := rollout.Assess(d, job, slices.Values(c.rows), start.Add(c.after))
+		if v.Step != c.want && !(c.want == "" && v.Step == api.StepProgress) ||
 			api.HasReason(v.Reason, api.ReasonNotHealthyAfter) != (c.name == "its replacement never is") {
 			t.Errorf("%s: %+v, want %q", c.name, v, c.want)
 		}

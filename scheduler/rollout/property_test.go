@@ -117,15 +117,15 @@ func (c *cell) judge() bool {
 	if d == nil || !d.Status.Active() {
 		return false
 	}
-	v := rollout.Judge(d, s.Job("web"), s.JobRows("web"), c.at)
-	if v.Next.IsZero() && v.Move == "" {
+	v := rollout.Assess(d, s.Job("web"), s.JobRows("web"), c.at)
+	if v.Next.IsZero() && v.Step == "" {
 		c.fatalf("an active deployment has no deadline: %+v", d)
 	}
-	if v.Move == "" {
+	if v.Step == "" {
 		return false
 	}
-	c.note("deployment of %d: %s %s", d.Version, v.Move, wording.Reason(v.Reason))
-	c.apply(&fsm.AdvanceDeployments{Moves: []deployment.Move{{ID: d.ID, Seen: d.ModifyIndex, To: v.Move,
+	c.note("deployment of %d: %s %s", d.Version, v.Step, wording.Reason(v.Reason))
+	c.apply(&fsm.AdvanceDeployments{Moves: []deployment.Step{{ID: d.ID, Seen: d.ModifyIndex, To: v.Step,
 		Reason:  v.Reason,
 		Healthy: v.Healthy, Tasks: v.Tasks}}})
 	if now := c.m.Snapshot().Deployments().Get(d.ID); now.ModifyIndex == d.ModifyIndex {
@@ -287,7 +287,7 @@ func TestDeployments(t *testing.T) {
 		c.calm(30, time.Minute)
 		s := c.m.Snapshot()
 		if d := s.Deployment("web"); d.Status != api.DeploymentSuccessful {
-			c.fatalf("a working version was not deployed: %+v", rollout.Judge(d, s.Job("web"), s.JobRows("web"), c.at))
+			c.fatalf("a working version was not deployed: %+v", rollout.Assess(d, s.Job("web"), s.JobRows("web"), c.at))
 		}
 		for slot, b := range c.slots(s) {
 			if want := min(1, max(0, 4-int(slot))); b.wanted != want || b.healthy != want || b.outdated {
@@ -327,9 +327,9 @@ func (c *cell) step(n int) {
 		order := rapid.SampledFrom([]string{api.DeploymentPause, api.DeploymentResume, api.DeploymentPromote,
 			api.DeploymentFail}).Draw(c.t, "order")
 		if d := s.Deployment("web"); d != nil {
-			r := c.apply(&fsm.SteerDeployment{ID: d.ID, DeploymentOrder: api.DeploymentOrder{Action: order}})
+			r := c.apply(&fsm.SteerDeployment{ID: d.ID, DeploymentAction: api.DeploymentAction{Action: order}})
 			c.note("%s: %v", order, r.Err)
-			if v := rollout.Judge(d, job, s.JobRows("web"), c.at); order == api.DeploymentPromote && r.Err != nil &&
+			if v := rollout.Assess(d, job, s.JobRows("web"), c.at); order == api.DeploymentPromote && r.Err != nil &&
 				d.Status.Active() && api.HasReason(v.Reason, api.ReasonAwaitPromotion) {
 				c.fatalf("healthy canaries cannot be promoted: %v", r.Err)
 			}

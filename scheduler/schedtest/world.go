@@ -27,16 +27,16 @@ type World struct {
 	devices map[worldDevice]int16    // used share of each device
 	// shares caches the used shares for each node, in the order of the node's devices. Entries are deleted when a share
 	// changes.
-	shares  map[string][]int16
-	ports   map[worldPort]bool
-	blocked map[worldPort]bool
-	done    map[worldSlot]bool
-	owed    map[string]*api.Evaluation       // by job name
-	rolling map[string]*api.Deployment       // by job name
-	now     int64                            // Unix nanoseconds
-	pasts   map[api.ID]api.RescheduleHistory // does not include the nodes on which instances failed
-	moves   *api.Rebalance
-	started map[api.ID]int64 // Unix milliseconds
+	shares      map[string][]int16
+	ports       map[worldPort]bool
+	blocked     map[worldPort]bool
+	done        map[worldSlot]bool
+	reserving   map[string]*api.Evaluation       // by job name
+	deployments map[string]*api.Deployment       // by job name
+	now         int64                            // Unix nanoseconds
+	histories   map[api.ID]api.RescheduleHistory // does not include the nodes on which instances failed
+	moves       *api.Rebalance
+	started     map[api.ID]int64 // Unix milliseconds
 }
 
 type worldPort struct {
@@ -70,7 +70,7 @@ func set[K comparable, V any](m *map[K]V, key K, value V) {
 func (w *World) PutNode(n *api.Node) {
 	w.index++
 	delete(w.shares, n.ID)
-	i, found := w.place(n.ID)
+	i, found := w.ordinal(n.ID)
 	if found {
 		w.nodes[i] = n
 		return
@@ -80,13 +80,13 @@ func (w *World) PutNode(n *api.Node) {
 
 // RemoveNode removes a node but keeps its allocations.
 func (w *World) RemoveNode(id string) {
-	if i, found := w.place(id); found {
+	if i, found := w.ordinal(id); found {
 		w.index++
 		w.nodes = slices.Delete(w.nodes, i, i+1)
 	}
 }
 
-func (w *World) place(id string) (int, bool) {
+func (w *World) ordinal(id string) (int, bool) {
 	return slices.BinarySearchFunc(w.nodes, id, func(n *api.Node, id string) int { return cmp.Compare(n.ID, id) })
 }
 
@@ -146,23 +146,23 @@ func (w *World) remember(row *api.AllocationRow) {
 	if row.Phase == api.PhaseRunning && w.started[row.ID] == 0 {
 		set(&w.started, row.ID, w.now/int64(time.Millisecond)+1)
 	}
-	past, known := w.pasts[row.ID]
+	past, known := w.histories[row.ID]
 	if !known {
 		past.PlacedAt = w.now
 	}
 	if past.EndedAt == 0 && !row.Live() {
 		past.EndedAt = w.now
 	}
-	set(&w.pasts, row.ID, past)
+	set(&w.histories, row.ID, past)
 }
 
 // RescheduleHistory implements State.
 func (w *World) RescheduleHistory(id api.ID) api.RescheduleHistory {
-	past := w.pasts[id]
+	past := w.histories[id]
 	last, _, _ := w.Allocation(id)
 	for _, row := range slices.Backward(w.rows[last.Job]) {
 		if row.Task == last.Task && row.Slot == last.Slot && row.Version == last.Version &&
-			row.Desired == api.DesiredRun && row.Phase == api.PhaseFailed && !row.Failure.Blameless() &&
+			row.Desired == api.DesiredRun && row.Phase == api.PhaseFailed && !row.Failure.External() &&
 			!slices.Contains(past.FailedNodes, row.Node) {
 			past.FailedNodes = append(past.FailedNodes, row.Node)
 		}
@@ -232,7 +232,7 @@ func (w *World) StartedAt(id api.ID) int64 { return w.started[id] }
 func (w *World) stop(id api.ID) {
 	w.change(id, func(row *api.AllocationRow) {
 		row.Desired = api.DesiredStop
-		if at, found := w.place(row.Node); found && w.nodes[at].Status == api.NodeDown && row.Live() {
+		if at, found := w.ordinal(row.Node); found && w.nodes[at].Status == api.NodeDown && row.Live() {
 			row.Phase, row.Health = api.PhaseLost, api.HealthUnknown
 		}
 	})
@@ -256,9 +256,9 @@ func (w *World) Apply(p *api.Plan) {
 		for _, s := range j.Stops {
 			w.stop(s.Allocation)
 		}
-		delete(w.owed, j.Job)
+		delete(w.reserving, j.Job)
 		if len(j.Reservations) > 0 {
-			set(&w.owed, j.Job, &api.Evaluation{ID: j.Evaluation, Job: j.Job, Priority: w.Job(j.Job).Priority,
+			set(&w.reserving, j.Job, &api.Evaluation{ID: j.Evaluation, Job: j.Job, Priority: w.Job(j.Job).Priority,
 				Reservations: j.Reservations})
 		}
 		for _, p := range j.Preemptions {
@@ -271,9 +271,9 @@ func (w *World) Apply(p *api.Plan) {
 			id := w.put(api.AllocationRow{Job: j.Job, Task: p.Task, Slot: p.Slot, Version: p.Version, Node: p.Node,
 				Replaces: p.Replaces, Evaluation: j.Evaluation, Held: p.Held, CreatedAt: w.now},
 				grant{p.Ports, p.Devices})
-			past := w.pasts[id]
+			past := w.histories[id]
 			past.Tracker = p.Tracker
-			set(&w.pasts, id, past)
+			set(&w.histories, id, past)
 		}
 	}
 }
@@ -352,8 +352,8 @@ func (w *World) DevicesHeld() iter.Seq2[int, []int16] {
 }
 
 // VolumesHeld implements State.
-func (w *World) VolumesHeld(node int) map[string]api.VolumeHold {
-	held := map[string]api.VolumeHold{}
+func (w *World) VolumesHeld(node int) map[string]api.VolumeUsers {
+	held := map[string]api.VolumeUsers{}
 	for _, rows := range w.rows {
 		for i := range rows {
 			if rows[i].Node != w.nodes[node].ID || !rows[i].Live() {
@@ -381,7 +381,7 @@ func (w *World) JobRows(job string) iter.Seq[api.AllocationRow] {
 				continue
 			}
 			row.NodeOrdinal = -1
-			if at, found := w.place(row.Node); found {
+			if at, found := w.ordinal(row.Node); found {
 				row.NodeOrdinal, row.Disconnected = at, row.Live() && w.nodes[at].Disconnected()
 			}
 			if !yield(row) {
@@ -406,7 +406,7 @@ func (w *World) NodeRows(node string, since uint64) iter.Seq[api.AllocationRow] 
 
 // WithReservations implements State.
 func (w *World) WithReservations() iter.Seq[*api.Evaluation] {
-	return slices.Values(slices.SortedFunc(maps.Values(w.owed), func(a, b *api.Evaluation) int {
+	return slices.Values(slices.SortedFunc(maps.Values(w.reserving), func(a, b *api.Evaluation) int {
 		return cmp.Or(cmp.Compare(b.Priority, a.Priority), cmp.Compare(a.ID, b.ID))
 	}))
 }
@@ -434,12 +434,12 @@ func (w *World) Completed(job, task string, version uint64, slot uint32) bool {
 // PutDeployment sets the deployment of a job's current version.
 func (w *World) PutDeployment(d *api.Deployment) {
 	w.index++
-	set(&w.rolling, d.Job, d)
+	set(&w.deployments, d.Job, d)
 }
 
 // Deployment implements State.
 func (w *World) Deployment(job string) *api.Deployment {
-	if d, j := w.rolling[job], w.Job(job); d != nil && j != nil && j.Version == d.Version {
+	if d, j := w.deployments[job], w.Job(job); d != nil && j != nil && j.Version == d.Version {
 		return d
 	}
 	return nil

@@ -13,9 +13,9 @@ func (m *simulation) lose(id, how string, change func(*api.Node)) error {
 	if !ok {
 		return api.Errorf(api.CodeNotFound, "node %.80s not found", id)
 	}
-	supposed := *m.nodes[node] // a copy, because the view detects changes by comparing pointers
-	change(&supposed)
-	m.nodes[node], m.gone[node] = &supposed, how
+	assumed := *m.nodes[node] // a copy, because the view detects changes by comparing pointers
+	change(&assumed)
+	m.nodes[node], m.gone[node] = &assumed, how
 	for row := range m.NodeRows(id, 0) {
 		if !row.Live() {
 			continue
@@ -36,15 +36,15 @@ func (m *simulation) lose(id, how string, change func(*api.Node)) error {
 
 func goesDown(n *api.Node) { n.Status = api.NodeDown }
 
-// hit returns the names of the jobs that lose instances, sorted.
-func (m *simulation) hit() []string { return slices.Sorted(maps.Keys(m.sorts)) }
+// affectedJobs returns the names of the jobs that lose instances, sorted.
+func (m *simulation) affectedJobs() []string { return slices.Sorted(maps.Keys(m.fateByJob)) }
 
-func (m *simulation) scale(s *api.ScaleSupposition) error {
+func (m *simulation) scale(s *api.ScaleAssumption) error {
 	old := m.Job(s.Job)
 	if old == nil {
 		return api.Errorf(api.CodeNotFound, "job %.80q not found", s.Job)
 	}
-	place, err := old.Scalable(s.Task, s.Count)
+	place, err := old.CheckScale(s.Task, s.Count)
 	if err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ func (m *simulation) scale(s *api.ScaleSupposition) error {
 	task.Count = s.Count
 	scaled.Tasks = slices.Clone(old.Tasks)
 	scaled.Tasks[place] = &task
-	m.jobs[s.Job] = begun(&scaled)
+	m.jobs[s.Job] = withoutDependencies(&scaled)
 	m.change(s.Job)
 	return nil
 }

@@ -41,7 +41,7 @@ func BenchmarkSimulate(b *testing.B) {
 	}{
 		{"node-down", []Step{{Down: "n2500"}}},
 		{"drain", []Step{{Drain: "n2500"}}},
-		{"scale", []Step{{Scale: &api.ScaleSupposition{Job: "job0007", Count: 200}}}},
+		{"scale", []Step{{Scale: &api.ScaleAssumption{Job: "job0007", Count: 200}}}},
 		{"run", []Step{{Run: []*api.Job{c.job([]string{"fresh", "count=1000"})}}}},
 	} {
 		b.Run(of.name, func(b *testing.B) {

@@ -26,25 +26,25 @@ func CheckNodeLoss(s State, simulations int, o scheduler.Options) *api.NodeLossC
 			continue
 		}
 		out.Nodes++
-		if c.certain(room, node) {
+		if c.provablyFits(room, node) {
 			out.Checked++
 		} else {
 			doubtful = append(doubtful, node)
 		}
 	}
-	out.WorstLoss = tightest(base, c)
+	out.WorstLoss = worstLoss(base, c)
 	slices.SortStableFunc(doubtful, func(a, b int) int {
 		x, _ := (&api.Fill{Held: base.held[a], Total: c.capacity}).Fullest()
 		y, _ := (&api.Fill{Held: base.held[b], Total: c.capacity}).Fullest()
 		return cmp.Compare(y, x)
 	})
-	o.MaxPlacements, o.Memory = 0, &scheduler.Memory{}
+	o.MaxPlacements, o.Cache = 0, &scheduler.Cache{}
 	for _, node := range doubtful[:min(len(doubtful), simulations)] {
 		if out.Failing == api.MaxCriticalNodes {
 			break
 		}
 		out.Checked++
-		if l := without(base.fork(), node, o); l.Missing > 0 {
+		if l := simulateLoss(base.fork(), node, o); l.Missing > 0 {
 			out.Failing++
 			out.Critical = append(out.Critical, l)
 		}
@@ -61,19 +61,19 @@ func CheckNodeLoss(s State, simulations int, o scheduler.Options) *api.NodeLossC
 	return out
 }
 
-// without simulates the loss of a node. Missing is 0 if all instances can be placed on other nodes.
-func without(d *draft, node int, o scheduler.Options) api.NodeLoss {
+// simulateLoss simulates the loss of a node. Missing is 0 if all instances can be placed on other nodes.
+func simulateLoss(d *draft, node int, o scheduler.Options) api.NodeLoss {
 	m := newSimulation(d)
 	out := api.NodeLoss{ID: d.nodes[node].ID, Name: d.nodes[node].Name}
 	if err := m.lose(out.ID, "down", goesDown); err != nil {
 		return out // cannot happen, because the node is from the draft
 	}
-	plan := scheduler.Schedule(d, m.evaluations(m.hit()), o)
+	plan := scheduler.Schedule(d, m.evaluations(m.affectedJobs()), o)
 	for i := range plan.Jobs {
 		p := &plan.Jobs[i]
 		for _, t := range m.outcome(p).Tasks {
 			if t.Missing > 0 && out.Missing == 0 {
-				out.Instance, out.Lacks = m.firstMissing(p, t.Task), lacks(t.Explanation)
+				out.Instance, out.Lacks = m.firstMissing(p, t.Task), nearestFilter(t.Explanation)
 			}
 			out.Missing += t.Missing
 		}
@@ -90,23 +90,23 @@ func (m *simulation) firstMissing(p *api.JobPlan, task string) string {
 		}
 	}
 	for row := range m.JobRows(p.Job) {
-		if row.Task == task && m.sorts[p.Job][row.ID] == losesNode && !placed[row.Slot] {
+		if row.Task == task && m.fateByJob[p.Job][row.ID] == losesNode && !placed[row.Slot] {
 			return api.InstanceName(p.Job, task, row.Slot)
 		}
 	}
 	return api.InstanceName(p.Job, task, 0)
 }
 
-// lacks returns the filter that the closest node did not pass.
-func lacks(e *api.Explanation) api.Filter {
+// nearestFilter returns the filter that the closest node did not pass.
+func nearestFilter(e *api.Explanation) api.Filter {
 	if e == nil || e.Nearest == nil {
 		return api.Filter{}
 	}
 	return e.Nearest.Filter
 }
 
-// tightest returns the node whose loss would leave the least free capacity on the other nodes.
-func tightest(d *draft, c *census) *api.WorstLoss {
+// worstLoss returns the node whose loss would leave the least free capacity on the other nodes.
+func worstLoss(d *draft, c *census) *api.WorstLoss {
 	var held api.Resources
 	for i, n := range d.nodes {
 		if n.Ready() {

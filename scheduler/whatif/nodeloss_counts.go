@@ -9,17 +9,17 @@ import (
 
 // census counts the instances on each node and the vacant slots of their tasks.
 type census struct {
-	tasks []member
+	tasks []taskCount
 	// on contains, for each node, the tasks of the instances that should keep running there. A task occurs once per
 	// instance.
 	on       [][]int32
 	capacity api.Resources
-	loose    map[string]bool // jobs that are too complex to be judged by their number of instances alone
+	updating map[string]bool // jobs that are too complex to be judged by their number of instances alone
 	byJob    map[string][]int32
 }
 
-// member is a task with live instances.
-type member struct {
+// taskCount is a task with live instances.
+type taskCount struct {
 	job  *api.Job
 	task *api.Task
 	held []uint64 // bitmap of the slots with an instance that should keep running
@@ -27,8 +27,8 @@ type member struct {
 	done int      // number of completed slots
 }
 
-// twice records an instance in its slot, and reports whether the slot already had one.
-func (m *member) twice(slot uint32) bool {
+// markSlot records an instance in its slot, and reports whether the slot already had one.
+func (m *taskCount) markSlot(slot uint32) bool {
 	word, bit := &m.held[slot/64], uint64(1)<<(slot%64)
 	if *word&bit != 0 {
 		return true
@@ -39,7 +39,7 @@ func (m *member) twice(slot uint32) bool {
 }
 
 func newCensus(s State, nodes int) *census {
-	c := &census{on: make([][]int32, nodes), loose: map[string]bool{}, byJob: map[string][]int32{}}
+	c := &census{on: make([][]int32, nodes), updating: map[string]bool{}, byJob: map[string][]int32{}}
 	type key struct{ job, task string }
 	places := map[key]int32{}
 	place := func(job, task string) int32 {
@@ -53,7 +53,7 @@ func newCensus(s State, nodes int) *census {
 		if j != nil && !j.Stopped && !j.Type.EveryNode() && j.Task(task) != nil {
 			at = int32(len(c.tasks))
 			t := j.Task(task)
-			c.tasks = append(c.tasks, member{job: j, task: t, held: make([]uint64, t.Count/64+1)})
+			c.tasks = append(c.tasks, taskCount{job: j, task: t, held: make([]uint64, t.Count/64+1)})
 			c.byJob[job] = append(c.byJob[job], at)
 		}
 		places[k] = at
@@ -68,8 +68,8 @@ func newCensus(s State, nodes int) *census {
 			continue
 		}
 		surplus := int64(row.Slot) >= int64(c.tasks[at].task.Count) // the scheduler has not stopped it yet
-		if surplus || c.tasks[at].twice(row.Slot) || row.Version != c.tasks[at].job.Version {
-			c.loose[row.Job] = true // an update may be in progress
+		if surplus || c.tasks[at].markSlot(row.Slot) || row.Version != c.tasks[at].job.Version {
+			c.updating[row.Job] = true // an update may be in progress
 		}
 		if row.NodeOrdinal >= 0 {
 			c.on[row.NodeOrdinal] = append(c.on[row.NodeOrdinal], at)
@@ -96,14 +96,14 @@ func newCensus(s State, nodes int) *census {
 	return c
 }
 
-// certain reports whether all instances on a node would certainly fit on other nodes. Instances of the same jobs that
-// are already missing also need room.
-func (c *census) certain(room *scheduler.Headroom, node int) bool {
+// provablyFits reports whether all instances on a node would certainly fit on other nodes. Instances of the same jobs
+// that are already missing also need room.
+func (c *census) provablyFits(room *scheduler.Headroom, node int) bool {
 	lost := map[int32]int{}
 	var jobs []string
 	for _, at := range c.on[node] {
 		job := c.tasks[at].job.Name
-		if c.loose[job] {
+		if c.updating[job] {
 			return false
 		}
 		if !slices.Contains(jobs, job) {
@@ -111,13 +111,13 @@ func (c *census) certain(room *scheduler.Headroom, node int) bool {
 		}
 		lost[at]++
 	}
-	var wants []scheduler.Want
+	var wants []scheduler.Demand
 	for _, job := range jobs {
 		for _, at := range c.byJob[job] {
 			m := &c.tasks[at]
 			vacant := max(0, m.task.Count-m.live-m.done)
 			if n := lost[at]; n+vacant > 0 {
-				wants = append(wants, scheduler.Want{Job: m.job, Task: m.task, Count: n, Others: vacant})
+				wants = append(wants, scheduler.Demand{Job: m.job, Task: m.task, Count: n, Others: vacant})
 			}
 		}
 	}

@@ -101,10 +101,10 @@ func TestCertainIsNeverWrong(t *testing.T) {
 		base := newDraft(c.machine.Snapshot())
 		census, room := newCensus(base, len(base.nodes)), scheduler.NewHeadroom(base)
 		for node := range base.nodes {
-			if !census.certain(room, node) {
+			if !census.provablyFits(room, node) {
 				continue
 			}
-			if l := without(base.fork(), node, c.options()); l.Missing > 0 {
+			if l := simulateLoss(base.fork(), node, c.options()); l.Missing > 0 {
 				t.Fatalf("sure of %s, but %+v", base.nodes[node].Name, l)
 			}
 		}

@@ -20,7 +20,7 @@ func Plan(s State, jobs []*api.Job, o scheduler.Options) *api.Forecast {
 	f := &api.Forecast{Index: s.Index()}
 	var names []string
 	for _, j := range jobs {
-		f.Jobs = append(f.Jobs, p.draw(j))
+		f.Jobs = append(f.Jobs, p.submit(j))
 		last := &f.Jobs[len(f.Jobs)-1]
 		f.CheckIndex = max(f.CheckIndex, last.ModifyIndex)
 		if last.Changed {
@@ -31,7 +31,7 @@ func Plan(s State, jobs []*api.Job, o scheduler.Options) *api.Forecast {
 	o.MaxPlacements = 0
 	first := scheduler.Schedule(p.draft, p.evaluations(names), o)
 	for i := range first.Jobs {
-		p.sort(&first.Jobs[i])
+		p.classify(&first.Jobs[i])
 	}
 	second := scheduler.Schedule(p.draft, p.evaluations(names), o)
 	for i := range f.Jobs {
@@ -40,12 +40,12 @@ func Plan(s State, jobs []*api.Job, o scheduler.Options) *api.Forecast {
 		if at < 0 {
 			continue
 		}
-		if j := p.asked[job.Name]; j.Launches() {
+		if j := p.submitted[job.Name]; j.Launches() {
 			job.Message = firstRun(j, now)
 			continue
 		}
 		job.Tasks = p.tasks(&second.Jobs[at])
-		if gone := p.yielded[job.Name]; len(gone) > 0 {
+		if gone := p.victims[job.Name]; len(gone) > 0 {
 			job.Message = scheduler.Preempting(0, gone)
 		}
 		if second.Jobs[at].Status == api.EvalFailed {
@@ -72,28 +72,28 @@ func firstRun(j *api.Job, now time.Time) api.Reason {
 type fate uint8
 
 const (
-	stays fate = iota
-	changes
+	isKept fate = iota
+	isUpdated
 	isReplaced
 	isStopped
 	losesNode
-	givesWay // preempted by a job with a higher priority
+	isPreempted // preempted by a job with a higher priority
 )
 
 type planning struct {
 	*draft
-	sorts   map[string]map[api.ID]fate // by job name
-	yielded map[string][]string        // names of the preempted instances, keyed by the job that preempts them
-	asked   map[string]*api.Job        // the jobs as submitted
+	fateByJob map[string]map[api.ID]fate // by job name
+	victims   map[string][]string        // names of the preempted instances, keyed by the job that preempts them
+	submitted map[string]*api.Job        // the jobs as submitted
 }
 
 func newPlanning(d *draft) planning {
-	return planning{draft: d, sorts: map[string]map[api.ID]fate{}, yielded: map[string][]string{},
-		asked: map[string]*api.Job{}}
+	return planning{draft: d, fateByJob: map[string]map[api.ID]fate{}, victims: map[string][]string{},
+		submitted: map[string]*api.Job{}}
 }
 
-// draw makes a job's new version the current one, unless nothing has changed.
-func (p *planning) draw(j *api.Job) api.JobForecast {
+// submit makes a job's new version the current one, unless nothing has changed.
+func (p *planning) submit(j *api.Job) api.JobForecast {
 	old := p.State.Job(j.Name)
 	f := api.JobForecast{Name: j.Name, Version: p.NextVersion(j.Name), Changed: true, Diff: api.DiffJobs(old, j)}
 	if old != nil {
@@ -103,18 +103,18 @@ func (p *planning) draw(j *api.Job) api.JobForecast {
 			return f
 		}
 	}
-	supposed := *j
-	supposed.Version, supposed.ModifyIndex = f.Version, p.Index()
+	assumed := *j
+	assumed.Version, assumed.ModifyIndex = f.Version, p.Index()
 	if old != nil {
-		supposed.Restarted = old.Restarted.Carry(func(api.Renewal) bool { return true })
+		assumed.Restarted = old.Restarted.Pending(func(api.Renewal) bool { return true })
 	}
-	p.jobs[j.Name] = begun(&supposed)
-	p.asked[j.Name] = j
+	p.jobs[j.Name] = withoutDependencies(&assumed)
+	p.submitted[j.Name] = j
 	return f
 }
 
-// begun returns the job without dependencies between its tasks, as if all of them had already started.
-func begun(j *api.Job) *api.Job {
+// withoutDependencies returns the job without dependencies between its tasks, as if all of them had already started.
+func withoutDependencies(j *api.Job) *api.Job {
 	if !slices.ContainsFunc(j.Tasks, func(t *api.Task) bool { return len(t.DependsOn) > 0 }) {
 		return j
 	}
@@ -128,8 +128,8 @@ func begun(j *api.Job) *api.Job {
 	return &next
 }
 
-// sort records how the update affects each live instance of a job, and ends the instances that have to stop.
-func (p *planning) sort(plan *api.JobPlan) {
+// classify records how the update affects each live instance of a job, and ends the instances that have to stop.
+func (p *planning) classify(plan *api.JobPlan) {
 	job := p.Job(plan.Job)
 	stops, inPlace := map[api.ID]bool{}, map[api.ID]bool{}
 	for _, s := range plan.Stops {
@@ -143,7 +143,7 @@ func (p *planning) sort(plan *api.JobPlan) {
 			if row.ID == x.Allocation && row.Live() {
 				row.Desired = api.DesiredStop
 				p.end(row, api.PhaseComplete)
-				p.yielded[plan.Job] = append(p.yielded[plan.Job], api.InstanceName(row.Job, row.Task, row.Slot))
+				p.victims[plan.Job] = append(p.victims[plan.Job], api.InstanceName(row.Job, row.Task, row.Slot))
 			}
 		}
 	}
@@ -157,18 +157,18 @@ func (p *planning) sort(plan *api.JobPlan) {
 		switch {
 		case row.Desired == api.DesiredStop: // the instance is already stopping
 		case inPlace[row.ID]:
-			fates[row.ID] = changes
+			fates[row.ID] = isUpdated
 			row.Version = job.Version
 			p.rows[row.ID] = row
 			continue
-		case task == nil || int64(row.Slot) >= int64(job.Slots(task)) || succeeded(rows[i:]):
+		case task == nil || int64(row.Slot) >= int64(job.Slots(task)) || hasSuccessor(rows[i:]):
 			fates[row.ID] = isStopped
 		case stops[row.ID] && job.Type.EveryNode(): // the node may no longer match; see outcome
 			fates[row.ID] = isStopped
 		case stops[row.ID] || row.Version != job.Version:
 			fates[row.ID] = isReplaced
 		default:
-			fates[row.ID] = stays
+			fates[row.ID] = isKept
 			continue
 		}
 		row.Desired = api.DesiredStop
@@ -178,14 +178,14 @@ func (p *planning) sort(plan *api.JobPlan) {
 
 // fates returns the fates of a job's instances. Callers may modify the map.
 func (p *planning) fates(job string) map[api.ID]fate {
-	if p.sorts[job] == nil {
-		p.sorts[job] = map[api.ID]fate{}
+	if p.fateByJob[job] == nil {
+		p.fateByJob[job] = map[api.ID]fate{}
 	}
-	return p.sorts[job]
+	return p.fateByJob[job]
 }
 
-// succeeded reports whether the slot of the first row also has a newer instance that should keep running.
-func succeeded(rows []api.AllocationRow) bool {
+// hasSuccessor reports whether the slot of the first row also has a newer instance that should keep running.
+func hasSuccessor(rows []api.AllocationRow) bool {
 	for i := 1; i < len(rows) && rows[i].Task == rows[0].Task && rows[i].Slot == rows[0].Slot; i++ {
 		if rows[i].Wanted() {
 			return true
@@ -196,7 +196,7 @@ func succeeded(rows []api.AllocationRow) bool {
 
 // tasks returns the effect on the instances of each task, including removed tasks.
 func (p *planning) tasks(plan *api.JobPlan) []api.TaskForecast {
-	old, job := p.State.Job(plan.Job), p.asked[plan.Job]
+	old, job := p.State.Job(plan.Job), p.submitted[plan.Job]
 	byName := map[string]*api.TaskForecast{}
 	for _, t := range job.Tasks {
 		byName[t.Name] = &api.TaskForecast{Task: t.Name, Effect: effect(old, t), Wanted: t.Count,
@@ -207,7 +207,7 @@ func (p *planning) tasks(plan *api.JobPlan) []api.TaskForecast {
 		placed[slotOf{plan.Placements[i].Task, plan.Placements[i].Slot}] = true
 	}
 	for row := range p.JobRows(plan.Job) {
-		what, lived := p.sorts[plan.Job][row.ID]
+		what, lived := p.fateByJob[plan.Job][row.ID]
 		if !lived {
 			continue
 		}
@@ -220,9 +220,9 @@ func (p *planning) tasks(plan *api.JobPlan) []api.TaskForecast {
 			what = outcome(what, placed[slotOf{row.Task, row.Slot}])
 		}
 		switch what {
-		case stays:
+		case isKept:
 			f.Keep++
-		case changes:
+		case isUpdated:
 			f.InPlace++
 		case isStopped:
 			f.Stop++
@@ -269,7 +269,7 @@ func outcome(what fate, placed bool) fate {
 	case what == isStopped && placed:
 		return isReplaced
 	case what == isReplaced && !placed:
-		return stays
+		return isKept
 	}
 	return what
 }

@@ -12,18 +12,18 @@ import (
 const (
 	// maxWaiting is the maximum number of waiting jobs in a simulation. It is the same as the leader's batch size.
 	maxWaiting = 1000
-	// listed is how many of the fullest nodes the result contains.
-	listed = 5
-	// maxWays limits how often preempted instances are placed again. They can preempt other instances in turn, but each
-	// time the priority decreases by at least preempt.Gap.
-	maxWays = api.MaxPriority / preempt.Gap
+	// maxListed is how many of the fullest nodes the result contains.
+	maxListed = 5
+	// maxPreemptRounds limits how often preempted instances are placed again. They can preempt other instances in turn,
+	// but each time the priority decreases by at least preempt.Gap.
+	maxPreemptRounds = api.MaxPriority / preempt.Gap
 )
 
 // Step is an assumption. Exactly one field must be set.
 type Step struct {
 	Down, Drain string     // ID of the node that goes down or is drained
 	Run         []*api.Job // jobs that are registered together; they must be canonical and valid, and are not modified
-	Scale       *api.ScaleSupposition
+	Scale       *api.ScaleAssumption
 }
 
 // Simulate predicts the effect of the steps on the cluster. It returns an error if a step is impossible, such as
@@ -36,22 +36,22 @@ func Simulate(s State, steps []Step, o scheduler.Options) (*api.Simulation, erro
 	m := newSimulation(newDraft(s))
 	before := slices.Clone(m.held)
 	for i := range steps {
-		if err := m.take(&steps[i]); err != nil {
+		if err := m.apply(&steps[i]); err != nil {
 			return nil, err
 		}
 	}
-	o.MaxPlacements, o.Memory = 0, &scheduler.Memory{}
+	o.MaxPlacements, o.Cache = 0, &scheduler.Cache{}
 	first := scheduler.Schedule(m.draft, m.evaluations(m.changed), o)
-	m.giveWay(first)
+	m.applyPreemptions(first)
 	for i := range first.Jobs {
-		m.sort(&first.Jobs[i])
+		m.classify(&first.Jobs[i])
 	}
 	out := &api.Simulation{Index: s.Index()}
 	var second *api.Plan
-	for range maxWays {
+	for range maxPreemptRounds {
 		var evaluations []*api.Evaluation
-		evaluations, out.Unlooked = m.reasons()
-		if second = scheduler.Schedule(m.draft, evaluations, o); !m.giveWay(second) {
+		evaluations, out.Unlooked = m.affectedEvaluations()
+		if second = scheduler.Schedule(m.draft, evaluations, o); !m.applyPreemptions(second) {
 			break
 		}
 	}
@@ -74,7 +74,7 @@ func newSimulation(d *draft) *simulation {
 		preempted: map[api.ID]api.Reason{}}
 }
 
-func (m *simulation) take(s *Step) error {
+func (m *simulation) apply(s *Step) error {
 	switch {
 	case s.Down != "":
 		return m.lose(s.Down, "down", goesDown)
@@ -89,42 +89,42 @@ func (m *simulation) take(s *Step) error {
 	}
 	for _, j := range s.Run {
 		delete(m.jobs, j.Name) // the new job version replaces earlier assumptions about this job
-		if m.draw(j).Changed {
+		if m.submit(j).Changed {
 			m.change(j.Name)
 		}
 	}
 	return nil
 }
 
-// settle calculates a task's result from its counts. The instances of a task are interchangeable, so it does not matter
-// which of them are placed.
-func (m *simulation) settle(t *tallied, p *api.JobPlan) {
-	without := 0
+// summarize calculates a task's result from its counts. The instances of a task are interchangeable, so it does not
+// matter which of them are placed.
+func (m *simulation) summarize(t *taskTotals, p *api.JobPlan) {
+	unplaced := 0
 	if e := t.Explanation; e != nil {
-		without = e.Wanted - e.Placed
+		unplaced = e.Wanted - e.Placed
 	}
 	if p.Status == api.EvalFailed {
-		without = t.lost + t.replaced
+		unplaced = t.lost + t.replaced
 	}
 	placed := t.Placed
 	t.Moved = min(t.lost, placed)
 	t.Replaced = min(t.replaced, placed-t.Moved)
 	t.Placed = placed - t.Moved - t.Replaced
-	if without > 0 {
-		t.Waiting = min(without, m.waitToday(t, p.Job))
+	if unplaced > 0 {
+		t.Waiting = min(unplaced, m.alreadyMissing(t, p.Job))
 	}
-	t.Missing = without - t.Waiting
+	t.Missing = unplaced - t.Waiting
 	t.Stopped += max(0, t.lost-t.Moved-t.Missing) // instances of system jobs stop together with their node
 	if t.Missing == 0 {
 		t.Explanation = nil
 	}
-	t.Preempted = t.Preempted[:min(len(t.Preempted), listed)]
+	t.Preempted = t.Preempted[:min(len(t.Preempted), maxListed)]
 	t.From, t.To = m.counted(t.from), m.spread(p.Placements, t.Task)
 }
 
-// giveWay removes the instances that a plan preempts, and reports whether there were any. In the next call, the
-// scheduler uses the freed resources, and places the preempted instances on other nodes if they fit.
-func (m *simulation) giveWay(p *api.Plan) (any bool) {
+// applyPreemptions removes the instances that a plan preempts, and reports whether there were any. In the next call,
+// the scheduler uses the freed resources, and places the preempted instances on other nodes if they fit.
+func (m *simulation) applyPreemptions(p *api.Plan) (found bool) {
 	for i := range p.Jobs {
 		for _, x := range p.Jobs[i].Preemptions {
 			for row := range m.JobRows(x.Job) {
@@ -133,15 +133,15 @@ func (m *simulation) giveWay(p *api.Plan) (any bool) {
 				}
 				row.Desired = api.DesiredStop
 				m.end(row, api.PhaseComplete)
-				m.fates(x.Job)[row.ID] = givesWay
+				m.fates(x.Job)[row.ID] = isPreempted
 				m.preempted[row.ID] = api.NewReason(api.ReasonAbout, api.InstanceName(row.Job, row.Task, row.Slot),
 					x.Reason)
 				m.leave[row.NodeOrdinal]++
-				any = true
+				found = true
 			}
 		}
 	}
-	return any
+	return found
 }
 
 // fill adds the predicted resource usage of the nodes to the simulation.
@@ -180,5 +180,5 @@ func (m *simulation) fill(p *api.Plan, before []api.Resources, out *api.Simulati
 		y, _ := b.After.Fullest()
 		return cmp.Or(cmp.Compare(min(len(b.Gone), 1), min(len(a.Gone), 1)), cmp.Compare(y, x))
 	})
-	out.Nodes = nodes[:min(len(nodes), len(m.gone)+listed)]
+	out.Nodes = nodes[:min(len(nodes), len(m.gone)+maxListed)]
 }

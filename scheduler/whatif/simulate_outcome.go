@@ -10,11 +10,11 @@ import (
 	"cube/scheduler"
 )
 
-// reasons returns evaluations for all affected jobs, in the order in which the scheduler would process them. left is
-// the number of other waiting jobs that were not included.
-func (m *simulation) reasons() (out []*api.Evaluation, left int) {
+// affectedEvaluations returns evaluations for all affected jobs, in the order in which the scheduler would process
+// them. left is the number of other waiting jobs that were not included.
+func (m *simulation) affectedEvaluations() (out []*api.Evaluation, left int) {
 	waiting := m.Waiting(api.EvalPending, math.MaxInt)
-	if m.roomier {
+	if m.freedCapacity {
 		waiting = append(waiting, m.Waiting(api.EvalBlocked, math.MaxInt)...)
 	}
 	own := map[string]*api.Evaluation{}
@@ -28,7 +28,7 @@ func (m *simulation) reasons() (out []*api.Evaluation, left int) {
 		own[e.Job] = e
 		next = max(next, e.ID)
 	}
-	for _, name := range append(m.hit(), m.changed...) {
+	for _, name := range append(m.affectedJobs(), m.changed...) {
 		e := &api.Evaluation{ID: next + 1, Job: name, Status: api.EvalPending}
 		if j := m.Job(name); j != nil {
 			e.Priority = j.Priority
@@ -67,8 +67,8 @@ func (m *simulation) outcomes(p *api.Plan, out *api.Simulation) {
 	})
 }
 
-// tallied is the result for one task while it is being calculated.
-type tallied struct {
+// taskTotals is the result for one task while it is being calculated.
+type taskTotals struct {
 	api.TaskOutcome
 	lost, replaced int
 	from           map[int]int
@@ -76,15 +76,15 @@ type tallied struct {
 }
 
 func (m *simulation) outcome(p *api.JobPlan) api.JobOutcome {
-	tasks := map[string]*tallied{}
-	task := func(name string) *tallied {
+	tasks := map[string]*taskTotals{}
+	task := func(name string) *taskTotals {
 		if tasks[name] == nil {
-			tasks[name] = &tallied{TaskOutcome: api.TaskOutcome{Task: name}, from: map[int]int{},
+			tasks[name] = &taskTotals{TaskOutcome: api.TaskOutcome{Task: name}, from: map[int]int{},
 				held: map[uint32]bool{}}
 		}
 		return tasks[name]
 	}
-	fates := m.sorts[p.Job]
+	fates := m.fateByJob[p.Job]
 	for row := range m.JobRows(p.Job) {
 		t := task(row.Task)
 		what, known := fates[row.ID]
@@ -92,14 +92,14 @@ func (m *simulation) outcome(p *api.JobPlan) api.JobOutcome {
 			t.held[row.Slot] = true
 		}
 		switch what {
-		case losesNode, givesWay:
+		case losesNode, isPreempted:
 			t.lost++
 			t.from[row.NodeOrdinal]++
-			if what == givesWay {
+			if what == isPreempted {
 				t.GiveWay++
 				t.Preempted = append(t.Preempted, m.preempted[row.ID])
 			}
-		case changes:
+		case isUpdated:
 			t.InPlace++
 		case isReplaced:
 			t.replaced++
@@ -120,20 +120,20 @@ func (m *simulation) outcome(p *api.JobPlan) api.JobOutcome {
 	}
 	for _, name := range slices.Sorted(maps.Keys(tasks)) {
 		t := tasks[name]
-		m.settle(t, p)
+		m.summarize(t, p)
 		out.Tasks = append(out.Tasks, t.TaskOutcome)
 	}
 	return out
 }
 
-// waitToday returns how many instances of a task are already missing before the simulated changes.
-func (m *simulation) waitToday(t *tallied, job string) (n int) {
+// alreadyMissing returns how many instances of a task are already missing before the simulated changes.
+func (m *simulation) alreadyMissing(t *taskTotals, job string) (n int) {
 	old, now := m.State.Job(job), m.Job(job)
 	if old == nil || old.Stopped || now == nil {
 		return 0
 	}
 	if old.Type.EveryNode() {
-		return m.nodesToday(t.Task, job)
+		return m.alreadyMissingOnNodes(t.Task, job)
 	}
 	before, after := old.Task(t.Task), now.Task(t.Task)
 	if before == nil || after == nil {
@@ -147,9 +147,9 @@ func (m *simulation) waitToday(t *tallied, job string) (n int) {
 	return n
 }
 
-// nodesToday returns how many nodes should run an instance of a system task but cannot, even before the simulated
-// changes. Only the scheduler knows the slots of such tasks, so nodesToday calls it.
-func (m *simulation) nodesToday(task, job string) (n int) {
+// alreadyMissingOnNodes returns how many nodes should run an instance of a system task but cannot, even before the
+// simulated changes. Only the scheduler knows the slots of such tasks, so alreadyMissingOnNodes calls it.
+func (m *simulation) alreadyMissingOnNodes(task, job string) (n int) {
 	for _, p := range scheduler.Schedule(m.State, []*api.Evaluation{{ID: 1, Job: job}}, scheduler.Options{}).Jobs {
 		for _, e := range p.Explanations {
 			if e.Task == task {

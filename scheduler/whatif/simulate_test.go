@@ -73,7 +73,7 @@ func (c *cluster) step(words []string) Step {
 		return Step{Drain: words[1]}
 	case "scale":
 		count, _ := strconv.Atoi(words[2])
-		return Step{Scale: &api.ScaleSupposition{Job: words[1], Count: count}}
+		return Step{Scale: &api.ScaleAssumption{Job: words[1], Count: count}}
 	case "run":
 		return Step{Run: []*api.Job{c.job(words[1:])}}
 	}
@@ -83,7 +83,7 @@ func (c *cluster) step(words []string) Step {
 
 func describe(s *api.Simulation) string {
 	var b strings.Builder
-	fmt.Fprintln(&b, s.Verdict())
+	fmt.Fprintln(&b, s.Summary())
 	for _, j := range s.Jobs {
 		for _, t := range j.Tasks {
 			fmt.Fprintf(&b, "%s: moved %d, new %d, in place %d, replaced %d, stopped %d, missing %d, waiting %d; "+

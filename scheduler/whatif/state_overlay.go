@@ -30,13 +30,13 @@ type State interface {
 // copied.
 type draft struct {
 	State
-	nodes   []*api.Node
-	held    []api.Resources
-	devices [][]int16 // indexed by node ordinal; nil if the node has no devices
-	jobs    map[string]*api.Job
-	rows    map[api.ID]api.AllocationRow // rows that differ from the underlying state
-	freed   map[nodePort]bool
-	roomier bool // a ready node has more free resources than before
+	nodes         []*api.Node
+	held          []api.Resources
+	devices       [][]int16 // indexed by node ordinal; nil if the node has no devices
+	jobs          map[string]*api.Job
+	rows          map[api.ID]api.AllocationRow // rows that differ from the underlying state
+	freed         map[nodePort]bool
+	freedCapacity bool // a ready node has more free resources than before
 }
 
 type nodePort struct{ node, port int }
@@ -74,7 +74,7 @@ func (d *draft) end(row api.AllocationRow, phase api.Phase) {
 	if node < 0 {
 		return
 	}
-	d.roomier = d.roomier || d.nodes[node].Ready()
+	d.freedCapacity = d.freedCapacity || d.nodes[node].Ready()
 	d.held[node] = d.held[node].Sub(row.Held)
 	for _, p := range d.State.Ports(row.ID) {
 		d.freed[nodePort{node, p.Host}] = true
@@ -99,7 +99,7 @@ func (d *draft) end(row api.AllocationRow, phase api.Phase) {
 
 // Job implements scheduler.State.
 func (d *draft) Job(name string) *api.Job {
-	if j, drawn := d.jobs[name]; drawn {
+	if j, assumed := d.jobs[name]; assumed {
 		return j
 	}
 	return d.State.Job(name)
@@ -136,8 +136,8 @@ func (d *draft) DevicesHeld() iter.Seq2[int, []int16] {
 }
 
 // VolumesHeld implements scheduler.State.
-func (d *draft) VolumesHeld(node int) map[string]api.VolumeHold {
-	held := map[string]api.VolumeHold{}
+func (d *draft) VolumesHeld(node int) map[string]api.VolumeUsers {
+	held := map[string]api.VolumeUsers{}
 	for row := range d.NodeRows(d.nodes[node].ID, 0) {
 		if j := d.JobVersion(row.Job, row.Version); row.Live() && j != nil && j.Task(row.Task) != nil {
 			for _, v := range j.Task(row.Task).Volumes {
@@ -152,15 +152,15 @@ func (d *draft) VolumesHeld(node int) map[string]api.VolumeHold {
 
 // JobRows implements scheduler.State.
 func (d *draft) JobRows(job string) iter.Seq[api.AllocationRow] {
-	return d.drawn(d.State.JobRows(job))
+	return d.overlay(d.State.JobRows(job))
 }
 
 // NodeRows implements scheduler.State. Instances that ended in the draft are included as ended.
 func (d *draft) NodeRows(node string, since uint64) iter.Seq[api.AllocationRow] {
-	return d.drawn(d.State.NodeRows(node, since))
+	return d.overlay(d.State.NodeRows(node, since))
 }
 
-func (d *draft) drawn(under iter.Seq[api.AllocationRow]) iter.Seq[api.AllocationRow] {
+func (d *draft) overlay(under iter.Seq[api.AllocationRow]) iter.Seq[api.AllocationRow] {
 	if len(d.rows) == 0 {
 		return under
 	}
@@ -179,21 +179,21 @@ func (d *draft) drawn(under iter.Seq[api.AllocationRow]) iter.Seq[api.Allocation
 // Completed implements scheduler.State. Completed slots stay completed in an assumed version if it does not change
 // their instances.
 func (d *draft) Completed(job, task string, version uint64, slot uint32) bool {
-	drawn := d.jobs[job]
-	if drawn == nil || drawn.Version != version {
+	assumed := d.jobs[job]
+	if assumed == nil || assumed.Version != version {
 		return d.State.Completed(job, task, version, slot)
 	}
 	old := d.State.Job(job)
 	if old == nil || old.Stopped {
 		return false
 	}
-	a, b := old.Task(task), drawn.Task(task)
+	a, b := old.Task(task), assumed.Task(task)
 	return a != nil && b != nil && api.SameLineage(a, b) && d.State.Completed(job, task, old.Version, slot)
 }
 
 // Deployment implements scheduler.State. Assumed versions have no deployment.
 func (d *draft) Deployment(job string) *api.Deployment {
-	if _, drawn := d.jobs[job]; drawn {
+	if _, assumed := d.jobs[job]; assumed {
 		return nil
 	}
 	return d.State.Deployment(job)

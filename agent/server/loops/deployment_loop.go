@@ -64,12 +64,12 @@ func (d *Deployments) pass(now time.Time) (next, error) {
 func (d *Deployments) Judge(now time.Time) (active int, deadline time.Time, err error) {
 	s := d.Machine.Snapshot()
 	table := s.Deployments()
-	var moves []deployment.Move
-	judged := make(map[api.ID]judgement, table.Actives())
+	var moves []deployment.Step
+	judged := make(map[api.ID]judgement, table.NumActive())
 	table.Active(func(row *api.Deployment) bool {
 		j := d.judged[row.ID]
 		if d.due(s, row, j, now) {
-			var m *deployment.Move
+			var m *deployment.Step
 			if j, m = judge(s, row, now); m != nil && len(moves) < movesAtOnce {
 				moves = append(moves, *m)
 				d.log(row, m)
@@ -88,7 +88,7 @@ func (d *Deployments) Judge(now time.Time) (active int, deadline time.Time, err 
 			return 0, deadline, fmt.Errorf("failed to update deployments: %w", err)
 		}
 	}
-	return table.Actives(), deadline, nil
+	return table.NumActive(), deadline, nil
 }
 
 // due reports whether a deployment needs to be judged again. Its cost does not grow with the job, so the instances of a
@@ -111,27 +111,27 @@ func (d *Deployments) due(s *fsm.Snapshot, row *api.Deployment, last judgement, 
 }
 
 // judge judges one deployment. The move is nil if the deployment keeps its status.
-func judge(s *fsm.Snapshot, row *api.Deployment, now time.Time) (judgement, *deployment.Move) {
+func judge(s *fsm.Snapshot, row *api.Deployment, now time.Time) (judgement, *deployment.Step) {
 	job := s.Job(row.Job)
 	_, healthy, worsened := s.CurrentHealth(row.Job)
-	v := rollout.Judge(row, job, DeploymentRows(s, row.Job), now)
+	v := rollout.Assess(row, job, DeploymentRows(s, row.Job), now)
 	j := judgement{row: row.ModifyIndex, job: job.ModifyIndex, worsened: worsened, healthy: healthy, at: now,
 		next: v.Next}
-	if v.Move == "" {
+	if v.Step == "" {
 		// Instances that are placed later cannot miss their deadline before this time.
 		if row.Status == api.DeploymentRunning {
 			j.next = api.Earliest(j.next, now.Add(shortestDeadline(job)))
 		}
 		return j, nil
 	}
-	return j, &deployment.Move{ID: row.ID, Seen: row.ModifyIndex, To: v.Move, Reason: moveReason(s, &v),
+	return j, &deployment.Step{ID: row.ID, Seen: row.ModifyIndex, To: v.Step, Reason: moveReason(s, &v),
 		Healthy: v.Healthy, Tasks: v.Tasks}
 }
 
 // moveReason returns the reason for a move. It includes the message of the instance that caused a failure, which
 // usually says more than the verdict.
-func moveReason(s *fsm.Snapshot, v *rollout.Verdict) api.Reason {
-	if v.Move == api.MoveFail && v.Culprit != 0 {
+func moveReason(s *fsm.Snapshot, v *rollout.Outcome) api.Reason {
+	if v.Step == api.StepFail && v.Culprit != 0 {
 		if a, ok := s.Allocation(v.Culprit); ok && a.Message != "" {
 			return api.NewReason(api.ReasonAbout, v.Reason, api.LimitReason(a.Message, maxQuoted))
 		}
@@ -168,14 +168,14 @@ func shortestDeadline(job *api.Job) time.Duration {
 	return shortest
 }
 
-func (d *Deployments) log(row *api.Deployment, m *deployment.Move) {
+func (d *Deployments) log(row *api.Deployment, m *deployment.Step) {
 	switch m.To {
-	case api.MoveFail:
+	case api.StepFail:
 		d.Logger.Warn("deployment failed", "job", row.Job, "version", row.Version, "reason",
 			wording.Reason(m.Reason))
-	case api.MoveSucceed:
+	case api.StepSucceed:
 		d.Logger.Info("deployment succeeded", "job", row.Job, "version", row.Version)
-	case api.MovePromote:
+	case api.StepPromote:
 		d.Logger.Info("deployment promoted", "job", row.Job, "version", row.Version)
 	}
 }

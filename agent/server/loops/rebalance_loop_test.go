@@ -46,8 +46,8 @@ func newRebalanceRig(t *testing.T, auto *api.RebalanceBudget) *rebalanceRig {
 	r.schedule()
 	r.report(api.HealthHealthy)
 	d := r.Machine.Snapshot().Deployment("web")
-	move := deployment.Move{ID: d.ID, Seen: d.ModifyIndex, To: api.MoveSucceed, Tasks: d.Tasks}
-	r.apply(&fsm.AdvanceDeployments{Moves: []deployment.Move{move}})
+	move := deployment.Step{ID: d.ID, Seen: d.ModifyIndex, To: api.StepSucceed, Tasks: d.Tasks}
+	r.apply(&fsm.AdvanceDeployments{Moves: []deployment.Step{move}})
 	r.node("n2")
 	return r
 }
@@ -265,7 +265,7 @@ func TestRebalanceOnRequest(t *testing.T) {
 		r.sleep(72 * time.Hour)
 		r.want("nobody asks for it")
 		plan, moves := PlanRebalance(r.Machine.Snapshot(), api.DefaultRebalanceBudget(), r.Options(time.Now()))
-		if plan.Sentence() != "2 moves" || plan.Before.Used != 1 || plan.After.Used != 2 ||
+		if plan.Summary() != "2 moves" || plan.Before.Used != 1 || plan.After.Used != 2 ||
 			plan.After.Fullest != plan.After.Emptiest {
 			t.Errorf("the plan is %+v", plan)
 		}

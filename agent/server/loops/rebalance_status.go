@@ -31,9 +31,9 @@ func findMoves(s *fsm.Snapshot, b api.RebalanceBudget, most int,
 func PlanRebalance(s *fsm.Snapshot, b api.RebalanceBudget, o scheduler.Options) (*api.RebalancePlan, []api.Move) {
 	found, moves, nodes := findMoves(s, b, api.MaxRebalanceMoves, o)
 	p := &api.RebalancePlan{Algorithm: cmp.Or(o.Algorithm, api.AlgorithmBinpack), Moves: []api.PlannedMove{},
-		More: found.More, Looked: found.Looked, Index: s.Index()}
-	for _, l := range found.Left {
-		p.Left = append(p.Left, api.LeftOut{Instances: l.Instances, Why: wording.Reason(l.Why)})
+		More: found.More, Looked: found.Examined, Index: s.Index()}
+	for _, l := range found.Skipped {
+		p.Left = append(p.Left, api.SkipCount{Instances: l.Instances, Why: wording.Reason(l.Why)})
 	}
 	fills := make([]api.NodeOutcome, 0, len(nodes))
 	for n, held := range s.Nodes() {
@@ -111,7 +111,7 @@ func moveView(s *fsm.Snapshot, m *api.Move) api.MoveView {
 		From: s.NodeName(m.From), To: s.NodeName(m.To), Gain: m.Gain, Stage: m.Stage}
 	row, known := s.Row(m.Allocation)
 	successor, placed := s.Successor(m.Allocation)
-	if m.Under() && placed {
+	if m.InProgress() && placed {
 		v.Successor, v.Phase, v.Health = s.Text().Format(successor.ID), successor.Phase, successor.Health
 	}
 	switch {

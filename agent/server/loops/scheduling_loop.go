@@ -39,7 +39,7 @@ type Scheduling struct {
 	Measured func(took time.Duration, placed, rejected int) // called after each plan
 
 	pacer  pacer
-	memory scheduler.Memory // caches lookups for the next plan
+	memory scheduler.Cache // caches lookups for the next plan
 }
 
 // Run returns when ctx ends or a plan cannot be written.
@@ -65,7 +65,7 @@ func (s *Scheduling) plan(snapshot *fsm.Snapshot, evaluations []*api.Evaluation,
 	began := time.Now()
 	o := s.Options(now)
 	o.MaxPlacements = batchChanges
-	o.Memory = &s.memory
+	o.Cache = &s.memory
 	plan := scheduler.Schedule(snapshot, evaluations, o)
 	s.warn(plan, snapshot)
 	var entries []func() (fsm.Result, error)

@@ -82,7 +82,7 @@ func (d *Driver) Usage(_ context.Context, h driver.Handle) (driver.Usage, error)
 	program.close()
 	u, ok := group{dirs: run.Cgroups}.counted().Usage()
 	if !ok {
-		return u, api.Errorf(api.CodeNotYet, "the usage of instance %s is unknown: it has no control group",
+		return u, api.Errorf(api.CodeNotSupported, "the usage of instance %s is unknown: it has no control group",
 			d.text.Format(h.Key.Allocation))
 	}
 	return u, nil
