@@ -160,7 +160,7 @@ func stopMessage(cfg agent.Config) string {
 	return "Stopping the agent"
 }
 
-// banner shows how the agent is configured, before its log begins.
+// banner prints a summary of the agent's configuration before logging starts.
 func (s *session) banner(a *agent.Agent) {
 	fmt.Fprintln(s.Stdout, "==> Cube agent")
 	for _, f := range a.Fingerprint() {

@@ -34,15 +34,14 @@ $ cube alloc logs -part proxy 3afe8858`,
 			to := io.WriteCloser(nopCloser{s.Stdout})
 			if s.isTerminal() {
 				to = &lineSplitter{onLine: func(line []byte) error {
-					_, err := io.WriteString(s.Stdout, printableColours(string(line))+"\n")
+					_, err := io.WriteString(s.Stdout, printableColors(string(line))+"\n")
 					return err
 				}}
 			}
 			out := &logFollower{session: s, cluster: cluster, id: args[0], name: args[0], request: request, to: to,
 				resume: resumeFromEnd}
 			if request.Follow {
-				// Check first that the agent answers and knows the allocation. follow retries after errors, so it would
-				// wait forever for an allocation that doesn't exist.
+				// Make sure that the allocation exists. follow retries on errors, so it would otherwise wait forever.
 				if _, _, err = cluster.Allocation(ctx, args[0], api.Query{}); err == nil {
 					err = out.follow(ctx)
 				}

@@ -69,7 +69,7 @@ func listAllocations(ctx context.Context, s *session, cluster api.Cluster, read 
 	}
 	f := read.format(s)
 	t := newTable("ID", "Instance", "Node", "Version", "Desired", "Status", "Restarts", "Age")
-	t.colourColumn(5, s.style.state)
+	t.colorColumn(5, s.style.state)
 	for _, a := range allocs {
 		t.add(f.id(a.ID), a.Name, a.NodeName, strconv.FormatUint(a.JobVersion, 10), a.Desired.String(),
 			a.Phase.String(), strconv.Itoa(a.Restarts), f.ago(a.CreatedAt))
@@ -85,7 +85,7 @@ type allocationReport struct {
 	Others []*api.Allocation  `json:",omitempty"` // other allocations of the same slot, newest first
 }
 
-// otherAllocations returns the other allocations of a's slot. If they cannot be read, the status is shown without them.
+// otherAllocations returns the other allocations in the same slot as a. It is best effort and returns nil on error.
 func otherAllocations(ctx context.Context, cluster api.Cluster, read *readFlags, a *api.Allocation) []*api.Allocation {
 	all, _, err := cluster.JobAllocations(ctx, a.Job, api.Query{Stale: read.stale})
 	if err != nil {
@@ -175,7 +175,7 @@ func printOthers(s *session, f format, a *api.Allocation, others []*api.Allocati
 	}
 	s.section("Other instances of " + printable(a.Name))
 	t := newTable("ID", "Node", "Version", "Desired", "Status", "Restarts", "Created", "Ended", "Message")
-	t.colourColumn(4, s.style.state)
+	t.colorColumn(4, s.style.state)
 	for _, o := range others {
 		why := o.Message
 		if why == "" {

@@ -10,7 +10,7 @@ import (
 	"cube/api"
 )
 
-// completionTimeout is how long the shell waits for an answer after the Tab key.
+// completionTimeout limits API requests made for tab completion.
 const completionTimeout = time.Second
 
 // AutocompleteFlags implements cli.CommandAutocomplete.
@@ -47,8 +47,8 @@ func predictTaskFiles(*Meta) complete.Predictor { return complete.PredictFiles("
 
 func predictFiles(*Meta) complete.Predictor { return complete.PredictFiles("*") }
 
-// predictNames completes names that the agent lists for the given prefix. It doesn't print errors, because they would
-// garble the command line.
+// predictNames returns a predictor that queries the agent for matching names. Errors are ignored, because printing them
+// would garble the command line.
 func predictNames[T any](m *Meta, list func(context.Context, api.Cluster, api.Query) ([]T, error),
 	name func(T) string) complete.Predictor {
 	return complete.PredictFunc(func(a complete.Args) []string {
@@ -89,7 +89,7 @@ func predictNodes(m *Meta) complete.Predictor {
 		if a.Last == "" {
 			return names.Predict(a)
 		}
-		return append(names.Predict(a), ids.Predict(a)...) // the shell only shows those that match
+		return append(names.Predict(a), ids.Predict(a)...) // the shell filters by prefix
 	})
 }
 

@@ -8,7 +8,7 @@ import (
 	"cube/api"
 )
 
-// firstRun returns a sentence about when a periodic or parameterized job will first run.
+// firstRun returns a message that tells the user when or how a periodic or parameterized job will first run.
 func firstRun(status *api.JobStatus, now time.Time) string {
 	l := status.Launches
 	if status.Job.Parameterized != nil {
@@ -21,7 +21,7 @@ func firstRun(status *api.JobStatus, now time.Time) string {
 	return fmt.Sprintf("First run at %s, in %s", status.Job.Periodic.Local(l.Next[0]), duration(l.Next[0].Sub(now)))
 }
 
-// requiredFlags returns the flags that a dispatch of the job requires.
+// requiredFlags returns the flags needed to dispatch the job.
 func requiredFlags(p *api.Parameterized) string {
 	out := ""
 	for _, key := range p.MetaRequired {
@@ -33,7 +33,7 @@ func requiredFlags(p *api.Parameterized) string {
 	return out
 }
 
-// maxChildJobs is how many child jobs a status shows, newest first.
+// maxChildJobs is the number of child jobs listed without -verbose.
 const maxChildJobs = 20
 
 // printChildJobs shows the status of a periodic or parameterized job: its schedule or parameters, its last run and its

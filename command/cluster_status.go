@@ -78,7 +78,7 @@ func printReserved(s *session, f format, c *api.ClusterStatus) {
 func printServers(s *session, f format, c *api.ClusterStatus) {
 	s.section("Servers")
 	t := newTable("Name", "Address", "Voter", "Leader", "Status", "Behind", "Version")
-	t.colourColumn(4, s.style.state)
+	t.colorColumn(4, s.style.state)
 	t.noTruncate, t.optional = []string{"Address"}, []string{"Version"}
 	t.blank = "-"
 	for i := range c.Servers {

@@ -1,7 +1,7 @@
 package command
 
-// style colours the output. The text contains the same information without colours.
-type style struct{ colours bool }
+// style applies ANSI colors to output. Colors are only used for emphasis, so no information is lost without them.
+type style struct{ colors bool }
 
 const (
 	bold   = "\x1b[1m"
@@ -12,21 +12,21 @@ const (
 	reset  = "\x1b[0m"
 )
 
-// styleFor enables colours on terminals that support them, unless the user has disabled them (https://no-color.org).
+// styleFor enables colors on terminals that support them, unless the user has disabled them (https://no-color.org).
 func (m *Meta) styleFor(noColor bool) style {
-	return style{colours: m.isTerminal() && !noColor && m.Getenv("NO_COLOR") == "" && m.Getenv("TERM") != "dumb"}
+	return style{colors: m.isTerminal() && !noColor && m.Getenv("NO_COLOR") == "" && m.Getenv("TERM") != "dumb"}
 }
 
-func (s style) paint(colour, text string) string {
-	if !s.colours || text == "" {
+func (s style) paint(color, text string) string {
+	if !s.colors || text == "" {
 		return text
 	}
-	return colour + text + reset
+	return color + text + reset
 }
 
 func (s style) heading(text string) string { return s.paint(bold, text) }
 
-// state colours the name of a state.
+// state colors a status such as "running" or "failed".
 func (s style) state(word string) string {
 	switch word {
 	case "running", "ready", "complete", "alive", "eligible", "healthy":
@@ -39,7 +39,7 @@ func (s style) state(word string) string {
 	return word
 }
 
-// instance colours the prefix of an instance's log lines. Each instance keeps its colour.
+// instance colors the prefix of an instance's log lines. Each instance keeps its color.
 func (s style) instance(n int, text string) string {
 	palette := [...]string{"\x1b[36m", "\x1b[33m", "\x1b[32m", "\x1b[35m", "\x1b[34m", "\x1b[31m"}
 	return s.paint(palette[n%len(palette)], text)

@@ -14,21 +14,21 @@ import (
 // command is one command, such as `cube task run`. It implements cli.Command and cli.CommandAutocomplete.
 type command struct {
 	meta        *Meta
-	name        string // "task run"
-	args        string // the arguments in the usage line: "<file>"
+	name        string // full name, such as "task run"
+	args        string // argument placeholders for the usage line, such as "<file>"
 	min, max    int    // number of arguments; max is -1 if there is no limit
 	synopsis    string
-	description string // description in the help, wrapped when it is printed
+	description string // long help text, wrapped when printed
 	example     string // example in the help, printed as is
-	offline     bool   // needs no agent, so it has no -address flag
-	// readsInput is set for commands that read files or standard input. Reading cannot be canceled through a context,
-	// so Ctrl-C kills the process until the command calls Meta.Interrupt itself.
+	offline     bool   // true if the command doesn't need an agent; omits the -address flag
+	// readsInput is set for commands that read files or standard input. A blocked read can't be canceled, so these
+	// commands keep the default Ctrl-C behavior until they call Meta.Interrupt.
 	readsInput bool
-	// errorCode is the exit code after an error, if it is not 1.
+	// errorCode overrides the exit code for errors, which defaults to 1.
 	errorCode int
 	flags     func(*flag.FlagSet)
 	run       func(ctx context.Context, s *session, args []string) error
-	predict   func(*Meta) complete.Predictor // completes the arguments
+	predict   func(*Meta) complete.Predictor // provides shell completion for arguments
 }
 
 // Synopsis implements cli.Command.

@@ -8,14 +8,14 @@ import (
 	"github.com/hashicorp/cli"
 )
 
-// commandGroup is a command that only groups others, such as `cube task`. It prints its help.
+// commandGroup is a parent command, such as `cube task`. Running it prints its help.
 type commandGroup struct {
 	meta        *Meta
 	name        string
 	synopsis    string
 	description string
 	example     string
-	subcommands []string // its subcommands
+	subcommands []string
 }
 
 // Synopsis implements cli.Command.
@@ -44,7 +44,7 @@ func (n *commandGroup) Run(args []string) int {
 	return exitError
 }
 
-// isGroupName reports whether args are only the name of a noun.
+// isGroupName reports whether args name a command group without a subcommand.
 func (m *Meta) isGroupName(commands map[string]cli.CommandFactory, args []string) ([]string, bool) {
 	factory, ok := commands[strings.Join(args, " ")]
 	if !ok {

@@ -61,7 +61,7 @@ func (m *Meta) leafCommands() []*command {
 	)
 }
 
-// topCommands returns the words that can follow `cube`.
+// topCommands returns the sorted names of the top-level commands.
 func topCommands(commands map[string]cli.CommandFactory) []string {
 	var words []string
 	for name := range commands {
@@ -73,7 +73,7 @@ func topCommands(commands map[string]cli.CommandFactory) []string {
 	return words
 }
 
-// commandGroups returns the commands that only group others, the deepest first.
+// commandGroups returns the parent commands, such as `cube task`. Nested groups come before their parents.
 func commandGroups(m *Meta) []*commandGroup {
 	return []*commandGroup{
 		{meta: m, name: "operator raft", synopsis: "List and remove Raft peers",

@@ -16,7 +16,7 @@ import (
 	"cube/api"
 )
 
-// Meta contains everything outside of this package that commands use, so that tests can replace it.
+// Meta holds the external dependencies of all commands, so that tests can replace them.
 type Meta struct {
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
@@ -27,20 +27,19 @@ type Meta struct {
 	Now     func() time.Time
 	// Size returns the size of the terminal that Stdout is connected to. ok is false if Stdout is not a terminal.
 	Size func() (columns, rows int, ok bool)
-	// Interrupt returns a context that ends on Ctrl-C.
+	// Interrupt returns a context that is canceled by Ctrl-C.
 	Interrupt func(context.Context) (context.Context, context.CancelFunc)
 	// Connect returns a client for the agent at an address. It does not connect yet.
 	Connect func(address string) (api.Cluster, error)
-	// Recover makes a stopped server the only voter of its cluster, given its data directory. It returns a report.
+	// Recover makes the stopped server in dataDir the only voter of its cluster. It returns a summary for the user.
 	Recover func(dataDir string) (string, error)
-	// Agent and Supervise create the commands that run an agent and supervise a raw_exec instance. If one is nil, the
-	// command does not exist.
+	// Agent and Supervise create the agent and supervise commands. A command is not registered if its factory is nil.
 	Agent, Supervise func(*Meta) cli.Command
 	// Version is the version of this binary.
 	Version string
 }
 
-// newMeta returns the Meta of this process.
+// newMeta returns a Meta that uses the real environment, clock and terminal.
 func newMeta(stdin io.Reader, stdout, stderr io.Writer) *Meta {
 	return &Meta{
 		Stdin: stdin, Stdout: stdout, Stderr: stderr,
@@ -70,7 +69,7 @@ func terminalSize(w io.Writer) (columns, rows int, ok bool) {
 // userAtHost returns the user who is running the command, such as "alice@laptop". Cube records it with every change.
 func (m *Meta) userAtHost() string {
 	name := m.Getenv("USER")
-	if name == "" { // for example in a cron job
+	if name == "" { // USER may be unset, for example under cron
 		if u, err := user.Current(); err == nil {
 			name = u.Username
 		} else {

@@ -33,7 +33,7 @@ $ cube deployment list web`,
 
 func printDeployments(s *session, f format, all []*api.DeploymentView) {
 	t := newTable("ID", "Job", "Version", "Status", "Healthy", "Created", "Reason")
-	t.colourColumn(3, s.style.state)
+	t.colorColumn(3, s.style.state)
 	for _, d := range all {
 		healthy, desired := 0, 0
 		for _, task := range d.Tasks {

@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/cli"
 )
 
-// unknownCommand reports that args[0] is an unknown command and suggests a similar one. parent is the noun before it,
-// with a trailing space, or empty. known are the words that can follow parent.
+// unknownCommand reports args[0] as an unknown command and suggests an alternative. parent is the parent command with a
+// trailing space, or empty at the top level. known lists the valid subcommands.
 func unknownCommand(m *Meta, parent string, args, known []string) {
 	fmt.Fprintf(m.Stderr, "Error: unknown command 'cube %s%s'", parent, printable(args[0]))
 	if near := suggest(m.commands(), parent, args, known); near != "" {
@@ -19,10 +19,11 @@ func unknownCommand(m *Meta, parent string, args, known []string) {
 	fmt.Fprintf(m.Stderr, "\nFor help, run 'cube %s-h'\n", parent)
 }
 
-// foreignGroups maps nouns of Nomad to those of Cube.
+// foreignGroups maps Nomad's command groups to their Cube equivalents.
 var foreignGroups = map[string]string{"job": "task", "allocation": "alloc", "evaluation": "eval", "client": "node"}
 
-// foreignCommands maps commands of Compose and Nomad to those of Cube. Commands without a noun are about tasks.
+// foreignCommands maps Compose and Nomad commands to their Cube equivalents. Single-word keys also match after "cube
+// task".
 var foreignCommands = map[string]string{
 	"up": "task run", "create": "task run", "start": "task run", "apply": "task run", "deploy": "task run",
 	"down": "task stop", "kill": "task stop", "rm": "task stop", "delete": "task stop",
@@ -37,8 +38,8 @@ var foreignCommands = map[string]string{
 	"volume ls": "volume list", "volume inspect": "volume status", "volume rm": "volume delete",
 }
 
-// suggest returns the command that the user probably meant: one from another tool, a verb without its noun, or a
-// similar word.
+// suggest returns the command that the user probably meant. It recognizes commands from other tools, subcommands typed
+// without their parent, and typos.
 func suggest(commands map[string]cli.CommandFactory, parent string, args, known []string) string {
 	word := args[0]
 	if noun := foreignGroups[word]; noun != "" && parent == "" {
@@ -64,7 +65,7 @@ func suggest(commands map[string]cli.CommandFactory, parent string, args, known 
 	return ""
 }
 
-// foreignCommand looks up a verb of another tool, or returns "".
+// foreignCommand returns the Cube equivalent of another tool's command, or "" if there is none.
 func foreignCommand(parent, verb string) string {
 	if parent == "task " {
 		parent = ""

@@ -8,7 +8,7 @@ import (
 	"cube/api"
 )
 
-// diffMark returns the mark at the start of a diff line.
+// diffMark returns the +, - or ~ prefix for a diff line.
 func (s style) diffMark(k api.DiffKind) string {
 	switch k {
 	case api.DiffAdded:

@@ -45,7 +45,7 @@ $ cube eval status 6265b573`,
 
 func printEvaluationList(s *session, f format, evals []*api.EvaluationView) {
 	t := newTable("ID", "Job", "Version", "Cause", "Status", "Placed", "Stopped", "Created")
-	t.colourColumn(4, s.style.state)
+	t.colorColumn(4, s.style.state)
 	for _, e := range evals {
 		t.add(f.id(e.ID), e.Job, strconv.FormatUint(e.JobVersion, 10), e.Cause, string(e.Status),
 			strconv.Itoa(e.Placed), strconv.Itoa(e.Stopped), f.ago(e.At))

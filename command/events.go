@@ -100,7 +100,7 @@ $ cube events -since 4711 -json`,
 	}
 }
 
-// show prints events until there are no more. If the stream breaks, it continues after the last event.
+// show prints events until the stream ends. With -f, it reconnects on errors and resumes after the last event.
 func (o *eventFlags) show(ctx context.Context, s *session, cluster api.Cluster, r api.EventRequest) error {
 	warned, shown := false, false
 	for {

@@ -16,7 +16,7 @@ const (
 	exitNotPlaced = 2 // the job was submitted, but not everything is running
 )
 
-// failure is an error together with what Cube was doing when it happened.
+// failure wraps an error with the action that failed.
 type failure struct {
 	action string
 	err    error
@@ -25,12 +25,12 @@ type failure struct {
 func (f *failure) Error() string { return f.action + ": " + f.err.Error() }
 func (f *failure) Unwrap() error { return f.err }
 
-// failed adds what Cube was doing to an error. It is printed as "Error <doing>: <cause>".
+// failed wraps err with a description of the action that failed. It is printed as "Error <action>: <cause>".
 func failed(err error, format string, args ...any) error {
 	return &failure{action: fmt.Sprintf(format, args...), err: err}
 }
 
-// exitCode ends a command with this code. Everything has already been printed.
+// exitCode is an error that sets the exit code without printing a message.
 type exitCode int
 
 func (e exitCode) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
@@ -46,7 +46,7 @@ func (s *session) report(err error) int {
 		return int(code)
 	case errors.Is(err, context.Canceled):
 		fmt.Fprintln(s.Stderr, "Interrupted")
-	case errors.As(err, &f) && api.CodeOf(f.err) == api.CodeNotFound: // the error names what is missing
+	case errors.As(err, &f) && api.CodeOf(f.err) == api.CodeNotFound: // the message needs no context
 		fmt.Fprintf(s.Stderr, "Error: %s\n", printableLines(f.err.Error()))
 	case errors.As(err, &f):
 		fmt.Fprintf(s.Stderr, "Error %s: %s\n", printable(f.action),

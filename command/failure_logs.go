@@ -23,18 +23,19 @@ const (
 
 // lastOutput is the end of an instance's stderr, or of its stdout if stderr is empty.
 type lastOutput struct {
-	Instance   string   // web[0]
-	Allocation string   // ID
-	Part       string   `json:",omitempty"` // the sidecar or hook that is failing, if it is not the main container
+	Instance   string   // instance name, such as web[0]
+	Allocation string   // allocation ID
+	Part       string   `json:",omitempty"` // name of the failing sidecar or hook, if any
 	Stream     string   `json:",omitempty"` // "stderr" or "stdout"; empty if there is no output
 	Lines      []string `json:",omitempty"`
 	Missing    string   `json:",omitempty"` // why the output could not be read
 }
 
-// newestFailing returns the newest failing instance of each task, and counts the others in more: instances of one task
-// usually fail for the same reason. allocs must be sorted by task, then slot, then newest first.
+// newestFailing returns the newest failing instance of each task and the number of other failing instances. One per
+// task is enough, because they usually fail for the same reason. allocs must be sorted by task, then slot, then newest
+// first.
 func newestFailing(allocs []*api.Allocation, now time.Time) (shown []*api.Allocation, more int) {
-	newest := map[string]*api.Allocation{} // by task
+	newest := map[string]*api.Allocation{} // keyed by task name
 	for len(allocs) > 0 {
 		end := slices.IndexFunc(allocs, func(a *api.Allocation) bool { return slotOf(a) != slotOf(allocs[0]) })
 		if end < 0 {
@@ -54,9 +55,8 @@ func newestFailing(allocs []*api.Allocation, now time.Time) (shown []*api.Alloca
 	return shown, more - len(shown)
 }
 
-// failingInSlot returns the instance of a slot that shows what is wrong: one that is failing, or one that failed and
-// whose replacement is not healthy yet. It returns nil if nothing is wrong or nothing has run yet. The slot's instances
-// must be sorted newest first.
+// failingInSlot returns the slot's failing instance, or nil if there is none with logs. A failed instance still counts
+// until its replacement is healthy. The instances must be sorted newest first.
 func failingInSlot(slot []*api.Allocation, now time.Time) *api.Allocation {
 	for i, a := range slot {
 		switch {
@@ -118,7 +118,7 @@ func printLastOutputs(s *session, outputs []lastOutput, more int) {
 	}
 }
 
-// moreFailing counts the failing instances that are not shown.
+// moreFailing returns the message about failing instances that are not shown.
 func moreFailing(more int) string {
 	if more == 1 {
 		return "1 more instance is failing"
@@ -127,11 +127,11 @@ func moreFailing(more int) string {
 }
 
 const (
-	// tailLines is how many log lines of a failing instance are shown: as many as systemctl status shows.
+	// tailLines is the number of log lines shown for a failing instance. It matches systemctl status.
 	tailLines = 10
 	// tailInstances limits how many failing instances are shown. Most fail for the same reason.
 	tailInstances = 3
-	// tailTimeout limits the wait for a node that does not answer.
+	// tailTimeout is the timeout for fetching logs from a node.
 	tailTimeout = 3 * time.Second
 	// tailBytes limits how much is read if lines are very long.
 	tailBytes = 64 << 10
@@ -222,7 +222,7 @@ func tailOf(ctx context.Context, cluster api.Cluster, id string, r api.LogReques
 	return lines[max(0, len(lines)-r.Tail):], err
 }
 
-// tailText indents log lines and makes them safe to print. Without lines, it says why there are none.
+// tailText indents and escapes log lines for printing. If there are no lines, it returns an explanation instead.
 func tailText(lines []string, missing string) string {
 	switch {
 	case len(lines) == 0 && missing != "":

@@ -13,8 +13,8 @@ var (
 	errEmptySource = errors.New("the file is empty. 'cube task init' creates an example")
 )
 
-// plainPathError removes the path and the system call from a file error. "Error reading <path>" already names the
-// path.
+// plainPathError strips the operation and path from an fs.PathError, because callers already include the path in their
+// message.
 func plainPathError(err error) error {
 	var p *fs.PathError
 	if errors.As(err, &p) {

@@ -96,7 +96,7 @@ func (i *indexFlag) declareCheck(f *flag.FlagSet) {
 // timeoutFlag is the value of the -timeout flag.
 type timeoutFlag struct {
 	time.Duration
-	explicit bool // set by the user, so it also ends the wait for a deployment
+	explicit bool // true if set by the user; an explicit timeout also applies during deployments
 }
 
 // Set implements flag.Value.

@@ -135,7 +135,7 @@ func golden(t *testing.T, name, text string) {
 	}
 }
 
-var colours = regexp.MustCompile("\x1b\\[[0-9;]*m")
+var colors = regexp.MustCompile("\x1b\\[[0-9;]*m")
 
 // emulate returns the lines that a terminal would show after this output. It fails the test on unknown escape
 // sequences.
@@ -143,7 +143,7 @@ func emulate(t *testing.T, written string) []string {
 	t.Helper()
 	var lines []string
 	row, col := 0, 0
-	text := colours.ReplaceAllString(written, "")
+	text := colors.ReplaceAllString(written, "")
 	for len(text) > 0 {
 		switch {
 		case strings.HasPrefix(text, "\x1b[J"):

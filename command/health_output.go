@@ -7,8 +7,8 @@ import (
 	"cube/api"
 )
 
-// awaitsHealth reports whether the task's health is worth a message while it starts: it has checks, or a
-// min_healthy_time above the default.
+// awaitsHealth reports whether instances of the task take a noticeable time to become healthy, because the task has
+// checks or a min_healthy_time above the default.
 func awaitsHealth(t *api.Task) bool {
 	return len(t.Checks) > 0 || t.Update.MinHealthyTime > api.DefaultMinHealthyTime
 }
@@ -18,8 +18,7 @@ func hasChecks(j *api.Job) bool {
 	return slices.ContainsFunc(j.Tasks, func(t *api.Task) bool { return len(t.Checks) > 0 })
 }
 
-// healthNote returns why a running instance is not healthy yet. It is empty for tasks that are about to become healthy
-// anyway.
+// healthNote explains why a running instance is not healthy yet. It returns "" if there is nothing to wait for.
 func healthNote(t *api.Task, a *api.Allocation) string {
 	if a.Phase != api.PhaseRunning || t == nil || !awaitsHealth(t) {
 		return ""
@@ -56,7 +55,7 @@ func printChecks(s *session, checks []api.CheckStatus) {
 	}
 	s.section("Checks")
 	t := newTable("Check", "Type", "Every", "Status", "Last Probe")
-	t.colourColumn(3, s.style.state)
+	t.colorColumn(3, s.style.state)
 	for _, c := range checks {
 		found := c.Message
 		if found == "" && c.Health != api.HealthUnknown {
@@ -64,5 +63,5 @@ func printChecks(s *session, checks []api.CheckStatus) {
 		}
 		t.add(c.Name, string(c.Type), c.Every.String(), c.Health.String(), found)
 	}
-	s.print(t.render(s.style, 0)) // never shorten the result of a probe
+	s.print(t.render(s.style, 0)) // don't truncate the check output
 }

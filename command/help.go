@@ -12,7 +12,7 @@ import (
 // helpWidth is the width of the help text.
 const helpWidth = 80
 
-// topHelp returns the help of `cube` without a command: the common commands, then the others.
+// topHelp returns the top-level help function, which lists the common commands first.
 func topHelp(common []string) cli.HelpFunc {
 	return func(commands map[string]cli.CommandFactory) string {
 		var b strings.Builder
@@ -38,7 +38,7 @@ func writeGroup(b *strings.Builder, title string, names []string, commands map[s
 	for _, name := range names {
 		factory, ok := commands[name]
 		if !ok {
-			continue // package cli also calls this for a noun, with its subcommands only
+			continue // when called for a command group, the map only contains its subcommands
 		}
 		if c, err := factory(); err == nil {
 			fmt.Fprintf(b, "    %-12s %s\n", name, c.Synopsis())
@@ -98,7 +98,7 @@ func writeFlags(b *strings.Builder, set *flag.FlagSet, want func(*flag.Flag) boo
 	})
 }
 
-// writeParagraphs wraps text and indents it. Paragraphs that begin with four spaces are tables and keep their lines.
+// writeParagraphs wraps and indents text. Paragraphs indented by four spaces are treated as preformatted.
 func writeParagraphs(b *strings.Builder, text string) {
 	for i, p := range strings.Split(strings.TrimSpace(text), "\n\n") {
 		if i > 0 {

@@ -12,8 +12,8 @@ import (
 // healthColumn is the position of the Health column, which is only shown for tasks with checks.
 const healthColumn = 6
 
-// printInstances prints the instances of one task. Earlier instances are indented below the current one of their slot.
-// Messages follow the table.
+// printInstances prints a table of a task's instances, followed by their status messages. Replaced instances are
+// indented below their replacements.
 func printInstances(s *session, f format, allocs []*api.Allocation, withHealth bool, used usage) {
 	headings := []string{"Instance", "ID", "Node", "Version", "Desired", "Status", "CPU", "Memory", "Restarts", "Age",
 		"Address"}
@@ -25,9 +25,9 @@ func printInstances(s *session, f format, allocs []*api.Allocation, withHealth b
 		headings = append(headings, "Devices")
 	}
 	t := newTable(headings...)
-	t.colourColumn(5, s.style.state)
+	t.colorColumn(5, s.style.state)
 	if withHealth {
-		t.colourColumn(healthColumn, s.style.state)
+		t.colorColumn(healthColumn, s.style.state)
 	}
 	t.noTruncate, t.optional = []string{"Address"}, []string{"Desired", "Version"}
 	var notes []string
@@ -73,8 +73,8 @@ func instanceNote(a *api.Allocation) string {
 	return ""
 }
 
-// currentInstances selects the instances to show: the current and the latest earlier instance of each slot. It hides
-// ended instances of slots that the job no longer has, and returns the number of hidden instances.
+// currentInstances returns the instances to show by default, and the number of hidden ones. Each slot shows its current
+// instance and the one before it. Terminal instances are hidden if their slot has been removed from the job.
 func currentInstances(status *api.JobStatus) (shown []*api.Allocation, hidden int) {
 	seen := map[slotKey]int{}
 	for _, a := range status.Allocations {
@@ -109,7 +109,8 @@ func instancesOf(allocs []*api.Allocation, task string) []*api.Allocation {
 	return out
 }
 
-// addresses lists the addresses of an instance, with labels if there are several. Ended instances have none.
+// addresses formats an instance's addresses, with port labels if there is more than one. It returns "" for terminal
+// instances.
 func addresses(a *api.Allocation) string {
 	if a.Phase.Terminal() {
 		return ""
@@ -128,8 +129,7 @@ func hostPort(a *api.Allocation, p api.PortBinding) string {
 	return net.JoinHostPort(a.NodeAddress, strconv.Itoa(p.Host))
 }
 
-// devices lists the devices of an instance: "gpu=GPU-1f0e0c9a..." or "gpu=GPU-1f0e0c9a...(0.25)". Ended instances have
-// none.
+// devices formats an instance's devices, such as "gpu=GPU-1f0e0c9a...(0.25)". It returns "" for terminal instances.
 func devices(f format, a *api.Allocation) string {
 	if a.Phase.Terminal() {
 		return ""
@@ -148,5 +148,5 @@ func devices(f format, a *api.Allocation) string {
 	return strings.Join(all, ",")
 }
 
-// shortDeviceID is the length of device IDs in a list: enough to tell UUIDs such as GPU-1f0e0c9a-... apart.
+// shortDeviceID is the length of abbreviated device IDs. It is enough to tell GPU UUIDs apart.
 const shortDeviceID = 12

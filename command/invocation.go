@@ -7,7 +7,7 @@ import (
 	"cube/api"
 )
 
-// session is one run of a command.
+// session holds the state of a single command invocation.
 type session struct {
 	*Meta
 	style     style
@@ -15,7 +15,7 @@ type session struct {
 	errorCode int // exit code after an error
 }
 
-// generalFlags are the flags of every command. Offline commands have no -address.
+// generalFlags are the flags shared by all commands. Offline commands omit -address.
 type generalFlags struct {
 	address string
 	noColor bool
@@ -27,7 +27,7 @@ func (g *generalFlags) declare(f *flag.FlagSet, offline bool) {
 			"`Address` of the agent: http://host:port, host:port or unix:///path. Default: the environment "+
 				"variable CUBE_ADDR, or http://127.0.0.1:5555.")
 	}
-	f.BoolVar(&g.noColor, "no-color", false, "Disable colours. The environment variable NO_COLOR does the same.")
+	f.BoolVar(&g.noColor, "no-color", false, "Disable colors. The environment variable NO_COLOR does the same.")
 }
 
 // cluster returns a client for the agent.

@@ -13,7 +13,7 @@ func printJobs(s *session, f format, jobs []*api.JobSummary) {
 		return
 	}
 	t := newTable("Name", "Type", "Priority", "Status", "Running", "Submitted")
-	t.colourColumn(3, s.style.state)
+	t.colorColumn(3, s.style.state)
 	for _, j := range jobs {
 		t.add(j.Name, string(j.Type), strconv.Itoa(j.Priority), j.Status, runningOf(j), f.ago(j.SubmittedAt))
 	}

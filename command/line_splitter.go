@@ -6,7 +6,7 @@ import "bytes"
 // pieces of at most 80 KiB.
 const maxLogLine = 96 << 10
 
-// lineSplitter calls each for every line that is written to it, without the line break. The bytes are only valid
+// lineSplitter is a writer that calls onLine for every line, without the trailing newline. The slice is only valid
 // during the call.
 type lineSplitter struct {
 	onLine  func(line []byte) error
@@ -35,7 +35,7 @@ func (s *lineSplitter) Write(b []byte) (int, error) {
 	return n, nil
 }
 
-// Close passes on an unfinished last line.
+// Close flushes the final line if it has no trailing newline.
 func (s *lineSplitter) Close() error {
 	if len(s.partial) == 0 {
 		return nil

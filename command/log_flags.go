@@ -62,8 +62,8 @@ func (o *logFlags) request(now time.Time) (api.LogRequest, error) {
 	return r, nil
 }
 
-// parseSince parses the value of -since: a duration, a time today, or a date with an optional time and time zone. The
-// default time zone is that of now.
+// parseSince parses the value of -since, which can be a duration, a time of day, or a date with an optional time and
+// time zone. The time zone defaults to now.Location().
 func parseSince(text string, now time.Time) (time.Time, error) {
 	since, ok := time.Time{}, false
 	if ago, err := time.ParseDuration(text); err == nil {

@@ -9,27 +9,27 @@ import (
 	"cube/internal/signal"
 )
 
-// logFollower copies the logs of one instance.
+// logFollower streams the logs of one instance.
 type logFollower struct {
 	*session
 	cluster api.Cluster
 	id      string // ID of the allocation
-	name    string // web[0]
+	name    string // instance name, such as web[0]
 	request api.LogRequest
 	to      io.Writer
-	// resume changes a request so that it continues after an interruption. whole is false if lines may be missing.
+	// resume returns the request to use after reconnecting. lossless is false if lines may be skipped.
 	resume       func(r api.LogRequest) (next api.LogRequest, lossless bool)
-	endReported  bool // the user was told that the instance has ended
-	receivedData bool // the latest stream delivered data
+	endReported  bool // true once the instance's exit has been reported
+	receivedData bool // true if the last connection received any data
 }
 
-// resumeFromEnd resumes a stream whose last line is not known, so lines may be missing.
+// resumeFromEnd resumes a stream at the end of the log. Lines written while disconnected are skipped.
 func resumeFromEnd(r api.LogRequest) (api.LogRequest, bool) {
 	r.Tail = 0
 	return r, false
 }
 
-// copy copies the logs once. broke is an error that a retry may fix, and err is any other error.
+// copy streams the logs over a single connection. It returns transient errors as streamErr and all others as err.
 func (o *logFollower) copy(ctx context.Context) (streamErr, err error) {
 	body, err := o.cluster.Logs(ctx, o.id, o.request)
 	if err != nil {
@@ -50,8 +50,8 @@ func (o *logFollower) copy(ctx context.Context) (streamErr, err error) {
 	return nil, nil
 }
 
-// follow copies the logs until the instance ends. The stream can break while the instance keeps running, because a
-// server or the node's agent failed. follow then opens it again.
+// follow streams the logs until the instance exits. It reconnects if the stream is interrupted, for example because a
+// server or the node's agent has failed.
 func (o *logFollower) follow(ctx context.Context) error {
 	warned := false
 	for {

@@ -11,23 +11,23 @@ import (
 )
 
 const (
-	// followDelay is how long a line waits for earlier lines of other instances while logs are followed. Lines can
-	// arrive that late, and the delay is too short to notice.
+	// followDelay is how long lines are buffered in follow mode, so that lines from different instances can be sorted.
+	// It covers typical network latency but is too short to notice.
 	followDelay = 100 * time.Millisecond
-	// mergeTimeout is how long a line waits if logs are not followed. A node may need time to read its files, but a
-	// node that does not answer must not block the others for long.
+	// mergeTimeout is how long to wait for a slow instance when not in follow mode. Nodes need time to read their log
+	// files, but an unresponsive node must not hold up the output.
 	mergeTimeout = 3 * time.Second
-	// mergeBuffer is how many bytes of each instance are buffered. When the buffer is full, the stream blocks, all the
-	// way back to the node. So a slow reader does not use up memory.
+	// mergeBuffer is the buffer size per instance, in bytes. A full buffer applies backpressure to the node, which
+	// bounds memory use when the output is consumed slowly.
 	mergeBuffer = 64 << 10
 )
 
-// logMerger merges the logs of several instances, sorted by time. It writes a line when every other instance has a
-// later line, has ended, or has not delivered anything for a while. Lines that arrive later than that are out of order,
-// but the lines of one instance never are.
+// logMerger merges the logs of several instances in timestamp order. A line is written once all other streams have a
+// later line or have ended, or after maxDelay. Late lines can appear out of order, but the order within each instance
+// is always preserved.
 type logMerger struct {
 	out        io.Writer
-	escape     bool // for terminals: escape control characters, except colours
+	escape     bool // escape control characters, except color codes
 	timestamps bool // show timestamps
 	maxDelay   time.Duration
 	now        func() time.Time
@@ -35,31 +35,31 @@ type logMerger struct {
 	mu      sync.Mutex // guards the fields below and the queues of the streams
 	streams []*logStream
 	closed  bool
-	changed chan struct{} // has one element if something has changed
+	changed chan struct{} // wakes up run when a stream changes
 }
 
 func newLogMerger(out io.Writer, hold time.Duration, now func() time.Time) *logMerger {
 	return &logMerger{out: out, maxDelay: hold, now: now, changed: make(chan struct{}, 1)}
 }
 
-// logStream is the log of one instance in a logMerger. One goroutine writes to it.
+// logStream is one instance's input to a logMerger. It must only be written to by a single goroutine.
 type logStream struct {
 	lineSplitter
 	merger  *logMerger
-	ctx     context.Context // cancels the wait for free space in the queue
+	ctx     context.Context // unblocks enqueue when canceled
 	prefix  string
-	notFull chan struct{} // has one element if the queue has free space again
+	notFull chan struct{} // signaled when a line is removed from the queue
 
 	// Only the writing goroutine uses these fields.
 	seen     bool      // at least one line has arrived
 	untimed  bool      // at least one line had no timestamp
 	last     time.Time // time of the latest line
-	repeated int       // number of lines with that time
-	skip     int       // number of lines with that time to skip after resuming
+	repeated int       // number of lines received with the latest timestamp
+	skip     int       // number of duplicate lines to skip after reconnecting
 
 	queue []logLine // guarded by merge.mu
 	bytes int       // size of the queue
-	order time.Time // order of the last line in the queue; never decreases
+	order time.Time // sort key of the last queued line; never decreases
 	ended bool
 }
 
@@ -70,8 +70,8 @@ type logLine struct {
 	arrived time.Time
 }
 
-// open adds an instance, with a prefix for its lines. Lines with the same time are sorted by the order of the open
-// calls.
+// open adds a stream whose lines are printed with the given prefix. Lines with equal timestamps are printed in the
+// order in which their streams were opened.
 func (m *logMerger) open(ctx context.Context, prefix string) *logStream {
 	s := &logStream{merger: m, ctx: ctx, prefix: prefix, notFull: make(chan struct{}, 1)}
 	s.onLine = s.enqueue
@@ -96,7 +96,8 @@ func (m *logMerger) finish() {
 	m.signal()
 }
 
-// run writes lines until finish was called and all streams have ended, until ctx ends, or until writing fails.
+// run writes the merged lines. It returns once finish has been called and all streams are drained, or when ctx is
+// canceled or a write fails.
 func (m *logMerger) run(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -108,7 +109,7 @@ func (m *logMerger) run(ctx context.Context) error {
 		case line != nil:
 			text := line.text
 			if m.escape {
-				text = printableColours(text)
+				text = printableColors(text)
 			}
 			if _, err := io.WriteString(m.out, prefix+text+"\n"); err != nil {
 				return err
@@ -128,8 +129,8 @@ func (m *logMerger) run(ctx context.Context) error {
 	}
 }
 
-// next removes the next line to write. If there is none yet, wait is how long to wait before trying again; 0 means
-// until something changes.
+// next dequeues the next line to write. If no line is ready, wait is the time until the next attempt, or 0 to wait for
+// a change.
 func (m *logMerger) next(now time.Time) (line *logLine, prefix string, wait time.Duration, done bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -202,10 +203,10 @@ func (s *logStream) enqueue(line []byte) error {
 	}
 }
 
-// resume changes a request so that it continues after the last line. whole is false if lines may be missing, because
-// the time of a line is unknown.
+// resume returns a request that continues after the last line received. That requires timestamps. Without them, lines
+// may be skipped and lossless is false.
 func (s *logStream) resume(r api.LogRequest) (next api.LogRequest, lossless bool) {
-	s.partial = nil // the whole line will arrive again
+	s.partial = nil // the partial line will be sent again
 	switch {
 	case s.untimed:
 		r.Tail = 0

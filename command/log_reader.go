@@ -15,8 +15,7 @@ import (
 	"github.com/charmbracelet/x/ansi"
 )
 
-// maxLogStreams limits how many instances are read at once. Each needs a connection to an agent, and nobody could keep
-// up with more output.
+// maxLogStreams limits the number of concurrent log streams, since each one needs its own connection.
 const maxLogStreams = 256
 
 // logReader shows the logs of all instances of a job as one log.
@@ -25,12 +24,12 @@ type logReader struct {
 	cluster   api.Cluster
 	request   api.LogRequest
 	job, task string
-	instance  int // -1: all
+	instance  int // instance number, or -1 for all
 	merger    *logMerger
 
 	// Only run uses these fields.
 	attached    map[string]bool // allocations whose logs are being shown
-	limitWarned bool            // the user was told that there are too many instances
+	limitWarned bool            // true once the maxLogStreams warning has been printed
 	padding     int             // length of the longest name so far
 
 	missing atomic.Int32 // number of instances whose logs could not be read
@@ -92,7 +91,7 @@ func (l *logReader) run(ctx context.Context) error {
 
 // followAll follows all instances, including those that start later, until the job has ended.
 func (l *logReader) followAll(ctx context.Context, status *api.JobStatus, index uint64, streams *sync.WaitGroup) error {
-	for tail := l.request.Tail; ; tail = -1 { // show later instances from their beginning
+	for tail := l.request.Tail; ; tail = -1 { // instances that start later are shown in full
 		request := l.request
 		request.Tail = tail
 		l.attach(ctx, append(allocsToFollow(l.selectAllocs(status), l.request.Part), l.replaced(status)...), streams,
@@ -122,7 +121,7 @@ func (l *logReader) showOnce(ctx context.Context, status *api.JobStatus, streams
 	}
 }
 
-// attach starts showing the logs of allocations that are not shown yet.
+// attach starts a log stream for each allocation that doesn't have one yet.
 func (l *logReader) attach(ctx context.Context, allocs []*api.Allocation, streams *sync.WaitGroup,
 	show func(*api.Allocation, *logFollower)) {
 	for _, a := range allocs {
@@ -140,7 +139,7 @@ func (l *logReader) attach(ctx context.Context, allocs []*api.Allocation, stream
 		l.attached[a.ID] = true
 		name := printable(a.Name)
 		prefix := l.style.instance(a.Slot, name+strings.Repeat(" ", max(0, l.padding-ansi.StringWidth(name)))+" | ")
-		to := l.merger.open(ctx, prefix) // open before any line is written, so that lines are sorted
+		to := l.merger.open(ctx, prefix) // open synchronously, so the merger waits for this stream
 		out := &logFollower{session: l.session, cluster: l.cluster, id: a.ID, name: a.Name, request: l.request, to: to,
 			resume: to.resume}
 		streams.Go(func() {
@@ -150,7 +149,7 @@ func (l *logReader) attach(ctx context.Context, allocs []*api.Allocation, stream
 	}
 }
 
-// next waits until the job has changed after index, and returns it. It retries while the servers are unreachable.
+// next is like status, but retries while the servers are unreachable.
 func (l *logReader) next(ctx context.Context, index uint64) (*api.JobStatus, uint64, error) {
 	for warned := false; ; warned = true {
 		status, now, err := l.status(ctx, index)
@@ -163,12 +162,12 @@ func (l *logReader) next(ctx context.Context, index uint64) (*api.JobStatus, uin
 		if !signal.Pause(ctx, retryPause) {
 			return nil, 0, ctx.Err()
 		}
-		index = 0 // return immediately
+		index = 0 // don't block on the retry
 	}
 }
 
-// selectAllocs returns the allocations to show: running ones, and ended ones of slots that the job still has. With
-// -instance, it returns them all.
+// selectAllocs returns the allocations whose logs should be shown. Unless -instance is set, it skips terminal
+// allocations whose slots have been removed from the job.
 func (l *logReader) selectAllocs(status *api.JobStatus) []*api.Allocation {
 	if l.instance >= 0 {
 		return status.Allocations
@@ -179,7 +178,7 @@ func (l *logReader) selectAllocs(status *api.JobStatus) []*api.Allocation {
 	})
 }
 
-// status waits until the job has changed after index, and returns it.
+// status runs a blocking query for the job and filters the result by task and instance.
 func (l *logReader) status(ctx context.Context, index uint64) (*api.JobStatus, uint64, error) {
 	status, meta, err := l.cluster.Job(ctx, l.job, api.Query{Index: index})
 	if err == nil {
@@ -209,7 +208,7 @@ func (l *logReader) follow(ctx context.Context, a *api.Allocation, out *logFollo
 
 // reportMissing reports that the logs of an instance could not be read completely.
 func (l *logReader) reportMissing(ctx context.Context, a *api.Allocation, err error) {
-	deleted := a.Phase.Terminal() && api.CodeOf(err) == api.CodeNotFound // its logs were deleted long ago
+	deleted := a.Phase.Terminal() && api.CodeOf(err) == api.CodeNotFound // the logs were garbage collected
 	if err == nil || ctx.Err() != nil || deleted {
 		return
 	}
@@ -233,8 +232,8 @@ func mayHaveLogs(a *api.Allocation, part string) bool {
 	return !a.StartedAt.IsZero() || part != "" && (a.Phase != api.PhasePending || a.Restarts > 0)
 }
 
-// allocsToFollow returns the allocations to follow: all that are running, and the newest one of each slot without a
-// running one.
+// allocsToFollow returns all running allocations. For slots with no running allocation, it includes the most recent
+// one.
 func allocsToFollow(allocs []*api.Allocation, part string) []*api.Allocation {
 	var out []*api.Allocation
 	have := map[slotKey]bool{}
@@ -250,7 +249,7 @@ func allocsToFollow(allocs []*api.Allocation, part string) []*api.Allocation {
 	return out
 }
 
-// jobFinished reports whether the job will not write any more logs.
+// jobFinished reports whether the job has finished and all of its instances have exited.
 func jobFinished(status *api.JobStatus) bool {
 	switch {
 	case status.Job.Stopped, status.Summary.Status == api.JobComplete, status.Summary.Status == api.JobFailed:

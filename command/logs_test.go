@@ -29,7 +29,7 @@ func TestLogsMergeInstancesLineByLine(t *testing.T) {
 		p.stdout = buffer{}
 		p.columns, p.rows = 80, 24
 		p.cube(0, "logs", "web", "-instance", "1")
-		if got := colours.ReplaceAllString(p.stdout.String(), ""); !strings.Contains(got,
+		if got := colors.ReplaceAllString(p.stdout.String(), ""); !strings.Contains(got,
 			`web[1] | panic: \x1b]0;title\ano database`) || strings.Contains(got, "web[0]") {
 			t.Errorf("on a terminal control characters are shown, not obeyed: %q", got)
 		}

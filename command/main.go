@@ -15,7 +15,7 @@ import (
 	"cube/internal/version"
 )
 
-// Main runs the command line args, without the program's name, and returns the exit code.
+// Main runs the CLI and returns the exit code. args must not include the program name.
 func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	m := newMeta(stdin, stdout, stderr)
 	out := &checkedWriter{Writer: stdout}
@@ -31,7 +31,7 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	return code
 }
 
-// checkedWriter remembers write errors, so that the exit code shows that output is missing, as on a full disk.
+// checkedWriter records write errors, so that the command fails if its output is lost, for example on a full disk.
 type checkedWriter struct {
 	io.Writer
 	mu  sync.Mutex // guards err
@@ -83,7 +83,7 @@ func (m *Meta) main(args []string) int {
 	return code
 }
 
-// oneLine joins the lines of an error. Installing the completion can return an error for each shell.
+// oneLine flattens a multi-error into a single line. Installing autocompletion can return one error per shell.
 func oneLine(err error) string {
 	var several interface{ WrappedErrors() []error }
 	if !errors.As(err, &several) {

@@ -16,8 +16,7 @@ import (
 const (
 	// defaultTimeout is how long to wait for a job. Most images are pulled within this time.
 	defaultTimeout = 5 * time.Minute
-	// watchWait is the maximum duration of a blocking read. It limits how long it takes to notice an agent that
-	// disappeared.
+	// watchWait is the maximum duration of a blocking query. It bounds the time needed to detect a dead agent.
 	watchWait = time.Minute
 	// retryPause is the time between retries. An election takes about a second.
 	retryPause = 500 * time.Millisecond
@@ -48,17 +47,17 @@ func newMonitor(s *session, cluster api.Cluster, timeout timeoutFlag, verbose bo
 type result struct {
 	detached bool // the user pressed Ctrl-C
 	timedOut bool
-	outcomes map[string]outcome // by job; none is waiting, unless detached
+	outcomes map[string]outcome // final outcome per job; nil if detached
 }
 
-// observation is the result of one read of a job.
+// observation is the result of a job query.
 type observation struct {
 	job    string
 	status *api.JobStatus
 	err    error
 }
 
-// wait watches jobs until no condition is waiting. If observed is not nil, it is called after each read of a job.
+// wait watches the jobs until all conditions are resolved. The optional observed callback runs after each job query.
 func (m *monitor) wait(ctx context.Context, conditions map[string]condition,
 	observed func(ctx context.Context, job string)) result {
 	ctx, cancel := context.WithCancel(ctx)
@@ -76,7 +75,7 @@ func (m *monitor) wait(ctx context.Context, conditions map[string]condition,
 		cancel()
 		_ = watchers.Wait() // the watchers never return errors
 	}()
-	var refresh <-chan time.Time // nil: never
+	var refresh <-chan time.Time // nil if the screen needs no periodic refresh
 	if every := m.screen.refreshEvery(); every > 0 {
 		t := time.NewTicker(every)
 		defer t.Stop()
@@ -127,7 +126,7 @@ func (m *monitor) reportConnection(offline bool, err error) bool {
 	return now
 }
 
-// watch reads a job whenever it changes and sends the results, until ctx ends.
+// watch sends the job's status to the channel whenever it changes, until ctx is canceled.
 func (m *monitor) watch(ctx context.Context, job string, observations chan<- observation) {
 	var index uint64
 	for ctx.Err() == nil {
@@ -192,8 +191,8 @@ func linesOf(conditions map[string]condition) []instanceLine {
 	return lines
 }
 
-// checkAll checks all conditions. decided is true if none is waiting. next is when to check again even if nothing
-// changes.
+// checkAll evaluates all conditions. decided is true if all of them are resolved. next is the earliest time at which
+// one needs to be checked again.
 func checkAll(conditions map[string]condition, now time.Time) (outcomes map[string]outcome, next time.Time,
 	decided bool) {
 	outcomes, decided = map[string]outcome{}, true
@@ -209,7 +208,7 @@ func checkAll(conditions map[string]condition, now time.Time) (outcomes map[stri
 	return outcomes, next, decided
 }
 
-// haveDeadlines reports whether everything that is waiting has its own deadline.
+// haveDeadlines reports whether all pending conditions have their own deadlines.
 func haveDeadlines(outcomes map[string]outcome) bool {
 	for _, o := range outcomes {
 		if o.state == waiting && !o.hasDeadline {

@@ -36,7 +36,7 @@ func (o *drainFlags) declare(f *flag.FlagSet) {
 	}
 }
 
-// check rejects flags that contradict each other.
+// check rejects conflicting flags.
 func (o *drainFlags) check() error {
 	if o.cancel {
 		for _, other := range []string{"deadline", "force", "ignore-system", "message"} {
@@ -151,7 +151,7 @@ func followDrain(ctx context.Context, s *session, cluster api.Cluster, node *api
 		}
 		offline = m.reportConnection(offline, err)
 		if err != nil {
-			signal.Pause(ctx, retryPause) // the loop checks ctx
+			signal.Pause(ctx, retryPause) // cancellation is handled in the next iteration
 			continue
 		}
 		if !status.Drain.Active() {

@@ -72,8 +72,8 @@ func printNodes(s *session, f format, nodes []*api.NodeView) {
 	}
 	t := newTable("ID", "Name", "DC", "Status", "Eligibility", "CPU", "Memory", "Disk", "Running", "Version",
 		"Last Contact")
-	t.colourColumn(3, s.style.state)
-	t.colourColumn(4, s.style.state)
+	t.colorColumn(3, s.style.state)
+	t.colorColumn(4, s.style.state)
 	t.optional = []string{"Version", "Disk", "DC"}
 	var notes []string
 	for _, n := range nodes {
@@ -105,8 +105,8 @@ func printNodes(s *session, f format, nodes []*api.NodeView) {
 // runningOn returns how many of the node's instances are running: "3/4".
 func runningOn(n *api.NodeView) string { return fmt.Sprintf("%d/%d", n.Running, n.Allocations) }
 
-// nodesSummary sums up a list of nodes: "5 nodes: 4 ready, 1 down; reserved: CPU 3/10, memory 12/40 GiB". The resources
-// of nodes that are down do not count.
+// nodesSummary returns a summary line such as "5 nodes: 4 ready, 1 down; reserved: CPU 3/10, memory 12/40 GiB". Down
+// nodes are excluded from the resource totals.
 func nodesSummary(nodes []*api.NodeView) string {
 	var c api.NodeCounts
 	var held, total api.Resources
@@ -141,7 +141,7 @@ func selfNode(ctx context.Context, cluster api.Cluster) (string, error) {
 	return health.Node, nil
 }
 
-// eligibility returns whether the node is eligible for new instances.
+// eligibility returns the node's scheduling eligibility for display.
 func eligibility(n *api.NodeView) string {
 	switch {
 	case n.Drain.Active():
@@ -154,8 +154,7 @@ func eligibility(n *api.NodeView) string {
 	return "eligible"
 }
 
-// eligibilityText adds when, by whom and why the eligibility was changed: "ineligible since 30m ago by ada@ops: new
-// disks".
+// eligibilityText is like eligibility, but also says when it was last changed, by whom and why.
 func eligibilityText(f format, n *api.NodeView) string {
 	text := eligibility(n)
 	if n.EligibilityAt.IsZero() {
@@ -163,7 +162,7 @@ func eligibilityText(f format, n *api.NodeView) string {
 	}
 	text += " since " + f.ago(n.EligibilityAt)
 	if n.Drain != nil {
-		return text // the status of the drain shows who started it and why
+		return text // the user and reason are shown with the drain
 	}
 	if n.EligibilityBy != "" {
 		text += " by " + n.EligibilityBy

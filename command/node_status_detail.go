@@ -12,12 +12,12 @@ import (
 )
 
 const (
-	// nodeEventsRead is how many events of a node are read.
+	// nodeEventsRead is the number of events to fetch for a node.
 	nodeEventsRead = 200
-	// nodeEvents is how many events about the node are shown, and also how many about its instances. Without separate
-	// limits, the instances would fill the list.
+	// nodeEvents is the number of events to show per topic. With a single limit, instance events would crowd out node
+	// events.
 	nodeEvents = 5
-	// nodeEventsTimeout limits the wait for events.
+	// nodeEventsTimeout is the timeout for fetching a node's events.
 	nodeEventsTimeout = 3 * time.Second
 )
 
@@ -27,7 +27,7 @@ type nodeReport struct {
 	Instances []*api.Allocation
 	Usage     *api.UsageReport `json:",omitempty"`
 	Draining  *api.DrainStatus `json:",omitempty"` // progress of the drain, if one is in progress
-	Events    []*api.EventView `json:",omitempty"` // the latest ones, newest last
+	Events    []*api.EventView `json:",omitempty"` // recent events, oldest first
 }
 
 func nodeDetail(ctx context.Context, s *session, cluster api.Cluster, read *readFlags, nameOrID string) error {
@@ -84,7 +84,7 @@ func nodeDetail(ctx context.Context, s *session, cluster api.Cluster, read *read
 	return nil
 }
 
-// eventsOfNode returns recent events of a node. If they cannot be read, the status is shown without them.
+// eventsOfNode returns a node's recent events. It is best effort and returns nil on error.
 func eventsOfNode(ctx context.Context, cluster api.Cluster, node string) (events []*api.EventView) {
 	ctx, cancel := context.WithTimeout(ctx, nodeEventsTimeout)
 	defer cancel()
@@ -146,13 +146,13 @@ func yesNo(v bool) string {
 	return "no"
 }
 
-// printResources shows the node's capacity, what is reserved, and what its instances and the whole machine use.
+// printResources shows the node's capacity, reserved resources and actual usage.
 func printResources(s *session, f format, n *api.NodeView, sum usageSum) {
 	s.section("Resources")
 	t := newTable("", "Capacity", "Reserved", "Used by Instances", "Used in Total")
 	t.blank = unknownValue
 	load := n.Load
-	if load == nil || n.Status == api.NodeDown { // the last load of a node that is down is meaningless
+	if load == nil || n.Status == api.NodeDown { // the load is stale if the node is down
 		load = &api.NodeLoad{}
 	}
 	add := func(name string, format func(int64) string, share func(used, total int64) string, held, total int64,
@@ -177,8 +177,8 @@ func printResources(s *session, f format, n *api.NodeView, sum usageSum) {
 	}
 }
 
-// printNodeInstances lists the instances on a node. Without -verbose, it leaves out those that have ended, unless they
-// failed and were not replaced.
+// printNodeInstances lists the instances on a node. Terminal instances are only shown with -verbose, except for failed
+// instances that have not been replaced.
 func printNodeInstances(s *session, f format, allocs []*api.Allocation, used usage) {
 	shown, over := allocs, 0
 	if !f.verbose {
@@ -194,8 +194,8 @@ func printNodeInstances(s *session, f format, allocs []*api.Allocation, used usa
 	} else {
 		t := newTable("Instance", "ID", "Version", "Desired", "Status", "Health", "CPU", "Memory", "Restarts", "Age",
 			"Address")
-		t.colourColumn(4, s.style.state)
-		t.colourColumn(5, s.style.state)
+		t.colorColumn(4, s.style.state)
+		t.colorColumn(5, s.style.state)
 		t.noTruncate, t.optional = []string{"Address"}, []string{"Desired", "Version"}
 		for _, a := range shown {
 			t.add(a.Name, f.id(a.ID), strconv.FormatUint(a.JobVersion, 10), a.Desired.String(), a.Phase.String(),
@@ -221,7 +221,7 @@ func printDrivers(s *session, n *api.NodeView) {
 		d := n.Drivers[name]
 		t.add(name, yesNo(d.Detected), yesNo(d.Healthy), d.Reason)
 	}
-	s.print(t.render(s.style, 0)) // never shorten the reason: it says what to do
+	s.print(t.render(s.style, 0)) // don't truncate error messages
 }
 
 // defaultAttributes are the attributes that are always shown.

@@ -71,7 +71,7 @@ lost. If the snapshot is damaged or has a newer format, nothing is changed.`,
 			if err := s.confirm(yes, "Replace the state of the cluster with this snapshot?"); err != nil {
 				return failed(err, "restoring %q", args[0])
 			}
-			// Do not retry: if it is unknown whether the restore happened, the user must decide.
+			// Don't retry automatically. The restore may have succeeded despite the error, so let the user decide.
 			if err := cluster.RestoreSnapshot(ctx, body,
 				api.WriteMeta{RequestID: newRequestID(), Who: s.userAtHost()}); err != nil {
 				return failed(err, "restoring %q", args[0])

@@ -7,13 +7,13 @@ import (
 
 // screen shows the progress of a monitor. It is not safe for concurrent use.
 type screen interface {
-	// log prints a permanent line. Headings start a new section.
+	// log prints a line that stays on the screen. If heading is true, the line starts a new section.
 	log(heading bool, text string)
 	// show updates the state of the instances.
 	show(lines []instanceLine)
-	// finish leaves the instances on the screen as they are. Later lines are printed below them.
+	// finish stops updating the instance list. Further output is printed below it.
 	finish()
-	// refreshEvery is how often to call show even if nothing has changed, or 0.
+	// refreshEvery returns the redraw interval, or 0 if the screen doesn't need periodic redraws.
 	refreshEvery() time.Duration
 }
 
@@ -21,9 +21,9 @@ type screen interface {
 type instanceLine struct {
 	name, id, node string
 	phase          string
-	note           string // what it is waiting for, or why it ended
+	note           string // status detail, such as an error message
 	restarts       int
-	done           bool // it has reached its final state
+	done           bool // true once the instance has reached its target state
 }
 
 func (l *instanceLine) shortID(verbose bool) string { return format{verbose: verbose}.id(l.id) }

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// noteInterval is the minimum time between two messages about an instance in the same phase, such as the progress of a
-// pull. It keeps them from filling a log file.
+// noteInterval rate-limits updates about an instance whose phase hasn't changed, so that image pull progress doesn't
+// flood the log.
 const noteInterval = 5 * time.Second
 
 // plainScreen writes a line whenever an instance changes. It is used for pipes and files.

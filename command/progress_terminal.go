@@ -58,11 +58,11 @@ func (t *terminalScreen) draw(permanent string, lines []instanceLine) {
 		b.WriteString(ansi.Truncate(line, columns-1, "…") + "\n") // some terminals wrap after the last column
 	}
 	t.drawn = len(frame)
-	_, _ = io.WriteString(t.out, b.String()) // if the terminal is gone, a later write fails, too
+	_, _ = io.WriteString(t.out, b.String()) // nothing to do if the terminal is gone
 }
 
-// frame returns the list of instances and a line with the number of instances. If the terminal is too small for all of
-// them, those that are not done yet are listed first.
+// frame renders the instance list and a summary line. If the list doesn't fit the terminal, unfinished instances take
+// priority.
 func (t *terminalScreen) frame(lines []instanceLine, columns, rows int) []string {
 	if len(lines) == 0 {
 		return nil
@@ -112,7 +112,7 @@ func (t *terminalScreen) align(lines []instanceLine) []string {
 				pad = strings.Repeat(" ", widths[c]-ansi.StringWidth(cell)+2)
 			}
 			if c == 3 {
-				cell = t.style.paint(phaseColour(lines[i].phase), cell)
+				cell = t.style.paint(phaseColor(lines[i].phase), cell)
 			}
 			line += cell + pad
 		}
@@ -121,7 +121,7 @@ func (t *terminalScreen) align(lines []instanceLine) []string {
 	return out
 }
 
-func phaseColour(phase string) string {
+func phaseColor(phase string) string {
 	switch phase {
 	case "running", "complete":
 		return green

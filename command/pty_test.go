@@ -9,7 +9,7 @@ import (
 	"github.com/creack/pty"
 )
 
-// On a real terminal, commands detect its size, use colours and fit their tables to the width.
+// On a real terminal, commands detect its size, use colors and fit their tables to the width.
 func TestRealTerminal(t *testing.T) {
 	person, tty, err := pty.Open()
 	if err != nil {
@@ -38,7 +38,7 @@ func TestRealTerminal(t *testing.T) {
 	tty.Close()
 	screen := <-seen
 	if !strings.Contains(screen, green+"ready"+reset) {
-		t.Errorf("no colours: %q", screen)
+		t.Errorf("no colors: %q", screen)
 	}
 	header, _, _ := strings.Cut(screen, "\r\n")
 	if w := ansi.StringWidth(header); w > 97 {

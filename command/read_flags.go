@@ -36,7 +36,7 @@ func (r *readFlags) declareData(f *flag.FlagSet) {
 		"Format the response with a Go `template`: '{{range .}}{{.Name}} {{end}}'.")
 }
 
-// check rejects flags that contradict each other and parses the template.
+// check rejects conflicting flags and parses the template.
 func (r *readFlags) check() error {
 	if r.json && r.template != "" {
 		return errors.New("-json cannot be combined with -t")
@@ -64,7 +64,7 @@ func writeJSON(v any, indent string) (string, error) {
 	return strings.TrimSuffix(b.String(), "\n"), err
 }
 
-// emit prints v if -json or -t is set. If done is false, the caller prints it in readable form.
+// emit prints v if -json or -t is set. Otherwise it returns false, and the caller prints human-readable output.
 func (r *readFlags) emit(s *session, v any) (done bool, err error) {
 	switch {
 	case r.json:
@@ -85,8 +85,8 @@ func (r *readFlags) emit(s *session, v any) (done bool, err error) {
 	return false, nil
 }
 
-// readAndShow returns the run function of a command that reads and shows an object. what describes the read in errors;
-// %q in it is replaced by the first argument.
+// readAndShow builds the run function of a command that fetches and displays an object. The what argument describes the
+// action in error messages, with %q replaced by the command's first argument.
 func readAndShow[T any](r *readFlags, what string,
 	read func(ctx context.Context, s *session, c api.Cluster, args []string) (T, error),
 	show func(*session, format, T)) func(context.Context, *session, []string) error {

@@ -35,7 +35,7 @@ func (o *rebalanceFlags) declare(f *flag.FlagSet) {
 	}
 }
 
-// check rejects flags that contradict each other.
+// check rejects conflicting flags.
 func (o *rebalanceFlags) check(json bool) error {
 	what := ""
 	for _, one := range []struct {

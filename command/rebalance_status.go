@@ -66,7 +66,7 @@ func followRebalance(ctx context.Context, s *session, cluster api.Cluster, start
 		}
 		offline = m.reportConnection(offline, err)
 		if err != nil {
-			signal.Pause(ctx, retryPause) // the loop checks ctx
+			signal.Pause(ctx, retryPause) // cancellation is handled in the next iteration
 			continue
 		}
 		if !status.Active() {

@@ -8,7 +8,8 @@ import (
 	"cube/api"
 )
 
-// usageTimeout limits the wait for nodes that do not answer. The servers give up a little earlier.
+// usageTimeout is the timeout for usage requests. It is slightly longer than the time that servers wait for
+// unresponsive nodes.
 const usageTimeout = 3 * time.Second
 
 // usage is the CPU and memory usage of instances. The zero value means that it is unknown.
@@ -45,11 +46,11 @@ func readUsageAsync(ctx context.Context, cluster api.Cluster, q api.UsageQuery) 
 	return func() usage { return <-reply }
 }
 
-// unknownValue stands for an unknown value.
+// unknownValue is the placeholder for a missing measurement.
 const unknownValue = "-"
 
-// cpu returns the used and reserved CPU of an instance: "0.12/0.5", or "-/0.5" if the usage is unknown. Ended instances
-// have "-".
+// cpu formats an instance's used and reserved CPU as "0.12/0.5", or "-/0.5" if the usage is unknown. It returns "-" for
+// terminal instances.
 func (u usage) cpu(a *api.Allocation) string {
 	return u.share(a, api.FormatCPU(a.Resources.CPU), func(i *api.InstanceUsage) string {
 		return cpuShare(i.CPU, a.Resources.CPU)
@@ -73,7 +74,7 @@ func (u usage) share(a *api.Allocation, reserved string, used func(*api.Instance
 	return unknownValue + "/" + reserved
 }
 
-// usageSum is the sum of several instances. Only measured instances count in used and reserved.
+// usageSum is the total usage of a set of instances. The resource totals only include instances with measurements.
 type usageSum struct {
 	used, reserved    api.Resources
 	measured, running int
@@ -94,7 +95,7 @@ func (u usage) sum(allocs []*api.Allocation) (s usageSum) {
 	return s
 }
 
-// text describes the sum. It is empty if nothing was measured.
+// text formats the totals. It returns "" if there are no measurements.
 func (s usageSum) text() string {
 	if s.measured == 0 {
 		return ""

@@ -15,7 +15,7 @@ import (
 type runMonitor struct {
 	*monitor
 	jobs      map[string]*runCondition
-	explained map[string]string // by job: the explanations that were printed last
+	explained map[string]string // last placement failure printed for each job
 }
 
 func newRunMonitor(s *session, cluster api.Cluster, o *runFlags) *runMonitor {
@@ -65,8 +65,7 @@ func waitForRun(ctx context.Context, s *session, cluster api.Cluster, o *runFlag
 	return err
 }
 
-// onUpdate prints why instances are not placed, as soon as the scheduler has reported it, and checks whether there are
-// any nodes.
+// onUpdate prints new placement failures for the job and checks whether the cluster has any nodes.
 func (m *runMonitor) onUpdate(ctx context.Context, job string) {
 	c := m.jobs[job]
 	if c.status == nil || c.status.Job.Version != c.version || c.status.Evaluation == nil {
@@ -105,8 +104,8 @@ func (m *runMonitor) noNodes(ctx context.Context) bool {
 	return err == nil && len(nodes) == 0
 }
 
-// troubleshoot prints information that can help if some instances are not running: how to add a client if there is
-// none, problems with drivers, how to go back to the version before, and the last output of failing instances.
+// troubleshoot prints hints after a failed run: how to add a client, any driver problems, how to revert, and the last
+// output of failing instances.
 func (m *runMonitor) troubleshoot(ctx context.Context) {
 	var failing []*api.Allocation
 	noNodes, retrying := false, false
@@ -168,8 +167,7 @@ func (m *runMonitor) joinAddress(ctx context.Context) string {
 	return best
 }
 
-// driverProblems returns the driver problems on all nodes, if a driver is one of the reasons why instances are not
-// placed.
+// driverProblems returns the problems reported by nodes, but only if a driver is preventing placement.
 func (m *runMonitor) driverProblems(ctx context.Context) []string {
 	missing := false
 	for _, c := range m.jobs {

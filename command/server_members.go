@@ -27,7 +27,7 @@ without a leader.`,
 
 func printMembers(s *session, f format, members []api.Member) {
 	t := newTable("Name", "Address", "Port", "Role", "Status", "Leader", "Version", "Datacenter")
-	t.colourColumn(4, s.style.state)
+	t.colorColumn(4, s.style.state)
 	t.noTruncate, t.optional = []string{"Address"}, []string{"Version"}
 	for _, m := range members {
 		host, port, err := net.SplitHostPort(m.GossipAddr)

@@ -13,11 +13,11 @@ func printParts(s *session, f format, parts []api.PartStatus) {
 	}
 	s.section("Parts")
 	t := newTable("Name", "Kind", "Status", "Restarts", "Started", "Last Exit", "Message")
-	t.colourColumn(2, s.style.state)
+	t.colorColumn(2, s.style.state)
 	for _, p := range parts {
 		status, exit := p.Phase.String(), ""
 		if p.StartedAt.IsZero() && p.Phase == api.PhasePending && p.Restarts == 0 {
-			status = "waiting" // it waits for an earlier hook
+			status = "waiting" // an earlier hook hasn't finished yet
 		}
 		if p.ExitCode != nil {
 			exit = api.ExitText(*p.ExitCode, p.Signal)
@@ -27,5 +27,5 @@ func printParts(s *session, f format, parts []api.PartStatus) {
 		}
 		t.add(p.Name, string(p.Kind), status, strconv.Itoa(p.Restarts), f.ago(p.StartedAt), exit, p.Message)
 	}
-	s.print(t.render(s.style, 0)) // never shorten the message: it says what is wrong
+	s.print(t.render(s.style, 0)) // don't truncate error messages
 }

@@ -7,7 +7,7 @@ import (
 	"cube/api"
 )
 
-// query calls f to read something. If no leader answers, it reads from any server and warns the user.
+// query runs the read f. If the leader is unavailable, it falls back to a stale read and prints a warning.
 func query[T any](ctx context.Context, s *session, r *readFlags,
 	f func(context.Context, api.Query) (T, api.ReadMeta, error)) (T, error) {
 	v, meta, err := f(ctx, api.Query{Stale: r.stale})
@@ -27,7 +27,7 @@ func query[T any](ctx context.Context, s *session, r *readFlags,
 	return v, err
 }
 
-// leaderUnavailable reports whether a server other than the leader may still answer a read that failed with err.
+// leaderUnavailable reports whether err means that the leader couldn't be reached, so a stale read may still succeed.
 func leaderUnavailable(err error) bool {
 	code := api.CodeOf(err)
 	return code == api.CodeNoLeader || code == api.CodeUnavailable

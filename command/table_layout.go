@@ -7,32 +7,31 @@ import (
 	"github.com/charmbracelet/x/ansi"
 )
 
-// minColumn is the minimum width of a shortened column: enough for a short ID.
+// minColumn is the minimum width of a truncated column. It leaves room for a short ID.
 const minColumn = shortID
 
-// table is a table with a header. Libraries such as text/tabwriter cannot leave out or shorten columns on narrow
-// terminals.
+// table renders aligned columns with a header. Unlike text/tabwriter, it can drop or truncate columns to fit the
+// terminal.
 type table struct {
 	header     []string
 	rows       [][]string
-	colour     map[int]func(string) string // by column; called with the cell's text
-	noTruncate []string                    // columns that are never shortened
-	optional   []string                    // columns to leave out on narrow terminals, the least important first
-	blank      string                      // text of empty cells; <none> by default
+	color      map[int]func(string) string // color function for each column
+	noTruncate []string                    // columns that are never truncated
+	optional   []string                    // columns to drop on narrow terminals, least important first
+	blank      string                      // placeholder for empty cells; defaults to <none>
 }
 
 func newTable(header ...string) *table { return &table{header: header, blank: none} }
 
-// colourColumn sets a function that colours the cells of a column.
-func (t *table) colourColumn(column int, paint func(string) string) {
-	if t.colour == nil {
-		t.colour = map[int]func(string) string{}
+// colorColumn sets a function that colors the cells of a column.
+func (t *table) colorColumn(column int, paint func(string) string) {
+	if t.color == nil {
+		t.color = map[int]func(string) string{}
 	}
-	t.colour[column] = paint
+	t.color[column] = paint
 }
 
-// add adds a row. Missing and empty cells show t.blank. Leading spaces are kept, to indent earlier instances of a
-// slot.
+// add appends a row, filling missing and empty cells with t.blank. Leading spaces are preserved for indentation.
 func (t *table) add(cells ...string) {
 	row := make([]string, len(t.header))
 	for i := range row {
@@ -46,8 +45,8 @@ func (t *table) add(cells ...string) {
 	t.rows = append(t.rows, row)
 }
 
-// render formats the table with two spaces between columns. To fit into width columns (0 means no limit), it first
-// leaves out the spare columns, then shortens the widest ones, down to minColumn.
+// render formats the table to fit the given width (0 means no limit). It first drops optional columns, and then
+// truncates the widest remaining ones.
 func (t *table) render(s style, width int) string {
 	columns, widths := t.fit(width)
 	var b strings.Builder
@@ -64,7 +63,7 @@ func (t *table) render(s style, width int) string {
 	line(t.header, func(_ int, text string) string { return s.heading(text) })
 	for _, row := range t.rows {
 		line(row, func(i int, text string) string {
-			if f := t.colour[i]; f != nil {
+			if f := t.color[i]; f != nil {
 				return f(text)
 			}
 			return text

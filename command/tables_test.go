@@ -251,7 +251,7 @@ func TestNarrowTerminalsKeepAddresses(t *testing.T) {
 		p.stdout = buffer{}
 		p.columns = 80
 		p.cube(0, "node", "status")
-		text := colours.ReplaceAllString(p.stdout.String(), "")
+		text := colors.ReplaceAllString(p.stdout.String(), "")
 		header, _, _ := strings.Cut(text, "\n")
 		if ansi.StringWidth(header) > 80 || strings.Contains(header, "Version") ||
 			!strings.Contains(header, "Last Contact") {
@@ -360,7 +360,7 @@ func TestTablesFitTheTerminal(t *testing.T) {
 			}
 			p.cube(0, append([]string{"node", "status"}, off...)...)
 			if strings.Contains(p.stdout.String(), "\x1b") {
-				t.Errorf("colours with %v, NO_COLOR=%q", off, p.env["NO_COLOR"])
+				t.Errorf("colors with %v, NO_COLOR=%q", off, p.env["NO_COLOR"])
 			}
 		}
 	})

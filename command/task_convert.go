@@ -117,13 +117,13 @@ func (o *converter) reader(path string) (func([]byte, convert.Options) (*convert
 	return nil, fmt.Errorf("invalid -from %.40q: must be compose or nomad", kind)
 }
 
-// Formats that can be converted, as in -from.
+// Valid values for -from.
 const (
 	formatCompose = "compose"
 	formatNomad   = "nomad"
 )
 
-// fileFormat returns the format of a file to convert, by its name, or "" if that is unknown.
+// fileFormat detects the input format from the file extension. It returns "" if the extension is unknown.
 func fileFormat(path string) string {
 	switch strings.ToLower(filepath.Ext(path)) {
 	case ".yml", ".yaml":
@@ -134,7 +134,7 @@ func fileFormat(path string) string {
 	return ""
 }
 
-// jobName returns the job's name, by default the one that Compose would give the project.
+// jobName returns the name for the job. Like a Compose project name, it defaults to the directory name.
 func (o *converter) jobName(path string) string {
 	if o.name != "" || path == "-" {
 		return o.name

@@ -204,9 +204,9 @@ func TestDispatchErrors(t *testing.T) {
 		for want, args := range map[string][]string{
 			`Error dispatching "resize": job "resize" requires a payload`: {"-meta", "size=3"},
 			`job "resize" requires these meta keys: size`:                 {"-payload", writePayload(t, 5)},
-			`job "resize" does not accept the meta key "colour". Accepted keys: size, speed`: {"-payload",
+			`job "resize" does not accept the meta key "color". Accepted keys: size, speed`: {"-payload",
 				writePayload(t, 5),
-				"-meta", "colour=red"},
+				"-meta", "color=red"},
 			`the payload is too large: the limit is 16 KiB`: {"-payload",
 				writePayload(t, api.MaxPayload+1)},
 			`no such file or directory`:             {"-payload", "/no/such/file"},

@@ -22,7 +22,7 @@ import (
 // mean that the command could not be started or was not found. All other codes come from the command.
 const exitExec = 125
 
-// maxSignals is the number of signals after which `cube task exec` ends even if the command does not.
+// maxSignals is the number of interrupts after which `cube task exec` exits without waiting for the remote command.
 const maxSignals = 3
 
 // execFlags are the flags of task exec.
@@ -178,7 +178,7 @@ func (s *session) exec(ctx context.Context, cluster api.Cluster, a *api.Allocati
 	return p.Run(ctx, conn)
 }
 
-// terminalOf returns the stream as a terminal, if it is one.
+// terminalOf returns the stream's file and reports whether it is a terminal.
 func terminalOf(stream any) (*os.File, bool) {
 	f, ok := stream.(*os.File)
 	return f, ok && term.IsTerminal(int(f.Fd()))
@@ -200,8 +200,8 @@ type signalRelay struct {
 	started atomic.Bool // the command has been started
 }
 
-// relaySignals forwards signals to the command until stop is called. ctx ends if this process should exit, because the
-// command has not started yet or has ignored several signals.
+// relaySignals forwards signals to the remote command until stop is called. The returned context is canceled when the
+// CLI itself should exit, for example because the command hasn't started yet or keeps ignoring interrupts.
 func relaySignals(parent context.Context, terminal *os.File, tty bool) (ctx context.Context, p *signalRelay,
 	stop func()) {
 	ctx, cancel := context.WithCancel(parent)

@@ -61,7 +61,7 @@ $ cube task explain -node n2 web`,
 	}
 }
 
-// selectTaskAndNode removes all other tasks and nodes if a task or node is given.
+// selectTaskAndNode filters the diagnosis by task and node. Empty arguments match everything.
 func selectTaskAndNode(d *api.JobDiagnosis, task, node string) error {
 	if task != "" && len(d.Tasks) > 0 {
 		var names []string
@@ -155,7 +155,7 @@ func deploymentText(d *api.DeploymentView) string {
 	return verb + ": " + d.Reason
 }
 
-// createdBy returns who created the current version, and from what.
+// createdBy describes the author and origin of the current version.
 func createdBy(d *api.JobDiagnosis) (text string) {
 	if d.MadeBy != "" && !strings.HasPrefix(d.MadeBy, "leader/") { // Provenance explains versions created by servers
 		text = ", by " + d.MadeBy
@@ -216,8 +216,8 @@ func fitLine(n *api.NodeDiagnosis, algorithm string) string {
 	return text
 }
 
-// fitText says that a node fits, and what its score consists of if affinities or spreads contribute to it. The
-// algorithm is empty for jobs that run on every node.
+// fitText describes a feasible node, with a score breakdown if affinities or spreads apply. algorithm is empty for
+// system jobs.
 func fitText(n *api.NodeDiagnosis, algorithm string) string {
 	sc := n.Score
 	if algorithm == "" && n.Instances > 0 {
@@ -236,7 +236,7 @@ func fitText(n *api.NodeDiagnosis, algorithm string) string {
 	return text + ")"
 }
 
-// printCandidates lists all nodes, the best first, with one line for each reason.
+// printCandidates lists all nodes from best to worst, with one line per failed filter.
 func printCandidates(s *session, f format, t *api.TaskDiagnosis) {
 	every := t.Algorithm == ""
 	table := newTable("Node", "Instances", "Score", "Reason")
@@ -308,7 +308,7 @@ func printNodeGroups(s *session, f format, t *api.TaskDiagnosis) {
 func printNodeFilters(s *session, t *api.TaskDiagnosis) {
 	n := &t.Nodes[0]
 	table := newTable("Filter", "Passed", "Requested", "Found")
-	table.colourColumn(1, func(word string) string {
+	table.colorColumn(1, func(word string) string {
 		if word == "no" {
 			return s.style.paint(red, word)
 		}
@@ -336,7 +336,7 @@ func printReasons(s *session, f format, t *api.TaskDiagnosis) {
 	}
 	s.section(printable("Instances of " + t.Task))
 	table := newTable("Instance", "ID", "Node", "Version", "Status", "Placed", "Evaluation", "Reason")
-	table.colourColumn(4, s.style.state)
+	table.colorColumn(4, s.style.state)
 	for _, r := range t.Instances {
 		table.add(r.Name, f.id(r.Allocation), r.Node, fmt.Sprint(r.JobVersion), r.Phase.String(), f.ago(r.At),
 			f.id(r.Evaluation), placementReason(f, &r))

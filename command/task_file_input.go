@@ -42,7 +42,7 @@ func readSource(stdin io.Reader, path string) (name string, source []byte, err e
 	return name, source, nil
 }
 
-// readTaskFile is readSource for task files. It rejects files of other tools and names the command that converts them.
+// readTaskFile is like readSource, but rejects Compose files and Nomad jobs with a hint on how to convert them.
 func readTaskFile(stdin io.Reader, path string) (name string, source []byte, err error) {
 	name, source, err = readSource(stdin, path)
 	if err != nil {

@@ -50,7 +50,7 @@ $ cube task fmt -check .`,
 type formatter struct {
 	*session
 	check, write bool
-	changed      int // number of files that were not formatted
+	changed      int // number of files that needed formatting
 }
 
 // path formats a file, all files in a directory, or standard input.

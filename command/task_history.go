@@ -54,7 +54,7 @@ func readHistory(ctx context.Context, s *session, c api.Cluster, read *readFlags
 	return findVersion(history, version)
 }
 
-// findVersion finds a version by number, tag, "current" or "previous", by the same rules as the servers.
+// findVersion looks up a version by number, tag, "current" or "previous". It uses the same rules as the servers.
 func findVersion(history []*api.Revision, text string) ([]*api.Revision, error) {
 	at := -1
 	switch text {
@@ -111,7 +111,7 @@ func printHistory(s *session, f format, history []*api.Revision, diffs bool) {
 	}
 }
 
-// byUser returns " by <who>", or "" if that is unknown.
+// byUser returns " by <who>", or "" if the user is unknown.
 func byUser(who string) string {
 	if who == "" {
 		return ""

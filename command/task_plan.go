@@ -68,7 +68,8 @@ Exit codes: 0 if there are no changes, 1 if there are, 255 on an error.`,
 	}
 }
 
-// printForecast prints what would change. what is the rest of the `cube task run` command, with a leading space.
+// printForecast prints the planned changes. The what argument holds the arguments for the suggested `cube task run`
+// command, with a leading space.
 func printForecast(s *session, f *api.Forecast, what string) {
 	for i := range f.Jobs {
 		j := &f.Jobs[i]
@@ -88,7 +89,7 @@ func printForecast(s *session, f *api.Forecast, what string) {
 	}
 }
 
-// changeNote returns the note after a job's name, which contains its new version.
+// changeNote returns the version note that follows the job's name in the diff.
 func changeNote(j *api.JobForecast) string {
 	switch {
 	case j.ModifyIndex == 0:
@@ -144,7 +145,7 @@ func effects(t *api.TaskForecast) string {
 	return text
 }
 
-// nodeCounts lists the first nodes with their number of instances, and sums up the rest.
+// nodeCounts formats the number of instances per node. Long lists are abbreviated.
 func nodeCounts(nodes []api.NodeCount) string {
 	const shown = 8
 	var parts []string

@@ -89,7 +89,7 @@ func TestPlan(t *testing.T) {
 		t.Errorf("submitted %+v", c.submitted)
 	}
 	if strings.Contains(text, "\x1b") {
-		t.Error("colours, or an escape sequence of an image, in a pipe")
+		t.Error("colors, or an escape sequence of an image, in a pipe")
 	}
 
 	p = newTerminal(t, c)

@@ -155,8 +155,8 @@ func orAny(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// readTimelineAsync reads the job's timeline in the background. The function it returns waits for the result. If the
-// timeline cannot be read, the status is shown without it.
+// readTimelineAsync fetches the job's timeline in the background and returns a function that waits for the result. The
+// result is nil on error.
 func readTimelineAsync(ctx context.Context, cluster api.Cluster, read *readFlags, job string) func() []*api.EventView {
 	reply := make(chan []*api.EventView, 1)
 	go func() {
@@ -187,7 +187,7 @@ func printRecent(s *session, f format, events []*api.EventView) {
 	}
 }
 
-// seeAlso prints commands that show more about a job or task.
+// seeAlso suggests related commands for a job or task.
 func seeAlso(s *session, name string, logs bool) {
 	commands := []string{"explain", "timeline"}
 	if logs {

@@ -102,7 +102,8 @@ func purgeJob(ctx context.Context, s *session, cluster api.Cluster, name string)
 	_, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (struct{}, error) {
 		return struct{}{}, cluster.PurgeJob(ctx, name, w)
 	})
-	if err != nil && api.CodeOf(err) != api.CodeNotFound { // an earlier attempt succeeded, but its response was lost
+	// Not found means that an earlier attempt succeeded but its response was lost.
+	if err != nil && api.CodeOf(err) != api.CodeNotFound {
 		return failed(err, "purging %q", name)
 	}
 	return nil

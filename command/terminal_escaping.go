@@ -9,7 +9,7 @@ import (
 )
 
 // printable makes text safe to print as one line on a terminal. It escapes everything that could move the cursor,
-// change colours, break the line or change the text direction.
+// change colors, break the line or change the text direction.
 func printable(s string) string { return escape(s, false) }
 
 // printableLines is like printable, but keeps line breaks.
@@ -44,15 +44,15 @@ func unsafeRune(r rune) bool {
 	return r == utf8.RuneError || unicode.In(r, unicode.Cc, unicode.Cf, unicode.Zl, unicode.Zp, unicode.Co)
 }
 
-// printableColours is like printable, but keeps a log line's colours and resets them at the end.
-func printableColours(line string) string {
+// printableColors is like printable, but keeps a log line's colors and resets them at the end.
+func printableColors(line string) string {
 	line = strings.ReplaceAll(strings.TrimSuffix(line, "\r"), "\t", "    ")
 	if !strings.Contains(line, "\x1b[") {
 		return printable(line)
 	}
 	var b strings.Builder
 	for line != "" {
-		if n := colourLength(line); n > 0 {
+		if n := colorLength(line); n > 0 {
 			b.WriteString(line[:n])
 			line = line[n:]
 			continue
@@ -67,8 +67,8 @@ func printableColours(line string) string {
 	return b.String() + reset
 }
 
-// colourLength returns the length of the colour sequence (SGR) at the beginning of s, or 0.
-func colourLength(s string) int {
+// colorLength returns the length of the color sequence (SGR) at the beginning of s, or 0.
+func colorLength(s string) int {
 	if !strings.HasPrefix(s, "\x1b[") {
 		return 0
 	}

@@ -81,7 +81,7 @@ func (o *topOptions) check() error {
 	return o.read.check()
 }
 
-// scope returns what to show first. It checks that the node or job exists.
+// scope returns the initial view selected by the flags. It fails if the node or job doesn't exist.
 func (o *topOptions) scope(ctx context.Context, cluster api.Cluster) (topScope, error) {
 	switch {
 	case o.job != "":
@@ -145,7 +145,7 @@ func topOnce(ctx context.Context, s *session, cluster api.Cluster, o *topOptions
 	return nil
 }
 
-// instancesIn reads the instances of a node or a job, once they have changed after index.
+// instancesIn runs a blocking query for the instances of a node or job.
 func instancesIn(ctx context.Context, cluster api.Cluster, p topScope, index uint64) ([]*api.Allocation,
 	uint64, error) {
 	read, id := cluster.NodeAllocations, p.node
@@ -162,7 +162,7 @@ func watchTop(ctx context.Context, s *session, model *topModel) error {
 	defer cancel()
 	model.ctx = ctx
 	environment := s.Environ()
-	if !s.style.colours {
+	if !s.style.colors {
 		environment = append(environment, "NO_COLOR=1")
 	}
 	program := tea.NewProgram(model, tea.WithContext(ctx), tea.WithInput(s.Stdin), tea.WithOutput(fileOf(s.Stdout)),
@@ -176,7 +176,7 @@ func watchTop(ctx context.Context, s *session, model *topModel) error {
 	return nil
 }
 
-// fileOf returns the file behind an output. bubbletea needs the file itself to follow the terminal's size.
+// fileOf unwraps w to the underlying file, which bubbletea needs to track the terminal size.
 func fileOf(w io.Writer) io.Writer {
 	if c, ok := w.(*checkedWriter); ok {
 		w = c.Writer

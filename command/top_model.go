@@ -16,30 +16,30 @@ import (
 const (
 	// measureInterval is the time between measurements.
 	measureInterval = 2 * time.Second
-	// minReadInterval is the minimum time between two reads of the same rows, to limit the load when they keep
-	// changing.
+	// minReadInterval rate-limits blocking queries when the data changes constantly.
 	minReadInterval = 500 * time.Millisecond
 )
 
-// topModel is the live view. bubbletea calls its methods from one goroutine. They return functions that read in the
-// background, and the results come back as messages.
+// topModel is the bubbletea model for cube top. Its methods are called from a single goroutine. API requests run as
+// background commands and deliver their results as messages.
 type topModel struct {
 	*session
-	ctx     context.Context // ends when the program ends
+	ctx     context.Context // canceled when the program exits
 	cluster api.Cluster
 	reading readers
 
 	data          topData
 	scope         topScope
-	generation    int // incremented when the place changes, to drop results for the old one
+	generation    int // incremented when the scope changes, to discard stale results
 	order         string
 	table         int       // index of the active table
-	selected      [3]string // keys of the selected rows: in nodes, in jobs, and in instances
+	selected      [3]string // key of the selected row in the node, job and instance tables
 	width, height int
-	lastError     string // why the data may be out of date
+	lastError     string // error from the last request, shown in the footer
 }
 
-// readers counts the functions that read in the background. bubbletea may drop one before it starts.
+// readers tracks background requests. A request is only counted once it starts, because bubbletea may discard commands
+// without running them.
 type readers struct {
 	mu     sync.Mutex // guards closed
 	closed bool
@@ -69,7 +69,7 @@ func newTopModel(ctx context.Context, s *session, cluster api.Cluster, p topScop
 	return m
 }
 
-// Messages with the results of reads.
+// These messages carry the results of background requests.
 type (
 	nodesRead struct {
 		nodes []*api.NodeView
@@ -87,7 +87,7 @@ type (
 		generation int
 		err        error
 	}
-	// usageRead are the measured load of nodes and usage of instances.
+	// usageRead carries node load and instance usage.
 	usageRead struct {
 		loads      map[string]*api.NodeView // by ID
 		usage      *api.UsageReport
@@ -102,7 +102,7 @@ func (m *topModel) Init() tea.Cmd {
 	return tea.Batch(m.readNodes(0, 0), m.readJobs(0, 0), m.readInstances(0, 0), m.later(minReadInterval, measureNow{}))
 }
 
-// inBackground returns a command that reads after a delay. Quitting waits until it has finished.
+// inBackground returns a command that calls read after a delay. The program waits for it before exiting.
 func (m *topModel) inBackground(after time.Duration, read func(ctx context.Context) tea.Msg) tea.Cmd {
 	return func() tea.Msg {
 		if !m.reading.begin() {
@@ -208,7 +208,7 @@ func (m *topModel) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	return m, nil
 }
 
-// failed remembers the error of a read and reports whether there was one.
+// failed records err for display and reports whether it is non-nil.
 func (m *topModel) failed(err error) bool {
 	m.lastError = ""
 	if err != nil {
@@ -258,7 +258,7 @@ func (m *topModel) key(k string) tea.Cmd {
 	return nil
 }
 
-// enter changes the place. When going back, it activates the table that the user came from.
+// enter switches to another scope. When returning to the overview, it focuses the table that the user came from.
 func (m *topModel) enter(p topScope) tea.Cmd {
 	m.table = 0
 	if p.isCluster() && m.scope.job != "" {
@@ -304,7 +304,7 @@ func (m *topModel) moveSelection(by int) {
 	}
 }
 
-// topFrame is the number of lines that do not belong to a table: the summary, an empty line and the keys.
+// topFrame is the number of lines taken by the summary, a blank line and the key help.
 const topFrame = 3
 
 // span is the visible part of a table.

@@ -18,14 +18,14 @@ type topData struct {
 	Usage     *api.UsageReport  `json:",omitempty"` // usage of the jobs or instances on the screen
 }
 
-// topScope is what cube top shows: one node, one job or, if it is zero, everything.
+// topScope selects the node or job that cube top displays. The zero value selects the whole cluster.
 type topScope struct {
-	node string // its ID
+	node string // node ID
 	name string
 	job  string
 }
 
-// usage returns the query for the usage of the instances at a place.
+// usage returns the usage query for the instances in this scope.
 func (p topScope) usage() api.UsageQuery {
 	if p.job != "" {
 		return api.UsageQuery{Jobs: []string{p.job}}
@@ -42,19 +42,17 @@ const (
 	byMemory = "memory"
 )
 
-// topRow is one row of a table.
 type topRow struct {
 	cells       []string
-	key         string   // node, job or allocation; keeps the row selected when it moves
-	target      topScope // what Enter shows; can be zero
-	cpu, memory int64    // usage
+	key         string   // stable identifier, so the selection survives sorting
+	target      topScope // scope to open on Enter; zero if there is none
+	cpu, memory int64    // current usage, for sorting
 }
 
-// topTable is one table.
 type topTable struct {
 	title   string
 	columns []string
-	state   int // index of the column with a state
+	state   int // index of the status column
 	rows    []topRow
 }
 
@@ -74,7 +72,7 @@ func (t *topTable) sort(order string) {
 func (t *topTable) lines(s style, width, first, rows int, selected string) []string {
 	plain := newTable(t.columns...)
 	plain.blank = unknownValue
-	plain.colourColumn(t.state, s.state)
+	plain.colorColumn(t.state, s.state)
 	for _, r := range t.rows {
 		plain.add(r.cells...)
 	}
@@ -94,7 +92,7 @@ func (t *topTable) lines(s style, width, first, rows int, selected string) []str
 	return out
 }
 
-// tables returns the tables at a place.
+// tables returns the tables to display for a scope.
 func (d *topData) tables(f format, p topScope, order string) []*topTable {
 	used := usage{}
 	if d.Usage != nil {

@@ -266,8 +266,8 @@ func TestTopOnATerminal(t *testing.T) {
 		if !strings.Contains(screen, "\x1b[?1049h") || !strings.Contains(screen, "\x1b[?1049l") {
 			t.Errorf("it does not give the person's screen back: %q", screen)
 		}
-		if coloured := strings.Contains(screen, "\x1b[32m"); coloured != (noColor == "") {
-			t.Errorf("with NO_COLOR=%q there are colours: %v", noColor, coloured)
+		if colored := strings.Contains(screen, "\x1b[32m"); colored != (noColor == "") {
+			t.Errorf("with NO_COLOR=%q there are colors: %v", noColor, colored)
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"cube/api"
 )
 
-// none stands for an empty value, so that every row of a table has as many words as its header.
+// none is the placeholder for empty values. It keeps tables easy to parse with tools such as awk.
 const none = "<none>"
 
 // shortID is the length of IDs without -verbose.
@@ -60,13 +60,13 @@ func duration(d time.Duration) string {
 	return "0s"
 }
 
-// format formats times and IDs: short, or in full with -verbose.
+// format controls how times and IDs are displayed. They are abbreviated unless verbose is set.
 type format struct {
 	now     time.Time
 	verbose bool
 }
 
-// ago returns how long ago t was. Times in the future are "0s ago", because clocks differ slightly.
+// ago formats t as a relative time. Future times, which clock skew can cause, are shown as "0s ago".
 func (f format) ago(t time.Time) string {
 	switch {
 	case t.IsZero():

@@ -74,15 +74,15 @@ func (v *variableFlags) collect(m *Meta, source []byte) (map[string]string, erro
 	return all, nil
 }
 
-// repeatFlags returns the flags that set the same variables again, with a leading space. It omits sensitive values. If
-// the user forgets one, the error message names the missing variable.
+// repeatFlags reconstructs the -var and -var-file flags for a suggested command, with a leading space. Sensitive
+// variables are omitted, so the user has to add them back.
 func (v *variableFlags) repeatFlags(source string) string {
 	var out strings.Builder
 	for _, path := range v.files {
 		out.WriteString(" -var-file " + shellQuote(path))
 	}
 	sensitive := map[string]bool{}
-	if body, err := jobspec.Syntax([]byte(source), ""); err == nil { // the servers have already accepted it
+	if body, err := jobspec.Syntax([]byte(source), ""); err == nil { // already validated by the server
 		for _, b := range body.Blocks {
 			if b.Type == "variable" && len(b.Labels) == 1 {
 				sensitive[b.Labels[0]] = b.Body.Attributes["sensitive"] != nil

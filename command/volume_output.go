@@ -47,7 +47,7 @@ func accessText(v *api.VolumeView) string {
 	return v.Access()
 }
 
-// usedBy lists who uses a volume: "db[0]", "db[0] and 2 others".
+// usedBy summarizes the instances that use a volume, such as "db[0] and 2 others".
 func usedBy(v *api.VolumeView) string {
 	switch n := len(v.Claims); n {
 	case 0:

@@ -56,7 +56,7 @@ func printVolume(s *session, f format, v *api.VolumeView) {
 	}
 	s.section("Instances")
 	t := newTable("ID", "Instance", "Access", "Desired", "Status")
-	t.colourColumn(4, s.style.state)
+	t.colorColumn(4, s.style.state)
 	for _, c := range v.Claims {
 		t.add(f.id(c.Allocation), c.Name, c.Access, c.Desired.String(), c.Phase.String())
 	}

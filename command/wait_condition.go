@@ -10,7 +10,7 @@ import (
 // condition is what a monitor waits for, such as all instances of a job being healthy. It does not do I/O or read the
 // clock. It is not safe for concurrent use.
 type condition interface {
-	// observe processes the result of a read. If err is not nil, status is nil.
+	// observe updates the condition with the result of a job query. status is nil if err is set.
 	observe(status *api.JobStatus, err error, now time.Time)
 	// lines returns the instances to show, in order.
 	lines() []instanceLine
@@ -23,9 +23,9 @@ type condition interface {
 type outcome struct {
 	state       conditionState
 	summary     string    // starts with a lowercase letter; empty while waiting
-	reasons     []string  // why it is not met, ready to print
-	recheckAt   time.Time // when to check again even if nothing changes; can be zero
-	hasDeadline bool      // waits for something that has its own deadline
+	reasons     []string  // printable reasons why the condition is not met
+	recheckAt   time.Time // when to check again if nothing changes; zero means never
+	hasDeadline bool      // true if the wait is bounded by a deployment's deadline
 }
 
 type conditionState int
@@ -33,7 +33,7 @@ type conditionState int
 const (
 	waiting conditionState = iota
 	met
-	unmet // and will probably never be met
+	unmet // the condition is unlikely to ever be met
 )
 
 func metOutcome(format string, args ...any) outcome {
@@ -44,7 +44,7 @@ func unmetOutcome(summary string, reasons ...string) outcome {
 	return outcome{state: unmet, summary: summary, reasons: reasons}
 }
 
-// isTransient reports whether an error is temporary, so that a retry can help.
+// isTransient reports whether a request that failed with err is worth retrying.
 func isTransient(err error) bool {
 	switch api.CodeOf(err) {
 	case "", api.CodeNotFound, api.CodeInvalid, api.CodeForbidden, api.CodeAmbiguous, api.CodeNotSupported,

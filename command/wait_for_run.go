@@ -16,8 +16,9 @@ const (
 	progressTimeout = 5 * time.Second
 	// maxFailedStarts is the number of failed starts after which an instance counts as failing.
 	maxFailedStarts = 3
-	// maxCrashes is the number of exits after which an instance counts as failing. It is higher than maxFailedStarts,
-	// because a task may have to wait for another one. With the default delays, that takes about 15 seconds.
+	// maxCrashes is the number of exits after which an instance is considered failing. It is higher than
+	// maxFailedStarts, because tasks often crash until a dependency is up. With the default backoff, the limit is
+	// reached after about 15 seconds.
 	maxCrashes = 5
 )
 
@@ -29,9 +30,9 @@ type runCondition struct {
 	untilDone bool // wait until all instances have completed
 
 	status     *api.JobStatus
-	readErr    error     // why the job can no longer be read
-	noNodes    bool      // the cluster has no nodes
-	progress   string    // state of the instances when they last made progress
+	readErr    error     // permanent error from reading the job
+	noNodes    bool      // true if the cluster has no nodes
+	progress   string    // snapshot of the instance states, used to detect progress
 	progressAt time.Time // when the instances last made progress
 }
 
@@ -76,7 +77,7 @@ func (c *runCondition) check(now time.Time) outcome {
 	case job.Stopped:
 		return unmetOutcome(fmt.Sprintf("job %q was stopped", c.name))
 	case job.Version < c.version:
-		return outcome{} // the answer came from a server that is behind
+		return outcome{} // stale response from a lagging server
 	case job.Launches():
 		return metOutcome("job %q version %d is registered. %s", c.name, c.version, firstRun(c.status, now))
 	case c.status.Summary.Status == api.JobComplete && c.evaluated() && !c.untilDone:
@@ -88,7 +89,7 @@ func (c *runCondition) check(now time.Time) outcome {
 	}
 	instances := c.checkInstances(now)
 	if instances.state == met && c.deploying() || instances.state == unmet && deployment.hasDeadline {
-		return outcome{hasDeadline: true} // the deployment is about to end, and determines the outcome
+		return outcome{hasDeadline: true} // wait for the deployment's result
 	}
 	instances.hasDeadline = c.deploying()
 	return instances
@@ -122,7 +123,7 @@ func (c *runCondition) checkInstances(now time.Time) outcome {
 		result = unmetOutcome("the cluster has no clients")
 	case failing > 0 && starting == 0:
 		which := "instances"
-		if c.outdated() > 0 { // the outdated instances are running, too
+		if c.outdated() > 0 { // instances of older versions are still running
 			which = "instances of this version"
 		}
 		result = unmetOutcome(fmt.Sprintf("job %q version %d was submitted, but %d of %d %s are %s",
@@ -162,13 +163,14 @@ func (c *runCondition) count() (ready, starting, failing int) {
 		}
 	}
 	missing := c.notPlaced()
-	if c.status.Job.Type.Completes() && c.evaluated() { // the others completed, and their allocations were deleted
+	// Any other instances that are counted as queued have completed and been garbage collected.
+	if c.status.Job.Type.Completes() && c.evaluated() {
 		ready += c.status.Summary.Counts.Queued - missing
 	}
 	return ready, starting, failing + missing
 }
 
-// instances returns the current instance of each slot, as the servers count them.
+// instances returns the job's current allocations, one per slot. It must match how the servers count instances.
 func (c *runCondition) instances() []*api.Allocation {
 	job := c.status.Job
 	return slices.DeleteFunc(newestPerSlot(c.status.Allocations), func(a *api.Allocation) bool {
@@ -178,11 +180,11 @@ func (c *runCondition) instances() []*api.Allocation {
 	})
 }
 
-// isFailing reports whether an instance will probably not become healthy on its own.
+// isFailing reports whether an instance is unlikely to become healthy without intervention.
 func (c *runCondition) isFailing(a *api.Allocation, task *api.Task) bool {
 	switch {
 	case a.Phase == api.PhaseFailed:
-		// It may work on another node, so the first reschedule is worth waiting for.
+		// The instance may succeed on another node, so wait for the first reschedule attempt.
 		retry := c.retry(a.Task)
 		return retry == nil || retry.Attempt > 1
 	case a.Phase == api.PhaseRunning:
@@ -222,7 +224,8 @@ func (c *runCondition) retry(task string) *api.Retry {
 	return nil
 }
 
-// reasons returns why instances are not ready. It omits a reason if known already ends with it.
+// reasons explains why instances are not ready. known is a message that the caller already prints, and is used to avoid
+// repeating an error.
 func (c *runCondition) reasons(known string) []string {
 	var out []string
 	if e := c.status.Evaluation; e != nil {
@@ -234,7 +237,7 @@ func (c *runCondition) reasons(known string) []string {
 		case a.JobVersion < c.version, a.Phase == api.PhaseRunning && a.Health == api.HealthHealthy:
 		case !seen[a.Message] && !strings.HasSuffix(known, ": "+a.Message):
 			out = append(out, printable(a.Name+": "+a.Message))
-			seen[a.Message] = true // many instances with the same error are reported once
+			seen[a.Message] = true // report each distinct error only once
 		}
 	}
 	if n := c.outdated(); n > 0 {
@@ -276,8 +279,8 @@ func (c *runCondition) targetState() string {
 	return "running"
 }
 
-// retrying reports whether Cube is still trying to start missing instances. It stops after a failed deployment, and for
-// instances that failed permanently.
+// retrying reports whether Cube is still trying to start missing instances. Cube gives up when the deployment fails or
+// the instances fail permanently.
 func (c *runCondition) retrying() bool {
 	if c.status == nil || c.status.Job.Stopped || c.status.Job.Version != c.version {
 		return false
@@ -305,7 +308,7 @@ func (c *runCondition) lines() []instanceLine {
 	}
 	for _, task := range c.status.Job.Tasks {
 		if c.status.Job.Type.EveryNode() {
-			break // the explanations name the nodes
+			break // system jobs don't have a fixed instance count
 		}
 		for n := range task.Count {
 			name := api.InstanceName(c.name, task.Name, uint32(n))

@@ -10,12 +10,12 @@ import (
 
 // stopCondition is met when a job, or one of its allocations, has stopped.
 type stopCondition struct {
-	allocation string // ID; empty for the whole job
-	name       string // its name in messages: `job "web"`
+	allocation string // allocation ID, or empty to wait for the whole job
+	name       string // display name, such as `job "web"`
 
 	status  *api.JobStatus
 	readErr error
-	shown   map[string]bool // allocations that were running at some point, so their end is shown
+	shown   map[string]bool // IDs of allocations seen running; only these are displayed
 }
 
 func newStopCondition(allocation, what string) *stopCondition {
@@ -70,7 +70,7 @@ func (c *stopCondition) lines() []instanceLine {
 
 func (c *stopCondition) check(time.Time) outcome {
 	switch {
-	case api.CodeOf(c.readErr) == api.CodeNotFound: // purged
+	case api.CodeOf(c.readErr) == api.CodeNotFound: // the job has been purged
 		return metOutcome("%s has stopped", c.name)
 	case c.readErr != nil:
 		return unmetOutcome("failed to read "+c.name, printable(c.readErr.Error()))

@@ -17,8 +17,8 @@ const (
 	writeRetryPause = 500 * time.Millisecond
 )
 
-// write sends a change and retries it until the result is known. All attempts have the same request ID, so the change
-// is never made twice. If the agent does not respond to the first attempt, write fails immediately.
+// write sends a write request and retries until the outcome is known. All attempts share a request ID, so the change is
+// applied at most once. If the agent is unreachable on the first attempt, write fails immediately.
 func write[T any](ctx context.Context, s *session, f func(context.Context, api.WriteMeta) (T, error)) (T, error) {
 	meta := api.WriteMeta{RequestID: newRequestID(), Who: s.userAtHost()}
 	started := s.Now()

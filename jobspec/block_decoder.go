@@ -17,16 +17,16 @@ import (
 	"cube/api"
 )
 
-// body reads the attributes and blocks of one block. It remembers each key that a reader asks for. finish then rejects
-// all others, so no separate list of the valid keys is needed.
+// body decodes the attributes and nested blocks of an HCL block. It records every key that is looked up, and finish
+// rejects the rest. This avoids maintaining a separate schema.
 type body struct {
 	p            *parser
 	block        *hclsyntax.Block
 	title        string            // name of the block in messages
-	errorsAtOpen int               // number of faults in the file when this block was opened
-	attrs        []string          // attributes that a reader asked for
-	blocks       []string          // block types that a reader asked for
-	hints        map[string]string // hints for common misplaced keys
+	errorsAtOpen int               // number of errors in the file when this block was opened
+	attrs        []string          // attribute names looked up so far
+	blocks       []string          // block types looked up so far
+	hints        map[string]string // hints for commonly misplaced keys
 
 	finished bool
 }
@@ -35,17 +35,17 @@ func (p *parser) open(block *hclsyntax.Block, what string) *body {
 	return &body{p: p, block: block, title: what, errorsAtOpen: p.errorCount, hints: map[string]string{}}
 }
 
-// hasErrors reports whether the block has a fault so far.
+// hasErrors reports whether any errors have been recorded since the block was opened.
 func (b *body) hasErrors() bool { return b.p.errorCount > b.errorsAtOpen }
 
-// attributes lists a body's attributes in the order of the text.
+// attributes lists a body's attributes in source order.
 func attributes(b *hclsyntax.Body) []*hclsyntax.Attribute {
 	return slices.SortedFunc(maps.Values(b.Attributes), func(a, b *hclsyntax.Attribute) int {
 		return cmp.Compare(a.SrcRange.Start.Byte, b.SrcRange.Start.Byte)
 	})
 }
 
-// label returns the label of a block that must have exactly one.
+// label returns the block's label. It records an error unless there is exactly one.
 func (p *parser) label(b *hclsyntax.Block) (string, bool) {
 	if len(b.Labels) != 1 {
 		p.addf(b.DefRange(), "%s requires one name: write %s \"name\" { ... }", b.Type, b.Type)
@@ -76,7 +76,7 @@ func (b *body) value(name string, opts evalOptions) (v cty.Value, rng hcl.Range,
 	return v, rng, ok
 }
 
-// typed evaluates an attribute that must have this type. It does not convert the value.
+// typed evaluates an attribute and checks its type, without any conversion.
 func (b *body) typed(name string, kind cty.Type, opts evalOptions) (v cty.Value, rng hcl.Range, ok bool) {
 	if v, rng, ok = b.value(name, opts); ok && v.Type() != kind {
 		b.p.addf(rng, "%s must be %s, not %s", name, typeName(kind), typeName(v.Type()))
@@ -101,7 +101,7 @@ func (b *body) boolean(name string, to *bool) {
 	}
 }
 
-// integer reads a whole number between least and most.
+// integer reads an integer in the range [minValue, maxValue].
 func (b *body) integer(name string, to *int, minValue, maxValue int) bool {
 	v, rng, ok := b.typed(name, cty.Number, 0)
 	if !ok {
@@ -137,8 +137,8 @@ func (b *body) duration(name string, to *time.Duration) {
 	*to = d
 }
 
-// positiveDuration reads a duration that must not be 0, because package api treats 0 as not set. without says what
-// happens if the attribute is removed, for the error message.
+// positiveDuration reads a duration and rejects 0, which package api would treat as unset. ifUnset describes the
+// default behavior for the error message.
 func (b *body) positiveDuration(name string, to *time.Duration, ifUnset string) {
 	before := b.p.errorCount
 	b.duration(name, to)
@@ -220,7 +220,7 @@ func (b *body) stringMap(name string, to *map[string]string, opts evalOptions) (
 	return secret
 }
 
-// each reads all blocks of a type. They must have the given number of labels, and the labels must be unique.
+// each calls read for every nested block of the given type. It checks the number of labels and rejects duplicates.
 func (b *body) each(kind string, labels int, read func(*body)) {
 	b.blocks = append(b.blocks, kind)
 	if b.p.collector != nil {
@@ -268,8 +268,8 @@ func (b *body) singleBlock(kind string, read func(*body)) {
 	})
 }
 
-// allowAnyKey makes finish accept every key. It is used for blocks that accept any key, and for blocks that are not
-// read because of another fault.
+// allowAnyKey disables the check for unknown keys. It is used for free-form blocks, and for blocks that are skipped
+// because of an earlier error.
 func (b *body) allowAnyKey() {
 	for name := range b.block.Body.Attributes {
 		b.attrs = append(b.attrs, name)
@@ -279,8 +279,8 @@ func (b *body) allowAnyKey() {
 	}
 }
 
-// finish rejects the keys that no reader asked for. Readers that check a whole block call it first, because a
-// misspelled key explains why another one is missing.
+// finish reports unknown keys. Call it before validating the block as a whole, so that a typo is reported as such and
+// not as a missing key.
 func (b *body) finish() {
 	if b.finished {
 		return
@@ -333,8 +333,8 @@ func isPlannedKey(key string) bool {
 	return slices.Contains([]string{"artifact", "service", "template"}, key)
 }
 
-// locate finds the value at a path: blocks, then a key. If the value is missing, it returns the nearest block around it
-// and the rest of the path.
+// locate returns the source range of the value at path, and the unresolved part of the path. If the value is not in the
+// file, it returns the range of the closest enclosing block.
 func (b *body) locate(path []string) (rng hcl.Range, left []string) {
 	here := b.block
 	for i, step := range path {
@@ -352,8 +352,8 @@ func (b *body) locate(path []string) (rng hcl.Range, left []string) {
 	return here.DefRange(), nil
 }
 
-// reportError reports an error from package api at the invalid value. outer is the number of elements of the error's
-// path that lead to this block.
+// reportError records a validation error from package api at the position of the invalid value. outer is the number of
+// leading path elements to skip to reach this block.
 func (b *body) reportError(err error, outer int) {
 	code := api.CodeInvalid
 	if api.CodeOf(err) == api.CodeNotSupported {
@@ -365,7 +365,7 @@ func (b *body) reportError(err error, outer int) {
 		return
 	}
 	rng, left := b.locate(fault.Path[outer:])
-	text := fault.Err.Error() // the position makes the path redundant
+	text := fault.Err.Error() // drop the field path, since the message includes the position
 	if len(left) > 1 {
 		text = (&api.FieldError{Path: left, Err: fault.Err}).Error()
 	}

@@ -88,13 +88,13 @@ func checkSemver(value string) error {
 	return nil
 }
 
-// validCondition validates one condition on nodes.
+// validCondition validates a single constraint, affinity or spread.
 func (p *parser) validCondition(r *body, apply func(*api.Task)) bool {
 	return p.validConditionAt(r, "node.name", 2, apply)
 }
 
-// validConditionAt validates a condition in a separate task, so that a fault is reported in the condition's block.
-// outer is the number of elements of a fault's path that lead to that block.
+// validConditionAt validates a condition by adding it to a stub task, so that any error can be attributed to the
+// condition's block. See reportError for outer.
 func (p *parser) validConditionAt(r *body, example string, outer int, apply func(*api.Task)) bool {
 	if r.finish(); r.hasErrors() {
 		return false

@@ -40,8 +40,8 @@ func (p *parser) readDevices(b *body, t *api.Task) {
 	})
 }
 
-// parseShare reads a fraction of a device. Shares are added up in whole thousandths, so finer fractions are not
-// allowed.
+// parseShare converts a fraction of a device to thousandths. Finer fractions are rejected, because shares are stored as
+// integers.
 func parseShare(v cty.Value) (int, error) {
 	if v.Type() != cty.Number {
 		return 0, fmt.Errorf("must be a fraction of one device, such as 0.5, not %s", typeName(v.Type()))
@@ -54,7 +54,7 @@ func parseShare(v cty.Value) (int, error) {
 		return 0, fmt.Errorf("must be at most 1, got %s; use count to request several devices", got)
 	case share <= 0:
 		return 0, fmt.Errorf("must be between 0.001 and 1, got %s", got)
-	case n < 1 || math.Abs(share-n) > 1e-9: // rounding errors of binary fractions are smaller
+	case n < 1 || math.Abs(share-n) > 1e-9: // tolerate floating-point rounding errors
 		return 0, fmt.Errorf("must have at most three decimal places, such as 0.125, got %s", got)
 	}
 	return int(n), nil

@@ -14,31 +14,30 @@ import (
 )
 
 const (
-	maxProblems  = 10  // maximum number of faults that are shown
-	maxShownLine = 160 // bytes of a source line in a message
-	maxDetail    = 300 // bytes of a message from the HCL library
-	maxText      = 800 // bytes of a message
-	maxCounted   = 500 // faults after which the search stops
+	maxProblems  = 10  // maximum number of errors that are shown
+	maxShownLine = 160 // maximum length of a quoted source line
+	maxDetail    = 300 // maximum length of a message from the HCL library
+	maxText      = 800 // maximum length of a message
+	maxCounted   = 500 // number of errors after which parsing stops
 )
 
-// problem is a fault in a file, with its position.
+// problem is an error in a file, with its position.
 type problem struct {
 	rng  hcl.Range
 	text string
 	code api.Code
 }
 
-// problems collects the faults in a file.
+// problems collects the errors in a file.
 type problems struct {
 	file string
 	src  []byte
 	list []problem
-	// errorCount is the total number of faults, including those that are not reported because they only follow from
-	// another fault.
+	// errorCount is the total number of errors, including follow-on errors that are not reported.
 	errorCount int
 }
 
-// addf records a fault. The message starts with a lowercase letter, and contains neither a position nor a final period.
+// addf records an error. The message should start with a lowercase letter and have no position or trailing period.
 func (p *problems) addf(rng hcl.Range, format string, args ...any) {
 	p.add(rng, api.CodeInvalid, fmt.Sprintf(format, args...))
 }
@@ -48,7 +47,7 @@ func (p *problems) add(rng hcl.Range, code api.Code, text string) {
 	p.list = append(p.list, problem{rng, text, code})
 }
 
-// full reports whether there are enough faults to stop the search.
+// full reports whether the error limit has been reached.
 func (p *problems) full() bool { return len(p.list) >= maxCounted }
 
 // addHCL records errors from the HCL library.
@@ -66,7 +65,7 @@ func (p *problems) addHCL(diags hcl.Diagnostics) {
 	}
 }
 
-// at returns the position of a byte.
+// at converts a byte offset to a source position.
 func (p *problems) at(offset int) hcl.Range {
 	before := p.src[:offset]
 	start := bytes.LastIndexByte(before, '\n') + 1
@@ -75,14 +74,14 @@ func (p *problems) at(offset int) hcl.Range {
 	return hcl.Range{Filename: p.file, Start: pos, End: pos}
 }
 
-// sorted returns all faults in the order of the text, without duplicates.
+// sorted returns all errors in source order, without duplicates.
 func (p *problems) sorted() []problem {
 	list := slices.Clone(p.list)
 	slices.SortStableFunc(list, func(a, b problem) int { return cmp.Compare(a.rng.Start.Byte, b.rng.Start.Byte) })
 	return slices.Compact(list)
 }
 
-// err combines all faults into one error, in the order of the text. It is nil if there are none.
+// err combines all problems into a single error, in source order. It returns nil if there are none.
 func (p *problems) err() error {
 	if len(p.list) == 0 {
 		return nil
@@ -106,13 +105,13 @@ func (p *problems) err() error {
 	return &api.Error{Code: code, Message: strings.TrimSuffix(b.String(), "\n")}
 }
 
-// write formats a fault: position and message, then the source line and a line of ^ below it.
+// write formats an error, followed by the source line with carets under the offending text.
 func (p *problems) write(b *strings.Builder, one problem) {
 	start, end := one.rng.Start.Byte, one.rng.End.Byte
 	fmt.Fprintf(b, "%s:%d:%d: %s\n", p.file, one.rng.Start.Line, one.rng.Start.Column,
 		sanitize(api.Shorten(one.text, maxText)))
 	if start > len(p.src) || end <= start {
-		return // the fault concerns the whole text
+		return // the error applies to the whole file
 	}
 	from := bytes.LastIndexByte(p.src[:start], '\n') + 1
 	to := len(p.src)
@@ -131,7 +130,7 @@ func (p *problems) write(b *strings.Builder, one problem) {
 	fmt.Fprintf(b, "    %s\n    %s%s\n", sanitize(line), padding(p.src[from:start]), strings.Repeat("^", max(width, 1)))
 }
 
-// padding returns spaces as wide as s on a screen.
+// padding returns whitespace with the same display width as s.
 func padding(s []byte) string {
 	return strings.Map(func(r rune) rune {
 		if r == '\t' {
@@ -141,8 +140,7 @@ func padding(s []byte) string {
 	}, string(s))
 }
 
-// sanitize replaces each character that a terminal would interpret instead of show: control characters, and those that
-// change the direction of text.
+// sanitize replaces control characters and bidirectional overrides, so that s is safe to print on a terminal.
 func sanitize(s string) string {
 	return strings.Map(func(r rune) rune {
 		switch {

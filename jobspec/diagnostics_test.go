@@ -27,7 +27,7 @@ func inShop(line string) string {
 		"\n  }\n}\n"
 }
 
-// TestSingleFaults checks the position and the beginning of the message for files with a single fault.
+// TestSingleFaults checks the position and the beginning of the message for files with a single error.
 func TestSingleFaults(t *testing.T) {
 	cases := []struct{ src, want string }{
 		// Counts and numbers

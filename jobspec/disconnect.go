@@ -2,8 +2,8 @@ package jobspec
 
 import "cube/api"
 
-// readDisconnect reads what happens to instances on a disconnected node. Settings without an effect are rejected, even
-// if they repeat the default.
+// readDisconnect reads the disconnect block. It rejects settings that would have no effect, even if they are set to
+// their default values.
 func (p *parser) readDisconnect(r *body, t *api.Task, kind api.JobType) {
 	d := &t.Disconnect
 	r.positiveDuration("lost_after", &d.LostAfter, "replace instances as soon as their node is down")

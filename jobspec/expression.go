@@ -14,29 +14,29 @@ import (
 	"cube/api"
 )
 
-// evalOptions defines what an expression can contain, and how its value is used.
+// evalOptions is a set of flags that control how an expression is evaluated.
 type evalOptions uint8
 
 const (
-	runtimeNames    evalOptions = 1 << iota // names such as ${node.name}, which the client replaces in this field
-	sensitiveValues                         // sensitive values, which this field keeps secret
-	wantString                              // the field is text, so numbers are converted to text
-	keepMarks                               // the value is stored with its marks, and used by other expressions
+	runtimeNames    evalOptions = 1 << iota // allow names that the client interpolates, such as ${node.name}
+	sensitiveValues                         // allow sensitive values
+	wantString                              // convert numbers to strings
+	keepMarks                               // keep cty marks, because other expressions will use the value
 )
 
-// expression checks an expression before it is evaluated. It keeps the ${names} that the client replaces later as text,
-// rejects expressions whose cost has no upper bound, and collects the references and the cost.
+// expression is an AST walker that prepares an expression for evaluation. It preserves runtime names for the client to
+// interpolate, resolves references, estimates the cost, and rejects constructs with unbounded cost.
 type expression struct {
 	p           *parser
 	refs        map[string]map[string]cty.Value // "var" or "local" -> name -> value
 	cost        int
 	values      int                    // number of values so far, including nested ones
-	unifyStarts []int                  // values at the start of each enclosing node for which unifies is true
+	unifyStarts []int                  // stack of value counts on entry to each node that unifies types
 	numbers     []hclsyntax.Expression // operands that must be numbers, outer ones first
 	keys        []hclsyntax.Expression // keys of index expressions
-	loops       int                    // number of enclosing for expressions, which define their own names
-	opaque      int                    // number of enclosing comparisons, upper() calls and indexes, which read text
-	runtime     bool                   // whether the expression contains a run-time name
+	loops       int                    // nesting depth of for expressions
+	opaque      int                    // nesting depth of operations that can't use runtime names
+	runtime     bool                   // whether the expression contains a runtime name
 	failed      bool
 }
 
@@ -117,13 +117,13 @@ func loops(n hclsyntax.Node) int {
 	return 0
 }
 
-// resolve resolves var.x or local.x.
+// resolve looks up a var.x or local.x reference.
 func (e *expression) resolve(t *hclsyntax.ScopeTraversalExpr) {
 	root := t.Traversal.RootName()
 	switch {
 	case e.loops > 0:
 		return
-	case e.p.full(): // further faults would not be shown
+	case e.p.full(): // further errors would not be shown
 		e.failed = true
 		return
 	case runtimeRoot(root):
@@ -178,7 +178,7 @@ func (e *expression) resolve(t *hclsyntax.ScopeTraversalExpr) {
 	}
 }
 
-// rootHint suggests what an unknown name could mean.
+// rootHint returns a "did you mean" hint for an unknown name.
 func (p *parser) rootHint(root string) string {
 	if p.variables[root] != nil {
 		return fmt.Sprintf("; did you mean var.%s?", root)
@@ -189,20 +189,20 @@ func (p *parser) rootHint(root string) string {
 	return didYouMean(root, append([]string{"var", "local"}, api.RuntimeRoots()...))
 }
 
-// value evaluates an expression. If ok is false, the fault has been recorded.
+// value evaluates an expression. If ok is false, the error has been recorded.
 func (p *parser) value(x hclsyntax.Expression, opts evalOptions) (v cty.Value, ok bool) {
 	v, _, ok = p.evaluate(x, opts)
 	return v, ok
 }
 
-// evaluate is like value, and also reports whether the value contains run-time names.
+// evaluate is like value, and also reports whether the value contains runtime names.
 func (p *parser) evaluate(x hclsyntax.Expression, opts evalOptions) (v cty.Value, runtime, ok bool) {
 	if p.full() || p.exhausted {
 		p.errorCount++
 		return cty.NilVal, false, false
 	}
 	e := &expression{p: p, refs: map[string]map[string]cty.Value{}}
-	_ = hclsyntax.Walk(x, e) // the walker reports faults itself
+	_ = hclsyntax.Walk(x, e) // the walker reports errors itself
 	if e.withinLimits(x, opts) {
 		v, ok = p.evalChecked(x, e)
 	}

@@ -9,12 +9,12 @@ import (
 )
 
 const (
-	maxWork      = 8 << 20 // bytes that can be processed while evaluating a whole file; each reference counts
-	maxOperands  = 64      // number of operands of arithmetic, comparisons and indexes in an expression
-	maxExponent  = 128     // binary exponent of a number: far above any real quantity, and cheap to format
-	maxIndex     = 256     // length of a key in [ ], in bytes
-	costPerValue = 16      // cost of an element, in addition to its text
-	costPerCall  = 4 << 10 // cost of a call, in addition to its arguments
+	maxWork      = 8 << 20 // total bytes processed per file; a value counts each time it is referenced
+	maxOperands  = 64      // arithmetic, comparison and index operands per expression
+	maxExponent  = 128     // largest binary exponent; keeps numbers cheap to format
+	maxIndex     = 256     // length of an index key, in bytes
+	costPerValue = 16      // fixed overhead per value, in bytes
+	costPerCall  = 4 << 10 // fixed overhead per function call, in bytes
 )
 
 // withinLimits reports whether the expression is within the evaluation limits.
@@ -39,8 +39,8 @@ func (e *expression) withinLimits(x hclsyntax.Expression, opts evalOptions) bool
 	return !e.failed
 }
 
-// unifies reports whether a node converts the values in it to a common type. The time that this takes grows with the
-// square of their number: lists of 30,000 and 20,000 numbers in one condition took 100 seconds.
+// unifies reports whether a node converts its operands to a common type. Type unification is quadratic: a conditional
+// with lists of 30,000 and 20,000 numbers took 100 seconds.
 func unifies(n hclsyntax.Node) bool {
 	switch n := n.(type) {
 	case *hclsyntax.ConditionalExpr:
@@ -51,8 +51,8 @@ func unifies(n hclsyntax.Node) bool {
 	return false
 }
 
-// checkOperands checks that arithmetic operands are numbers of an ordinary size, and that keys are short. HCL would
-// also convert text such as "1e9999999", and results could grow until it takes minutes to format them.
+// checkOperands checks that arithmetic operands are numbers within range, and that index keys are short. Otherwise HCL
+// would accept strings such as "1e9999999", and formatting the result could take minutes.
 func (p *parser) checkOperands(e *expression, ctx *hcl.EvalContext) bool {
 	check := func(x hclsyntax.Expression, fits func(cty.Value) bool, message string) bool {
 		v, diags := x.Value(ctx)
@@ -68,7 +68,7 @@ func (p *parser) checkOperands(e *expression, ctx *hcl.EvalContext) bool {
 	}
 	number := func(v cty.Value) bool { return v.Type() == cty.Number && inRange(v.AsBigFloat()) }
 	key := func(v cty.Value) bool { return number(v) || v.Type() == cty.String && len(v.AsString()) <= maxIndex }
-	// Check inner operands first, so that all parts of an operand are known to be small.
+	// Check inner operands first, so that it is safe to evaluate the outer ones.
 	for _, x := range slices.Backward(e.numbers) {
 		if !check(x, number, "must be a number, and not an extremely large or small one") {
 			return false

@@ -13,7 +13,7 @@ import (
 // larger than their arguments.
 const maxResult = 16 << 10
 
-// functions returns the functions of task files. All are pure and limited by maxResult.
+// functions returns the functions available in task files. They are all pure, and their size is limited by maxResult.
 func functions() map[string]function.Function {
 	one := []function.Parameter{{Name: "text", Type: cty.String}}
 	list := []function.Parameter{{Name: "separator", Type: cty.String}, {Name: "list", Type: cty.DynamicPseudoType}}
@@ -33,11 +33,10 @@ func functions() map[string]function.Function {
 	}
 }
 
-// changesCase reports whether a function changes letters. Such a function would break a ${name} that the client
-// replaces later.
+// changesCase reports whether a function changes the case of its argument, which would corrupt runtime names.
 func changesCase(function string) bool { return function == "lower" || function == "upper" }
 
-// textFunction returns a function with a string as its result, limited by maxResult.
+// textFunction wraps f as a cty function that returns a string and enforces maxResult.
 func textFunction(params []function.Parameter, f func([]cty.Value) (string, error)) function.Function {
 	return function.New(&function.Spec{
 		Params: params,

@@ -32,7 +32,7 @@ func (p *parser) readJob(block *hclsyntax.Block) *api.Job {
 	return p.validateJob(b, j)
 }
 
-// readBareTask reads a task block at the top level: it stands for a job of the same name with only this task.
+// readBareTask reads a top-level task block, which is shorthand for a single-task job with the same name.
 func (p *parser) readBareTask(block *hclsyntax.Block) *api.Job {
 	name, ok := p.jobName(block)
 	if !ok {
@@ -68,7 +68,7 @@ func (p *parser) jobName(block *hclsyntax.Block) (string, bool) {
 	return name, true
 }
 
-// readJobSettings reads the settings of a job. A task at the top level also accepts them.
+// readJobSettings reads the job-level settings from a job block or a top-level task block.
 func (p *parser) readJobSettings(b *body, j *api.Job) {
 	var kind string
 	b.stringList("datacenters", &j.Datacenters, 0)
@@ -91,7 +91,7 @@ func (p *parser) readJobSettings(b *body, j *api.Job) {
 	})
 }
 
-// validateJob validates a job that was read without a fault. b is the block of the job or of its only task.
+// validateJob canonicalizes and validates a decoded job. b is the job block or the top-level task block.
 func (p *parser) validateJob(b *body, j *api.Job) *api.Job {
 	slices.Sort(j.Datacenters)
 	j.Canonicalize()

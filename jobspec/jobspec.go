@@ -1,8 +1,8 @@
-// Package jobspec reads task files: HCL text in, api.Job out. See website/docs/task-file.md for the language.
+// Package jobspec parses HCL task files into jobs. See website/docs/task-file.md for the language.
 //
-// It does no I/O: the same text and variables always give the same jobs. Its cost is limited: even hostile text takes
-// only a fraction of a second and a few dozen megabytes. Servers parse text that anyone with access can send, and a
-// recursive parser can be made to overflow its stack, which ends the process.
+// The package does no I/O, so the same input always produces the same jobs. Servers use it on untrusted input, so it
+// guards against stack overflows and bounds its resource use: even a malicious file only takes a fraction of a second
+// and a few dozen megabytes.
 package jobspec
 
 import (
@@ -16,21 +16,21 @@ import (
 )
 
 const (
-	maxFileName     = 1024    // bytes: the name is stored with the job
-	maxStoredSource = 4 << 20 // total size of the text in the jobs of a file, because they share one Raft log entry
+	maxFileName     = 1024    // in bytes; limited because the name is stored with the job
+	maxStoredSource = 4 << 20 // total source stored by all jobs in a file, which share one Raft log entry
 )
 
-// File is the content of a task file.
+// File is a parsed task file.
 type File struct {
-	Jobs []*api.Job // canonical and valid, in the order of the file
+	Jobs []*api.Job // canonicalized and validated, in source order
 }
 
-// Parse reads a task file. vars contains the values of its variables as text. They are converted to the declared types.
-// The file name is for messages and for the Source of the jobs, which contains the text and the variables that are not
-// sensitive.
+// Parse parses a task file. vars holds variable values as strings, which are converted to their declared types.
+// fileName is used in error messages and is stored in each job's Source, along with the text and the non-sensitive
+// variables.
 //
-// An error is an *api.Error. Its code is CodeNotSupported if all faults are features that Cube does not support yet,
-// otherwise CodeInvalid. Its message shows each fault with its position and the source line.
+// Errors are of type *api.Error and list each problem with its position and source line. The code is CodeNotSupported
+// if the only problems are unsupported features, and CodeInvalid otherwise.
 func Parse(src []byte, fileName string, vars map[string]string) (*File, error) {
 	p := newParser(src, fileName, vars)
 	file := &File{}
@@ -49,8 +49,8 @@ type Diagnostic struct {
 	Text         string // one line, without the position
 }
 
-// Diagnostics lists the faults that Parse finds, in the order of the text. It is for programs that write task files;
-// the error of Parse is for users.
+// Diagnostics returns the errors that Parse would report, in source order. It is intended for programs that generate
+// task files and need structured errors.
 func Diagnostics(src []byte, fileName string, vars map[string]string) []Diagnostic {
 	p := newParser(src, fileName, vars)
 	if body := p.parse(); body != nil {
@@ -64,7 +64,7 @@ func Diagnostics(src []byte, fileName string, vars map[string]string) []Diagnost
 	return out
 }
 
-// Syntax parses any HCL text, within the limits of a task file.
+// Syntax parses arbitrary HCL, applying the same size and nesting limits as for task files.
 func Syntax(src []byte, fileName string) (*hclsyntax.Body, error) {
 	p := newParser(src, fileName, nil)
 	if body := p.parse(); body != nil {
@@ -90,7 +90,7 @@ func Declared(src []byte) []string {
 	return slices.Compact(names)
 }
 
-// IsNomad reports whether the text is a Nomad job. Unlike jobs in task files, these contain groups.
+// IsNomad reports whether src looks like a Nomad job, that is, a job that contains a group block.
 func IsNomad(src []byte) bool {
 	body := newParser(src, "", nil).parse()
 	return body != nil && slices.ContainsFunc(body.Blocks, func(b *hclsyntax.Block) bool {
@@ -113,5 +113,5 @@ func Format(src []byte, fileName string) ([]byte, error) {
 //go:embed sample.hcl
 var sample string
 
-// Sample returns a commented task file to start from.
+// Sample returns a commented example task file.
 func Sample() []byte { return []byte(sample) }

@@ -11,7 +11,7 @@ type local struct {
 	attr    *hclsyntax.Attribute
 	state   localState
 	value   cty.Value
-	runtime bool // whether the value contains run-time names
+	runtime bool // whether the value contains runtime names
 }
 
 type localState uint8

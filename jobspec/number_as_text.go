@@ -8,11 +8,11 @@ import (
 	"github.com/zclconf/go-cty/cty"
 )
 
-// sourceText marks a number with its original text if the number alone would lose information. For example, the version
-// 1.20 is not 1.2. Where text is expected, the original text is used. Elsewhere, the value is an ordinary number.
+// sourceText is a cty mark that preserves how a number was written, so that version 1.20 doesn't turn into 1.2. The
+// mark only takes effect when the number is converted to a string.
 type sourceText string
 
-// withSourceText marks a number that was written as text.
+// withSourceText marks a number with its source text if that differs from the canonical form.
 func withSourceText(v cty.Value, text string) cty.Value {
 	if usual, err := toString(v); err != nil || usual == text {
 		return v
@@ -39,7 +39,7 @@ func numbersToText(v cty.Value) cty.Value {
 	return out
 }
 
-// withoutSourceText removes the marks of this kind.
+// withoutSourceText removes all sourceText marks from v.
 func withoutSourceText(v cty.Value) cty.Value {
 	if !v.ContainsMarked() {
 		return v
@@ -52,13 +52,13 @@ func withoutSourceText(v cty.Value) cty.Value {
 	return v.MarkWithPaths(marked)
 }
 
-// lostDigits returns the original text of a number if an expression converted the number to a string and lost that
-// text. This happens where a condition chooses between a number and a string.
+// lostDigits reports whether HCL implicitly converted a marked number to a string, discarding its source text. This
+// happens when a conditional has a number in one branch and a string in the other.
 func lostDigits(v cty.Value) (text string, lost bool) {
 	if !v.ContainsMarked() {
 		return "", false
 	}
-	_ = cty.Walk(v, func(_ cty.Path, v cty.Value) (bool, error) { // it never fails
+	_ = cty.Walk(v, func(_ cty.Path, v cty.Value) (bool, error) { // the callback never fails
 		for mark := range v.Marks() {
 			if d, ok := mark.(sourceText); ok && v.Type() == cty.String {
 				text, lost = string(d), true
@@ -69,7 +69,7 @@ func lostDigits(v cty.Value) (text string, lost bool) {
 	return text, lost
 }
 
-// textOperand is a part of an expression that is converted to text.
+// textOperand wraps a subexpression and converts its numbers to strings.
 type textOperand struct{ hclsyntax.Expression }
 
 // Value implements hcl.Expression.
@@ -78,7 +78,7 @@ func (o textOperand) Value(ctx *hcl.EvalContext) (cty.Value, hcl.Diagnostics) {
 	return numbersToText(v), diags
 }
 
-// valueOperand is a part of an expression for which only the value matters, such as an operand of a comparison.
+// valueOperand wraps a subexpression and discards the source text of its numbers, for example in a comparison.
 type valueOperand struct{ hclsyntax.Expression }
 
 // Value implements hcl.Expression.
@@ -87,7 +87,7 @@ func (o valueOperand) Value(ctx *hcl.EvalContext) (cty.Value, hcl.Diagnostics) {
 	return withoutSourceText(v), diags
 }
 
-// operandOf returns the expression inside an operand. An expression that is evaluated twice already contains operands.
+// operandOf unwraps a textOperand or valueOperand. This avoids wrapping twice if an expression is evaluated again.
 func operandOf(n hclsyntax.Node) hclsyntax.Node {
 	switch n := n.(type) {
 	case textOperand:
@@ -98,7 +98,7 @@ func operandOf(n hclsyntax.Node) hclsyntax.Node {
 	return n
 }
 
-// setOperands marks each part of an expression as a textOperand or a valueOperand.
+// setOperands wraps the direct subexpressions of n in a textOperand or valueOperand.
 func setOperands(n hclsyntax.Node) {
 	text := func(x *hclsyntax.Expression) { *x = textOperand{operandOf(*x).(hclsyntax.Expression)} }
 	value := func(x *hclsyntax.Expression) { *x = valueOperand{operandOf(*x).(hclsyntax.Expression)} }
@@ -124,7 +124,7 @@ func setOperands(n hclsyntax.Node) {
 	case *hclsyntax.BinaryOpExpr:
 		_, left := n.LHS.(*hclsyntax.TemplateExpr)
 		_, right := n.RHS.(*hclsyntax.TemplateExpr)
-		if (left || right) && !takesNumbers(n.Op) { // var.release == "1.20"
+		if (left || right) && !takesNumbers(n.Op) { // for example, var.release == "1.20"
 			text(&n.LHS)
 			text(&n.RHS)
 			return

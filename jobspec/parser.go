@@ -16,16 +16,16 @@ import (
 type parser struct {
 	problems
 	functions    map[string]function.Function
-	inputs       map[string]string // values of variables
+	inputs       map[string]string // variable values provided by the user
 	variables    map[string]*variable
 	locals       map[string]*local
 	declared     bool                     // all variables and locals have been declared
-	jobs         map[string]hcl.Range     // position of each name
-	work         int                      // bytes handled by evaluation, see maxWork
-	patterns     int                      // instructions of all regular expressions, see api.MaxPatternSize
-	exhausted    bool                     // a limit was reached and reported: the rest is skipped
-	collector    *keyCollector            // set while the accepted keys are collected, see collectKeys
-	keyLocations map[string][]keyLocation // result of the survey; nil until an unknown key is found
+	jobs         map[string]hcl.Range     // where each job name is defined
+	work         int                      // evaluation cost so far, see maxWork
+	patterns     int                      // total compiled size of regular expressions, see api.MaxPatternSize
+	exhausted    bool                     // true once a limit has been exceeded; stops further evaluation
+	collector    *keyCollector            // only set during collectKeys
+	keyLocations map[string][]keyLocation // cached result of collectKeys
 }
 
 func newParser(src []byte, fileName string, vars map[string]string) *parser {
@@ -36,7 +36,7 @@ func newParser(src []byte, fileName string, vars map[string]string) *parser {
 	}
 }
 
-// parse returns the syntax tree, or nil if there is a fault.
+// parse returns the syntax tree, or nil if there is an error.
 func (p *parser) parse() *hclsyntax.Body {
 	if !p.checkLimits() {
 		return nil

@@ -19,7 +19,7 @@ func (p *parser) readPlacement(b *body, t *api.Task) {
 			}
 			c = api.Constraint{Operator: api.OpDistinctHosts}
 		} else if r.attr("distinct_hosts") != nil {
-			return // false has no effect
+			return // distinct_hosts = false is a no-op
 		}
 		constraints := []api.Constraint{c}
 		if i := slices.IndexFunc(t.Constraints, c.Excludes); i >= 0 {

@@ -13,7 +13,7 @@ import (
 // size is a key of a resources block that accepts MiB or a size such as "512MiB".
 type size struct {
 	name string
-	to   *int64 // MiB
+	to   *int64 // destination, in MiB
 }
 
 func sizes(r *api.Resources) []size {

@@ -6,8 +6,7 @@ import (
 	"cube/api"
 )
 
-// readRestart reads how a failed instance restarts on its node. A delay that is longer than the default max_delay also
-// raises max_delay.
+// readRestart reads the restart block. If max_delay is not set, its default is raised to at least delay.
 func readRestart(r *body, policy *api.Restart) {
 	r.integer("attempts", &policy.Attempts, -1, api.MaxTaskInstances)
 	r.duration("interval", &policy.Interval)
@@ -22,8 +21,7 @@ func readRestart(r *body, policy *api.Restart) {
 // rescheduleInterval is the default interval over which attempts are counted.
 const rescheduleInterval = 24 * time.Hour
 
-// readReschedule reads how an instance is replaced once its restart policy gives up. The defaults depend on the job
-// type.
+// readReschedule reads the reschedule block. The defaults depend on the job type.
 func (p *parser) readReschedule(b *body, t *api.Task, kind api.JobType) {
 	b.singleBlock("reschedule", func(r *body) {
 		policy := api.DefaultReschedule(kind)

@@ -10,14 +10,14 @@ import (
 	"cube/api"
 )
 
-// deferRuntimeName replaces ${name} with a literal, so that the name stays in the text for the client.
+// deferRuntimeName turns a reference such as ${node.name} into a literal, which the client interpolates later.
 func (e *expression) deferRuntimeName(part hclsyntax.Expression) hclsyntax.Expression {
 	t, ok := part.(*hclsyntax.ScopeTraversalExpr)
 	if !ok || !runtimeRoot(t.Traversal.RootName()) {
 		return part
 	}
 	name, ok := dotted(t.Traversal)
-	// Keep an invalid name as well, so that it is reported only once.
+	// Replace invalid names too, so that they are only reported once.
 	kept := &hclsyntax.LiteralValueExpr{Val: cty.StringVal("${" + name + "}"), SrcRange: t.SrcRange}
 	if !ok {
 		e.addf(t.SrcRange, "[ ] is not supported for run-time names; write ${%s.KEY}", t.Traversal.RootName())
@@ -41,7 +41,7 @@ func (e *expression) deferRuntimeName(part hclsyntax.Expression) hclsyntax.Expre
 
 func runtimeRoot(root string) bool { return api.IsRuntimeName(root) || api.IsRuntimeName(root+".x") }
 
-// dotted returns a traversal that consists of names only, as text.
+// dotted formats a traversal as "a.b.c". It returns false if the traversal contains an index.
 func dotted(t hcl.Traversal) (string, bool) {
 	var parts []string
 	for _, step := range t {
@@ -57,8 +57,8 @@ func dotted(t hcl.Traversal) (string, bool) {
 	return strings.Join(parts, "."), true
 }
 
-// opaque returns 1 for a node whose result depends on the text of its operands. A ${name} that is replaced later would
-// make the result wrong.
+// opaque returns 1 if the node inspects or transforms its operands, and 0 otherwise. Such a node can't use runtime
+// names, because it would see the placeholder instead of the value.
 func opaque(n hclsyntax.Node) int {
 	switch n := n.(type) {
 	case *hclsyntax.BinaryOpExpr, *hclsyntax.UnaryOpExpr, *hclsyntax.IndexExpr:

@@ -28,7 +28,7 @@ func markSensitive(v cty.Value) cty.Value {
 	return cty.MapVal(elements)
 }
 
-// errorDetail returns details for a message about a value, or "" if they could reveal a secret.
+// errorDetail formats err as a message suffix. It returns "" for sensitive variables, to avoid leaking their values.
 func errorDetail(err error, secret bool) string {
 	if secret {
 		return ""

@@ -11,14 +11,14 @@ import (
 	"cube/api"
 )
 
-// Limits that are checked before the HCL parser runs. The parser recurses for each bracket, template, unary operator
-// and conditional, and a stack overflow ends the process: 70 KB of "(" is enough. Input within these limits causes a
-// few thousand nested calls at most.
+// These limits are checked before the HCL parser runs. The parser recurses for each bracket, template, unary operator
+// and conditional, so 70 KB of "(" is enough to overflow the stack and crash the process. The limits keep the recursion
+// depth to a few thousand calls.
 const (
 	maxNesting = 64      // levels of brackets, blocks, strings and ${
-	maxChain   = 64      // consecutive operators, which nest without brackets
-	maxDigits  = 15      // digits of a number: a float64 stores this many exactly
-	maxTokens  = 150_000 // a token costs the lexer about 100 bytes, and the parser several times as much
+	maxChain   = 64      // chained operators, each of which adds a level of recursion
+	maxDigits  = 15      // digits per number; the most that a float64 represents exactly
+	maxTokens  = 150_000 // each token takes about 100 bytes to lex and several times that to parse
 )
 
 // checkLimits reports whether the text is safe to parse.
@@ -78,7 +78,7 @@ func estimateTokens(src []byte) int {
 	return n
 }
 
-// level is an open bracket, string or ${.
+// level is one nesting level: an open bracket, string or interpolation.
 type level struct {
 	open  hclsyntax.Token
 	chain int // operators since the start of the expression
@@ -194,7 +194,7 @@ func chained(t hclsyntax.TokenType) int {
 	return 0
 }
 
-// quoted returns a token for a message.
+// quoted formats a token for an error message.
 func quoted(t hclsyntax.Token) string {
 	if t.Type == hclsyntax.TokenOHeredoc || t.Type == hclsyntax.TokenCHeredoc {
 		return "the heredoc"

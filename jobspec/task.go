@@ -6,11 +6,12 @@ import (
 	"cube/api"
 )
 
-// readTask reads and validates a task. It returns nil if there is a fault.
+// readTask reads and validates a task. It returns nil if there is an error.
 func (p *parser) readTask(b *body, j *api.Job) *api.Task {
 	t := api.DefaultTask(b.block.Labels[0])
 	b.integer("count", &t.Count, 0, api.MaxTaskInstances)
-	if a := b.attr("count"); a != nil && j.Type.EveryNode() && t.Count == 1 { // package api treats 1 as the default
+	// Package api can't tell an explicit count of 1 from the default, so check for it here.
+	if a := b.attr("count"); a != nil && j.Type.EveryNode() && t.Count == 1 {
 		p.addf(a.Expr.Range(), "count is not allowed in a %s job, which runs one instance on every node", j.Type)
 	}
 	b.text("driver", &t.Driver)
@@ -61,8 +62,8 @@ func (p *parser) readTask(b *body, j *api.Job) *api.Task {
 	return t
 }
 
-// checkTask validates a task on its own, so that faults in several tasks are reported together, each at its position.
-// Rules that depend on the rest of the job are checked with the job.
+// checkTask validates a task in isolation, so that errors in several tasks can be reported at once. Rules that involve
+// the rest of the job are checked later.
 func checkTask(t *api.Task, kind api.JobType) error {
 	c := *t
 	j := &api.Job{Name: "x", Type: kind, Priority: api.DefaultPriority, Tasks: []*api.Task{&c}}
@@ -72,7 +73,7 @@ func checkTask(t *api.Task, kind api.JobType) error {
 		slices.Clone(t.Spreads)
 	c.DependsOn, c.DispatchPayload = nil, nil
 	if !kind.Completes() && !kind.EveryNode() {
-		j.Type = api.JobService // an invalid type is reported with the job
+		j.Type = api.JobService // validateJob reports invalid job types
 	}
 	j.Canonicalize()
 	return j.ValidateTasks()

@@ -15,15 +15,15 @@ import (
 
 // keyLocation is a block that accepts a key.
 type keyLocation struct {
-	block string // as in a task file: port "name"
+	block string // block header, such as port "name"
 	kind  string // type of the block, such as port
 	depth int    // number of enclosing blocks
 }
 
-// keyCollector collects the keys that each block accepts. To do this, the readers read an empty task file that contains
-// every block once, and survey records the keys that they ask for. So there is no second list of keys to maintain.
+// keyCollector discovers which keys each block accepts. It runs the decoders on empty blocks and records the keys that
+// they look up, so there is no separate schema to maintain.
 type keyCollector struct {
-	locations map[string][]keyLocation // by key, outermost first
+	locations map[string][]keyLocation // blocks that accept each key, outermost first
 	depth     int
 }
 
@@ -43,7 +43,7 @@ func emptyBlock(kind string, labels int) *hclsyntax.Block {
 		Body:        &hclsyntax.Body{}}
 }
 
-// visit reads an empty block of a kind.
+// visit runs a decoder on an empty block of the given type.
 func (s *keyCollector) visit(outer *body, kind string, labels int, read func(*body)) {
 	inner := outer.p.open(emptyBlock(kind, labels), kind)
 	s.depth++
@@ -52,7 +52,7 @@ func (s *keyCollector) visit(outer *body, kind string, labels int, read func(*bo
 	s.depth--
 }
 
-// record records the keys that were asked for in a block.
+// record stores the keys that a block accepts.
 func (s *keyCollector) record(block *hclsyntax.Block, keys []string) {
 	title := strings.Join(append([]string{block.Type}, slices.Repeat([]string{`"name"`}, len(block.Labels))...), " ")
 	for _, key := range slices.Compact(slices.Sorted(slices.Values(keys))) {
@@ -60,8 +60,7 @@ func (s *keyCollector) record(block *hclsyntax.Block, keys []string) {
 	}
 }
 
-// misplacedKeyHint returns a hint for a key that a block does not accept: the outermost blocks that do. It returns ""
-// if there are none.
+// misplacedKeyHint tells the user which block a misplaced key belongs in. It returns "" if no block accepts the key.
 func (p *parser) misplacedKeyHint(key string, here *body) string {
 	if p.keyLocations == nil {
 		p.keyLocations = collectKeys()
@@ -85,7 +84,7 @@ func (p *parser) misplacedKeyHint(key string, here *body) string {
 
 // didYouMean suggests the word that is closest to a misspelled one. It returns "" if none is close.
 func didYouMean(word string, words []string) string {
-	const maxDistance = 2 // maximum number of changed letters, as in Terraform
+	const maxDistance = 2 // maximum edit distance, as in Terraform
 	if len(word) > api.MaxNameLength {
 		return ""
 	}

@@ -2,7 +2,7 @@ package jobspec
 
 import "cube/api"
 
-// readUpdate reads how a new version is rolled out. A longer min_healthy_time raises the deadlines that are not set.
+// readUpdate reads the update block. Default deadlines are extended if min_healthy_time requires it.
 func readUpdate(r *body, u *api.Update) {
 	r.integer("max_parallel", &u.MaxParallel, 1, api.MaxTaskInstances)
 	r.text("order", &u.Order)
@@ -20,8 +20,8 @@ func readUpdate(r *body, u *api.Update) {
 	}
 }
 
-// readMigrate reads how instances leave a node that is drained. If their data moves with them, the default order is
-// stop-first, because the data can only be in one place.
+// readMigrate reads the migrate block. Tasks that migrate their data default to stop-first, because the data can only
+// be on one node at a time.
 func readMigrate(b *body, t *api.Task) {
 	const asUpdate = "use the value of update"
 	if t.MovesData() {

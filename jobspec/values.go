@@ -10,7 +10,7 @@ import (
 	"github.com/zclconf/go-cty/cty/convert"
 )
 
-// toString converts a string, number or boolean to text. A number keeps its original text (see digits).
+// toString converts a primitive value to a string. Numbers keep their original formatting (see sourceText).
 func toString(v cty.Value) (string, error) {
 	if v.IsMarked() {
 		plain, marks := v.Unmark()
@@ -67,7 +67,7 @@ func inRange(f *big.Float) bool {
 	return !f.IsInf() && (f.Sign() == 0 || f.MantExp(nil) <= maxExponent && f.MantExp(nil) >= -maxExponent)
 }
 
-// countValues counts a value and all values inside it.
+// countValues returns the number of values in v, including v itself and all nested values.
 func countValues(v cty.Value) int {
 	n := 1
 	if v, _ = v.Unmark(); !v.IsNull() && v.IsKnown() && v.CanIterateElements() {

@@ -8,7 +8,7 @@ import (
 	"github.com/zclconf/go-cty/cty"
 )
 
-// inferType returns the type of a variable that does not declare one.
+// inferType infers a variable's type from its default value.
 func inferType(v cty.Value) (cty.Type, bool) {
 	t := v.Type()
 	if t.IsPrimitiveType() {
@@ -35,7 +35,8 @@ func inferType(v cty.Value) (cty.Type, bool) {
 	return cty.Map(element), true
 }
 
-// convertTo converts a value to a declared type. It only converts numbers and booleans in lists and maps of strings.
+// convertTo converts a value to a declared type. Numbers and booleans are only converted to strings inside lists and
+// maps.
 func convertTo(v cty.Value, kind cty.Type) (cty.Value, error) {
 	t := v.Type()
 	switch {

@@ -17,14 +17,14 @@ import (
 
 const maxNames = 1000 // maximum number of variables, and of locals, in a file
 
-// variable is a variable block and, after setVariables, its value.
+// variable is a declared variable. Its value is filled in by setVariables.
 type variable struct {
 	rng          hcl.Range
 	typ          cty.Type  // declared type; cty.NilType if there is none
 	defaultValue cty.Value // default value; cty.NilVal if there is none
 	sensitive    bool
 	value        cty.Value
-	missing      bool // it has no valid value, which has been reported
+	missing      bool // true if the value is missing or invalid and the error has been reported
 }
 
 // declareVariable reads a variable block.
@@ -60,7 +60,7 @@ func (p *parser) declareVariable(block *hclsyntax.Block) {
 		p.declareDefault(v, name, a)
 	}
 	b.finish()
-	v.missing = v.missing || b.hasErrors() // otherwise the missing value would be reported as well
+	v.missing = v.missing || b.hasErrors() // avoid a follow-on error about the missing value
 }
 
 func (p *parser) declareDefault(v *variable, name string, a *hclsyntax.Attribute) {
@@ -131,7 +131,7 @@ func (p *parser) setVariables() {
 	}
 }
 
-// lookup returns the value of a variable or local, and whether it contains run-time names.
+// lookup returns the value of a variable or local, and whether it contains runtime names.
 func (p *parser) lookup(root, name string, rng hcl.Range) (value cty.Value, runtime, ok bool) {
 	if !p.declared {
 		p.addf(rng, "default must not refer to other values, such as %s.%s", root, name)
@@ -155,7 +155,7 @@ func (p *parser) lookup(root, name string, rng hcl.Range) (value cty.Value, runt
 	return p.local(l, rng)
 }
 
-// parseInput converts the value that the user has set for a variable.
+// parseInput parses a user-provided variable value as the given type.
 func (p *parser) parseInput(text string, kind cty.Type) (cty.Value, error) {
 	if len(text) > api.MaxSourceBytes || firstInvalidByte([]byte(text)) >= 0 {
 		return cty.NilVal, fmt.Errorf("got invalid text")

@@ -14,8 +14,8 @@ import (
 
 // Client connects a user's terminal to a command.
 type Client struct {
-	// Stdin is sent to the command until it ends. nil means no input. If a Read is still blocked when the command
-	// exits, its goroutine keeps running until the Read returns.
+	// Stdin is forwarded to the command until EOF. It may be nil. If a Read is still blocked when the command exits,
+	// its goroutine keeps running until the Read returns.
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
 	Resize         <-chan api.WindowSize // can be nil
@@ -55,7 +55,7 @@ func (c *Client) Run(ctx context.Context, conn io.ReadWriteCloser) (code int, er
 	return status.Code, err
 }
 
-// errExited stops the reading of frames after the exit status has arrived.
+// errExited stops the read loop once the exit status has been received.
 var errExited = errors.New("the command has exited")
 
 // handleFrame handles a frame from the node.
@@ -109,7 +109,7 @@ func (c *Client) input(ep *endpoint, credit *sendWindow) error {
 	}
 }
 
-// control sends signals and changes of the terminal size.
+// control forwards signals and terminal resize events.
 func (c *Client) control(ep *endpoint, exited <-chan struct{}) {
 	sizes, signals := c.Resize, c.Signals
 	for {

@@ -15,13 +15,13 @@ const (
 	// keepaliveInterval is the interval between keepalives. It is short enough to keep idle connections open through
 	// proxies and NAT.
 	keepaliveInterval = 15 * time.Second
-	// idleTimeout is how long a side waits for data before it closes the connection.
+	// idleTimeout is how long to wait for data before closing the connection.
 	idleTimeout = time.Minute
 	// linger is the maximum time for sending the exit status and waiting for the client to close the connection.
 	linger = 5 * time.Second
 )
 
-// ErrConnectionLost is wrapped by all errors about a lost connection.
+// ErrConnectionLost is wrapped by all errors that are caused by a lost connection.
 var ErrConnectionLost = errors.New("connection lost")
 
 // endpoint is one end of a connection.
@@ -29,12 +29,12 @@ type endpoint struct {
 	conn   io.ReadWriteCloser
 	out    chan []byte
 	quit   chan struct{}   // closed after the last frame has been sent to out
-	ctx    context.Context // done when the connection or the command ends
+	ctx    context.Context // canceled when the connection is closed or the command exits
 	cancel context.CancelCauseFunc
 
 	started  time.Time
-	lastRead atomic.Int64 // when data last arrived, in nanoseconds since began
-	busy     atomic.Bool  // true while a received frame is being processed, which can take any amount of time
+	lastRead atomic.Int64 // nanoseconds since the connection was opened
+	busy     atomic.Bool  // true while a frame is being handled; suspends the idle timeout
 
 	wg sync.WaitGroup
 }
@@ -45,8 +45,7 @@ func newEndpoint(ctx context.Context, conn io.ReadWriteCloser) *endpoint {
 	return ep
 }
 
-// start starts the goroutine that writes frames. If writing fails, it calls broken once and discards all further
-// frames.
+// start launches the writer goroutine. If a write fails, it calls onError once and discards all further frames.
 func (ep *endpoint) start(onError func(error)) {
 	ep.wg.Go(func() {
 		working := true
@@ -67,8 +66,7 @@ func (ep *endpoint) start(onError func(error)) {
 	})
 }
 
-// keepAlive sends keepalives and ends the link if the other side is silent for too long. It returns when done is
-// closed.
+// keepAlive sends keepalives and cancels the endpoint if the peer times out. It returns when done is closed.
 func (ep *endpoint) keepAlive(done <-chan struct{}) {
 	t := time.NewTicker(keepaliveInterval)
 	defer t.Stop()
@@ -113,8 +111,8 @@ func (ep *endpoint) read(handle func(kind, []byte) error) error {
 	}
 }
 
-// send passes a frame to the goroutine that writes frames, and blocks until all earlier frames have been written. If
-// the link has ended, it returns the reason.
+// send hands a frame to the writer goroutine, blocking until earlier frames have been written. If the endpoint has been
+// canceled, it returns the cause.
 func (ep *endpoint) send(k kind, payload []byte) error {
 	select {
 	case ep.out <- frame(k, payload):

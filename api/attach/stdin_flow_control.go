@@ -92,7 +92,7 @@ func (i *input) Read(p []byte) (int, error) {
 	}
 }
 
-// Close discards the buffered data and ends a blocked Read.
+// Close discards any buffered data and unblocks Read.
 func (i *input) Close() error {
 	i.mu.Lock()
 	defer i.mu.Unlock()

@@ -98,7 +98,7 @@ func queryValues(q api.Query) url.Values {
 	return v
 }
 
-// path returns a path below /v1, with escaped segments.
+// path escapes the segments and joins them into a /v1 API path.
 func path(segments ...string) string {
 	for i, s := range segments {
 		segments[i] = url.PathEscape(s)
@@ -184,7 +184,7 @@ func responseError(resp *http.Response, from string) error {
 	return api.Errorf(api.CodeInternal, "%s responded with %s: %.200s", from, resp.Status, strings.TrimSpace(string(b)))
 }
 
-// connectionError adds advice to the error of a request that did not reach the agent.
+// connectionError turns a transport error into a user-friendly message.
 func (c *Client) connectionError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()

@@ -55,7 +55,7 @@ type hijacked struct {
 
 func (h *hijacked) Read(p []byte) (int, error) { return h.in.Read(p) }
 
-// splice copies data in both directions until one side ends or ctx does. Then it closes both.
+// splice copies data in both directions until either side is closed or ctx is canceled. It then closes both sides.
 func splice(ctx context.Context, a, b io.ReadWriteCloser) {
 	closeBoth := func() { a.Close(); b.Close() }
 	stop := context.AfterFunc(ctx, closeBoth)

@@ -37,7 +37,8 @@ func NewMigrationHandler(e api.DataMigrator, sender func(context.Context) (api.R
 	return r
 }
 
-// serveEphemeralDisk streams a directory. A DELETE request means that the directory has arrived and can be deleted.
+// serveEphemeralDisk streams an ephemeral disk as a tar archive. A DELETE request confirms that the copy is complete
+// and the original can be removed.
 func serveEphemeralDisk(w http.ResponseWriter, r *http.Request,
 	open func(ctx context.Context, copied bool) (io.ReadCloser, error)) {
 	copied := r.Method == http.MethodDelete
@@ -57,7 +58,7 @@ func serveEphemeralDisk(w http.ResponseWriter, r *http.Request,
 	}
 }
 
-// fetch sends a request to serveEphemeralDisk.
+// fetch is the client side of serveEphemeralDisk.
 func fetch(ctx context.Context, client *http.Client, path, from string, copied bool) (io.ReadCloser, error) {
 	method := http.MethodGet
 	if copied {
@@ -81,7 +82,7 @@ func fetch(ctx context.Context, client *http.Client, path, from string, copied b
 	return nil, responseError(resp, from)
 }
 
-// Fetch implements api.DataMigrator. It only works for clients on a session between agents.
+// Fetch implements api.DataMigrator. It only works over a session between agents.
 func (c *Client) Fetch(ctx context.Context, node string, r api.FetchRequest) (io.ReadCloser, error) {
 	return fetch(ctx, c.http, fmt.Sprintf("%s%s/%d/%d", pathFetch, node, r.Allocation, r.Previous), "the server",
 		r.Copied)

@@ -1,7 +1,7 @@
-// Package rest makes the interfaces of package api available over HTTP. The handler of a route and its client method
-// are in the same file.
+// Package rest exposes the interfaces of package api over HTTP. Each route's handler and client method live in the same
+// file.
 //
-// api.Cluster is for users. Every agent serves it as JSON at its HTTP address. api.Dispatcher, api.Worker and api.Peer
-// are for agents, which call each other over their sessions. This package does not implement the logic behind these
-// interfaces. Its handlers call an implementation, and its clients call a handler on another agent.
+// api.Cluster is the public API, which every agent serves as JSON. api.Dispatcher, api.Worker and api.Peer are internal
+// APIs that agents call over their sessions. This package only provides the transport, not the logic behind these
+// interfaces.
 package rest

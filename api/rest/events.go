@@ -63,7 +63,7 @@ func (h *handler) events(w http.ResponseWriter, r *http.Request) {
 		writeError(w, err)
 	default:
 		lines.Encode(eventLine{Error: &api.Error{Code: api.CodeOf(err),
-			Message: err.Error()}}) // fails if the client has disconnected
+			Message: err.Error()}}) // an error only means that the client has disconnected
 	}
 }
 

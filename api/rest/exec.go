@@ -60,7 +60,7 @@ func requestExec(ctx context.Context, h *http.Client, url string, r api.ExecRequ
 	return h.Do(req)
 }
 
-// upgraded returns the upgraded connection that a response provides, or the error that the response contains.
+// upgraded returns the connection from a successful upgrade response, or an error for any other response.
 func upgraded(resp *http.Response, from string) (io.ReadWriteCloser, error) {
 	if resp.StatusCode == http.StatusSwitchingProtocols {
 		stream, ok := resp.Body.(io.ReadWriteCloser)

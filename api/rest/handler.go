@@ -12,14 +12,14 @@ import (
 	"cube/api"
 )
 
-// Headers of requests and responses.
+// HTTP headers used by the API.
 const (
-	HeaderIndex     = "X-Cube-Index"      // in responses to reads: pass it as ?index to wait for the next change
-	HeaderStale     = "X-Cube-Stale"      // in responses to reads: "true" if the leader has not confirmed the data
-	HeaderRequestID = "X-Cube-Request-ID" // in writes: request ID, which makes retries safe
-	HeaderWho       = "X-Cube-Who"        // in writes: name of the user
-	HeaderCode      = "X-Cube-Code"       // in errors: the api.Code, for agents that forward requests
-	HeaderNode      = "X-Cube-Node"       // in responses of /v1/health: ID of the agent's node, if it runs a client
+	HeaderIndex     = "X-Cube-Index"      // index of a read; pass it as ?index to wait for the next change
+	HeaderStale     = "X-Cube-Stale"      // "true" if a read was not confirmed by the leader
+	HeaderRequestID = "X-Cube-Request-ID" // idempotency key that makes it safe to retry a write
+	HeaderWho       = "X-Cube-Who"        // user who is making a write
+	HeaderCode      = "X-Cube-Code"       // api.Code of an error, used by agents that forward requests
+	HeaderNode      = "X-Cube-Node"       // the agent's node ID, if it runs a client; set by /v1/health
 )
 
 // handler serves an api.Cluster.

@@ -44,11 +44,11 @@ func internalHandler[In, Out any](f func(ctx context.Context, in *In) (*Out, err
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")
-		w.Write(body) // fails if the client has disconnected
+		w.Write(body) // an error only means that the client has disconnected
 	}
 }
 
-// internalClient sends requests over a session to handlers created by exchange.
+// internalClient sends JSON requests to another agent over a session. See internalHandler for the server side.
 type internalClient struct{ http *http.Client }
 
 func call[In, Out any](ctx context.Context, m internalClient, path string, in *In) (*Out, error) {

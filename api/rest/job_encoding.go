@@ -9,12 +9,12 @@ import (
 	"cube/api"
 )
 
-// jobHandle contains the options for encoding jobs. Unlike JSON, which rejects unknown keys in a job because they may
-// be typos, msgpack ignores fields that the reader doesn't know. So nodes can run jobs from newer servers during an
-// upgrade. It returns a new handle each time, so that the package has no global state.
+// jobHandle returns the msgpack options for encoding jobs. Unlike our JSON decoder, msgpack ignores unknown fields,
+// which lets nodes run jobs from newer servers during an upgrade. A new handle is created each time to avoid global
+// state.
 func jobHandle() *codec.MsgpackHandle {
 	h := &codec.MsgpackHandle{WriteExt: true}
-	h.MapType = reflect.TypeFor[map[string]any]() // as for JSON; used by a task's config
+	h.MapType = reflect.TypeFor[map[string]any]() // decode the driver config like encoding/json does
 	h.RawToString = true
 	return h
 }

@@ -78,15 +78,15 @@ func decodeJSON(b []byte, v any) error {
 	return checkDuplicateKeys(b)
 }
 
-// checkDuplicateKeys returns an error if an object of a valid JSON text has the same name twice. The decoder would
-// silently use the last value.
+// checkDuplicateKeys returns an error if any object in b has a duplicate key, which the decoder would silently accept.
+// b must be valid JSON.
 func checkDuplicateKeys(b []byte) error {
-	var open []map[string]bool // names in the open objects, outermost first; nil for a list
-	isValue := false           // the next token is a value, not a name
+	var open []map[string]bool // keys seen in each enclosing object; nil for arrays
+	isValue := false           // true if the next token is a value rather than a key
 	for d := json.NewDecoder(bytes.NewReader(b)); ; {
 		token, err := d.Token()
 		if err != nil {
-			return nil // end of the text, because it is known to be valid
+			return nil // the input is valid, so this must be EOF
 		}
 		inside := len(open) - 1
 		switch name, isText := token.(string); {
@@ -125,7 +125,7 @@ func writeJSON(w http.ResponseWriter, status int, v any) {
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	w.Write(b) // fails if the client has disconnected
+	w.Write(b) // an error only means that the client has disconnected
 }
 
 // WriteError writes an error response in the same format as the routes of this package.
@@ -143,5 +143,5 @@ func writeStatus(w http.ResponseWriter, status int, e *api.Error) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set(HeaderCode, string(e.Code))
 	w.WriteHeader(status)
-	json.NewEncoder(w).Encode(e) // fails if the client has disconnected
+	json.NewEncoder(w).Encode(e) // an error only means that the client has disconnected
 }

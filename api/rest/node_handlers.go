@@ -61,7 +61,7 @@ func NewWorkerHandler(worker api.Worker) http.Handler {
 	return r
 }
 
-// withAllocID returns a handler that parses the ID of an allocation in the path.
+// withAllocID parses the allocation ID from the path and passes it to h.
 func withAllocID(h func(http.ResponseWriter, *http.Request, api.ID)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		id, err := strconv.ParseUint(chi.URLParam(r, "id"), 10, 64)

@@ -8,7 +8,7 @@ import (
 	"cube/api"
 )
 
-// eligibilityBody is the body of POST /v1/nodes/ID/eligibility. Eligible must not be missing.
+// eligibilityBody is the body of POST /v1/nodes/ID/eligibility. Eligible is required.
 type eligibilityBody struct {
 	Eligible *bool
 	Reason   string `json:",omitempty"`

@@ -59,8 +59,8 @@ func (h *handler) health(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, status, v)
 }
 
-// unindexedRead returns a handler for reads without an index of their own. The response contains the latest index that
-// the agent has applied.
+// unindexedRead returns a handler for reads that don't support blocking queries. The index header is set to the agent's
+// last applied index.
 func (h *handler) unindexedRead(f func(ctx context.Context) (any, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		v, err := f(r.Context())

@@ -8,15 +8,15 @@ import (
 	"cube/api"
 )
 
-// CallFunc makes or answers a call between agents. Sessions make calls, and NewRPCHandler returns a function that
-// answers them.
+// CallFunc is the signature of an RPC between agents. It is implemented by sessions on the client side and by
+// NewRPCHandler on the server side.
 type CallFunc = func(ctx context.Context, method string, body []byte) ([]byte, error)
 
-// senderFunc returns the role and the ID of the agent that made a call, given the context of the call.
+// senderFunc extracts the calling agent's role and ID from an RPC's context.
 type senderFunc = func(context.Context) (api.Role, string)
 
-// NewRPCHandler returns a function that answers agents' calls to a server. Nodes can only make calls on their own
-// behalf. Some calls are reserved for servers.
+// NewRPCHandler returns a server's handler for RPCs from other agents. Nodes can only make calls on their own behalf,
+// and some methods are restricted to servers.
 func NewRPCHandler(d api.Dispatcher, p api.Peer, sender senderFunc) CallFunc {
 	methods := make(map[string]CallFunc)
 	registering := func(in *api.Registration) string {
@@ -41,7 +41,7 @@ func NewRPCHandler(d api.Dispatcher, p api.Peer, sender senderFunc) CallFunc {
 	}
 }
 
-// method is the name of a call, together with the encodings of its request and response.
+// method describes an RPC: its name and how its request and response are encoded.
 type method[In, Out any] struct {
 	name string
 	in   coder[In]
@@ -61,7 +61,7 @@ func jsonCoder[T any]() coder[T] {
 	}
 }
 
-// binaryCoder returns a coder for a handwritten layout, which is used for frequent calls.
+// binaryCoder returns a coder for a handwritten binary encoding, which is used for frequent calls.
 func binaryCoder[T any](encode func(*T) []byte, decode func([]byte) (*T, error)) coder[T] {
 	return coder[T]{func(v *T) ([]byte, error) { return encode(v), nil }, decode}
 }
@@ -97,7 +97,7 @@ func deliverMethod() method[api.ReportBatch, api.ReportBatchAnswer] {
 		binaryCoder(encodeReportBatchAnswer, decodeReportBatchAnswer)}
 }
 
-// handlerFunc answers a call.
+// handlerFunc handles an RPC.
 type handlerFunc[In, Out any] = func(context.Context, *In) (*Out, error)
 
 // serve registers the handler for a method.
@@ -118,7 +118,7 @@ func serve[In, Out any](methods map[string]CallFunc, m method[In, Out], f handle
 	}
 }
 
-// call makes a call and decodes the response.
+// call invokes the method and decodes the response.
 func (m method[In, Out]) call(ctx context.Context, call CallFunc, in *In) (*Out, error) {
 	body, err := m.in.encode(in)
 	if err != nil {

@@ -5,11 +5,11 @@ import (
 	"cube/internal/wire"
 )
 
-// Most messages in a busy cluster are polls and reports, so they have a handwritten encoding. A message starts with its
-// layout number, and readers reject unknown numbers. Readers ignore all data after the fields that they know, because a
-// later version of Cube may have added it.
+// Polls and reports make up most of the traffic in a busy cluster, so they use a handwritten binary encoding. Each
+// message starts with a format version, and decoders reject unknown versions. Trailing data is ignored, so that newer
+// releases can append fields.
 
-// layout is the current layout number.
+// layout is the current format version.
 const layout = 1
 
 type layoutWriter struct{ wire.Writer }
@@ -40,7 +40,8 @@ func (r *layoutReader) done() error {
 	return r.Err
 }
 
-// name writes s, or a single zero byte if s equals last. Equal names often follow each other, so this saves space.
+// name writes s, or a single zero byte if s is the same as the previous name. This saves space, because names often
+// repeat.
 func (w *layoutWriter) name(last *string, s string) {
 	if s == *last {
 		w.Uint8(0)

@@ -58,8 +58,8 @@ func decodePollAnswer(b []byte) (*api.PollAnswer, error) {
 	return p, r.done()
 }
 
-// assignments writes each ID as the difference from the previous one. The differences are small, because the list is
-// ordered by latest change.
+// assignments encodes a list of assignments. IDs are delta-encoded, which is compact because the list is ordered by
+// modification time.
 func (w *layoutWriter) assignments(list []api.Assignment) {
 	w.Uvarint(uint64(len(list)))
 	var job, task, label, kind, node, nodeName string

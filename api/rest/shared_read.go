@@ -27,7 +27,7 @@ func (a response) send(w http.ResponseWriter) {
 	h.Set("Content-Type", "application/json")
 	h.Set("Content-Length", strconv.Itoa(len(a.body)))
 	w.WriteHeader(http.StatusOK)
-	w.Write(a.body) // fails if the client has disconnected
+	w.Write(a.body) // an error only means that the client has disconnected
 }
 
 // encodedRead reads the cluster and encodes the result.
@@ -40,22 +40,22 @@ type readKey struct {
 	stale        bool
 }
 
-// sharedReads lets identical requests share one read of the cluster. If ten thousand clients are waiting for the same
-// change, the server only has to watch, read, ask the other servers and encode the result once.
+// sharedReads coalesces identical requests into a single read. If ten thousand clients are waiting for the same change,
+// the server only has to watch, read and encode the result once.
 //
-// Requests can join a read until it calls Awake (see api.Query). This way, no request gets data that is older than the
-// request itself. If a request arrives later and does not wait for a change, it starts a new read, which begins when
-// the current one has ended. The zero value is ready to use.
+// Requests can only join a read until it calls Awake (see api.Query), which guarantees that they never get data from
+// before they were made. A non-blocking request that arrives later is queued for the next read. The zero value is ready
+// to use.
 type sharedReads struct {
 	mu     sync.Mutex
-	latest map[readKey]*sharedRead // reads that have not ended
+	latest map[readKey]*sharedRead // reads in progress
 }
 
 // groupSize is how many requests are woken at the same time. Waking ten thousand at the same time would delay
 // everything else in the process. For example, a leader could miss its heartbeats and lose its leadership.
 const groupSize = 64
 
-// sharedRead is one read for many requests. Its goroutine ends with the read.
+// sharedRead is a read whose result is shared by several requests. It runs in its own goroutine.
 type sharedRead struct {
 	cancel context.CancelFunc
 	after  <-chan struct{} // closed when the previous read has ended; nil if there was none
@@ -80,8 +80,8 @@ func (r *sharedRead) join() <-chan struct{} {
 	return r.groups[len(r.groups)-1]
 }
 
-// do returns the result of a read, which may be shared. If the query waits for a change, it returns after the change or
-// after the query's wait time.
+// do performs a read or joins an identical one. A blocking query returns when the data changes or its wait time
+// expires.
 func (s *sharedReads) do(ctx context.Context, path string, q api.Query, read encodedRead) (response, error) {
 	r, done := s.joinOrStart(readKey{path, q.Prefix, q.Index, q.Stale}, q, read)
 	var timeout <-chan time.Time
@@ -132,7 +132,7 @@ func (s *sharedReads) joinOrStart(k readKey, q api.Query, read encodedRead) (*sh
 		r.run(ctx, q, read)
 		for _, group := range s.end(k, r) {
 			close(group)
-			runtime.Gosched() // lets the group and other goroutines run first
+			runtime.Gosched() // yield before waking the next group
 		}
 	}()
 	return r, done

@@ -28,7 +28,7 @@ func write[T any](f func(ctx context.Context, r *http.Request, m api.WriteMeta) 
 	}
 }
 
-// writeFunc writes to the cluster. It gets the path parameter as id, and the request body as in.
+// writeFunc performs a write, given the path parameter and the decoded request body.
 type writeFunc[In, Out any] func(ctx context.Context, id string, in In, m api.WriteMeta) (Out, error)
 
 // writeBody returns a handler for writes with a body. key is the name of the path parameter, or "" if there is none.

@@ -9,11 +9,11 @@ import (
 	"cube/api"
 )
 
-// maxIncomingCalls is how many calls can be answered at the same time. A node only makes a few. A server forwards
-// hundreds when all of its nodes register.
+// maxIncomingCalls limits the number of concurrent calls handled per session. Nodes only make a few, but a server
+// forwards hundreds when all of its nodes register at once.
 const maxIncomingCalls = 8192
 
-// CallFunc answers a call. Each method has its own format for the request and the response. The caller gets errors as
+// CallFunc handles an RPC. The request and response formats depend on the method. Errors are delivered to the caller as
 // *api.Error.
 type CallFunc = func(ctx context.Context, method string, body []byte) ([]byte, error)
 
@@ -22,9 +22,9 @@ type reply struct {
 	err  error
 }
 
-// Call makes a call, which the other side answers with Handler.Call. If ctx ends, the call is canceled on the other
-// side too. If the session ends, Call returns CodeUnavailable, and the other side may or may not have processed the
-// call. The name of the method can be up to 255 bytes long. Serve must be running on both sides.
+// Call invokes a method on the peer's Handler.Call. Canceling ctx also cancels the handler. If the session is closed,
+// Call returns CodeUnavailable, and the peer may or may not have processed the call. Method names are limited to 255
+// bytes. Serve must be running on both sides.
 func (s *Session) Call(ctx context.Context, method string, body []byte) ([]byte, error) {
 	if len(method) > 255 || 1+len(method)+len(body) > maxFrame {
 		return nil, tooLarge(method, len(body))
@@ -43,13 +43,13 @@ func (s *Session) Call(ctx context.Context, method string, body []byte) ([]byte,
 		return r.body, r.err
 	case <-ctx.Done():
 		if s.outgoing.remove(number) != nil {
-			_ = s.write(frame(frameCancel, number)) // an error ends the session, and so this call
+			_ = s.write(frame(frameCancel, number)) // write closes the session on error
 		}
 		return nil, ctx.Err()
 	case <-s.done:
 	}
 	select {
-	case r := <-replyCh: // the response arrived at the last moment
+	case r := <-replyCh: // the response arrived just before the session closed
 		return r.body, r.err
 	default:
 		return nil, s.Err()
@@ -69,7 +69,7 @@ func (s *Session) handleResponse(kind byte, number uint32, body []byte) {
 	}
 }
 
-// handleCall answers a call in a goroutine. Serve waits for it.
+// handleCall runs the handler for an incoming call in a new goroutine, which Serve waits for.
 func (s *Session) handleCall(base context.Context, call CallFunc, number uint32, body []byte) error {
 	if len(body) == 0 || len(body) < 1+int(body[0]) {
 		return fmt.Errorf("%w: incomplete call", errProtocol)
@@ -82,7 +82,7 @@ func (s *Session) handleCall(base context.Context, call CallFunc, number uint32,
 		return err
 	case err != nil:
 		cancel()
-		s.calls.Go(func() { _ = s.write(errorFrame(number, err)) }) // an error ends the session
+		s.calls.Go(func() { _ = s.write(errorFrame(number, err)) }) // write closes the session on error
 		return nil
 	}
 	s.calls.Go(func() {
@@ -98,12 +98,12 @@ func (s *Session) handleCall(base context.Context, call CallFunc, number uint32,
 		if err == nil {
 			f = frame(frameResponse, number, out)
 		}
-		_ = s.write(f) // an error ends the session
+		_ = s.write(f) // write closes the session on error
 	})
 	return nil
 }
 
-// safeCall turns a panic into an error, so that a call cannot crash this agent.
+// safeCall runs a handler and converts a panic to an error, so that an RPC cannot crash the agent.
 func safeCall(ctx context.Context, call CallFunc, method string, body []byte) (out []byte, err error) {
 	defer func() {
 		if v := recover(); v != nil {

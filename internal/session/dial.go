@@ -8,9 +8,9 @@ import (
 	"cube/api"
 )
 
-// Dial sends the preamble on a new connection and returns a Session. If the other side refuses the connection, the
-// error is the *api.Error that it sent. After an error, conn is closed. ctx only applies to the preamble. The caller
-// must call Serve, which reads the connection.
+// Dial performs the handshake on a new connection and returns a Session. If the peer rejects the connection, Dial
+// returns the peer's *api.Error. conn is closed on error. ctx only applies to the handshake. The caller must call Serve
+// to start reading from the connection.
 func Dial(ctx context.Context, conn net.Conn, h Hello) (*Session, error) {
 	h.Protocol = RPC
 	if err := clientHandshake(ctx, conn, h); err != nil {
@@ -29,9 +29,9 @@ func DialRaw(ctx context.Context, conn net.Conn, h Hello) (net.Conn, error) {
 	return conn, nil
 }
 
-// Accept reads the preamble of a new connection and accepts it unless check returns an error. The other side receives
-// that error, too. A nil check accepts everything. Accept takes at most five seconds, but fails immediately if the data
-// is not a preamble. After an error, conn is closed. Call Accept in its own goroutine, and then Serve.
+// Accept performs the server side of the handshake. If the optional check function returns an error, the connection is
+// rejected and the error is sent to the peer. conn is closed on error. Accept can block for up to five seconds, so call
+// it in its own goroutine, followed by Serve.
 func Accept(ctx context.Context, conn net.Conn, check func(Hello) error) (*Incoming, error) {
 	h, err := serverHandshake(ctx, conn, check)
 	if err != nil {
@@ -47,7 +47,7 @@ func open(conn net.Conn, peer Hello, dialled bool) *Session {
 	s := &Session{peer: peer, conn: conn, started: time.Now(), done: make(chan struct{})}
 	s.keepalive.isServer, s.keepalive.interval = !dialled, minPingInterval
 	if dialled {
-		s.keepalive.interval = maxPingInterval // until the first ping contains the actual value
+		s.keepalive.interval = maxPingInterval // the first ping provides the actual interval
 	}
 	s.out = newFrameWriter(conn, func() { s.lastWrite.Store(int64(s.now())) })
 	s.streams.session, s.streams.dialled = s, dialled

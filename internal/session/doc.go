@@ -1,16 +1,15 @@
-// Package session connects agents to each other on port 5556.
+// Package session implements the connections between agents on port 5556.
 //
-// A connection begins with a preamble. It contains the protocol (Raft or RPC), the cluster, the sender and the server
-// that the sender wants to reach. The other side accepts or refuses. A Raft connection is then passed to Raft. An RPC
-// connection becomes a Session, on which both sides can make requests. So servers can reach nodes, although nodes do
-// not listen.
+// Each connection starts with a handshake that identifies the protocol (Raft or RPC), the cluster, the sender and the
+// target server. Raft connections are then handed over to Raft. RPC connections become a Session, on which both sides
+// can make requests. This lets servers reach nodes without the nodes having to listen on a port.
 //
-// There are two kinds of requests. Calls are for frequent messages between nodes and servers, with one frame for the
-// request and one for the response. Everything else is HTTP/1.1 over yamux streams, which starts with the first HTTP
-// request. DESIGN.md contains the reasons and measurements.
+// Sessions carry two kinds of requests. Frequent messages use lightweight calls, with one frame for the request and one
+// for the response. Everything else uses HTTP/1.1 over yamux, which is started on demand. See DESIGN.md for the
+// rationale and benchmarks.
 //
-// A session ends when either side closes it, or when the other side sends nothing for three seconds after a ping.
+// A session ends when either side closes it, or when the peer doesn't respond to a ping within three seconds.
 //
-// Goroutines of a session: Serve, and one for each call that is being answered. With HTTP, also those of yamux and of
-// an HTTP server. All of them end before Serve returns.
+// Each incoming call runs in its own goroutine, and yamux and the HTTP server start their own. Serve waits for all of
+// them before it returns.
 package session

@@ -13,7 +13,7 @@ import (
 	"cube/api"
 )
 
-// After the preamble, a session consists of frames:
+// After the handshake, a session consists of frames:
 //
 //	kind, 1 byte | number of the call, 4 bytes big-endian | length of the body, 4 bytes big-endian | body
 //
@@ -23,23 +23,23 @@ const (
 	frameResponse = 2 // body: the response
 	frameError    = 3 // body: the error code, a newline, the message
 	frameCancel   = 4 // the caller is no longer waiting
-	framePing     = 5 // requests a pong; the body, only from the accepting side: milliseconds until its next ping
+	framePing     = 5 // body: the ping interval in milliseconds (only sent by the accepting side)
 	framePong     = 6
 	frameMux      = 7 // body: yamux data
 
 	frameHeader = 9
-	// maxFrame is the maximum size of a body. The largest are the registration of a full node and its first poll
-	// answer.
+	// maxFrame is the maximum size of a frame body. The largest messages are the registration and first poll response
+	// of a fully loaded node.
 	maxFrame = 64 << 20
 	// maxPrealloc is the largest buffer that is allocated before the body arrives.
 	maxPrealloc = 64 << 10
-	// maxQueued is how many bytes can be queued. If there are more, senders wait.
+	// maxQueued is the size of the write queue, in bytes. Senders block when it is full.
 	maxQueued = 1 << 20
-	// readBuffer fits the frames of an idle session. Larger bodies are read directly into their own buffer.
+	// readBuffer is just large enough for the frames of an idle session. Larger bodies bypass the buffer.
 	readBuffer = 1 << 10
 )
 
-// frame encodes a frame. Its body consists of the parts.
+// frame encodes a frame, concatenating parts to form the body.
 func frame(kind byte, call uint32, parts ...[]byte) []byte {
 	size := 0
 	for _, p := range parts {
@@ -89,16 +89,15 @@ func (f *frameReader) next() (kind byte, call uint32, body []byte, err error) {
 	return kind, call, body, err
 }
 
-// frameWriter writes frames to a connection. If the connection is idle, write sends the frame itself, and then all
-// frames that other goroutines have queued in the meantime. So no goroutine is needed for writing, and the other
-// callers do not wait.
+// frameWriter writes frames without a dedicated goroutine. If the connection is idle, the caller sends its own frame,
+// followed by any frames that were queued in the meantime. Otherwise it queues the frame and returns.
 type frameWriter struct {
 	conn    net.Conn
 	onWrite func() // called after each write
 
 	mu    sync.Mutex
 	space sync.Cond // signals that the queue was emptied, or that err is set
-	busy  bool      // a goroutine is writing
+	busy  bool      // true while a goroutine is writing
 	queue []byte
 	err   error // the first write error
 }

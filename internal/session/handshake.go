@@ -14,7 +14,7 @@ import (
 	"cube/api"
 )
 
-// The preamble consists of a hello and a response. The first 8 bytes must never change, so that different versions can
+// The handshake consists of a hello and a response. The first 8 bytes must never change, so that different versions can
 // at least refuse each other with a message:
 //
 //	magic "CUBE" | version, 1 byte | protocol or verdict, 1 byte | length of the body, 2 bytes big-endian | body
@@ -31,14 +31,14 @@ const (
 	statusRejected = 2
 )
 
-// handshakeTimeout limits the preamble. It is enough for a slow network and a busy machine.
+// handshakeTimeout is long enough for a slow network and a busy machine.
 const handshakeTimeout = 5 * time.Second
 
-// errProtocol means that the other side sent invalid data.
+// errProtocol means that the peer sent invalid data.
 var errProtocol = errors.New("the other side does not use Cube's protocol")
 
-// handshake runs f with a deadline for the connection: handshakeTimeout, or the end of ctx if that is earlier. If f
-// fails, it closes the connection.
+// handshake runs f and interrupts its I/O after handshakeTimeout or when ctx is canceled. It closes the connection on
+// error.
 func handshake(ctx context.Context, conn net.Conn, f func() error) error {
 	deadline := time.Now().Add(handshakeTimeout)
 	if d, ok := ctx.Deadline(); ok && d.Before(deadline) {
@@ -134,7 +134,7 @@ func decodeHello(kind byte, body []byte) (Hello, error) {
 	if h.Role != api.RoleServer && h.Role != api.RoleClient {
 		return h, api.Errorf(api.CodeInvalid, "unknown role %q", role)
 	}
-	return h, nil // later versions may send more data
+	return h, nil // ignore trailing data, which newer versions may add
 }
 
 // clientHandshake sends the hello and waits for the response.
@@ -196,7 +196,7 @@ func serverHandshake(ctx context.Context, conn net.Conn, check func(Hello) error
 	return h, nil
 }
 
-// reject sends the reason for a refusal and returns it.
+// reject sends a rejection to the peer and returns the reason as an error.
 func reject(conn net.Conn, reason error) error {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "%s\n%s", api.CodeOf(reason), oneLine(reason.Error()))

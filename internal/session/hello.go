@@ -6,26 +6,26 @@ import (
 	"cube/api"
 )
 
-// Protocol is the protocol that follows the preamble.
+// Protocol is the protocol that follows the handshake.
 type Protocol byte
 
 const (
-	Raft Protocol = 1 // Raft's own protocol
-	RPC  Protocol = 2 // a Session
+	Raft Protocol = 1 // hashicorp/raft's transport protocol
+	RPC  Protocol = 2 // calls and HTTP, see Session
 )
 
-// Hello is what the dialing side sends in the preamble. Each string can be up to 255 bytes long.
+// Hello is what the dialing side sends in the handshake. Each string can be up to 255 bytes long.
 type Hello struct {
 	Protocol    Protocol
-	ClusterID   string // "" if unknown; then it matches any cluster
+	ClusterID   string // empty if not known yet, which matches any cluster
 	Role        api.Role
 	Sender      string // ID of the server or node
 	Incarnation uint64 // changes each time the sender starts
 	Target      string // ID of the server to reach; "" for any
 }
 
-// Admit checks whether the sender wants to reach the server with this ID in this cluster. It returns CodeForbidden for
-// another cluster, and CodeConflict for another server. Empty values match anything.
+// Admit checks that the hello is addressed to the given cluster and server. It returns CodeForbidden if the cluster
+// doesn't match, and CodeConflict if the server doesn't. Empty values match anything.
 func (h Hello) Admit(clusterID, id string) error {
 	if h.ClusterID != "" && clusterID != "" && h.ClusterID != clusterID {
 		return api.Errorf(api.CodeForbidden, "this server belongs to cluster %s, but %s %s belongs to cluster %s",
@@ -40,7 +40,7 @@ func (h Hello) Admit(clusterID, id string) error {
 
 type peerKey struct{}
 
-// From returns who sent a request, from its context.
+// From returns the identity of the peer from a request's context.
 func From(ctx context.Context) (Hello, bool) {
 	h, ok := ctx.Value(peerKey{}).(Hello)
 	return h, ok

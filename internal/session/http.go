@@ -12,16 +12,17 @@ import (
 const (
 	// idleStreams is how many idle streams are kept for later requests.
 	idleStreams = 2
-	// idleTimeout closes idle streams. The serving side waits longer, so that it does not close a stream on which a
-	// request is just arriving.
+	// idleTimeout is how long the client keeps idle streams open. The server's timeout is longer, so that it never
+	// closes a stream that the client is about to reuse.
 	idleTimeout      = 90 * time.Second
 	serveIdleTimeout = 2 * idleTimeout
-	// headerTimeout limits the time for the header of a request. Bodies and responses have no limit, because logs and
-	// long polls can take a long time.
+	// headerTimeout is the timeout for reading request headers. There is none for bodies or responses, because log
+	// streams and long polls are long-lived.
 	headerTimeout = 10 * time.Second
-	// backlog is how many new streams can wait for the other side.
+	// backlog is the maximum number of streams waiting to be accepted.
 	backlog = 64
-	// maxMuxChunk is the maximum size of a yamux data frame. It is small, so that calls do not wait long behind it.
+	// maxMuxChunk is the maximum amount of yamux data per frame. It is kept small so that bulk transfers don't delay
+	// calls.
 	maxMuxChunk = 32 << 10
 )
 
@@ -47,7 +48,7 @@ func newTransport(s *Session) http.RoundTripper {
 	}}
 }
 
-// Transport sends HTTP requests to the other side, where Serve must be running. The host in the URL does not matter. If
+// Transport sends HTTP requests to the peer, where Serve must be running. The host in the URL does not matter. If
 // the session ends, requests fail immediately with CodeUnavailable. If a request is canceled, so is the context of its
 // handler.
 func (s *Session) Transport() http.RoundTripper {

@@ -7,35 +7,34 @@ import (
 )
 
 const (
-	// pingTimeout ends a session if nothing arrives for this time after a ping.
+	// pingTimeout is how long to wait for any data after a ping before closing the session.
 	pingTimeout = 3 * time.Second
-	// minPingInterval and maxPingInterval limit Handler.Quiet: how long the session can be idle before the accepting
-	// side sends a ping.
+	// minPingInterval and maxPingInterval are the bounds for Handler.PingInterval.
 	minPingInterval = time.Second
 	maxPingInterval = 15 * time.Second
-	// gracePeriod is added to silence. If this process was paused for a while, data from the other side may be waiting
-	// in the kernel's buffer.
+	// gracePeriod is an extra wait after pingTimeout expires. If this process was suspended, the peer's response may
+	// already be in the socket buffer.
 	gracePeriod = 250 * time.Millisecond
-	// writeTimeout ends a session if a write takes longer. It is much longer than silence, because a write can be slow
-	// while data is still arriving.
+	// writeTimeout is the deadline for each write. It is much longer than pingTimeout, because writes can be slow even
+	// though the peer is alive.
 	writeTimeout = 10 * time.Second
 )
 
-// keepalive decides when to send a ping and whether the other side is dead. All times are relative to the beginning of
-// the session. The accepting side sends a ping when the session has been idle for quiet, and the ping contains that
-// duration. So the dialing side expects data at least every quiet plus silence. Both sides can also send extra pings
-// (see Probe).
+// keepalive decides when to send pings and when to consider the peer dead. All times are relative to the start of the
+// session. The accepting side pings an idle session at a regular interval, which it includes in each ping. The dialing
+// side times out if it receives nothing for that interval plus pingTimeout. Either side can send extra pings (see
+// Probe).
 type keepalive struct {
 	mu         sync.Mutex
-	isServer   bool // this is the accepting side
+	isServer   bool // true on the accepting side
 	interval   time.Duration
-	waiting    bool          // nothing has arrived since the latest ping
+	waiting    bool          // true while a ping is outstanding
 	pingSentAt time.Duration // when the latest ping was sent
-	inGrace    bool          // the deadline has passed, and gracePeriod has begun
-	pings      int           // sent so far
+	inGrace    bool          // true during the grace period
+	pings      int           // number of pings sent
 }
 
-// keepaliveAction is the result of pulse.look.
+// keepaliveAction is the result of keepalive.check.
 type keepaliveAction int
 
 const (
@@ -44,7 +43,7 @@ const (
 	actionClose                        // end the session
 )
 
-// check decides what to do. heard and sent are the times of the latest data in each direction.
+// check returns the action to take now and the time of the next check.
 func (p *keepalive) check(now, lastRead, lastWrite time.Duration) (keepaliveAction, time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -76,8 +75,8 @@ func (p *keepalive) check(now, lastRead, lastWrite time.Duration) (keepaliveActi
 	return actionClose, 0
 }
 
-// probe records an extra ping and returns the time at which to call look. It returns false if a ping is already waiting
-// for a response.
+// probe records an extra ping and returns the time of the next check. It returns false if a ping is already
+// outstanding.
 func (p *keepalive) probe(now, lastRead time.Duration) (time.Duration, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -90,7 +89,7 @@ func (p *keepalive) probe(now, lastRead time.Duration) (time.Duration, bool) {
 	return now + pingTimeout, true
 }
 
-// setInterval sets how long the session can be idle, and returns the value within its limits.
+// setInterval clamps the ping interval to the allowed range, stores it and returns it.
 func (p *keepalive) setInterval(d time.Duration) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -98,7 +97,7 @@ func (p *keepalive) setInterval(d time.Duration) time.Duration {
 	return p.interval
 }
 
-// ping returns a frame with a ping.
+// ping returns a ping frame.
 func (p *keepalive) ping() []byte {
 	p.mu.Lock()
 	defer p.mu.Unlock()

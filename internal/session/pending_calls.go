@@ -8,14 +8,14 @@ import (
 	"cube/api"
 )
 
-// outgoingCalls contains this side's calls that are waiting for a response.
+// outgoingCalls tracks the calls that are waiting for a response from the peer.
 type outgoingCalls struct {
 	mu      sync.Mutex
 	last    uint32
-	pending map[uint32]chan<- reply // nil if there are none
+	pending map[uint32]chan<- reply // allocated on first use
 }
 
-// add returns the number for a new call.
+// add registers a call and returns its sequence number.
 func (a *outgoingCalls) add(replyCh chan<- reply) uint32 {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -24,14 +24,14 @@ func (a *outgoingCalls) add(replyCh chan<- reply) uint32 {
 	}
 	for {
 		a.last++
-		if _, taken := a.pending[a.last]; !taken { // numbers repeat after four billion calls
+		if _, taken := a.pending[a.last]; !taken { // the counter wraps around after four billion calls
 			a.pending[a.last] = replyCh
 			return a.last
 		}
 	}
 }
 
-// remove removes a call and returns its channel, or nil if the call is gone.
+// remove unregisters a call and returns its reply channel, or nil if the call is not pending.
 func (a *outgoingCalls) remove(number uint32) chan<- reply {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -40,7 +40,7 @@ func (a *outgoingCalls) remove(number uint32) chan<- reply {
 	return replyCh
 }
 
-// incomingCalls contains the calls from the other side that are being answered.
+// incomingCalls tracks the calls from the peer that are being handled.
 type incomingCalls struct {
 	mu    sync.Mutex
 	calls map[uint32]context.CancelFunc
@@ -70,7 +70,7 @@ func (a *incomingCalls) stop(number uint32) {
 	delete(a.calls, number)
 }
 
-// cancel cancels a call that is being answered.
+// cancel cancels the context of a running handler.
 func (a *incomingCalls) cancel(number uint32) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -24,35 +24,35 @@ type Session struct {
 	started time.Time
 	done    chan struct{} // closed when the session has ended
 
-	lastRead, lastWrite atomic.Int64 // when data last arrived and was last sent, in nanoseconds since began
+	lastRead, lastWrite atomic.Int64 // nanoseconds since the connection was opened
 
 	outgoing  outgoingCalls
 	incoming  incomingCalls
-	calls     sync.WaitGroup // answers to calls from the other side
+	calls     sync.WaitGroup // tracks the goroutines that handle calls and pings
 	keepalive keepalive
 	streams   streams
 
 	mu     sync.Mutex        // guards the fields below
 	http   http.RoundTripper // nil until the first use
-	timer  *time.Timer       // calls look; nil before Serve
+	timer  *time.Timer       // runs checkKeepalive; nil until Serve is called
 	reason error             // why the session ended
-	closed bool              // closed by this side
+	closed bool              // true if Close was called
 }
 
-// Handler answers requests from the other side. Every field can be nil.
+// Handler handles requests from the peer. All fields are optional.
 type Handler struct {
 	Call CallFunc
 	HTTP http.Handler
-	// PingInterval returns how long the session can be idle before the accepting side sends a ping: from one second,
-	// the default, to fifteen. It is called for each ping.
+	// PingInterval returns how long the session can be idle before the accepting side sends a ping. It is called for
+	// each ping, and the result is clamped to between 1 and 15 seconds. The default is 1 second.
 	PingInterval func() time.Duration
 }
 
 func (s *Session) now() time.Duration { return time.Since(s.started) }
 
-// Serve runs the session: it reads the connection, answers requests and sends pings. It returns the reason why the
-// session ended, after all requests have been handled. When ctx ends, Serve closes the session. The contexts of
-// requests end with the session and contain the sender (see From). Call Serve once, soon after the session was opened.
+// Serve reads from the connection, handles requests and sends pings until the session ends or ctx is canceled. It waits
+// for all handlers and returns the reason why the session ended. Request contexts carry the peer's identity (see From)
+// and are canceled with the session. Call Serve exactly once, right after opening the session.
 func (s *Session) Serve(ctx context.Context, h Handler) error {
 	base, cancel := context.WithCancel(context.WithValue(ctx, peerKey{}, s.peer))
 	defer cancel()
@@ -98,7 +98,8 @@ func (s *Session) read(base context.Context, h Handler) error {
 			if len(body) >= 4 {
 				s.keepalive.setInterval(time.Duration(binary.BigEndian.Uint32(body)) * time.Millisecond)
 			}
-			// Don't write in this goroutine: if both sides only wrote and did not read, they would block each other.
+			// Never write from the read loop. If both sides blocked in a write, neither would read and they would
+			// deadlock.
 			s.calls.Go(func() { _ = s.write(frame(framePong, 0)) })
 		case framePong:
 		case frameMux:
@@ -132,8 +133,7 @@ func (s *Session) write(f []byte) error {
 	return nil
 }
 
-// startKeepalive starts the timer for the pulse. The accepting side sends a ping immediately, to tell the other side
-// its idle time.
+// startKeepalive starts the keepalive timer. The accepting side pings immediately to announce its ping interval.
 func (s *Session) startKeepalive(interval func() time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -145,7 +145,7 @@ func (s *Session) startKeepalive(interval func() time.Duration) {
 		return
 	}
 	s.timer = time.AfterFunc(s.keepalive.setInterval(interval()), func() { s.checkKeepalive(interval) })
-	s.calls.Go(func() { _ = s.write(s.keepalive.ping()) }) // an error ends the session
+	s.calls.Go(func() { _ = s.write(s.keepalive.ping()) }) // write closes the session on error
 }
 
 // checkKeepalive runs when the timer fires.
@@ -170,8 +170,8 @@ func (s *Session) scheduleCheck(at time.Duration) {
 	}
 }
 
-// Probe sends a ping. The session ends if nothing arrives within three seconds. Call it when there is a reason to
-// believe that the other side is dead. Thanks to Probe, idle sessions need few regular pings.
+// Probe sends a ping and closes the session if there is no response within three seconds. Call it when you suspect that
+// the peer is dead. This allows regular pings to be infrequent.
 func (s *Session) Probe() {
 	if at, ok := s.keepalive.probe(s.now(), time.Duration(s.lastRead.Load())); ok && !s.ended() {
 		s.scheduleCheck(at)
@@ -179,14 +179,14 @@ func (s *Session) Probe() {
 	}
 }
 
-// Heard returns when data last arrived, or when the session began.
+// Heard returns the time when data was last received, or the session's start time if there has been none.
 func (s *Session) Heard() time.Time { return s.started.Add(time.Duration(s.lastRead.Load())) }
 
-// Peer describes the other side. On the accepting side it is the Hello. On the dialing side, Sender is the target of
-// the Hello.
+// Peer returns the peer's identity. On the accepting side, this is the Hello that was received. On the dialing side,
+// Sender is the ID of the server that was dialed.
 func (s *Session) Peer() Hello { return s.peer }
 
-// RemoteAddr returns the address of the other side.
+// RemoteAddr returns the address of the peer.
 func (s *Session) RemoteAddr() net.Addr { return s.conn.RemoteAddr() }
 
 // Done returns a channel that is closed when the session has ended.
@@ -201,10 +201,11 @@ func (s *Session) ended() bool {
 	}
 }
 
-// errPingTimeout ends a session if the other side does not respond.
+// errPingTimeout means that the peer didn't respond in time.
 var errPingTimeout = errors.New("silence")
 
-// Err returns why the session ended, as an *api.Error with CodeUnavailable. It returns nil before that.
+// Err returns nil while the session is open. Afterwards, it returns an *api.Error with CodeUnavailable that explains
+// why the session ended.
 func (s *Session) Err() error {
 	if !s.ended() {
 		return nil
@@ -225,7 +226,7 @@ func (s *Session) Err() error {
 	return api.Errorf(api.CodeUnavailable, "the connection to %s failed", peer)
 }
 
-// end ends the session, unless it has ended before.
+// end closes the session with the given reason. It does nothing if the session is already closed.
 func (s *Session) end(why error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -241,10 +242,10 @@ func (s *Session) finish(why error, closed bool) {
 		s.timer.Stop()
 	}
 	close(s.done)
-	s.conn.Close() // fails only if it was closed before
+	s.conn.Close() // only fails if already closed
 }
 
-// Close ends the session. Unfinished requests fail on both sides. Close can be called several times.
+// Close closes the session. Requests in flight fail on both sides. It is safe to call Close more than once.
 func (s *Session) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

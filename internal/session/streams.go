@@ -15,7 +15,7 @@ import (
 	"cube/api"
 )
 
-// streams is the yamux session inside a session. It starts with the first HTTP request of either side.
+// streams multiplexes HTTP streams over a session. yamux is started lazily, when either side makes an HTTP request.
 type streams struct {
 	session *Session
 	dialled bool
@@ -44,7 +44,7 @@ func (t *streams) open() (*yamux.Session, error) {
 	cfg.ConnectionWriteTimeout = writeTimeout
 	cfg.StreamOpenTimeout = 30 * time.Second  // normally takes milliseconds
 	cfg.StreamCloseTimeout = 30 * time.Second // after this time, half-closed streams are reset
-	cfg.LogOutput = io.Discard                // Err returns the reason for a failure
+	cfg.LogOutput = io.Discard                // failures are reported through Session.Err
 	pipe := &muxPipe{Session: t.session, in: make(chan []byte)}
 	begin := yamux.Server
 	if t.dialled {
@@ -61,7 +61,7 @@ func (t *streams) open() (*yamux.Session, error) {
 	return mux, nil
 }
 
-// serve starts answering HTTP requests with h.
+// serve sets the handler for incoming HTTP requests.
 func (t *streams) serve(base context.Context, h http.Handler) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -95,7 +95,7 @@ func (t *streams) start() {
 				}
 			},
 		}
-		_ = server.Serve(&listener{mux}) // ends with the session, and Err returns the reason
+		_ = server.Serve(&listener{mux}) // returns when the session ends; Session.Err has the reason
 		server.Close()
 		open.Wait()
 	})
@@ -107,13 +107,13 @@ func (t *streams) wait() {
 	mux := t.mux
 	t.mu.Unlock()
 	if mux != nil {
-		mux.Close() // fails only if it was closed before
+		mux.Close() // only fails if already closed
 	}
 	t.serving.Wait()
 }
 
 // deliver passes data to yamux. This does not block for long, because yamux has buffer space for all the data that it
-// allows the other side to send.
+// allows the peer to send.
 func (t *streams) deliver(b []byte) error {
 	if _, err := t.open(); err != nil {
 		return err
@@ -125,11 +125,11 @@ func (t *streams) deliver(b []byte) error {
 	return nil
 }
 
-// muxPipe is the connection that yamux uses. It sends data in frames of the session.
+// muxPipe is the connection that yamux runs on. It tunnels the data through session frames.
 type muxPipe struct {
 	*Session
 	in     chan []byte
-	unread []byte // unread rest of the latest data; used only by yamux's receiver
+	unread []byte // remainder of the last frame; only accessed by yamux's receive loop
 }
 
 func (p *muxPipe) Read(b []byte) (int, error) {
@@ -180,9 +180,8 @@ func (l *listener) Accept() (net.Conn, error) {
 func (l *listener) Close() error   { return nil }
 func (l *listener) Addr() net.Addr { return l.mux.LocalAddr() }
 
-// serverStream is a stream with a request from the other side. HTTP clients never close only one half of a connection.
-// So the end of the input means that the client is gone, and closing the stream ends a handler that is blocked in a
-// write.
+// serverStream is the server side of an HTTP stream. Our clients never half-close, so EOF means that the client has
+// disconnected. Closing the stream at that point unblocks a handler that is stuck in a write.
 type serverStream struct{ *yamux.Stream }
 
 func (c *serverStream) Read(b []byte) (int, error) {

@@ -1,6 +1,6 @@
-// Package wire encodes and decodes fixed little-endian numbers, varints, and strings with a length prefix. The
-// replicated log, snapshots, and the calls between nodes and servers use this encoding. It does not use reflection,
-// because that would cost a busy cluster a microsecond for each row.
+// Package wire encodes and decodes fixed-width little-endian numbers, varints and length-prefixed strings. It is used
+// for the Raft log, snapshots and RPCs between agents. It avoids reflection, which would add about a microsecond per
+// record.
 package wire
 
 import (
@@ -132,7 +132,7 @@ func (r *Reader) Count(size int) int {
 	return int(n)
 }
 
-// Bytes returns a part of B, without copying it. It returns nil if the part is empty.
+// Bytes reads a length-prefixed byte slice, which aliases B. It returns nil if the length is 0.
 func (r *Reader) Bytes() []byte {
 	if n := r.Uvarint(); n > 0 {
 		return r.Take(n)
@@ -142,7 +142,7 @@ func (r *Reader) Bytes() []byte {
 
 func (r *Reader) String() string { return string(r.Bytes()) }
 
-// Slice is like make, but returns nil if n is 0. So a nil slice is still nil after decoding.
+// Slice is like make, but returns nil if n is 0, so that nil slices survive a round trip.
 func Slice[T any](n int) []T {
 	if n == 0 {
 		return nil

@@ -12,13 +12,13 @@ import (
 type compose struct {
 	conversion
 	variables   map[string]*composeVariable
-	order       []*composeVariable // in the order of the text
+	order       []*composeVariable // in source order
 	services    []*service
 	unlimited   []string       // tasks without a memory limit
 	mountCounts map[string]int // number of mounts of each volume
 }
 
-// service is a service of a Compose file, and the task that it becomes.
+// service holds the state for converting a Compose service to a task.
 type service struct {
 	*compose
 	name  string
@@ -29,10 +29,9 @@ type service struct {
 	kind  api.JobType
 }
 
-// Compose converts a Compose file. Its services become the tasks of one job. Those that run to completion, or on every
-// node, get separate jobs, because that is a property of the job. Variables become variables of the task file, anchors
-// and merge keys are resolved, and extensions (x-) are ignored. If the file cannot be converted, the error has
-// CodeInvalid.
+// Compose converts a Compose file. Its services become the tasks of one job, except for one-shot and global services,
+// which need a different job type and get their own jobs. Compose variables become task file variables, anchors and
+// merge keys are resolved, and extensions (x-) are ignored. If the file cannot be converted, the error has CodeInvalid.
 func Compose(src []byte, o Options) (*Result, error) {
 	root, second, err := readYAML(src, o.FileName)
 	if err != nil {
@@ -144,7 +143,7 @@ func (s *service) drop(line int, key, why, advice string) {
 	s.compose.drop(line, s.path+"."+key, why, advice)
 }
 
-// annotate records a finding that requires a decision by the user, and also adds it to the task file.
+// annotate records a finding that needs the user's attention, and also adds it to the task file as a comment.
 func (s *service) annotate(n *node, line int, key, why, advice string) {
 	s.compose.annotate(n, line, s.path+"."+key, why, advice)
 }

@@ -2,7 +2,7 @@ package convert
 
 import "strings"
 
-// commandLine reads a list of words, or a string that is split as in a shell.
+// commandLine reads a command given as a list, or as a string that is split using shell rules.
 func (s *service) commandLine(e entry) ([]text, bool) {
 	if e.value.isList() {
 		return s.texts(e), true

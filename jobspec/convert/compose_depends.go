@@ -7,7 +7,7 @@ import (
 	"cube/api"
 )
 
-// readDependsOn converts dependencies inside one job.
+// readDependsOn converts dependencies between services in the same job.
 func (s *service) readDependsOn(e entry) {
 	for _, item := range e.value.items {
 		s.waitFor(item.text, "service_started", item.line)

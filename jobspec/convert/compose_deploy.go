@@ -56,7 +56,7 @@ func (s *service) readUpdate(e entry) {
 		case u.key == "failure_action" && v == "rollback":
 			set("auto_revert", "true")
 		case u.key == "parallelism", u.key == "order" && v == api.OrderStopFirst,
-			u.key == "failure_action" && v == "pause": // the default
+			u.key == "failure_action" && v == "pause": // these match Cube's defaults
 		case u.key == "delay":
 			s.drop(u.line, key, "Cube continues when the new instance is healthy", "set min_healthy_time")
 		case u.key == "failure_action":

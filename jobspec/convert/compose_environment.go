@@ -2,8 +2,8 @@ package convert
 
 import "strings"
 
-// readEnvironment reads a map, or a list of NAME=value. If a name has no value, Compose takes it from its own
-// environment. Such a name becomes a variable.
+// readEnvironment reads a map or a list of NAME=value entries. Compose takes entries without a value from the shell
+// environment, so these become variables.
 func (s *service) readEnvironment(e entry) {
 	var entries []pair
 	add := func(key string, line int, value *tree) {

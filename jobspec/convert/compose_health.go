@@ -8,8 +8,8 @@ import (
 	"cube/api"
 )
 
-// readHealth converts a health check. If its command is clearly an HTTP request to the container itself, it becomes an
-// HTTP check. Otherwise, it becomes a check that runs the command.
+// readHealth converts a health check. A simple curl or wget request to localhost becomes an HTTP check, and anything
+// else becomes an exec check.
 func (s *service) readHealth(e entry) {
 	if e.value.get("disable").scalar() == "true" {
 		return

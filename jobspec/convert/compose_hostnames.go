@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// findHostNames reports addresses that contain the name of another service: Cube does not resolve these names. A file
-// that converts without a warning and then cannot find its database would be worse than none.
+// findHostNames warns about service names that are used as hostnames, because Cube doesn't resolve them. Without the
+// warning, the conversion would look clean but the application would fail to connect.
 func (s *service) findHostNames() {
 	check := func(key string, t *tree) {
 		text := t.text
@@ -35,7 +35,7 @@ func (s *service) findHostNames() {
 	}
 }
 
-// findHostName reports a string that contains a name of a service as a host. A service can also use its own name.
+// findHostName warns if text uses the given service's name as a hostname. This includes a service referring to itself.
 func (s *service) findHostName(line int, key, text string, other *service) {
 	for _, name := range other.hostNames() {
 		switch {
@@ -67,8 +67,8 @@ func (s *service) hostNames() []string {
 	return out
 }
 
-// containsHost reports whether a string contains a name as a host: before a port, after // or @, or alone in a variable
-// whose name says that it is a host.
+// containsHost reports whether text appears to use name as a hostname. It matches name:port, //name and @name, as well
+// as the bare name in variables such as DB_HOST.
 func containsHost(key, text, name string) bool {
 	if _, value, ok := strings.Cut(text, "="); ok && value == name || text == name {
 		words := []string{"HOST", "ADDR", "SERVER", "NODE", "BROKER", "ENDPOINT"}
@@ -90,7 +90,8 @@ func containsHost(key, text, name string) bool {
 	}
 }
 
-// startsWithPort reports whether a string starts with a colon and a port. A single digit is more likely another number.
+// startsWithPort reports whether text starts with ":<port>". Single digits are ignored, since they are unlikely to be
+// ports.
 func startsWithPort(text string) bool {
 	port, ok := strings.CutPrefix(text, ":")
 	digits := len(port) - len(strings.TrimLeft(port, "0123456789"))

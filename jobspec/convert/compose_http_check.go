@@ -115,7 +115,7 @@ func flagOf(tool, word string) (takes, known bool) {
 		return false, true
 	case slices.Contains(valued[tool], name):
 		return !joined, true
-	case tool == "curl" && len(word) > 1 && word[1] != '-': // -fsSL
+	case tool == "curl" && len(word) > 1 && word[1] != '-': // combined short flags, such as -fsSL
 		return false, strings.Trim(word[1:], "fsSL") == ""
 	}
 	return false, false

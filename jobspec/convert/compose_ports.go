@@ -14,7 +14,7 @@ import (
 // port is a port that a service listens on.
 type port struct {
 	label  string // preferred label; can be empty
-	static string // port on the node, as an expression; empty: any free port
+	static string // expression for the host port; empty for a dynamic port
 	to     int
 	line   int
 	what   string // path in the source
@@ -136,8 +136,7 @@ func portRange(s string) (first, last int, ok bool) {
 	return first, last, err == nil && first > 0 && last-first < api.MaxNameLength
 }
 
-// readExpose also publishes ports that are only meant for other containers, because tasks connect to each other through
-// ports on the nodes.
+// readExpose converts exposed ports to published ports, because tasks can only reach each other through host ports.
 func (s *service) readExpose(e entry) {
 	for i, item := range e.value.items {
 		text, ok := s.constant(item, fmt.Sprintf("%s.expose[%d]", s.path, i))
@@ -165,7 +164,7 @@ func (s *service) portIndex(to, line int) int {
 	return len(s.ports) - 1
 }
 
-// writePorts writes all ports with their labels, and puts the labels into the checks.
+// writePorts assigns labels to the ports, adds them to the task, and updates the checks that refer to them.
 func (s *service) writePorts() {
 	labels := nameSet{}
 	fixed := false

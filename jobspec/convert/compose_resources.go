@@ -59,7 +59,7 @@ func (s *service) writeMemory(e entry, key string) {
 // readSwap converts memswap_limit, which limits memory and swap together.
 func (s *service) readSwap(e entry) {
 	total, ok := s.constant(e.value, s.path+".memswap_limit")
-	if !ok || total == "0" { // 0: no limit is set
+	if !ok || total == "0" { // 0 means unset
 		return
 	}
 	limit := s.body.get("mem_limit")
@@ -102,7 +102,7 @@ func swapSize(total, memory string) (swap string, ok bool) {
 func binarySize(v string) string {
 	n, err := units.RAMInBytes(strings.TrimSpace(v))
 	if err != nil {
-		return v // jobspec reports it
+		return v // let jobspec report the invalid size
 	}
 	for _, unit := range []struct {
 		bytes int64
@@ -115,7 +115,7 @@ func binarySize(v string) string {
 	return fmt.Sprintf("%dKiB", n/units.KiB)
 }
 
-// readDevices converts GPUs. Other devices have no common names.
+// readDevices converts GPU reservations. Other devices are dropped, because their names are not standardized.
 func (s *service) readDevices(e entry) {
 	for _, d := range e.value.items {
 		gpu := false

@@ -35,7 +35,7 @@ func (s *service) readRestart(e entry) {
 	}
 }
 
-// disableRestart disables restarts.
+// disableRestart converts a policy that never restarts the container.
 func (s *service) disableRestart(line int, key string) {
 	s.attempts("0", line)
 	if !s.kind.Completes() {
@@ -88,7 +88,7 @@ func (s *service) readRestartPolicy(e entry) {
 	}
 }
 
-// duration writes a duration. Compose and Cube use the same notation.
+// duration validates and quotes a duration. Compose and Cube use the same syntax.
 func (s *service) duration(t *tree, key string) (string, bool) {
 	v, ok := s.constant(t, s.path+"."+key)
 	if !ok {

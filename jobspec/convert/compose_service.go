@@ -7,13 +7,13 @@ import (
 	"cube/api"
 )
 
-// handler converts one key of a service, if its value has one of these shapes: s a scalar, l a list, m a map.
+// handler converts one key of a service. shapes lists the accepted YAML types: s for scalar, l for list, m for map.
 type handler struct {
 	key, shapes string
 	read        func(entry)
 }
 
-// handlers lists the keys that are converted, in the order of a task file.
+// handlers returns the handlers for all supported keys, in output order.
 func (s *service) handlers() []handler {
 	return []handler{
 		{"build", "sm", s.readBuild}, {"image", "s", s.copy("image")}, {"profiles", "l", s.readProfiles},
@@ -74,7 +74,7 @@ func (s *service) read() {
 	}
 }
 
-// hasShape reports whether a value has one of these shapes. An empty value has every shape.
+// hasShape reports whether the value has one of the given types (see handler). Null matches any type.
 func (t *tree) hasShape(shapes string) bool {
 	switch {
 	case t.isNull():
@@ -126,7 +126,7 @@ func (s *service) option(as string) func(entry) {
 	}
 }
 
-// flag returns a function that sets a driver option if the value equals when.
+// flag returns a handler that enables a driver option if the key has the given value.
 func (s *service) flag(as, when string) func(entry) {
 	return func(e entry) {
 		if v, ok := s.constant(e.value, s.path+"."+e.key); ok && v == when {

@@ -14,11 +14,11 @@ type composeVariable struct {
 	name     string
 	line     int      // line of its first use
 	defaults []string // constant defaults, without duplicates
-	derived  bool     // a use depends on whether it is set
+	derived  bool     // true if used with :+ or with a non-constant default
 	message  string   // message in ${NAME:?message}
-	number   bool     // it is used as a number
+	number   bool     // true if used as a number
 	used     bool
-	public   bool // it is used where sensitive variables are not allowed
+	public   bool // true if used in a field that doesn't allow sensitive values
 }
 
 // defaultValue returns the default of the variable, if it has one.
@@ -39,10 +39,9 @@ type reference struct {
 	word     string // text after the operator; can contain references
 }
 
-// scan splits a string into literals and references. ok is false if it contains a $ that does not start a variable,
-// which is then kept.
+// scan splits a string into literals and variable references. A stray $ is kept as a literal and sets ok to false.
 func scan(s string) (parts []any, ok bool) {
-	if strings.Count(s, "${") > maxReferences { // the time grows with the square of their number
+	if strings.Count(s, "${") > maxReferences { // scanning is quadratic in the number of references
 		return []any{s}, false
 	}
 	ok = true
@@ -96,7 +95,8 @@ func leadingName(s string) string {
 	return s
 }
 
-// braced reads ${NAME}, ${NAME:-word} and the like. It returns the length, or 0 if the text does not start with one.
+// braced parses a reference such as ${NAME} or ${NAME:-word} at the start of s. It returns the number of bytes
+// consumed, or 0 if there is no valid reference.
 func braced(s string) (reference, int) {
 	if !strings.HasPrefix(s, "${") {
 		return reference{}, 0
@@ -128,7 +128,7 @@ func braced(s string) (reference, int) {
 	return reference{}, 0
 }
 
-// collectDefaults collects the defaults of all variables before any of them is written.
+// collectDefaults records the variable defaults in s. It must be run on the whole file before any value is converted.
 func (c *compose) collectDefaults(s string, line, depth int) {
 	if depth > maxDepth {
 		return
@@ -175,7 +175,7 @@ func (c *compose) variable(name string, line int) *composeVariable {
 	return v
 }
 
-// text converts a string with variables. secret reports whether sensitive variables are allowed in it.
+// text converts a string that may contain variables. If secret is true, the field allows sensitive variables.
 func (c *compose) text(t *tree, secret bool) text { return c.expand(t.text, t.line, secret, 0) }
 
 func (c *compose) expand(s string, line int, secret bool, depth int) text {
@@ -228,8 +228,8 @@ func identifier(name string) string {
 	return name
 }
 
-// resolved replaces variables with their defaults, for keys that cannot have variables in a task file. ok is false if
-// one has no default.
+// resolved substitutes the default for each variable in s. It is used for fields that must be constant, and returns
+// false if a variable has no default.
 func (c *compose) resolved(s string, depth int) (string, bool) {
 	if depth > 8 {
 		return "", false
@@ -281,7 +281,7 @@ func (c *compose) constant(t *tree, what string) (string, bool) {
 	return s, ok
 }
 
-// number converts a whole number, which can be a variable.
+// number converts an integer, which can be a variable.
 func (c *compose) number(t *tree, what string) (string, bool) {
 	if t.isScalar() {
 		if parts, _ := scan(t.text); len(parts) == 1 {
@@ -329,7 +329,7 @@ func (c *compose) declare() map[string]string {
 		}
 		switch {
 		case ok && v.number:
-			n, _ := strconv.Atoi(d) // always valid, see number
+			n, _ := strconv.Atoi(d) // already validated by compose.number
 			b.attr("default", strconv.Itoa(n), v.line)
 		case ok:
 			b.attr("default", quote(d), v.line)
@@ -339,7 +339,7 @@ func (c *compose) declare() map[string]string {
 			}
 			given[b.label] = "1"
 			if v.number {
-				given[b.label] = strconv.Itoa(1 + len(given)) // all different, because two ports must not be the same
+				given[b.label] = strconv.Itoa(1 + len(given)) // use distinct values, in case they are ports
 			}
 		}
 		blocks = append(blocks, b)

@@ -46,7 +46,7 @@ func (s *service) readMount(t *tree) mount {
 			s.drop(o.line, "volumes."+short(o.key), "", "")
 		default:
 			for _, option := range o.value.entries {
-				if option.key != "nocopy" { // Cube never copies the content of the image
+				if option.key != "nocopy" { // Cube never copies image contents into a volume
 					s.drop(option.line, "volumes."+short(o.key+"."+option.key), "", "")
 				}
 			}
@@ -55,9 +55,9 @@ func (s *service) readMount(t *tree) mount {
 	return m
 }
 
-// readVolumes converts mounts. Named volumes become node volumes. An unnamed volume becomes the ephemeral disk, which
-// is sticky because Compose keeps the data when it replaces a container. Other directories on the machine are not
-// mounted: the configuration of a node determines what containers can use.
+// readVolumes converts mounts. Named volumes become node volumes. An anonymous volume becomes a sticky ephemeral disk,
+// because Compose preserves its data when recreating the container. Bind mounts are dropped, because host directories
+// must be declared in the node's configuration.
 func (s *service) readVolumes(e entry) {
 	for _, v := range e.value.items {
 		m := s.readMount(v)

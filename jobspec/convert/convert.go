@@ -1,29 +1,29 @@
-// Package convert turns Compose files and Nomad jobs into task files.
+// Package convert converts Compose files and Nomad jobs to task files.
 //
-// It does no I/O, and its cost is limited, like that of package jobspec. It does not read files that the source refers
-// to, and does not call functions in the source. The result is always a valid task file.
+// Like package jobspec, it does no I/O and uses bounded time and memory. It doesn't read referenced files or evaluate
+// functions. The result is always a valid task file.
 package convert
 
 import "fmt"
 
-// Options contains information that is missing in the source.
+// Options configures a conversion.
 type Options struct {
-	FileName string // for findings, and for the comment at the top of the result
+	FileName string // used in findings and in the header comment
 	// Name is the name of the job if a Compose file does not set one. Compose uses the directory name.
 	Name string
-	// CoreMHz is how many MHz of a Nomad job make one core. The default is DefaultCoreMHz.
+	// CoreMHz is the clock speed used to convert Nomad's MHz to cores. It defaults to DefaultCoreMHz.
 	CoreMHz int
 }
 
 // Result is a task file, with findings about what could not be converted.
 type Result struct {
 	HCL      []byte    `json:"-"` // formatted like jobspec.Format
-	Findings []Finding // in the order of the source
+	Findings []Finding // sorted by line
 }
 
-// Limits of a conversion, in addition to those of a task file.
+// These limits apply in addition to the task file limits in package jobspec.
 const (
-	maxRounds     = 200    // attempts to remove what Cube rejects
+	maxRounds     = 200    // validation passes in renderValid
 	maxNodes      = 50_000 // values in a Compose file; an alias counts each time it is used
 	maxReferences = 200    // references to variables in one string
 	maxDepth      = 64     // levels of nested values
@@ -34,7 +34,7 @@ type conversion struct {
 	Options
 	draft    *node
 	findings []Finding
-	unlisted int // findings beyond maxFindings
+	unlisted int // number of findings dropped after reaching maxFindings
 }
 
 func newConversion(o Options) conversion {
@@ -43,7 +43,7 @@ func newConversion(o Options) conversion {
 	return c
 }
 
-// finish writes the task file. The values are for variables without a default.
+// finish renders the task file. values holds dummy values for required variables, so that the file can be validated.
 func (c *conversion) finish(values map[string]string) (*Result, error) {
 	hcl, err := c.renderValid(values)
 	if err != nil {

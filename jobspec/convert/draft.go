@@ -6,20 +6,20 @@ import (
 	"strings"
 )
 
-// node is a part of the task file that is being written: a block, or an attribute with the text of its expression.
+// node is a block or attribute in the generated task file.
 type node struct {
 	key       string
 	label     string // label of a block; can be empty
 	value     string // expression of an attribute
 	children  []*node
-	notes     []string // comments above it
+	notes     []string // comments to print above the node
 	origin    int      // line in the source
 	what      string   // path in the source
-	from, to  int      // lines in the latest rendering
+	from, to  int      // line range in the most recent output
 	isBlock   bool
-	keepOrder bool   // its keys are names that the user chose, in the user's order
-	original  string // the value before convert changed it
-	rejected  string // why jobspec rejected that value
+	keepOrder bool   // true if the keys are user-defined and must not be sorted
+	original  string // value before toggleQuotes changed it
+	rejected  string // validation error for the original value
 }
 
 // attr sets an attribute.
@@ -41,7 +41,7 @@ func (n *node) block(kind, label string, line int) *node {
 	return b
 }
 
-// ensure returns the block of a type, and adds it if there is none.
+// ensure returns the child block of the given type, creating it if necessary.
 func (n *node) ensure(kind string, line int) *node {
 	if b := n.find(kind); b != nil {
 		return b
@@ -66,7 +66,7 @@ func (n *node) text(key string) string {
 	return ""
 }
 
-// item adds an expression to an attribute that is a list.
+// item appends an expression to a list attribute.
 func (n *node) item(key, value string, line int) *node {
 	if have := n.find(key); have != nil {
 		have.value = strings.TrimSuffix(have.value, "]") + ", " + value + "]"
@@ -75,7 +75,7 @@ func (n *node) item(key, value string, line int) *node {
 	return n.attr(key, "["+value+"]", line)
 }
 
-// named sets the path in the source.
+// named sets the source path that identifies the node in findings.
 func (n *node) named(what string) *node {
 	n.what = what
 	return n
@@ -110,7 +110,7 @@ func (n *node) remove(removed map[*node]bool) {
 	})
 }
 
-// at returns the nodes at a line of the latest rendering, outermost first.
+// at returns the nodes that span a line of the most recent output, outermost first.
 func (n *node) at(line int) []*node {
 	for _, c := range n.children {
 		if c.from <= line && line <= c.to {
@@ -120,7 +120,7 @@ func (n *node) at(line int) []*node {
 	return nil
 }
 
-// title names the last node of a path in a finding: by its path in the source, or by the nearest one around it.
+// title returns the name to use in findings for the last node in path. It starts from the innermost known source path.
 func title(path []*node) string {
 	var out string
 	for _, n := range path {
@@ -203,7 +203,7 @@ func (n *node) write(w *writer) {
 	w.put("}\n")
 }
 
-// ordered returns the attributes, then the blocks, each in the usual order of a task file.
+// ordered returns the children in output order: attributes first, then blocks, each sorted by keyOrder.
 func (n *node) ordered() []*node {
 	usual := keyOrder()
 	place := func(key string) int {
@@ -227,7 +227,7 @@ func (n *node) ordered() []*node {
 	return list
 }
 
-// keyOrder lists the keys that have a usual place. All others come last.
+// keyOrder returns the conventional order of keys in a task file. Unlisted keys come last.
 func keyOrder() []string {
 	return strings.Fields(`
 		type description default datacenters priority

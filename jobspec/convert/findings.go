@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// Finding is something that was not converted, or that changed its meaning.
+// Finding describes a setting that was not converted or that behaves differently in Cube.
 type Finding struct {
 	File    string
 	Line    int
 	What    string // path in the source, such as services.web.networks
-	Why     string // what happened to it
-	Instead string `json:",omitempty"` // what to do about it
+	Why     string // description of the problem
+	Instead string `json:",omitempty"` // suggested alternative
 }
 
 func (f Finding) String() string {
@@ -25,8 +25,8 @@ func (f Finding) String() string {
 }
 
 const (
-	maxFindings    = 1000 // maximum length of the list
-	maxMergedPaths = 400  // maximum total size of the paths that share a finding, in bytes
+	maxFindings    = 1000 // maximum number of findings reported
+	maxMergedPaths = 400  // maximum length of the path list in a merged finding, in bytes
 	dropped        = "not converted"
 )
 
@@ -40,7 +40,7 @@ func (c *conversion) warn(line int, what, why, advice string) {
 		printable(advice)})
 }
 
-// drop records that something is missing in the task file. The reason may be "".
+// drop records that a setting was not converted. The reason is optional.
 func (c *conversion) drop(line int, what, why, advice string) {
 	if why != "" {
 		why = ": " + why
@@ -48,7 +48,7 @@ func (c *conversion) drop(line int, what, why, advice string) {
 	c.warn(line, what, dropped+why, advice)
 }
 
-// annotate records a finding that requires a decision by the user, and also adds it to the task file as a comment.
+// annotate records a finding that needs the user's attention, and also adds it to the task file as a comment.
 func (c *conversion) annotate(n *node, line int, what, why, advice string) {
 	c.warn(line, what, why, advice)
 	n.note(strings.TrimSuffix(why+"; "+advice, "; "))
@@ -73,7 +73,7 @@ func mergeFindings(findings []Finding) []Finding {
 	return out
 }
 
-// firstDropped explains an empty result: it returns the first part that was not converted.
+// firstDropped returns the first finding about a dropped setting, to explain why the conversion failed.
 func (c *conversion) firstDropped(fallback string) string {
 	for _, f := range c.findings {
 		if strings.HasPrefix(f.Why, dropped) {

@@ -14,8 +14,8 @@ type text []part
 // part is a literal or an expression.
 type part struct {
 	literal     string
-	expression  string // without ${}
-	needsQuotes bool   // a run-time name: it needs quotes even if it is alone
+	expression  string // expression without the surrounding ${}
+	needsQuotes bool   // keep the "${...}" wrapper even if this is the only part
 }
 
 func literal(s string) text { return text{{literal: s}} }
@@ -34,7 +34,7 @@ func (t text) String() string {
 		}
 		s := p.literal
 		dollars := 0
-		if i+1 < len(t) { // $${ would be an escaped ${
+		if i+1 < len(t) { // HCL would read a $ followed by ${ as an escape sequence
 			dollars = len(s) - len(strings.TrimRight(s, "$"))
 			s = s[:len(s)-dollars]
 		}
@@ -64,7 +64,7 @@ func escape(s string) string {
 			b.WriteRune(r)
 			b.WriteRune(r)
 		case (r == '$' || r == '%') && strings.HasPrefix(s[i+1:], string(r)):
-			fmt.Fprintf(&b, `\u%04x`, r) // in $$${, HCL would escape the first two
+			fmt.Fprintf(&b, `\u%04x`, r) // keep HCL from reading $$ as the start of an escape sequence
 		case r < 0x20 || r >= 0x7f && r < 0xa0 || r == 0x2028 || r == 0x2029:
 			fmt.Fprintf(&b, `\u%04x`, r)
 		default:
@@ -74,7 +74,7 @@ func escape(s string) string {
 	return b.String()
 }
 
-// list returns a list of expressions.
+// list formats expressions as an HCL list.
 func list(items []string) string { return "[" + strings.Join(items, ", ") + "]" }
 
 func expressions(texts []text) []string {
@@ -88,7 +88,7 @@ func expressions(texts []text) []string {
 // pair is an entry of a map.
 type pair struct {
 	key   string
-	value string // an expression
+	value string // HCL expression
 	line  int
 }
 

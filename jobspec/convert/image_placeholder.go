@@ -5,12 +5,11 @@ const (
 	buildImage = "build it, push it to a registry, and write its name here"
 )
 
-// placeholder returns a name for the image of a task that has no usable one. Without an image, the whole task would be
-// lost. The name contains the job, so that no registry has an image with this name by chance.
+// placeholder returns a placeholder image name, so that a task without a valid image can still be converted. The job
+// name is included to avoid accidentally matching a public image.
 func placeholder(job, task string) string { return quote(dnsLabel(job+"-"+task, "app")) }
 
-// replaceImage replaces the image at the end of a path if jobspec has rejected it. It reports false if the path ends
-// with something else.
+// replaceImage replaces an invalid image with a placeholder. It returns false if the last node in path is not an image.
 func (c *conversion) replaceImage(path []*node, why string) bool {
 	image := path[len(path)-1]
 	if image.key != "image" || len(path) < 3 {

@@ -9,9 +9,8 @@ import (
 	"cube/jobspec"
 )
 
-// renderValid renders the draft until package jobspec accepts it. It removes everything that jobspec rejects, and
-// reports the reasons. So the result is always a valid task file, and the converters do not have to repeat Cube's
-// rules.
+// renderValid renders the draft, removes anything that jobspec rejects, and repeats until the result is valid. Each
+// removal is recorded as a finding. This saves the converters from duplicating Cube's validation rules.
 func (c *conversion) renderValid(values map[string]string) ([]byte, error) {
 	const name = "converted.hcl"
 	for range maxRounds {
@@ -47,9 +46,9 @@ func (c *conversion) renderValid(values map[string]string) ([]byte, error) {
 		c.FileName, c.firstDropped("?"))
 }
 
-// nodeToRemove returns the node to remove if the last one of a path is invalid: the outermost block that would have
-// another meaning without it. A constraint without its operator is another constraint, but a check without its timeout
-// is still the same check.
+// nodeToRemove decides what to remove when the last node in path is invalid. If dropping only that node would change
+// the meaning of an enclosing block, the whole block is removed. For example, a check can do without its timeout, but a
+// constraint can't do without its operator.
 func nodeToRemove(path []*node) *node {
 	optional := map[string][]string{
 		"constraint": {}, "volume": {}, "periodic": {}, "parameterized": {}, "dispatch_payload": {},
@@ -65,9 +64,8 @@ func nodeToRemove(path []*node) *node {
 	return path[len(path)-1]
 }
 
-// toggleQuotes changes a number or boolean in quotes to one without, or the other way around. Compose and Nomad convert
-// these to the type that a key needs; a task file does not. It reports false if the value is something else, or has
-// been converted before.
+// toggleQuotes adds or removes the quotes around a number or boolean, because Compose and Nomad convert types
+// implicitly and task files don't. It returns false for other values, and if it has already been tried.
 func (n *node) toggleQuotes(rejected string) bool {
 	inner := strings.Trim(n.value, `"`)
 	if n.isBlock || n.original != "" || !regexp.MustCompile(`^(-?\d+(\.\d+)?|true|false)$`).MatchString(inner) {
@@ -82,8 +80,8 @@ func (n *node) toggleQuotes(rejected string) bool {
 	return true
 }
 
-// reason returns why a value was rejected. If convert has changed a number to text, it returns why the number was
-// rejected.
+// reason returns the error to report for a rejected value. If toggleQuotes added quotes, the error for the original
+// value is the more useful one.
 func (n *node) reason(rejected string) string {
 	if strings.HasPrefix(n.value, `"`) && n.rejected != "" {
 		return n.rejected

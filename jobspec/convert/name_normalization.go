@@ -27,7 +27,7 @@ func dnsLabel(name, fallback string) string {
 	return cmp.Or(strings.Trim(s, "-"), fallback)
 }
 
-// nameSet makes names unique.
+// nameSet tracks the names in use, in order to generate unique ones.
 type nameSet map[string]bool
 
 func (n nameSet) unique(wanted string) string {
@@ -40,7 +40,7 @@ func (n nameSet) unique(wanted string) string {
 	return name
 }
 
-// portLabel returns the label of a port: its name in the source, or that of the usual protocol.
+// portLabel returns a label for a port. Unnamed ports are named after their well-known protocol or their number.
 func portLabel(name string, to int) string {
 	if name = dnsLabel(name, ""); name != "" {
 		return name
@@ -53,7 +53,7 @@ func portLabel(name string, to int) string {
 	return cmp.Or(usual[to], "port-"+strconv.Itoa(to))
 }
 
-// portName keeps the label of a port if Cube accepts it.
+// portName returns the port label unchanged if it is valid, and normalizes it otherwise.
 func portName(label string) string {
 	if dnsLabel(strings.ReplaceAll(label, "_", "-"), "") == strings.ToLower(strings.ReplaceAll(label, "_", "-")) {
 		return label

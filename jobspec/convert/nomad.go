@@ -16,10 +16,10 @@ type nomad struct {
 	job          *node
 	name         string // name of the Nomad job
 	tasks        nameSet
-	everyNode    bool              // one instance runs on every node, so there are no counts
-	values       map[string]string // values for variables without a default, to validate the result
-	meta         []string          // keys that a dispatch sets
-	hasChildJobs bool              // the job only runs when it is launched
+	everyNode    bool              // true for system and sysbatch jobs, which have no count
+	values       map[string]string // dummy values for required variables, used for validation
+	meta         []string          // meta keys of a parameterized job
+	hasChildJobs bool              // true for periodic and parameterized jobs
 }
 
 // Nomad converts a Nomad job to a job with the same tasks. Cube has no groups, so each task gets the settings of its

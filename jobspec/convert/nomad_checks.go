@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 )
 
-// readServices converts the checks of services: those of the task, and those of the group that belong to the task.
+// readServices converts the checks of the task's services, including group services that belong to this task.
 func (t *nomadTask) readServices() {
 	taken := nameSet{}
 	for _, b := range t.blocks("service") {
@@ -40,7 +40,7 @@ func (t *nomadTask) readService(b *hclsyntax.Block, taken nameSet) {
 	for _, c := range r.blocks("check") {
 		own := t.open(c, r.path+".check")
 		if check := t.readCheck(own, name, port, taken); check != nil {
-			if len(own.blocks("check_restart")) == 0 { // the settings of the service apply
+			if len(own.blocks("check_restart")) == 0 { // inherit check_restart from the service
 				own = &reader{nomad: t.nomad, body: &hclsyntax.Body{Blocks: restarts}, path: r.path, line: r.line}
 			}
 			own.each("check_restart", func(c *reader) {
@@ -55,7 +55,7 @@ func (t *nomadTask) readService(b *hclsyntax.Block, taken nameSet) {
 	r.reportUnused()
 }
 
-// readCheck converts a check, except for its restart settings. It returns nil if Cube has no such check.
+// readCheck converts a check, except for its restart settings. It returns nil if the check is not supported.
 func (t *nomadTask) readCheck(r *reader, service, port string, taken nameSet) *node {
 	defer r.reportUnused()
 	r.skip(strings.Fields(`protocol initial_status address_mode expose on_update failures_before_warning notes task name

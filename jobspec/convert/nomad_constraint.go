@@ -6,8 +6,8 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 )
 
-// readCondition reads a constraint or affinity: an attribute, an operator and a value, or one of the short forms. The
-// result is empty if Cube has no such condition.
+// readCondition converts a constraint or affinity, including the shorthand forms. It returns an empty block if the
+// condition is not supported.
 func (r *reader) readCondition(kind, more string) *node {
 	out := &node{key: kind, origin: r.line, isBlock: true, what: r.path}
 	operator, _ := r.constant("operator")
@@ -50,7 +50,7 @@ func (r *reader) readCondition(kind, more string) *node {
 	return out
 }
 
-// readAttribute reads the name of a node attribute. It reports false if Cube's nodes do not have it.
+// readAttribute converts the name of a node attribute. It returns false if Cube has no equivalent.
 func (r *reader) readAttribute(out *node) bool {
 	a := r.attr("attribute")
 	if a == nil {

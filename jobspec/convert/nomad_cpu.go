@@ -2,10 +2,11 @@ package convert
 
 import "strconv"
 
-// DefaultCoreMHz is the usual base clock of a server core. Nomad reserves MHz, whereas Cube reserves cores.
+// DefaultCoreMHz is a typical base clock speed for a server CPU. Nomad reserves CPU in MHz, whereas Cube reserves
+// cores.
 const DefaultCoreMHz = 2500
 
-// readMHz converts MHz to cores, and adds the assumed clock as a comment.
+// readMHz converts MHz to cores and notes the assumed clock speed in a comment.
 func (t *nomadTask) readMHz(r *reader, out *node) {
 	a := r.attr("cpu")
 	if a == nil {

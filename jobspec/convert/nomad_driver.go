@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 )
 
-// readDriver converts the driver. A program for a driver that Cube does not have must be put into an image. It returns
-// false if the task has no driver.
+// readDriver converts the driver. Tasks with an unsupported driver become Docker tasks with a placeholder image. It
+// returns false if the task has no driver.
 func (t *nomadTask) readDriver() bool {
 	t.config = t.blocks("config")
 	t.driver, _ = t.constant("driver")
@@ -60,7 +60,7 @@ func (t *nomadTask) placeholder() string { return placeholder(t.job.label, t.out
 func (t *nomadTask) readDocker(c *reader) {
 	if image := c.copyAs("image", t.out, "image"); image != nil {
 		image.value = regexp.MustCompile(`^"(https?|docker)://`).ReplaceAllString(image.value, `"`)
-	} else if c.attr("image") != nil { // carry has reported why
+	} else if c.attr("image") != nil { // copyAs has already recorded a finding
 		t.out.attr("image", t.placeholder(), c.line).note(writeImage)
 	}
 	c.skip("memory_swap") // see readSwap
@@ -94,7 +94,7 @@ func (t *nomadTask) readDocker(c *reader) {
 	}
 }
 
-// readBinds reports the directories and files that the config mounts.
+// readBinds records a finding for each bind mount in the driver config.
 func (t *nomadTask) readBinds(what string, x hclsyntax.Expression) {
 	items := []hclsyntax.Expression{x}
 	if tuple, ok := x.(*hclsyntax.TupleConsExpr); ok {
@@ -103,7 +103,8 @@ func (t *nomadTask) readBinds(what string, x hclsyntax.Expression) {
 	for _, item := range items {
 		m := shortMount(t.sourceText(item))
 		advice := addMount
-		if !strings.HasPrefix(m.source, "/") && !strings.HasPrefix(m.source, "$") { // of a template or an artifact
+		// Relative paths refer to templates or artifacts.
+		if !strings.HasPrefix(m.source, "/") && !strings.HasPrefix(m.source, "$") {
 			advice = addFiles
 			m.readOnly = true
 		}
@@ -111,7 +112,7 @@ func (t *nomadTask) readBinds(what string, x hclsyntax.Expression) {
 	}
 }
 
-// readMount converts a memory file system. Apart from volumes, Cube has no other mounts.
+// readMount converts a tmpfs mount. Other mount types are not supported.
 func (t *nomadTask) readMount(m *reader) {
 	kind, _ := m.constant("type")
 	m.skip("volume_options", "bind_options", "tmpfs_options")

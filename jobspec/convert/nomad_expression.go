@@ -11,7 +11,7 @@ import (
 	"github.com/zclconf/go-cty/cty"
 )
 
-// expression converts an expression. If that is not possible, it reports why, and ok is false.
+// expression converts an expression. If it is not supported, it records a finding and returns false.
 func (n *nomad) expression(x hclsyntax.Expression, what string) (string, bool) {
 	switch x := x.(type) {
 	case *hclsyntax.TemplateExpr:
@@ -112,7 +112,7 @@ func (n *nomad) template(x *hclsyntax.TemplateExpr, what string) (string, bool) 
 func (n *nomad) literal(x *hclsyntax.LiteralValueExpr, what string) (string, bool) {
 	switch {
 	case x.Val.IsNull():
-		return "", false // the same as a missing key
+		return "", false // null is treated as unset
 	case x.Val.Type() == cty.String:
 		return quote(x.Val.AsString()), true
 	}
@@ -143,7 +143,7 @@ func (n *nomad) object(x *hclsyntax.ObjectConsExpr, what string) (string, bool) 
 	return b.String() + "}", true
 }
 
-// keyText returns the name of an entry of a map.
+// keyText returns a constant map key as a string.
 func keyText(x hclsyntax.Expression) (string, bool) {
 	if k, ok := x.(*hclsyntax.ObjectConsKeyExpr); ok {
 		if name := hcl.ExprAsKeyword(k.Wrapped); name != "" && !k.ForceNonLiteral {

@@ -8,15 +8,15 @@ import (
 type group struct {
 	*reader
 	name       string
-	singleTask bool // it has one task, apart from the sidecars and hooks of that task
-	part       bool // the task that is being read becomes a sidecar or hook
+	singleTask bool // true if the group has one task, not counting sidecars and hooks
+	part       bool // true while converting a sidecar or hook
 	settings   *node
 	ports      []nomadPort
 	services   []*hclsyntax.Block
 
-	// listeners are the tasks that listen on the ports that no config names.
+	// listeners maps port labels to tasks, for ports that are not listed in any driver config.
 	listeners map[string]*hclsyntax.Block
-	disk      *node                       // ephemeral_disk
+	disk      *node                       // the ephemeral_disk block, if any
 	claims    map[string]*hclsyntax.Block // volumes, by name
 }
 

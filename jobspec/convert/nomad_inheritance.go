@@ -10,12 +10,12 @@ import (
 
 // inherited are the settings that tasks get from their group and job.
 type inherited struct {
-	placement []*node // constraints, affinities and spreads: all apply
-	blocks    []*node // restart, update and the like: the innermost of each kind applies
+	placement []*node // constraints, affinities and spreads, which accumulate
+	blocks    []*node // policies such as restart and update; the innermost one wins
 	meta      []pair
 }
 
-// override sets a block that replaces an inherited one. An empty block is ignored.
+// override replaces the inherited block of the same type with n. Empty blocks are ignored.
 func (in *inherited) override(n *node) {
 	if n == nil || n.isBlock && len(n.children) == 0 {
 		return
@@ -23,9 +23,9 @@ func (in *inherited) override(n *node) {
 	in.blocks = append(slices.DeleteFunc(slices.Clone(in.blocks), func(o *node) bool { return o.key == n.key }), n)
 }
 
-// policies lists the blocks that have the same keys in Nomad (see reader.copy).
+// policies returns the keys to copy for each policy block, in the syntax of reader.copy.
 //
-// Nomad waits the same time before each restart, and Cube doubles it, up to max_delay.
+// Nomad's restart delay is constant while Cube's doubles, so delay is also copied to max_delay.
 func policies() map[string]string {
 	return map[string]string{
 		"restart": "attempts interval delay delay=max_delay mode -render_templates",
@@ -43,7 +43,7 @@ func (r *reader) inherit(from inherited) inherited {
 	r.each("constraint", func(c *reader) { out.addPlacement(c.readCondition("constraint", "")) })
 	r.each("affinity", func(c *reader) { out.addPlacement(c.readCondition("affinity", "weight")) })
 	r.each("spread", func(c *reader) { out.addPlacement(c.readSpread()) })
-	old := &node{key: "disconnect", origin: r.line, isBlock: true, what: r.path} // as in older files
+	old := &node{key: "disconnect", origin: r.line, isBlock: true, what: r.path} // legacy attributes
 	r.copy(old, "max_client_disconnect=lost_after stop_after_client_disconnect=stop_on_client_after")
 	noReplace, _ := r.constant("prevent_reschedule_on_lost")
 	r.disableReplace(old, noReplace == "true", "prevent_reschedule_on_lost")
@@ -80,7 +80,7 @@ func (r *reader) finishPolicy(out *node) {
 				"an instance is healthy if its checks pass, or if it runs without checks", "")
 		}
 	case "reschedule":
-		if out.text("unlimited") == "true" { // Nomad then ignores these
+		if out.text("unlimited") == "true" { // Nomad ignores attempts and interval in this case
 			out.remove(map[*node]bool{out.find("attempts"): true, out.find("interval"): true})
 		} else {
 			out.remove(map[*node]bool{out.find("unlimited"): true})
@@ -90,7 +90,7 @@ func (r *reader) finishPolicy(out *node) {
 		r.disableReplace(out, replace == "false", "replace")
 		keep, _ := r.constant("reconcile")
 		switch {
-		case out.find("lost_after") == nil || replace == "false" || r.everyNode: // there is no second instance
+		case out.find("lost_after") == nil || replace == "false" || r.everyNode: // nothing to reconcile
 		case slices.Contains(api.ReconcileModes(), keep):
 			out.attr("reconcile", quote(keep), r.line)
 		default:
@@ -100,7 +100,7 @@ func (r *reader) finishPolicy(out *node) {
 	}
 }
 
-// disableReplace converts a setting that keeps a disconnected instance without a replacement until it is lost.
+// disableReplace converts a setting that prevents disconnected instances from being replaced until they are lost.
 func (r *reader) disableReplace(out *node, noReplace bool, key string) {
 	switch {
 	case !noReplace || r.everyNode:

@@ -48,13 +48,13 @@ func (n *nomad) readJob(b *hclsyntax.Block) {
 		}
 		n.readGroup(g, common)
 	}
-	for _, t := range r.blocks("task") { // Nomad creates a group for each
+	for _, t := range r.blocks("task") { // Nomad wraps each top-level task in its own group
 		n.readTask(t, &group{name: n.name, singleTask: true}, common)
 	}
 	r.reportUnused()
 }
 
-// readPeriodic converts a schedule. settle later removes schedules that Cube does not support.
+// readPeriodic converts a schedule. Unsupported schedules are removed later by renderValid.
 func (n *nomad) readPeriodic(r *reader) {
 	n.hasChildJobs = true
 	if enabled, _ := r.constant("enabled"); enabled == "false" {
@@ -126,7 +126,7 @@ func (n *nomad) readParameterized(r *reader) {
 	}
 }
 
-// envSuffix returns a meta key as it appears in the name of its variable.
+// envSuffix converts a meta key to the form used in environment variable names.
 func envSuffix(key string) string {
 	return strings.Map(func(r rune) rune {
 		if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' {

@@ -14,7 +14,7 @@ import (
 type nomadPort struct {
 	label string
 	node  *node
-	used  bool // a task uses it
+	used  bool // true once assigned to a task
 }
 
 // readNetwork reads the ports of a group, or of a single task in older files.
@@ -35,7 +35,7 @@ func (r *reader) readNetwork() []nomadPort {
 			out.remove(map[*node]bool{out.find("static"): true})
 			p.warn(p.line, p.path+".static", dynamicPort(static), fixedPort)
 		}
-		if strings.HasPrefix(out.text("to"), "-") { // -1: the same port as on the node, which is the default
+		if strings.HasPrefix(out.text("to"), "-") { // -1 means the same as the host port, which is Cube's default
 			out.remove(map[*node]bool{out.find("to"): true})
 		}
 		p.reportUnused()
@@ -49,7 +49,7 @@ const (
 	fixedPort  = "choose another port if it must be fixed"
 )
 
-// isDynamic reports whether Cube assigns a port itself.
+// isDynamic reports whether a port is in Cube's dynamic port range.
 func isDynamic(port int) bool { return port >= api.MinDynamicPort && port <= api.MaxDynamicPort }
 
 func dynamicPort(port int) string {
@@ -57,8 +57,8 @@ func dynamicPort(port int) string {
 		port, api.MinDynamicPort, api.MaxDynamicPort)
 }
 
-// listeners returns the tasks that listen on the ports that no config names, because only the config of docker has
-// ports: a task with a service on the port, or otherwise the only task without a lifecycle.
+// listeners guesses which task owns each port that is not listed in a driver config. Only the Docker driver has such a
+// list. It prefers a task with a service on the port, and falls back to the group's main task.
 func listeners(ports []nomadPort, tasks []*hclsyntax.Block) map[string]*hclsyntax.Block {
 	out := map[string]*hclsyntax.Block{}
 	for _, p := range ports {
@@ -85,8 +85,8 @@ func listeners(ports []nomadPort, tasks []*hclsyntax.Block) map[string]*hclsynta
 	return out
 }
 
-// writePorts adds the ports of the task: its own, and those of the group that its config names. If the group has no
-// other task, it gets all ports of the group.
+// writePorts adds the task's own ports and the group ports that it uses. In a single-task group, the task gets all of
+// the group's ports.
 func (t *nomadTask) writePorts() {
 	for i, p := range t.group.ports {
 		listens := t.group.listeners[p.label]
@@ -120,8 +120,8 @@ func (t *nomadTask) port(label string) *node {
 	return nil
 }
 
-// portOf returns the label of the port that a service or check names: by its label, or by the number inside the
-// container.
+// portOf returns the label of the port used by a service or check. The port can be given as a label or as a container
+// port number.
 func (t *nomadTask) portOf(port string, line int) string {
 	number, err := strconv.Atoi(port)
 	if err != nil || t.port(port) != nil {

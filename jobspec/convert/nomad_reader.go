@@ -8,11 +8,11 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 )
 
-// reader reads a block of a Nomad file. It remembers the keys that were asked for, and reports all others at the end.
+// reader reads a block of a Nomad job. It tracks which keys have been read, so that the rest can be reported.
 type reader struct {
 	*nomad
 	body                   *hclsyntax.Body
-	path                   string // for findings
+	path                   string // source path, used in findings
 	line                   int
 	attributes, blockTypes []string // attributes and block types that were requested so far
 }
@@ -60,7 +60,7 @@ func (r *reader) skip(keys ...string) {
 	r.blockTypes = append(r.blockTypes, keys...)
 }
 
-// reportUnused reports the keys that were not asked for.
+// reportUnused records a finding for each key that has not been read or skipped.
 func (r *reader) reportUnused() {
 	report := func(seen []string, key string, line int) {
 		if !slices.Contains(seen, key) {
@@ -75,8 +75,8 @@ func (r *reader) reportUnused() {
 	}
 }
 
-// copy copies attributes to a block of the task file, with their expressions. The keys are separated by spaces;
-// "delay=max_delay" changes the name, and "-stagger" ignores a key.
+// copy copies attributes to a block of the task file. keys is a space-separated list, in which "old=new" renames a key
+// and "-key" ignores it.
 func (r *reader) copy(to *node, keys string) {
 	for key := range strings.FieldsSeq(keys) {
 		if ignored, ok := strings.CutPrefix(key, "-"); ok {
@@ -91,7 +91,7 @@ func (r *reader) copy(to *node, keys string) {
 	}
 }
 
-// copyAs copies one attribute and returns it, or nil.
+// copyAs copies an attribute under a new name. It returns nil if the attribute is missing or unsupported.
 func (r *reader) copyAs(key string, to *node, as string) *node {
 	a := r.attr(key)
 	if a == nil {
@@ -125,7 +125,7 @@ func (r *reader) text(key string) string {
 	return ""
 }
 
-// sourceText returns an expression as it is in the source, without quotes.
+// sourceText returns the source text of an expression, without surrounding quotes.
 func (n *nomad) sourceText(x hclsyntax.Expression) string {
 	return strings.Trim(string(x.Range().SliceBytes(n.src)), `"`)
 }
@@ -162,7 +162,7 @@ func (r *reader) pairs(key string) (out []pair) {
 	return out
 }
 
-// sortedAttributes returns the attributes in the order of the text.
+// sortedAttributes returns the attributes in source order.
 func sortedAttributes(body *hclsyntax.Body) []*hclsyntax.Attribute {
 	list := make([]*hclsyntax.Attribute, 0, len(body.Attributes))
 	for _, a := range body.Attributes {

@@ -2,7 +2,7 @@ package convert
 
 import "strings"
 
-// defaultMemory is what Nomad reserves for a task without memory, in MiB. Cube's default is lower.
+// defaultMemory is Nomad's default memory limit, in MiB. Cube's default is lower.
 const defaultMemory = "300"
 
 func (t *nomadTask) readResources(r *reader) {

@@ -9,7 +9,7 @@ import (
 	"github.com/zclconf/go-cty/cty"
 )
 
-// runtimeName returns a name that Nomad replaces on the node, such as node.unique.name, meta.rack or NOMAD_PORT_http.
+// runtimeName returns the name of a Nomad runtime variable, such as node.unique.name, meta.rack or NOMAD_PORT_http.
 func runtimeName(t hcl.Traversal) (string, bool) {
 	root := t.RootName()
 	if !slices.Contains([]string{"node", "attr", "meta", "env", "device"}, root) && !strings.HasPrefix(root, "NOMAD_") {
@@ -30,7 +30,7 @@ func runtimeName(t hcl.Traversal) (string, bool) {
 	return strings.Join(parts, "."), true
 }
 
-// runtime converts a run-time name. One that Cube does not have is kept as text, and reported.
+// runtime converts a runtime variable. If Cube has no equivalent, it is kept as literal text and reported.
 func (n *nomad) runtime(x hclsyntax.Expression, name, what string) text {
 	if cube, ok := n.cubeName(name); ok {
 		return text{{expression: cube, needsQuotes: true}}
@@ -46,7 +46,7 @@ func (n *nomad) runtime(x hclsyntax.Expression, name, what string) text {
 	return literal("${" + name + "}")
 }
 
-// cubeName returns Cube's name for a Nomad run-time name.
+// cubeName returns the Cube equivalent of a Nomad runtime variable.
 func (n *nomad) cubeName(name string) (string, bool) {
 	for _, prefix := range []string{"PORT_", "HOST_PORT_", "IP_", "ADDR_"} {
 		if label, ok := strings.CutPrefix(name, "NOMAD_"+prefix); ok && label != "" {
@@ -73,7 +73,7 @@ func (n *nomad) cubeName(name string) (string, bool) {
 	return n.metaName(name)
 }
 
-// metaName returns Cube's name for a meta key of a dispatch. Nomad also provides it in upper case.
+// metaName converts a NOMAD_META_ variable of a parameterized job. Nomad also accepts the key in uppercase.
 func (n *nomad) metaName(name string) (string, bool) {
 	key, ok := strings.CutPrefix(name, "NOMAD_META_")
 	i := slices.IndexFunc(n.meta, func(meta string) bool { return meta == key || strings.ToUpper(meta) == key })

@@ -6,7 +6,8 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 )
 
-// lifecycle returns the hook of a task, and whether the task keeps running. The hook is "" for an ordinary task.
+// lifecycle returns the hook and sidecar settings from a task's lifecycle block. hook is empty if there is no such
+// block.
 func lifecycle(b *hclsyntax.Block) (hook string, sidecar bool) {
 	for _, l := range b.Body.Blocks {
 		if l.Type == "lifecycle" {
@@ -18,8 +19,7 @@ func lifecycle(b *hclsyntax.Block) (hook string, sidecar bool) {
 	return "", false
 }
 
-// partKind returns the block that a task with a lifecycle becomes: sidecar, prestart or poststop. It is "" if there is
-// none.
+// partKind returns the block type for a lifecycle task: sidecar, prestart or poststop. It returns "" for other tasks.
 func partKind(b *hclsyntax.Block) string {
 	hook, sidecar := lifecycle(b)
 	switch {
@@ -37,7 +37,8 @@ func usesContainers(b *hclsyntax.Block) bool {
 	return driver == "docker" || driver == "podman"
 }
 
-// partsOf separates the tasks of a group that become sidecars and hooks of its only other task.
+// partsOf splits a group's tasks into regular tasks and those that become sidecars or hooks. Sidecars and hooks require
+// exactly one main task, which must run in a container.
 func partsOf(tasks []*hclsyntax.Block) (mains, parts []*hclsyntax.Block) {
 	for _, b := range tasks {
 		if partKind(b) != "" && usesContainers(b) && len(b.Labels) == 1 {
@@ -68,9 +69,8 @@ func mainTask(tasks []*hclsyntax.Block) *hclsyntax.Block {
 	return main
 }
 
-// readLifecycle converts the lifecycle of a task that does not become a sidecar or hook. One that runs to completion
-// must not become a service: Cube would start it immediately, and again whenever it ends. It returns false if Cube does
-// not support such a task.
+// readLifecycle handles lifecycle tasks that can't become a sidecar or hook. One-shot tasks get count = 0, because Cube
+// would otherwise run them as services and keep restarting them. It returns false if the task must be dropped.
 func (t *nomadTask) readLifecycle() bool {
 	if t.group.part {
 		t.each("lifecycle", func(r *reader) { r.skip("hook", "sidecar") })
@@ -87,7 +87,7 @@ func (t *nomadTask) readLifecycle() bool {
 		switch {
 		case sidecarAttr == "true" && hook != "poststop":
 			r.warn(r.line, r.path, "it becomes a task that starts and stops on its own", "")
-		case t.everyNode: // its count cannot be 0
+		case t.everyNode: // system jobs can't set count = 0
 			ok = false
 			r.drop(r.line, t.path, why, "run it by hand")
 		default:
@@ -98,8 +98,8 @@ func (t *nomadTask) readLifecycle() bool {
 	return ok
 }
 
-// readPart converts a task that becomes a sidecar or hook of main. It is first converted like a task. Then the settings
-// that a sidecar or hook can have are added to main.
+// readPart converts a lifecycle task to a sidecar or hook of the main task. It converts it as a regular task first, and
+// then copies the supported settings.
 func (n *nomad) readPart(b *hclsyntax.Block, g *group, main *nomadTask, taken nameSet) {
 	t := n.readTask(b, &group{name: g.name, ports: g.ports, claims: g.claims, part: true}, inherited{})
 	if t == nil {
@@ -156,8 +156,8 @@ func (t *nomadTask) dropKeys(n *node, keys ...string) {
 	})
 }
 
-// shareVolume returns the name of the task's volume for a sidecar or hook, and adds the volume to the task if
-// necessary. It returns "" if the task has the volume at another path, or another volume at this path.
+// shareVolume adds a sidecar's or hook's volume to the main task if necessary, and returns its name. It returns "" if
+// the volume conflicts with one of the task's own mounts.
 func (t *nomadTask) shareVolume(v *node) string {
 	for _, have := range t.out.children {
 		if have.key != "volume" {

@@ -7,16 +7,16 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 )
 
-// nomadTask is a task of a Nomad job, and the task that it becomes.
+// nomadTask holds the state for converting a Nomad task.
 type nomadTask struct {
 	*reader
 	group  *group
 	out    *node
 	driver string
-	config []*hclsyntax.Block // of the driver; empty if Cube does not have the driver
-	ports  []string           // labels in its config
+	config []*hclsyntax.Block // driver config; empty if the driver is not supported
+	ports  []string           // port labels listed in the driver config
 
-	// In older files, the resources of a task define its ports, and its config the ports in the container.
+	// Legacy jobs define ports in the task's resources block and map them with port_map.
 	ownPorts []nomadPort
 	portMap  []pair
 }
@@ -67,7 +67,7 @@ func (n *nomad) readTask(b *hclsyntax.Block, g *group, from inherited) *nomadTas
 	return t
 }
 
-// groupSettings copies what the group sets for all of its tasks.
+// groupSettings copies group-level settings to the task.
 func (t *nomadTask) groupSettings() {
 	if t.group.settings == nil {
 		return
@@ -85,7 +85,7 @@ func (t *nomadTask) groupSettings() {
 	}
 }
 
-// readPayload converts the path at which a task finds the payload of a dispatch.
+// readPayload converts the dispatch_payload block.
 func (t *nomadTask) readPayload() {
 	t.each("dispatch_payload", func(r *reader) {
 		file, ok := r.constant("file")
@@ -99,7 +99,7 @@ func (t *nomadTask) readPayload() {
 	})
 }
 
-// lastWins keeps only the last entry of each key, at the position of the first.
+// lastWins removes duplicate keys. Each key keeps its first position and its last value.
 func lastWins(entries []pair) []pair {
 	var out []pair
 	for _, p := range entries {

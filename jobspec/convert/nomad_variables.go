@@ -41,7 +41,7 @@ func (n *nomad) readVariable(b *hclsyntax.Block) {
 	r.reportUnused()
 }
 
-// dummyValue returns a value of a type. Numbers are all different, because two ports must not be the same.
+// dummyValue returns a placeholder value of the given type. Numbers are distinct, in case they are used as ports.
 func dummyValue(kind string, count int) string {
 	switch kind, _, _ := strings.Cut(kind, "("); kind {
 	case "list", "set":
@@ -56,7 +56,7 @@ func dummyValue(kind string, count int) string {
 	return "1"
 }
 
-// readVariables converts the short form: names with defaults.
+// readVariables converts a variables block, which is shorthand for variables with defaults.
 func (n *nomad) readVariables(b *hclsyntax.Block) {
 	for _, a := range sortedAttributes(b.Body) {
 		what := "variables." + short(a.Name)

@@ -12,7 +12,7 @@ const (
 	addMount = addFiles + ", or add the directory to the node's configuration and use volume"
 )
 
-// cleanPath normalizes a path, because Cube only accepts clean paths. The path is an expression.
+// cleanPath normalizes the path in an HCL expression, because Cube only accepts clean paths.
 func cleanPath(expression string) string {
 	inner, quoted := strings.CutPrefix(expression, `"`)
 	inner = strings.TrimSuffix(inner, `"`)
@@ -41,7 +41,7 @@ func (c *conversion) addVolume(task *node, line int, what, source, destination s
 	return v
 }
 
-// notMounted records that a container has no access to a directory or file on the machine.
+// notMounted records a finding for a bind mount that was dropped.
 func (c *conversion) notMounted(task *node, line int, what string, m mount, advice string) {
 	why := short(m.target) + " is not mounted"
 	if m.source != "" {

@@ -28,8 +28,8 @@ type entry struct {
 	value *tree
 }
 
-// readYAML reads the first YAML document in a file. It also returns the line of a second document, or 0. The number of
-// values is limited, because a few lines of aliases can stand for billions.
+// readYAML parses the first YAML document in a file. It also returns the line where a second document starts, or 0. The
+// number of values is limited to prevent "billion laughs" attacks with nested aliases.
 func readYAML(src []byte, fileName string) (t *tree, second int, err error) {
 	if len(src) > api.MaxSourceBytes {
 		return nil, 0, api.Errorf(api.CodeInvalid, "%s: the file is too large: the limit is %d bytes", fileName,
@@ -62,7 +62,7 @@ func empty(document *yaml.Node) bool {
 }
 
 type yamlReader struct {
-	left int // number of values left until the limit
+	left int // remaining budget of values
 }
 
 func (r *yamlReader) read(n *yaml.Node, depth int) (*tree, error) {
@@ -96,7 +96,7 @@ func (r *yamlReader) read(n *yaml.Node, depth int) (*tree, error) {
 	return t, nil
 }
 
-// readMapping reads a map. Its own keys replace those that << merges into it.
+// readMapping reads a YAML mapping. Explicit keys take precedence over keys merged with <<.
 func (r *yamlReader) readMapping(t *tree, n *yaml.Node, depth int) error {
 	var merged []*tree
 	for i := 0; i+1 < len(n.Content); i += 2 {
@@ -183,7 +183,7 @@ func (t *tree) itemsOf() []*tree {
 	return t.items
 }
 
-// pairsOf returns the entries of a map. Other values have none.
+// pairsOf returns the entries of a mapping, or nil for any other value.
 func (t *tree) pairsOf() []entry {
 	if t == nil {
 		return nil
