@@ -33,18 +33,18 @@ type Agent struct {
 	rpc    net.Listener // nil without a server
 	gossip string       // host:port that other agents use to join
 
-	pool   *gossip.Pool
-	server *server.Server // nil without a server
-	client *client.Client // nil without a client
-	served errgroup.Group // goroutines that serve the client's sessions
-	notes  []string       // messages to show to the user at startup
-	known  peerCache      // known servers, to rejoin the cluster after a restart
+	pool         *gossip.Pool
+	server       *server.Server // nil without a server
+	client       *client.Client // nil without a client
+	sessions     errgroup.Group // goroutines that serve the client's sessions
+	notes        []string       // messages to show to the user at startup
+	knownServers peerCache      // known servers, to rejoin the cluster after a restart
 
 	membersChanged signal.Broadcast
 }
 
-// serverSide is the part of a server that the HTTP layer uses.
-type serverSide interface {
+// serverAPI is the part of a server that the HTTP layer uses.
+type serverAPI interface {
 	api.Cluster
 	api.Dispatcher
 	api.Peer
@@ -90,7 +90,7 @@ func (a *Agent) open() error {
 		self.ID, self.NodeID = a.client.NodeID(), a.client.NodeID()
 	}
 	serverDir := filepath.Join(a.cfg.DataDir, "server")
-	a.known = peerCache{filepath.Join(a.cfg.DataDir, string(api.RoleClient), serversFile), a.logger}
+	a.knownServers = peerCache{filepath.Join(a.cfg.DataDir, string(api.RoleClient), serversFile), a.logger}
 	if a.cfg.Server.Enabled {
 		id, err := serverID(serverDir)
 		if err != nil {
@@ -100,14 +100,14 @@ func (a *Agent) open() error {
 		self.ID = id
 		self.Expect = a.cfg.Server.BootstrapExpect
 		self.RPCAddr = a.advertised(a.rpc)
-		a.known.path = filepath.Join(serverDir, serversFile)
+		a.knownServers.path = filepath.Join(serverDir, serversFile)
 	}
 	transport, err := a.cfg.Network.Gossip(a.gossipBind())
 	if err != nil {
 		return fmt.Errorf("failed to start gossip on %s: %w", a.gossipBind(), err)
 	}
 	a.pool, err = gossip.New(gossip.Config{
-		Self: self, Bind: a.gossipBind(), Advertise: a.gossip, Transport: transport, Remember: a.known.save,
+		Self: self, Bind: a.gossipBind(), Advertise: a.gossip, Transport: transport, SaveServers: a.knownServers.save,
 		Quiet: a.cfg.Dev, Logger: a.logger.Named("gossip"),
 	})
 	if err != nil {
@@ -126,7 +126,7 @@ func (a *Agent) open() error {
 			EncodeJob:   rest.EncodeJob},
 		Policy: server.Policy{Algorithm: a.cfg.Server.Scheduler, Preempt: a.cfg.Server.Preempt,
 			Rebalance: a.cfg.Server.Rebalance}, RaftMultiplier: a.cfg.Server.RaftMultiplier,
-		Graces: a.cfg.Server.Graces, Audit: a.cfg.Server.Audit, Logger: a.logger.Named("server"),
+		GracePeriods: a.cfg.Server.GracePeriods, Audit: a.cfg.Server.Audit, Logger: a.logger.Named("server"),
 	})
 	return err
 }
@@ -153,7 +153,7 @@ func (a *Agent) newClient() error {
 			Volumes: volume.New(filepath.Join(dir, "volumes"), volumes),
 		},
 		NewIdentity: a.cfg.Client.NewIdentity, Dev: a.cfg.Dev, NewDrivers: drivers,
-		Connect: Connector(a.cfg.Network, &a.served, func() http.Handler { return rest.NewWorkerHandler(a.client) }),
+		Connect: Connector(a.cfg.Network, &a.sessions, func() http.Handler { return rest.NewWorkerHandler(a.client) }),
 		Servers: a.servers, ServersChanged: a.membersChanged.Wait, DecodeJob: rest.DecodeJob,
 		Logger: a.logger.Named("client"),
 	})
@@ -179,20 +179,20 @@ func (a *Agent) servers() []string {
 // the agent accepts no new requests; the client, which stops its instances if -dev is set; the server, which transfers
 // leadership; and gossip, because the others need the member list until the end.
 func (a *Agent) Run(ctx context.Context) error {
-	people := stage{func(ctx context.Context) error {
-		return serveHTTP(ctx, a.http, a.peopleHandler(), a.logger.Named("http"))
+	httpAPI := stage{func(ctx context.Context) error {
+		return serveHTTP(ctx, a.http, a.apiHandler(), a.logger.Named("http"))
 	}}
 	var clients, servers stage
 	if a.client != nil {
 		clients = stage{func(ctx context.Context) error {
-			return errors.Join(a.client.Run(ctx), a.served.Wait())
+			return errors.Join(a.client.Run(ctx), a.sessions.Wait())
 		}}
 	}
 	if a.server != nil {
 		_, sessions := serverHandlers(a.server, a.metrics(), a.logger.Named("http"))
 		servers = stage{func(ctx context.Context) error { return a.server.Run(ctx, sessions) }}
 	}
-	joining := append(a.known.load(), a.cfg.Join...)
+	joining := append(a.knownServers.load(), a.cfg.Join...)
 	members := stage{func(ctx context.Context) error { return a.pool.Run(ctx, joining) }}
 	if a.server == nil {
 		if len(joining) == 0 {
@@ -205,7 +205,7 @@ func (a *Agent) Run(ctx context.Context) error {
 			return followGossip(ctx, a.pool.Events(), &a.membersChanged)
 		})
 	}
-	err := runStages(ctx, people, clients, servers, members)
+	err := runStages(ctx, httpAPI, clients, servers, members)
 	if a.cfg.Dev {
 		err = errors.Join(err, os.RemoveAll(a.cfg.DataDir))
 	}

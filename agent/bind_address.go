@@ -20,9 +20,9 @@ func defaultRoute() net.IP {
 	return nil
 }
 
-// reserved returns ranges that net.IP treats as global, but that are not reachable from the internet: shared address
-// space, benchmarking and documentation.
-func reserved() []netip.Prefix {
+// reservedPrefixes returns ranges that net.IP treats as global, but that are not reachable from the internet: shared
+// address space, benchmarking and documentation.
+func reservedPrefixes() []netip.Prefix {
 	return []netip.Prefix{
 		netip.MustParsePrefix("100.64.0.0/10"),   // RFC 6598
 		netip.MustParsePrefix("192.0.2.0/24"),    // RFC 5737
@@ -41,7 +41,7 @@ func isPublic(ip net.IP) bool {
 	if !ok {
 		return false
 	}
-	for _, p := range reserved() {
+	for _, p := range reservedPrefixes() {
 		if p.Contains(a.Unmap()) {
 			return false
 		}
@@ -61,7 +61,7 @@ func (c *Config) completeAddresses() error {
 	if c.Network == nil {
 		c.Network = hostNetwork{}
 	}
-	own, public := c.Network.Own()
+	own, public := c.Network.DefaultAddress()
 	if c.Bind == "" {
 		c.Bind = "0.0.0.0"
 		if public && !c.InsecureBind {

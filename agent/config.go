@@ -50,7 +50,7 @@ type ServerConfig struct {
 	Preempt         []api.JobType        // job types that can preempt lower-priority instances
 	Rebalance       *api.RebalanceBudget // limits for automatic rebalancing; nil: disabled
 	RaftMultiplier  int                  // multiplies Raft's timeouts; 1 is right for a LAN
-	Graces          server.Graces        // how long servers wait for a node that lost contact
+	GracePeriods    server.GracePeriods  // how long servers wait for a node that lost contact
 	Audit           server.Audit         // for tests: called with the state after every log entry
 }
 

@@ -58,10 +58,10 @@ func (c *Config) merge(path string, f *configFile) error {
 			c.Server.Preempt = append(c.Server.Preempt, api.JobType(t))
 		}
 		set(&c.Server.RaftMultiplier, s.RaftMultiplier)
-		if err := setDuration(&c.Server.Graces.Node, s.NodeGrace, path, "server.node_grace"); err != nil {
+		if err := setDuration(&c.Server.GracePeriods.Node, s.NodeGrace, path, "server.node_grace"); err != nil {
 			return err
 		}
-		if err := setDuration(&c.Server.Graces.Disconnect, s.DisconnectAfter, path,
+		if err := setDuration(&c.Server.GracePeriods.Disconnect, s.DisconnectAfter, path,
 			"server.disconnect_after"); err != nil {
 			return err
 		}

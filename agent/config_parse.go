@@ -87,7 +87,7 @@ func (c *Config) loadFile(path string) error {
 	if err != nil {
 		return err
 	}
-	if err := guardConfig(src, path); err != nil {
+	if err := checkSyntaxLimits(src, path); err != nil {
 		return err
 	}
 	file, diags := hclsyntax.ParseConfig(src, path, hcl.InitialPos)
@@ -123,30 +123,31 @@ func readConfig(path string) ([]byte, error) {
 	return src, nil
 }
 
-// guardConfig rejects input that could crash or block the HCL parser: deep nesting, because the parser is recursive,
-// and huge numbers such as 1e10000000. It also rejects templates, because a configuration has no expressions.
-func guardConfig(src []byte, path string) error {
+// checkSyntaxLimits rejects input that could crash or block the HCL parser: deep nesting, because the parser is
+// recursive, and huge numbers such as 1e10000000. It also rejects templates, because a configuration has no
+// expressions.
+func checkSyntaxLimits(src []byte, path string) error {
 	const maxNesting, maxDigits = 16, 15
 	tokens, _ := hclsyntax.LexConfig(src, path, hcl.InitialPos) // ignore errors: the parser reports them, too
 	depth := 0
 	for _, t := range tokens {
-		fault := ""
+		problem := ""
 		switch t.Type {
 		case hclsyntax.TokenTemplateInterp, hclsyntax.TokenTemplateControl:
-			fault = "expressions with ${ or %{ are not allowed in a configuration file"
+			problem = "expressions with ${ or %{ are not allowed in a configuration file"
 		case hclsyntax.TokenNumberLit:
 			if len(t.Bytes) > maxDigits || bytes.ContainsAny(t.Bytes, "eE") {
-				fault = fmt.Sprintf("a number must have at most %d digits and no exponent", maxDigits)
+				problem = fmt.Sprintf("a number must have at most %d digits and no exponent", maxDigits)
 			}
 		case hclsyntax.TokenOBrace, hclsyntax.TokenOBrack, hclsyntax.TokenOParen:
 			if depth++; depth > maxNesting {
-				fault = fmt.Sprintf("brackets and blocks must not be nested more than %d levels deep", maxNesting)
+				problem = fmt.Sprintf("brackets and blocks must not be nested more than %d levels deep", maxNesting)
 			}
 		case hclsyntax.TokenCBrace, hclsyntax.TokenCBrack, hclsyntax.TokenCParen:
 			depth = max(0, depth-1) // the parser reports unmatched brackets
 		}
-		if fault != "" {
-			return fmt.Errorf("%s:%d:%d: %s", path, t.Range.Start.Line, t.Range.Start.Column, fault)
+		if problem != "" {
+			return fmt.Errorf("%s:%d:%d: %s", path, t.Range.Start.Line, t.Range.Start.Column, problem)
 		}
 	}
 	return nil

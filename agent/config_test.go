@@ -180,7 +180,7 @@ client {
 		t.Errorf("rebalance is %+v", b)
 	}
 	if cfg.Name != "n1" || cfg.Datacenter != "fra" || strings.Join(cfg.Join, " ") != "10.0.0.1 10.0.0.2" ||
-		!cfg.Server.Enabled || cfg.Server.BootstrapExpect != 3 || cfg.Server.Graces.Node != 7*time.Second ||
+		!cfg.Server.Enabled || cfg.Server.BootstrapExpect != 3 || cfg.Server.GracePeriods.Node != 7*time.Second ||
 		!cfg.Client.Enabled || cfg.Client.Meta["rack"] != "r1" || !cfg.Client.RawExec ||
 		cfg.Client.Reserved != (api.Resources{CPU: 500, Memory: 256}) {
 		t.Errorf("%+v", cfg)

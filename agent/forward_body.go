@@ -13,8 +13,8 @@ import (
 // replayBody is a request body. It is kept in memory so that it can be sent again, except for PUT bodies (snapshots),
 // which are streamed and can only be sent once.
 type replayBody struct {
-	held       []byte
-	rest       io.ReadCloser // the body to stream; nil if held contains the body
+	buffered   []byte
+	stream     io.ReadCloser // the body to stream; nil if held contains the body
 	length     int64
 	replayable bool
 }
@@ -24,36 +24,36 @@ func newReplayBody(r *http.Request) (*replayBody, error) {
 		return &replayBody{replayable: true}, nil
 	}
 	if r.Method == http.MethodPut {
-		return &replayBody{rest: r.Body, length: r.ContentLength}, nil
+		return &replayBody{stream: r.Body, length: r.ContentLength}, nil
 	}
-	held, err := io.ReadAll(io.LimitReader(r.Body, maxForwardBody+1))
+	buffered, err := io.ReadAll(io.LimitReader(r.Body, maxForwardBody+1))
 	if err != nil {
 		return nil, bodyError(err)
 	}
-	if len(held) > maxForwardBody {
+	if len(buffered) > maxForwardBody {
 		return nil, api.Errorf(api.CodeTooLarge, "the request body must have at most %d bytes", maxForwardBody)
 	}
-	return &replayBody{held: held, length: int64(len(held)), replayable: true}, nil
+	return &replayBody{buffered: buffered, length: int64(len(buffered)), replayable: true}, nil
 }
 
 func (b *replayBody) reader() io.ReadCloser {
-	if b.rest != nil {
-		return b.rest
+	if b.stream != nil {
+		return b.stream
 	}
-	return io.NopCloser(bytes.NewReader(b.held))
+	return io.NopCloser(bytes.NewReader(b.buffered))
 }
 
 // senderBody is a request body that is being forwarded to another agent. It records read errors, to distinguish a
 // problem with the sender from a problem with the other agent.
 type senderBody struct {
 	io.ReadCloser
-	fault atomic.Pointer[error]
+	readErr atomic.Pointer[error]
 }
 
 func (b *senderBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	if err != nil && !errors.Is(err, io.EOF) {
-		b.fault.Store(&err)
+		b.readErr.Store(&err)
 	}
 	return n, err
 }

@@ -48,13 +48,13 @@ func (f *forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	hops, _ := strconv.Atoi(r.Header.Get(headerHops)) // 0 if the header is missing or invalid
-	patience := server.LeaderWait
+	timeout := server.LeaderWait
 	if rest.AllowedWithoutLeader(r) {
-		patience = electionWait
+		timeout = electionWait
 	}
 	var body *replayBody
 	var unreachable error // why the last attempt did not reach the leader
-	answered := signal.Retry(r.Context(), patience, f.leadership.LeaderChanged, func() (done, asked bool) {
+	answered := signal.Retry(r.Context(), timeout, f.leadership.LeaderChanged, func() (done, attempted bool) {
 		leader, self, known := f.leadership.LeaderInfo()
 		unreachable = nil
 		if !self && hops >= maxHops {
@@ -99,28 +99,28 @@ func (f *forwarder) serve(w http.ResponseWriter, r *http.Request, body *replayBo
 	}
 	d := &notLeaderFilter{ResponseWriter: w}
 	f.next.ServeHTTP(d, r)
-	return !d.denied
+	return !d.dropped
 }
 
 // notLeaderFilter is a ResponseWriter that drops the response if it says that this server is not the leader.
 type notLeaderFilter struct {
 	http.ResponseWriter
-	begun, denied bool
+	wroteHeader, dropped bool
 }
 
 func (d *notLeaderFilter) WriteHeader(status int) {
-	if !d.begun && api.Code(d.Header().Get(rest.HeaderCode)) == api.CodeNotLeader {
-		d.denied = true
+	if !d.wroteHeader && api.Code(d.Header().Get(rest.HeaderCode)) == api.CodeNotLeader {
+		d.dropped = true
 		d.Header().Del(rest.HeaderCode)
 	}
-	d.begun = true
-	if !d.denied {
+	d.wroteHeader = true
+	if !d.dropped {
 		d.ResponseWriter.WriteHeader(status)
 	}
 }
 
 func (d *notLeaderFilter) Write(b []byte) (int, error) {
-	if d.begun = true; d.denied {
+	if d.wroteHeader = true; d.dropped {
 		return len(b), nil
 	}
 	return d.ResponseWriter.Write(b)
@@ -134,13 +134,13 @@ func (d *notLeaderFilter) Unwrap() http.ResponseWriter { return d.ResponseWriter
 func (f *forwarder) forward(w http.ResponseWriter, r *http.Request, rt http.RoundTripper, hops int,
 	body *replayBody) (done bool, err error) {
 	sent := &senderBody{ReadCloser: body.reader()}
-	out := outgoing(r, sent)
+	out := outgoingRequest(r, sent)
 	out.ContentLength = body.length
 	out.Header.Set(headerHops, strconv.Itoa(hops))
 	resp, err := rt.RoundTrip(out)
 	if err != nil {
-		if fault := sent.fault.Load(); fault != nil {
-			rest.WriteError(w, bodyError(*fault))
+		if readErr := sent.readErr.Load(); readErr != nil {
+			rest.WriteError(w, bodyError(*readErr))
 			return true, nil
 		}
 		abortIfGone(r)
@@ -155,12 +155,12 @@ func (f *forwarder) forward(w http.ResponseWriter, r *http.Request, rt http.Roun
 	if body.replayable && api.Code(resp.Header.Get(rest.HeaderCode)) == api.CodeNotLeader {
 		return false, nil
 	}
-	copyAnswer(w, r, resp)
+	copyResponse(w, r, resp)
 	return true, nil
 }
 
-// outgoing returns a copy of r to send to another agent.
-func outgoing(r *http.Request, body io.ReadCloser) *http.Request {
+// outgoingRequest returns a copy of r to send to another agent.
+func outgoingRequest(r *http.Request, body io.ReadCloser) *http.Request {
 	out := r.Clone(r.Context())
 	out.URL.Scheme = "http"
 	out.URL.Host = "cube"
@@ -177,9 +177,9 @@ func outgoing(r *http.Request, body io.ReadCloser) *http.Request {
 	return out
 }
 
-// copyAnswer copies a response to w. It flushes after each read, so that logs and long polls arrive immediately. If the
-// response switches protocols, it copies data in both directions.
-func copyAnswer(w http.ResponseWriter, r *http.Request, resp *http.Response) {
+// copyResponse copies a response to w. It flushes after each read, so that logs and long polls arrive immediately. If
+// the response switches protocols, it copies data in both directions.
+func copyResponse(w http.ResponseWriter, r *http.Request, resp *http.Response) {
 	if resp.StatusCode == http.StatusSwitchingProtocols {
 		rest.ForwardUpgrade(w, r, resp)
 		return

@@ -257,9 +257,9 @@ func TestProxyWithoutServerBubble(t *testing.T) {
 		if code, body := ask(p, "GET", "/v1/jobs", ""); code != 503 || !strings.Contains(body, "10.0.0.1:5556") {
 			t.Errorf("%d %s", code, body)
 		}
-		began := time.Now()
-		if code, _ := ask(p, "GET", "/v1/health", ""); code != 503 || time.Since(began) > 0 {
-			t.Errorf("health: %d after %s", code, time.Since(began))
+		start := time.Now()
+		if code, _ := ask(p, "GET", "/v1/health", ""); code != 503 || time.Since(start) > 0 {
+			t.Errorf("health: %d after %s", code, time.Since(start))
 		}
 	})
 }
@@ -300,7 +300,7 @@ func TestNamesServedOnLoopback(t *testing.T) {
 		"127.0.0.1:5555": true, "localhost:5555": true, "[::1]:5555": true, "n1": true, "N1:5555": true,
 		"evil.test": false, "evil.test:5555": false, "localhost.evil.test": false,
 	} {
-		if got := localName(host, "n1"); got != want {
+		if got := isLocalHost(host, "n1"); got != want {
 			t.Errorf("localName(%q) = %v", host, got)
 		}
 	}

@@ -19,11 +19,11 @@ type proxy struct {
 }
 
 func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	patience := server.LeaderWait
+	timeout := server.LeaderWait
 	if r.URL.Path == "/v1/health" {
-		patience = time.Duration(0) // don't wait: a health check asks for the current state
+		timeout = time.Duration(0) // don't wait: a health check asks for the current state
 	}
-	answered := signal.Retry(r.Context(), patience, p.changed, func() (done, asked bool) {
+	answered := signal.Retry(r.Context(), timeout, p.changed, func() (done, attempted bool) {
 		rt, connected := p.current()
 		return connected && p.forward(w, r, rt), connected
 	})
@@ -46,10 +46,10 @@ func (p *proxy) disconnected() error {
 // returns false and does not write to w.
 func (p *proxy) forward(w http.ResponseWriter, r *http.Request, rt http.RoundTripper) bool {
 	body := &senderBody{ReadCloser: r.Body}
-	resp, err := rt.RoundTrip(outgoing(r, body))
+	resp, err := rt.RoundTrip(outgoingRequest(r, body))
 	if err != nil {
-		if fault := body.fault.Load(); fault != nil {
-			rest.WriteError(w, bodyError(*fault))
+		if readErr := body.readErr.Load(); readErr != nil {
+			rest.WriteError(w, bodyError(*readErr))
 			return true
 		}
 		abortIfGone(r)
@@ -61,6 +61,6 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, rt http.RoundTri
 		return true
 	}
 	defer resp.Body.Close()
-	copyAnswer(w, r, resp)
+	copyResponse(w, r, resp)
 	return true
 }

@@ -17,11 +17,11 @@ import (
 )
 
 const (
-	headerTimeout = 5 * time.Second  // time limit for request headers
-	bodyTimeout   = 60 * time.Second // time limit for a request body, or for each read of a snapshot
-	maxPosted     = 4 << 20          // upper limit for POST bodies; routes can set lower limits
-	idleTimeout   = 2 * time.Minute
-	maxHeader     = 64 << 10
+	headerTimeout  = 5 * time.Second  // time limit for request headers
+	bodyTimeout    = 60 * time.Second // time limit for a request body, or for each read of a snapshot
+	maxPostBytes   = 4 << 20          // upper limit for POST bodies; routes can set lower limits
+	idleTimeout    = 2 * time.Minute
+	maxHeaderBytes = 64 << 10
 )
 
 // serveHTTP serves the HTTP API on l until ctx is done. Then it waits up to one second for open requests to finish.
@@ -30,7 +30,7 @@ func serveHTTP(ctx context.Context, l net.Listener, h http.Handler, logger hclog
 		Handler:           h,
 		ReadHeaderTimeout: headerTimeout,
 		IdleTimeout:       idleTimeout,
-		MaxHeaderBytes:    maxHeader,
+		MaxHeaderBytes:    maxHeaderBytes,
 		ErrorLog:          logger.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
 		BaseContext:       func(net.Listener) context.Context { return ctx },
 	}
@@ -52,16 +52,16 @@ func serveHTTP(ctx context.Context, l net.Listener, h http.Handler, logger hclog
 	return nil
 }
 
-// peopleHandler returns the handler of this agent's HTTP API. A server answers requests or forwards them to the leader.
+// apiHandler returns the handler of this agent's HTTP API. A server answers requests or forwards them to the leader.
 // A client without a server forwards them to a server.
-func (a *Agent) peopleHandler() http.Handler {
+func (a *Agent) apiHandler() http.Handler {
 	node := ""
 	if a.client != nil {
 		node = a.client.NodeID()
 	}
 	if a.server != nil {
-		people, _ := serverHandlers(a.server, a.metrics(), a.logger.Named("http"))
-		return public(withProfiles(a.cfg.Debug, withNode(node, people)), a.http.Addr(), a.cfg.Name)
+		httpAPI, _ := serverHandlers(a.server, a.metrics(), a.logger.Named("http"))
+		return restrictAccess(withProfiles(a.cfg.Debug, withNode(node, httpAPI)), a.http.Addr(), a.cfg.Name)
 	}
 	p := &proxy{changed: a.client.CurrentChanged, servers: a.servers, current: func() (http.RoundTripper, bool) {
 		conn, ok := a.client.Current()
@@ -74,21 +74,22 @@ func (a *Agent) peopleHandler() http.Handler {
 		}
 		return c.session.Transport(), true
 	}}
-	return public(withProfiles(a.cfg.Debug, withMetrics(a.metrics(), withNode(node, p))), a.http.Addr(), a.cfg.Name)
+	return restrictAccess(withProfiles(a.cfg.Debug, withMetrics(a.metrics(), withNode(node, p))), a.http.Addr(),
+		a.cfg.Name)
 }
 
 // serverHandlers returns the handlers of a server agent. The first one serves the HTTP API. The second one serves
 // sessions: the HTTP API, the internal calls of agents, and requests to relay to nodes.
-func serverHandlers(s serverSide, metrics http.Handler,
-	logger hclog.Logger) (people http.Handler, sessions session.Handler) {
+func serverHandlers(s serverAPI, metrics http.Handler,
+	logger hclog.Logger) (httpAPI http.Handler, sessions session.Handler) {
 	routes := withMetrics(metrics, &forwarder{leadership: s, local: rest.Local, next: rest.NewHandler(s, logger)})
 
-	inside := chi.NewRouter()
-	inside.Handle("/v1/relay/{node}/*", relay(s))
-	inside.Handle("/v1/dispatch/ephemeral-disk/*", rest.NewMigrationHandler(s, sender))
-	inside.Mount("/", routes)
-	inside.MethodNotAllowed(routes.ServeHTTP) // let the routes also reject methods that chi does not know
-	return routes, session.Handler{HTTP: inside, Call: rest.NewRPCHandler(s, s, sender)}
+	internal := chi.NewRouter()
+	internal.Handle("/v1/relay/{node}/*", relay(s))
+	internal.Handle("/v1/dispatch/ephemeral-disk/*", rest.NewMigrationHandler(s, sender))
+	internal.Mount("/", routes)
+	internal.MethodNotAllowed(routes.ServeHTTP) // let the routes also reject methods that chi does not know
+	return routes, session.Handler{HTTP: internal, Call: rest.NewRPCHandler(s, s, sender)}
 }
 
 // withMetrics serves this agent's own metrics, even if another server is the leader. It passes all other requests to
@@ -126,7 +127,7 @@ func sender(ctx context.Context) (api.Role, string) {
 
 // relay forwards requests from other servers to a node that has a session with this server. The path is
 // /v1/relay/NODE/PATH.
-func relay(s serverSide) http.HandlerFunc {
+func relay(s serverAPI) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if role, _ := sender(r.Context()); role != api.RoleServer {
 			rest.WriteError(w, api.Errorf(api.CodeForbidden, "only servers can relay requests"))
@@ -138,7 +139,7 @@ func relay(s serverSide) http.HandlerFunc {
 			rest.WriteError(w, api.Errorf(api.CodeUnavailable, "node %s is not connected to this server", node))
 			return
 		}
-		out := outgoing(r, r.Body)
+		out := outgoingRequest(r, r.Body)
 		out.URL.Path = "/" + chi.URLParam(r, "*")
 		out.URL.RawPath = ""
 		resp, err := rt.RoundTrip(out)
@@ -148,6 +149,6 @@ func relay(s serverSide) http.HandlerFunc {
 			return
 		}
 		defer resp.Body.Close()
-		copyAnswer(w, r, resp)
+		copyResponse(w, r, resp)
 	}
 }

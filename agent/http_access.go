@@ -9,28 +9,28 @@ import (
 	"cube/api/rest"
 )
 
-// public protects the HTTP API. On loopback, it only accepts the host names of this machine, which prevents DNS
+// restrictAccess protects the HTTP API. On loopback, it only accepts the host names of this machine, which prevents DNS
 // rebinding attacks. It rejects the internal routes of agents, because requests to this address are not authenticated.
 // It also limits the size of request bodies and the time to read them.
-func public(next http.Handler, addr net.Addr, name string) http.Handler {
+func restrictAccess(next http.Handler, addr net.Addr, name string) http.Handler {
 	loopback := false
 	if t, ok := addr.(*net.TCPAddr); ok {
 		loopback = t.IP.IsLoopback()
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
-		case loopback && !localName(r.Host, name):
+		case loopback && !isLocalHost(r.Host, name):
 			rest.WriteError(w, api.Errorf(api.CodeForbidden,
 				"host name %.80q is not allowed: use localhost or an IP address", r.Host))
 			return
-		case forMachines(r.URL.Path):
+		case isInternalRoute(r.URL.Path):
 			rest.WriteError(w, api.Errorf(api.CodeNotFound, "unknown route %s %s", r.Method, r.URL.Path))
 			return
 		}
 		switch r.Method {
 		case http.MethodPost:
 			body := newTimedBody(w, r.Body, false)
-			r.Body = http.MaxBytesReader(w, body, maxPosted)
+			r.Body = http.MaxBytesReader(w, body, maxPostBytes)
 		case http.MethodPut:
 			r.Body = newTimedBody(w, r.Body, true)
 		}
@@ -38,9 +38,9 @@ func public(next http.Handler, addr net.Addr, name string) http.Handler {
 	})
 }
 
-// forMachines reports whether a path is an internal route that agents only use over sessions. Such a request must not
-// be forwarded from the HTTP API into a session, because it would then appear to come from this agent.
-func forMachines(path string) bool {
+// isInternalRoute reports whether a path is an internal route that agents only use over sessions. Such a request must
+// not be forwarded from the HTTP API into a session, because it would then appear to come from this agent.
+func isInternalRoute(path string) bool {
 	for _, p := range []string{"/v1/dispatch/", "/v1/peer/", "/v1/relay/", "/v1/worker/"} {
 		if strings.HasPrefix(path, p) {
 			return true
@@ -49,8 +49,8 @@ func forMachines(path string) bool {
 	return false
 }
 
-// localName reports whether a Host header refers to this machine: an IP address, localhost, cube or the agent's name.
-func localName(host, name string) bool {
+// isLocalHost reports whether a Host header refers to this machine: an IP address, localhost, cube or the agent's name.
+func isLocalHost(host, name string) bool {
 	if h, _, err := net.SplitHostPort(host); err == nil {
 		host = h
 	}

@@ -18,7 +18,7 @@ import (
 func serveAPI(t *testing.T, next http.Handler) string {
 	t.Helper()
 	s := httptest.NewUnstartedServer(nil)
-	s.Config.Handler = public(next, s.Listener.Addr(), "n1")
+	s.Config.Handler = restrictAccess(next, s.Listener.Addr(), "n1")
 	s.Start()
 	t.Cleanup(s.Close)
 	return s.Listener.Addr().String()
@@ -60,7 +60,9 @@ func speak(t *testing.T, addr, text string, whole bool) string {
 // server would forward such a request, and it would appear to come from this agent.
 func TestInternalRoutesAreRejected(t *testing.T) {
 	var passed []string
-	h := public(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { passed = append(passed, r.URL.Path) }),
+	h := restrictAccess(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		passed = append(passed, r.URL.Path)
+	}),
 		&net.TCPAddr{IP: net.IPv4zero}, "n1")
 	for _, path := range []string{
 		"/v1/dispatch/register", "/v1/dispatch/report", "/v1/peer/sessions", "/v1/relay/n1/v1/worker/ping",
@@ -141,7 +143,7 @@ func TestLargeBodyIsRejected(t *testing.T) {
 		t.Error("it was sent on")
 		return nil, io.ErrClosedPipe
 	})
-	h := public(forwarding(s), &net.TCPAddr{IP: net.IPv4zero}, "n1")
+	h := restrictAccess(forwarding(s), &net.TCPAddr{IP: net.IPv4zero}, "n1")
 	r := httptest.NewRequest("POST", "/v1/jobs", io.LimitReader(endless{}, 10<<30))
 	w := httptest.NewRecorder()
 	h.ServeHTTP(w, r)
@@ -158,11 +160,11 @@ func (endless) Read(p []byte) (int, error) { return len(p), nil }
 // if another agent answers it.
 func TestHealthNamesTheNode(t *testing.T) {
 	for node, want := range map[string]string{"": "", "n1": "n1"} {
-		answer := http.HandlerFunc(func(w http.ResponseWriter,
+		next := http.HandlerFunc(func(w http.ResponseWriter,
 			_ *http.Request) {
 			io.WriteString(w, `{"Leader": "s1"}`)
 		})
-		c, err := rest.NewClient("http://" + serveAPI(t, withNode(node, answer)))
+		c, err := rest.NewClient("http://" + serveAPI(t, withNode(node, next)))
 		if err != nil {
 			t.Fatal(err)
 		}

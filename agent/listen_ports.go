@@ -11,7 +11,7 @@ import (
 // listen opens the agent's listeners. If a port is in use, a client or a -dev agent uses another port and adds a note.
 // Other servers fail instead, because the cluster knows them by their address.
 func (a *Agent) listen() (err error) {
-	mayMove := !a.cfg.Server.Enabled || a.cfg.Dev
+	allowFallback := !a.cfg.Server.Enabled || a.cfg.Dev
 	host, portText, err := net.SplitHostPort(a.cfg.HTTP)
 	if err != nil {
 		return fmt.Errorf("invalid HTTP address %q (must be host:port): %w", a.cfg.HTTP, err)
@@ -21,7 +21,7 @@ func (a *Agent) listen() (err error) {
 		return fmt.Errorf("invalid HTTP address %q: the port must be between 0 and 65535", a.cfg.HTTP)
 	}
 	var moved bool
-	if a.http, moved, err = listen(a.cfg.Network, host, port, mayMove); err != nil {
+	if a.http, moved, err = listen(a.cfg.Network, host, port, allowFallback); err != nil {
 		return err
 	}
 	if moved {
@@ -30,7 +30,7 @@ func (a *Agent) listen() (err error) {
 				a.http.Addr()))
 	}
 	if a.cfg.Server.Enabled {
-		if a.rpc, moved, err = listen(a.cfg.Network, a.cfg.Bind, DefaultRPCPort, mayMove); err != nil {
+		if a.rpc, moved, err = listen(a.cfg.Network, a.cfg.Bind, DefaultRPCPort, allowFallback); err != nil {
 			return err
 		}
 		if moved {
@@ -38,7 +38,7 @@ func (a *Agent) listen() (err error) {
 				"Port %d is in use: this agent listens for servers and clients on %s", DefaultRPCPort, a.rpc.Addr()))
 		}
 	}
-	gossipPort, moved, err := gossipPort(a.cfg.Network, a.cfg.Bind, mayMove)
+	gossipPort, moved, err := gossipPort(a.cfg.Network, a.cfg.Bind, allowFallback)
 	if err != nil {
 		return err
 	}
@@ -75,8 +75,8 @@ func (a *Agent) gossipBind() string {
 	return net.JoinHostPort(a.cfg.Bind, port)
 }
 
-// listen listens on host:port. If the port is in use and mayMove is set, it uses a free port, and moved is true.
-func listen(n Network, host string, port int, mayMove bool) (l net.Listener, moved bool, err error) {
+// listen listens on host:port. If the port is in use and allowFallback is set, it uses a free port, and moved is true.
+func listen(n Network, host string, port int, allowFallback bool) (l net.Listener, moved bool, err error) {
 	addr := net.JoinHostPort(host, strconv.Itoa(port))
 	l, err = n.Listen(addr)
 	if err == nil {
@@ -85,7 +85,7 @@ func listen(n Network, host string, port int, mayMove bool) (l net.Listener, mov
 	if !errors.Is(err, syscall.EADDRINUSE) {
 		return nil, false, fmt.Errorf("failed to listen on %s: %w", addr, err)
 	}
-	if !mayMove {
+	if !allowFallback {
 		return nil, false,
 			fmt.Errorf("port %d on %s is in use, maybe by another agent. Stop that agent, or choose another address "+
 				"with -bind", port, host)
@@ -97,20 +97,20 @@ func listen(n Network, host string, port int, mayMove bool) (l net.Listener, mov
 	return l, true, nil
 }
 
-// gossipPort returns the port for gossip. If the default port is in use and mayMove is set, it returns a higher port
-// that is free for both TCP and UDP.
-func gossipPort(n Network, host string, mayMove bool) (port int, moved bool, err error) {
+// gossipPort returns the port for gossip. If the default port is in use and allowFallback is set, it returns a higher
+// port that is free for both TCP and UDP.
+func gossipPort(n Network, host string, allowFallback bool) (port int, moved bool, err error) {
 	port = DefaultGossipPort
-	err = n.GossipFree(net.JoinHostPort(host, strconv.Itoa(port)))
+	err = n.CheckGossipPort(net.JoinHostPort(host, strconv.Itoa(port)))
 	if err == nil {
 		return port, false, nil
 	}
-	if !errors.Is(err, syscall.EADDRINUSE) || !mayMove {
+	if !errors.Is(err, syscall.EADDRINUSE) || !allowFallback {
 		return 0, false, fmt.Errorf("failed to listen for gossip on %s port %d: %w", host, port, err)
 	}
 	for range 1000 { // far more than the number of agents on one machine
 		port += 10 // avoids ports that other agents on this machine use
-		if err = n.GossipFree(net.JoinHostPort(host, strconv.Itoa(port))); err == nil {
+		if err = n.CheckGossipPort(net.JoinHostPort(host, strconv.Itoa(port))); err == nil {
 			return port, true, nil
 		}
 	}

@@ -27,7 +27,7 @@ func (a *Agent) metrics() http.Handler {
 		if a.client != nil {
 			_, connected := a.client.Current()
 			p.gauge("cube_client_connected", "1 if the client is connected to a server, otherwise 0.", "",
-				truth(connected))
+				boolValue(connected))
 		}
 		runtimeMetrics(p)
 	})
@@ -59,8 +59,8 @@ func runtimeMetrics(p *prometheus) {
 
 // withProfiles serves Go profiles under /debug/pprof/ if wanted is true. They are off by default, because taking a
 // profile costs CPU time and can reveal what is in memory.
-func withProfiles(wanted bool, next http.Handler) http.Handler {
-	if !wanted {
+func withProfiles(enabled bool, next http.Handler) http.Handler {
+	if !enabled {
 		return next
 	}
 	const path = "/debug/pprof/"
@@ -87,8 +87,8 @@ func (a *Agent) serverMetrics(p *prometheus) {
 	p.gauge("cube_raft_last_index", "Index of the last stored log entry.", "", float64(m.LastIndex))
 	p.gauge("cube_raft_term", "Current Raft term.", "", float64(m.Term))
 	p.gauge("cube_raft_servers", "Number of servers in the Raft configuration.", "", float64(m.Servers))
-	p.gauge("cube_server_leading", "1 if this server is the leader, otherwise 0.", "", truth(m.Leading))
-	p.gauge("cube_server_leader_known", "1 if this server knows the leader, otherwise 0.", "", truth(m.LeaderKnown))
+	p.gauge("cube_server_leading", "1 if this server is the leader, otherwise 0.", "", boolValue(m.Leading))
+	p.gauge("cube_server_leader_known", "1 if this server knows the leader, otherwise 0.", "", boolValue(m.LeaderKnown))
 	p.gauge("cube_server_sessions", "Number of nodes connected to this server.", "", float64(m.Sessions))
 	p.counter("cube_plans_total", "Number of plans that this server committed as leader.", float64(m.Plans))
 	p.counter("cube_plan_seconds_total", "Total time to create and commit plans.", m.PlanTime.Seconds())
@@ -115,7 +115,7 @@ func (p *prometheus) write(name, help, kind, labels string, v float64) {
 		strconv.FormatFloat(v, 'g', -1, 64))
 }
 
-func truth(b bool) float64 {
+func boolValue(b bool) float64 {
 	if b {
 		return 1
 	}

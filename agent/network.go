@@ -14,12 +14,12 @@ type Network interface {
 	Dial(ctx context.Context, addr string) (net.Conn, error)
 	// Gossip returns the gossip transport for addr, or nil to use memberlist's default transport.
 	Gossip(addr string) (memberlist.NodeAwareTransport, error)
-	// GossipFree returns an error if addr is not free for both TCP and UDP.
-	GossipFree(addr string) error
-	// Own returns the IP address to advertise, and whether the machine has a public address. It prefers the source
-	// address of the default route. If that address is public, it returns the first private IPv4 address, or 127.0.0.1
-	// if there is none.
-	Own() (advertise string, public bool)
+	// CheckGossipPort returns an error if addr is not free for both TCP and UDP.
+	CheckGossipPort(addr string) error
+	// DefaultAddress returns the IP address to advertise, and whether the machine has a public address. It prefers the
+	// source address of the default route. If that address is public, it returns the first private IPv4 address, or
+	// 127.0.0.1 if there is none.
+	DefaultAddress() (advertise string, public bool)
 }
 
 // hostNetwork is the host's network.
@@ -34,7 +34,7 @@ func (hostNetwork) Dial(ctx context.Context, addr string) (net.Conn, error) {
 
 func (hostNetwork) Gossip(string) (memberlist.NodeAwareTransport, error) { return nil, nil }
 
-func (hostNetwork) GossipFree(addr string) error {
+func (hostNetwork) CheckGossipPort(addr string) error {
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
 		return err
@@ -47,7 +47,7 @@ func (hostNetwork) GossipFree(addr string) error {
 	return p.Close()
 }
 
-func (hostNetwork) Own() (advertise string, public bool) {
+func (hostNetwork) DefaultAddress() (advertise string, public bool) {
 	advertise = "127.0.0.1"
 	all, err := net.InterfaceAddrs()
 	if err != nil {

@@ -12,25 +12,26 @@ import (
 type timedBody struct {
 	io.ReadCloser
 	control *http.ResponseController
-	each    bool
+	perRead bool
 }
 
-func newTimedBody(w http.ResponseWriter, body io.ReadCloser, each bool) io.ReadCloser {
-	b := &timedBody{ReadCloser: body, control: http.NewResponseController(w), each: each}
-	b.until(time.Now().Add(bodyTimeout))
+func newTimedBody(w http.ResponseWriter, body io.ReadCloser, perRead bool) io.ReadCloser {
+	b := &timedBody{ReadCloser: body, control: http.NewResponseController(w), perRead: perRead}
+	b.setDeadline(time.Now().Add(bodyTimeout))
 	return b
 }
 
-// until sets the read deadline. It ignores the error, which only occurs without a connection, as in handler tests.
-func (b *timedBody) until(t time.Time) { _ = b.control.SetReadDeadline(t) }
+// setDeadline sets the read deadline. It ignores the error, which only occurs without a connection, as in handler
+// tests.
+func (b *timedBody) setDeadline(t time.Time) { _ = b.control.SetReadDeadline(t) }
 
 func (b *timedBody) Read(p []byte) (int, error) {
-	if b.each {
-		b.until(time.Now().Add(bodyTimeout))
+	if b.perRead {
+		b.setDeadline(time.Now().Add(bodyTimeout))
 	}
 	n, err := b.ReadCloser.Read(p)
 	if errors.Is(err, io.EOF) {
-		b.until(time.Time{}) // otherwise the deadline could abort the request during a long response
+		b.setDeadline(time.Time{}) // otherwise the deadline could abort the request during a long response
 	}
 	return n, err
 }

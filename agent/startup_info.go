@@ -10,7 +10,7 @@ import (
 type StartupInfo struct{ Key, Value string }
 
 // StartupInfo returns the version, role, addresses and directories of the agent.
-func (a *Agent) Fingerprint() []StartupInfo {
+func (a *Agent) StartupInfo() []StartupInfo {
 	role := "client"
 	switch {
 	case a.server != nil && a.client != nil:

@@ -33,13 +33,13 @@ func (a *allocation) afterExit(x driver.Exit, p *policy, now time.Time) {
 		}
 		a.setStatus(func(s *api.AllocationStatus) { s.Failure = api.FailureExit })
 	}
-	ran := time.Duration(0)
+	uptime := time.Duration(0)
 	if a.Status.StartedAt > 0 {
-		ran = x.FinishedAt.Sub(time.UnixMilli(a.Status.StartedAt))
+		uptime = x.FinishedAt.Sub(time.UnixMilli(a.Status.StartedAt))
 	}
-	if hasReason(a.DataNote, api.ReasonDataNotFetched) && ran < shortRun {
+	if hasReason(a.DataNote, api.ReasonDataNotFetched) && uptime < shortRun {
 		reason = api.JoinReasons(reason, a.DataNote)
 	}
 	a.DataNote = ""
-	a.restartOrFail(p, restartRequest{reason: reason, ran: ran}, now)
+	a.restartOrFail(p, restartRequest{reason: reason, uptime: uptime}, now)
 }

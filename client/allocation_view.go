@@ -9,13 +9,13 @@ import (
 
 // view is a copy of an allocation's or hook's state for use outside the runner's goroutine.
 type view struct {
-	id       string        // allocation ID as shown to users
-	driver   driver.Driver // nil if the driver is not enabled
-	instance driver.Handle // zero if no instance is running
-	started  int64         // start time of the latest instance in Unix milliseconds
-	terminal bool
-	between  bool          // the previous instance has been removed and the next one has not started yet
-	changed  chan struct{} // closed when the allocation changes
+	id         string        // allocation ID as shown to users
+	driver     driver.Driver // nil if the driver is not enabled
+	instance   driver.Handle // zero if no instance is running
+	started    int64         // start time of the latest instance in Unix milliseconds
+	terminal   bool
+	restarting bool          // the previous instance has been removed and the next one has not started yet
+	changed    chan struct{} // closed when the allocation changes
 }
 
 // view returns the current state of an allocation or of one of its hooks.
@@ -37,7 +37,7 @@ func (r *runner) view(ctx context.Context, id api.ID, hook string) (v view, err 
 		if subject.Stage == stageRunning {
 			v.instance = subject.Instance
 		}
-		v.between = subject.Stage == stagePending && len(subject.Old) == 0
+		v.restarting = subject.Stage == stagePending && len(subject.Old) == 0
 		if d := r.drivers[a.Driver]; d != nil {
 			v.driver = d.Driver
 		}

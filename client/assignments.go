@@ -48,7 +48,7 @@ func diff(assigned []api.Assignment, known func(api.ID) *allocation) []change {
 			add(actionStop, api.NewReason(api.ReasonEndedElsewhere, w.Phase))
 		case w.Desired == api.DesiredStop:
 			// Report first, so that later statuses get a higher sequence number than the servers' copy.
-			if lacksStatus(w, a) {
+			if serversMissStatus(w, a) {
 				add(actionReport, "")
 			}
 			add(actionStop, api.NewReason(api.ReasonStopped))
@@ -58,7 +58,7 @@ func diff(assigned []api.Assignment, known func(api.ID) *allocation) []change {
 			if w.Version != a.Version || a.Driver == "" {
 				add(actionUpdate, "")
 			}
-			if lacksStatus(w, a) {
+			if serversMissStatus(w, a) {
 				add(actionReport, "")
 			}
 		}
@@ -66,10 +66,10 @@ func diff(assigned []api.Assignment, known func(api.ID) *allocation) []change {
 	return changes
 }
 
-// lacksStatus reports whether the servers lack a status that they had already acknowledged. This happens if their state
-// was restored from a snapshot. It also happens if the agent crashed before it saved a status that it had reported, and
-// then used the same number again.
-func lacksStatus(w *api.Assignment, a *allocation) bool {
+// serversMissStatus reports whether the servers lack a status that they had already acknowledged. This happens if their
+// state was restored from a snapshot. It also happens if the agent crashed before it saved a status that it had
+// reported, and then used the same number again.
+func serversMissStatus(w *api.Assignment, a *allocation) bool {
 	if w.Seq == a.Status.Seq {
 		return w.Restarts != a.Status.Restarts || w.Phase != a.Status.Phase
 	}
@@ -122,8 +122,8 @@ func renumber(a allocation, seq uint64) allocation {
 	return a
 }
 
-// assigned applies the assignments and job specifications that a poll has returned.
-func (r *runner) assigned(assignments []api.Assignment, specs []api.JobSpec) {
+// applyAssignments applies the assignments and job specifications that a poll has returned.
+func (r *runner) applyAssignments(assignments []api.Assignment, specs []api.JobSpec) {
 	for i := range specs {
 		r.addSpec(&specs[i])
 	}
@@ -182,7 +182,7 @@ func (r *runner) apply(c change) {
 		r.out.put(a.Status, time.Now())
 	}
 	if a.Stage == stageUnknown && r.driverListed(a) {
-		r.adoptNothing(a)
+		r.adoptWithoutInstance(a)
 	}
 	r.changed(a, seq)
 }

@@ -43,14 +43,15 @@ func (r *runner) startProbe(a *allocation, q probeRequest) {
 	target := r.probeTarget(a, c)
 	r.probing++
 	r.ops.Go(func() {
-		began := time.Now()
+		start := time.Now()
 		ctx, cancel := context.WithTimeout(r.calls, c.Timeout)
-		fault := r.c.probe(ctx, c, target)
+		failure := r.c.probe(ctx, c, target)
 		cancel()
 		r.post(func() {
 			r.probing--
 			if a := r.allocs[q.key.Allocation]; a != nil {
-				r.handleQuietly(a, evProbed{Key: q.key, Version: q.version, Check: q.check, Began: began, Fault: fault})
+				r.handleIfChanged(a, evProbed{Key: q.key, Version: q.version, Check: q.check, Began: start,
+					Failure: failure})
 			}
 			r.startQueuedProbes()
 		})

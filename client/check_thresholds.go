@@ -32,7 +32,7 @@ type evProbed struct {
 	Version uint64 // job version of the check
 	Check   int    // index of the check in the task
 	Began   time.Time
-	Fault   string // "" if the check passed
+	Failure string // "" if the check passed
 }
 
 // dueChecks returns the checks to probe now and marks them as in flight. wake is when to call dueChecks again, or zero
@@ -83,7 +83,7 @@ func (a *allocation) trackHealth(p *policy, now time.Time) {
 		if a.Status.Health == api.HealthUnknown {
 			spread = startSpread
 		}
-		t.checks[i] = checkState{health: a.Status.Health, due: now.Add(spreadOf(a.ID, i, spread))}
+		t.checks[i] = checkState{health: a.Status.Health, due: now.Add(probeJitter(a.ID, i, spread))}
 	}
 	if a.Status.Health == api.HealthHealthy {
 		t.passingSince = now
@@ -91,9 +91,9 @@ func (a *allocation) trackHealth(p *policy, now time.Time) {
 	a.health = t
 }
 
-// spreadOf returns a delay between 0 and limit. It spreads out the first probes of instances that start at the same
+// probeJitter returns a delay between 0 and limit. It spreads out the first probes of instances that start at the same
 // time. The delay depends only on the arguments, which keeps step deterministic.
-func spreadOf(id api.ID, check int, limit time.Duration) time.Duration {
+func probeJitter(id api.ID, check int, limit time.Duration) time.Duration {
 	// Fibonacci hashing gives consecutive IDs very different delays.
 	x := (uint64(id)<<4 + uint64(check) + 1) * 0x9e3779b97f4a7c15
 	return time.Duration(float64(x>>11) / (1 << 53) * float64(limit))
@@ -114,7 +114,7 @@ func (a *allocation) probed(e evProbed, p *policy, now time.Time) {
 	check := &p.Checks[e.Check]
 	c := &t.checks[e.Check]
 	starting := now.Before(time.UnixMilli(a.Status.StartedAt).Add(check.StartPeriod))
-	c.record(check, e.Fault, starting)
+	c.record(check, e.Failure, starting)
 
 	if slices.ContainsFunc(t.checks, func(c checkState) bool { return c.health != api.HealthHealthy }) {
 		t.passingSince = time.Time{}
@@ -131,10 +131,10 @@ func (a *allocation) probed(e evProbed, p *policy, now time.Time) {
 // nextProbe returns when to run a check again. This can be before the end of the check's interval if the instance is
 // only waiting for this result to become healthy.
 func (a *allocation) nextProbe(
-	p *policy, check *api.Check, c *checkState, began time.Time, starting bool, now time.Time,
+	p *policy, check *api.Check, c *checkState, start time.Time, starting bool, now time.Time,
 ) time.Time {
-	soon := began.Add(min(check.Interval, startInterval))
-	due := began.Add(check.Interval)
+	soon := start.Add(min(check.Interval, startInterval))
+	due := start.Add(check.Interval)
 	if c.health == api.HealthUnknown && starting {
 		due = soon
 	}
@@ -151,10 +151,10 @@ func (a *allocation) nextProbe(
 }
 
 // record counts a result. While the instance is starting, failures are ignored until the check has passed once.
-func (c *checkState) record(check *api.Check, fault string, starting bool) {
-	c.inFlight, c.output = false, fault
+func (c *checkState) record(check *api.Check, failure string, starting bool) {
+	c.inFlight, c.output = false, failure
 	switch {
-	case fault == "":
+	case failure == "":
 		c.passed++
 		c.failed = 0
 		if c.passed >= check.SuccessBeforePassing {

@@ -23,7 +23,7 @@ func TestReplacementWaitsForOldInstance(t *testing.T) {
 		Checks: []api.Check{webCheck(func(c *api.Check) { c.RestartAfter = 1 })}}
 	a := run(0)
 	a.dueChecks(p, at(0))
-	a = step(a, evProbed{Key: a.key(), Version: 1, Fault: "EOF", Began: at(1)}, p, at(1))
+	a = step(a, evProbed{Key: a.key(), Version: 1, Failure: "EOF", Began: at(1)}, p, at(1))
 	if wording.Reason(a.Status.Message) != "check web failed once: EOF; restart 1 in 1s" ||
 		a.Status.Failure != api.FailureCheck || a.Status.Restarts != 1 {
 		t.Fatalf("%+v", a.Status)
@@ -57,7 +57,7 @@ func TestStaleProbesAreIgnored(t *testing.T) {
 	a.dueChecks(p, at(0))
 	for _, stale := range []evProbed{{Key: driver.Key{Allocation: 7}, Version: 1}, {Key: a.key(), Version: 2},
 		{Key: a.key(), Version: 1, Check: 1}} {
-		stale.Fault = "EOF"
+		stale.Failure = "EOF"
 		if b := step(a, stale, p, at(1)); b.Status != a.Status || b.health != a.health {
 			t.Errorf("%+v counts", stale)
 		}
@@ -68,7 +68,7 @@ func TestStaleProbesAreIgnored(t *testing.T) {
 		a.Status.Health != api.HealthHealthy {
 		t.Errorf("after an update: probes %v, wakes at %v, %v", probe, wake, a.Status.Health)
 	}
-	a = step(a, evProbed{Key: a.key(), Version: 2, Began: at(3), Fault: "EOF"}, p, at(3))
+	a = step(a, evProbed{Key: a.key(), Version: 2, Began: at(3), Failure: "EOF"}, p, at(3))
 	if a.Status.Health != api.HealthUnhealthy {
 		t.Error("the new checks do not count")
 	}
@@ -112,11 +112,11 @@ func TestProbeIntervals(t *testing.T) {
 			if wake.IsZero() && len(asked) == 0 {
 				t.Fatal("nothing is asked and nothing will be")
 			}
-			for i, began := range asked {
+			for i, start := range asked {
 				if rapid.Bool().Draw(t, "answers") {
 					delete(asked, i)
-					fault := rapid.SampledFrom([]string{"", "", "refused", "EOF"}).Draw(t, "fault")
-					a = step(a, evProbed{Key: a.key(), Version: 1, Check: i, Began: began, Fault: fault}, p, now)
+					failure := rapid.SampledFrom([]string{"", "", "refused", "EOF"}).Draw(t, "fault")
+					a = step(a, evProbed{Key: a.key(), Version: 1, Check: i, Began: start, Failure: failure}, p, now)
 				}
 			}
 			now = now.Add(time.Duration(rapid.IntRange(1, 3000).Draw(t, "ms")) * time.Millisecond)
@@ -146,19 +146,19 @@ func (p *probeResults) probe(ctx context.Context, c *api.Check, t check.Target) 
 	p.mu.Lock()
 	p.probes, p.inside = p.probes+1, p.inside+1
 	p.most = max(p.most, p.inside)
-	fault, takes := p.faults[t.Address], p.takes
+	failure, takes := p.faults[t.Address], p.takes
 	p.mu.Unlock()
 	signal.Pause(ctx, takes)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.inside--
-	return fault
+	return failure
 }
 
-func (p *probeResults) set(address, fault string) {
+func (p *probeResults) set(address, failure string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.faults[address] = fault
+	p.faults[address] = failure
 }
 
 func (p *probeResults) count() int {

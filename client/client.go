@@ -27,7 +27,7 @@ type Client struct {
 	save        *saver      // nil with Config.Ephemeral
 	runner      *runner
 	link        *link
-	probe       func(context.Context, *api.Check, check.Target) (fault string) // see check.Prober
+	probe       func(context.Context, *api.Check, check.Target) (failure string) // see check.Prober
 	meter       meter
 	streams     streams
 
@@ -37,13 +37,13 @@ type Client struct {
 	findingVolumes sync.Mutex               // held while searching for volumes
 	updatingNode   sync.Mutex               // held while building a new node description
 
-	mu          sync.Mutex // guards the fields below
-	driverOwner driver.Owner
-	drivers     []driver.Driver
-	driversMade int // how many times the drivers were created
-	driverInfos map[string]api.DriverInfo
-	devices     foundDevices
-	volumes     foundVolumes
+	mu               sync.Mutex // guards the fields below
+	driverOwner      driver.Owner
+	drivers          []driver.Driver
+	driverGeneration int // how many times the drivers were created
+	driverInfos      map[string]api.DriverInfo
+	devices          foundDevices
+	volumes          foundVolumes
 }
 
 var _ api.Worker = (*Client)(nil)

@@ -60,10 +60,10 @@ type Tuning struct {
 	// OrphanAfter is how long instances keep running if the servers no longer know them after their state was restored.
 	// The default is 10 minutes, which gives operators time to restore a newer snapshot.
 	OrphanAfter time.Duration
-	// LoadEvery is how often the node reports its load when it has nothing else to report. The default is 10 seconds,
-	// because the load only helps to rank nodes. If LoadEvery is negative, the load is only sent together with other
-	// reports.
-	LoadEvery time.Duration
+	// LoadInterval is how often the node reports its load when it has nothing else to report. The default is 10
+	// seconds, because the load only helps to rank nodes. If LoadInterval is negative, the load is only sent together
+	// with other reports.
+	LoadInterval time.Duration
 	// Starts limits how many instances each driver starts at the same time. The default is 64. A higher limit would
 	// only slow down each start.
 	Starts int
@@ -76,8 +76,8 @@ func (t Tuning) withDefaults() Tuning {
 	if t.OrphanAfter == 0 {
 		t.OrphanAfter = 10 * time.Minute
 	}
-	if t.LoadEvery == 0 {
-		t.LoadEvery = 10 * time.Second
+	if t.LoadInterval == 0 {
+		t.LoadInterval = 10 * time.Second
 	}
 	if t.Starts <= 0 {
 		t.Starts = 64

@@ -47,7 +47,7 @@ func (r *runner) advance(a *allocation) {
 	for i := range a.Hooks {
 		h := &a.Hooks[i]
 		r.wakeAt(a, h.maxRunDeadline(p.hook(h.Part)))
-		if r.call(a, h, now, mayStart, !a.keepsEnded(h)) {
+		if r.call(a, h, now, mayStart, !a.mustKeepHook(h)) {
 			return
 		}
 	}
@@ -154,8 +154,8 @@ func (r *runner) start(a *allocation, d *managedDriver) {
 	})
 }
 
-// cancelUnwanted cancels a start or data migration that is no longer needed.
-func (r *runner) cancelUnwanted(a *allocation) {
+// cancelObsolete cancels a start or data migration that is no longer needed.
+func (r *runner) cancelObsolete(a *allocation) {
 	cancel := r.cancels[a.ref()]
 	if cancel == nil {
 		return

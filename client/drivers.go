@@ -36,7 +36,7 @@ func (c *Client) makeDrivers() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.drivers = list
-	c.driversMade++
+	c.driverGeneration++
 	return nil
 }
 
@@ -80,27 +80,27 @@ func (c *Client) startDrivers() <-chan struct{} {
 	c.mu.Lock()
 	list, cluster := c.drivers, c.driverOwner.ClusterID
 	c.mu.Unlock()
-	answered := make(chan struct{})
+	listed := make(chan struct{})
 	waiting := int64(len(list))
 	if waiting == 0 {
-		close(answered)
+		close(listed)
 	}
 	c.runner.post(func() {
 		c.runner.useDrivers(list, cluster, func() {
 			if atomic.AddInt64(&waiting, -1) == 0 {
-				close(answered)
+				close(listed)
 			}
 		})
 	})
-	return answered
+	return listed
 }
 
 // waitForDrivers waits until answered is closed or adoptTimeout has passed.
-func (c *Client) waitForDrivers(ctx context.Context, answered <-chan struct{}) {
+func (c *Client) waitForDrivers(ctx context.Context, listed <-chan struct{}) {
 	t := time.NewTimer(adoptTimeout)
 	defer t.Stop()
 	select {
-	case <-answered:
+	case <-listed:
 	case <-t.C:
 	case <-ctx.Done():
 	}
@@ -109,7 +109,7 @@ func (c *Client) waitForDrivers(ctx context.Context, answered <-chan struct{}) {
 // useDrivers starts adopting and watching the drivers' instances. It calls answered once for each driver, after the
 // first attempt to list its instances. Allocations fail if their driver is no longer enabled, because the client can
 // neither watch nor stop them.
-func (r *runner) useDrivers(list []driver.Driver, clusterID string, answered func()) {
+func (r *runner) useDrivers(list []driver.Driver, clusterID string, listed func()) {
 	r.text = api.NewIDText(clusterID)
 	for _, d := range list {
 		r.drivers[d.Name()] = &managedDriver{Driver: d, starts: gate{limit: r.c.cfg.Tuning.Starts},
@@ -131,7 +131,7 @@ func (r *runner) useDrivers(list []driver.Driver, clusterID string, answered fun
 		r.handle(a, evTick{})
 	}
 	for _, d := range r.drivers {
-		r.watchDriver(d, answered)
+		r.watchDriver(d, listed)
 	}
 	if len(r.drivers) == 0 {
 		r.allListed()
@@ -146,39 +146,39 @@ const (
 
 // watchDriver adopts a driver's instances and then watches for exits. Its goroutine ends when r.calls is done. It calls
 // answered once, after the first attempt to list the instances.
-func (r *runner) watchDriver(d *managedDriver, answered func()) {
+func (r *runner) watchDriver(d *managedDriver, listed func()) {
 	ctx, name := r.calls, d.Name()
-	answered = sync.OnceFunc(answered)
+	listed = sync.OnceFunc(listed)
 	r.ops.Go(func() {
-		defer answered()
-		for fails := 0; ctx.Err() == nil; fails++ {
+		defer listed()
+		for failures := 0; ctx.Err() == nil; failures++ {
 			found, err := d.List(ctx)
 			if err == nil {
-				_ = r.postAndWait(ctx, func() { r.listed(d, found) })
+				_ = r.postAndWait(ctx, func() { r.adoptListed(d, found) })
 				break
 			}
-			answered()
-			if fails == 0 && ctx.Err() == nil {
+			listed()
+			if failures == 0 && ctx.Err() == nil {
 				r.log.Warn("failed to list instances, retrying; nothing starts on this driver until it succeeds",
 					"driver", name, "error", err)
 			}
-			signal.Pause(ctx, backoff(driverRetryDelay, driverMaxRetryDelay, fails))
+			signal.Pause(ctx, backoff(driverRetryDelay, driverMaxRetryDelay, failures))
 		}
-		answered()
-		for fails := 0; ctx.Err() == nil; fails++ {
-			began := time.Now()
+		listed()
+		for failures := 0; ctx.Err() == nil; failures++ {
+			start := time.Now()
 			err := d.Watch(ctx, func(h driver.Handle, x driver.Exit) {
 				r.post(func() {
 					r.send(instanceRef{h.Key.Allocation, h.Key.Part, h.Key.Of},
 						evExited{Key: h.Key, Exit: x})
 				})
 			})
-			if time.Since(began) > driverMaxRetryDelay {
-				fails = 0
+			if time.Since(start) > driverMaxRetryDelay {
+				failures = 0
 			}
 			if ctx.Err() == nil {
 				r.log.Warn("failed to watch instances, retrying", "driver", name, "error", err)
-				signal.Pause(ctx, backoff(driverRetryDelay, driverMaxRetryDelay, fails))
+				signal.Pause(ctx, backoff(driverRetryDelay, driverMaxRetryDelay, failures))
 			}
 		}
 	})

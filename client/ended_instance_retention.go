@@ -12,9 +12,9 @@ import (
 const (
 	keepPerSlot = 3 // same limit as on the servers
 	keepTotal   = 32
-	// keepData is how long sticky data is kept for other nodes, even if there are more than keepTotal allocations. It
-	// equals the default deadline of a drain.
-	keepData = api.DefaultDrainDeadline
+	// stickyDataRetention is how long sticky data is kept for other nodes, even if there are more than keepTotal
+	// allocations. It equals the default deadline of a drain.
+	stickyDataRetention = api.DefaultDrainDeadline
 )
 
 // retain keeps a terminal allocation once it is cleaned up, and deletes older allocations that exceed the limits. It
@@ -42,7 +42,7 @@ func (r *runner) retain(a *allocation) {
 
 // mustKeepData reports whether another node may still fetch the data of a terminal allocation.
 func (r *runner) mustKeepData(a *allocation) bool {
-	return !a.DataTaken && r.isSticky(a) && time.Since(time.UnixMilli(a.Status.FinishedAt)) < keepData
+	return !a.DataTaken && r.isSticky(a) && time.Since(time.UnixMilli(a.Status.FinishedAt)) < stickyDataRetention
 }
 
 // forget deletes the i-th ended allocation and its directory.

@@ -25,8 +25,8 @@ type streams struct {
 	running   sync.WaitGroup // goroutines of commands and outgoing transfers
 }
 
-// any reports whether a stream is open. As long as one is, the node does not move to another server on its own.
-func (s *streams) any() bool { return len(s.execSlots) > 0 || s.transfers.Load() > 0 }
+// active reports whether a stream is open. As long as one is, the node does not move to another server on its own.
+func (s *streams) active() bool { return len(s.execSlots) > 0 || s.transfers.Load() > 0 }
 
 // Exec runs a command in an instance on this node; see api.Allocations.
 func (c *Client) Exec(ctx context.Context, allocation api.ID, r api.ExecRequest) (io.ReadWriteCloser, error) {
@@ -53,14 +53,14 @@ func (c *Client) Exec(ctx context.Context, allocation api.ID, r api.ExecRequest)
 			"node %s is already running %d 'cube task exec' sessions, the maximum: end one of them first",
 			c.cfg.Name, maxExecs)
 	}
-	theirs, ours := net.Pipe()
+	remote, local := net.Pipe()
 	c.streams.running.Go(func() {
 		defer func() { <-c.streams.execSlots }()
-		attach.Serve(ctx, ours, func(ctx context.Context, command *attach.Command) (int, error) {
+		attach.Serve(ctx, local, func(ctx context.Context, command *attach.Command) (int, error) {
 			return v.driver.Exec(ctx, v.instance, execRequest(&r, command))
 		})
 	})
-	return theirs, nil
+	return remote, nil
 }
 
 func execRequest(r *api.ExecRequest, command *attach.Command) *driver.ExecRequest {

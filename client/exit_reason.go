@@ -43,7 +43,8 @@ func hasReason(r api.Reason, code api.ReasonCode) bool {
 	return len(parts) > 0 && parts[0].Code == code
 }
 
-// brief formats a duration, rounded to milliseconds and without trailing zero units, such as 5m instead of 5m0s.
-func brief(d time.Duration) string {
+// formatDuration formats a duration, rounded to milliseconds and without trailing zero units, such as 5m instead of
+// 5m0s.
+func formatDuration(d time.Duration) string {
 	return api.Brief(d.Round(time.Millisecond))
 }

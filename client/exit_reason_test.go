@@ -36,7 +36,7 @@ func TestBrief(t *testing.T) {
 		time.Hour:               "1h",
 		time.Hour + time.Minute: "1h1m", time.Hour + time.Second: "1h0m1s", 1234567 * time.Microsecond: "1.235s",
 	} {
-		if got := brief(d); got != want {
+		if got := formatDuration(d); got != want {
 			t.Errorf("brief(%d) = %s, want %s", d, got, want)
 		}
 	}

@@ -54,7 +54,7 @@ func (c *Client) fingerprintMachine() error {
 // fingerprintDrivers checks all drivers for which due returns true, in parallel, and updates the node's description.
 func (c *Client) fingerprintDrivers(ctx context.Context, due func(latest api.DriverInfo) bool) {
 	c.mu.Lock()
-	list, made, infos := c.drivers, c.driversMade, maps.Clone(c.driverInfos)
+	list, generation, infos := c.drivers, c.driverGeneration, maps.Clone(c.driverInfos)
 	c.mu.Unlock()
 	if infos == nil {
 		infos = map[string]api.DriverInfo{}
@@ -76,7 +76,7 @@ func (c *Client) fingerprintDrivers(ctx context.Context, due func(latest api.Dri
 	}
 	checks.Wait()
 	c.mu.Lock()
-	if c.driversMade == made { // false if the drivers were replaced in the meantime
+	if c.driverGeneration == generation { // false if the drivers were replaced in the meantime
 		c.driverInfos = infos
 	}
 	c.mu.Unlock()
@@ -86,14 +86,14 @@ func (c *Client) fingerprintDrivers(ctx context.Context, due func(latest api.Dri
 // foundDevices is the result of the latest search for devices.
 type foundDevices struct {
 	groups  []api.DeviceGroup
-	trouble string // which devices are unavailable, and why
+	problem string // which devices are unavailable, and why
 }
 
 // fingerprintDevices searches for devices. If all is false, it only does so if the last search had a problem. The next
 // updateNode adds the devices to the node's description.
 func (c *Client) fingerprintDevices(all bool) {
 	c.mu.Lock()
-	before := c.devices.trouble
+	before := c.devices.problem
 	c.mu.Unlock()
 	if c.cfg.Devices == nil || !all && before == "" {
 		return
@@ -101,13 +101,13 @@ func (c *Client) fingerprintDevices(all bool) {
 	var found foundDevices
 	var err error
 	if found.groups, err = c.cfg.Devices(); err != nil {
-		found.trouble = err.Error()
+		found.problem = err.Error()
 	}
 	c.mu.Lock()
 	c.devices = found
 	c.mu.Unlock()
-	if found.trouble != "" && found.trouble != before {
-		c.log.Warn("some devices are not available to tasks", "reason", found.trouble)
+	if found.problem != "" && found.problem != before {
+		c.log.Warn("some devices are not available to tasks", "reason", found.problem)
 	}
 }
 
@@ -136,15 +136,15 @@ func (c *Client) updateNode() {
 		}
 	}
 	if c.save != nil {
-		if err := c.save.failing(); err != nil {
+		if err := c.save.lastError(); err != nil {
 			attributes["client.trouble"] = "failed to save the client's state: " + err.Error()
 		}
 	}
-	if devices.trouble != "" {
-		attributes["device.trouble"] = devices.trouble
+	if devices.problem != "" {
+		attributes["device.trouble"] = devices.problem
 	}
-	if volumes.trouble != "" {
-		attributes["volume.trouble"] = volumes.trouble
+	if volumes.problem != "" {
+		attributes["volume.trouble"] = volumes.problem
 	}
 	node := &api.Node{
 		ID: c.id, Name: c.cfg.Name, Datacenter: c.cfg.Datacenter, Address: c.cfg.Address, HTTPAddr: c.cfg.HTTPAddr,

@@ -16,26 +16,26 @@ func TestDevicesChange(t *testing.T) {
 		both := []api.DeviceGroup{{Type: "gpu", Model: "A100", IDs: []string{"GPU-1", "GPU-2"}}}
 		one := []api.DeviceGroup{{Type: "gpu", Model: "A100", IDs: []string{"GPU-1"}}}
 		var mu sync.Mutex
-		there, trouble := both, error(nil)
+		there, problem := both, error(nil)
 		now := func(groups []api.DeviceGroup, err error) {
 			mu.Lock()
 			defer mu.Unlock()
-			there, trouble = groups, err
+			there, problem = groups, err
 		}
 		w.tune = func(c *Config) {
 			c.Devices = func() ([]api.DeviceGroup, error) {
 				mu.Lock()
 				defer mu.Unlock()
-				return there, trouble
+				return there, problem
 			}
 		}
-		says := func(times int, groups []api.DeviceGroup, trouble string) {
+		says := func(times int, groups []api.DeviceGroup, problem string) {
 			t.Helper()
 			all := w.s.registrations()
 			if last := all[len(all)-1].Node; len(all) != times || !reflect.DeepEqual(last.Devices, groups) ||
-				last.Attributes["device.trouble"] != trouble {
+				last.Attributes["device.trouble"] != problem {
 				t.Errorf("registered %d times, at last with %+v and %q; want %d times, %+v and %q", len(all),
-					last.Devices, last.Attributes["device.trouble"], times, groups, trouble)
+					last.Devices, last.Attributes["device.trouble"], times, groups, problem)
 			}
 		}
 		w.up()

@@ -9,13 +9,13 @@ import (
 // healthTracker tracks the health of an allocation's current instance, if its task has checks. It is not preserved when
 // the agent restarts. The checks then start from Status.Health, so a restart does not change the health of instances.
 type healthTracker struct {
-	version      uint64 // job version of the checks
-	restarts     uint32 // run that is being checked
-	checks       []checkState
-	passingSince time.Time // when all checks started to pass; zero if one is not passing
-	lastFall     time.Time // when the instance last became unhealthy
-	falls        int       // how many times it became unhealthy, with less than flapReset in between
-	reported     time.Time // when the output of a check was last copied to the status
+	version       uint64 // job version of the checks
+	restarts      uint32 // run that is being checked
+	checks        []checkState
+	passingSince  time.Time // when all checks started to pass; zero if one is not passing
+	lastUnhealthy time.Time // when the instance last became unhealthy
+	flaps         int       // how many times it became unhealthy, with less than flapReset in between
+	reported      time.Time // when the output of a check was last copied to the status
 }
 
 const (
@@ -73,10 +73,10 @@ func (a *allocation) sidecarsRunningSince(p *policy) (since time.Time, ok bool) 
 
 // recoveryDelay returns how long all checks must pass before the instance is healthy again.
 func (t *healthTracker) recoveryDelay() time.Duration {
-	if t.falls < 2 {
+	if t.flaps < 2 {
 		return 0
 	}
-	return backoff(flapDelay, flapMaxDelay, t.falls-2)
+	return backoff(flapDelay, flapMaxDelay, t.flaps-2)
 }
 
 // updateHealth updates the health in the status. An instance with checks only becomes healthy when a check passes. It
@@ -85,11 +85,11 @@ func (a *allocation) updateHealth(event any, p *policy, now time.Time) {
 	if a.Stage != stageRunning || p == nil {
 		return
 	}
-	unhealthy, fault := a.findFault(p)
+	unhealthy, failure := a.findFailure(p)
 	if unhealthy {
 		if a.Status.Health != api.HealthUnhealthy {
-			a.countFall(now)
-			a.setStatus(func(s *api.AllocationStatus) { s.Health, s.Message = api.HealthUnhealthy, fault })
+			a.recordUnhealthy(now)
+			a.setStatus(func(s *api.AllocationStatus) { s.Health, s.Message = api.HealthUnhealthy, failure })
 		}
 		return
 	}
@@ -99,36 +99,36 @@ func (a *allocation) updateHealth(event any, p *policy, now time.Time) {
 		a.setStatus(func(s *api.AllocationStatus) { s.Health, s.Message = api.HealthHealthy, a.DataNote })
 		return
 	}
-	if a.Status.Health == api.HealthUnknown && fault != "" && fault != a.Status.Message &&
+	if a.Status.Health == api.HealthUnknown && failure != "" && failure != a.Status.Message &&
 		now.Sub(a.health.reported) >= outputInterval {
 		t := *a.health
 		t.reported = now
 		a.health = &t
-		a.setStatus(func(s *api.AllocationStatus) { s.Message = fault })
+		a.setStatus(func(s *api.AllocationStatus) { s.Message = failure })
 	}
 }
 
-// findFault reports whether a sidecar is down or a check is critical, and returns the reason. If neither is the case,
+// findFailure reports whether a sidecar is down or a check is critical, and returns the reason. If neither is the case,
 // fault is the output of the first check that has not passed yet.
-func (a *allocation) findFault(p *policy) (critical bool, fault api.Reason) {
-	if fault := a.sidecarFault(); fault != "" {
-		return true, fault
+func (a *allocation) findFailure(p *policy) (critical bool, failure api.Reason) {
+	if failure := a.sidecarFailure(); failure != "" {
+		return true, failure
 	}
 	if a.health == nil || len(a.health.checks) != len(p.Checks) {
 		return false, ""
 	}
 	for i, c := range a.health.checks {
 		failed := c.health == api.HealthUnhealthy
-		if c.health != api.HealthHealthy && c.output != "" && (fault == "" || failed && !critical) {
-			fault = api.NewReason(api.ReasonCheck, p.Checks[i].Name, c.output)
+		if c.health != api.HealthHealthy && c.output != "" && (failure == "" || failed && !critical) {
+			failure = api.NewReason(api.ReasonCheck, p.Checks[i].Name, c.output)
 		}
 		critical = critical || failed
 	}
-	return critical, fault
+	return critical, failure
 }
 
-// sidecarFault returns the reason if a sidecar has crashed and is not running again yet. Otherwise, it returns "".
-func (a *allocation) sidecarFault() api.Reason {
+// sidecarFailure returns the reason if a sidecar has crashed and is not running again yet. Otherwise, it returns "".
+func (a *allocation) sidecarFailure() api.Reason {
 	for i := range a.Hooks {
 		h := &a.Hooks[i]
 		down := h.Stage != stageRunning && h.Status.Restarts > 0 && h.Status.Phase != api.PhaseComplete
@@ -139,16 +139,16 @@ func (a *allocation) sidecarFault() api.Reason {
 	return ""
 }
 
-// countFall records that the instance became unhealthy.
-func (a *allocation) countFall(now time.Time) {
+// recordUnhealthy records that the instance became unhealthy.
+func (a *allocation) recordUnhealthy(now time.Time) {
 	if a.health == nil {
 		return // the instance has no checks that could flap
 	}
 	t := *a.health
-	if now.Sub(t.lastFall) > flapReset {
-		t.falls = 0
+	if now.Sub(t.lastUnhealthy) > flapReset {
+		t.flaps = 0
 	}
-	t.lastFall = now
-	t.falls++
+	t.lastUnhealthy = now
+	t.flaps++
 	a.health = &t
 }

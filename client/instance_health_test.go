@@ -63,12 +63,12 @@ func TestHealth(t *testing.T) {
 		a, got := run(0), ""
 		a.dueChecks(p, at(0))
 		for i, result := range c.results {
-			fault := ""
+			failure := ""
 			if result == '-' {
-				fault = "connection refused"
+				failure = "connection refused"
 			}
 			before := a
-			a = step(a, evProbed{Key: before.key(), Version: 1, Began: at(i + 1), Fault: fault}, p, at(i+1))
+			a = step(a, evProbed{Key: before.key(), Version: 1, Began: at(i + 1), Failure: failure}, p, at(i+1))
 			if before.health == a.health || before.health.checks[0] == a.health.checks[0] && i == 0 {
 				t.Errorf("%s: the state before was changed", c.name)
 			}
@@ -92,9 +92,10 @@ func TestHealthMessages(t *testing.T) {
 		webCheck(), webCheck(func(c *api.Check) { c.Name, c.RestartAfter = "alive", 2 }),
 	}}
 	a := run(0)
-	probed := func(sec, check int, fault, message string, seq uint64) {
+	probed := func(sec, check int, failure, message string, seq uint64) {
 		t.Helper()
-		a = step(a, evProbed{Key: driver.Key{Allocation: 7}, Version: 1, Check: check, Began: at(sec), Fault: fault},
+		a = step(a, evProbed{Key: driver.Key{Allocation: 7}, Version: 1, Check: check, Began: at(sec),
+			Failure: failure},
 			p, at(sec))
 		if wording.Reason(a.Status.Message) != message || a.Status.Seq != seq {
 			t.Errorf("after %d s: %q, status %d; want %q, status %d", sec, a.Status.Message, a.Status.Seq, message, seq)

@@ -28,21 +28,21 @@ func (r *runner) inventory() []api.InventoryItem {
 	return out
 }
 
-// applyVerdicts applies the servers' answer to an inventory. restored is true if the servers' state was restored from a
-// snapshot since the last registration. ready is true if the servers are not waiting for the stops.
-func (r *runner) applyVerdicts(items []api.InventoryItem, verdicts []api.Directive, restored, ready bool) {
+// applyInventoryActions applies the servers' answer to an inventory. restored is true if the servers' state was
+// restored from a snapshot since the last registration. ready is true if the servers are not waiting for the stops.
+func (r *runner) applyInventoryActions(items []api.InventoryItem, actions []api.Directive, restored, ready bool) {
 	first := !r.registered
 	r.registered, r.pending.unready = true, !ready
 	clear(r.pending.allocs)
-	for i := range min(len(items), len(verdicts)) {
+	for i := range min(len(items), len(actions)) {
 		a := r.allocs[items[i].ID]
 		if a == nil {
 			continue
 		}
 		seq := a.Status.Seq
-		*a = judge(*a, verdicts[i], r.policy(a), restored, time.Now(), r.c.cfg.Tuning.OrphanAfter)
+		*a = applyInventoryAction(*a, actions[i], r.policy(a), restored, time.Now(), r.c.cfg.Tuning.OrphanAfter)
 		if a.StopReason != "" && a.Stage != stageTerminal {
-			if verdicts[i] != api.DirectiveShutdown { // with DirectiveShutdown, the servers keep the resources reserved
+			if actions[i] != api.DirectiveShutdown { // with DirectiveShutdown, the servers keep the resources reserved
 				r.pending.allocs[a.ID] = struct{}{}
 			}
 			r.log.Info("stopping instance", "instance", api.InstanceName(a.Job, a.Task, a.Slot), "allocation",
@@ -58,10 +58,10 @@ func (r *runner) applyVerdicts(items []api.InventoryItem, verdicts []api.Directi
 	r.reportReady()
 }
 
-// judge applies the servers' verdict on one allocation. If the servers' state was restored from an old snapshot, it may
-// not contain allocations that should be running. Unknown allocations therefore keep running for orphanAfter, which
-// gives operators time to restore a newer snapshot.
-func judge(a allocation, v api.Directive, p *policy, restored bool, now time.Time,
+// applyInventoryAction applies the servers' verdict on one allocation. If the servers' state was restored from an old
+// snapshot, it may not contain allocations that should be running. Unknown allocations therefore keep running for
+// orphanAfter, which gives operators time to restore a newer snapshot.
+func applyInventoryAction(a allocation, v api.Directive, p *policy, restored bool, now time.Time,
 	orphanAfter time.Duration) allocation {
 	if a.Stage == stageTerminal {
 		return a

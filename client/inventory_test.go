@@ -26,7 +26,7 @@ func TestJudge(t *testing.T) {
 		{"unknown to a restored state", run(0), api.DirectiveUnknown, true, stageRunning, at(610)},
 		{"unknown still", orphan, api.DirectiveUnknown, false, stageRunning, at(100)},
 	} {
-		if a := judge(c.a, c.verdict, nil, c.strange, at(10), 10*time.Minute); a.Stage != c.stage ||
+		if a := applyInventoryAction(c.a, c.verdict, nil, c.strange, at(10), 10*time.Minute); a.Stage != c.stage ||
 			!a.OrphanDeadline.Equal(c.orphan) {
 			t.Errorf("%s: stage %d, orphan %v; want stage %d, %v", c.name, a.Stage, a.OrphanDeadline, c.stage, c.orphan)
 		}

@@ -99,7 +99,7 @@ func (f *logFollower) next() error {
 			return f.reopen(v)
 		case v.terminal:
 			return io.EOF
-		case v.between && f.seen < 0 && v.driver != nil:
+		case v.restarting && f.seen < 0 && v.driver != nil:
 			f.seen = f.keptBytes(v.driver)
 		}
 		select {

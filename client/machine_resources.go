@@ -153,7 +153,7 @@ func (m *procMachine) Load(diskPath string) (*api.NodeLoad, error) {
 		if err != nil {
 			return nil, err
 		}
-		load.CPU = busyShare(m.cpu, *cpu, load.CPUTotal)
+		load.CPU = cpuUsage(m.cpu, *cpu, load.CPUTotal)
 		m.load = load
 		m.cpu = *cpu
 		m.at = now
@@ -191,9 +191,9 @@ func (m *procMachine) measure(diskPath string) (*api.NodeLoad, *linux.CPUStat, e
 	return load, &stat.CPUStatAll, nil
 }
 
-// busyShare returns the fraction of time that the CPUs were busy between two samples. Guest time is not added, because
+// cpuUsage returns the fraction of time that the CPUs were busy between two samples. Guest time is not added, because
 // /proc/stat already includes it in user time.
-func busyShare(before, after linux.CPUStat, total int64) int64 {
+func cpuUsage(before, after linux.CPUStat, total int64) int64 {
 	busy := func(s linux.CPUStat) uint64 { return s.User + s.Nice + s.System + s.IRQ + s.SoftIRQ + s.Steal }
 	b := int64(busy(after)) - int64(busy(before))
 	idle := int64(after.Idle+after.IOWait) - int64(before.Idle+before.IOWait)

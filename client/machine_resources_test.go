@@ -165,7 +165,7 @@ func TestBusyShare(t *testing.T) {
 		{s(100, 100, 0), s(100, 100, 0), 0},
 		{s(200, 100, 0), s(100, 100, 0), 0}, // the counters have decreased
 	} {
-		if got := busyShare(c.before, c.after, 2000); got != c.want {
+		if got := cpuUsage(c.before, c.after, 2000); got != c.want {
 			t.Errorf("from %+v to %+v: %d, want %d", c.before, c.after, got, c.want)
 		}
 	}

@@ -18,9 +18,9 @@ func (a *allocation) maxRunDeadline(p *policy) time.Time {
 // stopOverdue stops an instance that has run for too long. It only restarts the instance if the restart policy limits
 // the number of attempts, because the next run would probably take too long as well.
 func (a *allocation) stopOverdue(p *policy, now time.Time) {
-	reason := api.NewReason(api.ReasonMaxRun, brief(p.MaxRun))
+	reason := api.NewReason(api.ReasonMaxRun, formatDuration(p.MaxRun))
 	if p.RunsOnce {
-		reason = api.NewReason(api.ReasonHookTimeout, brief(p.MaxRun))
+		reason = api.NewReason(api.ReasonHookTimeout, formatDuration(p.MaxRun))
 	}
 	a.setStatus(func(s *api.AllocationStatus) { s.Failure = api.FailureTimeout })
 	if p.RunsOnce || p.Restart.Mode != api.RestartFail {

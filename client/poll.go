@@ -12,9 +12,9 @@ import (
 func (s *session) poll(ctx context.Context) error {
 	var r retrier
 	for {
-		began := time.Now()
+		start := time.Now()
 		changed, err := s.pollOnce(ctx)
-		if err == nil && (changed || time.Since(began) >= time.Second) {
+		if err == nil && (changed || time.Since(start) >= time.Second) {
 			r = retrier{}
 			continue
 		}
@@ -39,7 +39,7 @@ func (s *session) pollOnce(ctx context.Context) (changed bool, err error) {
 	resynced := false
 	s.cancelPoll = func() { resynced = true; cancel() }
 	s.mu.Unlock()
-	answer, err := s.conn.Poll(call, &api.PollRequest{
+	resp, err := s.conn.Poll(call, &api.PollRequest{
 		Node: s.c.id, Incarnation: s.c.incarnation, Epoch: epoch, Index: from, Seen: seen, Load: s.c.load()})
 	s.mu.Lock()
 	s.cancelPoll = nil
@@ -51,10 +51,10 @@ func (s *session) pollOnce(ctx context.Context) (changed bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if answer.NoLeader {
+	if resp.NoLeader {
 		return false, api.Errorf(api.CodeNoLeader, "server %s does not know the leader", s.addr)
 	}
-	if answer.Register || answer.Epoch != epoch {
+	if resp.Register || resp.Epoch != epoch {
 		if err := s.register(ctx); err != nil {
 			return false, err
 		}
@@ -64,32 +64,32 @@ func (s *session) pollOnce(ctx context.Context) (changed bool, err error) {
 		return false, nil
 	}
 	s.reconnected()
-	s.applyPoll(answer, from)
-	if s.chooseMove(answer.Elsewhere) {
+	s.applyPoll(resp, from)
+	if s.shouldLeaveLeader(resp.Elsewhere) {
 		return false, errLeaderBusy
 	}
-	if s.chooseRebalance(answer.Excess) {
+	if s.shouldRebalance(resp.Excess) {
 		return false, errRebalance
 	}
-	return len(answer.Assignments) > 0 || answer.Index > from, nil
+	return len(resp.Assignments) > 0 || resp.Index > from, nil
 }
 
 // applyPoll passes the answer to the runner and updates the poll index. from is the index of the request.
-func (s *session) applyPoll(answer *api.PollAnswer, from uint64) {
+func (s *session) applyPoll(resp *api.PollAnswer, from uint64) {
 	s.mu.Lock()
 	if s.pollIndex == from { // otherwise, the index was reset in the meantime
-		s.pollIndex = answer.Index
+		s.pollIndex = resp.Index
 	}
 	servers := s.cluster.Servers
 	s.mu.Unlock()
-	if len(answer.Assignments) > 0 || len(answer.Specs) > 0 {
-		s.runner.post(func() { s.runner.assigned(answer.Assignments, answer.Specs) })
+	if len(resp.Assignments) > 0 || len(resp.Specs) > 0 {
+		s.runner.post(func() { s.runner.applyAssignments(resp.Assignments, resp.Specs) })
 	}
-	if len(answer.Assignments) > 0 || len(answer.Servers) > 0 && !reflect.DeepEqual(answer.Servers, servers) {
+	if len(resp.Assignments) > 0 || len(resp.Servers) > 0 && !reflect.DeepEqual(resp.Servers, servers) {
 		s.updateClusterState(func(c *clusterState) {
-			c.Index = max(c.Index, answer.Index)
-			if len(answer.Servers) > 0 {
-				c.Servers = answer.Servers
+			c.Index = max(c.Index, resp.Index)
+			if len(resp.Servers) > 0 {
+				c.Servers = resp.Servers
 			}
 		})
 	}

@@ -47,8 +47,8 @@ func (a *allocation) awaitsDriver() bool {
 		slices.ContainsFunc(a.Hooks, func(h allocation) bool { return h.Stage == stageUnknown })
 }
 
-// listed adopts the instances that a driver has listed.
-func (r *runner) listed(d *managedDriver, found []driver.Instance) {
+// adoptListed adopts the instances that a driver has listed.
+func (r *runner) adoptListed(d *managedDriver, found []driver.Instance) {
 	d.listed = true
 	byAllocation := map[api.ID][]driver.Instance{}
 	for _, in := range found {
@@ -110,7 +110,7 @@ func (r *runner) allListed() {
 	for id, a := range r.allocs {
 		if a.awaitsDriver() {
 			seq := a.Status.Seq
-			r.adoptNothing(a)
+			r.adoptWithoutInstance(a)
 			r.changed(a, seq)
 		}
 		keep[r.text.Format(id)] = true
@@ -131,8 +131,9 @@ func (r *runner) allListed() {
 	})
 }
 
-// adoptNothing updates an allocation for which no driver has listed an instance. The caller must then call changed.
-func (r *runner) adoptNothing(a *allocation) {
+// adoptWithoutInstance updates an allocation for which no driver has listed an instance. The caller must then call
+// changed.
+func (r *runner) adoptWithoutInstance(a *allocation) {
 	now := time.Now()
 	*a = adopt(a, a.ID, nil, r.policy(a), now)
 	a.adoptHooks(nil, r.policy(a), now)

@@ -30,30 +30,30 @@ func (s *session) register(ctx context.Context) error {
 	}
 	cluster, node := s.clusterState(), s.c.describe()
 	s.out.setReady(false)
-	answer, err := s.sendRegistration(ctx, cluster, node, items)
+	resp, err := s.sendRegistration(ctx, cluster, node, items)
 	if err != nil {
 		return err
 	}
-	restored := cluster.Cluster != "" && answer.Epoch != cluster.Epoch
+	restored := cluster.Cluster != "" && resp.Epoch != cluster.Epoch
 	s.updateClusterState(func(c *clusterState) {
-		c.Cluster = answer.ClusterID
-		c.Epoch = answer.Epoch
-		c.Index = answer.Index
-		if len(answer.Servers) > 0 {
-			c.Servers = answer.Servers
+		c.Cluster = resp.ClusterID
+		c.Epoch = resp.Epoch
+		c.Index = resp.Index
+		if len(resp.Servers) > 0 {
+			c.Servers = resp.Servers
 		}
 	})
 	s.mu.Lock()
 	if restored {
 		s.log.Warn("the servers' state was restored from a snapshot; unknown instances keep running for now", "epoch",
-			answer.Epoch, "stop_after", s.c.cfg.Tuning.OrphanAfter)
+			resp.Epoch, "stop_after", s.c.cfg.Tuning.OrphanAfter)
 		s.pollIndex = 0
 	}
 	s.registered, s.registeredNode = true, node
 	s.mu.Unlock()
 	s.reconnected()
 	if s.c.owner().ClusterID == "" {
-		if items, err = s.joinCluster(ctx, answer.ClusterID); err != nil {
+		if items, err = s.joinCluster(ctx, resp.ClusterID); err != nil {
 			return err
 		}
 		// The node has lost its state but still has instances. Register again to get the servers' verdicts on them.
@@ -63,14 +63,14 @@ func (s *session) register(ctx context.Context) error {
 		}
 	}
 	if err := s.runner.postAndWait(ctx, func() {
-		if answer.Anew {
+		if resp.Anew {
 			s.runner.reportAll()
 		}
-		s.runner.applyVerdicts(items, answer.Verdicts, restored, answer.Ready)
+		s.runner.applyInventoryActions(items, resp.Verdicts, restored, resp.Ready)
 	}); err != nil {
 		return err
 	}
-	if s.chooseMove(answer.Elsewhere) {
+	if s.shouldLeaveLeader(resp.Elsewhere) {
 		return errLeaderBusy
 	}
 	return nil
@@ -83,23 +83,23 @@ func (s *session) sendRegistration(
 	ctx, cancel := context.WithTimeout(ctx, registerTimeout)
 	defer cancel()
 	defer s.probeIfSlow()()
-	answer, err := s.conn.Register(ctx, &api.Registration{
+	resp, err := s.conn.Register(ctx, &api.Registration{
 		Node: node, ClusterID: cluster.Cluster, Epoch: cluster.Epoch, Index: cluster.Index, Inventory: items})
 	switch {
 	case err != nil:
 		return nil, err
-	case answer.ClusterID == "":
+	case resp.ClusterID == "":
 		return nil, api.Errorf(api.CodeUnavailable, "server %s does not belong to a cluster yet", s.addr)
-	case cluster.Cluster != "" && answer.ClusterID != cluster.Cluster:
+	case cluster.Cluster != "" && resp.ClusterID != cluster.Cluster:
 		return nil, api.Errorf(api.CodeConflict,
 			"server %s belongs to cluster %s, but this node's data directory belongs to cluster %s: "+
-				"correct -join, or delete the data directory", s.addr, answer.ClusterID,
+				"correct -join, or delete the data directory", s.addr, resp.ClusterID,
 			cluster.Cluster)
-	case len(answer.Verdicts) != len(items):
+	case len(resp.Verdicts) != len(items):
 		return nil, api.Errorf(api.CodeInternal, "server %s only answered for %d of %d instances", s.addr,
-			len(answer.Verdicts), len(items))
+			len(resp.Verdicts), len(items))
 	}
-	return answer, nil
+	return resp, nil
 }
 
 // joinCluster creates the drivers for the cluster that the node has just joined. It returns the inventory with the

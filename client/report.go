@@ -14,7 +14,7 @@ import (
 func (s *session) report(ctx context.Context) error {
 	var r retrier
 	var notBefore time.Time
-	last, loadInterval := time.Now(), s.c.cfg.Tuning.LoadEvery
+	last, loadInterval := time.Now(), s.c.cfg.Tuning.LoadInterval
 	for {
 		now := time.Now()
 		at := s.out.due(now)
@@ -35,7 +35,7 @@ func (s *session) report(ctx context.Context) error {
 			continue
 		}
 		last = now
-		answer, err := s.reportOnce(ctx)
+		resp, err := s.reportOnce(ctx)
 		if err != nil {
 			if err := r.wait(ctx, s, err); err != nil {
 				return err
@@ -43,9 +43,9 @@ func (s *session) report(ctx context.Context) error {
 			continue
 		}
 		r = retrier{}
-		notBefore = now.Add(answer.Spacing)
+		notBefore = now.Add(resp.Spacing)
 		if loadInterval > 0 {
-			loadInterval = max(s.c.cfg.Tuning.LoadEvery, answer.LoadEvery)
+			loadInterval = max(s.c.cfg.Tuning.LoadInterval, resp.LoadEvery)
 		}
 	}
 }
@@ -55,7 +55,7 @@ func (s *session) reportOnce(ctx context.Context) (*api.ReportAnswer, error) {
 	call, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	defer s.probeIfSlow()()
-	answer, err := s.conn.Report(call, &api.Report{
+	resp, err := s.conn.Report(call, &api.Report{
 		Node: s.c.id, Incarnation: s.c.incarnation, Ready: c.ready, Statuses: c.statuses, Load: s.c.load()})
 	if err != nil {
 		s.out.putBack(c)
@@ -63,9 +63,9 @@ func (s *session) reportOnce(ctx context.Context) (*api.ReportAnswer, error) {
 	}
 	if len(c.statuses) > 0 || c.ready { // the answer came from a leader, because only a leader accepts statuses
 		s.reconnected()
-		s.runner.post(func() { s.runner.acknowledged(c.statuses, answer.Unknown) })
+		s.runner.post(func() { s.runner.acknowledged(c.statuses, resp.Unknown) })
 	}
-	return answer, nil
+	return resp, nil
 }
 
 // acknowledged records which statuses the servers have accepted. If the servers do not know an allocation, the node

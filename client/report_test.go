@@ -20,7 +20,7 @@ func TestIdleNodeReportsLoad(t *testing.T) {
 
 func TestReportSpacing(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.tune = func(c *Config) { c.Tuning.LoadEvery = -1 }
+		w.tune = func(c *Config) { c.Tuning.LoadInterval = -1 }
 		w.s.spacing = time.Second
 		w.up()
 		for slot := range uint32(50) {

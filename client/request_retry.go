@@ -19,8 +19,8 @@ func isTemporary(err error) bool {
 // retrier decides how long to retry requests before the client tries another server. The zero value is ready to use. It
 // must be reset after a successful request.
 type retrier struct {
-	since time.Time // time of the first failure
-	fails int
+	since    time.Time // time of the first failure
+	failures int
 }
 
 // wait waits before the next attempt. It returns err if the client should give up on this server.
@@ -46,9 +46,9 @@ func (r *retrier) wait(ctx context.Context, s *session, err error) error {
 			s.registerAgain()
 		}
 	}
-	t := time.NewTimer(retryDelay(r.fails))
+	t := time.NewTimer(retryDelay(r.failures))
 	defer t.Stop()
-	r.fails++
+	r.failures++
 	select {
 	case <-t.C:
 		return nil

@@ -16,9 +16,9 @@ type restartTracker struct {
 
 // restartRequest asks for a restart after an instance has exited, has failed to start or has to be replaced.
 type restartRequest struct {
-	reason api.Reason
-	ran    time.Duration // how long the instance ran
-	slowly bool          // use the maximum delay, because retrying soon would not help
+	reason      api.Reason
+	uptime      time.Duration // how long the instance ran
+	useMaxDelay bool          // use the maximum delay, because retrying soon would not help
 }
 
 // scheduleRestart schedules the next instance. If the restart policy does not permit another one, it returns false and
@@ -33,9 +33,9 @@ func (a *allocation) scheduleRestart(p *policy, r restartRequest, now time.Time)
 		}
 	}
 	var delay time.Duration
-	a.Tracker, delay, ok = nextRestart(restart, a.Tracker, now, r.ran, r.slowly)
+	a.Tracker, delay, ok = nextRestart(restart, a.Tracker, now, r.uptime, r.useMaxDelay)
 	if !ok {
-		limit := api.NewReason(api.ReasonRestartLimit, restart.Attempts, brief(restart.Interval))
+		limit := api.NewReason(api.ReasonRestartLimit, restart.Attempts, formatDuration(restart.Interval))
 		return api.JoinReasons(r.reason, limit), false
 	}
 	a.retire()
@@ -43,7 +43,7 @@ func (a *allocation) scheduleRestart(p *policy, r restartRequest, now time.Time)
 	a.setStatus(func(s *api.AllocationStatus) {
 		s.Restarts++
 		s.Phase = api.PhasePending
-		s.Message = api.JoinReasons(r.reason, api.NewReason(api.ReasonRestart, s.Restarts, brief(delay)))
+		s.Message = api.JoinReasons(r.reason, api.NewReason(api.ReasonRestart, s.Restarts, formatDuration(delay)))
 	})
 	return r.reason, true
 }
@@ -59,8 +59,8 @@ func (a *allocation) restartOrFail(p *policy, r restartRequest, now time.Time) {
 // replace stops a running instance and schedules the next one, which starts once this one has stopped. If the restart
 // policy does not permit a restart, the allocation fails.
 func (a *allocation) replace(p *policy, reason api.Reason, now time.Time) {
-	ran := now.Sub(time.UnixMilli(a.Status.StartedAt))
-	reason, ok := a.scheduleRestart(p, restartRequest{reason: reason, ran: ran}, now)
+	uptime := now.Sub(time.UnixMilli(a.Status.StartedAt))
+	reason, ok := a.scheduleRestart(p, restartRequest{reason: reason, uptime: uptime}, now)
 	if !ok {
 		a.stopFailed(reason)
 		return
@@ -72,12 +72,12 @@ func (a *allocation) replace(p *policy, reason api.Reason, now time.Time) {
 // It returns the updated tracker and the delay before the next instance. ok is false if the policy does not permit a
 // restart.
 func nextRestart(
-	p api.Restart, t restartTracker, now time.Time, ran time.Duration, slowly bool,
+	p api.Restart, t restartTracker, now time.Time, uptime time.Duration, useMaxDelay bool,
 ) (next restartTracker, delay time.Duration, ok bool) {
 	if p.Interval <= 0 {
 		p.Interval = api.DefaultRestart().Interval
 	}
-	if ran >= p.Interval {
+	if uptime >= p.Interval {
 		t = restartTracker{}
 	}
 	if t.Since.IsZero() || now.Before(t.Since) || now.Sub(t.Since) >= p.Interval {
@@ -85,7 +85,7 @@ func nextRestart(
 	}
 	longest := max(p.Delay, p.MaxDelay)
 	delay = backoff(p.Delay, longest, t.Streak)
-	if slowly {
+	if useMaxDelay {
 		delay = longest
 	}
 	if p.Attempts >= 0 && t.Used >= p.Attempts {

@@ -147,9 +147,9 @@ func (r *runner) handle(a *allocation, event any) {
 	r.changed(a, seq)
 }
 
-// handleQuietly applies an event that is frequent but rarely changes anything. It only saves and reports the allocation
-// if the event has changed it.
-func (r *runner) handleQuietly(a *allocation, event any) {
+// handleIfChanged applies an event that is frequent but rarely changes anything. It only saves and reports the
+// allocation if the event has changed it.
+func (r *runner) handleIfChanged(a *allocation, event any) {
 	seq, stage, reason, hooks := a.Status.Seq, a.Stage, a.StopReason, a.Hooks
 	*a = step(*a, event, r.policy(a), time.Now())
 	if a.Status.Seq == seq && a.Stage == stage && a.StopReason == reason && sameHooks(a.Hooks, hooks) {
@@ -188,9 +188,9 @@ func (r *runner) changed(a *allocation, seq uint64) {
 	if a.Status.Seq != seq {
 		r.out.put(a.Status, time.Now())
 	}
-	r.cancelUnwanted(a)
+	r.cancelObsolete(a)
 	for i := range a.Hooks {
-		r.cancelUnwanted(&a.Hooks[i])
+		r.cancelObsolete(&a.Hooks[i])
 	}
 	r.notifyWatchers(a.ID)
 	if a.Stage == stageTerminal {

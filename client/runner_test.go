@@ -17,10 +17,10 @@ func TestDevRemovesInstances(t *testing.T) {
 		w.s.place(w.c.NodeID(), job(map[string]any{"start_delay": "1h"}, named("slow")), 0)
 		w.after(time.Second)
 		w.wantCount(2)
-		began := time.Now()
+		start := time.Now()
 		w.down()
 		w.wantCount(0)
-		if took := time.Since(began); took > api.DefaultKillTimeout+time.Second {
+		if took := time.Since(start); took > api.DefaultKillTimeout+time.Second {
 			t.Errorf("the end took %v", took)
 		}
 	})

@@ -42,7 +42,7 @@ func (r *runner) fireTimers() {
 		id := heap.Pop(&r.timers).(allocTimer).id
 		if a := r.allocs[id]; a != nil && !a.wake.After(now) {
 			a.wake = time.Time{}
-			r.handleQuietly(a, evTick{})
+			r.handleIfChanged(a, evTick{})
 		}
 	}
 }

@@ -34,8 +34,8 @@ const (
 	// gossipDelay is how long the client waits after a gossip change before it reacts, so that several changes are
 	// handled together.
 	gossipDelay = time.Second
-	// goodSession is how long a session must have lasted for the client to reconnect without backoff.
-	goodSession = 5 * time.Second
+	// stableSession is how long a session must have lasted for the client to reconnect without backoff.
+	stableSession = 5 * time.Second
 )
 
 // link keeps the client connected to one of the servers.
@@ -73,7 +73,7 @@ func newLink(c *Client, r *runner, out *outbox, save *saver, cluster clusterStat
 func (l *link) run(ctx context.Context) {
 	lastTried := ""
 	l.startDisconnected(time.Now())
-	for fails := 0; ctx.Err() == nil; fails++ {
+	for failures := 0; ctx.Err() == nil; failures++ {
 		var gossipChanged <-chan struct{}
 		if f := l.c.cfg.ServersChanged; f != nil {
 			gossipChanged = f()
@@ -83,19 +83,19 @@ func (l *link) run(ctx context.Context) {
 			l.logError("", errors.New("no known servers"))
 		}
 		for _, addr := range servers {
-			began := time.Now()
+			start := time.Now()
 			err := l.serve(ctx, addr)
 			if ctx.Err() != nil {
 				return
 			}
 			lastTried = addr
 			l.logError(addr, err)
-			if time.Since(began) >= goodSession {
-				fails = 0
+			if time.Since(start) >= stableSession {
+				failures = 0
 				break // start over with all servers
 			}
 		}
-		signal.Wait(ctx, gossipChanged, time.Now().Add(retryDelay(fails)))
+		signal.Wait(ctx, gossipChanged, time.Now().Add(retryDelay(failures)))
 	}
 }
 
@@ -190,6 +190,6 @@ func (l *link) rewrite() {
 }
 
 // retryDelay returns a random delay before the next attempt. Its upper limit doubles with each failure.
-func retryDelay(fails int) time.Duration {
-	return time.Duration(rand.Int64N(int64(backoff(retryBase, retryCeiling, fails)))) + time.Millisecond
+func retryDelay(failures int) time.Duration {
+	return time.Duration(rand.Int64N(int64(backoff(retryBase, retryCeiling, failures)))) + time.Millisecond
 }

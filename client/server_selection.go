@@ -44,20 +44,20 @@ func (l *link) isOnlyServer(addr string) bool {
 
 func newStayUntil() time.Time { return time.Now().Add(minSession + rand.N(minSession)) }
 
-// chooseRebalance decides at random whether to leave a server that has too many nodes. excess is the fraction of nodes
+// shouldRebalance decides at random whether to leave a server that has too many nodes. excess is the fraction of nodes
 // that should leave, which is also the probability that this node leaves.
-func (s *session) chooseRebalance(excess float64) bool {
-	if excess == 0 || s.c.streams.any() || time.Now().Before(s.stayUntil) {
+func (s *session) shouldRebalance(excess float64) bool {
+	if excess == 0 || s.c.streams.active() || time.Now().Before(s.stayUntil) {
 		return false
 	}
 	s.stayUntil = newStayUntil()
 	return rand.Float64() < excess && !s.isOnlyServer(s.addr)
 }
 
-// chooseMove decides whether to leave the server, which has asked the node to move. A node does so at most once in
-// minSession. If it has already returned to this server, the other servers may be unreachable.
-func (s *session) chooseMove(asked bool) bool {
-	if !asked || s.c.streams.any() || s.isOnlyServer(s.addr) {
+// shouldLeaveLeader decides whether to leave the server, which has asked the node to move. A node does so at most once
+// in minSession. If it has already returned to this server, the other servers may be unreachable.
+func (s *session) shouldLeaveLeader(asked bool) bool {
+	if !asked || s.c.streams.active() || s.isOnlyServer(s.addr) {
 		return false
 	}
 	s.mu.Lock()

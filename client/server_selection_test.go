@@ -131,7 +131,7 @@ func TestLeavesSilentServer(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
-				w.tune = func(c *Config) { c.Tuning.LoadEvery = -1 } // the node does not send load reports
+				w.tune = func(c *Config) { c.Tuning.LoadInterval = -1 } // the node does not send load reports
 				w.up()
 				id := w.s.place(w.c.NodeID(), job(nil), 0)
 				w.after(time.Minute)

@@ -15,7 +15,7 @@ func (a *allocation) stopAfter(delay time.Duration, reason api.Reason, now time.
 		a.StopAt = now.Add(delay)
 		a.setStatus(func(s *api.AllocationStatus) {
 			s.Health = api.HealthUnknown
-			s.Message = api.NewReason(api.ReasonShutdownDelay, brief(delay))
+			s.Message = api.NewReason(api.ReasonShutdownDelay, formatDuration(delay))
 		})
 	}
 	a.requestStop(reason)

@@ -239,9 +239,9 @@ func (a *allocation) waitsForHooks(p *policy) bool {
 	return false
 }
 
-// keepsEnded reports whether an ended hook must not be removed yet. The container of a prestart is kept until the main
-// instance has started, because it proves that the prestart has run, even after a restart of the agent.
-func (a *allocation) keepsEnded(h *allocation) bool {
+// mustKeepHook reports whether an ended hook must not be removed yet. The container of a prestart is kept until the
+// main instance has started, because it proves that the prestart has run, even after a restart of the agent.
+func (a *allocation) mustKeepHook(h *allocation) bool {
 	return h.Kind == api.KindPrestart && a.currentHook(h) && (a.Stage == stagePending || a.Stage == stageStarting)
 }
 

@@ -29,5 +29,5 @@ func (a *allocation) startFailed(err error, p *policy, now time.Time) {
 		a.finish(api.PhaseFailed, api.NewReason(api.ReasonStartFailed, err))
 		return
 	}
-	a.restartOrFail(p, restartRequest{reason: api.NewReason(api.ReasonStartFailed, err), slowly: permanent}, now)
+	a.restartOrFail(p, restartRequest{reason: api.NewReason(api.ReasonStartFailed, err), useMaxDelay: permanent}, now)
 }

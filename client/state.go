@@ -77,7 +77,7 @@ func (c *Client) openState(dir *dataDir) error {
 		return err
 	}
 	st, saved, err := openStore(dir.statePath())
-	if errors.Is(err, errDamaged) {
+	if errors.Is(err, errCorrupt) {
 		c.log.Error("state.db is damaged and was renamed to state.db.damaged, rebuilding it", "error", err)
 		if err := dir.setStateAside("damaged"); err != nil {
 			return err
@@ -90,7 +90,7 @@ func (c *Client) openState(dir *dataDir) error {
 	if err != nil {
 		return err
 	}
-	if id, err = settleIdentity(dir, id, saved.Node); err != nil {
+	if id, err = resolveNodeID(dir, id, saved.Node); err != nil {
 		if st != nil {
 			err = errors.Join(err, st.Close())
 		}
@@ -104,9 +104,9 @@ func (c *Client) openState(dir *dataDir) error {
 	return nil
 }
 
-// settleIdentity returns the node's ID. fromFile is the ID in the node-id file, and fromState is the ID in state.db.
+// resolveNodeID returns the node's ID. fromFile is the ID in the node-id file, and fromState is the ID in state.db.
 // Either can be empty.
-func settleIdentity(dir *dataDir, fromFile, fromState string) (string, error) {
+func resolveNodeID(dir *dataDir, fromFile, fromState string) (string, error) {
 	switch {
 	case fromFile == "" && fromState == "":
 		id := newNodeID()

@@ -21,13 +21,13 @@ const stateFormat = 1
 
 // store persists the client's state.
 type store interface {
-	// Save writes either all changes or none. It returns errDamaged if the store has to be replaced.
+	// Save writes either all changes or none. It returns errCorrupt if the store has to be replaced.
 	Save(s *stateChanges) error
 	Close() error
 }
 
-// errDamaged means that the contents of state.db cannot be trusted.
-var errDamaged = errors.New("state.db is damaged")
+// errCorrupt means that the contents of state.db cannot be trusted.
+var errCorrupt = errors.New("state.db is damaged")
 
 var (
 	bucketMeta        = []byte("meta")
@@ -44,16 +44,16 @@ type boltStore struct {
 	node string // ID of the node that owns the file
 }
 
-// openStore opens or creates the file and reads all of it. It returns errDamaged if the contents are unusable. After
+// openStore opens or creates the file and reads all of it. It returns errCorrupt if the contents are unusable. After
 // any other error, the caller must leave the file as it is.
 func openStore(path string) (s *boltStore, saved *savedState, err error) {
 	var file *os.File
 	defer func() {
-		if errors.Is(err, errDamaged) && file != nil {
+		if errors.Is(err, errCorrupt) && file != nil {
 			_ = file.Close() // bbolt does not close the file when it panics
 		}
 	}()
-	defer catchDamage(&err)()
+	defer recoverCorruption(&err)()
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{
 		Timeout: 5 * time.Second, FreelistType: bbolt.FreelistMapType,
 		OpenFile: func(name string, flag int, mode os.FileMode) (*os.File, error) {
@@ -66,7 +66,7 @@ func openStore(path string) (s *boltStore, saved *savedState, err error) {
 		if isSystemError(err) {
 			return nil, nil, fmt.Errorf("failed to open %s: %w", path, err)
 		}
-		return nil, nil, fmt.Errorf("%w: %v", errDamaged, err)
+		return nil, nil, fmt.Errorf("%w: %v", errCorrupt, err)
 	}
 	saved, err = load(db, file)
 	if err != nil {
@@ -76,14 +76,14 @@ func openStore(path string) (s *boltStore, saved *savedState, err error) {
 	return &boltStore{db: db}, saved, nil
 }
 
-// catchDamage turns bbolt's panics into errDamaged. bbolt panics when it reads an invalid page, and reading the memory
-// map faults when the file is truncated. Use it like this: defer catchDamage(&err)().
-func catchDamage(err *error) func() {
+// recoverCorruption turns bbolt's panics into errCorrupt. bbolt panics when it reads an invalid page, and reading the
+// memory map faults when the file is truncated. Use it like this: defer recoverCorruption(&err)().
+func recoverCorruption(err *error) func() {
 	before := debug.SetPanicOnFault(true)
 	return func() {
 		debug.SetPanicOnFault(before)
 		if p := recover(); p != nil {
-			*err = fmt.Errorf("%w: %v", errDamaged, p)
+			*err = fmt.Errorf("%w: %v", errCorrupt, p)
 		}
 	}
 }
@@ -103,7 +103,7 @@ func load(db *bbolt.DB, file *os.File) (*savedState, error) {
 			return err
 		}
 		if info.Size() < tx.Size() {
-			return fmt.Errorf("%w: only %d of %d bytes are left", errDamaged, info.Size(), tx.Size())
+			return fmt.Errorf("%w: only %d of %d bytes are left", errCorrupt, info.Size(), tx.Size())
 		}
 		meta := tx.Bucket(bucketMeta)
 		if meta == nil {
@@ -121,20 +121,20 @@ func load(db *bbolt.DB, file *os.File) (*savedState, error) {
 }
 
 func loadMeta(meta *bbolt.Bucket, saved *savedState) error {
-	format, err := unseal(meta.Get(keyFormat))
+	format, err := verifyChecksum(meta.Get(keyFormat))
 	if err != nil {
 		return err
 	}
 	n, err := strconv.Atoi(string(format))
 	if err != nil {
-		return fmt.Errorf("%w: invalid format %q", errDamaged, format)
+		return fmt.Errorf("%w: invalid format %q", errCorrupt, format)
 	}
 	if n > stateFormat {
 		return api.Errorf(api.CodeIncompatible,
 			"state.db was written by a newer version of Cube (format %d, but this version supports up to %d)",
 			n, stateFormat)
 	}
-	node, err := unseal(meta.Get(keyNode))
+	node, err := verifyChecksum(meta.Get(keyNode))
 	if err != nil {
 		return err
 	}
@@ -147,7 +147,7 @@ func loadMeta(meta *bbolt.Bucket, saved *savedState) error {
 
 func loadAllocations(b *bbolt.Bucket, saved *savedState) error {
 	if b == nil {
-		return fmt.Errorf("%w: the allocations bucket is missing", errDamaged)
+		return fmt.Errorf("%w: the allocations bucket is missing", errCorrupt)
 	}
 	return b.ForEach(func(_, v []byte) error {
 		var a allocation
@@ -161,15 +161,15 @@ func loadAllocations(b *bbolt.Bucket, saved *savedState) error {
 
 func loadSpecs(b *bbolt.Bucket, saved *savedState) error {
 	if b == nil {
-		return fmt.Errorf("%w: the specs bucket is missing", errDamaged)
+		return fmt.Errorf("%w: the specs bucket is missing", errCorrupt)
 	}
 	return b.ForEach(func(k, v []byte) error {
-		body, err := unseal(v)
+		body, err := verifyChecksum(v)
 		if err != nil {
 			return err
 		}
 		if len(k) < 8 {
-			return fmt.Errorf("%w: a key has an invalid length of %d bytes", errDamaged, len(k))
+			return fmt.Errorf("%w: a key has an invalid length of %d bytes", errCorrupt, len(k))
 		}
 		key := specKey{Version: binary.BigEndian.Uint64(k), Job: string(k[8:])}
 		saved.Specs[key] = append([]byte(nil), body...)
@@ -185,7 +185,7 @@ func (s *boltStore) Save(changes *stateChanges) error {
 			return err
 		}
 		if changes.Cluster != nil {
-			if err := meta.Put(keyCluster, seal(changes.Cluster)); err != nil {
+			if err := meta.Put(keyCluster, addChecksum(changes.Cluster)); err != nil {
 				return err
 			}
 		}
@@ -216,14 +216,14 @@ func (s *boltStore) createBuckets(tx *bbolt.Tx) (meta *bbolt.Bucket, err error) 
 		}
 	}
 	meta = tx.Bucket(bucketMeta)
-	if err := meta.Put(keyFormat, seal(strconv.AppendInt(nil, stateFormat, 10))); err != nil {
+	if err := meta.Put(keyFormat, addChecksum(strconv.AppendInt(nil, stateFormat, 10))); err != nil {
 		return nil, err
 	}
-	return meta, meta.Put(keyNode, seal([]byte(s.node)))
+	return meta, meta.Put(keyNode, addChecksum([]byte(s.node)))
 }
 
 func (s *boltStore) update(f func(tx *bbolt.Tx) error) (err error) {
-	defer catchDamage(&err)()
+	defer recoverCorruption(&err)()
 	return s.db.Update(f)
 }
 
@@ -233,17 +233,17 @@ func put(b *bbolt.Bucket, key, value []byte) error {
 	if value == nil {
 		return b.Delete(key)
 	}
-	return b.Put(key, seal(value))
+	return b.Put(key, addChecksum(value))
 }
 
-// seal prepends a checksum to a value.
-func seal(v []byte) []byte {
+// addChecksum prepends a checksum to a value.
+func addChecksum(v []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(make([]byte, 0, len(v)+4), checksum(v)), v...)
 }
 
-func unseal(v []byte) ([]byte, error) {
+func verifyChecksum(v []byte) ([]byte, error) {
 	if len(v) < 4 || binary.BigEndian.Uint32(v) != checksum(v[4:]) {
-		return nil, fmt.Errorf("%w: a value of %d bytes does not match its checksum", errDamaged, len(v))
+		return nil, fmt.Errorf("%w: a value of %d bytes does not match its checksum", errCorrupt, len(v))
 	}
 	return v[4:], nil
 }
@@ -261,12 +261,12 @@ func encode(v any) ([]byte, error) {
 
 // decode verifies the checksum of a value and decodes it.
 func decode(v []byte, into any) error {
-	body, err := unseal(v)
+	body, err := verifyChecksum(v)
 	if err != nil {
 		return err
 	}
 	if err := json.Unmarshal(body, into); err != nil {
-		return fmt.Errorf("%w: %v", errDamaged, err)
+		return fmt.Errorf("%w: %v", errCorrupt, err)
 	}
 	return nil
 }

@@ -98,7 +98,7 @@ type damagedOnce struct {
 func (d damagedOnce) Save(b *stateChanges) error {
 	if len(b.Allocations) > 0 && d.did.CompareAndSwap(false, true) {
 		_ = d.store.Close()
-		return errDamaged
+		return errCorrupt
 	}
 	return d.store.Save(b)
 }
@@ -174,6 +174,6 @@ func TestInvalidDataDirectory(t *testing.T) {
 
 func (s *boltStore) setFormat(n int) error {
 	return s.update(func(tx *bbolt.Tx) error {
-		return tx.Bucket(bucketMeta).Put(keyFormat, seal(strconv.AppendInt(nil, int64(n), 10)))
+		return tx.Bucket(bucketMeta).Put(keyFormat, addChecksum(strconv.AppendInt(nil, int64(n), 10)))
 	})
 }

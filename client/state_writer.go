@@ -54,14 +54,14 @@ const (
 
 // run writes changes until ctx is done. It then writes the remaining changes and closes the store.
 func (s *saver) run(ctx context.Context) error {
-	fails := 0
+	failures := 0
 	for {
 		wake, retry := s.wake, (<-chan time.Time)(nil)
 		if err := s.write(); err != nil {
-			wake, retry = nil, time.After(backoff(saveRetryDelay, saveMaxRetryDelay, fails))
-			fails++
+			wake, retry = nil, time.After(backoff(saveRetryDelay, saveMaxRetryDelay, failures))
+			failures++
 		} else {
-			fails = 0
+			failures = 0
 		}
 		select {
 		case <-wake:
@@ -112,7 +112,7 @@ func (s *saver) save(changes *stateChanges) (err error) {
 		}
 	}
 	err = s.st.Save(changes)
-	if !errors.Is(err, errDamaged) {
+	if !errors.Is(err, errCorrupt) {
 		return err
 	}
 	s.log.Error("state.db is damaged, writing a new one; the old one is renamed to state.db.damaged", "error", err)
@@ -126,8 +126,8 @@ func (s *saver) save(changes *stateChanges) (err error) {
 	return s.st.Save(changes)
 }
 
-// failing returns the error from the latest write, or nil if the write succeeded.
-func (s *saver) failing() error {
+// lastError returns the error from the latest write, or nil if the write succeeded.
+func (s *saver) lastError() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.lastErr

@@ -40,14 +40,14 @@ func TestFullDisk(t *testing.T) {
 		w.after(time.Minute)
 		w.wantPhase(first, 0, api.PhaseRunning)
 		w.wantPhase(second, 0, api.PhaseRunning)
-		trouble := func() string { return w.s.node(w.c.NodeID()).Attributes["client.trouble"] }
-		if !strings.Contains(trouble(), "no space left") {
-			t.Errorf("the node says of its trouble %q", trouble())
+		problem := func() string { return w.s.node(w.c.NodeID()).Attributes["client.trouble"] }
+		if !strings.Contains(problem(), "no space left") {
+			t.Errorf("the node says of its trouble %q", problem())
 		}
 		full.Store(false)
 		w.after(time.Minute)
-		if trouble() != "" {
-			t.Errorf("with room again the node says of its trouble %q", trouble())
+		if problem() != "" {
+			t.Errorf("with room again the node says of its trouble %q", problem())
 		}
 		w.down()
 		_, left, err := openAndClose(filepath.Join(w.dir, "client", "state.db"))
@@ -97,7 +97,7 @@ func TestRealFullDisk(t *testing.T) {
 				t.Errorf("on a full disk an instance is reported as %+v", st)
 			}
 		}
-		if trouble := w.s.node(w.c.NodeID()).Attributes["client.trouble"]; said == 0 && trouble == "" {
+		if problem := w.s.node(w.c.NodeID()).Attributes["client.trouble"]; said == 0 && problem == "" {
 			t.Error("nobody says that the disk is full")
 		}
 		w.wantPhase(first, 0, api.PhaseRunning)

@@ -174,16 +174,16 @@ func (c *Client) EphemeralDisk(ctx context.Context, allocation api.ID, taken boo
 // endedData returns the path of an ended allocation's sticky data. If taken is set, the client no longer keeps the
 // data.
 func (r *runner) endedData(ctx context.Context, allocation api.ID, taken bool) (path, id string, err error) {
-	var fault error
+	var failure error
 	err = r.postAndWait(ctx, func() {
 		a := r.allocs[allocation]
 		id = r.text.Format(allocation)
 		if a == nil || r.c.dir == nil || !r.isSticky(a) {
-			fault = api.Errorf(api.CodeNotFound, "node %s does not have the data of allocation %s", r.c.cfg.Name, id)
+			failure = api.Errorf(api.CodeNotFound, "node %s does not have the data of allocation %s", r.c.cfg.Name, id)
 			return
 		}
 		if a.Stage != stageTerminal {
-			fault = api.Errorf(api.CodeBusy, "allocation %s is still running on node %s", id, r.c.cfg.Name)
+			failure = api.Errorf(api.CodeBusy, "allocation %s is still running on node %s", id, r.c.cfg.Name)
 			return
 		}
 		if taken {
@@ -192,5 +192,5 @@ func (r *runner) endedData(ctx context.Context, allocation api.ID, taken bool) (
 		}
 		path = migrate.DataDir(r.c.dir.allocation(id))
 	})
-	return path, id, errors.Join(err, fault)
+	return path, id, errors.Join(err, failure)
 }

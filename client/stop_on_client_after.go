@@ -79,8 +79,8 @@ func (a *allocation) disconnectDeadline(p *policy) time.Time {
 
 // stopDisconnected fails an allocation that was disconnected for too long.
 func (a *allocation) stopDisconnected(p *policy, now time.Time) {
-	without := now.Sub(a.disconnected).Round(time.Second)
-	reason := api.NewReason(api.ReasonDisconnected, brief(without), brief(p.StopDisconnected))
+	elapsed := now.Sub(a.disconnected).Round(time.Second)
+	reason := api.NewReason(api.ReasonDisconnected, formatDuration(elapsed), formatDuration(p.StopDisconnected))
 	a.setStatus(func(s *api.AllocationStatus) { s.Failure = api.FailureDisconnect })
 	if a.Stage == stagePending && !a.waitsForOld() {
 		a.finish(api.PhaseFailed, reason)

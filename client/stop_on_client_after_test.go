@@ -19,7 +19,7 @@ func stopOnClientAfter(d time.Duration) func(*api.Job) {
 func TestStopDisconnected(t *testing.T) {
 	p := &policy{Restart: api.DefaultRestart(), StopDisconnected: 2 * time.Minute}
 	const text = "disconnected from all servers for 2m (stop_on_client_after is 2m)"
-	began := time.Now()
+	start := time.Now()
 	for _, c := range []struct {
 		name  string
 		stage stage
@@ -33,7 +33,7 @@ func TestStopDisconnected(t *testing.T) {
 		{"it is over", stageTerminal, stageTerminal, api.PhaseComplete},
 	} {
 		a := run(0)
-		a.disconnected = began
+		a.disconnected = start
 		a.Stage = c.stage
 		a.Status.Phase = c.phase
 		if c.stage == stagePending {
@@ -42,19 +42,19 @@ func TestStopDisconnected(t *testing.T) {
 		if c.stage == stageStopping {
 			a.StopReason = "stopped"
 		}
-		a = step(a, evTick{}, p, began.Add(2*time.Minute-time.Millisecond))
+		a = step(a, evTick{}, p, start.Add(2*time.Minute-time.Millisecond))
 		if a.Stage != c.stage {
 			t.Errorf("%s: it was ended before its time", c.name)
 		}
-		a = step(a, evTick{}, p, began.Add(2*time.Minute))
+		a = step(a, evTick{}, p, start.Add(2*time.Minute))
 		if a.Stage != c.want || a.Status.Phase != c.phase {
 			t.Errorf("%s: stage %d, %+v", c.name, a.Stage, a.Status)
 		}
 		switch c.name {
 		case "it runs":
-			a = step(a, evStopped{}, p, began.Add(3*time.Minute))
+			a = step(a, evStopped{}, p, start.Add(3*time.Minute))
 		case "it is being started":
-			a = step(a, evStartFailed{Err: context.Canceled}, p, began.Add(3*time.Minute))
+			a = step(a, evStartFailed{Err: context.Canceled}, p, start.Add(3*time.Minute))
 		default:
 			continue
 		}

@@ -41,9 +41,9 @@ func TestMeasure(t *testing.T) {
 			{"nothing is asked", 0, nil, 0},
 		} {
 			time.Sleep(c.after)
-			began := time.Now()
+			start := time.Now()
 			got := m.measure(t.Context(), c.targets)
-			if took := time.Since(began); took != c.takes {
+			if took := time.Since(start); took != c.takes {
 				t.Errorf("%s: it took %v, want %v", c.what, took, c.takes)
 			}
 			if len(got) != len(c.targets) {

@@ -10,7 +10,7 @@ import (
 // foundVolumes is the result of the latest search for volumes.
 type foundVolumes struct {
 	list    []api.NodeVolume
-	trouble string // which volumes are unavailable, and why
+	problem string // which volumes are unavailable, and why
 }
 
 // fingerprintVolumes searches for the node's volumes. The next updateNode adds them to the node's description.
@@ -24,14 +24,14 @@ func (c *Client) fingerprintVolumes() {
 	var found foundVolumes
 	var err error
 	if found.list, err = c.cfg.Volumes.Find(); err != nil {
-		found.trouble = err.Error()
+		found.problem = err.Error()
 	}
 	c.mu.Lock()
-	before := c.volumes.trouble
+	before := c.volumes.problem
 	c.volumes = found
 	c.mu.Unlock()
-	if found.trouble != "" && found.trouble != before {
-		c.log.Warn("some volumes are not available to tasks", "reason", found.trouble)
+	if found.problem != "" && found.problem != before {
+		c.log.Warn("some volumes are not available to tasks", "reason", found.problem)
 	}
 }
 

@@ -163,7 +163,7 @@ func stopMessage(cfg agent.Config) string {
 // banner prints a summary of the agent's configuration before logging starts.
 func (s *session) banner(a *agent.Agent) {
 	fmt.Fprintln(s.Stdout, "==> Cube agent")
-	for _, f := range a.Fingerprint() {
+	for _, f := range a.StartupInfo() {
 		fmt.Fprintf(s.Stdout, "    %10s: %s\n", f.Key, f.Value)
 	}
 	for _, n := range a.Notes() {

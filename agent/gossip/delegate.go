@@ -23,7 +23,7 @@ func (d *delegate) NodeMeta(int) []byte {
 
 // NotifyMsg handles a leave message, and forwards it if it is new.
 func (d *delegate) NotifyMsg(b []byte) {
-	if m, ok := decodeLeaveMessage(b); ok && d.p.table.leaving(m.name, m.incarnation) {
+	if m, ok := decodeLeaveMessage(b); ok && d.p.table.markLeaving(m.name, m.incarnation) {
 		d.p.leaveMessages.QueueBroadcast(m)
 	}
 }
@@ -36,13 +36,13 @@ func (d *delegate) GetBroadcasts(overhead, limit int) [][]byte {
 func (d *delegate) LocalState(bool) []byte        { return nil }
 func (d *delegate) MergeRemoteState([]byte, bool) {}
 
-func (d *delegate) NotifyJoin(n *memberlist.Node)   { d.heard(n) }
-func (d *delegate) NotifyUpdate(n *memberlist.Node) { d.heard(n) }
-func (d *delegate) NotifyLeave(n *memberlist.Node)  { d.p.table.gone(n.Name) }
+func (d *delegate) NotifyJoin(n *memberlist.Node)   { d.recordAlive(n) }
+func (d *delegate) NotifyUpdate(n *memberlist.Node) { d.recordAlive(n) }
+func (d *delegate) NotifyLeave(n *memberlist.Node)  { d.p.table.markGone(n.Name) }
 
-func (d *delegate) heard(n *memberlist.Node) {
+func (d *delegate) recordAlive(n *memberlist.Node) {
 	if m, incarnation, err := decodeNode(n); err == nil { // NotifyAlive has already rejected invalid members
-		d.p.table.alive(m, incarnation)
+		d.p.table.markAlive(m, incarnation)
 	}
 }
 
@@ -54,7 +54,7 @@ func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 		return err
 	}
 	if own := d.p.cluster(); otherCluster(own, m.ClusterID) {
-		return d.refuse(n, m.ClusterID, own)
+		return d.reject(n, m.ClusterID, own)
 	}
 	return nil
 }
@@ -64,18 +64,18 @@ func (d *delegate) NotifyMerge(nodes []*memberlist.Node) error {
 	own := d.p.cluster()
 	for _, n := range nodes {
 		if m, _, err := decodeNode(n); err == nil && otherCluster(own, m.ClusterID) {
-			return d.refuse(n, m.ClusterID, own)
+			return d.reject(n, m.ClusterID, own)
 		}
 	}
 	return nil
 }
 
-func (d *delegate) refuse(n *memberlist.Node, theirs, own string) error {
+func (d *delegate) reject(n *memberlist.Node, remote, own string) error {
 	if d.p.conflicts.allow() {
-		d.p.log.Warn("rejected an agent of another cluster", "agent", n.Name, "address", n.Address(), "cluster", theirs,
+		d.p.log.Warn("rejected an agent of another cluster", "agent", n.Name, "address", n.Address(), "cluster", remote,
 			"own_cluster", own)
 	}
-	return fmt.Errorf("it belongs to cluster %s, but this agent belongs to cluster %s", theirs, own)
+	return fmt.Errorf("it belongs to cluster %s, but this agent belongs to cluster %s", remote, own)
 }
 
 // NotifyConflict is called when two addresses claim the same name.

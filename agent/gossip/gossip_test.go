@@ -96,7 +96,7 @@ func TestLeave(t *testing.T) {
 				t.Errorf("%s sees n1 as %s, want left", a.ip, got)
 			}
 		}
-		time.Sleep(keepLeft + 2*rejoinInterval)
+		time.Sleep(leftRetention + 2*rejoinInterval)
 		if got := all[0].status("n1"); got != "" {
 			t.Errorf("n1 is still listed as %s", got)
 		}
@@ -271,7 +271,7 @@ func TestFailedJoinIsLogged(t *testing.T) {
 				n.Restart("10.0.0.9")
 				start(t, n, "10.0.0.9", server(9))
 				if name == "nothing listens" {
-					await(t, 2*lastRetry, "the server joined", func() bool { return len(a.alive()) == 2 })
+					await(t, 2*maxRetryDelay, "the server joined", func() bool { return len(a.alive()) == 2 })
 				}
 			})
 		})
@@ -372,4 +372,4 @@ func TestBadConfig(t *testing.T) {
 	}
 }
 
-var _ memberlist.NodeAwareTransport = (*guard)(nil)
+var _ memberlist.NodeAwareTransport = (*filteredTransport)(nil)

@@ -129,12 +129,12 @@ func (a *agent) status(id string) api.MemberStatus {
 }
 
 // await polls f in virtual time and returns how long it took.
-func await(t *testing.T, within time.Duration, what string, f func() bool) time.Duration {
+func await(t *testing.T, timeout time.Duration, what string, f func() bool) time.Duration {
 	t.Helper()
 	begin := time.Now()
 	for !f() {
-		if time.Since(begin) > within {
-			t.Fatalf("timed out after %s (seed %d): %s", within, seed, what)
+		if time.Since(begin) > timeout {
+			t.Fatalf("timed out after %s (seed %d): %s", timeout, seed, what)
 		}
 		time.Sleep(50 * time.Millisecond)
 	}

@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	// firstRetry and lastRetry are the first and the longest wait between attempts to join while the agent is alone.
-	// The wait doubles with each attempt.
-	firstRetry = 500 * time.Millisecond
-	lastRetry  = 10 * time.Second
+	// minRetryDelay and maxRetryDelay are the first and the longest wait between attempts to join while the agent is
+	// alone. The wait doubles with each attempt.
+	minRetryDelay = 500 * time.Millisecond
+	maxRetryDelay = 10 * time.Second
 	// rejoinInterval is the interval between attempts to reach failed servers. It is randomized, so that many clients
 	// do not retry at the same time.
 	rejoinInterval = 30 * time.Second
@@ -37,13 +37,15 @@ type joinError struct {
 	err  error
 }
 
-func (u joinError) String() string { return fmt.Sprintf("cannot reach %s: %s", u.addr, reason(u.err)) }
+func (u joinError) String() string {
+	return fmt.Sprintf("cannot reach %s: %s", u.addr, rootCause(u.err))
+}
 
 // Join contacts all addresses in parallel, once each, and returns how many responded. The default port is 5557. A host
 // name stands for all of its addresses. If none responded, the error has CodeUnavailable.
 func (p *Pool) Join(ctx context.Context, addrs []string) (int, error) {
 	targets, failed := resolve(ctx, addrs)
-	n, more := p.contact(ctx, targets)
+	n, more := p.joinAll(ctx, targets)
 	failed = append(failed, more...)
 	if n > 0 || len(failed) == 0 {
 		return n, nil
@@ -60,16 +62,16 @@ func (p *Pool) Join(ctx context.Context, addrs []string) (int, error) {
 
 // stayJoined joins the cluster and rejoins lost servers until ctx is done.
 func (p *Pool) stayJoined(ctx context.Context, join []string) {
-	retry := firstRetry
-	warnings := limiter{every: warnInterval}
+	retry := minRetryDelay
+	warnings := limiter{interval: warnInterval}
 	wasAlone := true
 	for !p.isLeaving() {
 		p.table.reap(time.Now())
-		reached, failed := p.seek(ctx, join)
+		reached, failed := p.rejoin(ctx, join)
 		if ctx.Err() != nil {
 			return
 		}
-		alone := p.alone()
+		alone := p.isAlone()
 		if len(failed) > 0 && (!alone || warnings.allow()) {
 			for _, f := range failed {
 				if alone {
@@ -88,11 +90,11 @@ func (p *Pool) stayJoined(ctx context.Context, join []string) {
 		switch {
 		case alone && len(join) > 0:
 			wait = retry
-			retry = min(2*retry, lastRetry)
-		case p.role == api.RoleServer && p.lostServer():
-			wait, retry = lostServerInterval, firstRetry
+			retry = min(2*retry, maxRetryDelay)
+		case p.role == api.RoleServer && p.hasFailedServer():
+			wait, retry = lostServerInterval, minRetryDelay
 		default:
-			retry = firstRetry
+			retry = minRetryDelay
 		}
 		wait = wait/2 + rand.N(wait) // 50% to 150%
 		if !signal.Pause(ctx, wait) {
@@ -101,36 +103,36 @@ func (p *Pool) stayJoined(ctx context.Context, join []string) {
 	}
 }
 
-// seek contacts all failed servers and the configured addresses. It skips addresses of living members.
-func (p *Pool) seek(ctx context.Context, join []string) (int, []joinError) {
+// rejoin contacts all failed servers and the configured addresses. It skips addresses of living members.
+func (p *Pool) rejoin(ctx context.Context, join []string) (int, []joinError) {
 	targets, failed := resolve(ctx, join)
-	here := map[string]bool{p.addr: true}
+	alive := map[string]bool{p.addr: true}
 	for _, m := range p.Members() {
 		switch {
 		case m.Status == api.MemberAlive:
-			here[m.GossipAddr] = true
+			alive[m.GossipAddr] = true
 		case m.Status == api.MemberFailed && m.Role == api.RoleServer:
 			targets = append(targets, m.GossipAddr)
 		}
 	}
 	slices.Sort(targets)
-	targets = slices.DeleteFunc(slices.Compact(targets), func(t string) bool { return here[t] })
-	n, more := p.contact(ctx, targets)
+	targets = slices.DeleteFunc(slices.Compact(targets), func(t string) bool { return alive[t] })
+	n, more := p.joinAll(ctx, targets)
 	return n, append(failed, more...)
 }
 
-// lostServer reports whether any server has failed.
-func (p *Pool) lostServer() bool {
+// hasFailedServer reports whether any server has failed.
+func (p *Pool) hasFailedServer() bool {
 	return slices.ContainsFunc(p.Members(), func(m api.Member) bool {
 		return m.Role == api.RoleServer && m.Status == api.MemberFailed
 	})
 }
 
-func (p *Pool) alone() bool { return p.list.NumMembers() <= 1 }
+func (p *Pool) isAlone() bool { return p.list.NumMembers() <= 1 }
 
-// contact exchanges state with several agents at the same time and returns how many responded. It returns early if ctx
+// joinAll exchanges state with several agents at the same time and returns how many responded. It returns early if ctx
 // is done. Close waits for the remaining attempts, which time out after streamTimeout.
-func (p *Pool) contact(ctx context.Context, targets []string) (reached int, failed []joinError) {
+func (p *Pool) joinAll(ctx context.Context, targets []string) (reached int, failed []joinError) {
 	results := make(chan joinError, len(targets))
 	for _, t := range targets {
 		p.joins.Add(1)
@@ -196,9 +198,9 @@ func splitPort(a string) (host, port string) {
 	return strings.Trim(a, "[]"), strconv.Itoa(DefaultPort)
 }
 
-// reason returns the last part of an error message. The parts before it come from memberlist and net, and only repeat
-// the address.
-func reason(err error) string {
+// rootCause returns the last part of an error message. The parts before it come from memberlist and net, and only
+// repeat the address.
+func rootCause(err error) string {
 	s := strings.TrimSpace(err.Error())
 	if i := strings.LastIndex(s, ": "); i >= 0 {
 		s = s[i+2:]

@@ -14,7 +14,7 @@ func (p *Pool) Leave(ctx context.Context) (err error) {
 		p.mu.Lock()
 		p.leaving = true
 		p.mu.Unlock()
-		alone := p.alone()
+		alone := p.isAlone()
 		message := leaveMessage{name: memberName(p.self), incarnation: p.incarnation, sent: make(chan struct{})}
 		p.leaveMessages.QueueBroadcast(message)
 		if e := p.list.Leave(timeLeft(ctx)); e != nil {

@@ -42,13 +42,13 @@ func encodeMeta(m api.Member, incarnation uint64) ([]byte, error) {
 		}
 		b = append(append(b, byte(len(s))), s...)
 	}
-	room := min(memberlist.MetaMaxSize-len(b)-1, 255)
-	if room < 0 {
+	available := min(memberlist.MetaMaxSize-len(b)-1, 255)
+	if available < 0 {
 		return nil, api.Errorf(api.CodeTooLarge,
 			"datacenter, version, addresses and IDs must have at most %d bytes in total, got %d",
 			memberlist.MetaMaxSize, len(b))
 	}
-	name := api.Shorten(m.Name, room)
+	name := api.Shorten(m.Name, available)
 	return append(append(b, byte(len(name))), name...), nil
 }
 

@@ -12,13 +12,13 @@ import (
 // How long members are listed after they have failed or left. Failed members may come back, and users want to see them.
 // Members that left are only kept until all members know that they left.
 const (
-	keepFailed = 24 * time.Hour
-	keepLeft   = 10 * time.Minute
+	failedRetention = 24 * time.Hour
+	leftRetention   = 10 * time.Minute
 )
 
-// table contains the latest state of each member, and a queue of members with undelivered changes. Its methods never
-// block or call other packages, so memberlist can call them while it holds locks.
-type table struct {
+// memberTable contains the latest state of each member, and a queue of members with undelivered changes. Its methods
+// never block or call other packages, so memberlist can call them while it holds locks.
+type memberTable struct {
 	mu    sync.Mutex
 	known map[string]*entry // by memberlist name
 	queue []string          // members with undelivered changes, oldest change first
@@ -33,12 +33,12 @@ type entry struct {
 	queued      bool
 }
 
-func newTable() *table {
-	return &table{known: map[string]*entry{}, wake: make(chan struct{}, 1)}
+func newMemberTable() *memberTable {
+	return &memberTable{known: map[string]*entry{}, wake: make(chan struct{}, 1)}
 }
 
-// alive records the metadata of a living member.
-func (t *table) alive(m api.Member, incarnation uint64) {
+// markAlive records the metadata of a living member.
+func (t *memberTable) markAlive(m api.Member, incarnation uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	name := memberName(m)
@@ -53,9 +53,9 @@ func (t *table) alive(m api.Member, incarnation uint64) {
 	t.set(name, e, m)
 }
 
-// leaving records that a member is leaving on purpose. It can be called before or after gone. It returns false if that
-// was already known.
-func (t *table) leaving(name string, incarnation uint64) bool {
+// markLeaving records that a member is leaving on purpose. It can be called before or after gone. It returns false if
+// that was already known.
+func (t *memberTable) markLeaving(name string, incarnation uint64) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	e, ok := t.known[name]
@@ -70,8 +70,8 @@ func (t *table) leaving(name string, incarnation uint64) bool {
 	return true
 }
 
-// present returns the number of living members.
-func (t *table) present() (n int) {
+// countAlive returns the number of living members.
+func (t *memberTable) countAlive() (n int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, e := range t.known {
@@ -82,8 +82,8 @@ func (t *table) present() (n int) {
 	return n
 }
 
-// gone records that a member no longer responds.
-func (t *table) gone(name string) {
+// markGone records that a member no longer responds.
+func (t *memberTable) markGone(name string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	e, ok := t.known[name]
@@ -98,7 +98,7 @@ func (t *table) gone(name string) {
 	t.set(name, e, m)
 }
 
-func (t *table) set(name string, e *entry, m api.Member) {
+func (t *memberTable) set(name string, e *entry, m api.Member) {
 	if e.member == m {
 		return
 	}
@@ -118,7 +118,7 @@ func (t *table) set(name string, e *entry, m api.Member) {
 }
 
 // next returns the member with the oldest undelivered change.
-func (t *table) next() (api.Member, bool) {
+func (t *memberTable) next() (api.Member, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for len(t.queue) > 0 {
@@ -134,7 +134,7 @@ func (t *table) next() (api.Member, bool) {
 }
 
 // members returns all members, except those of other clusters.
-func (t *table) members(cluster string) []api.Member {
+func (t *memberTable) members(cluster string) []api.Member {
 	t.mu.Lock()
 	out := make([]api.Member, 0, len(t.known))
 	for _, e := range t.known {
@@ -154,13 +154,13 @@ func (t *table) members(cluster string) []api.Member {
 }
 
 // reap deletes members that have been gone for a long time.
-func (t *table) reap(now time.Time) {
+func (t *memberTable) reap(now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for name, e := range t.known {
 		age := now.Sub(e.since)
-		if e.member.Status == api.MemberLeft && age > keepLeft ||
-			e.member.Status == api.MemberFailed && age > keepFailed {
+		if e.member.Status == api.MemberLeft && age > leftRetention ||
+			e.member.Status == api.MemberFailed && age > failedRetention {
 			delete(t.known, name)
 		}
 	}

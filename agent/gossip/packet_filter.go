@@ -10,11 +10,11 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// guard filters the data that memberlist 0.6 receives, because memberlist does not fully validate it. On a stream, a
-// state exchange with a short version list causes a panic, and a user message can make memberlist allocate any amount
-// of memory. A 64 KB packet of compressed zeros expands to 80 MB. The guard checks packets and the first message of
-// each stream, and only lets through what this pool sends. It also cancels dials when the pool is closed.
-type guard struct {
+// filteredTransport filters the data that memberlist 0.6 receives, because memberlist does not fully validate it. On a
+// stream, a state exchange with a short version list causes a panic, and a user message can make memberlist allocate
+// any amount of memory. A 64 KB packet of compressed zeros expands to 80 MB. The guard checks packets and the first
+// message of each stream, and only lets through what this pool sends. It also cancels dials when the pool is closed.
+type filteredTransport struct {
 	memberlist.NodeAwareTransport
 	streams chan net.Conn
 	packets chan *memberlist.Packet
@@ -48,9 +48,9 @@ const (
 	versionFields = 6        // length of a member's version list
 )
 
-func newGuard(under memberlist.NodeAwareTransport) *guard {
+func newFilteredTransport(inner memberlist.NodeAwareTransport) *filteredTransport {
 	ctx, cancel := context.WithCancel(context.Background())
-	g := &guard{NodeAwareTransport: under, ctx: ctx, cancel: cancel, closed: make(chan struct{})}
+	g := &filteredTransport{NodeAwareTransport: inner, ctx: ctx, cancel: cancel, closed: make(chan struct{})}
 	g.streams, g.packets = make(chan net.Conn), make(chan *memberlist.Packet)
 	g.done.Add(2)
 	go g.forward()
@@ -60,7 +60,7 @@ func newGuard(under memberlist.NodeAwareTransport) *guard {
 
 // forward wraps incoming streams. It runs until the network is closed, because closing waits until all streams are
 // accepted.
-func (g *guard) forward() {
+func (g *filteredTransport) forward() {
 	defer g.done.Done()
 	for {
 		select {
@@ -77,7 +77,7 @@ func (g *guard) forward() {
 }
 
 // forwardPackets drops packets that this pool would not send. Like forward, it runs until the network is closed.
-func (g *guard) forwardPackets() {
+func (g *filteredTransport) forwardPackets() {
 	defer g.done.Done()
 	for {
 		select {
@@ -96,7 +96,7 @@ func (g *guard) forwardPackets() {
 }
 
 // PacketCh returns the filtered packets.
-func (g *guard) PacketCh() <-chan *memberlist.Packet { return g.packets }
+func (g *filteredTransport) PacketCh() <-chan *memberlist.Packet { return g.packets }
 
 // allowedPacket reports whether a packet contains one or more messages that this pool sends.
 func allowedPacket(packet []byte) bool {
@@ -136,15 +136,15 @@ func allowedMessage(message []byte) bool {
 }
 
 // StreamCh returns the filtered streams.
-func (g *guard) StreamCh() <-chan net.Conn { return g.streams }
+func (g *filteredTransport) StreamCh() <-chan net.Conn { return g.streams }
 
 // DialTimeout connects to an address (see DialAddressTimeout).
-func (g *guard) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
+func (g *filteredTransport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
 	return g.DialAddressTimeout(memberlist.Address{Addr: addr}, timeout)
 }
 
 // DialAddressTimeout connects to a member. The data that the member sends is checked, too.
-func (g *guard) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
+func (g *filteredTransport) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
 	conn, err := g.dial(a, timeout)
 	if err != nil {
 		return nil, err
@@ -152,7 +152,7 @@ func (g *guard) DialAddressTimeout(a memberlist.Address, timeout time.Duration) 
 	return &checkedConn{Conn: conn}, nil
 }
 
-func (g *guard) dial(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
+func (g *filteredTransport) dial(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
 	if _, real := g.NodeAwareTransport.(*memberlist.NetTransport); real {
 		d := net.Dialer{Timeout: timeout}
 		return d.DialContext(g.ctx, "tcp", a.Addr)
@@ -161,7 +161,7 @@ func (g *guard) dial(a memberlist.Address, timeout time.Duration) (net.Conn, err
 }
 
 // Shutdown cancels dials and closes the network.
-func (g *guard) Shutdown() (err error) {
+func (g *filteredTransport) Shutdown() (err error) {
 	g.once.Do(func() {
 		g.cancel()
 		err = g.NodeAwareTransport.Shutdown()

@@ -61,7 +61,7 @@ type Config struct {
 	Transport memberlist.NodeAwareTransport
 	// Remember, if set, is called with the sorted gossip addresses of the other living servers when they change. It is
 	// not called if there are none. The agent can join these servers after a restart.
-	Remember func(servers []string)
+	SaveServers func(servers []string)
 	// Quiet reduces probes and gossip, for agents that expect no other members.
 	Quiet  bool
 	Logger hclog.Logger // nil: no logs
@@ -74,11 +74,11 @@ type Pool struct {
 	addr          string
 	role          api.Role
 	incarnation   uint64 // Unix microseconds when New was called
-	table         *table
+	table         *memberTable
 	leaveMessages *memberlist.TransmitLimitedQueue
 	events        chan api.MemberEvent
 
-	remember func([]string) // can be nil
+	saveServers func([]string) // can be nil
 
 	// mu guards the fields below. Never call memberlist while holding mu: it calls delegate, which locks mu, while it
 	// holds its own lock.
@@ -104,42 +104,42 @@ func New(c Config) (*Pool, error) {
 	p := &Pool{
 		log:         c.Logger,
 		incarnation: uint64(time.Now().UnixMicro()),
-		table:       newTable(),
+		table:       newMemberTable(),
 		events:      make(chan api.MemberEvent),
 		self:        c.Self,
 
-		remember: c.Remember,
+		saveServers: c.SaveServers,
 
 		changed:   make(chan struct{}, 1),
-		conflicts: limiter{every: time.Minute},
+		conflicts: limiter{interval: time.Minute},
 	}
 	if _, err := encodeMeta(p.self, p.incarnation); err != nil {
 		return nil, err
 	}
-	cfg := p.settings()
+	cfg := p.memberlistConfig()
 	if c.Quiet {
 		cfg.ProbeInterval, cfg.GossipInterval = quietInterval, quietInterval
 	}
-	p.leaveMessages = &memberlist.TransmitLimitedQueue{NumNodes: p.table.present, RetransmitMult: cfg.RetransmitMult}
+	p.leaveMessages = &memberlist.TransmitLimitedQueue{NumNodes: p.table.countAlive, RetransmitMult: cfg.RetransmitMult}
 	if err := advertise(cfg, c.Advertise); err != nil {
 		return nil, err
 	}
-	under := c.Transport
-	if under == nil {
+	inner := c.Transport
+	if inner == nil {
 		t, err := listen(c.Bind, cfg.Logger)
 		if err != nil {
 			return nil, err
 		}
-		under = t
+		inner = t
 		if cfg.AdvertisePort == 0 {
 			cfg.AdvertisePort = t.GetAutoBindPort()
 		}
 	}
-	guard := newGuard(under)
-	cfg.Transport = guard
+	transport := newFilteredTransport(inner)
+	cfg.Transport = transport
 	list, err := memberlist.Create(cfg)
 	if err != nil {
-		guard.Shutdown()
+		transport.Shutdown()
 		return nil, fmt.Errorf("failed to start gossip: %w", err)
 	}
 	p.list = list
@@ -147,8 +147,8 @@ func New(c Config) (*Pool, error) {
 	return p, nil
 }
 
-// settings returns the configuration of memberlist, without the transport.
-func (p *Pool) settings() *memberlist.Config {
+// memberlistConfig returns the configuration of memberlist, without the transport.
+func (p *Pool) memberlistConfig() *memberlist.Config {
 	cfg := memberlist.DefaultLANConfig()
 	cfg.Name = memberName(p.self)
 	cfg.BindPort = DefaultPort
@@ -236,7 +236,7 @@ func (p *Pool) Run(ctx context.Context, join []string) error {
 
 // deliver sends events to the Events channel, and calls remember when the known servers have changed.
 func (p *Pool) deliver(ctx context.Context) {
-	var remembered []string
+	var saved []string
 	for {
 		servers := false
 		for m, ok := p.table.next(); ok; m, ok = p.table.next() {
@@ -250,10 +250,10 @@ func (p *Pool) deliver(ctx context.Context) {
 				return
 			}
 		}
-		if servers && p.remember != nil {
-			if now := p.otherServers(); len(now) > 0 && !slices.Equal(now, remembered) {
-				p.remember(now)
-				remembered = now
+		if servers && p.saveServers != nil {
+			if now := p.otherServers(); len(now) > 0 && !slices.Equal(now, saved) {
+				p.saveServers(now)
+				saved = now
 			}
 		}
 		select {

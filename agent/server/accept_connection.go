@@ -52,7 +52,7 @@ func (s *Server) serve(ctx context.Context, conn net.Conn, handler session.Handl
 		remove := s.registry.Add(in.Hello.Sender, in.Hello.Incarnation, in.Session)
 		defer remove()
 		defer s.cursors.Remove(in.Hello.Sender, in.Hello.Incarnation)
-		handler.PingInterval = s.registry.Quiet
+		handler.PingInterval = s.registry.PingInterval
 	}
 	err = in.Session.Serve(ctx, handler)
 	s.logger.Debug("session ended", "role", in.Hello.Role, "from", in.Hello.Sender, "reason", err)

@@ -38,7 +38,7 @@ func allocationsOfJob(snapshot *fsm.Snapshot, job string) []*api.Allocation {
 // ListAllocations implements api.Allocations. The prefix applies to IDs.
 func (s *Server) ListAllocations(ctx context.Context, q api.Query) ([]*api.Allocation, api.ReadMeta, error) {
 	return read(ctx, s, q, lookup[[]*api.Allocation]{
-		keys: always(fsm.WatchKey{Table: fsm.TableAllocations}),
+		keys: staticKeys(fsm.WatchKey{Table: fsm.TableAllocations}),
 		get: func(snapshot *fsm.Snapshot) ([]*api.Allocation, error) {
 			if q.Prefix == "" {
 				return allocations(snapshot, snapshot.Rows()), nil
@@ -86,7 +86,7 @@ func (s *Server) Allocation(ctx context.Context, id string, q api.Query) (*api.A
 // StopAllocation implements api.Allocations.
 func (s *Server) StopAllocation(_ context.Context, id string, r api.StopRequest,
 	w api.WriteMeta) (*api.EvaluationView, error) {
-	if _, err := s.leading(); err != nil {
+	if _, err := s.currentLeadership(); err != nil {
 		return nil, err
 	}
 	key, err := findAllocation(s.machine.Snapshot(), id)

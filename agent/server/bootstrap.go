@@ -13,20 +13,20 @@ import (
 	"cube/internal/signal"
 )
 
-// found bootstraps a new cluster if this server is allowed to. It waits until the server has state or ctx is done, and
-// checks again after each change in gossip.
-func (s *Server) found(ctx context.Context) error {
-	said := ""
+// maybeBootstrap bootstraps a new cluster if this server is allowed to. It waits until the server has state or ctx is
+// done, and checks again after each change in gossip.
+func (s *Server) maybeBootstrap(ctx context.Context) error {
+	last := ""
 	for !s.node.HadState && s.node.LastIndex() == 0 {
 		gossip := s.roster.Changed.Wait()
 		self := api.Member{ID: s.cfg.ID, Name: s.cfg.Name, RPCAddr: s.cfg.Advertise, Expect: s.cfg.BootstrapExpect}
-		founders, why := members.Founders(self, s.cfg.Joining, s.roster.Servers())
-		if len(founders) > 0 {
-			return s.bootstrap(founders)
+		peers, reason := members.BootstrapPeers(self, s.cfg.Joining, s.roster.Servers())
+		if len(peers) > 0 {
+			return s.bootstrap(peers)
 		}
-		if why != said {
-			s.logger.Info(why)
-			said = why
+		if reason != last {
+			s.logger.Info(reason)
+			last = reason
 		}
 		select {
 		case <-gossip:
@@ -37,9 +37,9 @@ func (s *Server) found(ctx context.Context) error {
 	return nil
 }
 
-func (s *Server) bootstrap(founders []api.Member) error {
+func (s *Server) bootstrap(peers []api.Member) error {
 	var servers []raft.Server
-	for _, m := range founders {
+	for _, m := range peers {
 		if m.RPCAddr == "" {
 			return api.Errorf(api.CodeInternal, "server %s has no RPC address", m.Name)
 		}
@@ -56,16 +56,16 @@ func (s *Server) bootstrap(founders []api.Member) error {
 	return err
 }
 
-// announce keeps the cluster ID in this server's gossip metadata up to date until ctx is done.
-func (s *Server) announce(ctx context.Context) error {
-	said := "nothing yet"
+// advertiseClusterID keeps the cluster ID in this server's gossip metadata up to date until ctx is done.
+func (s *Server) advertiseClusterID(ctx context.Context) error {
+	last := "nothing yet"
 	for {
 		entries, jobs := s.machine.Watch(fsm.WatchKey{Table: fsm.TableAny}),
 			s.machine.Watch(fsm.WatchKey{Table: fsm.TableJobs})
 		id := s.machine.Snapshot().ClusterID()
-		if (id != "" || s.node.HadState) && id != said {
+		if (id != "" || s.node.HadState) && id != last {
 			s.cfg.Membership.Update(func(self *api.Member) { self.ClusterID, self.HasState = id, true })
-			said = id
+			last = id
 		}
 		changed := entries
 		if id != "" {

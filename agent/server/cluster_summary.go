@@ -14,9 +14,9 @@ import (
 	"cube/scheduler/whatif"
 )
 
-// simulations is the maximum number of simulations for checking whether the cluster can lose any one node. A simulation
-// takes 3 to 8 ms in a large, full cluster. A cluster with enough free capacity does not need any.
-const simulations = 250
+// maxSimulations is the maximum number of simulations for checking whether the cluster can lose any one node. A
+// simulation takes 3 to 8 ms in a large, full cluster. A cluster with enough free capacity does not need any.
+const maxSimulations = 250
 
 // clusterStatus summarizes the state: nodes, capacity, jobs, and what could not be placed. connected reports whether a
 // node has a session. It is nil if that is unknown.
@@ -46,7 +46,7 @@ func clusterStatus(s *fsm.Snapshot, connected func(node string) bool, o schedule
 	for _, e := range blocked[:len(blocked)-out.More] {
 		out.Blocked = append(out.Blocked, api.WaitingJob{Name: e.Job, Why: blockedBy(e)})
 	}
-	out.NodeLossCheck = whatif.CheckNodeLoss(s, simulations, o)
+	out.NodeLossCheck = whatif.CheckNodeLoss(s, maxSimulations, o)
 	return out
 }
 
@@ -102,14 +102,14 @@ func countJob(c *api.JobCounts, j *api.JobSummary) {
 	}
 }
 
-func addPhases(to, of *api.PhaseCounts) {
-	to.Queued += of.Queued
-	to.Pending += of.Pending
-	to.Preparing += of.Preparing
-	to.Running += of.Running
-	to.Complete += of.Complete
-	to.Failed += of.Failed
-	to.Lost += of.Lost
+func addPhases(to, from *api.PhaseCounts) {
+	to.Queued += from.Queued
+	to.Pending += from.Pending
+	to.Preparing += from.Preparing
+	to.Running += from.Running
+	to.Complete += from.Complete
+	to.Failed += from.Failed
+	to.Lost += from.Lost
 }
 
 // blockedBy returns in one line why an evaluation is blocked.

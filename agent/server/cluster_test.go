@@ -30,9 +30,9 @@ func TestOneServer(t *testing.T) {
 		leaderOf(m)
 		n := c.node(1)
 		n.connect(m)
-		answer := n.register(m)
-		if !answer.Ready || answer.ClusterID == "" || len(answer.Servers) != 1 {
-			t.Errorf("registration returned %+v", answer)
+		resp := n.register(m)
+		if !resp.Ready || resp.ClusterID == "" || len(resp.Servers) != 1 {
+			t.Errorf("registration returned %+v", resp)
 		}
 		registered := m.register(job("web", 3))
 		if len(registered.Jobs) != 1 || !registered.Jobs[0].Changed || registered.Jobs[0].Evaluation == "" {
@@ -102,11 +102,11 @@ func TestLeaderFails(t *testing.T) {
 		_, _, err = others[0].ListJobs(context.Background(), api.Query{})
 		wantCode(t, err, api.CodeNotLeader)
 
-		began := time.Now()
+		start := time.Now()
 		leader.kill()
 		next := leaderOf(others...)
 		next.register(job("after", 1))
-		if took := time.Since(began); took > 3*time.Second {
+		if took := time.Since(start); took > 3*time.Second {
 			t.Errorf("the first write after the failure took %s", took)
 		}
 		jobs, _, err := next.ListJobs(context.Background(), api.Query{})
@@ -207,9 +207,9 @@ func TestReplaceServer(t *testing.T) {
 				}
 			}
 		}
-		began := time.Now()
+		start := time.Now()
 		waitVoters(first, "a b c")
-		if took := time.Since(began); took < 10*time.Second {
+		if took := time.Since(start); took < 10*time.Second {
 			t.Errorf("new servers became voters after %s, want at least 10s", took)
 		}
 		third.kill()

@@ -36,9 +36,9 @@ type Config struct {
 	Membership Membership
 	Wire
 
-	Policy         Policy // optional
-	RaftMultiplier int    // optional: factor for Raft's timeouts; default 1
-	Graces         Graces // optional
+	Policy         Policy       // optional
+	RaftMultiplier int          // optional: factor for Raft's timeouts; default 1
+	GracePeriods   GracePeriods // optional
 	// Audit, if set, receives the state after every applied entry, before anything else reads it. For tests.
 	Audit  Audit
 	Logger hclog.Logger
@@ -63,8 +63,8 @@ type Policy struct {
 	Rebalance *api.RebalanceBudget
 }
 
-// Graces defines how long a node can be silent before it is declared down. Zero fields use the defaults.
-type Graces = loops.Graces
+// GracePeriods defines how long a node can be silent before it is declared down. Zero fields use the defaults.
+type GracePeriods = loops.GracePeriods
 
 // Audit inspects a state. No further entries are applied until it returns, so it must be fast.
 type Audit = func(*fsm.Snapshot)
@@ -107,8 +107,8 @@ func (c *Config) complete() error {
 		c.Name = c.ID
 	}
 	c.Policy.Algorithm = cmp.Or(c.Policy.Algorithm, api.AlgorithmBinpack)
-	c.Graces.Node = cmp.Or(c.Graces.Node, DefaultNodeGrace)
-	c.Graces.Disconnect = cmp.Or(c.Graces.Disconnect, DefaultDisconnectAfter)
+	c.GracePeriods.Node = cmp.Or(c.GracePeriods.Node, DefaultNodeGrace)
+	c.GracePeriods.Disconnect = cmp.Or(c.GracePeriods.Disconnect, DefaultDisconnectAfter)
 	if c.Logger == nil {
 		c.Logger = hclog.NewNullLogger()
 	}

@@ -19,18 +19,18 @@ type lookup[T any] struct {
 // read answers a query. Unless q.Stale is set, reads are linearizable: the result includes every write that was
 // confirmed before the query arrived. To guarantee this, the leader first reads and then checks that it is still the
 // leader. In the opposite order, a new leader could confirm a write between the two steps.
-func read[T any](ctx context.Context, s *Server, q api.Query, l lookup[T]) (answer T, meta api.ReadMeta, err error) {
+func read[T any](ctx context.Context, s *Server, q api.Query, l lookup[T]) (result T, meta api.ReadMeta, err error) {
 	var t *leadership
 	lost := (<-chan struct{})(nil)
 	if !q.Stale {
-		if t, err = s.leading(); err != nil {
-			return answer, meta, err
+		if t, err = s.currentLeadership(); err != nil {
+			return result, meta, err
 		}
 		lost = t.ctx.Done()
 	}
 	meta.Stale = q.Stale
 	if meta.Index, err = s.awaitIndex(ctx, q, lost, l.keys); err != nil {
-		return answer, meta, err
+		return result, meta, err
 	}
 	if q.Awake != nil {
 		q.Awake()
@@ -38,18 +38,18 @@ func read[T any](ctx context.Context, s *Server, q api.Query, l lookup[T]) (answ
 	s.metrics.reads.Add(1)
 	// The result can be newer than meta.Index. In this case, the next blocking query returns immediately, so no change
 	// is missed.
-	if answer, err = l.get(s.machine.Snapshot()); err != nil {
-		return answer, meta, err
+	if result, err = l.get(s.machine.Snapshot()); err != nil {
+		return result, meta, err
 	}
 	if !q.Stale {
-		if err := s.confirm(ctx, t); err != nil {
-			return answer, meta, err
+		if err := s.verifyLeadership(ctx, t); err != nil {
+			return result, meta, err
 		}
 	}
-	return answer, meta, nil
+	return result, meta, nil
 }
 
-// always returns a keys function that always returns the same watch keys.
-func always(keys ...fsm.WatchKey) func(*fsm.Snapshot) ([]fsm.WatchKey, error) {
+// staticKeys returns a keys function that always returns the same watch keys.
+func staticKeys(keys ...fsm.WatchKey) func(*fsm.Snapshot) ([]fsm.WatchKey, error) {
 	return func(*fsm.Snapshot) ([]fsm.WatchKey, error) { return keys, nil }
 }

@@ -22,29 +22,29 @@ func TestBlockingQueries(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		began := time.Now()
+		start := time.Now()
 		_, same, err := m.Job(ctx, "web", api.Query{Index: meta.Index, Wait: 10 * time.Second})
-		if err != nil || same.Index != meta.Index || time.Since(began) != 10*time.Second {
-			t.Errorf("without a change: index %d after %s, %v; want %d after 10s", same.Index, time.Since(began), err,
+		if err != nil || same.Index != meta.Index || time.Since(start) != 10*time.Second {
+			t.Errorf("without a change: index %d after %s, %v; want %d after 10s", same.Index, time.Since(start), err,
 				meta.Index)
 		}
-		type answer struct {
+		type resp struct {
 			status *api.JobStatus
 			meta   api.ReadMeta
 			err    error
 		}
-		answers := make(chan answer, 1)
+		results := make(chan resp, 1)
 		go func() {
 			status, meta, err := m.Job(ctx, "web", api.Query{Index: meta.Index, Wait: time.Minute})
-			answers <- answer{status, meta, err}
+			results <- resp{status, meta, err}
 		}()
 		m.register(job("other", 1))
 		time.Sleep(time.Second)
-		if len(answers) > 0 {
+		if len(results) > 0 {
 			t.Error("the query returned after a change of another job")
 		}
 		m.register(job("web", 2))
-		a := <-answers
+		a := <-results
 		if a.err != nil || a.meta.Index <= meta.Index || a.status.Job.Tasks[0].Count != 2 {
 			t.Errorf("after the change: %+v, %v", a.meta, a.err)
 		}

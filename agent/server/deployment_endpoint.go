@@ -32,7 +32,7 @@ func viewDeployment(s *fsm.Snapshot, d *api.Deployment) *api.DeploymentView {
 // ListDeployments implements api.Deployments.
 func (s *Server) ListDeployments(ctx context.Context, q api.Query) ([]*api.DeploymentView, api.ReadMeta, error) {
 	return read(ctx, s, q, lookup[[]*api.DeploymentView]{
-		keys: always(fsm.WatchKey{Table: fsm.TableDeployments}, fsm.WatchKey{Table: fsm.TableAllocations}),
+		keys: staticKeys(fsm.WatchKey{Table: fsm.TableDeployments}, fsm.WatchKey{Table: fsm.TableAllocations}),
 		get: func(snapshot *fsm.Snapshot) ([]*api.DeploymentView, error) {
 			out := []*api.DeploymentView{}
 			snapshot.Deployments().Reverse(func(d *api.Deployment) bool {
@@ -99,7 +99,7 @@ func (s *Server) SteerDeployment(_ context.Context, id string, o api.DeploymentA
 	if err != nil {
 		return nil, err
 	}
-	if _, err := s.proposer.apply(&fsm.SteerDeployment{ID: d.ID, DeploymentAction: o}, person(w)); err != nil {
+	if _, err := s.proposer.apply(&fsm.SteerDeployment{ID: d.ID, DeploymentAction: o}, userOrigin(w)); err != nil {
 		return nil, err
 	}
 	snapshot := s.machine.Snapshot()

@@ -35,7 +35,7 @@ func evaluationViews(snapshot *fsm.Snapshot, all []*api.Evaluation) []*api.Evalu
 // ListEvaluations implements api.Evaluations. The prefix applies to IDs.
 func (s *Server) ListEvaluations(ctx context.Context, q api.Query) ([]*api.EvaluationView, api.ReadMeta, error) {
 	return read(ctx, s, q, lookup[[]*api.EvaluationView]{
-		keys: always(fsm.WatchKey{Table: fsm.TableEvaluations}),
+		keys: staticKeys(fsm.WatchKey{Table: fsm.TableEvaluations}),
 		get: func(snapshot *fsm.Snapshot) ([]*api.EvaluationView, error) {
 			text, all := snapshot.Text(), []*api.Evaluation{}
 			for e := range snapshot.Evaluations() {

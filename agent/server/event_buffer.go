@@ -38,16 +38,16 @@ const (
 type journal struct {
 	limits   journalLimits
 	snapshot func() *fsm.Snapshot
-	grown    signal.Broadcast
+	appended signal.Broadcast
 
-	mu      sync.Mutex // guards the fields below
-	ring    []api.Event
-	first   int    // position of the oldest event
-	n       int    // number of events
-	bytes   int    // their size in memory
-	gone    uint64 // the journal has all events after this index
-	latest  uint64 // index of the state
-	readers int
+	mu           sync.Mutex // guards the fields below
+	ring         []api.Event
+	first        int    // position of the oldest event
+	n            int    // number of events
+	bytes        int    // their size in memory
+	evictedIndex uint64 // the journal has all events after this index
+	latest       uint64 // index of the state
+	readers      int
 }
 
 // newJournal returns an empty journal. It uses snapshot to look up names.
@@ -63,7 +63,7 @@ func (j *journal) Applied(index uint64, events []api.Event) {
 		j.push(&events[i])
 	}
 	j.mu.Unlock()
-	j.grown.Notify()
+	j.appended.Notify()
 }
 
 // Restored implements fsm.Observer.
@@ -73,24 +73,24 @@ func (j *journal) Restored(index uint64) {
 	j.first = 0
 	j.n = 0
 	j.bytes = 0
-	j.gone = index
+	j.evictedIndex = index
 	j.latest = index
 	j.mu.Unlock()
-	j.grown.Notify()
+	j.appended.Notify()
 }
 
 func (j *journal) push(e *api.Event) {
-	for j.n > 0 && (j.n == j.limits.events || j.bytes+memoryOf(e) > j.limits.bytes) {
+	for j.n > 0 && (j.n == j.limits.events || j.bytes+eventBytes(e) > j.limits.bytes) {
 		oldest := j.at(0)
-		j.gone = oldest.Index
-		j.bytes -= memoryOf(oldest)
+		j.evictedIndex = oldest.Index
+		j.bytes -= eventBytes(oldest)
 		*oldest = api.Event{}
 		j.first = (j.first + 1) % len(j.ring)
 		j.n--
 	}
 	if j.n == len(j.ring) {
-		const least = 64
-		bigger := make([]api.Event, min(max(least, 2*j.n), j.limits.events))
+		const minCapacity = 64
+		bigger := make([]api.Event, min(max(minCapacity, 2*j.n), j.limits.events))
 		for i := range j.n {
 			bigger[i] = *j.at(i)
 		}
@@ -98,23 +98,23 @@ func (j *journal) push(e *api.Event) {
 	}
 	*j.at(j.n) = *e
 	j.n++
-	j.bytes += memoryOf(e)
+	j.bytes += eventBytes(e)
 }
 
-func memoryOf(e *api.Event) int { return eventSize + len(e.Detail) + len(e.By) }
+func eventBytes(e *api.Event) int { return eventSize + len(e.Detail) + len(e.By) }
 
 // at returns the i-th oldest event.
 func (j *journal) at(i int) *api.Event { return &j.ring[(j.first+i)%len(j.ring)] }
 
 // read returns the events after an index for which keep returns true, and the index up to which it has searched. It
 // returns either all events of a log entry or none.
-func (j *journal) read(after uint64, keep func(*api.Event) bool) (out []api.Event, upTo uint64, err error) {
+func (j *journal) read(after uint64, match func(*api.Event) bool) (out []api.Event, upTo uint64, err error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if after < j.gone {
+	if after < j.evictedIndex {
 		return nil, 0, api.Errorf(api.CodeTooOld,
 			"events up to index %d are no longer available. Continue after this index, or read the current state",
-			j.gone)
+			j.evictedIndex)
 	}
 	begin := sort.Search(j.n, func(i int) bool { return j.at(i).Index > after })
 	for i := begin; i < j.n; i++ {
@@ -123,32 +123,32 @@ func (j *journal) read(after uint64, keep func(*api.Event) bool) (out []api.Even
 			return out, upTo, nil
 		}
 		upTo = e.Index
-		if keep(e) {
+		if match(e) {
 			out = append(out, *e)
 		}
 	}
 	return out, max(after, j.latest), nil
 }
 
-// before returns the index after which the latest n events begin. If n is negative or there are fewer than n events, it
-// returns the index before the oldest event.
-func (j *journal) before(n int, keep func(*api.Event) bool) uint64 {
+// tailIndex returns the index after which the latest n events begin. If n is negative or there are fewer than n events,
+// it returns the index before the oldest event.
+func (j *journal) tailIndex(n int, match func(*api.Event) bool) uint64 {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	switch {
 	case n < 0:
-		return j.gone
+		return j.evictedIndex
 	case n == 0:
 		return j.latest
 	}
 	for i := j.n - 1; i >= 0; i-- {
-		if keep(j.at(i)) {
+		if match(j.at(i)) {
 			if n--; n == 0 {
-				return max(j.gone, j.at(i).Index-1)
+				return max(j.evictedIndex, j.at(i).Index-1)
 			}
 		}
 	}
-	return j.gone
+	return j.evictedIndex
 }
 
 // filter returns a function that reports whether a request selects an event.
@@ -164,7 +164,7 @@ func (j *journal) filter(r *api.EventRequest) (func(*api.Event) bool, error) {
 	}, nil
 }
 
-func (j *journal) enter() error {
+func (j *journal) addReader() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.readers >= j.limits.readers {
@@ -175,33 +175,33 @@ func (j *journal) enter() error {
 	return nil
 }
 
-func (j *journal) leave() {
+func (j *journal) removeReader() {
 	j.mu.Lock()
 	j.readers--
 	j.mu.Unlock()
 }
 
 // Events is like api.Events.Events, but r.Node must be a full ID.
-func (j *journal) Events(ctx context.Context, r api.EventRequest, take func(api.EventBatch) error) error {
-	keep, err := j.filter(&r)
+func (j *journal) Events(ctx context.Context, r api.EventRequest, send func(api.EventBatch) error) error {
+	match, err := j.filter(&r)
 	if err != nil {
 		return err
 	}
-	if err := j.enter(); err != nil {
+	if err := j.addReader(); err != nil {
 		return err
 	}
-	defer j.leave()
+	defer j.removeReader()
 	after := uint64(0)
 	if r.After != nil {
 		after = *r.After
 	} else {
-		after = j.before(r.Tail, keep)
+		after = j.tailIndex(r.Tail, match)
 	}
-	silent := time.NewTimer(api.EventHeartbeat)
-	defer silent.Stop()
+	heartbeatTimer := time.NewTimer(api.EventHeartbeat)
+	defer heartbeatTimer.Stop()
 	for begun, beat := false, true; ; begun = true {
-		grown := j.grown.Wait() // before reading, so that no event is missed
-		events, upTo, err := j.read(after, keep)
+		appended := j.appended.Wait() // before reading, so that no event is missed
+		events, upTo, err := j.read(after, match)
 		switch {
 		case err != nil && begun:
 			return api.Errorf(api.CodeTooOld,
@@ -209,14 +209,14 @@ func (j *journal) Events(ctx context.Context, r api.EventRequest, take func(api.
 		case err != nil:
 			return err
 		}
-		more := upTo > after && !j.seen(upTo)
+		more := upTo > after && !j.isCaughtUp(upTo)
 		after = upTo
 		if beat || len(events) > 0 {
-			if err := take(api.EventBatch{Index: upTo, Events: j.views(events)}); err != nil {
+			if err := send(api.EventBatch{Index: upTo, Events: j.views(events)}); err != nil {
 				return err
 			}
 			beat = false
-			silent.Reset(api.EventHeartbeat)
+			heartbeatTimer.Reset(api.EventHeartbeat)
 		}
 		if more {
 			continue
@@ -225,8 +225,8 @@ func (j *journal) Events(ctx context.Context, r api.EventRequest, take func(api.
 			return nil
 		}
 		select {
-		case <-grown:
-		case <-silent.C:
+		case <-appended:
+		case <-heartbeatTimer.C:
 			beat = true
 		case <-ctx.Done():
 			return ctx.Err()
@@ -234,8 +234,8 @@ func (j *journal) Events(ctx context.Context, r api.EventRequest, take func(api.
 	}
 }
 
-// seen reports whether the index is the latest one.
-func (j *journal) seen(index uint64) bool {
+// isCaughtUp reports whether the index is the latest one.
+func (j *journal) isCaughtUp(index uint64) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return index >= j.latest

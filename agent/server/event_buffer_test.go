@@ -223,10 +223,10 @@ func TestEventsArriveOnce(t *testing.T) {
 			for {
 				some, upTo, err := j.read(at, keep)
 				if err != nil {
-					if at >= j.gone {
+					if at >= j.evictedIndex {
 						t.Fatalf("reading after %d fails, but the journal has those events: %v", at, err)
 					}
-					at = j.gone // continue after the missed events
+					at = j.evictedIndex // continue after the missed events
 					got = slices.DeleteFunc(slices.Clone(want), func(e api.Event) bool { return e.Index > at })
 					continue
 				}
@@ -245,7 +245,7 @@ func TestEventsArriveOnce(t *testing.T) {
 		}
 		sum := 0
 		for i := range j.n {
-			sum += memoryOf(j.at(i))
+			sum += eventBytes(j.at(i))
 		}
 		if sum != j.bytes || j.n > j.limits.events || len(j.ring) > j.limits.events {
 			t.Fatalf("%d events: the counter says %d bytes, but they take %d", j.n, j.bytes, sum)

@@ -19,7 +19,7 @@ func (s *Server) JobTimeline(ctx context.Context, name string, q api.Query) ([]*
 }
 
 // Events implements api.Events.
-func (s *Server) Events(ctx context.Context, r api.EventRequest, take func(api.EventBatch) error) error {
+func (s *Server) Events(ctx context.Context, r api.EventRequest, send func(api.EventBatch) error) error {
 	if r.Node != "" {
 		n, err := findNode(s.machine.Snapshot(), r.Node)
 		if err != nil {
@@ -27,5 +27,5 @@ func (s *Server) Events(ctx context.Context, r api.EventRequest, take func(api.E
 		}
 		r.Node = n.ID
 	}
-	return s.journal.Events(ctx, r, take)
+	return s.journal.Events(ctx, r, send)
 }

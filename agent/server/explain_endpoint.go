@@ -30,18 +30,18 @@ func (s *Server) ExplainJob(ctx context.Context, name string) (*api.JobDiagnosis
 			return d, nil
 		}
 		for _, t := range job.Tasks {
-			of := scheduler.Diagnose(snapshot, job, t.Name, o)
-			wording.PlainDiagnosis(&of)
-			of.Instances, of.More = reasons(snapshot, name, t.Name)
-			d.Tasks = append(d.Tasks, of)
+			diagnosis := scheduler.Diagnose(snapshot, job, t.Name, o)
+			wording.PlainDiagnosis(&diagnosis)
+			diagnosis.Instances, diagnosis.More = instanceReasons(snapshot, name, t.Name)
+			d.Tasks = append(d.Tasks, diagnosis)
 		}
 		return d, nil
 	})
 }
 
-// reasons returns why each instance of a task runs on its node. It includes instances that failed and have no
+// instanceReasons returns why each instance of a task runs on its node. It includes instances that failed and have no
 // replacement. more is the number of instances beyond api.MaxExplained, which are omitted.
-func reasons(snapshot *fsm.Snapshot, job, task string) (out []api.InstanceReason, more int) {
+func instanceReasons(snapshot *fsm.Snapshot, job, task string) (out []api.InstanceReason, more int) {
 	var rows []api.AllocationRow
 	newest := map[uint32]api.AllocationRow{}
 	for row := range snapshot.JobRows(job) {
@@ -60,7 +60,9 @@ func reasons(snapshot *fsm.Snapshot, job, task string) (out []api.InstanceReason
 			rows = append(rows, row)
 		}
 	}
-	slices.SortStableFunc(rows, func(a, b api.AllocationRow) int { return cmp.Compare(settled(a), settled(b)) })
+	slices.SortStableFunc(rows, func(a, b api.AllocationRow) int {
+		return cmp.Compare(problemsFirst(a), problemsFirst(b))
+	})
 	for _, row := range rows[:min(len(rows), api.MaxExplained)] {
 		a, ok := allocationView(snapshot, row.ID)
 		if !ok {
@@ -93,8 +95,8 @@ func reasons(snapshot *fsm.Snapshot, job, task string) (out []api.InstanceReason
 	return out, len(rows) - len(out)
 }
 
-// settled is a sort key that puts running instances last, because users look for problems first.
-func settled(row api.AllocationRow) int {
+// problemsFirst is a sort key that puts running instances last, because users look for problems first.
+func problemsFirst(row api.AllocationRow) int {
 	if row.Phase == api.PhaseRunning && row.Desired == api.DesiredRun {
 		return 1
 	}

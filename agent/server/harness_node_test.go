@@ -70,25 +70,25 @@ func (n *node) dispatcher() api.Dispatcher { return rest.NewDispatcher(n.session
 func (n *node) register(leader *member, inventory ...api.InventoryItem) *api.RegistrationAnswer {
 	n.t.Helper()
 	row := n.row
-	answer, err := leader.Register(context.Background(),
+	resp, err := leader.Register(context.Background(),
 		&api.Registration{Node: &row, Index: n.index, Epoch: n.epoch, Inventory: inventory})
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	n.epoch = answer.Epoch
-	return answer
+	n.epoch = resp.Epoch
+	return resp
 }
 
 // poll returns the changes since the previous poll.
 func (n *node) poll() *api.PollAnswer {
 	n.t.Helper()
-	answer, err := n.dispatcher().Poll(context.Background(),
+	resp, err := n.dispatcher().Poll(context.Background(),
 		&api.PollRequest{Node: n.row.ID, Incarnation: n.row.Incarnation, Epoch: n.epoch, Index: n.index})
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	n.index = answer.Index
-	return answer
+	n.index = resp.Index
+	return resp
 }
 
 // run reports all assignments as running.
@@ -99,11 +99,11 @@ func (n *node) run(leader *member, assignments []api.Assignment) *api.ReportAnsw
 		r.Statuses = append(r.Statuses, api.AllocationStatus{ID: a.ID, Seq: a.Seq + 1, Phase: api.PhaseRunning,
 			StartedAt: 1})
 	}
-	answer, err := leader.Report(context.Background(), r)
+	resp, err := leader.Report(context.Background(), r)
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	return answer
+	return resp
 }
 
 // worker answers the requests that servers send to a node.

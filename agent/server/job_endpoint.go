@@ -17,7 +17,7 @@ func (s *Server) RegisterJobs(ctx context.Context, sub api.Submission, w api.Wri
 	if err := s.checkWrite(w); err != nil {
 		return nil, err
 	}
-	jobs, err := s.jobsOf(ctx, sub)
+	jobs, err := s.parseSubmission(ctx, sub)
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +62,7 @@ func (s *Server) DispatchJob(_ context.Context, name string, r api.DispatchReque
 // ListJobs implements api.Jobs.
 func (s *Server) ListJobs(ctx context.Context, q api.Query) ([]*api.JobSummary, api.ReadMeta, error) {
 	return read(ctx, s, q, lookup[[]*api.JobSummary]{
-		keys: always(fsm.WatchKey{Table: fsm.TableJobs}, fsm.WatchKey{Table: fsm.TableAllocations}),
+		keys: staticKeys(fsm.WatchKey{Table: fsm.TableJobs}, fsm.WatchKey{Table: fsm.TableAllocations}),
 		get: func(snapshot *fsm.Snapshot) ([]*api.JobSummary, error) {
 			out := []*api.JobSummary{}
 			for j := range snapshot.Jobs() {

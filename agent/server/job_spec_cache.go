@@ -22,8 +22,8 @@ type specKey struct {
 	created uint64 // create index: after a restore, a different job can have the same name and version
 }
 
-// specBytes is the maximum size of the cache. A full cache is cleared, and versions in use are encoded again.
-const specBytes = 64 << 20
+// maxSpecCacheBytes is the maximum size of the cache. A full cache is cleared, and versions in use are encoded again.
+const maxSpecCacheBytes = 64 << 20
 
 func newSpecCache(encode func(*api.Job) ([]byte, error)) *specCache {
 	return &specCache{encode: encode, specs: make(map[specKey]api.JobSpec)}
@@ -47,7 +47,7 @@ func (c *specCache) get(snapshot *fsm.Snapshot, name string, version uint64) (ap
 	if err != nil {
 		return api.JobSpec{}, err
 	}
-	if c.bytes += len(body); c.bytes > specBytes {
+	if c.bytes += len(body); c.bytes > maxSpecCacheBytes {
 		clear(c.specs)
 		c.bytes = len(body)
 	}

@@ -15,37 +15,37 @@ const (
 	maxFileName = 4 << 10
 )
 
-// gate limits concurrent parsing, which is the most CPU-intensive kind of request.
-type gate struct {
-	places  chan struct{} // one element for each waiting or running parser
-	working chan struct{}
+// parseLimiter limits concurrent parsing, which is the most CPU-intensive kind of request.
+type parseLimiter struct {
+	admitted chan struct{} // one element for each waiting or running parser
+	running  chan struct{}
 }
 
-func newGate() *gate {
-	return &gate{places: make(chan struct{}, maxParses), working: make(chan struct{}, runtime.GOMAXPROCS(0))}
+func newParseLimiter() *parseLimiter {
+	return &parseLimiter{admitted: make(chan struct{}, maxParses), running: make(chan struct{}, runtime.GOMAXPROCS(0))}
 }
 
-// enter waits for a free parser. The caller must call leave afterwards. If too many callers are waiting, the error has
-// CodeBusy.
-func (g *gate) enter(ctx context.Context) (leave func(), err error) {
+// acquire waits for a free parser. The caller must call leave afterwards. If too many callers are waiting, the error
+// has CodeBusy.
+func (g *parseLimiter) acquire(ctx context.Context) (release func(), err error) {
 	select {
-	case g.places <- struct{}{}:
+	case g.admitted <- struct{}{}:
 	default:
 		return nil, api.Errorf(api.CodeBusy,
 			"%d task files are already waiting to be parsed: nothing was written, try again",
 			maxParses)
 	}
 	select {
-	case g.working <- struct{}{}:
+	case g.running <- struct{}{}:
 	case <-ctx.Done():
-		<-g.places
+		<-g.admitted
 		return nil, ctx.Err()
 	}
-	return func() { <-g.working; <-g.places }, nil
+	return func() { <-g.running; <-g.admitted }, nil
 }
 
-// jobsOf parses and validates a submission. It returns canonical jobs.
-func (s *Server) jobsOf(ctx context.Context, sub api.Submission) ([]*api.Job, error) {
+// parseSubmission parses and validates a submission. It returns canonical jobs.
+func (s *Server) parseSubmission(ctx context.Context, sub api.Submission) ([]*api.Job, error) {
 	if (sub.Source == "") == (sub.Job == nil) {
 		return nil, api.Errorf(api.CodeInvalid, "a submission must contain either a non-empty source or a job")
 	}
@@ -60,11 +60,11 @@ func (s *Server) jobsOf(ctx context.Context, sub api.Submission) ([]*api.Job, er
 	if sub.FileName == "" {
 		sub.FileName = "<source>" // error messages start with the file name
 	}
-	leave, err := s.parses.enter(ctx)
+	release, err := s.parseLimiter.acquire(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer leave()
+	defer release()
 	if sub.Job != nil {
 		job := sub.Job.UserSpec() // a copy, because the state keeps its tasks
 		job.Canonicalize()
@@ -81,7 +81,7 @@ func (s *Server) jobsOf(ctx context.Context, sub api.Submission) ([]*api.Job, er
 }
 
 func (s *Server) ValidateJobs(ctx context.Context, sub api.Submission) (*api.Validation, error) {
-	jobs, err := s.jobsOf(ctx, sub)
+	jobs, err := s.parseSubmission(ctx, sub)
 	if err != nil {
 		return nil, err
 	}

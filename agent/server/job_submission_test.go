@@ -9,27 +9,27 @@ import (
 )
 
 func TestGateLimit(t *testing.T) {
-	g := newGate()
+	g := newParseLimiter()
 	var out []func()
 	ctx, cancel := context.WithCancel(context.Background())
-	for range cap(g.working) {
-		leave, err := g.enter(ctx)
+	for range cap(g.running) {
+		release, err := g.acquire(ctx)
 		if err != nil {
 			t.Fatal(err)
 		}
-		out = append(out, leave)
+		out = append(out, release)
 	}
-	for range maxParses - cap(g.working) {
-		g.places <- struct{}{} // as if taken by waiting requests
+	for range maxParses - cap(g.running) {
+		g.admitted <- struct{}{} // as if taken by waiting requests
 	}
-	_, err := g.enter(ctx)
+	_, err := g.acquire(ctx)
 	wantCode(t, err, api.CodeBusy)
-	<-g.places
+	<-g.admitted
 	cancel()
-	if _, err := g.enter(ctx); !errors.Is(err, context.Canceled) {
+	if _, err := g.acquire(ctx); !errors.Is(err, context.Canceled) {
 		t.Errorf("after a canceled context: %v", err)
 	}
-	for _, leave := range out {
-		leave()
+	for _, release := range out {
+		release()
 	}
 }

@@ -24,11 +24,11 @@ type leadership struct {
 	// restart ends this leadership and begins a new one, without an election.
 	restart   func()
 	directory *sessions.Directory
-	reports   *batcher[[]fsm.NodeReport, committed]
+	reports   *batcher[[]fsm.NodeReport, commitResult]
 }
 
-// leading returns the current leadership, or an error with CodeNotLeader.
-func (s *Server) leading() (*leadership, error) {
+// currentLeadership returns the current leadership, or an error with CodeNotLeader.
+func (s *Server) currentLeadership() (*leadership, error) {
 	if l := s.leadership.Load(); l != nil {
 		return l, nil
 	}
@@ -38,26 +38,26 @@ func (s *Server) leading() (*leadership, error) {
 // serveLeadership runs the leader's loops whenever this server is the leader, until ctx is done. Losing leadership
 // cancels the leadership's context. The next one begins only after all goroutines of the last one have ended.
 func (s *Server) serveLeadership(ctx context.Context) error {
-	leads := false
+	isLeader := false
 	for {
-		for !leads {
+		for !isLeader {
 			select {
-			case leads = <-s.node.Leadership():
+			case isLeader = <-s.node.Leadership():
 			case <-ctx.Done():
 				return nil
 			}
 		}
-		term, lose := context.WithCancel(ctx)
+		term, cancel := context.WithCancel(ctx)
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			s.leadOn(term)
+			s.leaderRetryLoop(term)
 		}()
 		select {
-		case leads = <-s.node.Leadership():
+		case isLeader = <-s.node.Leadership():
 		case <-ctx.Done():
 		}
-		lose()
+		cancel()
 		<-done
 		if ctx.Err() != nil {
 			return nil
@@ -65,8 +65,9 @@ func (s *Server) serveLeadership(ctx context.Context) error {
 	}
 }
 
-// leadOn leads until ctx is done. If a loop fails while this server is still the leader, leadOn starts over.
-func (s *Server) leadOn(ctx context.Context) {
+// leaderRetryLoop leads until ctx is done. If a loop fails while this server is still the leader, leaderRetryLoop
+// starts over.
+func (s *Server) leaderRetryLoop(ctx context.Context) {
 	for ctx.Err() == nil {
 		err := s.lead(ctx)
 		if err == nil || ctx.Err() != nil {
@@ -116,7 +117,7 @@ func (s *Server) catchUp() error {
 	}
 	s.proposer.clock.begin(s.machine.Snapshot().Now())
 	if s.machine.Snapshot().ClusterID() == "" {
-		if _, err := s.proposer.apply(&fsm.InitCluster{ClusterID: newClusterID()}, leaderLoop("lead")); err != nil {
+		if _, err := s.proposer.apply(&fsm.InitCluster{ClusterID: newClusterID()}, loopOrigin("lead")); err != nil {
 			return fmt.Errorf("failed to set the cluster ID: %w", err)
 		}
 	}
@@ -126,10 +127,10 @@ func (s *Server) catchUp() error {
 		}
 	}
 	if s.node.Recovered() {
-		if _, err := s.proposer.apply(&fsm.RaiseEpoch{}, leaderLoop("lead")); err != nil {
+		if _, err := s.proposer.apply(&fsm.RaiseEpoch{}, loopOrigin("lead")); err != nil {
 			return fmt.Errorf("failed to start a new epoch after the recovery: %w", err)
 		}
-		s.node.Renewed()
+		s.node.ClearRecovered()
 	}
 	return nil
 }

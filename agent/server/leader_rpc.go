@@ -18,21 +18,21 @@ func notWritten(err error) bool {
 	return api.CodeOf(err) == api.CodeNotLeader || errors.Is(err, ErrNotSent)
 }
 
-// toLeader calls here if this server is the leader, and there otherwise. It retries errors for which again returns
+// callLeader calls here if this server is the leader, and there otherwise. It retries errors for which again returns
 // true, and gives up if no leader has responded for LeaderWait.
-func toLeader[T any](ctx context.Context, s *Server, again func(error) bool, here func() (T, error),
-	there func(leader string) (T, error)) (out T, err error) {
-	answered := signal.Retry(ctx, LeaderWait, s.LeaderChanged, func() (done, asked bool) {
+func callLeader[T any](ctx context.Context, s *Server, retryable func(error) bool, local func() (T, error),
+	remote func(leader string) (T, error)) (out T, err error) {
+	answered := signal.Retry(ctx, LeaderWait, s.LeaderChanged, func() (done, attempted bool) {
 		leader, self, known := s.LeaderInfo()
 		switch {
 		case self:
-			out, err = here()
+			out, err = local()
 		case known:
-			out, err = there(leader.ID)
+			out, err = remote(leader.ID)
 		default:
 			return false, false
 		}
-		return err == nil || !again(err), true
+		return err == nil || !retryable(err), true
 	})
 	switch {
 	case answered:

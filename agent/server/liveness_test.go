@@ -48,11 +48,11 @@ func TestNodeFails(t *testing.T) {
 			t.Fatalf("usage through the follower: %+v, %v", used, err)
 		}
 
-		began := time.Now()
+		start := time.Now()
 		one.disconnect()
 		c.board.setStatus(one.row.ID, api.MemberFailed)
 		after := two.poll()
-		if took := time.Since(began); len(after.Assignments) != 2 || took < DefaultNodeGrace ||
+		if took := time.Since(start); len(after.Assignments) != 2 || took < DefaultNodeGrace ||
 			took > DefaultNodeGrace+2*time.Second {
 			t.Errorf("%d instances moved after %s, want 2 after the grace period", len(after.Assignments), took)
 		}
@@ -69,11 +69,11 @@ func TestNodeFails(t *testing.T) {
 				t.Fatal("a node that was declared down is not told to register")
 			}
 		}
-		answer := one.register(leader,
+		resp := one.register(leader,
 			api.InventoryItem{ID: before.Assignments[0].ID, Phase: api.PhaseRunning},
 			api.InventoryItem{ID: api.MakeID(9, 9), Phase: api.PhaseRunning})
-		if answer.Ready || answer.Verdicts[0] != api.DirectiveStop || answer.Verdicts[1] != api.DirectiveUnknown {
-			t.Errorf("registration returned %+v", answer)
+		if resp.Ready || resp.Verdicts[0] != api.DirectiveStop || resp.Verdicts[1] != api.DirectiveUnknown {
+			t.Errorf("registration returned %+v", resp)
 		}
 		if _, err := leader.Report(context.Background(),
 			&api.Report{Node: one.row.ID, Incarnation: 1, Ready: true}); err != nil {
@@ -99,10 +99,10 @@ func TestDisconnectedNode(t *testing.T) {
 			_, ok := m.SessionServer(n.row.ID)
 			return ok
 		})
-		began := time.Now()
+		start := time.Now()
 		n.disconnect()
 		m.until("down", func(s *fsm.Snapshot) bool { return s.Node(n.row.ID).Status == api.NodeDown })
-		if took := time.Since(began); took < DefaultDisconnectAfter || took > DefaultDisconnectAfter+2*time.Second {
+		if took := time.Since(start); took < DefaultDisconnectAfter || took > DefaultDisconnectAfter+2*time.Second {
 			t.Errorf("the node went down after %s", took)
 		}
 	})

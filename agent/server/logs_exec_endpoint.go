@@ -12,7 +12,7 @@ func (s *Server) allocationRow(id string) (row api.AllocationRow, err error) {
 	snapshot := s.machine.Snapshot()
 	key, err := findAllocation(snapshot, id)
 	if err != nil {
-		if _, notLeading := s.leading(); notLeading != nil {
+		if _, notLeading := s.currentLeadership(); notLeading != nil {
 			return row, notLeading // the leader may already know the allocation
 		}
 		return row, err
@@ -48,7 +48,7 @@ func (s *Server) Exec(ctx context.Context, id string, r api.ExecRequest) (io.Rea
 		return nil, err
 	}
 	if row.Phase != api.PhaseRunning && (r.Part == "" || row.Phase.Terminal()) {
-		if _, err := s.leading(); err != nil {
+		if _, err := s.currentLeadership(); err != nil {
 			return nil, err // the leader may already see it as running
 		}
 		return nil, api.Errorf(api.CodeConflict, "%s (allocation %.8s) is not running: it is %s",

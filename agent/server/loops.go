@@ -22,9 +22,10 @@ func (s *Server) loops(l *leadership) []loop {
 		&loops.Deployments{State: s.loopState("deployer")},
 		&loops.Drains{State: s.loopState("drain")},
 		&loops.Launches{State: s.loopState("launch")},
-		&loops.Rebalances{State: s.loopState("balancer"), Auto: s.cfg.Policy.Rebalance, Options: s.optionsOf(l)},
+		&loops.Rebalances{State: s.loopState("balancer"), Auto: s.cfg.Policy.Rebalance, Options: s.schedulerOptions(l)},
 		&loops.Retention{State: s.loopState("retention")},
-		&loops.Liveness{State: s.loopState("liveness"), Directory: l.directory, Roster: s.roster, Graces: s.cfg.Graces},
+		&loops.Liveness{State: s.loopState("liveness"), Directory: l.directory, Roster: s.roster,
+			GracePeriods: s.cfg.GracePeriods},
 	}
 	if s.cfg.Dev { // a -dev server is always alone
 		return all
@@ -54,13 +55,13 @@ func (s *Server) scheduling(l *leadership) *loops.Scheduling {
 		Begin: func(p *api.Plan) func() (fsm.Result, error) {
 			return s.proposer.begin(&fsm.CommitPlan{Plan: p}, origin{Who: "leader/schedule"}).wait
 		},
-		Options:  s.optionsOf(l),
-		Measured: s.metrics.planned,
+		Options:       s.schedulerOptions(l),
+		RecordMetrics: s.metrics.planned,
 	}
 }
 
-// optionsOf returns the scheduler's options: the server's configuration, and the load of the nodes.
-func (s *Server) optionsOf(l *leadership) func(now time.Time) scheduler.Options {
+// schedulerOptions returns the scheduler's options: the server's configuration, and the load of the nodes.
+func (s *Server) schedulerOptions(l *leadership) func(now time.Time) scheduler.Options {
 	return func(now time.Time) scheduler.Options {
 		return options(s.cfg.Policy, l.directory.Loads(time.Now()), now.UnixNano())
 	}

@@ -18,7 +18,7 @@ func (s *Server) checkIdentity(ctx context.Context, l *leadership, known, claime
 	if err := s.awaitSessions(ctx, l); err != nil {
 		return err
 	}
-	if l.directory.Holder(known.ID, known.Incarnation, time.Now()) == "" {
+	if l.directory.ServerOf(known.ID, known.Incarnation, time.Now()) == "" {
 		return nil
 	}
 	worker, err := s.workerOf(known.ID)
@@ -41,10 +41,10 @@ func (s *Server) awaitSessions(ctx context.Context, l *leadership) error {
 	for _, peer := range s.node.Servers() {
 		servers = append(servers, string(peer.ID))
 	}
-	deadline := time.Now().Add(sessions.FirstReports)
+	deadline := time.Now().Add(sessions.InitialReportTimeout)
 	for {
 		changed := l.directory.Changed.Wait()
-		if l.directory.Settled(servers, time.Now()) {
+		if l.directory.AllReported(servers, time.Now()) {
 			return nil
 		}
 		if !signal.Wait(ctx, changed, deadline) {

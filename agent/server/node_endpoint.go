@@ -13,7 +13,7 @@ import (
 // ListNodes implements api.Nodes.
 func (s *Server) ListNodes(ctx context.Context, q api.Query) ([]*api.NodeView, api.ReadMeta, error) {
 	return read(ctx, s, q, lookup[[]*api.NodeView]{
-		keys: always(fsm.WatchKey{Table: fsm.TableNodes}),
+		keys: staticKeys(fsm.WatchKey{Table: fsm.TableNodes}),
 		get: func(snapshot *fsm.Snapshot) ([]*api.NodeView, error) {
 			out := []*api.NodeView{}
 			for n := range snapshot.Nodes() {
@@ -37,7 +37,7 @@ func (s *Server) nodeView(snapshot *fsm.Snapshot, n *api.Node) *api.NodeView {
 	}
 	if t := s.leadership.Load(); t != nil {
 		c := t.directory.Contact(n.ID, time.Now())
-		v.Load, v.LastContact, v.Connected = t.directory.Load(n.ID), c.Heard, c.Connected
+		v.Load, v.LastContact, v.Connected = t.directory.Load(n.ID), c.LastSeen, c.Connected
 	}
 	return v
 }
@@ -123,7 +123,7 @@ func (s *Server) writeNode(id string, w api.WriteMeta, body func(node string) fs
 	if err != nil {
 		return nil, err
 	}
-	if _, err := s.proposer.apply(body(n.ID), person(w)); err != nil {
+	if _, err := s.proposer.apply(body(n.ID), userOrigin(w)); err != nil {
 		return nil, err
 	}
 	snapshot := s.machine.Snapshot()

@@ -5,28 +5,28 @@ import (
 	"cube/fsm"
 )
 
-// judgeInventory decides what to do with each instance that exists on a node. clean is false if any of them must be
+// reconcileInventory decides what to do with each instance that exists on a node. clean is false if any of them must be
 // stopped first.
-func judgeInventory(snapshot *fsm.Snapshot, r *api.Registration) (verdicts []api.Directive, clean bool) {
-	verdicts = make([]api.Directive, len(r.Inventory))
+func reconcileInventory(snapshot *fsm.Snapshot, r *api.Registration) (actions []api.Directive, clean bool) {
+	actions = make([]api.Directive, len(r.Inventory))
 	clean = true
 	for i, item := range r.Inventory {
 		row, ok := snapshot.Row(item.ID)
 		switch {
 		case !ok:
-			verdicts[i] = api.DirectiveUnknown
+			actions[i] = api.DirectiveUnknown
 		case row.Node != r.Node.ID || row.Phase.Terminal() || row.SkipShutdownDelay && row.Desired == api.DesiredStop:
-			verdicts[i] = api.DirectiveStop
+			actions[i] = api.DirectiveStop
 		case row.Desired == api.DesiredStop:
-			verdicts[i] = api.DirectiveShutdown // stopping can take a long time, so do not wait for it
+			actions[i] = api.DirectiveShutdown // stopping can take a long time, so do not wait for it
 			continue
 		default:
-			verdicts[i] = api.DirectiveRun
+			actions[i] = api.DirectiveRun
 			continue
 		}
 		if !item.Phase.Terminal() {
 			clean = false
 		}
 	}
-	return verdicts, clean
+	return actions, clean
 }

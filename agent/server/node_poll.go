@@ -24,13 +24,13 @@ const (
 	leaderlessWait = 3 * time.Second
 	// A server that becomes leader of a large cluster sends its nodes to other servers, spread over redirectOver, once
 	// it knows how many sessions there are. Servers report their sessions every 2 s.
-	redirectAfter = sessions.SpareAfter + 3*time.Second
+	redirectAfter = sessions.OffloadDelay + 3*time.Second
 	redirectOver  = 10 * time.Second
 )
 
 // poll contains the deadlines of a poll.
 type poll struct {
-	began    time.Time
+	start    time.Time
 	end      time.Time // when the poll is answered even if nothing has changed
 	redirect time.Time // when the node is sent to another server; zero on a follower
 }
@@ -39,7 +39,7 @@ type poll struct {
 func (p *poll) deadline(s *Server, unregistered bool, now time.Time) time.Time {
 	if s.leadership.Load() == nil {
 		if unregistered {
-			return api.Earliest(p.end, p.began.Add(unknownWait))
+			return api.Earliest(p.end, p.start.Add(unknownWait))
 		}
 		return p.end
 	}
@@ -51,7 +51,7 @@ func (p *poll) deadline(s *Server, unregistered bool, now time.Time) time.Time {
 		return now
 	case now.Before(p.redirect):
 		return api.Earliest(p.end, p.redirect)
-	case s.elsewhere():
+	case s.shouldRedirectNodes():
 		return now
 	}
 	return p.end
@@ -65,8 +65,8 @@ func (s *Server) Poll(ctx context.Context, r *api.PollRequest) (*api.PollAnswer,
 			return nil, err
 		}
 	}
-	p := &poll{began: time.Now()}
-	p.end = p.began.Add(pollWait + rand.N(pollWait/10))
+	p := &poll{start: time.Now()}
+	p.end = p.start.Add(pollWait + rand.N(pollWait/10))
 	cursor := s.cursors.Take(r)
 	defer s.cursors.Put(r, cursor)
 	for {
@@ -74,23 +74,23 @@ func (s *Server) Poll(ctx context.Context, r *api.PollRequest) (*api.PollAnswer,
 		node := s.machine.Watch(fsm.WatchKey{Table: fsm.TableNodes, Key: r.Node})
 		elected := s.leader.changed.Wait()
 		now, snapshot := time.Now(), s.machine.Snapshot()
-		answer := &api.PollAnswer{Epoch: snapshot.Epoch(), Index: snapshot.Index(), Register: mustRegister(snapshot, r)}
-		changes := !answer.Register && cursor.Behind(snapshot, r)
-		deadline := p.deadline(s, answer.Register, now)
+		resp := &api.PollAnswer{Epoch: snapshot.Epoch(), Index: snapshot.Index(), Register: mustRegister(snapshot, r)}
+		changes := !resp.Register && cursor.HasChanges(snapshot, r)
+		deadline := p.deadline(s, resp.Register, now)
 		if changes && cursor.Next.Before(deadline) {
 			deadline = cursor.Next
 		}
 		if _, _, known := s.LeaderInfo(); !known {
 			_, _, since := s.leader.get()
-			answer.NoLeader = now.Sub(since) >= leaderlessWait && now.Sub(p.began) >= leaderlessWait
+			resp.NoLeader = now.Sub(since) >= leaderlessWait && now.Sub(p.start) >= leaderlessWait
 			deadline = api.Earliest(deadline, now.Add(leaderlessWait))
 		}
-		if answer.NoLeader || !now.Before(deadline) {
+		if resp.NoLeader || !now.Before(deadline) {
 			if changes {
 				s.pollRate.Count(now)
 				cursor.Next = now.Add(s.pollRate.Spacing(s.registry.Len(), now))
 			}
-			return s.answerPoll(snapshot, r, cursor, answer)
+			return s.buildPollResponse(snapshot, r, cursor, resp)
 		}
 		if changes {
 			allocations = nil // collect more changes until it is time for the node's next answer
@@ -101,8 +101,10 @@ func (s *Server) Poll(ctx context.Context, r *api.PollRequest) (*api.PollAnswer,
 	}
 }
 
-// elsewhere reports whether this server is the leader and sends its nodes to other servers.
-func (s *Server) elsewhere() bool { return s.leadership.Load() != nil && s.registry.Elsewhere() }
+// shouldRedirectNodes reports whether this server is the leader and sends its nodes to other servers.
+func (s *Server) shouldRedirectNodes() bool {
+	return s.leadership.Load() != nil && s.registry.ShouldRedirect()
+}
 
 // awaitPoll waits for the deadline or for a change that may affect the answer.
 func awaitPoll(ctx context.Context, deadline time.Time, allocations, node, elected <-chan struct{}) error {
@@ -145,14 +147,14 @@ func (s *Server) awaitState(ctx context.Context, index uint64) error {
 	}
 }
 
-// answerPoll fills in an answer: general information, and the changes since the node's last answer.
-func (s *Server) answerPoll(snapshot *fsm.Snapshot, r *api.PollRequest, cursor *sessions.Cursor,
-	answer *api.PollAnswer) (*api.PollAnswer, error) {
-	answer.Servers = s.serverAddresses()
-	answer.Excess = s.registry.Excess()
-	answer.Elsewhere = s.elsewhere()
-	if answer.Register {
-		return answer, nil
+// buildPollResponse fills in an answer: general information, and the changes since the node's last answer.
+func (s *Server) buildPollResponse(snapshot *fsm.Snapshot, r *api.PollRequest, cursor *sessions.Cursor,
+	resp *api.PollAnswer) (*api.PollAnswer, error) {
+	resp.Servers = s.serverAddresses()
+	resp.Excess = s.registry.Excess()
+	resp.Elsewhere = s.shouldRedirectNodes()
+	if resp.Register {
+		return resp, nil
 	}
 	type version struct {
 		job     string
@@ -168,15 +170,15 @@ func (s *Server) answerPoll(snapshot *fsm.Snapshot, r *api.PollRequest, cursor *
 			Seq:   row.Seq,
 		}
 		assignPrevious(snapshot, row, &assignment)
-		answer.Assignments = append(answer.Assignments, assignment)
+		resp.Assignments = append(resp.Assignments, assignment)
 		if v := (version{row.Job, row.Version}); row.Desired == api.DesiredRun && !specs[v] {
 			specs[v] = true
 			spec, err := s.specs.get(snapshot, row.Job, row.Version)
 			if err != nil {
 				return nil, err
 			}
-			answer.Specs = append(answer.Specs, spec)
+			resp.Specs = append(resp.Specs, spec)
 		}
 	}
-	return answer, nil
+	return resp, nil
 }

@@ -28,11 +28,11 @@ func TestServerBehindNode(t *testing.T) {
 
 		registered := make(chan *api.RegistrationAnswer, 1)
 		go func() {
-			answer, err := m.Register(ctx, &api.Registration{Node: &row, Index: seen})
+			resp, err := m.Register(ctx, &api.Registration{Node: &row, Index: seen})
 			if err != nil {
 				t.Error(err)
 			}
-			registered <- answer
+			registered <- resp
 		}()
 		time.Sleep(time.Second)
 		synctest.Wait()
@@ -42,8 +42,8 @@ func TestServerBehindNode(t *testing.T) {
 		default:
 		}
 		m.register(job("web", 1))
-		if answer := <-registered; answer.Index < seen {
-			t.Errorf("answered at index %d, but the node has seen %d", answer.Index, seen)
+		if resp := <-registered; resp.Index < seen {
+			t.Errorf("answered at index %d, but the node has seen %d", resp.Index, seen)
 		}
 
 		seen = m.machine.Snapshot().Index() + 100
@@ -125,14 +125,14 @@ func TestLeaderRedirectsNodes(t *testing.T) {
 			remove := follower.registry.Add(fmt.Sprint(i), 1, noLink{})
 			defer remove()
 		}
-		began := time.Now()
-		answer := make(chan *api.PollAnswer, 1)
-		go func() { answer <- there.poll() }()
-		if got := here.poll(); !got.Elsewhere || time.Since(began) > 20*time.Second {
-			t.Errorf("the leader answered after %s: %+v", time.Since(began), got)
+		start := time.Now()
+		resp := make(chan *api.PollAnswer, 1)
+		go func() { resp <- there.poll() }()
+		if got := here.poll(); !got.Elsewhere || time.Since(start) > 20*time.Second {
+			t.Errorf("the leader answered after %s: %+v", time.Since(start), got)
 		}
-		if got := <-answer; got.Elsewhere || time.Since(began) < pollWait {
-			t.Errorf("the follower answered after %s: %+v", time.Since(began), got)
+		if got := <-resp; got.Elsewhere || time.Since(start) < pollWait {
+			t.Errorf("the follower answered after %s: %+v", time.Since(start), got)
 		}
 	})
 }

@@ -18,18 +18,18 @@ const (
 
 // Register implements api.Dispatcher. Followers forward the registration to the leader.
 func (s *Server) Register(ctx context.Context, r *api.Registration) (*api.RegistrationAnswer, error) {
-	answer, err := toLeader(ctx, s, notWritten,
+	resp, err := callLeader(ctx, s, notWritten,
 		func() (*api.RegistrationAnswer, error) { return s.Enroll(ctx, r) },
 		func(leader string) (*api.RegistrationAnswer, error) { return s.peer(leader).Enroll(ctx, r) })
 	if err == nil {
-		answer.Elsewhere = s.elsewhere()
+		resp.Elsewhere = s.shouldRedirectNodes()
 	}
-	return answer, err
+	return resp, err
 }
 
 // Enroll implements api.Peer.
 func (s *Server) Enroll(ctx context.Context, r *api.Registration) (*api.RegistrationAnswer, error) {
-	l, err := s.leading()
+	l, err := s.currentLeadership()
 	if err != nil {
 		return nil, err
 	}
@@ -49,19 +49,19 @@ func (s *Server) Enroll(ctx context.Context, r *api.Registration) (*api.Registra
 	if err := s.checkIdentity(ctx, l, s.machine.Snapshot().Node(r.Node.ID), r.Node); err != nil {
 		return nil, err
 	}
-	snapshot, verdicts, err := s.admitNode(ctx, l, r)
+	snapshot, actions, err := s.admitNode(ctx, l, r)
 	if err != nil {
 		return nil, err
 	}
-	answer := &api.RegistrationAnswer{
-		ClusterID: snapshot.ClusterID(), Epoch: snapshot.Epoch(), Index: snapshot.Index(), Verdicts: verdicts,
+	resp := &api.RegistrationAnswer{
+		ClusterID: snapshot.ClusterID(), Epoch: snapshot.Epoch(), Index: snapshot.Index(), Verdicts: actions,
 		Servers: s.serverAddresses(),
 	}
 	if n := snapshot.Node(r.Node.ID); n != nil {
-		answer.Ready = n.Status == api.NodeReady
-		answer.Anew = n.Disconnected()
+		resp.Ready = n.Status == api.NodeReady
+		resp.Anew = n.Disconnected()
 	}
-	return answer, nil
+	return resp, nil
 }
 
 // admitNode saves changes to a node, and decides which instances in its inventory may keep running. It only succeeds if
@@ -71,9 +71,9 @@ func (s *Server) admitNode(ctx context.Context, l *leadership,
 	r *api.Registration) (*fsm.Snapshot, []api.Directive, error) {
 	snapshot := s.machine.Snapshot()
 	known := snapshot.Node(r.Node.ID)
-	verdicts, clean := judgeInventory(snapshot, r)
+	actions, clean := reconcileInventory(snapshot, r)
 	if known != nil && known.Status != api.NodeDown && sameNode(known, r.Node) {
-		return snapshot, verdicts, s.confirm(ctx, l)
+		return snapshot, actions, s.verifyLeadership(ctx, l)
 	}
 	c := &fsm.RegisterNode{Node: r.Node, Ready: clean}
 	if known != nil {
@@ -86,8 +86,8 @@ func (s *Server) admitNode(ctx context.Context, l *leadership,
 	}
 	// Decide again: the node may have been declared down in the meantime, and its lost instances must not keep running.
 	snapshot = s.machine.Snapshot()
-	verdicts, _ = judgeInventory(snapshot, r)
-	return snapshot, verdicts, nil
+	actions, _ = reconcileInventory(snapshot, r)
+	return snapshot, actions, nil
 }
 
 func checkRegistration(r *api.Registration) error {

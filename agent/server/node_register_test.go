@@ -67,12 +67,12 @@ func TestNodeGoesDownDuringRegistration(t *testing.T) {
 
 		life := n.row
 		life.Incarnation++
-		var answer *api.RegistrationAnswer
+		var resp *api.RegistrationAnswer
 		var err error
-		began, done := time.Now(), make(chan struct{})
+		start, done := time.Now(), make(chan struct{})
 		go func() {
 			defer close(done)
-			answer, err = m.Register(context.Background(),
+			resp, err = m.Register(context.Background(),
 				&api.Registration{Node: &life, Inventory: []api.InventoryItem{{ID: web[0].ID,
 					Phase: api.PhaseRunning}}})
 		}()
@@ -84,11 +84,11 @@ func TestNodeGoesDownDuringRegistration(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if took := time.Since(began); took < time.Second {
+		if took := time.Since(start); took < time.Second {
 			t.Errorf("the registration did not wait for the old process: %s", took)
 		}
-		if answer.Verdicts[0] != api.DirectiveStop || answer.Ready {
-			t.Errorf("a lost instance got verdict %d, and ready is %v", answer.Verdicts[0], answer.Ready)
+		if resp.Verdicts[0] != api.DirectiveStop || resp.Ready {
+			t.Errorf("a lost instance got verdict %d, and ready is %v", resp.Verdicts[0], resp.Ready)
 		}
 	})
 }
@@ -190,11 +190,11 @@ func TestNewLeaderRejectsCopiedNode(t *testing.T) {
 		leader.renew() // like a new leader, it does not know about any sessions yet
 		row := n.row
 		row.Incarnation++
-		began := time.Now()
+		start := time.Now()
 		_, err := leader.Register(context.Background(), &api.Registration{Node: &row})
 		wantCode(t, err, api.CodeConflict)
-		if time.Since(began) >= sessions.FirstReports+time.Second {
-			t.Errorf("waited %s for a dead server", time.Since(began))
+		if time.Since(start) >= sessions.InitialReportTimeout+time.Second {
+			t.Errorf("waited %s for a dead server", time.Since(start))
 		}
 	})
 }

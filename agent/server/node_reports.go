@@ -20,11 +20,11 @@ func (s *Server) Report(ctx context.Context, r *api.Report) (*api.ReportAnswer, 
 	now := time.Now()
 	s.registry.SetLoad(r.Node, r.Incarnation, r.Load)
 	s.reportRate.Count(now)
-	spacing, loads := s.reportRate.Spacing(s.registry.Len(), now), s.registry.LoadEvery()
+	spacing, loads := s.reportRate.Spacing(s.registry.Len(), now), s.registry.LoadInterval()
 	if len(r.Statuses) == 0 && !r.Ready {
 		return &api.ReportAnswer{Index: s.machine.Snapshot().Index(), Spacing: spacing, LoadEvery: loads}, nil
 	}
-	outcome, err := toLeader(ctx, s, mayReportAgain,
+	outcome, err := callLeader(ctx, s, canRetryReport,
 		func() (api.ReportOutcome, error) { return s.deliverOne(ctx, r) },
 		func(string) (api.ReportOutcome, error) {
 			forwarded := *r
@@ -42,18 +42,18 @@ func (s *Server) Report(ctx context.Context, r *api.Report) (*api.ReportAnswer, 
 	return &outcome.ReportAnswer, nil
 }
 
-// mayReportAgain reports whether to send a report again after an error. That is safe even if it did arrive, because the
+// canRetryReport reports whether to send a report again after an error. That is safe even if it did arrive, because the
 // state accepts each status only once.
-func mayReportAgain(err error) bool {
+func canRetryReport(err error) bool {
 	return notWritten(err) || api.CodeOf(err) == api.CodeUnavailable || api.CodeOf(err) == api.CodeUnknown
 }
 
 func (s *Server) deliverOne(ctx context.Context, r *api.Report) (api.ReportOutcome, error) {
-	answer, err := s.Deliver(ctx, &api.ReportBatch{Reports: []api.Report{*r}})
+	resp, err := s.Deliver(ctx, &api.ReportBatch{Reports: []api.Report{*r}})
 	if err != nil {
 		return api.ReportOutcome{}, err
 	}
-	return answer.Answers[0], nil
+	return resp.Answers[0], nil
 }
 
 // forwardReports sends reports of nodes to the leader.
@@ -71,18 +71,18 @@ func (s *Server) forwardReports(ctx context.Context, reports []*api.Report) ([]a
 	for i, r := range reports {
 		batch.Reports[i] = *r
 	}
-	answer, err := s.peer(leader.ID).Deliver(call, batch)
+	resp, err := s.peer(leader.ID).Deliver(call, batch)
 	switch {
 	case err != nil && call.Err() != nil && ctx.Err() == nil:
 		return nil, api.Errorf(api.CodeUnavailable, "the leader did not accept the reports: %w", err)
 	case err != nil:
 		return nil, err
 	}
-	if len(answer.Answers) != len(reports) {
-		return nil, api.Errorf(api.CodeInternal, "the leader only answered %d of %d reports", len(answer.Answers),
+	if len(resp.Answers) != len(reports) {
+		return nil, api.Errorf(api.CodeInternal, "the leader only answered %d of %d reports", len(resp.Answers),
 			len(reports))
 	}
-	return answer.Answers, nil
+	return resp.Answers, nil
 }
 
 // cancelWhenReplaced cancels a call to a leader as soon as another one is known. The old leader may be cut off from the
@@ -104,22 +104,22 @@ func (s *Server) cancelWhenReplaced(ctx context.Context, leaderID string, cancel
 
 // Deliver implements api.Peer.
 func (s *Server) Deliver(ctx context.Context, b *api.ReportBatch) (*api.ReportBatchAnswer, error) {
-	l, err := s.leading()
+	l, err := s.currentLeadership()
 	if err != nil {
 		return nil, err
 	}
 	snapshot := s.machine.Snapshot()
 	s.metrics.reports.Add(uint64(len(b.Reports)))
-	answers := make([]api.ReportOutcome, len(b.Reports))
+	results := make([]api.ReportOutcome, len(b.Reports))
 	var statuses []fsm.NodeReport
 	for i := range b.Reports {
 		r := &b.Reports[i]
 		l.directory.SetLoad(r.Node, r.Load)
 		if node := snapshot.Node(r.Node); node == nil || node.Incarnation != r.Incarnation {
-			answers[i].Refused = api.Errorf(api.CodeConflict, "node %.32s must register first", r.Node)
+			results[i].Refused = api.Errorf(api.CodeConflict, "node %.32s must register first", r.Node)
 			continue
 		}
-		answers[i].Index = snapshot.Index()
+		results[i].Index = snapshot.Index()
 		if len(r.Statuses) > 0 {
 			statuses = append(statuses, fsm.NodeReport{Node: r.Node, Statuses: r.Statuses})
 		}
@@ -129,22 +129,22 @@ func (s *Server) Deliver(ctx context.Context, b *api.ReportBatch) (*api.ReportBa
 		if err != nil {
 			return nil, err
 		}
-		s.acknowledge(snapshot, b.Reports, answers, result)
+		s.acknowledge(snapshot, b.Reports, results, result)
 	}
-	if err := s.commitReady(snapshot, b.Reports, answers); err != nil {
+	if err := s.commitReady(snapshot, b.Reports, results); err != nil {
 		return nil, err
 	}
-	return &api.ReportBatchAnswer{Answers: answers}, nil
+	return &api.ReportBatchAnswer{Answers: results}, nil
 }
 
 // acknowledge fills in the answers to reports whose statuses were committed.
-func (s *Server) acknowledge(snapshot *fsm.Snapshot, reports []api.Report, answers []api.ReportOutcome,
-	result committed) {
+func (s *Server) acknowledge(snapshot *fsm.Snapshot, reports []api.Report, results []api.ReportOutcome,
+	result commitResult) {
 	for i := range reports {
-		if answers[i].Refused != nil || len(reports[i].Statuses) == 0 {
+		if results[i].Refused != nil || len(reports[i].Statuses) == 0 {
 			continue
 		}
-		answers[i].Index = result.index
+		results[i].Index = result.index
 		if len(result.unknown) == 0 {
 			continue
 		}
@@ -155,18 +155,18 @@ func (s *Server) acknowledge(snapshot *fsm.Snapshot, reports []api.Report, answe
 			// The entry may also contain another node's status for an allocation of this node. In this case, the
 			// allocation is known.
 			if row, ok := snapshot.Row(status.ID); !ok || row.Node != reports[i].Node {
-				answers[i].Unknown = append(answers[i].Unknown, status.ID)
+				results[i].Unknown = append(results[i].Unknown, status.ID)
 			}
 		}
 	}
 }
 
 // commitReady records which nodes have cleaned up their inventory and are ready for new instances.
-func (s *Server) commitReady(snapshot *fsm.Snapshot, reports []api.Report, answers []api.ReportOutcome) error {
+func (s *Server) commitReady(snapshot *fsm.Snapshot, reports []api.Report, results []api.ReportOutcome) error {
 	entries := make(map[int]proposal)
 	for i := range reports {
 		r := &reports[i]
-		if answers[i].Refused == nil && r.Ready && snapshot.Node(r.Node).Status == api.NodeInitializing {
+		if results[i].Refused == nil && r.Ready && snapshot.Node(r.Node).Status == api.NodeInitializing {
 			entries[i] = s.proposer.begin(&fsm.NodeReady{Node: r.Node, Incarnation: r.Incarnation}, nodeOrigin(r.Node))
 		}
 	}
@@ -180,26 +180,26 @@ func (s *Server) commitReady(snapshot *fsm.Snapshot, reports []api.Report, answe
 		case err != nil && lostLeadership(err):
 			return err
 		case err != nil:
-			answers[i].Refused = &api.Error{Code: api.CodeOf(err), Message: err.Error()}
+			results[i].Refused = &api.Error{Code: api.CodeOf(err), Message: err.Error()}
 		default:
-			answers[i].Index = max(answers[i].Index, result.Index)
+			results[i].Index = max(results[i].Index, result.Index)
 		}
 	}
 	return nil
 }
 
-// committed is the result of committing the statuses of one request.
-type committed struct {
+// commitResult is the result of committing the statuses of one request.
+type commitResult struct {
 	index   uint64
 	unknown []api.ID // allocations in the log entry that don't exist
 }
 
 // commitReports commits the statuses of several requests in one log entry.
-func (s *Server) commitReports(_ context.Context, lists [][]fsm.NodeReport) ([]committed, error) {
+func (s *Server) commitReports(_ context.Context, lists [][]fsm.NodeReport) ([]commitResult, error) {
 	s.metrics.reportEntries.Add(1)
-	result, err := s.proposer.apply(&fsm.UpdateStatuses{Reports: slices.Concat(lists...)}, leaderLoop("reports"))
+	result, err := s.proposer.apply(&fsm.UpdateStatuses{Reports: slices.Concat(lists...)}, loopOrigin("reports"))
 	if err != nil {
 		return nil, err
 	}
-	return slices.Repeat([]committed{{result.Index, result.Unknown}}, len(lists)), nil
+	return slices.Repeat([]commitResult{{result.Index, result.Unknown}}, len(lists)), nil
 }

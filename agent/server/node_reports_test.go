@@ -96,9 +96,9 @@ func TestForwardedReports(t *testing.T) {
 					wantCode(t, err, api.CodeConflict)
 					return
 				}
-				answer, err := report(a, n, 1)
-				if err != nil || !slices.Equal(answer.Unknown, []api.ID{1 << 40}) || answer.Index == 0 {
-					t.Errorf("report returned %+v, %v", answer, err)
+				resp, err := report(a, n, 1)
+				if err != nil || !slices.Equal(resp.Unknown, []api.ID{1 << 40}) || resp.Index == 0 {
+					t.Errorf("report returned %+v, %v", resp, err)
 				}
 			})
 		}

@@ -27,7 +27,7 @@ func (s *Server) SessionServer(nodeID string) (serverID string, ok bool) {
 	if n == nil || t == nil {
 		return "", false
 	}
-	holder := t.directory.Holder(nodeID, n.Incarnation, time.Now())
+	holder := t.directory.ServerOf(nodeID, n.Incarnation, time.Now())
 	return holder, holder != "" && holder != s.cfg.ID
 }
 
@@ -39,7 +39,7 @@ func (s *Server) workerOf(nodeID string) (api.Worker, error) {
 	if holder, ok := s.SessionServer(nodeID); ok {
 		return s.cfg.NewWorker(relay{s.Transport(holder), nodeID}), nil
 	}
-	if _, err := s.leading(); err != nil {
+	if _, err := s.currentLeadership(); err != nil {
 		return nil, err
 	}
 	name := nodeID

@@ -31,9 +31,9 @@ func (e notSent) Unwrap() []error {
 
 // peers keeps one session with each server that this server sends requests to.
 type peers struct {
-	dial func(ctx context.Context, id string) (*session.Session, error)
-	life context.Context // for dials; canceled by close
-	end  context.CancelFunc
+	dial   func(ctx context.Context, id string) (*session.Session, error)
+	ctx    context.Context // for dials; canceled by close
+	cancel context.CancelFunc
 
 	serving sync.WaitGroup // goroutines that serve sessions
 
@@ -52,7 +52,7 @@ type attempt struct {
 
 func newPeers(dial func(context.Context, string) (*session.Session, error)) *peers {
 	p := &peers{dial: dial, sessions: make(map[string]*session.Session), attempts: make(map[string]*attempt)}
-	p.life, p.end = context.WithCancel(context.Background())
+	p.ctx, p.cancel = context.WithCancel(context.Background())
 	return p
 }
 
@@ -77,20 +77,20 @@ func (p *peers) get(ctx context.Context, id string) (*session.Session, error) {
 	p.mu.Unlock()
 
 	// Other requests share this attempt and may wait longer, so this request's ctx does not apply.
-	dial, cancel := context.WithTimeout(p.life, dialTimeout)
+	dial, cancel := context.WithTimeout(p.ctx, dialTimeout)
 	defer cancel()
 	s, err := p.dial(dial, id)
 	if err != nil {
 		err = notSent{err}
 	}
 	p.mu.Lock()
-	if err == nil && p.life.Err() != nil {
+	if err == nil && p.ctx.Err() != nil {
 		s.Close() // the only possible error is that it is already closed
 		s, err = nil, notSent{errors.New("this server is shutting down")}
 	}
 	if err == nil {
 		p.sessions[id] = s
-		p.serving.Go(func() { _ = s.Serve(p.life, session.Handler{}) }) // the next request will notice an ended session
+		p.serving.Go(func() { _ = s.Serve(p.ctx, session.Handler{}) }) // the next request will notice an ended session
 	}
 	delete(p.attempts, id)
 	p.mu.Unlock()
@@ -102,7 +102,7 @@ func (p *peers) get(ctx context.Context, id string) (*session.Session, error) {
 // close closes all sessions. All further requests fail.
 func (p *peers) close() {
 	p.mu.Lock()
-	p.end() // while holding mu, so that no session starts after Wait
+	p.cancel() // while holding mu, so that no session starts after Wait
 	p.mu.Unlock()
 	p.serving.Wait()
 }

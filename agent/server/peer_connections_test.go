@@ -21,12 +21,12 @@ func TestRequestsShareOneAttempt(t *testing.T) {
 			<-ctx.Done()
 			return nil, ctx.Err()
 		})
-		began := time.Now()
+		start := time.Now()
 		var wait sync.WaitGroup
 		ask := func(ctx context.Context, want error, after time.Duration) {
 			wait.Go(func() {
 				_, err := p.get(ctx, "s2")
-				if took := time.Since(began); !errors.Is(err, want) || took != after {
+				if took := time.Since(start); !errors.Is(err, want) || took != after {
 					t.Errorf("got error %v after %s, want %v after %s", err, took, want, after)
 				}
 			})
@@ -43,7 +43,7 @@ func TestRequestsShareOneAttempt(t *testing.T) {
 			t.Errorf("%d attempts, want 1", dials)
 		}
 
-		began = time.Now()
+		start = time.Now()
 		ask(context.Background(), ErrNotSent, time.Second)
 		time.Sleep(time.Second)
 		p.close()

@@ -29,9 +29,9 @@ type origin struct {
 	Who       string // a user's name, leader/<loop> or node/<ID>
 }
 
-func person(w api.WriteMeta) origin { return origin{w.RequestID, w.Who} }
-func leaderLoop(name string) origin { return origin{Who: "leader/" + name} }
-func nodeOrigin(node string) origin { return origin{Who: "node/" + node} }
+func userOrigin(w api.WriteMeta) origin { return origin{w.RequestID, w.Who} }
+func loopOrigin(name string) origin     { return origin{Who: "leader/" + name} }
+func nodeOrigin(node string) origin     { return origin{Who: "node/" + node} }
 
 // proposal is an entry that is being committed.
 type proposal struct {

@@ -7,8 +7,8 @@ import (
 	"cube/fsm"
 )
 
-// purgeAtOnce is the maximum number of allocations that the state deletes per log entry.
-const purgeAtOnce = 900
+// purgeBatchSize is the maximum number of allocations that the state deletes per log entry.
+const purgeBatchSize = 900
 
 // PurgeJob implements api.Jobs. It deletes the allocations first, with several log entries if there are many. An
 // interrupted purge is harmless and can be repeated.
@@ -32,13 +32,13 @@ func (s *Server) PurgeJob(_ context.Context, name string, w api.WriteMeta) error
 		}
 		ended = append(ended, row.ID)
 	}
-	for len(ended) > purgeAtOnce {
-		if _, err := s.proposer.apply(&fsm.Reap{Allocations: ended[:purgeAtOnce]}, origin{Who: w.Who}); err != nil {
+	for len(ended) > purgeBatchSize {
+		if _, err := s.proposer.apply(&fsm.Reap{Allocations: ended[:purgeBatchSize]}, origin{Who: w.Who}); err != nil {
 			return err
 		}
-		ended = ended[purgeAtOnce:]
+		ended = ended[purgeBatchSize:]
 	}
-	if _, err := s.proposer.apply(&fsm.Reap{Allocations: ended, Jobs: []string{name}}, person(w)); err != nil {
+	if _, err := s.proposer.apply(&fsm.Reap{Allocations: ended, Jobs: []string{name}}, userOrigin(w)); err != nil {
 		return err
 	}
 	if s.machine.Snapshot().Job(name) != nil {

@@ -52,7 +52,7 @@ func (s *Server) writeRebalance(b *fsm.Rebalance, w api.WriteMeta) (*api.Rebalan
 	if err := s.checkWrite(w); err != nil {
 		return nil, err
 	}
-	if _, err := s.proposer.apply(b, person(w)); err != nil {
+	if _, err := s.proposer.apply(b, userOrigin(w)); err != nil {
 		return nil, err
 	}
 	return loops.RebalanceStatus(s.machine.Snapshot()), nil

@@ -15,7 +15,7 @@ import (
 
 // RemovePeer implements api.Operator. id is an ID, a unique prefix of it, or an address.
 func (s *Server) RemovePeer(_ context.Context, id string, _ api.WriteMeta) error {
-	if _, err := s.leading(); err != nil {
+	if _, err := s.currentLeadership(); err != nil {
 		return err
 	}
 	var found []raft.Server
@@ -31,7 +31,7 @@ func (s *Server) RemovePeer(_ context.Context, id string, _ api.WriteMeta) error
 	if string(peer.ID) == s.cfg.ID {
 		return api.Errorf(api.CodeInvalid, "server %s is the leader: run 'cube server leave' on it instead", peer.ID)
 	}
-	if err := s.majorityWithout(string(peer.ID)); err != nil {
+	if err := s.checkQuorumWithout(string(peer.ID)); err != nil {
 		return err
 	}
 	if err := s.node.RemoveServer(peer.ID, 0, members.ChangeTimeout).Error(); err != nil {
@@ -47,7 +47,7 @@ func (s *Server) Leave(ctx context.Context) error {
 		return api.Errorf(api.CodeForbidden,
 			"the only voter cannot leave its cluster: stop the agent instead")
 	}
-	if err := s.majorityWithout(s.cfg.ID); err != nil {
+	if err := s.checkQuorumWithout(s.cfg.ID); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
@@ -60,9 +60,9 @@ func (s *Server) Leave(ctx context.Context) error {
 	return nil
 }
 
-// majorityWithout returns an error if the remaining voters could not commit the removal of a voter, because too many of
-// them have failed. Removing a failed voter is possible whenever the cluster has a leader.
-func (s *Server) majorityWithout(id string) error {
+// checkQuorumWithout returns an error if the remaining voters could not commit the removal of a voter, because too many
+// of them have failed. Removing a failed voter is possible whenever the cluster has a leader.
+func (s *Server) checkQuorumWithout(id string) error {
 	voters, alive := 0, 0
 	for _, peer := range s.node.Servers() {
 		if peer.Suffrage != raft.Voter || string(peer.ID) == id {
@@ -81,7 +81,7 @@ func (s *Server) majorityWithout(id string) error {
 }
 
 func (s *Server) leave(ctx context.Context) error {
-	s.handOver()
+	s.transferLeadership()
 	for {
 		changed := s.LeaderChanged()
 		leader, self, known := s.LeaderInfo()

@@ -55,7 +55,7 @@ func TestRemovePeer(t *testing.T) {
 		// Wait until gossip knows that the server has state. Otherwise it would be added again as a new server.
 		for known := false; !known; {
 			changed := leader.roster.Changed.Wait()
-			known = slices.ContainsFunc(leader.roster.Servers(), func(m members.Sighting) bool {
+			known = slices.ContainsFunc(leader.roster.Servers(), func(m members.MemberState) bool {
 				return m.ID == other.cfg.ID && m.HasState
 			})
 			if !known {

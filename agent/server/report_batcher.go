@@ -44,8 +44,8 @@ func newForwarder() *batcher[*api.Report, api.ReportOutcome] {
 }
 
 // newCommitter returns the batcher for statuses that the leader commits.
-func newCommitter() *batcher[[]fsm.NodeReport, committed] {
-	return &batcher[[]fsm.NodeReport, committed]{fatal: lostLeadership,
+func newCommitter() *batcher[[]fsm.NodeReport, commitResult] {
+	return &batcher[[]fsm.NodeReport, commitResult]{fatal: lostLeadership,
 		size: func(list []fsm.NodeReport) (statuses, bytes int) {
 			for i := range list {
 				n, size := sizeOf(list[i].Statuses)

@@ -21,13 +21,13 @@ func TestBatcher(t *testing.T) {
 		var entries []int
 		ended := make(chan error, 1)
 		go func() {
-			ended <- g.run(ctx, func(_ context.Context, lists [][]fsm.NodeReport) ([]committed, error) {
+			ended <- g.run(ctx, func(_ context.Context, lists [][]fsm.NodeReport) ([]commitResult, error) {
 				time.Sleep(10 * time.Millisecond)
 				entries = append(entries, len(lists))
 				if len(entries) == 3 {
 					return nil, api.Errorf(api.CodeBusy, "too much")
 				}
-				return slices.Repeat([]committed{{index: uint64(len(entries))}}, len(lists)), nil
+				return slices.Repeat([]commitResult{{index: uint64(len(entries))}}, len(lists)), nil
 			})
 		}()
 		var wait sync.WaitGroup
@@ -54,7 +54,7 @@ func TestBatcher(t *testing.T) {
 		}
 		large := []fsm.NodeReport{{Statuses: make([]api.AllocationStatus, batchStatuses)}}
 		full := newCommitter()
-		full.waiting = []*request[[]fsm.NodeReport, committed]{{in: large}, {in: large}}
+		full.waiting = []*request[[]fsm.NodeReport, commitResult]{{in: large}, {in: large}}
 		if n := len(full.take()); n != 1 || len(full.waiting) != 1 {
 			t.Errorf("one batch has %d large reports, want 1", n)
 		}

@@ -17,7 +17,7 @@ func (s *Server) raiseRules(ctx context.Context) error {
 			return nil
 		}
 		if s.oneVersion() {
-			_, err := s.proposer.apply(&fsm.RaiseRules{Version: fsm.RulesVersion}, leaderLoop("lead"))
+			_, err := s.proposer.apply(&fsm.RaiseRules{Version: fsm.RulesVersion}, loopOrigin("lead"))
 			return err
 		}
 		if !signal.Wait(ctx, gossip, time.Time{}) {

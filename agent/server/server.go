@@ -53,12 +53,12 @@ type Server struct {
 	peers    *peers // sessions with other servers
 	nodeTraffic
 
-	leader     *leaderView
-	leadership atomic.Pointer[leadership] // nil unless this server is the leader and has caught up
-	reads      *verifier
-	parses     *gate
-	specs      *specCache
-	metrics    *counters
+	leader       *leaderView
+	leadership   atomic.Pointer[leadership] // nil unless this server is the leader and has caught up
+	reads        *verifier
+	parseLimiter *parseLimiter
+	specs        *specCache
+	metrics      *counters
 
 	leaving   chan struct{} // closed when Leave has succeeded
 	leaveOnce sync.Once
@@ -86,15 +86,15 @@ func New(cfg Config) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{
-		cfg:         cfg,
-		logger:      cfg.Logger,
-		machine:     fsm.New(),
-		registry:    sessions.NewRegistry(),
-		nodeTraffic: nodeTraffic{forwarder: newForwarder(), cursors: sessions.NewCursors()},
-		leader:      new(leaderView),
-		parses:      newGate(),
-		metrics:     new(counters),
-		leaving:     make(chan struct{}),
+		cfg:          cfg,
+		logger:       cfg.Logger,
+		machine:      fsm.New(),
+		registry:     sessions.NewRegistry(),
+		nodeTraffic:  nodeTraffic{forwarder: newForwarder(), cursors: sessions.NewCursors()},
+		leader:       new(leaderView),
+		parseLimiter: newParseLimiter(),
+		metrics:      new(counters),
+		leaving:      make(chan struct{}),
 	}
 	s.journal = newJournal(defaultJournalLimits(), s.machine.Snapshot)
 	s.machine.Observe(s.journal)
@@ -104,7 +104,7 @@ func New(cfg Config) (*Server, error) {
 	s.peers = newPeers(s.dialServer)
 	var err error
 	s.node, err = raftnode.Open(raftnode.Config{
-		Dir: cfg.DataDir, ID: cfg.ID, Machine: s.machine, Stream: s.stream, Timing: cfg.timing(), Volatile: cfg.Dev,
+		Dir: cfg.DataDir, ID: cfg.ID, Machine: s.machine, Stream: s.stream, Timing: cfg.timing(), NoSync: cfg.Dev,
 		Audit: cfg.Audit, Logger: cfg.Logger,
 	})
 	if err != nil {
@@ -128,8 +128,8 @@ func (s *Server) Run(ctx context.Context, handler session.Handler) error {
 	g, run := errgroup.WithContext(run)
 	g.Go(func() error { return s.node.Run(run, s.metrics.snapshotTook) })
 	g.Go(func() error { return s.roster.Run(run, s.cfg.Membership.Events()) })
-	g.Go(func() error { return s.found(run) })
-	g.Go(func() error { return s.announce(run) })
+	g.Go(func() error { return s.maybeBootstrap(run) })
+	g.Go(func() error { return s.advertiseClusterID(run) })
 	g.Go(func() error { return s.watchLeader(run) })
 	g.Go(func() error { return s.serveLeadership(run) })
 	g.Go(func() error { return s.reporter().Run(run) })
@@ -142,7 +142,7 @@ func (s *Server) Run(ctx context.Context, handler session.Handler) error {
 		case <-run.Done():
 			return nil
 		}
-		s.handOver()
+		s.transferLeadership()
 		stop()
 		return nil
 	})
@@ -161,9 +161,9 @@ func (s *Server) Run(ctx context.Context, handler session.Handler) error {
 }
 
 // close stops Raft. After a fault Raft may wait for its disk forever, so close gives up after shutdownTimeout.
-func (s *Server) close(fault bool) error {
+func (s *Server) close(failed bool) error {
 	var timeout <-chan time.Time
-	if fault {
+	if failed {
 		timeout = time.After(shutdownTimeout)
 	}
 	closed := make(chan error, 1)
@@ -176,8 +176,8 @@ func (s *Server) close(fault bool) error {
 	}
 }
 
-// handOver transfers leadership to another voter, if this server is the leader and there is another voter.
-func (s *Server) handOver() {
+// transferLeadership transfers leadership to another voter, if this server is the leader and there is another voter.
+func (s *Server) transferLeadership() {
 	if s.node.State() != raft.Leader || s.otherVoters() == 0 {
 		return
 	}

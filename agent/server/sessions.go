@@ -30,7 +30,7 @@ func (s *Server) reporter() *sessions.Reporter {
 
 // Sessions implements api.Peer.
 func (s *Server) Sessions(ctx context.Context, r *api.SessionReport) (*api.SessionAnswer, error) {
-	t, err := s.leading()
+	t, err := s.currentLeadership()
 	if err != nil {
 		return nil, err
 	}

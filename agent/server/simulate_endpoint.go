@@ -14,32 +14,32 @@ import (
 // onLeader calls answer with the leader's state and the load of the nodes, as the scheduling loop does. The result is
 // as fresh as that of a linearizable read.
 func onLeader[T any](ctx context.Context, s *Server,
-	answer func(*fsm.Snapshot, scheduler.Options) (T, error)) (v T, err error) {
-	t, err := s.leading()
+	compute func(*fsm.Snapshot, scheduler.Options) (T, error)) (v T, err error) {
+	t, err := s.currentLeadership()
 	if err != nil {
 		return v, err
 	}
-	if v, err = onServer(ctx, s, t.directory.Loads(time.Now()), answer); err != nil {
+	if v, err = onServer(ctx, s, t.directory.Loads(time.Now()), compute); err != nil {
 		return v, err
 	}
-	return v, s.confirm(ctx, t)
+	return v, s.verifyLeadership(ctx, t)
 }
 
 // onServer calls answer with this server's state. Simulations need as much CPU time as parsing, so they share its
 // limit.
 func onServer[T any](ctx context.Context, s *Server, loads map[string]api.NodeLoad,
-	answer func(*fsm.Snapshot, scheduler.Options) (T, error)) (v T, err error) {
-	leave, err := s.parses.enter(ctx)
+	compute func(*fsm.Snapshot, scheduler.Options) (T, error)) (v T, err error) {
+	release, err := s.parseLimiter.acquire(ctx)
 	if err != nil {
 		return v, err
 	}
-	defer leave()
-	return answer(s.machine.Snapshot(), options(s.cfg.Policy, loads, s.proposer.clock.now()))
+	defer release()
+	return compute(s.machine.Snapshot(), options(s.cfg.Policy, loads, s.proposer.clock.now()))
 }
 
 // PlanJobs implements api.DryRuns.
 func (s *Server) PlanJobs(ctx context.Context, sub api.Submission) (*api.Forecast, error) {
-	jobs, err := s.jobsOf(ctx, sub)
+	jobs, err := s.parseSubmission(ctx, sub)
 	if err != nil {
 		return nil, err
 	}
@@ -66,12 +66,12 @@ func (s *Server) Simulate(ctx context.Context, r api.SimulationRequest,
 	steps := make([]whatif.Step, len(r.Suppose))
 	for i := range r.Suppose {
 		if run := r.Suppose[i].Run; run != nil {
-			if steps[i].Run, err = s.jobsOf(ctx, *run); err != nil {
+			if steps[i].Run, err = s.parseSubmission(ctx, *run); err != nil {
 				return nil, meta, err
 			}
 		}
 	}
-	answer := func(snapshot *fsm.Snapshot, o scheduler.Options) (*api.Simulation, error) {
+	compute := func(snapshot *fsm.Snapshot, o scheduler.Options) (*api.Simulation, error) {
 		for i := range r.Suppose {
 			if err := resolveStep(snapshot, &r.Suppose[i], &steps[i]); err != nil {
 				return nil, err
@@ -91,9 +91,9 @@ func (s *Server) Simulate(ctx context.Context, r api.SimulationRequest,
 		return found, nil
 	}
 	if q.Stale {
-		out, err = onServer(ctx, s, nil, answer)
+		out, err = onServer(ctx, s, nil, compute)
 	} else {
-		out, err = onLeader(ctx, s, answer)
+		out, err = onLeader(ctx, s, compute)
 	}
 	if err != nil {
 		return nil, meta, err
@@ -104,18 +104,18 @@ func (s *Server) Simulate(ctx context.Context, r api.SimulationRequest,
 // resolveStep replaces node names with IDs.
 func resolveStep(snapshot *fsm.Snapshot, from *api.Assumption, to *whatif.Step) error {
 	to.Scale = from.Scale
-	for _, of := range []struct {
+	for _, node := range []struct {
 		name string
 		id   *string
 	}{{from.NodeDown, &to.Down}, {from.Drain, &to.Drain}} {
-		if of.name == "" {
+		if node.name == "" {
 			continue
 		}
-		n, err := findNode(snapshot, of.name)
+		n, err := findNode(snapshot, node.name)
 		if err != nil {
 			return err
 		}
-		*of.id = n.ID
+		*node.id = n.ID
 	}
 	return nil
 }

@@ -63,11 +63,12 @@ func TestPlanExplainAndSimulate(t *testing.T) {
 			!strings.Contains(string(text), "KEY") {
 			t.Errorf("the plan contains a secret, or does not show its change: %s", text)
 		}
-		why, err := m.ExplainJob(ctx, "web")
-		if err != nil || len(why.Tasks) != 1 || why.Tasks[0].Nearest != -1 || why.Tasks[0].Nodes[0].Score == nil {
-			t.Fatalf("got explanation %+v, %v", why, err)
+		reason, err := m.ExplainJob(ctx, "web")
+		if err != nil || len(reason.Tasks) != 1 || reason.Tasks[0].Nearest != -1 ||
+			reason.Tasks[0].Nodes[0].Score == nil {
+			t.Fatalf("got explanation %+v, %v", reason, err)
 		}
-		if r := why.Tasks[0].Instances; len(r) != 1 || r[0].Node != "node-1" || r[0].Cause != api.CauseRegister ||
+		if r := reason.Tasks[0].Instances; len(r) != 1 || r[0].Node != "node-1" || r[0].Cause != api.CauseRegister ||
 			r[0].Evaluation == "" {
 			t.Errorf("got instances %+v", r)
 		}

@@ -29,16 +29,16 @@ const (
 
 // SaveSnapshot implements api.Operator.
 func (s *Server) SaveSnapshot(ctx context.Context) (io.ReadCloser, error) {
-	t, err := s.leading()
+	t, err := s.currentLeadership()
 	if err != nil {
 		return nil, err
 	}
 	snapshot := s.machine.Snapshot()
-	if err := s.confirm(ctx, t); err != nil {
+	if err := s.verifyLeadership(ctx, t); err != nil {
 		return nil, err
 	}
 	// Write it to a file first, so that a slow client does not block anything else.
-	f, err := s.spool("save")
+	f, err := s.createTempFile("save")
 	if err != nil {
 		return nil, err
 	}
@@ -51,8 +51,8 @@ func (s *Server) SaveSnapshot(ctx context.Context) (io.ReadCloser, error) {
 	return f, nil
 }
 
-// spool creates a temporary file without a name in the data directory. It disappears when it is closed.
-func (s *Server) spool(what string) (*os.File, error) {
+// createTempFile creates a temporary file without a name in the data directory. It disappears when it is closed.
+func (s *Server) createTempFile(what string) (*os.File, error) {
 	f, err := os.CreateTemp(s.cfg.DataDir, what+"-*")
 	if err != nil {
 		return nil, fmt.Errorf("failed to create a temporary file for the snapshot: %w", err)
@@ -65,14 +65,14 @@ func (s *Server) spool(what string) (*os.File, error) {
 
 // RestoreSnapshot implements api.Operator.
 func (s *Server) RestoreSnapshot(_ context.Context, r io.Reader, w api.WriteMeta) error {
-	t, err := s.leading()
+	t, err := s.currentLeadership()
 	if err != nil {
 		return err
 	}
 	if err := s.checkWrite(w); err != nil {
 		return err
 	}
-	f, err := s.spool("restore")
+	f, err := s.createTempFile("restore")
 	if err != nil {
 		return err
 	}
@@ -124,15 +124,15 @@ func rewind(f *os.File) error {
 // receive validates a snapshot while saving it to f, and returns the snapshot's header. It stops at the first error, so
 // that invalid data costs little time and disk space.
 func receive(f *os.File, r io.Reader) (fsm.Header, error) {
-	in := &intake{from: r, to: f}
+	in := &snapshotReader{from: r, to: f}
 	header, err := fsm.Inspect(in)
 	switch {
 	case in.size > maxSnapshot:
 		return header, api.Errorf(api.CodeTooLarge, "the snapshot is larger than %d bytes. Nothing was changed",
 			int64(maxSnapshot))
-	case in.fault != nil:
+	case in.err != nil:
 		return header, api.Errorf(api.CodeUnavailable, "failed to receive the snapshot: %w. Nothing was changed",
-			in.fault)
+			in.err)
 	case err != nil:
 		return header, fmt.Errorf("failed to restore the snapshot: %w. Nothing was changed", err)
 	}
@@ -142,15 +142,15 @@ func receive(f *os.File, r io.Reader) (fsm.Header, error) {
 	return header, nil
 }
 
-// intake is a reader that copies everything it reads, up to maxSnapshot bytes.
-type intake struct {
-	from  io.Reader
-	to    io.Writer
-	size  int64
-	fault error // error from reading or writing
+// snapshotReader is a reader that copies everything it reads, up to maxSnapshot bytes.
+type snapshotReader struct {
+	from io.Reader
+	to   io.Writer
+	size int64
+	err  error // error from reading or writing
 }
 
-func (in *intake) Read(p []byte) (int, error) {
+func (in *snapshotReader) Read(p []byte) (int, error) {
 	n, err := in.from.Read(p)
 	if in.size += int64(n); in.size > maxSnapshot {
 		err = errors.New("too large")
@@ -158,7 +158,7 @@ func (in *intake) Read(p []byte) (int, error) {
 		err = e
 	}
 	if err != nil && !errors.Is(err, io.EOF) {
-		in.fault = err
+		in.err = err
 	}
 	return n, err
 }

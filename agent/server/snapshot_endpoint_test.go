@@ -144,17 +144,17 @@ func TestRestoreWakesBlockingQueries(t *testing.T) {
 			t.Fatal(err)
 		}
 		m.restore(saved)
-		began := time.Now()
+		start := time.Now()
 		versions, after, err := m.JobVersions(context.Background(), "web",
 			api.Query{Index: before.Index, Wait: time.Minute})
-		if err != nil || len(versions) != 1 || after.Index <= before.Index || time.Since(began) > time.Second {
-			t.Errorf("after %s: got %d versions at index %d, %v; the index was %d", time.Since(began), len(versions),
+		if err != nil || len(versions) != 1 || after.Index <= before.Index || time.Since(start) > time.Second {
+			t.Errorf("after %s: got %d versions at index %d, %v; the index was %d", time.Since(start), len(versions),
 				after.Index, err, before.Index)
 		}
-		began = time.Now()
+		start = time.Now()
 		if _, _, err := m.JobVersions(context.Background(), "web",
-			api.Query{Index: after.Index, Wait: time.Minute}); err != nil || time.Since(began) != time.Minute {
-			t.Errorf("without a change: returned after %s, %v", time.Since(began), err)
+			api.Query{Index: after.Index, Wait: time.Minute}); err != nil || time.Since(start) != time.Minute {
+			t.Errorf("without a change: returned after %s, %v", time.Since(start), err)
 		}
 	})
 }

@@ -21,15 +21,15 @@ func (s *Server) ClusterStatus(ctx context.Context, q api.Query) (*api.ClusterSt
 	if t := s.leadership.Load(); t != nil {
 		connected = func(node string) bool { return t.directory.Contact(node, time.Now()).Connected }
 	}
-	answer := func(snapshot *fsm.Snapshot, o scheduler.Options) (*api.ClusterStatus, error) {
+	compute := func(snapshot *fsm.Snapshot, o scheduler.Options) (*api.ClusterStatus, error) {
 		return clusterStatus(snapshot, connected, o), nil
 	}
 	var out *api.ClusterStatus
 	var err error
 	if q.Stale {
-		out, err = onServer(ctx, s, nil, answer)
+		out, err = onServer(ctx, s, nil, compute)
 	} else {
-		out, err = onLeader(ctx, s, answer)
+		out, err = onLeader(ctx, s, compute)
 	}
 	if err != nil {
 		return nil, api.ReadMeta{}, err
@@ -38,13 +38,13 @@ func (s *Server) ClusterStatus(ctx context.Context, q api.Query) (*api.ClusterSt
 	out.Leader = leader.Name
 	out.Servers = s.serverStatuses(ctx, leader.ID)
 	for i := range out.Servers {
-		of := &out.Servers[i]
-		if of.Index < out.Index && of.Index > 0 {
-			of.Behind = out.Index - of.Index
+		status := &out.Servers[i]
+		if status.Index < out.Index && status.Index > 0 {
+			status.Behind = out.Index - status.Index
 		}
-		if of.Voter {
+		if status.Voter {
 			out.Voters++
-			if of.Healthy {
+			if status.Healthy {
 				out.Healthy++
 			}
 		}
@@ -62,24 +62,24 @@ func (s *Server) serverStatuses(ctx context.Context, leader string) []api.Server
 	var all sync.WaitGroup
 	for i, peer := range peers {
 		id := string(peer.ID)
-		of := &out[i]
-		*of = api.ServerStatus{ID: id, Name: s.serverName(id), Address: string(peer.Address),
+		status := &out[i]
+		*status = api.ServerStatus{ID: id, Name: s.serverName(id), Address: string(peer.Address),
 			Voter: peer.Suffrage == raft.Voter, Leader: id == leader}
 		all.Go(func() {
-			ask := s.Health
+			getHealth := s.Health
 			if id != s.cfg.ID {
-				ask = s.cfg.NewCluster(s.Transport(id)).Health
+				getHealth = s.cfg.NewCluster(s.Transport(id)).Health
 			}
-			h, err := ask(ctx)
+			h, err := getHealth(ctx)
 			switch {
 			case errors.Is(err, context.DeadlineExceeded):
-				of.Trouble = "no response within " + statusTimeout.String()
+				status.Trouble = "no response within " + statusTimeout.String()
 			case err != nil:
-				of.Trouble = err.Error()
+				status.Trouble = err.Error()
 			default:
-				of.Healthy = h.Leader != ""
-				of.Index = h.Index
-				of.Version = h.Version
+				status.Healthy = h.Leader != ""
+				status.Index = h.Index
+				status.Version = h.Version
 			}
 		})
 	}

@@ -39,10 +39,10 @@ func TestSuccession(t *testing.T) {
 				}
 				others := successors(servers, leader)
 				time.Sleep(time.Second) // virtual time, so that the first successor has all entries
-				began := time.Now()
+				start := time.Now()
 				c.net.Crash(leader.ip, death.how)
 				next := leaderOf(others...)
-				if took := time.Since(began); took < death.atLeast || took > death.atMost {
+				if took := time.Since(start); took < death.atLeast || took > death.atMost {
 					t.Errorf("the next leader was ready after %s, want %s to %s", took, death.atLeast, death.atMost)
 				}
 				if death.how == memnet.Reset && next != others[0] {
@@ -72,9 +72,9 @@ func TestFirstSuccessorIsBehind(t *testing.T) {
 		leader.register(job("late", 1))
 		c.net.Crash(leader.ip, memnet.Reset)
 		c.net.Heal()
-		began := time.Now()
+		start := time.Now()
 		next := leaderOf(others...)
-		if took := time.Since(began); took > 500*time.Millisecond {
+		if took := time.Since(start); took > 500*time.Millisecond {
 			t.Errorf("the next leader was ready after %s", took)
 		}
 		if next != others[1] || next.machine.Snapshot().Job("late") == nil {

@@ -16,26 +16,26 @@ const (
 	// usageTimeout is how long a node may take to answer. It is short because a user is waiting, but long enough for
 	// two measurements by container engines that measure once per second.
 	usageTimeout = 2500 * time.Millisecond
-	// usageNodes limits how many nodes are asked at the same time.
-	usageNodes = 64
+	// maxConcurrentUsage limits how many nodes are asked at the same time.
+	maxConcurrentUsage = 64
 )
 
 // Usage implements api.Measures. It asks the nodes over their sessions and does not store the results.
 func (s *Server) Usage(ctx context.Context, q api.UsageQuery) (*api.UsageReport, error) {
 	snapshot := s.machine.Snapshot()
-	ask := newUsageRequest(snapshot.Text())
+	req := newUsageRequest(snapshot.Text())
 	for _, job := range q.Jobs {
 		if snapshot.Job(job) == nil {
 			return nil, jobNotFound(job)
 		}
-		ask.add(snapshot.JobRows(job))
+		req.add(snapshot.JobRows(job))
 	}
 	for _, id := range q.Nodes {
 		n, err := findNode(snapshot, id)
 		if err != nil {
 			return nil, err
 		}
-		ask.add(snapshot.NodeRows(n.ID, 0))
+		req.add(snapshot.NodeRows(n.ID, 0))
 	}
 	for _, id := range q.Allocations {
 		key, err := findAllocation(snapshot, id)
@@ -43,10 +43,10 @@ func (s *Server) Usage(ctx context.Context, q api.UsageQuery) (*api.UsageReport,
 			return nil, err
 		}
 		if row, ok := snapshot.Row(key); ok {
-			ask.add(slices.Values([]api.AllocationRow{row}))
+			req.add(slices.Values([]api.AllocationRow{row}))
 		}
 	}
-	return ask.send(ctx, func(id string) (name string, w api.Worker, err error) {
+	return req.send(ctx, func(id string) (name string, w api.Worker, err error) {
 		w, err = s.workerOf(id)
 		return snapshot.NodeName(id), w, err
 	}), nil
@@ -56,7 +56,7 @@ func (s *Server) Usage(ctx context.Context, q api.UsageQuery) (*api.UsageReport,
 type usageRequest struct {
 	text    api.IDText
 	nodes   map[string]*measuredNode
-	asked   int
+	count   int
 	omitted int
 }
 
@@ -79,11 +79,11 @@ func (q *usageRequest) add(rows iter.Seq[api.AllocationRow]) {
 			q.nodes[r.Node] != nil && q.nodes[r.Node].instances[r.ID] != nil {
 			continue
 		}
-		if q.asked == api.MaxUsage {
+		if q.count == api.MaxUsage {
 			q.omitted++
 			continue
 		}
-		q.asked++
+		q.count++
 		n := q.nodes[r.Node]
 		if n == nil {
 			n = &measuredNode{id: r.Node, instances: map[api.ID]*api.InstanceUsage{}}
@@ -103,16 +103,16 @@ func (q *usageRequest) send(ctx context.Context,
 	report := &api.UsageReport{Instances: []api.InstanceUsage{}, Omitted: q.omitted}
 	var mu sync.Mutex // guards report
 	var group sync.WaitGroup
-	places := make(chan struct{}, usageNodes)
+	slots := make(chan struct{}, maxConcurrentUsage)
 	for _, n := range q.nodes {
 		var err error
 		if n.name, n.worker, err = find(n.id); err != nil {
 			n.worker = nil
 			n.reason = err.Error()
 		}
-		places <- struct{}{}
+		slots <- struct{}{}
 		group.Go(func() {
-			defer func() { <-places }()
+			defer func() { <-slots }()
 			measured, reason := n.measure(ctx)
 			mu.Lock()
 			defer mu.Unlock()

@@ -37,7 +37,7 @@ func TestUsageDoesNotWaitForSlowNodes(t *testing.T) {
 			usageRow(5, "n4", api.PhaseRunning), usageRow(1, "n1", api.PhaseRunning),
 			usageRow(6, "n1", api.PhaseRunning),
 		}))
-		began := time.Now()
+		start := time.Now()
 		report := q.send(t.Context(), func(id string) (string, api.Worker, error) {
 			name := "node-" + id
 			switch id {
@@ -60,7 +60,7 @@ func TestUsageDoesNotWaitForSlowNodes(t *testing.T) {
 			}
 			return name, nil, errors.New("not connected")
 		})
-		if took := time.Since(began); took != usageTimeout {
+		if took := time.Since(start); took != usageTimeout {
 			t.Errorf("took %v, want %v", took, usageTimeout)
 		}
 		if len(report.Instances) != 1 || report.Instances[0].Name != "web[1]" || report.Instances[0].CPU != 7 ||

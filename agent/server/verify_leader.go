@@ -7,9 +7,9 @@ import (
 	"cube/api"
 )
 
-// confirm returns nil if this server has been the leader without interruption since l began. Everything that it read in
-// that time is then up to date.
-func (s *Server) confirm(ctx context.Context, l *leadership) error {
+// verifyLeadership returns nil if this server has been the leader without interruption since l began. Everything that
+// it read in that time is then up to date.
+func (s *Server) verifyLeadership(ctx context.Context, l *leadership) error {
 	if err := s.reads.wait(ctx); err != nil {
 		return err
 	}

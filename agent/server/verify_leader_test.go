@@ -24,12 +24,12 @@ func TestVerifierCoalesces(t *testing.T) {
 		})
 		var wait sync.WaitGroup
 		read := func(want time.Duration) {
-			began := time.Now()
+			start := time.Now()
 			wait.Go(func() {
 				if err := v.wait(context.Background()); err != nil {
 					t.Error(err)
 				}
-				if took := time.Since(began); took != want {
+				if took := time.Since(start); took != want {
 					t.Errorf("a read took %s, want %s", took, want)
 				}
 			})

@@ -45,7 +45,7 @@ func (s *Server) JobHistory(ctx context.Context, name string, q api.Query) ([]*a
 
 // TagVersion implements api.History.
 func (s *Server) TagVersion(_ context.Context, name string, r api.TagRequest, w api.WriteMeta) (*api.Job, error) {
-	if err := namesVersion("version", r.Version, r.Remove); err != nil {
+	if err := validateVersionName("version", r.Version, r.Remove); err != nil {
 		return nil, err
 	}
 	out, err := s.writeJobs(&fsm.TagVersion{Name: name, Version: r.Version, Tag: r.Tag, Remove: r.Remove}, w)
@@ -62,14 +62,14 @@ func (s *Server) TagVersion(_ context.Context, name string, r api.TagRequest, w 
 // RevertJob implements api.History.
 func (s *Server) RevertJob(_ context.Context, name string, r api.RevertRequest,
 	w api.WriteMeta) (*api.Registered, error) {
-	if err := namesVersion("To", r.To, true); err != nil {
+	if err := validateVersionName("To", r.To, true); err != nil {
 		return nil, err
 	}
 	return s.writeJobs(&fsm.RevertJob{Name: name, To: r.To, CheckIndex: r.CheckIndex}, w)
 }
 
-// namesVersion rejects invalid version names before they are written to the log.
-func namesVersion(field, text string, optional bool) error {
+// validateVersionName rejects invalid version names before they are written to the log.
+func validateVersionName(field, text string, optional bool) error {
 	if text == "" && !optional || len(text) > api.MaxNameLength {
 		return api.Errorf(api.CodeInvalid, "invalid %s %.80q: use a number, a tag, %s or %s", field, text,
 			api.VersionCurrent, api.VersionPrevious)

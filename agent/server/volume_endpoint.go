@@ -37,7 +37,7 @@ func (s *Server) volumes() *volumes {
 // ListVolumes implements api.Volumes.
 func (s *Server) ListVolumes(ctx context.Context, q api.Query) ([]*api.VolumeView, api.ReadMeta, error) {
 	return read(ctx, s, q, lookup[[]*api.VolumeView]{
-		keys: always(fsm.WatchKey{Table: fsm.TableNodes}, fsm.WatchKey{Table: fsm.TableAllocations}),
+		keys: staticKeys(fsm.WatchKey{Table: fsm.TableNodes}, fsm.WatchKey{Table: fsm.TableAllocations}),
 		get: func(snapshot *fsm.Snapshot) ([]*api.VolumeView, error) {
 			return s.volumes().list(snapshot, q.Prefix), nil
 		},

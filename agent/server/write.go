@@ -12,7 +12,7 @@ const (
 
 // checkWrite checks that this server can accept a user's change: it is the leader, and the request is valid.
 func (s *Server) checkWrite(w api.WriteMeta) error {
-	if _, err := s.leading(); err != nil {
+	if _, err := s.currentLeadership(); err != nil {
 		return err
 	}
 	if len(w.RequestID) > maxRequestID || len(w.Who) > maxWho {
@@ -27,7 +27,7 @@ func (s *Server) writeJobs(body fsm.Body, w api.WriteMeta) (*api.Registered, err
 	if err := s.checkWrite(w); err != nil {
 		return nil, err
 	}
-	result, err := s.proposer.apply(body, person(w))
+	result, err := s.proposer.apply(body, userOrigin(w))
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +49,7 @@ func (s *Server) writeForEvaluation(body fsm.Body, w api.WriteMeta) (*api.Evalua
 	if err := s.checkWrite(w); err != nil {
 		return nil, err
 	}
-	result, err := s.proposer.apply(body, person(w))
+	result, err := s.proposer.apply(body, userOrigin(w))
 	if err != nil {
 		return nil, err
 	}

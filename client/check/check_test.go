@@ -153,7 +153,7 @@ func TestHTTP(t *testing.T) {
 }
 
 func TestGRPC(t *testing.T) {
-	var answer, code, message string
+	var resp, code, message string
 	protocols := new(http.Protocols)
 	protocols.SetUnencryptedHTTP2(true)
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -165,7 +165,7 @@ func TestGRPC(t *testing.T) {
 		}
 		w.Header().Set("Content-Type", "application/grpc")
 		w.Header().Set("Trailer", "Grpc-Status, Grpc-Message")
-		raw, _ := hex.DecodeString(answer)
+		raw, _ := hex.DecodeString(resp)
 		_, _ = w.Write(raw)
 		w.Header().Set("Grpc-Status", code)
 		w.Header().Set("Grpc-Message", message)
@@ -183,7 +183,7 @@ func TestGRPC(t *testing.T) {
 		{"cut short", "000000000208", "0", "", "the response is not a HealthCheckResponse"},
 		{"another message", "00000000020a00", "0", "", "the response is not a HealthCheckResponse"},
 	} {
-		answer = c.answer
+		resp = c.answer
 		code = c.code
 		message = c.message
 		if got := probe(api.Check{Type: api.CheckGRPC}, server.Listener.Addr().String()); got != c.want {

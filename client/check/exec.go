@@ -15,7 +15,7 @@ func probeExec(ctx context.Context, c *api.Check, run Exec) error {
 	if run == nil {
 		return errors.New("the instance cannot run commands")
 	}
-	var out head
+	var out headBuffer
 	code, err := run(ctx, c.Command, &out)
 	switch {
 	case err != nil:
@@ -24,29 +24,29 @@ func probeExec(ctx context.Context, c *api.Check, run Exec) error {
 		return nil
 	}
 	text := api.ExitText(code, 0)
-	if said := out.firstLine(); said != "" {
-		text += ": " + said
+	if line := out.firstLine(); line != "" {
+		text += ": " + line
 	}
 	return errors.New(text)
 }
 
-// head keeps the first maxBody bytes that are written to it. It is safe for concurrent use.
-type head struct {
+// headBuffer keeps the first maxBody bytes that are written to it. It is safe for concurrent use.
+type headBuffer struct {
 	mu   sync.Mutex // guards kept
 	kept []byte
 }
 
-func (h *head) Write(p []byte) (int, error) {
+func (h *headBuffer) Write(p []byte) (int, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if room := maxBody - len(h.kept); room > 0 {
-		h.kept = append(h.kept, p[:min(room, len(p))]...)
+	if remaining := maxBody - len(h.kept); remaining > 0 {
+		h.kept = append(h.kept, p[:min(remaining, len(p))]...)
 	}
 	return len(p), nil
 }
 
 // firstLine returns the first nonempty line.
-func (h *head) firstLine() string {
+func (h *headBuffer) firstLine() string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for text := range strings.Lines(string(h.kept)) {

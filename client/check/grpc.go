@@ -36,25 +36,25 @@ func (p *Prober) probeGRPC(ctx context.Context, address string) error {
 	request.Header.Set("Content-Type", "application/grpc")
 	request.Header.Set("Te", "trailers")
 	request.Header.Set("User-Agent", "cube-check")
-	answer, err := p.grpc.RoundTrip(request)
+	resp, err := p.grpc.RoundTrip(request)
 	if err != nil {
 		if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
 			return err
 		}
 		return errNoGRPC
 	}
-	defer func() { _ = answer.Body.Close() }()
-	if answer.StatusCode != http.StatusOK {
-		return fmt.Errorf("the response is HTTP %d, not gRPC", answer.StatusCode)
+	defer func() { _ = resp.Body.Close() }()
+	if resp.StatusCode != http.StatusOK {
+		return fmt.Errorf("the response is HTTP %d, not gRPC", resp.StatusCode)
 	}
-	body, err := io.ReadAll(io.LimitReader(answer.Body, maxBody))
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxBody))
 	if err != nil {
 		return err
 	}
-	code := answer.Trailer.Get("Grpc-Status")
-	message := answer.Trailer.Get("Grpc-Message")
+	code := resp.Trailer.Get("Grpc-Status")
+	message := resp.Trailer.Get("Grpc-Message")
 	if code == "" { // without a message, the status is in the header
-		code, message = answer.Header.Get("Grpc-Status"), answer.Header.Get("Grpc-Message")
+		code, message = resp.Header.Get("Grpc-Status"), resp.Header.Get("Grpc-Message")
 	}
 	if code != "0" {
 		if text, err := url.PathUnescape(message); err == nil {

@@ -26,23 +26,23 @@ type Finder struct {
 // unavailable, Find returns the others together with a one-line error. If a detected device is also in the
 // configuration, the configuration takes precedence.
 func (f *Finder) Find() ([]api.DeviceGroup, error) {
-	named, faults := f.configured()
+	configured, problems := f.configured()
 	found, unusable := nvidia(f.Root)
-	faults = append(faults, unusable...)
-	groups := merge(named, found)
+	problems = append(problems, unusable...)
+	groups := merge(configured, found)
 	api.SortDevices(groups)
 	if err := api.CheckDevices(groups); err != nil { // too many devices
 		return nil, fmt.Errorf("no devices are available to tasks: %w", err)
 	}
-	if len(faults) > 0 {
-		return groups, errors.New(strings.Join(faults, "; "))
+	if len(problems) > 0 {
+		return groups, errors.New(strings.Join(problems, "; "))
 	}
 	return groups, nil
 }
 
 // merge combines configured and detected devices. Devices that occur in both lists get their own group.
-func merge(named, found []api.DeviceGroup) (groups []api.DeviceGroup) {
-	for _, g := range named {
+func merge(configured, found []api.DeviceGroup) (groups []api.DeviceGroup) {
+	for _, g := range configured {
 		for i := range found {
 			h := &found[i]
 			both := without(g.IDs, func(id string) bool { return !slices.Contains(h.IDs, id) })
@@ -59,18 +59,19 @@ func merge(named, found []api.DeviceGroup) (groups []api.DeviceGroup) {
 }
 
 // override returns the group for devices that occur in both lists. The configuration takes precedence.
-func override(named api.DeviceGroup, found *api.DeviceGroup, ids []string) api.DeviceGroup {
+func override(configured api.DeviceGroup, found *api.DeviceGroup, ids []string) api.DeviceGroup {
 	attributes := map[string]string{}
 	maps.Copy(attributes, found.Attributes)
-	if _, ok := named.Attributes[attributePath]; ok {
+	if _, ok := configured.Attributes[attributePath]; ok {
 		delete(attributes, attributeVendor) // a device with a path is added by that path, not by its ID
 	}
-	maps.Copy(attributes, named.Attributes)
-	return api.DeviceGroup{Type: named.Type, Model: cmp.Or(named.Model, found.Model), IDs: ids, Attributes: attributes}
+	maps.Copy(attributes, configured.Attributes)
+	return api.DeviceGroup{Type: configured.Type, Model: cmp.Or(configured.Model, found.Model), IDs: ids,
+		Attributes: attributes}
 }
 
 // configured returns the devices from the configuration. It omits devices whose file does not exist.
-func (f *Finder) configured() (groups []api.DeviceGroup, faults []string) {
+func (f *Finder) configured() (groups []api.DeviceGroup, problems []string) {
 	for _, g := range f.Static {
 		missing := ""
 		g.IDs = without(g.IDs, func(id string) bool {
@@ -81,7 +82,7 @@ func (f *Finder) configured() (groups []api.DeviceGroup, faults []string) {
 			err := checkFile(filepath.Join(f.Root, p), p)
 			if err != nil && p != missing {
 				missing = p
-				faults = append(faults, fmt.Sprintf("device %s: %s", g.Type, err))
+				problems = append(problems, fmt.Sprintf("device %s: %s", g.Type, err))
 			}
 			return err != nil
 		})
@@ -89,7 +90,7 @@ func (f *Finder) configured() (groups []api.DeviceGroup, faults []string) {
 			groups = append(groups, g)
 		}
 	}
-	return groups, faults
+	return groups, problems
 }
 
 // checkFile returns an error unless the file is a device, or a directory of devices such as /dev/dri.

@@ -23,7 +23,7 @@ type card struct {
 
 // nvidia returns the GPUs that NVIDIA's kernel module reports, grouped by model. faults says which GPUs are
 // unavailable, and why. If the module is not loaded, both are empty.
-func nvidia(root string) (groups []api.DeviceGroup, faults []string) {
+func nvidia(root string) (groups []api.DeviceGroup, problems []string) {
 	dir := filepath.Join(root, nvidiaFiles)
 	// The directories are named after PCI addresses, such as 0000:07:00.0.
 	files, err := filepath.Glob(filepath.Join(dir, "gpus", "*", "information"))
@@ -38,7 +38,7 @@ func nvidia(root string) (groups []api.DeviceGroup, faults []string) {
 		}
 		switch {
 		case err != nil:
-			faults = append(faults, fmt.Sprintf("GPU %s: %s", filepath.Base(filepath.Dir(file)), err))
+			problems = append(problems, fmt.Sprintf("GPU %s: %s", filepath.Base(filepath.Dir(file)), err))
 			continue
 		case c.excluded:
 			continue
@@ -56,7 +56,7 @@ func nvidia(root string) (groups []api.DeviceGroup, faults []string) {
 		}
 		groups[i].IDs = append(groups[i].IDs, c.id)
 	}
-	return groups, faults
+	return groups, problems
 }
 
 // readCard parses lines such as "GPU UUID: \t GPU-5d3c...".

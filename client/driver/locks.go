@@ -26,27 +26,27 @@ func (l *Locks) Lock(ctx context.Context, k Key) (unlock func(), err error) {
 	if l.locks == nil {
 		l.locks = map[Key]*lock{}
 	}
-	one := l.locks[k]
-	if one == nil {
-		one = &lock{token: make(chan struct{}, 1)}
-		l.locks[k] = one
+	entry := l.locks[k]
+	if entry == nil {
+		entry = &lock{token: make(chan struct{}, 1)}
+		l.locks[k] = entry
 	}
-	one.users++
+	entry.users++
 	l.mu.Unlock()
 
 	select {
-	case one.token <- struct{}{}:
-		return func() { <-one.token; l.release(k, one) }, nil
+	case entry.token <- struct{}{}:
+		return func() { <-entry.token; l.release(k, entry) }, nil
 	case <-ctx.Done():
-		l.release(k, one)
+		l.release(k, entry)
 		return nil, fmt.Errorf("failed to wait for another operation on the instance: %w", ctx.Err())
 	}
 }
 
-func (l *Locks) release(k Key, one *lock) {
+func (l *Locks) release(k Key, entry *lock) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if one.users--; one.users == 0 {
+	if entry.users--; entry.users == 0 {
 		delete(l.locks, k)
 	}
 }

@@ -24,9 +24,9 @@ const (
 	maxEntries = 1_000_000
 	// maxTime limits the duration of the whole migration.
 	maxTime = time.Hour
-	// retryFor is how long to retry while the other node is unreachable. This is long enough for an agent or server to
-	// restart.
-	retryFor = time.Minute
+	// retryTimeout is how long to retry while the other node is unreachable. This is long enough for an agent or server
+	// to restart.
+	retryTimeout = time.Minute
 	// retryDelay is the pause between attempts.
 	retryDelay = 2 * time.Second
 	// idleTimeout is how long a stream may deliver no data before it is ended.
@@ -46,7 +46,7 @@ type Migration struct {
 	MountPath string     // where the program sees its data directory; "" if it sees the node's own path
 	Required  bool       // if the data cannot be fetched, fail instead of starting without it
 	// Fetch opens the stream from another node; see api.DataMigrator.Fetch.
-	Fetch func(ctx context.Context, former api.ID, taken bool) (io.ReadCloser, error)
+	Fetch func(ctx context.Context, previous api.ID, taken bool) (io.ReadCloser, error)
 	// Progress is called often with the current progress. It must not block.
 	Progress func(api.Reason)
 }
@@ -75,11 +75,11 @@ func (m *Migration) Run(ctx context.Context) (note api.Reason, err error) {
 			}
 			continue
 		}
-		began := time.Now()
+		start := time.Now()
 		got, err := m.fetch(ctx, p.Remote)
 		switch {
 		case err == nil:
-			note = api.NewReason(api.ReasonDataFetched, p.Remote.NodeName, got.Bytes, brief(time.Since(began)))
+			note = api.NewReason(api.ReasonDataFetched, p.Remote.NodeName, got.Bytes, formatDuration(time.Since(start)))
 			if got.SkippedLinks > 0 {
 				note = api.JoinReasons(note, api.NewReason(api.ReasonLinksSkipped, got.SkippedLinks))
 			}
@@ -103,7 +103,7 @@ func (m *Migration) Run(ctx context.Context) (note api.Reason, err error) {
 }
 
 // fetch copies a previous allocation's data directory from another node. After temporary errors, it retries until no
-// new data has arrived for retryFor.
+// new data has arrived for retryTimeout.
 func (m *Migration) fetch(ctx context.Context, f api.PreviousAllocation) (got Unpacked, err error) {
 	partial := DataDir(m.Dir) + ".part"
 	defer os.RemoveAll(partial)
@@ -120,7 +120,7 @@ func (m *Migration) fetch(ctx context.Context, f api.PreviousAllocation) (got Un
 		if got.Bytes > 0 {
 			since = time.Now()
 		}
-		if !temporary || ctx.Err() != nil || time.Since(since) >= retryFor {
+		if !temporary || ctx.Err() != nil || time.Since(since) >= retryTimeout {
 			return got, err
 		}
 		m.Progress(api.NewReason(api.ReasonDataWaiting, f.NodeName, err))
@@ -158,7 +158,7 @@ func (m *Migration) stream(ctx context.Context, f api.PreviousAllocation, dir st
 	got, err = Unpack(source, dir, m.MountPath, Limits{Bytes: maxBytes, Entries: maxEntries}, func(done, all int64) {
 		m.Progress(api.NewReason(api.ReasonDataFetching, f.NodeName, all, 100*done/max(all, 1)))
 	})
-	return got, source.broke.Load() || errors.Is(err, io.ErrUnexpectedEOF), withCause(ctx, err)
+	return got, source.failed.Load() || errors.Is(err, io.ErrUnexpectedEOF), withCause(ctx, err)
 }
 
 // withCause returns the reason why ctx was cancelled, if there is one. Otherwise, it returns err.
@@ -171,9 +171,9 @@ func withCause(ctx context.Context, err error) error {
 
 // idleReader resets the idle timer whenever data arrives.
 type idleReader struct {
-	in    io.Reader
-	idle  *time.Timer
-	broke atomic.Bool // the stream itself has failed
+	in     io.Reader
+	idle   *time.Timer
+	failed atomic.Bool // the stream itself has failed
 }
 
 func (r *idleReader) Read(p []byte) (int, error) {
@@ -182,10 +182,10 @@ func (r *idleReader) Read(p []byte) (int, error) {
 		r.idle.Reset(idleTimeout)
 	}
 	if err != nil && err != io.EOF {
-		r.broke.Store(true)
+		r.failed.Store(true)
 	}
 	return n, err
 }
 
-// brief formats a duration, rounded to a tenth of a second.
-func brief(d time.Duration) string { return api.Brief(d.Round(100 * time.Millisecond)) }
+// formatDuration formats a duration, rounded to a tenth of a second.
+func formatDuration(d time.Duration) string { return api.Brief(d.Round(100 * time.Millisecond)) }

@@ -167,9 +167,9 @@ func TestFetchRetries(t *testing.T) {
 			}
 			return nil, nil
 		}
-		began := time.Now()
+		start := time.Now()
 		k.finds("by the last", "data fetched from node n1: ")
-		if took := time.Since(began); k.asked != 6 || took != idleTimeout+5*retryDelay {
+		if took := time.Since(start); k.asked != 6 || took != idleTimeout+5*retryDelay {
 			t.Errorf("%d attempts in %s", k.asked, took)
 		}
 		if !strings.Contains(strings.Join(k.said, "\n"), "waiting for data on node n1: it has not ended") {
@@ -182,7 +182,7 @@ type failing struct{}
 
 func (failing) Read([]byte) (int, error) { return 0, errors.New("connection reset") }
 
-// The migration gives up after retryFor, or immediately if the allocation has to stop.
+// The migration gives up after retryTimeout, or immediately if the allocation has to stop.
 func TestFetchGivesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k := newTaking(t)
@@ -190,10 +190,10 @@ func TestFetchGivesUp(t *testing.T) {
 			return nil,
 				api.Errorf(api.CodeUnavailable, "node n1 is not connected")
 		}
-		began := time.Now()
+		start := time.Now()
 		k.finds("here, earlier",
 			"failed to fetch data from node n1: node n1 is not connected; ")
-		if took := time.Since(began); took != retryFor {
+		if took := time.Since(start); took != retryTimeout {
 			t.Errorf("it waits %s", took)
 		}
 		k = newTaking(t)

@@ -73,8 +73,8 @@ func (s *Store) Find() ([]api.NodeVolume, error) {
 		}
 	}
 	slices.SortFunc(all, func(a, b api.NodeVolume) int { return cmp.Compare(a.Name, b.Name) })
-	found, trouble := Find(all)
-	if err = errors.Join(err, trouble); err != nil {
+	found, problem := Find(all)
+	if err = errors.Join(err, problem); err != nil {
 		err = errors.New(strings.ReplaceAll(err.Error(), "\n", "; "))
 	}
 	return found, err
@@ -85,13 +85,13 @@ func (s *Store) Find() ([]api.NodeVolume, error) {
 func (s *Store) Change(c api.VolumeChange) (*api.VolumeDone, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	trouble := s.load()
+	problem := s.load()
 	if err := api.CheckName(c.Name); err != nil { // the name becomes part of a path
 		return nil, api.Errorf(api.CodeInvalid, "volume name %.80q %w", c.Name, err)
 	}
-	if _, ok := s.made[c.Name]; !ok && trouble != nil {
+	if _, ok := s.made[c.Name]; !ok && problem != nil {
 		if _, err := os.Stat(s.path(c.Name) + ".json"); err == nil {
-			return nil, api.Errorf(api.CodeInternal, "failed to read volume %s: %w", c.Name, trouble)
+			return nil, api.Errorf(api.CodeInternal, "failed to read volume %s: %w", c.Name, problem)
 		}
 	}
 	if c.Step == api.VolumeMake {
@@ -155,7 +155,7 @@ func (s *Store) load() error {
 	if err != nil {
 		return fmt.Errorf("failed to list volumes in %s: %w", s.dir, err)
 	}
-	var troubles error
+	var problems error
 	for _, file := range files {
 		name := strings.TrimSuffix(filepath.Base(file), ".json")
 		var r record
@@ -169,13 +169,13 @@ func (s *Store) load() error {
 			}
 		}
 		if err != nil {
-			troubles = errors.Join(troubles, fmt.Errorf("volume %s: failed to read %s: %w", name, file, err))
+			problems = errors.Join(problems, fmt.Errorf("volume %s: failed to read %s: %w", name, file, err))
 			continue
 		}
 		s.made[name] = r
 	}
-	s.loaded = troubles == nil
-	return troubles
+	s.loaded = problems == nil
+	return problems
 }
 
 func (s *Store) create(c api.VolumeChange) (*api.VolumeDone, error) {

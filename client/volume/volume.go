@@ -33,20 +33,20 @@ func Static(blocks []Block) ([]api.NodeVolume, error) {
 // Find returns the volumes whose directories exist. If some are missing, the error explains why.
 func Find(static []api.NodeVolume) ([]api.NodeVolume, error) {
 	var found []api.NodeVolume
-	var troubles []string
+	var problems []string
 	for _, v := range static {
 		info, err := os.Stat(v.Path)
 		switch {
 		case err != nil:
-			troubles = append(troubles, fmt.Sprintf("volume %s: %s", v.Name, err))
+			problems = append(problems, fmt.Sprintf("volume %s: %s", v.Name, err))
 		case !info.IsDir():
-			troubles = append(troubles, fmt.Sprintf("volume %s: %s is not a directory", v.Name, v.Path))
+			problems = append(problems, fmt.Sprintf("volume %s: %s is not a directory", v.Name, v.Path))
 		default:
 			found = append(found, v)
 		}
 	}
-	if len(troubles) > 0 {
-		return found, errors.New(strings.Join(troubles, "; "))
+	if len(problems) > 0 {
+		return found, errors.New(strings.Join(problems, "; "))
 	}
 	return found, nil
 }

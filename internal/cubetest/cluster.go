@@ -340,8 +340,8 @@ func (c *Cluster) Eventually(what string, within time.Duration, check func(conte
 // host implements the agent's network on a memnet host.
 type host struct{ *memnet.Host }
 
-func (h host) Own() (string, bool)     { return h.IP(), false }
-func (h host) GossipFree(string) error { return nil }
+func (h host) DefaultAddress() (string, bool) { return h.IP(), false }
+func (h host) CheckGossipPort(string) error   { return nil }
 func (h host) Gossip(addr string) (memberlist.NodeAwareTransport, error) {
 	return h.Host.Transport(addr)
 }

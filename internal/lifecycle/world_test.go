@@ -252,7 +252,7 @@ func (w *world) judge() bool {
 	if l.judging {
 		return false
 	}
-	if _, _, err := l.deployer.Judge(w.at); err != nil {
+	if _, _, err := l.deployer.Evaluate(w.at); err != nil {
 		w.fatalf("%v", err)
 	}
 	return l.judging

@@ -116,8 +116,8 @@ func TestCrashLoopCost(t *testing.T) {
 			c.settle()
 			c.fail(2)
 			c.settle()
-			for garbage := c.m.Snapshot().Garbage(reapAtOnce); !empty(garbage); garbage = c.m.Snapshot().Garbage(
-				reapAtOnce) {
+			for garbage := c.m.Snapshot().Garbage(reapBatchSize); !empty(garbage); garbage = c.m.Snapshot().Garbage(
+				reapBatchSize) {
 				c.commit(garbage)
 			}
 			s := c.m.Snapshot()
@@ -138,8 +138,8 @@ func TestCrashLoopCost(t *testing.T) {
 	rounds := c.nodes["n1"] + c.nodes["n2"] + c.nodes["n3"]
 	t.Logf("%d bytes the first day and %d the second, in %v entries by kind; placed %v", days[0], days[1], c.kinds,
 		c.nodes)
-	if most := 2 * slots * 150; rounds > most {
-		t.Errorf("%d placements in two days, more than %d: the delay does not grow to ten minutes", rounds, most)
+	if limit := 2 * slots * 150; rounds > limit {
+		t.Errorf("%d placements in two days, more than %d: the delay does not grow to ten minutes", rounds, limit)
 	}
 	if perSlot := days[1] / slots; perSlot > 192<<10 || days[1] > days[0]+days[0]/10 {
 		t.Errorf("a day of crash looping costs %d bytes of log a slot", perSlot)

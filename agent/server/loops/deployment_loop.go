@@ -14,16 +14,17 @@ import (
 )
 
 const (
-	// Between two passes the loop waits for judgeEach per active deployment, within these limits, so that one pass
-	// handles a burst of status reports.
-	judgePauseMin = 50 * time.Millisecond
-	judgeEach     = time.Millisecond
-	judgePauseMax = time.Second
-	// countEvery limits how often a job's instances are counted if the only change is that more of them are healthy. It
-	// is much shorter than the default progress_deadline, and long enough for a job that is starting 100,000 instances.
-	countEvery = 15 * time.Second
-	// movesAtOnce is the maximum number of moves in one log entry.
-	movesAtOnce = 256
+	// Between two passes the loop waits for pausePerDeployment per active deployment, within these limits, so that one
+	// pass handles a burst of status reports.
+	minDeploymentPause = 50 * time.Millisecond
+	pausePerDeployment = time.Millisecond
+	maxDeploymentPause = time.Second
+	// recountInterval limits how often a job's instances are counted if the only change is that more of them are
+	// healthy. It is much shorter than the default progress_deadline, and long enough for a job that is starting
+	// 100,000 instances.
+	recountInterval = 15 * time.Second
+	// maxTransitionsPerEntry is the maximum number of moves in one log entry.
+	maxTransitionsPerEntry = 256
 	// maxQuoted limits how much of an instance's own message is quoted as the reason for a failed deployment, in bytes.
 	maxQuoted = 240
 )
@@ -31,11 +32,11 @@ const (
 // Deployments judges active deployments: it promotes them, completes them, or fails them when they miss a deadline.
 type Deployments struct {
 	State
-	judged map[api.ID]judgement // active deployments
+	lastChecks map[api.ID]deploymentCheck // active deployments
 }
 
-// judgement records when a deployment was last judged, and the facts that the decision was based on.
-type judgement struct {
+// deploymentCheck records when a deployment was last judged, and the facts that the decision was based on.
+type deploymentCheck struct {
 	row uint64 // modify index of the deployment
 	job uint64 // modify index of the job
 	// worsened is the index of the latest change that can fail the deployment; see fsm.Snapshot.CurrentHealth.
@@ -48,41 +49,42 @@ type judgement struct {
 // Run returns when ctx ends or an entry cannot be written.
 func (d *Deployments) Run(ctx context.Context) error { return run(ctx, d.Now, d.pass) }
 
-func (d *Deployments) pass(now time.Time) (next, error) {
+func (d *Deployments) pass(now time.Time) (wakeup, error) {
 	deployments, allocations, jobs := d.watch(fsm.TableDeployments), d.watch(fsm.TableAllocations),
 		d.watch(fsm.TableJobs)
-	active, at, err := d.Judge(now)
-	wake := next{changes: [4]<-chan struct{}{deployments}, at: at}
+	active, at, err := d.Evaluate(now)
+	wake := wakeup{changes: [4]<-chan struct{}{deployments}, at: at}
 	if active > 0 {
 		wake.changes = [4]<-chan struct{}{deployments, allocations, jobs}
 	}
-	wake.pause = min(judgePauseMax, max(judgePauseMin, time.Duration(active)*judgeEach))
+	wake.pause = min(maxDeploymentPause, max(minDeploymentPause, time.Duration(active)*pausePerDeployment))
 	return wake, err
 }
 
-// Judge judges the deployments for which something has changed. It returns how many are active, and the next deadline.
-func (d *Deployments) Judge(now time.Time) (active int, deadline time.Time, err error) {
+// Evaluate judges the deployments for which something has changed. It returns how many are active, and the next
+// deadline.
+func (d *Deployments) Evaluate(now time.Time) (active int, deadline time.Time, err error) {
 	s := d.Machine.Snapshot()
 	table := s.Deployments()
 	var moves []deployment.Step
-	judged := make(map[api.ID]judgement, table.NumActive())
+	checks := make(map[api.ID]deploymentCheck, table.NumActive())
 	table.Active(func(row *api.Deployment) bool {
-		j := d.judged[row.ID]
+		j := d.lastChecks[row.ID]
 		if d.due(s, row, j, now) {
 			var m *deployment.Step
-			if j, m = judge(s, row, now); m != nil && len(moves) < movesAtOnce {
+			if j, m = evaluateDeployment(s, row, now); m != nil && len(moves) < maxTransitionsPerEntry {
 				moves = append(moves, *m)
 				d.log(row, m)
-				j = judgement{} // the move changes the row
+				j = deploymentCheck{} // the move changes the row
 			}
 		}
-		judged[row.ID] = j
+		checks[row.ID] = j
 		if !j.next.IsZero() {
 			deadline = api.Earliest(deadline, j.next)
 		}
 		return true
 	})
-	d.judged = judged
+	d.lastChecks = checks
 	if len(moves) > 0 {
 		if err := d.Apply(&fsm.AdvanceDeployments{Moves: moves}); err != nil {
 			return 0, deadline, fmt.Errorf("failed to update deployments: %w", err)
@@ -93,7 +95,7 @@ func (d *Deployments) Judge(now time.Time) (active int, deadline time.Time, err 
 
 // due reports whether a deployment needs to be judged again. Its cost does not grow with the job, so the instances of a
 // large job are only counted when the result may have changed.
-func (d *Deployments) due(s *fsm.Snapshot, row *api.Deployment, last judgement, now time.Time) bool {
+func (d *Deployments) due(s *fsm.Snapshot, row *api.Deployment, last deploymentCheck, now time.Time) bool {
 	job := s.Job(row.Job)
 	placed, healthy, worsened := s.CurrentHealth(row.Job)
 	desired, unpromoted := 0, false
@@ -107,15 +109,15 @@ func (d *Deployments) due(s *fsm.Snapshot, row *api.Deployment, last judgement, 
 	case healthy >= desired && placed >= desired: // it may be complete
 		return true
 	}
-	return healthy > last.healthy && (unpromoted || now.Sub(last.at) >= countEvery)
+	return healthy > last.healthy && (unpromoted || now.Sub(last.at) >= recountInterval)
 }
 
-// judge judges one deployment. The move is nil if the deployment keeps its status.
-func judge(s *fsm.Snapshot, row *api.Deployment, now time.Time) (judgement, *deployment.Step) {
+// evaluateDeployment judges one deployment. The move is nil if the deployment keeps its status.
+func evaluateDeployment(s *fsm.Snapshot, row *api.Deployment, now time.Time) (deploymentCheck, *deployment.Step) {
 	job := s.Job(row.Job)
 	_, healthy, worsened := s.CurrentHealth(row.Job)
 	v := rollout.Assess(row, job, DeploymentRows(s, row.Job), now)
-	j := judgement{row: row.ModifyIndex, job: job.ModifyIndex, worsened: worsened, healthy: healthy, at: now,
+	j := deploymentCheck{row: row.ModifyIndex, job: job.ModifyIndex, worsened: worsened, healthy: healthy, at: now,
 		next: v.Next}
 	if v.Step == "" {
 		// Instances that are placed later cannot miss their deadline before this time.
@@ -124,13 +126,13 @@ func judge(s *fsm.Snapshot, row *api.Deployment, now time.Time) (judgement, *dep
 		}
 		return j, nil
 	}
-	return j, &deployment.Step{ID: row.ID, Seen: row.ModifyIndex, To: v.Step, Reason: moveReason(s, &v),
+	return j, &deployment.Step{ID: row.ID, Seen: row.ModifyIndex, To: v.Step, Reason: transitionReason(s, &v),
 		Healthy: v.Healthy, Tasks: v.Tasks}
 }
 
-// moveReason returns the reason for a move. It includes the message of the instance that caused a failure, which
+// transitionReason returns the reason for a move. It includes the message of the instance that caused a failure, which
 // usually says more than the verdict.
-func moveReason(s *fsm.Snapshot, v *rollout.Outcome) api.Reason {
+func transitionReason(s *fsm.Snapshot, v *rollout.Outcome) api.Reason {
 	if v.Step == api.StepFail && v.Culprit != 0 {
 		if a, ok := s.Allocation(v.Culprit); ok && a.Message != "" {
 			return api.NewReason(api.ReasonAbout, v.Reason, api.LimitReason(a.Message, maxQuoted))

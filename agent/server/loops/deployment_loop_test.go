@@ -47,7 +47,7 @@ func (r *deploymentRig) apply(body fsm.Body) {
 // sweep makes one pass, checks the status of the deployment and returns the next deadline.
 func (r *deploymentRig) sweep(want api.DeploymentStatus) (next time.Time) {
 	r.Helper()
-	_, next, err := r.Judge(r.at)
+	_, next, err := r.Evaluate(r.at)
 	if d := r.Machine.Snapshot().Deployment("web"); err != nil || d.Status != want {
 		r.Fatalf("at %s the deployment is %s: %s (%v); want %s", r.at.UTC().Format(time.TimeOnly), d.Status, d.Reason,
 			err, want)

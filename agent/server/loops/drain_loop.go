@@ -9,9 +9,9 @@ import (
 	"cube/fsm"
 )
 
-// moveEvery limits how often drains and rebalances react to changed allocations. If a thousand instances end at the
-// same time, the loops make ten passes per second instead of a thousand.
-const moveEvery = 100 * time.Millisecond
+// migrationInterval limits how often drains and rebalances react to changed allocations. If a thousand instances end at
+// the same time, the loops make ten passes per second instead of a thousand.
+const migrationInterval = 100 * time.Millisecond
 
 // Drains moves each drain to its next stage when its instances are gone or a deadline has passed. Deadlines are part of
 // the nodes' rows, so a new leader continues where the last one stopped.
@@ -20,21 +20,21 @@ type Drains struct{ State }
 // Run returns when ctx ends or an entry cannot be written.
 func (d *Drains) Run(ctx context.Context) error { return run(ctx, d.Now, d.pass) }
 
-func (d *Drains) pass(now time.Time) (next, error) {
+func (d *Drains) pass(now time.Time) (wakeup, error) {
 	nodes, allocations := d.watch(fsm.TableNodes), d.watch(fsm.TableAllocations)
 	due, deadline := DueDrains(d.Machine.Snapshot(), now)
 	for _, node := range due {
 		if err := d.Apply(&fsm.DrainNode{Node: node}); err != nil {
-			return next{}, fmt.Errorf("failed to drain node %s: %w", node, err)
+			return wakeup{}, fmt.Errorf("failed to drain node %s: %w", node, err)
 		}
 	}
 	switch {
 	case len(due) > 0:
-		return next{at: now}, nil
+		return wakeup{at: now}, nil
 	case deadline.IsZero(): // no drain in progress
-		return next{changes: [4]<-chan struct{}{nodes}}, nil
+		return wakeup{changes: [4]<-chan struct{}{nodes}}, nil
 	}
-	return next{changes: [4]<-chan struct{}{nodes, allocations}, at: deadline, pause: moveEvery}, nil
+	return wakeup{changes: [4]<-chan struct{}{nodes, allocations}, at: deadline, pause: migrationInterval}, nil
 }
 
 // DueDrains returns the IDs of the nodes whose drain can move to its next stage. It also returns the earliest deadline
@@ -45,7 +45,7 @@ func DueDrains(s *fsm.Snapshot, now time.Time) (due []string, deadline time.Time
 			continue
 		}
 		expired := !now.Before(n.Drain.Deadline)
-		if s.DrainDue(n, now.UnixNano()) && (expired || len(unfetched(s, n)) == 0) {
+		if s.DrainDue(n, now.UnixNano()) && (expired || len(pendingDataMigrations(s, n)) == 0) {
 			due = append(due, n.ID)
 			continue
 		}
@@ -60,9 +60,9 @@ func DueDrains(s *fsm.Snapshot, now time.Time) (due []string, deadline time.Time
 	return due, deadline
 }
 
-// unfetched returns instances that have left a node, but whose replacements have not fetched their data yet. The drain
-// waits for them, because a drained machine is likely to be switched off.
-func unfetched(s *fsm.Snapshot, n *api.Node) (out []api.DrainingInstance) {
+// pendingDataMigrations returns instances that have left a node, but whose replacements have not fetched their data
+// yet. The drain waits for them, because a drained machine is likely to be switched off.
+func pendingDataMigrations(s *fsm.Snapshot, n *api.Node) (out []api.DrainingInstance) {
 	const ended = 1 // an index before any allocation; with 0, NodeRows would omit allocations that have ended
 	for row := range s.NodeRows(n.ID, ended) {
 		job := s.Job(row.Job)
@@ -81,7 +81,7 @@ func unfetched(s *fsm.Snapshot, n *api.Node) (out []api.DrainingInstance) {
 		case ok:
 			i.Successor, i.Node, i.Health = s.Text().Format(successor.ID), s.NodeName(successor.Node), successor.Health
 			i.Waits = i.Name + " is starting on " + i.Node + " and still has to copy its data from this node"
-		case replaced(s, &row):
+		case isReplaced(s, &row):
 			continue
 		default:
 			i.Waits = i.Name + " has no replacement yet, and its data is still on this node"
@@ -91,8 +91,8 @@ func unfetched(s *fsm.Snapshot, n *api.Node) (out []api.DrainingInstance) {
 	return out
 }
 
-// replaced reports whether the slot of an allocation has a newer allocation.
-func replaced(s *fsm.Snapshot, row *api.AllocationRow) bool {
+// isReplaced reports whether the slot of an allocation has a newer allocation.
+func isReplaced(s *fsm.Snapshot, row *api.AllocationRow) bool {
 	for other := range s.JobAllRows(row.Job) {
 		if other.Task == row.Task && other.Slot == row.Slot && other.ID > row.ID {
 			return true

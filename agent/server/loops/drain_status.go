@@ -18,11 +18,11 @@ func DrainStatus(s *fsm.Snapshot, n *api.Node) *api.DrainStatus {
 	for row := range s.NodeRows(n.ID, 0) {
 		job := s.Job(row.Job)
 		if row.Live() && job != nil && n.Drain.Drains(job.Type) {
-			out.Left = append(out.Left, leaving(s, job, &row))
+			out.Left = append(out.Left, drainProgress(s, job, &row))
 		}
 	}
 	if stage := n.Drain.Stage; stage == api.DrainMoving || stage == api.DrainSystem {
-		out.Left = append(out.Left, unfetched(s, n)...)
+		out.Left = append(out.Left, pendingDataMigrations(s, n)...)
 	}
 	slices.SortFunc(out.Left, func(a, b api.DrainingInstance) int {
 		return cmp.Or(cmp.Compare(len(a.Name), len(b.Name)), cmp.Compare(a.Name, b.Name)) // web[9] before web[10]
@@ -37,8 +37,8 @@ func drainingInstance(s *fsm.Snapshot, row *api.AllocationRow) api.DrainingInsta
 	}
 }
 
-// leaving returns what an instance that is still running on the node is waiting for.
-func leaving(s *fsm.Snapshot, job *api.Job, row *api.AllocationRow) api.DrainingInstance {
+// drainProgress returns what an instance that is still running on the node is waiting for.
+func drainProgress(s *fsm.Snapshot, job *api.Job, row *api.AllocationRow) api.DrainingInstance {
 	i := drainingInstance(s, row)
 	successor, placed := s.Successor(row.ID)
 	if placed {
@@ -48,27 +48,27 @@ func leaving(s *fsm.Snapshot, job *api.Job, row *api.AllocationRow) api.Draining
 	case row.Desired == api.DesiredStop:
 		i.Waits = i.Name + " is stopping"
 	case placed:
-		i.Waits = i.Name + " is " + arrives(&successor, i.Node)
+		i.Waits = i.Name + " is " + replacementProgress(&successor, i.Node)
 	case job.Type == api.JobBatch || job.Type == api.JobSysbatch:
 		i.Waits = "batch instances may finish until the deadline"
 	case job.Type == api.JobSystem:
 		i.Waits = "system jobs are stopped last"
 	default:
-		i.Waits, i.Stuck = unplaced(s, row)
+		i.Waits, i.Stuck = unplacedReason(s, row)
 	}
 	return i
 }
 
-// arrives describes the progress of a replacement that is not healthy yet.
-func arrives(successor *api.AllocationRow, node string) string {
+// replacementProgress describes the progress of a replacement that is not healthy yet.
+func replacementProgress(successor *api.AllocationRow, node string) string {
 	if successor.Phase == api.PhaseRunning {
 		return "running on " + node + ", but not healthy yet"
 	}
 	return "starting on " + node
 }
 
-// unplaced returns why an instance has no replacement yet. stuck means that the scheduler found no node for it.
-func unplaced(s *fsm.Snapshot, row *api.AllocationRow) (text string, stuck bool) {
+// unplacedReason returns why an instance has no replacement yet. stuck means that the scheduler found no node for it.
+func unplacedReason(s *fsm.Snapshot, row *api.AllocationRow) (text string, stuck bool) {
 	e := s.Open(row.Job)
 	if e == nil {
 		return "waiting for job " + row.Job + " to be evaluated", false

@@ -28,16 +28,16 @@ type State struct {
 
 func (s *State) watch(t fsm.Table) <-chan struct{} { return s.Machine.Watch(fsm.WatchKey{Table: t}) }
 
-// next determines when a loop makes its next pass. A pass must get the channels before it reads the state. Otherwise,
+// wakeup determines when a loop makes its next pass. A pass must get the channels before it reads the state. Otherwise,
 // it could miss a change.
-type next struct {
+type wakeup struct {
 	changes [4]<-chan struct{} // the next pass starts when one of them is closed; nil channels are ignored
 	at      time.Time          // the next pass starts at this time at the latest; zero: only after a change
 	pause   time.Duration      // how long to wait after a change, so that one pass handles a burst of changes
 }
 
 // run calls pass until ctx ends, or until a pass fails.
-func run(ctx context.Context, clock func() time.Time, pass func(now time.Time) (next, error)) error {
+func run(ctx context.Context, clock func() time.Time, pass func(now time.Time) (wakeup, error)) error {
 	for ctx.Err() == nil {
 		next, err := pass(clock())
 		if err != nil {
@@ -48,7 +48,7 @@ func run(ctx context.Context, clock func() time.Time, pass func(now time.Time) (
 	return nil
 }
 
-func (n *next) wait(ctx context.Context, clock func() time.Time) {
+func (n *wakeup) wait(ctx context.Context, clock func() time.Time) {
 	var deadline <-chan time.Time
 	if !n.at.IsZero() {
 		timer := time.NewTimer(max(n.at.Sub(clock()), n.pause))

@@ -3,46 +3,46 @@ package loops
 import "time"
 
 const (
-	// If more than half of at least massNodes nodes would go down within massWindow, they probably share a fault, which
-	// may be in the leader's own network. No node is then declared down for massHoldFor. This gives a failed switch
-	// time to come back. Otherwise, everything would restart on the remaining nodes, which may not even have enough
-	// capacity.
-	massWindow  = 30 * time.Second
-	massHoldFor = 2 * time.Minute
-	massNodes   = 4
+	// If more than half of at least massFailureMinNodes nodes would go down within massFailureWindow, they probably
+	// share a fault, which may be in the leader's own network. No node is then declared down for massFailureDelay. This
+	// gives a failed switch time to come back. Otherwise, everything would restart on the remaining nodes, which may
+	// not even have enough capacity.
+	massFailureWindow   = 30 * time.Second
+	massFailureDelay    = 2 * time.Minute
+	massFailureMinNodes = 4
 )
 
-// massHold decides whether to wait before declaring nodes down.
-type massHold struct {
-	until time.Time // zero: not waiting
-	falls []fall    // within massWindow
+// massFailureDetector decides whether to wait before declaring nodes down.
+type massFailureDetector struct {
+	until  time.Time   // zero: not waiting
+	recent []downEvent // within massFailureWindow
 }
 
-// fall records how many nodes were declared down at the same time.
-type fall struct {
+// downEvent records how many nodes were declared down at the same time.
+type downEvent struct {
 	at    time.Time
 	nodes int
 }
 
 // check returns the time until which no node may be declared down, or zero if there is no need to wait. up is the
 // number of nodes that are not down, and due the number of nodes whose deadline has passed. soon is due plus the nodes
-// whose deadline is within massWindow.
-func (h *massHold) check(now time.Time, up, due, soon int) (until time.Time) {
+// whose deadline is within massFailureWindow.
+func (h *massFailureDetector) check(now time.Time, up, due, soon int) (until time.Time) {
 	recent := 0
-	kept := h.falls[:0]
-	for _, f := range h.falls {
-		if now.Sub(f.at) < massWindow {
+	kept := h.recent[:0]
+	for _, f := range h.recent {
+		if now.Sub(f.at) < massFailureWindow {
 			kept = append(kept, f)
 			recent += f.nodes
 		}
 	}
-	h.falls = kept
+	h.recent = kept
 	total := up + recent
 	switch {
-	case total < massNodes || 2*(soon+recent) <= total:
+	case total < massFailureMinNodes || 2*(soon+recent) <= total:
 		h.until = time.Time{}
 	case h.until.IsZero() && due > 0:
-		h.until = now.Add(massHoldFor)
+		h.until = now.Add(massFailureDelay)
 	}
 	if now.Before(h.until) {
 		return h.until
@@ -50,5 +50,7 @@ func (h *massHold) check(now time.Time, up, due, soon int) (until time.Time) {
 	return time.Time{}
 }
 
-// fell records that nodes were declared down.
-func (h *massHold) fell(now time.Time, nodes int) { h.falls = append(h.falls, fall{now, nodes}) }
+// recordDown records that nodes were declared down.
+func (h *massFailureDetector) recordDown(now time.Time, nodes int) {
+	h.recent = append(h.recent, downEvent{now, nodes})
+}

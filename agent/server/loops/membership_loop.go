@@ -27,37 +27,37 @@ type Membership struct {
 	ClusterID string
 	Logger    hclog.Logger
 
-	voters members.Voters
-	silent silentServers
+	voters       members.Voters
+	unresponsive unresponsiveServers
 }
 
-// silentServers are the servers that don't answer the leader's heartbeats.
-type silentServers struct {
+// unresponsiveServers are the servers that don't answer the leader's heartbeats.
+type unresponsiveServers struct {
 	changed signal.Broadcast
 	mu      sync.Mutex
 	ids     map[string]bool
 }
 
 // observe is called by Raft for each of its observations. It must not block.
-func (s *silentServers) observe(o *raft.Observation) bool {
+func (s *unresponsiveServers) observe(o *raft.Observation) bool {
 	var id raft.ServerID
-	silent := false
+	failing := false
 	switch o := o.Data.(type) {
 	case raft.FailedHeartbeatObservation:
-		id, silent = o.PeerID, true
+		id, failing = o.PeerID, true
 	case raft.ResumedHeartbeatObservation:
 		id = o.PeerID
 	default:
 		return false
 	}
 	s.mu.Lock()
-	s.ids[string(id)] = silent
+	s.ids[string(id)] = failing
 	s.mu.Unlock()
 	s.changed.Notify()
 	return false // Raft does not need to queue the observation
 }
 
-func (s *silentServers) get() map[string]bool {
+func (s *unresponsiveServers) get() map[string]bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return maps.Clone(s.ids)
@@ -67,21 +67,21 @@ func (s *silentServers) get() map[string]bool {
 // server has been healthy for long enough.
 func (m *Membership) Run(ctx context.Context) error {
 	m.voters.Self = m.Self
-	m.silent.ids = make(map[string]bool)
-	observer := raft.NewObserver(nil, false, m.silent.observe)
+	m.unresponsive.ids = make(map[string]bool)
+	observer := raft.NewObserver(nil, false, m.unresponsive.observe)
 	m.Node.RegisterObserver(observer)
 	defer m.Node.DeregisterObserver(observer)
 	return run(ctx, time.Now, m.pass)
 }
 
-func (m *Membership) pass(now time.Time) (next, error) {
-	wake := next{changes: [4]<-chan struct{}{m.Roster.Changed.Wait(), m.silent.changed.Wait()}}
-	change, again := m.voters.Next(now, m.ClusterID, m.Node.Servers(), m.Roster.Servers(), m.silent.get())
+func (m *Membership) pass(now time.Time) (wakeup, error) {
+	wake := wakeup{changes: [4]<-chan struct{}{m.Roster.Changed.Wait(), m.unresponsive.changed.Wait()}}
+	change, again := m.voters.Next(now, m.ClusterID, m.Node.Servers(), m.Roster.Servers(), m.unresponsive.get())
 	wake.at = again
 	if change == nil {
 		return wake, nil
 	}
-	err := m.make(*change)
+	err := m.apply(*change)
 	switch {
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipLost):
 		return wake, err
@@ -94,8 +94,8 @@ func (m *Membership) pass(now time.Time) (next, error) {
 	return wake, nil
 }
 
-// make commits one change to the Raft configuration.
-func (m *Membership) make(c members.Change) error {
+// apply commits one change to the Raft configuration.
+func (m *Membership) apply(c members.Change) error {
 	var future raft.IndexFuture
 	what := ""
 	switch {
@@ -112,6 +112,6 @@ func (m *Membership) make(c members.Change) error {
 	if err := future.Error(); err != nil {
 		return err
 	}
-	m.Logger.Info(what, "server", c.Server.ID, "address", c.Server.Address, "reason", c.Why)
+	m.Logger.Info(what, "server", c.Server.ID, "address", c.Server.Address, "reason", c.Reason)
 	return nil
 }

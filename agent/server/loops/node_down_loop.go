@@ -11,18 +11,18 @@ import (
 	"cube/fsm"
 )
 
-// sweepEvery limits how often all nodes are checked while sessions come and go.
-const sweepEvery = 250 * time.Millisecond
+// livenessInterval limits how often all nodes are checked while sessions come and go.
+const livenessInterval = 250 * time.Millisecond
 
-// Graces defines how long a node can be out of contact before it is declared down.
-type Graces struct {
+// GracePeriods defines how long a node can be out of contact before it is declared down.
+type GracePeriods struct {
 	Node       time.Duration // if its session ended and gossip reports its agent as failed
 	Disconnect time.Duration // in all other cases, for example if only its session ended
 }
 
 // deadline returns the time at which a node will be declared down, and the reason. ok is false while the node is
 // connected: gossip alone never causes a node to be declared down.
-func (g Graces) deadline(c sessions.Contact, gossip api.MemberStatus) (at time.Time, reason api.Reason, ok bool) {
+func (g GracePeriods) deadline(c sessions.Contact, gossip api.MemberStatus) (at time.Time, reason api.Reason, ok bool) {
 	switch {
 	case c.Connected:
 		return time.Time{}, "", false
@@ -39,33 +39,33 @@ func (g Graces) deadline(c sessions.Contact, gossip api.MemberStatus) (at time.T
 // Liveness declares nodes down.
 type Liveness struct {
 	State
-	Directory *sessions.Directory
-	Roster    *members.Roster
-	Graces    Graces
+	Directory    *sessions.Directory
+	Roster       *members.Roster
+	GracePeriods GracePeriods
 
-	hold massHold
+	massFailure massFailureDetector
 }
 
 // Run returns when ctx ends or an entry cannot be written. Sessions, gossip, registrations and deadlines wake it.
 func (l *Liveness) Run(ctx context.Context) error { return run(ctx, time.Now, l.pass) }
 
-func (l *Liveness) pass(now time.Time) (next, error) {
-	wake := next{
+func (l *Liveness) pass(now time.Time) (wakeup, error) {
+	wake := wakeup{
 		changes: [4]<-chan struct{}{l.Directory.Changed.Wait(), l.Roster.Changed.Wait(), l.watch(fsm.TableNodes)},
-		pause:   sweepEvery,
+		pause:   livenessInterval,
 	}
 	due := make(map[api.Reason][]string) // node IDs
-	up, dues, soon := 0, 0, 0
+	up, overdue, soon := 0, 0, 0
 	for n := range l.Machine.Snapshot().Nodes() {
 		if n.Status == api.NodeDown {
 			continue
 		}
 		up++
-		at, reason, ok := l.Graces.deadline(l.Directory.Contact(n.ID, now), l.Roster.Node(n.ID))
+		at, reason, ok := l.GracePeriods.deadline(l.Directory.Contact(n.ID, now), l.Roster.Node(n.ID))
 		if !ok {
 			continue
 		}
-		if !at.After(now.Add(massWindow)) {
+		if !at.After(now.Add(massFailureWindow)) {
 			soon++
 		}
 		if at.After(now) {
@@ -73,13 +73,13 @@ func (l *Liveness) pass(now time.Time) (next, error) {
 			continue
 		}
 		due[reason] = append(due[reason], n.ID)
-		dues++
+		overdue++
 	}
-	if at := l.Directory.NextSilence(now); !at.IsZero() && up > 0 {
+	if at := l.Directory.NextTimeout(now); !at.IsZero() && up > 0 {
 		wake.at = api.Earliest(wake.at, at)
 	}
-	holding := !l.hold.until.IsZero()
-	if until := l.hold.check(now, up, dues, soon); !until.IsZero() {
+	holding := !l.massFailure.until.IsZero()
+	if until := l.massFailure.check(now, up, overdue, soon); !until.IsZero() {
 		if !holding {
 			l.Logger.Error("more than half of the nodes are disconnected: not marking them as down yet, because the "+
 				"problem may be on the servers' side", "nodes", up, "disconnected", soon, "until",
@@ -94,7 +94,7 @@ func (l *Liveness) pass(now time.Time) (next, error) {
 		if err := l.Apply(&fsm.NodesDown{Nodes: nodes, Reason: reason}); err != nil {
 			return wake, err
 		}
-		l.hold.fell(now, len(nodes))
+		l.massFailure.recordDown(now, len(nodes))
 	}
 	return wake, nil
 }

@@ -9,7 +9,7 @@ import (
 )
 
 func TestDeadlines(t *testing.T) {
-	g := Graces{Node: 5 * time.Second, Disconnect: 30 * time.Second}
+	g := GracePeriods{Node: 5 * time.Second, Disconnect: 30 * time.Second}
 	tests := []struct {
 		name    string
 		contact sessions.Contact
@@ -64,14 +64,14 @@ func TestMassHold(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			var h massHold
+			var h massFailureDetector
 			for i, l := range test.looks {
 				wait := h.check(at(float64(l.at)), l.up, l.due, l.soon)
 				if wait.IsZero() != (l.want < 0) || !wait.IsZero() && !wait.Equal(at(float64(l.want))) {
 					t.Fatalf("look %d: waits until %v, want %d s", i, wait, l.want)
 				}
 				if l.fall > 0 {
-					h.fell(at(float64(l.at)), l.fall)
+					h.recordDown(at(float64(l.at)), l.fall)
 				}
 			}
 		})

@@ -21,8 +21,8 @@ type Launches struct{ State }
 // Run returns when ctx ends or an entry cannot be written.
 func (l *Launches) Run(ctx context.Context) error { return run(ctx, l.Now, l.pass) }
 
-func (l *Launches) pass(now time.Time) (next, error) {
-	wake := next{changes: [4]<-chan struct{}{l.Machine.Watch(fsm.LaunchesKey())}}
+func (l *Launches) pass(now time.Time) (wakeup, error) {
+	wake := wakeup{changes: [4]<-chan struct{}{l.Machine.Watch(fsm.LaunchesKey())}}
 	snapshot := l.Machine.Snapshot()
 	for _, name := range snapshot.Launches().Periodic() {
 		entry, at, err := DueLaunch(snapshot.Job(name), now)
@@ -31,8 +31,8 @@ func (l *Launches) pass(now time.Time) (next, error) {
 			continue
 		}
 		if entry != nil {
-			entry.Full = full(snapshot, name)
-			if err := l.Apply(entry); refused(err) {
+			entry.Full = atLaunchLimit(snapshot, name)
+			if err := l.Apply(entry); isRejected(err) {
 				l.Logger.Warn("launch rejected", "job", name, "error", err)
 			} else if err != nil {
 				return wake, fmt.Errorf("failed to launch job %q: %w", name, err)
@@ -43,9 +43,9 @@ func (l *Launches) pass(now time.Time) (next, error) {
 	return wake, nil
 }
 
-// full reports whether a job has reached its limit of unfinished launched jobs. For a dispatch, the state machine
-// enforces this limit. For a periodic launch, the leader checks it once, when the launch is due.
-func full(snapshot *fsm.Snapshot, parent string) bool {
+// atLaunchLimit reports whether a job has reached its limit of unfinished launched jobs. For a dispatch, the state
+// machine enforces this limit. For a periodic launch, the leader checks it once, when the launch is due.
+func atLaunchLimit(snapshot *fsm.Snapshot, parent string) bool {
 	left := api.MaxUnfinished
 	snapshot.Launches().Each(parent, func(name string) bool {
 		switch snapshot.Summary(name).Status {
@@ -58,8 +58,8 @@ func full(snapshot *fsm.Snapshot, parent string) bool {
 	return left == 0
 }
 
-// refused reports whether the state machine rejected an entry. This happens if the job has changed in the meantime.
-func refused(err error) bool {
+// isRejected reports whether the state machine rejected an entry. This happens if the job has changed in the meantime.
+func isRejected(err error) bool {
 	switch api.CodeOf(err) {
 	case api.CodeNotFound, api.CodeConflict, api.CodeInvalid:
 		return err != nil

@@ -22,16 +22,16 @@ type Rebalances struct {
 	Auto    *api.RebalanceBudget // budget of automatic rebalances; nil disables them
 	Options func(now time.Time) scheduler.Options
 
-	searched time.Time // when the loop last looked for moves on its own
+	lastSearch time.Time // when the loop last looked for moves on its own
 }
 
 // Run returns when ctx ends or an entry cannot be written.
 func (r *Rebalances) Run(ctx context.Context) error {
-	r.searched = r.Now() // a new leader has not heard from all nodes yet
+	r.lastSearch = r.Now() // a new leader has not heard from all nodes yet
 	return run(ctx, r.Now, r.pass)
 }
 
-func (r *Rebalances) pass(now time.Time) (next, error) {
+func (r *Rebalances) pass(now time.Time) (wakeup, error) {
 	row, allocations, evaluations := r.watch(fsm.TableRebalance), r.watch(fsm.TableAllocations),
 		r.watch(fsm.TableEvaluations)
 	s := r.Machine.Snapshot()
@@ -39,14 +39,14 @@ func (r *Rebalances) pass(now time.Time) (next, error) {
 	if entry != nil {
 		// A conflict means that a user has started or canceled a rebalance in the meantime. Continue with that one.
 		if err := r.Apply(entry); err != nil && api.CodeOf(err) != api.CodeConflict {
-			return next{}, fmt.Errorf("failed to rebalance: %w", err)
+			return wakeup{}, fmt.Errorf("failed to rebalance: %w", err)
 		}
-		return next{at: now}, nil
+		return wakeup{at: now}, nil
 	}
 	if s.Rebalancing() == nil {
-		return next{changes: [4]<-chan struct{}{row}, at: at}, nil
+		return wakeup{changes: [4]<-chan struct{}{row}, at: at}, nil
 	}
-	return next{changes: [4]<-chan struct{}{row, allocations, evaluations}, at: at, pause: moveEvery}, nil
+	return wakeup{changes: [4]<-chan struct{}{row, allocations, evaluations}, at: at, pause: migrationInterval}, nil
 }
 
 // due returns the log entry to write now. If there is none, it returns the time of the next check, or zero to wait for
@@ -68,7 +68,7 @@ func (r *Rebalances) due(s *fsm.Snapshot, now time.Time) (entry *fsm.Rebalance, 
 	if earliest := r.earliest(s.LatestRebalance()); now.Before(earliest) {
 		return nil, earliest
 	}
-	r.searched = now
+	r.lastSearch = now
 	_, moves, _ := findMoves(s, *r.Auto, r.Auto.MaxMoves, r.Options(now))
 	if len(moves) == 0 {
 		return nil, r.earliest(nil)
@@ -79,7 +79,7 @@ func (r *Rebalances) due(s *fsm.Snapshot, now time.Time) (entry *fsm.Rebalance, 
 
 // earliest returns the earliest time at which the next automatic rebalance may begin, given the latest rebalance.
 func (r *Rebalances) earliest(last *api.Rebalance) time.Time {
-	at := r.searched.Add(r.Auto.Per)
+	at := r.lastSearch.Add(r.Auto.Per)
 	if last == nil {
 		return at
 	}

@@ -11,13 +11,13 @@ import (
 )
 
 // findMoves returns the moves that a rebalance would make, and all nodes by ordinal.
-func findMoves(s *fsm.Snapshot, b api.RebalanceBudget, most int,
+func findMoves(s *fsm.Snapshot, b api.RebalanceBudget, limit int,
 	o scheduler.Options) (*scheduler.Relocations, []api.Move, []*api.Node) {
 	var nodes []*api.Node
 	for n := range s.Nodes() {
 		nodes = append(nodes, n)
 	}
-	found := scheduler.Rebalance(s, most, b.MinGain, o)
+	found := scheduler.Rebalance(s, limit, b.MinGain, o)
 	moves := make([]api.Move, len(found.Moves))
 	for i := range found.Moves {
 		f := &found.Moves[i]
@@ -51,8 +51,8 @@ func PlanRebalance(s *fsm.Snapshot, b api.RebalanceBudget, o scheduler.Options) 
 			Name: api.InstanceName(f.Row.Job, f.Row.Task, f.Row.Slot),
 			From: from.Name, To: to.Name, Gain: f.Gain, Why: wording.Reason(f.Why)})
 	}
-	p.Before = levels(fills, nodes, func(n *api.NodeOutcome) *api.Fill { return &n.Before })
-	p.After = levels(fills, nodes, func(n *api.NodeOutcome) *api.Fill { return &n.After })
+	p.Before = utilization(fills, nodes, func(n *api.NodeOutcome) *api.Fill { return &n.Before })
+	p.After = utilization(fills, nodes, func(n *api.NodeOutcome) *api.Fill { return &n.After })
 	for _, n := range fills {
 		if n.Leave+n.Arrive > 0 {
 			p.Nodes = append(p.Nodes, n)
@@ -66,8 +66,8 @@ func PlanRebalance(s *fsm.Snapshot, b api.RebalanceBudget, o scheduler.Options) 
 	return p, moves
 }
 
-// levels summarizes how full the eligible nodes are.
-func levels(fills []api.NodeOutcome, nodes []*api.Node, of func(*api.NodeOutcome) *api.Fill) (l api.Levels) {
+// utilization summarizes how full the eligible nodes are.
+func utilization(fills []api.NodeOutcome, nodes []*api.Node, of func(*api.NodeOutcome) *api.Fill) (l api.Levels) {
 	count := 0
 	for i := range fills {
 		if !nodes[i].Ready() {
@@ -126,7 +126,7 @@ func moveView(s *fsm.Snapshot, m *api.Move) api.MoveView {
 	case !placed:
 		v.Text = "not placed on " + v.To + " yet"
 	default:
-		v.Text = arrives(&successor, v.To)
+		v.Text = replacementProgress(&successor, v.To)
 	}
 	return v
 }

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	reapAtOnce = 1000             // maximum number of rows in a log entry
-	reapEvery  = 10 * time.Second // deleting old rows is not urgent, so they are deleted in bulk
+	reapBatchSize = 1000             // maximum number of rows in a log entry
+	reapInterval  = 10 * time.Second // deleting old rows is not urgent, so they are deleted in bulk
 )
 
 // Retention deletes old rows. It also writes an entry when something in the state expires, because the state's time
@@ -20,11 +20,11 @@ type Retention struct{ State }
 // Run returns when ctx ends or an entry cannot be written.
 func (r *Retention) Run(ctx context.Context) error { return run(ctx, r.Now, r.pass) }
 
-func (r *Retention) pass(now time.Time) (next, error) {
-	wake := next{changes: [4]<-chan struct{}{r.watch(fsm.TableAllocations), r.watch(fsm.TableEvaluations)},
-		pause: reapEvery}
+func (r *Retention) pass(now time.Time) (wakeup, error) {
+	wake := wakeup{changes: [4]<-chan struct{}{r.watch(fsm.TableAllocations), r.watch(fsm.TableEvaluations)},
+		pause: reapInterval}
 	snapshot := r.Machine.Snapshot()
-	garbage, due := snapshot.Garbage(reapAtOnce), snapshot.Due()
+	garbage, due := snapshot.Garbage(reapBatchSize), snapshot.Due()
 	if empty(garbage) && (due == 0 || due > now.UnixNano()) {
 		if due != 0 {
 			wake.at = time.Unix(0, due)
@@ -37,7 +37,7 @@ func (r *Retention) pass(now time.Time) (next, error) {
 	if err := r.Apply(garbage); err != nil {
 		return wake, fmt.Errorf("failed to delete old objects from the state: %w", err)
 	}
-	return next{at: now}, nil // there may be more
+	return wakeup{at: now}, nil // there may be more
 }
 
 func empty(r *fsm.Reap) bool {

@@ -51,8 +51,8 @@ func (p *pacer) planned(plan *api.Plan, after *fsm.Snapshot, now time.Time) {
 
 // backoff returns the minimum time between two attempts to schedule a job whose last n plans were rejected.
 func backoff(n int) time.Duration {
-	d := retryEvery
-	for ; n > patience && d < maxBackoff; n-- {
+	d := retryInterval
+	for ; n > rejectionsBeforeBackoff && d < maxBackoff; n-- {
 		d *= 2
 	}
 	return min(d, maxBackoff)

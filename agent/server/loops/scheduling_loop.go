@@ -20,12 +20,12 @@ const (
 	entryChanges = 1000
 	entryBytes   = 256 << 10
 
-	// retryEvery is how soon the scheduler retries a job that has not changed since its last plan.
-	retryEvery = time.Second
-	// patience is how many of a job's plans in a row may be rejected before the scheduler backs off, up to maxBackoff.
-	// The scheduler and the commit then disagree about something, and more attempts don't help.
-	patience   = 3
-	maxBackoff = 30 * time.Second
+	// retryInterval is how soon the scheduler retries a job that has not changed since its last plan.
+	retryInterval = time.Second
+	// rejectionsBeforeBackoff is how many of a job's plans in a row may be rejected before the scheduler backs off, up
+	// to maxBackoff. The scheduler and the commit then disagree about something, and more attempts don't help.
+	rejectionsBeforeBackoff = 3
+	maxBackoff              = 30 * time.Second
 )
 
 // Scheduling turns pending evaluations into committed plans, one plan at a time.
@@ -35,8 +35,8 @@ type Scheduling struct {
 	// applied.
 	Begin func(*api.Plan) (wait func() (fsm.Result, error))
 	// Options returns the cluster's configuration and the nodes' measured load.
-	Options  func(now time.Time) scheduler.Options
-	Measured func(took time.Duration, placed, rejected int) // called after each plan
+	Options       func(now time.Time) scheduler.Options
+	RecordMetrics func(took time.Duration, placed, rejected int) // called after each plan
 
 	pacer  pacer
 	memory scheduler.Cache // caches lookups for the next plan
@@ -45,14 +45,14 @@ type Scheduling struct {
 // Run returns when ctx ends or a plan cannot be written.
 func (s *Scheduling) Run(ctx context.Context) error { return run(ctx, s.Now, s.pass) }
 
-func (s *Scheduling) pass(now time.Time) (next, error) {
-	wake := next{changes: [4]<-chan struct{}{s.watch(fsm.TableRunnable)}}
+func (s *Scheduling) pass(now time.Time) (wakeup, error) {
+	wake := wakeup{changes: [4]<-chan struct{}{s.watch(fsm.TableRunnable)}}
 	snapshot := s.Machine.Snapshot()
 	runnable := snapshot.RunnableAt(now.UnixNano(), batchEvaluations+len(s.pacer.jobs))
 	var admitted []*api.Evaluation
 	admitted, wake.at = s.pacer.admit(runnable, now)
 	if len(admitted) > 0 {
-		return next{at: now}, s.plan(snapshot, admitted, now)
+		return wakeup{at: now}, s.plan(snapshot, admitted, now)
 	}
 	if alarm := snapshot.NextWake(); alarm > now.UnixNano() {
 		wake.at = api.Earliest(wake.at, time.Unix(0, alarm))
@@ -62,7 +62,7 @@ func (s *Scheduling) pass(now time.Time) (next, error) {
 
 // plan makes one plan and commits it.
 func (s *Scheduling) plan(snapshot *fsm.Snapshot, evaluations []*api.Evaluation, now time.Time) error {
-	began := time.Now()
+	start := time.Now()
 	o := s.Options(now)
 	o.MaxPlacements = batchChanges
 	o.Cache = &s.memory
@@ -86,7 +86,7 @@ func (s *Scheduling) plan(snapshot *fsm.Snapshot, evaluations []*api.Evaluation,
 				"reason", wording.Reason(r.Reason))
 		}
 	}
-	s.Measured(time.Since(began), placed, rejected)
+	s.RecordMetrics(time.Since(start), placed, rejected)
 	s.pacer.planned(plan, s.Machine.Snapshot(), s.Now())
 	return nil
 }
@@ -96,7 +96,7 @@ func (s *Scheduling) warn(plan *api.Plan, snapshot *fsm.Snapshot) {
 	for i := range plan.Jobs {
 		j := &plan.Jobs[i]
 		e := snapshot.Evaluation(j.Evaluation)
-		if e == nil || e.Rejections < patience {
+		if e == nil || e.Rejections < rejectionsBeforeBackoff {
 			continue
 		}
 		s.Logger.Warn("plans of a job are rejected repeatedly", "job", j.Job, "plans", e.Rejections)

@@ -15,7 +15,7 @@ import (
 func Timeline(snapshot *fsm.Snapshot, name string) []*api.EventView {
 	entries := snapshot.Timeline(name)
 	if job := snapshot.Job(name); job != nil && job.Launches() {
-		entries = append(launched(snapshot, job), entries...)
+		entries = append(launchEvents(snapshot, job), entries...)
 		slices.SortStableFunc(entries, func(a, b *api.TimelineEntry) int {
 			return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(a.Index, b.Index))
 		})
@@ -28,8 +28,8 @@ func Timeline(snapshot *fsm.Snapshot, name string) []*api.EventView {
 	return out
 }
 
-// launched returns the latest launches of a job, oldest first, at most as many as a timeline holds.
-func launched(snapshot *fsm.Snapshot, job *api.Job) (out []*api.TimelineEntry) {
+// launchEvents returns the latest launches of a job, oldest first, at most as many as a timeline holds.
+func launchEvents(snapshot *fsm.Snapshot, job *api.Job) (out []*api.TimelineEntry) {
 	add := func(e api.Event) {
 		m := e.TimelineEntry()
 		out = append(out, &m)

@@ -8,21 +8,21 @@ import (
 	"cube/api"
 )
 
-// Founders decides whether a server without Raft state can bootstrap a cluster, and with which servers. If it has to
-// wait, Founders returns nil and the reason.
+// BootstrapPeers decides whether a server without Raft state can bootstrap a cluster, and with which servers. If it has
+// to wait, Founders returns nil and the reason.
 //
 // A server without -join bootstraps alone. With -bootstrap-expect n, it waits until gossip shows exactly n new servers
 // with the same setting and no server that already has state. Then the server with the lowest ID bootstraps the cluster
 // for all of them. A server with -join but without -bootstrap-expect never bootstraps. Otherwise, it would create a
 // second cluster if it cannot reach the others.
-func Founders(self api.Member, joining bool, servers []Sighting) (founders []api.Member, why string) {
+func BootstrapPeers(self api.Member, joining bool, servers []MemberState) (peers []api.Member, reason string) {
 	if !joining && self.Expect <= 1 {
 		return []api.Member{self}, ""
 	}
 	if self.Expect <= 1 {
 		return nil, "waiting for the leader to add this server to the cluster"
 	}
-	founders = []api.Member{self}
+	peers = []api.Member{self}
 	for _, s := range servers {
 		switch {
 		case s.ID == self.ID || s.Status != api.MemberAlive:
@@ -34,15 +34,15 @@ func Founders(self api.Member, joining bool, servers []Sighting) (founders []api
 				s.Name,
 				s.Expect, self.Expect)
 		default:
-			founders = append(founders, s.Member)
+			peers = append(peers, s.Member)
 		}
 	}
-	if len(founders) != self.Expect {
-		return nil, fmt.Sprintf("waiting for new servers: found %d of %d", len(founders), self.Expect)
+	if len(peers) != self.Expect {
+		return nil, fmt.Sprintf("waiting for new servers: found %d of %d", len(peers), self.Expect)
 	}
-	slices.SortFunc(founders, func(a, b api.Member) int { return cmp.Compare(a.ID, b.ID) })
-	if founders[0].ID != self.ID {
-		return nil, fmt.Sprintf("server %s bootstraps the cluster for all %d servers", founders[0].Name, self.Expect)
+	slices.SortFunc(peers, func(a, b api.Member) int { return cmp.Compare(a.ID, b.ID) })
+	if peers[0].ID != self.ID {
+		return nil, fmt.Sprintf("server %s bootstraps the cluster for all %d servers", peers[0].Name, self.Expect)
 	}
-	return founders, ""
+	return peers, ""
 }

@@ -16,8 +16,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func seen(members ...api.Member) []Sighting {
-	var out []Sighting
+func seen(members ...api.Member) []MemberState {
+	var out []MemberState
 	for _, m := range members {
 		m.Role = api.RoleServer
 		if m.Status == "" {
@@ -26,7 +26,7 @@ func seen(members ...api.Member) []Sighting {
 		if m.RPCAddr == "" {
 			m.RPCAddr = m.ID + ":5556"
 		}
-		out = append(out, Sighting{Member: m})
+		out = append(out, MemberState{Member: m})
 	}
 	return out
 }
@@ -65,13 +65,13 @@ func TestFounders(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			got, why := Founders(test.self, test.joining, seen(test.others...))
+			got, reason := BootstrapPeers(test.self, test.joining, seen(test.others...))
 			var ids []string
 			for _, m := range got {
 				ids = append(ids, m.ID)
 			}
-			if s := strings.Join(ids, " "); s != test.want || !strings.Contains(why, test.why) {
-				t.Errorf("got founders %q (reason %q), want %q (%q)", s, why, test.want, test.why)
+			if s := strings.Join(ids, " "); s != test.want || !strings.Contains(reason, test.why) {
+				t.Errorf("got founders %q (reason %q), want %q (%q)", s, reason, test.want, test.why)
 			}
 		})
 	}
@@ -121,16 +121,16 @@ func TestVoters(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			v := Voters{Self: "a"}
 			failing := map[string]bool{test.failing: true}
-			change, again := v.Next(now, "c1", test.config, seen(test.servers...), failing)
-			if change == nil && !again.IsZero() {
-				if !again.Equal(now.Add(HealthyFor)) {
-					t.Errorf("next check is at %s", again)
+			change, recheckAt := v.Next(now, "c1", test.config, seen(test.servers...), failing)
+			if change == nil && !recheckAt.IsZero() {
+				if !recheckAt.Equal(now.Add(StabilizationTime)) {
+					t.Errorf("next check is at %s", recheckAt)
 				}
-				if change, _ = v.Next(again.Add(-time.Millisecond), "c1", test.config, seen(test.servers...),
+				if change, _ = v.Next(recheckAt.Add(-time.Millisecond), "c1", test.config, seen(test.servers...),
 					failing); change != nil {
 					t.Errorf("change is too early: %+v", change)
 				}
-				change, _ = v.Next(again, "c1", test.config, seen(test.servers...), failing)
+				change, _ = v.Next(recheckAt, "c1", test.config, seen(test.servers...), failing)
 			}
 			got := ""
 			switch {
@@ -155,9 +155,9 @@ func TestHealthyTimeRestarts(t *testing.T) {
 	v := Voters{Self: "a"}
 	v.Next(now, "c1", config, well, nil)
 	v.Next(now.Add(9*time.Second), "c1", config, well, map[string]bool{"b": true})
-	if change, again := v.Next(now.Add(11*time.Second), "c1", config, well, nil); change != nil ||
-		!again.Equal(now.Add(21*time.Second)) {
-		t.Errorf("after a failure: got %+v, next check at %s", change, again)
+	if change, recheckAt := v.Next(now.Add(11*time.Second), "c1", config, well, nil); change != nil ||
+		!recheckAt.Equal(now.Add(21*time.Second)) {
+		t.Errorf("after a failure: got %+v, next check at %s", change, recheckAt)
 	}
 }
 
@@ -172,12 +172,12 @@ func TestRoster(t *testing.T) {
 		ctx, cancel := context.WithCancel(context.Background())
 		ended := make(chan error, 1)
 		go func() { ended <- r.Run(ctx, events) }()
-		began := time.Now()
+		start := time.Now()
 		time.Sleep(time.Second)
 		events <- api.MemberEvent{Member: api.Member{ID: "s", NodeID: "n", Role: api.RoleServer,
 			Status: api.MemberAlive, Name: "new"}}
 		synctest.Wait()
-		if s, ok := r.Server("s"); !ok || s.Name != "new" || !s.Since.Equal(began) {
+		if s, ok := r.Server("s"); !ok || s.Name != "new" || !s.Since.Equal(start) {
 			t.Errorf("Since changed with the name: %+v, %v", s, ok)
 		}
 		changed := r.Changed.Wait()

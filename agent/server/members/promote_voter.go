@@ -11,9 +11,9 @@ import (
 	"cube/api"
 )
 
-// HealthyFor is how long a new server must be healthy before it becomes a voter. A voter that fails does more harm than
-// one that votes a little later.
-const HealthyFor = 10 * time.Second
+// StabilizationTime is how long a new server must be healthy before it becomes a voter. A voter that fails does more
+// harm than one that votes a little later.
+const StabilizationTime = 10 * time.Second
 
 // ChangeTimeout is the timeout for a change to the Raft configuration.
 const ChangeTimeout = 10 * time.Second
@@ -22,7 +22,7 @@ const ChangeTimeout = 10 * time.Second
 type Change struct {
 	Server raft.Server // new state of the server, as Voter or Nonvoter
 	Remove bool
-	Why    string
+	Reason string
 }
 
 // Voters decides how the leader changes the Raft configuration. It only remembers how long each new server has been
@@ -34,10 +34,10 @@ type Voters struct {
 
 // Next returns the next change to the Raft configuration, or nil if there is none. If again is not zero, call Next at
 // that time, even if nothing has changed. failing contains the servers that do not respond to the leader's heartbeats.
-func (v *Voters) Next(now time.Time, clusterID string, config []raft.Server, servers []Sighting,
-	failing map[string]bool) (change *Change, again time.Time) {
-	slices.SortFunc(servers, func(a, b Sighting) int { return cmp.Compare(a.ID, b.ID) })
-	seen := make(map[string]Sighting, len(servers))
+func (v *Voters) Next(now time.Time, clusterID string, config []raft.Server, servers []MemberState,
+	failing map[string]bool) (change *Change, recheckAt time.Time) {
+	slices.SortFunc(servers, func(a, b MemberState) int { return cmp.Compare(a.ID, b.ID) })
+	seen := make(map[string]MemberState, len(servers))
 	for _, s := range servers {
 		seen[s.ID] = s
 	}
@@ -60,7 +60,7 @@ func (v *Voters) Next(now time.Time, clusterID string, config []raft.Server, ser
 		member := config[i]
 		if string(member.Address) != s.RPCAddr {
 			member.Address = raft.ServerAddress(s.RPCAddr)
-			return &Change{Server: member, Why: "its address changed"}, time.Time{}
+			return &Change{Server: member, Reason: "its address changed"}, time.Time{}
 		}
 		if member.Suffrage == raft.Voter {
 			continue
@@ -74,14 +74,15 @@ func (v *Voters) Next(now time.Time, clusterID string, config []raft.Server, ser
 			since = now
 			v.healthy[s.ID] = now
 		}
-		if at := since.Add(HealthyFor); at.After(now) {
-			if again.IsZero() || at.Before(again) {
-				again = at
+		if at := since.Add(StabilizationTime); at.After(now) {
+			if recheckAt.IsZero() || at.Before(recheckAt) {
+				recheckAt = at
 			}
 			continue
 		}
 		member.Suffrage = raft.Voter
-		return &Change{Server: member, Why: fmt.Sprintf("it has been healthy for %s", HealthyFor)}, time.Time{}
+		reason := fmt.Sprintf("healthy for %s", StabilizationTime)
+		return &Change{Server: member, Reason: reason}, time.Time{}
 	}
-	return nil, again
+	return nil, recheckAt
 }

@@ -10,7 +10,7 @@ import (
 
 // admit adds a new server to the configuration. If the new server uses the address of a failed one, it replaces the
 // failed server in two steps, and admit returns the next step.
-func (v *Voters) admit(s Sighting, config []raft.Server, seen map[string]Sighting) *Change {
+func (v *Voters) admit(s MemberState, config []raft.Server, seen map[string]MemberState) *Change {
 	if s.HasState {
 		return nil // a user has removed it, so its old vote must not come back
 	}
@@ -21,8 +21,8 @@ func (v *Voters) admit(s Sighting, config []raft.Server, seen map[string]Sightin
 		if old, ok := seen[string(c.ID)]; string(c.ID) == v.Self || ok && old.Status == api.MemberAlive {
 			return nil // gossip has not noticed yet that the old server has failed
 		}
-		return &Change{Server: c, Remove: true, Why: fmt.Sprintf("server %s took its address", s.ID)}
+		return &Change{Server: c, Remove: true, Reason: fmt.Sprintf("server %s took its address", s.ID)}
 	}
 	return &Change{Server: raft.Server{ID: raft.ServerID(s.ID), Address: raft.ServerAddress(s.RPCAddr),
-		Suffrage: raft.Nonvoter}, Why: "it joined"}
+		Suffrage: raft.Nonvoter}, Reason: "it joined"}
 }

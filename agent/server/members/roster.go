@@ -19,7 +19,7 @@ type Roster struct {
 	onFailed func(node string)
 
 	mu      sync.Mutex
-	members map[memberKey]Sighting
+	members map[memberKey]MemberState
 	nodes   map[string]memberKey // by node ID, because the agent of a server can also run a client
 }
 
@@ -28,8 +28,8 @@ type memberKey struct {
 	id   string
 }
 
-// Sighting is a member, and the time of its last status change.
-type Sighting struct {
+// MemberState is a member, and the time of its last status change.
+type MemberState struct {
 	api.Member
 	Since time.Time
 }
@@ -37,9 +37,9 @@ type Sighting struct {
 // NewRoster returns a roster with these members. It calls onFailed for each node whose agent gossip sees as failed.
 // onFailed must not block.
 func NewRoster(members []api.Member, onFailed func(node string)) *Roster {
-	r := &Roster{onFailed: onFailed, members: make(map[memberKey]Sighting), nodes: make(map[string]memberKey)}
+	r := &Roster{onFailed: onFailed, members: make(map[memberKey]MemberState), nodes: make(map[string]memberKey)}
 	for _, m := range members {
-		r.note(m)
+		r.update(m)
 	}
 	return r
 }
@@ -52,17 +52,17 @@ func (r *Roster) Run(ctx context.Context, events <-chan api.MemberEvent) error {
 			if !ok {
 				return nil
 			}
-			r.note(e.Member)
+			r.update(e.Member)
 		case <-ctx.Done():
 			return nil
 		}
 	}
 }
 
-func (r *Roster) note(m api.Member) {
+func (r *Roster) update(m api.Member) {
 	key := memberKey{m.Role, m.ID}
 	r.mu.Lock()
-	s := Sighting{Member: m, Since: time.Now()}
+	s := MemberState{Member: m, Since: time.Now()}
 	if old, ok := r.members[key]; ok && old.Status == m.Status {
 		s.Since = old.Since
 	}
@@ -79,7 +79,7 @@ func (r *Roster) note(m api.Member) {
 }
 
 // Server returns a server. ok is false if gossip has never seen it.
-func (r *Roster) Server(id string) (s Sighting, ok bool) {
+func (r *Roster) Server(id string) (s MemberState, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s, ok = r.members[memberKey{api.RoleServer, id}]
@@ -87,10 +87,10 @@ func (r *Roster) Server(id string) (s Sighting, ok bool) {
 }
 
 // Servers returns all servers, in no particular order.
-func (r *Roster) Servers() []Sighting {
+func (r *Roster) Servers() []MemberState {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	var out []Sighting
+	var out []MemberState
 	for k, s := range r.members {
 		if k.role == api.RoleServer {
 			out = append(out, s)

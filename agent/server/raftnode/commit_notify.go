@@ -6,15 +6,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// announcer tells followers immediately which entries are committed. Raft would only tell them with the next entries,
-// or after Timing.Commit. A node with a session to a follower would have to wait that long for its assignments.
+// commitNotifier tells followers immediately which entries are committed. Raft would only tell them with the next
+// entries, or after Timing.Commit. A node with a session to a follower would have to wait that long for its
+// assignments.
 //
 // An announcement is an ordinary AppendEntries request without entries: it follows entry N of term T, and says that N
 // is committed. This is always safe. Entry N is applied here, so it is committed. And a follower that has an entry with
 // the same index and term also has all entries before it (Raft, section 5.3, log matching property). So an announcement
 // is still correct if it arrives late or under another leader, and if it is lost, Raft catches up. Each follower gets
 // one announcement at a time.
-type announcer struct {
+type commitNotifier struct {
 	send    func(raft.ServerID, raft.ServerAddress, *raft.AppendEntriesRequest, *raft.AppendEntriesResponse) error
 	sending sync.WaitGroup // goroutines that send announcements
 
@@ -30,21 +31,21 @@ type position struct{ index, term uint64 }
 
 // follower is what the leader knows about a follower.
 type follower struct {
-	address raft.ServerAddress
-	header  raft.RPCHeader // header that raft uses for it
-	leader  []byte
-	has     uint64 // latest entry that it has stored
-	told    uint64 // latest entry that it knows to be committed
-	telling bool
+	address     raft.ServerAddress
+	header      raft.RPCHeader // header that raft uses for it
+	leader      []byte
+	matchIndex  uint64 // latest entry that it has stored
+	commitIndex uint64 // latest entry that it knows to be committed
+	inFlight    bool
 }
 
 // acknowledged records which entries a follower has stored.
-func (a *announcer) acknowledged(id raft.ServerID, address raft.ServerAddress, r *raft.AppendEntriesRequest) {
-	has := r.PrevLogEntry
+func (a *commitNotifier) acknowledged(id raft.ServerID, address raft.ServerAddress, r *raft.AppendEntriesRequest) {
+	matchIndex := r.PrevLogEntry
 	if n := len(r.Entries); n > 0 {
-		has = r.Entries[n-1].Index
+		matchIndex = r.Entries[n-1].Index
 	}
-	if has == 0 {
+	if matchIndex == 0 {
 		return // a heartbeat
 	}
 	a.mu.Lock()
@@ -63,49 +64,49 @@ func (a *announcer) acknowledged(id raft.ServerID, address raft.ServerAddress, r
 	f.address = address
 	f.header = r.RPCHeader
 	f.leader = r.Leader
-	f.has = max(f.has, has)
-	f.told = max(f.told, min(r.LeaderCommitIndex, has))
-	a.tell(id, f)
+	f.matchIndex = max(f.matchIndex, matchIndex)
+	f.commitIndex = max(f.commitIndex, min(r.LeaderCommitIndex, matchIndex))
+	a.notify(id, f)
 }
 
 // applied records that an entry was applied here.
-func (a *announcer) applied(l *raft.Log) {
+func (a *commitNotifier) applied(l *raft.Log) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.committed = position{l.Index, l.Term}
 	for id, f := range a.followers {
-		a.tell(id, f)
+		a.notify(id, f)
 	}
 }
 
-// tell starts an announcement if the follower has a committed entry but does not know that it is committed. The caller
-// must hold mu.
-func (a *announcer) tell(id raft.ServerID, f *follower) {
+// notify starts an announcement if the follower has a committed entry but does not know that it is committed. The
+// caller must hold mu.
+func (a *commitNotifier) notify(id raft.ServerID, f *follower) {
 	c := a.committed
-	if a.closed || f.telling || f.told >= c.index || f.has < c.index {
+	if a.closed || f.inFlight || f.commitIndex >= c.index || f.matchIndex < c.index {
 		return
 	}
-	f.telling = true
+	f.inFlight = true
 	request := &raft.AppendEntriesRequest{
 		RPCHeader: f.header, Leader: f.leader, Term: a.term,
 		PrevLogEntry: c.index, PrevLogTerm: c.term, LeaderCommitIndex: c.index,
 	}
 	address := f.address
 	a.sending.Go(func() {
-		var answer raft.AppendEntriesResponse
-		err := a.send(id, address, request, &answer)
+		var resp raft.AppendEntriesResponse
+		err := a.send(id, address, request, &resp)
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		f.telling = false
-		if err == nil && answer.Success {
-			f.told = max(f.told, c.index)
-			a.tell(id, f) // there may be newer entries
+		f.inFlight = false
+		if err == nil && resp.Success {
+			f.commitIndex = max(f.commitIndex, c.index)
+			a.notify(id, f) // there may be newer entries
 		}
 	})
 }
 
 // close stops new announcements. Use sending to wait for the others.
-func (a *announcer) close() {
+func (a *commitNotifier) close() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.closed = true

@@ -53,13 +53,13 @@ func TestAnnouncements(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.story, func(t *testing.T) {
 			got := ""
-			a := &announcer{send: func(id raft.ServerID, _ raft.ServerAddress, r *raft.AppendEntriesRequest,
-				answer *raft.AppendEntriesResponse) error {
+			a := &commitNotifier{send: func(id raft.ServerID, _ raft.ServerAddress, r *raft.AppendEntriesRequest,
+				resp *raft.AppendEntriesResponse) error {
 				if len(r.Entries) > 0 || r.LeaderCommitIndex != r.PrevLogEntry || r.Term != 2 {
 					t.Errorf("invalid announcement %+v", r)
 				}
 				got += fmt.Sprintf(" %s:%d/%d", id, r.PrevLogEntry, r.PrevLogTerm)
-				answer.Success = true
+				resp.Success = true
 				return nil
 			}}
 			for _, step := range test.steps {
@@ -89,8 +89,8 @@ func TestAnnouncementsAreSafe(t *testing.T) {
 		has, told := map[raft.ServerID]uint64{}, map[raft.ServerID]uint64{}
 		fails := false
 		var mu sync.Mutex // followers are told concurrently
-		a := &announcer{send: func(id raft.ServerID, _ raft.ServerAddress, r *raft.AppendEntriesRequest,
-			answer *raft.AppendEntriesResponse) error {
+		a := &commitNotifier{send: func(id raft.ServerID, _ raft.ServerAddress, r *raft.AppendEntriesRequest,
+			resp *raft.AppendEntriesResponse) error {
 			mu.Lock()
 			defer mu.Unlock()
 			if r.PrevLogEntry > has[id] {
@@ -99,7 +99,7 @@ func TestAnnouncementsAreSafe(t *testing.T) {
 			if fails {
 				return errors.New("no answer")
 			}
-			answer.Success = true
+			resp.Success = true
 			told[id] = max(told[id], r.LeaderCommitIndex)
 			return nil
 		}}

@@ -19,9 +19,9 @@ const (
 	logCacheSize = 512
 	// retainSnapshots keeps a second snapshot in case the latest one is damaged.
 	retainSnapshots = 2
-	// writeLimit is how long one write to raft.db may take. A leader whose disk hangs keeps its leadership but cannot
+	// writeTimeout is how long one write to raft.db may take. A leader whose disk hangs keeps its leadership but cannot
 	// commit anything (hashicorp/raft #503, #612, #614). So the process has to stop.
-	writeLimit = 5 * time.Second
+	writeTimeout = 5 * time.Second
 )
 
 // serverKey stores the server's ID in raft.db, to detect a file that was copied from another server.
@@ -29,17 +29,17 @@ var serverKey = []byte("cube.server")
 
 // store is an open data directory.
 type store struct {
-	dir    string
-	lock   *os.File
-	bolt   *raftboltdb.BoltStore
-	snaps  *raft.FileSnapshotStore
-	marker marker
-	used   bool // it contained Raft state when it was opened
+	dir      string
+	lock     *os.File
+	bolt     *raftboltdb.BoltStore
+	snaps    *raft.FileSnapshotStore
+	marker   marker
+	hadState bool // it contained Raft state when it was opened
 }
 
 // openStore locks and opens the data directory of a server. It rejects a directory that has lost data or belongs to
 // another server. If id is "", it accepts any server's directory that contains state. See Config.Volatile.
-func openStore(dir, id string, volatile bool, logger hclog.Logger) (*store, error) {
+func openStore(dir, id string, noSync bool, logger hclog.Logger) (*store, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("failed to create the data directory: %w", err)
 	}
@@ -48,14 +48,14 @@ func openStore(dir, id string, volatile bool, logger hclog.Logger) (*store, erro
 		return nil, err
 	}
 	s := &store{dir: dir, lock: lock}
-	if err := s.open(id, volatile, logger); err != nil {
+	if err := s.open(id, noSync, logger); err != nil {
 		s.close() // ignore its error, because err is more important
 		return nil, err
 	}
 	return s, nil
 }
 
-func (s *store) open(id string, volatile bool, logger hclog.Logger) error {
+func (s *store) open(id string, noSync bool, logger hclog.Logger) error {
 	m, err := readMarker(s.dir)
 	if err != nil {
 		return err
@@ -76,24 +76,24 @@ func (s *store) open(id string, volatile bool, logger hclog.Logger) error {
 	if err := checkRaftFile(path, m); err != nil {
 		return err
 	}
-	if s.bolt, err = openBolt(path, volatile); err != nil {
+	if s.bolt, err = openBolt(path, noSync); err != nil {
 		return err
 	}
 	if s.snaps, err = raft.NewFileSnapshotStoreWithLogger(s.dir, retainSnapshots, logger); err != nil {
 		return fmt.Errorf("failed to open the snapshots in %s: %w", s.dir, err)
 	}
-	if s.used, err = raft.HasExistingState(s.bolt, s.bolt, s.snaps); err != nil {
-		return damaged(path, err)
+	if s.hadState, err = raft.HasExistingState(s.bolt, s.bolt, s.snaps); err != nil {
+		return corruptionError(path, err)
 	}
-	return s.identify(id, m)
+	return s.verifyOwner(id, m)
 }
 
-// identify checks that raft.db belongs to the server id and matches the marker. In a new directory, it writes both.
-func (s *store) identify(id string, m *marker) error {
+// verifyOwner checks that raft.db belongs to the server id and matches the marker. In a new directory, it writes both.
+func (s *store) verifyOwner(id string, m *marker) error {
 	path := filepath.Join(s.dir, raftFile)
 	owner, err := s.bolt.Get(serverKey)
 	if err != nil && !errors.Is(err, raftboltdb.ErrKeyNotFound) {
-		return damaged(path, err)
+		return corruptionError(path, err)
 	}
 	switch {
 	case len(owner) > 0 && string(owner) != id:
@@ -101,7 +101,7 @@ func (s *store) identify(id string, m *marker) error {
 			"%s is the log of server %s, but this is server %s: restore the right file, or delete %s and join "+
 				"again",
 			path, owner, id, s.dir)
-	case m == nil && s.used:
+	case m == nil && s.hadState:
 		return api.Errorf(api.CodeConflict,
 			"%s contains data, but %s is missing: restore it, or delete %s and join again", path,
 			markerFile, s.dir)
@@ -112,15 +112,15 @@ func (s *store) identify(id string, m *marker) error {
 		s.marker = marker{Format: formatVersion, ServerID: id}
 		return s.marker.write(s.dir)
 	case len(owner) == 0:
-		return lost(path, "it was emptied or replaced", s.dir)
+		return dataLossError(path, "it was emptied or replaced", s.dir)
 	}
-	reach, err := s.lastIndex()
+	lastIndex, err := s.lastIndex()
 	if err != nil {
-		return damaged(path, err)
+		return corruptionError(path, err)
 	}
-	if reach < m.Index {
-		return lost(path, fmt.Sprintf("it ends at index %d, but this server has already applied index %d", reach,
-			m.Index), s.dir)
+	if lastIndex < m.Index {
+		return dataLossError(path, fmt.Sprintf("it ends at index %d, but this server has already applied index %d",
+			lastIndex, m.Index), s.dir)
 	}
 	s.marker = *m
 	return nil
@@ -142,8 +142,8 @@ func (s *store) lastIndex() (uint64, error) {
 	return last, nil
 }
 
-// mark updates the marker.
-func (s *store) mark(clusterID string, index uint64, recovered bool) error {
+// updateMarker updates the marker.
+func (s *store) updateMarker(clusterID string, index uint64, recovered bool) error {
 	if s.marker.ClusterID == clusterID && s.marker.Index == index && s.marker.Recovered == recovered {
 		return nil
 	}

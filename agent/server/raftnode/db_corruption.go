@@ -24,20 +24,20 @@ func checkRaftFile(path string, m *marker) error {
 	case errors.Is(err, fs.ErrNotExist) && m == nil:
 		return nil
 	case errors.Is(err, fs.ErrNotExist):
-		return lost(path, "it is missing", filepath.Dir(path))
+		return dataLossError(path, "it is missing", filepath.Dir(path))
 	case err != nil:
 		return fmt.Errorf("failed to read the Raft log: %w", err)
 	case info.Size() == 0 && m == nil:
 		return nil
 	case info.Size() == 0:
-		return lost(path, "it is empty", filepath.Dir(path))
+		return dataLossError(path, "it is empty", filepath.Dir(path))
 	}
 	want, err := checkBolt(path, info.Size())
 	if err != nil {
-		return damaged(path, err)
+		return corruptionError(path, err)
 	}
 	if info.Size() < want {
-		return lost(path, fmt.Sprintf("only %d of %d bytes are left", info.Size(), want), filepath.Dir(path))
+		return dataLossError(path, fmt.Sprintf("only %d of %d bytes are left", info.Size(), want), filepath.Dir(path))
 	}
 	return nil
 }
@@ -73,10 +73,10 @@ func checkBolt(path string, have int64) (size int64, err error) {
 
 // openBolt opens raft.db. With NoFreelistSync, a commit does not write the list of free pages, which grows with the
 // log. Instead, bbolt scans the file when it opens it. A volatile file is not synced to disk.
-func openBolt(path string, volatile bool) (b *raftboltdb.BoltStore, err error) {
+func openBolt(path string, noSync bool) (b *raftboltdb.BoltStore, err error) {
 	defer func() {
 		if err != nil {
-			err = damaged(path, err)
+			err = corruptionError(path, err)
 		}
 	}()
 	defer recoverFault(&err)
@@ -84,9 +84,9 @@ func openBolt(path string, volatile bool) (b *raftboltdb.BoltStore, err error) {
 	return raftboltdb.New(raftboltdb.Options{
 		Path:                    path,
 		MsgpackUseNewTimeFormat: true,
-		NoSync:                  volatile,
+		NoSync:                  noSync,
 		BoltOptions: &bbolt.Options{
-			NoGrowSync:     volatile,
+			NoGrowSync:     noSync,
 			Timeout:        time.Second,
 			NoFreelistSync: true,
 			FreelistType:   bbolt.FreelistMapType,
@@ -108,14 +108,14 @@ func guardFaults() (restore func()) {
 	return func() { debug.SetPanicOnFault(old) }
 }
 
-func lost(path, what, dir string) error {
+func dataLossError(path, what, dir string) error {
 	return api.Errorf(api.CodeConflict,
 		"%s has lost data: %s. This server must not vote until you restore %s from a backup, or delete it and "+
 			"start with -join",
 		path, what, dir)
 }
 
-func damaged(path string, err error) error {
+func corruptionError(path string, err error) error {
 	if isFull(err) {
 		return api.Errorf(api.CodeUnavailable, "the disk of %s is full (%w): free some space and start again", path,
 			err)

@@ -58,8 +58,8 @@ func isFull(err error) bool {
 		strings.Contains(err.Error(), syscall.ENOSPC.Error()))
 }
 
-// wrote records the result of a write.
-func (d *diskSpace) wrote(err error) {
+// recordWrite records the result of a write.
+func (d *diskSpace) recordWrite(err error) {
 	switch {
 	case isFull(err) && !d.wasFull.Swap(true):
 		d.logger.Error(

@@ -14,10 +14,10 @@ import (
 // to block. It also reports the result of writes to disk.
 type watchedStore struct {
 	*raftboltdb.BoltStore
-	limit time.Duration
-	hung  func(error)
-	disk  *diskSpace
-	alone func() bool // reports whether this server is the only voter
+	limit       time.Duration
+	fail        func(error)
+	disk        *diskSpace
+	isOnlyVoter func() bool // reports whether this server is the only voter
 }
 
 // watchdogChecks is how many times the watchdog must fire before it reports a write. With a single timer, a suspended
@@ -30,7 +30,7 @@ func (w *watchedStore) mustWrite(err error) error {
 	if !isFull(err) {
 		return err
 	}
-	w.hung(api.Errorf(api.CodeUnavailable,
+	w.fail(api.Errorf(api.CodeUnavailable,
 		"the disk is full (%w), so this server stops. Free some space and start it again", err))
 	select {}
 }
@@ -49,7 +49,7 @@ func (w *watchedStore) watch(what string) (stop func()) {
 		case left > 0:
 			t.Reset(w.limit / watchdogChecks)
 		default:
-			w.hung(api.Errorf(api.CodeUnavailable,
+			w.fail(api.Errorf(api.CodeUnavailable,
 				"the disk hangs: %s has taken longer than %s. This server stops so that another one can become leader",
 				what,
 				w.limit))
@@ -68,7 +68,7 @@ func (w *watchedStore) StoreLog(l *raft.Log) error { return w.StoreLogs([]*raft.
 func (w *watchedStore) StoreLogs(logs []*raft.Log) error {
 	defer w.watch("a write to the Raft log")()
 	err := w.BoltStore.StoreLogs(logs)
-	w.disk.wrote(err)
+	w.disk.recordWrite(err)
 	return err
 }
 
@@ -79,11 +79,11 @@ func (w *watchedStore) DeleteRange(first, last uint64) error {
 	if err != nil {
 		return err
 	}
-	for last < end && first+deleteAtOnce <= last {
-		if err := w.delete(first, first+deleteAtOnce-1); err != nil {
+	for last < end && first+deleteBatchSize <= last {
+		if err := w.delete(first, first+deleteBatchSize-1); err != nil {
 			return err
 		}
-		first += deleteAtOnce
+		first += deleteBatchSize
 	}
 	return w.delete(first, last)
 }
@@ -91,7 +91,7 @@ func (w *watchedStore) DeleteRange(first, last uint64) error {
 func (w *watchedStore) delete(first, last uint64) error {
 	// Deleting up to 64 MiB at the end of the log can take seconds, so the limit is higher. There still has to be one,
 	// because no entries can be appended in the meantime.
-	defer (&watchedStore{limit: 6 * w.limit, hung: w.hung}).watch("a deletion from the Raft log")()
+	defer (&watchedStore{limit: 6 * w.limit, fail: w.fail}).watch("a deletion from the Raft log")()
 	return w.BoltStore.DeleteRange(first, last)
 }
 
@@ -103,13 +103,13 @@ func (w *watchedStore) Set(key, value []byte) error {
 // SetUint64 implements raft.StableStore. The only voter waits for free space before it starts a new term. Otherwise, it
 // would repeatedly elect itself and fail.
 func (w *watchedStore) SetUint64(key []byte, value uint64) error {
-	if w.disk.wasFull.Load() && w.alone() {
+	if w.disk.wasFull.Load() && w.isOnlyVoter() {
 		w.disk.await()
 	}
 	defer w.watch("a write to the Raft store")()
 	return w.mustWrite(w.BoltStore.SetUint64(key, value))
 }
 
-// deleteAtOnce is how many entries are deleted per transaction. This takes a few milliseconds, during which no entries
-// can be appended.
-const deleteAtOnce = 1000
+// deleteBatchSize is how many entries are deleted per transaction. This takes a few milliseconds, during which no
+// entries can be appended.
+const deleteBatchSize = 1000

@@ -17,16 +17,16 @@ import (
 func TestHangingWriteIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hung := make(chan error, 1)
-		w := &watchedStore{limit: writeLimit, hung: func(err error) { hung <- err }}
+		w := &watchedStore{limit: writeTimeout, fail: func(err error) { hung <- err }}
 		stop := w.watch("a write")
-		time.Sleep(writeLimit - time.Millisecond)
+		time.Sleep(writeTimeout - time.Millisecond)
 		stop()
-		time.Sleep(writeLimit)
+		time.Sleep(writeTimeout)
 		if len(hung) > 0 {
 			t.Error("a slow write was reported as hanging")
 		}
 		w.watch("a write")
-		time.Sleep(writeLimit + time.Millisecond)
+		time.Sleep(writeTimeout + time.Millisecond)
 		if err := <-hung; !strings.Contains(err.Error(), "hangs") {
 			t.Error(err)
 		}
@@ -42,26 +42,26 @@ func TestFullDiskIsLoggedOnce(t *testing.T) {
 		t.Errorf("got %d of %d free bytes, %v", got, all, err)
 	}
 	r.free = func() (uint64, uint64, error) { return free, total, nil }
-	r.wrote(nil)
-	r.wrote(errors.New("other error"))
+	r.recordWrite(nil)
+	r.recordWrite(errors.New("other error"))
 	if r.full() {
 		t.Error("the disk is reported as full after another error")
 	}
 	for _, err := range []error{&os.PathError{Op: "write", Err: syscall.ENOSPC},
 		fmt.Errorf("file resize error: %s", syscall.ENOSPC), syscall.EDQUOT} {
-		r.wrote(err)
+		r.recordWrite(err)
 	}
 	for _, free = range []uint64{0, 1 << 20, minFree - 1} {
 		if !r.full() {
 			t.Errorf("the disk is not reported as full with %d free bytes", free)
 		}
 	}
-	r.wrote(nil) // a single successful write does not mean that there is enough space
+	r.recordWrite(nil) // a single successful write does not mean that there is enough space
 	if !r.full() {
 		t.Error("the disk is no longer reported as full after one write")
 	}
 	for _, c := range []struct{ free, total uint64 }{{minFree, 1 << 30}, {1 << 20, 2 << 20}} {
-		r.wrote(syscall.ENOSPC)
+		r.recordWrite(syscall.ENOSPC)
 		if free, total = c.free, c.total; r.full() {
 			t.Errorf("the disk is reported as full with %d of %d free bytes", c.free, c.total)
 		}

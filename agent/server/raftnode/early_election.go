@@ -24,16 +24,16 @@ const (
 	maxApplyLag = 2048
 )
 
-// succession starts an election as soon as the leader's process has ended, without waiting for missing heartbeats. The
-// process has ended if a connection from it has ended and its address now refuses connections, because the kernel only
-// refuses connections if no process listens on the port.
+// watchLeaderExit starts an election as soon as the leader's process has ended, without waiting for missing heartbeats.
+// The process has ended if a connection from it has ended and its address now refuses connections, because the kernel
+// only refuses connections if no process listens on the port.
 //
 // This can only start an election earlier, not make it unsafe. It uses raft's own request for a leadership transfer,
 // and the candidate still needs a majority of votes and an up-to-date log. If a follower is wrong, for example because
 // a firewall refuses the connection, it costs the cluster one election. There is no second one, because the follower
 // only reacts to the end of another connection.
-func (n *Node) succession(ctx context.Context) error {
-	stood := uint64(0)
+func (n *Node) watchLeaderExit(ctx context.Context) error {
+	lastCampaignTerm := uint64(0)
 	for {
 		select {
 		case <-n.stream.lost:
@@ -42,23 +42,23 @@ func (n *Node) succession(ctx context.Context) error {
 		}
 		// The leader's connections end one after the other. A second election in the same term could end a leadership
 		// that this server has just won.
-		if n.CurrentTerm() != stood {
-			stood = max(stood, n.succeed(ctx))
+		if n.CurrentTerm() != lastCampaignTerm {
+			lastCampaignTerm = max(lastCampaignTerm, n.takeOver(ctx))
 		}
 	}
 }
 
-// succeed starts an election if the leader is gone. It returns the current term, or 0 if it did not start an election.
+// takeOver starts an election if the leader is gone. It returns the current term, or 0 if it did not start an election.
 // All followers notice the end of the leader at about the same time. So they take turns, to avoid split votes. Later
 // ones only get their turn if the earlier ones could not win, because they lack log entries.
-func (n *Node) succeed(ctx context.Context) (term uint64) {
+func (n *Node) takeOver(ctx context.Context) (term uint64) {
 	address, leader := n.LeaderWithID()
-	turn := n.turn(leader)
-	if leader == "" || turn < 0 || !n.gone(ctx, address, leader) {
+	rank := n.electionRank(leader)
+	if leader == "" || rank < 0 || !n.refusesConnections(ctx, address, leader) {
 		return 0
 	}
 	n.logger.Info("the leader's process has ended", "leader", leader, "address", address)
-	if !signal.Pause(ctx, time.Duration(turn)*n.config.HeartbeatTimeout/2) {
+	if !signal.Pause(ctx, time.Duration(rank)*n.config.HeartbeatTimeout/2) {
 		return 0
 	}
 	// If an earlier candidate did not get this server's vote, this server now has no leader and is in that candidate's
@@ -71,9 +71,9 @@ func (n *Node) succeed(ctx context.Context) (term uint64) {
 	return term
 }
 
-// turn returns this server's position among the possible successors of a leader, or -1 if its disk is full. Servers
-// that are not up to date come last.
-func (n *Node) turn(leader raft.ServerID) int {
+// electionRank returns this server's position among the possible successors of a leader, or -1 if its disk is full.
+// Servers that are not up to date come last.
+func (n *Node) electionRank(leader raft.ServerID) int {
 	if n.disk.full() {
 		return -1
 	}
@@ -84,16 +84,16 @@ func (n *Node) turn(leader raft.ServerID) int {
 		}
 	}
 	slices.Sort(successors)
-	turn := slices.Index(successors, n.config.LocalID)
-	if turn >= 0 && n.behind() {
-		turn += len(successors)
+	rank := slices.Index(successors, n.config.LocalID)
+	if rank >= 0 && n.isCatchingUp() {
+		rank += len(successors)
 	}
-	return turn
+	return rank
 }
 
-// behind reports whether this server is not up to date. Either it has no entry from the leader's term, or it is still
-// busy applying its log after a start and cannot respond.
-func (n *Node) behind() bool {
+// isCatchingUp reports whether this server is not up to date. Either it has no entry from the leader's term, or it is
+// still busy applying its log after a start and cannot respond.
+func (n *Node) isCatchingUp() bool {
 	if n.CommitIndex() > n.AppliedIndex()+maxApplyLag {
 		return true
 	}
@@ -101,8 +101,8 @@ func (n *Node) behind() bool {
 	return n.logs.GetLog(n.LastIndex(), &last) == nil && last.Term < n.CurrentTerm()
 }
 
-// gone reports whether the leader's address refuses connections.
-func (n *Node) gone(ctx context.Context, address raft.ServerAddress, id raft.ServerID) bool {
+// refusesConnections reports whether the leader's address refuses connections.
+func (n *Node) refusesConnections(ctx context.Context, address raft.ServerAddress, id raft.ServerID) bool {
 	for range dialAttempts {
 		dial, cancel := context.WithTimeout(ctx, probeTimeout)
 		conn, err := n.stream.dial(dial, string(address), string(id))

@@ -48,7 +48,7 @@ func TestGone(t *testing.T) {
 					far.Close()
 					return near, nil
 				})}
-				if gone := n.gone(t.Context(), "leader:1", "l"); gone != c.gone || dials != c.dials {
+				if gone := n.refusesConnections(t.Context(), "leader:1", "l"); gone != c.gone || dials != c.dials {
 					t.Errorf("gone: %v after %d dials, want %v after %d", gone, dials, c.gone, c.dials)
 				}
 			})
@@ -96,11 +96,11 @@ func TestServersBehindComeLast(t *testing.T) {
 	if err := n.Bootstrap(servers); err != nil {
 		t.Fatal(err)
 	}
-	if turn := n.turn("s2"); turn != 0 {
-		t.Errorf("the first of two successors has turn %d, want 0", turn)
+	if rank := n.electionRank("s2"); rank != 0 {
+		t.Errorf("the first of two successors has turn %d, want 0", rank)
 	}
-	if turn := n.turn("s1"); turn != -1 {
-		t.Errorf("the leader has turn %d, want -1", turn)
+	if rank := n.electionRank("s1"); rank != -1 {
+		t.Errorf("the leader has turn %d, want -1", rank)
 	}
 	if err := n.Close(); err != nil {
 		t.Fatal(err)
@@ -118,8 +118,8 @@ func TestServersBehindComeLast(t *testing.T) {
 		t.Fatal(err)
 	}
 	n = open()
-	if turn := n.turn("s2"); turn != 2 {
-		t.Errorf("a server that is behind has turn %d, want 2", turn)
+	if rank := n.electionRank("s2"); rank != 2 {
+		t.Errorf("a server that is behind has turn %d, want 2", rank)
 	}
 	if err := n.Close(); err != nil {
 		t.Error(err)

@@ -16,26 +16,26 @@ const reconnectWait = time.Minute
 // leader until then. Heartbeats are retried much more often. So failed requests wait here until a heartbeat has
 // succeeded, and raft counts only one failure.
 type reconnects struct {
-	mu     sync.Mutex
-	nexts  map[raft.ServerID]chan struct{} // closed after the next successful heartbeat
-	closed bool
+	mu      sync.Mutex
+	waiters map[raft.ServerID]chan struct{} // closed after the next successful heartbeat
+	closed  bool
 }
 
 // next returns a channel that is closed after the next successful heartbeat to a server, or by close.
 func (r *reconnects) next(id raft.ServerID) <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	c := r.nexts[id]
+	c := r.waiters[id]
 	if c == nil {
 		c = make(chan struct{})
 		if r.closed {
 			close(c)
 			return c
 		}
-		if r.nexts == nil {
-			r.nexts = make(map[raft.ServerID]chan struct{})
+		if r.waiters == nil {
+			r.waiters = make(map[raft.ServerID]chan struct{})
 		}
-		r.nexts[id] = c
+		r.waiters[id] = c
 	}
 	return c
 }
@@ -44,9 +44,9 @@ func (r *reconnects) next(id raft.ServerID) <-chan struct{} {
 func (r *reconnects) reached(id raft.ServerID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if c := r.nexts[id]; c != nil {
+	if c := r.waiters[id]; c != nil {
 		close(c)
-		delete(r.nexts, id)
+		delete(r.waiters, id)
 	}
 }
 
@@ -55,10 +55,10 @@ func (r *reconnects) close() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.closed = true
-	for _, c := range r.nexts {
+	for _, c := range r.waiters {
 		close(c)
 	}
-	r.nexts = nil
+	r.waiters = nil
 }
 
 func (r *reconnects) wait(next <-chan struct{}) {

@@ -21,10 +21,10 @@ type adapter struct {
 	due     chan struct{}       // signaled when a snapshot is due
 
 	// Not locked: raft calls Apply, Snapshot and Restore from one goroutine.
-	frozen error
-	bytes  int64 // applied since the last snapshot
+	fatalErr error
+	bytes    int64 // applied since the last snapshot
 
-	stagger  func(limit int64) int64
+	jitter   func(limit int64) int64
 	limit    atomic.Int64  // number of bytes after which a snapshot is due
 	restored atomic.Uint64 // index of the latest state from Restore
 }
@@ -33,7 +33,7 @@ var _ raft.BatchingFSM = (*adapter)(nil)
 
 func newAdapter(m *fsm.Machine, fail func(error), audit func(*fsm.Snapshot)) *adapter {
 	a := &adapter{machine: m, fail: fail, audit: audit, applied: func(*raft.Log) {}, due: make(chan struct{}, 1),
-		stagger: stagger}
+		jitter: jitter}
 	a.setLimit(0)
 	return a
 }
@@ -43,7 +43,7 @@ func (a *adapter) Apply(l *raft.Log) any {
 	if l.Type != raft.LogCommand {
 		return nil // raft handles configuration changes itself
 	}
-	if a.frozen == nil {
+	if a.fatalErr == nil {
 		c, err := fsm.Decode(l.Data)
 		if err == nil {
 			a.count(len(l.Data))
@@ -53,12 +53,12 @@ func (a *adapter) Apply(l *raft.Log) any {
 			}
 			return result
 		}
-		a.frozen = api.Errorf(api.CodeIncompatible,
+		a.fatalErr = api.Errorf(api.CodeIncompatible,
 			"cannot apply entry %d of the Raft log: %w. Run the version of Cube that wrote it, or delete the "+
 				"whole data directory and join again", l.Index, err)
-		a.fail(a.frozen)
+		a.fail(a.fatalErr)
 	}
-	return fsm.Result{Err: a.frozen}
+	return fsm.Result{Err: a.fatalErr}
 }
 
 // ApplyBatch implements raft.BatchingFSM.
@@ -75,8 +75,8 @@ func (a *adapter) ApplyBatch(logs []*raft.Log) []any {
 
 // Snapshot implements raft.FSM. It is cheap, because the state is copied on write.
 func (a *adapter) Snapshot() (raft.FSMSnapshot, error) {
-	if a.frozen != nil {
-		return nil, a.frozen
+	if a.fatalErr != nil {
+		return nil, a.fatalErr
 	}
 	a.bytes = 0
 	return &persister{a.machine.Snapshot(), a.setLimit}, nil
@@ -85,8 +85,8 @@ func (a *adapter) Snapshot() (raft.FSMSnapshot, error) {
 // Restore implements raft.FSM.
 func (a *adapter) Restore(r io.ReadCloser) error {
 	defer r.Close()
-	if a.frozen != nil {
-		return a.frozen
+	if a.fatalErr != nil {
+		return a.fatalErr
 	}
 	counted := &counter{r: r}
 	if err := a.machine.Restore(counted); err != nil {

@@ -41,22 +41,22 @@ func (s slow) Write(b []byte) (int, error) {
 // TestSnapshotPauses checks that writing a snapshot pauses for as long as it writes, but not after every small write.
 func TestSnapshotPauses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		began := time.Now()
-		p := &throttledWriter{w: slow(time.Millisecond), began: began}
+		start := time.Now()
+		p := &throttledWriter{w: slow(time.Millisecond), began: start}
 		for i, want := range []time.Duration{1, 2, 3, 4, 10, 11, 12, 13, 14, 20} {
 			if _, err := p.Write([]byte("x")); err != nil {
 				t.Fatal(err)
 			}
-			if took := time.Since(began); took != want*time.Millisecond {
+			if took := time.Since(start); took != want*time.Millisecond {
 				t.Errorf("%d writes took %s, want %s", i+1, took, want*time.Millisecond)
 			}
 		}
 		p.w = slow(time.Minute) // as if the process was suspended
-		began = time.Now()
+		start = time.Now()
 		if _, err := p.Write([]byte("x")); err != nil {
 			t.Fatal(err)
 		}
-		if took := time.Since(began); took != time.Minute+maxPause {
+		if took := time.Since(start); took != time.Minute+maxPause {
 			t.Errorf("a write of one minute took %s with its pause, want %s", took, time.Minute+maxPause)
 		}
 	})
@@ -69,20 +69,20 @@ func TestDeleteRange(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer b.Close()
-	w := &watchedStore{BoltStore: b, limit: writeLimit, hung: func(err error) { t.Error(err) },
+	w := &watchedStore{BoltStore: b, limit: writeTimeout, fail: func(err error) { t.Error(err) },
 		disk: newDiskSpace(t.TempDir(), hclog.NewNullLogger())}
 	var logs []*raft.Log
-	for i := range uint64(3*deleteAtOnce + 500) {
+	for i := range uint64(3*deleteBatchSize + 500) {
 		logs = append(logs, &raft.Log{Index: i + 1, Term: 1})
 	}
 	if err := w.StoreLogs(logs); err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range []struct{ from, to, first, last uint64 }{
-		{1, 2*deleteAtOnce + 10, 2*deleteAtOnce + 11, 3*deleteAtOnce + 500},                   // log prefix
-		{2*deleteAtOnce + 11, 2*deleteAtOnce + 11, 2*deleteAtOnce + 12, 3*deleteAtOnce + 500}, // one entry
-		{2*deleteAtOnce + 20, 2*deleteAtOnce + 19, 2*deleteAtOnce + 12, 3*deleteAtOnce + 500}, // empty range
-		{2*deleteAtOnce + 20, 3*deleteAtOnce + 500, 2*deleteAtOnce + 12, 2*deleteAtOnce + 19}, // log suffix
+		{1, 2*deleteBatchSize + 10, 2*deleteBatchSize + 11, 3*deleteBatchSize + 500},                      // log prefix
+		{2*deleteBatchSize + 11, 2*deleteBatchSize + 11, 2*deleteBatchSize + 12, 3*deleteBatchSize + 500}, // one entry
+		{2*deleteBatchSize + 20, 2*deleteBatchSize + 19, 2*deleteBatchSize + 12, 3*deleteBatchSize + 500}, // empty
+		{2*deleteBatchSize + 20, 3*deleteBatchSize + 500, 2*deleteBatchSize + 12, 2*deleteBatchSize + 19}, // log suffix
 	} {
 		if err := w.DeleteRange(c.from, c.to); err != nil {
 			t.Fatal(err)
@@ -93,7 +93,7 @@ func TestDeleteRange(t *testing.T) {
 			t.Errorf("after deleting %d to %d, the log goes from %d to %d: %v", c.from, c.to, first, last, err)
 		}
 	}
-	for i := uint64(2*deleteAtOnce + 12); i <= 2*deleteAtOnce+19; i++ {
+	for i := uint64(2*deleteBatchSize + 12); i <= 2*deleteBatchSize+19; i++ {
 		if err := w.GetLog(i, new(raft.Log)); err != nil {
 			t.Errorf("entry %d: %v", i, err)
 		}

@@ -19,10 +19,10 @@ const (
 	// not need the whole snapshot. This is raft's default. With a much lower number, a follower can be so slow to
 	// install a snapshot that it needs the next one (hashicorp/raft #697).
 	trailingLogs = 10240
-	// never disables raft's own snapshots, which depend on the number of entries. See takeSnapshots.
-	never = 1 << 62
-	// markEvery is how often the marker is written. It only detects a large loss of data, so it may lag behind.
-	markEvery = 30 * time.Second
+	// noSnapshotThreshold disables raft's own snapshots, which depend on the number of entries. See takeSnapshots.
+	noSnapshotThreshold = 1 << 62
+	// markerInterval is how often the marker is written. It only detects a large loss of data, so it may lag behind.
+	markerInterval = 30 * time.Second
 	// snapshotRetry is the pause after a failed snapshot. The usual reasons are a full disk and an uncommitted
 	// configuration change.
 	snapshotRetry = time.Minute
@@ -37,10 +37,10 @@ type Config struct {
 	Machine *fsm.Machine // empty; only the Node may change it
 	Stream  *Stream
 	Timing  Timing
-	// Volatile disables syncing to disk, for data that is deleted when the process ends.
-	Volatile bool
-	Audit    func(*fsm.Snapshot) // receives the state after each entry; can be nil
-	Logger   hclog.Logger
+	// NoSync disables syncing to disk, for data that is deleted when the process ends.
+	NoSync bool
+	Audit  func(*fsm.Snapshot) // receives the state after each entry; can be nil
+	Logger hclog.Logger
 }
 
 // Node is a member of a Raft cluster, or a server that is waiting to become one.
@@ -69,13 +69,14 @@ func Open(c Config) (*Node, error) {
 	n := &Node{machine: c.Machine, stream: c.Stream, logger: c.Logger, lead: make(chan bool, leadershipChanges),
 		fatal: make(chan error, 1)}
 	var err error
-	if n.store, err = openStore(c.Dir, c.ID, c.Volatile, quiet(c.Logger)); err != nil {
+	if n.store, err = openStore(c.Dir, c.ID, c.NoSync, quiet(c.Logger)); err != nil {
 		return nil, err
 	}
-	n.HadState = n.store.used
+	n.HadState = n.store.hadState
 	n.recovered.Store(n.store.marker.Recovered)
 	n.disk = newDiskSpace(c.Dir, c.Logger)
-	watched := &watchedStore{BoltStore: n.store.bolt, limit: writeLimit, hung: n.fail, disk: n.disk, alone: n.alone}
+	watched := &watchedStore{BoltStore: n.store.bolt, limit: writeTimeout, fail: n.fail, disk: n.disk,
+		isOnlyVoter: n.isOnlyVoter}
 	n.stable = watched
 	if n.logs, err = raft.NewLogCache(logCacheSize, watched); err != nil {
 		return nil, errors.Join(fmt.Errorf("failed to create the log cache: %w", err), n.store.close())
@@ -84,7 +85,7 @@ func Open(c Config) (*Node, error) {
 	n.transport = newTransport(c.Stream, quiet(c.Logger))
 	full := n.disk.full
 	n.transport.full.Store(&full)
-	n.adapter.applied = n.transport.news.applied
+	n.adapter.applied = n.transport.commits.applied
 	n.config = raftConfig(c, n.lead)
 	if n.Raft, err = n.start(); err != nil {
 		return nil, errors.Join(fmt.Errorf("failed to start Raft in %s: %w", c.Dir, err), n.transport.Close(),
@@ -100,13 +101,13 @@ func Open(c Config) (*Node, error) {
 // campaign starts an election immediately if this server is the only voter. Otherwise, raft would first wait for a
 // leader's heartbeats. There cannot be another leader, because adding voters requires this server's vote.
 func (n *Node) campaign() {
-	if n.alone() {
+	if n.isOnlyVoter() {
 		n.startElection()
 	}
 }
 
-// alone reports whether this server is the only voter.
-func (n *Node) alone() (yes bool) {
+// isOnlyVoter reports whether this server is the only voter.
+func (n *Node) isOnlyVoter() (yes bool) {
 	for _, s := range n.Servers() {
 		if s.Suffrage != raft.Voter {
 			continue
@@ -143,7 +144,7 @@ func raftConfig(c Config, lead chan<- bool) *raft.Config {
 	rc.BatchApplyCh = true
 	rc.ShutdownOnRemove = false // calls to Apply would never return after raft shut itself down
 	rc.TrailingLogs = trailingLogs
-	rc.SnapshotThreshold = never
+	rc.SnapshotThreshold = noSnapshotThreshold
 	rc.SnapshotInterval = 24 * time.Hour
 	rc.NotifyCh = lead
 	rc.NoLegacyTelemetry = true
@@ -159,9 +160,9 @@ func (n *Node) RestoredAt() uint64 { return n.adapter.restored.Load() }
 // epoch is needed because IDs that the lost servers assigned may be lost. Call Renewed after starting it.
 func (n *Node) Recovered() bool { return n.recovered.Load() }
 
-// Renewed records the new epoch. If the server crashes before this is saved, it starts another epoch, which is
+// ClearRecovered records the new epoch. If the server crashes before this is saved, it starts another epoch, which is
 // harmless.
-func (n *Node) Renewed() { n.recovered.Store(false) }
+func (n *Node) ClearRecovered() { n.recovered.Store(false) }
 
 // fail makes Run return err. Only the first call has an effect.
 func (n *Node) fail(err error) {
@@ -200,22 +201,22 @@ func (n *Node) Run(ctx context.Context, snapshot func(time.Duration)) error {
 			return nil
 		}
 	})
-	g.Go(func() error { return n.keepMarker(ctx) })
+	g.Go(func() error { return n.markerLoop(ctx) })
 	g.Go(func() error { return n.takeSnapshots(ctx, snapshot) })
-	g.Go(func() error { return n.succession(ctx) })
+	g.Go(func() error { return n.watchLeaderExit(ctx) })
 	return g.Wait()
 }
 
-func (n *Node) keepMarker(ctx context.Context) error {
-	ticker := time.NewTicker(markEvery)
+func (n *Node) markerLoop(ctx context.Context) error {
+	ticker := time.NewTicker(markerInterval)
 	defer ticker.Stop()
 	for {
 		var changed <-chan struct{}
 		if n.store.marker.ClusterID == "" {
 			changed = n.machine.Watch(fsm.WatchKey{Table: fsm.TableAny})
 		}
-		if err := n.mark(); isFull(err) {
-			n.disk.wrote(err) // the marker may lag behind
+		if err := n.writeMarker(); isFull(err) {
+			n.disk.recordWrite(err) // the marker may lag behind
 		} else if err != nil {
 			return err
 		}
@@ -231,19 +232,19 @@ func (n *Node) keepMarker(ctx context.Context) error {
 	}
 }
 
-// mark writes the marker. It is not safe for concurrent use.
-func (n *Node) mark() error {
+// writeMarker writes the marker. It is not safe for concurrent use.
+func (n *Node) writeMarker() error {
 	s := n.machine.Snapshot()
 	if s.ClusterID() == "" {
 		return nil // nothing is committed yet
 	}
-	return n.store.mark(s.ClusterID(), max(n.store.marker.Index, s.Index()), n.recovered.Load())
+	return n.store.updateMarker(s.ClusterID(), max(n.store.marker.Index, s.Index()), n.recovered.Load())
 }
 
 // Close stops Raft, writes the marker and releases the data directory.
 func (n *Node) Close() error {
-	n.transport.back.close() // otherwise, raft would wait for the blocked requests
+	n.transport.reconnects.close() // otherwise, raft would wait for the blocked requests
 	close(n.disk.closing)
 	err := n.Raft.Shutdown().Error()
-	return errors.Join(err, n.transport.Close(), n.mark(), n.store.close())
+	return errors.Join(err, n.transport.Close(), n.writeMarker(), n.store.close())
 }

@@ -24,7 +24,7 @@ func Recover(dir string, logger hclog.Logger) (api.RaftPeer, error) {
 }
 
 func (s *store) recover(logger hclog.Logger) (api.RaftPeer, error) {
-	if !s.used {
+	if !s.hadState {
 		return api.RaftPeer{}, api.Errorf(api.CodeConflict,
 			"%s contains no Raft state: start the server with -join instead", s.dir)
 	}

@@ -11,22 +11,22 @@ import (
 const (
 	minSnapshotBytes = 16 << 20
 	maxSnapshotBytes = 64 << 20
-	// pauseEvery is how long a snapshot is written between two pauses. Each pause is as long as the write before it.
-	// Snapshots are not urgent, and writing a million allocations would keep a core busy for seconds.
-	pauseEvery = 5 * time.Millisecond
+	// throttleInterval is how long a snapshot is written between two pauses. Each pause is as long as the write before
+	// it. Snapshots are not urgent, and writing a million allocations would keep a core busy for seconds.
+	throttleInterval = 5 * time.Millisecond
 	// maxPause is the maximum pause, for example after a write that waited for a slow disk.
-	maxPause = 10 * pauseEvery
+	maxPause = 10 * throttleInterval
 )
 
 // setLimit sets the limit for the next snapshot from the size of the last one.
 func (a *adapter) setLimit(bytes int64) {
 	limit := min(max(bytes, minSnapshotBytes), maxSnapshotBytes)
-	a.limit.Store(limit + a.stagger(limit))
+	a.limit.Store(limit + a.jitter(limit))
 }
 
-// stagger returns a random addition to the limit. All servers apply the same entries, and should not write their
+// jitter returns a random addition to the limit. All servers apply the same entries, and should not write their
 // snapshots at the same time.
-func stagger(limit int64) int64 { return rand.Int64N(limit / 2) }
+func jitter(limit int64) int64 { return rand.Int64N(limit / 2) }
 
 // count signals due when a snapshot is due, and again each time the log has grown by the limit.
 func (a *adapter) count(n int) {

@@ -60,7 +60,7 @@ type throttledWriter struct {
 
 func (p *throttledWriter) Write(b []byte) (int, error) {
 	n, err := p.w.Write(b)
-	if spent := time.Since(p.began); spent >= pauseEvery && err == nil {
+	if spent := time.Since(p.began); spent >= throttleInterval && err == nil {
 		time.Sleep(min(spent, maxPause))
 		p.began = time.Now()
 	}

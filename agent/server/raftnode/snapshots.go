@@ -17,11 +17,11 @@ func (n *Node) takeSnapshots(ctx context.Context, took func(time.Duration)) erro
 		case <-ctx.Done():
 			return nil
 		}
-		began := time.Now()
+		start := time.Now()
 		err := n.Raft.Snapshot().Error()
 		switch {
 		case err == nil:
-			took(time.Since(began))
+			took(time.Since(start))
 		case errors.Is(err, raft.ErrNothingNewToSnapshot), errors.Is(err, raft.ErrRaftShutdown):
 		default:
 			n.logger.Error("failed to take a snapshot: the log will grow until one succeeds", "error", err,

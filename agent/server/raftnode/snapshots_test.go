@@ -12,7 +12,7 @@ import (
 // limits.
 func TestSnapshotsDependOnLogSize(t *testing.T) {
 	a := newAdapter(fsm.New(), nil, nil)
-	a.stagger = func(int64) int64 { return 0 }
+	a.jitter = func(int64) int64 { return 0 }
 	due := func() bool {
 		select {
 		case <-a.due:

@@ -13,7 +13,7 @@ const (
 	// votes.
 	transportPool = 4
 	// transportTimeout is the I/O timeout of a request. It is as long as a disk may hang before the server stops.
-	transportTimeout = writeLimit
+	transportTimeout = writeTimeout
 )
 
 // guardedTransport extends raft's network transport:
@@ -28,14 +28,14 @@ const (
 // leader, and two servers could commit different entries at the same index.
 type guardedTransport struct {
 	*raft.NetworkTransport
-	rpcs   chan raft.RPC
-	term   atomic.Pointer[func() uint64] // set when raft is running; until then, no heartbeat bypasses the main loop
-	full   atomic.Pointer[func() bool]   // whether the disk is full; can be nil
-	news   announcer
-	back   reconnects
-	closed chan struct{}
-	once   sync.Once
-	done   sync.WaitGroup // the forward goroutine
+	rpcs       chan raft.RPC
+	term       atomic.Pointer[func() uint64] // returns the current term; nil until Raft has started
+	full       atomic.Pointer[func() bool]   // whether the disk is full; can be nil
+	commits    commitNotifier
+	reconnects reconnects
+	closed     chan struct{}
+	once       sync.Once
+	done       sync.WaitGroup // the forward goroutine
 }
 
 // newTransport returns a transport. The caller must close it.
@@ -54,7 +54,7 @@ func newTransport(stream raft.StreamLayer, logger hclog.Logger) *guardedTranspor
 		rpcs:   make(chan raft.RPC),
 		closed: make(chan struct{}),
 	}
-	t.news.send = t.NetworkTransport.AppendEntries
+	t.commits.send = t.NetworkTransport.AppendEntries
 	t.done.Go(t.forward)
 	return t
 }
@@ -65,17 +65,17 @@ func (t *guardedTransport) AppendEntries(id raft.ServerID, target raft.ServerAdd
 	if isHeartbeat(args) {
 		err := t.NetworkTransport.AppendEntries(id, target, args, resp)
 		if err == nil {
-			t.back.reached(id)
+			t.reconnects.reached(id)
 		}
 		return err
 	}
-	reached := t.back.next(id) // called before the request, to include heartbeats that succeed while it fails
+	reached := t.reconnects.next(id) // called before the request, to include heartbeats that succeed while it fails
 	err := t.NetworkTransport.AppendEntries(id, target, args, resp)
 	switch {
 	case err != nil:
-		t.back.wait(reached)
+		t.reconnects.wait(reached)
 	case resp.Success:
-		t.news.acknowledged(id, target, args)
+		t.commits.acknowledged(id, target, args)
 	}
 	return err
 }
@@ -141,10 +141,10 @@ func (t *guardedTransport) setTerm(current func() uint64) { t.term.Store(&curren
 // Close implements raft.WithClose. It waits for the goroutines of the transport.
 func (t *guardedTransport) Close() error {
 	t.once.Do(func() { close(t.closed) })
-	t.back.close()
-	t.news.close()
+	t.reconnects.close()
+	t.commits.close()
 	err := t.NetworkTransport.Close() // also closes its connections, so that the waits below are short
-	t.news.sending.Wait()
+	t.commits.sending.Wait()
 	t.done.Wait()
 	return err
 }

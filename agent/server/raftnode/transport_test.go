@@ -142,7 +142,7 @@ func TestEntriesWaitForFollower(t *testing.T) {
 		if !pending() {
 			t.Fatal("the entries did not wait a third time")
 		}
-		c.back.close()
+		c.reconnects.close()
 		if pending() {
 			t.Fatal("the entries still wait after close, so raft could not shut down")
 		}

@@ -90,8 +90,8 @@ func (n *Cursor) load(snapshot *fsm.Snapshot, r *api.PollRequest) {
 	}
 }
 
-// Behind reports whether there are changes that the node must receive.
-func (n *Cursor) Behind(snapshot *fsm.Snapshot, r *api.PollRequest) bool {
+// HasChanges reports whether there are changes that the node must receive.
+func (n *Cursor) HasChanges(snapshot *fsm.Snapshot, r *api.PollRequest) bool {
 	n.load(snapshot, r)
 	for row := range snapshot.NodeRows(r.Node, n.scanned) {
 		if n.changed(&row) {

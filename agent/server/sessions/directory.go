@@ -12,17 +12,17 @@ import (
 // new connection to the leader and two attempts.
 const serverTimeout = 10 * time.Second
 
-// FirstReports is how long a new leader waits for the other servers' sessions, if it needs to know them. Servers
-// usually report within one round trip.
-const FirstReports = 3 * time.Second
+// InitialReportTimeout is how long a new leader waits for the other servers' sessions, if it needs to know them.
+// Servers usually report within one round trip.
+const InitialReportTimeout = 3 * time.Second
 
 const (
-	// spareFrom is the minimum number of sessions in the cluster at which the leader moves all of its own to other
-	// servers. Fewer sessions cost the leader almost nothing, and in a small cluster, a node may run on the same
+	// offloadThreshold is the minimum number of sessions in the cluster at which the leader moves all of its own to
+	// other servers. Fewer sessions cost the leader almost nothing, and in a small cluster, a node may run on the same
 	// machine.
-	spareFrom = 300
-	// SpareAfter is how long to wait after an election before moving sessions away from the leader.
-	SpareAfter = 5 * time.Second
+	offloadThreshold = 300
+	// OffloadDelay is how long to wait after an election before moving sessions away from the leader.
+	OffloadDelay = 5 * time.Second
 )
 
 // Directory contains the sessions of all nodes, from the reports of all servers. The leader creates a new one for each
@@ -30,7 +30,7 @@ const (
 type Directory struct {
 	Changed signal.Broadcast // signals changed sessions, and the first report of a server
 	leader  string           // ID of this server
-	began   time.Time        // start of the leadership; the directory knows nothing about earlier times
+	start   time.Time        // start of the leadership; the directory knows nothing about earlier times
 
 	mu       sync.Mutex
 	servers  map[string]*serverReports
@@ -42,8 +42,8 @@ type Directory struct {
 
 // serverReports is the state of one server's reports.
 type serverReports struct {
-	boot, seq uint64
-	heard     time.Time
+	boot, seq  uint64
+	lastReport time.Time
 }
 
 type nodeContact struct {
@@ -63,13 +63,13 @@ type Contact struct {
 	Connected bool
 	Since     time.Time // when the node disconnected; not set while it is connected
 	Observed  bool      // a running server reported when the node disconnected
-	Heard     time.Time // latest sign of life; zero if there was none during this leadership
+	LastSeen  time.Time // latest sign of life; zero if there was none during this leadership
 	Server    string    // server that has the session
 }
 
 // NewDirectory returns an empty directory for a leadership of server leader that begins now.
 func NewDirectory(leader string, now time.Time) *Directory {
-	return &Directory{leader: leader, began: now, servers: make(map[string]*serverReports),
+	return &Directory{leader: leader, start: now, servers: make(map[string]*serverReports),
 		nodes: make(map[string]*nodeContact)}
 }
 
@@ -91,47 +91,47 @@ func (d *Directory) Report(r *api.SessionReport, now time.Time) *api.SessionAnsw
 		// If the server has restarted, it did not see how its old sessions ended. They are unknown, not lost.
 		changed = d.replace(r, known, now) || changed
 	}
-	*s = serverReports{boot: r.Boot, seq: r.Seq, heard: now}
+	*s = serverReports{boot: r.Boot, seq: r.Seq, lastReport: now}
 	for _, n := range r.Up {
 		changed = d.up(r.Server, n) || changed
 	}
 	for _, n := range r.Down {
 		d.down(r.Server, n.Node, n.Incarnation, true, now)
 	}
-	share, spare := d.share(now)
-	answer := &api.SessionAnswer{Share: share, None: spare && r.Server == d.leader}
+	share, offload := d.fairShare(now)
+	resp := &api.SessionAnswer{Share: share, None: offload && r.Server == d.leader}
 	d.mu.Unlock()
 	if changed {
 		d.Changed.Notify()
 	}
-	return answer
+	return resp
 }
 
-// share returns how many sessions each running server should have. With many sessions, the leader should have none. The
-// caller must hold d.mu.
-func (d *Directory) share(now time.Time) (share float64, spareLeader bool) {
+// fairShare returns how many sessions each running server should have. With many sessions, the leader should have none.
+// The caller must hold d.mu.
+func (d *Directory) fairShare(now time.Time) (share float64, offloadLeader bool) {
 	live, others := 0, 0
 	for id, s := range d.servers {
-		if now.Sub(s.heard) >= serverTimeout {
+		if now.Sub(s.lastReport) >= serverTimeout {
 			continue
 		}
 		if live++; id != d.leader {
 			others++
 		}
 	}
-	if others > 0 && d.sessions >= spareFrom && now.Sub(d.began) >= SpareAfter {
+	if others > 0 && d.sessions >= offloadThreshold && now.Sub(d.start) >= OffloadDelay {
 		return float64(d.sessions) / float64(others), true
 	}
 	return float64(d.sessions) / float64(max(1, live)), false
 }
 
-// Settled reports whether all these servers have reported their sessions, or have had enough time to. Until then, a
+// AllReported reports whether all these servers have reported their sessions, or have had enough time to. Until then, a
 // node may have a session that is not in the directory.
-func (d *Directory) Settled(servers []string, now time.Time) bool {
+func (d *Directory) AllReported(servers []string, now time.Time) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, id := range servers {
-		if d.servers[id] == nil && now.Sub(d.began) < FirstReports {
+		if d.servers[id] == nil && now.Sub(d.start) < InitialReportTimeout {
 			return false
 		}
 	}
@@ -203,20 +203,20 @@ func (d *Directory) Contact(node string, now time.Time) Contact {
 	defer d.mu.Unlock()
 	c := d.nodes[node]
 	if c == nil {
-		return Contact{Since: d.began}
+		return Contact{Since: d.start}
 	}
-	out := Contact{Since: c.lostAt, Observed: c.observed, Heard: c.lostAt}
+	out := Contact{Since: c.lostAt, Observed: c.observed, LastSeen: c.lostAt}
 	for _, h := range c.sessions {
-		heard := d.servers[h.server].heard
-		if heard.After(out.Heard) {
-			out.Heard = heard
+		lastReport := d.servers[h.server].lastReport
+		if lastReport.After(out.LastSeen) {
+			out.LastSeen = lastReport
 		}
 		switch {
-		case now.Sub(heard) < serverTimeout:
+		case now.Sub(lastReport) < serverTimeout:
 			out.Connected, out.Server = true, h.server
-		case heard.After(out.Since):
+		case lastReport.After(out.Since):
 			// The server has stopped reporting, so nothing is known since its last report.
-			out.Since, out.Observed = heard, false
+			out.Since, out.Observed = lastReport, false
 		}
 	}
 	if out.Connected {
@@ -225,8 +225,8 @@ func (d *Directory) Contact(node string, now time.Time) Contact {
 	return out
 }
 
-// Holder returns the server that has the session of this incarnation of a node, or "".
-func (d *Directory) Holder(node string, incarnation uint64, now time.Time) string {
+// ServerOf returns the server that has the session of this incarnation of a node, or "".
+func (d *Directory) ServerOf(node string, incarnation uint64, now time.Time) string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	c := d.nodes[node]
@@ -234,7 +234,7 @@ func (d *Directory) Holder(node string, incarnation uint64, now time.Time) strin
 		return ""
 	}
 	for _, h := range c.sessions {
-		if h.incarnation == incarnation && now.Sub(d.servers[h.server].heard) < serverTimeout {
+		if h.incarnation == incarnation && now.Sub(d.servers[h.server].lastReport) < serverTimeout {
 			return h.server
 		}
 	}
@@ -263,14 +263,14 @@ func (d *Directory) Load(node string) *api.NodeLoad {
 	return nil
 }
 
-// loadsFor is how long Loads uses its cache. A busy leader needs the loads for every plan, but only to rank nodes.
-const loadsFor = time.Second
+// loadCacheTTL is how long Loads uses its cache. A busy leader needs the loads for every plan, but only to rank nodes.
+const loadCacheTTL = time.Second
 
-// Loads returns the loads of all nodes. They can be up to loadsFor old. The caller must not change the map.
+// Loads returns the loads of all nodes. They can be up to loadCacheTTL old. The caller must not change the map.
 func (d *Directory) Loads(now time.Time) map[string]api.NodeLoad {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.loads != nil && now.Sub(d.loadsAt) < loadsFor {
+	if d.loads != nil && now.Sub(d.loadsAt) < loadCacheTTL {
 		return d.loads
 	}
 	d.loads, d.loadsAt = make(map[string]api.NodeLoad, len(d.nodes)), now
@@ -289,14 +289,14 @@ func (d *Directory) Sessions() int {
 	return d.sessions
 }
 
-// NextSilence returns the earliest time at which a server's sessions become unknown unless it reports again. It returns
+// NextTimeout returns the earliest time at which a server's sessions become unknown unless it reports again. It returns
 // zero if no server reports.
-func (d *Directory) NextSilence(now time.Time) time.Time {
+func (d *Directory) NextTimeout(now time.Time) time.Time {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	var next time.Time
 	for _, s := range d.servers {
-		if at := s.heard.Add(serverTimeout); at.After(now) && (next.IsZero() || at.Before(next)) {
+		if at := s.lastReport.Add(serverTimeout); at.After(now) && (next.IsZero() || at.Before(next)) {
 			next = at
 		}
 	}

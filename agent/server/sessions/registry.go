@@ -28,7 +28,7 @@ type Registry struct {
 	sessions     map[nodeIncarnation]bool     // changes since the last report: true if connected, false if disconnected
 	loads        map[nodeIncarnation]bool     // sessions with a load that was not reported yet
 	share        float64                      // latest api.SessionAnswer.Share
-	none         bool                         // latest api.SessionAnswer.None
+	redirectAll  bool                         // latest api.SessionAnswer.None
 }
 
 // nodeIncarnation is one incarnation of a node. A node can briefly have two, for example when its agent restarts. It
@@ -54,15 +54,15 @@ func (r *Registry) Add(node string, incarnation uint64, link Link) (remove func(
 	key := nodeIncarnation{node, incarnation}
 	e := &entry{link: link}
 	r.mu.Lock()
-	former := r.links[key]
-	if r.links[key] = e; former == nil {
+	previous := r.links[key]
+	if r.links[key] = e; previous == nil {
 		r.incarnations[node] = append(r.incarnations[node], key)
 	}
 	r.sessions[key] = true
 	r.mu.Unlock()
 	r.changed.Notify()
-	if former != nil {
-		former.link.Close()
+	if previous != nil {
+		previous.link.Close()
 	}
 	return func() {
 		r.mu.Lock()
@@ -124,17 +124,17 @@ func (r *Registry) Excess() float64 {
 	return (n - r.share) / n
 }
 
-// Elsewhere reports whether all nodes should move to other servers because this one is the leader.
-func (r *Registry) Elsewhere() bool {
+// ShouldRedirect reports whether all nodes should move to other servers because this one is the leader.
+func (r *Registry) ShouldRedirect() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.none
+	return r.redirectAll
 }
 
-func (r *Registry) setShare(share float64, none bool) {
+func (r *Registry) setShare(share float64, redirectAll bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.share, r.none = share, none
+	r.share, r.redirectAll = share, redirectAll
 }
 
 // Probe checks all sessions of a node.
@@ -154,8 +154,8 @@ func (r *Registry) Probe(node string) {
 // percent of a core. Nodes that gossip sees as failed are pinged immediately.
 const pingsPerSecond = 200
 
-// Quiet returns how long a session can be idle before it is pinged. It grows with the number of sessions.
-func (r *Registry) Quiet() time.Duration {
+// PingInterval returns how long a session can be idle before it is pinged. It grows with the number of sessions.
+func (r *Registry) PingInterval() time.Duration {
 	return time.Duration(r.Len()) * time.Second / pingsPerSecond
 }
 
@@ -163,8 +163,8 @@ func (r *Registry) Quiet() time.Duration {
 // displayed and used to rank nodes.
 const loadsPerSecond = 100
 
-// LoadEvery returns how often each node should report its load. It grows with the number of sessions.
-func (r *Registry) LoadEvery() time.Duration {
+// LoadInterval returns how often each node should report its load. It grows with the number of sessions.
+func (r *Registry) LoadInterval() time.Duration {
 	return time.Duration(r.Len()) * time.Second / loadsPerSecond
 }
 
@@ -191,8 +191,8 @@ func (r *Registry) take(full bool) (up, down []api.NodeSession) {
 			up = append(up, session(l))
 		}
 	} else {
-		for l, came := range r.sessions {
-			if came {
+		for l, connected := range r.sessions {
+			if connected {
 				up = append(up, session(l))
 				delete(r.loads, l)
 			} else {

@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// reportEvery is the interval between reports while no session changes. These reports show that the server is
+	// reportInterval is the interval between reports while no session changes. These reports show that the server is
 	// running.
-	reportEvery = 2 * time.Second
+	reportInterval = 2 * time.Second
 	// reportTimeout is how long the leader can take to respond. It needs only microseconds to process a report.
 	reportTimeout = 3 * time.Second
 	// reportRetry is the pause after a failed report.
@@ -54,7 +54,7 @@ func (r *Reporter) Run(ctx context.Context) error {
 		seq++
 		report := &api.SessionReport{Server: r.Server, Boot: r.Boot, Seq: seq, Full: leader != last}
 		report.Up, report.Down = r.Registry.take(report.Full)
-		answer, err := r.send(ctx, leader, report)
+		resp, err := r.send(ctx, leader, report)
 		switch {
 		case err != nil:
 			last = ""
@@ -62,7 +62,7 @@ func (r *Reporter) Run(ctx context.Context) error {
 				err)
 			signal.Pause(ctx, reportRetry)
 			continue
-		case answer.Full:
+		case resp.Full:
 			last = ""
 			if report.Full {
 				signal.Pause(ctx, reportRetry) // unexpected: this report was already full
@@ -70,8 +70,8 @@ func (r *Reporter) Run(ctx context.Context) error {
 			continue
 		}
 		last = leader
-		r.Registry.setShare(answer.Share, answer.None)
-		timer := time.NewTimer(reportEvery)
+		r.Registry.setShare(resp.Share, resp.None)
+		timer := time.NewTimer(reportInterval)
 		select {
 		case <-elected:
 		case <-changed:

@@ -36,8 +36,8 @@ func TestDirectory(t *testing.T) {
 		want   Contact
 	}
 	never := Contact{Since: at(0)}
-	up := func(server string, heard int) Contact {
-		return Contact{Connected: true, Server: server, Heard: at(heard)}
+	up := func(server string, lastReport int) Contact {
+		return Contact{Connected: true, Server: server, LastSeen: at(lastReport)}
 	}
 	tests := []struct {
 		name  string
@@ -48,23 +48,23 @@ func TestDirectory(t *testing.T) {
 			{1, report("a", 1, 1, true, nil, nil), false, never},
 			{2, report("a", 1, 2, false, session("n"), nil), false, up("a", 2)},
 			{4, report("a", 1, 3, false, nil, session("n")), false,
-				Contact{Since: at(4), Observed: true, Heard: at(4)}},
+				Contact{Since: at(4), Observed: true, LastSeen: at(4)}},
 		}},
 		{"missing report", []step{
 			{1, report("a", 1, 1, true, session("n"), nil), false, up("a", 1)},
 			{2, report("a", 1, 3, false, nil, session("n")), true, up("a", 1)},
-			{3, report("a", 1, 4, true, nil, nil), false, Contact{Since: at(3), Observed: true, Heard: at(3)}},
+			{3, report("a", 1, 4, true, nil, nil), false, Contact{Since: at(3), Observed: true, LastSeen: at(3)}},
 		}},
 		{"first report is not full",
 			[]step{{1, report("a", 1, 7, false, session("n"), nil), true, never}}},
 		{"server restarts", []step{
 			{1, report("a", 1, 1, true, session("n"), nil), false, up("a", 1)},
-			{5, report("a", 2, 1, true, nil, nil), false, Contact{Since: at(5), Heard: at(5)}},
+			{5, report("a", 2, 1, true, nil, nil), false, Contact{Since: at(5), LastSeen: at(5)}},
 		}},
 		{"server stops reporting", []step{
 			{1, report("a", 1, 1, true, session("n"), nil), false, up("a", 1)},
 			{10, nil, false, up("a", 1)},
-			{11, nil, false, Contact{Since: at(1), Heard: at(1)}},
+			{11, nil, false, Contact{Since: at(1), LastSeen: at(1)}},
 		}},
 		{"node moves before the old server notices", []step{
 			{1, report("a", 1, 1, true, session("n"), nil), false, up("a", 1)},
@@ -131,30 +131,30 @@ func TestLeaderHasNoSessions(t *testing.T) {
 	report := func(server string, seq uint64, up []api.NodeSession, second int) *api.SessionAnswer {
 		return d.Report(&api.SessionReport{Server: server, Boot: 1, Seq: seq, Full: seq == 1, Up: up}, at(second))
 	}
-	if got := report("a", 1, many("a", spareFrom), 6); got.None {
+	if got := report("a", 1, many("a", offloadThreshold), 6); got.None {
 		t.Error("a single server should keep its sessions")
 	}
-	report("b", 1, many("b", spareFrom), 6)
-	report("c", 1, many("c", spareFrom), 6)
-	if got := report("a", 2, nil, 7); !got.None || got.Share != 1.5*spareFrom {
+	report("b", 1, many("b", offloadThreshold), 6)
+	report("c", 1, many("c", offloadThreshold), 6)
+	if got := report("a", 2, nil, 7); !got.None || got.Share != 1.5*offloadThreshold {
 		t.Errorf("the leader got %+v", got)
 	}
-	if got := report("b", 2, nil, 7); got.None || got.Share != 1.5*spareFrom {
+	if got := report("b", 2, nil, 7); got.None || got.Share != 1.5*offloadThreshold {
 		t.Errorf("a follower got %+v", got)
 	}
 	if got := report("a", 3, nil, 20); got.None { // the others no longer report
 		t.Errorf("the last server got %+v", got)
 	}
 	d = NewDirectory("a", at(0))
-	report("b", 1, many("b", spareFrom), 1)
+	report("b", 1, many("b", offloadThreshold), 1)
 	if got := report("a", 1, nil, 1); got.None {
 		t.Error("a new leader should keep its sessions for a while")
 	}
 	r := NewRegistry()
 	r.Add("n", 1, &link{})
 	r.setShare(10, true)
-	if !r.Elsewhere() || r.Excess() != 0 {
-		t.Errorf("Elsewhere is %t and Excess is %g, want true and 0", r.Elsewhere(), r.Excess())
+	if !r.ShouldRedirect() || r.Excess() != 0 {
+		t.Errorf("Elsewhere is %t and Excess is %g, want true and 0", r.ShouldRedirect(), r.Excess())
 	}
 }
 
@@ -172,10 +172,10 @@ func TestLoadsAreCached(t *testing.T) {
 		t.Errorf("got loads %+v", first)
 	}
 	report(2, 7)
-	if got := d.Loads(at(2).Add(loadsFor - 1))["n"].CPU; got != 5 {
+	if got := d.Loads(at(2).Add(loadCacheTTL - 1))["n"].CPU; got != 5 {
 		t.Errorf("the load is %d within a second, want 5", got)
 	}
-	if got := d.Loads(at(2).Add(loadsFor))["n"].CPU; got != 7 || first["n"].CPU != 5 {
+	if got := d.Loads(at(2).Add(loadCacheTTL))["n"].CPU; got != 7 || first["n"].CPU != 5 {
 		t.Errorf("the load is %d after a second, want 7; the old copy has %d, want 5", got, first["n"].CPU)
 	}
 }
@@ -186,8 +186,8 @@ func TestIntervalsGrow(t *testing.T) {
 	for i := range 1000 {
 		r.Add(fmt.Sprint(i), 1, &link{})
 	}
-	if r.Quiet() != 5*time.Second || r.LoadEvery() != 10*time.Second {
-		t.Errorf("1000 sessions are pinged every %s and report their load every %s", r.Quiet(), r.LoadEvery())
+	if r.PingInterval() != 5*time.Second || r.LoadInterval() != 10*time.Second {
+		t.Errorf("1000 sessions are pinged every %s and report their load every %s", r.PingInterval(), r.LoadInterval())
 	}
 }
 
@@ -213,7 +213,7 @@ func TestTwoIncarnations(t *testing.T) {
 	d.Report(&api.SessionReport{Server: "b", Boot: 1, Seq: 1, Full: true,
 		Up: []api.NodeSession{{Node: "n", Incarnation: 2}}}, at(1))
 	for incarnation, want := range map[uint64]string{1: "a", 2: "b", 3: ""} {
-		if got := d.Holder("n", incarnation, at(2)); got != want {
+		if got := d.ServerOf("n", incarnation, at(2)); got != want {
 			t.Errorf("incarnation %d is at server %q, want %q", incarnation, got, want)
 		}
 	}
@@ -315,9 +315,9 @@ func TestReporter(t *testing.T) {
 		if len(reports) > 0 {
 			t.Error("a load was reported at once")
 		}
-		time.Sleep(reportEvery)
+		time.Sleep(reportInterval)
 		expect("load", false, 1, 0)
-		time.Sleep(reportEvery)
+		time.Sleep(reportInterval)
 		expect("no change", false, 0, 0)
 		lose = true
 		reg.Add("n3", 1, &link{})

@@ -61,22 +61,22 @@ func (g Group) Usage() (u driver.Usage, ok bool) {
 	if g.Memory == "" || g.CPU == "" {
 		return u, false
 	}
-	if held, ok := counter(g.Memory, "memory.current", ""); ok {
-		files, _ := counter(g.Memory, "memory.stat", "inactive_file")
-		used, counted := counter(g.CPU, "cpu.stat", "usage_usec")
-		u.CPU, u.Memory = time.Duration(used)*time.Microsecond, max(0, held-files)
+	if memory, ok := readCounter(g.Memory, "memory.current", ""); ok {
+		files, _ := readCounter(g.Memory, "memory.stat", "inactive_file")
+		used, counted := readCounter(g.CPU, "cpu.stat", "usage_usec")
+		u.CPU, u.Memory = time.Duration(used)*time.Microsecond, max(0, memory-files)
 		return u, counted
 	}
-	held, counted := counter(g.Memory, "memory.usage_in_bytes", "")
-	files, _ := counter(g.Memory, "memory.stat", "total_inactive_file")
-	used, counts := counter(g.CPU, "cpuacct.usage", "")
-	u.CPU, u.Memory = time.Duration(used), max(0, held-files)
+	memory, counted := readCounter(g.Memory, "memory.usage_in_bytes", "")
+	files, _ := readCounter(g.Memory, "memory.stat", "total_inactive_file")
+	used, counts := readCounter(g.CPU, "cpuacct.usage", "")
+	u.CPU, u.Memory = time.Duration(used), max(0, memory-files)
 	return u, counted && counts
 }
 
-// counter reads a number from one of the group's files. The number is either the whole content of the file, or it is on
-// the line that begins with name.
-func counter(dir, file, name string) (n int64, ok bool) {
+// readCounter reads a number from one of the group's files. The number is either the whole content of the file, or it
+// is on the line that begins with name.
+func readCounter(dir, file, name string) (n int64, ok bool) {
 	text, err := os.ReadFile(filepath.Join(dir, file))
 	if err != nil {
 		return 0, false

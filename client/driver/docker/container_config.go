@@ -34,10 +34,10 @@ var identityLabels = [...]string{labelCluster, labelNode, labelJob, labelTask, l
 
 const (
 	mib = 1 << 20
-	// sharesOfCore is the CPU weight of one core. It is also Docker's default weight for a container, so other
+	// sharesPerCore is the CPU weight of one core. It is also Docker's default weight for a container, so other
 	// containers on the machine compete on equal terms.
-	sharesOfCore = 1024
-	minShares    = 2 // the kernel's minimum
+	sharesPerCore = 1024
+	minShares     = 2 // the kernel's minimum
 	// pidsLimit prevents a fork bomb in one container from filling the machine's process table. It is high enough for
 	// servers that use one thread per connection.
 	pidsLimit = 4096
@@ -125,7 +125,7 @@ func hostConfig(c *driver.Config, o *options, init bool) *container.HostConfig {
 		Tmpfs:          o.tmpfs,
 		Mounts:         mounts(c),
 		Resources: container.Resources{
-			CPUShares:  max(minShares, c.Resources.CPU*sharesOfCore/1000),
+			CPUShares:  max(minShares, c.Resources.CPU*sharesPerCore/1000),
 			Memory:     memory,
 			MemorySwap: memory + c.Resources.Swap*mib, // Docker limits the sum of memory and swap
 			PidsLimit:  &pids,

@@ -55,7 +55,7 @@ type Driver struct {
 	negotiated  atomic.Bool
 	noInit      atomic.Bool // the engine does not have an init process
 
-	call time.Duration // callTimeout, pullTimeout and syncEvery, except in tests
+	call time.Duration // callTimeout, pullTimeout and syncInterval, except in tests
 	pull time.Duration
 	sync time.Duration
 
@@ -85,7 +85,7 @@ func newDriver(c Config, e engine) (*Driver, error) {
 	}
 	return &Driver{
 		owner: c.Owner, text: api.NewIDText(c.Owner.ClusterID), engine: e, archive: archive, log: log,
-		negotiating: make(chan struct{}, 1), call: callTimeout, pull: pullTimeout, sync: syncEvery,
+		negotiating: make(chan struct{}, 1), call: callTimeout, pull: pullTimeout, sync: syncInterval,
 	}, nil
 }
 
@@ -145,7 +145,7 @@ func (d *Driver) negotiate(ctx context.Context) error {
 	if d.negotiated.Load() {
 		return nil
 	}
-	within, cancel := d.withTimeout(ctx)
+	callCtx, cancel := d.withTimeout(ctx)
 	defer cancel()
 	failed := func(err error) error {
 		if ctx.Err() != nil {
@@ -156,13 +156,13 @@ func (d *Driver) negotiate(ctx context.Context) error {
 	select {
 	case d.negotiating <- struct{}{}:
 		defer func() { <-d.negotiating }()
-	case <-within.Done():
-		return failed(within.Err())
+	case <-callCtx.Done():
+		return failed(callCtx.Err())
 	}
 	if d.negotiated.Load() {
 		return nil
 	}
-	ping, err := d.engine.Ping(within)
+	ping, err := d.engine.Ping(callCtx)
 	if err != nil {
 		return failed(err)
 	}
@@ -180,7 +180,7 @@ func (d *Driver) withTimeout(ctx context.Context) (context.Context, context.Canc
 // After that, the stream only ends when ctx is done or cancel is called.
 func (d *Driver) withStartTimeout(
 	ctx context.Context,
-) (stream context.Context, begun func(), cancel context.CancelFunc) {
+) (stream context.Context, opened func(), cancel context.CancelFunc) {
 	stream, cancelCause := context.WithCancelCause(ctx)
 	t := time.AfterFunc(d.call, func() {
 		cancelCause(fmt.Errorf("docker has not answered for %v: %w", d.call, context.DeadlineExceeded))

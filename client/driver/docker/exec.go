@@ -68,10 +68,10 @@ func (d *Driver) createExec(ctx context.Context, h driver.Handle, r *driver.Exec
 		Cmd: r.Command, Env: env, WorkingDir: r.WorkDir, Tty: r.TTY, DetachKeys: detachKeys,
 		AttachStdin: r.Stdin != nil, AttachStdout: true, AttachStderr: true,
 	}
-	within, cancel := d.withTimeout(ctx)
+	callCtx, cancel := d.withTimeout(ctx)
 	defer cancel()
-	made, err := d.engine.ContainerExecCreate(within, h.Data, o)
-	return made.ID, err
+	created, err := d.engine.ContainerExecCreate(callCtx, h.Data, o)
+	return created.ID, err
 }
 
 // execError explains why a command could not be run.
@@ -89,17 +89,17 @@ func (d *Driver) execError(ctx context.Context, h driver.Handle, err error) erro
 // ContainerExecAttach (v28.5), which ignores its context while it waits for the engine's answer, and drops the engine's
 // error message.
 func (d *Driver) startExec(ctx context.Context, id string, r *driver.ExecRequest) (net.Conn, *bufio.Reader, error) {
-	within, cancel := d.withTimeout(ctx)
+	callCtx, cancel := d.withTimeout(ctx)
 	defer cancel()
-	conn, err := d.engine.Dialer()(within)
+	conn, err := d.engine.Dialer()(callCtx)
 	if err != nil {
 		return nil, nil, err
 	}
-	stop := context.AfterFunc(within, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
+	stop := context.AfterFunc(callCtx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
 	out, err := upgrade(conn, fmt.Sprintf("/v%s/exec/%s/start", d.engine.ClientVersion(), id),
 		container.ExecStartOptions{Tty: r.TTY})
 	if !stop() && err == nil {
-		err = context.Cause(within)
+		err = context.Cause(callCtx)
 	}
 	if err != nil {
 		conn.Close()
@@ -130,17 +130,17 @@ func upgrade(conn net.Conn, path string, options container.ExecStartOptions) (*b
 		return in, nil
 	}
 	defer resp.Body.Close()
-	var said struct{ Message string }
+	var apiErr struct{ Message string }
 	text, err := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
-	if err != nil || json.Unmarshal(text, &said) != nil {
-		said.Message = resp.Status
+	if err != nil || json.Unmarshal(text, &apiErr) != nil {
+		apiErr.Message = resp.Status
 	}
-	err = errors.New(said.Message)
+	err = errors.New(apiErr.Message)
 	switch resp.StatusCode {
 	case http.StatusNotFound:
-		err = errdefs.ErrNotFound.WithMessage(said.Message)
+		err = errdefs.ErrNotFound.WithMessage(apiErr.Message)
 	case http.StatusConflict:
-		err = errdefs.ErrConflict.WithMessage(said.Message)
+		err = errdefs.ErrConflict.WithMessage(apiErr.Message)
 	}
 	return nil, err
 }
@@ -166,14 +166,14 @@ func (x *execution) run(ctx context.Context) (int, error) {
 	go func() { output <- x.copyOutput() }()
 	x.resize(ctx, x.r.Size)
 
-	var broke, left error
+	var copyErr, killErr error
 	signals, sizes := x.r.Signals, x.r.Resize
 	for running := true; running; {
 		select {
-		case broke = <-output:
+		case copyErr = <-output:
 			running = false
 		case <-ctx.Done():
-			left = x.kill(output)
+			killErr = x.kill(output)
 			running = false
 		case n, ok := <-signals:
 			if !ok {
@@ -199,10 +199,10 @@ func (x *execution) run(ctx context.Context) (int, error) {
 	input.Wait()
 	switch {
 	case ctx.Err() != nil:
-		return -1, errors.Join(ctx.Err(), left)
-	case broke != nil:
-		left = x.signal(syscall.SIGKILL)
-		return -1, errors.Join(fmt.Errorf("failed to copy the command's output: %w", broke), left)
+		return -1, errors.Join(ctx.Err(), killErr)
+	case copyErr != nil:
+		killErr = x.signal(syscall.SIGKILL)
+		return -1, errors.Join(fmt.Errorf("failed to copy the command's output: %w", copyErr), killErr)
 	}
 	return x.code(ctx)
 }
@@ -253,8 +253,8 @@ func (x *execution) resize(ctx context.Context, size api.WindowSize) {
 // kill kills the command and waits up to execKillTimeout for the end of its output. The error says why the command
 // may still be running.
 func (x *execution) kill(output <-chan error) error {
-	left := x.signal(syscall.SIGKILL)
-	if left == nil {
+	killErr := x.signal(syscall.SIGKILL)
+	if killErr == nil {
 		t := time.NewTimer(execKillTimeout)
 		defer t.Stop()
 		select {
@@ -265,7 +265,7 @@ func (x *execution) kill(output <-chan error) error {
 	}
 	x.conn.Close()
 	<-output
-	return left
+	return killErr
 }
 
 // code returns the command's exit code. It must be called after the output has ended.

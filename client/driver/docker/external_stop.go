@@ -17,8 +17,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// engineEvents is how many events an engine keeps. It forgets all of them when it restarts.
-const engineEvents = 256
+// eventHistorySize is how many events an engine keeps. It forgets all of them when it restarts.
+const eventHistorySize = 256
 
 // wasInterrupted reports whether a container that exited with code 0 was told to stop, by "docker stop" or because the
 // engine shut down. Many programs exit with code 0 then, although they have not finished their work.
@@ -33,14 +33,15 @@ func (d *Driver) wasInterrupted(ctx context.Context, c container.InspectResponse
 	known, stopped := 0, false
 	err := d.pastEvents(ctx, s.StartedAt, filters.NewArgs(filters.Arg("container", c.ID)), func(m events.Message) {
 		known++
-		stopped = stopped || m.Action == events.ActionKill && stops(m.Actor.Attributes["signal"], c.Config.StopSignal)
+		stopped = stopped || m.Action == events.ActionKill &&
+			isStopSignal(m.Actor.Attributes["signal"], c.Config.StopSignal)
 	})
 	if err != nil || known > 0 {
 		return stopped, err
 	}
 	all := 0
 	err = d.pastEvents(ctx, s.StartedAt, filters.NewArgs(), func(events.Message) { all++ })
-	return all < engineEvents, err // otherwise, newer events may have replaced those of the container
+	return all < eventHistorySize, err // otherwise, newer events may have replaced those of the container
 }
 
 // pastEvents calls visit for each event that the engine still has.
@@ -64,9 +65,9 @@ func (d *Driver) pastEvents(ctx context.Context, since string, f filters.Args, v
 	}
 }
 
-// stops reports whether a signal asks a program to end. Others, such as SIGHUP, often have another purpose. number is
-// the signal in an event, and stopSignal is the one that "docker stop" sends to the container.
-func stops(number, stopSignal string) bool {
+// isStopSignal reports whether a signal asks a program to end. Others, such as SIGHUP, often have another purpose.
+// number is the signal in an event, and stopSignal is the one that "docker stop" sends to the container.
+func isStopSignal(number, stopSignal string) bool {
 	n, err := strconv.Atoi(number)
 	if err != nil {
 		return false

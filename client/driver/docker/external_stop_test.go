@@ -71,7 +71,7 @@ func TestInterrupted(t *testing.T) {
 	}
 
 	// If the engine no longer has the container's events, it has restarted, or newer events have replaced them.
-	for others, want := range map[int]bool{3: true, engineEvents: false} {
+	for others, want := range map[int]bool{3: true, eventHistorySize: false} {
 		calls := 0
 		s.fault.events = func(context.Context, events.ListOptions) (<-chan events.Message, <-chan error) {
 			calls++
@@ -99,7 +99,7 @@ func TestStops(t *testing.T) {
 		{"15", "", true}, {"9", "", true}, {"1", "", false}, {"10", "SIGTERM", false}, {"28", "SIGWINCH", true},
 		{"28", "winch", true}, {"10", "10", true}, {"", "", false}, {"37", "SIGRTMIN+3", false},
 	} {
-		if got := stops(c.number, c.stopSignal); got != c.want {
+		if got := isStopSignal(c.number, c.stopSignal); got != c.want {
 			t.Errorf("signal %s to a container with the stop signal %q: %v, want %v", c.number, c.stopSignal, got,
 				c.want)
 		}

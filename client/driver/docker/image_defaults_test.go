@@ -20,14 +20,14 @@ func (s *harness) changedImage(c *driver.Config, name string, settings container
 	s.Helper()
 	engine := s.fault.engine.(*client.Client)
 	settings.Image, settings.Labels = c.Image, s.labels(c, &options{})
-	made, err := engine.ContainerCreate(s.ctx, &settings, nil, nil, nil, "")
+	created, err := engine.ContainerCreate(s.ctx, &settings, nil, nil, nil, "")
 	if err != nil {
 		s.Fatal(err)
 	}
-	if _, err := engine.ContainerCommit(s.ctx, made.ID, container.CommitOptions{Reference: name}); err != nil {
+	if _, err := engine.ContainerCommit(s.ctx, created.ID, container.CommitOptions{Reference: name}); err != nil {
 		s.Fatal(err)
 	}
-	s.discard(made.ID)
+	s.discard(created.ID)
 	s.Cleanup(func() {
 		if _, err := engine.ImageRemove(context.WithoutCancel(s.ctx), name,
 			image.RemoveOptions{Force: true}); err != nil {

@@ -68,36 +68,36 @@ func (d *Driver) runs(ctx context.Context, allocation api.ID, part string) ([]co
 func (d *Driver) writeLogs(
 	ctx context.Context, w io.Writer, allocation api.ID, containers []container.Summary, r api.LogRequest,
 ) error {
-	answer := transcript.NewResponse(w, r)
-	there := make([]driver.Key, len(containers))
+	resp := transcript.NewResponse(w, r)
+	existing := make([]driver.Key, len(containers))
 	for i, s := range containers {
 		h, _ := d.handle(s.ID, s.Labels)
-		there[i] = h.Key
+		existing[i] = h.Key
 	}
-	if err := d.archive.WriteKept(allocation, r.Part, answer, there...); err != nil {
+	if err := d.archive.WriteKept(allocation, r.Part, resp, existing...); err != nil {
 		return err
 	}
 	for i, s := range containers {
-		last, err := d.history(ctx, s.ID, r, answer.Add)
+		last, err := d.history(ctx, s.ID, r, resp.Add)
 		if isNotFound(err) || errdefs.IsConflict(err) { // being removed, so its output has already been saved
-			err = d.archive.WriteRun(there[i], answer)
+			err = d.archive.WriteRun(existing[i], resp)
 		}
 		if err != nil {
 			return fmt.Errorf("failed to read the output of container %.12s: %w", s.ID, err)
 		}
 		if i == len(containers)-1 && r.Follow {
-			if err := answer.EndHistory(); err != nil {
+			if err := resp.EndHistory(); err != nil {
 				return err
 			}
-			if err := d.follow(ctx, s.ID, last, answer.Add); err != nil && !isNotFound(err) {
+			if err := d.follow(ctx, s.ID, last, resp.Add); err != nil && !isNotFound(err) {
 				return err
 			}
 		}
-		if err := answer.EndRun(); err != nil {
+		if err := resp.EndRun(); err != nil {
 			return err
 		}
 	}
-	return answer.EndHistory()
+	return resp.EndHistory()
 }
 
 // follow forwards the output that a container has written after the time last, until the container ends.
@@ -137,12 +137,12 @@ func (d *Driver) history(
 	}
 	// The engine counts the lines of both streams together. If only one stream is requested, ask for more and more
 	// lines until there are enough.
-	for ask := 2*r.Tail + 1; ; ask *= 8 {
-		o := container.LogsOptions{Tail: strconv.Itoa(ask), Since: since(last)}
-		if ask >= keepLines {
+	for tail := 2*r.Tail + 1; ; tail *= 8 {
+		o := container.LogsOptions{Tail: strconv.Itoa(tail), Since: since(last)}
+		if tail >= keepLines {
 			o.Tail = "all"
 		}
-		lines, both, wanted, end := transcript.LastLines(ask), 0, 0, last
+		lines, both, wanted, end := transcript.LastLines(tail), 0, 0, last
 		err := d.read(ctx, id, o, func(record transcript.Record) error {
 			both, end = both+1, later(end, record.At)
 			if transcript.Wanted(r, record.Stream) {
@@ -154,7 +154,7 @@ func (d *Driver) history(
 		if err != nil {
 			return last, err
 		}
-		if o.Tail != "all" && wanted < r.Tail && both >= ask {
+		if o.Tail != "all" && wanted < r.Tail && both >= tail {
 			continue
 		}
 		for _, record := range lines.Records() {
@@ -196,10 +196,10 @@ func (d *Driver) read(
 	o.ShowStdout = true
 	o.ShowStderr = true
 	o.Timestamps = true
-	stream, begun, cancel := d.withStartTimeout(ctx)
+	stream, opened, cancel := d.withStartTimeout(ctx)
 	defer cancel()
 	body, err := d.engine.ContainerLogs(stream, id, o)
-	begun()
+	opened()
 	if err != nil {
 		return err
 	}

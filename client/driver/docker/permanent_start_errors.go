@@ -16,8 +16,8 @@ func startError(c *driver.Config, text string) error {
 		return &driver.StartError{Failure: api.FailurePortTaken, Port: port,
 			Err: fmt.Errorf("port %d of %s is in use by another program", port, c.Address)}
 	}
-	if trouble := deviceError(c, text); trouble != "" {
-		return startFailed(true, errors.New(trouble)).err // retrying cannot help until the machine is fixed
+	if problem := deviceError(c, text); problem != "" {
+		return startFailed(true, errors.New(problem)).err // retrying cannot help until the machine is fixed
 	}
 	// These errors are permanent, because the command, user or address is wrong.
 	permanent := false

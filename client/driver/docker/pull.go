@@ -59,14 +59,14 @@ func (d *Driver) pullImage(ctx context.Context, name string, progress driver.Pro
 
 // receive reads the engine's progress messages until the pull is complete. It calls moved for each message, with the
 // new text for users, or "" if the text is unchanged.
-func (d *Driver) receive(ctx context.Context, name, auth string, moved func(message string)) error {
+func (d *Driver) receive(ctx context.Context, name, auth string, onProgress func(message string)) error {
 	body, err := d.engine.ImagePull(ctx, name, image.PullOptions{RegistryAuth: auth})
 	if err != nil {
 		return err
 	}
 	defer body.Close()
 	layers := layers{}
-	said := ""
+	previous := ""
 	for report := json.NewDecoder(body); ; {
 		var m jsonmessage.JSONMessage
 		if err := report.Decode(&m); errors.Is(err, io.EOF) {
@@ -78,12 +78,12 @@ func (d *Driver) receive(ctx context.Context, name, auth string, moved func(mess
 			return m.Error
 		}
 		message := layers.add(name, &m)
-		if message == said {
+		if message == previous {
 			message = ""
 		} else {
-			said = message
+			previous = message
 		}
-		moved(message)
+		onProgress(message)
 	}
 }
 
@@ -112,9 +112,9 @@ func (l layers) add(name string, m *jsonmessage.JSONMessage) string {
 func pullError(name string, err error, text string) error {
 	// A proxy in front of the registry can answer "404 page not found" while the registry restarts. And "permission
 	// denied" is a problem with the engine's own files.
-	said := strings.NewReplacer("page not found", "", "permission denied", "").Replace(text)
+	relevant := strings.NewReplacer("page not found", "", "permission denied", "").Replace(text)
 	hasAny := func(words ...string) bool {
-		return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(said, w) })
+		return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(relevant, w) })
 	}
 	// Docker Hub gives the same answer for missing images and for private ones.
 	missing := errdefs.IsNotFound(err) || hasAny("pull access denied", "manifest unknown", "not found",

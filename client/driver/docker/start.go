@@ -69,7 +69,7 @@ func (d *Driver) start(ctx context.Context, c *driver.Config, progress driver.Pr
 	if err := d.negotiate(ctx); err != nil {
 		return startFailed(false, err)
 	}
-	if err := d.archive.Place(c.Key.Allocation, c.Dir); err != nil {
+	if err := d.archive.Register(c.Key.Allocation, c.Dir); err != nil {
 		return startFailed(false, err)
 	}
 	if o.forcePull {
@@ -111,21 +111,21 @@ func (d *Driver) run(ctx context.Context, c *driver.Config, r *startResult) erro
 	return nil
 }
 
-// conflicts is how many times create retries if another container already has the name.
-const conflicts = 3
+// maxCreateAttempts is how many times create retries if another container already has the name.
+const maxCreateAttempts = 3
 
 // create creates the container, or finds an existing one.
 func (d *Driver) create(ctx context.Context, c *driver.Config, o *options, progress driver.Progress) startResult {
 	name := d.name(c.Key)
 	pulled := o.forcePull
-	for range conflicts {
+	for range maxCreateAttempts {
 		if err := ctx.Err(); err != nil {
 			return startResult{err: fmt.Errorf("failed to create the container: %w", err)}
 		}
-		made, err := d.tryCreate(ctx, c, o, name)
+		created, err := d.tryCreate(ctx, c, o, name)
 		switch {
 		case err == nil:
-			return startResult{id: made, fresh: true}
+			return startResult{id: created, fresh: true}
 		case isNotFound(err) && !pulled: // nothing but the image can be missing
 			pulled = true
 			if err := d.pullImage(ctx, c.Image, progress); err != nil {
@@ -152,8 +152,8 @@ func (d *Driver) tryCreate(ctx context.Context, c *driver.Config, o *options, na
 	}
 	ctx, cancel := d.withTimeout(context.WithoutCancel(ctx))
 	defer cancel()
-	made, err := d.engine.ContainerCreate(ctx, d.containerConfig(c, o), hostConfig(c, o, init), nil, nil, name)
-	return made.ID, err
+	created, err := d.engine.ContainerCreate(ctx, d.containerConfig(c, o), hostConfig(c, o, init), nil, nil, name)
+	return created.ID, err
 }
 
 // adopt inspects the container that already has the name. If its labels match and it has been started, it is the
@@ -168,12 +168,12 @@ func (d *Driver) adopt(ctx context.Context, c *driver.Config, name string) (r st
 		return startFailed(false, err), true
 	}
 	want := d.labels(c, &options{})
-	agree, ours := true, i.Config.Labels[labelCluster] != ""
+	matches, ours := true, i.Config.Labels[labelCluster] != ""
 	for _, k := range identityLabels {
-		agree = agree && i.Config.Labels[k] == want[k]
+		matches = matches && i.Config.Labels[k] == want[k]
 	}
 	at := parseTime(i.State.StartedAt)
-	if agree && !at.IsZero() {
+	if matches && !at.IsZero() {
 		return startResult{id: i.ID, at: at}, true
 	}
 	if !ours {
@@ -196,14 +196,14 @@ func (d *Driver) discard(id string) {
 
 // removeContainer removes a container with its anonymous volumes and waits until it is gone.
 func (d *Driver) removeContainer(ctx context.Context, id string, force bool) error {
-	within, cancel := d.withTimeout(ctx)
+	callCtx, cancel := d.withTimeout(ctx)
 	defer cancel()
-	err := d.engine.ContainerRemove(within, id, container.RemoveOptions{RemoveVolumes: true, Force: force})
+	err := d.engine.ContainerRemove(callCtx, id, container.RemoveOptions{RemoveVolumes: true, Force: force})
 	switch {
 	case err == nil, isNotFound(err):
 		return nil
 	case errdefs.IsConflict(err) && strings.Contains(err.Error(), "already in progress"):
-		return d.await(within, id, container.WaitConditionRemoved)
+		return d.await(callCtx, id, container.WaitConditionRemoved)
 	}
 	return fmt.Errorf("failed to remove container %.12s: %w", id, errors.New(d.reason(err)))
 }

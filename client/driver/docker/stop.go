@@ -30,16 +30,16 @@ func (d *Driver) Stop(ctx context.Context, h driver.Handle, signal string, timeo
 		}
 	}
 	if err := d.kill(ctx, h.Data, signal); err != nil {
-		return ended(err)
+		return ignoreEnded(err)
 	}
-	polite, cancel := context.WithTimeout(ctx, timeout)
+	graceCtx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	err := d.await(polite, h.Data, container.WaitConditionNotRunning)
+	err := d.await(graceCtx, h.Data, container.WaitConditionNotRunning)
 	if err == nil || ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}
 	if err := d.kill(ctx, h.Data, "SIGKILL"); err != nil {
-		return ended(err)
+		return ignoreEnded(err)
 	}
 	final, cancel := context.WithTimeout(ctx, killTimeout)
 	defer cancel()
@@ -65,7 +65,7 @@ func (d *Driver) kill(ctx context.Context, id, signal string) error {
 	return nil
 }
 
-func ended(err error) error {
+func ignoreEnded(err error) error {
 	if errors.Is(err, errEnded) {
 		return nil
 	}
@@ -74,10 +74,10 @@ func ended(err error) error {
 
 // await returns nil when the container has reached the condition or no longer exists.
 func (d *Driver) await(ctx context.Context, id string, condition container.WaitCondition) error {
-	stream, begun, cancel := d.withStartTimeout(ctx)
+	stream, opened, cancel := d.withStartTimeout(ctx)
 	defer cancel()
 	results, errs := d.engine.ContainerWait(stream, id, condition)
-	begun()
+	opened()
 	select {
 	case r := <-results:
 		if r.Error != nil {

@@ -231,7 +231,8 @@ func TestNeverStarted(t *testing.T) {
 	s := newHarness(t)
 	c := s.config(drivertest.Program{})
 	// If an agent crashes between the two calls, it leaves behind a container that was created but not started.
-	made, err := s.fault.engine.ContainerCreate(s.ctx, s.containerConfig(c, &options{}), nil, nil, nil, s.name(c.Key))
+	created, err := s.fault.engine.ContainerCreate(s.ctx, s.containerConfig(c, &options{}), nil, nil, nil,
+		s.name(c.Key))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -243,7 +244,7 @@ func TestNeverStarted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if h.Data == made.ID || len(s.containers()) != 1 {
+	if h.Data == created.ID || len(s.containers()) != 1 {
 		t.Errorf("a container that was never started was adopted or left behind: %+v", s.containers())
 	}
 }
@@ -252,16 +253,17 @@ func TestForeignContainer(t *testing.T) {
 	t.Parallel()
 	s := newHarness(t)
 	c := s.config(drivertest.Program{})
-	made, err := s.fault.engine.ContainerCreate(s.ctx, &container.Config{Image: c.Image}, nil, nil, nil, s.name(c.Key))
+	created, err := s.fault.engine.ContainerCreate(s.ctx, &container.Config{Image: c.Image}, nil, nil, nil,
+		s.name(c.Key))
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { s.discard(made.ID) })
+	t.Cleanup(func() { s.discard(created.ID) })
 	_, _, err = s.Start(s.ctx, c, func(string) {})
 	if err == nil || !strings.Contains(err.Error(), "does not belong to Cube") {
 		t.Errorf("if another container has the name, the start returns %v", err)
 	}
-	if _, err := s.inspect(s.ctx, made.ID); err != nil {
+	if _, err := s.inspect(s.ctx, created.ID); err != nil {
 		t.Errorf("the other container was removed: %v", err)
 	}
 }

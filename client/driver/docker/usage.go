@@ -45,16 +45,16 @@ func (d *Driver) Usage(ctx context.Context, h driver.Handle) (driver.Usage, erro
 func (d *Driver) engineUsage(ctx context.Context, h driver.Handle) (driver.Usage, error) {
 	ctx, cancel := d.withTimeout(ctx)
 	defer cancel()
-	answer, err := d.engine.ContainerStatsOneShot(ctx, h.Data)
+	resp, err := d.engine.ContainerStatsOneShot(ctx, h.Data)
 	if isNotFound(err) {
 		return driver.Usage{}, d.notRunning(h)
 	}
 	if err != nil {
 		return driver.Usage{}, fmt.Errorf("failed to get the usage of container %.12s: %w", h.Data, err)
 	}
-	defer answer.Body.Close()
+	defer resp.Body.Close()
 	var s container.StatsResponse
-	if err := json.NewDecoder(answer.Body).Decode(&s); err != nil {
+	if err := json.NewDecoder(resp.Body).Decode(&s); err != nil {
 		return driver.Usage{}, fmt.Errorf("failed to read the usage of container %.12s: %w", h.Data, err)
 	}
 	if s.Read.IsZero() || s.MemoryStats.Usage == 0 {

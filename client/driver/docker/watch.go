@@ -14,13 +14,14 @@ import (
 )
 
 const (
-	// syncEvery limits how long an exit can go unnoticed if the engine's event is lost. Events are fast but not
+	// syncInterval limits how long an exit can go unnoticed if the engine's event is lost. Events are fast but not
 	// reliable.
-	syncEvery = 15 * time.Second
+	syncInterval = 15 * time.Second
 	// retryAfter is the pause between attempts while the engine does not respond.
 	retryAfter = time.Second
-	// inspectors limits concurrent requests. The limit is high enough that one slow response does not delay the others.
-	inspectors = 8
+	// maxInspections limits concurrent requests. The limit is high enough that one slow response does not delay the
+	// others.
+	maxInspections = 8
 )
 
 // List returns the owner's containers; see driver.Driver. A container that was created but never started is not running
@@ -35,7 +36,7 @@ func (d *Driver) List(ctx context.Context) ([]driver.Instance, error) {
 	}
 	found := make([]*driver.Instance, len(all))
 	var group sync.WaitGroup
-	slots := make(chan struct{}, inspectors)
+	slots := make(chan struct{}, maxInspections)
 	for n, s := range all {
 		slots <- struct{}{}
 		group.Go(func() {
@@ -110,17 +111,17 @@ func hasEnded(s *container.State) bool {
 // watcher is the state of one Watch call. It is only used by the goroutine of that call. Requests run in separate
 // goroutines and send their results to answers.
 type watcher struct {
-	d        *Driver
-	ended    func(driver.Handle, driver.Exit)
-	answers  chan answer
-	group    sync.WaitGroup
-	reported map[string]bool
-	asked    map[string]bool // containers that are queued for inspection or being inspected
-	waiting  []candidate
-	running  int  // number of inspections in progress
-	listing  bool // the containers are being listed
-	again    *time.Timer
-	silent   bool // the last request failed, and a warning was already logged
+	d         *Driver
+	ended     func(driver.Handle, driver.Exit)
+	results   chan watchResult
+	group     sync.WaitGroup
+	reported  map[string]bool
+	pending   map[string]bool // containers that are queued for inspection or being inspected
+	waiting   []candidate
+	running   int  // number of inspections in progress
+	listing   bool // the containers are being listed
+	syncTimer *time.Timer
+	warned    bool // the last request failed, and a warning was already logged
 }
 
 // candidate is a container that may have ended.
@@ -129,27 +130,27 @@ type candidate struct {
 	handle driver.Handle
 }
 
-// answer is the result of a request. If of is nil, the answer contains a list of containers. Otherwise, it contains the
-// state of one container.
-type answer struct {
-	of    *candidate
-	list  []container.Summary
-	state *container.State
+// watchResult is the result of a request. If of is nil, the answer contains a list of containers. Otherwise, it
+// contains the state of one container.
+type watchResult struct {
+	container *candidate
+	list      []container.Summary
+	state     *container.State
 	// interrupted is the result of wasInterrupted.
 	interrupted bool
 	err         error
 }
 
-// Watch reports when the owner's containers exit; see driver.Driver. It lists the containers every syncEvery, and
+// Watch reports when the owner's containers exit; see driver.Driver. It lists the containers every syncInterval, and
 // inspects a container after each event about it.
 func (d *Driver) Watch(ctx context.Context, ended func(driver.Handle, driver.Exit)) error {
 	ctx, cancel := context.WithCancel(ctx)
 	w := &watcher{
-		d: d, ended: ended, answers: make(chan answer), again: time.NewTimer(d.sync),
-		reported: map[string]bool{}, asked: map[string]bool{},
+		d: d, ended: ended, results: make(chan watchResult), syncTimer: time.NewTimer(d.sync),
+		reported: map[string]bool{}, pending: map[string]bool{},
 	}
 	defer w.group.Wait()
-	defer w.again.Stop()
+	defer w.syncTimer.Stop()
 	defer cancel()
 	for ctx.Err() == nil {
 		w.follow(ctx)
@@ -164,18 +165,18 @@ func (w *watcher) follow(ctx context.Context) {
 		w.pause(ctx)
 		return
 	}
-	stream, begun, cancel := w.d.withStartTimeout(ctx)
+	stream, opened, cancel := w.d.withStartTimeout(ctx)
 	defer cancel()
 	messages, errs := w.d.engine.Events(stream, events.ListOptions{Filters: w.d.ownFilters(
 		filters.Arg("type", string(events.ContainerEventType)), filters.Arg("event", string(events.ActionDie)),
 	)})
-	begun()
+	opened()
 	w.sync(ctx) // list the containers after subscribing, so that no exit is missed
 	for {
 		select {
 		case m := <-messages:
 			if h, ok := w.d.handle(m.Actor.ID, m.Actor.Attributes); ok {
-				w.look(ctx, candidate{m.Actor.ID, h})
+				w.enqueue(ctx, candidate{m.Actor.ID, h})
 			}
 		case err := <-errs:
 			if ctx.Err() == nil {
@@ -183,9 +184,9 @@ func (w *watcher) follow(ctx context.Context) {
 				w.pause(ctx)
 			}
 			return
-		case a := <-w.answers:
-			w.take(ctx, a)
-		case <-w.again.C:
+		case a := <-w.results:
+			w.handleResult(ctx, a)
+		case <-w.syncTimer.C:
 			w.sync(ctx)
 		case <-ctx.Done():
 			return
@@ -201,8 +202,8 @@ func (w *watcher) pause(ctx context.Context) {
 		select {
 		case <-t.C:
 			return
-		case a := <-w.answers:
-			w.take(ctx, a)
+		case a := <-w.results:
+			w.handleResult(ctx, a)
 		case <-ctx.Done():
 			return
 		}
@@ -211,112 +212,112 @@ func (w *watcher) pause(ctx context.Context) {
 
 // failed logs the first failure in a series.
 func (w *watcher) failed(err error) {
-	if !w.silent {
+	if !w.warned {
 		w.d.log.Warn("failed to watch containers; retrying", "error", err)
-		w.silent = true
+		w.warned = true
 	}
 }
 
 // sync requests a list of the containers.
 func (w *watcher) sync(ctx context.Context) {
-	w.again.Reset(w.d.sync)
+	w.syncTimer.Reset(w.d.sync)
 	if w.listing {
 		return
 	}
 	w.listing = true
-	w.ask(ctx, func() answer {
+	w.request(ctx, func() watchResult {
 		all, err := w.d.list(ctx)
-		return answer{list: all, err: err}
+		return watchResult{list: all, err: err}
 	})
 }
 
-// ask runs a request in a separate goroutine, which sends the result to the watcher.
-func (w *watcher) ask(ctx context.Context, question func() answer) {
+// request runs a request in a separate goroutine, which sends the result to the watcher.
+func (w *watcher) request(ctx context.Context, call func() watchResult) {
 	w.group.Go(func() {
-		a := question()
+		a := call()
 		select {
-		case w.answers <- a:
+		case w.results <- a:
 		case <-ctx.Done():
 		}
 	})
 }
 
-// look queues a container for inspection.
-func (w *watcher) look(ctx context.Context, c candidate) {
-	if w.reported[c.id] || w.asked[c.id] {
+// enqueue queues a container for inspection.
+func (w *watcher) enqueue(ctx context.Context, c candidate) {
+	if w.reported[c.id] || w.pending[c.id] {
 		return
 	}
-	w.asked[c.id] = true
+	w.pending[c.id] = true
 	w.waiting = append(w.waiting, c)
 	w.next(ctx)
 }
 
 func (w *watcher) next(ctx context.Context) {
-	for w.running < inspectors && len(w.waiting) > 0 {
+	for w.running < maxInspections && len(w.waiting) > 0 {
 		c := w.waiting[0]
 		w.waiting = w.waiting[1:]
 		w.running++
-		w.ask(ctx, func() answer {
+		w.request(ctx, func() watchResult {
 			full, err := w.d.inspect(ctx, c.id)
 			if err != nil {
-				return answer{of: &c, err: err}
+				return watchResult{container: &c, err: err}
 			}
 			w.d.checkOOM(ctx, c.id, full.State)
 			interrupted, err := w.d.wasInterrupted(ctx, full)
 			if err != nil && ctx.Err() == nil { // the end of the container is more important than its cause
 				w.d.log.Warn("failed to check whether a container was stopped", "container", c.id, "error", err)
 			}
-			return answer{of: &c, state: full.State, interrupted: interrupted}
+			return watchResult{container: &c, state: full.State, interrupted: interrupted}
 		})
 	}
 }
 
-func (w *watcher) take(ctx context.Context, a answer) {
-	if a.of == nil {
+func (w *watcher) handleResult(ctx context.Context, a watchResult) {
+	if a.container == nil {
 		w.listing = false
-		w.takeList(ctx, a)
+		w.handleList(ctx, a)
 		return
 	}
 	w.running--
-	delete(w.asked, a.of.id)
+	delete(w.pending, a.container.id)
 	switch {
 	case isNotFound(a.err):
 	case a.err != nil:
 		w.failed(a.err)
-		w.again.Reset(retryAfter)
+		w.syncTimer.Reset(retryAfter)
 	case hasEnded(a.state):
-		w.reported[a.of.id] = true
+		w.reported[a.container.id] = true
 		x := exitOf(a.state)
 		x.Interrupted = a.interrupted
-		w.ended(a.of.handle, x)
+		w.ended(a.container.handle, x)
 	default: // the event arrived before the container's state changed
-		w.again.Reset(retryAfter)
+		w.syncTimer.Reset(retryAfter)
 	}
 	w.next(ctx)
 }
 
-func (w *watcher) takeList(ctx context.Context, a answer) {
+func (w *watcher) handleList(ctx context.Context, a watchResult) {
 	if a.err != nil {
 		w.failed(a.err)
-		w.again.Reset(retryAfter)
+		w.syncTimer.Reset(retryAfter)
 		return
 	}
-	if w.silent {
+	if w.warned {
 		w.d.log.Info("watching containers again")
-		w.silent = false
+		w.warned = false
 	}
-	there := make(map[string]bool, len(a.list))
+	existing := make(map[string]bool, len(a.list))
 	for _, s := range a.list {
-		there[s.ID] = true
+		existing[s.ID] = true
 		if s.State != container.StateExited && s.State != container.StateDead {
 			continue
 		}
 		if h, ok := w.d.handle(s.ID, s.Labels); ok {
-			w.look(ctx, candidate{s.ID, h})
+			w.enqueue(ctx, candidate{s.ID, h})
 		}
 	}
 	for id := range w.reported {
-		if !there[id] {
+		if !existing[id] {
 			delete(w.reported, id)
 		}
 	}

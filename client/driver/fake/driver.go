@@ -40,8 +40,8 @@ func (d *Driver) CheckOptions(options map[string]any) error {
 	return api.CheckOptions(Name, options)
 }
 
-// pass applies the faults that tests have injected with Hang and Break.
-func (d *Driver) pass(ctx context.Context, op string, key driver.Key) error {
+// injectFaults applies the faults that tests have injected with Hang and Break.
+func (d *Driver) injectFaults(ctx context.Context, op string, key driver.Key) error {
 	e := d.engine
 	e.mu.Lock()
 	waiting := e.waiting
@@ -70,7 +70,7 @@ func (d *Driver) Start(
 	ctx context.Context, c *driver.Config, progress driver.Progress,
 ) (driver.Handle, time.Time, error) {
 	none := func(err error) (driver.Handle, time.Time, error) { return driver.Handle{}, time.Time{}, err }
-	if err := d.pass(ctx, "start", c.Key); err != nil {
+	if err := d.injectFaults(ctx, "start", c.Key); err != nil {
 		return none(err)
 	}
 	s, err := parse(c.Options)
@@ -88,21 +88,21 @@ func (d *Driver) Start(
 
 // start creates an instance or adopts the existing one with its key.
 func (e *Engine) start(name driver.Owner, c *driver.Config, s script) (driver.Handle, time.Time, error) {
-	var tell func()
+	var notify func()
 	defer func() {
-		if tell != nil {
-			tell()
+		if notify != nil {
+			notify()
 		}
 	}()
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	o := e.of(name)
+	o := e.ownerState(name)
 	if i := o.instances[c.Key]; i != nil {
 		if i.job == c.Job && i.task == c.Task && i.version == c.Version {
 			return i.handle(), i.started, nil
 		}
 		if i.exit == nil {
-			tell = e.end(i, killed())
+			notify = e.end(i, killed())
 		}
 		e.forget(i)
 	}
@@ -116,12 +116,12 @@ func (e *Engine) start(name driver.Owner, c *driver.Config, s script) (driver.Ha
 				Err: api.Errorf(api.CodeConflict, "port %d (%s) is in use by another program", p.Host, p.Label)}
 		}
 	}
-	if c.NetworkOf != "" && !o.runs(c.NetworkOf) {
+	if c.NetworkOf != "" && !o.isRunning(c.NetworkOf) {
 		return driver.Handle{}, time.Time{}, &driver.StartError{Failure: api.FailureStart,
 			Err: fmt.Errorf("cannot join the network of %s: it is not running", c.NetworkOf)}
 	}
 	e.serial++
-	i := &instance{of: o, key: c.Key, serial: e.serial, job: c.Job, task: c.Task, version: c.Version,
+	i := &instance{owner: o, key: c.Key, serial: e.serial, job: c.Job, task: c.Task, version: c.Version,
 		script: e.scripts.share(s), started: time.Now().Round(0)}
 	o.instances[c.Key] = i
 	if s.runFor >= 0 {
@@ -130,7 +130,7 @@ func (e *Engine) start(name driver.Owner, c *driver.Config, s script) (driver.Ha
 			x = killed()
 			x.OOM = true
 		}
-		e.plan(i, s.runFor, x)
+		e.scheduleExit(i, s.runFor, x)
 	}
 	return i.handle(), i.started, nil
 }
@@ -147,7 +147,7 @@ func (d *Driver) find(h driver.Handle) *instance {
 
 // Stop ends an instance in the way its script defines.
 func (d *Driver) Stop(ctx context.Context, h driver.Handle, signal string, timeout time.Duration) error {
-	if err := d.pass(ctx, "stop", h.Key); err != nil {
+	if err := d.injectFaults(ctx, "stop", h.Key); err != nil {
 		return err
 	}
 	e := d.engine
@@ -162,9 +162,9 @@ func (d *Driver) Stop(ctx context.Context, h driver.Handle, signal string, timeo
 		if signal == "SIGKILL" {
 			x = killed()
 		}
-		tell := e.end(i, x)
+		notify := e.end(i, x)
 		e.mu.Unlock()
-		tell()
+		notify()
 		return nil
 	}
 	gone := i.wait()
@@ -183,7 +183,7 @@ func (d *Driver) Stop(ctx context.Context, h driver.Handle, signal string, timeo
 
 // Remove deletes an ended instance and keeps its output.
 func (d *Driver) Remove(ctx context.Context, h driver.Handle) error {
-	if err := d.pass(ctx, "remove", h.Key); err != nil {
+	if err := d.injectFaults(ctx, "remove", h.Key); err != nil {
 		return err
 	}
 	e := d.engine
@@ -197,11 +197,11 @@ func (d *Driver) Remove(ctx context.Context, h driver.Handle) error {
 		return api.Errorf(api.CodeConflict, "instance %s is still running: stop it first", h.Data)
 	}
 	if i.script.lines > 0 {
-		if i.of.kept == nil {
-			i.of.kept = map[source][]written{}
+		if i.owner.kept == nil {
+			i.owner.kept = map[source][]instanceOutput{}
 		}
 		from := source{h.Key.Allocation, h.Key.Part}
-		i.of.kept[from] = append(i.of.kept[from], i.written())
+		i.owner.kept[from] = append(i.owner.kept[from], i.written())
 	}
 	e.forget(i)
 	return nil
@@ -209,7 +209,7 @@ func (d *Driver) Remove(ctx context.Context, h driver.Handle) error {
 
 // List returns the owner's instances, sorted by key.
 func (d *Driver) List(ctx context.Context) ([]driver.Instance, error) {
-	if err := d.pass(ctx, "list", driver.Key{}); err != nil {
+	if err := d.injectFaults(ctx, "list", driver.Key{}); err != nil {
 		return nil, err
 	}
 	d.engine.mu.Lock()
@@ -222,7 +222,7 @@ func (d *Driver) Watch(ctx context.Context, ended func(driver.Handle, driver.Exi
 	e := d.engine
 	w := &watch{ended: ended}
 	e.mu.Lock()
-	o := e.of(d.owner)
+	o := e.ownerState(d.owner)
 	o.watches = append(o.watches, w)
 	before := e.list(d.owner)
 	e.mu.Unlock()
@@ -244,7 +244,7 @@ func (d *Driver) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) 
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	l := &stream{ctx: ctx, closed: make(chan struct{})}
-	var all []written
+	var all []instanceOutput
 	if o := e.owners[d.owner]; o != nil {
 		all = slices.Clone(o.kept[source{allocation, r.Part}])
 		for _, in := range e.list(d.owner) {
@@ -265,7 +265,7 @@ func (d *Driver) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) 
 
 // Usage returns the script's use_cpu and use_memory.
 func (d *Driver) Usage(ctx context.Context, h driver.Handle) (driver.Usage, error) {
-	if err := d.pass(ctx, "usage", h.Key); err != nil {
+	if err := d.injectFaults(ctx, "usage", h.Key); err != nil {
 		return driver.Usage{}, err
 	}
 	e := d.engine

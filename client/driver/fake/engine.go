@@ -35,7 +35,7 @@ type Engine struct {
 type owner struct {
 	name      driver.Owner
 	instances map[driver.Key]*instance
-	kept      map[source][]written // output of removed instances
+	kept      map[source][]instanceOutput // output of removed instances
 	watches   []*watch
 }
 
@@ -45,8 +45,8 @@ type source struct {
 	part       string
 }
 
-// runs reports whether the instance with this handle data is running.
-func (o *owner) runs(data string) bool {
+// isRunning reports whether the instance with this handle data is running.
+func (o *owner) isRunning(data string) bool {
 	for _, i := range o.instances {
 		if i.handle().Data == data {
 			return i.exit == nil
@@ -62,7 +62,7 @@ type watch struct {
 
 // instance is one run. It is kept small, because simulations run a million instances.
 type instance struct {
-	of      *owner
+	owner   *owner
 	key     driver.Key
 	serial  uint64
 	job     string
@@ -75,7 +75,7 @@ type instance struct {
 	next    *deadline     // nil if the instance runs until it is stopped
 }
 
-func (i *instance) written() written { return written{i.script.lines, i.started} }
+func (i *instance) written() instanceOutput { return instanceOutput{i.script.lines, i.started} }
 
 // deadline is a scheduled exit of an instance.
 type deadline struct {
@@ -110,8 +110,8 @@ func (e *Engine) KillPart(allocation api.ID, part string, x driver.Exit) (ok boo
 		}
 	}
 	e.mu.Unlock()
-	for _, tell := range ended {
-		tell()
+	for _, notify := range ended {
+		notify()
 	}
 	return len(ended) > 0
 }
@@ -185,8 +185,8 @@ func (e *Engine) Hang(wait func(op string, key driver.Key) <-chan struct{}) {
 	e.waiting = wait
 }
 
-// of returns an owner's instances, and adds the owner if it is new. The caller must hold mu.
-func (e *Engine) of(name driver.Owner) *owner {
+// ownerState returns an owner's instances, and adds the owner if it is new. The caller must hold mu.
+func (e *Engine) ownerState(name driver.Owner) *owner {
 	o := e.owners[name]
 	if o == nil {
 		o = &owner{name: name, instances: map[driver.Key]*instance{}}
@@ -227,7 +227,7 @@ func (i *instance) view() driver.Instance {
 }
 
 // end ends an instance. The caller must hold mu, and must call tell after releasing it to notify the watchers.
-func (e *Engine) end(i *instance, x driver.Exit) (tell func()) {
+func (e *Engine) end(i *instance, x driver.Exit) (notify func()) {
 	e.cancel(i)
 	if x.FinishedAt.IsZero() {
 		x.FinishedAt = time.Now()
@@ -237,7 +237,7 @@ func (e *Engine) end(i *instance, x driver.Exit) (tell func()) {
 		close(i.gone)
 		i.gone = nil
 	}
-	watches, h := slices.Clone(i.of.watches), i.handle()
+	watches, h := slices.Clone(i.owner.watches), i.handle()
 	return func() {
 		for _, w := range watches {
 			w.ended(h, x)
@@ -252,7 +252,7 @@ func (e *Engine) forget(i *instance) {
 		close(i.gone)
 		i.gone = nil
 	}
-	delete(i.of.instances, i.key)
+	delete(i.owner.instances, i.key)
 }
 
 // wait returns a channel that is closed when a running instance ends. The caller must hold mu.
@@ -263,8 +263,8 @@ func (i *instance) wait() <-chan struct{} {
 	return i.gone
 }
 
-// plan makes the instance end after d, unless it already ends sooner. The caller must hold mu.
-func (e *Engine) plan(i *instance, d time.Duration, x driver.Exit) *deadline {
+// scheduleExit makes the instance end after d, unless it already ends sooner. The caller must hold mu.
+func (e *Engine) scheduleExit(i *instance, d time.Duration, x driver.Exit) *deadline {
 	at := time.Now().Add(d)
 	if i.next != nil {
 		if !at.Before(i.next.at) {
@@ -310,8 +310,8 @@ func (e *Engine) fire() {
 	}
 	e.arm()
 	e.mu.Unlock()
-	for _, tell := range ended {
-		tell()
+	for _, notify := range ended {
+		notify()
 	}
 }
 

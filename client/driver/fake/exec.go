@@ -29,7 +29,7 @@ func (d *Driver) Exec(ctx context.Context, h driver.Handle, r *driver.ExecReques
 			r.Stdin.Close()
 		}
 	}()
-	if err := d.pass(ctx, "exec", h.Key); err != nil {
+	if err := d.injectFaults(ctx, "exec", h.Key); err != nil {
 		return -1, err
 	}
 	d.engine.mu.Lock()
@@ -97,7 +97,7 @@ func (p *program) run() (int, error) {
 			one, rest = words[:i], words[i+1:]
 		}
 		if len(one) > 0 {
-			code, over, err := p.one(one[0], one[1:])
+			code, over, err := p.runCommand(one[0], one[1:])
 			if err != nil || over {
 				return code, err
 			}
@@ -107,7 +107,7 @@ func (p *program) run() (int, error) {
 	return 0, nil
 }
 
-func (p *program) one(name string, args []string) (code int, over bool, err error) {
+func (p *program) runCommand(name string, args []string) (code int, over bool, err error) {
 	switch name {
 	case "echo":
 		err = p.write(p.r.Stdout, strings.Join(args, " "))

@@ -65,22 +65,22 @@ func parse(options map[string]any) (script, error) {
 	return s, nil
 }
 
-// written is the output of one instance. Each instance prints all of its output when it starts.
-type written struct {
+// instanceOutput is the output of one instance. Each instance prints all of its output when it starts.
+type instanceOutput struct {
 	lines int // number of lines in each stream
 	at    time.Time
 }
 
 // output returns the part of the instances' output that a request selects.
-func output(all []written, r api.LogRequest) (string, error) {
+func output(all []instanceOutput, r api.LogRequest) (string, error) {
 	var b strings.Builder
-	answer := transcript.NewResponse(&b, r)
+	resp := transcript.NewResponse(&b, r)
 	for _, w := range all {
 		for i := range w.lines {
 			err := errors.Join(
-				answer.Add(transcript.Record{Stream: transcript.Stdout, At: w.at,
+				resp.Add(transcript.Record{Stream: transcript.Stdout, At: w.at,
 					Text: fmt.Appendf(nil, "out %d\n", i+1)}),
-				answer.Add(transcript.Record{Stream: transcript.Stderr, At: w.at,
+				resp.Add(transcript.Record{Stream: transcript.Stderr, At: w.at,
 					Text: fmt.Appendf(nil, "err %d\n", i+1)}),
 			)
 			if err != nil {
@@ -88,6 +88,6 @@ func output(all []written, r api.LogRequest) (string, error) {
 			}
 		}
 	}
-	err := answer.EndHistory()
+	err := resp.EndHistory()
 	return b.String(), err
 }

@@ -52,7 +52,7 @@ func cgroupVersion(root string) string {
 
 // newGroup creates a control group with limits. The error says which limits could not be set. If the group could not be
 // created at all, newGroup returns the zero value.
-func newGroup(root, name string, held api.Resources) (group, error) {
+func newGroup(root, name string, limits api.Resources) (group, error) {
 	var g group
 	switch cgroupVersion(root) {
 	case "v2":
@@ -81,11 +81,11 @@ func newGroup(root, name string, held api.Resources) (group, error) {
 			return group{}, fmt.Errorf("failed to create the control group: %w", err)
 		}
 	}
-	return g, g.limit(held)
+	return g, g.limit(limits)
 }
 
 // limit sets hard limits for memory and swap, and a weight for CPU. It tries all of them and returns the errors.
-func (g group) limit(held api.Resources) error {
+func (g group) limit(limits api.Resources) error {
 	set := func(dir int, file string, value int64) error {
 		err := os.WriteFile(filepath.Join(g.dirs[dir], file), []byte(strconv.FormatInt(value, 10)), 0)
 		if err != nil {
@@ -93,8 +93,8 @@ func (g group) limit(held api.Resources) error {
 		}
 		return nil
 	}
-	shares := max(2, held.CPU*1024/1000)
-	bytes, swap := held.Memory<<20, held.Swap<<20
+	shares := max(2, limits.CPU*1024/1000)
+	bytes, swap := limits.Memory<<20, limits.Swap<<20
 	if bytes <= 0 {
 		return errors.New("memory must be positive")
 	}
@@ -119,7 +119,7 @@ func (g group) enter() (leave func() error, err error) {
 	}
 	// In version 1, a thread can be in a different group than its process, and a child process starts in the group of
 	// the thread that creates it.
-	homes, err := currentGroups(g.root)
+	current, err := currentGroups(g.root)
 	if err != nil {
 		return nil, err
 	}
@@ -127,7 +127,7 @@ func (g group) enter() (leave func() error, err error) {
 	leave = func() error {
 		var all error
 		for _, c := range controllers {
-			if err := os.WriteFile(filepath.Join(homes[c], "tasks"), thread, 0); err != nil {
+			if err := os.WriteFile(filepath.Join(current[c], "tasks"), thread, 0); err != nil {
 				all = errors.Join(all, fmt.Errorf("failed to leave the control group: %w", err))
 			}
 		}
@@ -162,22 +162,22 @@ func currentGroups(root string) (map[string]string, error) {
 		return nil, fmt.Errorf("failed to find the agent's own control groups: %w", err)
 	}
 	defer f.Close()
-	homes := map[string]string{}
+	current := map[string]string{}
 	for s := bufio.NewScanner(f); s.Scan(); {
 		parts := strings.SplitN(s.Text(), ":", 3) // ID:controllers:path
 		if len(parts) != 3 {
 			continue
 		}
 		for c := range strings.SplitSeq(parts[1], ",") {
-			homes[c] = filepath.Join(root, c, parts[2])
+			current[c] = filepath.Join(root, c, parts[2])
 		}
 	}
 	for _, c := range controllers {
-		if homes[c] == "" {
+		if current[c] == "" {
 			return nil, fmt.Errorf("failed to find the agent's own control group for %s", c)
 		}
 	}
-	return homes, nil
+	return current, nil
 }
 
 // outOfMemory reports whether the kernel killed a process in the group because of its memory limit.
@@ -201,8 +201,8 @@ func (g group) outOfMemory() bool {
 	return false
 }
 
-// counted returns the directories that measure the group's usage.
-func (g group) counted() cgroup.Group {
+// accounting returns the directories that measure the group's usage.
+func (g group) accounting() cgroup.Group {
 	switch len(g.dirs) {
 	case 1:
 		return cgroup.Group{Memory: g.dirs[0], CPU: g.dirs[0]}

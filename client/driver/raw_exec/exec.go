@@ -34,7 +34,7 @@ func (d *Driver) Exec(ctx context.Context, h driver.Handle, r *driver.ExecReques
 	if err != nil {
 		return -1, err
 	}
-	target := &entry{
+	target := &execSpec{
 		Program: run.Program, Cgroups: run.Cgroups, User: run.User, Command: r.Command, TTY: r.TTY,
 		Env: merge(env, r.Env), WorkDir: run.WorkDir,
 	}
@@ -49,14 +49,14 @@ func (d *Driver) Exec(ctx context.Context, h driver.Handle, r *driver.ExecReques
 	ends.close()
 	if err != nil {
 		s.close()
-		return d.refused(h, run, err)
+		return d.execFailed(h, run, err)
 	}
 	return s.run(ctx, command, program)
 }
 
-// refused converts the error of a command that failed to start into the result of Exec.
-func (d *Driver) refused(h driver.Handle, run *state, err error) (int, error) {
-	var refused *entryError
+// execFailed converts the error of a command that failed to start into the result of Exec.
+func (d *Driver) execFailed(h driver.Handle, run *runState, err error) (int, error) {
+	var refused *execError
 	if !errors.As(err, &refused) {
 		return -1, err
 	}
@@ -80,7 +80,7 @@ func (d *Driver) Usage(_ context.Context, h driver.Handle) (driver.Usage, error)
 		return driver.Usage{}, err
 	}
 	program.close()
-	u, ok := group{dirs: run.Cgroups}.counted().Usage()
+	u, ok := group{dirs: run.Cgroups}.accounting().Usage()
 	if !ok {
 		return u, api.Errorf(api.CodeNotSupported, "the usage of instance %s is unknown: it has no control group",
 			d.text.Format(h.Key.Allocation))
@@ -89,7 +89,7 @@ func (d *Driver) Usage(_ context.Context, h driver.Handle) (driver.Usage, error)
 }
 
 // running returns the state of a running instance and its open process.
-func (d *Driver) running(h driver.Handle) (*state, *process, error) {
+func (d *Driver) running(h driver.Handle) (*runState, *process, error) {
 	home, ok := d.archive.Dir(h.Key.Allocation)
 	if !ok {
 		return nil, nil, d.notRunning(h)
@@ -142,17 +142,17 @@ func merge(env, more map[string]string) map[string]string {
 }
 
 // enter starts the command and waits until it is running.
-func (d *Driver) enter(ctx context.Context, target *entry, ends *childEnds) (*exec.Cmd, error) {
+func (d *Driver) enter(ctx context.Context, target *execSpec, ends *childEnds) (*exec.Cmd, error) {
 	in, err := json.Marshal(target)
 	if err != nil {
 		return nil, fmt.Errorf("failed to send the command: %w", err)
 	}
-	command := d.self(target.Env["PATH"], enterFlag)
+	command := d.superviseCommand(target.Env["PATH"], enterFlag)
 	command.Stdin = ends.stdin
 	command.Stdout = ends.stdout
 	command.Stderr = ends.stderr
 	command.SysProcAttr.Setctty = target.TTY
-	text, written, err := exchange(ctx, command, in, func(input, reports *os.File) {
+	text, writeErr, err := exchange(ctx, command, in, func(input, reports *os.File) {
 		command.ExtraFiles = []*os.File{input, reports}
 	})
 	if command.Process == nil {
@@ -163,13 +163,13 @@ func (d *Driver) enter(ctx context.Context, target *entry, ends *childEnds) (*ex
 		err = ctx.Err()
 	case err != nil:
 		err = fmt.Errorf("failed to read whether the command has started: %w", err)
-	case written != nil && len(text) == 0:
-		err = fmt.Errorf("failed to send the command: %w", written)
+	case writeErr != nil && len(text) == 0:
+		err = fmt.Errorf("failed to send the command: %w", writeErr)
 	}
 	if err == nil && len(text) == 0 {
 		return command, nil // the pipe is closed when the process becomes the command
 	}
-	var refused entryError
+	var refused execError
 	if err == nil {
 		if err = json.Unmarshal(text, &refused); err == nil {
 			err = &refused
@@ -183,18 +183,18 @@ func (d *Driver) enter(ctx context.Context, target *entry, ends *childEnds) (*ex
 // run copies input and output until the command has ended, and returns its exit code.
 func (s *streams) run(ctx context.Context, command *exec.Cmd, program *process) (int, error) {
 	defer s.close()
-	within, cancel := context.WithCancelCause(ctx)
+	callCtx, cancel := context.WithCancelCause(ctx)
 	pid := command.Process.Pid
 	s.begin(cancel)
 	s.all.Go(func() {
-		if program.await(within) == nil {
+		if program.await(callCtx) == nil {
 			cancel(errInstanceEnded)
 		}
 	})
 	done := make(chan error, 1)
 	s.all.Go(func() { done <- awaitChild(pid) })
 
-	signals, sizes, over := s.r.Signals, s.r.Resize, within.Done()
+	signals, sizes, over := s.r.Signals, s.r.Resize, callCtx.Done()
 	var failed error
 	for running := true; running; {
 		select {
@@ -217,7 +217,7 @@ func (s *streams) run(ctx context.Context, command *exec.Cmd, program *process) 
 			s.resize(size)
 		}
 	}
-	why := context.Cause(within)
+	cause := context.Cause(callCtx)
 	s.finish()
 	cancel(nil)
 	s.all.Wait()
@@ -227,8 +227,8 @@ func (s *streams) run(ctx context.Context, command *exec.Cmd, program *process) 
 		return -1, failed
 	case ctx.Err() != nil:
 		return -1, ctx.Err()
-	case why != nil && !errors.Is(why, errInstanceEnded):
-		return -1, why
+	case cause != nil && !errors.Is(cause, errInstanceEnded):
+		return -1, cause
 	case command.ProcessState == nil:
 		return -1, fmt.Errorf("failed to wait for the command: %w", err)
 	}
@@ -253,17 +253,17 @@ func awaitChild(pid int) error {
 	return child.await(context.Background())
 }
 
-// entryError explains why a command did not start. Code is the exit code that Exec returns.
-type entryError struct {
+// execError explains why a command did not start. Code is the exit code that Exec returns.
+type execError struct {
 	Code int
 	Text string
 }
 
-func (e *entryError) Error() string { return e.Text }
+func (e *execError) Error() string { return e.Text }
 
-// entry describes a command and where to run it. It is sent through a pipe instead of as arguments, because the
+// execSpec describes a command and where to run it. It is sent through a pipe instead of as arguments, because the
 // environment can contain secrets.
-type entry struct {
+type execSpec struct {
 	// Program is the instance's main process. Once this process has entered the control groups, it checks that Program
 	// is still running. Only then is it certain to be killed when the instance ends.
 	Program identity
@@ -279,43 +279,43 @@ type entry struct {
 const enterFlag = "-enter"
 
 // execCommand replaces this process with the command. It only returns if that fails.
-func execCommand(in io.Reader) *entryError {
-	var e entry
+func execCommand(in io.Reader) *execError {
+	var e execSpec
 	if err := json.NewDecoder(in).Decode(&e); err != nil {
-		return &entryError{-1, fmt.Sprintf("failed to read the command: %v", err)}
+		return &execError{-1, fmt.Sprintf("failed to read the command: %v", err)}
 	}
-	trouble := func(code int, err error) *entryError { return &entryError{code, err.Error()} }
+	fail := func(code int, err error) *execError { return &execError{code, err.Error()} }
 	for _, dir := range e.Cgroups {
 		if err := joinGroup(dir); err != nil {
-			return trouble(-1, err)
+			return fail(-1, err)
 		}
 	}
 	if now, ok := identify(e.Program.PID); !ok || now != e.Program {
-		return trouble(-1, errInstanceEnded)
+		return fail(-1, errInstanceEnded)
 	}
 	if len(e.Command) == 0 {
-		return trouble(driver.ExecNotFound, errors.New("no command given"))
+		return fail(driver.ExecNotFound, errors.New("no command given"))
 	}
 	credential, err := credentialOf(e.User)
 	if err != nil {
-		return trouble(-1, err)
+		return fail(-1, err)
 	}
 	if err := becomeUser(credential, e.TTY); err != nil {
-		return trouble(-1, err)
+		return fail(-1, err)
 	}
 	if err := os.Chdir(e.WorkDir); err != nil {
-		return trouble(driver.ExecNotRunnable, fmt.Errorf("failed to change to the working directory: %w", err))
+		return fail(driver.ExecNotRunnable, fmt.Errorf("failed to change to the working directory: %w", err))
 	}
-	path, err := lookUp(e.Command[0], e.Env["PATH"], e.WorkDir)
+	path, err := lookPath(e.Command[0], e.Env["PATH"], e.WorkDir)
 	if err != nil {
-		return trouble(driver.ExecNotFound, err)
+		return fail(driver.ExecNotFound, err)
 	}
 	env := make([]string, 0, len(e.Env))
 	for k, v := range e.Env {
 		env = append(env, k+"="+v)
 	}
 	err = syscall.Exec(path, e.Command, env)
-	return trouble(driver.ExecNotRunnable, fmt.Errorf("failed to run %s: %w", e.Command[0], err))
+	return fail(driver.ExecNotRunnable, fmt.Errorf("failed to run %s: %w", e.Command[0], err))
 }
 
 // joinGroup moves this process, with all its threads, into a control group.
@@ -357,11 +357,11 @@ func becomeUser(c *syscall.Credential, tty bool) error {
 
 // enterInstance implements `cube supervise -enter`.
 func enterInstance() int {
-	const toldFD, reportFD = 3, 4
-	unix.CloseOnExec(toldFD)
+	const requestFD, reportFD = 3, 4
+	unix.CloseOnExec(requestFD)
 	unix.CloseOnExec(reportFD) // closing this file tells the driver that the command is running
 	reports := os.NewFile(reportFD, "report")
-	failed := execCommand(os.NewFile(toldFD, "entry"))
+	failed := execCommand(os.NewFile(requestFD, "entry"))
 	var text bytes.Buffer
 	if err := json.NewEncoder(&text).Encode(failed); err != nil {
 		return 1

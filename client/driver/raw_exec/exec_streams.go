@@ -77,13 +77,13 @@ func openStreams(r *driver.ExecRequest) (*streams, *childEnds, error) {
 }
 
 // openTerminal creates a pseudo-terminal and returns both ends.
-func openTerminal(size api.WindowSize) (ours, theirs *os.File, err error) {
-	ours, err = os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
+func openTerminal(size api.WindowSize) (master, tty *os.File, err error) {
+	master, err = os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
 	if err != nil {
 		return nil, nil, err
 	}
 	number := 0
-	err = control(ours, func(fd int) error {
+	err = control(master, func(fd int) error {
 		if err := unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0); err != nil {
 			return err
 		}
@@ -92,16 +92,16 @@ func openTerminal(size api.WindowSize) (ours, theirs *os.File, err error) {
 		return err
 	})
 	if err == nil {
-		theirs, err = os.OpenFile(fmt.Sprintf("/dev/pts/%d", number), os.O_RDWR|syscall.O_NOCTTY, 0)
+		tty, err = os.OpenFile(fmt.Sprintf("/dev/pts/%d", number), os.O_RDWR|syscall.O_NOCTTY, 0)
 	}
 	if err == nil && size != (api.WindowSize{}) {
-		err = setSize(ours, size)
+		err = setSize(master, size)
 	}
 	if err != nil {
-		closeAll(ours, theirs)
+		closeAll(master, tty)
 		return nil, nil, fmt.Errorf("failed to open a terminal: %w", err)
 	}
-	return ours, theirs, nil
+	return master, tty, nil
 }
 
 // control calls fn with the file's descriptor. The file remains registered with the runtime's poller.
@@ -110,11 +110,11 @@ func control(f *os.File, fn func(fd int) error) error {
 	if err != nil {
 		return err
 	}
-	var asked error
-	if err := conn.Control(func(fd uintptr) { asked = fn(int(fd)) }); err != nil {
+	var fnErr error
+	if err := conn.Control(func(fd uintptr) { fnErr = fn(int(fd)) }); err != nil {
 		return err
 	}
-	return asked
+	return fnErr
 }
 
 func setSize(f *os.File, size api.WindowSize) error {
@@ -141,7 +141,7 @@ func (s *streams) begin(failed context.CancelCauseFunc) {
 			to = io.Discard
 		}
 		s.all.Go(func() {
-			if err := s.pass(from, to); err != nil {
+			if err := s.copyOutput(from, to); err != nil {
 				failed(fmt.Errorf("failed to copy the command's output: %w", err))
 			}
 		})
@@ -161,8 +161,9 @@ func (s *streams) begin(failed context.CancelCauseFunc) {
 	})
 }
 
-// pass copies output until it ends. Once the command has ended, it also stops when it reaches drainQuiet or drainBytes.
-func (s *streams) pass(from *os.File, to io.Writer) error {
+// copyOutput copies output until it ends. Once the command has ended, it also stops when it reaches drainQuiet or
+// drainBytes.
+func (s *streams) copyOutput(from *os.File, to io.Writer) error {
 	left := drainBytes
 	for buffer := make([]byte, 32<<10); left > 0; {
 		if s.ended.Load() {

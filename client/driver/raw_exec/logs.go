@@ -36,30 +36,30 @@ func (d *Driver) writeLogs(
 		return api.Errorf(api.CodeNotFound, "allocation %s has no part %.80s: raw_exec tasks have no sidecars or hooks",
 			d.text.Format(allocation), r.Part)
 	}
-	answer := transcript.NewResponse(w, r)
-	if err := d.archive.WriteKept(allocation, "", answer); err != nil {
+	resp := transcript.NewResponse(w, r)
+	if err := d.archive.WriteKept(allocation, "", resp); err != nil {
 		return err
 	}
 	for i, n := range runs {
 		dir := runDir(home, n)
 		output := transcript.OpenOutput(dir)
 		defer output.Close()
-		if err := output.Each(answer.Add); err != nil {
+		if err := output.Each(resp.Add); err != nil {
 			return err
 		}
 		if i == len(runs)-1 && r.Follow {
-			if err := answer.EndHistory(); err != nil {
+			if err := resp.EndHistory(); err != nil {
 				return err
 			}
-			if err := d.follow(ctx, dir, output, answer.Add); err != nil {
+			if err := d.follow(ctx, dir, output, resp.Add); err != nil {
 				return err
 			}
 		}
-		if err := answer.EndRun(); err != nil {
+		if err := resp.EndRun(); err != nil {
 			return err
 		}
 	}
-	return answer.EndHistory()
+	return resp.EndHistory()
 }
 
 // follow forwards new output until the run has ended.

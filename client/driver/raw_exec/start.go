@@ -29,9 +29,9 @@ const (
 // defaultPath is used as PATH if neither the task nor the agent defines one.
 const defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
-// inherited lists the variables that programs inherit from the agent's environment. All others could contain the
+// inheritedEnv lists the variables that programs inherit from the agent's environment. All others could contain the
 // agent's secrets.
-var inherited = [...]string{"PATH", "HOME", "LANG", "TZ", "TMPDIR"}
+var inheritedEnv = [...]string{"PATH", "HOME", "LANG", "TZ", "TMPDIR"}
 
 // Start starts a supervisor, which starts the program; see driver.Driver.
 func (d *Driver) Start(ctx context.Context, c *driver.Config, _ driver.Progress) (driver.Handle, time.Time, error) {
@@ -52,12 +52,12 @@ func (d *Driver) Start(ctx context.Context, c *driver.Config, _ driver.Progress)
 	return h, s.StartedAt, nil
 }
 
-func (d *Driver) start(ctx context.Context, c *driver.Config) (*state, error) {
+func (d *Driver) start(ctx context.Context, c *driver.Config) (*runState, error) {
 	if c.Key.Part != "" { // the api package rejects such task files
 		return nil, startError(true,
 			fmt.Errorf("the %s driver does not support sidecars and hooks, got %q", Name, c.Key.Part))
 	}
-	if err := d.archive.Place(c.Key.Allocation, c.Dir); err != nil {
+	if err := d.archive.Register(c.Key.Allocation, c.Dir); err != nil {
 		return nil, startError(false, err)
 	}
 	dir := runDir(c.Dir, c.Key.Restarts)
@@ -90,7 +90,7 @@ func (d *Driver) start(ctx context.Context, c *driver.Config) (*state, error) {
 // specOf returns the specification for the supervisor.
 func (d *Driver) specOf(c *driver.Config) (*spec, error) {
 	env := map[string]string{"PATH": defaultPath}
-	for _, k := range inherited {
+	for _, k := range inheritedEnv {
 		if v, ok := os.LookupEnv(k); ok {
 			env[k] = v
 		}
@@ -101,7 +101,7 @@ func (d *Driver) specOf(c *driver.Config) (*spec, error) {
 	}
 	if c.User != "" {
 		who, _, _ := bytes.Cut([]byte(c.User), []byte(":"))
-		u, err := lookUpUser(string(who))
+		u, err := lookupUser(string(who))
 		if err != nil {
 			return nil, err
 		}
@@ -142,7 +142,7 @@ func isDir(path string) bool {
 }
 
 // startSupervisor starts a supervisor and waits for its report. If it returns an error, the supervisor has ended.
-func (d *Driver) startSupervisor(ctx context.Context, dir string, c *driver.Config) (*state, error) {
+func (d *Driver) startSupervisor(ctx context.Context, dir string, c *driver.Config) (*runState, error) {
 	target, err := d.specOf(c)
 	if err != nil {
 		return nil, startError(true, err)
@@ -156,10 +156,10 @@ func (d *Driver) startSupervisor(ctx context.Context, dir string, c *driver.Conf
 		return nil, startError(false, fmt.Errorf("failed to create the supervisor's log: %w", err))
 	}
 	defer log.Close()
-	command := d.self(target.Env["PATH"], dir)
+	command := d.superviseCommand(target.Env["PATH"], dir)
 	command.Stderr = log
-	var answer report
-	text, written, err := exchange(ctx, command, in, func(input, reports *os.File) {
+	var resp startReport
+	text, writeErr, err := exchange(ctx, command, in, func(input, reports *os.File) {
 		command.Stdin, command.ExtraFiles = input, []*os.File{reports} // the first extra file becomes reportFD
 	})
 	switch {
@@ -168,16 +168,16 @@ func (d *Driver) startSupervisor(ctx context.Context, dir string, c *driver.Conf
 	case err != nil:
 		err = fmt.Errorf("failed to read the supervisor's report: %w", err)
 	case len(text) == 0:
-		err = errors.Join(errors.New("the supervisor ended without a report"), written)
+		err = errors.Join(errors.New("the supervisor ended without a report"), writeErr)
 	default:
-		err = json.Unmarshal(text, &answer)
+		err = json.Unmarshal(text, &resp)
 	}
-	if err == nil && answer.Error == "" {
-		return &answer.State, command.Process.Release() // the process is reaped when its exit is noticed
+	if err == nil && resp.Error == "" {
+		return &resp.State, command.Process.Release() // the process is reaped when its exit is noticed
 	}
 	if err == nil {
 		_, _ = command.Process.Wait() // the supervisor ends after reporting an error
-		return nil, startError(answer.Permanent, errors.New(answer.Error))
+		return nil, startError(resp.Permanent, errors.New(resp.Error))
 	}
 	d.endSupervisor(command.Process)
 	if ctx.Err() != nil {
@@ -189,9 +189,10 @@ func (d *Driver) startSupervisor(ctx context.Context, dir string, c *driver.Conf
 	return nil, startError(false, err)
 }
 
-// self returns a command that runs this executable as `EXECUTABLE supervise MODE` in a session of its own. The process
-// therefore survives the end of the agent's session, and all processes in its session can be signalled together.
-func (d *Driver) self(path, mode string) *exec.Cmd {
+// superviseCommand returns a command that runs this executable as `EXECUTABLE supervise MODE` in a session of its own.
+// The process therefore survives the end of the agent's session, and all processes in its session can be signalled
+// together.
+func (d *Driver) superviseCommand(path, mode string) *exec.Cmd {
 	return &exec.Cmd{
 		Path: d.executable, Args: []string{d.executable, "supervise", mode}, Env: []string{"PATH=" + path}, Dir: "/",
 		SysProcAttr: &syscall.SysProcAttr{Setsid: true},
@@ -204,7 +205,7 @@ func (d *Driver) self(path, mode string) *exec.Cmd {
 // command.Process is nil.
 func exchange(
 	ctx context.Context, command *exec.Cmd, data []byte, attach func(input, reports *os.File),
-) (text []byte, written, err error) {
+) (text []byte, writeErr, err error) {
 	input, sender, err := os.Pipe()
 	if err != nil {
 		return nil, nil, fmt.Errorf("failed to create a pipe: %w", err)
@@ -229,17 +230,17 @@ func exchange(
 		_ = reader.SetReadDeadline(time.Unix(1, 0))
 	})
 	defer stop()
-	_, written = sender.Write(data)
+	_, writeErr = sender.Write(data)
 	sender.Close()
 	text, err = io.ReadAll(reader)
-	return text, written, err
+	return text, writeErr, err
 }
 
 // endSupervisor ends a supervisor, and also its program if that has started.
 func (d *Driver) endSupervisor(p *os.Process) {
-	_ = p.Signal(abort)
-	hurry := time.AfterFunc(abortTimeout, func() { _ = p.Kill() })
-	defer hurry.Stop()
+	_ = p.Signal(abortSignal)
+	killTimer := time.AfterFunc(abortTimeout, func() { _ = p.Kill() })
+	defer killTimer.Stop()
 	if _, err := p.Wait(); err != nil && !errors.Is(err, syscall.ECHILD) {
 		d.log.Warn("failed to end a supervisor", "pid", p.Pid, "error", err)
 	}

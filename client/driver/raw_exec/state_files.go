@@ -50,8 +50,8 @@ type spec struct {
 	Logs      int           // maximum number of output files
 }
 
-// state is what the supervisor saves after the program has started.
-type state struct {
+// runState is what the supervisor saves after the program has started.
+type runState struct {
 	Labels     labels
 	Boot       string
 	Supervisor identity
@@ -63,21 +63,21 @@ type state struct {
 }
 
 // data returns the driver-specific part of a handle. It identifies the run's processes without reading any files.
-func (s *state) data() string {
+func (s *runState) data() string {
 	return fmt.Sprintf("%s/%d/%d/%d/%d", s.Boot, s.Supervisor.PID, s.Supervisor.Start, s.Program.PID, s.Program.Start)
 }
 
 // parseData parses the result of data.
-func parseData(data string) (s state, err error) {
+func parseData(data string) (s runState, err error) {
 	parts := strings.Split(data, "/")
 	if len(parts) != 5 {
-		return state{}, fmt.Errorf("invalid handle of a raw_exec instance: %q", data)
+		return runState{}, fmt.Errorf("invalid handle of a raw_exec instance: %q", data)
 	}
 	s.Boot = parts[0]
 	var numbers [4]uint64
 	for i := range numbers {
 		if numbers[i], err = strconv.ParseUint(parts[i+1], 10, 64); err != nil {
-			return state{}, fmt.Errorf("invalid handle of a raw_exec instance %q: %w", data, err)
+			return runState{}, fmt.Errorf("invalid handle of a raw_exec instance %q: %w", data, err)
 		}
 	}
 	s.Supervisor = identity{int(numbers[0]), numbers[1]}
@@ -85,11 +85,11 @@ func parseData(data string) (s state, err error) {
 	return s, nil
 }
 
-// report is the result of a start, as sent by the supervisor.
-type report struct {
+// startReport is the result of a start, as sent by the supervisor.
+type startReport struct {
 	Error     string
 	Permanent bool
-	State     state
+	State     runState
 }
 
 const runPrefix = "run-"
@@ -99,8 +99,8 @@ func runDir(allocationDir string, restarts uint32) string {
 }
 
 // readState returns nil if the run has not started or has been removed.
-func readState(dir string) (*state, error) {
-	var s state
+func readState(dir string) (*runState, error) {
+	var s runState
 	ok, err := readJSON(filepath.Join(dir, stateFile), &s)
 	if !ok {
 		return nil, err
@@ -150,11 +150,11 @@ func writeJSON(dir *os.Root, name string, v any) error {
 	if err := dir.Rename(temporary, name); err != nil {
 		return fmt.Errorf("failed to write %s: %w", name, err)
 	}
-	itself, err := dir.Open(".")
+	self, err := dir.Open(".")
 	if err != nil {
 		return fmt.Errorf("failed to write %s: %w", name, err)
 	}
-	if err := errors.Join(itself.Sync(), itself.Close()); err != nil {
+	if err := errors.Join(self.Sync(), self.Close()); err != nil {
 		return fmt.Errorf("failed to write %s: %w", name, err)
 	}
 	return nil

@@ -45,7 +45,7 @@ func (d *Driver) Stop(ctx context.Context, h driver.Handle, signal string, timeo
 	if err := program.signal(number); err != nil {
 		return err
 	}
-	if err := d.awaitEnd(ctx, supervisor, timeout); !errors.Is(err, errStillRuns) {
+	if err := d.awaitEnd(ctx, supervisor, timeout); !errors.Is(err, errStillRunning) {
 		return err
 	}
 	if err := program.signal(syscall.SIGKILL); err != nil {
@@ -54,27 +54,27 @@ func (d *Driver) Stop(ctx context.Context, h driver.Handle, signal string, timeo
 	return d.awaitEnd(ctx, supervisor, killTimeout)
 }
 
-// errStillRuns means that the instance did not end before the timeout.
-var errStillRuns = errors.New("the instance is still running")
+// errStillRunning means that the instance did not end before the timeout.
+var errStillRunning = errors.New("the instance is still running")
 
 // awaitEnd waits for the supervisor to exit. The supervisor exits after all processes of the instance have ended.
 func (d *Driver) awaitEnd(ctx context.Context, supervisor *process, timeout time.Duration) error {
-	within, cancel := context.WithTimeout(ctx, timeout)
+	callCtx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	err := supervisor.wait(within)
+	err := supervisor.wait(callCtx)
 	switch {
 	case err == nil:
 		return nil
 	case ctx.Err() != nil:
 		return fmt.Errorf("failed to wait for the instance to end: %w", ctx.Err())
 	case errors.Is(err, context.DeadlineExceeded):
-		return errStillRuns
+		return errStillRunning
 	}
 	return err
 }
 
 // supervisorOf opens the run's supervisor. It returns nil if the supervisor has ended.
-func (d *Driver) supervisorOf(s *state) (*process, error) {
+func (d *Driver) supervisorOf(s *runState) (*process, error) {
 	boot, err := bootID()
 	if err != nil {
 		return nil, err
@@ -132,7 +132,7 @@ func (d *Driver) Remove(ctx context.Context, h driver.Handle) error {
 
 // exitOf returns how a run ended, or nil if it is running. If the supervisor was killed before it could record the
 // result, exitOf records it.
-func (d *Driver) exitOf(dir string, s *state) (*driver.Exit, error) {
+func (d *Driver) exitOf(dir string, s *runState) (*driver.Exit, error) {
 	x, err := readExit(dir)
 	if x != nil || err != nil {
 		return x, err

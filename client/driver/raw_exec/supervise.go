@@ -30,9 +30,9 @@ const (
 	// drainTimeout is how long to read output after the program and its descendants have ended. It only matters if a
 	// descendant has escaped and is keeping the pipe open.
 	drainTimeout = time.Second
-	// abort is the signal that tells a supervisor to kill its program. Supervisors ignore the signals that stop agents,
-	// because they have to outlive their agent.
-	abort = syscall.SIGUSR1
+	// abortSignal is the signal that tells a supervisor to kill its program. Supervisors ignore the signals that stop
+	// agents, because they have to outlive their agent.
+	abortSignal = syscall.SIGUSR1
 )
 
 // Supervise implements the hidden command `cube supervise DIRECTORY`, which the driver starts. It runs one program
@@ -54,7 +54,7 @@ func Supervise(args []string) int {
 	// Receive these signals instead of ignoring them, because the program would inherit ignored signals. All of them
 	// except abort are dropped.
 	signals := make(chan os.Signal, 8)
-	signal.Notify(signals, abort, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGPIPE)
+	signal.Notify(signals, abortSignal, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGPIPE)
 	unix.CloseOnExec(reportFD) // the driver reads until this file is closed, so the program must not inherit it
 	reports := os.NewFile(reportFD, "report")
 	s, err := newSupervisor(args[0], os.Stdin)
@@ -62,21 +62,21 @@ func Supervise(args []string) int {
 		defer s.dir.Close()
 		err = s.start(signals)
 	}
-	answer := report{}
+	resp := startReport{}
 	if err != nil {
 		var failed *driver.StartError
-		answer.Error, answer.Permanent = err.Error(), errors.As(err, &failed) && failed.Permanent
+		resp.Error, resp.Permanent = err.Error(), errors.As(err, &failed) && failed.Permanent
 	} else {
-		answer.State = s.state
+		resp.State = s.state
 	}
-	reported := json.NewEncoder(reports).Encode(answer)
+	reported := json.NewEncoder(reports).Encode(resp)
 	reports.Close()
 	if err != nil {
 		return 1
 	}
 	if reported != nil {
 		fmt.Fprintln(os.Stderr, "supervise: failed to report the start; ending the program:", reported)
-		signals <- abort
+		signals <- abortSignal
 	}
 	if err := s.finish(); err != nil {
 		fmt.Fprintln(os.Stderr, "supervise:", err)
@@ -91,7 +91,7 @@ type supervisor struct {
 	spec    spec
 	group   group
 	output  *transcript.Writer
-	state   state
+	state   runState
 	pipes   [2]*os.File // the read ends of the program's output
 	readers sync.WaitGroup
 }
@@ -129,15 +129,15 @@ func (s *supervisor) start(signals <-chan os.Signal) error {
 	}
 	boot, err := bootID()
 	program, ok := identify(pid)
-	itself, _ := identify(os.Getpid())
+	self, _ := identify(os.Getpid())
 	var running *process
 	if !ok {
 		program = identity{PID: pid} // the program has already ended, so its start time is no longer needed
 	} else if err == nil {
 		running, err = program.open()
 	}
-	s.state = state{
-		Labels: s.spec.Labels, Boot: boot, Supervisor: itself, Program: program,
+	s.state = runState{
+		Labels: s.spec.Labels, Boot: boot, Supervisor: self, Program: program,
 		Cgroups: s.group.dirs, User: s.spec.User, WorkDir: s.spec.WorkDir, StartedAt: time.Now().Round(0),
 	}
 	if err == nil {
@@ -157,7 +157,7 @@ func (s *supervisor) start(signals <-chan os.Signal) error {
 // handleAbort kills the program when it receives an abort signal. It runs until this process exits.
 func handleAbort(signals <-chan os.Signal, program *process) {
 	for got := range signals {
-		if got != abort {
+		if got != abortSignal {
 			continue
 		}
 		if err := program.signal(syscall.SIGKILL); err != nil {
@@ -210,7 +210,7 @@ func (s *supervisor) launch() (pid int, err error) {
 }
 
 func (s *supervisor) command() (*exec.Cmd, error) {
-	path, err := lookUp(s.spec.Command, s.spec.Env["PATH"], s.spec.WorkDir)
+	path, err := lookPath(s.spec.Command, s.spec.Env["PATH"], s.spec.WorkDir)
 	if err != nil {
 		return nil, err
 	}
@@ -228,8 +228,8 @@ func (s *supervisor) command() (*exec.Cmd, error) {
 	}, nil
 }
 
-// lookUp finds the program in the same way as a shell, with the task's PATH and working directory.
-func lookUp(command, path, dir string) (string, error) {
+// lookPath finds the program in the same way as a shell, with the task's PATH and working directory.
+func lookPath(command, path, dir string) (string, error) {
 	if command == "" {
 		return "", errors.New("no command given")
 	}

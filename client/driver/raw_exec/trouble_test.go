@@ -247,11 +247,11 @@ func TestAnotherProcessIsLeftAlone(t *testing.T) {
 	if !ok {
 		t.Fatal("this process does not exist")
 	}
-	former := identity{PID: self.PID, Start: self.Start - 1}
-	for what, st := range map[string]state{
-		"the PIDs have been reused":                 {Boot: boot, Supervisor: former, Program: former},
+	previous := identity{PID: self.PID, Start: self.Start - 1}
+	for what, st := range map[string]runState{
+		"the PIDs have been reused":                 {Boot: boot, Supervisor: previous, Program: previous},
 		"the node rebooted":                         {Boot: "another", Supervisor: self, Program: self},
-		"only the supervisor's PID has been reused": {Boot: boot, Supervisor: former, Program: self},
+		"only the supervisor's PID has been reused": {Boot: boot, Supervisor: previous, Program: self},
 	} {
 		h := driver.Handle{Key: driver.Key{Allocation: 99}, Data: st.data()}
 		// If Stop signalled this process, the test would end here.

@@ -16,7 +16,7 @@ func credentialOf(name string) (*syscall.Credential, error) {
 		return nil, nil
 	}
 	who, group, grouped := strings.Cut(name, ":")
-	u, err := lookUpUser(who)
+	u, err := lookupUser(who)
 	if err != nil {
 		return nil, err
 	}
@@ -48,8 +48,8 @@ func credentialOf(name string) (*syscall.Credential, error) {
 	return c, nil
 }
 
-// lookUpUser finds a user by name or UID. A UID does not have to exist on the machine.
-func lookUpUser(who string) (*user.User, error) {
+// lookupUser finds a user by name or UID. A UID does not have to exist on the machine.
+func lookupUser(who string) (*user.User, error) {
 	if u, err := user.Lookup(who); err == nil {
 		return u, nil
 	}

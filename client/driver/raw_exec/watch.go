@@ -22,7 +22,7 @@ import (
 // List returns the owner's instances; see driver.Driver.
 func (d *Driver) List(ctx context.Context) ([]driver.Instance, error) {
 	var list []driver.Instance
-	err := d.eachRun(func(dir string, s *state) error {
+	err := d.eachRun(func(dir string, s *runState) error {
 		x, err := d.exitOf(dir, s)
 		if err != nil {
 			return err
@@ -38,7 +38,7 @@ func (d *Driver) List(ctx context.Context) ([]driver.Instance, error) {
 }
 
 // eachRun calls fn for each of the owner's runs.
-func (d *Driver) eachRun(fn func(dir string, s *state) error) error {
+func (d *Driver) eachRun(fn func(dir string, s *runState) error) error {
 	ids, err := d.archive.Allocations()
 	if err != nil {
 		return err
@@ -126,7 +126,7 @@ func (d *Driver) Watch(ctx context.Context, ended func(driver.Handle, driver.Exi
 	d.mu.Lock()
 	d.watchers[w] = true // register before listing the runs, so that no new instance is missed
 	d.mu.Unlock()
-	err = d.eachRun(func(dir string, s *state) error {
+	err = d.eachRun(func(dir string, s *runState) error {
 		return w.add(driver.Handle{Key: s.Labels.Key, Data: s.data()}, dir, s)
 	})
 	for err == nil {
@@ -213,7 +213,7 @@ func (w *watcher) take(h driver.Handle) error {
 }
 
 // add starts watching an instance. If the instance has already ended, add reports it.
-func (w *watcher) add(h driver.Handle, dir string, s *state) error {
+func (w *watcher) add(h driver.Handle, dir string, s *runState) error {
 	if w.seen[h] {
 		return nil
 	}
@@ -254,7 +254,7 @@ func (w *watcher) done(fd int32) error {
 	return w.report(one.handle, one.dir, s)
 }
 
-func (w *watcher) report(h driver.Handle, dir string, s *state) error {
+func (w *watcher) report(h driver.Handle, dir string, s *runState) error {
 	x, err := w.d.exitOf(dir, s)
 	if err != nil {
 		// One unreadable run must not stop the watch for all others. The agent tries again after it restarts.

@@ -28,12 +28,12 @@ const (
 // one symbolic link per allocation on disk, so it survives restarts of the agent. Links to deleted directories are
 // cleaned up later. Its methods are safe for concurrent use.
 type Archive struct {
-	dir    string
-	placed atomic.Uint32 // number of links that Place has created
+	dir        string
+	registered atomic.Uint32 // number of links that Place has created
 }
 
-// pruneEvery is the number of new allocations after which stale links are deleted.
-const pruneEvery = 256
+// pruneInterval is the number of new allocations after which stale links are deleted.
+const pruneInterval = 256
 
 // OpenArchive opens the archive in dir, and creates the directory if necessary. It deletes stale links.
 func OpenArchive(dir string) (*Archive, error) {
@@ -70,8 +70,8 @@ func (a *Archive) link(id api.ID) string {
 	return filepath.Join(a.dir, strconv.FormatUint(uint64(id), 16))
 }
 
-// Place records the path of an allocation's directory.
-func (a *Archive) Place(id api.ID, dir string) error {
+// Register records the path of an allocation's directory.
+func (a *Archive) Register(id api.ID, dir string) error {
 	if dir == "" {
 		return errors.New("the allocation has no directory")
 	}
@@ -90,7 +90,7 @@ func (a *Archive) Place(id api.ID, dir string) error {
 	if err := os.Symlink(dir, link); err != nil && !errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("failed to link an allocation's directory: %w", err)
 	}
-	if a.placed.Add(1)%pruneEvery == 0 {
+	if a.registered.Add(1)%pruneInterval == 0 {
 		return a.prune()
 	}
 	return nil
@@ -165,7 +165,7 @@ func (a *Archive) Keep(k driver.Key, t *Tail) error {
 	if err := os.Rename(path+".new", path); err != nil {
 		return fmt.Errorf("failed to save the instance's last output: %w", err)
 	}
-	all, err := kept(dir, k.Part)
+	all, err := savedFiles(dir, k.Part)
 	if err != nil {
 		return err
 	}
@@ -178,9 +178,9 @@ func (a *Archive) Keep(k driver.Key, t *Tail) error {
 	return nil
 }
 
-// kept returns the files that contain the saved output of the main instances, or of a sidecar or hook, starting with
-// the oldest run.
-func kept(dir, part string) ([]string, error) {
+// savedFiles returns the files that contain the saved output of the main instances, or of a sidecar or hook, starting
+// with the oldest run.
+func savedFiles(dir, part string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, fmt.Errorf("failed to find saved output: %w", err)
@@ -197,12 +197,12 @@ func kept(dir, part string) ([]string, error) {
 
 // WriteKept adds the saved output of removed instances to a response, starting with the oldest run. It skips the runs
 // in existing, whose instances have not been removed.
-func (a *Archive) WriteKept(id api.ID, part string, answer *Response, existing ...driver.Key) error {
+func (a *Archive) WriteKept(id api.ID, part string, resp *Response, existing ...driver.Key) error {
 	dir, ok := a.Dir(id)
 	if !ok {
 		return nil
 	}
-	all, err := kept(dir, part)
+	all, err := savedFiles(dir, part)
 	if err != nil {
 		return err
 	}
@@ -210,10 +210,10 @@ func (a *Archive) WriteKept(id api.ID, part string, answer *Response, existing .
 		if slices.ContainsFunc(existing, func(k driver.Key) bool { return fileOf(k) == filepath.Base(path) }) {
 			continue
 		}
-		if err := readFile(path, answer.Add); err != nil {
+		if err := readFile(path, resp.Add); err != nil {
 			return err
 		}
-		if err := answer.EndRun(); err != nil {
+		if err := resp.EndRun(); err != nil {
 			return err
 		}
 	}
@@ -221,12 +221,12 @@ func (a *Archive) WriteKept(id api.ID, part string, answer *Response, existing .
 }
 
 // WriteRun adds the saved output of one run to a response.
-func (a *Archive) WriteRun(k driver.Key, answer *Response) error {
+func (a *Archive) WriteRun(k driver.Key, resp *Response) error {
 	dir, ok := a.Dir(k.Allocation)
 	if !ok {
 		return nil
 	}
-	return readFile(filepath.Join(dir, fileOf(k)), answer.Add)
+	return readFile(filepath.Join(dir, fileOf(k)), resp.Add)
 }
 
 func readFile(path string, fn func(Record) error) error {

@@ -30,7 +30,7 @@ func (t *Tail) Add(r Record) {
 		t.whole++
 	}
 	if t.lines >= 0 {
-		for t.first < len(t.records) && t.over() {
+		for t.first < len(t.records) && t.overLimit() {
 			t.drop()
 		}
 	}
@@ -42,8 +42,8 @@ func (t *Tail) Add(r Record) {
 	}
 }
 
-// over reports whether there are too many lines. An unfinished line counts as one.
-func (t *Tail) over() bool {
+// overLimit reports whether there are too many lines. An unfinished line counts as one.
+func (t *Tail) overLimit() bool {
 	n := t.whole
 	if !t.records[len(t.records)-1].Whole() {
 		n++

@@ -174,10 +174,10 @@ func TestResponse(t *testing.T) {
 		}
 		var got, want strings.Builder
 		var lines []whole
-		answer, open := NewResponse(&got, r), false
+		resp, open := NewResponse(&got, r), false
 		for n, c := range chunks(t) {
 			at := begin.Add(time.Duration(n) * time.Second)
-			if err := Split(c.stream, at, []byte(c.text), answer.Add); err != nil {
+			if err := Split(c.stream, at, []byte(c.text), resp.Add); err != nil {
 				t.Fatal(err)
 			}
 			if c.stream == Stdout {
@@ -190,7 +190,7 @@ func TestResponse(t *testing.T) {
 				}
 			}
 			if rapid.IntRange(0, 9).Draw(t, "end") == 0 {
-				if err := answer.EndRun(); err != nil {
+				if err := resp.EndRun(); err != nil {
 					t.Fatal(err)
 				}
 				if open && r.Timestamps {
@@ -199,7 +199,7 @@ func TestResponse(t *testing.T) {
 				open = false
 			}
 		}
-		if err := errors.Join(answer.EndRun(), answer.EndHistory()); err != nil {
+		if err := errors.Join(resp.EndRun(), resp.EndHistory()); err != nil {
 			t.Fatal(err)
 		}
 		if open && r.Timestamps {
@@ -373,8 +373,8 @@ func TestArchive(t *testing.T) {
 	if err := os.Mkdir(vanishing, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	for _, err := range []error{a.Place(one, "/elsewhere"), a.Place(one, home), a.Place(one, home),
-		a.Place(gone, vanishing), os.Remove(vanishing)} {
+	for _, err := range []error{a.Register(one, "/elsewhere"), a.Register(one, home), a.Register(one, home),
+		a.Register(gone, vanishing), os.Remove(vanishing)} {
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -408,12 +408,12 @@ func TestArchive(t *testing.T) {
 	}
 	got.Reset()
 	last := driver.Key{Allocation: one, Restarts: 4}
-	answer := NewResponse(&got, api.LogRequest{Tail: -1})
-	if err := errors.Join(b.WriteKept(one, "", answer, last, driver.Key{Allocation: one, Restarts: 9}),
-		b.WriteRun(driver.Key{Allocation: one, Restarts: 9}, answer)); err != nil || got.String() != "run 2\nrun 3\n" {
+	resp := NewResponse(&got, api.LogRequest{Tail: -1})
+	if err := errors.Join(b.WriteKept(one, "", resp, last, driver.Key{Allocation: one, Restarts: 9}),
+		b.WriteRun(driver.Key{Allocation: one, Restarts: 9}, resp)); err != nil || got.String() != "run 2\nrun 3\n" {
 		t.Errorf("the saved output without the last run is %q, %v", got.String(), err)
 	}
-	if err := b.WriteRun(last, answer); err != nil || !strings.HasSuffix(got.String(), "run 3\nrun 4\n") {
+	if err := b.WriteRun(last, resp); err != nil || !strings.HasSuffix(got.String(), "run 3\nrun 4\n") {
 		t.Errorf("the saved output with the last run is %q, %v", got.String(), err)
 	}
 	got.Reset()
