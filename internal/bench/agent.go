@@ -16,17 +16,17 @@ import (
 	"cube/internal/bench/process"
 )
 
-// report adds a line to the table.
-type report func(what, measured, target string)
+// addRow adds a line to the table.
+type addRow func(description, measured, target string)
 
-// measureAgent measures a single agent: how soon a -dev agent becomes the leader, its CPU and memory use when idle, the
-// size of the binary, and the time from a task file to the driver. It only prints the figures and does not check
-// limits, because short times vary too much on a shared machine. Compare rows of the same run.
+// measureAgent measures a single agent: the time for a -dev agent to become leader, its idle CPU and memory usage, the
+// binary size, and the latency from submission to driver call. Targets are printed but not enforced, because short
+// timings are too noisy on a shared machine. Only compare results within a run.
 func measureAgent(ctx context.Context, args []string) error {
 	f := flag.NewFlagSet("agent", flag.ContinueOnError)
 	cube := f.String("cube", "bin/cube", "binary to measure")
 	runs := f.Int("runs", 20, "number of starts to measure")
-	only := f.String("only", "binary,ready,path,rest", "what to measure, separated by commas")
+	only := f.String("only", "binary,ready,path,rest", "comma-separated list of measurements to run")
 	if err := f.Parse(args); err != nil {
 		return err
 	}
@@ -36,16 +36,18 @@ func measureAgent(ctx context.Context, args []string) error {
 func measureParts(ctx context.Context, cube string, runs int, only []string) error {
 	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
 	defer table.Flush()
-	row := func(what, measured, target string) { fmt.Fprintf(table, "%s\t%s\t%s\n", what, measured, target) }
+	row := func(description, measured, target string) {
+		fmt.Fprintf(table, "%s\t%s\t%s\n", description, measured, target)
+	}
 	row("what", "measured", "target")
 	for _, part := range []struct {
 		name    string
 		measure func() error
 	}{
-		{"binary", func() error { return size(cube, row) }},
-		{"ready", func() error { return ready(ctx, cube, row) }},
-		{"path", func() error { return path(ctx, runs, row) }},
-		{"rest", func() error { return atRest(ctx, cube, row) }},
+		{"binary", func() error { return measureBinarySize(cube, row) }},
+		{"ready", func() error { return measureStartup(ctx, cube, row) }},
+		{"path", func() error { return measureSubmitLatency(ctx, runs, row) }},
+		{"rest", func() error { return measureIdleAgent(ctx, cube, row) }},
 	} {
 		if !slices.Contains(only, part.name) {
 			continue
@@ -57,7 +59,7 @@ func measureParts(ctx context.Context, cube string, runs int, only []string) err
 	return nil
 }
 
-func size(cube string, row report) error {
+func measureBinarySize(cube string, row addRow) error {
 	info, err := os.Stat(cube)
 	if err != nil {
 		return fmt.Errorf("failed to find the binary: %w", err)
@@ -66,7 +68,7 @@ func size(cube string, row report) error {
 	return nil
 }
 
-func ready(ctx context.Context, cube string, row report) error {
+func measureStartup(ctx context.Context, cube string, row addRow) error {
 	var took []time.Duration
 	for range 9 {
 		a, err := startDev(ctx, cube)
@@ -78,20 +80,20 @@ func ready(ctx context.Context, cube string, row report) error {
 			return err
 		}
 	}
-	row("agent -dev answers /v1/health as leader, p50 (p90)", spread(took), "<= 300ms")
+	row("agent -dev start to leader, p50 (p90)", formatPercentiles(took), "<= 300ms")
 	return nil
 }
 
-// dev is a running cube agent -dev.
-type dev struct {
+// devAgent is a running cube agent -dev.
+type devAgent struct {
 	cmd   *exec.Cmd
 	api   *rest.Client
-	ready time.Duration // from exec to the first answer as leader
+	ready time.Duration // time from process start until the agent reports that it is the leader
 	log   string
 }
 
-// startDev starts an agent, with env added to its environment, and waits until it leads.
-func startDev(ctx context.Context, cube string, env ...string) (*dev, error) {
+// startDev starts an agent, with env added to its environment, and waits until it becomes the leader.
+func startDev(ctx context.Context, cube string, env ...string) (*devAgent, error) {
 	log, err := os.CreateTemp("", "cube-bench-*.log")
 	if err != nil {
 		return nil, fmt.Errorf("failed to create the agent's log: %w", err)
@@ -101,7 +103,7 @@ func startDev(ctx context.Context, cube string, env ...string) (*dev, error) {
 	if err != nil {
 		return nil, fmt.Errorf("failed to find the binary: %w", err)
 	}
-	d := &dev{cmd: exec.CommandContext(ctx, path, "agent", "-dev", "-bind", "127.0.7.1"), log: log.Name()}
+	d := &devAgent{cmd: exec.CommandContext(ctx, path, "agent", "-dev", "-bind", "127.0.7.1"), log: log.Name()}
 	d.cmd.Stdout, d.cmd.Stderr, d.cmd.Env = log, log, append(os.Environ(), env...)
 	if d.api, err = rest.NewClient("http://127.0.7.1:5555"); err != nil {
 		return nil, err
@@ -120,14 +122,14 @@ func startDev(ctx context.Context, cube string, env ...string) (*dev, error) {
 		if time.Since(start) > 10*time.Second || ctx.Err() != nil {
 			d.stop()
 			text, _ := os.ReadFile(log.Name()) // the error is still useful without the log
-			return nil, fmt.Errorf("the agent is not leader after %s. Its log:\n%s",
+			return nil, fmt.Errorf("agent did not become leader within %s. Log output:\n%s",
 				time.Since(start).Round(time.Millisecond), text)
 		}
 		<-tick.C
 	}
 }
 
-func (d *dev) stop() error {
+func (d *devAgent) stop() error {
 	defer os.Remove(d.log)
 	if err := d.cmd.Process.Signal(os.Interrupt); err != nil {
 		return nil // it has already exited
@@ -138,14 +140,14 @@ func (d *dev) stop() error {
 	return nil
 }
 
-// atRest measures an idle agent.
-func atRest(ctx context.Context, cube string, row report) error {
+// measureIdleAgent measures an idle agent.
+func measureIdleAgent(ctx context.Context, cube string, row addRow) error {
 	d, err := startDev(ctx, cube)
 	if err != nil {
 		return err
 	}
 	defer d.stop()
-	settle := time.NewTimer(5 * time.Second) // by then, startup is complete
+	settle := time.NewTimer(5 * time.Second) // let startup work finish
 	defer settle.Stop()
 	select {
 	case <-settle.C:

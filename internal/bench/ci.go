@@ -9,7 +9,7 @@ import (
 	"cube/internal/bench/scale"
 )
 
-// measureCI is what continuous integration runs. It fails if a ratio exceeds its limit.
+// measureCI runs the regression benchmarks for CI. It fails if a ratio exceeds its limit.
 func measureCI(ctx context.Context, args []string) error {
 	f := newScaleFlags("ci", 50, 2)
 	f.cfg.Node.CPU, f.cfg.Node.Memory = 16_000, 60<<10
@@ -18,7 +18,7 @@ func measureCI(ctx context.Context, args []string) error {
 		r, err := ci.Run(ctx,
 			ci.Config{Cluster: cfg.Cluster, Scale: cfg, Watch: []string{watchersName}, Progress: cfg.Progress})
 		if err == nil {
-			missed = ci.Missed(r)
+			missed = ci.CheckLimits(r)
 		}
 		return r, err
 	}), missed)

@@ -7,11 +7,11 @@ import (
 	"cube/internal/bench/failover"
 )
 
-// measureFailover kills the leader under load and measures how long writes fail.
+// measureFailover kills the leader under load and measures how long writes are unavailable.
 func measureFailover(ctx context.Context, args []string) error {
 	f := flag.NewFlagSet("failover", flag.ContinueOnError)
 	var o options
-	o.declare(f)
+	o.register(f)
 	var cfg failover.Config
 	f.IntVar(&cfg.Times, "times", 100, "number of times to kill the leader")
 	f.IntVar(&cfg.Rate, "rate", 500, "writes per second")

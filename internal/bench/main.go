@@ -1,9 +1,9 @@
-// Command bench measures Cube's real code: servers with Raft on disk and fsync, real sockets and real clients.
+// Command bench benchmarks Cube end to end, using real servers, clients and sockets, and an on-disk Raft log.
 //
 //	go run -tags hashicorpmetrics ./internal/bench SCENARIO [flags]
 //
-// Each scenario prints a table of figures. With -json FILE it also writes them as JSON. Without a scenario, bench lists
-// them.
+// Each scenario prints a table of metrics. With -json FILE it also writes them as JSON. Run bench without arguments to
+// list the scenarios.
 package main
 
 import (
@@ -22,33 +22,32 @@ import (
 
 // scenario is a measurement that can be run by name.
 type scenario struct {
-	// what is "" for commands that other scenarios run as separate processes
-	name, what string
-	run        func(ctx context.Context, args []string) error // args are the arguments after the name
+	// description is empty for internal subcommands, which are hidden from the help text.
+	name, description string
+	run               func(ctx context.Context, args []string) error // args are the arguments after the name
 }
 
-// scenarios returns all scenarios in the order of the help text.
+// scenarios returns all scenarios in the order they appear in the help text.
 func scenarios() []scenario {
 	return []scenario{
-		{"agent", "one agent: start time, idle usage, binary size, and time from submission to driver call",
+		{"agent", "measure a single agent's startup time, idle usage, binary size and submit latency",
 			measureAgent},
 		{"c1m", "submit a million instances to 5,000 simulated nodes at the same time", c1m()},
 		{"c100k", "submit 100,000 instances to 500 simulated nodes at the same time", c100k()},
-		{"churn", "200,000 instances, with 500 per second stopped and replaced", churn},
-		{"nodeloss", "500 of 5,000 nodes vanish: how soon are their instances replaced?", nodeLoss},
-		{"idle", "200,000 instances on 5,000 nodes without any changes", idle},
+		{"churn", "replace 500 instances per second in a cluster running 200,000", churn},
+		{"nodeloss", "kill 500 of 5,000 nodes and measure the time to replace their instances", nodeLoss},
+		{"idle", "measure an idle cluster with 200,000 instances on 5,000 nodes", idle},
 		{fleet.Command, "", serveFleet},
-		{packing.Command, "replay the trace of a real cluster with Cube's scheduler and others: how much is placed, " +
-			"and on how few nodes?",
+		{packing.Command, "replay a real cluster trace to compare packing efficiency across schedulers",
 			func(ctx context.Context, args []string) error { return packing.Run(ctx, args, os.Stdout) }},
-		{"watch", "10,000 blocking queries: how soon does a change reach all of them, and at what cost?", measureWatch},
-		{"oneshot", "start single tasks in Docker: how much time does Cube add, and when does the API show them?",
+		{"watch", "measure the latency and cost of notifying 10,000 blocking queries", measureWatch},
+		{"oneshot", "measure the overhead that Cube adds to starting a Docker container",
 			measureOneshot},
-		{"restart", "kill a server with a million instances and start it again", restart},
-		{"failover", "kill the leader under load 100 times: when is the next write accepted, and is any lost?",
+		{"restart", "kill and restart a server that holds a million instances", restart},
+		{"failover", "kill the leader under load 100 times, measure recovery time and check for lost writes",
 			measureFailover},
-		{"micro", "run go test -bench for the hot paths, for benchstat, or count their instructions", measureMicro},
-		{"ci", "a small version of all scenarios, which fails if a figure exceeds its limit", measureCI},
+		{"micro", "run the hot-path microbenchmarks and print results for benchstat", measureMicro},
+		{"ci", "run scaled-down benchmarks and fail if any metric exceeds its limit", measureCI},
 		{watchersName, "", watchers},
 	}
 }
@@ -84,10 +83,10 @@ func usage(w io.Writer) {
 	fmt.Fprintln(w, "Usage: go run -tags hashicorpmetrics ./internal/bench SCENARIO [flags]")
 	fmt.Fprintln(w)
 	for _, s := range scenarios() {
-		if s.what == "" {
+		if s.description == "" {
 			continue
 		}
-		fmt.Fprintf(w, "  %-10s %s\n", s.name, s.what)
+		fmt.Fprintf(w, "  %-10s %s\n", s.name, s.description)
 	}
 	fmt.Fprintln(w, "\nRun SCENARIO -h to list its flags.")
 }

@@ -24,8 +24,8 @@ import (
 	"cube/internal/hello/helloimage"
 )
 
-// engine is a minimal client for the Docker API. It only supports what is needed to start a container, so that Cube is
-// compared with the API and not with another client.
+// engine is a minimal client for the Docker API. It only supports what is needed to start a container, so that the
+// baseline includes no client library overhead.
 type engine struct{ http *http.Client }
 
 func newEngine() *engine {
@@ -62,7 +62,7 @@ func (e *engine) do(ctx context.Context, method, path string, body any) (*http.R
 	return resp, nil
 }
 
-// event is the start of a container, with the time at which we received it.
+// event is a container start event and the time it was received.
 type event struct {
 	id, job string
 	at      time.Time
@@ -76,7 +76,7 @@ func (e *engine) events(ctx context.Context) (<-chan event, error) {
 		return nil, err
 	}
 	out := make(chan event, 64)
-	go func() { // ends when ctx is done, which closes the body
+	go func() { // exits when ctx is done, which closes the body
 		defer close(out)
 		defer resp.Body.Close()
 		for lines := bufio.NewScanner(resp.Body); lines.Scan(); {
@@ -94,8 +94,9 @@ func (e *engine) events(ctx context.Context) (<-chan event, error) {
 	return out, nil
 }
 
-// bare creates and starts a container as Cube would, and then removes it. It returns the time until the start event.
-func (e *engine) bare(ctx context.Context, started <-chan event) (time.Duration, error) {
+// startDirectly creates and starts a container as Cube would, and then removes it. It returns the time until the start
+// event.
+func (e *engine) startDirectly(ctx context.Context, started <-chan event) (time.Duration, error) {
 	body := map[string]any{
 		"Image": helloimage.Tag, "Env": []string{"CUBE_PORT_http=8080"},
 		"ExposedPorts": map[string]any{"8080/tcp": struct{}{}},
@@ -114,13 +115,13 @@ func (e *engine) bare(ctx context.Context, started <-chan event) (time.Duration,
 	err = json.NewDecoder(resp.Body).Decode(&created)
 	resp.Body.Close()
 	if err != nil {
-		return 0, fmt.Errorf("failed to read the response to create: %w", err)
+		return 0, fmt.Errorf("failed to read the container create response: %w", err)
 	}
 	if resp, err = e.do(ctx, "POST", "/containers/"+created.ID+"/start", nil); err != nil {
 		return 0, err
 	}
 	resp.Body.Close()
-	ev, err := wait(ctx, started, func(ev event) bool { return ev.id == created.ID })
+	ev, err := awaitEvent(ctx, started, func(ev event) bool { return ev.id == created.ID })
 	if err != nil {
 		return 0, err
 	}
@@ -132,14 +133,14 @@ func (e *engine) bare(ctx context.Context, started <-chan event) (time.Duration,
 	return took, resp.Body.Close()
 }
 
-func wait(ctx context.Context, events <-chan event, match func(event) bool) (event, error) {
+func awaitEvent(ctx context.Context, events <-chan event, match func(event) bool) (event, error) {
 	deadline := time.NewTimer(30 * time.Second)
 	defer deadline.Stop()
 	for {
 		select {
 		case ev, ok := <-events:
 			if !ok {
-				return event{}, fmt.Errorf("the event stream of the Docker engine ended")
+				return event{}, fmt.Errorf("the Docker event stream closed unexpectedly")
 			}
 			if match(ev) {
 				return ev, nil
@@ -152,15 +153,16 @@ func wait(ctx context.Context, events <-chan event, match func(event) bool) (eve
 	}
 }
 
-// timing contains the durations of the steps of one start.
+// timing breaks down the latency of one container start.
 type timing struct {
-	toStart time.Duration // from submitting the task to the container's start event
-	own     time.Duration // Cube's share of that: up to the create request, and from its answer to the start request
-	toShown time.Duration // from submitting the task until the API shows it as running
+	toStart   time.Duration // from submitting the task to the container's start event
+	overhead  time.Duration // time spent in Cube before the create request and between create and start
+	toVisible time.Duration // from submitting the task until the API shows it as running
 }
 
-// through submits a task over the HTTP API, measures its start and stops it again.
-func through(ctx context.Context, d *dev, tap *tap, n int, started <-chan event) (t timing, err error) {
+// startWithCube submits a task over the HTTP API, times its startup and then stops it.
+func startWithCube(ctx context.Context, d *devAgent, proxy *dockerProxy, n int,
+	started <-chan event) (t timing, err error) {
 	name := fmt.Sprintf("bench-%d", n)
 	source := fmt.Sprintf("task %q {\n  image = %q\n  port \"http\" {}\n}\n", name, helloimage.Tag)
 	begin := time.Now()
@@ -169,20 +171,20 @@ func through(ctx context.Context, d *dev, tap *tap, n int, started <-chan event)
 		return t, err
 	}
 	shown := make(chan error, 1)
-	go func() { // ends when the instance runs or ctx is done
+	go func() { // exits when the instance runs or ctx is done
 		err := awaitJob(ctx, d.api, name, func(s *api.JobStatus) bool { return s.Summary.Counts.Running == 1 })
-		t.toShown = time.Since(begin)
+		t.toVisible = time.Since(begin)
 		shown <- err
 	}()
-	ev, err := wait(ctx, started, func(ev event) bool { return ev.job == name })
+	ev, err := awaitEvent(ctx, started, func(ev event) bool { return ev.job == name })
 	if err != nil {
 		return t, err
 	}
 	if err := <-shown; err != nil {
 		return t, err
 	}
-	m := tap.take()
-	t.toStart, t.own = ev.at.Sub(begin), m.create.Sub(begin)+m.start.Sub(m.created)
+	m := proxy.latest()
+	t.toStart, t.overhead = ev.at.Sub(begin), m.create.Sub(begin)+m.start.Sub(m.created)
 	if _, err := d.api.StopJob(ctx, name, api.StopRequest{}, api.WriteMeta{}); err != nil {
 		return t, err
 	}
@@ -190,12 +192,12 @@ func through(ctx context.Context, d *dev, tap *tap, n int, started <-chan event)
 }
 
 const (
-	oneshotAdds  = 15 * time.Millisecond // target for the time that Cube adds to Docker's own
-	oneshotShows = 20 * time.Millisecond // target for the time from the container's start until the API shows it
-	warmUps      = 2                     // the first starts of each kind only warm the caches
+	overheadTarget   = 15 * time.Millisecond // target for Cube's overhead on top of Docker
+	visibilityTarget = 20 * time.Millisecond // target for the time from the container's start until the API shows it
+	warmUps          = 2                     // initial runs that are discarded while caches warm up
 )
 
-// measureOneshot measures starts of single tasks in a real Docker engine.
+// measureOneshot measures the startup latency of a single task on a real Docker engine.
 func measureOneshot(ctx context.Context, args []string) error {
 	f := flag.NewFlagSet("oneshot", flag.ContinueOnError)
 	var o options
@@ -229,12 +231,12 @@ func oneshot(ctx context.Context, cube string, runs int) (_ *result.Result, err 
 		return nil, err
 	}
 	e := newEngine()
-	tap, err := newTap(e)
+	proxy, err := newDockerProxy(e)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, tap.close()) }()
-	d, err := startDev(ctx, cube, "DOCKER_HOST=unix://"+tap.socket())
+	defer func() { err = errors.Join(err, proxy.close()) }()
+	d, err := startDev(ctx, cube, "DOCKER_HOST=unix://"+proxy.socket())
 	if err != nil {
 		return nil, err
 	}
@@ -243,42 +245,42 @@ func oneshot(ctx context.Context, cube string, runs int) (_ *result.Result, err 
 	if err != nil {
 		return nil, err
 	}
-	var bare, with, own, shown, more []time.Duration
+	var bare, with, overhead, shown, diffs []time.Duration
 	for n := range runs + warmUps {
-		b, err := e.bare(ctx, started)
+		b, err := e.startDirectly(ctx, started)
 		if err != nil {
 			return nil, err
 		}
-		t, err := through(ctx, d, tap, n, started)
+		t, err := startWithCube(ctx, d, proxy, n, started)
 		if err != nil {
 			return nil, err
 		}
 		if n < warmUps {
 			continue
 		}
-		bare, with, own = append(bare, b), append(with, t.toStart), append(own, t.own)
-		shown, more = append(shown, t.toShown-t.toStart), append(more, t.toStart-b)
+		bare, with, overhead = append(bare, b), append(with, t.toStart), append(overhead, t.overhead)
+		shown, diffs = append(shown, t.toVisible-t.toStart), append(diffs, t.toStart-b)
 	}
 	r := result.New("oneshot")
 	r.Set("runs", runs)
 	ms := func(d []time.Duration, p int) float64 { return float64(percentile(d, p)) / float64(time.Millisecond) }
-	r.AtMost("time added by Cube, p50", ms(own, 50), "ms",
-		float64(oneshotAdds.Milliseconds()))
-	r.Add("time added by Cube, p90", ms(own, 90), "ms")
+	r.AtMost("time added by Cube, p50", ms(overhead, 50), "ms",
+		float64(overheadTarget.Milliseconds()))
+	r.Add("time added by Cube, p90", ms(overhead, 90), "ms")
 	r.AtMost("container start to running in the API, p50", ms(shown, 50), "ms",
-		float64(oneshotShows.Milliseconds()))
+		float64(visibilityTarget.Milliseconds()))
 	r.Add("container start to running in the API, p90", ms(shown, 90), "ms")
 	r.Add("Docker alone: create and start, p50", ms(bare, 50), "ms")
 	r.Add("with Cube: submit to container start, p50", ms(with, 50), "ms")
-	r.Add("difference of each pair, p50", ms(more, 50), "ms")
-	r.Note("One agent -dev. Starts with and without Cube alternate. Docker's own time varies by more than Cube " +
-		"adds, so a proxy between the agent and Docker measures Cube's share within each start. The difference of " +
-		"the pairs includes Docker's variation.")
+	r.Add("difference of each pair, p50", ms(diffs, 50), "ms")
+	r.Note("Runs alternate between Docker alone and a single -dev agent.")
+	r.Note("Cube's overhead is smaller than Docker's jitter, so it is measured by a proxy between the two.")
+	r.Note("The pairwise difference includes Docker's jitter.")
 	return r, nil
 }
 
-// spread formats the median and the 90th percentile.
-func spread(d []time.Duration) string {
+// formatPercentiles formats the median and the 90th percentile.
+func formatPercentiles(d []time.Duration) string {
 	tenths := func(d time.Duration) time.Duration { return d.Round(100 * time.Microsecond) }
 	return fmt.Sprintf("%s (%s)", tenths(percentile(d, 50)), tenths(percentile(d, 90)))
 }

@@ -17,17 +17,17 @@ type options struct {
 	servers                  int
 }
 
-func (o *options) declare(f *flag.FlagSet) {
+func (o *options) register(f *flag.FlagSet) {
 	f.StringVar(&o.cube, "cube", "", "binary to measure; by default it is built from this checkout")
 	f.StringVar(&o.dir, "dir", "",
 		"keep the servers' data and logs in this directory; by default they are deleted at the end")
 	f.StringVar(&o.json, "json", "", "also write the result to this file")
 	f.StringVar(&o.profile, "profile", "",
-		"write CPU and heap profiles of the processes to this directory; this costs a few percent")
+		"write CPU and heap profiles to this directory (adds a few percent of overhead)")
 	f.IntVar(&o.servers, "servers", 3, "number of servers")
 }
 
-// cluster is the configuration of the servers to start.
+// cluster returns the cluster configuration selected by the flags.
 func (o *options) cluster() cluster.Config {
 	return cluster.Config{Servers: o.servers, Cube: o.cube, Dir: o.dir, Debug: o.profile != ""}
 }

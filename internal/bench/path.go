@@ -16,29 +16,29 @@ import (
 	"cube/client/driver/fake"
 )
 
-// path measures the time from submitting a task file to the driver call, without Docker: parsing, one log entry for the
-// job, one for the plan, and the node's poll. The agents run in this process and talk over loopback. Each log entry
-// waits for the disk, except with -dev, which stores nothing.
-func path(ctx context.Context, runs int, row report) error {
+// measureSubmitLatency measures the time from submitting a task file to the driver call, without Docker: parsing, one
+// log entry for the job, one for the plan, and the node's poll. The agents run in this process and talk over loopback.
+// Each log entry is synced to disk, except with -dev, which stores nothing.
+func measureSubmitLatency(ctx context.Context, runs int, row addRow) error {
 	for _, c := range []struct {
-		what    string
-		servers int // 0 means one -dev agent
-		target  string
+		description string
+		servers     int // 0 means one -dev agent
+		target      string
 	}{
 		{"-dev", 0, ""},
 		{"a server and a client", 1, "<= 5ms"},
 		{"three servers and a client", 3, ""},
 	} {
-		took, err := pathOf(ctx, c.servers, runs)
+		took, err := sampleSubmitLatency(ctx, c.servers, runs)
 		if err != nil {
-			return fmt.Errorf("%s: %w", c.what, err)
+			return fmt.Errorf("%s: %w", c.description, err)
 		}
-		row("submit to driver call, "+c.what+", p50 (p90)", spread(took), c.target)
+		row("submit to driver call, "+c.description+", p50 (p90)", formatPercentiles(took), c.target)
 	}
 	return nil
 }
 
-func pathOf(ctx context.Context, servers, runs int) (took []time.Duration, err error) {
+func sampleSubmitLatency(ctx context.Context, servers, runs int) (took []time.Duration, err error) {
 	dir, err := os.MkdirTemp("", "cube-bench-")
 	if err != nil {
 		return nil, fmt.Errorf("failed to create a directory: %w", err)
@@ -47,7 +47,7 @@ func pathOf(ctx context.Context, servers, runs int) (took []time.Duration, err e
 	called := make(chan time.Time, 1)
 	engine := fake.NewEngine()
 	drivers := func(o driver.Owner) ([]driver.Driver, error) {
-		return []driver.Driver{stopwatch{engine.Driver(o), called}}, nil
+		return []driver.Driver{timingDriver{engine.Driver(o), called}}, nil
 	}
 	var group agents
 	defer func() { err = errors.Join(err, group.stop()) }()
@@ -81,7 +81,7 @@ func pathOf(ctx context.Context, servers, runs int) (took []time.Duration, err e
 	if err != nil {
 		return nil, err
 	}
-	if err := nodeReady(ctx, apiClient); err != nil {
+	if err := awaitNodeReady(ctx, apiClient); err != nil {
 		return nil, err
 	}
 	const warm = 5
@@ -141,8 +141,8 @@ func awaitJob(ctx context.Context, apiClient *rest.Client, name string, wanted f
 	}
 }
 
-// nodeReady waits until there is a leader and the only node is ready.
-func nodeReady(ctx context.Context, apiClient *rest.Client) error {
+// awaitNodeReady waits until there is a leader and the only node is ready.
+func awaitNodeReady(ctx context.Context, apiClient *rest.Client) error {
 	deadline := time.Now().Add(30 * time.Second)
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
@@ -156,18 +156,19 @@ func nodeReady(ctx context.Context, apiClient *rest.Client) error {
 	return errors.Join(ctx.Err(), fmt.Errorf("no node was ready after 30 s"))
 }
 
-// stopwatch is the fake driver. It also reports when it is asked to start a task.
-type stopwatch struct {
+// timingDriver wraps the fake driver and reports the time of each Start call.
+type timingDriver struct {
 	driver.Driver
 	called chan<- time.Time
 }
 
-func (s stopwatch) Start(ctx context.Context, c *driver.Config, p driver.Progress) (driver.Handle, time.Time, error) {
+func (s timingDriver) Start(ctx context.Context, c *driver.Config,
+	p driver.Progress) (driver.Handle, time.Time, error) {
 	s.called <- time.Now()
 	return s.Driver.Start(ctx, c, p)
 }
 
-// agents are the agents that run in this process.
+// agents is a group of in-process agents.
 type agents struct {
 	address string // address of the first agent's HTTP API
 	cancel  []context.CancelFunc

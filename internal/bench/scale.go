@@ -21,13 +21,13 @@ type scaleFlags struct {
 
 func newScaleFlags(name string, nodes, classes int) *scaleFlags {
 	f := &scaleFlags{FlagSet: flag.NewFlagSet(name, flag.ContinueOnError)}
-	f.declare(f.FlagSet)
-	// The node size of the published run with a million containers: 8 cores, 30 GiB.
+	f.register(f.FlagSet)
+	// Match the node size used in Nomad's Million Container Challenge: 8 cores, 30 GiB.
 	f.cfg.Node = api.Resources{CPU: 8000, Memory: 30 << 10, Disk: 100 << 10}
 	f.IntVar(&f.cfg.Nodes, "nodes", nodes, "simulated nodes")
-	f.IntVar(&f.cfg.Classes, "classes", classes, "classes of nodes; each job requires one class")
-	f.IntVar(&f.cfg.AtOnce, "at-once", 32, "concurrent submissions; the servers accept at most 64")
-	f.DurationVar(&f.cfg.Patience, "patience", 10*time.Minute, "maximum duration of each phase before the run fails")
+	f.IntVar(&f.cfg.Classes, "classes", classes, "number of node classes; each job requires one class")
+	f.IntVar(&f.cfg.Concurrency, "concurrency", 32, "concurrent submissions; the servers accept at most 64")
+	f.DurationVar(&f.cfg.Timeout, "timeout", 10*time.Minute, "maximum duration of each phase before the run fails")
 	return f
 }
 
@@ -46,15 +46,15 @@ func (f *scaleFlags) measure(ctx context.Context, args []string,
 	return f.publish(r)
 }
 
-// measureBurst submits many jobs at once to an empty cluster. b holds the defaults of the flags.
+// measureBurst submits many jobs at once to an empty cluster. b holds the flag defaults.
 func measureBurst(b scale.Burst, nodes, classes int) func(context.Context, []string) error {
 	return func(ctx context.Context, args []string) error {
 		f := newScaleFlags(b.Name, nodes, classes)
 		f.IntVar(&b.Jobs, "jobs", b.Jobs, "jobs to submit")
-		f.IntVar(&b.Count, "count", b.Count, "instances of each job")
+		f.IntVar(&b.Count, "count", b.Count, "number of instances per job")
 		f.StringVar(&b.Scheduler, "scheduler", "",
-			"scheduling algorithm of the jobs; by default the servers choose it")
-		f.DurationVar(&b.Within, "within", b.Within, "target for the time until all instances run; 0: no target")
+			"scheduling algorithm to use; defaults to the servers' setting")
+		f.DurationVar(&b.TimeTarget, "within", b.TimeTarget, "target time for all instances to be running (0 for none)")
 		// measure parses the flags before it calls this function.
 		return f.measure(ctx, args,
 			func(ctx context.Context, cfg scale.Config) (*result.Result, error) { return b.Run(ctx, cfg) })
@@ -63,22 +63,22 @@ func measureBurst(b scale.Burst, nodes, classes int) func(context.Context, []str
 
 // c1m starts a million instances. They are small, because 200 share a node.
 func c1m() func(context.Context, []string) error {
-	return measureBurst(scale.Burst{Name: "c1m", Jobs: 1000, Count: 1000, CPU: 0.03, Memory: 100, Within: time.Minute,
-		LeaderGiB: 1.5}, 5000, 20)
+	return measureBurst(scale.Burst{Name: "c1m", Jobs: 1000, Count: 1000, CPU: 0.03, Memory: 100,
+		TimeTarget: time.Minute, LeaderGiB: 1.5}, 5000, 20)
 }
 
-// c100k is a tenth of c1m on a tenth of the nodes.
+// c100k is c1m scaled down by a factor of ten.
 func c100k() func(context.Context, []string) error {
 	return measureBurst(scale.Burst{Name: "c100k", Jobs: 318, Count: 315, CPU: 0.03, Memory: 100,
-		Within: 5 * time.Second}, 500, 2)
+		TimeTarget: 5 * time.Second}, 500, 2)
 }
 
-// idle measures a full cluster in which nothing happens.
+// idle measures a fully loaded cluster with no activity.
 func idle(ctx context.Context, args []string) error {
 	f := newScaleFlags("idle", 5000, 20)
 	i := scale.Idle{}
 	f.IntVar(&i.Instances, "instances", 200_000, "running instances")
-	f.DurationVar(&i.Rest, "rest", 30*time.Second, "pause between the last start and the measurement")
+	f.DurationVar(&i.SettleTime, "rest", 30*time.Second, "time to let the cluster settle before measuring")
 	f.DurationVar(&i.Duration, "duration", time.Minute, "duration of the measurement")
 	return f.measure(ctx, args,
 		func(ctx context.Context, cfg scale.Config) (*result.Result, error) { return i.Run(ctx, cfg) })
@@ -90,7 +90,7 @@ func churn(ctx context.Context, args []string) error {
 	c := scale.Churn{}
 	f.IntVar(&c.Instances, "instances", 200_000, "running instances")
 	f.IntVar(&c.Rate, "rate", 500, "instances to stop and replace per second")
-	f.IntVar(&c.Count, "count", 10, "instances of each short-lived job")
+	f.IntVar(&c.Count, "count", 10, "number of instances per short-lived job")
 	f.DurationVar(&c.Lifetime, "lifetime", 20*time.Second, "lifetime of each short-lived job")
 	f.DurationVar(&c.Duration, "duration", time.Minute, "duration of the measurement")
 	return f.measure(ctx, args,
@@ -102,7 +102,7 @@ func nodeLoss(ctx context.Context, args []string) error {
 	f := newScaleFlags("nodeloss", 5000, 20)
 	l := scale.NodeLoss{}
 	f.IntVar(&l.Instances, "instances", 200_000, "running instances")
-	f.IntVar(&l.Lost, "lost", 500, "nodes that vanish")
+	f.IntVar(&l.Lost, "lost", 500, "number of nodes to kill")
 	return f.measure(ctx, args,
 		func(ctx context.Context, cfg scale.Config) (*result.Result, error) { return l.Run(ctx, cfg) })
 }

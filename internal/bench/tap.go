@@ -14,41 +14,42 @@ import (
 	"time"
 )
 
-// tap is a proxy between an agent and the Docker engine. It records when requests and answers pass, to tell Cube's time
-// from Docker's within the same start. The time that the proxy itself takes counts as Cube's.
-type tap struct {
+// dockerProxy sits between an agent and the Docker engine. It timestamps requests and responses so that startup latency
+// can be split between Cube and Docker. The proxy's own overhead is attributed to Cube.
+type dockerProxy struct {
 	dir    string
 	server *http.Server
 	served chan error
 
 	mu   sync.Mutex
-	last marks
+	last requestTimes
 }
 
-// marks are the times at which the requests of one container start, and their answers, pass the proxy.
-type marks struct {
+// requestTimes records when the create and start calls for a container passed through the proxy.
+type requestTimes struct {
 	create, created time.Time // times of the create request and of its response
 	start, started  time.Time
 }
 
-// newTap starts a proxy that listens on socket(). The caller closes it.
-func newTap(e *engine) (*tap, error) {
+// newDockerProxy starts a proxy that listens on socket(). The caller must close it.
+func newDockerProxy(e *engine) (*dockerProxy, error) {
 	dir, err := os.MkdirTemp("", "cube-bench-")
 	if err != nil {
 		return nil, fmt.Errorf("failed to create a directory: %w", err)
 	}
-	t := &tap{dir: dir, served: make(chan error, 1)}
+	t := &dockerProxy{dir: dir, served: make(chan error, 1)}
 	l, err := net.Listen("unix", t.socket())
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("listen on the proxy's socket: %w", err), os.RemoveAll(dir))
+		return nil, errors.Join(fmt.Errorf("failed to listen on the proxy socket: %w", err), os.RemoveAll(dir))
 	}
 	t.server = &http.Server{Handler: &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
-			t.note(r.In.URL.Path, func(m *marks) (create, start *time.Time) { return &m.create, &m.start })
+			t.record(r.In.URL.Path, func(m *requestTimes) (create, start *time.Time) { return &m.create, &m.start })
 			r.Out.URL.Scheme, r.Out.URL.Host = "http", "docker"
 		},
 		ModifyResponse: func(r *http.Response) error {
-			t.note(r.Request.URL.Path, func(m *marks) (create, start *time.Time) { return &m.created, &m.started })
+			t.record(r.Request.URL.Path,
+				func(m *requestTimes) (create, start *time.Time) { return &m.created, &m.started })
 			return nil
 		},
 		Transport:     e.http.Transport,
@@ -58,10 +59,10 @@ func newTap(e *engine) (*tap, error) {
 	return t, nil
 }
 
-func (t *tap) socket() string { return filepath.Join(t.dir, "docker.sock") }
+func (t *dockerProxy) socket() string { return filepath.Join(t.dir, "docker.sock") }
 
-// note records the time if path belongs to a create or start request.
-func (t *tap) note(path string, of func(*marks) (create, start *time.Time)) {
+// record records the time if path belongs to a create or start request.
+func (t *dockerProxy) record(path string, of func(*requestTimes) (create, start *time.Time)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	create, start := of(&t.last)
@@ -73,14 +74,14 @@ func (t *tap) note(path string, of func(*marks) (create, start *time.Time)) {
 	}
 }
 
-// take returns the times of the latest start.
-func (t *tap) take() marks {
+// latest returns the timestamps of the most recent container start.
+func (t *dockerProxy) latest() requestTimes {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.last
 }
 
-func (t *tap) close() error {
+func (t *dockerProxy) close() error {
 	err := t.server.Shutdown(context.Background()) // the agent has exited, so there are no open requests
 	if serving := <-t.served; !errors.Is(serving, http.ErrServerClosed) {
 		err = errors.Join(err, serving)

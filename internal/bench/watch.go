@@ -10,14 +10,14 @@ import (
 	"cube/internal/bench/watch"
 )
 
-// measureWatch measures how soon a change reaches many blocking queries.
+// measureWatch measures how quickly a change reaches many blocking queries.
 func measureWatch(ctx context.Context, args []string) error {
 	f := flag.NewFlagSet("watch", flag.ContinueOnError)
 	var o options
-	o.declare(f)
+	o.register(f)
 	cfg := watch.Config{Watch: []string{watchersName}}
-	f.IntVar(&cfg.Queries, "queries", 10_000, "open blocking queries")
-	f.IntVar(&cfg.Changes, "changes", 20, "changes, one at a time")
+	f.IntVar(&cfg.Queries, "queries", 10_000, "number of concurrent blocking queries")
+	f.IntVar(&cfg.Changes, "changes", 20, "number of sequential changes to make")
 	f.BoolVar(&cfg.Follower, "follower", false, "send stale queries to a follower instead of the leader")
 	if err := f.Parse(args); err != nil {
 		return err
@@ -30,12 +30,12 @@ func measureWatch(ctx context.Context, args []string) error {
 	return o.publish(r)
 }
 
-// watchersName is the command that runs the clients of the blocking queries in a separate process.
+// watchersName is the command that runs the watching clients in a separate process.
 const watchersName = "watchers"
 
 func watchers(ctx context.Context, args []string) error {
 	if len(args) != 4 {
-		return fmt.Errorf("the arguments must be ADDRESS QUESTION INDEX QUERIES")
+		return fmt.Errorf("usage: watchers ADDRESS PATH INDEX QUERIES")
 	}
 	index, err := strconv.ParseUint(args[2], 10, 64)
 	if err != nil {

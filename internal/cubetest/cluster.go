@@ -24,8 +24,8 @@ import (
 	"cube/internal/memnet"
 )
 
-// Cluster has servers at 10.0.0.1 and up, and clients at 10.0.1.1 and up. Only the goroutine of the test may call its
-// methods.
+// Cluster has servers at 10.0.0.1 and up, and clients at 10.0.1.1 and up. Its methods must be called from the test
+// goroutine.
 type Cluster struct {
 	Net     *memnet.Network
 	Servers []*Agent
@@ -35,11 +35,11 @@ type Cluster struct {
 	audit *audit
 }
 
-// Agent is an agent of a cluster, running or not.
+// Agent is a cluster member, which may be running or stopped.
 type Agent struct {
 	Name   string
 	IP     string
-	Engine *fake.Engine // runs the client's instances; like Docker, it survives the agent
+	Engine *fake.Engine // runs the client's instances; like Docker, it outlives the agent
 
 	t      *testing.T
 	net    *memnet.Network
@@ -56,29 +56,29 @@ func New(t *testing.T, servers, clients int) *Cluster {
 	c, dir := newCluster(t), t.TempDir()
 	for i := 1; i <= servers; i++ {
 		a := c.agent(dir, fmt.Sprintf("s%d", i), fmt.Sprintf("10.0.0.%d", i))
-		c.serve(a, servers)
+		c.enableServer(a, servers)
 		c.Servers = append(c.Servers, a)
 	}
 	for i := 1; i <= clients; i++ {
 		a := c.agent(dir, fmt.Sprintf("n%d", i), fmt.Sprintf("10.0.1.%d", i))
-		a.work()
+		a.enableClient()
 		c.Clients = append(c.Clients, a)
 	}
 	c.start()
 	return c
 }
 
-// NewBoth is like New, but its first agents are both server and client.
+// NewBoth is like New, but each server also runs a client.
 func NewBoth(t *testing.T, both, clients int) *Cluster {
 	t.Helper()
 	c, dir := newCluster(t), t.TempDir()
 	for i := 1; i <= both+clients; i++ {
 		a := c.agent(dir, fmt.Sprintf("b%d", i), fmt.Sprintf("10.0.0.%d", i))
 		if i <= both {
-			c.serve(a, both)
+			c.enableServer(a, both)
 			c.Servers = append(c.Servers, a)
 		}
-		a.work()
+		a.enableClient()
 		c.Clients = append(c.Clients, a)
 	}
 	c.start()
@@ -89,7 +89,7 @@ func newCluster(t *testing.T) *Cluster {
 	return &Cluster{Net: memnet.New(1), t: t, audit: &audit{states: map[uint64][32]byte{}}}
 }
 
-// agent returns an agent that is neither server nor client yet.
+// agent returns an agent that has no role enabled yet.
 func (c *Cluster) agent(dir, name, ip string) *Agent {
 	a := &Agent{Name: name, IP: ip, t: c.t, net: c.Net, log: &log{}}
 	a.cfg = agent.Config{
@@ -99,11 +99,11 @@ func (c *Cluster) agent(dir, name, ip string) *Agent {
 	return a
 }
 
-func (c *Cluster) serve(a *Agent, expect int) {
-	a.cfg.Server = agent.ServerConfig{Enabled: true, BootstrapExpect: expect, Audit: c.audit.by(a.Name)}
+func (c *Cluster) enableServer(a *Agent, expect int) {
+	a.cfg.Server = agent.ServerConfig{Enabled: true, BootstrapExpect: expect, Audit: c.audit.forServer(a.Name)}
 }
 
-func (a *Agent) work() {
+func (a *Agent) enableClient() {
 	a.Engine = fake.NewEngine()
 	a.cfg.Client = agent.ClientConfig{Enabled: true, Drivers: a.drivers}
 }
@@ -137,12 +137,12 @@ func (c *Cluster) close() {
 			c.t.Logf("log of %s:\n%s", a.Name, a.log)
 		}
 	}
-	faults, compared := c.audit.report()
-	for _, f := range faults {
+	violations, compared := c.audit.report()
+	for _, f := range violations {
 		c.t.Error(f)
 	}
 	if len(c.Servers) > 1 && compared == 0 {
-		c.t.Error("the states of the servers were never compared")
+		c.t.Error("server states were never compared")
 	}
 	c.Net.Close()
 }
@@ -182,11 +182,11 @@ func (a *Agent) Stop() error {
 // Crash disconnects the agent from the network and then stops it, so that it cannot leave gracefully.
 func (a *Agent) Crash() {
 	a.net.Crash(a.IP, memnet.Reset)
-	// The error does not matter: the agent could not reach anybody.
+	// Errors are expected, since the agent is disconnected.
 	_ = a.Stop()
 }
 
-// Return starts a crashed agent again.
+// Return restarts a crashed agent.
 func (a *Agent) Return() {
 	a.t.Helper()
 	a.net.Restart(a.IP)
@@ -269,7 +269,7 @@ func (c *Cluster) Submit(source string) *api.Registered {
 	return r
 }
 
-// Runs waits until the given number of instances of a job is running, according to both the servers and the engines.
+// Runs waits until the given number of a job's instances are running, according to both the servers and the engines.
 func (c *Cluster) Runs(job string, want int, within time.Duration) []*api.Allocation {
 	c.t.Helper()
 	var running []*api.Allocation
@@ -289,7 +289,7 @@ func (c *Cluster) Runs(job string, want int, within time.Duration) []*api.Alloca
 			engines += n.Instances()
 		}
 		if len(running) != want || engines < want {
-			return fmt.Errorf("%d instances according to the servers, %d according to the engines", len(running),
+			return fmt.Errorf("servers report %d instances, engines report %d", len(running),
 				engines)
 		}
 		return nil
@@ -297,7 +297,7 @@ func (c *Cluster) Runs(job string, want int, within time.Duration) []*api.Alloca
 	return running
 }
 
-// NodesReady waits until the given number of nodes is ready and connected.
+// NodesReady waits until the given number of nodes are ready and connected.
 func (c *Cluster) NodesReady(want int, within time.Duration) {
 	c.t.Helper()
 	c.Eventually(fmt.Sprintf("%d ready nodes", want), within, func(ctx context.Context) error {

@@ -44,7 +44,7 @@ func TestDevices(t *testing.T) {
 }`)
 		c.Runs("web", 7, 10*time.Second)
 		if use := c.use(); use != "1000 1000 1000 500" && use != "1000 500 1000 1000" {
-			t.Errorf("used thousandths of the devices: %s", use)
+			t.Errorf("device usage in thousandths: %s", use)
 		}
 
 		c.Clients[0].Crash()
@@ -67,7 +67,7 @@ func TestDevices(t *testing.T) {
 		c.Clients[0].Return()
 		before := c.Runs("web", 7, time.Minute)
 		c.Eventually("the replaced instances are gone", 30*time.Second,
-			func(ctx context.Context) error { return c.owned(ctx) })
+			func(ctx context.Context) error { return c.checkOwnership(ctx) })
 
 		equip(c.Clients[1], 1)
 		c.Eventually("one missing device is in use", 30*time.Second, func(context.Context) error {
@@ -103,7 +103,7 @@ func (c *Cluster) nodes() []*api.NodeView {
 	return nodes
 }
 
-// use returns the used thousandths of each device, ordered by node.
+// use returns each device's usage in thousandths, ordered by node.
 func (c *Cluster) use() string {
 	c.t.Helper()
 	var held []string

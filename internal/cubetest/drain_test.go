@@ -55,7 +55,7 @@ func TestDrainWithLeaderChange(t *testing.T) {
 						return err
 					}
 					if status.Moved() < moved {
-						t.Errorf("%d instances had moved, but now only %d", moved, status.Moved())
+						t.Errorf("moved instance count dropped from %d to %d", moved, status.Moved())
 					}
 					if moved = status.Moved(); moved >= 2 && !crashed {
 						crashed = true

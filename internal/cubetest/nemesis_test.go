@@ -28,7 +28,7 @@ var (
 )
 
 const (
-	storm = 3 * time.Minute // duration of the faults
+	storm = 3 * time.Minute // how long faults are injected
 	// After this time, no canceled write is still in transit between servers.
 	doubt = 30 * time.Second
 	calm  = 5 * time.Minute // limit for recovery, including the two minutes that servers wait after losing many nodes
@@ -76,7 +76,7 @@ func history(t *testing.T, seed uint64) {
 	time.Sleep(doubt)
 	c.Eventually("the cluster has recovered", calm, func(ctx context.Context) error { return c.converged(ctx, w.jobs) })
 	c.agree()
-	c.stays(w.jobs)
+	c.checkStable(w.jobs)
 }
 
 // nemesis injects random faults.
@@ -96,8 +96,8 @@ func (n *nemesis) strike() {
 		how := []memnet.Death{memnet.Reset, memnet.Blackhole}[n.r.IntN(2)]
 		what = fmt.Sprintf("crash %s (%d)", a.Name, how)
 		n.Net.Crash(a.IP, how)
-		_ = a.Stop() // it could not reach anybody
-		what += n.spoil(a)
+		_ = a.Stop() // errors are expected while disconnected
+		what += n.corruptState(a)
 	case k < 3 || k == 3:
 		for _, a := range all {
 			if !a.Running() && n.r.IntN(2) == 0 {
@@ -134,7 +134,7 @@ func (n *nemesis) strike() {
 		n.Net.SetLatency(0, 0)
 		n.Net.SetLoss(0)
 	case k == 10:
-		n.keep(n.Clients[n.r.IntN(len(n.Clients))])
+		n.backUpState(n.Clients[n.r.IntN(len(n.Clients))])
 	default:
 		c := n.Clients[n.r.IntN(len(n.Clients))]
 		running := c.running()
@@ -150,16 +150,17 @@ func (n *nemesis) strike() {
 	}
 }
 
-// keep copies the state file of a client for spoil. The copy may be inconsistent, like a file after a power failure.
-func (n *nemesis) keep(a *Agent) {
+// backUpState copies the state file of a client for corruptState. The copy may be inconsistent, like a file after a
+// power failure.
+func (n *nemesis) backUpState(a *Agent) {
 	if b, err := os.ReadFile(a.stateFile()); err == nil {
 		n.kept[a] = b
 	}
 }
 
-// spoil deletes the state file of a stopped client or replaces it with an old copy. The client must recover from
+// corruptState deletes the state file of a stopped client or replaces it with an old copy. The client must recover from
 // container labels and from the servers.
-func (n *nemesis) spoil(a *Agent) (what string) {
+func (n *nemesis) corruptState(a *Agent) (what string) {
 	if a.Engine == nil {
 		return ""
 	}
@@ -193,13 +194,13 @@ func (n *nemesis) heal() {
 type writer struct {
 	c    *Cluster
 	r    *rand.Rand
-	jobs map[string]*asked
+	jobs map[string]*expectedJob
 
 	requests, acknowledged, doubtful int
 }
 
-// asked is what a writer knows about a job.
-type asked struct {
+// expectedJob tracks the states that a job may be in.
+type expectedJob struct {
 	kind         api.JobType
 	acknowledged bool
 	counts       map[int]bool // possible counts, where 0 means stopped: the last acknowledged one and those in unknown
@@ -207,7 +208,7 @@ type asked struct {
 }
 
 func newWriter(c *Cluster, seed uint64) *writer {
-	return &writer{c: c, r: rand.New(rand.NewPCG(seed, 2)), jobs: map[string]*asked{}}
+	return &writer{c: c, r: rand.New(rand.NewPCG(seed, 2)), jobs: map[string]*expectedJob{}}
 }
 
 func (w *writer) run(ctx context.Context) {
@@ -232,7 +233,7 @@ func (w *writer) write(ctx context.Context) {
 	name := fmt.Sprintf("job-%d", w.r.IntN(8))
 	job := w.jobs[name]
 	if job == nil {
-		job = &asked{kind: api.JobService, counts: map[int]bool{}, unknown: map[int]bool{}}
+		job = &expectedJob{kind: api.JobService, counts: map[int]bool{}, unknown: map[int]bool{}}
 		if w.r.IntN(3) == 0 {
 			job.kind = api.JobBatch
 		}
@@ -259,7 +260,7 @@ func (w *writer) write(ctx context.Context) {
 	}
 	err := do()
 	if err != nil && w.r.IntN(2) == 0 {
-		err = do() // repeating a request must have no further effect
+		err = do() // retries must be idempotent
 	}
 	if count < 0 {
 		return // stopping a single instance has no lasting effect
@@ -315,7 +316,7 @@ func (a *Agent) running() []driver.Instance {
 }
 
 // converged returns an error unless the cluster has recovered from all faults.
-func (c *Cluster) converged(ctx context.Context, jobs map[string]*asked) error {
+func (c *Cluster) converged(ctx context.Context, jobs map[string]*expectedJob) error {
 	leaders := map[string]bool{}
 	leading := 0
 	for _, s := range c.Servers {
@@ -350,11 +351,11 @@ func (c *Cluster) converged(ctx context.Context, jobs map[string]*asked) error {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 	}
-	return c.owned(ctx)
+	return c.checkOwnership(ctx)
 }
 
 // settled returns an error unless a job is in one of its possible states.
-func (c *Cluster) settled(ctx context.Context, name string, job *asked) error {
+func (c *Cluster) settled(ctx context.Context, name string, job *expectedJob) error {
 	status, _, err := c.Up().Job(ctx, name, api.Query{})
 	switch {
 	case api.CodeOf(err) == api.CodeNotFound && !job.acknowledged:
@@ -396,8 +397,8 @@ func (c *Cluster) settled(ctx context.Context, name string, job *asked) error {
 	return nil
 }
 
-// owned returns an error if the instances on the machines differ from those that the servers expect.
-func (c *Cluster) owned(ctx context.Context) error {
+// checkOwnership returns an error if the instances on the machines differ from those that the servers expect.
+func (c *Cluster) checkOwnership(ctx context.Context) error {
 	allocs, _, err := c.Up().ListAllocations(ctx, api.Query{})
 	if err != nil {
 		return err
@@ -480,8 +481,8 @@ func stateOf(ctx context.Context, s *Agent) ([]byte, error) {
 	return json.Marshal([]any{nodes, jobs, allocs, evaluations})
 }
 
-// stays fails the test if anything starts, stops or changes during the next minute.
-func (c *Cluster) stays(jobs map[string]*asked) {
+// checkStable fails the test if anything starts, stops or changes during the next minute.
+func (c *Cluster) checkStable(jobs map[string]*expectedJob) {
 	c.t.Helper()
 	ctx := context.Background()
 	before := c.started()
@@ -490,7 +491,7 @@ func (c *Cluster) stays(jobs map[string]*asked) {
 		c.t.Errorf("a minute later: %v", err)
 	}
 	if after := c.started(); !slices.Equal(before, after) {
-		c.t.Errorf("after a minute, other instances are running: %v, then %v", before, after)
+		c.t.Errorf("running instances changed within a minute: %v, then %v", before, after)
 	}
 }
 

@@ -25,7 +25,7 @@ func TestQuickReconnect(t *testing.T) {
 		for _, how := range []memnet.Death{memnet.Reset, memnet.Blackhole} {
 			for _, away := range []time.Duration{0, time.Second, 2900 * time.Millisecond, 4500 * time.Millisecond} {
 				c.Net.Crash(n.IP, how)
-				_ = n.Stop() // it could not reach anybody
+				_ = n.Stop() // errors are expected while disconnected
 				time.Sleep(away)
 				n.Return()
 				c.NodesReady(2, 10*time.Second)
@@ -50,7 +50,7 @@ func TestIsolatedServer(t *testing.T) {
 					c.Net.Cut(other.IP, s.IP)
 				}
 			}
-			time.Sleep(time.Minute) // twice the time after which a silent node is declared down
+			time.Sleep(time.Minute) // twice the node-down timeout
 			for _, n := range c.Clients {
 				c.Eventually(n.Name+" has found another server", time.Second, func(ctx context.Context) error {
 					_, _, err := n.API().ListNodes(ctx, api.Query{})
@@ -64,8 +64,8 @@ func TestIsolatedServer(t *testing.T) {
 	})
 }
 
-// TestRollingRestart restarts the servers one after the other, as in an upgrade, while a client writes. No write may
-// fail or take a long time, and no node or instance may be affected.
+// TestRollingRestart restarts the servers one at a time, as in an upgrade, while a client writes. No write may fail or
+// take a long time, and no node or instance may be affected.
 func TestRollingRestart(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c := New(t, 3, 2)
@@ -78,7 +78,7 @@ func TestRollingRestart(t *testing.T) {
 			most := time.Duration(0)
 			for ctx.Err() == nil {
 				began := time.Now()
-				// Write through a client, because it keeps running. Retry if the answer was lost with the leader.
+				// Write through a client, because it keeps running. Retry if the response is lost in a leader change.
 				err := errors.New("not sent")
 				for err != nil && time.Since(began) < 10*time.Second {
 					_, err = c.Clients[0].API().SetNodeEligibility(context.Background(), before[0].NodeID,

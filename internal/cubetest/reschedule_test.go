@@ -80,7 +80,7 @@ func TestReschedule(t *testing.T) {
 				t.Errorf("explanation %q, want %q", lines, want)
 			}
 			leader := c.Leader()
-			leader.Crash() // the delay must not depend on what a leader remembers
+			leader.Crash() // the delay must not depend on the leader's in-memory state
 			c.Leader()
 			leader.Return()
 			time.Sleep(time.Until(waits.WakeAt) - 2*time.Second)

@@ -15,7 +15,7 @@ import (
 	"cube/internal/memnet"
 )
 
-// The tests in this file check the rules between servers and clients.
+// The tests in this file check the contract between servers and clients.
 
 // TestNoLogEntriesWhenIdle checks that load reports, polls, new sessions and unchanged registrations do not write to
 // the log.
@@ -29,7 +29,7 @@ func TestNoLogEntriesWhenIdle(t *testing.T) {
 		before := c.index()
 		time.Sleep(10 * time.Minute)
 		if after := c.index(); after != before {
-			t.Errorf("ten quiet minutes moved the index from %d to %d", before, after)
+			t.Errorf("the index of an idle cluster advanced from %d to %d", before, after)
 		}
 		leader := c.Leader()
 		for _, s := range c.Servers {
@@ -85,7 +85,7 @@ func TestMassNodeLoss(t *testing.T) {
 		c.NodesReady(4, time.Minute)
 		c.Runs("web", 8, 10*time.Second)
 		c.Eventually("the replaced instances are gone", 30*time.Second,
-			func(ctx context.Context) error { return c.owned(ctx) })
+			func(ctx context.Context) error { return c.checkOwnership(ctx) })
 	})
 }
 

@@ -138,10 +138,10 @@ func TestPartitions(t *testing.T) {
 			return errors.New("not yet")
 		})
 		if _, _, err := old.API().ListJobs(context.Background(), api.Query{}); err == nil {
-			t.Error("the isolated leader answers a consistent read")
+			t.Error("the isolated leader served a consistent read")
 		}
 		if _, _, err := old.API().ListJobs(context.Background(), api.Query{Stale: true}); err != nil {
-			t.Errorf("the isolated leader rejects a stale read: %v", err)
+			t.Errorf("the isolated leader rejected a stale read: %v", err)
 		}
 		c.Eventually("the majority accepts writes", 10*time.Second, func(ctx context.Context) error {
 			_, err := other.API().RegisterJobs(ctx, api.Submission{Source: fmt.Sprintf(six, 7)}, api.WriteMeta{})

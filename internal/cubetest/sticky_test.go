@@ -40,7 +40,7 @@ func (c *Cluster) own(a *api.Allocation) string {
 	return ""
 }
 
-// TestStickyData drains one node after the other. The data of each slot must move with it, whichever servers the nodes
+// TestStickyData drains the nodes one at a time. The data of each slot must move with it, whichever servers the nodes
 // are connected to, and even if the leader changes. Nothing may be left on the drained node.
 func TestStickyData(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {

@@ -176,7 +176,7 @@ func (v *victim) commands(t *testing.T) {
 	t.Run("agent", v.agents)
 }
 
-// wrongAddresses uses addresses that are invalid, or at which there is no Cube agent.
+// wrongAddresses uses addresses that are invalid, or have no Cube agent listening.
 func (v *victim) wrongAddresses(t *testing.T) {
 	for address, want := range map[string]string{
 		"127.0.9.9":                          "cannot connect to a Cube agent at http://127.0.9.9:5555. Start one",
@@ -244,16 +244,16 @@ func (v *victim) pipes(t *testing.T) {
 	select {
 	case err := <-ended:
 		if err == nil {
-			t.Error("an interrupted command exits with 0")
+			t.Error("interrupted command exited with 0")
 		}
 	case <-time.After(patience):
 		p.Process.Kill()
-		t.Error("a command that waits for a pipe cannot be interrupted")
+		t.Error("command did not exit when interrupted while blocked on a pipe")
 	}
 	v.unharmed(t, "pipes")
 }
 
-// zeros is an endless file.
+// zeros is an infinite stream of zero bytes.
 type zeros struct{}
 
 func (zeros) Read(p []byte) (int, error) { clear(p); return len(p), nil }

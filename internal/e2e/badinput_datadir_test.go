@@ -20,7 +20,7 @@ import (
 )
 
 // TestBadDataDirectories starts agents with data directories that are damaged, or belong to another agent or a newer
-// version. Each agent must exit with one line that names the file and a solution, and must not change any files.
+// version. Each agent must exit with one line that names the file and suggests a fix, and must not change any files.
 func TestBadDataDirectories(t *testing.T) {
 	whole := usedDirectory(t)
 	at := func(dir string, names ...string) string { return filepath.Join(append([]string{dir}, names...)...) }
@@ -99,7 +99,7 @@ func TestBadDataDirectories(t *testing.T) {
 		t.Cleanup(f.close)
 		f.eventually("the node is ready", 20*time.Second, func() error { return f.nodesReady(1) })
 		if !strings.Contains(p.log.String(), "renamed to state.db.damaged") {
-			t.Errorf("its log does not say what happened:\n%s", p.log)
+			t.Errorf("log does not explain the failure:\n%s", p.log)
 		}
 	})
 }
@@ -117,7 +117,7 @@ func usedDirectory(t *testing.T) string {
 	return p.dir
 }
 
-// restart starts an agent again and waits until it is connected and the given number of nodes is ready.
+// restart starts an agent again and waits until it is connected and the given number of nodes are ready.
 func (p *process) restart(t *testing.T, f *fleet, ready int) {
 	t.Helper()
 	said := len(p.log.String())
@@ -157,7 +157,8 @@ func digests(t *testing.T, dir string) map[string]string {
 	return out
 }
 
-// openedOnly reports whether only raft.db differs, with its old length. bbolt writes to the file whenever it opens it.
+// openedOnly reports whether only raft.db differs, and its size is unchanged. bbolt writes to the file whenever it
+// opens it.
 func openedOnly(before, after map[string]string) bool {
 	const log = "server/raft.db"
 	size := func(digest string) string { return strings.Fields(digest)[0] }

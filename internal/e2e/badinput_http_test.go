@@ -37,7 +37,7 @@ func exchange(t *testing.T, address, text string) (*http.Response, string) {
 	resp, err := http.ReadResponse(bufio.NewReader(conn), &http.Request{Method: method})
 	if err != nil {
 		if timeout, ok := err.(net.Error); ok && timeout.Timeout() {
-			t.Fatalf("no answer to %.200q within %s", text, patience)
+			t.Fatalf("no response to %.200q within %s", text, patience)
 		}
 		t.Logf("closed without a response: %v, %v", sendErr, err)
 		return nil, ""

@@ -99,7 +99,7 @@ func (v *victim) packets(t *testing.T) {
 	}
 }
 
-// pong waits for the answer to a gossip ping. By then, all earlier packets have been processed.
+// pong waits for the reply to a gossip ping. By then, all earlier packets have been processed.
 func pong(t *testing.T, udp net.Conn) {
 	t.Helper()
 	ping := []byte(pack(t, 0, map[string]any{"SeqNo": 1}))

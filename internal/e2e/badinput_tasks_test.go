@@ -37,13 +37,13 @@ func (v *victim) tasks(t *testing.T) {
 				file := write(t, "bad.hcl", fmt.Sprintf("task %q {\n  %s\n}\n", c.name, c.text))
 				run := cli(t, nil, at, "task", "run", "-timeout", "3s", file)
 				if run.code != 2 || !strings.Contains(run.out+run.err, c.want) {
-					t.Errorf("task run exits with %d, or does not say %q:\n%s%s", run.code, c.want, run.out, run.err)
+					t.Errorf("task run exited with %d or did not print %q:\n%s%s", run.code, c.want, run.out, run.err)
 				}
 				if s := cli(t, nil, at, "task", "status", c.name); s.code != 0 || !strings.Contains(s.out, c.want) {
-					t.Errorf("task status exits with %d, or does not say %q:\n%s%s", s.code, c.want, s.out, s.err)
+					t.Errorf("task status exited with %d or did not print %q:\n%s%s", s.code, c.want, s.out, s.err)
 				}
 				if s := cli(t, nil, at, "task", "stop", c.name); s.code != 0 {
-					t.Errorf("task stop exits with %d:\n%s%s", s.code, s.out, s.err)
+					t.Errorf("task stop exited with %d:\n%s%s", s.code, s.out, s.err)
 				}
 			})
 		}
@@ -56,7 +56,7 @@ func (v *victim) tasks(t *testing.T) {
 }
 
 // TestFullDisk fills the disk of a client. Tasks that need no disk space must still start, and the others must say why
-// they cannot. The client must survive kill -9, and continue when there is space again.
+// they cannot. The client must survive kill -9, and continue once space is freed.
 func TestFullDisk(t *testing.T) {
 	v := newVictim(t)
 	disk := smallDisk(t, 1) // before the cleanup of the agent, so that it is unmounted afterwards
@@ -89,7 +89,7 @@ func TestFullDisk(t *testing.T) {
 	v.says(0, "no space left on device", "node", "status", "full")
 
 	if n := strings.Count(full.log.String(), "failed to save the client's state"); n != 1 {
-		t.Errorf("the log says %d times that the state was not saved:\n%s", n, tail(full.log.String(), 20))
+		t.Errorf("failure to save state was logged %d times:\n%s", n, tail(full.log.String(), 20))
 	}
 
 	full.end(t, syscall.SIGKILL)

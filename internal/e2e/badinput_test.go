@@ -17,8 +17,8 @@ import (
 	"cube/api/rest"
 )
 
-// patience is the time after which a command or request counts as hanging. Even on a busy machine, they normally take
-// much less.
+// patience is how long a command or request may take before it is considered hung. Even on a busy machine, they
+// normally take much less.
 const patience = 15 * time.Second
 
 // TestBadInput sends all kinds of invalid input to a cluster. After each one, the agents must still be running, there
@@ -75,7 +75,7 @@ func (v *victim) registered(t *testing.T) string {
 	defer cancel()
 	jobs, meta, err := v.api(0).ListJobs(ctx, api.Query{})
 	if err != nil {
-		t.Fatalf("list the jobs: %v. The end of the log:\n%s", err, tail(v.server.log.String(), 30))
+		t.Fatalf("list the jobs: %v. Log tail:\n%s", err, tail(v.server.log.String(), 30))
 	}
 	s := fmt.Sprint("index ", meta.Index)
 	for _, j := range jobs {
@@ -90,7 +90,7 @@ func (v *victim) unharmed(t *testing.T, after string) {
 	for _, p := range []*process{v.server, v.client} {
 		select {
 		case <-p.done:
-			t.Fatalf("%s: %s exited: %v. The end of its log:\n%s", after, p.name, p.err,
+			t.Fatalf("%s: %s exited: %v. Log tail:\n%s", after, p.name, p.err,
 				tail(p.log.String(), 40))
 		default:
 		}
@@ -142,8 +142,8 @@ func cli(t *testing.T, stdin io.Reader, env []string, args ...string) said {
 	return said{cmd.ProcessState.ExitCode(), out.String(), problem.String()}
 }
 
-// complains fails unless the command failed with a single clear line that contains all wants. Two more lines may show
-// the position in a file, or where to find help.
+// complains fails unless the command failed with a single clear line that contains every string in wants. Two more
+// lines may show the position in a file, or where to find help.
 func (s said) complains(t *testing.T, wants ...string) {
 	t.Helper()
 	lines := strings.Split(strings.TrimRight(s.err, "\n"), "\n")
@@ -153,13 +153,13 @@ func (s said) complains(t *testing.T, wants ...string) {
 	case s.out != "":
 		t.Errorf("the error is on standard output:\n%.2000s", s.out)
 	case !strings.HasPrefix(lines[0], "Error"), len(lines) > 3, len(s.err) > 1000:
-		t.Errorf("not a single clear line:\n%.2000s", s.err)
+		t.Errorf("want a one-line error, got:\n%.2000s", s.err)
 	case strings.ContainsFunc(s.err, func(r rune) bool { return r < ' ' && r != '\n' || r == 0x7f }):
 		t.Errorf("control characters in the output: %q", s.err)
 	}
 	for _, line := range lines[min(1, len(lines)):] {
 		if !strings.HasPrefix(line, "    ") && !strings.HasPrefix(line, "For help, run 'cube ") {
-			t.Errorf("not a single clear line:\n%.2000s", s.err)
+			t.Errorf("want a one-line error, got:\n%.2000s", s.err)
 		}
 	}
 	for _, want := range wants {

@@ -192,7 +192,7 @@ func (f *fleet) serverIsEmptied() {
 	select {
 	case <-s.done:
 	case <-time.After(10 * time.Second):
-		f.t.Fatal("a server with an empty raft.db is running")
+		f.t.Fatal("server started despite an empty raft.db")
 	}
 	if s.err == nil || !strings.Contains(tail(s.log.String(), 3), "raft.db") {
 		f.t.Errorf("exit with %v:\n%s", s.err, tail(s.log.String(), 3))
@@ -217,8 +217,8 @@ func (f *fleet) follower() *process {
 	return nil
 }
 
-// voters returns an error unless exactly our servers are voters, with their current IDs, and gossip considers them
-// alive.
+// voters returns an error unless the voters are exactly the fleet's servers, with their current IDs, and gossip
+// considers them alive.
 func (f *fleet) voters() error {
 	peers, err := f.up().RaftPeers(f.t.Context())
 	if err != nil {
@@ -258,6 +258,6 @@ func (f *fleet) nodeID(name string) string {
 			return n.ID
 		}
 	}
-	f.t.Fatalf("no node with the name %s", name)
+	f.t.Fatalf("no node named %s", name)
 	return ""
 }

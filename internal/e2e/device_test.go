@@ -38,7 +38,7 @@ func TestDevices(t *testing.T) {
 `, path))
 	f := newAlone(t, "127.0.9.3", "-config", config)
 
-	// Two halves and a whole use up both devices.
+	// Two half shares and one full share use up both devices.
 	opens := func(name string, count int, share string) string {
 		return write(t, name+".hcl", fmt.Sprintf(`task %q {
   image = "cube/hello:1"

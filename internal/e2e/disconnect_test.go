@@ -48,7 +48,7 @@ task "one" {
 }
 `
 
-// apart starts a server that soon declares nodes down, and two clients.
+// apart starts a server with a short node-down timeout, and two clients.
 func apart(t *testing.T, server, first, second string) *fleet {
 	t.Helper()
 	config := write(t, "server.hcl", "server {\n  node_grace = \"1s\"\n  disconnect_after = \"2s\"\n}\n")
@@ -106,7 +106,7 @@ func TestDisconnect(t *testing.T) {
 		{"task", "timeline", "web"}} {
 		if code, out := f.cube(args...); code != 0 || !strings.Contains(out, said) ||
 			!strings.Contains(out, ", lost at ") {
-			t.Errorf("%s exits with %d, want %q:\n%s", strings.Join(args, " "), code, said, out)
+			t.Errorf("%s exited with %d, want %q:\n%s", strings.Join(args, " "), code, said, out)
 		}
 	}
 	f.says(0, holder.name+" disconnected since", "alloc", "status", original.ID)

@@ -69,7 +69,7 @@ func TestDispatch(t *testing.T) {
 	tooLarge := api.DispatchRequest{Payload: make([]byte, api.MaxPayload+1), Meta: map[string]string{"size": "1"}}
 	_, err := f.up().DispatchJob(t.Context(), "resize", tooLarge, api.WriteMeta{})
 	if api.CodeOf(err) != api.CodeTooLarge {
-		t.Errorf("the API accepts a payload that is too large: %v", err)
+		t.Errorf("the API accepted an oversized payload: %v", err)
 	}
 
 	out := f.says(0, "is complete", "task", "dispatch", "-payload", photo, "-meta", "size=800", "resize")

@@ -17,8 +17,8 @@ import (
 	"time"
 )
 
-// TestDocumentation runs all transcripts of the pages for new users and compares their output with the page. It uses
-// two kinds of blocks:
+// TestDocumentation runs the transcripts in the user guides and compares their output with the page. It uses two kinds
+// of blocks:
 //
 //	```hcl        a task file; "# NAME" in its first line puts it into the directory the commands run in
 //	```console    "$ command" and its output; a line "..." stands for any lines
@@ -129,7 +129,7 @@ func (p *reader) transcript(text string) int {
 			got = p.soon(got, want, command)
 		}
 		if !matches(normalize(want), normalize(got)) {
-			p.t.Errorf("$ %s\nprints\n%s\nbut the page says\n%s\nnormalized:\n%s\n---\n%s", command, got, want,
+			p.t.Errorf("$ %s\ngot:\n%s\nwant (from the page):\n%s\nnormalized:\n%s\n---\n%s", command, got, want,
 				normalize(got), normalize(want))
 		}
 	}
@@ -212,10 +212,10 @@ func (p *reader) agent(command, want string) {
 		case <-time.After(20 * time.Second):
 			cmd.Process.Kill()
 			<-ended
-			p.t.Errorf("%s did not exit within 20 s. Its log:\n%s", command, tail(log.String(), 30))
+			p.t.Errorf("%s did not exit within 20 s. Log:\n%s", command, tail(log.String(), 30))
 		}
 		if !strings.Contains(log.String(), "==> Stopping") {
-			p.t.Errorf("%s did not print that it was stopping. Its log:\n%s", command, tail(log.String(), 30))
+			p.t.Errorf("%s did not print that it was stopping. Log:\n%s", command, tail(log.String(), 30))
 		}
 		if p.t.Failed() {
 			p.t.Logf("log of %s:\n%s", command, tail(log.String(), 40))
@@ -226,7 +226,7 @@ func (p *reader) agent(command, want string) {
 	defer tick.Stop()
 	for !matches(normalize(want)+"\n...", normalize(log.String())) {
 		if time.Now().After(deadline) {
-			p.t.Fatalf("$ %s\nprints\n%s\nbut the page says\n%s", command, log, want)
+			p.t.Fatalf("$ %s\ngot:\n%s\nwant (from the page):\n%s", command, log, want)
 		}
 		<-tick.C
 	}
@@ -264,10 +264,10 @@ func normalize(s string) string {
 		{`\(\d+ bytes\)`, "(BYTES)"},
 		{`\b(in|for) \d+(ms|s|m)\b`, "$1 AGE"},
 		{`\b\d+s left\b`, "AGE left"},
-		{`\bn[12](, n[12])?\b`, "NODE"}, // one of two equal nodes
+		{`\bn[12](, n[12])?\b`, "NODE"}, // one of two interchangeable nodes
 		{`\[(\d+(\.\.|,))+\d+\]`, "[SLOTS]"},
-		{`\[\d\](.* node NODE is draining)`, "[SLOT]$1"}, // one of several equal instances
-		// The pages show what a registry answers. Without a network, the pull times out.
+		{`\[\d\](.* node NODE is draining)`, "[SLOT]$1"}, // one of several interchangeable instances
+		// The pages show a real registry's response. Without a network, the pull times out.
 		{`(is not healthy after \d+s|cannot pull its image): (start failed: image \S+) .*`, "$2 WHY"},
 		{` +-?\d\.\d{3}\b`, " SCORE"},
 		{`\b(uid \d+|[\w-]+)@`, "WHO@"},
@@ -281,8 +281,8 @@ func normalize(s string) string {
 	return steady(strings.TrimSpace(s))
 }
 
-// steady removes differences in timing. If a monitor prints several lines about an instance between two headings, only
-// the last one counts. The instances are sorted, as are the lines of combined logs.
+// steady removes timing-dependent differences. If a monitor prints several lines about an instance between two
+// headings, only the last one counts. The instances are sorted, as are the lines of combined logs.
 func steady(s string) string {
 	var out, logs []string
 	last := map[string]string{}

@@ -30,26 +30,26 @@ func TestSimulation(t *testing.T) {
 
 	code, out := f.cube("sim", "node-down", victim)
 	if code != 0 || !strings.HasPrefix(out, "Everything would fit: ") || !strings.Contains(out, victim+" (down)") {
-		t.Errorf("sim node-down exits with %d:\n%s", code, out)
+		t.Errorf("sim node-down exited with %d:\n%s", code, out)
 	}
 	code, out = f.cube("sim", "node-down", "n1", "drain", "n2", "node-down", "n3")
 	if code != 1 || !strings.HasPrefix(out, "Not everything would fit: 6 instances not placed") {
-		t.Errorf("sim without any node exits with %d:\n%s", code, out)
+		t.Errorf("sim without any node exited with %d:\n%s", code, out)
 	}
 	if code, out = f.cube("sim", "scale", "web=9", "run", file); code != 0 ||
 		!strings.HasPrefix(out, "Everything would fit") {
-		t.Errorf("sim with a count and a file exits with %d:\n%s", code, out)
+		t.Errorf("sim with a count and a file exited with %d:\n%s", code, out)
 	}
 	for _, bad := range [][]string{{"node-down", "n9"}, {"scale", "nope=3"}, {"scale", "web=many"}, {"eat", "n1"}} {
 		if code, out := f.cube(append([]string{"sim"}, bad...)...); code != 255 || strings.Count(out, "\n") > 2 {
-			t.Errorf("sim %v exits with %d:\n%s", bad, code, out)
+			t.Errorf("sim %v exited with %d:\n%s", bad, code, out)
 		}
 	}
 
 	var sim api.Simulation
 	code, out = f.cube("sim", "-json", "node-down", victim)
 	if err := json.Unmarshal([]byte(out), &sim); code != 0 || err != nil || sim.Moved == 0 {
-		t.Fatalf("sim -json exits with %d, %v:\n%s", code, err, out)
+		t.Fatalf("sim -json exited with %d, %v:\n%s", code, err, out)
 	}
 	want := f.places("web")
 	if len(want) == 0 || want[victim] != sim.Moved {
@@ -95,7 +95,7 @@ func TestClusterStatus(t *testing.T) {
 			}
 			var code int
 			if code, text = f.cube("cluster", "status"); code != 0 {
-				return fmt.Errorf("cluster status exits with %d:\n%s", code, text)
+				return fmt.Errorf("cluster status exited with %d:\n%s", code, text)
 			}
 			return nil
 		})

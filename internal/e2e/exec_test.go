@@ -31,7 +31,7 @@ func TestExec(t *testing.T) {
 	for _, file := range []string{file, raw} {
 		f.does("task", "run", file)
 	}
-	defer f.cube("task", "stop", "raw") // the process survives the agent
+	defer f.cube("task", "stop", "raw") // the process outlives the agent
 	for _, address := range []string{"http://127.0.9.5:5555", "http://127.0.9.6:5555"} {
 		for _, c := range []struct {
 			stdin, command, stdout, stderr string

@@ -30,8 +30,8 @@ func smallDisk(t *testing.T, mib int) string {
 }
 
 // TestLeaderDiskFull fills the disk of the leader. It must hand over its leadership, log the reason once, and lose
-// nothing that was acknowledged. When there is space again, it must catch up without a restart. If it is killed while
-// its disk is full, it must start when there is space.
+// nothing that was acknowledged. Once space is freed, it must catch up without a restart. If it is killed while its
+// disk is full, it must start when there is space.
 func TestLeaderDiskFull(t *testing.T) {
 	disks := map[string]string{}
 	f := &fleet{t: t}
@@ -76,12 +76,12 @@ func TestLeaderDiskFull(t *testing.T) {
 	})
 	for range 20 {
 		if err := put(4000); err != nil {
-			t.Fatalf("write %d after the change of the leader: %v", acknowledged, err)
+			t.Fatalf("write %d after the leader change: %v", acknowledged, err)
 		}
 	}
 	// The message is also sent to servers that ask for its vote.
 	if n := strings.Count(full.log.String(), "the disk is full: this server stores no entries"); n != 1 {
-		t.Errorf("the log says %d times that the disk is full", n)
+		t.Errorf("disk-full error was logged %d times", n)
 	}
 	select {
 	case <-full.done:
@@ -101,7 +101,7 @@ func TestLeaderDiskFull(t *testing.T) {
 	}
 	f.eventually("it has caught up", 60*time.Second, func() error { return has(2) })
 	if !strings.Contains(full.log.String(), "the disk has free space again") {
-		t.Error("the log does not say that there is space again")
+		t.Error("recovery from the full disk was not logged")
 	}
 
 	exhaust(t, fill)

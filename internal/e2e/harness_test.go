@@ -57,7 +57,7 @@ type process struct {
 	dir  string // data directory
 	log  *lockedBuffer
 	cmd  *exec.Cmd
-	done chan struct{} // closed after it has exited; err can be read then
+	done chan struct{} // closed on exit, after err is set
 	err  error
 }
 
@@ -109,7 +109,7 @@ func (p *process) end(t *testing.T, s syscall.Signal) {
 	case <-p.done:
 	case <-time.After(20 * time.Second):
 		p.cmd.Process.Kill()
-		t.Fatalf("%s did not exit within 20 s of %s. Its log:\n%s", p.name, s, tail(p.log.String(), 40))
+		t.Fatalf("%s did not exit within 20 s of %s. Log:\n%s", p.name, s, tail(p.log.String(), 40))
 	}
 }
 
@@ -395,15 +395,15 @@ func (f *fleet) agree(job string, want int, within time.Duration) []container {
 		slices.Sort(known)
 		slices.Sort(seen)
 		if len(seen) != want || !slices.Equal(known, seen) {
-			return fmt.Errorf("Docker runs %v, but the servers expect %v", seen, known)
+			return fmt.Errorf("Docker is running %v, but the servers expect %v", seen, known)
 		}
 		return nil
 	})
 	return cs
 }
 
-// eventually repeats check until it returns nil. There is no event for everything that happens in processes and
-// containers.
+// eventually repeats check until it returns nil. Polling is necessary because not every process or container change
+// produces an event.
 func (f *fleet) eventually(what string, within time.Duration, check func() error) time.Duration {
 	f.t.Helper()
 	start := time.Now()

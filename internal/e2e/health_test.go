@@ -58,7 +58,7 @@ func TestHealth(t *testing.T) {
 	}
 	unhealthy := regexp.MustCompile(`(?m)^up +http +1s +unhealthy +503 Service Unavailable: unhealthy on request$`)
 	if code, out := f.cube("alloc", "status", f.instance("web[1]").ID); code != 0 || !unhealthy.MatchString(out) {
-		t.Errorf("alloc status exits with %d:\n%s", code, out)
+		t.Errorf("alloc status exited with %d:\n%s", code, out)
 	}
 	f.tell(f.instance("web[1]"), 200)
 	f.health("web[1]", api.HealthHealthy, 0)
@@ -71,7 +71,7 @@ func TestHealth(t *testing.T) {
 	f.tell(f.instance("web[0]"), 503)
 	f.health("web[0]", api.HealthHealthy, 1)
 	if now := f.agree("web", 3, 10*time.Second); shared(before, now) != 2 {
-		t.Errorf("only one container should be restarted, but they changed from %v to %v", before, now)
+		t.Errorf("want only one container restarted; containers changed from %v to %v", before, now)
 	}
 
 	f.oneSlotFalls("a version that answers 503", file(`"-health", "503"`, ""), "check up: 503", 2)

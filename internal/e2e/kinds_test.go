@@ -44,7 +44,7 @@ func TestOnEveryNode(t *testing.T) {
 	before := f.agree("logs", 2, 10*time.Second)
 	eligible(true)
 	if now := f.agree("logs", 3, 10*time.Second); shared(before, now) != 2 || len(nodesOf(now)) != 3 {
-		t.Errorf("a third instance should start, but they changed from %v to %v", before, now)
+		t.Errorf("want a third instance; containers changed from %v to %v", before, now)
 	}
 
 	// An ineligible node keeps its instances, but they are not updated.
@@ -55,7 +55,7 @@ func TestOnEveryNode(t *testing.T) {
 	f.says(0, "2 of 2 instances running", "task", "run",
 		write(t, "logs.hcl", fmt.Sprintf(everywhere, "logs", "system", `"-lines", "2"`)))
 	if now := f.agree("logs", 3, 10*time.Second); shared(before, now) != 1 {
-		t.Errorf("two instances should be replaced, but they changed from %v to %v", before, now)
+		t.Errorf("want two instances replaced; containers changed from %v to %v", before, now)
 	}
 	out := f.says(0, "Nodes for agent (runs on 3 nodes)", "task", "explain", "logs")
 	if !strings.Contains(out, "already has an instance") {
@@ -154,7 +154,7 @@ task "backup" {
 	f.says(1, `cannot change between a regular and a periodic`, "task", "run",
 		write(t, "plain.hcl", fmt.Sprintf("task \"backup\" {\n  type  = \"batch\"\n  image = %q\n}\n", helloimage.Tag)))
 	if running := f.containers(); len(running) > 0 {
-		t.Errorf("nothing should run, but there are containers: %v", running)
+		t.Errorf("want no containers, got %v", running)
 	}
 	f.says(0, "", "task", "stop", "-purge", "backup")
 }

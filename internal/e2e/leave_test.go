@@ -27,8 +27,8 @@ task "web" {
 }
 `
 
-// TestShutdownDelay checks that a stopping instance keeps answering until its shutdown_delay has passed, even if its
-// agent restarts. With -no-shutdown-delay, it must stop immediately.
+// TestShutdownDelay checks that a stopping instance keeps serving requests until its shutdown_delay has passed, even if
+// its agent restarts. With -no-shutdown-delay, it must stop immediately.
 func TestShutdownDelay(t *testing.T) {
 	f := newAlone(t, "127.0.9.11")
 	f.does("task", "run", write(t, "web.hcl", fmt.Sprintf(leavingTask, helloimage.Tag)))
@@ -61,7 +61,7 @@ func TestShutdownDelay(t *testing.T) {
 	f.eventually("the node is ready again", 20*time.Second, func() error { return f.nodesReady(1) })
 	f.eventually("web[0] still answers", 10*time.Second, leaving)
 	if now := f.running(); shared(before, now) != 2 {
-		t.Errorf("a restart of the agent changed the containers from %v to %v", before, now)
+		t.Errorf("restarting the agent changed the containers from %v to %v", before, now)
 	}
 
 	f.says(0, "has stopped", "alloc", "stop", "-no-shutdown-delay", first.ID)

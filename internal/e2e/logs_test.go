@@ -63,7 +63,7 @@ func TestLogs(t *testing.T) {
 	follower.shows("the lines after the restart of the agent", want)
 	if errs := follower.errs.String(); !strings.Contains(errs, "web[1] ("+replaced.ID[:8]+") has ended\n") ||
 		strings.Contains(errs, "is not shown") {
-		t.Errorf("errors of the follower:\n%s", errs)
+		t.Errorf("stderr of task logs -f:\n%s", errs)
 	}
 
 	f.inOrder(between, want)
@@ -78,11 +78,11 @@ func TestLogs(t *testing.T) {
 			t.Errorf("the follower exited with %v:\n%s", follower.err, follower.errs.String())
 		}
 	case <-time.After(20 * time.Second):
-		t.Errorf("the follower does not exit when the job stops")
+		t.Errorf("task logs -f did not exit when the job stopped")
 	}
 
 	f.does("task", "run", write(t, "raw.hcl", printingProcess))
-	defer f.cube("task", "stop", "raw") // the processes survive the agent
+	defer f.cube("task", "stop", "raw") // the processes outlive the agent
 	f.measures("raw", 2, `0(\.\d+)?/0\.1 +\d+/128 MiB`)
 	for args, want := range map[string]int{"": 2, "-since 1h": 2, "-since 0s": 0, "-stderr": 0,
 		"-instance 1 -timestamps": 1} {
@@ -107,17 +107,17 @@ func (f *fleet) measures(job string, instances int, figures string) {
 	if code, out := f.cube("top", "-once"); code != 0 || !strings.Contains(out, "1 of 1 node ready") ||
 		!regexp.MustCompile(`(?m)^  `+job+` +service +running +`+fmt.Sprintf("%d/%[1]d", instances)+
 			` +0\S*/0\.\d+ +\d+/\d+ MiB$`).MatchString(out) {
-		f.t.Errorf("top -once exits with %d:\n%s", code, out)
+		f.t.Errorf("top -once exited with %d:\n%s", code, out)
 	}
 	code, out := f.cube("task", "status", "-t",
 		`{{range .Usage.Instances}}{{.Allocation}} {{if gt .Memory 0}}measured{{end}}{{"\n"}}{{end}}`, job)
 	if code != 0 || strings.Count(out, " measured\n") != instances {
-		f.t.Errorf("task status -t exits with %d:\n%s", code, out)
+		f.t.Errorf("task status -t exited with %d:\n%s", code, out)
 	}
 	one, _, _ := strings.Cut(out, " ")
 	if code, out := f.cube("alloc", "status", one); code != 0 ||
 		!regexp.MustCompile(`Used += CPU 0.*/0\..*, memory \d+/`).MatchString(out) {
-		f.t.Errorf("alloc status exits with %d:\n%s", code, out)
+		f.t.Errorf("alloc status exited with %d:\n%s", code, out)
 	}
 }
 
@@ -140,7 +140,7 @@ func (f *fleet) inOrder(since time.Time, all map[string][]string) {
 		}
 	}
 	if code != 0 || len(got["web[0]"]) > 0 {
-		f.t.Errorf("task logs -since exits with %d:\n%s", code, out)
+		f.t.Errorf("task logs -since exited with %d:\n%s", code, out)
 	}
 }
 
@@ -152,11 +152,11 @@ func sameLines(got, want []string) bool {
 	return slices.Equal(got, want)
 }
 
-// watcher is a command in the background.
+// watcher is a command running in the background.
 type watcher struct {
 	*fleet
 	out, errs lockedBuffer
-	done      chan struct{} // closed after it has exited; err can be read then
+	done      chan struct{} // closed on exit, after err is set
 	err       error
 }
 

@@ -25,7 +25,7 @@ task "%s" {
 `
 
 // TestPreemption submits a task that needs the disk space of others. Two instances with a lower priority must be
-// preempted. The plan must announce that, and the instances must say why.
+// preempted. The plan must show the preemptions, and the instances must report the reason.
 func TestPreemption(t *testing.T) {
 	f := newAlone(t, "127.0.9.42", "-config", write(t, "agent.hcl", "server {\n  preempt = [\"service\"]\n}\n"))
 	nodes, _, err := f.up().ListNodes(t.Context(), api.Query{})

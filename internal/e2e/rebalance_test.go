@@ -31,8 +31,8 @@ task "web" {
 }
 `
 
-// TestRebalance adds a second node and moves half of the instances there. Meanwhile no request may fail. Afterwards,
-// there must be nothing left to move.
+// TestRebalance adds a second node and moves half of the instances there. No requests may fail during the move.
+// Afterwards, there must be nothing left to move.
 func TestRebalance(t *testing.T) {
 	f := newAlone(t, "127.0.9.44")
 	f.does("task", "run", write(t, "web.hcl", fmt.Sprintf(unevenTask, helloimage.Tag)))

@@ -53,7 +53,7 @@ task "frail" {
 }
 `
 
-// TestRestart restarts three instances while no request may fail, then a single one, and then one that has failed
+// TestRestart restarts three instances without dropping requests, then a single one, and then one that has failed
 // permanently.
 func TestRestart(t *testing.T) {
 	f := newAlone(t, "127.0.9.31")
@@ -67,12 +67,12 @@ func TestRestart(t *testing.T) {
 	})
 	after := f.agree("web", 3, 10*time.Second)
 	if shared(before, after) != 0 {
-		t.Errorf("all containers should be replaced, but they changed from %v to %v", before, after)
+		t.Errorf("want all containers replaced; containers changed from %v to %v", before, after)
 	}
 	f.says(0, "", "task", "restart", "-instance", "1", "web")
 	f.deployed(3, api.DeploymentSuccessful)
 	if now := f.agree("web", 3, 10*time.Second); shared(after, now) != 2 {
-		t.Errorf("one container should be replaced, but they changed from %v to %v", after, now)
+		t.Errorf("want one container replaced; containers changed from %v to %v", after, now)
 	}
 	f.says(0, "restart of version 1 (web[1])", "task", "history", "-diff", "web")
 

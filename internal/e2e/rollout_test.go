@@ -39,7 +39,7 @@ task "web" {
 }
 `
 
-// TestRollingUpdate updates six instances while no request may fail. It then deploys an image that does not exist,
+// TestRollingUpdate updates six instances without dropping requests. It then deploys an image that does not exist,
 // which must be reverted automatically.
 func TestRollingUpdate(t *testing.T) {
 	f := newAlone(t, "127.0.9.21")
@@ -55,7 +55,7 @@ func TestRollingUpdate(t *testing.T) {
 
 	if code, out := f.cube("task", "run", file("cube/none:1", "")); code != 2 ||
 		!strings.Contains(out, "version 2") && !strings.Contains(out, "version 3") {
-		t.Errorf("with a missing image, task run exits with %d:\n%s", code, out)
+		t.Errorf("with a missing image, task run exited with %d:\n%s", code, out)
 	}
 	f.deployed(4, api.DeploymentSuccessful)
 	f.says(0, "rolled back to version 2 because version 3 failed", "task", "history", "web")
@@ -77,7 +77,7 @@ func (f *fleet) deployed(version uint64, want api.DeploymentStatus) {
 	})
 }
 
-// underRequests calls do while ask sends requests.
+// underRequests runs the given function while sending requests in the background.
 func (f *fleet) underRequests(do func()) {
 	f.t.Helper()
 	ctx, enough := context.WithCancel(f.t.Context())
@@ -92,8 +92,8 @@ func (f *fleet) underRequests(do func()) {
 	do()
 }
 
-// ask sends requests to all healthy instances until ctx is done, and returns their number. All must succeed, and at
-// least two instances must be healthy at any time.
+// ask sends requests to all healthy instances until ctx is done, and returns the request count. All must succeed, and
+// at least two instances must be healthy at any time.
 func (f *fleet) ask(ctx context.Context) int {
 	made := 0
 	for ctx.Err() == nil {
@@ -109,7 +109,7 @@ func (f *fleet) ask(ctx context.Context) int {
 			healthy++
 			answer, err := http.Get(fmt.Sprintf("http://%s:%d/healthz", a.NodeAddress, a.Ports[0].Host))
 			if err != nil {
-				f.t.Errorf("no answer from %s (%s): %v", a.Name, a.ID, err)
+				f.t.Errorf("no response from %s (%s): %v", a.Name, a.ID, err)
 				continue
 			}
 			answer.Body.Close()

@@ -77,7 +77,7 @@ func TestSidecars(t *testing.T) {
 	crash()
 	f.health("web[0]", api.HealthHealthy, 0)
 	if now := f.running(); !slices.Equal(before, now) {
-		t.Errorf("a crash of the agent changed the containers from %v to %v", before, now)
+		t.Errorf("an agent crash changed the containers from %v to %v", before, now)
 	}
 	id := f.instance("web[0]").ID
 	if held := f.instance("web[0]").Resources; held.Memory != 32+api.DefaultMemory {
@@ -87,7 +87,7 @@ func TestSidecars(t *testing.T) {
 		!regexp.MustCompile(`(?m)^migrate +prestart +complete +0 .*exit code 0`).MatchString(out) ||
 		!regexp.MustCompile(`(?m)^probe +sidecar +running`).MatchString(out) ||
 		!regexp.MustCompile(`(?m)^tidy +poststop +waiting`).MatchString(out) {
-		t.Errorf("alloc status exits with %d:\n%s", code, out)
+		t.Errorf("alloc status exited with %d:\n%s", code, out)
 	}
 	f.says(7, "hello from web[0] on ", "task", "exec", "-part", "probe", "web", "--", "/hello", "-listen", "none",
 		"-get", "http://127.0.0.1:8080/", "-exit-after", "0s", "-exit-code", "7")
@@ -100,7 +100,7 @@ func TestSidecars(t *testing.T) {
 	}
 	f.eventually("the sidecar is running again", 10*time.Second, func() error {
 		if now := f.running(); shared(before, now) != 1 {
-			return fmt.Errorf("the containers are %v, and were %v", now, before)
+			return fmt.Errorf("containers are now %v, previously %v", now, before)
 		}
 		return f.parts("", "probe")
 	})
@@ -116,7 +116,7 @@ func TestSidecars(t *testing.T) {
 	code, out := f.cube("task", "run", file(`"-listen", "none", "-lines", "1", "-exit-after", "0s", "-exit-code", "3"`))
 	if code != 2 || !strings.Contains(out, "prestart migrate: exit code 3") ||
 		!strings.Contains(out, "migrate of web[0]") || !strings.Contains(out, "err 1") {
-		t.Errorf("with a failing prestart hook, task run exits with %d:\n%s", code, out)
+		t.Errorf("with a failing prestart hook, task run exited with %d:\n%s", code, out)
 	}
 	if a := f.instance("web[0]"); !a.StartedAt.IsZero() || a.Restarts == 0 {
 		t.Errorf("the main container was started, or the hook was not retried: %+v", a)

@@ -12,7 +12,7 @@ import (
 	"cube/internal/hello/helloimage"
 )
 
-// TestLeaderSuspended suspends the leader, like a machine that swaps or a paused VM. The others must elect a new leader
+// TestLeaderSuspended suspends the leader, simulating heavy swapping or a paused VM. The others must elect a new leader
 // immediately. When the old one resumes, it still believes that it is the leader. It must become a follower and answer
 // the requests it has received. Nothing may be lost or done twice.
 func TestLeaderSuspended(t *testing.T) {
@@ -87,7 +87,7 @@ func TestLeaderSuspended(t *testing.T) {
 			t.Errorf("the request to the suspended server failed: %s", out)
 		}
 	case <-time.After(30 * time.Second):
-		t.Fatal("the request to the suspended server got no answer")
+		t.Fatal("the request to the suspended server got no response")
 	}
 	f.agreeOn(map[string]int{"web": 6, "late": 1}, 10*time.Second)
 	after := f.running()
@@ -142,7 +142,7 @@ func (f *fleet) agreeOn(want map[string]int, within time.Duration) {
 		slices.Sort(known)
 		slices.Sort(seen)
 		if !slices.Equal(known, seen) {
-			return fmt.Errorf("Docker runs %v, but the servers expect %v", seen, known)
+			return fmt.Errorf("Docker is running %v, but the servers expect %v", seen, known)
 		}
 		return nil
 	})

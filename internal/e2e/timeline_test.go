@@ -76,7 +76,7 @@ func TestTimeline(t *testing.T) {
 	f.servers[0].start(t)
 	f.comesToSay(15*time.Second, "submitted by ", "task", "timeline", "web")
 	if after := timelineOf(t, f); !slices.Equal(after[:len(before)], before) {
-		t.Errorf("a restart of the server changed the timeline from\n%q\nto\n%q", before, after)
+		t.Errorf("restarting the server changed the timeline from\n%q\nto\n%q", before, after)
 	}
 	f.eventually("web is running", 15*time.Second, func() error { return f.placed("web", 2) })
 	f.does("task", "stop", "web")
@@ -93,7 +93,7 @@ func timelineOf(t *testing.T, f *fleet) (out []string) {
 	code, text := f.cube("task", "timeline", "-json", "web")
 	var all []api.EventView
 	if err := json.Unmarshal([]byte(text), &all); code != 0 || err != nil {
-		t.Fatalf("task timeline -json exits with %d: %v\n%s", code, err, text)
+		t.Fatalf("task timeline -json exited with %d: %v\n%s", code, err, text)
 	}
 	for _, e := range all {
 		out = append(out, e.Text)

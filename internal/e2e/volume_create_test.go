@@ -13,7 +13,7 @@ import (
 	"cube/api"
 )
 
-// TestCreateVolume creates a volume on a running node. Its data must survive tasks and a restart of the agent. It must
+// TestCreateVolume creates a volume on a running node. Its data must survive tasks and restarting the agent. It must
 // not be possible to delete it while it is in use, and its data must only be deleted on request.
 func TestCreateVolume(t *testing.T) {
 	f := newAlone(t, "127.0.9.20")
@@ -21,7 +21,7 @@ func TestCreateVolume(t *testing.T) {
 		t.Helper()
 		code, out := f.cube("volume", "list", "-json")
 		if err := json.Unmarshal([]byte(out), &all); code != 0 || err != nil {
-			t.Fatalf("cube volume list -json exits with %d, %v:\n%s", code, err, out)
+			t.Fatalf("cube volume list -json exited with %d, %v:\n%s", code, err, out)
 		}
 		return all
 	}
@@ -65,7 +65,7 @@ func TestCreateVolume(t *testing.T) {
 	agent := f.servers[0]
 	agent.end(t, syscall.SIGTERM)
 	agent.start(t)
-	f.eventually("the volume still exists after a restart of the agent", 20*time.Second, func() error {
+	f.eventually("the volume still exists after restarting the agent", 20*time.Second, func() error {
 		out, err := f.said(0, "db[0]", "volume", "status", "db-data")
 		if err == nil && !strings.Contains(out, path) {
 			err = fmt.Errorf("volume status does not show the path:\n%s", out)

@@ -9,8 +9,9 @@ import (
 	"time"
 )
 
-// TestVolumes configures two volumes on a node. Their data must be kept for later instances. A single writer must be
-// alone, and a read-only volume must not be writable. A task without a matching volume must say why it is not placed.
+// TestVolumes configures two volumes on a node. Their data must be kept for later instances. A single-writer volume
+// must allow only one writer, and a read-only volume must not be writable. A task without a matching volume must say
+// why it is not placed.
 func TestVolumes(t *testing.T) {
 	root := t.TempDir()
 	for _, dir := range []string{"data", "assets"} {

@@ -56,7 +56,7 @@ func prose(t *testing.T, page string) string {
 	return codeBlock.ReplaceAllString(string(text), "")
 }
 
-// headings returns the fragments that links to a page can have. GitHub derives them from the headings.
+// headings returns a page's valid link anchors. GitHub derives them from the headings.
 func headings(page string) map[string]bool {
 	found := map[string]bool{}
 	for _, m := range heading.FindAllStringSubmatch(page, -1) {

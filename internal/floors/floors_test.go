@@ -120,7 +120,7 @@ func TestImports(t *testing.T) {
 	}
 	for pkg, imports := range allowed {
 		if used[pkg] == nil {
-			t.Errorf("package %s is gone: delete it from importTable in floors_test.go", pkg)
+			t.Errorf("package %s no longer exists: delete it from importTable in floors_test.go", pkg)
 			continue
 		}
 		for _, imported := range imports {

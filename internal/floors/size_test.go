@@ -11,8 +11,8 @@ import (
 	"unicode/utf8"
 )
 
-// exceptions maps names that may break a rule to the reason. An exception that is no longer needed fails the test, so
-// the lists can only get shorter.
+// exceptions maps each name that is exempt from a rule to a justification. An exception that is no longer needed fails
+// the test, so the lists can only get shorter.
 type exceptions map[string]string
 
 // check reports everything that breaks a rule and is not an exception. problems maps names to descriptions of the
@@ -26,7 +26,7 @@ func (e exceptions) check(t *testing.T, list string, problems map[string]string)
 	}
 	for name := range e {
 		if _, ok := problems[name]; !ok {
-			t.Errorf("%q needs no exception any more: delete it from %s in internal/floors/size_test.go", name, list)
+			t.Errorf("%q no longer needs an exception: delete it from %s in internal/floors/size_test.go", name, list)
 		}
 	}
 }
@@ -42,7 +42,8 @@ var complexFunctions = exceptions{
 	"jobspec/convert words":    notYet,
 }
 
-// TestDecisions finds functions that are hard to follow. Tests are exempt: there, most decisions check a result.
+// TestDecisions finds functions that are hard to follow. Tests are exempt because most of their branches are
+// assertions.
 func TestDecisions(t *testing.T) {
 	problems := map[string]string{}
 	for _, s := range tree(t) {
@@ -128,7 +129,7 @@ var smallPackages = exceptions{
 	"internal/bench/packing":  "is a scenario, and each has its own package",
 }
 
-// TestPackages finds packages that should be files of their only importer. A package needs two importers, an outside
+// TestPackages finds packages that should be merged into their only importer. A package needs two importers, an outside
 // dependency that it wraps, or its own protocol, which is listed as an exception.
 func TestPackages(t *testing.T) {
 	imports, importers, testers := map[string][]string{}, map[string][]string{}, map[string][]string{}
@@ -147,7 +148,7 @@ func TestPackages(t *testing.T) {
 			case ok:
 				imports[s.pkg] = append(imports[s.pkg], ours)
 				importers[ours] = append(importers[ours], s.pkg)
-			case strings.Contains(strings.Split(imported, "/")[0], ".") && !everyday(imported):
+			case strings.Contains(strings.Split(imported, "/")[0], ".") && !isCommon(imported):
 				reason[s.pkg] = true
 			}
 		}
@@ -175,7 +176,7 @@ func TestPackages(t *testing.T) {
 	smallPackages.check(t, "smallPackages", problems)
 }
 
-// everyday reports whether a dependency is too common for a single package to wrap it.
-func everyday(imported string) bool {
+// isCommon reports whether a dependency is too common for a single package to wrap it.
+func isCommon(imported string) bool {
 	return strings.HasPrefix(imported, "golang.org/x/sync") || imported == "github.com/hashicorp/go-hclog"
 }

@@ -22,7 +22,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// portVariable is the variable in which Cube passes the port with the label "http".
+// portVariable is the environment variable that holds the port labeled "http".
 const portVariable = "CUBE_PORT_http"
 
 type options struct {
@@ -46,36 +46,36 @@ func main() {
 	os.Exit(run(os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
 }
 
-// run is main with its environment as arguments. It returns the exit code.
+// run is the testable body of main. It returns the exit code.
 func run(args []string, stdin *os.File, stdout, stderr io.Writer) int {
 	o := options{}
 	f := flag.NewFlagSet("hello", flag.ContinueOnError)
 	f.SetOutput(stderr)
 	f.StringVar(&o.listen, "listen", "",
 		"`address` to serve HTTP on, or none; default: the port in "+portVariable+", or else :8080")
-	f.DurationVar(&o.exitAfter, "exit-after", -1, "exit after this time; negative: never")
+	f.DurationVar(&o.exitAfter, "exit-after", -1, "exit after this duration (negative to run forever)")
 	f.IntVar(&o.exitCode, "exit-code", 0, "exit code")
 	f.IntVar(&o.health, "health", http.StatusOK,
 		"HTTP status of /healthz; POST /healthz?status= changes it")
-	f.IntVar(&o.lines, "lines", 0, "print this many lines to both stdout and stderr at the start")
+	f.IntVar(&o.lines, "lines", 0, "print this many lines to both stdout and stderr on startup")
 	f.BoolVar(&o.ignoreTerm, "ignore-term", false, "ignore SIGTERM")
 	f.IntVar(&o.memory, "memory", 0, "allocate this many MiB of memory on SIGUSR1")
 	f.BoolVar(&o.show, "show", false, "print arguments, environment, directory and user as one line of JSON")
 	f.StringVar(&o.open, "open", "",
-		"open this `file` for reading and writing, for example a device; exit with 1 if that fails")
-	f.StringVar(&o.print, "print", "", "print the content of this `file`; exit with 1 if that fails")
+		"open this `file` for reading and writing, for example a device; exit 1 on failure")
+	f.StringVar(&o.print, "print", "", "print the content of this `file`; exit 1 on failure")
 	f.BoolVar(&o.echo, "echo", false, "copy stdin to stdout, then exit")
 	f.BoolVar(&o.size, "size", false,
-		"print the rows and columns of the terminal, and again whenever they change, until stdin ends")
+		"print the terminal size on startup and on every resize, until stdin is closed")
 	f.StringVar(&o.get, "get", "",
-		"print the response of this `URL`, which may take ten seconds to become available; exit with 1 if that fails")
+		"fetch and print this `URL`, retrying for up to ten seconds; exit 1 on failure")
 	f.BoolVar(&o.check, "check", false,
-		"check the server at this address: exit with 0 if its /healthz returns 200, otherwise with 1")
+		"query /healthz on the listen address; exit 0 if it returns 200, and 1 otherwise")
 	if err := f.Parse(args); err != nil {
 		return 2
 	}
 	if o.check {
-		return o.ask(stderr)
+		return o.checkHealth(stderr)
 	}
 
 	// Subscribe before the first output, because a test may send a signal as soon as it sees the output.
@@ -85,7 +85,7 @@ func run(args []string, stdin *os.File, stdout, stderr io.Writer) int {
 	}
 
 	if o.show {
-		if err := json.NewEncoder(stdout).Encode(look(f.Args())); err != nil {
+		if err := json.NewEncoder(stdout).Encode(currentProcess(f.Args())); err != nil {
 			fmt.Fprintf(stderr, "hello: failed to print the environment: %v\n", err)
 			return 1
 		}
@@ -103,7 +103,7 @@ func run(args []string, stdin *os.File, stdout, stderr io.Writer) int {
 		fmt.Fprintf(stdout, "out %d\n", i)
 		fmt.Fprintf(stderr, "err %d\n", i)
 	}
-	if err := o.bring(stdout); err != nil {
+	if err := o.printContent(stdout); err != nil {
 		fmt.Fprintf(stderr, "hello: %v\n", err)
 		return 1
 	}
@@ -120,8 +120,8 @@ func run(args []string, stdin *os.File, stdout, stderr io.Writer) int {
 	return o.serve(signals, stdout, stderr)
 }
 
-// bring prints the requested file and URL.
-func (o *options) bring(to io.Writer) error {
+// printContent prints the requested file and URL.
+func (o *options) printContent(to io.Writer) error {
 	if o.print != "" {
 		content, err := os.ReadFile(o.print)
 		if err == nil {
@@ -137,34 +137,34 @@ func (o *options) bring(to io.Writer) error {
 	return fetch(o.get, to)
 }
 
-// fetch prints the response from a URL. It retries for ten seconds, because the server may start later.
+// fetch prints the response from a URL. It retries for ten seconds, because the server may not be up yet.
 func fetch(url string, to io.Writer) error {
-	for until := time.Now().Add(10 * time.Second); ; {
-		answer, err := http.Get(url)
-		if err != nil && time.Now().Before(until) {
+	for deadline := time.Now().Add(10 * time.Second); ; {
+		resp, err := http.Get(url)
+		if err != nil && time.Now().Before(deadline) {
 			time.Sleep(50 * time.Millisecond)
 			continue
 		}
 		if err != nil {
 			return err
 		}
-		defer answer.Body.Close()
-		_, err = io.Copy(to, answer.Body)
+		defer resp.Body.Close()
+		_, err = io.Copy(to, resp.Body)
 		return err
 	}
 }
 
-// ask checks the health of the server at the same address. Exec checks run it.
-func (o *options) ask(stderr io.Writer) int {
+// checkHealth queries /healthz on the listen address. It is used by exec health checks.
+func (o *options) checkHealth(stderr io.Writer) int {
 	client := http.Client{Timeout: 10 * time.Second}
-	answer, err := client.Get("http://" + o.address() + "/healthz")
+	resp, err := client.Get("http://" + o.address() + "/healthz")
 	if err != nil {
 		fmt.Fprintf(stderr, "hello: %v\n", err)
 		return 1
 	}
-	answer.Body.Close() // only the status matters
-	if answer.StatusCode != http.StatusOK {
-		fmt.Fprintf(stderr, "hello: /healthz returned %s\n", answer.Status)
+	resp.Body.Close() // only the status matters
+	if resp.StatusCode != http.StatusOK {
+		fmt.Fprintf(stderr, "hello: /healthz returned %s\n", resp.Status)
 		return 1
 	}
 	return 0
@@ -216,16 +216,16 @@ func (o *options) serve(signals <-chan os.Signal, stdout, stderr io.Writer) int 
 			}
 		}()
 	}
-	var over <-chan time.Time
+	var timeout <-chan time.Time
 	if o.exitAfter >= 0 {
-		over = time.After(o.exitAfter)
+		timeout = time.After(o.exitAfter)
 	}
 	for {
 		code := o.exitCode
 		select {
 		case s := <-signals:
 			if s == syscall.SIGUSR1 {
-				if err := hold(o.memory); err != nil {
+				if err := allocate(o.memory); err != nil {
 					fmt.Fprintf(stderr, "hello: failed to allocate memory: %v\n", err)
 				}
 				continue
@@ -235,7 +235,7 @@ func (o *options) serve(signals <-chan os.Signal, stdout, stderr io.Writer) int 
 				continue
 			}
 			fmt.Fprintf(stdout, "exiting: %s\n", s)
-		case <-over:
+		case <-timeout:
 		case code = <-exit:
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
@@ -294,7 +294,7 @@ func handler(exit chan<- int, health int) http.Handler {
 	})
 	mux.HandleFunc("GET /env", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
-		if err := json.NewEncoder(w).Encode(look(nil)); err != nil {
+		if err := json.NewEncoder(w).Encode(currentProcess(nil)); err != nil {
 			http.Error(w, err.Error(), http.StatusInternalServerError)
 		}
 	})
@@ -321,16 +321,16 @@ func name() string {
 	return "hello"
 }
 
-// surroundings describes the environment of an instance.
-type surroundings struct {
+// processInfo describes the environment of an instance.
+type processInfo struct {
 	Args []string
 	Env  map[string]string
 	Dir  string
 	UID  int
 }
 
-func look(args []string) surroundings {
-	s := surroundings{Args: args, Env: map[string]string{}, UID: os.Getuid()}
+func currentProcess(args []string) processInfo {
+	s := processInfo{Args: args, Env: map[string]string{}, UID: os.Getuid()}
 	for _, v := range os.Environ() {
 		k, value, _ := strings.Cut(v, "=")
 		s.Env[k] = value
@@ -341,9 +341,9 @@ func look(args []string) surroundings {
 	return s
 }
 
-// hold allocates memory and never frees it. It lets the kernel fill all pages in a single call. A program that touches
-// one page after the other near its limit can spend half a minute reloading its own code before it is killed.
-func hold(mib int) error {
+// allocate allocates memory and never frees it. MAP_POPULATE faults in all pages at once. Touching them one by one near
+// the memory limit can cause half a minute of thrashing before the OOM killer steps in.
+func allocate(mib int) error {
 	if mib == 0 {
 		return nil
 	}

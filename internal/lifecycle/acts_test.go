@@ -81,11 +81,11 @@ func (w *world) drawTask(job *api.Job, name string, n int) *api.Task {
 		task.Migrate.Order = rapid.SampledFrom([]string{api.OrderStartFirst, api.OrderStopFirst}).Draw(w.t, "move")
 		task.Migrate.HealthyDeadline = time.Duration(w.pick("move deadline", 3)) * time.Minute
 	}
-	w.drawHoldings(job, task)
+	w.drawClaims(job, task)
 	return task
 }
 
-// step makes one random thing happen.
+// step performs one random action.
 func (w *world) step(n int) {
 	m := w.machines[w.pick("machine", machines)]
 	switch w.pick("step", 19) {
@@ -98,15 +98,15 @@ func (w *world) step(n int) {
 		w.note("alice scales %s/%s to %d", job.Name, task, count)
 		w.propose("alice", &fsm.ScaleJob{Name: job.Name, Task: task, Count: count}, nil)
 	case 2:
-		w.steer()
+		w.controlDeployment()
 	case 3:
-		w.ask()
+		w.userRequest()
 	case 4:
-		w.empty(m)
+		w.changeDrain(m)
 	case 5, 6:
 		w.breakMachine(m)
 	case 7:
-		w.succeed(w.pick("kept", 4), w.pick("restored", 3) == 0)
+		w.replaceLeader(w.pick("kept", 4), w.pick("restored", 3) == 0)
 	case 8:
 		w.settle() // nothing happens for a few minutes
 		w.at = w.at.Add(time.Duration(w.pick("minutes", 12)) * time.Minute)
@@ -138,8 +138,8 @@ func (w *world) drawJob() *api.Job {
 	return jobs[w.pick("job", len(jobs))]
 }
 
-// steer gives a random order to a deployment.
-func (w *world) steer() {
+// controlDeployment applies a random action to a deployment.
+func (w *world) controlDeployment() {
 	order := rapid.SampledFrom([]string{api.DeploymentPause, api.DeploymentResume, api.DeploymentPromote,
 		api.DeploymentFail}).Draw(w.t, "order")
 	if d := w.m.Snapshot().Deployment(w.drawJob().Name); d != nil {
@@ -148,8 +148,8 @@ func (w *world) steer() {
 	}
 }
 
-// ask stops or reverts a job, or stops one of its instances.
-func (w *world) ask() {
+// userRequest stops or reverts a job, or stops one of its instances.
+func (w *world) userRequest() {
 	s, job := w.m.Snapshot(), w.drawJob()
 	switch w.pick("ask", 5) {
 	case 0:
@@ -173,8 +173,8 @@ func (w *world) ask() {
 	}
 }
 
-// empty starts or cancels the drain of a node, or changes its eligibility.
-func (w *world) empty(m *machine) {
+// changeDrain starts or cancels the drain of a node, or changes its eligibility.
+func (w *world) changeDrain(m *machine) {
 	switch w.pick("drain", 5) {
 	case 0:
 		w.note("alice cancels the drain of %s", m.id)
@@ -194,7 +194,7 @@ func (w *world) empty(m *machine) {
 	}
 }
 
-// breakMachine makes a machine fail in some way, or repairs it.
+// breakMachine injects a random fault into a machine, or repairs it.
 func (w *world) breakMachine(m *machine) {
 	switch w.pick("hurt", 5) {
 	case 0:

@@ -11,8 +11,8 @@ import (
 
 // In addition to CPU and memory, instances use ports, volumes and sticky disks.
 
-// thePort is a static port that tasks of several jobs want. Only one instance per node can have it.
-const thePort = 8080
+// sharedPort is a static port that several jobs compete for. Only one instance per node can have it.
+const sharedPort = 8080
 
 // volumesOf returns the volumes of a machine. Three machines have a writable volume, one of them for a single writer.
 // One has a read-only volume, and one has none.
@@ -23,10 +23,10 @@ func volumesOf(machine int) []api.NodeVolume {
 	return []api.NodeVolume{{Name: "data", Path: "/data", SingleWriter: machine == 2, ReadOnly: machine == 3}}
 }
 
-// drawHoldings adds random ports, volumes or a sticky disk to a task.
-func (w *world) drawHoldings(job *api.Job, task *api.Task) {
+// drawClaims adds random ports, volumes or a sticky disk to a task.
+func (w *world) drawClaims(job *api.Job, task *api.Task) {
 	if !job.Type.EveryNode() && w.pick("static port", 3) == 0 {
-		task.Ports = append(task.Ports, api.Port{Label: "http", Static: thePort})
+		task.Ports = append(task.Ports, api.Port{Label: "http", Static: sharedPort})
 	}
 	if w.pick("dynamic port", 3) == 0 {
 		task.Ports = append(task.Ports, api.Port{Label: "peer"})
@@ -49,8 +49,8 @@ func (w *world) drawHoldings(job *api.Job, task *api.Task) {
 	}
 }
 
-// modest reduces what a task needs, so that all tasks fit.
-func modest(job *api.Job, task *api.Task) {
+// shrinkTask reduces a task's requirements so that all tasks fit.
+func shrinkTask(job *api.Job, task *api.Task) {
 	if job.Type.EveryNode() {
 		task.Volumes = nil
 	}
@@ -67,8 +67,8 @@ func modest(job *api.Job, task *api.Task) {
 	}
 }
 
-// checkExclusive checks that a new instance does not share a port with another instance on the machine, or a volume
-// that only one may write to. It considers what is actually running on the machine, not what the state says.
+// checkExclusive checks that a new instance does not share a port with another instance on the machine, or a
+// single-writer volume. It considers what is actually running on the machine, not what the state says.
 func (w *world) checkExclusive(m *machine, id api.ID, i *instance) {
 	hold := map[string]api.VolumeUsers{}
 	for _, other := range m.live() {
@@ -91,9 +91,9 @@ func (w *world) checkExclusive(m *machine, id api.ID, i *instance) {
 	}
 }
 
-// judgeHoldings checks a placement. It must have the required ports and volumes, and be on the node with the slot's
+// checkClaims checks a placement. It must have the required ports and volumes, and be on the node with the slot's
 // data if there is room.
-func (w *world) judgeHoldings(s *fsm.Snapshot, job *api.Job, a *api.Placement, p *api.Plan) {
+func (w *world) checkClaims(s *fsm.Snapshot, job *api.Job, a *api.Placement, p *api.Plan) {
 	t := s.JobVersion(job.Name, a.Version).Task(a.Task)
 	for i, want := range t.Ports {
 		if len(a.Ports) != len(t.Ports) || a.Ports[i].Label != want.Label || a.Ports[i].Host == 0 ||
@@ -108,15 +108,15 @@ func (w *world) judgeHoldings(s *fsm.Snapshot, job *api.Job, a *api.Placement, p
 	}
 	last, ok := s.Row(a.Replaces)
 	if ok && t.Sticky() && !a.Beside && last.Phase != api.PhaseFailed && last.Node != a.Node &&
-		w.takes(s, last.Node, t, p) {
+		w.hasRoom(s, last.Node, t, p) {
 		w.fatalf("%s[%d] was placed on %s, although its data is on %s, which has room", t.Name,
 			a.Slot, a.Node, last.Node)
 	}
 }
 
-// takes reports whether a node certainly has room for one more instance after a plan. If room is reserved, it returns
-// false.
-func (w *world) takes(s *fsm.Snapshot, node string, t *api.Task, p *api.Plan) bool {
+// hasRoom reports whether a node is guaranteed to have room for one more instance after a plan. If room is reserved, it
+// returns false.
+func (w *world) hasRoom(s *fsm.Snapshot, node string, t *api.Task, p *api.Plan) bool {
 	for e := range s.WithReservations() {
 		if len(e.Reservations) > 0 {
 			return false

@@ -30,12 +30,12 @@ func (w *world) submitParent(name string, n int) {
 	task.Image = fmt.Sprint(rapid.SampledFrom([]string{"good", "good", "crash"}).Draw(w.t, "image"), "-", n)
 	task.Resources, task.Count = api.Resources{CPU: 50, Memory: 10}, 1+w.pick("count", 2)
 	task.Restart.Mode, task.Restart.Attempts = api.RestartFail, 1
-	w.drawHoldings(job, task)
+	w.drawClaims(job, task)
 	job.Tasks = []*api.Task{task}
 	w.register(job)
 }
 
-// retire gives periodic jobs a schedule that does not occur again during the test.
+// retire gives periodic jobs a schedule that never fires again during the test.
 func (w *world) retire() {
 	for job := range w.m.Snapshot().Jobs() {
 		if job.Periodic != nil {
@@ -90,9 +90,9 @@ func (w *world) launch() (did bool) {
 	return did
 }
 
-// judgeLaunch checks a launch. Each time and each request launches only one job. With prohibit_overlap, the previous
-// job must have finished. If nothing was launched, the reason must be recorded.
-func (w *world) judgeLaunch(before, after *fsm.Snapshot, order *fsm.LaunchJob, r fsm.Result) {
+// checkLaunch checks a launch. Each scheduled time and each request launches only one job. With prohibit_overlap, the
+// previous job must have finished. If nothing was launched, the reason must be recorded.
+func (w *world) checkLaunch(before, after *fsm.Snapshot, order *fsm.LaunchJob, r fsm.Result) {
 	if r.Err != nil {
 		return
 	}
@@ -136,8 +136,8 @@ func finished(s *fsm.Snapshot, name string) bool {
 	return slices.Contains([]string{api.JobComplete, api.JobFailed, api.JobDead}, s.Summary(name).Status)
 }
 
-// launchesAtRest checks that no launch time was missed.
-func (w *world) launchesAtRest(s *fsm.Snapshot) {
+// checkNoMissedLaunch checks that no launch time was missed.
+func (w *world) checkNoMissedLaunch(s *fsm.Snapshot) {
 	for job := range s.Jobs() {
 		if job.Periodic == nil || job.Stopped {
 			continue
@@ -149,9 +149,9 @@ func (w *world) launchesAtRest(s *fsm.Snapshot) {
 	}
 }
 
-// launchesQuiet checks that old launched jobs are deleted, and that the jobs that launched them have no instances
+// checkLaunchCleanup checks that old launched jobs are deleted, and that the jobs that launched them have no instances
 // themselves.
-func (w *world) launchesQuiet(s *fsm.Snapshot) {
+func (w *world) checkLaunchCleanup(s *fsm.Snapshot) {
 	for job := range s.Jobs() {
 		if !job.Launches() {
 			continue
@@ -171,9 +171,9 @@ func (w *world) launchesQuiet(s *fsm.Snapshot) {
 	}
 }
 
-// launchesEnd waits until all launched jobs have ended. If they need a volume for a single writer, they run one after
+// awaitLaunches waits until all launched jobs have ended. If they need a volume for a single writer, they run one after
 // the other, and failed ones are retried.
-func (w *world) launchesEnd() {
+func (w *world) awaitLaunches() {
 	const rounds = 240
 	for range rounds {
 		s, runs := w.m.Snapshot(), false
@@ -183,6 +183,6 @@ func (w *world) launchesEnd() {
 		if !runs {
 			return
 		}
-		w.calm(1, time.Minute)
+		w.runWithoutFaults(1, time.Minute)
 	}
 }

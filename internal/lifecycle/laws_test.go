@@ -12,8 +12,9 @@ import (
 	"cube/scheduler/rollout"
 )
 
-// causes checks that an entry only stops instances for a reason, which is recorded in the allocation and in an event.
-func (w *world) causes(before, after *fsm.Snapshot) {
+// checkStopReasons checks that an entry only stops instances for a reason, which is recorded in the allocation and in
+// an event.
+func (w *world) checkStopReasons(before, after *fsm.Snapshot) {
 	told := func(id api.ID, types ...api.EventType) bool {
 		return slices.ContainsFunc(w.events,
 			func(e api.Event) bool { return e.Allocation == id && slices.Contains(types, e.Type) })
@@ -46,8 +47,8 @@ func (w *world) causes(before, after *fsm.Snapshot) {
 	}
 }
 
-// judgePlan checks a plan against the state from which it was made.
-func (w *world) judgePlan(s *fsm.Snapshot, p *api.Plan) {
+// checkPlan checks a plan against the state from which it was made.
+func (w *world) checkPlan(s *fsm.Snapshot, p *api.Plan) {
 	for i := range p.Jobs {
 		j := &p.Jobs[i]
 		if j.Status == api.EvalFailed {
@@ -62,13 +63,13 @@ func (w *world) judgePlan(s *fsm.Snapshot, p *api.Plan) {
 			w.fatalf("%s only launches other jobs, but was placed itself", job.Name)
 		}
 		for i := range j.Placements {
-			w.judgeHoldings(s, job, &j.Placements[i], p)
+			w.checkClaims(s, job, &j.Placements[i], p)
 		}
 		for _, t := range job.Tasks {
-			w.judgeStops(s, job, t, j)
-			w.judgePlacements(s, job, t, j)
+			w.checkStops(s, job, t, j)
+			w.checkPlacements(s, job, t, j)
 		}
-		w.judgePreemptions(s, job, j)
+		w.checkPreemptions(s, job, j)
 	}
 }
 
@@ -126,9 +127,9 @@ func slots(s *fsm.Snapshot, job *api.Job, task string, p *api.JobPlan) map[uint3
 	return out
 }
 
-// judgeStops checks the stops of a plan. An update may interrupt at most max_parallel slots. With start_first, an
+// checkStops checks the stops of a plan. An update may interrupt at most max_parallel slots. With start_first, an
 // update or a drain must not stop a healthy instance before its replacement is healthy.
-func (w *world) judgeStops(s *fsm.Snapshot, job *api.Job, t *api.Task, p *api.JobPlan) {
+func (w *world) checkStops(s *fsm.Snapshot, job *api.Job, t *api.Task, p *api.JobPlan) {
 	after := slots(s, job, t.Name, p)
 	updates, moves := false, false
 	for _, stop := range p.Stops {
@@ -138,7 +139,7 @@ func (w *world) judgeStops(s *fsm.Snapshot, job *api.Job, t *api.Task, p *api.Jo
 		}
 		switch {
 		case api.HasReason(stop.Reason, api.ReasonOriginalKept, api.ReasonReplacementKept):
-			w.judgeReconnect(s, t, &row, after[row.Slot])
+			w.checkReconnect(s, t, &row, after[row.Slot])
 		case api.HasReason(stop.Reason, api.ReasonReplacementHealthy, api.ReasonRebalanced):
 			if after[row.Slot].healthy == 0 {
 				w.fatalf("%s[%d] has no healthy instance left", t.Name, row.Slot)
@@ -182,9 +183,9 @@ func (w *world) judgeStops(s *fsm.Snapshot, job *api.Job, t *api.Task, p *api.Jo
 	}
 }
 
-// judgeReconnect checks which instance is stopped after a reconnect. Another healthy instance must remain, and it must
+// checkReconnect checks which instance is stopped after a reconnect. Another healthy instance must remain, and it must
 // be the one that the task prefers.
-func (w *world) judgeReconnect(s *fsm.Snapshot, t *api.Task, gone *api.AllocationRow, left *slotState) {
+func (w *world) checkReconnect(s *fsm.Snapshot, t *api.Task, gone *api.AllocationRow, left *slotState) {
 	original := gone.Replaces == 0
 	if row, ok := s.Row(gone.Replaces); !ok || !row.Live() {
 		original = true
@@ -204,9 +205,9 @@ func (w *world) judgeReconnect(s *fsm.Snapshot, t *api.Task, gone *api.Allocatio
 	}
 }
 
-// judgePlacements checks the placements of a plan. The node must be ready, the dependencies met and the delay after a
+// checkPlacements checks the placements of a plan. The node must be ready, the dependencies met and the delay after a
 // failure over, and no slot may get a third instance.
-func (w *world) judgePlacements(s *fsm.Snapshot, job *api.Job, t *api.Task, p *api.JobPlan) {
+func (w *world) checkPlacements(s *fsm.Snapshot, job *api.Job, t *api.Task, p *api.JobPlan) {
 	now := slots(s, job, t.Name, nil)
 	for _, a := range p.Placements {
 		if a.Task != t.Name {
@@ -230,7 +231,7 @@ func (w *world) judgePlacements(s *fsm.Snapshot, job *api.Job, t *api.Task, p *a
 		same := before.ID != 0 && last != nil && last.Task(t.Name) != nil && api.SameInstance(last.Task(t.Name), t)
 		if a.Version == job.Version && !same {
 			for _, d := range t.DependsOn {
-				if met := w.meeting(s, job, job.Task(d.Task), d.Condition); !met {
+				if met := w.dependencyMet(s, job, job.Task(d.Task), d.Condition); !met {
 					w.fatalf("%s[%d] was placed before %s is %s", t.Name, a.Slot, d.Task, d.Condition)
 				}
 			}
@@ -250,8 +251,8 @@ func (w *world) judgePlacements(s *fsm.Snapshot, job *api.Job, t *api.Task, p *a
 	}
 }
 
-// meeting reports whether all instances of a task meet the condition of a dependency.
-func (w *world) meeting(s *fsm.Snapshot, job *api.Job, t *api.Task, condition string) bool {
+// dependencyMet reports whether all instances of a task meet the condition of a dependency.
+func (w *world) dependencyMet(s *fsm.Snapshot, job *api.Job, t *api.Task, condition string) bool {
 	all := slots(s, job, t.Name, nil)
 	for slot := range uint32(t.Count) {
 		b := all[slot]
@@ -266,7 +267,7 @@ func (w *world) meeting(s *fsm.Snapshot, job *api.Job, t *api.Task, condition st
 	return true
 }
 
-func (w *world) judgePreemptions(s *fsm.Snapshot, job *api.Job, p *api.JobPlan) {
+func (w *world) checkPreemptions(s *fsm.Snapshot, job *api.Job, p *api.JobPlan) {
 	for _, x := range p.Preemptions {
 		row, _ := s.Row(x.Allocation)
 		if other := s.Job(x.Job); other.Priority > job.Priority-10 ||
@@ -276,9 +277,8 @@ func (w *world) judgePreemptions(s *fsm.Snapshot, job *api.Job, p *api.JobPlan) 
 	}
 }
 
-// atRest checks that the leader did not miss anything when it has nothing left to do. Evaluating everything again must
-// not change anything.
-func (w *world) atRest() {
+// checkIdle checks that an idle leader has not missed any work: re-evaluating every job must be a no-op.
+func (w *world) checkIdle() {
 	s := w.m.Snapshot()
 	for job := range s.Jobs() {
 		plan := scheduler.Schedule(s,
@@ -286,7 +286,7 @@ func (w *world) atRest() {
 			w.options())
 		open := s.Open(job.Name)
 		if !plan.Empty() &&
-			!(open != nil && (open.Status == api.EvalPending || underWay(s, job.Name))) && !w.gaveUp(s, job) {
+			!(open != nil && (open.Status == api.EvalPending || inTransition(s, job.Name))) && !w.gaveUp(s, job) {
 			w.fatalf("job %s should change, but nothing is scheduled: %+v, evaluation %+v",
 				job.Name, plan.Jobs[0], open)
 		}
@@ -317,7 +317,7 @@ func (w *world) atRest() {
 	if due, _ := s.RebalanceDue(w.at.UnixNano()); due {
 		w.fatalf("a rebalance is due: %+v", s.Rebalancing())
 	}
-	w.launchesAtRest(s)
+	w.checkNoMissedLaunch(s)
 }
 
 // gaveUp reports whether a dependency of the job has timed out. The task is then only placed after another evaluation.
@@ -332,19 +332,19 @@ func (w *world) gaveUp(s *fsm.Snapshot, job *api.Job) bool {
 	return false
 }
 
-// underWay reports whether the job has a starting instance or any job has a stopping one. Either leads to another
+// inTransition reports whether the job has a starting instance or any job has a stopping one. Either leads to another
 // evaluation.
-func underWay(s *fsm.Snapshot, job string) (yes bool) {
+func inTransition(s *fsm.Snapshot, job string) (yes bool) {
 	for row := range s.Rows() {
 		yes = yes || row.Live() && (row.Phase < api.PhaseRunning && row.Job == job || row.Desired == api.DesiredStop)
 	}
 	return yes
 }
 
-// quiet checks that nothing is stuck some time after the last fault.
-func (w *world) quiet() {
+// checkNotStuck checks that nothing is stuck some time after the last fault.
+func (w *world) checkNotStuck() {
 	s := w.m.Snapshot()
-	w.launchesQuiet(s)
+	w.checkLaunchCleanup(s)
 	if r := s.Rebalancing(); r != nil {
 		w.fatalf("the rebalance is stuck: %+v", r)
 	}
@@ -359,7 +359,7 @@ func (w *world) quiet() {
 			w.fatalf("the deployment of %s is stuck: %+v", job.Name, d)
 		}
 		open := s.Open(job.Name)
-		// An evaluation without effect is repeated after a second.
+		// A no-op evaluation is retried after a second.
 		if open != nil && open.Status == api.EvalPending && w.at.Sub(open.ModifiedAt) > time.Minute {
 			w.fatalf("the evaluation of %s is still pending: %+v", job.Name, open)
 		}
@@ -367,7 +367,7 @@ func (w *world) quiet() {
 			all := slots(s, job, t.Name, nil)
 			for slot, b := range all {
 				if a, _ := s.Allocation(b.newest.ID); api.HasReason(a.DesiredReason, api.ReasonPreempted) {
-					continue // a crashing job with a higher priority preempts it again and again
+					continue // a crashing job with a higher priority keeps preempting it
 				}
 				if b.live > 1 || b.live != b.wanted ||
 					b.live > 0 && (job.Stopped || int64(slot) >= int64(job.Slots(t))) {
@@ -431,9 +431,9 @@ func waitsToWrite(s *fsm.Snapshot, job string) bool {
 		})
 }
 
-// whole checks that all jobs have reached their goal. Services have one healthy instance of the current version per
-// slot or node, and batch jobs have completed.
-func (w *world) whole() {
+// checkConverged checks that all jobs have reached their desired state. Services have one healthy instance of the
+// current version per slot or node, and batch jobs have completed.
+func (w *world) checkConverged() {
 	s := w.m.Snapshot()
 	for job := range s.Jobs() {
 		if job.Launches() || job.Parent != "" {

@@ -25,8 +25,8 @@ var (
 // and leader changes.
 //
 // After each entry, all invariants must hold, nothing may be stopped without a recorded reason, and no update may
-// interrupt more than it is allowed to. Whenever the leader has nothing left to do, nothing may have been missed. In
-// the end, all jobs must be in their desired state.
+// interrupt more than it is allowed to. An idle leader must not have missed any work. At the end, all jobs must be in
+// their desired state.
 func TestAnyLife(t *testing.T) {
 	t.Logf("to repeat: go test -tags hashicorpmetrics ./internal/lifecycle -seeds %d -seed %d", *seeds, *seed)
 	for name, value := range map[string]string{"rapid.checks": strconv.Itoa(*seeds),
@@ -37,10 +37,10 @@ func TestAnyLife(t *testing.T) {
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		w := newWorld(t)
-		w.calm(3, time.Second) // the nodes register
+		w.runWithoutFaults(3, time.Second) // the nodes register
 		w.begin()
 		if rapid.Bool().Draw(t, "begins well") {
-			w.calm(10, time.Minute)
+			w.runWithoutFaults(10, time.Minute)
 		}
 		for n := range rapid.IntRange(0, 40).Draw(t, "steps") {
 			w.step(n + 1)
@@ -48,18 +48,18 @@ func TestAnyLife(t *testing.T) {
 		}
 		w.repair()
 		w.retire()
-		w.calm(30, time.Minute)
+		w.runWithoutFaults(30, time.Minute)
 		// Run until open deployments have timed out and drains have reached their deadlines.
-		w.calm(int(api.MaxHold/time.Hour)+1, time.Hour)
-		w.calm(30, time.Minute)
-		w.quiet()
+		w.runWithoutFaults(int(api.MaxHold/time.Hour)+1, time.Hour)
+		w.runWithoutFaults(30, time.Minute)
+		w.checkNotStuck()
 		w.finish()
-		w.calm(40, time.Minute)
-		w.launchesEnd()
-		w.quiet()
-		w.whole()
+		w.runWithoutFaults(40, time.Minute)
+		w.awaitLaunches()
+		w.checkNotStuck()
+		w.checkConverged()
 		if w.pick("level", 3) == 0 {
-			w.level()
+			w.rebalanceFully()
 		}
 	})
 }
@@ -80,7 +80,7 @@ func (w *world) progress() {
 	n := w.pick("progress", 8)
 	if n >= all {
 		w.settle()
-		w.atRest()
+		w.checkIdle()
 		return
 	}
 	for range n {
@@ -92,20 +92,20 @@ func (w *world) progress() {
 	}
 }
 
-// calm lets everything run without faults for the given number of rounds and the time between them.
-func (w *world) calm(rounds int, each time.Duration) {
+// runWithoutFaults runs the cluster for the given number of rounds, advancing the clock between them.
+func (w *world) runWithoutFaults(rounds int, each time.Duration) {
 	for range rounds {
 		for _, m := range w.machines {
 			m.evolve(func() int { return luckGood })
 			w.exchange(m)
 		}
 		w.settle()
-		w.atRest()
+		w.checkIdle()
 		w.at = w.at.Add(each)
 	}
 }
 
-// repair ends all faults.
+// repair clears all faults.
 func (w *world) repair() {
 	w.note("all faults have ended")
 	for _, m := range w.machines {
@@ -137,7 +137,7 @@ func (w *world) finish() {
 			for i := range task.DependsOn {
 				task.DependsOn[i].Timeout = 0
 			}
-			modest(&last, &task)
+			shrinkTask(&last, &task)
 			last.Tasks = append(last.Tasks, &task)
 		}
 		w.register(&last)

@@ -9,8 +9,8 @@ import (
 	"cube/fsm"
 )
 
-// machine is a computer with a client. It contains the actual status of its instances, which the servers learn about
-// later, if at all.
+// machine is a simulated client node. It holds the actual status of its instances, which the servers learn about later,
+// if at all.
 type machine struct {
 	id          string
 	incarnation uint64
@@ -25,7 +25,7 @@ type machine struct {
 	instances   map[api.ID]*instance
 }
 
-// instance is a container with the client's data about it.
+// instance is a container and its client-side state.
 type instance struct {
 	status api.AllocationStatus
 	told   uint64 // latest acknowledged sequence number
@@ -126,7 +126,7 @@ func newInstance(s *fsm.Snapshot, row *api.AllocationRow, status api.AllocationS
 	return &instance{status: status, task: task, ports: s.Ports(row.ID), kind: kind, batch: j.Type.Completes()}
 }
 
-// poll starts and stops instances as the state demands.
+// poll starts and stops instances to match the desired state.
 func (w *world) poll(m *machine) {
 	s := w.m.Snapshot()
 	for row := range s.NodeRows(m.id, 0) {

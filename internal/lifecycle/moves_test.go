@@ -53,8 +53,8 @@ func (w *world) balances() bool {
 	return true
 }
 
-// judgeMoves checks that a rebalance stays within its budget.
-func (w *world) judgeMoves(s *fsm.Snapshot) {
+// checkMoves checks that a rebalance stays within its budget.
+func (w *world) checkMoves(s *fsm.Snapshot) {
 	r := s.Rebalancing()
 	if r == nil {
 		return
@@ -74,19 +74,19 @@ func (w *world) judgeMoves(s *fsm.Snapshot) {
 	}
 }
 
-// level rebalances a healthy cluster until there is nothing left to move. The rebalance must end, and everything must
-// still be healthy.
-func (w *world) level() {
+// rebalanceFully rebalances a healthy cluster until there is nothing left to move. The rebalance must end, and
+// everything must still be healthy.
+func (w *world) rebalanceFully() {
 	for round := 0; w.move(api.RebalanceBudget{MaxMoves: machines, MinGain: 5}); round++ {
 		if round > 8 {
 			w.fatalf("the rebalance never ends")
 		}
 		w.settle()
-		w.calm(8, time.Minute)
+		w.runWithoutFaults(8, time.Minute)
 		if r := w.m.Snapshot().Rebalancing(); r != nil {
 			w.fatalf("the rebalance is stuck: %+v", r)
 		}
 	}
-	w.quiet()
-	w.whole()
+	w.checkNotStuck()
+	w.checkConverged()
 }

@@ -22,7 +22,7 @@ const (
 )
 
 // world is a cluster in a single goroutine. Servers, nodes and users append commands to a log. They are applied later,
-// mixed with those of others. When the leader changes, the commands that it has not committed are lost.
+// interleaved with each other. When the leader changes, the commands that it has not committed are lost.
 type world struct {
 	t        *rapid.T
 	m        *fsm.Machine
@@ -46,7 +46,7 @@ type entry struct {
 	done func(r fsm.Result, lost bool) // may be nil
 }
 
-// leader is the memory of a leader. A new leader starts with an empty one.
+// leader holds the leader's in-memory state, which is lost on every election.
 type leader struct {
 	memory       scheduler.Cache
 	deployer     *loops.Deployments
@@ -57,7 +57,7 @@ type leader struct {
 	reaping      bool
 	launching    map[string]bool      // by job
 	unproductive map[api.ID]attempt   // evaluations that stayed pending after a plan that changed nothing for them
-	silent       map[string]time.Time // disconnected nodes, and since when
+	silent       map[string]time.Time // disconnected nodes, and when they disconnected
 	declared     map[string]bool      // nodes whose loss is in the log
 }
 
@@ -100,7 +100,7 @@ func (w *world) fatalf(format string, args ...any) {
 	w.t.Fatalf("%s\n%s", fmt.Sprintf(format, args...), strings.Join(w.trail, "\n"))
 }
 
-// elect creates a new leader that only knows the state.
+// elect creates a new leader with nothing but the replicated state.
 func (w *world) elect() {
 	w.leader = &leader{silent: map[string]time.Time{}, declared: map[string]bool{}, unproductive: map[api.ID]attempt{},
 		launching: map[string]bool{}}
@@ -114,8 +114,9 @@ func (w *world) elect() {
 		}}}
 }
 
-// succeed replaces the leader. The new one keeps the given number of uncommitted entries, and the others are lost.
-func (w *world) succeed(kept int, restored bool) {
+// replaceLeader replaces the leader. The new one keeps the given number of uncommitted entries, and the others are
+// lost.
+func (w *world) replaceLeader(kept int, restored bool) {
 	kept = min(kept, len(w.log))
 	w.note("new leader: %d of %d entries kept, restored=%v", kept, len(w.log), restored)
 	lost := w.log[kept:]
@@ -168,19 +169,19 @@ func (w *world) commit() {
 	if errs := fsm.Check(after); len(errs) > 0 {
 		w.fatalf("after %T: %v", e.body, errs)
 	}
-	w.tell(e, r)
-	w.causes(before, after)
-	w.judgeMoves(after)
+	w.logEntry(e, r)
+	w.checkStopReasons(before, after)
+	w.checkMoves(after)
 	if order, ok := e.body.(*fsm.LaunchJob); ok {
-		w.judgeLaunch(before, after, order, r)
+		w.checkLaunch(before, after, order, r)
 	}
 	if e.done != nil {
 		e.done(r, false)
 	}
 }
 
-// tell records the effects of an entry for the error message.
-func (w *world) tell(e entry, r fsm.Result) {
+// logEntry records the effects of an entry for the error message.
+func (w *world) logEntry(e entry, r fsm.Result) {
 	for _, x := range w.events {
 		switch x.Type {
 		case api.EventEvalCreated, api.EventEvaluated, api.EventRegistered:
@@ -229,7 +230,7 @@ func (w *world) plan() bool {
 	options := w.options()
 	options.Cache = &l.memory
 	p := scheduler.Schedule(s, open, options)
-	w.judgePlan(s, p)
+	w.checkPlan(s, p)
 	l.planning = true
 	w.propose("leader/schedule", &fsm.CommitPlan{Plan: p}, func(_ fsm.Result, lost bool) {
 		l.planning = false

@@ -13,8 +13,8 @@ import (
 // from one bubble must not be used in another. For the same reason, tests that use sessions must not run in parallel
 // with a bubble.
 //
-// It continues for half a minute after the last cleanup. Memberlist's Shutdown does not wait for open probes, and a
-// bubble fails if goroutines are still waiting for time to pass when it ends. Goroutines that wait for anything else
+// It advances the clock by 30 seconds after the last cleanup. Memberlist's Shutdown does not wait for in-flight probes,
+// and synctest fails if any goroutines are still sleeping when the bubble exits. Goroutines that wait for anything else
 // still fail the test.
 func Bubble(t *testing.T, f func(t *testing.T)) {
 	t.Helper()

@@ -37,7 +37,7 @@ type Host struct {
 // IP returns the address of the host.
 func (h *Host) IP() string { return h.ip }
 
-// Listen listens on "ip:port". The IP must be that of the host, unspecified or empty. Port 0 chooses a free port.
+// Listen listens on "ip:port". The IP must be the host's own address, unspecified or empty. Port 0 chooses a free port.
 func (h *Host) Listen(addr string) (net.Listener, error) {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
@@ -73,7 +73,7 @@ func (h *Host) listen(addr string) (*listener, error) {
 	return l, nil
 }
 
-// ephemeral returns an unused port. The caller holds net.mu.
+// ephemeral returns an unused port. The caller must hold net.mu.
 func (h *Host) ephemeral() int {
 	for {
 		h.nextPort++
@@ -102,7 +102,7 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 		select {
 		case <-time.After(rtt):
 		case <-ctx.Done():
-			return fail(timeoutOf(ctx))
+			return fail(dialError(ctx))
 		}
 	}
 	for {
@@ -116,20 +116,20 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 		select {
 		case <-wait:
 		case <-ctx.Done():
-			return fail(timeoutOf(ctx))
+			return fail(dialError(ctx))
 		}
 	}
 }
 
-func timeoutOf(ctx context.Context) error {
+func dialError(ctx context.Context) error {
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return os.ErrDeadlineExceeded // prints "i/o timeout", as a real dial does
 	}
 	return ctx.Err()
 }
 
-// connect creates a connection. If the target cannot be reached, it returns a channel that is closed when it is worth
-// trying again.
+// connect creates a connection. If the target cannot be reached, it returns a channel that is closed when the caller
+// should retry.
 func (h *Host) connect(to netip.AddrPort) (net.Conn, <-chan struct{}, error) {
 	n := h.net
 	n.mu.Lock()

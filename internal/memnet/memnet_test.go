@@ -145,7 +145,7 @@ func TestPartitionAndHeal(t *testing.T) {
 		n.Partition([]string{left}, []string{right})
 		write(t, a, "bye")
 		a.Close()
-		silent(t, b) // neither the data nor the end
+		silent(t, b) // neither data nor EOF
 		n.Heal()
 		read(t, b, "bye")
 		if _, err := b.Read(make([]byte, 1)); err != io.EOF {

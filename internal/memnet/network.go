@@ -1,12 +1,12 @@
 // Package memnet is an in-memory network for tests. Its hosts listen, dial and exchange packets, and tests can inject
 // faults.
 //
-// It only waits with package time, so time is virtual inside a testing/synctest bubble (see Bubble). A Network must be
-// created and used within a single bubble, or outside of all bubbles.
+// All delays use package time, so they run on the fake clock inside a testing/synctest bubble (see Bubble). A Network
+// must be created and used within a single bubble, or outside of all bubbles.
 //
-// Connections behave like TCP as far as programs can tell. They are buffered and have deadlines. If a link is cut, they
-// stall, and the data arrives after the link is healed, as if TCP had sent it again. Cuts and new connections use the
-// same lock, so no connection can slip through a new cut.
+// From the application's point of view, connections behave like TCP. They are buffered and have deadlines. If a link is
+// cut, they stall, and the data arrives after the link is healed, as if TCP had retransmitted it. Cuts and new
+// connections use the same lock, so no connection can slip through a new cut.
 package memnet
 
 import (
@@ -46,8 +46,8 @@ func New(seed uint64) *Network {
 	}
 }
 
-// Host returns the host with the given address and creates it if necessary. It panics if ip is not an IP address,
-// because tests write it as a constant.
+// Host returns the host with the given address and creates it if necessary. It panics if ip is not an IP address, since
+// tests are expected to pass a literal.
 func (n *Network) Host(ip string) *Host {
 	ip = netip.MustParseAddr(ip).String()
 	n.mu.Lock()
@@ -66,15 +66,15 @@ func (n *Network) Host(ip string) *Host {
 	return h
 }
 
-// SetLatency delays everything that is sent from now on by base to base+jitter. The data of a connection stays in
-// order, but packets may overtake each other.
+// SetLatency adds a random delay between base and base+jitter to all subsequent traffic. Stream data stays in order,
+// but packets may be reordered.
 func (n *Network) SetLatency(base, jitter time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.latency, n.jitter = base, jitter
 }
 
-// SetLoss drops the given share of all packets, from 0 to 1. Connections do not lose data.
+// SetLoss drops the given fraction of packets, from 0 to 1. Connections do not lose data.
 func (n *Network) SetLoss(share float64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -92,7 +92,7 @@ func (n *Network) Partition(groups ...[]string) {
 			n.groups[ip] = i + 1
 		}
 	}
-	n.settle()
+	n.applyFaults()
 }
 
 // Cut blocks the link from one host to another, but not the opposite direction. New connections need both directions.
@@ -100,7 +100,7 @@ func (n *Network) Cut(from, to string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.cuts[link{from, to}] = true
-	n.settle()
+	n.applyFaults()
 }
 
 // Heal removes all partitions and cuts. Crashed hosts stay down.
@@ -109,10 +109,10 @@ func (n *Network) Heal() {
 	defer n.mu.Unlock()
 	clear(n.groups)
 	clear(n.cuts)
-	n.settle()
+	n.applyFaults()
 }
 
-// Death is how a host crashes.
+// Death selects how a host's crash appears to its peers.
 type Death int
 
 const (
@@ -123,7 +123,7 @@ const (
 )
 
 // Crash takes a host down. Its listeners, transports and connections fail immediately on its own side, and it cannot
-// listen or dial until Restart. The caller must stop the code that runs there.
+// listen or dial until Restart. The caller must stop any code running on the host.
 func (n *Network) Crash(ip string, how Death) {
 	h := n.Host(ip)
 	n.mu.Lock()
@@ -142,7 +142,7 @@ func (n *Network) Crash(ip string, how Death) {
 			}
 		}
 	}
-	n.settle()
+	n.applyFaults()
 }
 
 // Restart brings a crashed host back without listeners or connections. Connections that its peers still have open are
@@ -152,7 +152,7 @@ func (n *Network) Restart(ip string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	h.down = 0
-	n.settle()
+	n.applyFaults()
 }
 
 // Close crashes all hosts with Reset, so that no goroutine keeps waiting for the network. Some libraries leave
@@ -170,15 +170,15 @@ func (n *Network) Close() {
 	}
 }
 
-// blocked reports whether data from one host to the other is held back. The caller holds n.mu.
+// blocked reports whether data from one host to the other is held back. The caller must hold n.mu.
 func (n *Network) blocked(from, to *Host) bool {
 	return from.down == Blackhole || to.down == Blackhole ||
 		n.groups[from.ip] != n.groups[to.ip] || n.cuts[link{from.ip, to.ip}]
 }
 
-// settle applies the current partitions, cuts and crashes to all connections and wakes waiting dials. The caller holds
-// n.mu.
-func (n *Network) settle() {
+// applyFaults applies the current partitions, cuts and crashes to all connections and wakes waiting dials. The caller
+// must hold n.mu.
+func (n *Network) applyFaults() {
 	for s := range n.streams {
 		for i, c := range s.ends {
 			other := s.ends[1-i]
@@ -197,7 +197,7 @@ func (n *Network) settle() {
 	n.changed = make(chan struct{})
 }
 
-// delay returns a random delay for something that is sent now.
+// delay returns the latency to apply to the next write or packet.
 func (n *Network) delay() time.Duration {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -209,7 +209,7 @@ func (n *Network) delay() time.Duration {
 
 // send delivers or drops a packet.
 func (n *Network) send(from *Transport, to netip.AddrPort, b []byte) {
-	late := n.delay()
+	delay := n.delay()
 	n.mu.Lock()
 	lost := n.loss > 0 && n.random.Float64() < n.loss
 	n.mu.Unlock()
@@ -217,11 +217,11 @@ func (n *Network) send(from *Transport, to netip.AddrPort, b []byte) {
 		return
 	}
 	p := append([]byte(nil), b...)
-	if late == 0 {
+	if delay == 0 {
 		n.deliver(from, to, p)
 		return
 	}
-	time.AfterFunc(late, func() { n.deliver(from, to, p) })
+	time.AfterFunc(delay, func() { n.deliver(from, to, p) })
 }
 
 func (n *Network) deliver(from *Transport, to netip.AddrPort, b []byte) {
@@ -232,6 +232,6 @@ func (n *Network) deliver(from *Transport, to netip.AddrPort, b []byte) {
 		return
 	}
 	if t := h.packets[int(to.Port())]; t != nil {
-		t.take(b, net.UDPAddrFromAddrPort(from.addr))
+		t.enqueue(b, net.UDPAddrFromAddrPort(from.addr))
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// window is how much unread data a connection holds in each direction, like the buffers of a socket.
+// window is the maximum number of unread bytes buffered in each direction, like a socket buffer.
 const window = 256 << 10
 
 // stream is a connection with two ends. Each end reads from its own half.
@@ -41,22 +41,22 @@ func (c *conn) Read(b []byte) (int, error) { return c.in.read(b) }
 func (c *conn) Write(b []byte) (int, error) { return c.out.write(b, c.host.net.delay()) }
 
 func (c *conn) SetDeadline(t time.Time) error {
-	c.in.readBy.set(t, c.in)
-	c.out.writeBy.set(t, c.out)
+	c.in.readDeadline.set(t, c.in)
+	c.out.writeDeadline.set(t, c.out)
 	return nil
 }
 
 func (c *conn) SetReadDeadline(t time.Time) error {
-	c.in.readBy.set(t, c.in)
+	c.in.readDeadline.set(t, c.in)
 	return nil
 }
 
 func (c *conn) SetWriteDeadline(t time.Time) error {
-	c.out.writeBy.set(t, c.out)
+	c.out.writeDeadline.set(t, c.out)
 	return nil
 }
 
-// Close closes both directions. The other end can still read what was sent before.
+// Close closes both directions. The other end can still read data that was already sent.
 func (c *conn) Close() error {
 	c.in.closeRead()
 	c.out.closeWrite(c.host.net.delay())
@@ -84,22 +84,22 @@ func (c *conn) fail(err error) {
 
 // half is one direction of a connection. It holds the data that has not been read yet.
 type half struct {
-	mu       sync.Mutex
-	wake     sync.Cond // signals a change to the fields below or a deadline
-	queue    []segment
-	size     int       // bytes in queue
-	last     time.Time // data never arrives before this time, so that it stays in order
-	held     bool      // the link is cut and nothing arrives
-	ended    bool      // the writer has closed its end; the reader sees that at endAt
-	endAt    time.Time
-	unread   bool // the reader has closed its end, so writes fail
-	readErr  error
-	writeErr error
-	readBy   deadline
-	writeBy  deadline
+	mu            sync.Mutex
+	wake          sync.Cond // signals a change to the fields below or a deadline
+	queue         []segment
+	size          int       // bytes in queue
+	last          time.Time // data never arrives before this time, so that it stays in order
+	held          bool      // the link is cut and nothing arrives
+	writeClosed   bool      // the writer has closed its end; the reader sees EOF at endAt
+	endAt         time.Time
+	readClosed    bool // the reader has closed its end, so writes fail
+	readErr       error
+	writeErr      error
+	readDeadline  deadline
+	writeDeadline deadline
 }
 
-// segment is the data of one write.
+// segment holds the data from a single write.
 type segment struct {
 	data []byte
 	at   time.Time // time of arrival
@@ -117,9 +117,9 @@ func (h *half) broadcast() {
 	h.mu.Unlock()
 }
 
-// later returns the arrival time of something that is sent now, and wakes the reader at that time. The caller holds
+// scheduleArrival returns the arrival time for data sent now, and wakes the reader at that time. The caller must hold
 // h.mu.
-func (h *half) later(delay time.Duration) time.Time {
+func (h *half) scheduleArrival(delay time.Duration) time.Time {
 	at := time.Now().Add(delay)
 	if at.Before(h.last) {
 		at = h.last
@@ -148,11 +148,11 @@ func (h *half) read(b []byte) (int, error) {
 	for {
 		now := time.Now()
 		switch {
-		case h.unread:
+		case h.readClosed:
 			return 0, net.ErrClosed
 		case h.readErr != nil:
 			return 0, h.readErr
-		case h.readBy.over(now):
+		case h.readDeadline.expired(now):
 			return 0, os.ErrDeadlineExceeded
 		case len(b) == 0:
 			return 0, nil
@@ -161,7 +161,7 @@ func (h *half) read(b []byte) (int, error) {
 			if !h.queue[0].at.After(now) {
 				return h.take(b), nil
 			}
-		case h.ended && !h.endAt.After(now):
+		case h.writeClosed && !h.endAt.After(now):
 			return 0, io.EOF
 		}
 		h.wake.Wait()
@@ -187,19 +187,19 @@ func (h *half) write(b []byte, delay time.Duration) (int, error) {
 	done := 0
 	for {
 		switch {
-		case h.ended:
+		case h.writeClosed:
 			return done, net.ErrClosed
 		case h.writeErr != nil:
 			return done, h.writeErr
-		case h.unread && !h.held:
+		case h.readClosed && !h.held:
 			return done, &net.OpError{Op: "write", Net: "tcp", Err: os.NewSyscallError("write", syscall.EPIPE)}
-		case h.writeBy.over(time.Now()):
+		case h.writeDeadline.expired(time.Now()):
 			return done, os.ErrDeadlineExceeded
 		case done == len(b):
 			return done, nil
 		}
 		if room := min(window-h.size, len(b)-done); room > 0 {
-			h.queue = append(h.queue, segment{append([]byte(nil), b[done:done+room]...), h.later(delay)})
+			h.queue = append(h.queue, segment{append([]byte(nil), b[done:done+room]...), h.scheduleArrival(delay)})
 			h.size += room
 			done += room
 			continue
@@ -211,24 +211,24 @@ func (h *half) write(b []byte, delay time.Duration) (int, error) {
 func (h *half) closeRead() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.unread = true
+	h.readClosed = true
 	h.queue, h.size = nil, 0
-	h.readBy.stop()
+	h.readDeadline.stop()
 	h.wake.Broadcast()
 }
 
 func (h *half) closeWrite(delay time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if !h.ended {
-		h.ended = true
-		h.endAt = h.later(delay)
-		h.writeBy.stop()
+	if !h.writeClosed {
+		h.writeClosed = true
+		h.endAt = h.scheduleArrival(delay)
+		h.writeDeadline.stop()
 		h.wake.Broadcast()
 	}
 }
 
-// deadline wakes a half at a given time.
+// deadline wakes blocked readers or writers when it expires.
 type deadline struct {
 	at    time.Time
 	timer *time.Timer
@@ -257,4 +257,4 @@ func (d *deadline) stop() {
 	}
 }
 
-func (d *deadline) over(now time.Time) bool { return !d.at.IsZero() && !now.Before(d.at) }
+func (d *deadline) expired(now time.Time) bool { return !d.at.IsZero() && !now.Before(d.at) }

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// packetQueue is the number of packets that can wait for memberlist. Further packets are dropped, as with a full socket
+// packetQueue is the number of packets buffered for memberlist. Further packets are dropped, as with a full socket
 // buffer.
 const packetQueue = 1024
 
@@ -47,8 +47,8 @@ func (h *Host) Transport(addr string) (*Transport, error) {
 	return t, nil
 }
 
-// take queues a packet. The caller holds the lock of the network.
-func (t *Transport) take(b []byte, from net.Addr) {
+// enqueue queues a packet. The caller must hold net.mu.
+func (t *Transport) enqueue(b []byte, from net.Addr) {
 	if len(b) == 0 {
 		return
 	}

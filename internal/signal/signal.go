@@ -1,4 +1,4 @@
-// Package signal wakes goroutines that wait for something to change.
+// Package signal wakes goroutines waiting for something to change.
 package signal
 
 import (
@@ -9,14 +9,14 @@ import (
 	"cube/api"
 )
 
-// Broadcast wakes all goroutines that wait for a change. To avoid missing a change, call Wait before you read the data.
+// Broadcast wakes all goroutines waiting for a change. To avoid missing a change, call Wait before you read the data.
 // The zero value is ready to use. It is safe for concurrent use.
 type Broadcast struct {
 	mu sync.Mutex
 	ch chan struct{}
 }
 
-// Wait returns a channel that the next Notify closes.
+// Wait returns a channel that is closed by the next call to Notify.
 func (b *Broadcast) Wait() <-chan struct{} {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -36,8 +36,8 @@ func (b *Broadcast) Notify() {
 	}
 }
 
-// Wait returns when the channel is closed or, unless deadline is zero, at the deadline. It returns false if ctx has
-// ended.
+// Wait blocks until the channel is closed, the deadline passes or ctx is done. A zero deadline means no deadline. It
+// returns false if ctx is done.
 func Wait(ctx context.Context, changed <-chan struct{}, deadline time.Time) bool {
 	var timer <-chan time.Time
 	if !deadline.IsZero() {
@@ -56,31 +56,32 @@ func Wait(ctx context.Context, changed <-chan struct{}, deadline time.Time) bool
 // Pause waits for d. It returns false if ctx is done.
 func Pause(ctx context.Context, d time.Duration) bool { return Wait(ctx, nil, time.Now().Add(d)) }
 
-// retryPause is the pause after a request was rejected. Usually, the right server is known soon.
-const retryPause = 50 * time.Millisecond
+// retryDelay is the delay before retrying a rejected request. It is short because the right server is usually
+// discovered quickly.
+const retryDelay = 50 * time.Millisecond
 
-// Retry calls try until done is true. It tries again after each change and, if asked is true, after a short pause. It
-// returns false if ctx is done, or if try has not succeeded within patience. After an attempt that took longer than
-// patience, such as a long poll, patience starts over.
-func Retry(ctx context.Context, patience time.Duration, changed func() <-chan struct{},
-	try func() (done, asked bool)) bool {
-	deadline := time.Now().Add(patience)
+// Retry calls try until it reports done. It retries on every change notification, and also after retryDelay if try
+// attempted a request. It returns false if ctx is done or the timeout expires. An attempt that outlasts the timeout,
+// such as a long poll, resets it.
+func Retry(ctx context.Context, timeout time.Duration, changed func() <-chan struct{},
+	try func() (done, attempted bool)) bool {
+	deadline := time.Now().Add(timeout)
 	for {
 		change := changed()
 		began := time.Now()
-		done, asked := try()
+		done, attempted := try()
 		if done {
 			return true
 		}
 		now := time.Now()
-		if now.Sub(began) >= patience {
-			deadline = now.Add(patience)
+		if now.Sub(began) >= timeout {
+			deadline = now.Add(timeout)
 		}
-		again := deadline
-		if asked {
-			again = api.Earliest(again, now.Add(retryPause))
+		next := deadline
+		if attempted {
+			next = api.Earliest(next, now.Add(retryDelay))
 		}
-		if !Wait(ctx, change, again) || !time.Now().Before(deadline) {
+		if !Wait(ctx, change, next) || !time.Now().Before(deadline) {
 			return false
 		}
 	}

@@ -1,6 +1,6 @@
 // Package ci runs small benchmarks for continuous integration. They take less than a minute, and fail only if a ratio
-// exceeds its limit. They do not compare times, but counts (allocations, bytes, reads) and processor time, measured in
-// units of a fixed reference workload that runs in between.
+// exceeds its limit. Wall-clock time is too noisy for this, so they track counts (allocations, bytes, reads) and CPU
+// time relative to a fixed reference workload.
 package ci
 
 import (
@@ -21,39 +21,39 @@ import (
 	"cube/internal/bench/watch"
 )
 
-// bounds.json contains the measured value and the limit of each figure. The limit is twice the measured value, so that
-// it detects regressions, but not normal variation.
+// limits.json holds the baseline and limit for each metric. Limits are set to twice the baseline to catch regressions
+// without tripping on noise.
 //
-//go:embed testdata/bounds.json
-var boundsFile []byte
+//go:embed testdata/limits.json
+var limitsFile []byte
 
-// Bound is the limit of a figure.
-type Bound struct {
-	Figure   string
+// Limit is the maximum allowed value for a metric.
+type Limit struct {
+	Metric   string
 	Unit     string  `json:",omitempty"`
-	Measured float64 // when the limit was set
+	Measured float64 // baseline at the time the limit was set
 	AtMost   float64
 	Reason   string
 }
 
-// Bounds returns the limits of all figures.
-func Bounds() ([]Bound, error) {
-	var all []Bound
-	if err := json.Unmarshal(boundsFile, &all); err != nil {
+// Limits returns the limits of all metrics.
+func Limits() ([]Limit, error) {
+	var all []Limit
+	if err := json.Unmarshal(limitsFile, &all); err != nil {
 		return nil, fmt.Errorf("failed to read the limits: %w", err)
 	}
 	return all, nil
 }
 
-// Config is the configuration of the measurements.
+// Config configures a benchmark run.
 type Config struct {
-	Cluster  cluster.Config // for each part; three servers
-	Scale    scale.Config   // for the burst, except its cluster
+	Cluster  cluster.Config // three-server cluster, started afresh for each benchmark
+	Scale    scale.Config   // used by the burst benchmark; its Cluster field is ignored
 	Watch    []string       // see watch.Config
 	Progress func(format string, args ...any)
 }
 
-// The parts are as small as possible. Processor time is counted in steps of 10 ms, so they must not be smaller.
+// These are the smallest workloads that give meaningful results, since CPU time has a resolution of 10 ms.
 const (
 	jobs, count    = 20, 500
 	queries        = 200
@@ -61,65 +61,65 @@ const (
 	benchmarkTimes = "3x"
 )
 
-// Run measures all figures. A figure above its limit is not an error here: see Missed.
+// Run collects all metrics. It does not enforce their limits; use CheckLimits for that.
 func Run(ctx context.Context, cfg Config) (*result.Result, error) {
-	bounds, err := Bounds()
+	limits, err := Limits()
 	if err != nil {
 		return nil, err
 	}
-	figures := map[string]float64{}
+	metrics := map[string]float64{}
 	for _, part := range []struct {
 		name string
 		run  func(context.Context, Config, map[string]float64) error
-	}{{"benchmarks", benchmarks}, {"instances", instances}, {"watch", waiters}} {
+	}{{"benchmarks", measureMicro}, {"instances", measureBurst}, {"watch", measureWatch}} {
 		cfg.Progress("%s", part.name)
-		if err := part.run(ctx, cfg, figures); err != nil {
+		if err := part.run(ctx, cfg, metrics); err != nil {
 			return nil, fmt.Errorf("%s: %w", part.name, err)
 		}
 	}
 	r := result.New("ci")
-	for _, b := range bounds {
-		v, ok := figures[b.Figure]
+	for _, b := range limits {
+		v, ok := metrics[b.Metric]
 		if !ok {
-			return nil, fmt.Errorf("bounds.json has a limit for %q, but nothing measures it", b.Figure)
+			return nil, fmt.Errorf("limits.json has a limit for %q, but nothing measures it", b.Metric)
 		}
-		r.AtMost(b.Figure, v, b.Unit, b.AtMost)
-		delete(figures, b.Figure)
+		r.AtMost(b.Metric, v, b.Unit, b.AtMost)
+		delete(metrics, b.Metric)
 	}
-	if len(figures) > 0 {
-		return nil, fmt.Errorf("bounds.json has no limit for %v", figures)
+	if len(metrics) > 0 {
+		return nil, fmt.Errorf("limits.json has no limit for %v", metrics)
 	}
 	return r, nil
 }
 
-// Missed returns an error that names the figures above their limits, or nil.
-func Missed(r *result.Result) error {
-	bounds, err := Bounds()
+// CheckLimits returns an error listing any metrics that exceed their limits.
+func CheckLimits(r *result.Result) error {
+	limits, err := Limits()
 	if err != nil {
 		return err
 	}
 	var missed []string
-	for _, b := range bounds {
-		if f, ok := r.Figure(b.Figure); ok && f.Met != nil && !*f.Met {
+	for _, b := range limits {
+		if f, ok := r.Metric(b.Metric); ok && f.Met != nil && !*f.Met {
 			missed = append(missed,
-				fmt.Sprintf("%s is %.4g %s. It was %.4g, and the limit is %.4g: %s", b.Figure, f.Value, b.Unit,
+				fmt.Sprintf("%s is %.4g %s (baseline %.4g, limit %.4g): %s", b.Metric, f.Value, b.Unit,
 					b.Measured, b.AtMost, b.Reason))
 		}
 	}
 	if len(missed) > 0 {
-		return fmt.Errorf("%d figures are above their limits:\n  %s", len(missed), strings.Join(missed, "\n  "))
+		return fmt.Errorf("%d metrics exceeded their limits:\n  %s", len(missed), strings.Join(missed, "\n  "))
 	}
 	return nil
 }
 
-// instances runs thousands of instances on real servers and simulated nodes.
-func instances(ctx context.Context, cfg Config, figures map[string]float64) error {
+// measureBurst runs thousands of instances on real servers and simulated nodes.
+func measureBurst(ctx context.Context, cfg Config, metrics map[string]float64) error {
 	b := scale.Burst{Name: "ci", Jobs: jobs, Count: count, CPU: 0.03, Memory: 100}
 	sc := cfg.Scale
 	sc.Cluster, sc.Progress = cfg.Cluster, cfg.Progress
 	var unit time.Duration
 	add := func() error {
-		d, err := reference()
+		d, err := runReference()
 		unit += d
 		return err
 	}
@@ -134,21 +134,21 @@ func instances(ctx context.Context, cfg Config, figures map[string]float64) erro
 		return err
 	}
 	of := func(name string) float64 {
-		f, _ := r.Figure(name)
+		f, _ := r.Metric(name)
 		return f.Value
 	}
 	followers := float64(cfg.Cluster.Servers - 1)
 	servers := of("CPU of the leader") + followers*of("CPU of a follower, mean")
 	reference := unit.Seconds() / 2
-	figures["CPU of the servers for 10,000 instances"] = servers / reference
-	figures["CPU of the nodes for 10,000 instances"] = of("CPU of the simulated nodes") / reference
-	figures["snapshot size per instance"] = of("snapshot size per instance")
-	figures["memory per simulated instance"] = of("memory per simulated instance")
+	metrics["CPU of the servers for 10,000 instances"] = servers / reference
+	metrics["CPU of the nodes for 10,000 instances"] = of("CPU of the simulated nodes") / reference
+	metrics["snapshot size per instance"] = of("snapshot size per instance")
+	metrics["memory per simulated instance"] = of("memory per simulated instance")
 	return nil
 }
 
-// waiters counts how often the state is read and encoded for one change that many clients wait for.
-func waiters(ctx context.Context, cfg Config, figures map[string]float64) error {
+// measureWatch counts how many times the state is read and encoded when a single change wakes many clients.
+func measureWatch(ctx context.Context, cfg Config, metrics map[string]float64) error {
 	one := cfg.Cluster
 	one.Servers = 1
 	r, err := watch.Run(ctx,
@@ -156,20 +156,20 @@ func waiters(ctx context.Context, cfg Config, figures map[string]float64) error 
 	if err != nil {
 		return err
 	}
-	f, _ := r.Figure("state reads per change")
-	figures["state reads per change with 200 waiting clients"] = f.Value
+	f, _ := r.Metric("state reads per change")
+	metrics["state reads per change with 200 waiting clients"] = f.Value
 	return nil
 }
 
-// benchmarks measures figures that go test -bench counts exactly.
-func benchmarks(ctx context.Context, _ Config, figures map[string]float64) error {
+// measureMicro collects the deterministic metrics, such as allocation counts, from go test -bench.
+func measureMicro(ctx context.Context, _ Config, metrics map[string]float64) error {
 	var out bytes.Buffer
 	steps := regexp.MustCompile("^(Schedule|encode a plan|Apply a plan|Apply statuses|Diff|memory)$")
 	if err := micro.Run(ctx, micro.Config{Count: 1, Time: benchmarkTimes, Only: steps}, &out); err != nil {
 		return err
 	}
 	for _, m := range []struct {
-		figure, benchmark, unit string
+		metric, benchmark, unit string
 		per                     float64
 	}{
 		{"Schedule: allocations per placement", "BenchmarkSchedule/binpack/1x1000", "allocs/op", 1000},
@@ -181,17 +181,17 @@ func benchmarks(ctx context.Context, _ Config, figures map[string]float64) error
 		{"log size per placement", "BenchmarkEncodePlan", "B/placement", 1},
 		{"state memory per allocation", "BenchmarkMemory", "B/allocation", 1},
 	} {
-		v, err := metric(out.String(), m.benchmark, m.unit)
+		v, err := parseMetric(out.String(), m.benchmark, m.unit)
 		if err != nil {
 			return err
 		}
-		figures[m.figure] = v / m.per
+		metrics[m.metric] = v / m.per
 	}
 	return nil
 }
 
-// metric finds a figure of a benchmark in the output of go test.
-func metric(text, benchmark, unit string) (float64, error) {
+// parseMetric extracts a benchmark metric from go test output.
+func parseMetric(text, benchmark, unit string) (float64, error) {
 	for line := range strings.Lines(text) {
 		words := strings.Fields(line)
 		if len(words) == 0 || words[0] != benchmark && !strings.HasPrefix(words[0], benchmark+"-") {
@@ -203,5 +203,5 @@ func metric(text, benchmark, unit string) (float64, error) {
 			}
 		}
 	}
-	return 0, fmt.Errorf("no %s of %s in:\n%s", unit, benchmark, text)
+	return 0, fmt.Errorf("no %s value for %s in output:\n%s", unit, benchmark, text)
 }

@@ -7,52 +7,52 @@ import (
 	"cube/internal/bench/result"
 )
 
-// TestBounds checks that each limit has a reason and is about twice the measured value.
-func TestBounds(t *testing.T) {
-	bounds, err := Bounds()
+// TestLimits checks that each limit has a reason and is about twice the measured value.
+func TestLimits(t *testing.T) {
+	limits, err := Limits()
 	if err != nil {
 		t.Fatal(err)
 	}
 	seen := map[string]bool{}
-	for _, b := range bounds {
-		if b.Figure == "" || len(b.Reason) < 20 || seen[b.Figure] {
+	for _, b := range limits {
+		if b.Metric == "" || len(b.Reason) < 20 || seen[b.Metric] {
 			t.Errorf("%+v: no name, no reason, or a duplicate", b)
 		}
-		seen[b.Figure] = true
+		seen[b.Metric] = true
 		if b.Measured <= 0 || b.AtMost < 1.5*b.Measured || b.AtMost > 2.5*b.Measured {
 			t.Errorf("%s: measured %g, limit %g; the limit should be about twice as much",
-				b.Figure, b.Measured, b.AtMost)
+				b.Metric, b.Measured, b.AtMost)
 		}
 	}
-	if len(bounds) == 0 {
+	if len(limits) == 0 {
 		t.Error("there are no limits")
 	}
 }
 
-// TestMissed checks that the error names the figure, its value and the reason for its limit.
-func TestMissed(t *testing.T) {
-	bounds, err := Bounds()
+// TestCheckLimits checks that the error names the metric, its value and the reason for its limit.
+func TestCheckLimits(t *testing.T) {
+	limits, err := Limits()
 	if err != nil {
 		t.Fatal(err)
 	}
 	r := result.New("ci")
-	for _, b := range bounds {
-		r.AtMost(b.Figure, b.AtMost, b.Unit, b.AtMost)
+	for _, b := range limits {
+		r.AtMost(b.Metric, b.AtMost, b.Unit, b.AtMost)
 	}
-	if err := Missed(r); err != nil {
-		t.Errorf("figures at their limits: %v", err)
+	if err := CheckLimits(r); err != nil {
+		t.Errorf("metrics at their limits: %v", err)
 	}
 	r = result.New("ci")
-	for i, b := range bounds {
+	for i, b := range limits {
 		v := b.Measured
 		if i == 1 {
 			v = 10 * b.AtMost
 		}
-		r.AtMost(b.Figure, v, b.Unit, b.AtMost)
+		r.AtMost(b.Metric, v, b.Unit, b.AtMost)
 	}
-	err = Missed(r)
-	if err == nil || !strings.Contains(err.Error(), "1 figures") || !strings.Contains(err.Error(), bounds[1].Figure) ||
-		!strings.Contains(err.Error(), bounds[1].Reason) {
+	err = CheckLimits(r)
+	if err == nil || !strings.Contains(err.Error(), "1 metrics") || !strings.Contains(err.Error(), limits[1].Metric) ||
+		!strings.Contains(err.Error(), limits[1].Reason) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -64,18 +64,18 @@ func TestMetric(t *testing.T) {
 		benchmark, unit string
 		want            float64
 	}{{"BenchmarkA", "allocs/op", 12}, {"BenchmarkA", "B/placement", 47.92}, {"BenchmarkAB", "allocs/op", 5}} {
-		if got, err := metric(text, c.benchmark, c.unit); err != nil || got != c.want {
+		if got, err := parseMetric(text, c.benchmark, c.unit); err != nil || got != c.want {
 			t.Errorf("%s of %s: %g, %v", c.unit, c.benchmark, got, err)
 		}
 	}
-	if _, err := metric(text, "BenchmarkC", "allocs/op"); err == nil {
+	if _, err := parseMetric(text, "BenchmarkC", "allocs/op"); err == nil {
 		t.Error("found a benchmark that did not run")
 	}
 }
 
-// TestReference checks that the workload is large enough for the kernel to measure its processor time.
+// TestReference checks that the workload is large enough for the kernel to measure its CPU time.
 func TestReference(t *testing.T) {
-	d, err := reference()
+	d, err := runReference()
 	if err != nil || d <= 0 {
 		t.Errorf("%s, %v", d, err)
 	}

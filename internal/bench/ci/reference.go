@@ -14,19 +14,18 @@ import (
 	"cube/api"
 )
 
-// The reference workload does the kinds of things that Cube does: B-trees, JSON, and small messages over loopback.
-// Changes to Cube do not affect it. Cube's processor time is divided by that of the reference, so that a slow or busy
-// machine slows down both.
+// The reference workload mimics Cube's hot paths (B-trees, JSON and small loopback messages) but is unaffected by
+// changes to Cube. Dividing Cube's CPU time by the reference time cancels out the speed and load of the machine.
 const (
-	treeRows   = 100_000
-	jsonRows   = 4_000
-	roundTrips = 4_000
-	message    = 200 // bytes
+	treeRows    = 100_000
+	jsonRows    = 4_000
+	roundTrips  = 4_000
+	messageSize = 200 // bytes
 )
 
-// reference runs the workload once and returns the processor time that it took.
-func reference() (time.Duration, error) {
-	before, err := ownCPU()
+// runReference runs the workload once and returns the CPU time that it took.
+func runReference() (time.Duration, error) {
+	before, err := cpuTime()
 	if err != nil {
 		return 0, err
 	}
@@ -34,19 +33,19 @@ func reference() (time.Duration, error) {
 	if err := errors.Join(encode(), exchange()); err != nil {
 		return 0, fmt.Errorf("failed to run the reference workload: %w", err)
 	}
-	after, err := ownCPU()
+	after, err := cpuTime()
 	return after - before, err
 }
 
-func ownCPU() (time.Duration, error) {
+func cpuTime() (time.Duration, error) {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		return 0, fmt.Errorf("failed to read the processor time of this process: %w", err)
+		return 0, fmt.Errorf("failed to read the CPU time of this process: %w", err)
 	}
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano()), nil
 }
 
-// insert fills a tree. The order of the keys is neither ascending nor random.
+// insert fills a B-tree with keys in a scattered but deterministic order.
 func insert() {
 	type row struct{ key, a, b, c, d, e, f, g uint64 }
 	t := btree.NewBTreeGOptions(func(a, b row) bool { return a.key < b.key }, btree.Options{NoLocks: true, Degree: 32})
@@ -82,7 +81,7 @@ func exchange() (err error) {
 	}
 	defer l.Close()
 	served := make(chan error, 1)
-	go func() { // ends when the connection is closed; the caller waits for it
+	go func() { // exits when the connection is closed; the caller waits for it
 		c, err := l.Accept()
 		if err == nil {
 			_, err = io.Copy(c, c)
@@ -94,7 +93,7 @@ func exchange() (err error) {
 	if err != nil {
 		return err
 	}
-	b := make([]byte, message)
+	b := make([]byte, messageSize)
 	for range roundTrips {
 		if _, err = c.Write(b); err == nil {
 			_, err = io.ReadFull(c, b)

@@ -1,5 +1,5 @@
-// Package cluster runs the servers for a scenario: real processes of the real binary, with Raft on disk and fsync, each
-// on its own loopback address.
+// Package cluster runs the servers for a scenario. Each server is a separate cube process with its own loopback address
+// and an on-disk Raft log with fsync enabled.
 package cluster
 
 import (
@@ -20,21 +20,22 @@ import (
 )
 
 const (
-	readyWithin = 30 * time.Second      // a cluster bootstraps in about a second
-	stopWithin  = 30 * time.Second      // a leader hands over its leadership and writes its state to disk
-	lookEvery   = 10 * time.Millisecond // a starting process cannot tell us when it is ready
+	readyTimeout = 30 * time.Second      // a cluster bootstraps in about a second
+	stopTimeout  = 30 * time.Second      // allows time to transfer leadership and flush state to disk
+	pollInterval = 10 * time.Millisecond // there is no readiness notification, so we have to poll
 )
 
-// Config is the configuration of a cluster.
+// Config configures a cluster.
 type Config struct {
 	Servers int
 	Cube    string // path of the binary; if empty, it is built from this checkout
-	Dir     string // for data and logs, which are kept; if empty, a temporary directory that Stop deletes
+	Dir     string // directory for data and logs; defaults to a temporary directory that Stop deletes
 	Debug   bool   // enable profiling
-	Extra   string // additional configuration of the servers, in HCL
+	Extra   string // additional server configuration, in HCL
 }
 
-// Cluster is a set of running servers. Its methods are not safe for concurrent use. The clients that API returns are.
+// Cluster is a set of running servers. Its methods are not safe for concurrent use, but the clients returned by API
+// are.
 type Cluster struct {
 	cfg      Config
 	dir      string
@@ -50,14 +51,14 @@ type server struct {
 	api           *rest.Client
 }
 
-// Start starts the servers and returns when there is a leader that all of them know. The caller calls Stop.
+// Start starts the servers and blocks until they agree on a leader. The caller must call Stop.
 func Start(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 	c := &Cluster{cfg: cfg, dir: cfg.Dir, cube: cfg.Cube}
 	if cfg.Dir == "" {
 		if c.dir, err = os.MkdirTemp("", "cube-bench-"); err != nil {
 			return nil, fmt.Errorf("failed to create a directory for the servers: %w", err)
 		}
-	} else if err := fresh(cfg.Dir); err != nil {
+	} else if err := createDataDir(cfg.Dir); err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -91,20 +92,21 @@ func Start(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 			return nil, err
 		}
 	}
-	return c, c.Settled(ctx)
+	return c, c.AwaitLeader(ctx)
 }
 
-// fresh creates dir. It fails if dir holds servers of an earlier run, because they would continue from their old state.
-func fresh(dir string) error {
+// createDataDir creates dir. It fails if dir contains data from a previous run, which the servers would otherwise
+// resume from.
+func createDataDir(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("failed to create a directory for the servers: %w", err)
 	}
 	left, err := filepath.Glob(filepath.Join(dir, "s[0-9]"))
 	if err != nil {
-		return fmt.Errorf("failed to list the directory of the servers: %w", err)
+		return fmt.Errorf("failed to list the data directory: %w", err)
 	}
 	if len(left) > 0 {
-		return fmt.Errorf("%s contains servers of an earlier run: delete them or choose another -dir", dir)
+		return fmt.Errorf("%s contains data from a previous run: delete it or choose another -dir", dir)
 	}
 	return nil
 }
@@ -135,7 +137,7 @@ func freeNetwork() (string, error) {
 	return "", fmt.Errorf("all 64 loopback networks are in use")
 }
 
-// configure writes the settings for which there are no flags.
+// configure writes a config file for the settings that have no flag.
 func (c *Cluster) configure() error {
 	text := fmt.Sprintf("debug = %v\n%s\n", c.cfg.Debug, c.cfg.Extra)
 	if err := os.WriteFile(c.configFile(), []byte(text), 0o644); err != nil {
@@ -181,7 +183,7 @@ func (c *Cluster) RPC() []string {
 	return out
 }
 
-// Leader returns the server that says it is the leader. ok is false if there is none.
+// Leader returns the index of the server that reports itself as leader. ok is false if there is none.
 func (c *Cluster) Leader(ctx context.Context) (i int, ok bool) {
 	for i, s := range c.servers {
 		if s.process == nil {
@@ -194,14 +196,14 @@ func (c *Cluster) Leader(ctx context.Context) (i int, ok bool) {
 	return 0, false
 }
 
-// Settled waits until there is exactly one leader and all running servers know it.
-func (c *Cluster) Settled(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, readyWithin)
+// AwaitLeader waits until exactly one server is the leader and every running server has a known leader.
+func (c *Cluster) AwaitLeader(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
-	tick := time.NewTicker(lookEvery)
+	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for {
-		if c.settled(ctx) {
+		if c.agreesOnLeader(ctx) {
 			return nil
 		}
 		for _, s := range c.servers {
@@ -209,9 +211,9 @@ func (c *Cluster) Settled(ctx context.Context) error {
 				continue
 			}
 			select {
-			case <-s.process.Ended():
+			case <-s.process.Exited():
 				// Stop will return the reason.
-				return fmt.Errorf("server %s exited while we were waiting for a leader", s.name)
+				return fmt.Errorf("server %s exited before a leader was elected", s.name)
 			default:
 			}
 		}
@@ -223,7 +225,7 @@ func (c *Cluster) Settled(ctx context.Context) error {
 	}
 }
 
-func (c *Cluster) settled(ctx context.Context) bool {
+func (c *Cluster) agreesOnLeader(ctx context.Context) bool {
 	leaders := 0
 	for _, s := range c.servers {
 		if s.process == nil {
@@ -240,14 +242,14 @@ func (c *Cluster) settled(ctx context.Context) bool {
 	return leaders == 1
 }
 
-// Kill kills a server, as a power failure would. Its data is kept for Restart.
+// Kill sends SIGKILL to a server. Its data is kept for Restart.
 func (c *Cluster) Kill(i int) error {
 	p := c.servers[i].process
 	c.servers[i].process = nil
 	return p.Kill()
 }
 
-// Restart starts a killed server again with its old data. It does not wait until the server is ready.
+// Restart restarts a killed server with its existing data. It does not wait until the server is ready.
 func (c *Cluster) Restart(i int) error {
 	if c.servers[i].process != nil {
 		return fmt.Errorf("server %s is already running", c.servers[i].name)
@@ -263,12 +265,12 @@ func (c *Cluster) Usage(i int) (process.Usage, error) {
 	return process.ReadUsage(c.servers[i].process.PID())
 }
 
-// Disk returns the size of a server's log and snapshots in bytes.
-func (c *Cluster) Disk(i int) (log, snapshots int64, err error) {
+// DiskUsage returns the size of a server's log and snapshots in bytes.
+func (c *Cluster) DiskUsage(i int) (log, snapshots int64, err error) {
 	root := filepath.Join(c.dir, c.servers[i].name, "server")
 	err = filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil // a snapshot that was deleted in the meantime
+			return nil // the snapshot was deleted during the walk
 		}
 		if err != nil || d.IsDir() {
 			return err
@@ -287,7 +289,7 @@ func (c *Cluster) Disk(i int) (log, snapshots int64, err error) {
 		return nil
 	})
 	if err != nil {
-		return 0, 0, fmt.Errorf("failed to measure the data of %s: %w", c.servers[i].name, err)
+		return 0, 0, fmt.Errorf("failed to measure disk usage of %s: %w", c.servers[i].name, err)
 	}
 	return log, snapshots, nil
 }
@@ -298,7 +300,7 @@ func (c *Cluster) Stop() error {
 		return nil
 	}
 	c.stopping = true
-	ctx, cancel := context.WithTimeout(context.Background(), stopWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
 	var errs []error
 	for i := len(c.servers) - 1; i >= 0; i-- {

@@ -41,9 +41,9 @@ func TestKillAndRestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := c.Usage(before); err == nil {
-		t.Error("a killed server has a resource usage")
+		t.Error("Usage succeeded for a killed server")
 	}
-	if err := c.Settled(ctx); err != nil {
+	if err := c.AwaitLeader(ctx); err != nil {
 		t.Fatal(err)
 	}
 	if after, ok := c.Leader(ctx); !ok || after == before {
@@ -52,7 +52,7 @@ func TestKillAndRestart(t *testing.T) {
 	if err := c.Restart(before); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.Settled(ctx); err != nil {
+	if err := c.AwaitLeader(ctx); err != nil {
 		t.Fatal(err)
 	}
 	for i := range c.Size() {
@@ -60,7 +60,7 @@ func TestKillAndRestart(t *testing.T) {
 		if err != nil || u.RSS < 1<<20 || u.PeakRSS < u.RSS {
 			t.Errorf("server %d: %+v, %v", i, u, err)
 		}
-		log, _, err := c.Disk(i)
+		log, _, err := c.DiskUsage(i)
 		if err != nil || log == 0 {
 			t.Errorf("server %d: a log of %d bytes, %v", i, log, err)
 		}

@@ -5,8 +5,8 @@ import (
 	"syscall"
 )
 
-// Freeze suspends the process of a server. It no longer answers, but its connections and ports stay open, as if its
-// machine had lost power. End it with Kill.
+// Freeze suspends a server with SIGSTOP to simulate a power failure: the server stops responding without closing its
+// connections. Use Kill to terminate it afterwards.
 func (c *Cluster) Freeze(i int) error {
 	s := c.servers[i]
 	if s.process == nil {

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// Metrics returns the samples of a server's /v1/metrics by name, except those with labels.
+// Metrics scrapes a server's /v1/metrics endpoint and returns the unlabeled samples, keyed by name.
 func (c *Cluster) Metrics(ctx context.Context, i int) (map[string]float64, error) {
 	body, err := c.get(ctx, i, "/v1/metrics")
 	if err != nil {

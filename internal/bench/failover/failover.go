@@ -1,5 +1,5 @@
-// Package failover kills the leader under load, many times. It measures how long writes fail, and checks that no
-// acknowledged write is lost.
+// Package failover repeatedly kills the leader under load. It measures how long writes are unavailable, and checks that
+// no acknowledged write is lost.
 package failover
 
 import (
@@ -14,24 +14,24 @@ import (
 	"cube/internal/bench/result"
 )
 
-// Config is the configuration of the scenario.
+// Config configures the scenario.
 type Config struct {
 	Cluster cluster.Config
-	Times   int // how often to kill the leader
+	Times   int // number of times to kill the leader
 	Rate    int // writes per second
-	// Freeze suspends the leader's process instead of killing it. Its connections stay open and are not refused, as if
+	// Freeze suspends the leader's process instead of killing it. Its connections hang instead of being reset, as if
 	// its machine had lost power.
 	Freeze   bool
 	Progress func(format string, args ...any)
 }
 
 const (
-	before     = time.Second            // time for writes before each kill
-	after      = 500 * time.Millisecond // and after the first accepted write
-	acceptedIn = 30 * time.Second       // otherwise the scenario fails
+	warmUp          = time.Second            // how long to write before each kill
+	coolDown        = 500 * time.Millisecond // how long to keep writing after recovery
+	recoveryTimeout = 30 * time.Second       // maximum wait for a write to succeed
 )
 
-// Run kills the leader cfg.Times times and reports the figures.
+// Run kills the leader cfg.Times times and reports the results.
 func Run(ctx context.Context, cfg Config) (_ *result.Result, err error) {
 	servers, err := cluster.Start(ctx, cfg.Cluster)
 	if err != nil {
@@ -45,18 +45,18 @@ func Run(ctx context.Context, cfg Config) (_ *result.Result, err error) {
 	defer w.stop()
 	var gaps []time.Duration
 	for n := range cfg.Times {
-		gap, err := once(ctx, cfg, servers, w)
+		gap, err := failOver(ctx, cfg, servers, w)
 		if err != nil {
-			return nil, fmt.Errorf("failed to kill %d of %d: %w", n+1, cfg.Times, err)
+			return nil, fmt.Errorf("failover %d of %d failed: %w", n+1, cfg.Times, err)
 		}
 		gaps = append(gaps, gap)
 		cfg.Progress("%d of %d: the next write was accepted after %d ms", n+1, cfg.Times, gap.Milliseconds())
 	}
 	w.stop()
-	if err := servers.Settled(ctx); err != nil {
+	if err := servers.AwaitLeader(ctx); err != nil {
 		return nil, err
 	}
-	if err := w.judgeJobs(ctx); err != nil {
+	if err := w.verifyJobs(ctx); err != nil {
 		return nil, err
 	}
 	return report(cfg, servers, gaps, w), nil
@@ -78,16 +78,16 @@ func report(cfg Config, servers *cluster.Cluster, gaps []time.Duration, w *write
 	for _, code := range slices.Sorted(maps.Keys(w.failed)) {
 		r.Add("failed attempts: "+string(code), float64(w.failed[code]), "")
 	}
-	r.Note("The time runs from the signal until the first write that was sent afterwards is acknowledged. Each " +
+	r.Note("Failover time is measured from the signal until a subsequent write is acknowledged. Each " +
 		"write is retried on the next server until it is acknowledged. After each failover, all acknowledged writes " +
-		"are sent again with the same request ID, and the servers must return the original result. In the end, each " +
-		"job must have the content of its last write.")
+		"are sent again with the same request ID, and the servers must return the original result. At the end, each " +
+		"job must reflect its last write.")
 	return r
 }
 
-// once kills the leader once and returns the time until a write was accepted.
-func once(ctx context.Context, cfg Config, servers *cluster.Cluster, w *writers) (time.Duration, error) {
-	if err := pause(ctx, before); err != nil {
+// failOver kills the leader once and returns the time until a write was accepted.
+func failOver(ctx context.Context, cfg Config, servers *cluster.Cluster, w *writers) (time.Duration, error) {
+	if err := sleep(ctx, warmUp); err != nil {
 		return 0, err
 	}
 	leader, ok := servers.Leader(ctx)
@@ -95,23 +95,23 @@ func once(ctx context.Context, cfg Config, servers *cluster.Cluster, w *writers)
 		return 0, errors.New("no leader")
 	}
 	began := time.Now()
-	accepted := w.next(began)
-	if err := lose(cfg, servers, leader); err != nil {
+	accepted := w.nextAccepted(began)
+	if err := takeDown(cfg, servers, leader); err != nil {
 		return 0, err
 	}
 	var gap time.Duration
 	select {
 	case at := <-accepted:
 		gap = at.Sub(began)
-	case <-time.After(acceptedIn):
-		return 0, fmt.Errorf("no write was accepted for %s", acceptedIn)
+	case <-time.After(recoveryTimeout):
+		return 0, fmt.Errorf("no write was accepted for %s", recoveryTimeout)
 	case <-ctx.Done():
 		return 0, ctx.Err()
 	}
-	if err := pause(ctx, after); err != nil {
+	if err := sleep(ctx, coolDown); err != nil {
 		return 0, err
 	}
-	if cfg.Freeze { // a frozen server cannot continue: its memory is out of date
+	if cfg.Freeze { // a server that lost power restarts instead of resuming
 		if err := servers.Kill(leader); err != nil {
 			return 0, err
 		}
@@ -119,20 +119,20 @@ func once(ctx context.Context, cfg Config, servers *cluster.Cluster, w *writers)
 	if err := servers.Restart(leader); err != nil {
 		return 0, err
 	}
-	if err := servers.Settled(ctx); err != nil {
+	if err := servers.AwaitLeader(ctx); err != nil {
 		return 0, err
 	}
-	return gap, w.judge(ctx)
+	return gap, w.verifyWrites(ctx)
 }
 
-func lose(cfg Config, servers *cluster.Cluster, leader int) error {
+func takeDown(cfg Config, servers *cluster.Cluster, leader int) error {
 	if cfg.Freeze {
 		return servers.Freeze(leader)
 	}
 	return servers.Kill(leader)
 }
 
-func pause(ctx context.Context, d time.Duration) error {
+func sleep(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {

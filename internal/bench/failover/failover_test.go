@@ -17,7 +17,7 @@ func TestNothingIsLost(t *testing.T) {
 		"acknowledged writes":          func(v float64) bool { return v > 50 },
 		"next accepted write, slowest": func(v float64) bool { return v > 0 },
 	} {
-		if f, ok := r.Figure(name); !ok || !is(f.Value) {
+		if f, ok := r.Metric(name); !ok || !is(f.Value) {
 			t.Errorf("%s: %+v", name, f)
 		}
 	}
@@ -36,15 +36,15 @@ func TestLossIsDetected(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.stop()
-	one := w.writers[0]
-	w.write(t.Context(), one, 0)
-	if err := w.judgeJobs(t.Context()); err != nil || w.lost != 0 {
+	wr := w.writers[0]
+	w.write(t.Context(), wr, 0)
+	if err := w.verifyJobs(t.Context()); err != nil || w.lost != 0 {
 		t.Fatalf("%d lost, %v", w.lost, err)
 	}
-	one.pending = []write{{number: one.last, index: 1}} // with another index than it really had
-	one.sent++
-	one.last = one.sent // pretend that it was acknowledged
-	if err := w.judgeJobs(t.Context()); err != nil || w.lost != 2 {
+	wr.pending = []write{{number: wr.last, index: 1}} // with the wrong index
+	wr.sent++
+	wr.last = wr.sent // pretend that it was acknowledged
+	if err := w.verifyJobs(t.Context()); err != nil || w.lost != 2 {
 		t.Errorf("%d lost, want 2; %v", w.lost, err)
 	}
 }

@@ -1,8 +1,8 @@
-// Package fleet simulates nodes. One process holds thousands of them. Each is a real client with the fake driver, its
-// own session, polls, reports and load. It keeps its state in memory.
+// Package fleet simulates thousands of nodes in a single process. Each node is a real client with its own session, but
+// uses the fake driver and keeps its state in memory.
 //
-// There are two differences from real nodes. There is no gossip, so servers detect failures only through sessions. And
-// the nodes share decoded job versions (see specs).
+// Unlike real nodes, simulated nodes do not gossip, so servers can only detect failures through lost sessions. They
+// also share decoded job versions (see jobCache).
 package fleet
 
 import (
@@ -18,7 +18,7 @@ import (
 	"cube/internal/bench/process"
 )
 
-// Command is the argument with which Start runs this program again. The program must then call Serve.
+// Command is the subcommand that Start passes when it re-executes the current binary. Its handler must call Serve.
 const Command = "fleet"
 
 // Fleet is a handle to a fleet process. All methods except Kill are safe for concurrent use.
@@ -29,12 +29,12 @@ type Fleet struct {
 	out     *bufio.Reader
 }
 
-// Start runs this program again as a fleet process, with Command as its argument. It does not wait for the nodes to
-// connect. The caller calls Kill.
+// Start re-executes the current binary as a fleet process, with Command as its argument. It does not wait for the nodes
+// to connect. The caller must call Kill.
 func Start(cfg Config, logPath string) (*Fleet, error) {
 	self, err := os.Executable()
 	if err != nil {
-		return nil, fmt.Errorf("failed to find the path of this program: %w", err)
+		return nil, fmt.Errorf("failed to locate the current executable: %w", err)
 	}
 	f := &Fleet{}
 	var out io.ReadCloser
@@ -57,8 +57,8 @@ func Start(cfg Config, logPath string) (*Fleet, error) {
 	return f, nil
 }
 
-// Ended returns a channel that is closed when the process exits. Err then returns the reason.
-func (f *Fleet) Ended() <-chan struct{} { return f.process.Ended() }
+// Exited returns a channel that is closed when the process exits. Err then returns the reason.
+func (f *Fleet) Exited() <-chan struct{} { return f.process.Exited() }
 
 // Err returns why the process exited.
 func (f *Fleet) Err() error { return f.process.Err() }
@@ -66,43 +66,43 @@ func (f *Fleet) Err() error { return f.process.Err() }
 // Usage returns the resource usage of the process.
 func (f *Fleet) Usage() (process.Usage, error) { return process.ReadUsage(f.process.PID()) }
 
-// Stats runs a garbage collection and returns what the fleet holds. With a million instances that takes several seconds
-// of processor time.
+// Stats forces a garbage collection and returns the fleet's statistics. With a million instances, this takes several
+// seconds of CPU time.
 func (f *Fleet) Stats() (Stats, error) {
 	var s Stats
-	err := f.ask(askStats, &s)
+	err := f.call(cmdStats, &s)
 	return s, err
 }
 
-// Live returns the bytes of memory that were in use at the last garbage collection.
-func (f *Fleet) Live() (uint64, error) {
+// LiveHeap returns the live heap size in bytes as of the last garbage collection.
+func (f *Fleet) LiveHeap() (uint64, error) {
 	var bytes uint64
-	err := f.ask(askLive, &bytes)
+	err := f.call(cmdLiveHeap, &bytes)
 	return bytes, err
 }
 
-// Profile starts a CPU profile.
-func (f *Fleet) Profile(path string) error { return f.ask(askProfile+path, &struct{}{}) }
+// StartProfile starts a CPU profile.
+func (f *Fleet) StartProfile(path string) error { return f.call(cmdStartProfile+path, &struct{}{}) }
 
-// Profiled stops the CPU profile and writes a heap profile.
-func (f *Fleet) Profiled(path string) error { return f.ask(askProfiled+path, &struct{}{}) }
+// StopProfile stops the CPU profile and writes a heap profile.
+func (f *Fleet) StopProfile(path string) error { return f.call(cmdStopProfile+path, &struct{}{}) }
 
-func (f *Fleet) ask(what string, answer any) error {
+func (f *Fleet) call(request string, resp any) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	_, err := io.WriteString(f.in, what+"\n")
+	_, err := io.WriteString(f.in, request+"\n")
 	var line []byte
 	if err == nil {
 		line, err = f.out.ReadBytes('\n')
 	}
 	if err == nil {
-		err = json.Unmarshal(line, answer)
+		err = json.Unmarshal(line, resp)
 	}
 	if err != nil {
-		return fmt.Errorf("failed to send %q to the fleet: %w", what, err)
+		return fmt.Errorf("failed to send %q to the fleet: %w", request, err)
 	}
 	return nil
 }
 
-// Kill makes all nodes vanish at once, as a power failure would, and waits until the process is gone.
+// Kill kills the fleet process, taking down all its nodes at once, and waits for it to exit.
 func (f *Fleet) Kill() error { return f.process.Kill() }

@@ -20,7 +20,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // TestOpenFiles checks that the limit is raised if possible, and that the error otherwise says what to do.
 func TestOpenFiles(t *testing.T) {
 	for _, c := range []struct {
-		what      string
+		request   string
 		soft      uint64
 		hard      uint64
 		need      int
@@ -35,7 +35,7 @@ func TestOpenFiles(t *testing.T) {
 			"the nodes need 5256 open files, but the limit is 4096. Raise it (ulimit -n 5256) or use fewer -nodes"},
 	} {
 		limit := syscall.Rlimit{Cur: c.soft, Max: c.hard}
-		err := raiseFiles(c.need,
+		err := raiseFileLimit(c.need,
 			func(_ int, l *syscall.Rlimit) error { *l = limit; return nil },
 			func(_ int, l *syscall.Rlimit) error {
 				if l.Max > limit.Max && !c.root {
@@ -45,11 +45,11 @@ func TestOpenFiles(t *testing.T) {
 				return nil
 			})
 		if limit.Cur != c.wantLimit {
-			t.Errorf("%s: the limit is %d, want %d", c.what, limit.Cur, c.wantLimit)
+			t.Errorf("%s: the limit is %d, want %d", c.request, limit.Cur, c.wantLimit)
 		}
 		if c.wantErr == "" && err != nil || c.wantErr != "" &&
 			(!errors.Is(err, syscall.EPERM) || !strings.HasPrefix(err.Error(), c.wantErr)) {
-			t.Errorf("%s: %v, want %q", c.what, err, c.wantErr)
+			t.Errorf("%s: %v, want %q", c.request, err, c.wantErr)
 		}
 	}
 }
@@ -69,7 +69,7 @@ func TestServe(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		"":                     "unexpected EOF",
-		"{":                    "read the configuration of the fleet",
+		"{":                    "read the fleet configuration",
 		`{"Nodes":1}` + "\nhm": `unknown request "hm"`,
 	} {
 		if err := Serve(t.Context(), strings.NewReader(text), io.Discard); err == nil ||
@@ -85,9 +85,9 @@ func TestClasses(t *testing.T) {
 	}
 }
 
-// TestSpecs checks that nodes share a decoded version, and that it is dropped when no node uses it.
-func TestSpecs(t *testing.T) {
-	var s specs
+// TestJobCache checks that nodes share a decoded version, and that it is dropped when no node uses it.
+func TestJobCache(t *testing.T) {
+	var s jobCache
 	body, err := rest.EncodeJob(&api.Job{Name: "web"})
 	if err != nil {
 		t.Fatal(err)
@@ -98,7 +98,7 @@ func TestSpecs(t *testing.T) {
 	}
 	runtime.GC()
 	if second, err := s.decode(body); err != nil || second != first {
-		t.Errorf("decoded again although it is in use: %v", err)
+		t.Errorf("cached job was decoded again: %v", err)
 	}
 	runtime.KeepAlive(first)
 	kept := func() int {

@@ -36,17 +36,17 @@ func (m machine) Load(string) (*api.NodeLoad, error) {
 	return &api.NodeLoad{CPUTotal: m.node.CPU, MemoryTotal: m.node.Memory, DiskTotal: m.node.Disk}, nil
 }
 
-// nodes are all simulated nodes of this process. Each is a complete client with its own session and driver.
+// nodes holds the simulated nodes in this process. Each is a complete client with its own session and driver.
 type nodes struct {
 	cfg     Config
-	specs   specs
+	jobs    jobCache
 	engines []*fake.Engine
 	running errgroup.Group // the clients
 	served  errgroup.Group // the handlers of the clients' sessions
 	left    atomic.Int64   // clients that have stopped
 }
 
-// start starts all nodes. They run until ctx is done; then wait returns.
+// start starts all nodes. They run until ctx is done. Call wait to block until they have stopped.
 func (n *nodes) start(ctx context.Context) error {
 	for i := range n.cfg.Nodes {
 		c, engine, err := n.node(n.cfg.First + i)
@@ -83,7 +83,7 @@ func (n *nodes) node(i int) (*client.Client, *fake.Engine, error) {
 		NewDrivers: func(o driver.Owner) ([]driver.Driver, error) { return []driver.Driver{engine.Driver(o)}, nil },
 		Connect:    agent.Connector(nil, &n.served, func() http.Handler { return rest.NewWorkerHandler(c) }),
 		Servers:    func() []string { return n.cfg.Servers },
-		DecodeJob:  n.specs.decode, Logger: logger,
+		DecodeJob:  n.jobs.decode, Logger: logger,
 	})
 	return c, engine, err
 }
@@ -102,15 +102,14 @@ func (n *nodes) count() (all, running int) {
 	return all, running
 }
 
-// specs decodes each version of a job only once for all nodes of this process. Real nodes each have their own copy, but
-// thousands of equal copies would distort the memory figures of the simulation. A version is dropped when no node uses
-// it.
-type specs struct {
+// jobCache shares decoded job versions among the nodes in this process. Real nodes each keep their own copy, but
+// thousands of duplicates would skew the memory measurements. Entries are evicted once no node references them.
+type jobCache struct {
 	mu      sync.Mutex // guards decoded
 	decoded map[[sha256.Size]byte]weak.Pointer[api.Job]
 }
 
-func (s *specs) decode(body []byte) (*api.Job, error) {
+func (s *jobCache) decode(body []byte) (*api.Job, error) {
 	key := sha256.Sum256(body)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -125,12 +124,12 @@ func (s *specs) decode(body []byte) (*api.Job, error) {
 		s.decoded = map[[sha256.Size]byte]weak.Pointer[api.Job]{}
 	}
 	s.decoded[key] = weak.Make(j)
-	runtime.AddCleanup(j, s.forget, key)
+	runtime.AddCleanup(j, s.evict, key)
 	return j, nil
 }
 
-// forget drops a version that no node uses, unless it was decoded again in the meantime.
-func (s *specs) forget(key [sha256.Size]byte) {
+// evict drops a version that no node uses, unless it was decoded again in the meantime.
+func (s *jobCache) evict(key [sha256.Size]byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.decoded[key].Value() == nil {

@@ -18,53 +18,52 @@ import (
 	"cube/api"
 )
 
-// Config is the configuration of a fleet process.
+// Config configures a fleet process.
 type Config struct {
 	Servers []string      // RPC addresses; each node chooses one as real clients do
 	Nodes   int           // number of nodes
 	First   int           // number of the first node; several fleets can share a cluster
-	Classes int           // number of values of meta.class
+	Classes int           // number of distinct meta.class values
 	Node    api.Resources // resources of each node
 }
 
 // Stats describes the state of a fleet.
 type Stats struct {
 	Nodes      int   // running nodes
-	Goroutines int   // in the process
+	Goroutines int   // goroutines in the fleet process
 	Bytes      int64 // heap and stack in use after a garbage collection
 	Instances  int   // instances on all nodes
 	Running    int   // running instances
 }
 
-// Requests to a fleet process, one per line. Each is answered with one line of JSON.
+// Commands accepted by a fleet process, one per line. Each gets a single line of JSON in response.
 const (
-	askStats     = "stats"     // returns Stats
-	askLive      = "live"      // returns a number of bytes
-	askProfile   = "profile "  // followed by a path; starts a CPU profile and returns {}
-	askProfiled  = "profiled " // followed by a path; stops the CPU profile, writes a heap profile and returns {}
-	reserveFiles = 256         // file descriptors for things other than sessions: the runtime, the log, the pipes
+	cmdStats        = "stats"     // returns Stats
+	cmdLiveHeap     = "live"      // returns a number of bytes
+	cmdStartProfile = "profile "  // followed by a path; starts a CPU profile and returns {}
+	cmdStopProfile  = "profiled " // followed by a path; stops the CPU profile, writes a heap profile and returns {}
+	reservedFiles   = 256         // file descriptors set aside for the runtime, logs and pipes
 )
 
-// Serve is the main function of a fleet process. It reads a Config from the first line of in, starts the nodes, and
-// answers requests on out until in ends or ctx is done. The nodes then stop without telling the servers, as in a power
-// failure.
+// Serve is the main function of a fleet process. It reads a Config from the first line of input, starts the nodes, and
+// handles commands until EOF or until ctx is done. The nodes then stop without notifying the servers.
 func Serve(ctx context.Context, in io.Reader, out io.Writer) error {
 	lines := bufio.NewScanner(in)
 	lines.Buffer(nil, 1<<20)
 	if !lines.Scan() {
-		return fmt.Errorf("failed to read the configuration of the fleet: %w", errors.Join(lines.Err(),
+		return fmt.Errorf("failed to read the fleet configuration: %w", errors.Join(lines.Err(),
 			io.ErrUnexpectedEOF))
 	}
 	if os.Getenv("GOGC") == "" {
-		// One process holds thousands of nodes. Each garbage collection stops them all at the same time, which never
-		// happens in a real cluster. So it should run rarely.
+		// Collect garbage less often. Each cycle stalls thousands of nodes at once, which never happens in a real
+		// cluster.
 		defer debug.SetGCPercent(debug.SetGCPercent(400))
 	}
 	n := &nodes{}
 	if err := json.Unmarshal(lines.Bytes(), &n.cfg); err != nil {
-		return fmt.Errorf("failed to read the configuration of the fleet: %w", err)
+		return fmt.Errorf("failed to read the fleet configuration: %w", err)
 	}
-	if err := raiseFiles(n.cfg.Nodes+reserveFiles, syscall.Getrlimit, syscall.Setrlimit); err != nil {
+	if err := raiseFileLimit(n.cfg.Nodes+reservedFiles, syscall.Getrlimit, syscall.Setrlimit); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -73,24 +72,24 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer) error {
 		cancel()
 		return errors.Join(err, n.wait())
 	}
-	asked := make(chan string)
-	go func() { // ends with in or ctx
-		defer close(asked)
+	requests := make(chan string)
+	go func() { // exits on EOF or when ctx is done
+		defer close(requests)
 		for lines.Scan() {
 			select {
-			case asked <- lines.Text():
+			case requests <- lines.Text():
 			case <-ctx.Done():
 				return
 			}
 		}
 	}()
-	err := n.answer(ctx, asked, json.NewEncoder(out))
+	err := n.handleRequests(ctx, requests, json.NewEncoder(out))
 	cancel()
 	return errors.Join(err, n.wait())
 }
 
-// answer handles requests until asked is closed or ctx is done.
-func (n *nodes) answer(ctx context.Context, asked <-chan string, out *json.Encoder) error {
+// handleRequests handles requests until the channel is closed or ctx is done.
+func (n *nodes) handleRequests(ctx context.Context, requests <-chan string, out *json.Encoder) error {
 	var p profile
 	defer p.stop()
 	for {
@@ -98,7 +97,7 @@ func (n *nodes) answer(ctx context.Context, asked <-chan string, out *json.Encod
 		select {
 		case <-ctx.Done():
 			return nil
-		case t, ok := <-asked:
+		case t, ok := <-requests:
 			if !ok {
 				return nil
 			}
@@ -106,14 +105,14 @@ func (n *nodes) answer(ctx context.Context, asked <-chan string, out *json.Encod
 		}
 		var reply any = struct{}{}
 		var err error
-		if path, ok := strings.CutPrefix(text, askProfile); ok {
+		if path, ok := strings.CutPrefix(text, cmdStartProfile); ok {
 			err = p.start(path)
-		} else if path, ok := strings.CutPrefix(text, askProfiled); ok {
+		} else if path, ok := strings.CutPrefix(text, cmdStopProfile); ok {
 			err = errors.Join(p.stop(), heapProfile(path))
-		} else if text == askStats {
+		} else if text == cmdStats {
 			reply = n.stats()
-		} else if text == askLive {
-			reply = live()
+		} else if text == cmdLiveHeap {
+			reply = liveHeap()
 		} else {
 			err = fmt.Errorf("unknown request %.80q", text)
 		}
@@ -136,18 +135,18 @@ func (n *nodes) stats() Stats {
 	return s
 }
 
-// live returns the bytes that were in use at the last garbage collection.
-func live() uint64 {
+// liveHeap returns the live heap size in bytes as of the last garbage collection.
+func liveHeap() uint64 {
 	s := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	metrics.Read(s)
 	return s[0].Value.Uint64()
 }
 
-// raiseFiles makes sure that the process can open the given number of files.
-func raiseFiles(need int, get func(int, *syscall.Rlimit) error, set func(int, *syscall.Rlimit) error) error {
+// raiseFileLimit makes sure that the process can open the given number of files.
+func raiseFileLimit(need int, get func(int, *syscall.Rlimit) error, set func(int, *syscall.Rlimit) error) error {
 	var limit syscall.Rlimit
 	if err := get(syscall.RLIMIT_NOFILE, &limit); err != nil {
-		return fmt.Errorf("failed to read the limit of open files: %w", err)
+		return fmt.Errorf("failed to read the open file limit: %w", err)
 	}
 	if limit.Cur >= uint64(need) {
 		return nil

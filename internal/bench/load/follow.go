@@ -10,23 +10,22 @@ import (
 	"cube/api/rest"
 )
 
-// Pace is the minimum time between two queries for the list of jobs. The queries are blocking, but while a million
-// instances start, the list changes all the time, and frequent queries would add to the load. So the times in Progress
-// can be late by this much.
-const Pace = 100 * time.Millisecond
+// PollInterval is the minimum time between job list queries. The list changes constantly under load, so back-to-back
+// blocking queries would add load of their own. Timestamps in Progress can lag by up to this interval.
+const PollInterval = 100 * time.Millisecond
 
-// Tracker follows jobs until all their instances are running. Its methods are safe for concurrent use.
+// Tracker watches jobs until all their instances are running. Its methods are safe for concurrent use.
 type Tracker struct {
 	byName map[string]int
 	counts []int
 
 	mu       sync.Mutex // guards the fields below
 	progress []Progress
-	looks    int    // number of queries for the list
+	polls    int    // number of job list queries made
 	last     Sample // result of the latest query
 }
 
-// Sample is the progress of all jobs together at one moment.
+// Sample is the combined progress of all jobs at a point in time.
 type Sample struct {
 	At              time.Time
 	Placed, Running int // instances
@@ -43,55 +42,55 @@ func NewTracker(jobs []Job) *Tracker {
 }
 
 // Submitted records when job i was sent. Pass it to Submit.
-func (t *Tracker) Submitted(i int, at time.Time) { t.note(func() { t.progress[i].Submitted = at }) }
+func (t *Tracker) Submitted(i int, at time.Time) { t.withLock(func() { t.progress[i].Submitted = at }) }
 
 // Accepted records when job i was accepted. Pass it to Submit.
-func (t *Tracker) Accepted(i int, at time.Time) { t.note(func() { t.progress[i].Accepted = at }) }
+func (t *Tracker) Accepted(i int, at time.Time) { t.withLock(func() { t.progress[i].Accepted = at }) }
 
-func (t *Tracker) note(f func()) {
+func (t *Tracker) withLock(f func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	f()
 }
 
-// Follow waits until all instances of all jobs have been seen running. If ctx is done earlier, the error says how far
-// the jobs got.
-func (t *Tracker) Follow(ctx context.Context, from *rest.Client) error {
-	return t.follow(ctx, from, t.look)
+// AwaitRunning waits until all instances of all jobs have been seen running. If ctx is done first, the error includes
+// the progress so far.
+func (t *Tracker) AwaitRunning(ctx context.Context, from *rest.Client) error {
+	return t.poll(ctx, from, t.observe)
 }
 
-// Settle waits until all instances of all jobs are healthy. After that, nodes have nothing left to report about their
-// start.
-func (t *Tracker) Settle(ctx context.Context, from *rest.Client) error {
-	return t.follow(ctx, from, func(jobs []*api.JobSummary, _ time.Time) bool {
-		well := 0
+// AwaitHealthy waits until all instances of all jobs are healthy. At that point, the nodes have sent all their startup
+// status updates.
+func (t *Tracker) AwaitHealthy(ctx context.Context, from *rest.Client) error {
+	return t.poll(ctx, from, func(jobs []*api.JobSummary, _ time.Time) bool {
+		healthy := 0
 		for _, j := range jobs {
 			if i, ok := t.byName[j.Name]; ok && j.Healthy >= t.counts[i] {
-				well++
+				healthy++
 			}
 		}
-		return well == len(t.counts)
+		return healthy == len(t.counts)
 	})
 }
 
-func (t *Tracker) follow(ctx context.Context, from *rest.Client, look func([]*api.JobSummary, time.Time) bool) error {
+func (t *Tracker) poll(ctx context.Context, from *rest.Client, done func([]*api.JobSummary, time.Time) bool) error {
 	q := api.Query{Wait: 10 * time.Second}
-	tick := time.NewTicker(Pace)
+	tick := time.NewTicker(PollInterval)
 	defer tick.Stop()
 	for {
 		jobs, meta, err := from.ListJobs(ctx, q)
 		switch {
 		case ctx.Err() != nil:
 			s := t.Last()
-			return fmt.Errorf("failed to follow the jobs: %d instances placed, %d running: %w", s.Placed, s.Running,
+			return fmt.Errorf("failed to watch the jobs: %d instances placed, %d running: %w", s.Placed, s.Running,
 				ctx.Err())
-		case err != nil && passing(err):
-			// There is probably an election. Keep the last known state.
+		case err != nil && isRetryable(err):
+			// An election is probably in progress. Keep the last known state.
 		case err != nil:
-			return fmt.Errorf("failed to follow the jobs: %w", err)
+			return fmt.Errorf("failed to watch the jobs: %w", err)
 		default:
 			q.Index = meta.Index
-			if look(jobs, time.Now()) {
+			if done(jobs, time.Now()) {
 				return nil
 			}
 		}
@@ -102,11 +101,11 @@ func (t *Tracker) follow(ctx context.Context, from *rest.Client, look func([]*ap
 	}
 }
 
-// look records a list of jobs and reports whether all instances of all followed jobs are running.
-func (t *Tracker) look(jobs []*api.JobSummary, at time.Time) (done bool) {
+// observe records a list of jobs and reports whether all instances of all tracked jobs are running.
+func (t *Tracker) observe(jobs []*api.JobSummary, at time.Time) (done bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	s, whole := Sample{At: at}, 0
+	s, complete := Sample{At: at}, 0
 	for _, j := range jobs {
 		i, ok := t.byName[j.Name]
 		if !ok {
@@ -119,14 +118,14 @@ func (t *Tracker) look(jobs []*api.JobSummary, at time.Time) (done bool) {
 			p.Placed = at
 		}
 		if c.Running >= t.counts[i] {
-			if whole++; p.Running.IsZero() {
+			if complete++; p.Running.IsZero() {
 				p.Running = at
 			}
 		}
 	}
-	t.looks++
+	t.polls++
 	t.last = s
-	return whole == len(t.counts)
+	return complete == len(t.counts)
 }
 
 // Last returns the result of the latest query.

@@ -1,4 +1,4 @@
-// Package load submits jobs to a cluster through its HTTP API, as users do, and follows them with blocking queries.
+// Package load submits jobs to a cluster through its HTTP API, as users do, and watches them with blocking queries.
 package load
 
 import (
@@ -23,8 +23,8 @@ type Job struct {
 	Scheduler string  // empty for the servers' default
 }
 
-// Source returns the task file of the job. It has one constraint on an attribute of the machine and, with a Class, one
-// on the node's metadata, because real jobs have constraints too.
+// Source returns the job's task file. For realism, it includes a constraint on a node attribute and, if Class is set,
+// another on node metadata.
 func (j Job) Source() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "task %q {\n  driver = \"fake\"\n  image  = \"none\"\n  count  = %d\n", j.Name, j.Count)
@@ -43,17 +43,17 @@ func (j Job) Source() string {
 // Progress records when a job reached each step, as seen by its submitter. Times are zero until the step is reached.
 type Progress struct {
 	Submitted time.Time // the request was sent
-	Accepted  time.Time // it was answered
+	Accepted  time.Time // the response was received
 	Placed    time.Time // all instances were placed
 	Running   time.Time // all instances were running
 }
 
-// Submit submits the jobs, at most atOnce at a time, and returns when all are accepted. It calls submitted before each
-// request and accepted after its answer, with the index of the job. Both are called from several goroutines.
-func Submit(ctx context.Context, to *rest.Client, jobs []Job, atOnce int, submitted,
+// Submit submits the jobs with bounded concurrency and blocks until all are accepted. The submitted and accepted
+// callbacks receive the job's index before and after each request, and must be safe for concurrent use.
+func Submit(ctx context.Context, to *rest.Client, jobs []Job, concurrency int, submitted,
 	accepted func(i int, at time.Time)) error {
 	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(atOnce)
+	g.SetLimit(concurrency)
 	for i, j := range jobs {
 		if ctx.Err() != nil {
 			break
@@ -70,30 +70,30 @@ func Submit(ctx context.Context, to *rest.Client, jobs []Job, atOnce int, submit
 	return g.Wait()
 }
 
-// retryAfter is the delay before a failed submission is repeated, for example during an election.
-const retryAfter = 100 * time.Millisecond
+// retryDelay is the delay before a failed submission is retried, for example during an election.
+const retryDelay = 100 * time.Millisecond
 
-// register submits a job until it is accepted or rejected. The job's name is the request ID, so a repeated request has
-// no further effect.
+// register submits a job, retrying on temporary errors. The job name doubles as the request ID, which makes retries
+// idempotent.
 func register(ctx context.Context, to *rest.Client, j Job) error {
 	for {
 		_, err := to.RegisterJobs(ctx, api.Submission{Source: j.Source(), FileName: j.Name + ".hcl"},
 			api.WriteMeta{RequestID: j.Name})
-		if err == nil || !passing(err) {
+		if err == nil || !isRetryable(err) {
 			return err
 		}
-		again := time.NewTimer(retryAfter)
+		timer := time.NewTimer(retryDelay)
 		select {
-		case <-again.C:
+		case <-timer.C:
 		case <-ctx.Done():
-			again.Stop()
+			timer.Stop()
 			return err
 		}
 	}
 }
 
-// passing reports whether an error is temporary.
-func passing(err error) bool {
+// isRetryable reports whether an error is temporary.
+func isRetryable(err error) bool {
 	switch api.CodeOf(err) {
 	case api.CodeNoLeader, api.CodeNotLeader, api.CodeUnavailable, api.CodeBusy, api.CodeUnknown:
 		return true

@@ -51,9 +51,9 @@ func TestTracker(t *testing.T) {
 		{api.PhaseCounts{Running: 2}, api.PhaseCounts{Lost: 1, Queued: 1}, 2, 2, false},
 		{api.PhaseCounts{Running: 2}, api.PhaseCounts{Running: 1}, 3, 3, true},
 	} {
-		done := tr.look(list(c.a, c.b), at(10+i))
+		done := tr.observe(list(c.a, c.b), at(10+i))
 		if l := tr.Last(); done != c.done || l.Placed != c.placed || l.Running != c.running {
-			t.Errorf("look %d: done %v, %+v; want %+v", i, done, l, c)
+			t.Errorf("poll %d: done %v, %+v; want %+v", i, done, l, c)
 		}
 	}
 	want := []Progress{{at(1), at(2), at(11), at(13)}, {time.Time{}, time.Time{}, at(10), at(11)}}
@@ -62,7 +62,7 @@ func TestTracker(t *testing.T) {
 			t.Errorf("job %d: %+v, want %+v", i, p, want[i])
 		}
 	}
-	if tr.looks != 5 {
-		t.Errorf("%d looks", tr.looks)
+	if tr.polls != 5 {
+		t.Errorf("%d looks", tr.polls)
 	}
 }

@@ -1,6 +1,6 @@
-// Package micro runs the benchmarks of the hot paths and prints the results in benchstat format. Where times vary too
-// much to compare, it can count instructions with valgrind's cachegrind instead. perf stat would need hardware
-// counters, which most virtual machines do not have.
+// Package micro runs the hot-path microbenchmarks and prints the results in benchstat format. If timings are too noisy
+// to compare, it can count instructions with valgrind's cachegrind instead. perf stat would need hardware counters,
+// which most virtual machines do not have.
 package micro
 
 import (
@@ -18,20 +18,20 @@ import (
 	"strings"
 )
 
-// Subject is one benchmark.
-type Subject struct {
-	What    string // the step that it measures
+// Benchmark is one benchmark.
+type Benchmark struct {
+	Step    string // the step that it measures
 	Package string // path inside the module
-	Name    string // argument of go test -bench
-	// Few and Many are two numbers of iterations. The difference of their instruction counts excludes process startup
-	// and setup. Both are 0 if the benchmark stops its timer inside the loop, because cachegrind would count that part
-	// too.
+	Name    string // value passed to go test -bench
+	// Few and Many are the iteration counts for two runs. Subtracting one run's instruction count from the other's
+	// cancels out startup and setup costs. Both are 0 if the benchmark stops its timer inside the loop, because
+	// cachegrind would count that part too.
 	Few, Many int
 }
 
-// Subjects returns the benchmarks of all steps of an instance's life, in order.
-func Subjects() []Subject {
-	return []Subject{
+// Benchmarks returns a benchmark for each step in an instance's lifecycle, in order.
+func Benchmarks() []Benchmark {
+	return []Benchmark{
 		{"Schedule", "scheduler", "^BenchmarkSchedule$/^(binpack|constraints)$/^1x1000$", 2, 12},
 		{"encode a plan", "fsm", "^BenchmarkEncodePlan$", 10, 60},
 		{"Apply a plan", "fsm", "^BenchmarkCommitPlan$", 0, 0},
@@ -44,10 +44,10 @@ func Subjects() []Subject {
 	}
 }
 
-// Config is the configuration of the measurements.
+// Config configures a benchmark run.
 type Config struct {
 	Count        int    // runs of each benchmark; benchstat needs 10
-	Time         string // argument of go test -benchtime
+	Time         string // value passed to go test -benchtime
 	Only         *regexp.Regexp
 	Instructions bool // count instructions instead of measuring time
 }
@@ -61,11 +61,11 @@ func Run(ctx context.Context, cfg Config, out io.Writer) error {
 	defer os.RemoveAll(dir) // it only holds test binaries
 	if cfg.Instructions {
 		if _, err := exec.LookPath("valgrind"); err != nil {
-			return fmt.Errorf("counting instructions needs valgrind (apt-get install valgrind): %w", err)
+			return fmt.Errorf("counting instructions requires valgrind (apt-get install valgrind): %w", err)
 		}
 	}
-	for _, s := range Subjects() {
-		if cfg.Only != nil && !cfg.Only.MatchString(s.What) {
+	for _, s := range Benchmarks() {
+		if cfg.Only != nil && !cfg.Only.MatchString(s.Step) {
 			continue
 		}
 		binary := filepath.Join(dir, path.Base(s.Package)+".test")
@@ -78,13 +78,13 @@ func Run(ctx context.Context, cfg Config, out io.Writer) error {
 			err = s.measure(ctx, binary, cfg, out)
 		}
 		if err != nil {
-			return fmt.Errorf("%s: %w", s.What, err)
+			return fmt.Errorf("%s: %w", s.Step, err)
 		}
 	}
 	return nil
 }
 
-// compile builds the test binary of a package unless it exists.
+// compile builds the test binary of a package if it has not been built yet.
 func compile(ctx context.Context, pkg, binary string) error {
 	if _, err := os.Stat(binary); err == nil {
 		return nil
@@ -96,7 +96,7 @@ func compile(ctx context.Context, pkg, binary string) error {
 	return nil
 }
 
-func (s Subject) measure(ctx context.Context, binary string, cfg Config, out io.Writer) error {
+func (s Benchmark) measure(ctx context.Context, binary string, cfg Config, out io.Writer) error {
 	cmd := exec.CommandContext(ctx, binary, "-test.run", "^$", "-test.bench", s.Name, "-test.benchmem", "-test.count",
 		strconv.Itoa(cfg.Count), "-test.benchtime", cfg.Time)
 	var text bytes.Buffer
@@ -108,9 +108,9 @@ func (s Subject) measure(ctx context.Context, binary string, cfg Config, out io.
 }
 
 // count prints the number of instructions per iteration.
-func (s Subject) count(ctx context.Context, binary string, runs int, out io.Writer) error {
+func (s Benchmark) count(ctx context.Context, binary string, runs int, out io.Writer) error {
 	if s.Many == 0 {
-		fmt.Fprintf(out, "# %s: not counted, because the benchmark stops its timer inside the loop\n", s.What)
+		fmt.Fprintf(out, "# %s: not counted, because the benchmark stops its timer inside the loop\n", s.Step)
 		return nil
 	}
 	fmt.Fprintf(out, "pkg: cube/%s\n", s.Package)
@@ -129,10 +129,10 @@ func (s Subject) count(ctx context.Context, binary string, runs int, out io.Writ
 }
 
 // ErrUnknownInstruction means that this machine cannot count instructions.
-var ErrUnknownInstruction = errors.New("valgrind does not support an instruction of this processor")
+var ErrUnknownInstruction = errors.New("valgrind encountered an unsupported CPU instruction")
 
 // instructions runs the benchmark n times under cachegrind. If it has several variants, only the first one is counted.
-func (s Subject) instructions(ctx context.Context, binary string, n int) (count int64, name string, err error) {
+func (s Benchmark) instructions(ctx context.Context, binary string, n int) (count int64, name string, err error) {
 	first := strings.NewReplacer("(binpack|constraints)", "binpack").Replace(s.Name)
 	cmd := exec.CommandContext(ctx, "valgrind",
 		"--tool=cachegrind", "--cache-sim=no", "--cachegrind-out-file=/dev/null", binary,
@@ -140,9 +140,8 @@ func (s Subject) instructions(ctx context.Context, binary string, n int) (count 
 	cmd.Env = append(os.Environ(),
 		// The garbage collector runs at random times and would change the count.
 		"GOGC=off",
-		// Valgrind always reports a processor with rdtscp, but cannot run rdtscp where the real one lacks it. Go's
-		// runtime uses it when a lock is contended. Package x/sys/cpu warns that it does not know this option; that is
-		// harmless.
+		// Valgrind always advertises rdtscp but cannot execute it if the host CPU lacks it, and the Go runtime uses it
+		// on lock contention. The resulting unknown-option warning from x/sys/cpu is harmless.
 		"GODEBUG=cpu.rdtscp=off")
 	text, err := cmd.CombinedOutput()
 	if err != nil {
@@ -151,7 +150,7 @@ func (s Subject) instructions(ctx context.Context, binary string, n int) (count 
 	return parseCount(string(text))
 }
 
-// valgrindError explains why valgrind failed. text is what it printed.
+// valgrindError builds a descriptive error from valgrind's output.
 func valgrindError(err error, text string) error {
 	if _, after, ok := strings.Cut(text, "unhandled instruction bytes: "); ok {
 		instruction, _, _ := strings.Cut(after, "\n")
@@ -160,7 +159,7 @@ func valgrindError(err error, text string) error {
 	return fmt.Errorf("failed to run the benchmark under valgrind: %w\n%s", err, text)
 }
 
-// parseCount reads the output of valgrind and of the benchmark.
+// parseCount extracts the instruction count and benchmark name from the combined output.
 func parseCount(text string) (count int64, name string, err error) {
 	for line := range strings.Lines(text) {
 		if strings.HasPrefix(line, "Benchmark") {
@@ -174,7 +173,7 @@ func parseCount(text string) (count int64, name string, err error) {
 		}
 	}
 	if count == 0 || name == "" {
-		return 0, "", fmt.Errorf("no instruction count or no benchmark name in:\n%s", text)
+		return 0, "", fmt.Errorf("instruction count or benchmark name missing from output:\n%s", text)
 	}
 	return count, name, nil
 }

@@ -41,14 +41,14 @@ func TestInstructions(t *testing.T) {
 	}
 }
 
-// TestSubjects checks that all benchmarks exist, so that nobody renames one without noticing.
-func TestSubjects(t *testing.T) {
-	for _, s := range Subjects() {
+// TestBenchmarksExist checks that all benchmarks exist, so that nobody renames one without noticing.
+func TestBenchmarksExist(t *testing.T) {
+	for _, s := range Benchmarks() {
 		name := regexp.MustCompile(`Benchmark\w+`).FindString(s.Name)
 		out, err := exec.Command("grep", "-rlE", "func "+name+`\(`, "--include=*_test.go",
 			"../../../"+s.Package).CombinedOutput()
 		if err != nil || len(out) == 0 {
-			t.Errorf("%s: %s has no %s", s.What, s.Package, name)
+			t.Errorf("%s: %s has no %s", s.Step, s.Package, name)
 		}
 	}
 }

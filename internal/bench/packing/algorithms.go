@@ -10,42 +10,42 @@ type builder func(c *cluster, t *Trace, seed uint64) algorithm
 
 // contender is an algorithm in the comparison.
 type contender struct {
-	name, what string
-	build      builder
+	name, description string
+	build             builder
 }
 
-// Ours is the name of Cube's default scheduler. "cube:NAME" selects another algorithm of Cube.
-const Ours = "cube"
+// defaultAlgorithm is the name of Cube's default scheduler. "cube:NAME" selects another Cube algorithm.
+const defaultAlgorithm = "cube"
 
 // contenders returns all algorithms to compare, starting with Cube's default.
 func contenders() []contender {
 	score := func(score func(c *cluster) func(int, *Task) float64) builder {
 		return func(c *cluster, _ *Trace, seed uint64) algorithm {
-			return &ranked{c, chance(seed, "ties"), score(c)}
+			return &ranked{c, newRand(seed, "ties"), score(c)}
 		}
 	}
 	return []contender{
-		{Ours, "Cube's default, through scheduler.Schedule",
+		{defaultAlgorithm, "Cube's default, through scheduler.Schedule",
 			func(c *cluster, t *Trace, _ uint64) algorithm { return newCube(c, "") }},
 		{"fgd", "fragmentation gradient descent; knows the workload in advance",
 			func(c *cluster, t *Trace, _ uint64) algorithm { return newFGD(c, t, nil) }},
-		{"fgd-random", "the same, with a random choice between equal nodes",
-			func(c *cluster, t *Trace, seed uint64) algorithm { return newFGD(c, t, chance(seed, "ties")) }},
-		{"least", "least allocated of all nodes (Kubernetes)",
+		{"fgd-random", "fragmentation gradient descent with random tie-breaking",
+			func(c *cluster, t *Trace, seed uint64) algorithm { return newFGD(c, t, newRand(seed, "ties")) }},
+		{"least", "least allocated node (Kubernetes)",
 			score(func(c *cluster) func(int, *Task) float64 { return c.leastAllocated })},
-		{"most", "most allocated of all nodes (Kubernetes)",
+		{"most", "most allocated node (Kubernetes)",
 			score(func(c *cluster) func(int, *Task) float64 { return c.mostAllocated })},
-		{"nomad", "best fit of log2(n) of the nodes, shuffled (Nomad)",
-			func(c *cluster, _ *Trace, seed uint64) algorithm { return newNomad(c, chance(seed, "nodes")) }},
+		{"nomad", "best fit among log2(n) randomly sampled nodes (Nomad)",
+			func(c *cluster, _ *Trace, seed uint64) algorithm { return newNomad(c, newRand(seed, "nodes")) }},
 		{"swarm", "fewest instances (Swarm)",
-			func(c *cluster, _ *Trace, seed uint64) algorithm { return newSwarm(c, chance(seed, "ties")) }},
+			func(c *cluster, _ *Trace, seed uint64) algorithm { return newSwarm(c, newRand(seed, "ties")) }},
 		{"dot", "dot product (Tetris)", score(func(c *cluster) func(int, *Task) float64 { return c.dotProduct })},
 		{"random", "random node with enough resources",
 			score(func(*cluster) func(int, *Task) float64 { return func(int, *Task) float64 { return 0 } })},
 	}
 }
 
-// choose returns the contenders with the given names, or all of them for "".
+// choose returns the contenders with the given names, or all of them if names is empty.
 func choose(names string) ([]contender, error) {
 	all := contenders()
 	if names == "" {
@@ -53,7 +53,7 @@ func choose(names string) ([]contender, error) {
 	}
 	var chosen []contender
 	for name := range strings.SplitSeq(names, ",") {
-		if other, ok := strings.CutPrefix(name, Ours+":"); ok {
+		if other, ok := strings.CutPrefix(name, defaultAlgorithm+":"); ok {
 			chosen = append(chosen,
 				contender{name, "Cube's " + other,
 					func(c *cluster, _ *Trace, _ uint64) algorithm { return newCube(c, other) }})

@@ -26,11 +26,11 @@ func testCluster(t *testing.T, machines ...string) (*cluster, *Trace) {
 // use places a task on the given GPUs of a machine.
 func use(t *testing.T, c *cluster, machine int, gpus uint64, cpu, memory int64, share int) {
 	t.Helper()
-	k := Task{CPU: cpu, Memory: memory, Share: share, models: everyModel}
+	k := Task{CPU: cpu, Memory: memory, Share: share, models: anyModel}
 	for rest := gpus; rest != 0; rest &= rest - 1 {
 		k.GPUs++
 	}
-	s := spot{machine, gpus}
+	s := placement{machine, gpus}
 	if !c.valid(s, &k) {
 		t.Fatalf("%+v does not fit on machine %d", k, machine)
 	}
@@ -38,13 +38,13 @@ func use(t *testing.T, c *cluster, machine int, gpus uint64, cpu, memory int64, 
 }
 
 func task(cpu, memory int64, gpus, share int) *Task {
-	return &Task{CPU: cpu, Memory: memory, GPUs: gpus, Share: share, models: everyModel}
+	return &Task{CPU: cpu, Memory: memory, GPUs: gpus, Share: share, models: anyModel}
 }
 
-// placesOf asks for a place many times and returns all answers, so that random choices show.
+// placesOf places a task many times and returns all results, to expose random choices.
 func placesOf(t *testing.T, a algorithm, k *Task) string {
 	t.Helper()
-	seen := map[spot]bool{}
+	seen := map[placement]bool{}
 	for i := range 64 {
 		s, ok := a.place(i, k)
 		if !ok {
@@ -55,7 +55,7 @@ func placesOf(t *testing.T, a algorithm, k *Task) string {
 	var all []string
 	for m := range 16 {
 		for gpus := range uint64(16) {
-			if seen[spot{m, gpus}] {
+			if seen[placement{m, gpus}] {
 				all = append(all, fmt.Sprintf("%d:%04b", m, gpus))
 			}
 		}
@@ -77,12 +77,12 @@ func TestRankedAlgorithms(t *testing.T) {
 		{"most allocated", c.mostAllocated, task(100, 100, 1, 300), "1:0001"},
 		{"most allocated", c.mostAllocated, task(100, 100, 1, 500), "1:0010"}, // the other GPU has only 400 left
 		{"dot product", c.dotProduct, task(100, 100, 1, 500), "1:0010"},       // the machine with the least room
-		{"dot product", c.dotProduct, task(0, 0, 2, whole), "0:0011 2:0011"},
+		{"dot product", c.dotProduct, task(0, 0, 2, wholeGPU), "0:0011 2:0011"},
 		{"any", func(int, *Task) float64 { return 0 }, task(100, 100, 0, 0), "0:0000 1:0000 2:0000 3:0000"},
 		{"any", func(int, *Task) float64 { return 0 }, task(2000, 100, 0, 0), "2:0000"},
-		{"any", func(int, *Task) float64 { return 0 }, task(100, 100, 3, whole), "nowhere"},
+		{"any", func(int, *Task) float64 { return 0 }, task(100, 100, 3, wholeGPU), "nowhere"},
 	} {
-		if got := placesOf(t, &ranked{c, chance(1, "test"), a.score}, a.task); got != a.want {
+		if got := placesOf(t, &ranked{c, newRand(1, "test"), a.score}, a.task); got != a.want {
 			t.Errorf("%s puts %+v on %s, want %s", a.name, *a.task, got, a.want)
 		}
 	}
@@ -91,12 +91,12 @@ func TestRankedAlgorithms(t *testing.T) {
 func TestGPUModels(t *testing.T) {
 	trace := &Trace{Machines: []Machine{{CPU: 10, GPUs: 1, Model: "A"},
 		{CPU: 10, GPUs: 1, Model: "B"}, {CPU: 10, GPUs: 1}},
-		Tasks: []Task{{GPUs: 1, Share: whole, Models: []string{"B", "C"}}, {GPUs: 1, Share: whole}}}
+		Tasks: []Task{{GPUs: 1, Share: wholeGPU, Models: []string{"B", "C"}}, {GPUs: 1, Share: wholeGPU}}}
 	if err := trace.finish(); err != nil {
 		t.Fatal(err)
 	}
 	c := newCluster(trace.Machines)
-	any := &ranked{c, chance(1, "test"), func(int, *Task) float64 { return 0 }}
+	any := &ranked{c, newRand(1, "test"), func(int, *Task) float64 { return 0 }}
 	if got := placesOf(t, any, &trace.Tasks[0]); got != "1:0001" {
 		t.Errorf("a task for models B and C goes to %s", got)
 	}
@@ -105,7 +105,7 @@ func TestGPUModels(t *testing.T) {
 	}
 	use(t, c, 1, 1, 0, 0, 500)
 	if c.fitsInTotal(&trace.Tasks[0]) || !c.fitsInTotal(&trace.Tasks[1]) {
-		t.Error("roomInSum must only count GPUs of the allowed models")
+		t.Error("fitsInTotal must only count GPUs of the allowed models")
 	}
 	// Cube expresses the same as a constraint.
 	if s, ok := newCube(newCluster(trace.Machines), "").place(0, &trace.Tasks[0]); !ok || s.machine != 1 {
@@ -115,7 +115,7 @@ func TestGPUModels(t *testing.T) {
 
 func TestSwarm(t *testing.T) {
 	c, _ := testCluster(t, "1000 1000 0", "100 100 0")
-	s := newSwarm(c, chance(1, "test"))
+	s := newSwarm(c, newRand(1, "test"))
 	on := [2]int{}
 	for i := range 10 {
 		to, ok := s.place(i, task(1, 1, 0, 0))
@@ -144,29 +144,29 @@ func TestNomad(t *testing.T) {
 	}
 	c, _ := testCluster(t, machines...)
 	use(t, c, 7, 0, 600, 600, 0) // the best fit
-	n := newNomad(c, chance(1, "test"))
+	n := newNomad(c, newRand(1, "test"))
 	best := 0
 	for i := range 2000 {
 		if s, ok := n.place(i, task(10, 10, 0, 0)); ok && s.machine == 7 {
 			best++
 		}
 	}
-	if best < 5 || best > 50 { // it is among the 10 candidates of 1,000 in one of a hundred shuffles
+	if best < 5 || best > 50 { // sampling 10 of 1,000 machines finds it 1% of the time
 		t.Errorf("the best of 1,000 machines was found %d times in 2,000, want about 20", best)
 	}
 
 	few, _ := testCluster(t, "1000 1000 0", "1000 1000 0", "1000 1000 0")
 	use(t, few, 1, 0, 500, 500, 0)
 	// Nomad compares two of the three machines. The machine in use wins if it is one of them.
-	if got := placesOf(t, newNomad(few, chance(1, "test")), task(10, 10, 0, 0)); got != "0:0000 1:0000 2:0000" {
-		t.Errorf("of three machines it takes %s", got)
+	if got := placesOf(t, newNomad(few, newRand(1, "test")), task(10, 10, 0, 0)); got != "0:0000 1:0000 2:0000" {
+		t.Errorf("with three machines, it chose %s", got)
 	}
 	// A task without requirements scores 0 on an empty machine. Such machines are skipped while there are others.
-	if got := placesOf(t, newNomad(few, chance(1, "test")), task(0, 0, 0, 0)); got != "1:0000" {
+	if got := placesOf(t, newNomad(few, newRand(1, "test")), task(0, 0, 0, 0)); got != "1:0000" {
 		t.Errorf("did not skip machines with a score of zero: %s", got)
 	}
 	empty, _ := testCluster(t, "1000 1000 0", "1000 1000 0")
-	if got := placesOf(t, newNomad(empty, chance(1, "test")), task(0, 0, 0, 0)); got == "nowhere" {
+	if got := placesOf(t, newNomad(empty, newRand(1, "test")), task(0, 0, 0, 0)); got == "nowhere" {
 		t.Error("skipped machines are not used when there are no others")
 	}
 }
@@ -192,7 +192,7 @@ func TestFragmentation(t *testing.T) {
 func TestFGD(t *testing.T) {
 	c, trace := testCluster(t, "1000 1000 2", "1000 1000 2")
 	use(t, c, 0, 0b10, 0, 0, 700)
-	trace.Tasks = []Task{*task(10, 0, 1, 300), *task(10, 0, 1, whole), *task(900, 0, 0, 0)}
+	trace.Tasks = []Task{*task(10, 0, 1, 300), *task(10, 0, 1, wholeGPU), *task(900, 0, 0, 0)}
 	if err := trace.finish(); err != nil {
 		t.Fatal(err)
 	}
@@ -203,8 +203,8 @@ func TestFGD(t *testing.T) {
 	if got := placesOf(t, f, &trace.Tasks[1]); got != "0:0001" && got != "1:0001" {
 		t.Errorf("a task for a whole GPU goes to %s", got)
 	}
-	// This task uses most of the CPU of a machine. It should go where that makes fewer GPUs useless.
-	use(t, c, 0, 0b01, 0, 0, whole)
+	// This task uses most of the CPU of a machine. It should go where it strands the fewest GPUs.
+	use(t, c, 0, 0b01, 0, 0, wholeGPU)
 	if got := placesOf(t, f, &trace.Tasks[2]); got != "0:0000" {
 		t.Errorf("a CPU-heavy task goes to %s", got)
 	}
@@ -212,7 +212,7 @@ func TestFGD(t *testing.T) {
 
 func TestChoose(t *testing.T) {
 	all, err := choose("")
-	if err != nil || all[0].name != Ours {
+	if err != nil || all[0].name != defaultAlgorithm {
 		t.Fatalf("all algorithms: %v, %v", all, err)
 	}
 	some, err := choose("fgd,cube:spread")

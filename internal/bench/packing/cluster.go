@@ -2,12 +2,12 @@ package packing
 
 import "math/bits"
 
-// cluster records the free resources of all machines: CPU, memory and each GPU. The other algorithms base their
-// decisions on it, and it checks every placement, including Cube's.
+// cluster records the free resources of all machines: CPU, memory and each GPU. It is the input to the competing
+// algorithms, and is also used to validate every placement, including Cube's.
 type cluster struct {
 	machines   []Machine
 	capacities []capacity
-	touched    []bool // has ever had a task
+	touched    []bool // whether each machine has ever run a task
 	free       usage  // sum over all machines
 	total      usage
 }
@@ -15,9 +15,9 @@ type cluster struct {
 // capacity is the free capacity of a machine.
 type capacity struct {
 	cpu, memory int64
-	gpus        []int16 // thousandths of each GPU
+	gpus        []int16 // free capacity of each GPU, in thousandths
 	sum         int64   // sum of gpus
-	changes     int32   // number of changes; tells whether cached results are still valid
+	changes     int32   // incremented on every change to invalidate cached results
 }
 
 // usage is an amount of resources.
@@ -29,8 +29,8 @@ func (u *usage) add(t *Task, sign int64) {
 	u.GPU += sign * t.gpu()
 }
 
-// spot is where a task runs: a machine and a set of its GPUs.
-type spot struct {
+// placement is where a task runs: a machine and a set of its GPUs.
+type placement struct {
 	machine int
 	gpus    uint64 // one bit per GPU
 }
@@ -40,9 +40,9 @@ func newCluster(machines []Machine) *cluster {
 	for i := range machines {
 		m := &machines[i]
 		r := &c.capacities[i]
-		*r = capacity{cpu: m.CPU, memory: m.Memory, gpus: make([]int16, m.GPUs), sum: int64(m.GPUs) * whole}
+		*r = capacity{cpu: m.CPU, memory: m.Memory, gpus: make([]int16, m.GPUs), sum: int64(m.GPUs) * wholeGPU}
 		for g := range r.gpus {
-			r.gpus[g] = whole
+			r.gpus[g] = wholeGPU
 		}
 		c.total.CPU += m.CPU
 		c.total.Memory += m.Memory
@@ -64,11 +64,11 @@ func (c *cluster) fits(machine int, t *Task) bool {
 	if c.machines[machine].model&t.models == 0 {
 		return false
 	}
-	return r.enough(t)
+	return r.hasGPUsFor(t)
 }
 
-// enough reports whether enough GPUs have room for the task.
-func (r *capacity) enough(t *Task) bool {
+// hasGPUsFor reports whether enough GPUs have room for the task.
+func (r *capacity) hasGPUsFor(t *Task) bool {
 	n, share := t.GPUs, int16(t.Share)
 	for _, left := range r.gpus {
 		if left >= share {
@@ -80,9 +80,9 @@ func (r *capacity) enough(t *Task) bool {
 	return n <= 0
 }
 
-// tightest chooses the fullest GPUs that still have room (best fit). This keeps whole GPUs free. It is used for all
+// bestFitGPUs chooses the fullest GPUs that still have room (best fit). This keeps whole GPUs free. It is used for all
 // algorithms that do not choose GPUs themselves.
-func (r *capacity) tightest(t *Task) uint64 {
+func (r *capacity) bestFitGPUs(t *Task) uint64 {
 	var chosen uint64
 	for range t.GPUs {
 		best := -1
@@ -96,8 +96,8 @@ func (r *capacity) tightest(t *Task) uint64 {
 	return chosen
 }
 
-// valid reports whether a spot exists and has room for the task.
-func (c *cluster) valid(s spot, t *Task) bool {
+// valid reports whether a placement refers to an existing machine and GPUs with room for the task.
+func (c *cluster) valid(s placement, t *Task) bool {
 	if s.machine < 0 || s.machine >= len(c.capacities) || !c.fits(s.machine, t) || bits.OnesCount64(s.gpus) != t.GPUs ||
 		bits.Len64(s.gpus) > len(c.capacities[s.machine].gpus) {
 		return false
@@ -111,15 +111,15 @@ func (c *cluster) valid(s spot, t *Task) bool {
 }
 
 // change places a task (sign 1) or removes it (sign -1).
-func (c *cluster) change(s spot, t *Task, sign int64) {
+func (c *cluster) change(s placement, t *Task, sign int64) {
 	r := &c.capacities[s.machine]
-	r.give(s.gpus, t, sign)
+	r.reserve(s.gpus, t, sign)
 	r.changes++
 	c.touched[s.machine] = true
 	c.free.add(t, -sign)
 }
 
-func (r *capacity) give(gpus uint64, t *Task, sign int64) {
+func (r *capacity) reserve(gpus uint64, t *Task, sign int64) {
 	r.cpu -= sign * t.CPU
 	r.memory -= sign * t.Memory
 	r.sum -= sign * t.gpu()
@@ -128,12 +128,13 @@ func (r *capacity) give(gpus uint64, t *Task, sign int64) {
 	}
 }
 
-// fitsInTotal reports whether all machines together have room for the task, counting only GPUs of the allowed models.
+// fitsInTotal reports whether the cluster's combined free capacity is enough for the task, counting only GPUs of the
+// allowed models.
 func (c *cluster) fitsInTotal(t *Task) bool {
 	if t.CPU > c.free.CPU || t.Memory > c.free.Memory || t.gpu() > c.free.GPU {
 		return false
 	}
-	if t.GPUs == 0 || t.models == everyModel {
+	if t.GPUs == 0 || t.models == anyModel {
 		return true
 	}
 	left := int64(0)

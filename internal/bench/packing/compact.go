@@ -6,17 +6,17 @@ import (
 	"slices"
 )
 
-// largest is how many copies of the node list compaction tries before it gives up.
-const largest = 4
+// maxCopies is the maximum cluster size that compaction tries, as a multiple of the node list.
+const maxCopies = 4
 
-// cell returns the machines in random order, several times over. Its first n machines are a cluster of n nodes. A
-// cluster can therefore be larger than the list, as in Borg's evaluation (Verma et al., "Large-scale cluster management
-// at Google with Borg", EuroSys 2015, section 5.1). This makes it possible to measure workloads that do not quite fit
-// on the list.
+// cell returns several shuffled copies of the node list, concatenated, so that any prefix can serve as a cluster. The
+// cluster can thus grow beyond its original size, as in Borg's evaluation (Verma et al., "Large-scale cluster
+// management at Google with Borg", EuroSys 2015, section 5.1). This makes it possible to measure workloads that do not
+// quite fit on the original nodes.
 func cell(machines []Machine, seed uint64) []Machine {
-	mix := chance(seed, "compaction")
+	mix := newRand(seed, "compaction")
 	var all []Machine
-	for copies := range largest {
+	for copies := range maxCopies {
 		for _, i := range mix.Perm(len(machines)) {
 			m := machines[i]
 			m.Name = fmt.Sprintf("%s-%d", m.Name, copies)
@@ -27,10 +27,10 @@ func cell(machines []Machine, seed uint64) []Machine {
 }
 
 // compact returns the smallest number of nodes on which an algorithm can place all tasks of a trace, in order of
-// creation and without departures. It returns 0 if there is none. The search starts at guess.
+// creation and without departures. It returns 0 if the tasks never fit. The search starts at guess.
 //
-// More nodes are not always better, because one more node can change all later decisions. So after the bisection,
-// compact also tries a few smaller sizes, and continues from there if one of them works.
+// Success is not monotonic in cluster size, because one extra node can change every later decision. After the binary
+// search, compact also tries a few smaller sizes, and continues from there if one of them works.
 func compact(ctx context.Context, t *Trace, build builder, seed uint64, guess int) (int, error) {
 	nodes := cell(t.Machines, seed)
 	fits := func(n int) (bool, error) {
@@ -75,7 +75,7 @@ func compact(ctx context.Context, t *Trace, build builder, seed uint64, guess in
 				low = middle
 			}
 		}
-		smaller, err := below(high, fits)
+		smaller, err := probeSmaller(high, fits)
 		if err != nil || smaller == 0 {
 			return high, err
 		}
@@ -83,8 +83,8 @@ func compact(ctx context.Context, t *Trace, build builder, seed uint64, guess in
 	}
 }
 
-// below tries sizes that are 0.5, 1 and 2 percent smaller. It returns one that works, or 0.
-func below(size int, fits func(int) (bool, error)) (int, error) {
+// probeSmaller tries sizes that are 0.5, 1 and 2 percent smaller. It returns one that works, or 0.
+func probeSmaller(size int, fits func(int) (bool, error)) (int, error) {
 	for _, part := range []int{200, 100, 50} {
 		n := size - 1 - max(size/part, 1)
 		if ok, err := fits(n); ok || err != nil {
@@ -116,26 +116,26 @@ func fitsAll(ctx context.Context, t *Trace, nodes []Machine, build builder, seed
 	return true, nil
 }
 
-// enough returns the smallest number of nodes with enough total capacity for all tasks. No algorithm can use fewer.
-func enough(t *Trace, seed uint64) int {
-	var asked, have usage
+// lowerBound returns the smallest number of nodes with enough total capacity for all tasks. No algorithm can use fewer.
+func lowerBound(t *Trace, seed uint64) int {
+	var requested, have usage
 	for i := range t.Tasks {
-		asked.add(&t.Tasks[i], 1)
+		requested.add(&t.Tasks[i], 1)
 	}
 	nodes := cell(t.Machines, seed)
 	for i := range nodes {
 		m := &nodes[i]
 		have.CPU += m.CPU
 		have.Memory += m.Memory
-		have.GPU += int64(m.GPUs) * whole
-		if have.CPU >= asked.CPU && have.Memory >= asked.Memory && have.GPU >= asked.GPU {
+		have.GPU += int64(m.GPUs) * wholeGPU
+		if have.CPU >= requested.CPU && have.Memory >= requested.Memory && have.GPU >= requested.GPU {
 			return i + 1
 		}
 	}
 	return len(nodes)
 }
 
-// percentile returns the value that a share p of the values does not exceed.
+// percentile returns the p-quantile of values, where p is between 0 and 1.
 func percentile(values []int, p float64) int {
 	sorted := slices.Sorted(slices.Values(values))
 	return sorted[min(int(p*float64(len(sorted))), len(sorted)-1)]

@@ -14,12 +14,12 @@ func TestCompact(t *testing.T) {
 		tasks    []Task
 		want     int
 	}{
-		{"one GPU each", "1000 1000 1", 6, slices.Repeat([]Task{*task(10, 10, 1, whole)}, 3), 3},
+		{"one GPU each", "1000 1000 1", 6, slices.Repeat([]Task{*task(10, 10, 1, wholeGPU)}, 3), 3},
 		{"two share a GPU", "1000 1000 1", 6, slices.Repeat([]Task{*task(10, 10, 1, 500)}, 5), 3},
 		{"limited by CPU", "1000 1000 8", 6, slices.Repeat([]Task{*task(600, 10, 1, 100)}, 4), 4},
-		{"all machines", "1000 1000 1", 3, slices.Repeat([]Task{*task(10, 10, 1, whole)}, 3), 3},
-		{"more machines than in the list", "1000 1000 1", 2, slices.Repeat([]Task{*task(10, 10, 1, whole)}, 5), 5},
-		{"never", "1000 1000 1", 4, []Task{*task(10, 10, 2, whole)}, 0},
+		{"all machines", "1000 1000 1", 3, slices.Repeat([]Task{*task(10, 10, 1, wholeGPU)}, 3), 3},
+		{"more machines than in the list", "1000 1000 1", 2, slices.Repeat([]Task{*task(10, 10, 1, wholeGPU)}, 5), 5},
+		{"never", "1000 1000 1", 4, []Task{*task(10, 10, 2, wholeGPU)}, 0},
 	} {
 		_, trace := testCluster(t, slices.Repeat([]string{c.machines}, c.count)...)
 		trace.Tasks = c.tasks
@@ -44,9 +44,9 @@ type odd struct {
 	sizes []int
 }
 
-func (o *odd) place(n int, t *Task) (spot, bool) {
+func (o *odd) place(n int, t *Task) (placement, bool) {
 	if !slices.Contains(o.sizes, len(o.cluster.capacities)) {
-		return spot{}, false
+		return placement{}, false
 	}
 	return o.ranked.place(n, t)
 }
@@ -62,16 +62,16 @@ func TestCompactNotMonotonic(t *testing.T) {
 		sizes = append(sizes, n)
 	}
 	sizes = slices.DeleteFunc(sizes, func(n int) bool { return n == 66 })
-	asked := 0
+	requested := 0
 	n, err := compact(context.Background(), trace, func(c *cluster, _ *Trace, seed uint64) algorithm {
-		asked++
-		return &odd{ranked{c, chance(seed, "test"), c.mostAllocated}, sizes}
+		requested++
+		return &odd{ranked{c, newRand(seed, "test"), c.mostAllocated}, sizes}
 	}, 1, 90)
 	if err != nil || n > 64 {
 		t.Errorf("the search stopped at %d (%v), although 66 fails while 64 and 65 work", n, err)
 	}
-	if asked > 40 {
-		t.Errorf("tried %d clusters", asked)
+	if requested > 40 {
+		t.Errorf("tried %d clusters", requested)
 	}
 }
 

@@ -36,7 +36,7 @@ func TestCubePlacesMostGPUs(t *testing.T) {
 					placed += o.placed.GPU
 				}
 				t.Logf("%s: %d", k.name, placed/traces)
-				if k.name == Ours {
+				if k.name == defaultAlgorithm {
 					ours = placed
 				}
 				if placed > ours {
@@ -58,17 +58,17 @@ func TestCubeNeedsFewestNodes(t *testing.T) {
 	for _, k := range contenders() {
 		sum := 0
 		for seed := range uint64(3) {
-			n, err := compact(context.Background(), trace, k.build, seed, enough(trace, seed))
+			n, err := compact(context.Background(), trace, k.build, seed, lowerBound(trace, seed))
 			if err != nil {
 				t.Fatal(err)
 			}
 			if n == 0 {
-				n = largest*len(trace.Machines) + 1
+				n = maxCopies*len(trace.Machines) + 1
 			}
 			sum += n
 		}
 		t.Logf("%s: %d", k.name, sum)
-		if k.name == Ours {
+		if k.name == defaultAlgorithm {
 			ours = sum
 		}
 		if sum < ours {
@@ -79,7 +79,7 @@ func TestCubeNeedsFewestNodes(t *testing.T) {
 
 // TestDeterministic checks that Cube's placements depend only on the trace.
 func TestDeterministic(t *testing.T) {
-	places := func() (all []spot) {
+	places := func() (all []placement) {
 		trace := synthetic(3)
 		c := newCluster(trace.Machines)
 		a := newCube(c, "")
@@ -123,7 +123,7 @@ func TestRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	var r struct {
-		Figures []struct {
+		Metrics []struct {
 			Name  string
 			Value float64
 		}
@@ -131,14 +131,14 @@ func TestRun(t *testing.T) {
 	if err := json.Unmarshal(b, &r); err != nil {
 		t.Fatal(err)
 	}
-	figures := map[string]float64{}
-	for _, f := range r.Figures {
-		figures[f.Name] = f.Value
+	metrics := map[string]float64{}
+	for _, f := range r.Metrics {
+		metrics[f.Name] = f.Value
 	}
 	for _, name := range []string{"without: cube: GPU placed", "with: fgd: GPU of capacity",
 		"compaction: cube:spread"} {
-		if figures[name] <= 0 {
-			t.Errorf("figure %q is %v", name, figures[name])
+		if metrics[name] <= 0 {
+			t.Errorf("metric %q is %v", name, metrics[name])
 		}
 	}
 	for _, args := range [][]string{{}, {"-trace", dir, "-vary", "nonsense"},

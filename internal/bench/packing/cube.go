@@ -15,7 +15,7 @@ import (
 const gpuType = "gpu"
 
 // cube is the real scheduler. Each task is a job with one instance, and each arrival is one evaluation. The scheduler
-// only knows what it has placed and what has not ended yet.
+// sees only the tasks that are currently running.
 type cube struct {
 	testCluster schedtest.World
 	options     scheduler.Options
@@ -28,7 +28,7 @@ type running struct {
 	allocation api.ID
 }
 
-// newCube creates a scheduler with the given algorithm, or with the default for "".
+// newCube creates a scheduler with the given algorithm, or with the default if algorithm is empty.
 func newCube(c *cluster, algorithm string) *cube {
 	b := &cube{options: scheduler.Options{Algorithm: algorithm}, machines: map[string]int{}, running: map[int]running{}}
 	for i := range c.machines {
@@ -49,23 +49,23 @@ func newCube(c *cluster, algorithm string) *cube {
 	return b
 }
 
-func (b *cube) place(arrival int, t *Task) (spot, bool) {
+func (b *cube) place(arrival int, t *Task) (placement, bool) {
 	job := b.job(fmt.Sprintf("task-%d", arrival), t)
 	b.testCluster.PutJob(job)
 	plan := scheduler.Schedule(&b.testCluster,
 		[]*api.Evaluation{{ID: api.ID(arrival + 1), Job: job.Name, Priority: 50}}, b.options)
-	answer := &plan.Jobs[0]
-	if len(answer.Placements) == 0 {
+	jobPlan := &plan.Jobs[0]
+	if len(jobPlan.Placements) == 0 {
 		b.testCluster.RemoveJob(job.Name)
-		return spot{}, false
+		return placement{}, false
 	}
 	b.testCluster.Apply(plan)
-	p := &answer.Placements[0]
-	s := spot{machine: b.machines[p.Node]}
+	p := &jobPlan.Placements[0]
+	s := placement{machine: b.machines[p.Node]}
 	for _, c := range p.Devices {
 		device, err := strconv.Atoi(c.ID)
 		if err != nil {
-			return spot{machine: -1}, true // an unknown device; cluster.valid will reject it
+			return placement{machine: -1}, true // an unknown device; cluster.valid will reject it
 		}
 		s.gpus |= 1 << device
 	}

@@ -13,41 +13,40 @@ import (
 // task does not fit on the machine or needs no GPU, that is the entire free part. Otherwise it is the sum of the GPUs
 // that have less room than the task needs.
 //
-// As in the paper, it knows the whole workload in advance. Unlike the paper's program, it computes exact sums instead
-// of rounding to a hundred steps, and it counts memory as well as CPU. If several machines are equally good, it takes
-// the fullest one. If chance is set, it takes a random one, as the paper's program does. Each variant is better on some
-// traces.
+// As in the paper, the algorithm knows the whole workload in advance. Unlike the reference implementation, it does not
+// quantize scores to 100 steps, and it considers memory as well as CPU. Ties go to the fullest machine or, if rng is
+// set, to a random one as in the reference implementation. Neither variant wins on every trace.
 type fgd struct {
 	cluster *cluster
-	chance  *rand.Rand // nil to take the fullest machine
+	rng     *rand.Rand // if nil, ties go to the fullest machine
 	demands []demand
-	known   [][]gradient // by kind of task, then machine
+	cache   [][]gradient // indexed by task kind, then machine
 	before  []gradient   // current fragmentation by machine
 	scratch capacity
 }
 
 // demand is a group of tasks with the same GPU requirements.
 type demand struct {
-	gpus   Task // without CPU and Memory
-	likely []likely
+	gpus   Task // only the GPU fields are set
+	shapes []taskShape
 }
 
-type likely struct {
+type taskShape struct {
 	cpu, memory int64
 	part        float64 // share of all tasks
 }
 
 // gradient is the effect of placing a kind of task on a machine. It is valid until the machine changes.
 type gradient struct {
-	when  int32 // capacity.changes at the time of calculation, plus one
-	fits  bool
-	score float64
-	full  float64
-	gpus  uint64
+	version int32 // capacity.changes at the time of calculation, plus one
+	fits    bool
+	score   float64
+	full    float64
+	gpus    uint64
 }
 
 func newFGD(c *cluster, t *Trace, ties *rand.Rand) *fgd {
-	return &fgd{cluster: c, chance: ties, demands: demands(t.Tasks), known: make([][]gradient, t.kinds),
+	return &fgd{cluster: c, rng: ties, demands: demands(t.Tasks), cache: make([][]gradient, t.kinds),
 		before: make([]gradient, len(c.capacities))}
 }
 
@@ -58,24 +57,24 @@ func demands(tasks []Task) []demand {
 		count, share int
 		models       uint64
 	}
-	type asks struct {
+	type request struct {
 		gpus
 		cpu, memory int64
 	}
-	counts := map[asks]int{}
+	counts := map[request]int{}
 	for i := range tasks {
 		if t := &tasks[i]; t.GPUs > 0 {
-			counts[asks{gpus{t.GPUs, t.Share, t.models}, t.CPU, t.Memory}]++
+			counts[request{gpus{t.GPUs, t.Share, t.models}, t.CPU, t.Memory}]++
 		}
 	}
-	by := map[gpus][]likely{}
+	by := map[gpus][]taskShape{}
 	for a, n := range counts {
-		by[a.gpus] = append(by[a.gpus], likely{a.cpu, a.memory, float64(n) / float64(len(tasks))})
+		by[a.gpus] = append(by[a.gpus], taskShape{a.cpu, a.memory, float64(n) / float64(len(tasks))})
 	}
 	var all []demand
 	for g, l := range by {
 		slices.SortFunc(l,
-			func(a, b likely) int { return cmp.Or(cmp.Compare(a.cpu, b.cpu), cmp.Compare(a.memory, b.memory)) })
+			func(a, b taskShape) int { return cmp.Or(cmp.Compare(a.cpu, b.cpu), cmp.Compare(a.memory, b.memory)) })
 		all = append(all, demand{Task{GPUs: g.count, Share: g.share, models: g.models}, l})
 	}
 	slices.SortFunc(all, func(a, b demand) int {
@@ -106,7 +105,7 @@ func (f *fgd) fragmentation(model uint64, r *capacity) float64 {
 		if fitting < d.gpus.GPUs {
 			continue
 		}
-		for _, l := range d.likely {
+		for _, l := range d.shapes {
 			if l.cpu > r.cpu {
 				break
 			}
@@ -118,65 +117,65 @@ func (f *fgd) fragmentation(model uint64, r *capacity) float64 {
 	return left
 }
 
-func (f *fgd) place(_ int, t *Task) (spot, bool) {
-	if f.known[t.kind] == nil {
-		f.known[t.kind] = make([]gradient, len(f.cluster.capacities))
+func (f *fgd) place(_ int, t *Task) (placement, bool) {
+	if f.cache[t.kind] == nil {
+		f.cache[t.kind] = make([]gradient, len(f.cluster.capacities))
 	}
-	known, best, equals := f.known[t.kind], -1, 0
-	for i := range known {
-		g := &known[i]
-		if g.when != f.cluster.capacities[i].changes+1 {
+	cache, best, ties := f.cache[t.kind], -1, 0
+	for i := range cache {
+		g := &cache[i]
+		if g.version != f.cluster.capacities[i].changes+1 {
 			*g = f.descend(i, t)
 		}
 		switch {
 		case !g.fits:
-		case best < 0 || g.score > known[best].score:
-			best, equals = i, 1
-		case g.score < known[best].score:
-		case f.chance == nil:
-			if g.full > known[best].full {
+		case best < 0 || g.score > cache[best].score:
+			best, ties = i, 1
+		case g.score < cache[best].score:
+		case f.rng == nil:
+			if g.full > cache[best].full {
 				best = i
 			}
 		default:
-			if equals++; f.chance.IntN(equals) == 0 {
+			if ties++; f.rng.IntN(ties) == 0 {
 				best = i
 			}
 		}
 	}
 	if best < 0 {
-		return spot{}, false
+		return placement{}, false
 	}
-	return spot{best, known[best].gpus}, true
+	return placement{best, cache[best].gpus}, true
 }
 
 func (f *fgd) remove(int) {}
 
-// descend finds the GPUs of a machine for which fragmentation grows least. For part of a GPU, it tries all GPUs that
-// differ. Whole GPUs are all the same.
+// descend picks the GPUs on a machine that minimize the increase in fragmentation. For a fractional request, it tries
+// one GPU for each distinct amount of free capacity. Whole GPUs are interchangeable.
 func (f *fgd) descend(machine int, t *Task) gradient {
 	r, m := &f.cluster.capacities[machine], &f.cluster.machines[machine]
-	g := gradient{when: r.changes + 1, fits: f.cluster.fits(machine, t)}
+	g := gradient{version: r.changes + 1, fits: f.cluster.fits(machine, t)}
 	if !g.fits {
 		return g
 	}
 	b := &f.before[machine]
-	if b.when != g.when {
-		*b = gradient{when: g.when, score: f.fragmentation(m.model, r)}
+	if b.version != g.version {
+		*b = gradient{version: g.version, score: f.fragmentation(m.model, r)}
 	}
-	cpu, memory, gpu, _ := f.cluster.parts(machine, t)
+	cpu, memory, gpu, _ := f.cluster.utilization(machine, t)
 	g.full = cpu + memory + gpu
 	first := true
 	try := func(gpus uint64) {
 		f.scratch = capacity{cpu: r.cpu, memory: r.memory, sum: r.sum, gpus: append(f.scratch.gpus[:0], r.gpus...)}
-		f.scratch.give(gpus, t, 1)
+		f.scratch.reserve(gpus, t, 1)
 		if s := b.score - f.fragmentation(m.model, &f.scratch); first || s > g.score {
 			first = false
 			g.score = s
 			g.gpus = gpus
 		}
 	}
-	if t.GPUs != 1 || t.Share == whole {
-		try(r.tightest(t))
+	if t.GPUs != 1 || t.Share == wholeGPU {
+		try(r.bestFitGPUs(t))
 		return g
 	}
 	for i, left := range r.gpus {

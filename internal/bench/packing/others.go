@@ -8,89 +8,88 @@ import (
 
 // algorithm decides where tasks go. The caller updates the cluster after each placement and removal.
 type algorithm interface {
-	// place chooses a spot for the given arrival. ok is false if it refuses the task.
-	place(arrival int, t *Task) (s spot, ok bool)
-	// remove is called when the task of an arrival has ended.
+	// place chooses a placement for the given arrival. ok is false if it refuses the task.
+	place(arrival int, t *Task) (s placement, ok bool)
+	// remove is called when a previously placed task finishes.
 	remove(arrival int)
 }
 
-// ranked chooses the machine with the highest score. If several machines have the same score, it chooses one of them at
-// random.
+// ranked chooses the machine with the highest score, breaking ties randomly.
 type ranked struct {
 	cluster *cluster
-	chance  *rand.Rand
+	rng     *rand.Rand
 	score   func(machine int, t *Task) float64
 }
 
-func (a *ranked) place(_ int, t *Task) (spot, bool) {
-	best, most, equals := -1, 0.0, 0
+func (a *ranked) place(_ int, t *Task) (placement, bool) {
+	best, bestScore, ties := -1, 0.0, 0
 	for i := range a.cluster.capacities {
 		if !a.cluster.fits(i, t) {
 			continue
 		}
 		switch s := a.score(i, t); {
-		case best < 0 || s > most:
+		case best < 0 || s > bestScore:
 			best = i
-			most = s
-			equals = 1
-		case s == most:
-			if equals++; a.chance.IntN(equals) == 0 {
+			bestScore = s
+			ties = 1
+		case s == bestScore:
+			if ties++; a.rng.IntN(ties) == 0 {
 				best = i
 			}
 		}
 	}
 	if best < 0 {
-		return spot{}, false
+		return placement{}, false
 	}
-	return spot{best, a.cluster.capacities[best].tightest(t)}, true
+	return placement{best, a.cluster.capacities[best].bestFitGPUs(t)}, true
 }
 
 func (a *ranked) remove(int) {}
 
-// parts returns the used shares of a machine, from 0 to 1, if the task were placed there. asked is false if the machine
-// has no GPUs or the task needs none.
-func (c *cluster) parts(machine int, t *Task) (cpu, memory, gpu float64, asked bool) {
+// utilization returns the fraction of each resource that would be in use if the task were placed on the machine.
+// usesGPU is false if the machine has no GPUs or the task needs none.
+func (c *cluster) utilization(machine int, t *Task) (cpu, memory, gpu float64, usesGPU bool) {
 	m, r := &c.machines[machine], &c.capacities[machine]
-	cpu = part(m.CPU-r.cpu+t.CPU, m.CPU)
-	memory = part(m.Memory-r.memory+t.Memory, m.Memory)
+	cpu = ratio(m.CPU-r.cpu+t.CPU, m.CPU)
+	memory = ratio(m.Memory-r.memory+t.Memory, m.Memory)
 	if m.GPUs == 0 || t.GPUs == 0 {
 		return cpu, memory, 0, false
 	}
-	all := int64(m.GPUs) * whole
-	return cpu, memory, part(all-r.sum+t.gpu(), all), true
+	all := int64(m.GPUs) * wholeGPU
+	return cpu, memory, ratio(all-r.sum+t.gpu(), all), true
 }
 
-func part(used, of int64) float64 {
+func ratio(used, of int64) float64 {
 	if of == 0 {
 		return 0
 	}
 	return float64(used) / float64(of)
 }
 
-// weightOfGPU is the weight of GPUs in Kubernetes' NodeResourcesFit; CPU and memory have a weight of 1. Its
-// documentation recommends 3 to fill up nodes.
-const weightOfGPU = 3
+// gpuWeight is the weight of GPUs in Kubernetes' NodeResourcesFit; CPU and memory have a weight of 1. Its documentation
+// recommends a weight of 3 for bin packing.
+const gpuWeight = 3
 
 // mostAllocated is Kubernetes' NodeResourcesFit with MostAllocated: it prefers the fullest machine. GPUs are left out
 // if the task needs none, as Kubernetes does with extended resources.
 func (c *cluster) mostAllocated(machine int, t *Task) float64 {
-	cpu, memory, gpu, asked := c.parts(machine, t)
-	if !asked {
+	cpu, memory, gpu, usesGPU := c.utilization(machine, t)
+	if !usesGPU {
 		return (cpu + memory) / 2
 	}
-	return (cpu + memory + weightOfGPU*gpu) / (2 + weightOfGPU)
+	return (cpu + memory + gpuWeight*gpu) / (2 + gpuWeight)
 }
 
 // leastAllocated is Kubernetes' default, LeastAllocated: it prefers the emptiest machine.
 func (c *cluster) leastAllocated(machine int, t *Task) float64 { return -c.mostAllocated(machine, t) }
 
 // dotProduct is Tetris as used in the FGD paper. It prefers the machine with the smallest dot product of free capacity
-// and required resources, both as shares of the machine.
+// and required resources, both normalized to the machine's size.
 func (c *cluster) dotProduct(machine int, t *Task) float64 {
 	m, r := &c.machines[machine], &c.capacities[machine]
-	all := int64(m.GPUs) * whole
-	return -(part(r.cpu, m.CPU)*part(t.CPU, m.CPU) + part(r.memory, m.Memory)*part(t.Memory, m.Memory) +
-		part(r.sum, all)*part(t.gpu(), all))
+	all := int64(m.GPUs) * wholeGPU
+	return -(ratio(r.cpu, m.CPU)*ratio(t.CPU, m.CPU) + ratio(r.memory, m.Memory)*ratio(t.Memory, m.Memory) +
+		ratio(r.sum, all)*ratio(t.gpu(), all))
 }
 
 // swarm spreads tasks like Docker Swarm: it chooses the machine with the fewest instances. Each task counts as a
@@ -101,13 +100,13 @@ type swarm struct {
 	on        map[int]int // arrival to machine
 }
 
-func newSwarm(c *cluster, chance *rand.Rand) *swarm {
+func newSwarm(c *cluster, rng *rand.Rand) *swarm {
 	s := &swarm{instances: make([]int, len(c.capacities)), on: map[int]int{}}
-	s.ranked = ranked{c, chance, func(machine int, _ *Task) float64 { return -float64(s.instances[machine]) }}
+	s.ranked = ranked{c, rng, func(machine int, _ *Task) float64 { return -float64(s.instances[machine]) }}
 	return s
 }
 
-func (s *swarm) place(arrival int, t *Task) (spot, bool) {
+func (s *swarm) place(arrival int, t *Task) (placement, bool) {
 	to, ok := s.ranked.place(arrival, t)
 	if ok {
 		s.instances[to.machine]++
@@ -123,16 +122,15 @@ func (s *swarm) remove(arrival int) {
 
 // nomad shuffles the machines for each task and takes the best of the first few with enough room: log2 of the number of
 // machines, but at least two. It skips up to three machines with a score of 0, and uses them only if there are not
-// enough others. The score is Google's best fit v3 over CPU and memory. GPUs only decide whether a machine has enough
-// room.
+// enough others. The score is Google's best fit v3 over CPU and memory. GPUs affect feasibility but not the score.
 type nomad struct {
 	cluster *cluster
-	chance  *rand.Rand
+	rng     *rand.Rand
 	order   []int
 }
 
-func newNomad(c *cluster, chance *rand.Rand) *nomad {
-	n := &nomad{c, chance, make([]int, len(c.capacities))}
+func newNomad(c *cluster, rng *rand.Rand) *nomad {
+	n := &nomad{c, rng, make([]int, len(c.capacities))}
 	for i := range n.order {
 		n.order[i] = i
 	}
@@ -141,17 +139,17 @@ func newNomad(c *cluster, chance *rand.Rand) *nomad {
 
 func (n *nomad) remove(int) {}
 
-func (n *nomad) place(_ int, t *Task) (spot, bool) {
-	const aside = 3
-	n.chance.Shuffle(len(n.order), func(i, j int) { n.order[i], n.order[j] = n.order[j], n.order[i] })
+func (n *nomad) place(_ int, t *Task) (placement, bool) {
+	const maxSkipped = 3
+	n.rng.Shuffle(len(n.order), func(i, j int) { n.order[i], n.order[j] = n.order[j], n.order[i] })
 	limit := max(2, bits.Len(uint(len(n.order)-1))) // log2, rounded up
-	best, most, seen, skipped := -1, 0.0, 0, 0
+	best, bestScore, seen, skipped := -1, 0.0, 0, 0
 	consider := func(machine int, s float64) {
-		if best < 0 || s > most {
-			best, most = machine, s
+		if best < 0 || s > bestScore {
+			best, bestScore = machine, s
 		}
 	}
-	var low [aside]int
+	var low [maxSkipped]int
 	for _, machine := range n.order {
 		if seen == limit {
 			break
@@ -160,7 +158,7 @@ func (n *nomad) place(_ int, t *Task) (spot, bool) {
 			continue
 		}
 		s := n.score(machine, t)
-		if s <= 0 && skipped < aside {
+		if s <= 0 && skipped < maxSkipped {
 			low[skipped] = machine
 			skipped++
 			continue
@@ -172,12 +170,12 @@ func (n *nomad) place(_ int, t *Task) (spot, bool) {
 		consider(machine, n.score(machine, t))
 	}
 	if best < 0 {
-		return spot{}, false
+		return placement{}, false
 	}
-	return spot{best, n.cluster.capacities[best].tightest(t)}, true
+	return placement{best, n.cluster.capacities[best].bestFitGPUs(t)}, true
 }
 
 func (n *nomad) score(machine int, t *Task) float64 {
-	cpu, memory, _, _ := n.cluster.parts(machine, t)
+	cpu, memory, _, _ := n.cluster.utilization(machine, t)
 	return min(max(20-math.Pow(10, 1-cpu)-math.Pow(10, 1-memory), 0), 18) / 18
 }

@@ -10,15 +10,15 @@ import (
 
 // outcome is the result of a replay.
 type outcome struct {
-	asked, placed usage
-	mean          usage // average use during the second half of the arrivals
-	total         usage // capacity of the cluster
-	arrivals      int
-	refused       int
-	stranded      int // refused although the cluster had enough room in total
-	missed        int // refused although a machine had enough room
-	untouched     int // machines that never had a task
-	cpu           time.Duration
+	requested, placed usage
+	mean              usage // average use during the second half of the arrivals
+	total             usage // capacity of the cluster
+	arrivals          int
+	refused           int
+	stranded          int // rejected even though the cluster had enough room in total
+	missed            int // rejected even though a machine had enough room
+	untouched         int // machines that never had a task
+	cpu               time.Duration
 }
 
 // replay asks an algorithm to place each arrival, in order. Refused tasks are dropped.
@@ -33,10 +33,10 @@ func replay(ctx context.Context, c *cluster, t *Trace, a algorithm, order []arri
 		for len(ends) > 0 && ends[0].end <= next.at {
 			d := heap.Pop(&ends).(departure)
 			a.remove(d.arrival)
-			c.change(d.spot, d.task, -1)
+			c.change(d.placement, d.task, -1)
 		}
 		k := &t.Tasks[next.task]
-		o.asked.add(k, 1)
+		o.requested.add(k, 1)
 		s, ok := a.place(n, k)
 		switch {
 		case !ok:
@@ -72,7 +72,7 @@ func (o *outcome) refuse(c *cluster, t *Task) {
 	}
 }
 
-// cpuTime returns the processor time of this process. On a shared machine it varies less than elapsed time.
+// cpuTime returns the CPU time of this process. On a shared machine it varies less than elapsed time.
 func cpuTime() time.Duration {
 	var u syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
@@ -81,15 +81,15 @@ func cpuTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// departure is the end of a placed task.
+// departure records when a placed task finishes.
 type departure struct {
-	end     float64
-	arrival int
-	spot    spot
-	task    *Task
+	end       float64
+	arrival   int
+	placement placement
+	task      *Task
 }
 
-// departures is a heap, ordered by end.
+// departures is a min-heap ordered by end time.
 type departures []departure
 
 func (d departures) Len() int { return len(d) }

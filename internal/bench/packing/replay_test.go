@@ -7,20 +7,20 @@ import (
 	"testing"
 )
 
-// fixed places each task on a given spot.
+// fixed places each task at a predetermined location.
 type fixed struct {
-	spots   []spot // a negative machine refuses the task
+	spots   []placement // a negative machine refuses the task
 	removed []int
 }
 
-func (f *fixed) place(n int, _ *Task) (spot, bool) { return f.spots[n], f.spots[n].machine >= 0 }
-func (f *fixed) remove(n int)                      { f.removed = append(f.removed, n) }
+func (f *fixed) place(n int, _ *Task) (placement, bool) { return f.spots[n], f.spots[n].machine >= 0 }
+func (f *fixed) remove(n int)                           { f.removed = append(f.removed, n) }
 
 func TestReplay(t *testing.T) {
 	c, trace := testCluster(t, "1000 1000 1", "1000 1000 1", "1000 1000 0")
 	trace.Tasks = []Task{*task(100, 10, 1, 600), *task(100, 10, 1, 600), *task(100, 10, 1, 800)}
-	refused := spot{machine: -1}
-	f := &fixed{spots: []spot{{0, 1}, {1, 1}, refused, {0, 1}}}
+	refused := placement{machine: -1}
+	f := &fixed{spots: []placement{{0, 1}, {1, 1}, refused, {0, 1}}}
 	// The first task ends before the fourth arrives. The third is refused: there are 800 free in total, but on two
 	// GPUs.
 	order := []arrival{{0, 0, 3}, {1, 1, math.Inf(1)}, {2, 2, math.Inf(1)}, {2, 3, math.Inf(1)}}
@@ -32,8 +32,9 @@ func TestReplay(t *testing.T) {
 		t.Errorf("%d refused, %d stranded, %d missed, %d untouched; want 1, 1, 0, 1", o.refused,
 			o.stranded, o.missed, o.untouched)
 	}
-	if o.asked != (usage{400, 40, 2800}) || o.placed != (usage{300, 30, 2000}) || c.free != (usage{2800, 2980, 600}) {
-		t.Errorf("asked %v, placed %v, left %v", o.asked, o.placed, c.free)
+	if o.requested != (usage{400, 40, 2800}) || o.placed != (usage{300, 30, 2000}) ||
+		c.free != (usage{2800, 2980, 600}) {
+		t.Errorf("asked %v, placed %v, left %v", o.requested, o.placed, c.free)
 	}
 	if o.mean.GPU != (1200+1400)/2 {
 		t.Errorf("average use of GPUs in the second half: %d thousandths, want 1300", o.mean.GPU)
@@ -45,11 +46,11 @@ func TestReplay(t *testing.T) {
 
 func TestReplayInvalidPlacement(t *testing.T) {
 	for name, f := range map[string]*fixed{
-		"a full GPU":      {spots: []spot{{0, 1}, {0, 1}}},
-		"no such machine": {spots: []spot{{7, 1}, {0, 1}}},
-		"no such GPU":     {spots: []spot{{0, 2}, {0, 1}}},
-		"too few GPUs":    {spots: []spot{{0, 0}, {0, 1}}},
-		"too many GPUs":   {spots: []spot{{1, 3}, {0, 1}}},
+		"a full GPU":      {spots: []placement{{0, 1}, {0, 1}}},
+		"no such machine": {spots: []placement{{7, 1}, {0, 1}}},
+		"no such GPU":     {spots: []placement{{0, 2}, {0, 1}}},
+		"too few GPUs":    {spots: []placement{{0, 0}, {0, 1}}},
+		"too many GPUs":   {spots: []placement{{1, 3}, {0, 1}}},
 	} {
 		c, trace := testCluster(t, "1000 1000 1", "1000 1000 2")
 		trace.Tasks = []Task{*task(100, 10, 1, 600), *task(100, 10, 1, 600)}
@@ -60,7 +61,7 @@ func TestReplayInvalidPlacement(t *testing.T) {
 	}
 	c, trace := testCluster(t, "1000 1000 1")
 	trace.Tasks = []Task{*task(100, 10, 1, 600)}
-	o, err := replay(context.Background(), c, trace, &fixed{spots: []spot{{machine: -1}}},
+	o, err := replay(context.Background(), c, trace, &fixed{spots: []placement{{machine: -1}}},
 		[]arrival{{0, 0, math.Inf(1)}})
 	if err != nil || o.missed != 1 {
 		t.Errorf("a refusal despite enough room: %d missed, %v", o.missed, err)
@@ -71,14 +72,14 @@ func TestArrivals(t *testing.T) {
 	trace := synthetic(1)
 	total := newCluster(trace.Machines).total.GPU
 	order := arrivals(trace, pressure, 7)
-	asked := int64(0)
+	requested := int64(0)
 	for i, a := range order {
 		if i < len(trace.Tasks) && a.task != i {
 			t.Fatalf("arrival %d is task %d, but the tasks of the trace must come first", i, a.task)
 		}
-		asked += trace.Tasks[a.task].gpu()
+		requested += trace.Tasks[a.task].gpu()
 	}
-	if part := float64(asked) / float64(total); part < pressure || part > pressure+0.05 {
+	if part := float64(requested) / float64(total); part < pressure || part > pressure+0.05 {
 		t.Errorf("the arrivals need %.2f times the GPUs, want %.2f", part, pressure)
 	}
 	for name, edit := range map[string]func(*Trace){
@@ -95,11 +96,11 @@ func TestArrivals(t *testing.T) {
 	} {
 		trace := synthetic(1)
 		edit(trace)
-		asked, have := int64(0), newCluster(trace.Machines).total.CPU
+		requested, have := int64(0), newCluster(trace.Machines).total.CPU
 		for _, a := range arrivals(trace, pressure, 7) {
-			asked += trace.Tasks[a.task].CPU
+			requested += trace.Tasks[a.task].CPU
 		}
-		if part := float64(asked) / float64(have); part < pressure || part > pressure+0.05 {
+		if part := float64(requested) / float64(have); part < pressure || part > pressure+0.05 {
 			t.Errorf("%s: the arrivals need %.2f times the CPU, want %.2f", name, part, pressure)
 		}
 	}
@@ -107,10 +108,10 @@ func TestArrivals(t *testing.T) {
 
 func TestDeparting(t *testing.T) {
 	trace := synthetic(2)
-	order := departing(trace, 3)
+	order := withLifetimes(trace, 3)
 	present, last := int64(0), order[len(order)-1].at
 	for i, a := range order {
-		if a.end != a.at+trace.Tasks[a.task].lasts() || i > 0 && a.at <= order[i-1].at {
+		if a.end != a.at+trace.Tasks[a.task].duration() || i > 0 && a.at <= order[i-1].at {
 			t.Fatalf("arrival %d starts at %v and ends at %v", i, a.at, a.end)
 		}
 		if a.end > last {
@@ -133,7 +134,7 @@ func TestVary(t *testing.T) {
 			if k.GPUs > 0 {
 				tasks++
 			}
-			if k.GPUs > 0 && k.Share < whole {
+			if k.GPUs > 0 && k.Share < wholeGPU {
 				share += float64(k.gpu())
 			}
 			if k.GPUs > 1 {

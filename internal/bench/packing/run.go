@@ -39,14 +39,14 @@ func Run(ctx context.Context, args []string, out io.Writer) error {
 	f.StringVar(&o.tasks, "tasks", "", "name of the task list, if the directory has several")
 	f.StringVar(&o.json, "json", "", "also write the result to this file")
 	f.StringVar(&o.vary, "vary", "",
-		"change the trace first: gpushareN, multigpuN, gpuspecN, cpuN, nodesN (N in percent), gpunodes or shuffled, "+
+		"trace variants to apply: gpushareN, multigpuN, gpuspecN, cpuN, nodesN (N in percent), gpunodes or shuffled, "+
 			"separated by commas")
 	f.StringVar(&o.parts, "parts", strings.Join([]string{withoutDepartures, withDepartures, compaction}, ","),
-		"parts to run, separated by commas")
+		"comma-separated list of parts to run")
 	f.StringVar(&o.algorithms, "algorithms", "",
-		"algorithms to compare, separated by commas; default: all. cube:NAME selects another algorithm of Cube")
+		"algorithms to compare, separated by commas; default: all. cube:NAME selects another Cube algorithm")
 	f.IntVar(&o.seeds, "seeds", 11, "number of random node orders for compaction")
-	f.IntVar(&o.replays, "replays", 3, "number of replays with different seeds; the figures are their averages")
+	f.IntVar(&o.replays, "replays", 3, "number of replays to average, each with a different seed")
 	if err := f.Parse(args); err != nil {
 		return err
 	}
@@ -68,7 +68,7 @@ func Run(ctx context.Context, args []string, out io.Writer) error {
 	return r.run(ctx)
 }
 
-// report is a run and its results so far.
+// report accumulates the results of a run.
 type report struct {
 	config
 	trace  *Trace
@@ -94,7 +94,7 @@ func (r *report) run(ctx context.Context) error {
 				func(seed uint64) []arrival { return arrivals(r.trace, pressure, seed) })
 		}},
 		{withDepartures, func() error {
-			return r.replays(ctx, withDepartures, func(seed uint64) []arrival { return departing(r.trace, seed) })
+			return r.replays(ctx, withDepartures, func(seed uint64) []arrival { return withLifetimes(r.trace, seed) })
 		}},
 		{compaction, func() error { return r.compaction(ctx) }},
 	} {
@@ -113,9 +113,9 @@ func (r *report) run(ctx context.Context) error {
 
 func (r *report) describe() {
 	c := newCluster(r.trace.Machines)
-	var asked usage
+	var requested usage
 	for i := range r.trace.Tasks {
-		asked.add(&r.trace.Tasks[i], 1)
+		requested.add(&r.trace.Tasks[i], 1)
 	}
 	r.result.Set("trace", filepath.Join(filepath.Base(r.dir), r.tasks))
 	r.result.Set("vary", r.vary)
@@ -124,12 +124,12 @@ func (r *report) describe() {
 	fmt.Fprintf(r.out, "packing on %s\n", r.result.Machine)
 	fmt.Fprintf(r.out, "%d nodes. %d tasks that need %.1f %% of the CPU, %.1f %% of the memory and %.1f %% of the "+
 		"%d GPUs\n",
-		len(r.trace.Machines), len(r.trace.Tasks), percent(asked.CPU, c.total.CPU),
-		percent(asked.Memory, c.total.Memory),
-		percent(asked.GPU, c.total.GPU), c.total.GPU/whole)
+		len(r.trace.Machines), len(r.trace.Tasks), percent(requested.CPU, c.total.CPU),
+		percent(requested.Memory, c.total.Memory),
+		percent(requested.GPU, c.total.GPU), c.total.GPU/wholeGPU)
 }
 
-func percent(of, all int64) float64 { return 100 * part(of, all) }
+func percent(of, all int64) float64 { return 100 * ratio(of, all) }
 
 // replays replays the arrivals with every algorithm and prints the averages.
 func (r *report) replays(ctx context.Context, name string, order func(seed uint64) []arrival) error {
@@ -152,18 +152,18 @@ func (r *report) replays(ctx context.Context, name string, order func(seed uint6
 				return fmt.Errorf("%s: %w", k.name, err)
 			}
 			if o.missed > 0 {
-				return fmt.Errorf("%s rejected %d tasks although a node had enough resources", k.name, o.missed)
+				return fmt.Errorf("%s rejected %d tasks that would have fit", k.name, o.missed)
 			}
-			sum.join(&o)
+			sum.merge(&o)
 		}
 		r.row(name, k.name, &sum)
 	}
 	return nil
 }
 
-// join adds the outcome of another replay.
-func (o *outcome) join(other *outcome) {
-	for _, u := range [][2]*usage{{&o.asked, &other.asked}, {&o.placed, &other.placed}, {&o.mean, &other.mean},
+// merge adds the outcome of another replay.
+func (o *outcome) merge(other *outcome) {
+	for _, u := range [][2]*usage{{&o.requested, &other.requested}, {&o.placed, &other.placed}, {&o.mean, &other.mean},
 		{&o.total, &other.total}} {
 		u[0].CPU += u[1].CPU
 		u[0].Memory += u[1].Memory
@@ -176,22 +176,22 @@ func (o *outcome) join(other *outcome) {
 	o.cpu += other.cpu
 }
 
-// row prints a line and adds its figures to the result.
+// row prints a line and adds its metrics to the result.
 func (r *report) row(part, name string, o *outcome) {
 	used := o.placed
 	if part == withDepartures {
 		used = o.mean
 	}
 	times := float64(r.config.replays)
-	figures := []struct {
+	metrics := []struct {
 		name   string
 		value  float64
 		unit   string
 		format string
 	}{
-		{"GPU placed", percent(o.placed.GPU, o.asked.GPU), "% of requested", "%7.2f"},
-		{"CPU placed", percent(o.placed.CPU, o.asked.CPU), "% of requested", "%7.2f"},
-		{"memory placed", percent(o.placed.Memory, o.asked.Memory), "% of requested", "%7.2f"},
+		{"GPU placed", percent(o.placed.GPU, o.requested.GPU), "% of requested", "%7.2f"},
+		{"CPU placed", percent(o.placed.CPU, o.requested.CPU), "% of requested", "%7.2f"},
+		{"memory placed", percent(o.placed.Memory, o.requested.Memory), "% of requested", "%7.2f"},
 		{"GPU of capacity", percent(used.GPU, o.total.GPU), "%", "   %7.2f"},
 		{"CPU of capacity", percent(used.CPU, o.total.CPU), "%", "%7.2f"},
 		{"memory of capacity", percent(used.Memory, o.total.Memory), "%", "%7.2f"},
@@ -201,7 +201,7 @@ func (r *report) row(part, name string, o *outcome) {
 		{"decisions per CPU second", float64(o.arrivals) / max(o.cpu.Seconds(), 1e-9), "1/s", "%17.0f"},
 	}
 	fmt.Fprintf(r.out, "%-12s ", name)
-	for _, f := range figures {
+	for _, f := range metrics {
 		fmt.Fprintf(r.out, f.format, f.value)
 		r.result.Add(strings.Join([]string{part, name, f.name}, ": "), f.value, f.unit)
 	}
@@ -210,15 +210,15 @@ func (r *report) row(part, name string, o *outcome) {
 
 // compaction finds the number of nodes that each algorithm needs for all tasks.
 func (r *report) compaction(ctx context.Context) error {
-	most := largest * len(r.trace.Machines)
+	limit := maxCopies * len(r.trace.Machines)
 	fmt.Fprintf(r.out, "\ncompaction: the fewest nodes that hold all tasks, over %d random node orders (the trace "+
 		"has %d nodes; larger clusters repeat them)\n",
 		r.seeds, len(r.trace.Machines))
 	var sums []int
 	for seed := range uint64(r.seeds) {
-		sums = append(sums, enough(r.trace, seed+1))
+		sums = append(sums, lowerBound(r.trace, seed+1))
 	}
-	fmt.Fprintf(r.out, "the total capacity of %d nodes would be enough (90th percentile)\n", percentile(sums, 0.9))
+	fmt.Fprintf(r.out, "lower bound based on total capacity: %d nodes (90th percentile)\n", percentile(sums, 0.9))
 	r.result.Add(compaction+": sums", float64(percentile(sums, 0.9)), "nodes")
 	fmt.Fprintf(r.out, "%-12s %16s%14s%9s%9s\n", "algorithm", "90th percentile", "of the nodes", "fewest", "most")
 	for _, k := range r.chosen {
@@ -230,25 +230,25 @@ func (r *report) compaction(ctx context.Context) error {
 				return fmt.Errorf("%s: %w", k.name, err)
 			}
 			if n == 0 {
-				n = most + 1
+				n = limit + 1
 			} else {
 				guess = n
 			}
 			found = append(found, n)
 		}
 		n := percentile(found, 0.9)
-		fmt.Fprintf(r.out, "%-12s %16s%12.1f %%%9s%9s\n", k.name, nodes(n, most),
+		fmt.Fprintf(r.out, "%-12s %16s%12.1f %%%9s%9s\n", k.name, formatNodes(n, limit),
 			percent(int64(n), int64(len(r.trace.Machines))),
-			nodes(slices.Min(found), most), nodes(slices.Max(found), most))
+			formatNodes(slices.Min(found), limit), formatNodes(slices.Max(found), limit))
 		r.result.Add(compaction+": "+k.name, float64(n), "nodes")
 	}
 	return nil
 }
 
-// nodes formats a number of nodes. Numbers above most mean that the tasks did not fit at all.
-func nodes(n, most int) string {
-	if n > most {
-		return fmt.Sprintf("> %d", most)
+// formatNodes formats a node count. A count greater than limit means that the tasks never fit.
+func formatNodes(n, limit int) string {
+	if n > limit {
+		return fmt.Sprintf("> %d", limit)
 	}
 	return fmt.Sprint(n)
 }

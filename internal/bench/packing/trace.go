@@ -15,10 +15,10 @@ import (
 )
 
 const (
-	whole      = 1000 // thousandths of a GPU
-	mostGPUs   = 64   // maximum per machine; a placement stores them as bits
-	mostModels = 64   // maximum per trace; a task stores its allowed models as bits
-	everyModel = ^uint64(0)
+	wholeGPU  = 1000 // thousandths of a GPU
+	maxGPUs   = 64   // maximum per machine; a placement stores them in a bitmask
+	maxModels = 64   // maximum per trace; a task stores its allowed models in a bitmask
+	anyModel  = ^uint64(0)
 )
 
 // Machine is a row of the node list.
@@ -32,33 +32,33 @@ type Machine struct {
 	model uint64 // bit of Model in Trace.models
 }
 
-// Task is a row of the pod list. It stands for one instance.
+// Task is a row of the pod list. It represents one instance.
 type Task struct {
 	Name             string
 	CPU, Memory      int64
 	GPUs             int
-	Share            int      // required thousandths of each GPU
+	Share            int      // requested share of each GPU, in thousandths
 	Models           []string // allowed GPU models; empty for any
 	Created, Deleted float64  // in seconds; Deleted is +Inf if unknown
 
-	models uint64 // Models as bits
+	models uint64 // Models as a bitmask
 	kind   int    // tasks with the same requirements have the same kind
 }
 
-// gpu returns the required thousandths of all GPUs together.
+// gpu returns the task's total GPU request in thousandths of a GPU.
 func (t *Task) gpu() int64 { return int64(t.GPUs) * int64(t.Share) }
 
 // Trace is a cluster and its tasks, in order of creation.
 type Trace struct {
 	Machines []Machine
 	Tasks    []Task
-	models   []string // the position is the bit in Machine.model and Task.models
+	models   []string // indexed by bit position in Machine.model and Task.models
 	kinds    int      // number of different Task.kind values
 }
 
-// ReadTrace reads the node list and the pod list of a directory. Both are CSV files with a header, and their names
-// contain "node_list" and "pod_list". If there are several, nodes and tasks name the files to read. Columns are found
-// by name, and optional ones may be missing. Errors name the file and the line.
+// ReadTrace reads the node list and the pod list from a directory. Both are CSV files with a header, and their names
+// contain "node_list" and "pod_list". If several files match, the nodes and tasks arguments select which to read.
+// Columns are found by name, and optional ones may be missing. Errors name the file and the line.
 func ReadTrace(dir, nodes, tasks string) (*Trace, error) {
 	t := &Trace{}
 	for _, part := range []struct {
@@ -76,7 +76,7 @@ func ReadTrace(dir, nodes, tasks string) (*Trace, error) {
 			}
 		}
 		if len(files) != 1 {
-			return nil, fmt.Errorf("%s has %d files %s: choose one with -nodes or -tasks", dir,
+			return nil, fmt.Errorf("%s has %d files matching %s: choose one with -nodes or -tasks", dir,
 				len(files), part.pattern)
 		}
 		if err := readTable(files[0], part.read); err != nil {
@@ -90,7 +90,7 @@ func ReadTrace(dir, nodes, tasks string) (*Trace, error) {
 	return t, t.finish()
 }
 
-// finish sorts the tasks and assigns the bits of the models.
+// finish sorts the tasks and assigns a bit to each GPU model.
 func (t *Trace) finish() error {
 	slices.SortStableFunc(t.Tasks, func(a, b Task) int { return cmp.Compare(a.Created, b.Created) })
 	t.models = nil
@@ -108,17 +108,17 @@ func (t *Trace) finish() error {
 			k.models |= t.modelBit(name)
 		}
 		if len(k.Models) == 0 {
-			k.models = everyModel
+			k.models = anyModel
 		}
-		asks := [5]uint64{uint64(k.CPU), uint64(k.Memory), uint64(k.GPUs), uint64(k.Share), k.models}
-		if _, ok := kinds[asks]; !ok {
-			kinds[asks] = len(kinds)
+		request := [5]uint64{uint64(k.CPU), uint64(k.Memory), uint64(k.GPUs), uint64(k.Share), k.models}
+		if _, ok := kinds[request]; !ok {
+			kinds[request] = len(kinds)
 		}
-		k.kind = kinds[asks]
+		k.kind = kinds[request]
 	}
 	t.kinds = len(kinds)
-	if len(t.models) > mostModels {
-		return fmt.Errorf("the trace has %d GPU models; the limit is %d", len(t.models), mostModels)
+	if len(t.models) > maxModels {
+		return fmt.Errorf("the trace has %d GPU models; the limit is %d", len(t.models), maxModels)
 	}
 	return nil
 }
@@ -139,8 +139,8 @@ func (t *Trace) readMachine(r row) (err error) {
 		r.number("gpu", &gpus)); err != nil {
 		return err
 	}
-	if gpus > mostGPUs {
-		return fmt.Errorf("gpu is %d; the limit is %d", gpus, mostGPUs)
+	if gpus > maxGPUs {
+		return fmt.Errorf("gpu is %d; the limit is %d", gpus, maxGPUs)
 	}
 	m.GPUs = int(gpus)
 	t.Machines = append(t.Machines, m)
@@ -155,14 +155,14 @@ func (t *Trace) readTask(r row) error {
 		r.seconds("deletion_time", &k.Deleted)); err != nil {
 		return err
 	}
-	if gpus > mostGPUs {
-		return fmt.Errorf("num_gpu is %d; the limit is %d", gpus, mostGPUs)
+	if gpus > maxGPUs {
+		return fmt.Errorf("num_gpu is %d; the limit is %d", gpus, maxGPUs)
 	}
-	if share > whole {
+	if share > wholeGPU {
 		return fmt.Errorf("gpu_milli is %d, more than one GPU", share)
 	}
 	if gpus > 0 && (share == 0 || gpus > 1) {
-		share = whole // tasks that need several GPUs use all of each
+		share = wholeGPU // multi-GPU tasks always use whole GPUs
 	}
 	if gpus > 0 {
 		k.GPUs, k.Share = int(gpus), int(share)
@@ -187,7 +187,8 @@ func (r row) text(column string) string {
 	return strings.TrimSpace(r.fields[i])
 }
 
-// number parses a non-negative integer. If the field is empty, into does not change. Some traces write "8.0".
+// number parses a non-negative integer. An empty field leaves *into unchanged. Values such as "8.0" are accepted
+// because some traces use them.
 func (r row) number(column string, into *int64) error {
 	text := r.text(column)
 	if text == "" {
@@ -224,7 +225,7 @@ func readTable(path string, read func(row) error) error {
 	in := csv.NewReader(f)
 	header, err := in.Read()
 	if err != nil {
-		return fmt.Errorf("%s: read the header: %w", path, err)
+		return fmt.Errorf("%s: failed to read the header: %w", path, err)
 	}
 	r := row{columns: map[string]int{}}
 	for i, name := range header {

@@ -44,10 +44,10 @@ func TestReadTrace(t *testing.T) {
 	if early.Name != "early" || plain.Name != "plain" || late.Name != "late" {
 		t.Errorf("not in the order of creation: %s, %s, %s", early.Name, plain.Name, late.Name)
 	}
-	if early.GPUs != 8 || early.Share != whole || early.Memory != 0 || !math.IsInf(early.Deleted, 1) {
+	if early.GPUs != 8 || early.Share != wholeGPU || early.Memory != 0 || !math.IsInf(early.Deleted, 1) {
 		t.Errorf("empty fields do not have their default values: %+v", early)
 	}
-	if late.Share != 500 || late.models != everyModel || early.models&trace.Machines[0].model == 0 {
+	if late.Share != 500 || late.models != anyModel || early.models&trace.Machines[0].model == 0 {
 		t.Errorf("shares or models are wrong: %+v, %+v", late, early)
 	}
 	if plain.GPUs != 0 || plain.Models != nil {
@@ -84,7 +84,7 @@ func TestReadTraceErrors(t *testing.T) {
 		})
 	}
 	if _, err := ReadTrace(t.TempDir(), "", ""); err == nil ||
-		!strings.Contains(err.Error(), "has 0 files *node_list*.csv") {
+		!strings.Contains(err.Error(), "has 0 files matching *node_list*.csv") {
 		t.Errorf("empty directory: %v", err)
 	}
 	dir := write(t, goodNodes, goodTasks)
@@ -92,7 +92,7 @@ func TestReadTraceErrors(t *testing.T) {
 	if err := os.WriteFile(other, []byte(goodTasks+"q,10,10,0,0,,,,1,2,3\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := ReadTrace(dir, "", ""); err == nil || !strings.Contains(err.Error(), "has 2 files *pod_list*.csv") {
+	if _, err := ReadTrace(dir, "", ""); err == nil || !strings.Contains(err.Error(), "has 2 files matching *pod_list*.csv") {
 		t.Errorf("two task lists: %v", err)
 	}
 	if trace, err := ReadTrace(dir, "", "y_pod_list_other.csv"); err != nil || len(trace.Tasks) != 2 {
@@ -127,17 +127,17 @@ func synthetic(seed uint64) *Trace {
 		{10, Task{CPU: 3000, Memory: 5600, GPUs: 1, Share: 800}},
 		{12, Task{CPU: 11000, Memory: 47000, GPUs: 1, Share: 480}},
 		{6, Task{CPU: 4000, Memory: 22000, GPUs: 1, Share: 250}},
-		{38, Task{CPU: 11400, Memory: 48000, GPUs: 1, Share: whole}},
-		{10, Task{CPU: 4000, Memory: 24000, GPUs: 1, Share: whole}},
-		{6, Task{CPU: 18700, Memory: 64000, GPUs: 1, Share: whole}},
-		{1, Task{CPU: 32000, Memory: 132000, GPUs: 4, Share: whole}},
-		{1, Task{CPU: 64000, Memory: 263000, GPUs: 8, Share: whole}},
+		{38, Task{CPU: 11400, Memory: 48000, GPUs: 1, Share: wholeGPU}},
+		{10, Task{CPU: 4000, Memory: 24000, GPUs: 1, Share: wholeGPU}},
+		{6, Task{CPU: 18700, Memory: 64000, GPUs: 1, Share: wholeGPU}},
+		{1, Task{CPU: 32000, Memory: 132000, GPUs: 4, Share: wholeGPU}},
+		{1, Task{CPU: 64000, Memory: 263000, GPUs: 8, Share: wholeGPU}},
 	}
 	var bag []Task
 	for _, k := range kinds {
 		bag = append(bag, slices.Repeat([]Task{k.Task}, k.weight)...)
 	}
-	for sum := int64(0); sum < 280*whole; {
+	for sum := int64(0); sum < 280*wholeGPU; {
 		k := bag[r.IntN(len(bag))]
 		k.Name = fmt.Sprintf("task-%d", len(trace.Tasks))
 		k.Created = float64(len(trace.Tasks))

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// Vary returns a changed copy of a trace, as the FGD paper does, to check that results hold for more than one trace.
-// names are separated by commas and applied from left to right:
+// Vary returns a modified copy of a trace, as the FGD paper does, to check that results hold for more than one trace.
+// names is a comma-separated list of variants, applied from left to right:
 //
 //	gpushareN   tasks that share a GPU request N% of all GPUs
 //	multigpuN   tasks with several GPUs request N% of all GPUs
@@ -25,15 +25,15 @@ func Vary(t *Trace, names string, seed uint64) (*Trace, error) {
 		}
 		word := strings.TrimRight(name, "0123456789")
 		percent, _ := strconv.Atoi(name[len(word):])
-		part, r := float64(percent)/100, chance(seed, name)
+		part, r := float64(percent)/100, newRand(seed, name)
 		n := &Trace{Machines: slices.Clone(t.Machines), Tasks: slices.Clone(t.Tasks)}
 		switch word {
 		case "gpushare":
-			n.Tasks = remix(t, r, part, func(k *Task) bool { return k.Share < whole })
+			n.Tasks = resample(t, r, part, func(k *Task) bool { return k.Share < wholeGPU })
 		case "multigpu":
-			n.Tasks = remix(t, r, part, func(k *Task) bool { return k.GPUs > 1 })
+			n.Tasks = resample(t, r, part, func(k *Task) bool { return k.GPUs > 1 })
 		case "gpuspec":
-			nameModels(n, r, part)
+			requireModels(n, r, part)
 		case "cpu":
 			n.Tasks = repeat(t.Tasks, r, part, func(k *Task) bool { return k.GPUs == 0 })
 		case "nodes":
@@ -59,14 +59,14 @@ func shuffle(tasks []Task, r *rand.Rand) {
 	r.Shuffle(len(tasks), func(i, j int) { tasks[i], tasks[j] = tasks[j], tasks[i] })
 	for i := range tasks {
 		k := &tasks[i]
-		lasts := k.lasts()
-		k.Created, k.Deleted = float64(i), float64(i)+lasts
+		duration := k.duration()
+		k.Created, k.Deleted = float64(i), float64(i)+duration
 	}
 }
 
-// remix replaces the GPU tasks with random ones from the trace, so that the chosen kind requests the given part of all
-// requested GPUs.
-func remix(t *Trace, r *rand.Rand, part float64, chosen func(*Task) bool) []Task {
+// resample replaces the GPU tasks with random ones from the trace, so that tasks matching the predicate account for the
+// given fraction of GPU demand.
+func resample(t *Trace, r *rand.Rand, part float64, chosen func(*Task) bool) []Task {
 	var tasks, in, out []Task
 	sum := int64(0)
 	for _, k := range t.Tasks {
@@ -93,7 +93,7 @@ func remix(t *Trace, r *rand.Rand, part float64, chosen func(*Task) bool) []Task
 	return tasks
 }
 
-// repeat changes the number of chosen tasks by the given factor.
+// repeat scales the number of matching tasks by the given factor.
 func repeat(from []Task, r *rand.Rand, times float64, chosen func(*Task) bool) []Task {
 	var tasks, in []Task
 	for _, k := range from {
@@ -114,9 +114,9 @@ func repeat(from []Task, r *rand.Rand, times float64, chosen func(*Task) bool) [
 	return tasks
 }
 
-// nameModels makes the given part of the GPU tasks require a GPU model. A third of these tasks accept one of two
-// models.
-func nameModels(t *Trace, r *rand.Rand, part float64) {
+// requireModels makes the given fraction of GPU tasks require a specific GPU model. A third of these tasks accept one
+// of two models.
+func requireModels(t *Trace, r *rand.Rand, part float64) {
 	var models []string
 	for i := range t.Machines {
 		for range t.Machines[i].GPUs {

@@ -5,8 +5,8 @@ import (
 	"math/rand/v2"
 )
 
-// chance returns a random number generator. The same seed and purpose always give the same numbers.
-func chance(seed uint64, purpose string) *rand.Rand {
+// newRand returns a random number generator. The same seed and purpose always give the same numbers.
+func newRand(seed uint64, purpose string) *rand.Rand {
 	h := uint64(14695981039346656037)
 	for i := range len(purpose) {
 		h = (h ^ uint64(purpose[i])) * 1099511628211
@@ -21,25 +21,25 @@ type arrival struct {
 }
 
 const (
-	// pressure is what all tasks together request, as a share of the cluster. The FGD paper also ends at 130%. At that
-	// point, every algorithm has to refuse tasks.
+	// pressure is total demand relative to cluster capacity. The FGD paper also stops at 130%, where every algorithm
+	// has to reject tasks.
 	pressure = 1.3
-	// turnover is how many times the capacity of the cluster is requested in a run with departures.
+	// turnover is the cumulative demand in a run with departures, as a multiple of cluster capacity.
 	turnover = 4
 )
 
-// arrivals returns the tasks of the trace in order of creation. If they do not request the given multiple of the
-// cluster's GPUs, it adds random tasks of the trace. Without GPUs, it counts CPU instead.
+// arrivals returns the tasks of the trace in order of creation. It pads the list with randomly sampled tasks until
+// demand reaches the given multiple of the cluster's GPU capacity, or CPU capacity if there are no GPUs.
 func arrivals(t *Trace, multiple float64, seed uint64) []arrival {
-	total, asks := t.scarce()
+	total, request := t.bottleneck()
 	all := int64(0)
 	for i := range t.Tasks {
-		all += asks(&t.Tasks[i])
+		all += request(&t.Tasks[i])
 	}
 	if all == 0 {
 		return nil
 	}
-	draw := chance(seed, "arrivals")
+	draw := newRand(seed, "arrivals")
 	var order []arrival
 	for sum := int64(0); float64(sum) < multiple*float64(total); {
 		i := len(order)
@@ -47,14 +47,14 @@ func arrivals(t *Trace, multiple float64, seed uint64) []arrival {
 			i = draw.IntN(len(t.Tasks))
 		}
 		order = append(order, arrival{task: i, end: math.Inf(1)})
-		sum += asks(&t.Tasks[i])
+		sum += request(&t.Tasks[i])
 	}
 	return order
 }
 
-// scarce returns the resource that limits the cluster: its total amount, and a function for the amount that a task
-// requests.
-func (t *Trace) scarce() (total int64, asks func(*Task) int64) {
+// bottleneck returns the total capacity of the cluster's limiting resource, and a function that returns a task's
+// request for that resource.
+func (t *Trace) bottleneck() (total int64, request func(*Task) int64) {
 	c := newCluster(t.Machines)
 	for i := range t.Tasks {
 		if t.Tasks[i].GPUs > 0 && c.total.GPU > 0 {
@@ -64,17 +64,16 @@ func (t *Trace) scarce() (total int64, asks func(*Task) int64) {
 	return c.total.CPU, func(t *Task) int64 { return t.CPU }
 }
 
-// departing returns arrivals that end after the time that their task took in the trace. In the trace itself, tasks
-// arrive too rarely to fill the cluster. Here they arrive at equal intervals, chosen so that without refusals the tasks
-// present at the end would request pressure times the capacity.
-func departing(t *Trace, seed uint64) []arrival {
+// withLifetimes returns arrivals that run for as long as they did in the trace. The trace's own arrival rate is too low
+// to fill the cluster, so arrivals are evenly spaced at a rate that brings the final demand to pressure * capacity.
+func withLifetimes(t *Trace, seed uint64) []arrival {
 	order := arrivals(t, turnover, seed)
-	total, asks := t.scarce()
+	total, request := t.bottleneck()
 	present := func(interval float64) float64 {
 		sum := int64(0)
 		for i, a := range order {
-			if t.Tasks[a.task].lasts() > float64(len(order)-i)*interval {
-				sum += asks(&t.Tasks[a.task])
+			if t.Tasks[a.task].duration() > float64(len(order)-i)*interval {
+				sum += request(&t.Tasks[a.task])
 			}
 		}
 		return float64(sum)
@@ -89,10 +88,10 @@ func departing(t *Trace, seed uint64) []arrival {
 	}
 	for i := range order {
 		order[i].at = float64(i) * high
-		order[i].end = order[i].at + t.Tasks[order[i].task].lasts()
+		order[i].end = order[i].at + t.Tasks[order[i].task].duration()
 	}
 	return order
 }
 
-// lasts returns how long the task runs, or +Inf if the trace does not say.
-func (t *Task) lasts() float64 { return max(t.Deleted-t.Created, 0) }
+// duration returns how long the task runs, or +Inf if unknown.
+func (t *Task) duration() float64 { return max(t.Deleted-t.Created, 0) }

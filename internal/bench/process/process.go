@@ -1,5 +1,5 @@
-// Package process starts the processes of a scenario and reads their resource usage. No process outlives the scenario,
-// however it ends.
+// Package process starts the processes of a scenario and reads their resource usage. Child processes never outlive the
+// benchmark, even if it crashes.
 package process
 
 import (
@@ -13,24 +13,25 @@ import (
 
 // Process is a child process. Its methods are not safe for concurrent use.
 type Process struct {
-	cmd   *exec.Cmd
-	log   *os.File
-	ended chan struct{} // closed after the process has exited
-	err   error         // why it exited; read it only after ended is closed
+	cmd    *exec.Cmd
+	log    *os.File
+	exited chan struct{} // closed after the process has exited
+	err    error         // result of Wait; valid once exited is closed
 }
 
-// Start runs a program and appends its output to the file at logPath. prepare may change the command, for example to
-// redirect its standard output; it may be nil. The child receives SIGKILL when this process exits for any reason.
+// Start runs a program and appends its output to the file at logPath. If prepare is not nil, it is called first to
+// customize the command, for example to redirect stdout. The child receives SIGKILL when this process exits for any
+// reason.
 func Start(program string, args []string, logPath string, prepare func(*exec.Cmd)) (*Process, error) {
 	log, err := os.OpenFile(logPath, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
 	if err != nil {
 		return nil, fmt.Errorf("failed to open the log of %s: %w", program, err)
 	}
-	p := &Process{cmd: exec.Command(program, args...), log: log, ended: make(chan struct{})}
+	p := &Process{cmd: exec.Command(program, args...), log: log, exited: make(chan struct{})}
 	p.cmd.Stdout, p.cmd.Stderr = log, log
-	// Linux sends the signal when the thread that started the child exits. Go only ends a thread together with a
-	// goroutine that is locked to it, and we lock none, so the thread lives as long as this process. The process group
-	// is separate because Ctrl-C would otherwise stop the child before we have read its usage.
+	// Linux sends the signal when the thread that started the child exits. Go only terminates a thread when a goroutine
+	// locked to it exits. We never call LockOSThread, so the thread lives as long as this process. The process group is
+	// separate because Ctrl-C would otherwise stop the child before we have read its usage.
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	if prepare != nil {
 		prepare(p.cmd)
@@ -38,9 +39,9 @@ func Start(program string, args []string, logPath string, prepare func(*exec.Cmd
 	if err := p.cmd.Start(); err != nil {
 		return nil, errors.Join(fmt.Errorf("failed to start %s: %w", program, err), log.Close())
 	}
-	go func() { // ends with the child
+	go func() { // exits when the child does
 		p.err = p.cmd.Wait()
-		close(p.ended)
+		close(p.exited)
 	}()
 	return p, nil
 }
@@ -48,46 +49,46 @@ func Start(program string, args []string, logPath string, prepare func(*exec.Cmd
 // PID returns the process ID.
 func (p *Process) PID() int { return p.cmd.Process.Pid }
 
-// Ended returns a channel that is closed when the process has exited. Err then returns the reason.
-func (p *Process) Ended() <-chan struct{} { return p.ended }
+// Exited returns a channel that is closed when the process has exited. Err then returns the reason.
+func (p *Process) Exited() <-chan struct{} { return p.exited }
 
-// Err returns why the process exited, with the end of its log. Call it only after Ended is closed.
+// Err returns the exit error, including the tail of the log. It must not be called until the process has exited.
 func (p *Process) Err() error {
 	if p.err == nil {
 		return nil
 	}
-	return fmt.Errorf("%s (process %d) exited: %w. The end of its log, %s:\n%s", p.cmd.Path, p.PID(), p.err,
+	return fmt.Errorf("%s (process %d) exited: %w. Last lines of %s:\n%s", p.cmd.Path, p.PID(), p.err,
 		p.log.Name(), Tail(p.log.Name()))
 }
 
 // Tail returns the last 4 KiB of a log file, or "" if it cannot be read.
 func Tail(path string) string {
-	const most = 4 << 10
+	const maxBytes = 4 << 10
 	b, err := os.ReadFile(path)
 	if err != nil {
 		return ""
 	}
-	return string(b[max(0, len(b)-most):])
+	return string(b[max(0, len(b)-maxBytes):])
 }
 
-// Kill kills the process, as a power failure would, and waits until it is gone.
+// Kill sends SIGKILL and waits for the process to exit.
 func (p *Process) Kill() error {
 	err := p.cmd.Process.Signal(syscall.SIGKILL)
 	if errors.Is(err, os.ErrProcessDone) {
 		err = nil
 	}
-	<-p.ended // a process cannot ignore SIGKILL
+	<-p.exited // a process cannot ignore SIGKILL
 	return errors.Join(err, p.log.Close())
 }
 
-// Stop asks the process to exit and returns why it did. If ctx is done first, Stop kills it.
+// Stop interrupts the process and returns its exit error. If ctx is done first, Stop kills it.
 func (p *Process) Stop(ctx context.Context) error {
 	err := p.cmd.Process.Signal(os.Interrupt)
 	if err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return errors.Join(err, p.Kill())
 	}
 	select {
-	case <-p.ended:
+	case <-p.exited:
 		return errors.Join(p.Err(), p.log.Close())
 	case <-ctx.Done():
 		return errors.Join(fmt.Errorf("process %d did not exit in time: %w", p.PID(), ctx.Err()), p.Kill())

@@ -42,7 +42,7 @@ func TestProcess(t *testing.T) {
 	}
 	for Tail(dir+"/1") != "here\n" {
 		select {
-		case <-p.Ended():
+		case <-p.Exited():
 			t.Fatal(p.Err())
 		default:
 		}
@@ -55,7 +55,7 @@ func TestProcess(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	if _, err := ReadUsage(p.PID()); err == nil {
-		t.Error("a process that has exited has a resource usage")
+		t.Error("ReadUsage succeeded for an exited process")
 	}
 	if p, err = Start("/bin/sleep", []string{"1000"}, filepath.Join(dir, "2"), nil); err != nil {
 		t.Fatal(err)

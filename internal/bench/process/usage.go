@@ -10,9 +10,9 @@ import (
 
 // Usage is the resource usage of a process.
 type Usage struct {
-	CPU      time.Duration // user and system time, in steps of 10 ms
+	CPU      time.Duration // user and system time, with 10 ms resolution
 	RSS      int64         // resident memory in bytes
-	PeakRSS  int64         // maximum of RSS
+	PeakRSS  int64         // peak resident memory in bytes
 	Threads  int
 	OpenFDs  int
 	Switches int64 // context switches of the main thread, voluntary or not
@@ -42,7 +42,7 @@ func ReadUsage(pid int) (Usage, error) {
 // parseUsage parses /proc/PID/stat and /proc/PID/status. On all Linux systems that Go supports, stat counts time in
 // ticks of 10 ms.
 func parseUsage(stat, status string) (u Usage, err error) {
-	fields := strings.Fields(stat[strings.LastIndex(stat, ")")+1:]) // the name before it may contain anything
+	fields := strings.Fields(stat[strings.LastIndex(stat, ")")+1:]) // the command name may contain spaces
 	if len(fields) < 13 {
 		return u, fmt.Errorf("stat has %d fields after the name", len(fields))
 	}
@@ -75,7 +75,7 @@ func parseUsage(stat, status string) (u Usage, err error) {
 		}
 	}
 	if u.RSS == 0 || u.PeakRSS == 0 {
-		return u, fmt.Errorf("VmRSS or VmHWM is missing in status: the process has exited")
+		return u, fmt.Errorf("VmRSS or VmHWM is missing from status: the process has exited")
 	}
 	return u, nil
 }

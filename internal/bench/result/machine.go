@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// Machine describes where a figure was measured. Without it, the figure means nothing.
+// Machine describes the machine that a benchmark ran on.
 type Machine struct {
 	CPUs   int    `json:"cpus"`
 	Memory int64  `json:"memory_bytes"`
@@ -24,8 +24,9 @@ func (m Machine) String() string {
 		m.Kernel, m.Go, m.Commit)
 }
 
-// here describes this machine. Whatever cannot be determined stays empty: the result is still worth keeping.
-func here() Machine {
+// currentMachine describes this machine. Detection is best effort: fields that cannot be determined keep their
+// defaults.
+func currentMachine() Machine {
 	m := Machine{CPUs: runtime.NumCPU(), Kernel: runtime.GOOS, Go: runtime.Version(), Commit: "unknown"}
 	if b, err := os.ReadFile("/proc/sys/kernel/osrelease"); err == nil {
 		m.Kernel += " " + strings.TrimSpace(string(b))

@@ -1,4 +1,4 @@
-// Package result holds the figures of a scenario and writes them as a table or as JSON.
+// Package result holds the metrics of a scenario and writes them as a table or as JSON.
 package result
 
 import (
@@ -20,12 +20,12 @@ type Result struct {
 	Scenario   string            `json:"scenario"`
 	Machine    Machine           `json:"machine"`
 	Parameters map[string]string `json:"parameters"`
-	Figures    []Figure          `json:"figures"`
-	Notes      []string          `json:"notes,omitempty"` // what readers need to know to understand the figures
+	Metrics    []Metric          `json:"metrics"`
+	Notes      []string          `json:"notes,omitempty"` // context for interpreting the metrics
 }
 
-// Figure is one measured value.
-type Figure struct {
+// Metric is one measured value.
+type Metric struct {
 	Name   string  `json:"name"`
 	Value  float64 `json:"value"`
 	Unit   string  `json:"unit"`
@@ -35,43 +35,43 @@ type Figure struct {
 
 // New returns an empty result for this machine.
 func New(scenario string) *Result {
-	return &Result{Scenario: scenario, Machine: here(), Parameters: map[string]string{}}
+	return &Result{Scenario: scenario, Machine: currentMachine(), Parameters: map[string]string{}}
 }
 
 // Set records a parameter of the run.
 func (r *Result) Set(name string, value any) { r.Parameters[name] = fmt.Sprint(value) }
 
-// Note adds a sentence about the figures.
+// Note adds an explanatory note to the result.
 func (r *Result) Note(format string, args ...any) {
 	r.Notes = append(r.Notes, fmt.Sprintf(format, args...))
 }
 
-// Add adds a figure without a target.
+// Add adds a metric without a target.
 func (r *Result) Add(name string, value float64, unit string) {
-	r.Figures = append(r.Figures, Figure{Name: name, Value: value, Unit: unit})
+	r.Metrics = append(r.Metrics, Metric{Name: name, Value: value, Unit: unit})
 }
 
-// AtMost adds a figure with the target that value <= target.
+// AtMost adds a metric that should not exceed target.
 func (r *Result) AtMost(name string, value float64, unit string, target float64) {
-	r.judged(name, value, unit, "<= "+short(target), value <= target)
+	r.addWithTarget(name, value, unit, "<= "+formatNumber(target), value <= target)
 }
 
-// AtLeast adds a figure with the target that value >= target.
+// AtLeast adds a metric that should not fall below target.
 func (r *Result) AtLeast(name string, value float64, unit string, target float64) {
-	r.judged(name, value, unit, ">= "+short(target), value >= target)
+	r.addWithTarget(name, value, unit, ">= "+formatNumber(target), value >= target)
 }
 
-func (r *Result) judged(name string, value float64, unit, target string, met bool) {
-	r.Figures = append(r.Figures, Figure{Name: name, Value: value, Unit: unit, Target: target, Met: &met})
+func (r *Result) addWithTarget(name string, value float64, unit, target string, met bool) {
+	r.Metrics = append(r.Metrics, Metric{Name: name, Value: value, Unit: unit, Target: target, Met: &met})
 }
 
-// Figure returns the figure with the given name.
-func (r *Result) Figure(name string) (f Figure, ok bool) {
-	i := slices.IndexFunc(r.Figures, func(f Figure) bool { return f.Name == name })
+// Metric returns the metric with the given name.
+func (r *Result) Metric(name string) (f Metric, ok bool) {
+	i := slices.IndexFunc(r.Metrics, func(f Metric) bool { return f.Name == name })
 	if i < 0 {
-		return Figure{}, false
+		return Metric{}, false
 	}
-	return r.Figures[i], true
+	return r.Metrics[i], true
 }
 
 // Table writes the result as a table.
@@ -89,8 +89,8 @@ func (r *Result) Table(w io.Writer) error {
 	}
 	b.WriteString("\n")
 	table := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	for _, f := range r.Figures {
-		line := f.Name + "\t" + strings.TrimSpace(short(f.Value)+" "+f.Unit)
+	for _, f := range r.Metrics {
+		line := f.Name + "\t" + strings.TrimSpace(formatNumber(f.Value)+" "+f.Unit)
 		if f.Met != nil {
 			line += "\t" + strings.TrimSpace(f.Target+" "+f.Unit) + "\t" +
 				map[bool]string{true: "met", false: "missed"}[*f.Met]
@@ -112,7 +112,7 @@ func (r *Result) Table(w io.Writer) error {
 	return nil
 }
 
-// Save writes the result as JSON to the file at path and replaces what was there.
+// Save writes the result as JSON to the file at path, overwriting any existing file.
 func (r *Result) Save(path string) error {
 	f, err := os.Create(path)
 	if err != nil {
@@ -127,8 +127,8 @@ func (r *Result) Save(path string) error {
 	return nil
 }
 
-// short formats a number with three significant digits. Whole and large numbers are written in full.
-func short(v float64) string {
+// formatNumber formats a number with three significant digits. Integers and large numbers are written in full.
+func formatNumber(v float64) string {
 	switch a := math.Abs(v); {
 	case v == math.Trunc(v) || a >= 1000:
 		return strconv.FormatFloat(v, 'f', 0, 64)

@@ -48,7 +48,7 @@ small                   0.0235 ms
 func TestJSON(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "r.json")
 	r := sample()
-	r.Figures = r.Figures[:2]
+	r.Metrics = r.Metrics[:2]
 	if err := r.Save(path); err != nil {
 		t.Fatal(err)
 	}
@@ -69,7 +69,7 @@ func TestJSON(t *testing.T) {
     "jobs": "1000",
     "nodes": "5000"
   },
-  "figures": [
+  "metrics": [
     {
       "name": "placed",
       "value": 47696.4,
@@ -92,16 +92,16 @@ func TestJSON(t *testing.T) {
 		t.Errorf("got\n%s\nwant\n%s", b, want)
 	}
 	if err := r.Save(filepath.Join(path, "x")); err == nil {
-		t.Error("saved a result below a file")
+		t.Error("Save succeeded with an invalid path")
 	}
 }
 
-func TestFigure(t *testing.T) {
-	if f, ok := sample().Figure("rate"); !ok || f.Value != 16700 || !*f.Met {
+func TestMetric(t *testing.T) {
+	if f, ok := sample().Metric("rate"); !ok || f.Value != 16700 || !*f.Met {
 		t.Errorf("%+v, %v", f, ok)
 	}
-	if _, ok := sample().Figure("none"); ok {
-		t.Error("found a figure that does not exist")
+	if _, ok := sample().Metric("none"); ok {
+		t.Error("found a metric that does not exist")
 	}
 }
 

@@ -12,8 +12,8 @@ import (
 	"cube/internal/bench/result"
 )
 
-// reading is the resource usage of all processes at one moment.
-type reading struct {
+// sample is the resource usage of all processes at a point in time.
+type sample struct {
 	at      time.Time
 	servers []process.Usage
 	metrics []map[string]float64
@@ -22,7 +22,7 @@ type reading struct {
 	self    process.Usage
 }
 
-func (s *stage) read(ctx context.Context) (r reading, err error) {
+func (s *testbed) takeSample(ctx context.Context) (r sample, err error) {
 	r.at = time.Now()
 	for i := range s.c.Size() {
 		u, err := s.c.Usage(i)
@@ -40,7 +40,7 @@ func (s *stage) read(ctx context.Context) (r reading, err error) {
 		if err != nil {
 			return r, err
 		}
-		live, err := f.Live()
+		live, err := f.LiveHeap()
 		if err != nil {
 			return r, err
 		}
@@ -53,12 +53,12 @@ func (s *stage) read(ctx context.Context) (r reading, err error) {
 
 const gib = 1 << 30
 
-// account adds the use of CPU, memory and disk between two readings.
-func (s *stage) account(ctx context.Context, r *result.Result, before, after reading, instances int) error {
+// reportUsage adds the CPU, memory and disk usage between two samples to r.
+func (s *testbed) reportUsage(ctx context.Context, r *result.Result, before, after sample, instances int) error {
 	r.AtMost("elections during the run",
 		after.metrics[s.leader]["cube_raft_term"]-before.metrics[s.leader]["cube_raft_term"], "", 0)
 	if now, ok := s.c.Leader(ctx); !ok || now != s.leader {
-		r.Note("the leader changed during the run. Figures of the leader are those of the first one")
+		r.Note("Leadership changed during the run. Leader metrics refer to the original leader")
 	}
 	var followers, followersPeak float64
 	for i := range after.servers {
@@ -87,7 +87,7 @@ func (s *stage) account(ctx context.Context, r *result.Result, before, after rea
 	if instances == 0 {
 		return nil
 	}
-	log, _, err := s.c.Disk(s.leader)
+	log, _, err := s.c.DiskUsage(s.leader)
 	if err != nil {
 		return err
 	}
@@ -101,27 +101,27 @@ func (s *stage) account(ctx context.Context, r *result.Result, before, after rea
 }
 
 // leaderMemory returns the peak memory of the leader in GiB.
-func (s *stage) leaderMemory(after reading) float64 {
+func (s *testbed) leaderMemory(after sample) float64 {
 	return float64(after.servers[s.leader].PeakRSS) / gib
 }
 
 // snapshotBytes returns the size of a snapshot of the current state.
-func (s *stage) snapshotBytes(ctx context.Context) (int64, error) {
+func (s *testbed) snapshotBytes(ctx context.Context) (int64, error) {
 	body, err := s.apiClient.SaveSnapshot(ctx)
 	if err != nil {
-		return 0, fmt.Errorf("failed to save a snapshot to measure it: %w", err)
+		return 0, fmt.Errorf("failed to save a snapshot: %w", err)
 	}
 	defer body.Close()
 	n, err := io.Copy(io.Discard, body)
 	if err != nil {
-		return 0, fmt.Errorf("failed to save a snapshot to measure it: %w", err)
+		return 0, fmt.Errorf("failed to save a snapshot: %w", err)
 	}
 	return n, nil
 }
 
-// weigh adds the memory per simulated node and per instance. The targets are those of the simulator: above them, a
-// million instances do not fit on the same machine as the servers.
-func (s *stage) weigh(r *result.Result, empty, full fleetWeight) {
+// reportFleetMemory reports the memory used per simulated node and instance. The targets apply to the simulator, which
+// has to fit a million instances on the same machine as the servers.
+func (s *testbed) reportFleetMemory(r *result.Result, empty, full fleetStats) {
 	perNode := float64(empty.Bytes) / float64(empty.Nodes)
 	r.AtMost("memory per simulated node", perNode/1024, "KiB", 100)
 	r.Add("goroutines per node without instances", float64(empty.Goroutines)/float64(empty.Nodes), "")
@@ -131,13 +131,13 @@ func (s *stage) weigh(r *result.Result, empty, full fleetWeight) {
 	}
 }
 
-// fleetWeight is the memory and content of all fleets together.
-type fleetWeight struct {
+// fleetStats holds statistics summed across all fleets.
+type fleetStats struct {
 	Bytes                      int64
 	Nodes, Goroutines, Running int
 }
 
-func (s *stage) weight() (w fleetWeight, err error) {
+func (s *testbed) readFleetStats() (w fleetStats, err error) {
 	for _, f := range s.fleets {
 		st, err := f.Stats()
 		if err != nil {
@@ -149,11 +149,11 @@ func (s *stage) weight() (w fleetWeight, err error) {
 	return w, nil
 }
 
-// hold measures the memory of the fleets, and checks that they run as many instances as the servers report.
-func (s *stage) hold(running int) (fleetWeight, error) {
-	w, err := s.weight()
+// verifyRunning returns the fleet statistics, or an error if the number of running instances is not as expected.
+func (s *testbed) verifyRunning(running int) (fleetStats, error) {
+	w, err := s.readFleetStats()
 	if err == nil && w.Running != running {
-		err = fmt.Errorf("the nodes run %d instances, but the servers have %d", w.Running, running)
+		err = fmt.Errorf("nodes are running %d instances, but the servers expect %d", w.Running, running)
 	}
 	return w, err
 }

@@ -15,14 +15,14 @@ import (
 
 // Burst submits many jobs at once to an empty cluster.
 type Burst struct {
-	Name      string
-	Jobs      int
-	Count     int     // instances per job
-	CPU       float64 // cores per instance
-	Memory    int64   // MiB per instance
-	Scheduler string
-	Within    time.Duration // target for the time until all run; 0 for none
-	LeaderGiB float64       // target for the leader's memory; 0 for none
+	Name       string
+	Jobs       int
+	Count      int     // instances per job
+	CPU        float64 // cores per instance
+	Memory     int64   // MiB per instance
+	Scheduler  string
+	TimeTarget time.Duration // target time for all instances to be running; 0 for none
+	LeaderGiB  float64       // target for the leader's memory; 0 for none
 }
 
 // jobs returns the jobs. They are spread evenly over the node classes.
@@ -35,80 +35,80 @@ func (b Burst) jobs(classes int) []load.Job {
 	return jobs
 }
 
-// Run starts a cluster, submits the jobs and returns the figures when all instances are running.
+// Run starts a cluster, submits the jobs and returns the results once all instances are running.
 func (b Burst) Run(ctx context.Context, cfg Config) (_ *result.Result, err error) {
-	s, err := open(ctx, cfg, cfg.Nodes)
+	s, err := startTestbed(ctx, cfg, cfg.Nodes)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
 	r := result.New(b.Name)
 	for name, v := range map[string]any{"jobs": b.Jobs, "count": b.Count, "nodes": cfg.Nodes,
-		"servers": cfg.Cluster.Servers, "classes": cfg.Classes, "at-once": cfg.AtOnce} {
+		"servers": cfg.Cluster.Servers, "classes": cfg.Classes, "concurrency": cfg.Concurrency} {
 		r.Set(name, v)
 	}
-	note(r)
-	empty, err := s.weight()
+	addSimulationNotes(r)
+	empty, err := s.readFleetStats()
 	if err != nil {
 		return nil, err
 	}
-	before, err := s.read(ctx)
+	before, err := s.takeSample(ctx)
 	if err != nil {
 		return nil, err
 	}
 	t := load.NewTracker(b.jobs(cfg.Classes))
-	err = s.profiled(ctx, r, int(b.Within.Seconds()), func() error {
+	err = s.withProfiling(ctx, r, int(b.TimeTarget.Seconds()), func() error {
 		return s.fill(ctx, b.jobs(cfg.Classes), t)
 	})
 	if err != nil {
 		return nil, err
 	}
-	after, err := s.read(ctx)
+	after, err := s.takeSample(ctx)
 	if err != nil {
 		return nil, err
 	}
-	full, err := s.hold(b.Jobs * b.Count)
+	full, err := s.verifyRunning(b.Jobs * b.Count)
 	if err != nil {
 		return nil, err
 	}
-	b.rates(r, t)
+	b.reportRates(r, t)
 	if b.LeaderGiB > 0 {
 		r.AtMost("peak RSS of the leader", s.leaderMemory(after), "GiB", b.LeaderGiB)
 	} else {
 		r.Add("peak RSS of the leader", s.leaderMemory(after), "GiB")
 	}
-	if err := s.account(ctx, r, before, after, b.Jobs*b.Count); err != nil {
+	if err := s.reportUsage(ctx, r, before, after, b.Jobs*b.Count); err != nil {
 		return nil, err
 	}
-	s.weigh(r, empty, full)
+	s.reportFleetMemory(r, empty, full)
 	return r, nil
 }
 
 // fill submits jobs and returns when all their instances are running.
-func (s *stage) fill(ctx context.Context, jobs []load.Job, t *load.Tracker) error {
-	return s.within(ctx, func(ctx context.Context) error {
+func (s *testbed) fill(ctx context.Context, jobs []load.Job, t *load.Tracker) error {
+	return s.withTimeout(ctx, func(ctx context.Context) error {
 		g, ctx := errgroup.WithContext(ctx)
-		g.Go(func() error { return load.Submit(ctx, s.apiClient, jobs, s.cfg.AtOnce, t.Submitted, t.Accepted) })
-		g.Go(func() error { return t.Follow(ctx, s.apiClient) })
+		g.Go(func() error { return load.Submit(ctx, s.apiClient, jobs, s.cfg.Concurrency, t.Submitted, t.Accepted) })
+		g.Go(func() error { return t.AwaitRunning(ctx, s.apiClient) })
 		done := make(chan struct{})
-		go s.tell(t, done) // ends when done is closed
+		go s.logProgress(t, done) // exits when done is closed
 		defer close(done)
 		return g.Wait()
 	})
 }
 
-// steady submits jobs and waits until all instances are healthy, so that the measurement does not include reports about
-// their start.
-func (s *stage) steady(ctx context.Context, jobs []load.Job) error {
+// fillUntilHealthy submits jobs and waits until all instances are healthy, so that the measurement does not include
+// their startup status updates.
+func (s *testbed) fillUntilHealthy(ctx context.Context, jobs []load.Job) error {
 	t := load.NewTracker(jobs)
 	if err := s.fill(ctx, jobs, t); err != nil {
 		return err
 	}
-	return s.within(ctx, func(ctx context.Context) error { return t.Settle(ctx, s.apiClient) })
+	return s.withTimeout(ctx, func(ctx context.Context) error { return t.AwaitHealthy(ctx, s.apiClient) })
 }
 
-// tell prints the progress every few seconds.
-func (s *stage) tell(t *load.Tracker, done <-chan struct{}) {
+// logProgress prints the progress every few seconds.
+func (s *testbed) logProgress(t *load.Tracker, done <-chan struct{}) {
 	tick := time.NewTicker(5 * time.Second)
 	defer tick.Stop()
 	for began := time.Now(); ; {
@@ -122,8 +122,8 @@ func (s *stage) tell(t *load.Tracker, done <-chan struct{}) {
 	}
 }
 
-// rates adds how fast instances were placed and running, and how long each job took.
-func (b Burst) rates(r *result.Result, t *load.Tracker) {
+// reportRates reports placement and startup throughput, and per-job latency.
+func (b Burst) reportRates(r *result.Result, t *load.Tracker) {
 	var placed, running []time.Duration
 	var first, lastAccepted, lastPlaced, lastRunning time.Time
 	for i, p := range t.Progress() {
@@ -138,8 +138,8 @@ func (b Burst) rates(r *result.Result, t *load.Tracker) {
 	all := lastRunning.Sub(first).Seconds()
 	r.Add("all jobs accepted after", lastAccepted.Sub(first).Seconds(), "s")
 	r.Add("all instances placed after", lastPlaced.Sub(first).Seconds(), "s")
-	if b.Within > 0 {
-		r.AtMost("all instances running after", all, "s", b.Within.Seconds())
+	if b.TimeTarget > 0 {
+		r.AtMost("all instances running after", all, "s", b.TimeTarget.Seconds())
 	} else {
 		r.Add("all instances running after", all, "s")
 	}
@@ -158,9 +158,9 @@ func later(a, b time.Time) time.Time {
 	return a
 }
 
-// note adds what readers must know about all figures with simulated nodes.
-func note(r *result.Result) {
+// addSimulationNotes adds the caveats that apply to every scenario with simulated nodes.
+func addSimulationNotes(r *result.Result) {
 	r.Note("Simulated nodes are complete clients with their own sessions, many in one process. They have no gossip, " +
 		"state file or containers, and they share decoded jobs")
-	r.Note("Times of jobs are those of a client that lists the jobs at most every %s", load.Pace)
+	r.Note("Job timings are measured by polling the job list at most once every %s", load.PollInterval)
 }

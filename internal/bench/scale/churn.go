@@ -13,8 +13,8 @@ import (
 	"cube/internal/bench/result"
 )
 
-// Churn stops and replaces instances at a steady rate. They belong to many small jobs that run for Lifetime. The other
-// instances of Steady keep running.
+// Churn stops and replaces instances at a steady rate. The churn comes from many small, short-lived jobs, while the
+// instances defined by Steady keep running in the background.
 type Churn struct {
 	Steady
 	Rate     int           // instances to stop and replace per second
@@ -23,23 +23,23 @@ type Churn struct {
 	Duration time.Duration
 }
 
-// pause is how long a job stays stopped. By then, all its instances have ended.
-const pause = 2 * time.Second
+// stoppedFor is how long a job stays stopped, which is long enough for all its instances to exit.
+const stoppedFor = 2 * time.Second
 
-func (c Churn) ring(classes int) (jobs []load.Job, stopped int, beat time.Duration) {
-	beat = time.Second * time.Duration(c.Count) / time.Duration(c.Rate)
-	stopped = int(pause / beat)
-	jobs = make([]load.Job, stopped+int(c.Lifetime/beat))
+func (c Churn) ring(classes int) (jobs []load.Job, stopped int, interval time.Duration) {
+	interval = time.Second * time.Duration(c.Count) / time.Duration(c.Rate)
+	stopped = int(stoppedFor / interval)
+	jobs = make([]load.Job, stopped+int(c.Lifetime/interval))
 	for i := range jobs {
 		jobs[i] = load.Job{Name: fmt.Sprintf("churn-%05d", i), Count: c.Count, CPU: 0.03, Memory: 100,
 			Class: fleet.Class(i, classes), Scheduler: algorithm}
 	}
-	return jobs, stopped, beat
+	return jobs, stopped, interval
 }
 
-// Run measures how soon replacements are running and what that costs the servers, minute by minute.
+// Run measures replacement latency and server resource usage, both overall and per minute.
 func (c Churn) Run(ctx context.Context, cfg Config) (_ *result.Result, err error) {
-	jobs, stopped, beat := c.ring(cfg.Classes)
+	jobs, stopped, interval := c.ring(cfg.Classes)
 	moving := (len(jobs) - stopped) * c.Count
 	if c.Rate <= 0 || stopped == 0 || moving > c.Instances {
 		return nil, fmt.Errorf("%d instances/s in jobs of %d with a lifetime of %s need %d instances at a time, but "+
@@ -48,84 +48,84 @@ func (c Churn) Run(ctx context.Context, cfg Config) (_ *result.Result, err error
 	}
 	total := c.Instances
 	c.Instances -= moving
-	s, err := c.settle(ctx, cfg, cfg.Nodes)
+	s, err := c.start(ctx, cfg, cfg.Nodes)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
-	if err := s.steady(ctx, jobs); err != nil {
+	if err := s.fillUntilHealthy(ctx, jobs); err != nil {
 		return nil, err
 	}
-	churn := load.Churn{Jobs: jobs, Pause: stopped, Beat: beat, To: s.apiClient,
-		From: s.c.API((s.leader + 1) % s.c.Size())}
-	if err := s.within(ctx, churn.Prepare); err != nil {
+	churn := load.Churn{Jobs: jobs, Stopped: stopped, Interval: interval, Writer: s.apiClient,
+		Reader: s.c.API((s.leader + 1) % s.c.Size())}
+	if err := s.withTimeout(ctx, churn.Prepare); err != nil {
 		return nil, err
 	}
 	r := result.New("churn")
-	c.set(r, cfg)
+	c.recordParameters(r, cfg)
 	for name, v := range map[string]any{"instances": total, "rate": c.Rate, "count": c.Count, "lifetime": c.Lifetime,
 		"duration": c.Duration} {
 		r.Set(name, v)
 	}
-	note(r)
+	addSimulationNotes(r)
 	r.Note("The load is a ring of %d jobs with %d instances each. Every %s, one job is stopped, and one that was "+
 		"stopped %s earlier is submitted again. The other %d instances keep running", len(jobs), c.Count,
-		beat, pause, c.Instances)
-	r.Note("Times run from when a job was due to be submitted until a blocking query to a follower shows all its " +
+		interval, stoppedFor, c.Instances)
+	r.Note("Latency is measured from a job's scheduled submission until a blocking query to a follower shows all its " +
 		"instances as running")
-	readings, rounds, err := s.beat(ctx, r, churn, c.Duration)
+	samples, rounds, err := s.runChurn(ctx, r, churn, c.Duration)
 	if err != nil {
 		return nil, err
 	}
-	after, before := readings[len(readings)-1], readings[0]
-	if _, err := s.hold(total); err != nil {
+	after, before := samples[len(samples)-1], samples[0]
+	if _, err := s.verifyRunning(total); err != nil {
 		return nil, err
 	}
-	c.figures(r, rounds, before, after)
-	r.AtMost("leader's share of a core", s.share(before, after, s.leader), "%", 60)
-	s.others(r, before, after)
-	s.growth(r, readings, rounds)
-	return r, s.account(ctx, r, before, after, total)
+	c.reportLatency(r, rounds, before, after)
+	r.AtMost("leader's share of a core", s.cpuPercent(before, after, s.leader), "%", 60)
+	s.reportOtherCPU(r, before, after)
+	s.reportPerMinute(r, samples, rounds)
+	return r, s.reportUsage(ctx, r, before, after, total)
 }
 
-// beat runs the churn. It reads the resource usage before, every minute, and after.
-func (s *stage) beat(ctx context.Context, r *result.Result, churn load.Churn, d time.Duration) (readings []reading,
+// runChurn generates the load, sampling resource usage at the start, once a minute, and at the end.
+func (s *testbed) runChurn(ctx context.Context, r *result.Result, churn load.Churn, d time.Duration) (samples []sample,
 	rounds []load.Round, err error) {
-	first, err := s.read(ctx)
+	first, err := s.takeSample(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	readings = append(readings, first)
+	samples = append(samples, first)
 	g, ctx := errgroup.WithContext(ctx)
 	over, end := context.WithCancel(ctx)
 	defer end()
 	g.Go(func() error {
 		defer end()
-		return s.profiled(ctx, r, int(d.Seconds()), func() (err error) {
+		return s.withProfiling(ctx, r, int(d.Seconds()), func() (err error) {
 			rounds, err = churn.Run(ctx, d)
 			return err
 		})
 	})
 	g.Go(func() error {
-		for wait(over, time.Minute) == nil {
-			one, err := s.read(ctx)
+		for sleep(over, time.Minute) == nil {
+			one, err := s.takeSample(ctx)
 			if err != nil {
 				return err
 			}
-			readings = append(readings, one)
-			s.cfg.Progress("minute %d", len(readings)-1)
+			samples = append(samples, one)
+			s.cfg.Progress("minute %d", len(samples)-1)
 		}
 		return nil
 	})
 	if err := errors.Join(g.Wait(), s.fleetsErr()); err != nil {
 		return nil, nil, err
 	}
-	last, err := s.read(context.WithoutCancel(ctx))
-	return append(readings, last), rounds, err
+	last, err := s.takeSample(context.WithoutCancel(ctx))
+	return append(samples, last), rounds, err
 }
 
-// figures adds how soon replacements were running.
-func (c Churn) figures(r *result.Result, rounds []load.Round, before, after reading) {
+// reportLatency reports replacement throughput and latency.
+func (c Churn) reportLatency(r *result.Result, rounds []load.Round, before, after sample) {
 	took := make([]time.Duration, len(rounds))
 	for i, round := range rounds {
 		took[i] = round.Running.Sub(round.Due)
@@ -136,12 +136,12 @@ func (c Churn) figures(r *result.Result, rounds []load.Round, before, after read
 	r.Add("submit to running per job, slowest", percentile(took, 100, time.Millisecond), "ms")
 }
 
-// growth adds figures for each minute. They show leaks.
-func (s *stage) growth(r *result.Result, readings []reading, rounds []load.Round) {
-	for i := 1; i < len(readings); i++ {
-		a, b := readings[i-1], readings[i]
+// reportPerMinute reports metrics for each minute of the run to help spot leaks.
+func (s *testbed) reportPerMinute(r *result.Result, samples []sample, rounds []load.Round) {
+	for i := 1; i < len(samples); i++ {
+		a, b := samples[i-1], samples[i]
 		if b.at.Sub(a.at) < 10*time.Second {
-			continue // the remainder of the last minute
+			continue // skip a short final interval
 		}
 		var took []time.Duration
 		for _, round := range rounds {
@@ -150,7 +150,7 @@ func (s *stage) growth(r *result.Result, readings []reading, rounds []load.Round
 			}
 		}
 		r.Add(fmt.Sprintf("minute %d: submit to running, p99", i), percentile(took, 99, time.Millisecond), "ms")
-		r.Add(fmt.Sprintf("minute %d: leader's share of a core", i), s.share(a, b, s.leader), "%")
+		r.Add(fmt.Sprintf("minute %d: leader's share of a core", i), s.cpuPercent(a, b, s.leader), "%")
 		r.Add(fmt.Sprintf("minute %d: RSS of the leader", i), float64(b.servers[s.leader].RSS)/gib, "GiB")
 		r.Add(fmt.Sprintf("minute %d: live heap of the leader", i),
 			b.metrics[s.leader]["go_heap_live_bytes"]/gib, "GiB")

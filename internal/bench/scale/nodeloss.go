@@ -17,21 +17,21 @@ type NodeLoss struct {
 	Lost int // number of nodes to kill
 }
 
-// Run kills the process with the nodes to lose, and measures how soon their instances are replaced.
+// Run kills one fleet process and measures how quickly its instances are replaced.
 func (l NodeLoss) Run(ctx context.Context, cfg Config) (_ *result.Result, err error) {
 	if l.Lost <= 0 || l.Lost*2 > cfg.Nodes {
 		return nil, fmt.Errorf("cannot lose %d of %d nodes: if more than half of the nodes fail at the same time, the "+
 			"servers wait before they replace instances", l.Lost, cfg.Nodes)
 	}
-	s, err := l.settle(ctx, cfg, cfg.Nodes-l.Lost, l.Lost)
+	s, err := l.start(ctx, cfg, cfg.Nodes-l.Lost, l.Lost)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
 	r := result.New("nodeloss")
-	l.set(r, cfg)
+	l.recordParameters(r, cfg)
 	r.Set("lost", l.Lost)
-	note(r)
+	addSimulationNotes(r)
 	r.Note("Without gossip, servers only notice that a session has ended. A node is declared down when " +
 		"disconnect_after (30 s) has passed since then")
 	victims := s.fleets[1]
@@ -40,7 +40,7 @@ func (l NodeLoss) Run(ctx context.Context, cfg Config) (_ *result.Result, err er
 		return nil, err
 	}
 	s.fleets = s.fleets[:1] // count the usage of the remaining nodes only
-	before, err := s.read(ctx)
+	before, err := s.takeSample(ctx)
 	if err != nil {
 		return nil, errors.Join(err, victims.Kill())
 	}
@@ -50,13 +50,13 @@ func (l NodeLoss) Run(ctx context.Context, cfg Config) (_ *result.Result, err er
 	}
 	s.cfg.Progress("killed %d nodes with %d instances", l.Lost, st.Running)
 	var first, last, back time.Time
-	err = s.profiled(ctx, r, 45, func() error {
-		return s.within(ctx, func(ctx context.Context) (err error) {
+	err = s.withProfiling(ctx, r, 45, func() error {
+		return s.withTimeout(ctx, func(ctx context.Context) (err error) {
 			if first, last, err = s.awaitDown(ctx, l.Lost); err != nil {
 				return err
 			}
 			s.cfg.Progress("all killed nodes are marked as down")
-			if err := load.NewTracker(l.jobs(cfg.Classes)).Follow(ctx, s.apiClient); err != nil {
+			if err := load.NewTracker(l.jobs(cfg.Classes)).AwaitRunning(ctx, s.apiClient); err != nil {
 				return err
 			}
 			back = time.Now()
@@ -66,11 +66,11 @@ func (l NodeLoss) Run(ctx context.Context, cfg Config) (_ *result.Result, err er
 	if err != nil {
 		return nil, err
 	}
-	after, err := s.read(ctx)
+	after, err := s.takeSample(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := s.hold(l.Instances); err != nil {
+	if _, err := s.verifyRunning(l.Instances); err != nil {
 		return nil, err
 	}
 	r.Add("instances lost", float64(st.Running), "")
@@ -79,13 +79,14 @@ func (l NodeLoss) Run(ctx context.Context, cfg Config) (_ *result.Result, err er
 	r.AtMost("first node declared down to all instances replaced", back.Sub(first).Seconds(), "s", 5)
 	r.Add("last node declared down to all instances replaced", back.Sub(last).Seconds(), "s")
 	r.Add("kill to all instances replaced", back.Sub(gone).Seconds(), "s")
-	return r, s.account(ctx, r, before, after, l.Instances)
+	return r, s.reportUsage(ctx, r, before, after, l.Instances)
 }
 
-// awaitDown returns the times at which the first node and the wanted number of nodes were shown as down.
-func (s *stage) awaitDown(ctx context.Context, want int) (first, last time.Time, err error) {
+// awaitDown waits until the given number of nodes are marked down, and returns when the first and last of them were
+// observed.
+func (s *testbed) awaitDown(ctx context.Context, want int) (first, last time.Time, err error) {
 	q := api.Query{Wait: time.Minute}
-	tick := time.NewTicker(load.Pace)
+	tick := time.NewTicker(load.PollInterval)
 	defer tick.Stop()
 	for {
 		nodes, meta, err := s.apiClient.ListNodes(ctx, q)
@@ -108,7 +109,7 @@ func (s *stage) awaitDown(ctx context.Context, want int) (first, last time.Time,
 		case <-tick.C:
 		case <-ctx.Done():
 			return first, last,
-				fmt.Errorf("failed to wait for %d nodes to be declared down: %w", want, errors.Join(ctx.Err(), err))
+				fmt.Errorf("failed waiting for %d nodes to be declared down: %w", want, errors.Join(ctx.Err(), err))
 		}
 	}
 }

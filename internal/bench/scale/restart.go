@@ -13,23 +13,23 @@ import (
 )
 
 const (
-	staleWithin = 5 * time.Second  // target for the first stale read
-	tailWithin  = 15 * time.Second // target for replaying the rest of the log
-	askAgain    = 5 * time.Millisecond
-	awayFor     = time.Second // between kill and restart; the other servers continue
-	// Number of writes of 0.9 MB. Fewer are enough for a server to take a snapshot.
-	filling = 100
+	staleReadTarget = 5 * time.Second  // target for the first stale read
+	replayTarget    = 15 * time.Second // target for replaying the rest of the log
+	pollInterval    = 5 * time.Millisecond
+	downtime        = time.Second // delay between killing and restarting the server
+	// maxFillerWrites caps the number of 0.9 MB writes used to trigger a snapshot.
+	maxFillerWrites = 100
 )
 
-// Restart kills a follower of a full cluster and restarts it with the data on its disk.
+// Restart kills a follower in a fully loaded cluster and restarts it from its on-disk state.
 type Restart struct {
 	Burst
 	Times int
 }
 
-// comeback is one restart of a killed server.
-type comeback struct {
-	// since the start of the process, until it knows all jobs and until it has replayed the log
+// restartStats holds the measurements from one server restart.
+type restartStats struct {
+	// Time from process start until the server serves all jobs (stale) and until it has replayed the log (caughtUp).
 	stale, caughtUp time.Duration
 	entries         uint64 // log entries after the snapshot
 	peak            int64  // peak memory in bytes
@@ -37,7 +37,7 @@ type comeback struct {
 
 // Run fills a cluster, restarts a server several times and returns how long the restarts took.
 func (b Restart) Run(ctx context.Context, cfg Config) (_ *result.Result, err error) {
-	s, err := open(ctx, cfg, cfg.Nodes)
+	s, err := startTestbed(ctx, cfg, cfg.Nodes)
 	if err != nil {
 		return nil, err
 	}
@@ -46,50 +46,50 @@ func (b Restart) Run(ctx context.Context, cfg Config) (_ *result.Result, err err
 	if err := s.fill(ctx, b.jobs(cfg.Classes), t); err != nil {
 		return nil, err
 	}
-	if err := s.find(ctx); err != nil {
+	if err := s.findLeader(ctx); err != nil {
 		return nil, err
 	}
-	who := (s.leader + 1) % s.c.Size()
+	server := (s.leader + 1) % s.c.Size()
 	r := result.New("restart")
 	for name, v := range map[string]any{"instances": b.Jobs * b.Count, "jobs": b.Jobs, "nodes": cfg.Nodes,
 		"servers": s.c.Size(), "times": b.Times} {
 		r.Set(name, v)
 	}
-	note(r)
-	r.Note("Times start with the process. A follower was killed %s earlier; the other servers and all nodes kept "+
-		"running", awayFor)
-	if err := b.phase(ctx, s, who, r, "log as it is"); err != nil {
+	addSimulationNotes(r)
+	r.Note("Times are measured from process start, %s after the follower was killed. All other agents kept "+
+		"running", downtime)
+	if err := b.phase(ctx, s, server, r, "before compaction"); err != nil {
 		return nil, err
 	}
 	cfg.Progress("waiting for the servers to take a snapshot")
-	if err := s.within(ctx, func(ctx context.Context) error { return s.compact(ctx, who) }); err != nil {
+	if err := s.withTimeout(ctx, func(ctx context.Context) error { return s.forceSnapshot(ctx, server) }); err != nil {
 		return nil, err
 	}
-	return r, b.phase(ctx, s, who, r, "after a snapshot")
+	return r, b.phase(ctx, s, server, r, "after a snapshot")
 }
 
-// phase restarts a server several times and adds the figures. name describes what is on its disk.
-func (b Restart) phase(ctx context.Context, s *stage, who int, r *result.Result, name string) error {
-	log, snapshots, err := s.c.Disk(who)
+// phase restarts a server several times and reports the metrics. name describes the server's on-disk state.
+func (b Restart) phase(ctx context.Context, s *testbed, server int, r *result.Result, name string) error {
+	log, snapshots, err := s.c.DiskUsage(server)
 	if err != nil {
 		return err
 	}
 	var stale, tail []time.Duration
-	var last comeback
+	var last restartStats
 	for n := range b.Times {
-		if last, err = b.once(ctx, s, who); err != nil {
-			return fmt.Errorf("failed to restart %d of %d %s: %w", n+1, b.Times, name, err)
+		if last, err = b.restartOnce(ctx, s, server); err != nil {
+			return fmt.Errorf("restart %d of %d (%s) failed: %w", n+1, b.Times, name, err)
 		}
 		s.cfg.Progress("%s: serving after %s, caught up after %s", name, last.stale.Round(time.Millisecond),
 			last.caughtUp.Round(time.Millisecond))
 		stale, tail = append(stale, last.stale), append(tail, last.caughtUp)
 	}
-	within := staleWithin
+	within := staleReadTarget
 	if snapshots == 0 { // the whole log is replayed
-		within = tailWithin
+		within = replayTarget
 	}
 	r.AtMost(name+": first stale read with all jobs, p50", percentile(stale, 50, time.Second), "s", within.Seconds())
-	r.AtMost(name+": log replayed, p50", percentile(tail, 50, time.Second), "s", tailWithin.Seconds())
+	r.AtMost(name+": log replayed, p50", percentile(tail, 50, time.Second), "s", replayTarget.Seconds())
 	r.Add(name+": log replayed, slowest", percentile(tail, 100, time.Second), "s")
 	r.Add(name+": replayed log entries", float64(last.entries), "")
 	r.Add(name+": log on disk", float64(log)/(1<<20), "MiB")
@@ -98,23 +98,23 @@ func (b Restart) phase(ctx context.Context, s *stage, who int, r *result.Result,
 	return nil
 }
 
-// compact writes to the log until a server has taken a snapshot of the full state. It submits a job file with long
-// comments, which hardly changes the state.
-func (s *stage) compact(ctx context.Context, who int) error {
-	had, err := s.c.Snapshots(who)
+// forceSnapshot writes to the log until a server has taken a snapshot of the full state. It submits a job file padded
+// with comments, which grows the log but barely changes the state.
+func (s *testbed) forceSnapshot(ctx context.Context, server int) error {
+	had, err := s.c.Snapshots(server)
 	if err != nil {
 		return err
 	}
 	comment := strings.Repeat("# "+strings.Repeat("x", 998)+"\n", 900)
 	filler := load.Job{Name: "restart-filler", CPU: 0.1, Memory: 32}.Source()
-	tick := time.NewTicker(askAgain) // a new snapshot can only be seen on disk
+	tick := time.NewTicker(pollInterval) // a new snapshot can only be seen on disk
 	defer tick.Stop()
 	for written := 0; ; {
-		has, err := s.c.Snapshots(who)
+		has, err := s.c.Snapshots(server)
 		if err != nil || has > had {
 			return err
 		}
-		if written < filling { // after that, only wait for the disk
+		if written < maxFillerWrites { // past the limit, just wait for the snapshot
 			if _, err := s.apiClient.RegisterJobs(ctx, api.Submission{Source: comment + filler, FileName: "filler.hcl"},
 				api.WriteMeta{}); err != nil {
 				return fmt.Errorf("failed to write to the log: %w", err)
@@ -129,15 +129,15 @@ func (s *stage) compact(ctx context.Context, who int) error {
 	}
 }
 
-// once kills a server, restarts it and returns when it has everything that the leader had.
-func (b Restart) once(ctx context.Context, s *stage, who int) (c comeback, err error) {
-	if err := s.c.Kill(who); err != nil {
+// restartOnce kills a server, restarts it and waits until it has caught up with the leader.
+func (b Restart) restartOnce(ctx context.Context, s *testbed, server int) (c restartStats, err error) {
+	if err := s.c.Kill(server); err != nil {
 		return c, err
 	}
-	if err := wait(ctx, awayFor); err != nil {
+	if err := sleep(ctx, downtime); err != nil {
 		return c, err
 	}
-	if err := s.find(ctx); err != nil {
+	if err := s.findLeader(ctx); err != nil {
 		return c, err
 	}
 	leader, err := s.apiClient.Health(ctx)
@@ -145,38 +145,41 @@ func (b Restart) once(ctx context.Context, s *stage, who int) (c comeback, err e
 		return c, fmt.Errorf("failed to get the last index: %w", err)
 	}
 	began := time.Now()
-	if err := s.c.Restart(who); err != nil {
+	if err := s.c.Restart(server); err != nil {
 		return c, err
 	}
-	return c, s.within(ctx, func(ctx context.Context) error {
-		first, err := b.until(ctx, s, who, func(*api.Health) bool { return true })
+	return c, s.withTimeout(ctx, func(ctx context.Context) error {
+		first, err := b.awaitServer(ctx, s, server, func(*api.Health) bool { return true })
 		if err != nil {
 			return err
 		}
 		c.stale = time.Since(began)
-		if _, err := b.until(ctx, s, who, func(h *api.Health) bool { return h.Index >= leader.Index }); err != nil {
+		caughtUp := func(h *api.Health) bool { return h.Index >= leader.Index }
+		if _, err := b.awaitServer(ctx, s, server, caughtUp); err != nil {
 			return err
 		}
 		c.caughtUp = time.Since(began)
 		c.entries = leader.Index - min(leader.Index, first.Index)
-		if err := s.complete(ctx, who, b.Jobs*b.Count); err != nil {
+		if err := s.verifyState(ctx, server, b.Jobs*b.Count); err != nil {
 			return err
 		}
-		u, err := s.c.Usage(who)
+		u, err := s.c.Usage(server)
 		c.peak = u.PeakRSS
 		return err
 	})
 }
 
-// until polls a server with stale reads until it knows the last job of the burst and wanted accepts its health.
-func (b Restart) until(ctx context.Context, s *stage, who int, wanted func(*api.Health) bool) (*api.Health, error) {
+// awaitServer polls a server with stale reads until it returns the last submitted job and its health satisfies the
+// predicate.
+func (b Restart) awaitServer(ctx context.Context, s *testbed, server int,
+	wanted func(*api.Health) bool) (*api.Health, error) {
 	job := b.jobs(1)[b.Jobs-1].Name
-	tick := time.NewTicker(askAgain) // a starting process cannot tell us when it is ready
+	tick := time.NewTicker(pollInterval) // there is no readiness notification, so we have to poll
 	defer tick.Stop()
 	for {
-		_, _, err := s.c.API(who).JobVersions(ctx, job, api.Query{Stale: true})
+		_, _, err := s.c.API(server).JobVersions(ctx, job, api.Query{Stale: true})
 		if err == nil {
-			h, err := s.c.API(who).Health(ctx)
+			h, err := s.c.API(server).Health(ctx)
 			if err == nil && wanted(h) {
 				return h, nil
 			}
@@ -189,9 +192,9 @@ func (b Restart) until(ctx context.Context, s *stage, who int, wanted func(*api.
 	}
 }
 
-// complete checks that a server knows about all running instances.
-func (s *stage) complete(ctx context.Context, who, instances int) error {
-	jobs, _, err := s.c.API(who).ListJobs(ctx, api.Query{Stale: true})
+// verifyState checks that a server knows about all running instances.
+func (s *testbed) verifyState(ctx context.Context, server, instances int) error {
+	jobs, _, err := s.c.API(server).ListJobs(ctx, api.Query{Stale: true})
 	if err != nil {
 		return err
 	}

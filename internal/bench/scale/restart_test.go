@@ -11,7 +11,7 @@ import (
 // scenario, because the log would have to be too long for a test.
 func TestRestart(t *testing.T) {
 	b := Restart{Burst: Burst{Name: "restart", Jobs: 4, Count: 25, CPU: 0.03, Memory: 100}, Times: 2}
-	s, err := open(t.Context(), small(t, 3, 4), 4)
+	s, err := startTestbed(t.Context(), small(t, 3, 4), 4)
 	if err != nil {
 		t.Fatal(err)
 	}

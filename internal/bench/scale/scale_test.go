@@ -17,7 +17,7 @@ import (
 	"cube/internal/bench/result"
 )
 
-// TestMain also runs the fleet process: fleet.Start runs this program again.
+// TestMain also runs the fleet process: fleet.Start re-executes the current binary.
 func TestMain(m *testing.M) {
 	if len(os.Args) == 2 && os.Args[1] == fleet.Command {
 		ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT)
@@ -54,26 +54,26 @@ func small(t *testing.T, servers, nodes int) Config {
 	return Config{
 		Cluster: cluster.Config{Servers: servers, Cube: cube, Dir: t.TempDir(), Debug: true,
 			Extra: "server {\n  raft_multiplier  = 3\n  disconnect_after = \"2s\"\n}\n"},
-		Nodes: nodes, Classes: 2, AtOnce: 4, Node: api.Resources{CPU: 8000, Memory: 30 << 10, Disk: 100 << 10},
-		Patience: time.Minute, Progress: t.Logf,
+		Nodes: nodes, Classes: 2, Concurrency: 4, Node: api.Resources{CPU: 8000, Memory: 30 << 10, Disk: 100 << 10},
+		Timeout: time.Minute, Progress: t.Logf,
 	}
 }
 
-// want checks figures that do not depend on the speed of the machine.
-func want(t *testing.T, r *result.Result, figures map[string]float64) {
+// want checks metrics that do not depend on the speed of the machine.
+func want(t *testing.T, r *result.Result, metrics map[string]float64) {
 	t.Helper()
-	for name, v := range figures {
-		if f, ok := r.Figure(name); !ok || f.Value != v {
+	for name, v := range metrics {
+		if f, ok := r.Metric(name); !ok || f.Value != v {
 			t.Errorf("%s: %v (ok %v), want %v", name, f.Value, ok, v)
 		}
 	}
 }
 
-// positive checks that figures were measured at all.
+// positive checks that metrics were measured at all.
 func positive(t *testing.T, r *result.Result, names ...string) {
 	t.Helper()
 	for _, name := range names {
-		if f, ok := r.Figure(name); !ok || f.Value <= 0 {
+		if f, ok := r.Metric(name); !ok || f.Value <= 0 {
 			t.Errorf("%s: %v (ok %v), want more than 0", name, f.Value, ok)
 		}
 	}
@@ -92,9 +92,9 @@ func TestBurst(t *testing.T) {
 		"all instances running after",
 		"peak RSS of the leader", "log size per instance", "snapshot size per instance", "node reports",
 		"memory per simulated instance", "goroutines per node without instances")
-	empty, _ := r.Figure("goroutines per node without instances")
+	empty, _ := r.Metric("goroutines per node without instances")
 	// each node runs 30 instances
-	if full, _ := r.Figure("goroutines per node with instances"); full.Value > empty.Value+10 {
+	if full, _ := r.Metric("goroutines per node with instances"); full.Value > empty.Value+10 {
 		t.Errorf("%v goroutines per node with 30 instances and %v without: instances must not need goroutines",
 			full.Value, empty.Value)
 	}

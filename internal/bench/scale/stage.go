@@ -1,5 +1,5 @@
-// Package scale contains the scenarios with many simulated nodes. They run real servers, a process with the nodes, and
-// load through the HTTP API, and report what all of it used.
+// Package scale contains the scenarios with many simulated nodes. Each scenario starts real servers and a fleet of
+// nodes, generates load through the HTTP API, and reports resource usage.
 package scale
 
 import (
@@ -21,34 +21,34 @@ import (
 
 // Config is the common configuration of all scenarios in this package.
 type Config struct {
-	Cluster  cluster.Config
-	Nodes    int
-	Classes  int           // number of values of meta.class
-	Node     api.Resources // resources per node
-	AtOnce   int           // concurrent submissions; servers accept 64
-	Profile  string        // directory for profiles of the measured time; empty for none
-	Patience time.Duration // maximum duration of each phase
-	Progress func(format string, args ...any)
+	Cluster     cluster.Config
+	Nodes       int
+	Classes     int           // number of distinct meta.class values
+	Node        api.Resources // resources per node
+	Concurrency int           // concurrent submissions; servers accept 64
+	Profile     string        // output directory for profiles; empty disables profiling
+	Timeout     time.Duration // maximum duration of each phase
+	Progress    func(format string, args ...any)
 }
 
-// stage is a cluster with simulated nodes.
-type stage struct {
+// testbed is a cluster with simulated nodes.
+type testbed struct {
 	cfg       Config
 	c         *cluster.Cluster
 	fleets    []*fleet.Fleet
 	leader    int          // the leader when the nodes became ready
-	apiClient *rest.Client // client of that leader
+	apiClient *rest.Client // API client for the leader
 }
 
-// open starts the servers and one fleet process for each number of nodes in split. It returns when all nodes are ready.
-// The caller calls close.
-func open(ctx context.Context, cfg Config, split ...int) (_ *stage, err error) {
+// startTestbed starts the servers and one fleet process per entry in split, which lists the fleet sizes. It returns
+// when all nodes are ready. The caller must call close.
+func startTestbed(ctx context.Context, cfg Config, split ...int) (_ *testbed, err error) {
 	if cfg.Profile != "" {
 		if err := os.MkdirAll(cfg.Profile, 0o755); err != nil {
 			return nil, fmt.Errorf("failed to create the directory for profiles: %w", err)
 		}
 	}
-	s := &stage{cfg: cfg}
+	s := &testbed{cfg: cfg}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, s.close())
@@ -57,7 +57,7 @@ func open(ctx context.Context, cfg Config, split ...int) (_ *stage, err error) {
 	if s.c, err = cluster.Start(ctx, cfg.Cluster); err != nil {
 		return nil, err
 	}
-	if err := s.find(ctx); err != nil {
+	if err := s.findLeader(ctx); err != nil {
 		return nil, err
 	}
 	cfg.Progress("%d servers are running; the leader is %s", s.c.Size(), s.apiClient.Address())
@@ -76,30 +76,30 @@ func open(ctx context.Context, cfg Config, split ...int) (_ *stage, err error) {
 		return nil, err
 	}
 	cfg.Progress("%d nodes are ready after %.1f s", first, time.Since(began).Seconds())
-	if err := s.find(ctx); err != nil {
+	if err := s.findLeader(ctx); err != nil {
 		return nil, err
 	}
 	return s, nil
 }
 
-// find determines the leader.
-func (s *stage) find(ctx context.Context) error {
-	if err := s.c.Settled(ctx); err != nil {
+// findLeader determines the leader.
+func (s *testbed) findLeader(ctx context.Context) error {
+	if err := s.c.AwaitLeader(ctx); err != nil {
 		return err
 	}
 	leader, ok := s.c.Leader(ctx)
 	if !ok {
-		return fmt.Errorf("the servers just lost their leader: run the scenario again")
+		return fmt.Errorf("the cluster lost its leader: run the scenario again")
 	}
 	s.leader, s.apiClient = leader, s.c.API(leader)
 	return nil
 }
 
-// awaitNodes waits until the wanted number of nodes is ready.
-func (s *stage) awaitNodes(ctx context.Context, want int) error {
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.Patience)
+// awaitNodes waits until the given number of nodes are ready.
+func (s *testbed) awaitNodes(ctx context.Context, want int) error {
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
-	ended := s.guard(cancel)
+	ended := s.cancelOnFleetExit(cancel)
 	defer ended()
 	tick := time.NewTicker(250 * time.Millisecond) // the list is too long to fetch for every new node
 	defer tick.Stop()
@@ -126,14 +126,14 @@ func (s *stage) awaitNodes(ctx context.Context, want int) error {
 	}
 }
 
-// guard calls cancel if a fleet exits, until end is called.
-func (s *stage) guard(cancel func()) (end func()) {
+// cancelOnFleetExit calls cancel if a fleet exits. Call the returned function to stop watching.
+func (s *testbed) cancelOnFleetExit(cancel func()) (end func()) {
 	ctx, stop := context.WithCancel(context.Background())
 	var g errgroup.Group
 	for _, f := range s.fleets {
 		g.Go(func() error {
 			select {
-			case <-f.Ended():
+			case <-f.Exited():
 				cancel()
 			case <-ctx.Done():
 			}
@@ -147,10 +147,10 @@ func (s *stage) guard(cancel func()) (end func()) {
 }
 
 // fleetsErr returns why a fleet exited, or nil if all are running.
-func (s *stage) fleetsErr() error {
+func (s *testbed) fleetsErr() error {
 	for _, f := range s.fleets {
 		select {
-		case <-f.Ended():
+		case <-f.Exited():
 			return f.Err()
 		default:
 		}
@@ -158,11 +158,11 @@ func (s *stage) fleetsErr() error {
 	return nil
 }
 
-// within runs f with a context that is canceled after cfg.Patience, or if a fleet exits.
-func (s *stage) within(ctx context.Context, f func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.Patience)
+// withTimeout runs f with a context that is canceled after cfg.Timeout, or if a fleet exits.
+func (s *testbed) withTimeout(ctx context.Context, f func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
-	end := s.guard(cancel)
+	end := s.cancelOnFleetExit(cancel)
 	defer end()
 	if err := f(ctx); err != nil {
 		return errors.Join(s.fleetsErr(), err)
@@ -170,13 +170,13 @@ func (s *stage) within(ctx context.Context, f func(context.Context) error) error
 	return nil
 }
 
-// profiled runs f and takes profiles of the leader, a follower and the first fleet, if requested. The profiles of the
-// servers cover the given number of seconds.
-func (s *stage) profiled(ctx context.Context, r *result.Result, seconds int, f func() error) error {
+// withProfiling runs f and takes profiles of the leader, a follower and the first fleet, if requested. The profiles of
+// the servers cover the given number of seconds.
+func (s *testbed) withProfiling(ctx context.Context, r *result.Result, seconds int, f func() error) error {
 	if s.cfg.Profile == "" {
 		return f()
 	}
-	r.Note("Profiles were taken during the run, which costs a few percent")
+	r.Note("Profiling was enabled, which adds a few percent of overhead")
 	var g errgroup.Group
 	of := map[string]int{"leader": s.leader}
 	if s.c.Size() > 1 {
@@ -185,15 +185,15 @@ func (s *stage) profiled(ctx context.Context, r *result.Result, seconds int, f f
 	for name, i := range of {
 		g.Go(func() error { return s.c.Profile(ctx, i, time.Duration(seconds)*time.Second, s.cfg.Profile, name) })
 	}
-	if err := s.fleets[0].Profile(filepath.Join(s.cfg.Profile, "fleet.cpu")); err != nil {
+	if err := s.fleets[0].StartProfile(filepath.Join(s.cfg.Profile, "fleet.cpu")); err != nil {
 		return errors.Join(err, g.Wait())
 	}
 	err := f()
-	return errors.Join(err, s.fleets[0].Profiled(filepath.Join(s.cfg.Profile, "fleet.heap")), g.Wait())
+	return errors.Join(err, s.fleets[0].StopProfile(filepath.Join(s.cfg.Profile, "fleet.heap")), g.Wait())
 }
 
 // close stops everything, starting with the nodes.
-func (s *stage) close() error {
+func (s *testbed) close() error {
 	var errs []error
 	for _, f := range s.fleets {
 		errs = append(errs, f.Kill())

@@ -32,87 +32,87 @@ func (st Steady) jobs(classes int) []load.Job {
 	return jobs
 }
 
-// settle starts a cluster and waits until all instances are running. The caller closes the stage.
-func (st Steady) settle(ctx context.Context, cfg Config, split ...int) (*stage, error) {
-	s, err := open(ctx, cfg, split...)
+// start starts a cluster and waits until all instances are running. The caller must close the testbed.
+func (st Steady) start(ctx context.Context, cfg Config, split ...int) (*testbed, error) {
+	s, err := startTestbed(ctx, cfg, split...)
 	if err != nil {
 		return nil, err
 	}
 	began := time.Now()
 	jobs := st.jobs(cfg.Classes)
-	if err := s.steady(ctx, jobs); err != nil {
+	if err := s.fillUntilHealthy(ctx, jobs); err != nil {
 		return nil, errors.Join(err, s.close())
 	}
-	if _, err := s.hold(st.Instances); err != nil {
+	if _, err := s.verifyRunning(st.Instances); err != nil {
 		return nil, errors.Join(err, s.close())
 	}
 	cfg.Progress("%d instances are running and healthy after %.1f s", st.Instances, time.Since(began).Seconds())
 	return s, nil
 }
 
-// set records the parameters that all these scenarios share.
-func (st Steady) set(r *result.Result, cfg Config) {
+// recordParameters records the parameters that all these scenarios share.
+func (st Steady) recordParameters(r *result.Result, cfg Config) {
 	for name, v := range map[string]any{"instances": st.Instances, "nodes": cfg.Nodes, "servers": cfg.Cluster.Servers,
 		"classes": cfg.Classes, "scheduler": algorithm} {
 		r.Set(name, v)
 	}
 }
 
-// Idle measures a cluster in which nothing happens.
+// Idle measures a cluster with no activity.
 type Idle struct {
 	Steady
-	Rest     time.Duration // pause before the measurement, so that it does not include the work of starting instances
-	Duration time.Duration // duration of the measurement
+	SettleTime time.Duration // delay before measuring, to exclude instance startup work
+	Duration   time.Duration // duration of the measurement
 }
 
 // Run measures the resource usage of an idle cluster.
 func (i Idle) Run(ctx context.Context, cfg Config) (_ *result.Result, err error) {
-	s, err := i.settle(ctx, cfg, cfg.Nodes)
+	s, err := i.start(ctx, cfg, cfg.Nodes)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
 	r := result.New("idle")
-	i.set(r, cfg)
+	i.recordParameters(r, cfg)
 	r.Set("duration", i.Duration)
-	note(r)
-	if err := wait(ctx, i.Rest); err != nil {
+	addSimulationNotes(r)
+	if err := sleep(ctx, i.SettleTime); err != nil {
 		return nil, err
 	}
-	before, err := s.read(ctx)
+	before, err := s.takeSample(ctx)
 	if err != nil {
 		return nil, err
 	}
-	err = s.profiled(ctx, r, int(i.Duration.Seconds()), func() error { return wait(ctx, i.Duration) })
+	err = s.withProfiling(ctx, r, int(i.Duration.Seconds()), func() error { return sleep(ctx, i.Duration) })
 	if err != nil {
 		return nil, err
 	}
-	after, err := s.read(ctx)
+	after, err := s.takeSample(ctx)
 	if err != nil {
 		return nil, err
 	}
-	r.AtMost("leader's share of a core", s.share(before, after, s.leader), "%", 2)
-	s.others(r, before, after)
+	r.AtMost("leader's share of a core", s.cpuPercent(before, after, s.leader), "%", 2)
+	s.reportOtherCPU(r, before, after)
 	more := after.metrics[s.leader]
 	span := after.at.Sub(before.at).Seconds()
 	r.Add("log entries", (more["cube_raft_last_index"]-before.metrics[s.leader]["cube_raft_last_index"])/span, "/s")
 	r.Add("node reports", (more["cube_reports_total"]-before.metrics[s.leader]["cube_reports_total"])/span, "/s")
 	r.Add("RSS of the leader", float64(after.servers[s.leader].RSS)/gib, "GiB")
 	r.Add("goroutines of the leader", more["go_goroutines"], "")
-	return r, s.account(ctx, r, before, after, i.Instances)
+	return r, s.reportUsage(ctx, r, before, after, i.Instances)
 }
 
-// share returns how much of a core a server used, in percent.
-func (s *stage) share(before, after reading, i int) float64 {
+// cpuPercent returns a server's CPU usage as a percentage of one core.
+func (s *testbed) cpuPercent(before, after sample, i int) float64 {
 	return 100 * (after.servers[i].CPU - before.servers[i].CPU).Seconds() / after.at.Sub(before.at).Seconds()
 }
 
-// others adds the shares of the followers and of the fleet.
-func (s *stage) others(r *result.Result, before, after reading) {
+// reportOtherCPU reports the CPU usage of the followers and the fleet.
+func (s *testbed) reportOtherCPU(r *result.Result, before, after sample) {
 	most := 0.0
 	for i := range after.servers {
 		if i != s.leader {
-			most = max(most, s.share(before, after, i))
+			most = max(most, s.cpuPercent(before, after, i))
 		}
 	}
 	r.Add("follower's share of a core, highest", most, "%")
@@ -120,8 +120,8 @@ func (s *stage) others(r *result.Result, before, after reading) {
 		100*(after.fleet.CPU-before.fleet.CPU).Seconds()/after.at.Sub(before.at).Seconds(), "%")
 }
 
-// wait waits for d or until ctx is done.
-func wait(ctx context.Context, d time.Duration) error {
+// sleep waits for d or until ctx is done.
+func sleep(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {

@@ -1,5 +1,4 @@
-// Package watch measures how soon a change reaches all clients that wait for it with blocking queries, and what the
-// waiting costs the server.
+// Package watch measures the notification latency and server-side cost of large numbers of blocking queries.
 package watch
 
 import (
@@ -23,25 +22,25 @@ import (
 	"cube/internal/bench/result"
 )
 
-// Config is the configuration of the scenario.
+// Config configures the scenario.
 type Config struct {
 	Cluster  cluster.Config
 	Queries  int  // number of open queries
 	Changes  int  // number of changes, one at a time
 	Follower bool // send stale queries to a follower instead of the leader
-	// Watch contains the arguments for starting this program again as a process that calls Watchers. The arguments of
-	// Watchers are appended.
+	// Watch is the subcommand that makes the current binary call Watchers. The arguments for Watchers are appended to
+	// it.
 	Watch    []string
 	Progress func(format string, args ...any)
 }
 
 const (
-	jobName = "watched"
-	patient = 60 * time.Second // opening ten thousand connections takes a while
+	jobName        = "watched"
+	watcherTimeout = 60 * time.Second // opening ten thousand connections takes a while
 )
 
-// Run starts the servers and the queries, changes what they wait for, and reports how long it took until all were
-// answered.
+// Run starts a cluster, opens the blocking queries, updates the watched job, and reports how long the queries take to
+// return.
 func Run(ctx context.Context, cfg Config) (_ *result.Result, err error) {
 	servers, err := cluster.Start(ctx, cfg.Cluster)
 	if err != nil {
@@ -52,20 +51,20 @@ func Run(ctx context.Context, cfg Config) (_ *result.Result, err error) {
 	if !ok {
 		return nil, errors.New("no leader")
 	}
-	// The versions of a job change only when it is submitted. Its status would change again when it is scheduled.
-	asked, question := leader, "/v1/jobs/"+jobName+"/versions?"
+	// Watch the job's versions, which change once per submission. Its status would change a second time on scheduling.
+	target, query := leader, "/v1/jobs/"+jobName+"/versions?"
 	if cfg.Follower {
 		if servers.Size() < 2 {
 			return nil, errors.New("a single server has no follower: use -servers 3")
 		}
-		asked, question = (leader+1)%servers.Size(), question+"stale&"
+		target, query = (leader+1)%servers.Size(), query+"stale&"
 	}
 	apiClient := servers.API(leader)
 	registered, err := apiClient.RegisterJobs(ctx, change(0), api.WriteMeta{})
 	if err != nil {
 		return nil, err
 	}
-	before, err := atRest(ctx, servers, asked)
+	before, err := awaitIdle(ctx, servers, target)
 	if err != nil {
 		return nil, err
 	}
@@ -73,8 +72,8 @@ func Run(ctx context.Context, cfg Config) (_ *result.Result, err error) {
 	r.Set("queries", cfg.Queries)
 	r.Set("changes", cfg.Changes)
 	r.Set("servers", servers.Size())
-	r.Set("asked", map[bool]string{false: "the leader", true: "a follower"}[cfg.Follower])
-	w, err := start(cfg, strings.TrimPrefix(servers.API(asked).Address(), "http://"), question,
+	r.Set("target", map[bool]string{false: "the leader", true: "a follower"}[cfg.Follower])
+	w, err := start(cfg, strings.TrimPrefix(servers.API(target).Address(), "http://"), query,
 		registered.Index, servers.Dir())
 	if err != nil {
 		return nil, err
@@ -83,24 +82,24 @@ func Run(ctx context.Context, cfg Config) (_ *result.Result, err error) {
 	if err := w.expect(ctx, "ready"); err != nil {
 		return nil, err
 	}
-	open, err := atRest(ctx, servers, asked)
+	open, err := awaitIdle(ctx, servers, target)
 	if err != nil {
 		return nil, err
 	}
-	reads, err := readsOf(ctx, servers, asked)
+	reads, err := readCount(ctx, servers, target)
 	if err != nil {
 		return nil, err
 	}
-	settled := func() error { _, err := atRest(ctx, servers, asked); return err }
-	if err := changes(ctx, cfg, apiClient, w, settled, r); err != nil {
+	settled := func() error { _, err := awaitIdle(ctx, servers, target); return err }
+	if err := measureChanges(ctx, cfg, apiClient, w, settled, r); err != nil {
 		return nil, err
 	}
-	since, err := readsOf(ctx, servers, asked)
+	since, err := readCount(ctx, servers, target)
 	if err != nil {
 		return nil, err
 	}
 	r.Add("state reads per change", (since-reads)/float64(cfg.Changes), "")
-	after, err := servers.Usage(asked)
+	after, err := servers.Usage(target)
 	if err != nil {
 		return nil, err
 	}
@@ -108,14 +107,14 @@ func Run(ctx context.Context, cfg Config) (_ *result.Result, err error) {
 	r.AtMost("server memory per open query", per(open.RSS), "kB", 30)
 	r.Add("server memory per query, peak", per(after.PeakRSS), "kB")
 	r.Add("server connections", float64(open.OpenFDs-before.OpenFDs), "")
-	r.Note("The time of a change starts before its write, so it includes the write. Clients and servers of the %d "+
+	r.Note("Latency includes the write itself. Both ends of all %d "+
 		"connections run on the same machine.", cfg.Queries)
 	return r, nil
 }
 
-// changes makes the changes one at a time and adds their figures to r. Before each change, it waits until all queries
-// are open again.
-func changes(ctx context.Context, cfg Config, apiClient api.Jobs, w *watchers, settled func() error,
+// measureChanges makes the changes one at a time and adds their metrics to r. Before each change, it waits until all
+// queries are open again.
+func measureChanges(ctx context.Context, cfg Config, apiClient api.Jobs, w *watchers, settled func() error,
 	r *result.Result) error {
 	var each, last, written []float64
 	var length uint64
@@ -154,8 +153,8 @@ func changes(ctx context.Context, cfg Config, apiClient api.Jobs, w *watchers, s
 	return nil
 }
 
-// readsOf returns how often a server has read its state and encoded the result for HTTP clients.
-func readsOf(ctx context.Context, servers *cluster.Cluster, i int) (float64, error) {
+// readCount returns how many times a server has read its state and encoded the result for HTTP clients.
+func readCount(ctx context.Context, servers *cluster.Cluster, i int) (float64, error) {
 	m, err := servers.Metrics(ctx, i)
 	if err != nil {
 		return 0, err
@@ -165,7 +164,7 @@ func readsOf(ctx context.Context, servers *cluster.Cluster, i int) (float64, err
 
 func milliseconds(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
 
-// percentile returns the value that a share p of the values does not exceed.
+// percentile returns the p-quantile of values, where p is between 0 and 1.
 func percentile(values []float64, p float64) float64 {
 	if len(values) == 0 {
 		return 0
@@ -180,10 +179,10 @@ func change(n int) api.Submission {
 	return api.Submission{Source: source, FileName: "watch.hcl"}
 }
 
-// atRest waits until a server is idle, which means that its processor time hardly grows, and returns its usage.
-func atRest(ctx context.Context, servers *cluster.Cluster, i int) (process.Usage, error) {
-	const still, busy = 500 * time.Millisecond, 30 * time.Millisecond
-	tick := time.NewTicker(still)
+// awaitIdle waits until a server's CPU usage drops to near zero, and returns its resource usage.
+func awaitIdle(ctx context.Context, servers *cluster.Cluster, i int) (process.Usage, error) {
+	const interval, busy = 500 * time.Millisecond, 30 * time.Millisecond
+	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for last := time.Duration(-1); ; {
 		u, err := servers.Usage(i)
@@ -202,17 +201,17 @@ func atRest(ctx context.Context, servers *cluster.Cluster, i int) (process.Usage
 	}
 }
 
-// watchers is the process with the clients of the blocking queries.
+// watchers is a handle to the child process that issues the blocking queries.
 type watchers struct {
 	process *process.Process
 	in      io.Closer // the process exits when this is closed
 	lines   chan string
 }
 
-func start(cfg Config, address, question string, index uint64, dir string) (*watchers, error) {
+func start(cfg Config, address, query string, index uint64, dir string) (*watchers, error) {
 	self, err := os.Executable()
 	if err != nil {
-		return nil, fmt.Errorf("failed to find the path of this program: %w", err)
+		return nil, fmt.Errorf("failed to locate the current executable: %w", err)
 	}
 	inRead, inWrite, err := os.Pipe()
 	if err != nil {
@@ -222,7 +221,7 @@ func start(cfg Config, address, question string, index uint64, dir string) (*wat
 	if err != nil {
 		return nil, fmt.Errorf("failed to create a pipe from the watchers: %w", err)
 	}
-	args := append(slices.Clone(cfg.Watch), address, question, strconv.FormatUint(index, 10), strconv.Itoa(cfg.Queries))
+	args := append(slices.Clone(cfg.Watch), address, query, strconv.FormatUint(index, 10), strconv.Itoa(cfg.Queries))
 	p, err := process.Start(self, args, filepath.Join(dir, "watchers.log"),
 		func(cmd *exec.Cmd) { cmd.Stdin, cmd.Stdout = inRead, outWrite })
 	inRead.Close() // the child has its own copies
@@ -233,7 +232,7 @@ func start(cfg Config, address, question string, index uint64, dir string) (*wat
 		return nil, err
 	}
 	w := &watchers{process: p, in: inWrite, lines: make(chan string)}
-	go func() { // ends when the process closes its output
+	go func() { // exits when the process closes its output
 		defer close(w.lines)
 		defer outRead.Close()
 		s := bufio.NewScanner(outRead)
@@ -246,17 +245,17 @@ func start(cfg Config, address, question string, index uint64, dir string) (*wat
 }
 
 func (w *watchers) line(ctx context.Context) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, patient)
+	ctx, cancel := context.WithTimeout(ctx, watcherTimeout)
 	defer cancel()
 	select {
 	case line, ok := <-w.lines:
 		if ok {
 			return line, nil
 		}
-		<-w.process.Ended()
+		<-w.process.Exited()
 		return "", fmt.Errorf("the watchers exited: %w", w.process.Err())
 	case <-ctx.Done():
-		return "", fmt.Errorf("failed to wait for the watchers: %w", ctx.Err())
+		return "", fmt.Errorf("failed waiting for the watchers: %w", ctx.Err())
 	}
 }
 
@@ -284,7 +283,7 @@ func (w *watchers) stop() error {
 	err := w.in.Close()
 	for range w.lines { // discard further output
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patient)
+	ctx, cancel := context.WithTimeout(context.Background(), watcherTimeout)
 	defer cancel()
 	return errors.Join(err, w.process.Stop(ctx))
 }

@@ -40,7 +40,7 @@ func TestRun(t *testing.T) {
 		"response size":             func(v float64) bool { return v > 500 },
 		"state reads per change":    func(v float64) bool { return v >= 1 && v < 10 },
 	} {
-		if f, ok := r.Figure(name); !ok || !is(f.Value) {
+		if f, ok := r.Metric(name); !ok || !is(f.Value) {
 			t.Errorf("%s: %+v", name, f)
 		}
 	}

@@ -39,7 +39,7 @@ const program = "cube/internal/hello"
 // the module. Several processes may call it at the same time.
 func Ensure(ctx context.Context) (string, error) { return Tag, EnsureTag(ctx, Tag) }
 
-// EnsureTag is like Ensure, but with another name for the image.
+// EnsureTag is like Ensure, but uses the given image tag.
 func EnsureTag(ctx context.Context, tag string) error {
 	dir, err := os.MkdirTemp("", "cube-hello-")
 	if err != nil {
@@ -110,20 +110,20 @@ func importImage(ctx context.Context, tag string, content []byte) error {
 	query := url.Values{"fromSrc": {"-"}, "repo": {repository}, "tag": {version}, "changes": {
 		`ENTRYPOINT ["/hello"]`, "EXPOSE 8080", "LABEL " + digestLabel + "=" + digest,
 	}}
-	answer, err := e.do(ctx, http.MethodPost, "/images/create?"+query.Encode(), layer)
+	data, err := e.do(ctx, http.MethodPost, "/images/create?"+query.Encode(), layer)
 	if err != nil {
 		return fmt.Errorf("failed to import the image %s: %w", tag, err)
 	}
 	// The engine sends status 200 before it imports the image. Errors follow in the body.
-	for d := json.NewDecoder(bytes.NewReader(answer)); ; {
+	for d := json.NewDecoder(bytes.NewReader(data)); ; {
 		var line struct{ Error string }
 		if err := d.Decode(&line); errors.Is(err, io.EOF) {
 			return nil
 		} else if err != nil {
-			return fmt.Errorf("failed to read the result of the import of %s: %w", tag, err)
+			return fmt.Errorf("failed to read the import result for %s: %w", tag, err)
 		}
 		if line.Error != "" {
-			return fmt.Errorf("import the image %s: %s", tag, line.Error)
+			return fmt.Errorf("failed to import the image %s: %s", tag, line.Error)
 		}
 	}
 }
@@ -168,7 +168,7 @@ func dial() (*engine, error) {
 	return &engine{client: &http.Client{Transport: transport, Timeout: time.Minute}, host: host}, nil
 }
 
-// errNotFound stands for status 404.
+// errNotFound is returned for a 404 response.
 var errNotFound = errors.New("not found")
 
 func (e *engine) do(ctx context.Context, method, path string, body []byte) ([]byte, error) {
@@ -181,21 +181,21 @@ func (e *engine) do(ctx context.Context, method, path string, body []byte) ([]by
 		return nil, fmt.Errorf("no Docker engine at %s. Install docker.io and start dockerd: %w", e.host, err)
 	}
 	defer response.Body.Close()
-	answer, err := io.ReadAll(response.Body)
+	data, err := io.ReadAll(response.Body)
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("failed to read the response of the Docker engine: %w", err)
+		return nil, fmt.Errorf("failed to read the response from the Docker engine: %w", err)
 	case response.StatusCode == http.StatusNotFound:
 		return nil, errNotFound
 	case response.StatusCode >= http.StatusBadRequest:
-		return nil, fmt.Errorf("the Docker engine returned %s: %s", response.Status, bytes.TrimSpace(answer))
+		return nil, fmt.Errorf("the Docker engine returned %s: %s", response.Status, bytes.TrimSpace(data))
 	}
-	return answer, nil
+	return data, nil
 }
 
 // label returns the digest of the program in an image, or "" if there is no such image.
 func (e *engine) label(ctx context.Context, tag string) (string, error) {
-	answer, err := e.do(ctx, http.MethodGet, "/images/"+tag+"/json", nil)
+	data, err := e.do(ctx, http.MethodGet, "/images/"+tag+"/json", nil)
 	if errors.Is(err, errNotFound) {
 		return "", nil
 	}
@@ -205,8 +205,8 @@ func (e *engine) label(ctx context.Context, tag string) (string, error) {
 	var image struct {
 		Config struct{ Labels map[string]string }
 	}
-	if err := json.Unmarshal(answer, &image); err != nil {
-		return "", fmt.Errorf("failed to read the description of %s: %w", tag, err)
+	if err := json.Unmarshal(data, &image); err != nil {
+		return "", fmt.Errorf("failed to inspect image %s: %w", tag, err)
 	}
 	return image.Config.Labels[digestLabel], nil
 }

@@ -30,7 +30,7 @@ func TestEnsureTag(t *testing.T) {
 		if err := EnsureTag(ctx, tag); err != nil {
 			t.Fatal(err)
 		}
-		answer, err := e.do(ctx, http.MethodGet, "/images/"+tag+"/json", nil)
+		data, err := e.do(ctx, http.MethodGet, "/images/"+tag+"/json", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -38,7 +38,7 @@ func TestEnsureTag(t *testing.T) {
 			ID     string `json:"Id"`
 			Config struct{ Entrypoint []string }
 		}
-		if err := json.Unmarshal(answer, &image); err != nil {
+		if err := json.Unmarshal(data, &image); err != nil {
 			t.Fatal(err)
 		}
 		if len(image.Config.Entrypoint) != 1 || image.Config.Entrypoint[0] != "/hello" {
