@@ -92,7 +92,8 @@ func TestReadTraceErrors(t *testing.T) {
 	if err := os.WriteFile(other, []byte(goodTasks+"q,10,10,0,0,,,,1,2,3\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := ReadTrace(dir, "", ""); err == nil || !strings.Contains(err.Error(), "has 2 files matching *pod_list*.csv") {
+	if _, err := ReadTrace(dir, "", ""); err == nil ||
+		!strings.Contains(err.Error(), "has 2 files matching *pod_list*.csv") {
 		t.Errorf("two task lists: %v", err)
 	}
 	if trace, err := ReadTrace(dir, "", "y_pod_list_other.csv"); err != nil || len(trace.Tasks) != 2 {
