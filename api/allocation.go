@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Desired is what the scheduler wants an allocation to do. Only plans change it.
+// Desired is the state that the scheduler wants an allocation to be in. It is only changed by plans.
 type Desired uint8
 
 const (
@@ -13,17 +13,17 @@ const (
 	DesiredStop
 )
 
-// Phase is the lifecycle phase of an allocation. The client on its node reports it, except for PhaseLost, which the
-// servers set. Together with the number of restarts it forms the allocation's progress, which never goes backward (see
+// Phase is the lifecycle phase of an allocation. Clients report all phases except PhaseLost, which is set by the
+// servers. The restart count and the phase together form the allocation's progress, which is monotonic (see
 // ProgressLess).
 type Phase uint8
 
 const (
-	PhasePending   Phase = iota // placed; the client has not started work on it
+	PhasePending   Phase = iota // placed, but not yet picked up by the client
 	PhasePreparing              // the client is pulling the image, creating or starting the container
 	PhaseRunning
 	PhaseComplete // exited as intended: exit code 0 in a batch job, or stopped on request
-	PhaseFailed   // exited in any other way and has no restarts left
+	PhaseFailed   // exited unexpectedly and has no restarts left
 	PhaseLost     // the allocation's node went down
 )
 
@@ -36,18 +36,18 @@ func (p Phase) String() string   { return enumString(p, phaseNames[:]) }
 // Terminal reports whether the phase is final.
 func (p Phase) Terminal() bool { return p >= PhaseComplete }
 
-// MarshalText returns the name that users see.
+// MarshalText implements encoding.TextMarshaler.
 func (d Desired) MarshalText() ([]byte, error) { return []byte(d.String()), nil }
 
-// MarshalText returns the name that users see.
+// MarshalText implements encoding.TextMarshaler.
 func (p Phase) MarshalText() ([]byte, error) { return []byte(p.String()), nil }
 
-// UnmarshalText parses the result of MarshalText.
+// UnmarshalText implements encoding.TextUnmarshaler.
 func (d *Desired) UnmarshalText(b []byte) error {
 	return enumParse(d, b, desiredNames[:], "desired state")
 }
 
-// UnmarshalText parses the result of MarshalText.
+// UnmarshalText implements encoding.TextUnmarshaler.
 func (p *Phase) UnmarshalText(b []byte) error { return enumParse(p, b, phaseNames[:], "phase") }
 
 func enumString[E ~uint8](v E, names []string) string {
@@ -75,15 +75,15 @@ const (
 	FailureExit               // the instance exited on its own
 	FailureStart              // the instance could not be started: image, command or engine error
 	FailureOOM                // out of memory
-	FailurePortTaken          // another program used one of its ports; the replacement gets different ports
+	FailurePortTaken          // a host port was already in use; the replacement gets different ports
 	FailureCheck              // restarted by a check with restart_after
 	FailureTimeout            // ran longer than MaxRunDuration
-	FailureDisconnect         // stopped by its client after StopOnClientAfter without contact with a server
+	FailureDisconnect         // stopped by its client after being disconnected for StopOnClientAfter
 	FailureImage              // the image does not exist, or its registry denies access; the client keeps trying
 )
 
-// External reports whether the failure was not the instance's own fault. Such an instance is replaced immediately, and
-// the replacement does not count as a reschedule attempt.
+// External reports whether the failure was caused by the environment rather than the instance. In that case, the
+// instance is replaced immediately without using up a reschedule attempt.
 func (f Failure) External() bool { return f == FailurePortTaken || f == FailureDisconnect }
 
 // Reason returns the reason for replacing an instance after this failure. node is the name of the node it failed on.
@@ -108,8 +108,8 @@ type AllocationStatus struct {
 	Failure    Failure
 	ExitCode   int32
 	Signal     uint8  // signal that ended the instance; 0 if none
-	Port       uint16 // with FailurePortTaken: the host port to quarantine
-	Message    Reason // one line for users: what the instance is waiting for, or why it ended
+	Port       uint16 // host port to quarantine; only set for FailurePortTaken
+	Message    Reason // what the instance is waiting for, or why it exited
 	StartedAt  int64  // latest start, in Unix milliseconds by the node's clock
 	FinishedAt int64  // latest exit, in Unix milliseconds by the node's clock
 }
@@ -129,8 +129,8 @@ func ProgressLess(r1 uint32, p1 Phase, r2 uint32, p2 Phase) bool {
 	return r1 < r2 || r1 == r2 && p1 < p2
 }
 
-// AllocationRow is an allocation in the form that the scheduler and the servers use. It is built from a compact record
-// in the state without allocating memory, and shares its strings with the state.
+// AllocationRow is the internal representation of an allocation, used by the scheduler and the servers. Building a row
+// does not allocate, because it shares its strings with the state store.
 type AllocationRow struct {
 	ID                ID
 	Job               string
@@ -155,21 +155,19 @@ type AllocationRow struct {
 	ModifyIndex       uint64
 }
 
-// Live reports whether the allocation still reserves resources. It reserves them until its client reports that the
-// instance has ended.
+// Live reports whether the allocation is non-terminal and therefore still holds resources on its node.
 func (r *AllocationRow) Live() bool { return !r.Phase.Terminal() }
 
 // Wanted reports whether the instance should be running, which means that it has not ended and is not being stopped.
 func (r *AllocationRow) Wanted() bool { return r.Live() && r.Desired == DesiredRun }
 
-// FailedPermanently reports whether the instance failed and has no restarts left. A failure does not count if another
-// program used one of its ports, or if its client lost contact with all servers. Such an instance is replaced
-// immediately.
+// FailedPermanently reports whether the instance failed and has no restarts left. External failures, such as port
+// conflicts, are excluded.
 func (r *AllocationRow) FailedPermanently() bool {
 	return r.Phase == PhaseFailed && !r.Failure.External()
 }
 
-// Allocation is an allocation as shown by the HTTP API and the CLI.
+// Allocation is the API representation of an allocation.
 type Allocation struct {
 	ID            string
 	Name          string // web[0], or shop/web[0] if the job and the task have different names

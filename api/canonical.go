@@ -15,7 +15,7 @@ func (j *Job) Canonicalize() {
 	if j.Priority == 0 {
 		j.Priority = DefaultPriority
 	}
-	if len(j.Datacenters) == 0 { // makes an empty list equal to nil
+	if len(j.Datacenters) == 0 { // normalize an empty list to nil
 		j.Datacenters = nil
 	}
 	if j.Periodic != nil {
@@ -35,8 +35,8 @@ func (j *Job) Canonicalize() {
 	}
 }
 
-// UserSpec returns a copy of the job with only the fields that users set. Canonicalizing the copy does not change j,
-// except for the tasks, which both jobs share.
+// UserSpec returns a copy of the job that contains only the user-specified fields. The tasks are shared with j;
+// everything else can be modified safely.
 func (j *Job) UserSpec() *Job {
 	out := j.spec()
 	out.Tasks = slices.Clone(j.Tasks)

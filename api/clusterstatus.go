@@ -25,24 +25,24 @@ const MaxBlocked = 10
 // ServerStatus is the status of one server in the Raft configuration.
 type ServerStatus struct {
 	ID, Name string
-	Address  string // for Raft and node sessions
+	Address  string // address for Raft and node sessions
 	Version  string `json:",omitempty"`
 	Voter    bool
 	Leader   bool
 	Healthy  bool   // the server responds and knows who the leader is
 	Trouble  string `json:",omitempty"` // why the server is not healthy
 	Index    uint64 // last applied Raft index
-	Behind   uint64 // how many log entries it was behind the server that answered
+	Behind   uint64 // number of log entries by which it trails the responding server
 }
 
-// NodeCounts counts nodes.
+// NodeCounts is the number of nodes in each state.
 type NodeCounts struct {
 	Total        int
 	Ready        int // ready and eligible
 	Ineligible   int // ready, but not eligible
 	Initializing int
 	Down         int
-	Disconnected int // ready or ineligible nodes without a session; only the leader can count them
+	Disconnected int // ready or ineligible nodes without a session; only set by the leader
 }
 
 // JobCounts counts jobs by status.
@@ -60,5 +60,5 @@ type DeviceFill struct {
 // WaitingJob is a blocked job.
 type WaitingJob struct {
 	Name string
-	Why  string // what it is waiting for, in one line
+	Why  string // one-line summary of what the job is waiting for
 }

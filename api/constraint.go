@@ -30,7 +30,7 @@ type Constraint struct {
 	Value     string `json:",omitempty"`
 }
 
-// Affinity is a preference for nodes. Weight is from -100 (avoid) to 100 (prefer), but not 0.
+// Affinity is a placement preference. Weight ranges from -100 (avoid) to 100 (prefer) and must not be 0.
 type Affinity struct {
 	Attribute string
 	Operator  string
@@ -38,8 +38,8 @@ type Affinity struct {
 	Weight    int
 }
 
-// Spread distributes instances across the values of an attribute, either evenly or by the percentages in Targets.
-// Values without a target share the rest. Weight is from 1 to 100.
+// Spread distributes instances across the values of an attribute, either evenly or by the percentages in Targets. The
+// remaining percentage is split among the other values. Weight ranges from 1 to 100.
 type Spread struct {
 	Attribute string
 	Weight    int

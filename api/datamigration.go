@@ -23,7 +23,7 @@ type FetchRequest struct {
 type DataMigrator interface {
 	// Fetch streams a directory to the node of the new allocation, in the format of package client/migrate. The servers
 	// forward the data. Only the node of the new allocation can request it. The caller must close the stream, which is
-	// nil if r.Taken is set.
+	// nil if r.Copied is set.
 	//
 	// Fetch returns CodeNotFound if the directory does not exist, CodeConflict if its node is down, and CodeBusy if the
 	// directory is still in use or the node is already sending too many directories.

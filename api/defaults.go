@@ -70,8 +70,8 @@ func DefaultCheck(name string) Check {
 
 // Defaults for an update block.
 const (
-	// DefaultMinHealthyTime is long enough to catch most bad configurations, because they usually make a program exit
-	// within this time. It is short enough that users are willing to wait while three instances are updated.
+	// DefaultMinHealthyTime is long enough to catch most configuration errors, which tend to crash a program at
+	// startup, but short enough to keep small deployments fast.
 	DefaultMinHealthyTime = 5 * time.Second
 	// DefaultHealthyDeadline leaves time to pull a large image.
 	DefaultHealthyDeadline = 5 * time.Minute
@@ -88,7 +88,7 @@ func DefaultUpdate() Update {
 }
 
 // DefaultMigrate returns settings that move one instance at a time and start the replacement first, so the task never
-// has too few instances.
+// drops below its count.
 func DefaultMigrate() Migrate { return Migrate{MaxParallel: 1, Order: OrderStartFirst} }
 
 // DefaultDisconnect returns the settings of a task without a disconnect block. By default, instances are replaced as

@@ -19,10 +19,9 @@ type Dependency struct {
 	Timeout time.Duration `json:",omitempty"`
 }
 
-// Deadline returns when a task stops waiting for a dependency, or the zero time if it never does. The timeout starts
-// when the version is submitted, when a count is changed, or when the deployment is started or resumed, whichever is
-// latest. deployment can be nil. Ignore the result if the task has started an instance since then, because that means
-// the condition was met.
+// Deadline returns when the wait for a dependency times out, or the zero time if there is no timeout. The timer
+// restarts whenever a version is submitted, the job is scaled, or the deployment starts or resumes. deployment may be
+// nil. The deadline no longer applies once the task has started an instance, because the condition was then met.
 func (d Dependency) Deadline(j *Job, deployment *Deployment) time.Time {
 	if d.Timeout == 0 {
 		return time.Time{}
@@ -102,8 +101,7 @@ func (j *Job) validateDependency(t *Task, d Dependency) error {
 	return nil
 }
 
-// findCycle returns a circular dependency as a path that ends with its first task, or nil if there is none. It visits
-// each task once.
+// findCycle returns a dependency cycle as a path that starts and ends with the same task, or nil if there is none.
 func (j *Job) findCycle() []string {
 	const (
 		open = iota + 1 // on the current path

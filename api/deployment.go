@@ -12,7 +12,7 @@ const (
 	DeploymentRunning    DeploymentStatus = "running"    // in progress
 	DeploymentPaused     DeploymentStatus = "paused"     // paused by a user, for at most MaxHold
 	DeploymentSuccessful DeploymentStatus = "successful" // all instances run the new version and have become healthy
-	DeploymentFailed     DeploymentStatus = "failed"     // a deadline passed, or a user failed it
+	DeploymentFailed     DeploymentStatus = "failed"     // missed a deadline, or was failed manually
 	DeploymentReverted   DeploymentStatus = "reverted"   // failed, and the job was reverted to its last stable version
 	DeploymentCancelled  DeploymentStatus = "cancelled"  // the job was stopped or updated again
 )
@@ -36,14 +36,14 @@ type Deployment struct {
 	Before     uint64 `json:",omitempty"` // the version that it replaces; 0 if the job is new or was stopped
 	Automatic  bool   `json:",omitempty"` // this is an automatic revert; if it fails, the job is not reverted again
 	Status     DeploymentStatus
-	Reason     Reason           `json:",omitempty"` // why it has this status
+	Reason     Reason           `json:",omitempty"` // reason for the current status
 	By         string           // user or leader loop that last changed it
 	RevertedTo uint64           `json:",omitempty"` // version that the job was reverted to after the deployment failed
 	Healthy    int              `json:",omitempty"` // highest number of healthy instances so far
 	Tasks      []DeploymentTask // sorted by name
-	Since      time.Time        // when it was started or last resumed; instance deadlines do not start earlier
-	ProgressAt time.Time        // latest progress
-	CreatedAt  time.Time        // by the leader's clock, like all times here
+	Since      time.Time        // when it was started or last resumed; the earliest start of any deadline
+	ProgressAt time.Time        // when the deployment last made progress
+	CreatedAt  time.Time        // all timestamps use the leader's clock
 	ModifiedAt time.Time
 	CreateIndex,
 	ModifyIndex uint64
@@ -56,7 +56,7 @@ type DeploymentTask struct {
 	Promoted  bool `json:",omitempty"` // the canaries have been promoted
 	Desired   int  // total number of instances
 	Placed    int  // instances that run the new version
-	Healthy   int  // healthy instances among Placed
+	Healthy   int  // placed instances that are healthy
 	Unhealthy int  // new instances that failed or did not become healthy in time
 	// Unproven is set if the task was scaled to 0 before an instance became healthy. The version is then not marked as
 	// stable.
@@ -73,7 +73,7 @@ func (d *Deployment) Task(name string) *DeploymentTask {
 	return nil
 }
 
-// Change returns the latest change of the deployment, or "" if d is nil.
+// Change returns a reason that describes the deployment's latest transition, or "" if d is nil.
 func (d *Deployment) Change() Reason {
 	if d == nil {
 		return ""
@@ -111,7 +111,7 @@ func (d *Deployment) Unpromoted(task string) bool {
 	return t != nil && t.Canaries > 0 && !t.Promoted
 }
 
-// DeploymentView is a deployment as shown by the HTTP API and the CLI.
+// DeploymentView is the API representation of a deployment.
 type DeploymentView struct {
 	ID         string
 	Job        string
@@ -119,7 +119,7 @@ type DeploymentView struct {
 	Before     uint64 `json:",omitempty"`
 	Automatic  bool   `json:",omitempty"`
 	Status     DeploymentStatus
-	Reason     string `json:",omitempty"` // why it has this status or, while it is running, what it is waiting for
+	Reason     string `json:",omitempty"` // reason for the status, or what a running deployment is waiting for
 	By         string
 	RevertedTo uint64           `json:",omitempty"`
 	Tasks      []DeploymentTask // current progress, or final progress if the deployment has ended
@@ -148,7 +148,7 @@ const (
 	DeploymentFail    = "fail"    // fail the deployment; with auto_revert, also revert to the last stable version
 )
 
-// Changes that the leader makes to active deployments.
+// Steps by which the leader advances an active deployment.
 const (
 	StepProgress = "progress" // record progress
 	StepPromote  = "promote"  // promote healthy canaries, for jobs with auto_promote
@@ -162,8 +162,8 @@ type DeploymentAction struct {
 	Reason string `json:",omitempty"` // stored with the deployment; at most MaxStatusMessage bytes
 }
 
-// Deployments reads and changes deployments. A deployment is selected by its ID, a unique prefix of the ID, or the name
-// of its job. The name selects the job's newest deployment.
+// Deployments is the API for querying and managing deployments. A deployment is selected by its ID, a unique prefix of
+// the ID, or the name of its job. The name selects the job's newest deployment.
 type Deployments interface {
 	// ListDeployments returns the newest deployments first. Query.Prefix applies to job names.
 	ListDeployments(ctx context.Context, q Query) ([]*DeploymentView, ReadMeta, error)

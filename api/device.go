@@ -6,14 +6,14 @@ import (
 	"slices"
 )
 
-// WholeDevice is the share that stands for an entire device. Shares are integers, in thousandths, so that all servers
-// compute the same sums.
+// WholeDevice is the share of an entire device. Shares are integer thousandths, which avoids rounding differences
+// between servers.
 const WholeDevice = 1000
 
 // DeviceGroup is a group of identical devices on a node.
 type DeviceGroup struct {
-	Type       string            // for example "gpu"; tasks request devices by type
-	Model      string            `json:",omitempty"` // for example "A100-SXM4-40GB"
+	Type       string            // e.g. "gpu"; tasks request devices by type
+	Model      string            `json:",omitempty"` // e.g. "A100-SXM4-40GB"
 	IDs        []string          // unique on the node and passed to the driver, for example GPU-5d3c...
 	Attributes map[string]string `json:",omitempty"` // properties of each device, such as memory
 }
@@ -46,7 +46,7 @@ type DeviceRequest struct {
 	Type        string
 	Count       int          // number of devices, at least 1
 	Share       int          // thousandths of each device: WholeDevice, or less to share a single device
-	Constraints []Constraint `json:",omitempty"` // on attributes of the group (see DeviceGroup.Attribute)
+	Constraints []Constraint `json:",omitempty"` // evaluated against the group's attributes (see DeviceGroup.Attribute)
 }
 
 // DeviceClaim is an allocation's reservation of one device. It lasts until the allocation is terminal.
@@ -61,7 +61,7 @@ type DeviceUse struct {
 	Type  string
 	Model string `json:",omitempty"`
 	ID    string
-	Held  int  // reserved by allocations that are not terminal, in thousandths
+	Held  int  // reserved by non-terminal allocations, in thousandths
 	Gone  bool `json:",omitempty"` // the node no longer reports the device, so new instances cannot use it
 }
 
@@ -97,9 +97,9 @@ func (d *DeviceRequest) Choose(left []int16, chosen []int) []int {
 	return chosen
 }
 
-// CheckDeviceClaims returns why the claims do not satisfy the requests, or "" if they do. Each request needs the right
-// number of distinct devices from one group of the right type, each with the requested share free. left returns the
-// free share of a device in thousandths. CheckDeviceClaims does not check constraints.
+// CheckDeviceClaims verifies that the claims satisfy the requests, and describes the problem if they do not. Each
+// request needs the right number of distinct devices from one group of the right type, each with the requested share
+// free. left returns the free share of a device in thousandths. CheckDeviceClaims does not check constraints.
 func (n *Node) CheckDeviceClaims(requests []DeviceRequest, claims []DeviceClaim, left func(id string) int) string {
 	wanted := 0
 	for i := range requests {

@@ -6,21 +6,21 @@ import "time"
 // first.
 const MaxExplained = 100
 
-// JobDiagnosis explains why a job's instances run where they do, or why they don't run. Nodes are judged by their
-// current state, because their state at the time of placement is not kept.
+// JobDiagnosis explains why a job's instances run where they do, or why they don't run. It reflects the current state
+// of the nodes, not their state at placement time.
 type JobDiagnosis struct {
 	Job        string
 	Summary    JobSummary
 	MadeAt     time.Time       // when the current version was submitted
 	MadeBy     string          `json:",omitempty"`
 	MadeFrom   string          `json:",omitempty"` // file name, or the reason for a revert
-	Deployment *DeploymentView `json:",omitempty"` // of the current version; nil if it has none
-	Evaluation *EvaluationView `json:",omitempty"` // the latest one
+	Deployment *DeploymentView `json:",omitempty"` // deployment of the current version, if any
+	Evaluation *EvaluationView `json:",omitempty"` // most recent evaluation
 	Tasks      []TaskDiagnosis `json:",omitempty"` // sorted by name; empty if the job is stopped
 	Index      uint64
 }
 
-// TaskDiagnosis is the part of a JobDiagnosis about one task.
+// TaskDiagnosis is the per-task section of a JobDiagnosis.
 type TaskDiagnosis struct {
 	Task      string
 	Wanted    int
@@ -30,7 +30,7 @@ type TaskDiagnosis struct {
 	// Nearest is the index in Nodes of the node that comes closest to fitting an instance. It is -1 if a node fits, or
 	// if there are no nodes.
 	Nearest   int
-	Limit     string           `json:",omitempty"` // which nodes have the task's volumes, in English
+	Limit     string           `json:",omitempty"` // describes which nodes have the task's volumes
 	Instances []InstanceReason `json:",omitempty"`
 	More      int              `json:",omitempty"` // number of instances that are not listed
 }
@@ -41,15 +41,15 @@ type NodeDiagnosis struct {
 	Instances int             // number of instances of the task on the node
 	Failures  []FilterFailure `json:",omitempty"` // all filters that reject the node
 	Score     *Score          `json:",omitempty"` // nil if a filter rejects the node
-	Remedy    string          `json:",omitempty"` // what must change for the node to run an instance, in English
+	Remedy    string          `json:",omitempty"` // describes what would allow the node to run an instance
 }
 
 // Score rates a node for a new instance. Higher is better. Scores of different algorithms cannot be compared.
 type Score struct {
 	Total     float64
-	Algorithm float64 // the algorithm's share of the total
+	Algorithm float64 // the algorithm's contribution to Total
 	Affinity  float64 `json:",omitempty"`
-	Spread    float64 `json:",omitempty"` // 0 or less: penalty from the task's spreads
+	Spread    float64 `json:",omitempty"` // penalty from the task's spreads; never positive
 }
 
 // InstanceReason explains why an instance is on its node: it contains the cause of the evaluation that placed the
@@ -63,9 +63,9 @@ type InstanceReason struct {
 	Phase      Phase
 	At         time.Time // when it was placed
 	Evaluation string
-	Cause      string `json:",omitempty"` // cause of the evaluation; "" if the evaluation is no longer kept
+	Cause      string `json:",omitempty"` // cause of the evaluation; empty if it was garbage collected
 	CauseNode  string `json:",omitempty"` // name of the node that caused the evaluation
-	CauseText  string `json:",omitempty"` // more details about the cause, as text
+	CauseText  string `json:",omitempty"` // human-readable details of the cause
 	Replaces   string `json:",omitempty"` // ID of the allocation that this one replaced
 	Message    string `json:",omitempty"` // its latest status message, if it is not running
 }

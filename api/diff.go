@@ -131,8 +131,8 @@ func (d differ) add(out *Diff, inner *Diff) {
 	}
 }
 
-// value adds a field if its old and new text differ. If both texts are redacted, differs reports whether the values
-// differ.
+// value adds a field to the diff if a and b differ. Set differs to force this for redacted values, which always look
+// the same.
 func (d differ) value(out *Diff, name, a, b string, differs bool) {
 	if a == b && !differs {
 		return
@@ -255,13 +255,13 @@ func isDefault(v reflect.Value, i int) bool {
 	return reflect.DeepEqual(v.Field(i).Interface(), defaults.Field(i).Interface())
 }
 
-// blockOf returns the name of v's block in a task file. It returns usual, except for sidecars and hooks, whose blocks
-// are named after their kind.
-func blockOf(defaults string, v reflect.Value) string {
+// blockOf returns the name of v's block in a task file. Sidecar and hook blocks are named after their kind; all others
+// use the fallback.
+func blockOf(fallback string, v reflect.Value) string {
 	if p, ok := v.Interface().(TaskPart); ok {
 		return string(p.Kind)
 	}
-	return defaults
+	return fallback
 }
 
 // isHeaderField reports whether a field is part of the block's header in a task file, such as its label.
@@ -289,8 +289,8 @@ func label(v reflect.Value) string {
 	return ""
 }
 
-// indexByKey returns the structs of a list by key, or nil if two of them have the same key. If whole is set, the entire
-// content of a struct is its key.
+// indexByKey converts a list of structs to a map, or returns nil if keys collide. If whole is set, each struct is keyed
+// by its entire content.
 func indexByKey(list reflect.Value, whole bool) map[string]reflect.Value {
 	out := map[string]reflect.Value{}
 	if !list.IsValid() {
@@ -376,7 +376,7 @@ func formatValue(block, field string, v reflect.Value) string {
 	return plainJSON(v.Interface())
 }
 
-// formatExactMiB writes a size in the largest unit that is exact: 4096 is "4 GiB", 1536 is "1536 MiB".
+// formatExactMiB formats a size in the largest unit that needs no rounding: 4096 is "4 GiB", 1536 is "1536 MiB".
 func formatExactMiB(mib int64) string {
 	if mib != 0 && mib%1024 == 0 {
 		return fmt.Sprintf("%d GiB", mib/1024)

@@ -20,7 +20,7 @@ func ReconcileModes() []string {
 
 // Disconnect defines what happens to the instances of a task when their node disconnects.
 type Disconnect struct {
-	// LostAfter is how long an instance is kept after its node is declared down. With 0, the instance is lost
+	// LostAfter is how long an instance is kept after its node is declared down. If it is 0, the instance is lost
 	// immediately.
 	LostAfter time.Duration `json:",omitempty"`
 	// Replace starts a replacement immediately. Otherwise, the replacement starts when the instance is lost.
@@ -28,7 +28,7 @@ type Disconnect struct {
 	// Reconcile selects which of the two instances to keep after the node has reconnected.
 	Reconcile string
 	// StopOnClientAfter is how long a client can be out of contact with the servers before it stops the instances
-	// itself. With 0, it never stops them.
+	// itself. Zero disables this behavior.
 	StopOnClientAfter time.Duration `json:",omitempty"`
 }
 
@@ -36,15 +36,15 @@ type Disconnect struct {
 // value, the loss of one server could stop all instances.
 const MinStopOnClientAfter = 5 * time.Second
 
-// MaxLostAfter is the maximum of LostAfter and StopOnClientAfter.
+// MaxLostAfter is the upper limit for LostAfter and StopOnClientAfter.
 const MaxLostAfter = 365 * 24 * time.Hour
 
 // IsZero reports whether all settings have their default values, so that JSON omits the block. See Update.IsZero.
 func (d Disconnect) IsZero() bool { return d == DefaultDisconnect() || d == Disconnect{} }
 
-// UnmarshalJSON sets the defaults for missing keys. Unknown keys are errors.
+// UnmarshalJSON applies defaults for missing keys and rejects unknown keys.
 func (d *Disconnect) UnmarshalJSON(b []byte) error {
-	type plain Disconnect // has no UnmarshalJSON method, which would recurse
+	type plain Disconnect // avoids infinite recursion
 	p := plain(DefaultDisconnect())
 	if err := DecodeJSON(b, &p); err != nil {
 		return err
@@ -97,7 +97,7 @@ func (d Disconnect) validateFor(kind JobType) error {
 	return nil
 }
 
-// Disconnection records the latest period in which a node was disconnected while some of its instances were kept.
+// Disconnection records a node's most recent disconnect. It is only recorded if some instances tolerate disconnects.
 type Disconnection struct {
 	Since time.Time // when the node was declared down, by the leader's clock
 	Until time.Time `json:",omitzero"` // when the node became ready again; zero if it is still disconnected

@@ -15,7 +15,7 @@ const (
 	DrainMoving   DrainStage = "moving"   // services move to other nodes; batch instances run to completion
 	DrainSystem   DrainStage = "system"   // only instances of system jobs are left, and they are being stopped
 	DrainForced   DrainStage = "forced"   // the deadline has passed, and all remaining instances are being stopped
-	DrainComplete DrainStage = "complete" // all instances that had to leave are gone
+	DrainComplete DrainStage = "complete" // all affected instances have left the node
 )
 
 // Drain describes the current or latest drain of a node. The node stays ineligible after the drain until a user makes
@@ -23,18 +23,18 @@ const (
 type Drain struct {
 	Stage        DrainStage
 	By           string    `json:",omitempty"` // user who started it; "" if unknown
-	Message      string    `json:",omitempty"` // reason given by that user
-	StartedAt    time.Time // by the leader's clock, like all times here
+	Message      string    `json:",omitempty"` // reason given by the user
+	StartedAt    time.Time // all timestamps use the leader's clock
 	Deadline     time.Time // when all remaining instances are stopped
 	EndedAt      time.Time // zero while the drain is in progress
 	IgnoreSystem bool      `json:",omitempty"` // leave instances of system jobs on the node
-	Instances    int       // number of instances that had to leave when the drain started
+	Instances    int       // number of instances to migrate when the drain started
 }
 
 // Active reports whether the drain is in progress. It returns false for a nil drain.
 func (d *Drain) Active() bool { return d != nil && d.Stage != DrainComplete }
 
-// Reason returns why instances have to leave the node.
+// Reason returns the stop reason for instances that the drain evicts.
 func (d *Drain) Reason(node string) Reason {
 	code := ReasonNodeDrained
 	if d.Stage == DrainForced {
@@ -56,7 +56,7 @@ func (n *Node) Evicts(t JobType) bool {
 	return t == JobSystem && d.Stage == DrainSystem
 }
 
-// Drains reports whether instances of a job of type t must be gone before the drain is complete.
+// Drains reports whether the drain applies to jobs of type t.
 func (d *Drain) Drains(t JobType) bool {
 	return !d.IgnoreSystem || t != JobSystem && t != JobSysbatch
 }
@@ -67,10 +67,10 @@ const (
 	MaxDrainDeadline     = 365 * 24 * time.Hour
 )
 
-// DrainRequest starts a drain. If the node is already being drained, the request replaces the settings, and the new
-// deadline counts from now.
+// DrainRequest starts a drain. If the node is already being drained, the request replaces the settings, and the
+// deadline is reset.
 type DrainRequest struct {
-	Deadline     time.Duration `json:",omitempty"` // counted from now; default: DefaultDrainDeadline
+	Deadline     time.Duration `json:",omitempty"` // relative to now; defaults to DefaultDrainDeadline
 	Force        bool          `json:",omitempty"` // stop all instances immediately
 	IgnoreSystem bool          `json:",omitempty"` // leave instances of system jobs on the node
 	// Message is the reason, at most MaxReason bytes. It is recorded with each instance that leaves.
@@ -108,14 +108,14 @@ type DrainStatus struct {
 // DrainingInstance is an instance that still has to leave a node.
 type DrainingInstance struct {
 	Allocation string // allocation ID
-	Name       string // for example web[3]
+	Name       string // e.g. web[3]
 	Desired    Desired
 	Phase      Phase
 	Successor  string       `json:",omitempty"` // allocation ID of its replacement
 	Node       string       `json:",omitempty"` // name of the replacement's node
 	Health     HealthStatus // health of the replacement
-	Waits      string       // for example "web[3] waits to be healthy on n2"
-	Stuck      bool         `json:",omitempty"` // it cannot leave before the deadline unless something changes
+	Waits      string       // describes what the instance is waiting for
+	Stuck      bool         `json:",omitempty"` // the instance cannot migrate before the deadline without intervention
 }
 
 // Moved returns how many instances have left.
@@ -141,7 +141,7 @@ func (s *DrainStatus) Lines() []string {
 	return lines
 }
 
-// Drains starts, cancels and shows node drains.
+// Drains is the API for starting, cancelling and monitoring node drains.
 type Drains interface {
 	// DrainNode starts a drain or changes the current one. It returns CodeConflict if the node is down.
 	DrainNode(ctx context.Context, id string, r DrainRequest, w WriteMeta) (*NodeView, error)
@@ -163,8 +163,8 @@ type Migrate struct {
 	HealthyDeadline time.Duration `json:",omitempty"`
 }
 
-// MigrateTimes returns how long the replacement of a moved instance must run before it can count as healthy, and how
-// long it can take to become healthy.
+// MigrateTimes returns the effective min_healthy_time and healthy_deadline for migrations. Unset values fall back to
+// the update block.
 func (t *Task) MigrateTimes() (minHealthy, deadline time.Duration) {
 	minHealthy, deadline = t.Update.MinHealthyTime, t.Update.HealthyDeadline
 	if m := t.Migrate.MinHealthyTime; m != 0 {
@@ -176,9 +176,9 @@ func (t *Task) MigrateTimes() (minHealthy, deadline time.Duration) {
 // IsZero reports whether all settings have their default values, so that JSON omits the block. See Update.IsZero.
 func (m Migrate) IsZero() bool { return m == DefaultMigrate() }
 
-// UnmarshalJSON sets the defaults for missing keys. Unknown keys are errors.
+// UnmarshalJSON applies defaults for missing keys and rejects unknown keys.
 func (m *Migrate) UnmarshalJSON(b []byte) error {
-	type plain Migrate // has no UnmarshalJSON method, which would recurse
+	type plain Migrate // avoids infinite recursion
 	p := plain(DefaultMigrate())
 	if err := DecodeJSON(b, &p); err != nil {
 		return err

@@ -3,11 +3,11 @@ package api
 import "slices"
 
 // DriverTraits describes what a driver needs and how its instances differ from those of other drivers. Other packages
-// must check these traits instead of comparing driver names. The zero value stands for a driver that runs containers
-// and can choose an image itself.
+// must check these traits instead of comparing driver names. The zero value describes a container driver that does not
+// require an image.
 type DriverTraits struct {
 	NeedsImage   bool // tasks must set image
-	NeedsCommand bool // tasks must set command, because no image can provide one
+	NeedsCommand bool // tasks must set command, because there is no image to provide a default
 	// HostNetwork means that instances use the node's network. They must listen on their host ports, and tasks cannot
 	// have sidecars or hooks.
 	HostNetwork bool
@@ -16,7 +16,7 @@ type DriverTraits struct {
 	HostFiles bool
 }
 
-// driverType contains what Cube knows about a driver without running it.
+// driverType is the static description of a driver.
 type driverType struct {
 	name    string
 	hidden  bool // only for tests and benchmarks, so it is not mentioned in messages or documentation

@@ -24,7 +24,7 @@ const (
 type DriverOption struct {
 	Name string
 	Kind OptionKind
-	Doc  string // one sentence
+	Doc  string // one-sentence description
 }
 
 // CheckOptions checks a task's config block against the options of its driver.

@@ -17,7 +17,7 @@ type DryRuns interface {
 
 // Forecast predicts the effects of a submission.
 type Forecast struct {
-	Jobs []JobForecast // in the order of the file
+	Jobs []JobForecast // in file order
 	// CheckIndex can be sent as Submission.CheckIndex. The submission then fails if a job has changed in the meantime.
 	CheckIndex uint64
 	Index      uint64 // Raft index of the state that the forecast is based on
@@ -45,7 +45,7 @@ type JobForecast struct {
 	Message     Reason         `json:",omitempty"` // other notes from the scheduler
 }
 
-// How a change affects the running instances of a task.
+// Effects that a change can have on a task's running instances.
 const (
 	EffectNone        = "none"        // not affected
 	EffectCreate      = "create"      // the task is new
@@ -64,9 +64,9 @@ type TaskForecast struct {
 	Place       int          // new instances
 	Replace     int          // instances that are replaced
 	Stop        int          // instances that are stopped and not replaced
-	RollOut     string       `json:",omitempty"` // how instances are replaced, as text
+	RollOut     string       `json:",omitempty"` // human-readable description of the update strategy
 	Nodes       []NodeCount  `json:",omitempty"` // where new instances and replacements would run
-	Explanation *Explanation `json:",omitempty"` // why some of them would not fit
+	Explanation *Explanation `json:",omitempty"` // why some instances would not fit
 }
 
 // NodeCount is the number of instances that a node would get.

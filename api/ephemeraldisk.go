@@ -5,7 +5,7 @@ import "cmp"
 // EphemeralDisk gives each instance of a task its own directory. The directory survives restarts on the same node, and
 // is deleted with the instance unless it is sticky.
 type EphemeralDisk struct {
-	Destination string `json:",omitempty"` // path in the container; default: DefaultEphemeralDisk
+	Destination string `json:",omitempty"` // path in the container; defaults to DefaultEphemeralDisk
 	// Sticky places the next instance of a slot on the same node if possible, and gives it the previous instance's
 	// directory.
 	Sticky bool `json:",omitempty"`
@@ -24,7 +24,7 @@ func (t *Task) canonicalizeEphemeralDisk() {
 	if t.EphemeralDisk == nil {
 		return
 	}
-	d := *t.EphemeralDisk // a copy, because several tasks can share the original
+	d := *t.EphemeralDisk // copy it, because tasks may share the original
 	if !TraitsOf(t.Driver).HostFiles {
 		d.Destination = cmp.Or(d.Destination, DefaultEphemeralDisk)
 	}
@@ -85,7 +85,7 @@ func (t *Task) validateEphemeralDisk() error {
 // Values of EphemeralDisk.Move, which specifies what happens to the data in a sticky directory if the next instance
 // runs on another node.
 const (
-	DiskMoveTry   = "try"   // move it if possible; otherwise start with an empty directory
-	DiskMoveMust  = "must"  // move it; the instance does not start without it
-	DiskMoveNever = "never" // leave it on the old node
+	DiskMoveTry   = "try"   // migrate the data if possible; otherwise start with an empty directory
+	DiskMoveMust  = "must"  // do not start the instance until its data has been migrated
+	DiskMoveNever = "never" // leave the data on the old node
 )

@@ -9,17 +9,17 @@ import (
 type Code string
 
 const (
-	CodeInvalid      Code = "invalid"       // the request is wrong; retrying does not help
+	CodeInvalid      Code = "invalid"       // the request is invalid and should not be retried
 	CodeNotFound     Code = "not_found"     // the named object does not exist
 	CodeAmbiguous    Code = "ambiguous"     // an ID prefix matches several objects
-	CodeConflict     Code = "conflict"      // the object has changed or does not allow this, or a request ID was reused
+	CodeConflict     Code = "conflict"      // the request conflicts with the current state, or reuses a request ID
 	CodeTooLarge     Code = "too_large"     // a body or value exceeds its limit
 	CodeBusy         Code = "busy"          // a queue is full; retry later
 	CodeNoLeader     Code = "no_leader"     // no leader was elected in time; nothing was written
 	CodeNotLeader    Code = "not_leader"    // this server is not the leader; nothing was written
 	CodeUnknown      Code = "unknown"       // leadership was lost during a write; it may or may not have happened
 	CodeUnavailable  Code = "unavailable"   // a required node or server cannot be reached
-	CodeForbidden    Code = "forbidden"     // the configuration does not allow it
+	CodeForbidden    Code = "forbidden"     // disallowed by the configuration
 	CodeNotSupported Code = "not_supported" // valid, but this version of Cube does not support it
 	CodeInternal     Code = "internal"      // a bug or an I/O error
 	CodeTooOld       Code = "too_old"       // the requested data has already been deleted
@@ -63,7 +63,7 @@ type Error struct {
 func Errorf(code Code, format string, args ...any) *Error {
 	err := fmt.Errorf(format, args...)
 	e := &Error{Code: code, Message: err.Error(), cause: errors.Unwrap(err)}
-	if _, several := err.(interface{ Unwrap() []error }); several { // errors.Unwrap returned nil
+	if _, several := err.(interface{ Unwrap() []error }); several { // errors.Unwrap does not handle multiple %w verbs
 		e.cause = err
 	}
 	return e

@@ -47,8 +47,8 @@ type Evaluation struct {
 	Type         JobType
 	Priority     int
 	Cause        string
-	Node         string `json:",omitempty"` // the node that caused it
-	By           string `json:",omitempty"` // the user who caused it
+	Node         string `json:",omitempty"` // node that triggered the evaluation
+	By           string `json:",omitempty"` // user who triggered the evaluation
 	Stop         []ID   `json:",omitempty"` // allocations that a user asked to stop and replace
 	Status       EvaluationStatus
 	Message      Reason        `json:",omitempty"`
@@ -78,9 +78,9 @@ func (e *Evaluation) NumReserved() int {
 	return len(e.Reservations)
 }
 
-// UnrelatedTo reports whether the evaluation's cause is unrelated to the replacement of last. This is the case if the
-// instance is being replaced by an update to version, and a change on another node triggered an evaluation during that
-// update.
+// UnrelatedTo reports whether the evaluation's cause has nothing to do with replacing the given allocation. This
+// happens when an event on another node triggers an evaluation while the allocation is being updated to the given
+// version.
 func (e *Evaluation) UnrelatedTo(last *AllocationRow, version uint64) bool {
 	switch e.Cause {
 	case CauseNodeDown, CauseNodeUp, CauseReconnect, CauseDrain, CauseRebalance:
@@ -90,7 +90,7 @@ func (e *Evaluation) UnrelatedTo(last *AllocationRow, version uint64) bool {
 	return false
 }
 
-// EvaluationView is an evaluation as shown by the HTTP API and the CLI.
+// EvaluationView is the API representation of an evaluation.
 type EvaluationView struct {
 	ID           string
 	Job          string
@@ -98,7 +98,7 @@ type EvaluationView struct {
 	Priority     int
 	Cause        string
 	Node         string `json:",omitempty"`
-	By           string `json:",omitempty"` // the user who caused it
+	By           string `json:",omitempty"` // user who triggered the evaluation
 	Status       EvaluationStatus
 	Message      string `json:",omitempty"`
 	JobVersion   uint64

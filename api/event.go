@@ -120,10 +120,10 @@ func (t EventType) String() string {
 	return enumString(t, nil)
 }
 
-// MarshalText returns the name that users see.
+// MarshalText implements encoding.TextMarshaler.
 func (t EventType) MarshalText() ([]byte, error) { return []byte(t.String()), nil }
 
-// UnmarshalText parses the result of MarshalText.
+// UnmarshalText implements encoding.TextUnmarshaler.
 func (t *EventType) UnmarshalText(b []byte) error {
 	for i := EventNone + 1; i < eventTypeCount; i++ {
 		if eventTypes[i].name == string(b) {
@@ -154,13 +154,13 @@ type Event struct {
 	Job        string `json:",omitempty"`
 	Task       string `json:",omitempty"`
 	Slot       uint32 `json:",omitempty"` // instance number within Task
-	Times      uint32 `json:",omitempty"` // with EventRestarted: number of restarts; 0 means 1
+	Times      uint32 `json:",omitempty"` // number of restarts for EventRestarted; 0 is treated as 1
 	Version    uint64 `json:",omitempty"` // job version
 	Node       string `json:",omitempty"` // node ID
 	Allocation ID     `json:",omitempty"`
-	Evaluation ID     `json:",omitempty"` // the evaluation that caused it
-	Cause      string `json:",omitempty"` // cause of that evaluation, for example CauseRegister
-	By         string `json:",omitempty"` // the user who caused it
+	Evaluation ID     `json:",omitempty"` // evaluation that caused the event
+	Cause      string `json:",omitempty"` // what triggered the evaluation, such as CauseRegister
+	By         string `json:",omitempty"` // user who caused the event
 	Detail     Reason `json:",omitempty"`
 }
 
@@ -186,7 +186,7 @@ type TimelineEntry struct {
 	Incomplete TimelineGap `json:",omitempty"`
 }
 
-// TimelineGap specifies which lists of a TimelineEntry are incomplete because they became too long.
+// TimelineGap is a bit set that indicates which lists of a TimelineEntry were truncated.
 type TimelineGap uint8
 
 const (
@@ -194,11 +194,11 @@ const (
 	GapNodes
 )
 
-// Span is a range of slots, including both ends.
+// Span is an inclusive range of slots.
 type Span struct{ From, To uint32 }
 
-// EventView is one event, or several similar ones, as shown by the HTTP API and the CLI. Text is a sentence for people.
-// Programs should use the other fields.
+// EventView is one event, or several similar ones, as shown by the HTTP API and the CLI. Text is meant for display;
+// programs should use the other fields.
 type EventView struct {
 	Index      uint64
 	At         time.Time `json:",omitzero"` // time of the latest event, by the leader's clock
@@ -214,20 +214,20 @@ type EventView struct {
 	Nodes      []string  `json:",omitempty"` // node names
 	NodeIDs    []string  `json:",omitempty"`
 	Allocation string    `json:",omitempty"` // ID of the latest event's allocation
-	Evaluation string    `json:",omitempty"` // the evaluation that caused it
-	Cause      string    `json:",omitempty"` // cause of that evaluation
-	By         string    `json:",omitempty"` // the user who caused it
+	Evaluation string    `json:",omitempty"` // evaluation that caused the event
+	Cause      string    `json:",omitempty"` // what triggered the evaluation
+	By         string    `json:",omitempty"` // user who caused the event
 	Detail     string    `json:",omitempty"`
 }
 
 // EventRequest selects events.
 type EventRequest struct {
-	Topics []Topic // nil: all
-	Job    string  // "": all
-	Node   string  // name or ID prefix; "": all
+	Topics []Topic // nil selects all topics
+	Job    string  // empty selects all jobs
+	Node   string  // name or ID prefix; empty selects all nodes
 	// After, if set, selects all events after this index. If some of them are no longer kept, the error is CodeTooOld.
 	After  *uint64
-	Tail   int  // if After is nil: number of past events to start with; -1: all that are kept
+	Tail   int  // number of past events to send first, or -1 for all; ignored if After is set
 	Follow bool // keep streaming new events
 }
 
@@ -240,11 +240,11 @@ type EventBatch struct {
 
 // Events reads the cluster's events.
 type Events interface {
-	// Events passes each batch of the selected events to take, starting immediately. It returns nil after the last
-	// event, or the error from take or ctx. Any server can answer from its own state. If take is too slow, Events
-	// returns CodeTooOld.
+	// Events streams the selected events by calling take with each batch. It returns nil after the last event, or an
+	// error if take fails or ctx is done. Any server can serve the request from its local state. If the consumer falls
+	// too far behind, Events returns CodeTooOld.
 	Events(ctx context.Context, r EventRequest, take func(EventBatch) error) error
-	// JobTimeline returns the latest events of a job, oldest first, and at most MaxTimelineEntries. For a periodic or
+	// JobTimeline returns up to MaxTimelineEntries of a job's most recent events, oldest first. For a periodic or
 	// parameterized job, it includes the launched jobs that still exist, and the latest scheduled launch if it was
 	// skipped.
 	JobTimeline(ctx context.Context, name string, q Query) ([]*EventView, ReadMeta, error)

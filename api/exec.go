@@ -10,7 +10,7 @@ type ExecRequest struct {
 	Stdin   bool              `json:",omitempty"` // connect stdin
 	TTY     bool              `json:",omitempty"` // allocate a terminal; stdout and stderr are then one stream
 	Size    WindowSize        // initial size of the terminal
-	Part    string            `json:",omitempty"` // name of a running sidecar or hook; default: the main container
+	Part    string            `json:",omitempty"` // name of a running sidecar or hook; defaults to the main container
 }
 
 // WindowSize is the size of a terminal in characters. The zero value means unknown.

@@ -18,12 +18,12 @@ type Explanation struct {
 	Note   Reason `json:",omitempty"` // reasons that do not depend on a node
 }
 
-// Retry is a failed instance that will be rescheduled. If there are several, it is the first one.
+// Retry describes the next failed instance to be rescheduled.
 type Retry struct {
-	Instance string // web[2]
+	Instance string // instance name, such as web[2]
 	At       time.Time
 	Attempt  int // starts at 1
-	Attempts int `json:",omitempty"` // maximum within the policy's interval; 0: no limit
+	Attempts int `json:",omitempty"` // attempts allowed per interval; 0 means unlimited
 	More     int `json:",omitempty"` // number of other instances that will be rescheduled
 }
 
@@ -65,12 +65,12 @@ type Filter struct {
 	Name string `json:",omitempty"`
 }
 
-// FilterResult is what a filter required and what it found. Filters that compare amounts set Need, Least and Most, in
-// the unit of their kind. All other filters set Wanted and Seen.
+// FilterResult holds the required and the actual value for a filter. Filters that compare amounts set Need, Least and
+// Most, in the unit of their kind. All other filters set Wanted and Seen.
 type FilterResult struct {
 	Filter
 	Wanted Reason `json:",omitempty"`
-	Seen   Reason `json:",omitempty"` // the different values found, most frequent first
+	Seen   Reason `json:",omitempty"` // distinct values found, most frequent first
 	Need   int64  `json:",omitempty"` // amount that an instance requests
 	Least  int64  `json:",omitempty"` // smallest free amount on any of the nodes
 	Most   int64  `json:",omitempty"` // largest free amount on any of the nodes
@@ -82,8 +82,8 @@ type FilterCount struct {
 	Nodes int
 }
 
-// NearestMiss is the node that came closest to running an instance. It got the furthest through the list of filters
-// and, if several nodes did, it had the smallest shortage.
+// NearestMiss is the node that came closest to running an instance. This is the node that passed the most filters, with
+// ties broken by the smallest shortfall.
 type NearestMiss struct {
 	Node string // node name
 	FilterResult
@@ -92,5 +92,5 @@ type NearestMiss struct {
 // FilterFailure is a filter that rejects a node.
 type FilterFailure struct {
 	FilterResult
-	Since time.Time `json:",omitzero"` // with FilterReady: when the node stopped being ready
+	Since time.Time `json:",omitzero"` // when the node stopped being ready; only set for FilterReady
 }

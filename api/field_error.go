@@ -23,7 +23,7 @@ func (f *FieldError) Error() string {
 
 func (f *FieldError) Unwrap() error { return f.Err }
 
-// errorAt returns a Fault for an invalid value of key.
+// errorAt returns a FieldError for the given key.
 func errorAt(key, format string, args ...any) error {
 	return &FieldError{[]string{key}, fmt.Errorf(format, args...)}
 }

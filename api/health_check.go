@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// HealthStatus is the health of an instance, according to its checks. If an instance is not running, it is
-// HealthUnknown.
+// HealthStatus is the result of an instance's health checks. Instances that are not running have HealthUnknown.
 type HealthStatus uint8
 
 const (
@@ -22,16 +21,15 @@ var healthNames = [...]string{"unknown", "healthy", "unhealthy"}
 
 func (h HealthStatus) String() string { return enumString(h, healthNames[:]) }
 
-// MarshalText returns the name that users see.
+// MarshalText implements encoding.TextMarshaler.
 func (h HealthStatus) MarshalText() ([]byte, error) { return []byte(h.String()), nil }
 
-// UnmarshalText parses the result of MarshalText.
+// UnmarshalText implements encoding.TextUnmarshaler.
 func (h *HealthStatus) UnmarshalText(b []byte) error {
 	return enumParse(h, b, healthNames[:], "health")
 }
 
-// HealthOf returns the health of an instance in phase p. This is h if the instance is running, and HealthUnknown
-// otherwise.
+// HealthOf returns h if p is PhaseRunning, and HealthUnknown otherwise.
 func HealthOf(p Phase, h HealthStatus) HealthStatus {
 	if p != PhaseRunning || h > HealthUnhealthy {
 		return HealthUnknown
@@ -57,7 +55,7 @@ func CheckTypes() []CheckType { return []CheckType{CheckHTTP, CheckTCP, CheckGRP
 type Check struct {
 	Name    string
 	Type    CheckType
-	Port    string            `json:",omitempty"` // port label; default: the task's only port
+	Port    string            `json:",omitempty"` // port label; defaults to the task's only port
 	Path    string            `json:",omitempty"` // HTTP checks only
 	Method  string            `json:",omitempty"` // HTTP checks only
 	Headers map[string]string `json:",omitempty"` // HTTP checks only
@@ -65,21 +63,21 @@ type Check struct {
 	Command []string          `json:",omitempty"` // exec checks only: the program and its arguments
 
 	Interval time.Duration // time from the start of one probe to the start of the next
-	Timeout  time.Duration // maximum duration of a probe; default: DefaultCheckTimeout, but at most Interval
-	// StartPeriod is the time after a start during which failures don't count. Until the first probe passes, probes run
-	// every second, so that a new instance becomes healthy quickly.
+	Timeout  time.Duration // maximum duration of a probe; defaults to DefaultCheckTimeout, but at most Interval
+	// StartPeriod is the grace period after startup during which failures are ignored. Until the first probe passes,
+	// probes run every second, so that a new instance becomes healthy quickly.
 	StartPeriod            time.Duration
 	SuccessBeforePassing   int // number of consecutive successes before the check passes
 	FailuresBeforeCritical int // number of consecutive failures before the check is critical
-	RestartAfter           int // number of consecutive failures before the instance is restarted; 0: never
+	RestartAfter           int // consecutive failures that trigger a restart; 0 disables restarts
 }
 
 // MaxChecks is the maximum number of checks in a task.
 const MaxChecks = 16
 
-// UnmarshalJSON sets the defaults for missing keys. Unknown keys are errors.
+// UnmarshalJSON applies defaults for missing keys and rejects unknown keys.
 func (c *Check) UnmarshalJSON(b []byte) error {
-	type plain Check // has no UnmarshalJSON method, which would recurse
+	type plain Check // avoids infinite recursion
 	p := plain(DefaultCheck(""))
 	if err := DecodeJSON(b, &p); err != nil {
 		return err
@@ -137,7 +135,7 @@ func (c *Check) validateType() error {
 	case c.Type == CheckExec && len(c.Command) == 0:
 		return errorAt("command", "command is missing: an exec check requires one, such as [\"pg_isready\"]")
 	}
-	// Keys that are only allowed for one type of check, in the same order as in the documentation.
+	// Reject keys that belong to another check type. The order matches the documentation.
 	for _, field := range []struct {
 		key  string
 		set  bool

@@ -17,9 +17,8 @@ func MakeID(epoch, counter uint32) ID { return ID(epoch)<<32 | ID(counter) }
 func (id ID) Epoch() uint32 { return uint32(id >> 32) }
 
 // IDText converts between IDs and the 16 hexadecimal digits that users see. The first eight digits are a permutation of
-// the counter that depends on the cluster ID. So the texts of consecutive IDs already differ in the first digits, and a
-// short prefix is usually unique. The last eight digits are the epoch. The zero value is for a cluster that has no ID
-// yet.
+// the counter that depends on the cluster ID. As a result, consecutive IDs differ in their leading digits, and a short
+// prefix is usually unique. The last eight digits are the epoch. The zero value is for a cluster that has no ID yet.
 type IDText struct{ key [4]uint32 }
 
 // NewIDText returns the converter for a cluster. It only depends on the cluster ID, so all machines show the same text

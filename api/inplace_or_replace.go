@@ -60,6 +60,5 @@ func sameJSON(a, b any) bool {
 // SameTask reports whether two tasks are equal.
 func SameTask(a, b *Task) bool { return sameJSON(a, b) }
 
-// CanRevertTo reports whether a revert of the current version j can choose version v by itself: v must be stable and
-// have different content.
+// CanRevertTo reports whether v qualifies as the default revert target for j. It must be stable and differ from j.
 func (j *Job) CanRevertTo(v *Job) bool { return v.Stable && !SpecEqual(v, j) }

@@ -17,7 +17,7 @@ func IsRuntimeName(name string) bool {
 }
 
 // Interpolate replaces each ${name} that is a runtime variable with the result of lookup. It returns the names that
-// lookup does not know, in order. It leaves all other ${...} unchanged, because they belong to the shell in the
+// lookup does not know, in order. It leaves all other ${...} unchanged, because they are meant for the shell in the
 // instance.
 func Interpolate(s string, lookup func(name string) (string, bool)) (out string, unknown []string) {
 	if !strings.Contains(s, "${") {

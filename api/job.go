@@ -53,18 +53,18 @@ const (
 type Job struct {
 	Name        string
 	Type        JobType
-	Datacenters []string // empty: all
+	Datacenters []string // empty means all datacenters
 	Priority    int
 	Meta        map[string]string `json:",omitempty"`
-	Scheduler   string            `json:",omitempty"` // scheduling algorithm; "": the servers' default
-	Periodic    *Periodic         `json:",omitempty"` // runs the job on a schedule; nil: not periodic
+	Scheduler   string            `json:",omitempty"` // scheduling algorithm; empty uses the server default
+	Periodic    *Periodic         `json:",omitempty"` // nil unless the job runs on a schedule
 	Tasks       []*Task           // sorted by name
 
-	Parameterized *Parameterized `json:",omitempty"` // runs the job on request; nil: not parameterized
+	Parameterized *Parameterized `json:",omitempty"` // nil unless the job runs on dispatch
 
 	Version           uint64      // increases by one with each change, even after a purge
 	Stopped           bool        // all instances must stop
-	SkipShutdownDelay bool        `json:",omitempty"` // stop them without waiting for their tasks' ShutdownDelay
+	SkipShutdownDelay bool        `json:",omitempty"` // stop instances without waiting for ShutdownDelay
 	SubmittedAt       time.Time   // by the leader's clock
 	SubmittedBy       string      `json:",omitempty"` // the user who submitted this version; "" if unknown
 	Origin            Reason      `json:",omitempty"` // what created this version, if it was not submitted
@@ -78,7 +78,7 @@ type Job struct {
 	Tags              []string    `json:",omitempty"` // sorted; a version with tags is always kept
 	Source            *Source     `json:",omitempty"` // nil if the job was submitted as JSON
 	CreateIndex       uint64
-	ModifyIndex       uint64 // only increased by a new version, a count change or a stop
+	ModifyIndex       uint64 // only updated when the job is changed, scaled or stopped
 }
 
 // Task returns the task with this name, or nil.
@@ -145,8 +145,8 @@ const (
 	JobDead     = "stopped"  // stopped, and no instances are left
 )
 
-// DeriveStatus returns the job's status. The other fields of s must already be set. live is the number of allocations
-// that are not terminal, and open reports whether the job has an open evaluation.
+// DeriveStatus computes the job's status from the other fields of s. live is the number of non-terminal allocations,
+// and open indicates whether the job has an open evaluation.
 func (s *JobSummary) DeriveStatus(j *Job, live int, open bool) string {
 	c := &s.Counts
 	switch {
@@ -179,7 +179,7 @@ type JobStatus struct {
 	Job         *Job
 	Summary     JobSummary
 	Allocations []*Allocation   // sorted by task and instance number, newest first
-	Evaluation  *Evaluation     // the latest one
-	Deployment  *DeploymentView `json:",omitempty"` // of the current version
-	Launches    *LaunchStatus   `json:",omitempty"` // of periodic and parameterized jobs
+	Evaluation  *Evaluation     // most recent evaluation
+	Deployment  *DeploymentView `json:",omitempty"` // deployment of the current version
+	Launches    *LaunchStatus   `json:",omitempty"` // only set for periodic and parameterized jobs
 }

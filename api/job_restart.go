@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// RestartRequest replaces instances with new ones that have the same content.
+// RestartRequest asks to replace a job's instances without changing their specification.
 type RestartRequest struct {
-	Task      string `json:",omitempty"` // "": all tasks; required for Instances if the job has several tasks
-	Instances []int  `json:",omitempty"` // instance numbers; empty: all
+	Task      string `json:",omitempty"` // empty selects all tasks; required with Instances if there are several tasks
+	Instances []int  `json:",omitempty"` // instance numbers; empty selects all
 	// CheckIndex, if set, must equal the job's modify index. Otherwise nothing is written and the error is
 	// CodeConflict.
 	CheckIndex *uint64 `json:",omitempty"`
@@ -24,15 +24,15 @@ type Restarted struct {
 	Renewals []Renewal `json:",omitempty"`
 }
 
-// Renewal requires instances of a task to be replaced even though the task has not changed. It applies to instances
-// that were placed in versions before Before.
+// Renewal forces instances of a task to be replaced even though the task has not changed. It applies to instances whose
+// version is lower than Before.
 type Renewal struct {
 	Task   string
-	Slots  []int `json:",omitempty"` // sorted; empty: all
+	Slots  []int `json:",omitempty"` // sorted; empty selects all slots
 	Before uint64
 }
 
-// Renews reports whether a restart must replace an instance that was placed or updated in place in this version.
+// Renews reports whether a pending restart applies to the instance with the given task, slot and version.
 func (j *Job) Renews(task string, slot uint32, version uint64) bool {
 	if j.Restarted == nil {
 		return false
@@ -70,7 +70,7 @@ func (j *Job) Restart(task string, slots []int, version uint64) (*Restarted, Rea
 		if task != "" && t.Name != task {
 			continue
 		}
-		if len(slots) == 0 { // this restart includes the earlier ones
+		if len(slots) == 0 { // a full restart supersedes earlier ones
 			next.Renewals = slices.DeleteFunc(next.Renewals, func(r Renewal) bool { return r.Task == t.Name })
 		}
 		next.Renewals = append(next.Renewals, Renewal{Task: t.Name, Slots: slots, Before: version})
@@ -97,8 +97,8 @@ func (j *Job) instances(task string, slots []int) string {
 	return FirstOf(names, 3)
 }
 
-// Pending returns the restarts that are still in progress, for the next version of the job. needed reports whether a
-// renewal still has instances to replace.
+// Pending returns the unfinished restarts to carry over to the job's next version. The needed callback reports whether
+// a renewal still has instances to replace.
 func (r *Restarted) Pending(needed func(Renewal) bool) *Restarted {
 	if r == nil {
 		return nil
@@ -151,7 +151,7 @@ func (j *Job) CheckRestart(r RestartRequest) ([]int, error) {
 	return slots, nil
 }
 
-// FirstOf returns up to most names and the number of the others, such as "a, b and 3 more".
+// FirstOf joins the first few names and summarizes the rest, as in "a, b and 3 more".
 func FirstOf(names []string, limit int) string {
 	if len(names) <= limit {
 		return strings.Join(names, ", ")

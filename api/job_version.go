@@ -36,7 +36,7 @@ type Revision struct {
 
 // TagRequest adds a tag to a version or removes it.
 type TagRequest struct {
-	Version string `json:",omitempty"` // number, tag, VersionCurrent or VersionPrevious; "" with Remove
+	Version string `json:",omitempty"` // number, tag, VersionCurrent or VersionPrevious; empty if Remove is set
 	Tag     string
 	Remove  bool `json:",omitempty"`
 }
@@ -86,12 +86,12 @@ func (j *Job) CheckScale(task string, count int) (int, error) {
 	return index, nil
 }
 
-// History reads the versions of a job and makes changes based on existing versions.
+// History is the API for a job's versions and the operations based on them.
 type History interface {
-	// JobHistory returns the kept versions of a job, newest first, with the changes in each version.
+	// JobHistory returns the retained versions of a job, newest first, with the changes in each version.
 	JobHistory(ctx context.Context, name string, q Query) ([]*Revision, ReadMeta, error)
-	// TagVersion tags a version, which is then always kept. If another version has the tag, the tag moves to the new
-	// one. If Remove is set, TagVersion removes the tag instead. It returns the changed version.
+	// TagVersion tags a version, which protects it from garbage collection. If another version has the tag, the tag
+	// moves to the new one. If Remove is set, TagVersion removes the tag instead. It returns the changed version.
 	TagVersion(ctx context.Context, name string, r TagRequest, w WriteMeta) (*Job, error)
 	// RevertJob registers the content of an older version as a new version. If the job is stopped, it starts again.
 	RevertJob(ctx context.Context, name string, r RevertRequest, w WriteMeta) (*Registered, error)
@@ -102,7 +102,7 @@ type History interface {
 	RestartJob(ctx context.Context, name string, r RestartRequest, w WriteMeta) (*Registered, error)
 }
 
-// CheckTag checks a tag. The error message completes a sentence that starts with the tag.
+// CheckTag validates a version tag. Callers should prefix the error with the tag.
 func CheckTag(tag string) error {
 	if err := CheckName(tag); err != nil {
 		return err

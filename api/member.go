@@ -28,13 +28,13 @@ type Member struct {
 	Datacenter string
 	Version    string
 	GossipAddr string // host:port
-	RPCAddr    string // for sessions and Raft; servers only
+	RPCAddr    string // address for sessions and Raft; servers only
 	HTTPAddr   string
 	ClusterID  string // "" if not known yet
 	HasState   bool   // whether the server has Raft state; servers only
 	Expect     int    // value of -bootstrap-expect; servers only
-	Leader     bool   `json:",omitempty"` // set by the server that answers
-	Voter      bool   `json:",omitempty"` // set by the server that answers
+	Leader     bool   `json:",omitempty"` // filled in by the responding server
+	Voter      bool   `json:",omitempty"` // filled in by the responding server
 }
 
 // MemberEvent reports that a member joined, failed, left or changed its properties. Member.Status tells which of these
@@ -48,10 +48,10 @@ type RaftPeer struct {
 	Address  string
 	Leader   bool
 	Voter    bool
-	LastSeen string // for display
+	LastSeen string // formatted for display
 }
 
-// Leader is the server that leads the cluster.
+// Leader identifies the current Raft leader.
 type Leader struct {
 	ID      string
 	Name    string

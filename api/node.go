@@ -28,7 +28,7 @@ type Node struct {
 	Version    string            // the node's version of Cube
 	Attributes map[string]string // detected properties, such as kernel.name, cpu.arch and driver.docker.version
 	Meta       map[string]string `json:",omitempty"` // from the client's configuration
-	Resources  Resources         // resources available to instances: those of the machine minus the reserved ones
+	Resources  Resources         // allocatable resources: the machine's total minus what is reserved
 	Drivers    map[string]DriverInfo
 	Devices    []DeviceGroup `json:",omitempty"` // sorted by type and model
 	Volumes    []NodeVolume  `json:",omitempty"` // sorted by name
@@ -41,7 +41,7 @@ type Node struct {
 	StatusAt     time.Time
 	// EligibilityAt is when Ineligible last changed; zero if it never did.
 	EligibilityAt     time.Time `json:",omitzero"`
-	EligibilityBy     string    `json:",omitempty"` // user who last changed it; "" if unknown
+	EligibilityBy     string    `json:",omitempty"` // user who last changed the eligibility, if known
 	EligibilityReason string    `json:",omitempty"` // reason given by that user, or the reason for the drain
 	Drain             *Drain    `json:",omitempty"` // current or latest drain; nil if the node is eligible
 	// Disconnection describes the node's latest disconnect during which instances were kept.
@@ -72,8 +72,8 @@ func checkReason(name, text string) error {
 	return nil
 }
 
-// IneligibleReason returns why a node that is up does not accept new instances, including the responsible user and
-// their message. It is empty if the node is eligible.
+// IneligibleReason returns why a node does not accept new instances, including who made it ineligible and their
+// message. It returns "" for eligible nodes.
 func (n *Node) IneligibleReason() Reason {
 	switch {
 	case n.Drain.Active():
@@ -100,8 +100,8 @@ func (n *Node) UnreadySince() (t time.Time) {
 	return t
 }
 
-// Changes returns what has changed in the properties that a node reports. It only considers volumes, devices, drivers,
-// resources and new problems.
+// Changes describes how the node's fingerprint differs from old. It covers volumes, devices, drivers, resources and
+// newly reported problems.
 func (n *Node) Changes(old *Node) Reason {
 	var changes []Reason
 	add := func(code ReasonCode, args ...any) { changes = append(changes, NewReason(code, args...)) }
@@ -196,12 +196,12 @@ type NodeLoad struct {
 	Uptime       time.Duration
 }
 
-// NodeView is a node as shown by the HTTP API and the CLI: the replicated fields, and data that only the leader has.
+// NodeView is the API representation of a node: the replicated fields, and data that only the leader has.
 type NodeView struct {
 	Node
-	Held        Resources // reserved by its allocations
+	Held        Resources // resources reserved by the node's allocations
 	Running     int       // number of running instances
-	Allocations int       // number of allocations that are not terminal
+	Allocations int       // number of non-terminal allocations
 	// DeviceUse lists the devices in the order of Devices, followed by reserved devices that the node no longer
 	// reports.
 	DeviceUse []DeviceUse `json:",omitempty"`

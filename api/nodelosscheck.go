@@ -1,6 +1,6 @@
 package api
 
-// Values of NodeLossCheck.Tolerated, which tells whether all instances could be placed again after the loss of any
+// Values of NodeLossCheck.Tolerated, which indicates whether all instances could be placed again after the loss of any
 // single node.
 const (
 	ToleratedYes     = "yes"
@@ -16,8 +16,8 @@ const MaxCriticalNodes = 10
 type NodeLossCheck struct {
 	Tolerated string
 	Nodes     int        // number of nodes with instances that would have to move
-	Checked   int        // number of these nodes that were checked
-	Failing   int        // number of checked nodes whose loss would leave instances without a node
+	Checked   int        // number of nodes that were checked
+	Failing   int        // number of checked nodes whose loss would leave instances unplaced
 	Critical  []NodeLoss `json:",omitempty"` // the nodes whose loss would leave the most instances without a node
 	WorstLoss *WorstLoss `json:",omitempty"` // nil if no instance would have to move
 }
@@ -26,7 +26,7 @@ type NodeLossCheck struct {
 type NodeLoss struct {
 	ID, Name string
 	Missing  int
-	Instance string // the first instance without a node, for example web[3]
+	Instance string // first instance that could not be placed, such as web[3]
 	Lacks    Filter `json:",omitzero"` // the filter that rejects this instance on the closest node
 }
 

@@ -18,13 +18,13 @@ const (
 
 const (
 	// MaxPayload is the maximum size of a payload in bytes. The payload is stored with the launched job, both in the
-	// log and in every server's memory. Store larger data elsewhere, and put its address in the payload.
+	// log and in every server's memory. Store larger data elsewhere, and put a reference to it in the payload.
 	MaxPayload = 16 << 10
 	// MaxUnfinished is the maximum number of unfinished jobs launched by the same job. If you need more, use a message
 	// queue.
 	MaxUnfinished = 1000
 
-	maxDispatchID   = 128 // bytes
+	maxDispatchID   = 128 // in bytes
 	maxDispatchKeys = 64  // number of meta keys
 	maxFileName     = 255 // the usual limit of file systems
 )
@@ -40,8 +40,8 @@ const maxParameterizedName = MaxNameLength - len("-01234567")
 // parameterized job itself has no instances.
 type Parameterized struct {
 	Payload      string   // PayloadOptional, PayloadRequired or PayloadForbidden
-	MetaRequired []string `json:",omitempty"` // keys, sorted
-	MetaOptional []string `json:",omitempty"` // keys, sorted
+	MetaRequired []string `json:",omitempty"` // sorted meta keys that a dispatch must set
+	MetaOptional []string `json:",omitempty"` // sorted meta keys that a dispatch may set
 }
 
 // DispatchPayload writes the payload of the dispatch to a file for the instances of a task.
@@ -61,7 +61,7 @@ type DispatchRequest struct {
 // Dispatched is the request that launched a job.
 type Dispatched struct {
 	DispatchRequest
-	Keys []string `json:",omitempty"` // meta keys for its instances, sorted
+	Keys []string `json:",omitempty"` // sorted meta keys that are exposed to the instances
 }
 
 // Dispatches launches parameterized and periodic jobs on request.
@@ -95,7 +95,7 @@ func (r *DispatchRequest) Same(other *DispatchRequest) bool {
 	return bytes.Equal(r.Payload, other.Payload) && maps.Equal(r.Meta, other.Meta)
 }
 
-// Check checks the parts of a request that do not depend on the job.
+// Check validates the request independently of any job.
 func (r *DispatchRequest) Check() error {
 	switch {
 	case len(r.Payload) > MaxPayload:

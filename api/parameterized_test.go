@@ -21,8 +21,8 @@ func resizeJob(change func(*Job)) *Job {
 
 func unchangedJob(*Job) {}
 
-// TestDispatchable checks which requests a job accepts, and which errors it returns for the others.
-func TestDispatchable(t *testing.T) {
+// TestCheckDispatch checks which requests a job accepts, and which errors it returns for the others.
+func TestCheckDispatch(t *testing.T) {
 	size := map[string]string{"width": "3", "height": "4"}
 	with := func(key, value string) map[string]string {
 		m := maps.Clone(size)

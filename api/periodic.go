@@ -19,7 +19,7 @@ const (
 // itself has no instances.
 type Periodic struct {
 	Crons           []string // see package cron; if several are due at the same time, the job is launched once
-	TimeZone        string   `json:",omitempty"` // IANA name; "": UTC
+	TimeZone        string   `json:",omitempty"` // IANA name; defaults to UTC
 	ProhibitOverlap bool     `json:",omitempty"` // skip a launch if the previous one is still running
 	OnMissed        string
 }
@@ -49,7 +49,7 @@ type Launched struct {
 type LaunchStatus struct {
 	Next     []time.Time    `json:",omitempty"` // the next few scheduled times
 	Children []JobSummary   `json:",omitempty"` // newest first, at most MaxShownChildren
-	Counts   map[string]int `json:",omitempty"` // children by status, without zeros
+	Counts   map[string]int `json:",omitempty"` // number of children by status; zero counts are omitted
 }
 
 // MaxShownChildren is the maximum number of children in a status.

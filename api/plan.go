@@ -1,7 +1,8 @@
 package api
 
-// Plan is the scheduler's result for a batch of evaluations. It contains the versions of the data that it is based on.
-// The versions are checked again when the plan is committed, and only placements that are no longer valid are rejected.
+// Plan is the scheduler's result for a batch of evaluations. It records the indexes that it was computed from. When the
+// plan is committed, each placement is verified against the current state, and stale placements are rejected
+// individually.
 type Plan struct {
 	BaseIndex uint64 // index of the snapshot that the plan is based on
 	Jobs      []JobPlan
@@ -28,16 +29,16 @@ type JobPlan struct {
 	Explanations   []Explanation
 	Placements     []Placement
 	Stops          []Stop
-	// WakeAt is when to evaluate the job again if the evaluation stays open, in Unix nanoseconds. With 0, the job is
-	// only evaluated again after a change.
+	// WakeAt is when to evaluate the job again if the evaluation stays open, in Unix nanoseconds. If it is 0, the job
+	// is only evaluated again after a change.
 	WakeAt       int64
 	InPlace      []ID // allocations to update in place to the job's current version
 	Preemptions  []Preemption
 	Reservations []Reservation // capacity to reserve for the job until its next evaluation
 }
 
-// Reservation is capacity on a node that is reserved for a job until there is enough of it for an instance. Jobs with
-// lower priority cannot use it.
+// Reservation holds capacity on a node for a blocked job until enough has been freed to place an instance.
+// Lower-priority jobs cannot use it.
 type Reservation struct {
 	Node      string // node ID
 	Resources Resources
@@ -58,7 +59,7 @@ type Placement struct {
 	Version uint64
 	Node    string
 	// Replaces is the allocation that this one replaces, or 0. If that allocation is live, the same JobPlan contains
-	// its Stop, and either both are committed or neither is.
+	// its Stop, and the two are committed atomically.
 	Replaces ID
 	Beside   bool              // the old instance keeps running until a later plan stops it
 	Tracker  RescheduleTracker // previous attempts in this slot

@@ -8,12 +8,12 @@ import (
 // Query contains the options of a read request.
 type Query struct {
 	// Index makes the request a blocking query. It returns when the requested data changes after this index, or after
-	// Wait. With 0, it returns immediately.
+	// Wait. If Index is 0, the request returns immediately.
 	Index uint64
-	Wait  time.Duration // maximum MaxWait; default: DefaultWait
+	Wait  time.Duration // defaults to DefaultWait and is capped at MaxWait
 	// Stale allows any server to answer, not just the leader. The data may then be out of date.
 	Stale  bool
-	Prefix string // for lists: return only IDs or names with this prefix
+	Prefix string // filters list results by ID or name prefix
 	// Awake, if set, is called after the wait and before the data is read. Requests that arrive before it is called can
 	// share the result. It is not sent over the network.
 	Awake func()
@@ -33,7 +33,7 @@ type ReadMeta struct {
 // WriteMeta is passed with every user write.
 type WriteMeta struct {
 	// RequestID makes a write idempotent. A repeated request with the same ID and body returns the first result without
-	// writing again. With a different body, it is a conflict. At most 64 bytes; "": not idempotent.
+	// writing again. Reusing an ID with a different body is a conflict. The ID is optional and limited to 64 bytes.
 	RequestID string
 	Who       string // user name, recorded with the change
 }
@@ -41,7 +41,7 @@ type WriteMeta struct {
 // LogRequest selects logs of an allocation.
 type LogRequest struct {
 	Stream string // "stdout", "stderr", or "" for both in the order they were written
-	Tail   int    // number of past lines to start with; -1: all that are kept
+	Tail   int    // number of past lines to start with, or -1 for all
 	Follow bool   // stream new lines until the allocation is terminal or the context is done
 	// Since omits lines that started before this time, by the node's clock. Lines without a known time are always
 	// included. The zero time means no limit.
@@ -49,7 +49,7 @@ type LogRequest struct {
 	// Timestamps adds the time before each line (see CutLogTime). In this case, only complete lines are sent, unless
 	// they are longer than 64 KiB or their instance has ended.
 	Timestamps bool
-	// Part is the name of the sidecar or hook whose logs are requested; "": the main container.
+	// Part selects a sidecar or hook by name. If it is empty, the logs of the main container are returned.
 	Part string
 }
 

@@ -23,8 +23,8 @@ type ReasonPart struct {
 	Args []string `json:",omitempty"`
 }
 
-// MaxReasonArg is the maximum size of an argument in bytes. Longer arguments are cut off, because texts such as
-// Docker's errors can have any length.
+// MaxReasonArg is the maximum size of an argument in bytes. Longer arguments are truncated, because external text such
+// as a Docker error can be arbitrarily long.
 const MaxReasonArg = 384
 
 // A reason is stored as one string, which is small, comparable and cheap to share between rows. Each part ends with
@@ -42,7 +42,7 @@ var (
 )
 
 // NewReason returns a reason with one code. Arguments are strings, integers, durations or other reasons. Control
-// characters become spaces, and texts are cut off at MaxReasonArg.
+// characters become spaces, and strings are truncated to MaxReasonArg.
 func NewReason(code ReasonCode, args ...any) Reason {
 	var b strings.Builder
 	b.WriteString(string(code))
@@ -57,7 +57,7 @@ func NewReason(code ReasonCode, args ...any) Reason {
 	return b.String()
 }
 
-// cleanArg returns a text as one line of at most MaxReasonArg bytes. It does not change a nested reason, whose
+// cleanArg reduces s to a single line of at most MaxReasonArg bytes. It does not change a nested reason, whose
 // arguments are already clean.
 func cleanArg(s string) string {
 	if IsReason(s) {
@@ -72,7 +72,7 @@ func cleanArg(s string) string {
 	return Shorten(strings.TrimSpace(s), MaxReasonArg)
 }
 
-// JoinReasons returns a reason with all parts of the given ones, in order.
+// JoinReasons concatenates reasons.
 func JoinReasons(reasons ...Reason) Reason { return strings.Join(reasons, "") }
 
 // ReasonParts returns the codes of a reason with their arguments.
@@ -92,8 +92,7 @@ func ReasonParts(r Reason) []ReasonPart {
 	return parts
 }
 
-// TextReason returns a reason that contains text from outside Cube, such as a user's message. If the text is empty, so
-// is the reason.
+// TextReason wraps free-form text, such as a user's message, in a Reason. It returns "" for empty text.
 func TextReason(text string) Reason {
 	if text == "" {
 		return ""
@@ -155,5 +154,5 @@ func HasReason(r Reason, codes ...ReasonCode) bool {
 	return PickReason(r, func(c ReasonCode) bool { return slices.Contains(codes, c) }) != ""
 }
 
-// IsReason reports whether an argument of a reason is a reason itself.
+// IsReason reports whether an argument is a nested reason.
 func IsReason(arg string) bool { return strings.HasSuffix(arg, string(partEnd)) }

@@ -1,52 +1,51 @@
 package api
 
-// Codes for what clients report about instances. The comments list the arguments in order. Durations are in short form,
-// such as 5m.
+// Reason codes that clients report for instances. Durations are in short form, such as 5m.
 const (
-	ReasonProgress ReasonCode = "progress" // a driver's progress during a start
-	ReasonDriver   ReasonCode = "driver"   // a driver's explanation of how an instance ended
+	ReasonProgress ReasonCode = "progress" // args: a driver's progress during a start
+	ReasonDriver   ReasonCode = "driver"   // args: a driver's explanation of how an instance ended
 
 	// How an instance ended, or why it did not start.
-	ReasonExit           ReasonCode = "exit"            // exit code; signal, 0 for none
-	ReasonOutOfMemory    ReasonCode = "out-of-memory"   // memory limit in MiB, 0 if unknown
-	ReasonChildMemory    ReasonCode = "child-memory"    // memory limit in MiB, 0 if unknown (for a child process)
+	ReasonExit           ReasonCode = "exit"            // args: exit code, signal (0 for none)
+	ReasonOutOfMemory    ReasonCode = "out-of-memory"   // args: memory limit in MiB (0 if unknown)
+	ReasonChildMemory    ReasonCode = "child-memory"    // args: memory limit in MiB (a child process was killed)
 	ReasonServiceExit    ReasonCode = "service-exit"    // a service exited with code 0, which is a failure
-	ReasonInterrupted    ReasonCode = "interrupted"     // something other than Cube stopped it
-	ReasonExitUnseen     ReasonCode = "exit-unseen"     // it ended while the agent was down
-	ReasonInstanceGone   ReasonCode = "instance-gone"   // something other than Cube removed it
-	ReasonStartFailed    ReasonCode = "start-failed"    // error
-	ReasonMaxRun         ReasonCode = "max-run"         // max_run_duration
-	ReasonHookTimeout    ReasonCode = "hook-timeout"    // timeout of the hook
-	ReasonCheckRestart   ReasonCode = "check-restart"   // check; number of failures in a row; output
-	ReasonDisconnected   ReasonCode = "disconnected"    // time without contact with a server; stop_on_client_after
-	ReasonDriverDisabled ReasonCode = "driver-disabled" // driver
+	ReasonInterrupted    ReasonCode = "interrupted"     // stopped outside of Cube
+	ReasonExitUnseen     ReasonCode = "exit-unseen"     // exited while the agent was down
+	ReasonInstanceGone   ReasonCode = "instance-gone"   // removed outside of Cube
+	ReasonStartFailed    ReasonCode = "start-failed"    // args: error
+	ReasonMaxRun         ReasonCode = "max-run"         // args: max_run_duration
+	ReasonHookTimeout    ReasonCode = "hook-timeout"    // args: timeout of the hook
+	ReasonCheckRestart   ReasonCode = "check-restart"   // args: check, number of failures in a row, output
+	ReasonDisconnected   ReasonCode = "disconnected"    // args: time disconnected, stop_on_client_after
+	ReasonDriverDisabled ReasonCode = "driver-disabled" // args: driver
 	ReasonLaterRun       ReasonCode = "later-run"       // the servers already know about a later restart
-	ReasonRestart        ReasonCode = "restart"         // number of this restart; delay
-	ReasonRestartLimit   ReasonCode = "restart-limit"   // attempts; interval
+	ReasonRestart        ReasonCode = "restart"         // args: number of this restart, delay
+	ReasonRestartLimit   ReasonCode = "restart-limit"   // args: attempts, interval
 	ReasonAwaitingJob    ReasonCode = "awaiting-job"    // the job's specification is missing
-	ReasonCheck          ReasonCode = "check"           // check; output
-	ReasonHook           ReasonCode = "hook"            // kind; name; reason
+	ReasonCheck          ReasonCode = "check"           // args: check, output
+	ReasonHook           ReasonCode = "hook"            // args: kind, name, reason
 	ReasonRunning        ReasonCode = "running"         // the hook is running
 
 	// Why an instance stops or has stopped.
-	ReasonStopped        ReasonCode = "stopped"         // on request
+	ReasonStopped        ReasonCode = "stopped"         // stopped on request
 	ReasonNeverStarted   ReasonCode = "never-started"   // stopped before its first start
-	ReasonShutdownDelay  ReasonCode = "shutdown-delay"  // delay
-	ReasonStopFailed     ReasonCode = "stop-failed"     // error; delay until the next attempt
+	ReasonShutdownDelay  ReasonCode = "shutdown-delay"  // args: delay
+	ReasonStopFailed     ReasonCode = "stop-failed"     // args: error, delay until the next attempt
 	ReasonHookStopped    ReasonCode = "hook-stopped"    // the hook stopped with its instance
-	ReasonEndedElsewhere ReasonCode = "ended-elsewhere" // phase according to the servers
+	ReasonEndedElsewhere ReasonCode = "ended-elsewhere" // args: phase according to the servers
 	ReasonUnknown        ReasonCode = "unknown"         // unknown to the servers
 	ReasonOrphan         ReasonCode = "orphan"          // unknown to the servers, because a snapshot was restored
 	ReasonAgentStopped   ReasonCode = "agent-stopped"   // the agent ran with -dev and has shut down
 
 	// What happened to the data of the previous instance, for jobs with a sticky disk.
-	ReasonDataFetched    ReasonCode = "data-fetched"     // node; bytes; duration
-	ReasonDataNotFetched ReasonCode = "data-not-fetched" // node; error
-	ReasonLinksSkipped   ReasonCode = "links-skipped"    // number of symbolic links that point outside the data
+	ReasonDataFetched    ReasonCode = "data-fetched"     // args: node, bytes, duration
+	ReasonDataNotFetched ReasonCode = "data-not-fetched" // args: node, error
+	ReasonLinksSkipped   ReasonCode = "links-skipped"    // args: number of symbolic links that point outside the data
 	ReasonOlderData      ReasonCode = "older-data"       // it starts with older data from this node
 	ReasonNoData         ReasonCode = "no-data"          // it starts with an empty directory
-	ReasonDataFetching   ReasonCode = "data-fetching"    // node; bytes; percentage
-	ReasonDataWaiting    ReasonCode = "data-waiting"     // node; error
+	ReasonDataFetching   ReasonCode = "data-fetching"    // args: node, bytes, percentage
+	ReasonDataWaiting    ReasonCode = "data-waiting"     // args: node, error
 )
 
 // AboutData reports whether the code describes what happened to the previous instance's data.

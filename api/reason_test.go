@@ -21,7 +21,7 @@ func TestReasonParts(t *testing.T) {
 		t.Errorf("arguments are %s", got)
 	}
 	if got := parts[2].Args[0]; got != "a b c" {
-		t.Errorf("a text from outside is kept as %q", got)
+		t.Errorf("external text is stored as %q", got)
 	}
 	if ReasonParts("") != nil {
 		t.Error("the zero reason has parts")

@@ -8,11 +8,12 @@ import (
 
 // RebalanceBudget limits the moves in a rebalance.
 type RebalanceBudget struct {
-	// MaxMoves is how many instances can move at a time, and how many moves can start within Per.
+	// MaxMoves limits both the number of concurrent moves and the number of moves started in each Per interval.
 	MaxMoves int
-	// Per is the period for MaxMoves. With 0, the next move starts as soon as another one has finished.
+	// Per is the rate limit interval for MaxMoves. If it is 0, the next move starts as soon as another one finishes.
 	Per time.Duration
-	// MinGain is the minimum improvement of a move, in points: hundredths of the scheduler's score.
+	// MinGain is the smallest score improvement that justifies a move, in points. A point is 0.01 of the scheduler's
+	// score.
 	MinGain float64
 }
 
@@ -20,7 +21,7 @@ type RebalanceBudget struct {
 const (
 	// MaxRebalanceMoves is the maximum number of moves. Larger clusters need several rebalances.
 	MaxRebalanceMoves = 500
-	// MaxRebalancePer is the maximum of RebalanceBudget.Per.
+	// MaxRebalancePer is the upper limit for RebalanceBudget.Per.
 	MaxRebalancePer = 7 * 24 * time.Hour
 	maxMinGain      = 1000
 )
@@ -29,7 +30,7 @@ const (
 // for one small instance.
 func DefaultRebalanceBudget() RebalanceBudget { return RebalanceBudget{MaxMoves: 2, MinGain: 5} }
 
-// DefaultRebalancePer is the default Per of automatic rebalances.
+// DefaultRebalancePer is the default rate limit interval for automatic rebalances.
 const DefaultRebalancePer = 10 * time.Minute
 
 // Check returns an error if the budget is invalid.
@@ -60,8 +61,8 @@ const (
 type Rebalance struct {
 	Stage     RebalanceStage
 	By        string    `json:",omitempty"` // the user who started it; "" if unknown
-	Automatic bool      `json:",omitempty"` // started by the servers' configuration
-	StartedAt time.Time // by the leader's clock, like all times here
+	Automatic bool      `json:",omitempty"` // started automatically rather than by a user
+	StartedAt time.Time // all timestamps use the leader's clock
 	EndedAt   time.Time // zero while moves are waiting or in progress
 	Budget    RebalanceBudget
 	Moves     []Move // in the order in which they start
@@ -89,7 +90,7 @@ const (
 // Terminal reports whether the move has ended.
 func (s MoveStage) Terminal() bool { return s == MoveDone || s == MoveDropped }
 
-// Move moves an instance to another node.
+// Move is the migration of one instance to another node as part of a rebalance.
 type Move struct {
 	Allocation ID
 	Job, Task  string
@@ -107,7 +108,7 @@ type Move struct {
 func (m *Move) InProgress() bool { return m.Stage == MoveActive || m.Stage == MoveUndone }
 
 // RebalanceRequest starts or previews a rebalance.
-type RebalanceRequest struct{ Budget RebalanceBudget } // zero value: DefaultRebalanceBudget
+type RebalanceRequest struct{ Budget RebalanceBudget } // defaults to DefaultRebalanceBudget
 
 // Check sets the default budget if there is none, and returns an error if the request is invalid.
 func (r *RebalanceRequest) Check() error {
@@ -121,7 +122,7 @@ func (r *RebalanceRequest) Check() error {
 type RebalancePlan struct {
 	Algorithm string        // default scheduling algorithm
 	Moves     []PlannedMove // sorted by gain, highest first
-	More      bool          `json:",omitempty"` // more moves would be useful after these
+	More      bool          `json:",omitempty"` // another rebalance could find further moves
 	Nodes     []NodeOutcome // nodes that instances leave or move to, fullest first
 	Before    Levels
 	After     Levels
@@ -133,10 +134,10 @@ type RebalancePlan struct {
 // PlannedMove is a move that a rebalance would make.
 type PlannedMove struct {
 	Allocation string // allocation ID
-	Name       string // for example web[3]
+	Name       string // e.g. web[3]
 	From, To   string // node names
 	Gain       float64
-	Why        string // the parts of the gain, for example "binpack +31, affinity +50"
+	Why        string // breakdown of the gain, such as "binpack +31, affinity +50"
 }
 
 // Levels shows how full the ready and eligible nodes are. Each node is measured by its scarcest resource.
@@ -182,17 +183,17 @@ type RebalanceStatus struct {
 	Moves     []MoveView
 }
 
-// MoveView is a move as shown by the HTTP API and the CLI.
+// MoveView is the API representation of a move.
 type MoveView struct {
 	Allocation string // allocation ID
-	Name       string // for example web[3]
+	Name       string // e.g. web[3]
 	From, To   string // node names
 	Gain       float64
 	Stage      MoveStage
 	Successor  string       `json:",omitempty"` // ID of the allocation that replaces it; "" until it is placed
 	Phase      Phase        // phase of the replacement
 	Health     HealthStatus // health of the replacement
-	Text       string       // what it is waiting for or how it ended, for example "waits to be healthy on n4"
+	Text       string       // describes what the move is waiting for or how it ended
 }
 
 // Active reports whether moves are waiting or in progress.

@@ -19,8 +19,8 @@ func DelayFunctions() []string { return []string{DelayConstant, DelayExponential
 // Reschedule defines how an instance is replaced after it has reached its restart limit. The replacement runs on
 // another node if possible. The delay is reset after an instance has run for MaxDelay.
 type Reschedule struct {
-	Attempts      int           // number of replacements allowed within Interval; -1: no limit
-	Interval      time.Duration `json:",omitempty"` // period for Attempts, which starts with the first failure
+	Attempts      int           // number of replacements allowed within Interval; -1 means unlimited
+	Interval      time.Duration `json:",omitempty"` // window for counting attempts, starting at the first failure
 	Delay         time.Duration // delay before the first replacement
 	DelayFunction string
 	MaxDelay      time.Duration // maximum delay
@@ -36,9 +36,9 @@ func (t *Task) Rescheduling(kind JobType) Reschedule {
 
 // RescheduleTracker counts the replacements of a slot after failures. It is zero for the first instance.
 type RescheduleTracker struct {
-	Since  int64  // start of the interval for Used, in Unix nanoseconds by the leader's clock
+	Since  int64  // start of the current interval, in Unix nanoseconds
 	Used   uint32 // replacements in the current interval
-	Streak uint32 // replacements in quick succession, which increase the delay
+	Streak uint32 // consecutive short-lived replacements, which drive the backoff
 }
 
 // RescheduleHistory contains the data that determines how a failed instance is replaced.
@@ -69,7 +69,7 @@ func (r Reschedule) Next(p RescheduleHistory) (next RescheduleTracker, due int64
 	return next, p.EndedAt + int64(delay), true
 }
 
-// delay returns the delay after n replacements in quick succession.
+// delay returns the backoff after n consecutive replacements.
 func (r Reschedule) delay(n uint32) time.Duration {
 	ceiling := max(r.Delay, r.MaxDelay)
 	before, d := time.Duration(0), r.Delay

@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// Resources is an amount of resources. The numbers are integers, so that all servers compute the same sums.
+// Resources is a quantity of CPU, memory and disk. The values are integers to avoid rounding differences between
+// servers.
 type Resources struct {
 	CPU    int64 // thousandths of a core
 	Memory int64 // MiB
@@ -31,13 +32,13 @@ func (r Resources) Max(o Resources) Resources {
 	return Resources{CPU: max(r.CPU, o.CPU), Memory: max(r.Memory, o.Memory), Disk: max(r.Disk, o.Disk)}
 }
 
-// Fits reports whether free contains at least r.
+// Fits reports whether r fits within the free resources.
 func (r Resources) Fits(free Resources) bool {
 	return r.CPU <= free.CPU && r.Memory <= free.Memory && r.Disk <= free.Disk
 }
 
-// Shortfall returns the name of the first resource that free has too little of, and both amounts. If r fits, the name
-// is "".
+// Shortfall returns the first resource for which r exceeds free, with the requested and available amounts. The name is
+// empty if r fits.
 func (r Resources) Shortfall(free Resources) (name, wanted, seen string) {
 	switch {
 	case r.CPU > free.CPU:

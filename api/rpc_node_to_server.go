@@ -8,17 +8,17 @@ import (
 // Dispatcher is the API that servers provide to nodes. The server implements it in process, and package rest implements
 // it over a node's session. All methods are safe for concurrent use.
 type Dispatcher interface {
-	// Register registers the node and tells it what to do with the instances it already has. The node is initializing
-	// until it reports Ready, unless it has nothing to stop. It returns CodeConflict if another process with the same
-	// node ID is connected.
+	// Register registers the node and tells it what to do with the instances it already has. If the node has instances
+	// to stop, it stays in the initializing state until it reports Ready. Register returns CodeConflict if another
+	// process with the same node ID is connected.
 	Register(ctx context.Context, r *Registration) (*RegistrationAnswer, error)
 	// Poll is a long poll. It returns when something changes for the node after r.Index, or after about a minute. If
 	// the server's state is older than r.Index or r.Seen, Poll waits for the server to catch up, or returns
 	// CodeUnavailable so that the node tries another server.
 	Poll(ctx context.Context, r *PollRequest) (*PollAnswer, error)
 	// Report delivers allocation statuses and returns after they are committed. It ignores allocations of other nodes
-	// and lists them in the answer. If a report only contains the node's load, nothing is committed and Report returns
-	// immediately.
+	// and lists them in the response. If a report only contains the node's load, nothing is committed and Report
+	// returns immediately.
 	Report(ctx context.Context, r *Report) (*ReportAnswer, error)
 }
 
@@ -28,7 +28,7 @@ type Registration struct {
 	Node      *Node
 	ClusterID string // "" if the node has never joined a cluster
 	Epoch     uint32 // epoch of the last state that the node saw
-	Index     uint64 // latest index that the node saw; the server's answer is based on this index or a later one
+	Index     uint64 // highest index seen by the node; the response is at least this recent
 	Inventory []InventoryItem
 }
 
@@ -44,10 +44,10 @@ type InventoryItem struct {
 type Directive uint8
 
 const (
-	DirectiveRun      Directive = iota // keep it running
-	DirectiveStop                      // stop it: it should no longer be running
-	DirectiveUnknown                   // stop it: the state does not contain it
-	DirectiveShutdown                  // stop it gracefully: its resources are still reserved
+	DirectiveRun      Directive = iota // keep the instance running
+	DirectiveStop                      // stop the instance, which should no longer be running
+	DirectiveUnknown                   // stop the instance, which the servers have no record of
+	DirectiveShutdown                  // stop the instance gracefully; its resources are still reserved
 )
 
 // RegistrationAnswer is the response to a Registration.
@@ -56,7 +56,7 @@ type RegistrationAnswer struct {
 	Epoch     uint32
 	Index     uint64
 	Verdicts  []Directive // in the order of the inventory
-	Ready     bool        // the node is ready now; otherwise, it must first stop instances and then report Ready
+	Ready     bool        // if false, the node must stop leftover instances and then report Ready
 	Anew      bool        // after a disconnect, the node must report all running instances before Ready
 	Servers   []string    // RPC addresses of the servers, which the node saves
 	Elsewhere bool        // see PollAnswer.Elsewhere
@@ -67,13 +67,13 @@ type PollRequest struct {
 	Node        string
 	Incarnation uint64
 	Epoch       uint32
-	Index       uint64 // 0: return all allocations of the node that are not terminal
+	Index       uint64 // 0 requests all of the node's non-terminal allocations
 	Seen        uint64 // latest index that the node saw, if greater than Index
 	Load        *NodeLoad
 }
 
 // PollAnswer lists the node's changes since the requested index. If Register is set or Epoch differs from the node's,
-// the node must register again first. A node must never stop an allocation just because it is missing from an answer.
+// the node must register again first. A node must never stop an allocation just because it is missing from a response.
 type PollAnswer struct {
 	Epoch       uint32
 	Index       uint64
@@ -82,11 +82,11 @@ type PollAnswer struct {
 	Specs       []JobSpec // specs of the jobs whose instances should run
 	Servers     []string  // RPC addresses of the servers
 	NoLeader    bool      // this server does not know who the leader is; the node can try another server
-	Excess      float64   // share of this server's sessions that should move to other servers, from 0 to 1
+	Excess      float64   // fraction of this server's sessions that should move to other servers
 	Elsewhere   bool      // the node should move to another server now, if it knows one
 }
 
-// Assignment is an allocation in the form that its node receives.
+// Assignment is an allocation as sent to its node.
 type Assignment struct {
 	ID                ID
 	Job               string
@@ -95,18 +95,18 @@ type Assignment struct {
 	Slot              uint32
 	Desired           Desired
 	SkipShutdownDelay bool // with DesiredStop: skip the task's ShutdownDelay
-	Moved             bool // replaces an instance of the same version that is moving from another node (see Task.Move)
+	Moved             bool // replaces an instance that is migrating from another node (see Task.MigrateTimes)
 	// Previous lists earlier allocations of the slot that have ended, latest first. A sticky task can take over their
 	// data.
 	Previous []PreviousAllocation
 	Ports    []PortBinding
 	Devices  []DeviceClaim
-	Restarts uint32 // latest progress in the state; the node continues from there
+	Restarts uint32 // last recorded restart count, from which the node continues
 	Phase    Phase
 	Seq      uint64
 }
 
-// JobSpec is an encoded job version. It is encoded once and shared by all answers that contain it.
+// JobSpec is an encoded job version. It is encoded once and shared by all responses that contain it.
 type JobSpec struct {
 	Job     string
 	Version uint64
@@ -126,8 +126,8 @@ type Report struct {
 type ReportAnswer struct {
 	Index   uint64
 	Unknown []ID // allocations that do not belong to this node
-	// Spacing is how long the node should collect changes before it sends the next report. The first change after a
-	// quiet period is reported immediately.
+	// Spacing is how long the node should batch changes before it sends the next report. The first change after a quiet
+	// period is reported immediately.
 	Spacing time.Duration
 	// LoadEvery is the minimum time between reports that only contain the node's load.
 	LoadEvery time.Duration

@@ -17,7 +17,7 @@ type Worker interface {
 	// Usage measures instances and returns the status of their checks. It omits instances that are not running or have
 	// nothing to report.
 	Usage(ctx context.Context, allocations []ID) ([]AllocationUsage, error)
-	// EphemeralDisk streams the sticky directory of an ended allocation. If taken is set, it deletes the directory
+	// EphemeralDisk streams the sticky directory of a terminal allocation. If taken is set, it deletes the directory
 	// instead and returns nil. See DataMigrator.
 	EphemeralDisk(ctx context.Context, allocation ID, taken bool) (io.ReadCloser, error)
 	// Volume performs one step of creating or deleting a volume.

@@ -2,8 +2,7 @@ package api
 
 import "unicode/utf8"
 
-// Shorten returns text if it has at most size bytes. Otherwise, it cuts off the end and appends "...", so that the
-// result has at most size bytes. It does not split characters.
+// Shorten truncates text to at most size bytes, including a trailing "...". It never splits a UTF-8 character.
 func Shorten(text string, size int) string {
 	const dots = "..."
 	if len(text) <= size {

@@ -11,16 +11,16 @@ import (
 type PartKind string
 
 const (
-	KindPrestart PartKind = "prestart" // runs to completion before each start of the main container, one after another
-	KindSidecar  PartKind = "sidecar"  // runs next to the main container, and shares its network
+	KindPrestart PartKind = "prestart" // runs to completion before each start of the main container
+	KindSidecar  PartKind = "sidecar"  // runs alongside the main container and shares its network
 	KindPoststop PartKind = "poststop" // runs once, after the final exit of the main container
 )
 
 // PartKinds lists the kinds in the order in which they run.
 func PartKinds() []PartKind { return []PartKind{KindPrestart, KindSidecar, KindPoststop} }
 
-// TaskPart is a sidecar or hook of a task. It runs as part of each instance: it is placed together with the main
-// container, and shares the instance's ports.
+// TaskPart is a sidecar or lifecycle hook. It is placed together with the task's main container and shares the
+// instance's ports.
 type TaskPart struct {
 	Name      string
 	Kind      PartKind
@@ -36,16 +36,16 @@ type TaskPart struct {
 	Volumes []string `json:",omitempty"`
 	// Timeout limits how long a prestart or poststop runs. 0 means no limit, which is only allowed for a prestart.
 	Timeout   time.Duration  `json:",omitempty"`
-	Config    map[string]any `json:",omitempty"` // see Task
-	Sensitive []string       `json:",omitempty"` // see Task
+	Config    map[string]any `json:",omitempty"` // see Task.Config
+	Sensitive []string       `json:",omitempty"` // see Task.Sensitive
 }
 
 // MaxTaskParts is the maximum number of sidecars and hooks in a task.
 const MaxTaskParts = 16
 
-// UnmarshalJSON sets the defaults for missing keys. Unknown keys are errors.
+// UnmarshalJSON applies defaults for missing keys and rejects unknown keys.
 func (p *TaskPart) UnmarshalJSON(b []byte) error {
-	type plain TaskPart // has no UnmarshalJSON method, which would recurse
+	type plain TaskPart // avoids infinite recursion
 	v := plain(DefaultPart("", ""))
 	if err := DecodeJSON(b, &v); err != nil {
 		return err
@@ -63,7 +63,8 @@ func (t *Task) Part(name string) *TaskPart {
 	return &t.Parts[i]
 }
 
-// AsTask returns a copy of task t with the part's own settings, and with only those volumes that the part mounts.
+// AsTask returns the sidecar or hook as a standalone task: a copy of t with p's settings and only the volumes that p
+// mounts.
 func (p *TaskPart) AsTask(t *Task) *Task {
 	c := *t
 	c.Image = p.Image
@@ -84,8 +85,8 @@ func (p *TaskPart) AsTask(t *Task) *Task {
 	return &c
 }
 
-// Reserved returns the resources that an instance of the task reserves on its node. These are enough for the main
-// container with its sidecars, and for each prestart and poststop, which run while the other containers do not.
+// Reserved returns the resources that an instance reserves on its node. Hooks never run at the same time as other
+// containers, so this is the maximum of any single hook and the main container plus its sidecars.
 func (t *Task) Reserved() Resources {
 	held := Resources{}.Add(t.Resources) // Add ignores Swap, which is not reserved
 	for i := range t.Parts {
@@ -155,7 +156,7 @@ func (t *Task) validateParts() error {
 }
 
 func (p *TaskPart) validate(t *Task) error {
-	// These settings are the same as for a task, so use the same checks.
+	// Reuse the task's validation for the settings that both have in common.
 	c := p.AsTask(t)
 	for _, check := range []func() error{c.validateProgram, c.validateEnvironment} {
 		if err := check(); err != nil {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestHolds(t *testing.T) {
+func TestReserved(t *testing.T) {
 	task := DefaultTask("web")
 	task.Resources = Resources{CPU: 100, Memory: 128, Disk: 10, Swap: 64}
 	add := func(kind PartKind, r Resources) { task.Parts = append(task.Parts, TaskPart{Kind: kind, Resources: r}) }

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// MaxAssumptions is the maximum number of suppositions in one simulation.
+// MaxAssumptions is the maximum number of assumptions in one simulation.
 const MaxAssumptions = 100
 
 // Assumption is a hypothetical change to the cluster. Exactly one field is set.
@@ -67,13 +67,13 @@ type Simulation struct {
 
 // Totals counts instances by what happens to them.
 type Totals struct {
-	Moved    int // lose their node and are placed on another one
-	Placed   int // new, or waiting before the change
+	Moved    int // rescheduled after losing their node
+	Placed   int // newly added or previously blocked
 	InPlace  int // updated without a restart
 	Replaced int // replaced by new instances
 	Stopped  int // stopped and not replaced
-	Missing  int // running or requested by the change, but without a suitable node
-	Waiting  int // not placed before or after the change
+	Missing  int // left without a suitable node by the change
+	Waiting  int // unplaced both before and after the change
 	// GiveWay counts instances that are preempted by jobs with a higher priority. They also count as moved, missing or
 	// stopped.
 	GiveWay int `json:",omitempty"`
@@ -122,7 +122,7 @@ type NodeOutcome struct {
 	After    Fill
 }
 
-// Fill shows how much of the resources is reserved.
+// Fill is the reserved and total amount of resources.
 type Fill struct{ Held, Total Resources }
 
 // Fullest returns the name of the scarcest resource and how much of it is reserved, in percent. It returns 0 if there
@@ -162,7 +162,7 @@ func (s *Simulation) Summary() string {
 			noun += "s"
 		}
 		parts = append(parts, fmt.Sprintf("%d%s %s", p.n, noun, p.what))
-		noun = "" // "2 instances moved, 1 new"
+		noun = "" // only the first count names the unit: "2 instances moved, 1 added"
 	}
 	changes := strings.Join(parts, ", ")
 	switch {

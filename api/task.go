@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Task is a task of a job. Stored tasks are canonical, which means that all defaults are set. In task files and JSON, a
-// missing key stands for the value in DefaultTask, not for zero.
+// Task is a task of a job. Stored tasks are canonical, which means that all defaults are set. In task files and JSON,
+// omitted keys take their value from DefaultTask.
 type Task struct {
 	Name        string
 	Count       int
@@ -22,7 +22,7 @@ type Task struct {
 	Devices     []DeviceRequest `json:",omitempty"` // sorted by type
 	Volumes     []VolumeRequest `json:",omitempty"` // sorted by name
 	Restart     Restart
-	Reschedule  Reschedule        `json:",omitzero"`  // zero value: the default for the job type (see Rescheduling)
+	Reschedule  Reschedule        `json:",omitzero"`  // if zero, the job type's default applies (see Rescheduling)
 	Checks      []Check           `json:",omitempty"` // sorted by name
 	Update      Update            `json:",omitzero"`  // omitted if it is the default
 	Constraints []Constraint      `json:",omitempty"`
@@ -30,7 +30,7 @@ type Task struct {
 	DependsOn   []Dependency      `json:",omitempty"` // sorted by task
 	Spreads     []Spread          `json:",omitempty"`
 	KillTimeout time.Duration     // time between KillSignal and SIGKILL
-	KillSignal  string            `json:",omitempty"` // for example SIGTERM; if empty, the driver decides
+	KillSignal  string            `json:",omitempty"` // e.g. SIGTERM; if empty, the driver decides
 	Meta        map[string]string `json:",omitempty"`
 	Config      map[string]any    `json:",omitempty"` // options of the driver (see DriverOptions)
 
@@ -44,8 +44,8 @@ type Task struct {
 	Migrate    Migrate    `json:",omitzero"` // omitted if it is the default
 	Disconnect Disconnect `json:",omitzero"` // omitted if it is the default
 
-	EphemeralDisk   *EphemeralDisk   `json:",omitempty"` // nil: instances do not get their own directory
-	DispatchPayload *DispatchPayload `json:",omitempty"` // nil: instances do not get the payload as a file
+	EphemeralDisk   *EphemeralDisk   `json:",omitempty"` // optional scratch directory for each instance
+	DispatchPayload *DispatchPayload `json:",omitempty"` // optional file for the dispatch payload
 
 	// Parts are the sidecars and hooks of each instance, in the order of PartKinds.
 	Parts []TaskPart `json:",omitempty"`
@@ -54,9 +54,9 @@ type Task struct {
 	Sensitive []string `json:",omitempty"`
 }
 
-// UnmarshalJSON sets the defaults for missing keys. Unknown keys are errors.
+// UnmarshalJSON applies defaults for missing keys and rejects unknown keys.
 func (t *Task) UnmarshalJSON(b []byte) error {
-	type plain Task // has no UnmarshalJSON method, which would recurse
+	type plain Task // avoids infinite recursion
 	p := plain(*DefaultTask(""))
 	if err := DecodeJSON(b, &p); err != nil {
 		return err
@@ -77,8 +77,8 @@ func (t *Task) Port(label string) (Port, bool) {
 // Port is a port that a task listens on.
 type Port struct {
 	Label  string
-	To     int `json:",omitempty"` // port in the container; 0: the same as the host port
-	Static int `json:",omitempty"` // host port; 0: a dynamic port
+	To     int `json:",omitempty"` // port in the container; defaults to the host port
+	Static int `json:",omitempty"` // host port; 0 requests a dynamic port
 }
 
 // PortBinding is a host port that is reserved for an allocation.
@@ -97,8 +97,8 @@ const (
 // Restart defines how an instance is restarted on its node after it exits. The delay doubles with each restart, up to
 // MaxDelay. It is reset after an instance has run for Interval.
 type Restart struct {
-	Attempts int           // restarts allowed within Interval; -1: no limit
-	Interval time.Duration // period for Attempts
+	Attempts int           // restarts allowed within Interval; -1 means unlimited
+	Interval time.Duration // window in which attempts are counted
 	Delay    time.Duration // delay before the first restart
 	MaxDelay time.Duration // maximum delay
 	Mode     string

@@ -21,10 +21,9 @@ type Update struct {
 	// HealthyDeadline is the maximum time from the placement of an instance until it is healthy. If an instance takes
 	// longer, the deployment fails.
 	HealthyDeadline time.Duration
-	// ProgressDeadline is the maximum time until another instance becomes healthy. If this takes longer, the deployment
-	// fails.
+	// ProgressDeadline is how long the deployment can go without a new healthy instance before it fails.
 	ProgressDeadline time.Duration
-	// Canary is how many new instances run next to the old ones until the deployment is promoted. 0 means none.
+	// Canary is how many new instances run alongside the old ones until the deployment is promoted. 0 means none.
 	Canary int
 	// AutoPromote promotes the deployment when all canaries of the job are healthy.
 	AutoPromote bool
@@ -32,7 +31,7 @@ type Update struct {
 	AutoRevert bool
 }
 
-// Orders for replacing an instance or moving it to another node.
+// Values of Update.Order and Migrate.Order.
 const (
 	OrderStopFirst  = "stop-first"  // the new instance starts once the old one has stopped
 	OrderStartFirst = "start-first" // the old instance stops once the new one is healthy
@@ -101,7 +100,7 @@ func (t *Task) RollOut(kind JobType, replaced int) string {
 	return text + ". If one is not healthy within " + Brief(u.HealthyDeadline) + ", the update stops"
 }
 
-// maxDeadline leaves enough time for an instance that runs for maxTimeout, and for another one after it.
+// maxDeadline allows for two consecutive instances with the longest possible min_healthy_time.
 const maxDeadline = 4 * maxTimeout
 
 func (u Update) validate() error {

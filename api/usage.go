@@ -35,25 +35,25 @@ type UsageQuery struct {
 	Jobs        []string
 	Nodes       []string // IDs or unique prefixes
 	Allocations []string // IDs or unique prefixes
-	// Stale allows any server to answer. It only includes nodes that have their session with that server.
+	// Stale allows any server to answer. It only includes nodes that are connected to that server.
 	Stale bool
 }
 
 // MaxUsage is the maximum number of instances in one report. Measuring more would take too long.
 const MaxUsage = 1000
 
-// UsageReport contains the usage of all instances whose nodes answered in time. It omits instances that have nothing to
-// report because they have no measurement, checks, sidecars or hooks.
+// UsageReport contains the usage of all instances whose nodes responded in time. It omits instances that have nothing
+// to report because they have no measurement, checks, sidecars or hooks.
 type UsageReport struct {
 	Instances []InstanceUsage // sorted by allocation ID
-	Silent    []SilentNode    `json:",omitempty"` // nodes that did not answer, sorted by name
+	Silent    []SilentNode    `json:",omitempty"` // nodes that did not respond, sorted by name
 	Omitted   int             `json:",omitempty"` // number of instances beyond MaxUsage
 }
 
 // InstanceUsage is the usage of an instance and the resources that are reserved for it.
 type InstanceUsage struct {
 	Allocation string // allocation ID
-	Name       string // for example web[0]
+	Name       string // e.g. web[0]
 	Job        string
 	Task       string
 	NodeID     string

@@ -5,7 +5,7 @@ import (
 	"io"
 )
 
-// Cluster is the API for users. The server implements it in process, and rest.Client over HTTP. Both return the same
+// Cluster is the user-facing API. The server implements it in process, and rest.Client over HTTP. Both return the same
 // errors (*Error). Job names must be exact. For nodes, allocations and evaluations, any unique prefix of the ID is
 // enough. An ambiguous prefix returns CodeAmbiguous. All methods are safe for concurrent use.
 type Cluster interface {
@@ -37,10 +37,9 @@ type Submission struct {
 	CheckIndex *uint64 `json:",omitempty"`
 }
 
-// Registered is the response to a submission. All jobs of a file are registered in a single log entry, so either all of
-// them are registered or none.
+// Registered is the response to a submission. All jobs in a file are registered atomically, in a single log entry.
 type Registered struct {
-	Jobs  []RegisteredJob // in the order of the file
+	Jobs  []RegisteredJob // in file order
 	Index uint64
 }
 
@@ -59,12 +58,12 @@ type StopRequest struct {
 	NoShutdownDelay bool `json:",omitempty"`
 }
 
-// Validation is the response from /v1/validate, which does not write anything.
+// Validation is the response from /v1/validate.
 type Validation struct {
 	Jobs []*Job
 }
 
-// Jobs reads and changes jobs.
+// Jobs is the API for querying and managing jobs.
 type Jobs interface {
 	RegisterJobs(ctx context.Context, s Submission, w WriteMeta) (*Registered, error)
 	ValidateJobs(ctx context.Context, s Submission) (*Validation, error)
@@ -79,7 +78,7 @@ type Jobs interface {
 	JobEvaluations(ctx context.Context, name string, q Query) ([]*EvaluationView, ReadMeta, error) // newest first
 }
 
-// Nodes reads and changes nodes.
+// Nodes is the API for querying and managing nodes.
 type Nodes interface {
 	ListNodes(ctx context.Context, q Query) ([]*NodeView, ReadMeta, error)
 	Node(ctx context.Context, id string, q Query) (*NodeView, ReadMeta, error)
@@ -87,7 +86,7 @@ type Nodes interface {
 	SetNodeEligibility(ctx context.Context, id string, r EligibilityRequest, w WriteMeta) (*NodeView, error)
 }
 
-// Allocations reads and changes allocations.
+// Allocations is the API for querying and managing allocations.
 type Allocations interface {
 	ListAllocations(ctx context.Context, q Query) ([]*Allocation, ReadMeta, error)
 	Allocation(ctx context.Context, id string, q Query) (*Allocation, ReadMeta, error)
@@ -100,7 +99,7 @@ type Allocations interface {
 	Exec(ctx context.Context, id string, r ExecRequest) (io.ReadWriteCloser, error)
 }
 
-// Evaluations reads evaluations.
+// Evaluations is the API for querying evaluations.
 type Evaluations interface {
 	ListEvaluations(ctx context.Context, q Query) ([]*EvaluationView, ReadMeta, error) // newest first
 	Evaluation(ctx context.Context, id string, q Query) (*EvaluationView, ReadMeta, error)

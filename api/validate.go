@@ -10,14 +10,14 @@ import (
 	"github.com/distribution/reference"
 )
 
-// Limits for single values. They are far higher than any real job needs.
+// Limits for individual values. They are far higher than any real job needs.
 const (
-	maxText       = 4 << 10  // a command, an argument, a path
-	maxValue      = 64 << 10 // the value of an environment variable
+	maxText       = 4 << 10  // length of a command, argument or path
+	maxValue      = 64 << 10 // length of an environment variable's value
 	maxKey        = 256
 	maxEntries    = 1024 // number of entries in a map or list
 	maxImageName  = 512
-	maxResource   = 1 << 31 // thousandths of a core, MiB
+	maxResource   = 1 << 31 // in thousandths of a core or MiB
 	maxTimeout    = 24 * time.Hour
 	maxRun        = year
 	minInterval   = time.Second
@@ -117,7 +117,7 @@ func checkName(what, name string) error {
 	return nil
 }
 
-// CheckName checks the name of a job, task or port. The error message completes a sentence that starts with the name.
+// CheckName validates the name of a job, task or port. Callers should prefix the error with the name.
 func CheckName(name string) error {
 	switch {
 	case name == "":
@@ -175,7 +175,7 @@ func (t *Task) validateKind(kind JobType) error {
 		return nil
 	}
 	switch {
-	case t.Count != 1: // the default
+	case t.Count != 1: // 1 is the default
 		return errorAt("count", "count is not allowed in a %s job, which runs one instance on every node", kind)
 	case len(t.Affinities) > 0:
 		return errorAt("affinity",
@@ -210,7 +210,7 @@ func (t *Task) validateProgram() error {
 	case len(t.Args) > maxEntries:
 		return tooMany("args", "args", maxEntries, len(t.Args))
 	}
-	if !strings.Contains(t.Image, "${") && t.Image != "" { // with variables, the client checks the final name
+	if !strings.Contains(t.Image, "${") && t.Image != "" { // names with variables are validated by the client
 		if _, err := reference.ParseAnyReference(t.Image); err != nil {
 			return errorAt("image", "invalid image %.80q: %w", t.Image, err)
 		}

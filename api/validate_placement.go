@@ -41,7 +41,7 @@ func (t *Task) validatePlacement() error {
 	return nil
 }
 
-// Excludes reports whether no node can ever meet both constraints, because an attribute has only one value.
+// Excludes reports whether the constraints contradict each other by requiring different values for the same attribute.
 func (c Constraint) Excludes(o Constraint) bool {
 	return c.Operator == OpEqual && o.Operator == OpEqual && c.Attribute == o.Attribute && c.Value != o.Value
 }
@@ -84,7 +84,7 @@ func CheckAttribute(name string) error {
 // Validate checks a canonical constraint. It does not check versions, because package jobspec does that.
 func (c Constraint) Validate() error { return c.validate(CheckAttribute) }
 
-// validate checks a constraint. It uses check for the name of the attribute.
+// validate checks a constraint, using the given function to validate the attribute name.
 func (c Constraint) validate(check func(name string) error) error {
 	if !slices.Contains(Operators(), c.Operator) {
 		return notOneOf("operator", c.Operator, Operators()...)

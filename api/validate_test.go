@@ -311,8 +311,8 @@ func TestRedacted(t *testing.T) {
 	}
 }
 
-// TestFaultPaths checks the paths in errors, which package jobspec uses to find the line in a task file.
-func TestFaultPaths(t *testing.T) {
+// TestFieldErrorPaths checks the paths in errors, which package jobspec uses to find the line in a task file.
+func TestFieldErrorPaths(t *testing.T) {
 	for path, break_ := range map[string]func(*Job, *Task){
 		`priority`:                         func(j *Job, _ *Task) { j.Priority = 101 },
 		`task "web"/count`:                 func(_ *Job, k *Task) { k.Count = -1 },

@@ -35,7 +35,7 @@ func (v NodeVolume) Same(o NodeVolume) bool {
 	return equal && v.Made.By == o.Made.By && v.Made.At.Equal(o.Made.At)
 }
 
-// Access returns the widest access that a task can request.
+// Access returns the most permissive access mode that a task can request.
 func (v *NodeVolume) Access() string {
 	switch {
 	case v.ReadOnly:
@@ -49,7 +49,7 @@ func (v *NodeVolume) Access() string {
 // VolumeRequest mounts a volume. Instances only run on nodes that have the volume.
 type VolumeRequest struct {
 	Name        string // name within the task
-	Source      string // name of the volume on the node; default: Name
+	Source      string // name of the volume on the node; defaults to Name
 	Destination string `json:",omitempty"` // path in the container; not used by raw_exec
 	Access      string // default: AccessSingleWriter
 }
@@ -85,8 +85,8 @@ func (n *Node) Volume(name string) *NodeVolume {
 	return &n.Volumes[i]
 }
 
-// LacksVolume returns why the node does not offer the volume with the requested access, regardless of its current use.
-// It returns "" if the node offers it.
+// LacksVolume returns a reason if the node does not have the volume or does not allow the requested access mode. It
+// ignores whether the volume is in use.
 func (n *Node) LacksVolume(r *VolumeRequest) Reason {
 	switch v := n.Volume(r.Source); {
 	case v == nil:
@@ -120,7 +120,7 @@ func CheckVolumes(volumes []NodeVolume) error {
 }
 
 // checkDirectory checks that text is a clean absolute path, without the characters that container engines use as
-// separators. The error message completes a sentence that starts with the path.
+// separators. Callers should prefix the error with the path.
 func checkDirectory(text string) error {
 	switch {
 	case !strings.HasPrefix(text, "/") || path.Clean(text) != text:

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Volumes reads and changes the volumes on nodes.
+// Volumes is the API for querying and managing node volumes.
 type Volumes interface {
 	// ListVolumes returns the volumes of all nodes, sorted by name and node. Query.Prefix applies to volume names.
 	ListVolumes(ctx context.Context, q Query) ([]*VolumeView, ReadMeta, error)
@@ -21,7 +21,7 @@ type Volumes interface {
 type VolumeOrder struct {
 	Name string
 	Node string // name, ID or unique ID prefix
-	// Access is the widest access that tasks can request. Default: AccessMultiWriter, which allows all.
+	// Access is the most permissive access mode that tasks can request. It defaults to AccessMultiWriter.
 	Access string `json:",omitempty"`
 }
 
@@ -47,7 +47,7 @@ type VolumeRemoval struct {
 	Data bool `json:",omitempty"`
 }
 
-// VolumeView is a volume as shown by the HTTP API and the CLI.
+// VolumeView is the API representation of a volume.
 type VolumeView struct {
 	NodeVolume
 	NodeID     string
@@ -64,7 +64,7 @@ type VolumeView struct {
 // VolumeClaim is an instance that uses a volume.
 type VolumeClaim struct {
 	Allocation string // allocation ID
-	Name       string // for example web[0]
+	Name       string // e.g. web[0]
 	Job        string
 	Access     string
 	Phase      Phase

@@ -7,7 +7,7 @@ import (
 // VolumeUsers counts the instances that are using a volume.
 type VolumeUsers struct {
 	Readers, Writers int
-	Single           bool // a writer that requires exclusive access
+	Single           bool // set if a writer requires exclusive access
 }
 
 // Add counts another instance with this access mode.

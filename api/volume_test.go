@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// TestVolumeHold checks each access mode against every combination of up to two other users.
-func TestVolumeHold(t *testing.T) {
+// TestVolumeUsers checks each access mode against every combination of up to two other users.
+func TestVolumeUsers(t *testing.T) {
 	for _, c := range []struct{ held, single, multi, reader string }{
 		{"", "yes", "yes", "yes"},
 		{"multi-reader", "yes", "yes", "yes"},

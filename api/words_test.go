@@ -23,14 +23,14 @@ func TestIDTextIsABijection(t *testing.T) {
 	})
 }
 
-func TestNeighboursLookDifferent(t *testing.T) {
+func TestConsecutiveIDsLookDifferent(t *testing.T) {
 	text := NewIDText("a cluster")
 	firsts := map[byte]int{}
 	for i := range uint32(1000) {
 		firsts[text.Format(MakeID(1, i))[0]]++
 	}
 	if len(firsts) != 16 {
-		t.Errorf("a thousand neighbours begin with only %d different digits", len(firsts))
+		t.Errorf("1,000 consecutive IDs have only %d distinct first digits", len(firsts))
 	}
 	for _, s := range []string{"", "abc", "zzzzzzzzzzzzzzzz", "+123456789abcdef", "0123456789abcdef0"} {
 		if id, ok := text.Parse(s); ok {
@@ -56,7 +56,7 @@ func TestProgressIsAnOrder(t *testing.T) {
 	for _, a := range all {
 		for _, b := range all {
 			if less(a, b) && less(b, a) {
-				t.Errorf("%v and %v are before each other", a, b)
+				t.Errorf("%v and %v are each less than the other", a, b)
 			}
 			if a.p.Terminal() && less(a, b) {
 				t.Errorf("%v follows the end %v", b, a)
@@ -137,7 +137,7 @@ func TestAmounts(t *testing.T) {
 		}
 	}
 	if v, ok := OptionInt(1.5); ok {
-		t.Errorf("1.5 is the whole number %d", v)
+		t.Errorf("1.5 was converted to the integer %d", v)
 	}
 	if v, ok := OptionInt(uint64(math.MaxUint64)); ok {
 		t.Errorf("a number out of range is %d", v)

@@ -7,8 +7,9 @@ import (
 	"cube/internal/wire"
 )
 
-// allocation is a row of the largest table. It contains no pointers, so the garbage collector does not scan millions of
-// rows. job, task and node are name handles (see name_intern.go). Messages and ports have their own tables.
+// allocation is a row of the allocation table, the largest table in the state. It contains no pointers, so the garbage
+// collector does not scan millions of rows. job, task and node are name handles (see name_intern.go). Messages and
+// ports have their own tables.
 type allocation struct {
 	id         api.ID
 	replaces   api.ID
@@ -72,7 +73,7 @@ type allocationTables struct {
 	byNode   *btree.BTreeG[nodeKey]
 	messages *btree.BTreeG[messages]
 	trackers *btree.BTreeG[tracker] // see reschedule_history.go
-	surplus  *btree.BTreeG[slotKey] // slots with too many ended allocations; the id is 0
+	surplus  *btree.BTreeG[slotKey] // slots with too many terminal allocations; the id is 0
 }
 
 func newAllocationTables() allocationTables {
@@ -92,7 +93,7 @@ func (t *allocationTables) copy() allocationTables {
 
 func (t *allocationTables) get(id api.ID) (allocation, bool) { return t.rows.Get(allocation{id: id}) }
 
-// eachOfNode visits the node's allocations that have changed since index since, ordered by latest change.
+// eachOfNode visits the node's allocations that have changed after the given index, ordered by latest change.
 func (t *tables) eachOfNode(node uint32, since uint64, visit func(allocation) bool) {
 	t.allocations.byNode.Ascend(nodeKey{node, since, ^api.ID(0)}, func(k nodeKey) bool {
 		if k.node != node {
@@ -120,12 +121,12 @@ func (s *state) insert(j *job, a allocation, ports []api.PortBinding, devices []
 	s.touchAllocation(a)
 }
 
-// change replaces an allocation's row and updates indexes and counters. Only the desired state, the version and the
+// change overwrites an allocation's row and updates indexes and counters. Only the desired state, the version and the
 // reported status may change. When an allocation ends, its resources, ports and devices are freed.
 func (s *state) change(j *job, old, a allocation) {
 	a.modify, a.modifiedAt, a.health = s.index, s.now, api.HealthOf(a.phase, a.health)
 	before, after := old, a
-	// The newest allocation in a slot represents it, unless it replaces another one.
+	// Fast path: the newest allocation is always its slot's representative unless it is a replacement.
 	alone := a.replaces == 0 && s.allocations.newest(a.job, a.task, a.slot) == a.id
 	if !alone {
 		before = s.allocations.representativeOf(a.position)

@@ -24,7 +24,7 @@ func (t *tables) row(a *allocation) api.AllocationRow {
 	}
 }
 
-// Row returns an allocation in the form that the scheduler and the servers use.
+// Row returns the internal representation of an allocation.
 func (s *Snapshot) Row(id api.ID) (api.AllocationRow, bool) {
 	a, ok := s.allocations.get(id)
 	if !ok {
@@ -40,8 +40,8 @@ func (s *Snapshot) Rows() iter.Seq[api.AllocationRow] {
 	}
 }
 
-// NodeRows yields the node's allocations that have changed since index since, ordered by latest change. If since is 0,
-// it only yields those that are not terminal.
+// NodeRows yields the node's allocations that changed after the given index, in order of modification. If the index is
+// 0, it yields all non-terminal allocations.
 func (s *Snapshot) NodeRows(node string, since uint64) iter.Seq[api.AllocationRow] {
 	return func(yield func(api.AllocationRow) bool) {
 		n, ok := s.nodes.get(node)
@@ -124,7 +124,7 @@ func (s *Snapshot) AllocationStatusOf(id api.ID) (api.AllocationStatus, bool) {
 		FinishedAt: a.finished}, true
 }
 
-// Allocation returns an allocation in the form that the HTTP API returns.
+// Allocation returns the API representation of an allocation.
 func (s *Snapshot) Allocation(id api.ID) (*api.Allocation, bool) {
 	a, ok := s.allocations.get(id)
 	if !ok {

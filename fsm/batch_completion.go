@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// completedSlots records which of 64 slots of a task have completed and must not run again. All versions of a lineage
-// share this record.
+// completedSlots is a bitmap of 64 slots of a batch task, marking those that have completed and must not run again. It
+// is shared by all job versions in which the task is unchanged (a lineage).
 type completedSlots struct {
 	job, task uint32
 	lineage   uint64
@@ -43,7 +43,7 @@ func (t *tables) completed(j *job, number uint64, task uint32, slot uint32) bool
 	return ok && row.bits&(1<<(slot%64)) != 0
 }
 
-// dropCompleted deletes the completed slots of all lineages without any kept versions.
+// dropCompleted deletes the completion records that no retained version refers to.
 func (s *state) dropCompleted(j *job) {
 	var gone []completedSlots
 	s.jobs.completed.Ascend(completedSlots{job: j.handle}, func(c completedSlots) bool {

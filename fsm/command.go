@@ -48,13 +48,13 @@ func (k Kind) String() string {
 	return fmt.Sprintf("kind %d", uint8(k))
 }
 
-// Command is a log entry. It contains what to change, who requested the change, when and why.
+// Command is a Raft log entry: a state change together with its author, time and reason.
 type Command struct {
 	Kind      Kind   // set by Encode and Decode from Body
 	RequestID string // makes retries of API requests safe; "" for other commands
 	At        int64  // Unix nanoseconds, by the leader's clock
 	Who       string // a user or a leader loop
-	Why       string // explanation for people who read the log
+	Why       string // free-form note for debugging
 	Body      Body
 }
 

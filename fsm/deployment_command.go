@@ -50,7 +50,7 @@ func (s *state) putDeployment(d *api.Deployment) {
 	s.touch(WatchKey{Table: TableDeployments, Key: d.Job})
 }
 
-// pruneDeployments deletes old deployments of a job. It only keeps the given number of the newest ones.
+// pruneDeployments deletes a job's oldest deployments until at most keep remain.
 func (s *state) pruneDeployments(job string, keep int) {
 	all := s.deployments.OfJob(job)
 	for _, d := range all[min(keep, len(all)):] {
@@ -82,9 +82,8 @@ func (s *state) steerDeployment(b *SteerDeployment, who string) Result {
 	return s.done()
 }
 
-// AdvanceDeployments applies the changes that the leader has decided on, based on the progress of deployments. Outdated
-// changes are ignored. If a deployment fails and the job has auto_revert, the job is reverted to its last stable
-// version.
+// AdvanceDeployments applies the deployment transitions proposed by the leader. Stale transitions are ignored. If a
+// deployment fails and the job has auto_revert, the job is reverted to its last stable version.
 type AdvanceDeployments struct{ Moves []deployment.Step }
 
 func (*AdvanceDeployments) kind() Kind { return kindAdvanceDeployments }
@@ -102,7 +101,7 @@ func (s *state) advanceDeployments(b *AdvanceDeployments, who string) Result {
 	return s.done()
 }
 
-// deploymentInputs returns the data that determines how a deployment can change.
+// deploymentInputs collects the state that a deployment transition depends on.
 func (s *state) deploymentInputs(d *api.Deployment, who string) deployment.Inputs {
 	j := s.jobs.get(d.Job)
 	current := j.current()
@@ -122,8 +121,8 @@ func (s *state) deploymentInputs(d *api.Deployment, who string) deployment.Input
 	}
 }
 
-// updateDeployment stores a changed deployment and applies the consequences, which can be a new stable version, a
-// revert, or an evaluation.
+// updateDeployment stores a deployment and applies its side effects: marking the version stable, reverting the job, or
+// creating an evaluation.
 func (s *state) updateDeployment(d *api.Deployment) {
 	old := s.deployments.Get(d.ID)
 	row := s.jobs.get(d.Job)

@@ -22,7 +22,7 @@ func (c *cluster) deploy(image string, edit ...func(*api.Update)) *api.Deploymen
 	return c.m.Snapshot().Deployment("web")
 }
 
-// judge applies a change by the leader to the deployment of the current version, and returns the result.
+// judge applies a leader's step to the current deployment and returns the result.
 func (c *cluster) judge(to, reason string) *api.Deployment {
 	c.t.Helper()
 	d := c.m.Snapshot().Deployment("web")
@@ -71,7 +71,7 @@ func TestFailedDeploymentRevertsOnce(t *testing.T) {
 	equal(t, "version", c.m.Snapshot().Job("web").Version, uint64(5))
 }
 
-func TestStaleDeploymentMoveIsIgnored(t *testing.T) {
+func TestStaleDeploymentStepIsIgnored(t *testing.T) {
 	c := newCluster(t)
 	d := c.deploy("v1")
 	c.steer(d.ID, api.DeploymentPause)

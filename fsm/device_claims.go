@@ -10,7 +10,7 @@ import (
 	"cube/internal/wire"
 )
 
-// claim is an allocation's share of one device. place is its position in the placement. The claim is kept as long as
+// claim is an allocation's share of one device. index is its position in the placement. The claim is kept as long as
 // the allocation's row, but the share is freed when the allocation ends.
 type claim struct {
 	owner  api.ID
@@ -92,7 +92,7 @@ func (s *state) claimDevices(a allocation, claims []api.DeviceClaim) {
 	}
 }
 
-// freeDevices releases the devices of an ended allocation.
+// freeDevices releases the devices of a terminal allocation.
 func (s *state) freeDevices(a allocation) { s.adjustDevices(a, -1) }
 
 // adjustDevices adds an allocation's shares to the usage of its node's devices (sign = 1) or subtracts them (sign =
@@ -110,8 +110,7 @@ func (s *state) adjustDevices(a allocation, sign int16) {
 	s.nodes.rows.Set(n)
 }
 
-// adjust changes n.devices in place. If the node no longer has a device, it is removed as soon as nothing uses it
-// anymore.
+// adjust updates n.devices in place. A device that the node no longer reports is removed once it is unused.
 func (n *nodeRow) adjust(c claim, sign int16) {
 	i := indexOf(n.devices, c.device)
 	if i < 0 {
@@ -142,7 +141,7 @@ func (s *state) deleteClaims(owner api.ID) {
 	}
 }
 
-// checkDevices returns why a placement cannot use its devices, or "" if it can use them.
+// checkDevices returns a rejection reason if the placement's devices are unavailable.
 func (s *state) checkDevices(n *api.Node, held []deviceUse, task *api.Task, p *api.Placement) string {
 	if len(task.Devices) == 0 && len(p.Devices) == 0 {
 		return ""

@@ -9,7 +9,7 @@ import (
 	"cube/api"
 )
 
-// deviceNode returns a node with one group of devices for each given text. The format of a text is type:model:id,id.
+// deviceNode returns a node with one device group per argument, in the format type:model:id,id.
 func deviceNode(id string, groups ...string) *api.Node {
 	n := testNode(id)
 	for _, g := range groups {

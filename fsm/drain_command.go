@@ -8,8 +8,8 @@ import (
 	"cube/api"
 )
 
-// DrainNode starts, changes or cancels a drain. If neither Begin nor Cancel is set, it moves the current drain to its
-// next stage, if the deadline has passed or few enough instances remain.
+// DrainNode starts, changes or cancels a drain. If neither Begin nor Cancel is set, it advances the current drain if
+// the next stage is due (see nextDrainStage).
 type DrainNode struct {
 	Node   string
 	Begin  *api.DrainRequest       `json:",omitempty"`
@@ -18,7 +18,7 @@ type DrainNode struct {
 
 func (*DrainNode) kind() Kind { return kindDrainNode }
 
-// drainNode evaluates all jobs with instances on the node after each change to the drain.
+// drainNode updates a node's drain and evaluates all jobs with instances on the node.
 func (s *state) drainNode(b *DrainNode, who string) Result {
 	n, ok := s.nodes.get(b.Node)
 	if !ok {
@@ -104,8 +104,8 @@ func (s *state) cancelDrain(n *api.Node, r *api.CancelDrainRequest) (*api.Node, 
 	return changed, nil
 }
 
-// DrainDue reports whether a drain can move to its next stage at the time now, in Unix nanoseconds. If so, the leader
-// commits a DrainNode.
+// DrainDue reports whether a drain can advance to its next stage at the given time, in Unix nanoseconds. If so, the
+// leader commits a DrainNode.
 func (s *Snapshot) DrainDue(n *api.Node, now int64) bool {
 	row, ok := s.nodes.get(n.ID)
 	return ok && nextDrainStage(n, s.remainingOn(row.handle), time.Unix(0, now)) != nil

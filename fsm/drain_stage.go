@@ -31,8 +31,8 @@ func nextDrainStage(n *api.Node, left remaining, now time.Time) *api.Node {
 
 // remaining counts the live allocations of a node.
 type remaining struct {
-	system int // of system and sysbatch jobs
-	others int // of service and batch jobs
+	system int // allocations of system and sysbatch jobs
+	others int // allocations of service and batch jobs
 }
 
 func (t *tables) remainingOn(node uint32) (left remaining) {

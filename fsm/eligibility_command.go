@@ -11,8 +11,8 @@ type SetEligibility struct {
 
 func (*SetEligibility) kind() Kind { return kindSetEligibility }
 
-// setEligibility does not change anything if the node already has this eligibility and there is no new reason. A node
-// cannot become eligible during a drain. Making it eligible after the drain deletes the record of the drain.
+// setEligibility is a no-op if the node already has this eligibility and there is no new reason. A node cannot become
+// eligible during a drain. Making it eligible after the drain deletes the record of the drain.
 func (s *state) setEligibility(b *SetEligibility) Result {
 	n, ok := s.nodes.get(b.Node)
 	if !ok {

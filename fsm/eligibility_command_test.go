@@ -47,7 +47,7 @@ func TestEligibilityRecordsUserAndReason(t *testing.T) {
 	c.as("eve", &DrainNode{Node: "n1", Cancel: &api.CancelDrainRequest{}})
 	equal(t, "given back", word(), "|eve|")
 	last := []string{}
-	for _, line := range c.lineages(o.events) {
+	for _, line := range c.eventLines(o.events) {
 		if strings.Contains(line, "eligible") {
 			last = append(last, line)
 		}

@@ -29,8 +29,8 @@ func evaluationStatuses() []api.EvaluationStatus {
 		api.EvalFailed, api.EvalWaiting}
 }
 
-// evaluationTables contains all evaluations, and queues of the open ones (see evaluation_queue.go). Thanks to the
-// queues, the cost of finding work for the scheduler only depends on the amount of work.
+// evaluationTables contains all evaluations, and queues of the open ones (see evaluation_queue.go). The queues let the
+// scheduler find work without scanning the table.
 type evaluationTables struct {
 	rows       *btree.BTreeG[evaluationRow]
 	byJob      *btree.BTreeG[evaluationKey]
@@ -77,7 +77,7 @@ func (t *tables) evaluationsOf(job uint32) []api.ID {
 }
 
 // evaluate creates a pending evaluation for a job and returns its ID. A job has at most one open evaluation, so the new
-// evaluation supersedes the previous one and takes over its requests to stop allocations.
+// evaluation supersedes the previous one and inherits its stop requests.
 func (s *state) evaluate(j *job, cause, node string, stop []api.ID) api.ID {
 	if old := s.evaluations.get(s.counters(j.handle).open); old != nil {
 		stop = append(s.stillToStop(old.Stop), stop...)
@@ -131,8 +131,8 @@ func (s *state) putEvaluation(j *job, old, e *api.Evaluation) {
 	}
 }
 
-// fullyStopped reports whether there is nothing left to schedule for a job, which means that it is stopped and all its
-// live allocations are stopping.
+// fullyStopped reports whether a job is stopped and all its allocations have been told to stop, leaving nothing to
+// schedule.
 func (t *tables) fullyStopped(j *job) bool {
 	current := j.current()
 	return current == nil || current.Stopped && t.counters(j.handle).wanted == 0

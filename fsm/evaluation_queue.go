@@ -29,7 +29,7 @@ func queuedLess(a, b queued) bool {
 
 func rank(e *api.Evaluation) uint32 { return uint32(max(0, api.MaxPriority-e.Priority)) }
 
-// timer is the time when the scheduler must process an open evaluation again, even if nothing happens until then.
+// timer schedules an open evaluation to be processed again at a fixed time.
 type timer struct {
 	at int64 // Unix nanoseconds
 	id api.ID
@@ -120,9 +120,9 @@ func (s *Snapshot) Waiting(status api.EvaluationStatus, limit int) []*api.Evalua
 // Runnable is like RunnableAt, but ignores timers.
 func (s *Snapshot) Runnable(limit int) []*api.Evaluation { return s.RunnableAt(math.MinInt64, limit) }
 
-// RunnableAt returns up to limit evaluations that the scheduler should process at the time now, in Unix nanoseconds. If
-// limit is 0 or less, it returns all of them. They are ordered by priority. Within a priority, pending evaluations come
-// first.
+// RunnableAt returns up to limit evaluations that the scheduler should process at the given time, in Unix nanoseconds.
+// If limit is 0 or less, it returns all of them. They are ordered by priority. Within a priority, pending evaluations
+// come first.
 //
 // A blocked evaluation is included if, since the scheduler last processed it, resources were freed, its own job has
 // progressed, or its timer has expired. The same applies to waiting evaluations, except that freed resources do not

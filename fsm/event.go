@@ -30,8 +30,8 @@ func (s *state) eventOf(t api.EventType, a *allocation, detail api.Reason) api.E
 		Node: s.names[a.node], Allocation: a.id, Detail: detail}
 }
 
-// emitPlaced reports a placement. Call it directly after place, because it assumes that the allocation has the latest
-// ID.
+// emitPlaced emits a placement event. It must be called right after state.place, because it assumes that the allocation
+// has the latest ID.
 func (s *state) emitPlaced(j *job, e *api.Evaluation, p *api.Placement) {
 	event := api.Event{Type: api.EventPlaced, Job: j.name, Task: p.Task, Slot: p.Slot, Version: p.Version, Node: p.Node,
 		Allocation: api.MakeID(s.epoch, s.counter)}
@@ -46,8 +46,8 @@ func (s *state) emitPlaced(j *job, e *api.Evaluation, p *api.Placement) {
 	s.emit(event)
 }
 
-// causeOf returns why an allocation is being replaced if the allocation itself shows the cause, because it failed or
-// has an older version. Otherwise, the cause is "".
+// causeOf infers the cause of a placement from the allocation that it replaces, which may have failed or be outdated.
+// It returns "" if there is nothing to infer.
 func (s *state) causeOf(e *api.Evaluation, p *api.Placement) (cause string, detail api.Reason) {
 	last, ok := s.allocations.get(p.Replaces)
 	if !ok {
@@ -108,8 +108,8 @@ func (s *state) emitReplaceRequested(a *allocation) {
 	s.emit(e)
 }
 
-// emitStatus reports what a new status changes. If an instance starts and is immediately healthy, only one event is
-// reported. A restart is not followed by a start event either, because the restart event implies it.
+// emitStatus emits the events for a status update. Redundant events are suppressed: there is no health event for an
+// instance that starts out healthy, and no start event after a restart.
 func (s *state) emitStatus(old, a *allocation, message api.Reason) {
 	if a.restarts > old.restarts {
 		e := s.eventOf(api.EventRestarted, a, api.WithoutReason(endReason(a, message), api.ReasonRestart))

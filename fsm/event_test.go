@@ -62,8 +62,8 @@ func (c *cluster) as(who string, body Body) {
 	}
 }
 
-// lineages returns one line for each event, as users see it.
-func (c *cluster) lineages(events []api.Event) []string {
+// eventLines returns one line for each event, as users see it.
+func (c *cluster) eventLines(events []api.Event) []string {
 	var out []string
 	for i := range events {
 		m := events[i].TimelineEntry()
@@ -164,7 +164,7 @@ func again(times uint32) func(*api.AllocationStatus) {
 func TestEvents(t *testing.T) {
 	c, o := newRecorder(t)
 	life(c)
-	wants(t, "the events", c.lineages(o.events), `
+	wants(t, "the events", c.eventLines(o.events), `
 		node host-n1 registered
 		node host-n1 is ready
 		node host-n2 registered
@@ -265,7 +265,7 @@ func TestCrashLoopTimelineIsBounded(t *testing.T) {
 	}
 	c.ok(&Reap{Allocations: ids, Jobs: []string{"web"}})
 	if got := c.timeline("web"); len(got) > 0 {
-		t.Fatalf("a purged job has a timeline of %d moments", len(got))
+		t.Fatalf("a purged job has %d timeline entries", len(got))
 	}
 }
 
@@ -289,7 +289,7 @@ func (o *recorder) explain(t failer, s *Snapshot) {
 			want[1] = 1
 		}
 		if got := [2]int{stopping[row.ID], ended[row.ID]}; got != want {
-			t.Fatalf("allocation %d (%v, %v): %d stopping events and %d events of its end",
+			t.Fatalf("allocation %d (%v, %v): %d stopping events and %d terminal events",
 				row.ID, row.Desired, row.Phase, got[0], got[1])
 		}
 	}
@@ -312,7 +312,7 @@ func TestDeploymentEvents(t *testing.T) {
 		DeploymentAction: api.DeploymentAction{Action: api.DeploymentFail, Reason: "web[0] is not healthy"}})
 	moved := slices.DeleteFunc(slices.Clone(o.events),
 		func(e api.Event) bool { return e.Type.Topic() != api.TopicDeployment })
-	wants(t, "the events of the deployments", c.lineages(moved), `
+	wants(t, "the events of the deployments", c.eventLines(moved), `
 		deployment of version 1 started by ada
 		deployment of version 1 cancelled by ada: replaced by version 2
 		deployment of version 2 started by ada

@@ -254,7 +254,7 @@ func goldenLog(t *testing.T, file string) (log [][]byte) {
 		}
 		if again := encoded(t, c); (c.Kind == kindCommitPlan || c.Kind == kindUpdateStatuses) &&
 			!bytes.Equal(again, entry) {
-			t.Fatalf("%s, entry %d: this binary writes it in another way", file, len(log))
+			t.Fatalf("%s, entry %d: the encoding has changed", file, len(log))
 		}
 	}
 	return log

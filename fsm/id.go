@@ -36,8 +36,7 @@ type RaiseEpoch struct {
 
 func (*RaiseEpoch) kind() Kind { return kindRaiseEpoch }
 
-// raiseEpoch does not reset the counter. This way, the first 8 digits of IDs, which are the ones that users see, remain
-// unique.
+// raiseEpoch starts a new epoch. It keeps the counter, so that the 8-digit short IDs shown to users remain unique.
 func (s *state) raiseEpoch(b *RaiseEpoch) Result {
 	s.epoch = max(s.epoch, b.Above) + 1
 	for _, j := range s.jobs.all() {
@@ -60,8 +59,8 @@ func (s *state) newID() api.ID {
 	return api.MakeID(s.epoch, s.counter)
 }
 
-// find returns the IDs whose text starts with the prefix. The table is not ordered by text. Therefore, it either
-// formats the ID of every row or tries all IDs that match the prefix, whichever is less work.
+// find returns the IDs that start with the prefix when formatted. The table is not sorted by formatted ID, so find
+// either scans all rows or enumerates all possible matches, whichever is cheaper.
 func (t *tables) find(prefix string, rows int, exists func(api.ID) bool, all func(func(api.ID))) []api.ID {
 	var out []api.ID
 	if id, ok := t.text.Parse(prefix); ok {

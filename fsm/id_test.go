@@ -30,7 +30,7 @@ func TestNewEpochEvaluatesAllJobs(t *testing.T) {
 		e := s.Open(job)
 		equal(t, "cause", e.Cause, api.CauseRestore)
 		if e.ID <= last || e.ID.Epoch() != 1 {
-			t.Fatalf("evaluation %d was given out before", e.ID)
+			t.Fatalf("evaluation %d reuses an ID", e.ID)
 		}
 	}
 	c.ok(&RaiseEpoch{Above: 4})

@@ -59,7 +59,7 @@ func (c *checker) devices() {
 	})
 }
 
-// volumes checks that volumes with a single writer have only one.
+// volumes checks that single-writer volumes have at most one writer.
 func (c *checker) volumes() {
 	c.s.nodes.rows.Scan(func(n nodeRow) bool {
 		for name, hold := range c.s.volumeUsers(n.handle) {
@@ -92,7 +92,7 @@ func Check(s *Snapshot) []error {
 type checker struct {
 	s     *Snapshot
 	errs  []error
-	nodes map[uint32]*nodeSum // only for lookups, because map order is random
+	nodes map[uint32]*nodeSum // never iterated, to keep the result deterministic
 }
 
 // nodeSum contains the totals of a node's allocations.
@@ -100,7 +100,7 @@ type nodeSum struct {
 	held          api.Resources
 	live, running int32
 	ports         int
-	devices       map[uint32]int // in thousandths, by the device's handle; only for lookups
+	devices       map[uint32]int // reserved thousandths by device handle; never iterated
 }
 
 func (c *checker) that(ok bool, format string, args ...any) {
@@ -191,7 +191,7 @@ func (c *checker) slots() {
 	var holder allocation
 	ended, surplus, third := 0, 0, false
 	node := uint32(0) // for system jobs: the node of the current slot
-	// For system jobs: slot numbers by job, task and node. The field slot of the key contains the node.
+	// For system jobs, nodes maps (job, task, node) to a slot number. The key's slot field holds the node.
 	nodes := map[slotKey]uint32{}
 	leave := func() {
 		if ended > keptEnded {
@@ -260,7 +260,7 @@ func (c *checker) nodeRows() {
 	})
 }
 
-// ports checks that every port in use belongs to a live allocation. The method allocation checks the reverse.
+// ports checks that every port in use belongs to a live allocation. The converse is verified by checker.allocation.
 func (c *checker) ports() {
 	byNode := map[uint32]int{}
 	c.s.ports.held.Scan(func(p heldPort) bool {

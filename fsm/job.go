@@ -10,8 +10,8 @@ import (
 	"cube/internal/wire"
 )
 
-// job is a row of the job table. It contains the kept versions of a job. Stored rows are immutable: to change a row,
-// store a new copy.
+// job is a row of the job table. It contains the retained versions of a job. Stored rows are immutable: to change a
+// row, store a new copy.
 type job struct {
 	name     string
 	handle   uint32

@@ -2,17 +2,17 @@ package fsm
 
 import "cube/api"
 
-// counters contains a job's counters, so that readers do not need to visit its allocations. Counters have their own
-// table because they change whenever one of the job's allocations does.
+// counters caches per-job totals, so that readers do not have to scan allocations. They are stored apart from the job
+// because they change with every allocation update.
 type counters struct {
 	job            uint32
 	counts         [api.PhaseLost + 1]int32 // slots by the phase of their instance (see counted)
-	healthy        int32                    // healthy instances in counts
+	healthy        int32                    // counted instances that are healthy
 	occupied       int32                    // slots that have an instance and are still needed by their task
-	live           int32                    // allocations that are not terminal
+	live           int32                    // non-terminal allocations
 	wanted         int32                    // live allocations that are not stopping
-	current        int32                    // allocations in wanted that run the current version
-	currentHealthy int32                    // allocations in current that are healthy
+	current        int32                    // wanted allocations that run the current version
+	currentHealthy int32                    // current allocations that are healthy
 	kept           int32                    // number of evaluations in the table
 	open           api.ID                   // the open evaluation, or 0
 	progress       uint64                   // index of the latest progress (see jobProgressed)
@@ -42,8 +42,8 @@ func counted(j *job, a allocation) (counts, occupies bool) {
 	return counts, counts
 }
 
-// countSlot adds the representative of a slot (by = 1) or subtracts it (by = -1). It ignores an allocation without an
-// ID.
+// countSlot adds a slot's representative allocation to the counters, or subtracts it if by is -1. The zero allocation
+// is ignored.
 func (t *counters) countSlot(j *job, a allocation, by int32) {
 	if a.id == 0 {
 		return
@@ -135,8 +135,8 @@ func (t *tables) desired(j *api.Job, sum *counters) (n int) {
 	return n
 }
 
-// nodesUndecided reports whether it is still unknown on which nodes a system job will run, because the scheduler has
-// not evaluated it yet or no node matches.
+// nodesUndecided reports whether a system job has no target nodes yet, either because its evaluation is pending or
+// because no node matches.
 func (t *tables) nodesUndecided(sum *counters, desired int) bool {
 	e := t.evaluations.get(sum.open)
 	return desired == 0 || e != nil && e.Status == api.EvalPending
@@ -166,9 +166,9 @@ func (s *Snapshot) Summary(name string) api.JobSummary {
 	return sum
 }
 
-// CurrentHealth returns how many instances of the job's current version should run, how many of them are healthy, and
-// the index at which an instance of the job last ended, became unhealthy, had to stop or failed to get its image. It
-// only reads counters, so it is cheap.
+// CurrentHealth returns the number of placed and healthy instances of the job's current version. degraded is the last
+// index at which an instance exited, became unhealthy, was stopped or failed to pull its image. It only reads counters,
+// so it is cheap.
 func (s *Snapshot) CurrentHealth(job string) (placed, healthy int, degraded uint64) {
 	if j := s.jobs.get(job); j != nil {
 		t := s.counters(j.handle)

@@ -12,7 +12,7 @@ import (
 type version struct {
 	job      *api.Job
 	handles  []uint32 // handles of the task names, in the order of job.Tasks
-	lineages []uint64 // number of the first version with the same task, in the order of job.Tasks; see newVersion
+	lineages []uint64 // for each task, the version in which it last changed; see newVersion
 }
 
 // version returns the version with this number, or nil if it is no longer kept.
@@ -143,7 +143,7 @@ func (j *job) previous() (int, error) {
 		j.versions[before-1].job.Version)
 }
 
-// versionNames lists the kept versions with their tags, for error messages.
+// versionNames lists the retained versions with their tags, for error messages.
 func (j *job) versionNames() string {
 	var names []string
 	for _, v := range j.versions {
@@ -169,7 +169,8 @@ type TagVersion struct {
 
 func (*TagVersion) kind() Kind { return kindTagVersion }
 
-// tagVersion does not change the job's modify index, because tags do not affect plans.
+// tagVersion adds, moves or removes a tag. It leaves the job's modify index unchanged, because tags do not affect
+// plans.
 func (s *state) tagVersion(b *TagVersion) Result {
 	row := s.jobs.get(b.Name)
 	if row.current() == nil {
@@ -229,7 +230,7 @@ func (s *Snapshot) NextVersion(name string) uint64 {
 	return 1
 }
 
-// FindVersion returns the version that text selects. See RevertJob.To for the format.
+// FindVersion looks up a version by number, tag or keyword. See RevertJob.To for the format.
 func (s *Snapshot) FindVersion(name, text string) (*api.Job, error) {
 	j := s.jobs.get(name)
 	if j.current() == nil {
@@ -250,7 +251,7 @@ func (s *Snapshot) JobVersion(name string, number uint64) *api.Job {
 	return nil
 }
 
-// Versions returns the kept versions of a job, newest first.
+// Versions returns the retained versions of a job, newest first.
 func (s *Snapshot) Versions(name string) []*api.Job {
 	var out []*api.Job
 	if j := s.jobs.get(name); j != nil {

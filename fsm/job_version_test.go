@@ -59,8 +59,7 @@ func (c *cluster) kept(name string) []uint64 {
 	return out
 }
 
-// refusedSaying applies a command that must fail with the given code and an error message that contains the given
-// words.
+// refusedSaying applies a command that must fail with the given code and error substring.
 func (c *cluster) refusedSaying(code api.Code, words string, body Body) {
 	c.t.Helper()
 	r := c.apply(body)

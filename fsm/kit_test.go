@@ -163,7 +163,7 @@ func (c *cluster) run(job string, n int, nodes ...string) []api.ID {
 	return c.live(job)
 }
 
-// live returns a job's allocations that are not terminal, ordered by task, slot and ID.
+// live returns a job's non-terminal allocations, ordered by task, slot and ID.
 func (c *cluster) live(job string) []api.ID {
 	var out []api.ID
 	for row := range c.m.Snapshot().JobRows(job) {

@@ -10,7 +10,7 @@ type LaunchJob struct{ launch.Request }
 
 func (*LaunchJob) kind() Kind { return kindLaunchJob }
 
-// launchJob records the scheduled time even if no job is launched.
+// launchJob launches a child job. A scheduled time is recorded even if its launch is skipped.
 func (s *state) launchJob(b *LaunchJob, who string) Result {
 	row := s.jobs.get(b.Name)
 	parent := row.current()
@@ -70,13 +70,12 @@ func (t *tables) finished(name string) bool {
 	return sum.live == 0 && (sum.open == 0 || j.current().Stopped)
 }
 
-// expiredChildren returns the finished jobs that were launched by parent and exceed the number to keep, oldest first.
+// expiredChildren returns a parent's finished children that exceed the retention limit, oldest first.
 func (t *tables) expiredChildren(parent string) []string {
 	return t.jobs.launches.Expired(parent, t.isJob(parent), t.finished)
 }
 
-// expiredAmong returns those of the given jobs that were launched by another job, have finished and no longer need to
-// be kept. It checks the children of each parent only once.
+// expiredAmong returns the set of expired children of the named jobs' parents. Each parent is scanned only once.
 func (t *tables) expiredAmong(names []string) map[string]bool {
 	expired, visited := map[string]bool{}, map[string]bool{}
 	for _, name := range names {
@@ -92,15 +91,15 @@ func (t *tables) expiredAmong(names []string) map[string]bool {
 	return expired
 }
 
-// removable reports whether it is certain that no instance of a finished job is still running.
+// removable reports whether all instances of a finished job are confirmed to have stopped.
 func (t *tables) removable(name string) bool {
 	yes := true
 	t.eachOfJob(t.jobs.get(name).handle, func(a allocation) bool { yes = t.confirmedGone(&a); return yes })
 	return yes
 }
 
-// removeChild deletes a launched job completely. Even its name is forgotten, because it is never used again. If the job
-// has more than maxReaped allocations, this takes several log entries.
+// removeChild deletes a launched job completely. Unlike a purge, it leaves no row behind, because the name is never
+// reused. If the job has more than maxReaped allocations, this takes several log entries.
 func (s *state) removeChild(name string) {
 	j := s.jobs.get(name)
 	var ended []allocation
@@ -115,7 +114,7 @@ func (s *state) removeChild(name string) {
 	}
 }
 
-// childGarbage adds the names of launched jobs that no longer need to be kept.
+// childGarbage adds expired child jobs to r.
 func (s *Snapshot) childGarbage(left *int, r *Reap) {
 	for _, parent := range s.jobs.launches.Parents(0) {
 		for _, name := range s.expiredChildren(parent) {

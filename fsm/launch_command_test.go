@@ -280,7 +280,7 @@ func TestLaunchEvents(t *testing.T) {
 	var got []string
 	for _, e := range o.after(from) {
 		if e.Type.Topic() == api.TopicJob {
-			got = append(got, e.Job+": "+c.lineages([]api.Event{e})[0])
+			got = append(got, e.Job+": "+c.eventLines([]api.Event{e})[0])
 		}
 	}
 	name := c.m.Snapshot().Launches().Children("resize")[0]
@@ -293,9 +293,9 @@ func TestLaunchEvents(t *testing.T) {
 	wants(t, "the timeline in the state", c.timeline("resize"), "version 1 submitted by test")
 }
 
-// TestOfNothingNothingIsLeft checks that a batch job without instances is complete after its evaluation. Otherwise,
+// TestEmptyBatchJobCompletes checks that a batch job without instances is complete after its evaluation. Otherwise,
 // clients that wait for a launched job with count 0 would wait forever.
-func TestOfNothingNothingIsLeft(t *testing.T) {
+func TestEmptyBatchJobCompletes(t *testing.T) {
 	c := newCluster(t)
 	c.nodes("n1")
 	c.register(parameterizedJob("resize"))

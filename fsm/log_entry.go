@@ -14,8 +14,8 @@ import (
 // entryFormat is the format that Encode writes. Decode reads this format and all older ones.
 const entryFormat = 1
 
-// Errors of Decode. A server must stop if it cannot decode a committed entry. Otherwise, its state would differ from
-// that of the other servers.
+// Errors returned by Decode. A server must stop if it cannot decode a committed entry. Otherwise, its state would
+// differ from that of the other servers.
 var (
 	ErrDamaged     = errors.New("damaged")
 	ErrUnknownKind = errors.New("not supported by this version of Cube")
@@ -32,7 +32,7 @@ const crcOffset = 2
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Encode returns the command as a log entry: kind, format, CRC32C of everything else, request ID, time, user, reason
-// and body. Plans and statuses have compact formats (plan_codec.go, status.go). Other bodies are JSON.
+// and body. Plans and statuses have compact formats (plan_codec.go, status_command.go). Other bodies are JSON.
 func (c *Command) Encode() ([]byte, error) {
 	if c.Body == nil {
 		return nil, api.Errorf(api.CodeInternal, "encode command: it has no body")
@@ -59,7 +59,7 @@ func entryCRC(b []byte) uint32 {
 	return crc32.Update(crc32.Checksum(b[:crcOffset], castagnoli), castagnoli, b[prefixSize:])
 }
 
-// Decode decodes a log entry that Encode returned. The error wraps ErrDamaged, ErrUnknownKind or ErrNewer. The command
+// Decode decodes a log entry produced by Encode. The error wraps ErrDamaged, ErrUnknownKind or ErrNewer. The command
 // does not share memory with b.
 func Decode(b []byte) (*Command, error) {
 	if len(b) < prefixSize {

@@ -195,7 +195,7 @@ func TestEncodeDecodeCommands(t *testing.T) {
 			t.Fatalf("%s: got %+v, want %+v", c.Kind, got.Body, c.Body)
 		}
 		if again := encoded(t, got); !bytes.Equal(again, raw) {
-			t.Fatalf("%s: it is encoded another way the second time", c.Kind)
+			t.Fatalf("%s: the encoding changed after a round trip", c.Kind)
 		}
 		kinds[c.Kind] = true
 	}
@@ -291,7 +291,7 @@ func FuzzDecode(f *testing.F) {
 			t.Fatal(errs)
 		}
 		if again := encoded(t, c); len(again) == 0 {
-			t.Fatal("what was decoded cannot be encoded")
+			t.Fatal("failed to encode the decoded command")
 		}
 	})
 }

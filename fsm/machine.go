@@ -47,7 +47,7 @@ func New() *Machine {
 // Result is the result of a command.
 type Result struct {
 	Index      uint64
-	Err        error           // an *api.Error if the command was rejected; in this case, it changed nothing
+	Err        error           // an *api.Error if the command was rejected without changing the state
 	Registered []RegisteredJob // set by commands that can create or change a job version
 	Evaluation api.ID          // set by StopJob and StopAllocation: the job's open evaluation, or 0
 	Rejections []api.Rejection // set by CommitPlan
@@ -104,7 +104,7 @@ func (m *Machine) Restore(r io.Reader) error {
 	return nil
 }
 
-// state is the data that only the writer uses: the tables, and data that readers do not need.
+// state is the writer's mutable state: the tables plus bookkeeping that snapshots do not need.
 type state struct {
 	tables
 	handles    map[string]uint32     // name to handle; the reverse of tables.names
@@ -147,7 +147,7 @@ func (s *state) apply(index uint64, c *Command) Result {
 	return result
 }
 
-// time returns the state's time.
+// time returns the state machine's logical time, which only log entries advance.
 func (s *state) time() time.Time { return time.Unix(0, s.now).UTC() }
 
 func (s *state) done() Result { return Result{Index: s.index} }

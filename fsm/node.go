@@ -16,10 +16,10 @@ type nodeRow struct {
 	id      string
 	node    *api.Node // immutable; to change it, store a new copy
 	handle  uint32    // handle of the node ID
-	live    int32     // allocations that are not terminal
+	live    int32     // non-terminal allocations
 	running int32     // running allocations
 	held    api.Resources
-	excess  api.Resources // how far held exceeds the node's resources, because the node has shrunk
+	excess  api.Resources // amount by which the node is overcommitted after losing resources
 	touched uint64        // index of the latest change to one of its allocations
 	devices []deviceUse   // see syncDevices; never changed in place
 }
@@ -29,7 +29,7 @@ type nodeTables struct {
 	order        *nodeOrder             // replaced when a node is added or deleted
 	disconnected []uint32               // handles of disconnected nodes with live allocations; sorted, copy-on-write
 
-	rebalance *api.Rebalance // the latest one, or nil; immutable
+	rebalance *api.Rebalance // most recent rebalance, if any; immutable
 }
 
 func newNodeTables() nodeTables {
@@ -110,9 +110,9 @@ func (s *state) withStatus(n nodeRow, to api.NodeStatus, reason string) nodeRow 
 	return n
 }
 
-// RegisterNode adds a node or updates its description. Ready means that the node has no leftover instances to clean up.
-// The server decided this when the modify index of the node's row was JudgedOn, or 0 if there was no row. If the row
-// has changed since then, Ready is ignored, because the node's allocations may have been lost in the meantime.
+// RegisterNode adds or updates a node. Ready indicates that the node has no leftover instances to clean up. JudgedOn is
+// the node's modify index when the server determined this, or 0 for a new node. Ready is ignored if the node has
+// changed since, because its allocations may have been marked lost.
 type RegisterNode struct {
 	Node     *api.Node
 	Ready    bool
@@ -219,7 +219,7 @@ func (s *state) nodeReady(b *NodeReady) Result {
 
 func noNode(id string) error { return api.Errorf(api.CodeNotFound, "node %s not found", id) }
 
-// excessOf returns how far the allocations exceed the node's resources.
+// excessOf returns the amount by which a node is overcommitted.
 func excessOf(n *nodeRow) api.Resources {
 	o := n.held.Sub(n.node.Resources)
 	return api.Resources{CPU: max(0, o.CPU), Memory: max(0, o.Memory), Disk: max(0, o.Disk)}
@@ -256,7 +256,7 @@ func (s *state) updateHeld(old, a allocation) {
 	s.nodes.rows.Set(n)
 }
 
-// liveAllocations returns a node's allocations that are not terminal, ordered by their latest change.
+// liveAllocations returns a node's non-terminal allocations, ordered by their latest change.
 func (t *tables) liveAllocations(node uint32) []allocation {
 	var out []allocation
 	t.eachOfNode(node, 0, func(a allocation) bool {

@@ -17,7 +17,7 @@ func (*NodesDown) kind() Kind { return kindNodesDown }
 // nodesDown marks the nodes as down, ends their allocations and evaluates the affected jobs, all in one entry. This
 // way, readers never see running allocations on a node that is down. It skips nodes that are unknown or already down.
 func (s *state) nodesDown(b *NodesDown) Result {
-	affected := map[string]string{} // for each affected job: its first node that went down
+	affected := map[string]string{} // maps each affected job to the first of its nodes that went down
 	for _, id := range b.Nodes {
 		n, ok := s.nodes.get(id)
 		if !ok || n.node.Status == api.NodeDown {

@@ -108,7 +108,7 @@ func TestSnapshotsShareUnchangedNodes(t *testing.T) {
 		step.do()
 		after, _ := both()
 		if changed := before["n1"] != after["n1"]; changed != step.changes || before["n2"] != after["n2"] {
-			t.Errorf("%s: n1 is another node: %v, want %v; n2 is: %v", step.what, changed, step.changes,
+			t.Errorf("%s: n1 changed: %v, want %v; n2 changed: %v", step.what, changed, step.changes,
 				before["n2"] != after["n2"])
 		}
 		for id, n := range before {

@@ -63,7 +63,7 @@ func (s *state) checkSlot(j *job, task uint32, p *api.Placement, stops map[api.I
 	return ""
 }
 
-// checkNode returns why the node cannot run the instance, or "" if it can.
+// checkNode returns a rejection reason if the node cannot run the instance.
 func (s *state) checkNode(p *api.Placement, task *api.Task) string {
 	n, ok := s.nodes.get(p.Node)
 	switch {

@@ -9,8 +9,7 @@ import (
 	"cube/internal/wire"
 )
 
-// dictionary numbers values in the order of their first use. An entry contains each value only once, and then refers to
-// it by its number.
+// dictionary assigns indexes to values in order of first use, so that a log entry stores each distinct value only once.
 type dictionary[T comparable] struct {
 	indexes map[T]uint64
 	values  []T

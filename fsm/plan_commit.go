@@ -23,7 +23,7 @@ func (s *state) commitPlan(b *CommitPlan) Result {
 		s.commitJob(b.Plan.BaseIndex, &b.Plan.Jobs[i], &r)
 	}
 	if len(r.Rejections) > 0 {
-		s.resourcesFreed() // the scheduler did not offer these resources to the other jobs in the plan
+		s.resourcesFreed() // other jobs may now fit into the resources of the rejected placements
 	}
 	return r
 }
@@ -61,7 +61,7 @@ func (s *state) commitJob(base uint64, p *api.JobPlan, r *Result) {
 // allocation is not stopped either.
 func (s *state) applyJobPlan(j *job, p *api.JobPlan, r *Result) jobResult {
 	var o jobResult
-	stops := make(map[api.ID]bool, len(p.Stops)) // only for lookups, because map order is random
+	stops := make(map[api.ID]bool, len(p.Stops)) // never iterated, to stay deterministic
 	for _, stop := range p.Stops {
 		stops[stop.Allocation] = true
 	}
@@ -188,7 +188,7 @@ func (s *state) mayClose(j *job, e *api.Evaluation, base uint64, p *api.JobPlan)
 	return false
 }
 
-// limitExplanations limits the size of each explanation. It first drops the filters that excluded the fewest nodes.
+// limitExplanations limits the size of each explanation. The filters that excluded the fewest nodes are dropped first.
 func limitExplanations(explanations []api.Explanation) []api.Explanation {
 	for i := range explanations {
 		if explanationSize(&explanations[i]) > api.MaxExplanationSize {

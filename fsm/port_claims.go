@@ -13,7 +13,7 @@ type heldPort struct {
 	owner api.ID
 }
 
-// binding is a port of an allocation. place is its position in the placement. The binding is kept for as long as the
+// binding is a port of an allocation. index is its position in the placement. The binding is kept for as long as the
 // allocation's row.
 type binding struct {
 	owner api.ID
@@ -75,7 +75,7 @@ func (s *state) bindPorts(a allocation, ports []api.PortBinding) {
 	}
 }
 
-// freePorts releases the ports of an ended allocation.
+// freePorts releases the ports of a terminal allocation.
 func (s *state) freePorts(a allocation) {
 	for _, b := range s.ports.of(a.id) {
 		s.ports.held.Delete(heldPort{node: a.node, port: b.host})

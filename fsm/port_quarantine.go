@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// The first quarantine of a port is short, because most programs release a port soon, for example when a service is
-// moved to Cube. Each further quarantine takes twice as long, so that a port in permanent use causes few failed starts.
+// Port quarantines back off exponentially. The first is short, because most conflicts are temporary, for example while
+// a service is being moved to Cube. Doubling the duration limits failed starts if the port stays in use.
 const (
 	minQuarantine = 5 * time.Second
 	maxQuarantine = 10 * time.Minute
@@ -20,7 +20,7 @@ type quarantine struct {
 	port    uint16
 	expired bool          // the port can be used again
 	wait    time.Duration // duration of the quarantine
-	until   int64         // state time when the quarantine ends or, if over is set, when the row is deleted
+	until   int64         // when the quarantine ends or, once expired, when the row is deleted
 }
 
 func quarantineLess(a, b quarantine) bool {
@@ -76,9 +76,8 @@ func (s *state) dropQuarantines(node uint32) {
 	}
 }
 
-// Quarantine returns how long the scheduler avoids a host port on the node with this ordinal because a program outside
-// Cube uses it. The duration is measured from the time when the port was found to be in use. It is 0 if the port is not
-// avoided.
+// Quarantine returns the total duration of a host port's current quarantine, or 0 if it is not quarantined. Ports are
+// quarantined when a program outside Cube is found using them. node is a node ordinal.
 func (s *Snapshot) Quarantine(node int, port int) time.Duration {
 	if !isPort(port) {
 		return 0

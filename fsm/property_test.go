@@ -34,10 +34,10 @@ func TestRandomHistories(t *testing.T) {
 		second.Observe(again)
 		replay(rt, second, h.log, 0)
 		if !slices.Equal(again.events, first.events) {
-			rt.Fatalf("the same log tells of other events")
+			rt.Fatalf("the same log produces different events")
 		}
 		if got := persisted(rt, second.Snapshot()); !bytes.Equal(got, want) {
-			rt.Fatalf("the same log gives another state")
+			rt.Fatalf("the same log produces a different state")
 		}
 		at := rapid.IntRange(0, len(h.log)).Draw(rt, "snapshot at")
 		half := replay(rt, New(), h.log[:at], 0)
@@ -55,18 +55,18 @@ func TestRandomHistories(t *testing.T) {
 		}
 		replay(rt, third, h.log, at)
 		if after := first.after(uint64(at)); !slices.Equal(rest.events, after) {
-			rt.Fatalf("after a snapshot at %d the log tells of other events", at)
+			rt.Fatalf("after a snapshot at %d the log produces different events", at)
 		}
 		if got := persisted(rt, third.Snapshot()); !bytes.Equal(got, want) {
-			rt.Fatalf("a snapshot after %d of %d entries leads to another state", at, len(h.log))
+			rt.Fatalf("a snapshot after %d of %d entries produces a different state", at, len(h.log))
 		}
 		if third.Snapshot().Fingerprint() != h.m.Snapshot().Fingerprint() {
-			rt.Fatalf("equal bytes, other fingerprints")
+			rt.Fatalf("equal snapshots have different fingerprints")
 		}
 	})
 }
 
-// replay applies a log, starting at entry number from. It also compares the reads that the scheduler depends on.
+// replay applies a log, starting at the given entry. It also compares the reads that the scheduler depends on.
 func replay(t failer, m *Machine, log [][]byte, from int) *Machine {
 	t.Helper()
 	for i, raw := range log[from:] {
@@ -424,17 +424,17 @@ func (h *history) reapSome() {
 		after := h.m.Snapshot()
 		for _, id := range r.Allocations {
 			if _, ok := after.Row(id); ok {
-				h.rt.Fatalf("allocation %d was called garbage and could not be reaped", id)
+				h.rt.Fatalf("allocation %d is listed as garbage but could not be reaped", id)
 			}
 		}
 		for _, id := range r.Evaluations {
 			if after.Evaluation(id) != nil {
-				h.rt.Fatalf("evaluation %d was called garbage and could not be reaped", id)
+				h.rt.Fatalf("evaluation %d is listed as garbage but could not be reaped", id)
 			}
 		}
 		for _, id := range r.Nodes {
 			if after.Node(id) != nil {
-				h.rt.Fatalf("node %s was called garbage and could not be reaped", id)
+				h.rt.Fatalf("node %s is listed as garbage but could not be reaped", id)
 			}
 		}
 	}

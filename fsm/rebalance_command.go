@@ -16,7 +16,7 @@ type Rebalance struct {
 
 func (*Rebalance) kind() Kind { return kindRebalance }
 
-// rebalance also evaluates the jobs whose instances must move now.
+// rebalance updates the current rebalance and evaluates the jobs whose instances are due to move.
 func (s *state) rebalance(b *Rebalance, who string) Result {
 	var next *api.Rebalance
 	var err error
@@ -37,7 +37,7 @@ func (s *state) rebalance(b *Rebalance, who string) Result {
 	}
 	s.nodes.rebalance = next
 	s.touch(WatchKey{Table: TableRebalance})
-	s.by = userOf(next.By) // for the events of the evaluations
+	s.by = userOf(next.By) // attribute the events to the user who started the rebalance
 	for _, i := range toEvaluate {
 		m := &next.Moves[i]
 		if m.Stage == api.MoveActive {
@@ -84,7 +84,7 @@ func (t *tables) moveState(m *api.Move) (f balance.State) {
 	return f
 }
 
-// cannotMove returns the reason why an instance cannot move now. The reason is empty if the instance can move.
+// cannotMove returns a reason if an instance cannot be moved right now.
 func (t *tables) cannotMove(a *allocation, current *api.Job) api.Reason {
 	d := t.deployments.Newest(current.Name)
 	switch {
@@ -111,9 +111,8 @@ func (s *Snapshot) Rebalancing() *api.Rebalance {
 // LatestRebalance returns the latest rebalance, which may still be active, or nil if there never was one.
 func (s *Snapshot) LatestRebalance() *api.Rebalance { return s.nodes.rebalance }
 
-// RebalanceDue reports whether the active rebalance can continue at the time now, in Unix nanoseconds. If so, the
-// leader commits a Rebalance. Otherwise, next is the time to check again even if nothing happens, or 0 if there is no
-// such time.
+// RebalanceDue reports whether the active rebalance can advance at the given time, in Unix nanoseconds. If so, the
+// leader commits a Rebalance command. Otherwise, next is when to check again, or 0 if no timer is needed.
 func (s *Snapshot) RebalanceDue(now int64) (due bool, next int64) {
 	if step, _ := balance.Step(s.nodes.rebalance, s.moveState, time.Unix(0, now)); step != nil {
 		return true, 0

@@ -7,8 +7,8 @@ import (
 	"cube/fsm/launch"
 )
 
-// RegisterJobs submits validated jobs. If one of them is rejected, none are submitted. An unchanged job gets a new
-// version only if it is stopped, because submitting it starts it again.
+// RegisterJobs registers validated jobs atomically. Resubmitting an unchanged job is a no-op unless the job is stopped,
+// in which case it restarts with a new version.
 type RegisterJobs struct {
 	Jobs []*api.Job
 	// CheckIndex must be the highest modify index of these jobs, or 0 if none of them exist. If it is nil, there is no
@@ -124,7 +124,7 @@ type registration struct {
 	cause     string // cause of the new evaluation
 	who       string
 	automatic bool // true for an automatic revert after a failed deployment
-	restart   bool // true for a restart: create a new version although nothing has changed
+	restart   bool // forces a new version even though the job is unchanged
 }
 
 func (s *state) registerJob(spec *api.Job, r registration) RegisteredJob {

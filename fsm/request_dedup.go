@@ -9,8 +9,7 @@ import (
 	"cube/internal/wire"
 )
 
-// request is an API request that has been applied. If a client sends the same request again, it is not applied a second
-// time.
+// request records an applied API request, so that retries can be deduplicated.
 type request struct {
 	index      uint64 // unique, because a log entry contains at most one request
 	id         string
@@ -19,8 +18,8 @@ type request struct {
 	evaluation api.ID
 }
 
-// rememberedRequests is the number of requests to remember. Clients stop retrying a request long before this many newer
-// requests arrive.
+// rememberedRequests is the size of the deduplication window. Clients stop retrying long before a request drops out of
+// it.
 const rememberedRequests = 1 << 16
 
 // maxRequestID is the maximum length of a request ID in bytes.

@@ -19,7 +19,7 @@ func newTrackers() *btree.BTreeG[tracker] {
 	return newTree(func(a, b tracker) bool { return a.id < b.id })
 }
 
-// RescheduleHistory returns the history that the scheduler needs to replace an ended allocation. It is empty if the
+// RescheduleHistory returns the history that the scheduler needs to replace a terminal allocation. It is empty if the
 // allocation does not exist.
 func (s *Snapshot) RescheduleHistory(id api.ID) api.RescheduleHistory {
 	last, ok := s.allocations.get(id)

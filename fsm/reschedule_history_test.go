@@ -29,7 +29,7 @@ func retryStory(t failer) *cluster {
 	return c
 }
 
-func TestPast(t *testing.T) {
+func TestRescheduleHistory(t *testing.T) {
 	c := newCluster(t)
 	c.nodes("n1", "n2")
 	c.register(testJob("web", api.JobService, 1))
@@ -65,6 +65,6 @@ func TestPast(t *testing.T) {
 	equal(t, "rows that are kept", len(collect(c.m.Snapshot().Rows())), keptEnded)
 	equal(t, "pasts that are kept", c.m.Snapshot().allocations.trackers.Len(), keptEnded)
 	if past := c.m.Snapshot().RescheduleHistory(first); past.EndedAt != 0 || past.FailedNodes != nil {
-		t.Errorf("of what is forgotten: %+v", past)
+		t.Errorf("history of an unknown allocation: %+v", past)
 	}
 }

@@ -42,7 +42,7 @@ func TestRestartCreatesEqualVersion(t *testing.T) {
 	equal(t, "the file says this already", c.register(imageJob("web", "v2", 2)).Changed, false)
 	found, err := c.m.Snapshot().FindVersion("web", api.VersionPrevious)
 	if err != nil || found.Version != 1 {
-		t.Fatalf("the version before a restart is the one before what was restarted: %v, %v", found, err)
+		t.Fatalf("previous must skip the restarted version: %v, %v", found, err)
 	}
 }
 

@@ -7,18 +7,18 @@ import (
 	"cube/api"
 )
 
-// Limits on old rows. They are counts instead of durations, so that the state cannot grow without bound.
+// Retention limits. They are counts instead of durations, so that the state cannot grow without bound.
 const (
-	keptEnded       = 3  // ended allocations to keep for each slot
+	keptEnded       = 3  // terminal allocations to keep for each slot
 	keptEvaluations = 10 // evaluations to keep for each job
 	maxReaped       = 1000
 )
 
-// nodeRetention is how long a node that is down is kept. If the machine is repaired within this time, the node keeps
-// its eligibility.
+// nodeRetention is how long a down node is retained. If the machine is repaired within this time, the node keeps its
+// eligibility.
 const nodeRetention = 24 * time.Hour
 
-// Reap deletes the rows that Snapshot.Garbage returned. It skips rows that have become needed again in the meantime. An
+// Reap deletes the rows that Snapshot.Garbage returned. It skips rows that are no longer eligible for deletion. An
 // empty Reap only advances the state's time.
 type Reap struct {
 	Allocations []api.ID `json:",omitempty"`
@@ -61,7 +61,7 @@ func (s *state) reap(b *Reap) Result {
 	return s.done()
 }
 
-// updateSurplus maintains the set of slots that have too many ended allocations.
+// updateSurplus maintains the set of slots that have too many terminal allocations.
 func (s *state) updateSurplus(a allocation) {
 	key := slotKey{job: a.job, task: a.task, slot: a.slot}
 	if ended := s.endedOf(a.job, a.task, a.slot); len(ended) > keptEnded {
@@ -71,7 +71,7 @@ func (s *state) updateSurplus(a allocation) {
 	}
 }
 
-// endedOf returns a slot's ended allocations, oldest first.
+// endedOf returns a slot's terminal allocations, oldest first.
 func (t *tables) endedOf(job, task, slot uint32) []allocation {
 	return slices.DeleteFunc(t.allocations.ofSlot(job, task, slot), func(a allocation) bool { return a.live() })
 }
@@ -82,8 +82,8 @@ func (t *tables) expired(n *nodeRow) bool {
 		t.now-n.node.StatusAt.UnixNano() >= int64(nodeRetention)
 }
 
-// confirmedGone reports whether it is certain that the container of an ended allocation no longer exists. A lost
-// allocation may still be running until its node has reconnected and cleaned up, or until the node is deleted.
+// confirmedGone reports whether a terminal allocation's container is known to be gone. A lost allocation may still be
+// running until its node has reconnected and cleaned up, or until the node is deleted.
 func (t *tables) confirmedGone(a *allocation) bool {
 	if a.phase != api.PhaseLost {
 		return !a.live()
@@ -93,8 +93,8 @@ func (t *tables) confirmedGone(a *allocation) bool {
 }
 
 // reapable reports whether an allocation can be deleted. Its container must be gone. In addition, one of these
-// conditions must be met: its slot has enough newer ended allocations, its job is stopped, or its node has expired. If
-// only the node has expired, the latest failure of a slot is kept, because the scheduler needs it to reschedule the
+// conditions must be met: its slot has enough newer terminal allocations, its job is stopped, or its node has expired.
+// If only the node has expired, the latest failure of a slot is kept, because the scheduler needs it to reschedule the
 // instance. This does not apply to system jobs, which are not rescheduled.
 func (t *tables) reapable(a *allocation) bool {
 	if !t.confirmedGone(a) {

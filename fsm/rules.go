@@ -2,9 +2,9 @@ package fsm
 
 import "cube/api"
 
-// RulesVersion is the newest version of the state machine's behavior that this binary supports. Servers of different
-// versions must apply an entry in the same way. Therefore, new behavior only takes effect once the state's version is
-// raised. The leader does this (see RaiseRules) when all servers support the new version.
+// RulesVersion is the newest version of the state machine's behavior that this binary supports. Servers running
+// different releases must apply an entry in the same way. Therefore, new behavior only takes effect once the state's
+// version is raised. The leader does this (see RaiseRules) when all servers support the new version.
 const RulesVersion uint16 = 1
 
 // RaiseRules raises the version of the rules in the state. A new state has version 0.

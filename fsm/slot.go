@@ -64,9 +64,8 @@ func (t *tables) eachOfJob(job uint32, visit func(allocation) bool) {
 	})
 }
 
-// representative returns the allocation that represents a slot in the counters, given the newest allocation of the
-// slot. This is usually the newest allocation. However, if it replaces an allocation that is still running, the old
-// allocation represents the slot until it stops.
+// representative returns the allocation that a slot is counted by. This is the newest allocation, unless the one that
+// it replaces has not been told to stop yet.
 func (t *allocationTables) representative(newest allocation) allocation {
 	if newest.replaces != 0 {
 		if holder, ok := t.get(newest.replaces); ok && holder.wanted() {

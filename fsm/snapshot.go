@@ -17,7 +17,7 @@ type Snapshot struct{ tables }
 // writer copies the nodes that it changes.
 type tables struct {
 	index     uint64
-	now       int64 // Unix nanoseconds: the latest time of any command
+	now       int64 // highest timestamp of any command, in Unix nanoseconds
 	clusterID string
 	text      api.IDText
 	rules     uint16
@@ -49,8 +49,8 @@ func newTables() tables {
 	}
 }
 
-// copy returns tables that do not change when t does. Only the writer may call it, because it marks the nodes of t's
-// trees as shared.
+// copy returns a copy-on-write clone of t. Only the writer may call it, because it marks the nodes of t's trees as
+// shared.
 func (t *tables) copy() tables {
 	c := *t
 	c.jobs, c.nodes, c.allocations = t.jobs.copy(), t.nodes.copy(), t.allocations.copy()
@@ -82,8 +82,7 @@ func (s *Snapshot) Rules() uint16 { return s.rules }
 // Text returns the converter between IDs and their text form.
 func (s *Snapshot) Text() api.IDText { return s.text }
 
-// Now returns the state's time in Unix nanoseconds, which is the latest time of any command. It does not advance while
-// nothing is committed.
+// Now returns the state machine's logical time in Unix nanoseconds: the highest timestamp of any applied command.
 func (s *Snapshot) Now() int64 { return s.now }
 
 // Due returns when the next port quarantine expires or is deleted, in Unix nanoseconds, or 0 if there is none. Only log

@@ -207,9 +207,8 @@ func (s *state) restoreState(r *reader) {
 	}
 }
 
-// loader collects the keys of the allocation indexes during a restore. Sorting and loading them at the end takes a
-// third of the time that it would take to insert them one by one. nodes and jobs record for each handle whether it is
-// the name of a node or of a job.
+// loader collects index keys during a restore. Sorting and bulk-loading them at the end is three times faster than
+// inserting them one by one. The nodes and jobs slices mark which name handles belong to a node or a job.
 type loader struct {
 	*state
 	last   api.ID
@@ -249,8 +248,8 @@ func load[T any](into *btree.BTreeG[T], rows []T, less func(a, b T) bool) {
 	}
 }
 
-// recountAll computes the data that is not persisted: the counters of nodes and jobs, and the slots with too many ended
-// allocations.
+// recountAll computes the data that is not persisted: the counters of nodes and jobs, and the slots with too many
+// terminal allocations.
 func (s *state) recountAll() {
 	type sum struct {
 		held          api.Resources

@@ -149,7 +149,7 @@ func refuseDamage(t *testing.T, raw []byte) {
 	}
 	if err := m.Restore(iotest.TimeoutReader(bytes.NewReader(raw))); !errors.Is(err, iotest.ErrTimeout) ||
 		errors.Is(err, ErrDamaged) {
-		t.Fatalf("a reader's own error is hidden: %v", err)
+		t.Fatalf("the reader's error is not wrapped: %v", err)
 	}
 }
 

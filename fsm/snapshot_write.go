@@ -23,7 +23,7 @@ type Header struct {
 const (
 	snapshotMagic  = "CUBESNAP"
 	snapshotFormat = 1
-	blockSize      = 64 << 10 // a block ends after the row that reaches this size
+	blockSize      = 64 << 10 // a block is flushed once it reaches this size
 	maxBlock       = 1 << 30  // larger than any row; protects against damaged length prefixes
 )
 
@@ -47,8 +47,8 @@ const (
 	sectionCount
 )
 
-// snapshotWriter writes a snapshot and computes its digest. It stops writing after the first error and remembers that
-// error.
+// snapshotWriter writes a snapshot and computes its digest. Errors are sticky: after the first one, all writes are
+// no-ops.
 type snapshotWriter struct {
 	writer              // the current block
 	to        io.Writer // destination of finished blocks

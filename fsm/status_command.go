@@ -38,8 +38,8 @@ func (s *state) updateStatuses(b *UpdateStatuses) Result {
 	return r
 }
 
-// outdated reports whether a status contains nothing new. It also rejects PhaseLost, which only the state machine can
-// set.
+// outdated reports whether a status is stale or a duplicate. It also rejects PhaseLost, which only the state machine
+// can set.
 func outdated(a *allocation, st *api.AllocationStatus) bool {
 	return !a.live() || st.Seq <= a.seq || st.Phase >= api.PhaseLost ||
 		api.ProgressLess(st.Restarts, st.Phase, a.restarts, a.phase)

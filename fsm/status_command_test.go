@@ -78,7 +78,7 @@ func TestHealthOnlyWhileRunning(t *testing.T) {
 		st, _ := s.AllocationStatusOf(id)
 		a, _ := s.Allocation(id)
 		if row.Health != want || st.Health != want || a.Health != want || s.Summary("web").Healthy != healthy {
-			t.Fatalf("%v and %v: row %v, status %v, for people %v, %d healthy; want %v and %d", phase, says, row.Health,
+			t.Fatalf("%v and %v: row %v, status %v, API view %v, %d healthy; want %v and %d", phase, says, row.Health,
 				st.Health, a.Health,
 				s.Summary("web").Healthy, want, healthy)
 		}

@@ -70,8 +70,8 @@ func (s *state) stop(j *job, stop api.Stop) bool {
 	return true
 }
 
-// skipDelayOfStopping skips the shutdown delay of instances that are already stopping. A plan will stop the other
-// instances, also without the delay.
+// skipDelayOfStopping skips the shutdown delay of instances that are already stopping. The remaining instances skip it
+// when the scheduler stops them.
 func (s *state) skipDelayOfStopping(j *job) {
 	var leaving []allocation
 	s.eachOfJob(j.handle, func(a allocation) bool {

@@ -55,8 +55,8 @@ func (s *state) checkNodeSlot(j *job, task uint32, p *api.Placement) (reason str
 	return reason
 }
 
-// releaseSlot must be called after deleting an allocation of a system job. If it was the last one in its slot, the slot
-// can move to another node.
+// releaseSlot must be called after deleting an allocation of a system job. If the slot is now empty, it clears the
+// completion record so that another node can reuse the slot.
 func (s *state) releaseSlot(j *job, a allocation) {
 	if s.allocations.newest(a.job, a.task, a.slot) != 0 {
 		return

@@ -7,7 +7,7 @@ import (
 // Volumes do not have their own table, because an allocation's task specifies which volumes it uses. The job version of
 // a live allocation is always kept.
 
-// checkVolumes returns why an instance of the task cannot use the node's volumes, or "" if it can use them.
+// checkVolumes returns a rejection reason if the task cannot use the node's volumes.
 func (t *tables) checkVolumes(n *api.Node, node uint32, task *api.Task) string {
 	if len(task.Volumes) == 0 {
 		return ""

@@ -95,7 +95,7 @@ func TestSingleWriterVolume(t *testing.T) {
 			for _, n := range []string{"n1", "n2"} {
 				hold := c.m.Snapshot().NodeVolumes(n)["data"]
 				if hold.Single && hold.Writers != 1 {
-					rt.Fatalf("volume data of %s is held by %s, one of which writes alone", n, hold)
+					rt.Fatalf("volume data of %s is held by %s, including an exclusive writer", n, hold)
 				}
 			}
 		}

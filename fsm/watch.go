@@ -31,8 +31,8 @@ type WatchKey struct {
 	ID    api.ID
 }
 
-// Watch returns a channel that is closed when a selected row is created, changed or deleted. The channel can also be
-// closed without a change. To avoid missing a change, call Watch before Snapshot. Restore closes all channels.
+// Watch returns a channel that is closed when a selected row is created, changed or deleted. Spurious wakeups are
+// possible. To avoid missing a change, call Watch before Snapshot. Restore closes all channels.
 func (m *Machine) Watch(k WatchKey) <-chan struct{} { return m.watches.channel(k) }
 
 // maxWatches limits the number of channels, because callers do not remove their channels when they stop waiting. When

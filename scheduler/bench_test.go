@@ -74,7 +74,7 @@ func giveDevices(i int, n *api.Node) {
 }
 
 // BenchmarkChurn creates many small plans in a large cluster. Each plan contains a few jobs with one instance and two
-// constraints, and is applied before the next one. The "cold" variant does not use a Memory.
+// constraints, and is applied before the next one. The "cold" variant does not use a Cache.
 func BenchmarkChurn(b *testing.B) {
 	kinds := []struct {
 		name string

@@ -2,7 +2,7 @@ package scheduler
 
 import "math/bits"
 
-// bitmap is a set of nodes.
+// bitmap is a set of node ordinals.
 type bitmap []uint64
 
 func newBitmap(size int) bitmap { return make(bitmap, (size+63)/64) }

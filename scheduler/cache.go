@@ -1,12 +1,12 @@
 package scheduler
 
-// Cache caches data about nodes between calls to Schedule, such as attribute values and the nodes that meet a
-// condition. It makes planning cheaper but does not change the plans. Its size is limited by the number of nodes. The
-// zero value is ready to use. It must not be used by several calls at the same time.
+// Cache retains node data between calls to Schedule, such as attribute values and constraint results. It speeds up
+// scheduling without affecting the plans, and its size is proportional to the number of nodes. The zero value is ready
+// to use. It is not safe for concurrent use.
 type Cache struct{ view *view }
 
-// acquire returns a view of the nodes in s. The memory is then empty until keep returns the view to it, so a view that
-// was left inconsistent by a panic is never used again.
+// acquire returns a view of the nodes in s. The cache stays empty until release is called, so a view that a panic left
+// inconsistent is never reused.
 func (m *Cache) acquire(s State, o Options) *view {
 	if m == nil || m.view == nil {
 		return newView(s, o)
@@ -19,11 +19,11 @@ func (m *Cache) acquire(s State, o Options) *view {
 	return newView(s, o)
 }
 
-// release stores the view at the end of a batch.
+// release returns the view to the cache at the end of a batch.
 func (m *Cache) release(v *view) {
 	if m == nil || v == nil {
 		return
 	}
-	v.state, v.loadOf = nil, nil // a reference to the state would keep much more than the nodes in memory
+	v.state, v.loadOf = nil, nil // let the snapshot be garbage collected
 	m.view = v
 }

@@ -46,7 +46,7 @@ func conditionKey(attribute, operator, operand string) string {
 }
 
 // matcher reports whether the value of an attribute meets a condition. If the node does not have the attribute, set is
-// false, and only != is met.
+// false and only the != operator matches.
 type matcher func(value string, set bool) bool
 
 // newMatcher compiles a condition on one attribute. Constraints are validated when a job is registered, but newMatcher

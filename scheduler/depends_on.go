@@ -14,7 +14,8 @@ type wait struct {
 	failed bool       // the wait has timed out, or the dependency can never be met
 }
 
-// explainWait explains which dependency the task is waiting for. The evaluation stays open until the wait is over.
+// explainWait adds the dependency that the task is waiting for to its explanation, and blocks the evaluation unless the
+// wait has failed.
 func (c *reconciler) explainWait(t *api.Task, slots []slot, e *api.Explanation, waits wait) *api.Explanation {
 	if e == nil {
 		e = &api.Explanation{Task: t.Name, Wanted: len(slots), Placed: len(slots)}
@@ -40,8 +41,8 @@ func (c *reconciler) explainWait(t *api.Task, slots []slot, e *api.Explanation, 
 	return e
 }
 
-// unmet returns the wait for the first unmet dependency of the task. If one of the dependencies has timed out or can
-// never be met, unmet returns that one.
+// unmet returns the task's first unmet dependency. Dependencies that have timed out or can never be met take
+// precedence.
 func (c *reconciler) unmet(t *api.Task) wait {
 	var due time.Time
 	var first []any
@@ -86,9 +87,8 @@ func (c *reconciler) placedSince(t *api.Task, since time.Time) bool {
 	})
 }
 
-// isFirstStart reports whether the next instance of a slot has to wait for dependencies. It does if it is the first
-// instance, if the task has changed since the last instance, or if the job was stopped in between. last is the last
-// instance, or nil if there was none.
+// isFirstStart reports whether a slot's next instance is a fresh start and must therefore wait for dependencies. That
+// is the case if there is no previous instance (last is nil), the task has changed, or the job was stopped in between.
 func (c *reconciler) isFirstStart(r *request, last *api.AllocationRow) bool {
 	if last == nil || last.Version == c.job.Version {
 		return last == nil
@@ -97,9 +97,9 @@ func (c *reconciler) isFirstStart(r *request, last *api.AllocationRow) bool {
 	return old != nil && old.Stopped || !c.unchanged(r, last)
 }
 
-// neverReady returns the reason why a task can never meet a condition unless the job changes. Either one of its
-// instances has failed and will not be placed again, or the task depends on another task that will never be ready.
-// neverReady returns "" if the task may still meet the condition.
+// neverReady returns why a task can never meet a condition unless the job changes. Either one of its instances has
+// failed and will not be placed again, or the task depends on another task that will never be ready. neverReady returns
+// "" if the task may still meet the condition.
 func (c *reconciler) neverReady(t *api.Task) (why api.Reason) {
 	if why, known := c.unsatisfiable[t.Name]; known {
 		return why
@@ -107,7 +107,7 @@ func (c *reconciler) neverReady(t *api.Task) (why api.Reason) {
 	if c.unsatisfiable == nil {
 		c.unsatisfiable = map[string]api.Reason{}
 	}
-	c.unsatisfiable[t.Name] = "" // until the result is known
+	c.unsatisfiable[t.Name] = "" // placeholder that stops the recursion
 	r := &request{task: t, waits: c.unmet(t).failed}
 	for n, rows := range c.bySlot(t) {
 		switch s := c.slot(r, uint32(n), rows); {

@@ -8,8 +8,8 @@ import (
 	"cube/api"
 )
 
-// devices contains the devices of all nodes in columns. The groups of a node are adjacent, and so are the devices of a
-// group, in the order of api.Node.Devices:
+// devices stores the devices of all nodes in a columnar layout. The groups of a node are adjacent, and so are the
+// devices of a group, in the order of api.Node.Devices:
 //
 //	the groups of node i     groups[i] <= g < groups[i+1]
 //	the devices of group g   first[g] <= d < first[g+1]
@@ -27,7 +27,7 @@ type devices struct {
 	nodeFits *nodeFits        // nil until binpack needs it
 }
 
-// deviceMatch says which kinds of groups match a device request. If a constraint is invalid, err is set and no kind
+// deviceMatch records which kinds of groups match a device request. If a constraint is invalid, err is set and no kind
 // matches.
 type deviceMatch struct {
 	kinds []bool
@@ -36,7 +36,7 @@ type deviceMatch struct {
 
 // deviceKind represents all device groups with the same type, model and attributes.
 type deviceKind struct {
-	group *api.DeviceGroup // any one of these groups
+	group *api.DeviceGroup // a representative group
 	typ   int32            // index into types
 }
 
@@ -98,7 +98,7 @@ func (d *devices) setUsed(node int, shares []int16) (changed bool) {
 func (d *devices) kindOf(group *api.DeviceGroup, byHash map[uint64][]int32) int32 {
 	hash := hashString(group.Type) ^ mix64(hashString(group.Model))
 	for k, v := range group.Attributes {
-		hash += mix64(hashString(k) ^ hashString(v)<<1) // a sum, so the order of the map does not matter
+		hash += mix64(hashString(k) ^ hashString(v)<<1) // addition is independent of map order
 	}
 	for _, k := range byHash[hash] {
 		if other := d.kinds[k].group; other.Type == group.Type && other.Model == group.Model &&

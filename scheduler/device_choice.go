@@ -8,7 +8,7 @@ import (
 	"cube/api"
 )
 
-// deviceAsk is a task's device request, together with the matching kinds of devices.
+// deviceAsk is a task's device request, resolved against the device kinds in the cluster.
 type deviceAsk struct {
 	*api.DeviceRequest
 	matches []bool      // whether each kind of device group matches

@@ -7,49 +7,46 @@ import (
 	"cube/api"
 )
 
-// These constants describe the future tasks that the scheduler assumes when it estimates how useful a node's free
-// devices are. They are not based on a real workload. Instead, the tasks are spread evenly over all possible requests.
-// Small changes to these constants make little difference.
+// Device fragmentation is estimated against a synthetic workload, defined by these constants. The workload covers the
+// range of possible requests uniformly and is not derived from a real trace. The results are not sensitive to the exact
+// values.
 const (
-	assumedShares = 10 // tasks request 10 %, 20 % and so on up to 100 % of one device
+	assumedShares = 10 // number of share sizes: 10%, 20%, ..., 100% of a device
 	assumedStep   = api.WholeDevice / assumedShares
-	// A task requests one device together with 1/4, 2/4, 3/4, 4/4 or 6/4 of the CPU and memory that tasks usually use
-	// per device in this cluster.
+	// assumedAmounts is the number of task sizes. They range from 0.25 to 1.5 times the cluster's average CPU and
+	// memory per device (see quarters).
 	assumedAmounts = 5
-	// multiDeviceWeight is the weight of a task that requests several devices. A task with one device has a weight of
-	// 1. Tasks with several devices make up about a twentieth of the total weight. This is enough to protect the empty
-	// nodes that they need.
+	// multiDeviceWeight is the weight of a multi-device task relative to a single-device task. It gives multi-device
+	// tasks about 5% of the total weight, which is enough to keep some nodes empty for them.
 	multiDeviceWeight = 0.2
-	// priorUse prevents extreme values for the usual CPU and memory while few devices are in use. The usual amount is
-	// the average over all devices in use. This average is calculated as if an additional fraction of all devices were
-	// in use, together with the same fraction of their machines' CPU and memory.
+	// priorUse smooths the average CPU and memory per device while few devices are in use. The average is computed as
+	// if this additional fraction of the devices, CPU and memory were reserved.
 	priorUse = 0.05
-	// lossWeight is the weight of lost devices, relative to how full the node gets. The latter only decides between
-	// otherwise equal nodes.
+	// lossWeight is the weight of stranded devices relative to node utilization. It is so high that utilization only
+	// breaks ties.
 	lossWeight = 1000
 )
 
-// quarters returns the CPU and memory of the assumed tasks, in quarters of the usual amount.
+// quarters returns the sizes of the synthetic tasks, in quarters of the average CPU and memory per device.
 func quarters() [assumedAmounts]int64 { return [assumedAmounts]int64{1, 2, 3, 4, 6} }
 
-// fitEstimate estimates how useful the nodes' free devices of one type are. It assumes a set of typical tasks. For each
-// of them, it computes how much of a node's devices such tasks could use, given the node's free CPU, memory and device
-// shares.
+// fitEstimate measures the fragmentation of one device type. For each task in the synthetic workload, it computes how
+// much of a node's free device capacity is usable, given the node's free CPU and memory.
 //
-// The scarcer a kind of capacity is in the cluster, the more its loss costs. For example, if few nodes could still run
-// a task with eight devices, then losing one of these nodes is expensive. If all nodes could, it is cheap. The prices
-// are fixed for a batch, so a placement only changes the score of its own node.
+// Capacity is priced by scarcity. For example, if only a few nodes can still run an eight-device task, fragmenting one
+// of them is expensive. Prices are fixed for a batch, so a placement only changes the score of its own node.
 type fitEstimate struct {
 	devices *devices
 	typ     int32
-	cpu     int64 // usual CPU for one device, in thousandths of a core
-	memory  int64 // usual memory for one device, in MiB
-	counts  []int // devices requested by the assumed tasks with several devices: 2, 4, 8...
+	cpu     int64 // average CPU per device, in thousandths of a core
+	memory  int64 // average memory per device, in MiB
+	counts  []int // device counts of the multi-device tasks: 2, 4, 8, ...
 	price   []float64
 	usable  []int64 // reused buffer; see estimate
 }
 
-// newFitEstimate reads all nodes. It returns nil if no device of the type has free capacity.
+// newFitEstimate computes the prices for a device type by scanning all nodes. It returns nil if the type has no free
+// capacity.
 func newFitEstimate(v *view, typ int32) *fitEstimate {
 	p := &fitEstimate{devices: v.devices, typ: typ}
 	largest, left := p.measureUsage(v)
@@ -70,8 +67,7 @@ func newFitEstimate(v *view, typ int32) *fitEstimate {
 			}
 		}
 	}
-	// Prices are per thousandth of a device. If every task could use all free devices, the loss of one device would
-	// cost 1.
+	// Prices are per thousandth of a device, normalized so that a whole device costs 1 in an unfragmented cluster.
 	weight := 0.0
 	p.price = make([]float64, kinds)
 	for i := range p.price {
@@ -89,8 +85,8 @@ func newFitEstimate(v *view, typ int32) *fitEstimate {
 	return p
 }
 
-// measureUsage computes the CPU and memory that tasks usually use per device. It returns the size of the largest group
-// and the free thousandths of all devices.
+// measureUsage computes the average CPU and memory reserved per device in use. It returns the size of the largest
+// device group and the total free capacity in thousandths of a device.
 func (p *fitEstimate) measureUsage(v *view) (largest int, left int64) {
 	d := v.devices
 	t := &d.types[p.typ]
@@ -122,7 +118,7 @@ func (p *fitEstimate) measureUsage(v *view) (largest int, left int64) {
 
 func (p *fitEstimate) has(node int) bool { return p.devices.types[p.typ].total[node] > 0 }
 
-// value returns how useful a node's free devices are for future tasks.
+// value returns the total price of a node's usable device capacity.
 func (p *fitEstimate) value(node int, cpu, memory int64, left []int16) float64 {
 	if !p.has(node) {
 		return 0
@@ -136,15 +132,15 @@ func (p *fitEstimate) value(node int, cpu, memory int64, left []int16) float64 {
 	return sum
 }
 
-// estimate sets p.usable to the thousandths of the node's devices that each of the assumed tasks could use. p.usable is
-// ordered by device count and share, then by CPU and memory. left contains the free thousandths of every device on the
-// node, including devices of other types.
+// estimate fills p.usable with the device capacity that each synthetic task could use on the node, in thousandths. The
+// entries are ordered by device count and share, then by task size. left holds the free capacity of all the node's
+// devices, regardless of type.
 func (p *fitEstimate) estimate(node int, cpu, memory int64, left []int16) {
 	d := p.devices
-	var shares [assumedShares]int64 // total free thousandths of the devices that have at least this share free
+	var shares [assumedShares]int64 // for each share size, the free capacity of the devices that can fit it
 	clear(p.usable)
 	at := d.first[d.groups[node]]
-	// The first element for each count starts as the free capacity of groups with that many free devices.
+	// For each device count, the first entry accumulates the free capacity of the groups that are large enough.
 	whole := p.usable[assumedShares*assumedAmounts:]
 	for g := d.groups[node]; g < d.groups[node+1]; g++ {
 		if d.kinds[d.kind[g]].typ != p.typ {
@@ -170,7 +166,8 @@ func (p *fitEstimate) estimate(node int, cpu, memory int64, left []int16) {
 			}
 		}
 	}
-	// affordable is how many thousandths of devices could each get a quarter of the usual CPU and memory.
+	// affordable is the device capacity, in thousandths, that the free CPU and memory can support at the smallest task
+	// size.
 	affordable := int64(math.MaxInt64)
 	if p.cpu > 0 {
 		affordable = min(affordable, max(cpu, 0)*4*api.WholeDevice/p.cpu)
@@ -178,7 +175,7 @@ func (p *fitEstimate) estimate(node int, cpu, memory int64, left []int16) {
 	if p.memory > 0 {
 		affordable = min(affordable, max(memory, 0)*4*api.WholeDevice/p.memory)
 	}
-	var most [assumedAmounts]int64 // the same for each assumed amount of CPU and memory
+	var most [assumedAmounts]int64 // supported device capacity for each task size
 	for i, q := range quarters() {
 		most[i] = affordable / q
 	}
@@ -190,8 +187,8 @@ func (p *fitEstimate) estimate(node int, cpu, memory int64, left []int16) {
 	}
 }
 
-// capUsable stores how much of sum the tasks can use with each assumed amount of CPU and memory. It stores zero if the
-// result is less than need.
+// capUsable stores the usable device capacity for each task size: the free capacity (sum), capped at what CPU and
+// memory can support. It stores zero if they cannot support even one task.
 func capUsable(into []int64, sum int64, most *[assumedAmounts]int64, need int64) {
 	if sum == 0 {
 		return
@@ -207,12 +204,11 @@ func capUsable(into []int64, sum int64, most *[assumedAmounts]int64, need int64)
 // nodeFits contains the fit estimates for all device types in the view.
 type nodeFits struct {
 	fitEstimate []*fitEstimate
-	value       []float64 // value of each node's free devices; NaN if it has to be computed again
+	value       []float64 // cached value of each node's free devices; NaN if stale
 	left        []int16   // reused buffer
 
-	// losses caches the loss of the current task on nodes that were already checked, keyed by a hash of their free
-	// resources. In most clusters, many nodes are alike. Each task and each placement starts a new round, which
-	// invalidates all earlier entries.
+	// losses caches the current task's loss by a hash of the node's free resources, since most clusters have many
+	// identical nodes. Incrementing round invalidates the cache, which happens for each task and placement.
 	losses [256]struct {
 		round int
 		node  int
@@ -221,7 +217,7 @@ type nodeFits struct {
 	round int
 }
 
-// changed must be called after the free resources of a node have changed.
+// changed invalidates the cached values for a node after its free resources have changed.
 func (o *nodeFits) changed(node int) {
 	o.value[node] = math.NaN()
 	o.round++
@@ -244,7 +240,7 @@ func (v *view) nodeFits() *nodeFits {
 	return v.devices.nodeFits
 }
 
-// valueOf returns how useful a node's devices would be with the given free resources.
+// valueOf returns the value of a node's devices of all types, given its free resources.
 func (o *nodeFits) valueOf(node int, cpu, memory int64, left []int16) float64 {
 	sum := 0.0
 	for _, p := range o.fitEstimate {
@@ -253,10 +249,9 @@ func (o *nodeFits) valueOf(node int, cpu, memory int64, left []int16) float64 {
 	return sum
 }
 
-// leastLoss replaces bestFit in clusters with devices. It chooses the node where future tasks lose the least. Among
-// equal nodes, it chooses the fullest one. It avoids nodes that already run a large part of the task: the second of two
-// instances goes to another node unless that costs more than a third of a device. Among nodes without devices,
-// leastLoss gives the same order as bestFit.
+// leastLoss replaces bestFit in clusters with devices. It prefers the node where a placement strands the least device
+// capacity, with ties going to the fullest node. Anti-affinity still applies: two instances are placed on separate
+// nodes unless that strands more than a third of a device. Nodes without devices are ranked as in bestFit.
 func (r *request) leastLoss() scoring {
 	o, d := r.view.nodeFits(), r.view.devices
 	o.round++
@@ -289,7 +284,7 @@ func (v *view) equivalent(a, b int) bool {
 	return true
 }
 
-// loss returns how many devices future tasks would lose if the node ran an instance of the task.
+// loss returns the usable device capacity that would be lost by placing an instance on the node.
 func (r *request) loss(o *nodeFits, node int) float64 {
 	v, d, ask := r.view, r.view.devices, r.task.Reserved()
 	cpu, memory := v.free[node].CPU, v.free[node].Memory

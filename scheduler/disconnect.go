@@ -6,13 +6,13 @@ import (
 	"cube/api"
 )
 
-// disconnected reports whether an instance is kept while its node is disconnected. Once the node has reconnected, the
-// instance is only kept if it is up to date and does not have to leave the node.
+// disconnected reports whether an instance should be treated as disconnected. If its node is back but has not reported
+// yet, this only applies to instances that are up to date and not being drained.
 func (c *reconciler) disconnected(row *api.AllocationRow) bool {
 	return row.Disconnected && (c.down(row) || row.Version == c.job.Version && c.evicting(row) == nil)
 }
 
-// disconnectedSlot returns the state of a slot whose holder is disconnected.
+// disconnectedSlot returns the state of a slot whose current instance is disconnected.
 func (c *reconciler) disconnectedSlot(r *request, number uint32, in occupants) slot {
 	h := in.holder
 	s := slot{number: number, state: slotDisconnected, last: h, absent: h}

@@ -9,25 +9,24 @@ import (
 
 // drainProgress contains the slots of a task with instances on draining nodes, grouped by the progress of their moves.
 type drainProgress struct {
-	moving  []int // an instance is leaving, and its successor is starting
+	moving  []int // the replacement is starting
 	pending []int // the instance is missing, or was placed on another node but is not healthy yet
-	failed  []int // there is no healthy instance, and it is not known when there will be one
-	stuck   []int // an instance has to leave, but its successor has failed
+	failed  []int // there is no healthy instance, and none is expected soon
+	stuck   []int // the instance must move, but its replacement failed
 
-	unhealthy []int // an unhealthy instance has to leave, so moving it does not interrupt anything
-	healthy   []int // a healthy instance has to leave
+	unhealthy []int // must move; unhealthy, so moving it causes no downtime
+	healthy   []int // must move; currently healthy
 	// last contains slots that are moved after all others, because either a successor was not healthy in time or a
 	// canary has to stop first.
 	last []int
 }
 
-// next returns the slots that start to move now. At most m.MaxParallel slots move at the same time. A slot is moving
+// next returns the slots to start migrating now. At most m.MaxParallel slots move at the same time. A slot is moving
 // until its new instance is healthy or has exceeded the time limit.
 //
-// With stop-first, a moving slot has no healthy instance, so every slot without one counts towards the limit, whatever
-// the reason. With start-first, a move does not interrupt anything. Slots whose instance is not healthy yet still
-// count, because it was probably just moved. Failed slots do not count. Otherwise, a single broken instance would keep
-// all others on the node until the drain's deadline.
+// With stop-first, each migration causes downtime, so every slot without a healthy instance counts toward the limit.
+// With start-first, slots that are still starting count, because they were probably just migrated. Failed slots do not,
+// or a single broken instance would block the drain until its deadline.
 func (p *drainProgress) next(m api.Migrate) []int {
 	busy := len(p.moving) + len(p.pending)
 	if m.Order == api.OrderStopFirst {
@@ -36,7 +35,7 @@ func (p *drainProgress) next(m api.Migrate) []int {
 	return firstFree(max(1, m.MaxParallel), busy, p.unhealthy, p.healthy, p.last)
 }
 
-// evicting returns the node of an instance if the instance has to leave it, or nil.
+// evicting returns the instance's node if a drain is evicting the instance, and nil otherwise.
 func (c *reconciler) evicting(row *api.AllocationRow) *api.Node {
 	if row == nil || row.NodeOrdinal < 0 || !c.view.nodes[row.NodeOrdinal].Evicts(c.job.Type) {
 		return nil
@@ -44,9 +43,8 @@ func (c *reconciler) evicting(row *api.AllocationRow) *api.Node {
 	return c.view.nodes[row.NodeOrdinal]
 }
 
-// leaving returns the instance of a slot that a drain has to move, or nil. Instances of older versions are normally
-// replaced by the update. The drain only moves them if the update is held back and there is a previous version to run
-// them in.
+// leaving returns the instance in a slot that the drain must migrate, or nil. Outdated instances are normally left to
+// the rolling update. The drain only migrates them if the deployment is on hold and a previous version is available.
 func (c *reconciler) leaving(r *request, s *slot) *api.AllocationRow {
 	live := s.state == slotStarting || s.state == slotHealthy || s.state == slotOutdated
 	switch {
@@ -115,12 +113,12 @@ func (c *reconciler) drainProgress(r *request, slots []slot) (p drainProgress) {
 		s := &slots[i]
 		switch {
 		case s.broken(), s.state == slotWaiting && s.last != nil,
-			// the update will replace this instance
+			// Outdated, unhealthy instances are left to the update.
 			s.state == slotOutdated && r.before == nil && s.last.Health != api.HealthHealthy && c.leaving(r, s) == nil:
 			p.failed = append(p.failed, i)
 		case s.state == slotIgnored, s.missing():
 			p.pending = append(p.pending, i)
-		// placed by this plan
+		// The instance was placed by this plan.
 		case (s.state == slotStarting || s.state == slotHealthy) && (s.last == nil || !s.last.Live()):
 			p.pending = append(p.pending, i)
 		case s.state == slotStarting, s.state == slotHealthy, s.state == slotOutdated:
@@ -136,8 +134,8 @@ func (c *reconciler) drainProgress(r *request, slots []slot) (p drainProgress) {
 	return p
 }
 
-// listOfStaying returns the list for a slot whose instances can stay on their nodes, or nil if there is nothing to do
-// for the slot.
+// listOfStaying classifies a slot that is not being drained. It returns the list in p to add the slot to, or nil if the
+// slot does not affect the drain.
 func (c *reconciler) listOfStaying(t *api.Task, s *slot, p *drainProgress) *[]int {
 	unhealthy := s.last.Health != api.HealthHealthy
 	switch {
@@ -153,8 +151,8 @@ func (c *reconciler) listOfStaying(t *api.Task, s *slot, p *drainProgress) *[]in
 	return &p.pending
 }
 
-// listOfLeaving returns the list for a slot with an instance that has to leave its node, or nil if the instance cannot
-// move yet.
+// listOfLeaving classifies a slot that is being drained. It returns the list to add the slot to, or nil if its instance
+// cannot move yet.
 func (p *drainProgress) listOfLeaving(s *slot, leaving *api.AllocationRow) *[]int {
 	unhealthy := s.last.Health != api.HealthHealthy
 	switch {
@@ -176,14 +174,13 @@ func (p *drainProgress) listOfLeaving(s *slot, leaving *api.AllocationRow) *[]in
 	return &p.healthy
 }
 
-// moveTimedOut reports whether the last attempt to move the holder failed because its successor was not healthy in
-// time.
+// moveTimedOut reports whether the slot's last migration was abandoned because the replacement did not become healthy
+// in time.
 func (s *slot) moveTimedOut() bool {
 	return s.next == slotVacant && s.beside != nil && s.beside.Version == s.last.Version
 }
 
-// moveOut takes the first step to move an instance off its node. If that is impossible, moveOut reports the reason and
-// returns false.
+// moveOut starts migrating an instance off its node. On failure, it records the reason and returns false.
 func (c *reconciler) moveOut(r *request, s *slot, rankings map[*request]*ranking) bool {
 	row, as := c.leaving(r, s), r
 	if s.state == slotOutdated && row == s.last {
@@ -245,8 +242,7 @@ func (c *reconciler) abandonLate(r *request, slots []slot) {
 	}
 }
 
-// wakeForLate schedules an evaluation for the time at which an instance that is holding up the others exceeds its time
-// limit.
+// wakeForLate schedules an evaluation at the health deadline of each instance that is blocking the drain.
 func (c *reconciler) wakeForLate(t *api.Task, slots []slot, p *drainProgress) {
 	for _, i := range p.pending {
 		if s := &slots[i]; (s.state == slotStarting || s.state == slotOutdated) && s.last != nil && s.last.Live() {
@@ -255,15 +251,15 @@ func (c *reconciler) wakeForLate(t *api.Task, slots []slot, p *drainProgress) {
 	}
 }
 
-// movedAtOldVersion reports whether a drain has moved, or tried to move, an instance without updating it to the current
-// version. This happens while a deployment is held back, because no update would move the instance off its node.
+// movedAtOldVersion reports whether a drain placed the replacement at the same outdated version as the original. Drains
+// do this while a deployment is on hold, because the update would otherwise never move the instance.
 func (c *reconciler) movedAtOldVersion(r *request, holder, successor *api.AllocationRow) bool {
 	return successor.Version == holder.Version && holder.Version != c.job.Version && c.evicting(holder) != nil &&
 		c.evicting(successor) == nil && !c.job.Type.EveryNode() && c.state.Deployment(c.job.Name).OnHold(r.task.Name)
 }
 
-// reportHeldUpdate reports an instance on a draining node that has to wait for the update, although the update is held
-// back. The drain cannot move the instance, because there is no working version to run it in.
+// reportHeldUpdate reports an instance that is stuck on a draining node because the deployment is on hold and there is
+// no working version to migrate it with.
 func (c *reconciler) reportHeldUpdate(r *request, slots []slot) {
 	if r.before != nil || !c.state.Deployment(c.job.Name).OnHold(r.task.Name) {
 		return
@@ -288,7 +284,7 @@ func (c *reconciler) cannotLeave(r *request, s *slot, row *api.AllocationRow, wh
 	}
 }
 
-// moveStatus returns a reason that says what a move is waiting for.
+// moveStatus returns what a migration is currently waiting for.
 func (c *reconciler) moveStatus(r *request, s *slot) api.Reason {
 	name := api.InstanceName(c.job.Name, r.task.Name, s.number)
 	for i := range c.result.Placements {

@@ -2,7 +2,8 @@ package scheduler
 
 import "cube/api"
 
-// stopSurplus stops the instances that exceed the limit of their slot. It must be called before updates and drains.
+// stopSurplus stops redundant instances, such as duplicates after a reconnect and superseded replacements. It must run
+// before updates and drains.
 func (c *reconciler) stopSurplus(r *request) {
 	for number, rows := range c.heldSlots(r.task) {
 		in := c.occupants(rows)

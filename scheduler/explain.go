@@ -46,9 +46,8 @@ func Diagnose(s State, job *api.Job, task string, o Options) api.TaskDiagnosis {
 	return d
 }
 
-// nearest returns the index of the node that comes closest to passing all filters. This is the node that fails the
-// fewest filters. If there is a tie, the node that fails fewer filters without an amount wins, then the one with the
-// smaller shortage. nearest returns -1 if a node passes all filters, or if there are no nodes.
+// nearest returns the index of the node that fails the fewest filters. Ties go to the node with fewer non-numeric
+// failures, then to the smallest shortfall. It returns -1 if any node is feasible or there are no nodes.
 func (r *request) nearest(nodes []api.NodeDiagnosis) int {
 	best, bestRank := -1, [3]float64{}
 	for node := range nodes {
@@ -103,7 +102,7 @@ func (f *refusal) failure(n *api.Node) api.FilterFailure {
 	case f.Kind == api.FilterReady:
 		out.Since = n.UnreadySince()
 		if n.Status == api.NodeReady {
-			out.Seen = n.IneligibleReason() // says who made the node ineligible, and why
+			out.Seen = n.IneligibleReason() // includes who made the node ineligible, and why
 		}
 	}
 	return out

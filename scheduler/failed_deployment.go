@@ -7,10 +7,9 @@ import (
 	"cube/api"
 )
 
-// previous returns the task in the version that is used to replace missing instances while the deployment is held back.
-// This is the newest stable version among those that the task's instances have. If none is stable, it is the newest
-// version without a failed instance. previous returns nil if there is no such version. It also returns nil after an
-// automatic rollback, because the previous version is then the one that failed.
+// previous returns the request used to replace missing instances while the deployment is on hold. Of the older versions
+// that the task's instances run, it picks the newest stable one, falling back to the newest without failures. It
+// returns nil if there is none, and after an automatic revert, where the previous version is the one that failed.
 func (c *reconciler) previous(r *request) *request {
 	d := c.state.Deployment(c.job.Name)
 	if !d.OnHold(r.task.Name) || d.Automatic {
@@ -36,8 +35,8 @@ func (c *reconciler) previous(r *request) *request {
 	return newRequest(c.view, before, before.Task(r.task.Name))
 }
 
-// fillInPrevious marks a vacant slot to be filled in the previous version. If the slot's last instance failed in that
-// version, the task's reschedule policy applies. After the last attempt, the slot is filled in the current version.
+// fillInPrevious marks a vacant slot to be filled with the previous version. If that version has already failed in the
+// slot, the reschedule policy applies. Once its attempts are exhausted, the current version is used instead.
 func (c *reconciler) fillInPrevious(before *request, s *slot) {
 	if s.last != nil && c.endedState(s.last, before.job.Version) == slotFailed {
 		c.reschedule(before.task, s, slotPrevious)

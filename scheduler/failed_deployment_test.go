@@ -9,7 +9,7 @@ import (
 	"cube/scheduler/schedtest"
 )
 
-// TestHeldBackVersion checks which version is used for missing instances while a deployment is held back. It must be a
+// TestHeldBackVersion checks which version is used for missing instances while a deployment is on hold. It must be a
 // version that has worked, is not broken, and was not replaced by an automatic rollback.
 func TestHeldBackVersion(t *testing.T) {
 	canary := &api.Deployment{Job: "web", Version: 3, Status: api.DeploymentRunning,

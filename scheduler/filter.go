@@ -16,7 +16,7 @@ type filter struct {
 	applies func(node int) bool // whether the filter applies to the node; nil if it always does
 	passes  func(node int) bool
 	seen    func(node int) api.Reason        // the node's actual value
-	amount  func(node int) (ask, free int64) // requested and free amount; nil for filters without an amount
+	amount  func(node int) (ask, free int64) // requested and free amount; nil for non-numeric filters
 }
 
 // addFixed adds a filter whose result does not change within a batch. key identifies the condition across all jobs.

@@ -7,19 +7,17 @@ import (
 	"cube/api"
 )
 
-// Headroom checks whether instances can certainly be placed, without placing them. It is only valid for the state that
-// it was created from. It is not safe for concurrent use.
+// Headroom proves that instances will fit without running the scheduler. It is only valid for the state that it was
+// created from. It is not safe for concurrent use.
 type Headroom struct {
 	view   *view
 	byFree []int32 // nodes, sorted by free resources in descending order
 	tasks  map[*api.Task]*taskRoom
-	// ports is 1 + the number of free dynamic ports of each node, up to maxCountedPorts. It is 0 if they have not been
-	// counted yet.
+	// ports caches each node's number of free dynamic ports plus one, so that 0 means not counted yet.
 	ports []int16
 }
 
-// maxCountedPorts is the maximum number of free ports that are counted on a node. No node needs more than that for its
-// instances.
+// maxCountedPorts caps the search for free ports on a node. It is more than a node needs in practice.
 const maxCountedPorts = 256
 
 // taskRoom contains the cached data of one task.
@@ -30,8 +28,8 @@ type taskRoom struct {
 	static  bool // the task has static ports
 }
 
-// Demand describes how many instances of a task to place. Count instances must be placed, and up to Others more may be
-// placed.
+// Demand is the number of instances of a task to place. Count instances are required, and up to Others more may compete
+// for the same capacity.
 type Demand struct {
 	Job           *api.Job
 	Task          *api.Task // one of the job's tasks
@@ -54,20 +52,18 @@ func NewHeadroom(s State) *Headroom {
 	return r
 }
 
-// Suffices reports whether all instances can certainly be placed if one node, given by its ordinal, is not used. The
-// result holds for any order and any choice of nodes. False means that it is uncertain.
+// Suffices reports whether all instances are guaranteed to fit, in any placement order, when the node with the given
+// ordinal is excluded. The check is conservative: false does not mean that they cannot fit.
 //
-// Proof: Suppose that the last instance of a task cannot be placed. Then each node that could run it at the start has
-// since been filled, until one of its resources was too scarce for the instance. The minimum usage that fills a node is
-// known, and so is the total usage of all other instances. If the minimums add up to more than this total, at least one
-// node has not been filled.
+// For an instance not to fit, the other instances must have exhausted some resource on every feasible node. The minimum
+// load needed to exhaust each node is known, and so is the total load. If the minimums add up to more than the total,
+// at least one node must still have room.
 //
-// A node can also be blocked in other ways: by another instance of a task with distinct hosts, by a static port or by a
-// device. Each of these blocks only one node, so the sum leaves out the same number of nodes, starting with the
-// largest.
+// An instance can also block a node through distinct_hosts, a static port or a device. It can only block one node, so
+// the sum excludes one node for each such instance, assuming the worst case.
 func (r *Headroom) Suffices(wants []Demand, without int) bool {
 	var load api.Resources
-	instances, withPorts, withDevices := 0, 0, 0 // all instances, those with dynamic ports, and those with devices
+	instances, withPorts, withDevices := 0, 0, 0
 	ports := 0
 	for i := range wants {
 		w, n := &wants[i], wants[i].Count+wants[i].Others
@@ -106,8 +102,8 @@ func (r *Headroom) Suffices(wants []Demand, without int) bool {
 	return true
 }
 
-// cannotFill reports whether the load, without one instance of the task, is too small to fill all nodes. others is the
-// number of nodes that may be blocked in other ways.
+// cannotFill reports whether the load of all other instances is too small to fill every node that could run the task.
+// others is the number of nodes that distinct_hosts, ports or devices may block.
 func (r *Headroom) cannotFill(t *taskRoom, load api.Resources, others, ports, without int) bool {
 	ask := t.request.task.Reserved()
 	rest := load.Sub(ask)
@@ -117,7 +113,7 @@ func (r *Headroom) cannotFill(t *taskRoom, load api.Resources, others, ports, wi
 			kinds++
 		}
 	}
-	// No node contributes more than most to the sum, so leaving out a node never reduces it by more than that.
+	// Capping each node's contribution bounds how much a blocked node can reduce the sum.
 	ceiling := kinds + 1
 	enough := kinds + float64(others)*ceiling
 	sum := 0.0
@@ -134,8 +130,8 @@ func (r *Headroom) cannotFill(t *taskRoom, load api.Resources, others, ports, wi
 	return false
 }
 
-// fillable returns the smallest fraction of the load that fills a node. over is the node's free capacity beyond the
-// needs of one instance.
+// fillable returns the smallest fraction of the load that fills a node. spare is the capacity that the node would have
+// left after placing one instance.
 func fillable(spare, load api.Resources, ceiling float64) float64 {
 	part := ceiling
 	for _, of := range [3][2]int64{{spare.CPU, load.CPU}, {spare.Memory, load.Memory}, {spare.Disk, load.Disk}} {
@@ -146,7 +142,7 @@ func fillable(spare, load api.Resources, ceiling float64) float64 {
 	return part
 }
 
-// portsLeft reports whether a node certainly has enough dynamic ports for all instances.
+// portsLeft reports whether a node is guaranteed to have enough dynamic ports for all instances.
 func (r *Headroom) portsLeft(t *taskRoom, node, ports int) bool {
 	if t.request.dynamic == 0 {
 		return true

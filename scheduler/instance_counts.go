@@ -10,7 +10,7 @@ type counts struct {
 	touched []int32 // nodes with at least one nonzero count; no duplicates
 }
 
-// touch must be called before each increase of a node's counts, so that clear can find the node.
+// touch marks a node as having nonzero counts, so that clear resets it. Call it before incrementing a count.
 func (c *counts) touch(node int) {
 	if c.task[node]|c.job[node]|c.live[node] == 0 {
 		c.touched = append(c.touched, int32(node))

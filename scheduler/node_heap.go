@@ -15,18 +15,18 @@ import (
 // cost of the group. With one spread, a placement changes the cost of one group. With several spreads, all groups are
 // sorted again.
 //
-// Most evaluations only place a few instances. If possible, the first ones use ratings, which are shared by all
-// requests of the same shape. The heaps are only built and reordered when the next instance needs them.
+// Most evaluations only place a few instances. Where possible, these are placed using the cached scores in ratings, and
+// the heaps are built lazily.
 type ranking struct {
 	request   *request
 	score     scoring
 	ratings   *ratings
-	scansLeft int // how many more instances may be placed with the ratings
+	scansLeft int // remaining placements that may use the cached scores
 	spreads   []spreadTable
 	built     bool // the groups have been created
 	groups    []group
 	order     []int32 // heap of the groups that still have nodes
-	dirty     bool    // the first group's best node has changed, and the order has not been restored
+	dirty     bool    // the top node has changed, so the heaps need fixing
 	before    func(a, b int32) bool
 }
 
@@ -38,9 +38,8 @@ type group struct {
 	cost   float64
 }
 
-// candidate is a node with its score. If two scores are equal, the candidate with the lower tie wins. The tie consists
-// of the number of the job's instances on the node and a hash of node and job, so that different jobs start on
-// different nodes.
+// candidate is a scored node. Ties go to the lower tie value, which combines the job's instance count on the node with
+// a hash of the node and job. The hash keeps different jobs from favoring the same node.
 type candidate struct {
 	score float64
 	tie   uint64
@@ -161,7 +160,7 @@ func (k *ranking) next() (node int, given grant, ok bool) {
 			r.assign(node, given)
 			return node, given, true
 		}
-		k.scansLeft = 0 // the ratings ignore ports, but a group can drop a node without free ports
+		k.scansLeft = 0 // cached scores ignore ports, so fall back to the heap
 	}
 	return k.take(nil)
 }
@@ -224,7 +223,7 @@ func (k *ranking) take(exclude []int32) (node int, given grant, ok bool) {
 	return 0, grant{}, false
 }
 
-// skippedNode is a node that was removed from its group, together with this group.
+// skippedNode is a node that was temporarily removed from its group.
 type skippedNode struct {
 	group int32
 	candidate
@@ -252,7 +251,7 @@ func (k *ranking) reinsert(nodes []skippedNode) {
 	heapify(k.order, k.before)
 }
 
-// drop removes the group's best node. An arbitrary node takes its place until mend is called.
+// drop removes the group's best node. An arbitrary node takes its place until fix is called.
 func (g *group) drop() {
 	last := len(g.nodes) - 1
 	g.nodes[0] = g.nodes[last]

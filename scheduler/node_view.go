@@ -10,7 +10,7 @@ import (
 
 // view contains the nodes as seen by one batch. Frequently used data is stored in columns, indexed by node ordinal, so
 // a pass over 5,000 nodes reads a few hundred kilobytes sequentially. Resources used by the plan are subtracted
-// immediately, so that later evaluations take them into account. A Memory keeps the view for the next batch, which then
+// immediately, so that later evaluations take them into account. A Cache keeps the view for the next batch, which then
 // only has to read the changes.
 type view struct {
 	nodeCache
@@ -28,7 +28,7 @@ type view struct {
 	portCursor  []int32
 	counts      counts                             // counts for the task that is being placed
 	devices     *devices                           // nil if no node has devices
-	held        map[int]map[string]api.VolumeUsers // volumes in use, for the nodes that were needed in this batch
+	held        map[int]map[string]api.VolumeUsers // volume users by node; loaded on demand
 	scratch     []candidate                        // reused buffer for a ranking
 	lastRotated int                                // last node used by round-robin in this batch; -1 if none
 

@@ -16,10 +16,10 @@ const (
 // contains a new *api.Node for it, so comparing pointers shows which nodes have to be read again.
 type nodeCache struct {
 	nodes []*api.Node
-	// hash is the hash of each node's ID. It is used to start the instances of different jobs on different nodes.
+	// hash is the hash of each node's ID. It breaks ties, so that different jobs do not all favor the same node.
 	hash      []uint64
 	total     []api.Resources // resources of each node
-	perCPU    []float64       // 1 / the CPU of each node; 0 if it has none
+	perCPU    []float64       // reciprocal of each node's CPU; 0 if it has none
 	perMemory []float64
 
 	conditions lru[*condition] // by key
@@ -27,8 +27,7 @@ type nodeCache struct {
 	replaced   int             // number of nodes replaced since the cache was created
 }
 
-// condition is a set of nodes, together with the test that decides which nodes belong to it. The test may only use the
-// node itself.
+// condition is a predicate and the set of nodes that satisfy it. The predicate must depend only on the node.
 type condition struct {
 	nodes bitmap
 	meets func(*api.Node) bool // nil if the set only depends on devices

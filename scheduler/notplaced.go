@@ -22,13 +22,13 @@ const (
 type refusal struct {
 	rank int // number of filters passed before this one
 	api.Filter
-	wanted api.Reason // only set for filters without an amount
-	seen   api.Reason // only set for filters without an amount
-	// ask and free are the requested and the free amount. They are 1 and 0 for filters without an amount.
+	wanted api.Reason // only set for non-numeric filters
+	seen   api.Reason // only set for non-numeric filters
+	// ask and free are the requested and the free amount. They are 1 and 0 for non-numeric filters.
 	ask, free int64
 }
 
-// shortfall returns the missing part of the request, between 0 and 1.
+// shortfall returns the fraction of the request that the node cannot satisfy.
 func (f *refusal) shortfall() float64 {
 	return float64(f.ask-f.free) / float64(f.ask)
 }

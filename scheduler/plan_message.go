@@ -16,7 +16,7 @@ func (c *reconciler) report(code api.ReasonCode, args ...any) {
 	c.messages = append(c.messages, api.NewReason(code, args...))
 }
 
-// panicReason returns a reason that contains the value of a panic and the innermost functions of this module.
+// panicReason returns a reason with the panic value and the top frames of the stack.
 func panicReason(value any) api.Reason {
 	var pcs [32]uintptr
 	frames := runtime.CallersFrames(pcs[:runtime.Callers(2, pcs[:])])

@@ -34,8 +34,8 @@ func (v *view) portFree(node, port int) bool {
 // there are too few free dynamic ports.
 //
 // The search for dynamic ports continues after the last one that was used on the node. The first search starts at a
-// different port for each node and plan. This prevents a port from being reused immediately, because clients of the old
-// instance could then reach the new one.
+// different port for each node and plan. This avoids reusing a port right away, which could send the old instance's
+// traffic to the new one.
 func (v *view) bind(node int, ports []api.Port) (bindings []api.PortBinding, ok bool) {
 	if len(ports) == 0 {
 		return nil, true

@@ -73,7 +73,7 @@ func (r *request) preemptible(nodes iter.Seq[int]) iter.Seq[int] {
 	}
 }
 
-// anywhere returns all nodes, for any instance.
+// anywhere yields every node as a preemption candidate, regardless of the instance.
 func (c *reconciler) anywhere(int) iter.Seq[int] {
 	return func(yield func(int) bool) {
 		for node := range c.view.nodes {

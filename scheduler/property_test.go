@@ -233,11 +233,11 @@ func (h *history) schedule(t *rapid.T) {
 	p := scheduler.Schedule(h.world, evals, o)
 	backwards := []*api.Evaluation{evals[2], evals[1], evals[0]}
 	if again := scheduler.Schedule(h.world, backwards, o); !reflect.DeepEqual(p, again) {
-		t.Fatalf("two plans for one state:\n%s\n%s", text(p), text(again))
+		t.Fatalf("different plans for the same state:\n%s\n%s", text(p), text(again))
 	}
 	o.Cache = &h.memory
 	if warm := scheduler.Schedule(h.world, evals, o); !reflect.DeepEqual(p, warm) {
-		t.Fatalf("a Memory changes the plan:\n%s\n%s", text(p), text(warm))
+		t.Fatalf("the cache changes the plan:\n%s\n%s", text(p), text(warm))
 	}
 	changes := 0
 	for _, j := range p.Jobs {
@@ -521,7 +521,7 @@ func TestInsertionOrderIsIrrelevant(t *testing.T) {
 		}
 		a, b := plan(nodes), plan(rapid.Permutation(nodes).Draw(t, "order"))
 		if !reflect.DeepEqual(a, b) {
-			t.Fatalf("another insertion order gives another plan:\n%s\n%s", text(a), text(b))
+			t.Fatalf("the plan depends on the insertion order:\n%s\n%s", text(a), text(b))
 		}
 	})
 }

@@ -21,7 +21,7 @@ type Relocation struct {
 	Row  api.AllocationRow
 	To   int        // ordinal of the new node
 	Gain float64    // gain in points, which are hundredths of a score
-	Why  api.Reason // parts that make up the gain
+	Why  api.Reason // breakdown of the gain
 }
 
 // Relocations is the result of Rebalance.
@@ -41,12 +41,11 @@ type Unmovable struct {
 // maxPasses limits how often the search iterates over all tasks.
 const maxPasses = 16
 
-// Rebalance finds moves of single instances, but no more than the limit. Each move gains at least minGain points. Each
-// instance moves to the node where the scheduler would place it now. The gain is the difference between the scores of
-// the two nodes. Each move takes the previous ones into account.
+// Rebalance returns up to limit moves, each of which improves an instance's score by at least minGain points. An
+// instance moves to the node that the scheduler would choose for it now, taking earlier moves into account.
 //
-// Every move also improves a single figure for the whole cluster (see clusterGain), so instances can never move in
-// circles, even over many plans. If More is false, another search after these moves would not find any others.
+// Every move must also improve a cluster-wide metric (see clusterGain), so repeated rebalances cannot oscillate. If
+// More is false, the cluster is balanced after these moves.
 //
 // Instances do not move if their job is being deployed or is not completely healthy, if two instances of their slot
 // must not run at the same time, or if they use volumes or devices. The result only depends on the arguments.
@@ -83,7 +82,7 @@ func (s *vacated) PortHeld(node, port int) bool {
 	return !s.ports[nodePort{node, port}] && s.State.PortHeld(node, port)
 }
 
-// search is the state of one call of Rebalance.
+// search holds the state of a single Rebalance call.
 type search struct {
 	*batch
 	out     *Relocations
@@ -102,12 +101,12 @@ type search struct {
 type movableTask struct {
 	job       *api.Job
 	task      *api.Task
-	movable   []int // movable instances of the task, as indexes into whole
+	movable   []int // indexes into instances of those that can move
 	instances *[]location
 	best      option
 }
 
-// location is an instance and the node that it has after the moves so far.
+// location tracks which node an instance is on, given the moves planned so far.
 type location struct {
 	row   *api.AllocationRow
 	node  int
@@ -116,14 +115,14 @@ type location struct {
 
 // option is the best move that is currently possible for a task.
 type option struct {
-	instance, to int // seat is -1 if there is no move
+	instance, to int // instance is -1 if there is no move
 	gain         float64
 	why          [3]float64
-	again        bool // another instance also has a good move, but was already moved in this plan
+	again        bool // an instance that this plan already moves would benefit from moving again
 }
 
-// run makes moves until no good one is left or the limit is reached. A move can change the gain of others, so run
-// checks each move again before making it.
+// run plans moves greedily until none is worthwhile or the limit is reached. Each move can change the gain of the
+// others, so gains are recomputed before use.
 func (h *search) run(limit int) {
 	better := func(a, b *movableTask) bool { return a.best.gain > b.best.gain }
 	for range maxPasses {
@@ -164,7 +163,7 @@ func (h *search) run(limit int) {
 	h.out.More = true
 }
 
-// move makes a task's best move.
+// move adds a task's best move to the result and applies it to the view.
 func (h *search) move(t *movableTask) {
 	s := &(*t.instances)[t.best.instance]
 	v, from := h.view, s.node
@@ -187,7 +186,7 @@ func (h *search) move(t *movableTask) {
 	s.node, s.moved = t.best.to, true
 }
 
-// describeGain returns the parts of the best move's gain that are at least one point.
+// describeGain breaks down the best move's gain by component, omitting those that round to zero.
 func (h *search) describeGain(t *movableTask) api.Reason {
 	var parts []any
 	for i, name := range [3]string{cmp.Or(t.job.Scheduler, h.options.Algorithm, api.AlgorithmBinpack), "affinity",

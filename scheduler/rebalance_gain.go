@@ -6,7 +6,7 @@ import (
 	"cube/api"
 )
 
-// rows returns the job's instances, with the nodes that they have after the moves so far.
+// rows returns the job's allocations with the planned moves applied.
 func (t *movableTask) rows() []api.AllocationRow {
 	out := make([]api.AllocationRow, len(*t.instances))
 	for i, s := range *t.instances {
@@ -16,8 +16,8 @@ func (t *movableTask) rows() []api.AllocationRow {
 	return out
 }
 
-// front contains the two best nodes with the same spread values. The second one is needed for an instance that already
-// runs on the first.
+// front holds the two best nodes for a combination of spread values. The runner-up is used for instances that are
+// already on the best node.
 type front struct {
 	first, second candidate
 	values        []int32 // value of each spread
@@ -103,8 +103,8 @@ func (a *scores) spreadCost(values func(i int) int32) (sum float64) {
 	return sum
 }
 
-// bestFor returns the best move for an instance that runs on the node from. The gain is 0 if no other node is better,
-// or if the move would not improve the cluster as a whole.
+// bestFor returns the best move for an instance on the given node. The gain is 0 if no other node is better, or if the
+// move would not improve the cluster as a whole.
 func (h *search) bestFor(t *movableTask, a *scores, k *ranking, fronts []front, from int) (o option) {
 	h.remove(a, from, 1)
 	defer h.remove(a, from, -1)
@@ -174,11 +174,10 @@ func (h *search) initAverages() {
 	}
 }
 
-// clusterGain returns how much the whole cluster improves if an instance moves from one node to another. A score only
-// says what is good for a single instance. Two instances could therefore chase each other forever, for example if one
-// prefers full nodes and a larger one avoids them. To prevent this, every move has to improve the same figure: the sum
-// of the squared load of all nodes, which binpack increases and the other algorithms decrease. The task's gain in its
-// own spreads and affinities is added, weighted by the size of the instance.
+// clusterGain returns how much a move improves the cluster as a whole. Scores only reflect the preferences of one
+// instance, so two instances could displace each other forever, for example if one prefers full nodes and a larger one
+// avoids them. Every move must therefore improve a shared metric: the sum of squared node loads, which binpack
+// maximizes and the other algorithms minimize, plus the spread and affinity scores weighted by instance size.
 func (h *search) clusterGain(t *movableTask, a *scores, from, to int, preference float64) float64 {
 	v, ask := h.view, t.task.Resources
 	cpu, memory := 0.0, 0.0 // requested resources, relative to an average node

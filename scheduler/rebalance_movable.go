@@ -44,8 +44,7 @@ func (h *search) addJob(job *api.Job) {
 	}
 }
 
-// unsettled returns the reason why none of a job's instances can move, or "". rows contains the instances that should
-// be running.
+// unsettled returns why none of a job's instances can move, or "". rows contains the instances that should be running.
 func (h *search) unsettled(job *api.Job, rows []api.AllocationRow) api.Reason {
 	switch {
 	case job.Type != api.JobService:
@@ -72,7 +71,7 @@ func (h *search) unsettled(job *api.Job, rows []api.AllocationRow) api.Reason {
 	return ""
 }
 
-// pinned returns the reason why an instance cannot move, or "".
+// pinned returns why an instance cannot move, or "".
 func (h *search) pinned(t *api.Task, row *api.AllocationRow) api.Reason {
 	switch {
 	case t.Sticky():

@@ -26,7 +26,7 @@ func TestRebalanceEnds(t *testing.T) {
 			}
 			found := scheduler.Rebalance(w, most, least, o)
 			if again := scheduler.Rebalance(w, most, least, o); fmt.Sprint(again) != fmt.Sprint(found) {
-				t.Fatalf("two answers for one state: %v and %v", found, again)
+				t.Fatalf("different results for the same state: %v and %v", found, again)
 			}
 			if len(found.Moves) == 0 {
 				if found.More {

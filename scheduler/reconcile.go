@@ -12,11 +12,11 @@ type reconciler struct {
 	*batch
 	job           *api.Job
 	toReplace     []api.ID // allocations that a user asked to replace
-	by            string   // name of that user, if known
+	by            string   // user who requested the replacements, if known
 	rows          []api.AllocationRow
 	result        *api.JobPlan
 	messages      []api.Reason
-	unsatisfiable map[string]api.Reason // reasons why tasks can never be ready; see neverReady. Never iterated.
+	unsatisfiable map[string]api.Reason // memoizes neverReady by task name; never iterated
 	full          bool                  // the plan is full, and the rest has to wait for the next plan
 }
 

@@ -6,8 +6,8 @@ import (
 	"cube/api"
 )
 
-// reconnected reports whether a slot has two instances because its holder was disconnected. One of them then has to
-// stop. reconnected returns false if the holder has to be replaced anyway.
+// reconnected reports whether a slot has two instances because the original was replaced during a disconnect, so that
+// one of them must be stopped. It returns false if the original is due to be replaced anyway.
 func (c *reconciler) reconnected(r *request, h, successor *api.AllocationRow) bool {
 	return h.NodeOrdinal >= 0 &&
 		placedForDisconnection(c.view.nodes[h.NodeOrdinal].Disconnection, successor.CreatedAt) &&
@@ -16,7 +16,7 @@ func (c *reconciler) reconnected(r *request, h, successor *api.AllocationRow) bo
 		c.moveOf(h.ID) == nil
 }
 
-// reconnect stops one of the two instances of a slot after its holder has reconnected. It waits until one of them is
+// reconnect stops one of the two instances of a slot after the original has reconnected. It waits until one of them is
 // healthy or the time limit is reached.
 func (c *reconciler) reconnect(r *request, h, successor *api.AllocationRow) {
 	node := c.view.nodes[h.NodeOrdinal]
@@ -37,7 +37,7 @@ func (c *reconciler) reconnect(r *request, h, successor *api.AllocationRow) {
 	}
 }
 
-// contender is one of the two instances of a slot.
+// contender is one of the two instances that compete for a slot after a reconnect.
 type contender struct {
 	healthy  bool // the instance is healthy and its node is connected
 	draining bool // the instance's node is being drained
@@ -46,7 +46,7 @@ type contender struct {
 	started int64
 }
 
-// choice says which instance stays.
+// choice identifies the instance to keep after a reconnect.
 type choice uint8
 
 const (
@@ -56,7 +56,7 @@ const (
 )
 
 // chooseOne decides which instance stays. A healthy instance wins over an unhealthy one. If neither is healthy, both
-// stay until time runs out. If both are equally healthy, an instance on a draining node loses. If there is still a tie,
+// stay until the deadline. If both are equally healthy, an instance on a draining node loses. If there is still a tie,
 // the task's reconcile setting decides.
 func chooseOne(reconcile string, original, replacement contender, late bool) choice {
 	switch {

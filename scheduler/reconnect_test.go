@@ -64,7 +64,7 @@ func TestUnhealthyNeverWins(t *testing.T) {
 	})
 }
 
-func TestPlacedForAbsence(t *testing.T) {
+func TestPlacedForDisconnection(t *testing.T) {
 	at := func(s int) time.Time { return time.Unix(int64(s), 0) }
 	for _, c := range []struct {
 		disconnection *api.Disconnection

@@ -2,17 +2,17 @@ package scheduler
 
 import "cube/api"
 
-// Updates, drains and rebalances all replace instances in the same way. With start-first, a successor starts next to
-// the holder of a slot, and the holder stops when the successor is healthy. With stop-first, the holder stops, and then
-// the vacant slot is filled. Updates, drains and rebalances only choose the slots, how many are replaced at a time, and
-// how long a successor may take. A slot never has more than two instances.
+// Updates, drains and rebalances share this replacement logic. With start-first, the new instance (the successor)
+// starts alongside the current one (the holder), which is stopped once the successor is healthy. With stop-first, the
+// holder is stopped and the vacant slot is filled later. Callers only choose the slots, the parallelism and the
+// deadline. A slot never has more than two instances.
 
 // replacement describes how to replace the instance of a slot.
 type replacement struct {
 	slot   *slot
 	order  string     // api.OrderStartFirst or api.OrderStopFirst
-	as     *request   // the task in the successor's version
-	reason api.Reason // why the holder stops, if that is the first step
+	as     *request   // requirements of the new instance
+	reason api.Reason // stop reason, used if the replacement begins with a stop
 	// place finds a node for the successor and reserves the resources there.
 	place func() (node int, given grant, ok bool)
 }
@@ -34,22 +34,22 @@ func (c *reconciler) replace(x replacement) bool {
 	switch {
 	case !ok:
 		return false
-	// A slot cannot have a third instance. The update will start the canary again.
+	// A slot is limited to two instances, so stop the canary. The update will recreate it.
 	case s.isUpdating():
 		c.abandon(s, x.reason)
 	case x.order == api.OrderStopFirst:
 		c.stop(s.last, x.reason)
 		s.state = slotStopping
 	default:
-		successor := *s // a copy, because the slot still belongs to its holder
+		successor := *s // work on a copy, because the old instance keeps the slot
 		c.put(x.as, &successor, node, given).Beside = true
 		s.beside, s.next = nil, slotStarting
 	}
 	return true
 }
 
-// finish lets healthy successors take over from their holders, and stops the successors of a failed deployment. While a
-// deployment is held back, successors do not take over from instances of an older version.
+// finish completes the replacements whose new instance is healthy, and aborts those of a failed deployment. While a
+// deployment is on hold, instances of the old version keep running.
 func (c *reconciler) finish(t *api.Task, slots []slot) {
 	d := c.state.Deployment(c.job.Name)
 	held := d.OnHold(t.Name)
@@ -63,7 +63,7 @@ func (c *reconciler) finish(t *api.Task, slots []slot) {
 	}
 }
 
-// takeOver stops the holder of a slot, because its successor is healthy.
+// takeOver stops a slot's old instance once its replacement is healthy.
 func (c *reconciler) takeOver(s *slot) {
 	reason := api.NewReason(api.ReasonReplacementHealthy)
 	if s.last.Version != c.job.Version {
@@ -79,21 +79,21 @@ func (c *reconciler) takeOver(s *slot) {
 	s.state, s.next = c.holderState(s.last), slotStopping
 }
 
-// abandon stops the successor and keeps the holder.
+// abandon stops a slot's replacement and keeps the original instance.
 func (c *reconciler) abandon(s *slot, reason api.Reason) {
 	c.stop(s.beside, reason)
 	s.next = slotStopping
 }
 
-// isUpdating reports whether the slot's successor has a newer version than its holder. The successor must be live or
-// placed by this plan.
+// isUpdating reports whether the slot's instance is being replaced by a newer version that is already running or
+// placed.
 func (s *slot) isUpdating() bool {
 	return s.state == slotOutdated && (s.next == slotStarting || s.next == slotHealthy) &&
 		(s.beside == nil || s.beside.Version != s.last.Version)
 }
 
-// firstFree returns the first slots of the lists. atATime is the number of slots that may be replaced at the same time,
-// and busy is the number of those that already are.
+// firstFree takes slots from the lists, in order, until the concurrency limit is reached. busy is the number of
+// replacements already in progress.
 func firstFree(limit, busy int, slots ...[]int) (next []int) {
 	free := limit - busy
 	for _, some := range slots {

@@ -50,7 +50,7 @@ func (c *reconciler) scheduleRetry(t *api.Task, slots []slot) *api.Retry {
 	}
 }
 
-// exhaustedReason returns the reason why a failed instance is not placed again.
+// exhaustedReason returns why a failed instance will not be rescheduled.
 func (c *reconciler) exhaustedReason(t *api.Task) api.Reason {
 	if t.Rescheduling(c.job.Type).Attempts == 0 || t.MaxRunDuration > 0 && t.Reschedule == (api.Reschedule{}) {
 		return api.NewReason(api.ReasonReschedulingOff)
@@ -58,7 +58,8 @@ func (c *reconciler) exhaustedReason(t *api.Task) api.Reason {
 	return api.NewReason(api.ReasonRescheduleLimit)
 }
 
-// failedNote returns a reason that names the slots that have failed for good. They stay vacant until the job changes.
+// failedNote returns a reason that names the slots that have failed permanently. They stay vacant until the job
+// changes.
 func (c *reconciler) failedNote(t *api.Task, failed []uint32) api.Reason {
 	return api.NewReason(api.ReasonNotPlacedAgain, api.InstanceName(c.job.Name, t.Name, failed[0]), len(failed)-1,
 		c.exhaustedReason(t))

@@ -17,7 +17,7 @@ func reserved(s State, batch []*api.Evaluation) (out []*api.Evaluation) {
 	return out
 }
 
-// applyReservations reserves the resources that were promised to a job, so that lower-priority jobs cannot use them.
+// applyReservations subtracts a job's reservations from the view, so that lower-priority jobs cannot use the resources.
 func (b *batch) applyReservations(name string, reservations []api.Reservation) {
 	job := b.view.state.Job(name)
 	for _, p := range reservations {
@@ -30,7 +30,7 @@ func (b *batch) applyReservations(name string, reservations []api.Reservation) {
 		if b.capacity != nil {
 			b.capacity.Take(node, awaited)
 		}
-		// A reservation does not name its task, but the size identifies it.
+		// Reservations do not record their task, so match it by size.
 		for i := 0; job != nil && i < len(job.Tasks); i++ {
 			if job.Tasks[i].Reserved() == p.Resources {
 				b.view.reserveClaims(node, job.Tasks[i])

@@ -10,14 +10,13 @@ import (
 type updateProgress struct {
 	underWay  bool  // there are instances of an older version
 	current   int   // number of slots with an instance of the current version
-	unready   bool  // one of these instances is not healthy
+	unready   bool  // an instance of the current version is not healthy
 	busy      []int // slots in transition: their instance is starting, stopping, unhealthy or missing
 	healthy   []int // slots with a healthy instance of an older version and no successor
 	unhealthy []int // slots with an unhealthy instance of an older version, which can be replaced without interruption
 }
 
-// update takes the next step of the task's update. If the task has to wait for dependencies, no new instances are
-// started.
+// update advances the task's rolling update. If the task has to wait for dependencies, no new instances are started.
 //
 // At most max_parallel slots are in transition at the same time. A slot is in transition if its new instance is
 // unhealthy, failed or missing, even if this instance was healthy before. This limits how many slots a broken version
@@ -31,7 +30,7 @@ func (c *reconciler) update(r *request, slots []slot, waits bool) {
 	switch {
 	case !p.underWay:
 		c.reportLeftovers(r.task, slots)
-	case failed(d): // a new version triggers the next evaluation, and so does resuming the deployment
+	case failed(d): // wait for a new version or for the deployment to be resumed
 		c.report(api.ReasonUpdateFailed, c.job.Version)
 	case d != nil && d.Status == api.DeploymentPaused:
 		c.result.Status = api.EvalBlocked
@@ -50,11 +49,11 @@ func (c *reconciler) updateProgress(slots []slot) (p updateProgress) {
 		older := s.state == slotOutdated
 		p.underWay = p.underWay || older || c.oldIsStopping(s)
 		switch {
-		case older && s.hasTwo() && !s.isUpdating(): // one of the two is stopping, or a drain is moving the instance
+		case older && s.hasTwo() && !s.isUpdating(): // one instance is stopping or being migrated by a drain
 			p.busy = append(p.busy, i)
 		case older && s.next == slotHealthy:
 			p.current++
-		case s.state == slotDisconnected && c.job.Type.EveryNode(): // such jobs do not wait for disconnected nodes
+		case s.state == slotDisconnected && c.job.Type.EveryNode(): // system jobs do not wait for disconnected nodes
 			p.current++
 		case older && s.next == slotFailed && s.beside.Version != s.last.Version, older && s.next == slotStarting,
 			s.state == slotStarting, s.broken():
@@ -129,8 +128,8 @@ func (c *reconciler) waitInUpdate(what api.Reason) {
 	c.report(api.ReasonUpdating, c.job.Version, what)
 }
 
-// stopOlder stops the holders of the given slots. If the successor of a holder could not be placed, the holder keeps
-// running, and stopOlder explains why.
+// stopOlder stops the outdated instances in the given slots. If an instance's replacement would not fit, it is left
+// running and an explanation is added to the plan.
 func (c *reconciler) stopOlder(r *request, slots []slot, next []int) {
 	stays := api.Explanation{Task: r.task.Name, Wanted: len(next)}
 	r.count(c.rows, c.result.Placements)
@@ -154,8 +153,8 @@ func (c *reconciler) stopOlder(r *request, slots []slot, next []int) {
 	}
 }
 
-// startSuccessors starts successors next to the holders of the given slots. If there is no room for a successor,
-// startSuccessors explains why.
+// startSuccessors places replacements alongside the instances in the given slots. It adds an explanation to the plan if
+// one does not fit.
 func (c *reconciler) startSuccessors(r *request, slots []slot, next []int) {
 	if len(next) == 0 {
 		return

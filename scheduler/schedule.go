@@ -1,6 +1,6 @@
 // Package scheduler decides what runs where. Schedule is a pure function that returns a plan for a state and a batch of
 // evaluations. The same arguments give the same plan on every machine. The package does not read the clock, use random
-// numbers or do any I/O. A Memory can cache data between calls. It saves work but does not change the plans.
+// numbers or do any I/O. An optional Cache speeds up repeated calls without affecting the plans.
 //
 // These are the steps for an evaluation:
 //
@@ -12,7 +12,7 @@
 //	preempt     chooses lower-priority instances to preempt if there is no room
 //	explain     explains why instances could not be placed
 //
-// DESIGN.md explains the decisions and the arguments against them.
+// See DESIGN.md for the design decisions and their trade-offs.
 package scheduler
 
 import (
@@ -78,8 +78,8 @@ type Options struct {
 	// decide whether an instance fits. Load must return the same values during the whole call. If it is nil, the load
 	// of all nodes is unknown.
 	Load func(nodeID string) (api.NodeLoad, bool)
-	// Now is the current time in Unix nanoseconds. It determines which delays have passed. If it is 0, no delay has
-	// passed.
+	// Now is the current time in Unix nanoseconds. It is used for delays and deadlines, none of which expire if it is
+	// 0.
 	Now int64
 	// MaxPlacements limits the number of changes in a plan, so that the plan fits into a log entry. Placements, stops
 	// and in-place updates all count. 0 means no limit. Evaluations that do not fit are left out of the plan. If only a
@@ -87,7 +87,7 @@ type Options struct {
 	MaxPlacements int
 	// Preempt lists the job types that may preempt lower-priority jobs if there is no room.
 	Preempt []api.JobType
-	// Cache caches data for the next call. It saves work but does not change the plans. It can be nil.
+	// Cache is optional. It speeds up repeated calls without affecting the plans.
 	Cache *Cache
 }
 
@@ -122,7 +122,7 @@ func Schedule(s State, evaluations []*api.Evaluation, o Options) *api.Plan {
 	return b.plan
 }
 
-// batch is the state of one call of Schedule.
+// batch holds the state of a single Schedule call.
 type batch struct {
 	state    State
 	options  Options
@@ -130,7 +130,7 @@ type batch struct {
 	view     *view             // nil until needed, and after a panic
 	capacity *preempt.Capacity // nil until needed
 	reserved []*api.Evaluation // other evaluations with reservations, highest priority first
-	applied  int               // number of these reservations that are included in the view
+	applied  int               // number of entries in reserved that have been applied to the view
 	// awaited contains the part of each node's reserved resources that stopping instances still use.
 	awaited map[int]api.Resources
 	budget  int // number of changes that still fit into the plan

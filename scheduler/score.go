@@ -47,9 +47,9 @@ func (c *reconciler) base(r *request) scoring {
 	return r.bestFit
 }
 
-// bestFit prefers the node that is the fullest after the placement. CPU and memory have the same weight. It avoids
-// nodes that already run a large part of the task: the second of two instances goes to another node unless that node is
-// 25 % emptier. With a thousand instances, this hardly matters.
+// bestFit prefers the node that is the fullest after the placement. CPU and memory have the same weight. An
+// anti-affinity penalty spreads out small tasks: two instances only share a node if the alternative is 25% emptier. For
+// large tasks, the penalty is negligible.
 func (r *request) bestFit(node int) float64 { return r.fullAfter(node) - r.antiAffinity(node) }
 
 // fullAfter returns the fraction of the node that would be reserved after another instance was placed.
@@ -86,9 +86,9 @@ func (r *request) leastLoaded() scoring {
 	}
 }
 
-// roundRobin takes the nodes in turn, in the order of their IDs. It starts after the last node used in this batch, or
-// else after the node of the job's latest allocation. If there is none, the starting point depends on the state's
-// index. Each instance that was already placed on a node in this way lowers its score by 1.
+// roundRobin cycles through the nodes in ID order. It starts after the last node used in this batch, or else after the
+// node of the job's latest allocation. If there is none, the starting point depends on the state's index. Each instance
+// that was already placed on a node in this way lowers its score by 1.
 func (r *request) roundRobin(rows []api.AllocationRow) scoring {
 	v := r.view
 	size := len(v.nodes)

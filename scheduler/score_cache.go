@@ -19,12 +19,12 @@ const (
 	maxScans = 16
 )
 
-// ratings contains the scores that are shared by all requests of the same shape. Such requests have the same fixed
-// filters, devices, resources, affinities and algorithm. The scores assume that the job has no instances on the node.
-// They are reused for one job after another, and only nodes that have changed are scored again.
+// ratings caches node scores for requests with the same shape, meaning the same fixed filters, devices, resources,
+// affinities and algorithm. The scores assume that the job has no instances on the node, so they can be shared between
+// jobs. Only nodes that have changed are rescored.
 type ratings struct {
-	scores []float64 // score of each open node; NaN if the node cannot run an instance
-	seen   int       // number of the view's changes that the scores include; -1 if there are no scores yet
+	scores []float64 // score of each feasible node; NaN if the node cannot run an instance
+	seen   int       // number of entries in view.changes already applied; -1 before the first use
 	// reusable means that the ratings stay valid after the batch, because the algorithm only uses data that the view
 	// tracks.
 	reusable bool
@@ -119,13 +119,13 @@ func (k *ranking) rateAlone(node int) float64 {
 	return score
 }
 
-// top returns the open node with the highest score, or -1 if there is none. If scores are equal, the tie decides; see
-// better.
+// top returns the feasible node with the highest score, or -1 if there is none. Ties are broken as described in
+// candidate.
 func (k *ranking) top() int {
 	scores, open := k.ratings.scores, k.request.feasible
 	highest := math.Inf(-1)
 	for w, word := range open {
-		// Most words have all bits set or none.
+		// Fast path: most words are all ones or all zeros.
 		if word == ^uint64(0) {
 			for _, score := range scores[w<<6 : w<<6+64] {
 				if score > highest {

@@ -11,7 +11,7 @@ import (
 	"cube/scheduler/schedtest"
 )
 
-// TestRatingsAreExact places many similar jobs in batches that share a Memory. It compares every choice with that of an
+// TestRatingsAreExact places many similar jobs in batches that share a Cache. It compares every choice with that of an
 // implementation that scores all nodes again for each job.
 func TestRatingsAreExact(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
@@ -138,8 +138,8 @@ func sameChoices(t *rapid.T, job *api.Job, o Options, rows []api.AllocationRow, 
 	}
 }
 
-// TestMemoryIsBounded checks that a Memory drops unused conditions and old values of nodes.
-func TestMemoryIsBounded(t *testing.T) {
+// TestCacheIsBounded checks that a Cache drops unused conditions and old values of nodes.
+func TestCacheIsBounded(t *testing.T) {
 	w := &schedtest.World{}
 	for i := range 3 {
 		w.PutNode(&api.Node{ID: fmt.Sprint("n", i), Status: api.NodeReady,
@@ -164,7 +164,7 @@ func TestMemoryIsBounded(t *testing.T) {
 		w.Apply(p)
 		v := memory.view
 		if v == nil {
-			t.Fatal("the memory is empty")
+			t.Fatal("the cache is empty")
 		}
 		values := 0
 		v.columns.each(func(c *column) { values = max(values, len(c.values)) })
@@ -174,11 +174,11 @@ func TestMemoryIsBounded(t *testing.T) {
 			"ratings": {len(v.ratings.front) + len(v.ratings.old), 2 * maxRatings},
 			"changes": {len(v.changes), 4*len(v.nodes) + 2}, "values": {values, 5*len(v.nodes) + 101}} {
 			if n[0] > n[1] {
-				t.Fatalf("after %d plans the memory holds %d %s", i+1, n[0], what)
+				t.Fatalf("after %d plans the cache holds %d %s", i+1, n[0], what)
 			}
 		}
 		if v.state != nil || v.loadOf != nil {
-			t.Fatal("the memory keeps a state")
+			t.Fatal("the cache still references the state")
 		}
 	}
 }

@@ -8,46 +8,44 @@ import (
 	"cube/api"
 )
 
-// slotState is the state of a slot from the point of view of the job's current version. The states of vacant slots come
-// first.
+// slotState is the state of a slot relative to the job's current version. The states of vacant slots come first.
 type slotState uint8
 
 const (
-	slotVacant slotState = iota // no instance; should be filled
-	// no instance; should be filled in the previous version, because the deployment is held back
+	slotVacant slotState = iota // needs an instance
+	// slotPrevious needs an instance of the previous version, because the deployment is on hold.
 	slotPrevious
-	slotWaiting  // no instance; should be filled when the task's dependencies are ready
-	slotStarting // the holder has the current version, but is not healthy
-	slotHealthy  // the holder has the current version and is healthy
-	slotOutdated // the holder has an older version and has to be replaced
-	slotStopping // the last holder is stopping
-	slotFailed   // the last holder has failed and will not be replaced
-	slotRetry    // the last holder has failed and will be replaced later
+	slotWaiting  // needs an instance once the task's dependencies are ready
+	slotStarting // the instance is up to date but not healthy
+	slotHealthy  // the instance is up to date and healthy
+	slotOutdated // the instance runs an older version and must be replaced
+	slotStopping // the instance is stopping
+	slotFailed   // the instance failed and will not be rescheduled
+	slotRetry    // the instance failed and will be rescheduled later
 	slotDone     // completed; only in batch jobs
-	// nothing to do, because the node accepts no new instance, or because this plan has filled the slot in the previous
-	// version
+	// slotIgnored needs no action, because its node is unavailable or this plan has filled it with the previous
+	// version.
 	slotIgnored
-	slotDisconnected // the holder is disconnected but kept, and has no replacement
+	slotDisconnected // the instance is disconnected and has no replacement
 )
 
-// slot is a slot of a task, such as web[2], with its state. The holder of a slot is the instance that should be running
-// in it.
+// slot is a numbered position in a task, such as web[2]. The instance that currently occupies it is called the holder,
+// and a replacement that runs alongside the holder is called the successor.
 type slot struct {
 	number uint32
 	state  slotState
-	last   *api.AllocationRow // the current holder, or else the last one; nil if there never was one
-	// beside is a second instance: the holder's successor, which may have failed, or an instance that was told to stop.
-	// It is nil if there is none.
+	last   *api.AllocationRow // current or most recent instance; nil if the slot was never filled
+	// beside is the slot's second instance, if any: either a replacement, which may have failed, or an instance that is
+	// stopping.
 	beside *api.AllocationRow
-	// next is the state of beside: slotStarting, slotHealthy, slotFailed or slotStopping, or slotVacant if it has
-	// stopped.
+	// next is the state of the second instance: slotStarting, slotHealthy, slotFailed or slotStopping, or slotVacant if
+	// it has stopped.
 	next slotState
-	// absent is a disconnected instance that is kept. It is the holder itself, or the instance that the holder replaces
-	// for now.
+	// absent is the slot's disconnected instance, if any. It may already have a temporary replacement.
 	absent *api.AllocationRow
 	// node is the ordinal of the slot's node. It is only set in jobs that run on every node.
 	node  int
-	retry *retry // set if the last holder has failed and will be replaced
+	retry *retry // set if the last instance failed and will be rescheduled
 }
 
 // hasTwo reports whether a slot has two instances, which is the maximum.
@@ -60,7 +58,7 @@ func (s *slot) missing() bool {
 	return (s.state <= slotWaiting || s.state == slotStopping) && s.last != nil
 }
 
-// broken reports whether a slot has no healthy instance and it is not known when it will have one.
+// broken reports whether a slot has no healthy instance and is not expected to recover soon.
 func (s *slot) broken() bool {
 	return s.state == slotFailed || s.state == slotRetry ||
 		s.state == slotDisconnected && s.last.Health != api.HealthHealthy
@@ -68,10 +66,10 @@ func (s *slot) broken() bool {
 
 // occupants contains the relevant instances of a slot. Each of them can be nil.
 type occupants struct {
-	holder    *api.AllocationRow // should be running; if there are two such instances, the older one
-	successor *api.AllocationRow // was placed to replace the holder and runs next to it
-	stopping  *api.AllocationRow // was told to stop, but has not ended yet
-	lost      *api.AllocationRow // was told to stop on a node that is down, so it is lost when the plan is applied
+	holder    *api.AllocationRow // current instance; the older one if two are running
+	successor *api.AllocationRow // replacement that runs alongside the holder
+	stopping  *api.AllocationRow // instance that was told to stop but has not exited yet
+	lost      *api.AllocationRow // stopping instance on a down node; marked lost when the plan is applied
 	ended     *api.AllocationRow // the last instance that ended
 }
 
@@ -98,7 +96,7 @@ func (c *reconciler) occupants(rows []api.AllocationRow) (in occupants) {
 // outgoing returns the instance that was told to stop, or nil if there is none.
 func (in *occupants) outgoing() *api.AllocationRow { return cmp.Or(in.stopping, in.lost) }
 
-// last returns the holder, or else the last instance. It returns nil if there never was one.
+// last returns the slot's current or most recent instance, or nil if the slot was never filled.
 func (in *occupants) last() *api.AllocationRow {
 	return cmp.Or(in.holder, in.stopping, in.lost, in.ended)
 }
@@ -115,8 +113,7 @@ func (c *reconciler) slots(r *request) []slot {
 	return out
 }
 
-// slot returns the state of one slot. updateInPlace and stopSurplus must be called first. updateInPlace updates
-// instances that can be kept, and stopSurplus stops those that exceed the slot's limit.
+// slot classifies a slot. It assumes that updateInPlace and stopSurplus have already run.
 func (c *reconciler) slot(r *request, number uint32, rows []api.AllocationRow) slot {
 	in := c.occupants(rows)
 	switch {
@@ -147,7 +144,7 @@ func (c *reconciler) slot(r *request, number uint32, rows []api.AllocationRow) s
 	return s
 }
 
-// holderState returns the state of a slot with the given holder.
+// holderState returns the state of a slot that is occupied by the given allocation.
 func (c *reconciler) holderState(row *api.AllocationRow) slotState {
 	switch {
 	case row.Version != c.job.Version:
@@ -158,7 +155,7 @@ func (c *reconciler) holderState(row *api.AllocationRow) slotState {
 	return slotStarting
 }
 
-// emptySlot returns the state of a slot without a holder.
+// emptySlot classifies a slot that has no active instance.
 func (c *reconciler) emptySlot(r *request, number uint32, in occupants) slot {
 	s := slot{number: number}
 	switch {
@@ -191,8 +188,8 @@ func (c *reconciler) slotWithout(r *request, number uint32, lost, ended *api.All
 	return slot{number: number, last: lost, retry: c.sameAttempt(lost)}
 }
 
-// endedState returns the state of a slot whose last holder has ended. version is the version in which the slot should
-// be filled. The reschedule policy is not applied yet.
+// endedState returns the state of a slot whose last allocation is terminal, before the reschedule policy is applied.
+// version is the job version that the slot should run.
 func (c *reconciler) endedState(row *api.AllocationRow, version uint64) slotState {
 	switch {
 	case row.Desired == api.DesiredStop || slices.Contains(c.toReplace, row.ID) || row.Version != version:
@@ -205,7 +202,7 @@ func (c *reconciler) endedState(row *api.AllocationRow, version uint64) slotStat
 	return slotVacant
 }
 
-// endedSlot returns the state of a slot whose last holder has ended.
+// endedSlot classifies a slot whose last allocation is terminal, applying the reschedule policy.
 func (c *reconciler) endedSlot(t *api.Task, number uint32, row *api.AllocationRow) slot {
 	s := slot{number: number, state: c.endedState(row, c.job.Version), last: row}
 	switch {
@@ -213,7 +210,7 @@ func (c *reconciler) endedSlot(t *api.Task, number uint32, row *api.AllocationRo
 	case s.state == slotVacant: // the instance was lost or its port was taken, so this does not count as an attempt
 		s.retry = c.sameAttempt(row)
 	case s.state == slotFailed && row.Failure == api.FailureTimeout && t.Reschedule == (api.Reschedule{}):
-		// After a timeout, the next attempt would probably time out too, so a user has to request it.
+		// A retry would probably time out too, so timeouts are only rescheduled with an explicit policy.
 	case s.state == slotFailed:
 		c.reschedule(t, &s, slotVacant)
 	}
@@ -235,8 +232,8 @@ func (c *reconciler) reschedule(t *api.Task, s *slot, due slotState) {
 	}
 }
 
-// sameAttempt returns the retry for replacing an instance that did not fail by itself. The number of attempts stays the
-// same.
+// sameAttempt returns a retry that does not use up an attempt, for instances that were lost or failed for external
+// reasons.
 func (c *reconciler) sameAttempt(row *api.AllocationRow) *retry {
 	history := c.state.RescheduleHistory(row.ID)
 	if history.Tracker == (api.RescheduleTracker{}) && len(history.FailedNodes) == 0 {

@@ -4,17 +4,17 @@ import "cube/api"
 
 // spreadTable describes how a task's instances are spread over the values of one attribute.
 //
-// The cost of a value is the number that its next instance would have, divided by the value's share. With equal shares,
-// each instance adds one unit. A value with twice the share only adds half a unit. Always choosing the cheapest value
-// is equivalent to the D'Hondt method for allocating seats in parliaments. The cost of a value only depends on its own
-// instances, so a placement only changes the cost of one group in a ranking.
+// The cost of an attribute value is (instances + 1) / target share, so a value with twice the share gets expensive half
+// as fast. Always choosing the cheapest value is equivalent to the D'Hondt method of apportionment. A value's cost
+// depends only on its own instances, so a placement changes the cost of just one group in a ranking.
 type spreadTable struct {
-	of     []int32 // index of each open node's value
+	of     []int32 // index of each feasible node's value
 	counts []int32 // number of instances for each value
 	unit   []float64
 }
 
-// minShare replaces a share of zero. Such values are only used if no others are available, but still evenly.
+// minShare is substituted for a target share of zero, so that such values are used as a last resort but still filled
+// evenly.
 const minShare = 1.0 / 1000
 
 func (t *spreadTable) cost(value int32) float64 { return float64(t.counts[value]+1) * t.unit[value] }

@@ -26,8 +26,8 @@ func (c *reconciler) whyScaledDown(t *api.Task) api.Reason {
 	return api.NewReason(api.ReasonCountReduced, by)
 }
 
-// listReason returns a reason that contains a list of names. Its arguments are args, followed by the number of names
-// and the first names, up to the limit.
+// listReason returns a reason whose arguments are args, the total number of names, and then the names themselves,
+// truncated to the limit.
 func listReason(code api.ReasonCode, limit int, names []string, args ...any) api.Reason {
 	args = append(args, len(names))
 	for _, name := range names[:min(limit, len(names))] {

@@ -11,8 +11,8 @@ import (
 	"cube/scheduler/schedtest"
 )
 
-// TestStopNamesPerson checks that the reason for a stop names the user who requested it, if the user is known.
-func TestStopNamesPerson(t *testing.T) {
+// TestStopReasonNamesUser checks that the reason for a stop names the user who requested it, if the user is known.
+func TestStopReasonNamesUser(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		change func(j *api.Job, e *api.Evaluation)

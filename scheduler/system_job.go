@@ -8,8 +8,8 @@ import (
 )
 
 // In jobs that run on every node, each slot belongs to one node. A new node gets the lowest free number, which is
-// either the number of a removed node or the next unused one. So logger[3] stays on the same machine until this machine
-// is removed from the cluster.
+// either the number of a removed node or the next unused one. As a result, logger[3] stays on the same machine until
+// that machine is removed from the cluster.
 
 // slotsOfNodes returns the slots of all nodes, sorted by number.
 func (c *reconciler) slotsOfNodes(r *request) []slot {
@@ -78,8 +78,8 @@ func (c *reconciler) stopOnUnsuitableNodes(r *request) {
 	}
 }
 
-// placeOnNodes fills each vacant slot on its node. If instances are missing, it explains why their nodes cannot run
-// them. If no node matches the task at all, it explains why.
+// placeOnNodes fills each vacant slot on its node. It returns an explanation if any instance cannot be placed or no
+// node matches the task.
 func (c *reconciler) placeOnNodes(r *request, slots []slot, wanted, later int, failed []uint32) *api.Explanation {
 	r.count(c.rows, c.result.Placements)
 	var missing []int // nodes without an instance, by ordinal

@@ -6,12 +6,12 @@ import (
 	"cube/api"
 )
 
-// request describes a task for which the scheduler is looking for nodes.
+// request holds a task's placement requirements.
 type request struct {
 	view  *view
 	job   *api.Job
 	task  *api.Task
-	seed  uint64 // determines the order of equally good nodes
+	seed  uint64 // breaks ties between nodes with equal scores
 	shape []byte // conditions of the fixed filters and the devices; part of the cache key for ratings
 
 	// Nodes first have to pass the fixed filters, which do not change within a batch and are stored as bitmaps. Then
@@ -24,9 +24,9 @@ type request struct {
 	dynamic  int    // number of dynamic ports
 	distinct bool   // at most one instance per node
 	hosts    []bool // nodes that keep an instance; only set if distinct is true
-	// unchanged caches whether the instances of each older version can be kept; see reconciler.same.
+	// unchanged memoizes reconciler.unchanged by job version.
 	unchanged map[uint64]bool
-	// before is the same task in the previous version. It is only set while the deployment is held back.
+	// before is the same task in the previous version. It is only set while the deployment is on hold.
 	before  *request
 	waits   bool        // the task has to wait for its dependencies
 	devices []deviceAsk // one for each device request of the task
@@ -88,8 +88,8 @@ func (r *request) fits(node int) bool {
 	return true
 }
 
-// canReplace reports whether a successor could be placed after an instance has stopped, either on the same node or on
-// another one that could run it now. Only the resources of the old instance count as free, not its ports and devices.
+// canReplace reports whether a replacement would fit on any node once the old instance has stopped. The old instance's
+// resources are treated as free, but its ports and devices are not.
 func (r *request) canReplace(old *api.AllocationRow) bool {
 	own := old.NodeOrdinal
 	if own >= 0 && r.feasible.has(own) && r.task.Reserved().Fits(r.view.free[own].Add(old.Held)) {

@@ -1,11 +1,11 @@
 // Package cron computes when cron schedules are due. It does not read the clock.
 //
-// A schedule uses the local time of a time zone. When clocks are set forward, times that are skipped are due at the
-// first instant after the gap. When clocks are set back, a time that exists twice is due only the first time. This way,
-// a daily schedule is due exactly once a day.
+// Schedules are evaluated in local time. A time that is skipped by a daylight saving transition fires right after the
+// gap, and a time that is repeated fires only on its first occurrence. A daily schedule therefore fires exactly once a
+// day.
 //
 // Popular libraries have different rules: robfig/cron skips times that do not exist, and does not accept 7 for Sunday.
-// hashicorp/cronexpr is due twice at times that exist twice.
+// hashicorp/cronexpr fires twice for repeated times.
 package cron
 
 import (
@@ -19,11 +19,11 @@ import (
 // Schedule is a parsed cron expression. It is immutable and safe for concurrent use.
 type Schedule struct{ minutes, hours, days, months, weekdays uint64 }
 
-// field describes one of the five fields.
+// field describes one of the five fields of a cron expression.
 type field struct {
 	name     string
 	min, max int
-	names    []string // names of the values, starting with least; can be nil
+	names    []string // optional names for the values, starting at min
 }
 
 func fields() [5]field {
@@ -34,7 +34,7 @@ func fields() [5]field {
 	}
 }
 
-// shorthand returns the five fields that a word such as @daily stands for.
+// shorthand expands a macro such as @daily to its five fields.
 func shorthand(text string) (string, bool) {
 	switch text {
 	case "@hourly":
@@ -155,7 +155,7 @@ func (s *Schedule) hasDate() bool {
 }
 
 // onDay reports whether the schedule is due on a day. As in cron, if both the day of month and the day of week are
-// restricted, it is enough if one of them matches.
+// restricted, only one of them has to match.
 func (s *Schedule) onDay(day time.Time) bool {
 	if s.months>>day.Month()&1 == 0 {
 		return false
@@ -167,14 +167,14 @@ func (s *Schedule) onDay(day time.Time) bool {
 	return inMonth && inWeek
 }
 
-// maxSearchDays is the number of days that Next searches. The longest time between two due days is 8 years: from 29
-// February 2096 to 29 February 2104, because 2100 is not a leap year.
+// maxSearchDays limits how far Next looks ahead. The longest possible gap between runs is 8 years: from 29 February
+// 2096 to 29 February 2104, because 2100 is not a leap year.
 const maxSearchDays = 9 * 366
 
-// Next returns the first instant after the given one at which the schedule is due in the given time zone.
+// Next returns the next time after the given time at which the schedule fires in the given time zone.
 func (s *Schedule) Next(after time.Time, zone *time.Location) time.Time {
-	// Go through dates and times as if they were in UTC, where each of them exists exactly once. A later local time is
-	// never an earlier instant, so it is enough to start at the current local time.
+	// Iterate over wall-clock times as if they were UTC, so that none are skipped or repeated. Later wall-clock times
+	// never map to earlier instants, so the search can start at the current local time.
 	local := after.In(zone)
 	year, month, day := local.Date()
 	now := local.Hour()*60 + local.Minute()
@@ -201,8 +201,8 @@ func (s *Schedule) Next(after time.Time, zone *time.Location) time.Time {
 	return time.Time{} // cannot happen, because Parse rejects schedules that are never due
 }
 
-// resolveLocal returns when clocks in a time zone first show a local time. shown is that time in seconds since 1970, as
-// if it were UTC. If the clocks skip this time, instant returns the end of the gap.
+// resolveLocal returns the first instant at which the zone has the given wall-clock time, which is expressed as Unix
+// seconds in UTC. If a transition skips that time, it returns the end of the gap.
 func resolveLocal(wall int64, zone *time.Location) time.Time {
 	const maxOffset = 24 * 60 * 60 // larger than the offset of any zone
 	for at := time.Unix(wall-maxOffset, 0).In(zone); ; {
@@ -210,7 +210,7 @@ func resolveLocal(wall int64, zone *time.Location) time.Time {
 		begin, end := at.ZoneBounds()
 		t := wall - int64(offset)
 		if !begin.IsZero() && t < begin.Unix() {
-			return begin // the clocks skip this time
+			return begin // skipped by a transition
 		}
 		if end.IsZero() || t < end.Unix() {
 			return time.Unix(t, 0).In(zone)

@@ -118,8 +118,8 @@ func TestBadLines(t *testing.T) {
 	}
 }
 
-// TestNextIsExact compares Next with a search through every minute of two days. A schedule is due when clocks first
-// show the time. If clocks skip the time, the schedule is due in the first minute after the gap.
+// TestNextIsExact compares Next with a search through every minute of two days. A repeated local time fires on its
+// first occurrence, and a skipped one fires in the first minute after the gap.
 func TestNextIsExact(t *testing.T) {
 	zones := []string{"UTC", "Europe/Berlin", "America/New_York", "Australia/Lord_Howe", "America/Havana",
 		"Asia/Kathmandu"}

@@ -140,7 +140,7 @@ func deployment(a arguments) string {
 	return "deployment of version " + a.text(1) + " " + verb
 }
 
-// timestamp formats a time for users.
+// timestamp formats argument n, an RFC 3339 time, for display.
 func (a arguments) timestamp(n int) string {
 	t, err := time.Parse(time.RFC3339, a.text(n))
 	if err != nil {

@@ -9,8 +9,7 @@ import (
 	"cube/api"
 )
 
-// Event returns a timeline row or a single event in the form that users see. name returns the name of a node, given its
-// ID.
+// Event converts a timeline entry or a single event for display. The name callback resolves node IDs to names.
 func Event(m *api.TimelineEntry, ids api.IDText, name func(id string) string) *api.EventView {
 	v := &api.EventView{
 		Index: m.Index, At: time.Unix(0, m.At).UTC(), Topic: m.Type.Topic(), Type: m.Type.String(), Job: m.Job,
@@ -43,7 +42,7 @@ func Event(m *api.TimelineEntry, ids api.IDText, name func(id string) string) *a
 	return v
 }
 
-// describe returns what happened, and the reason if it is known.
+// describe returns the text of an event and its reason, if known.
 func describe(m *api.TimelineEntry, nodes []string) (what, why string) {
 	detail := Reason(m.Detail)
 	switch m.Type.Topic() {
@@ -86,7 +85,7 @@ var nodeVerbs = map[api.EventType]string{
 	api.EventChanged:      "changed",
 }
 
-// describeInstances is like sentence, but for events about instances.
+// describeInstances is like describe, but for instance events.
 func describeInstances(m *api.TimelineEntry, nodes []string, detail string) (what, why string) {
 	who := subject(m)
 	verb := func(one, several string) string {

@@ -31,7 +31,7 @@ func Filter(f api.Filter) string {
 	return strings.TrimSuffix(kind+" "+f.Name, " ")
 }
 
-// Wanted returns what the task needs, such as "256 MiB" or "dc1".
+// Wanted formats the value that a filter requires, such as "256 MiB" or "dc1".
 func Wanted(f *api.FilterResult) string { return wanted(f.Kind, list(f.Wanted), f.Need) }
 
 func wanted(kind api.FilterKind, value string, need int64) string {
@@ -54,7 +54,7 @@ func wanted(kind api.FilterKind, value string, need int64) string {
 	return "available"
 }
 
-// Seen returns what the nodes have instead, such as "96 to 128 MiB free".
+// Seen formats the values found on the nodes, such as "96 to 128 MiB free".
 func Seen(f *api.FilterResult) string { return seen(f.Kind, list(f.Seen), f.Least, f.Most) }
 
 func seen(kind api.FilterKind, values string, least, most int64) string {

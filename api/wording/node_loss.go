@@ -6,7 +6,7 @@ import (
 	"cube/api"
 )
 
-// NodeLossCheck returns a line that tells whether the cluster can lose any single node.
+// NodeLossCheck summarizes in one line whether the cluster can tolerate the loss of any single node.
 func NodeLossCheck(s *api.NodeLossCheck) string {
 	switch {
 	case s.Tolerated == api.ToleratedNo:

@@ -109,7 +109,7 @@ func TestVolumeLimit(t *testing.T) {
 	check("")
 }
 
-func TestSurvival(t *testing.T) {
+func TestNodeLossCheck(t *testing.T) {
 	for want, s := range map[string]api.NodeLossCheck{
 		"yes, no instance would have to move": {Tolerated: api.ToleratedYes},
 		"yes. Without n1, the other nodes would be 71% full (memory)": {Tolerated: api.ToleratedYes, Nodes: 3,

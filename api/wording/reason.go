@@ -1,5 +1,5 @@
-// Package wording turns codes into English: reasons, events, explanations and causes. It contains all such texts, and
-// no code ever parses them. The state machine and the scheduler must not import it.
+// Package wording turns codes into English: reasons, events, explanations and causes. Its output is for display only
+// and is never parsed. The state machine and the scheduler must not import it.
 package wording
 
 import (

@@ -207,7 +207,7 @@ var schedulerPhrases = map[api.ReasonCode]func(a arguments) string{
 	},
 }
 
-// prefixed returns the given words followed by an argument, or "" if the argument is empty.
+// prefixed returns argument n with a prefix, or "" if the argument is empty.
 func (a arguments) prefixed(words string, n int) string {
 	if text := a.text(n); text != "" {
 		return words + text
@@ -234,8 +234,8 @@ func (a arguments) dependency() string {
 	return fmt.Sprintf("%s to be %s (%s of %s)", a.text(1), a.text(2), a.text(3), a.text(4))
 }
 
-// names returns a list of instances, such as "web[0], web[1] and 3 more". Argument number total contains the number of
-// instances. The arguments after it are the names of the first few.
+// names formats a list of instances, such as "web[0], web[1] and 3 more". total is the index of the argument that holds
+// the instance count. The remaining arguments are the first few names.
 func (a arguments) names(total int) string {
 	names := a[min(total, len(a)):]
 	text := strings.Join(names, ", ")
@@ -260,13 +260,13 @@ func clock(t, reference time.Time) string {
 	return t.UTC().Format(layout) + " UTC"
 }
 
-// time returns an argument that contains a time in RFC 3339, or the zero time if it is missing.
+// time parses argument n as an RFC 3339 time. It returns the zero time if the argument is missing.
 func (a arguments) time(n int) time.Time {
 	t, _ := time.Parse(time.RFC3339, a.text(n))
 	return t
 }
 
-// because returns an argument that contains a reason, with a colon before it, or "" if the argument is empty.
+// because returns argument n prefixed with ": ", or "" if the argument is empty.
 func (a arguments) because(n int) string { return a.prefixed(": ", n) }
 
 // who returns the responsible user and their reason, such as " by alice: new disks".

@@ -26,7 +26,7 @@ type State struct {
 // Request starts a rebalance. The Stage of its moves is ignored.
 type Request struct {
 	Budget    api.RebalanceBudget
-	Automatic bool `json:",omitempty"` // started by the servers because of their configuration
+	Automatic bool `json:",omitempty"` // started automatically rather than by a user
 	Moves     []api.Move
 }
 
@@ -68,8 +68,8 @@ func Cancel(r *api.Rebalance, now time.Time) (*api.Rebalance, error) {
 	return &s.next, nil
 }
 
-// Step continues a rebalance. It updates the moves in progress, and begins new ones if the budget allows. It returns
-// the changed rebalance and the positions of the moves whose jobs need an evaluation, or nil if nothing has changed.
+// Step advances a rebalance: it updates the moves in progress and starts new ones as the budget allows. It returns the
+// updated rebalance and the indexes of the moves whose jobs need an evaluation, or nil if nothing changed.
 //
 // If other instances are moving away from a node, a move to that node waits for them, because it may need their
 // resources. After a move to a node has failed, no other instances move there.
@@ -92,8 +92,8 @@ func Step(r *api.Rebalance, stateOf func(*api.Move) State, now time.Time) (next 
 	return &s.next, evaluate
 }
 
-// Next returns when to call Step again even if nothing happens. This is the next deadline, or the time when the budget
-// allows another move. It returns the zero time if there is no such time.
+// Next returns when Step must be called next, which is when a deadline expires or the budget allows another move. It
+// returns the zero time if no timer is needed.
 func Next(r *api.Rebalance, stateOf func(*api.Move) State) (at time.Time) {
 	if !r.Active() {
 		return at
@@ -185,7 +185,7 @@ func (s *step) update(m *api.Move) (evaluate bool) {
 	return evaluate
 }
 
-// begin begins as many moves as the budget allows.
+// begin starts as many moves as the budget allows.
 func (s *step) begin() (begun []int) {
 	active, recent := 0, 0
 	for i := range s.next.Moves {

@@ -1,5 +1,4 @@
-// Package deployment contains the table of deployments and the changes that a deployment can go through. Its functions
-// are pure. The state machine calls them.
+// Package deployment implements the deployment table and its state transitions as pure functions for the state machine.
 package deployment
 
 import (

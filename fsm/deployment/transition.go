@@ -40,7 +40,7 @@ func Begin(id api.ID, j, before *api.Job, last *api.Deployment, who string, now 
 	return d
 }
 
-// Inputs contains the data that determines how a deployment can change, apart from the deployment itself.
+// Inputs is the outside state that a deployment transition depends on.
 type Inputs struct {
 	Current bool                  // true if this is the deployment of the current version and the job is not stopped
 	Healthy func(task string) int // returns the number of healthy instances of the deployed version
@@ -48,7 +48,7 @@ type Inputs struct {
 	Now     time.Time
 }
 
-// Steer returns the deployment after a user's action. It does not change old.
+// Steer applies a user's action to a copy of the deployment and returns the copy.
 func Steer(old *api.Deployment, o api.DeploymentAction, f Inputs) (*api.Deployment, error) {
 	d := *old
 	d.By, d.Reason = f.Who, api.TextReason(o.Reason)
@@ -118,17 +118,17 @@ func promote(d *api.Deployment, f Inputs, conflict func(string, ...any) error) e
 	return nil
 }
 
-// Step is a change that the leader decided on. It is only valid as long as the deployment's modify index equals Seen.
+// Step is a transition proposed by the leader. It only applies if the deployment's modify index still equals Seen.
 type Step struct {
 	ID      api.ID
 	Seen    uint64
-	To      string     // one of the api.Move constants, such as api.StepProgress
+	To      string     // api.StepProgress, api.StepPromote, api.StepSucceed or api.StepFail
 	Reason  api.Reason `json:",omitempty"`
 	Healthy int        `json:",omitempty"`
 	Tasks   []api.DeploymentTask
 }
 
-// Apply returns the deployment after a move, or nil if the move is outdated. It does not change old.
+// Apply applies a step to a copy of the deployment and returns the copy, or nil if the step is stale.
 func Apply(old *api.Deployment, m *Step, f Inputs) *api.Deployment {
 	if old == nil || old.ModifyIndex != m.Seen || !old.Status.Active() || !f.Current {
 		return nil

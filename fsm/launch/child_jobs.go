@@ -11,7 +11,7 @@ import (
 	"cube/api"
 )
 
-// KeptChildren is how many finished jobs are kept for each parent that launched them.
+// KeptChildren is the number of finished child jobs retained per parent.
 const KeptChildren = 10
 
 // Table indexes parents and the jobs that they launched. It only contains names and can be rebuilt from the jobs. It is
@@ -55,7 +55,7 @@ func (t *Table) Copy() Table {
 func (t *Table) Len() int { return t.children.Len() }
 
 // Update updates the table after a job has changed. current is the job's current version, or nil if the job was purged.
-// Note reports whether the launch schedule may have changed.
+// Update reports whether the launch schedule may have changed.
 func (t *Table) Update(name string, current *api.Job) (changed bool) {
 	_, was := t.periodic.Get(name)
 	if is := current != nil && current.Periodic != nil && !current.Stopped; is {
@@ -101,7 +101,7 @@ func (t *Table) Children(parent string) (names []string) {
 	return names
 }
 
-// Parents returns the sorted names of the parents with more than keep children. It visits all children.
+// Parents returns the sorted names of the parents whose number of children exceeds keep. It scans all children.
 func (t *Table) Parents(keep int) (out []string) {
 	parent, n := "", 0
 	t.children.Scan(func(c child) bool {
@@ -116,8 +116,8 @@ func (t *Table) Parents(keep int) (out []string) {
 	return out
 }
 
-// Expired returns the finished jobs that were launched by parent and exceed KeptChildren, oldest first. If the parent
-// no longer exists (known is false), it returns all of them.
+// Expired returns a parent's finished children beyond the newest KeptChildren, oldest first. If known is false, the
+// parent no longer exists and all finished children have expired.
 func (t *Table) Expired(parent string, known bool, finished func(name string) bool) (out []string) {
 	left := KeptChildren
 	if !known {

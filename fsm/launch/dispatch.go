@@ -4,15 +4,15 @@ import (
 	"cube/api"
 )
 
-// Dispatch is the result of a dispatch request. Either Child is a new job to submit, or Known is the job that an
+// Dispatch is the result of a dispatch request. Either Child is a new job to submit, or Existing is the job that an
 // earlier attempt of the same request launched.
 type Dispatch struct {
 	Child    *api.Job
 	Existing *api.Job
 }
 
-// Dispatch launches a job for a user's request. newDigits must return 8 new digits for each call. They become part of
-// the job's name.
+// Dispatch launches a job for a user's request. newDigits generates the 8-digit suffix of the job's name and must
+// return a new value on each call.
 //
 // A client can set an ID in its request to retry it safely. As long as the launched job exists, the same request
 // returns that job, even if its parent has changed in the meantime.
@@ -63,7 +63,7 @@ func (t *Table) findByRequest(parent string, r *api.DispatchRequest, jobs Jobs) 
 	return child, nil
 }
 
-// unfinished returns up to most launched jobs of a parent that have not finished, newest first.
+// unfinished returns a parent's unfinished child jobs, newest first, up to the limit.
 func (t *Table) unfinished(parent string, limit int, jobs Jobs) (names []string) {
 	t.Each(parent, func(name string) bool {
 		if !jobs.Finished(name) {

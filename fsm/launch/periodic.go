@@ -13,8 +13,8 @@ import (
 type Request struct {
 	Name     string
 	Time     int64                // scheduled time in Unix seconds; 0 for a dispatch
-	Missed   bool                 `json:",omitempty"` // the scheduled time was missed, so only record this
-	Full     bool                 `json:",omitempty"` // too many earlier runs have not finished, so only record this
+	Missed   bool                 `json:",omitempty"` // skip the launch because the scheduled time was missed
+	Full     bool                 `json:",omitempty"` // skip the launch because too many runs are unfinished
 	Dispatch *api.DispatchRequest `json:",omitempty"`
 }
 
@@ -25,9 +25,9 @@ type Jobs struct {
 	Job      func(name string) *api.Job // returns the current version of the job
 }
 
-// Launch processes a scheduled time. It returns the parent with the time recorded, and the job to submit. If no job can
-// be launched, child is nil, and the parent contains the reason. Launch rejects a time that is not later than the last
-// one. This can happen if a request is repeated or comes from an old leader.
+// Launch handles a scheduled launch. It returns the parent, updated with the launch time, and the child job to submit.
+// If the launch is skipped, child is nil and the parent records the reason. Launch times must be strictly increasing,
+// which guards against retries and stale leaders.
 func (t *Table) Launch(o *Request, parent *api.Job, jobs Jobs, now time.Time) (updated, child *api.Job, err error) {
 	due := time.Unix(o.Time, 0).UTC()
 	switch {
@@ -82,8 +82,8 @@ func childOf(parent *api.Job, name string, origin api.Reason) *api.Job {
 	return &spec
 }
 
-// LaunchedEvent returns the event that a launched job adds to its parent's timeline, given the first version of the
-// launched job.
+// LaunchedEvent returns the event that records a child job's launch in its parent's timeline. child must be the job's
+// first version.
 func LaunchedEvent(child *api.Job) api.Event {
 	e := api.Event{Type: api.EventLaunched, Index: child.CreateIndex, At: child.SubmittedAt.UnixNano(),
 		Job: child.Parent}
@@ -98,8 +98,7 @@ func LaunchedEvent(child *api.Job) api.Event {
 	return e
 }
 
-// SkippedEvent returns the event that a skipped launch adds to the parent's timeline, if nothing was launched at its
-// latest scheduled time. The event has no index.
+// SkippedEvent returns a timeline event if the parent's most recent launch was skipped. The event has no index.
 func SkippedEvent(parent *api.Job) (e api.Event, ok bool) {
 	at := parent.Launched
 	if at == nil || at.Note == "" {
@@ -109,8 +108,8 @@ func SkippedEvent(parent *api.Job) (e api.Event, ok bool) {
 		Detail: api.NewReason(api.ReasonLaunchSkipped, at.Time.UTC().Format(time.RFC3339), at.Note)}, true
 }
 
-// FirstLaunch returns the initial value of Launched for a new version of a periodic job, or nil for other jobs. Only
-// times after this value lead to a launch, because older versions were responsible for earlier times.
+// FirstLaunch returns the initial value of Launched for a new version of a periodic job, or nil for other jobs. The
+// version is only launched for later times, because earlier ones belong to its predecessors.
 func FirstLaunch(before, accepted *api.Job, now time.Time) *api.Launched {
 	switch {
 	case accepted.Periodic == nil:

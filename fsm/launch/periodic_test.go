@@ -127,7 +127,7 @@ func TestDispatch(t *testing.T) {
 		!slices.Equal(c.Dispatched.Keys, []string{"size"}):
 		t.Errorf("dispatch data: %+v", c.Dispatched)
 	case len(c.Tasks) != 1 || c.Tasks[0] != w.jobs["resize"].Tasks[0]:
-		t.Errorf("its tasks are others")
+		t.Errorf("the child's tasks differ from the parent's")
 	}
 }
 
@@ -301,7 +301,7 @@ func (w *world) check(t *rapid.T, overlap bool) {
 			x, _ := w.table.requests.Get(request{parent: parent, id: id})
 			y, _ := again.requests.Get(request{parent: parent, id: id})
 			if x != y || x.name != "" && w.jobs[x.name] == nil {
-				t.Fatalf("request %s of %s is of %+v, after a restore of %+v", id, parent, x, y)
+				t.Fatalf("request %s of %s maps to %+v, and to %+v after a restore", id, parent, x, y)
 			}
 		}
 	}

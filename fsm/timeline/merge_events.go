@@ -8,9 +8,8 @@ import (
 )
 
 const (
-	// mergeWindow is how many of a job's latest rows are searched for one that an event can be merged into. This way,
-	// even if two kinds of events alternate, for example in a crash loop during a slow update, each kind gets only one
-	// row.
+	// mergeWindow is the number of recent rows that an event can be merged into. Looking beyond the last row keeps
+	// interleaved events, such as a crash loop during a slow update, to one row each.
 	mergeWindow = 8
 	// maxGap is the longest time between two events that share a row. Later events start a new row.
 	maxGap = 10 * time.Minute
@@ -61,8 +60,7 @@ func merge(first, next *api.TimelineEntry) api.TimelineEntry {
 
 // addSlots adds a range of slots to an entry, unless the entry already lists maxListed ranges.
 func addSlots(m *api.TimelineEntry, s api.Span) {
-	// at becomes the position of the first range that touches or follows s. Slots usually arrive in order, so search
-	// from the end.
+	// Find the first range that touches or follows s. Slots usually arrive in order, so search from the end.
 	at := len(m.Slots)
 	for at > 0 && m.Slots[at-1].To+1 >= s.From {
 		at--

@@ -1,5 +1,5 @@
 // Package timeline stores the history of each job. It merges similar events into one row and limits the number of rows
-// per job. Equal events produce equal timelines.
+// per job. The result is deterministic.
 package timeline
 
 import (
@@ -93,8 +93,8 @@ func (s *scratch) collect(e *api.Event) {
 	s.entries = append(s.entries, e.TimelineEntry())
 }
 
-// store adds an entry to its job's rows. If there is a recent row about the same thing, it merges the two and moves the
-// row to the end.
+// store adds an entry to its job's rows. If there is a recent matching row, it merges the two and moves the row to the
+// end.
 func (t *Table) store(m *api.TimelineEntry) {
 	added := *m
 	last, seen := uint64(0), 0

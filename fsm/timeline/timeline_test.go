@@ -95,7 +95,7 @@ func TestSlots(t *testing.T) {
 			t.Fatalf("%v, want %v", m.Slots, want)
 		}
 		if len(m.Slots) > maxListed || m.Incomplete == 0 && len(want) > maxListed {
-			t.Fatalf("%d runs are named of %d", len(m.Slots), len(want))
+			t.Fatalf("listed %d of %d ranges", len(m.Slots), len(want))
 		}
 	})
 }
@@ -119,7 +119,7 @@ func TestBounds(t *testing.T) {
 		again := New()
 		tab.Scan(func(number uint64, m *api.TimelineEntry) bool {
 			if !again.Load(number, m) {
-				t.Fatalf("row %d of %s is not taken back", number, m.Job)
+				t.Fatalf("Load rejected row %d of %s", number, m.Job)
 			}
 			if again.Load(number, m) {
 				t.Fatalf("Load accepted row %d of %s twice", number, m.Job)
@@ -140,7 +140,7 @@ func TestBounds(t *testing.T) {
 		again.Record([]api.Event{restarted(1, at, "once more")})
 		tab.Record([]api.Event{restarted(1, at, "once more")})
 		if !slices.Equal(again.lines("web"), tab.lines("web")) {
-			t.Fatalf("the two go on in different ways")
+			t.Fatalf("the restored table diverges from the original")
 		}
 	})
 }

@@ -105,8 +105,8 @@ func cheaper(a, b []Instance) bool {
 	return cmp.Or(cmp.Compare(a[0].Priority, b[0].Priority), cmp.Compare(len(a), len(b))) < 0
 }
 
-// choose selects the instances with the lowest priority until ask fits. Then it spares the instances that turn out to
-// be unnecessary, highest priority first. The result is sorted by priority, highest first.
+// choose selects the instances with the lowest priority until the request fits. Then it spares the instances that turn
+// out to be unnecessary, highest priority first. The result is sorted by priority, highest first.
 func (r *nodeCapacity) choose(ask api.Resources, priority int) (chosen []Instance, ok bool) {
 	free := r.free
 	for _, i := range r.instances {

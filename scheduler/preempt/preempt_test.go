@@ -22,10 +22,10 @@ func drawNode(t *rapid.T, first api.ID) (free api.Resources, instances []Instanc
 	return free, instances
 }
 
-// TestPromises checks which instances are preempted. Afterwards, there must be enough resources for all promises. An
+// TestReserve checks which instances are preempted. Afterwards, there must be enough resources for all reservations. An
 // instance must not be preempted if its priority is too high or if that is unnecessary. If no node is found, even
 // preempting all instances must not free enough resources.
-func TestPromises(t *testing.T) {
+func TestReserve(t *testing.T) {
 	const priority = 50
 	rapid.Check(t, func(t *rapid.T) {
 		free := make([]api.Resources, rapid.IntRange(1, 3).Draw(t, "nodes"))
@@ -34,7 +34,7 @@ func TestPromises(t *testing.T) {
 			free[n], on[n] = drawNode(t, api.ID(100*n+1))
 		}
 		capacity := NewCapacity(func(n int) (api.Resources, []Instance) { return free[n], slices.Clone(on[n]) })
-		left := slices.Clone(free) // free resources after all stops, minus the promised ones
+		left := slices.Clone(free) // free resources after all stops, minus the reservations
 		for n := range on {
 			for _, i := range on[n] {
 				if i.Stopping {
@@ -81,7 +81,7 @@ func TestPromises(t *testing.T) {
 			}
 			for _, s := range stops {
 				if ask.Fits(left[node].Sub(s.Held)) {
-					t.Fatalf("%+v is preempted by %+v for nothing", s, ask)
+					t.Fatalf("%+v is preempted by %+v unnecessarily", s, ask)
 				}
 			}
 			if !ask.Fits(left[node]) {

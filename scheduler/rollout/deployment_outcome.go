@@ -1,4 +1,4 @@
-// Package rollout decides whether a deployment continues, succeeds or fails. Judge is a pure function of the
+// Package rollout decides whether a deployment continues, succeeds or fails. Assess is a pure function of the
 // deployment, the allocations of its job and the time. One of the leader's loops stores the results. The updates
 // themselves are made by the scheduler.
 package rollout
@@ -12,14 +12,14 @@ import (
 	"cube/api"
 )
 
-// Outcome is the result of Judge for an active deployment.
+// Outcome is the result of assessing an active deployment.
 type Outcome struct {
-	Step    string     // change to store, such as api.StepProgress; "" if there is none
+	Step    string     // transition to commit, such as api.StepProgress; empty if there is none
 	Reason  api.Reason // reason for the change, or what the deployment is waiting for
 	Culprit api.ID     // instance that caused the failure, if any
 	Tasks   []api.DeploymentTask
 	Healthy int // number of healthy instances of the version
-	// Next is when to judge the deployment again if nothing happens before that. It is set for every active deployment.
+	// Next is the latest time at which the deployment must be assessed again. It is set for every active deployment.
 	Next     time.Time
 	Deadline time.Time // when the deployment fails if there is no progress
 }
@@ -27,7 +27,7 @@ type Outcome struct {
 // Assess decides whether a deployment continues, succeeds or fails. job is the current version. rows are its live
 // allocations and the latest one of each slot, sorted by task and slot. now is the current time.
 //
-// A deployment fails if an instance of its version fails for good, if its image does not exist, or if it does not
+// A deployment fails if an instance of its version fails permanently, if its image does not exist, or if it does not
 // become healthy within its task's healthy_deadline. The deadline starts when the instance is placed, or when the
 // deployment is resumed. A deployment also fails if no other instance becomes healthy within the progress_deadline, if
 // a task has waited too long for a dependency (depends_on), or if nobody promotes or resumes the deployment within
@@ -61,7 +61,7 @@ func Assess(d *api.Deployment, job *api.Job, rows iter.Seq[api.AllocationRow], n
 	return j.outcome()
 }
 
-// assessment is the state of one call of Judge.
+// assessment holds the state of a single Assess call.
 type assessment struct {
 	d       *api.Deployment
 	job     *api.Job
@@ -82,9 +82,8 @@ type count struct {
 	kept    []bool // slots with a healthy but disconnected instance of the version
 	// newest is when the latest instance of the version was placed.
 	newest time.Time
-	// surplus is set if an instance of an older version should keep running, but its slot exceeds the task's count.
-	// Such an instance is about to stop. If the count increases before that, the deployment has to replace the
-	// instance.
+	// surplus is set if an old instance is still running in a slot beyond the task's count. It is about to be stopped,
+	// but would still need updating if the task were scaled back up first.
 	surplus bool
 }
 
@@ -94,7 +93,7 @@ func (j *assessment) count(c *count, row *api.AllocationRow) {
 		c.newest = placed
 	}
 	switch {
-	case wanted && row.Disconnected: // its replacement counts or, if there is none, its last known state
+	case wanted && row.Disconnected: // only counts if it has no replacement; see addDisconnected
 		c.kept[row.Slot] = ours && row.Health == api.HealthHealthy
 	case !ours:
 		c.extra[row.Slot] = c.extra[row.Slot] || wanted
@@ -150,7 +149,7 @@ func (j *assessment) since(row *api.AllocationRow) time.Time {
 	return j.d.Since
 }
 
-// blame makes the deployment fail because of an instance. Only the first reason is recorded.
+// blame records an instance as the cause of the deployment's failure, unless a cause is already recorded.
 func (j *assessment) blame(row *api.AllocationRow, code api.ReasonCode, args ...any) {
 	if j.cause == "" {
 		args = append([]any{api.InstanceName(row.Job, row.Task, row.Slot)}, args...)
@@ -158,8 +157,7 @@ func (j *assessment) blame(row *api.AllocationRow, code api.ReasonCode, args ...
 	}
 }
 
-// checkDependencies makes the deployment fail if a task could not start because it has waited too long for a
-// dependency.
+// checkDependencies fails the deployment if a task has timed out waiting for a dependency.
 func (j *assessment) checkDependencies() {
 	for _, t := range j.job.Tasks {
 		c := j.tasks[t.Name]
@@ -203,11 +201,11 @@ func (j *assessment) resized() bool {
 	})
 }
 
-// maxProgressWrites limits how often progress is stored: at most this many times during the shortest progress_deadline.
-// Without this limit, a deployment of a hundred thousand instances would write as many log entries.
+// maxProgressWrites limits how often progress is committed within one progress_deadline. Without it, a deployment would
+// write a log entry for every instance.
 const maxProgressWrites = 20
 
-// sum contains the results for all tasks together.
+// sum aggregates the results of all tasks.
 type sum struct {
 	complete bool // all tasks are complete; see count.complete
 	// deadline is the shortest progress_deadline of the incomplete tasks.

@@ -16,7 +16,7 @@ import (
 	"cube/scheduler/rollout"
 )
 
-// cell is a small cluster without I/O. It uses the real state, scheduler and Judge, but simulates the nodes and the
+// cell is a small cluster without I/O. It uses the real state, scheduler and Assess, but simulates the nodes and the
 // time. It does not keep any data between two passes, so every pass is like that of a new leader.
 type cell struct {
 	t     *rapid.T
@@ -86,7 +86,7 @@ func (c *cell) register(image string, count int, u api.Update) {
 	c.note("version %d: %d x %s, %+v", c.m.Snapshot().Job("web").Version, count, image, u)
 }
 
-// lead acts like a leader. It plans runnable evaluations and judges active deployments until nothing changes any more.
+// lead acts like a leader. It plans runnable evaluations and assesses active deployments until the state converges.
 func (c *cell) lead() {
 	for round := 0; ; round++ {
 		if round > 1000 {
@@ -110,7 +110,7 @@ func (c *cell) lead() {
 	}
 }
 
-// judge judges the deployment in the same way as the leader's loop, and reports whether that changed it.
+// judge assesses the deployment like the leader's loop, and reports whether it changed.
 func (c *cell) judge() bool {
 	s := c.m.Snapshot()
 	d := s.Deployment("web")
@@ -255,7 +255,7 @@ func drawUpdate(t *rapid.T) api.Update {
 }
 
 // TestDeployments simulates random updates, scaling, user requests, failures, health changes and node losses with the
-// real state, scheduler and Judge. No update may interrupt more healthy instances than allowed. When there are no more
+// real state, scheduler and Assess. No update may interrupt more healthy instances than allowed. When there are no more
 // changes, every deployment must end, and every slot must have one instance.
 func TestDeployments(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

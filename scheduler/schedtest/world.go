@@ -170,8 +170,8 @@ func (w *World) RescheduleHistory(id api.ID) api.RescheduleHistory {
 	return past
 }
 
-// hold adds the resources and devices of a live allocation to its node, or subtracts them if sign is -1. ports says
-// whether the allocation's ports are in use.
+// hold adds the resources and devices of a live allocation to its node, or subtracts them if sign is -1. The ports flag
+// sets whether the allocation's ports are in use.
 func (w *World) hold(row *api.AllocationRow, sign int64, ports bool) {
 	if !row.Live() {
 		return

@@ -9,7 +9,7 @@ import (
 	"cube/scheduler"
 )
 
-// large returns a cluster in which nothing is changing. Its jobs have a hundred instances each, spread over all nodes.
+// large returns a cluster in a steady state. Its jobs have a hundred instances each, spread over all nodes.
 func large(b *testing.B, nodes, instances int) *cluster {
 	b.Helper()
 	c := newCluster(b)

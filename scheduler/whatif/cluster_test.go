@@ -129,7 +129,7 @@ func (c *cluster) schedule() bool {
 		len(c.machine.Snapshot().Runnable(0)) > 0
 }
 
-// settle runs the scheduler and the nodes until nothing changes any more.
+// settle runs the scheduler and the nodes until the state converges.
 func (c *cluster) settle() {
 	c.t.Helper()
 	for range 10_000 {
@@ -157,7 +157,7 @@ func (c *cluster) settle() {
 			return
 		}
 	}
-	c.t.Fatalf("it does not settle")
+	c.t.Fatalf("the cluster does not converge")
 }
 
 func keys[K comparable, V any](m map[K]V) func(func(K) bool) {

@@ -10,11 +10,11 @@ import (
 
 // CheckNodeLoss reports whether the cluster could lose any single node and still run all current instances. The answer
 // is the same as if the loss of each node were simulated, but most nodes do not need a simulation, because their
-// instances certainly fit on other nodes; see scheduler.Headroom. In large or half-empty clusters, this is true for all
+// instances provably fit on other nodes; see scheduler.Headroom. In large or half-empty clusters, this is true for all
 // nodes.
 //
-// At most the given number of nodes are simulated, starting with the fullest. If that is not enough, the result is
-// unknown, but never a false yes. The search stops when it has found as many critical nodes as fit into the result.
+// The simulations argument limits how many nodes are simulated, fullest first. If unchecked nodes remain, the result is
+// unknown rather than yes. The search also stops after finding api.MaxCriticalNodes critical nodes.
 func CheckNodeLoss(s State, simulations int, o scheduler.Options) *api.NodeLossCheck {
 	base := newDraft(s)
 	c := newCensus(s, len(base.nodes))

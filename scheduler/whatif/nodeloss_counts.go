@@ -10,11 +10,10 @@ import (
 // census counts the instances on each node and the vacant slots of their tasks.
 type census struct {
 	tasks []taskCount
-	// on contains, for each node, the tasks of the instances that should keep running there. A task occurs once per
-	// instance.
+	// on lists the instances on each node, as indexes into tasks.
 	on       [][]int32
 	capacity api.Resources
-	updating map[string]bool // jobs that are too complex to be judged by their number of instances alone
+	updating map[string]bool // jobs with changes in progress, which need a full simulation
 	byJob    map[string][]int32
 }
 
@@ -96,7 +95,7 @@ func newCensus(s State, nodes int) *census {
 	return c
 }
 
-// provablyFits reports whether all instances on a node would certainly fit on other nodes. Instances of the same jobs
+// provablyFits reports whether all instances on a node are guaranteed to fit on other nodes. Instances of the same jobs
 // that are already missing also need room.
 func (c *census) provablyFits(room *scheduler.Headroom, node int) bool {
 	lost := map[int32]int{}

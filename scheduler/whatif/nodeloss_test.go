@@ -64,7 +64,7 @@ func TestCheckNodeLossIsNeverWrong(t *testing.T) {
 		}
 		got := CheckNodeLoss(snapshot, 100, c.options())
 		if got.Tolerated != truth.Tolerated || got.Failing != truth.Failing || got.Checked != got.Nodes {
-			t.Fatalf("got %+v, simulated one by one it is %+v", got, truth)
+			t.Fatalf("got %+v, but simulating each node gives %+v", got, truth)
 		}
 		if got.Failing > 0 &&
 			(got.Critical[0].Missing != worst || got.Critical[0].Instance == "" || got.Critical[0].Lacks.Kind == "") {
@@ -73,7 +73,7 @@ func TestCheckNodeLossIsNeverWrong(t *testing.T) {
 		few := CheckNodeLoss(snapshot, 0, c.options())
 		if few.Tolerated == api.ToleratedNo ||
 			few.Tolerated == api.ToleratedYes && truth.Tolerated != api.ToleratedYes {
-			t.Fatalf("without a simulation %+v, the truth is %+v", few, truth)
+			t.Fatalf("without a simulation %+v, want %+v", few, truth)
 		}
 		if few.Tolerated == api.ToleratedYes && few.Nodes > 0 {
 			proven++
@@ -84,9 +84,9 @@ func TestCheckNodeLossIsNeverWrong(t *testing.T) {
 	}
 }
 
-// TestCertainIsNeverWrong checks the nodes that do not need a simulation. A simulation must show that their instances
+// TestProvablyFitsIsSound checks the nodes that do not need a simulation. A simulation must show that their instances
 // fit on other nodes, even during updates.
-func TestCertainIsNeverWrong(t *testing.T) {
+func TestProvablyFitsIsSound(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := drawCluster(t)
 		for range rapid.IntRange(0, 3).Draw(t, "changes") {

@@ -55,8 +55,7 @@ func Plan(s State, jobs []*api.Job, o scheduler.Options) *api.Forecast {
 	return f
 }
 
-// firstRun returns a reason that says when a job runs for the first time. The job only launches other jobs and has no
-// instances of its own.
+// firstRun describes when a periodic or parameterized job will first run.
 func firstRun(j *api.Job, now time.Time) api.Reason {
 	if j.Periodic == nil {
 		return api.NewReason(api.ReasonDispatchOnly, j.Name)
@@ -68,7 +67,7 @@ func firstRun(j *api.Job, now time.Time) api.Reason {
 	return api.NewReason(api.ReasonFirstRun, j.Periodic.Local(next))
 }
 
-// fate is what is predicted to happen to a running instance.
+// fate is the predicted outcome for a running instance.
 type fate uint8
 
 const (
@@ -92,7 +91,7 @@ func newPlanning(d *draft) planning {
 		submitted: map[string]*api.Job{}}
 }
 
-// submit makes a job's new version the current one, unless nothing has changed.
+// submit registers a new job version in the draft, unless the job is unchanged.
 func (p *planning) submit(j *api.Job) api.JobForecast {
 	old := p.State.Job(j.Name)
 	f := api.JobForecast{Name: j.Name, Version: p.NextVersion(j.Name), Changed: true, Diff: api.DiffJobs(old, j)}

@@ -59,7 +59,7 @@ func webJob(count int, change func(*api.Task)) *api.Job {
 	return j
 }
 
-// settle registers the job and runs the scheduler and the nodes until nothing changes any more.
+// settle registers the job and runs the scheduler and the nodes until the state converges.
 func (w world) settle(j *api.Job) {
 	next := *j
 	next.Version = w.NextVersion(j.Name)
@@ -239,9 +239,9 @@ func TestPlanKeepsCompletedInstances(t *testing.T) {
 	}
 }
 
-// TestPlansComeTrue compares the predicted effect of a plan with the actual one, in clusters with enough room for
+// TestPlansAreAccurate compares the predicted effect of a plan with the actual one, in clusters with enough room for
 // everything.
-func TestPlansComeTrue(t *testing.T) {
+func TestPlansAreAccurate(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := newWorld(8000, 8000, 8000)
 		draw := func(label string) *api.Job {

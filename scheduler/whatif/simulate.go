@@ -14,12 +14,12 @@ const (
 	maxWaiting = 1000
 	// maxListed is how many of the fullest nodes the result contains.
 	maxListed = 5
-	// maxPreemptRounds limits how often preempted instances are placed again. They can preempt other instances in turn,
-	// but each time the priority decreases by at least preempt.Gap.
+	// maxPreemptRounds limits cascading preemptions. A preempted instance can preempt others in turn, but the priority
+	// drops by at least preempt.Gap in each round.
 	maxPreemptRounds = api.MaxPriority / preempt.Gap
 )
 
-// Step is an assumption. Exactly one field must be set.
+// Step is one hypothetical change in a simulation. Exactly one field must be set.
 type Step struct {
 	Down, Drain string     // ID of the node that goes down or is drained
 	Run         []*api.Job // jobs that are registered together; they must be canonical and valid, and are not modified
@@ -60,7 +60,7 @@ func Simulate(s State, steps []Step, o scheduler.Options) (*api.Simulation, erro
 	return out, nil
 }
 
-// simulation is a draft with the effects of its assumptions.
+// simulation tracks the effects of the hypothetical changes in a draft.
 type simulation struct {
 	planning
 	gone      map[int]string        // how each node leaves the cluster, by ordinal

@@ -67,7 +67,7 @@ func (m *simulation) outcomes(p *api.Plan, out *api.Simulation) {
 	})
 }
 
-// taskTotals is the result for one task while it is being calculated.
+// taskTotals accumulates the outcome for one task.
 type taskTotals struct {
 	api.TaskOutcome
 	lost, replaced int

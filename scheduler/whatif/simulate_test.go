@@ -127,8 +127,8 @@ func TestDependenciesAreMet(t *testing.T) {
 	}
 }
 
-// TestSimulationsComeTrue compares the simulated loss of a node with a real one, job by job and node by node.
-func TestSimulationsComeTrue(t *testing.T) {
+// TestSimulationsAreAccurate compares the simulated loss of a node with a real one, job by job and node by node.
+func TestSimulationsAreAccurate(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := drawCluster(t)
 		victim := fmt.Sprintf("n%d", rapid.IntRange(0, c.nodes()-1).Draw(t, "victim"))
@@ -171,7 +171,7 @@ func (c *cluster) nodes() (n int) {
 	return n
 }
 
-// drawCluster draws a cluster with some nodes and jobs in which nothing is changing.
+// drawCluster generates a random cluster in a steady state.
 func drawCluster(t *rapid.T) *cluster {
 	c := newCluster(t)
 	c.algorithm = rapid.SampledFrom([]string{api.AlgorithmBinpack, api.AlgorithmSpread, api.AlgorithmEPVM}).Draw(t,

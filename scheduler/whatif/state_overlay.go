@@ -26,8 +26,7 @@ type State interface {
 	Waiting(status api.EvaluationStatus, limit int) []*api.Evaluation
 }
 
-// draft is a State with additional assumptions. The underlying state is not modified. Only the totals for each node are
-// copied.
+// draft overlays hypothetical changes on a State without modifying it. Only the per-node totals are copied.
 type draft struct {
 	State
 	nodes         []*api.Node
