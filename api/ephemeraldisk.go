@@ -65,8 +65,9 @@ func (t *Task) validateEphemeralDisk() error {
 	}
 	if t.MovesData() && t.Migrate.Order == OrderStartFirst {
 		return in("migrate",
-			errorAt("order", "order = %q is not allowed with a sticky ephemeral_disk, because its data can only move "+
-				"while no instance runs: use %q, or move = %q in ephemeral_disk", OrderStartFirst, OrderStopFirst,
+			errorAt("order", "order = %q is not allowed with a sticky ephemeral_disk, "+
+				"because its data can only move while no instance runs: "+
+				"use %q, or move = %q in ephemeral_disk", OrderStartFirst, OrderStopFirst,
 				DiskMoveNever))
 	}
 	if d.Sticky && t.Update.Canary > 0 {
@@ -76,8 +77,8 @@ func (t *Task) validateEphemeralDisk() error {
 	}
 	if d.Sticky && t.Update.Order == OrderStartFirst {
 		return in("update",
-			errorAt("order", "order = %q is not allowed with a sticky ephemeral_disk, which only one instance can use "+
-				"at a time: use %q", OrderStartFirst, OrderStopFirst))
+			errorAt("order", "order = %q is not allowed with a sticky ephemeral_disk, "+
+				"which only one instance can use at a time: use %q", OrderStartFirst, OrderStopFirst))
 	}
 	return nil
 }

@@ -185,9 +185,9 @@ func (c *Check) validateRequest() error {
 	invalid := func(s string) bool { return s == "" || len(s) > maxKey || strings.Trim(s, token) != "" }
 	switch {
 	case len(c.Command) > maxEntries:
-		return tooMany("command", "words in command", maxEntries, len(c.Command))
+		return tooMany("command", "command arguments", maxEntries, len(c.Command))
 	case len(c.Command) > 0 && c.Command[0] == "":
-		return errorAt("command", "command must not start with an empty word")
+		return errorAt("command", "command must start with a program name")
 	case len(c.Headers) > maxEntries:
 		return tooMany("headers", "headers", maxEntries, len(c.Headers))
 	case len(c.Body) > maxValue:

@@ -39,7 +39,7 @@ func TestInvalidChecks(t *testing.T) {
 		"exec, no words": {func(_ *Task, live, _ *Check) { *live = execCheck() },
 			`check "live": command is missing: an exec check requires one, such as ["pg_isready"]`},
 		"exec, no word": {func(_ *Task, live, _ *Check) { *live = execCheck("", "x") },
-			"command must not start with an empty word"},
+			"command must start with a program name"},
 		"exec, a NUL": {func(_ *Task, live, _ *Check) { *live = execCheck("sh", "a\x00b") }, "command"},
 		"exec, a port": {func(_ *Task, live, _ *Check) { *live = execCheck("x"); live.Port = "http" },
 			"port is not allowed in exec checks"},

@@ -108,10 +108,10 @@ func CheckTag(tag string) error {
 		return err
 	}
 	if _, err := strconv.ParseUint(tag, 10, 64); err == nil {
-		return fmt.Errorf("must not be a number, because versions are numbers")
+		return fmt.Errorf("must not be a number, which would look like a version")
 	}
 	if tag == VersionCurrent || tag == VersionPrevious {
-		return fmt.Errorf("must not be used, because it is a reserved word")
+		return fmt.Errorf("is a reserved word")
 	}
 	return nil
 }

@@ -100,7 +100,7 @@ func (r *DispatchRequest) Check() error {
 	switch {
 	case len(r.Payload) > MaxPayload:
 		return Errorf(CodeTooLarge,
-			"the payload is %d bytes; the limit is %d. Store larger data elsewhere, and send its address",
+			"the payload is %d bytes; the limit is %d. Store larger data elsewhere and pass a reference",
 			len(r.Payload), MaxPayload)
 	case len(r.ID) > maxDispatchID || !printable(r.ID):
 		return Errorf(CodeInvalid, "id must have at most %d printable bytes, got %.80q", maxDispatchID, r.ID)
@@ -250,13 +250,13 @@ func (t *Task) validatePayloadFile(p *Parameterized) error {
 	case p.Payload == PayloadForbidden:
 		return errorAt("", "dispatch_payload is not allowed with payload = %q in parameterized", PayloadForbidden)
 	case file == "":
-		return errorAt("file", "file is missing: choose a name for the file with the payload, such as input.json")
+		return errorAt("file", "file is missing: set a name for the payload file, such as input.json")
 	case strings.Contains(file, "/") || file == "." || file == ".." || len(file) > maxFileName || !printable(file):
 		return errorAt("file", "file must be a file name without a directory, got %.80q", file)
 	}
 	if TraitsOf(t.Driver).HostFiles && t.User != "" {
-		return errorAt("", "dispatch_payload is not supported for %s tasks that set user, because that user cannot "+
-			"read the agent's directory", t.Driver)
+		return errorAt("", "dispatch_payload is not supported for %s tasks that set user, "+
+			"because that user cannot read the agent's directory", t.Driver)
 	}
 	for i := range t.Volumes {
 		if v := &t.Volumes[i]; v.Destination == PayloadDirectory {

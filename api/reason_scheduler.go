@@ -148,7 +148,7 @@ const (
 	ReasonRoundRobin      ReasonCode = "round-robin"      // the algorithm does not prefer any node
 	ReasonBeingDeployed   ReasonCode = "being-deployed"   // the job has an active deployment
 	ReasonJobUnsettled    ReasonCode = "job-unsettled"    // an instance is unhealthy or has another version
-	ReasonJobWrongCount   ReasonCode = "job-wrong-count"  // the job has more or fewer instances than it should
+	ReasonJobWrongCount   ReasonCode = "job-wrong-count"  // the job is not at its desired count
 	ReasonStickyDisk      ReasonCode = "sticky-disk"      // its data moves only after the instance has stopped
 	ReasonStopFirst       ReasonCode = "stop-first"       // the task's migrate block has this order
 	ReasonUsesVolumes     ReasonCode = "uses-volumes"     // the instance uses volumes on its node

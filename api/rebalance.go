@@ -167,7 +167,7 @@ func (p *RebalancePlan) Summary() string {
 
 func (p *RebalancePlan) more() string {
 	if p.More {
-		return ". After these, more are possible"
+		return ". Run another rebalance afterward for further moves"
 	}
 	return ""
 }

@@ -96,7 +96,7 @@ func (r Reschedule) validate(t *Task) error {
 		return errorAt("attempts", "attempts must be between 0 and %d, or -1 for no limit, got %d", MaxTaskInstances,
 			r.Attempts)
 	case r.Attempts < 0 && r.Interval != 0:
-		return errorAt("interval", "interval requires attempts: without them, the number of attempts is unlimited")
+		return errorAt("interval", "interval requires attempts, which is unlimited by default")
 	case r.Attempts > 0 && (r.Interval < minInterval || r.Interval > year):
 		return outOfRange("interval", minInterval, year, r.Interval)
 	case r.Delay < 0 || r.Delay > maxTimeout:

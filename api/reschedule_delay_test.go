@@ -112,7 +112,7 @@ func TestInvalidReschedule(t *testing.T) {
 		"attempts must be between 0 and 100000, or -1 for no limit, got -2": func(k *Task) {
 			k.Reschedule.Attempts = -2
 		},
-		"interval requires attempts: without them, the number of attempts is unlimited": func(k *Task) {
+		"interval requires attempts, which is unlimited by default": func(k *Task) {
 			k.Reschedule.Interval = time.Hour
 		},
 		"interval must be between 1s and 1 year, got 0s": func(k *Task) {

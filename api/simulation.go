@@ -32,7 +32,7 @@ type SimulationRequest struct {
 // Check returns an error if the request is invalid.
 func (r *SimulationRequest) Check() error {
 	if n := len(r.Suppose); n == 0 || n > MaxAssumptions {
-		return Errorf(CodeInvalid, "a simulation must have between 1 and %d suppositions, got %d", MaxAssumptions, n)
+		return Errorf(CodeInvalid, "a simulation must have between 1 and %d assumptions, got %d", MaxAssumptions, n)
 	}
 	for i := range r.Suppose {
 		s, parts := &r.Suppose[i], 0
@@ -42,7 +42,7 @@ func (r *SimulationRequest) Check() error {
 			}
 		}
 		if parts != 1 {
-			return Errorf(CodeInvalid, "supposition %d must set exactly one of NodeDown, Drain, Scale and Run, got %d",
+			return Errorf(CodeInvalid, "assumption %d must set exactly one of NodeDown, Drain, Scale and Run, got %d",
 				i+1, parts)
 		}
 	}

@@ -129,8 +129,8 @@ func CheckName(name string) error {
 		c := name[i]
 		alphanumeric := c >= 'a' && c <= 'z' || c >= '0' && c <= '9'
 		if !alphanumeric && (c != '-' || i == 0 || i == len(name)-1) {
-			return fmt.Errorf("must consist of lower-case letters, digits and hyphens, and must not start or end " +
-				"with a hyphen")
+			return fmt.Errorf("must consist of lower-case letters, digits and hyphens, " +
+				"and must not start or end with a hyphen")
 		}
 	}
 	return nil

@@ -24,8 +24,8 @@ func (t *Task) validatePlacement() error {
 		}
 		if o := slices.IndexFunc(t.Constraints[:i], c.Excludes); o >= 0 {
 			return in(fmt.Sprintf("constraint %d", i+1),
-				errorAt("value", "%s must be %.80q here, but %.80q in another constraint, so no node can match. To "+
-					"allow several values, use regexp", c.Attribute, c.Value, t.Constraints[o].Value))
+				errorAt("value", "%s must be %.80q here, but %.80q in another constraint, so no node can match. "+
+					"To allow several values, use regexp", c.Attribute, c.Value, t.Constraints[o].Value))
 		}
 	}
 	for i, a := range t.Affinities {
@@ -72,8 +72,8 @@ func CheckAttribute(name string) error {
 	case root == "node" && slices.Contains([]string{"id", "name", "datacenter", "address"}, key):
 		return nil
 	case root == "device":
-		return fmt.Errorf("%.80q is a device attribute, which belongs in resources { device \"type\" { constraint { "+
-			"... } } }", name)
+		return fmt.Errorf("%.80q is a device attribute, "+
+			"which belongs in resources { device \"type\" { constraint { ... } } }", name)
 	case root == "node":
 		return fmt.Errorf("unknown attribute %.80q: must be one of node.id, node.name, node.datacenter, node.address",
 			name)

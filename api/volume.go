@@ -156,9 +156,9 @@ func (t *Task) validateVolumes() error {
 		}
 		if t.Update.Order == OrderStartFirst && v.Access == AccessSingleWriter {
 			return in("update",
-				errorAt("order", "order = %q is not allowed with the single-writer volume %q, because both instances "+
-					"would write to it: use %q, or access = %q", OrderStartFirst, v.Name, OrderStopFirst,
-					AccessMultiWriter))
+				errorAt("order", "order = %q is not allowed with the single-writer volume %q, "+
+					"because both instances would write to it: use %q, or access = %q",
+					OrderStartFirst, v.Name, OrderStopFirst, AccessMultiWriter))
 		}
 		for _, o := range t.Volumes[:i] {
 			switch {
@@ -190,7 +190,7 @@ func (r *VolumeRequest) validate(driver string) error {
 	case hostFiles:
 		return nil
 	case r.Destination == "":
-		return errorAt("destination", "destination is missing: the path inside the container, such as /var/lib/data")
+		return errorAt("destination", "destination is missing: set a path in the container, such as /var/lib/data")
 	}
 	return checkDestination(r.Destination)
 }

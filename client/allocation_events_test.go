@@ -67,7 +67,7 @@ func TestStep(t *testing.T) {
 		{"a batch instance that is done", run(0), exit(0), batch, stageTerminal, api.PhaseComplete, 7, "exit code 0",
 			opRemove},
 		{"a policy used up", run(0), exit(1), once, stageTerminal, api.PhaseFailed, 7,
-			"exit code 1; restarts are off", opRemove},
+			"exit code 1; restarts are disabled", opRemove},
 		{"asked to stop", run(0), evStop{Reason: "stopped"}, forever, stageStopping, api.PhaseRunning, 5, "", opStop},
 		{"asked to stop before a start", waiting, evStop{Reason: "stopped"}, forever, stageTerminal, api.PhaseComplete,
 			6, "stopped", opNone},

@@ -115,7 +115,7 @@ func TestHealthMessages(t *testing.T) {
 	if a.Status.Health != api.HealthUnhealthy || a.Stage != stageRunning {
 		t.Fatalf("%+v", a.Status)
 	}
-	const doom = "check alive failed 2 times in a row: EOF; restarts are off"
+	const doom = "check alive failed 2 times in a row: EOF; restarts are disabled"
 	probed(10, 1, "EOF", doom, 10)
 	if next, _ := a.next(at(10), true, true); a.Stage != stageStopping || next != opStop ||
 		a.Status.Phase != api.PhaseRunning {

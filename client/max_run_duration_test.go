@@ -29,7 +29,7 @@ func TestMaxRunDuration(t *testing.T) {
 		message string
 	}{
 		{"unlimited", unlimited, stageStopping, text},
-		{"none", none, stageStopping, text + "; restarts are off"},
+		{"none", none, stageStopping, text + "; restarts are disabled"},
 		{"two", two, stagePending, text + "; restart 1 in 1s"},
 	} {
 		p := &policy{Restart: c.restart, Batch: true, MaxRun: 10 * time.Second}

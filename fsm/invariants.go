@@ -439,14 +439,16 @@ func (c *checker) requests() {
 func (c *checker) timelines() {
 	rows := map[string]int{}
 	c.s.timeline.Scan(func(number uint64, m *api.TimelineEntry) bool {
-		c.that(c.s.jobs.get(m.Job).current() != nil, "moment %d is for job %q, which does not exist", number, m.Job)
+		c.that(c.s.jobs.get(m.Job).current() != nil, "timeline entry %d is for job %q, which does not exist", number,
+			m.Job)
 		c.that(m.Type.InTimeline() && m.Count > 0 && m.Since <= m.At && m.At <= c.s.now && m.Index <= c.s.index,
-			"moment %d of job %q is invalid: %v, %d times from %d to %d", number, m.Job, m.Type, m.Count, m.Since, m.At)
+			"timeline entry %d of job %q is invalid: %v, %d times from %d to %d", number, m.Job, m.Type, m.Count,
+			m.Since, m.At)
 		rows[m.Job]++
 		return true
 	})
 	c.s.jobs.rows.Scan(func(j *job) bool {
-		c.that(rows[j.name] <= api.MaxTimelineEntries, "job %q has too many moments: %d", j.name, rows[j.name])
+		c.that(rows[j.name] <= api.MaxTimelineEntries, "job %q has too many timeline entries: %d", j.name, rows[j.name])
 		return true
 	})
 }

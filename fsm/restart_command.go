@@ -72,7 +72,7 @@ func (s *state) restartable(row *job, task string, slots []int) error {
 	}
 	if !left && v.job.Type.Completes() {
 		return api.Errorf(api.CodeConflict,
-			"all these instances of job %.80q have completed. To run the job again, stop it and submit it again",
+			"the selected instances of job %.80q have completed. To run the job again, stop it and submit it again",
 			row.name)
 	}
 	return nil

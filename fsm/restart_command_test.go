@@ -123,7 +123,7 @@ func TestRestartErrors(t *testing.T) {
 	c.register(testJob("sum", api.JobBatch, 2))
 	ids := c.run("sum", 2, "n1")
 	c.report(ids[0], api.PhaseComplete)
-	c.refusedSaying(api.CodeConflict, `all these instances of job "sum" have completed`, ask("sum", "", 0))
+	c.refusedSaying(api.CodeConflict, `the selected instances of job "sum" have completed`, ask("sum", "", 0))
 	c.ok(ask("sum", "", 1))
 	c.report(ids[1], api.PhaseComplete)
 	c.refusedSaying(api.CodeConflict, "To run the job again, stop it and submit it again", ask("sum", ""))

@@ -275,7 +275,7 @@ func TestSingleFaults(t *testing.T) {
 		{inTask("restart {\n attempts = 1\n mode = \"fail\"\n}\nreschedule {\n delay_function = \"linear\"\n}"),
 			`8:19: invalid delay_function "linear": must be one of constant, exponential, fibonacci`},
 		{inTask("restart {\n attempts = 1\n mode = \"fail\"\n}\nreschedule {\n interval = \"1h\"\n}"),
-			`8:13: interval requires attempts: without them, the number of attempts is unlimited`},
+			`8:13: interval requires attempts, which is unlimited by default`},
 		{inTask("reschedule {\n delay = \"1m\"\n}"),
 			`3:3: reschedule requires a restart policy that can fail: add restart { attempts = 3, mode = "fail" }`},
 		{inTask("delay_function = \"constant\""),
@@ -283,7 +283,7 @@ func TestSingleFaults(t *testing.T) {
 		{inTask(`update { min_healthy_time = "-1s" }`), `3:31: min_healthy_time must be between 0 and 24h, got -1s`},
 		// Volumes
 		{inTask("volume \"data\" {}"),
-			`3:3: destination is missing: the path inside the container, such as /var/lib/data`},
+			`3:3: destination is missing: set a path in the container, such as /var/lib/data`},
 		{inTask("volume \"Data\" {\n destination = \"/d\"\n}"),
 			`3:3: volume name "Data" must consist of lower-case letters, digits and hyphens, and must not start`},
 		{inTask("volume \"data\" {\n destination = \"d\"\n}"),

@@ -36,7 +36,7 @@ var clusterTexts = map[api.ReasonCode]string{
 	api.ReasonCutOffOn:    "{1} lost contact with all servers",
 
 	api.ReasonMoveCancelled:    "the rebalance was cancelled",
-	api.ReasonMoveEnded:        "the instance ended before it was moved",
+	api.ReasonMoveEnded:        "the instance exited before it could be moved",
 	api.ReasonMoveLate:         "the new instance was not healthy on {1} within {2}",
 	api.ReasonMoveNoRoom:       "{1} no longer has enough capacity",
 	api.ReasonMoveFailedBefore: "an earlier move to {1} failed",

@@ -11,7 +11,7 @@ var instanceTexts = map[api.ReasonCode]string{
 	api.ReasonProgress: "{1}",
 	api.ReasonDriver:   "{1}",
 
-	api.ReasonServiceExit:    "a service must keep running",
+	api.ReasonServiceExit:    "services are not expected to exit",
 	api.ReasonInterrupted:    "stopped outside of Cube",
 	api.ReasonExitUnseen:     "exited while the agent was down; exit code unknown",
 	api.ReasonInstanceGone:   "instance not found: it was removed outside of Cube",
@@ -53,7 +53,7 @@ var instancePhrases = map[api.ReasonCode]func(a arguments) string{
 	},
 	api.ReasonRestartLimit: func(a arguments) string {
 		if a.number(1) == 0 {
-			return "restarts are off"
+			return "restarts are disabled"
 		}
 		return fmt.Sprintf("restart limit reached (%s in %s)", a.text(1), a.text(2))
 	},

@@ -14,7 +14,7 @@ func TestInstanceReasons(t *testing.T) {
 		"out of memory (limit 64 MiB)":           api.NewReason(api.ReasonOutOfMemory, 64),
 		"out of memory":                          api.NewReason(api.ReasonOutOfMemory, 0),
 		"restart limit reached (2 in 10m)":       api.NewReason(api.ReasonRestartLimit, 2, "10m"),
-		"restarts are off":                       api.NewReason(api.ReasonRestartLimit, 0, "10m"),
+		"restarts are disabled":                  api.NewReason(api.ReasonRestartLimit, 0, "10m"),
 		"check web failed once: EOF":             api.NewReason(api.ReasonCheckRestart, "web", 1, "EOF"),
 		"check web failed 3 times in a row: EOF": api.NewReason(api.ReasonCheckRestart, "web", 3, "EOF"),
 		"sidecar proxy: exit code 1": api.NewReason(api.ReasonHook, "sidecar", "proxy",

@@ -30,7 +30,7 @@ func NodeLossCheck(s *api.NodeLossCheck) string {
 		}
 		return line
 	case s.Tolerated == api.ToleratedUnknown:
-		return fmt.Sprintf("unknown: checked %d of %d nodes, and any of these can be lost", s.Checked, s.Nodes)
+		return fmt.Sprintf("unknown: checked %d of %d nodes, none of which is critical", s.Checked, s.Nodes)
 	case s.WorstLoss == nil:
 		return "yes, no instance would have to move"
 	}

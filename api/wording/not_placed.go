@@ -119,7 +119,7 @@ func filterCount(e *api.Explanation, i int) string {
 	case api.FilterFreeVolume:
 		return fmt.Sprintf("volume %s is in use on %s (%s)", f.Name, nodes, seen)
 	case api.FilterOther:
-		return nodes + are + "ruled out for other reasons"
+		return nodes + are + "excluded for other reasons"
 	}
 	return fmt.Sprintf("not enough %s on %s (%s)", resource(f.Filter), nodes, amounts)
 }
@@ -146,7 +146,7 @@ func failure(f api.Filter, wanted, seen string) string {
 	case api.FilterFreeVolume:
 		return fmt.Sprintf("volume %s is in use (%s)", f.Name, seen)
 	case api.FilterOther:
-		return "ruled out for other reasons"
+		return "excluded for other reasons"
 	}
 	return fmt.Sprintf("not enough %s (%s requested, %s)", resource(f), wanted, seen)
 }

@@ -115,7 +115,7 @@ func TestNodeLossCheck(t *testing.T) {
 		"yes. Without n1, the other nodes would be 71% full (memory)": {Tolerated: api.ToleratedYes, Nodes: 3,
 			Checked:   3,
 			WorstLoss: &api.WorstLoss{Name: "n1", Percent: 70.6, Resource: "memory"}},
-		"unknown: checked 250 of 5000 nodes, and any of these can be lost": {
+		"unknown: checked 250 of 5000 nodes, none of which is critical": {
 			Tolerated: api.ToleratedUnknown, Nodes: 5000,
 			Checked: 250},
 		"no. Without n1, 1 instance would not fit (web[0]: no other node is ready)": {Tolerated: api.ToleratedNo,

@@ -17,7 +17,7 @@ func TestSchedulerReasons(t *testing.T) {
 
 		"web[0] failed and will not be rescheduled": api.NewReason(api.ReasonNotPlacedAgain, "web[0]", 0, ""),
 		"web[0] and 2 other instances failed and will not be rescheduled: restart limit reached, " +
-			"rescheduling is off": api.NewReason(api.ReasonNotPlacedAgain, "web[0]", 2,
+			"rescheduling is disabled": api.NewReason(api.ReasonNotPlacedAgain, "web[0]", 2,
 			api.NewReason(api.ReasonReschedulingOff)),
 		"preempting a[0], a[1] and 3 more":             api.NewReason(api.ReasonPreempting, 0, 5, "a[0]", "a[1]"),
 		"preempting a[0] to make room for 2 instances": api.NewReason(api.ReasonPreempting, 2, 1, "a[0]"),
