@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -149,60 +148,4 @@ type Drains interface {
 	CancelDrain(ctx context.Context, id string, r CancelDrainRequest, w WriteMeta) (*NodeView, error)
 	// NodeDrain returns the progress of a drain. A blocking query returns after any change on the node.
 	NodeDrain(ctx context.Context, id string, q Query) (*DrainStatus, ReadMeta, error)
-}
-
-// Migrate controls how instances leave a node that is being drained.
-type Migrate struct {
-	MaxParallel int    // how many instances can move at a time
-	Order       string // OrderStartFirst or OrderStopFirst
-	// MinHealthyTime is how long a replacement must run before it can count as healthy. The default is the value in the
-	// task's Update.
-	MinHealthyTime time.Duration `json:",omitempty"`
-	// HealthyDeadline is how long a replacement can take to become healthy. After that, other instances no longer wait
-	// for it. The default is the value in the task's Update, extended if MinHealthyTime requires it.
-	HealthyDeadline time.Duration `json:",omitempty"`
-}
-
-// MigrateTimes returns the effective min_healthy_time and healthy_deadline for migrations. Unset values fall back to
-// the update block.
-func (t *Task) MigrateTimes() (minHealthy, deadline time.Duration) {
-	minHealthy, deadline = t.Update.MinHealthyTime, t.Update.HealthyDeadline
-	if m := t.Migrate.MinHealthyTime; m != 0 {
-		minHealthy, deadline = m, max(deadline, 2*m)
-	}
-	return minHealthy, cmp.Or(t.Migrate.HealthyDeadline, deadline)
-}
-
-// IsZero reports whether all settings have their default values, so that JSON omits the block. See Update.IsZero.
-func (m Migrate) IsZero() bool { return m == DefaultMigrate() }
-
-// UnmarshalJSON applies defaults for missing keys and rejects unknown keys.
-func (m *Migrate) UnmarshalJSON(b []byte) error {
-	type plain Migrate // avoids infinite recursion
-	p := plain(DefaultMigrate())
-	if err := DecodeJSON(b, &p); err != nil {
-		return err
-	}
-	*m = Migrate(p)
-	return nil
-}
-
-func (t *Task) validateMigrate() error {
-	m := t.Migrate
-	minHealthy, deadline := t.MigrateTimes()
-	switch {
-	case m.MaxParallel < 1 || m.MaxParallel > MaxTaskInstances:
-		return outOfRange("max_parallel", 1, MaxTaskInstances, m.MaxParallel)
-	case m.Order != OrderStartFirst && m.Order != OrderStopFirst:
-		return notOneOf("order", m.Order, OrderStartFirst, OrderStopFirst)
-	case m.MinHealthyTime < 0 || m.MinHealthyTime > maxTimeout:
-		return outOfRange("min_healthy_time", 0, maxTimeout, m.MinHealthyTime)
-	case m.HealthyDeadline < 0 || m.HealthyDeadline > maxDeadline:
-		return errorAt("healthy_deadline", "healthy_deadline must be positive and at most %s, got %s",
-			Brief(maxDeadline), Brief(m.HealthyDeadline))
-	case m.HealthyDeadline > 0 && deadline <= minHealthy:
-		return errorAt("healthy_deadline", "healthy_deadline must be greater than min_healthy_time (%s), got %s",
-			Brief(minHealthy), Brief(deadline))
-	}
-	return nil
 }

@@ -134,41 +134,6 @@ type JobSummary struct {
 	ModifyIndex uint64
 }
 
-// Job statuses. They are computed from the instances and never stored.
-const (
-	JobPending  = "pending"  // some instances are not placed or not running yet
-	JobRunning  = "running"  // all instances are running or complete
-	JobDegraded = "degraded" // some instances failed
-	JobFailed   = "failed"   // a batch job with failed instances, none of which will be retried
-	JobComplete = "complete" // a batch job whose instances are all complete
-	JobWaiting  = "waiting"  // a periodic or parameterized job
-	JobDead     = "stopped"  // stopped, and no instances are left
-)
-
-// DeriveStatus computes the job's status from the other fields of s. live is the number of non-terminal allocations,
-// and open indicates whether the job has an open evaluation.
-func (s *JobSummary) DeriveStatus(j *Job, live int, open bool) string {
-	c := &s.Counts
-	switch {
-	case j.Stopped && live == 0:
-		return JobDead
-	case j.Stopped:
-		return JobRunning // until the last instance has stopped
-	case j.Launches():
-		return JobWaiting
-	case j.Type.Completes() && c.Complete == s.Desired &&
-		(s.Desired > 0 || live == 0 && !open): // a job with count 0 is complete, too
-		return JobComplete
-	case c.Failed > 0 && j.Type.Completes() && live == 0 && !open: // otherwise, failed instances may be rescheduled
-		return JobFailed
-	case c.Failed > 0:
-		return JobDegraded
-	case c.Queued+c.Pending+c.Preparing+c.Lost > 0:
-		return JobPending
-	}
-	return JobRunning
-}
-
 // PhaseCounts counts a job's instances by phase. Queued is the number of instances that are not placed.
 type PhaseCounts struct {
 	Queued, Pending, Preparing, Running, Complete, Failed, Lost int

@@ -203,20 +203,3 @@ type PartStatus struct {
 	StartedAt  time.Time // zero if it never started
 	FinishedAt time.Time // zero if it has not ended
 }
-
-// redactedEnv returns env with sensitive values replaced.
-func redactedEnv(env map[string]string, sensitive []string) map[string]string {
-	if len(sensitive) == 0 {
-		return env
-	}
-	out := make(map[string]string, len(env))
-	for k, v := range env {
-		out[k] = v
-	}
-	for _, k := range sensitive {
-		if _, ok := out[k]; ok {
-			out[k] = RedactedValue
-		}
-	}
-	return out
-}

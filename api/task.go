@@ -1,9 +1,6 @@
 package api
 
-import (
-	"slices"
-	"time"
-)
+import "time"
 
 // Task is a task of a job. Stored tasks are canonical, which means that all defaults are set. In task files and JSON,
 // omitted keys take their value from DefaultTask.
@@ -102,34 +99,4 @@ type Restart struct {
 	Delay    time.Duration // delay before the first restart
 	MaxDelay time.Duration // maximum delay
 	Mode     string
-}
-
-// RedactedValue replaces a sensitive value.
-const RedactedValue = "<sensitive>"
-
-// Redacted returns the job without the values of sensitive env keys. If there are none, it returns j itself.
-func (j *Job) Redacted() *Job {
-	var out *Job
-	for i, t := range j.Tasks {
-		secret := func(p TaskPart) bool { return len(p.Sensitive) > 0 }
-		if len(t.Sensitive) == 0 && !slices.ContainsFunc(t.Parts, secret) {
-			continue
-		}
-		if out == nil {
-			c := *j
-			c.Tasks = append([]*Task(nil), j.Tasks...)
-			out = &c
-		}
-		tc := *t
-		tc.Env = redactedEnv(t.Env, t.Sensitive)
-		tc.Parts = slices.Clone(t.Parts)
-		for n := range tc.Parts {
-			tc.Parts[n].Env = redactedEnv(tc.Parts[n].Env, tc.Parts[n].Sensitive)
-		}
-		out.Tasks[i] = &tc
-	}
-	if out == nil {
-		return j
-	}
-	return out
 }

@@ -97,41 +97,6 @@ func (s *state) putJob(j *job) {
 	}
 }
 
-// StopJob stops all instances of a job. If NoShutdownDelay is set, they skip their tasks' ShutdownDelay, even if they
-// are already stopping.
-type StopJob struct {
-	Name            string
-	NoShutdownDelay bool `json:",omitempty"`
-}
-
-func (*StopJob) kind() Kind { return kindStopJob }
-
-func (s *state) stopJob(b *StopJob, who string) Result {
-	row := s.jobs.get(b.Name)
-	old := row.current()
-	if old == nil {
-		return refused(s.index, noJob(b.Name))
-	}
-	r := s.done()
-	if old.Stopped && (old.SkipShutdownDelay || !b.NoShutdownDelay) {
-		r.Evaluation = s.counters(row.handle).open
-		return r
-	}
-	stopped := *old
-	stopped.Stopped = true
-	stopped.StoppedBy = s.by
-	stopped.SkipShutdownDelay = b.NoShutdownDelay
-	stopped.ModifyIndex = s.index
-	next := s.replaceVersion(row, 0, &stopped)
-	if stopped.SkipShutdownDelay {
-		s.skipDelayOfStopping(next)
-	}
-	s.emit(api.Event{Type: api.EventStopped, Job: next.name, Version: stopped.Version, By: s.by})
-	s.cancelDeployment(b.Name, api.NewReason(api.ReasonJobStopped), who)
-	r.Evaluation = s.evaluate(next, api.CauseStop, "", nil)
-	return r
-}
-
 // Job returns the current version of a job, or nil if the job does not exist.
 func (s *Snapshot) Job(name string) *api.Job { return s.currentJob(name) }
 

@@ -1,8 +1,6 @@
 package fsm
 
-import (
-	"cube/api"
-)
+import "cube/api"
 
 // desiredState specifies whether an allocation should run, and how it should stop.
 type desiredState struct {
@@ -90,4 +88,39 @@ func (s *state) skipShutdownDelay(j *job, old allocation) {
 	a := old
 	a.skipShutdownDelay = true
 	s.change(j, old, a)
+}
+
+// StopJob stops all instances of a job. If NoShutdownDelay is set, they skip their tasks' ShutdownDelay, even if they
+// are already stopping.
+type StopJob struct {
+	Name            string
+	NoShutdownDelay bool `json:",omitempty"`
+}
+
+func (*StopJob) kind() Kind { return kindStopJob }
+
+func (s *state) stopJob(b *StopJob, who string) Result {
+	row := s.jobs.get(b.Name)
+	old := row.current()
+	if old == nil {
+		return refused(s.index, noJob(b.Name))
+	}
+	r := s.done()
+	if old.Stopped && (old.SkipShutdownDelay || !b.NoShutdownDelay) {
+		r.Evaluation = s.counters(row.handle).open
+		return r
+	}
+	stopped := *old
+	stopped.Stopped = true
+	stopped.StoppedBy = s.by
+	stopped.SkipShutdownDelay = b.NoShutdownDelay
+	stopped.ModifyIndex = s.index
+	next := s.replaceVersion(row, 0, &stopped)
+	if stopped.SkipShutdownDelay {
+		s.skipDelayOfStopping(next)
+	}
+	s.emit(api.Event{Type: api.EventStopped, Job: next.name, Version: stopped.Version, By: s.by})
+	s.cancelDeployment(b.Name, api.NewReason(api.ReasonJobStopped), who)
+	r.Evaluation = s.evaluate(next, api.CauseStop, "", nil)
+	return r
 }

@@ -217,31 +217,6 @@ func (c *reconciler) endedSlot(t *api.Task, number uint32, row *api.AllocationRo
 	return s
 }
 
-// reschedule applies the task's reschedule policy to a slot whose last instance has failed. The slot's state becomes
-// the given state if the next attempt can start now, or slotRetry if it has to wait. If there are no attempts left, the
-// state does not change.
-func (c *reconciler) reschedule(t *api.Task, s *slot, due slotState) {
-	history := c.state.RescheduleHistory(s.last.ID)
-	tracker, at, ok := t.Rescheduling(c.job.Type).Next(history)
-	if !ok {
-		return
-	}
-	s.retry, s.state = &retry{tracker, at, history.FailedNodes}, slotRetry
-	if at <= c.options.Now {
-		s.state = due
-	}
-}
-
-// sameAttempt returns a retry that does not use up an attempt, for instances that were lost or failed for external
-// reasons.
-func (c *reconciler) sameAttempt(row *api.AllocationRow) *retry {
-	history := c.state.RescheduleHistory(row.ID)
-	if history.Tracker == (api.RescheduleTracker{}) && len(history.FailedNodes) == 0 {
-		return nil
-	}
-	return &retry{tracker: history.Tracker, failed: history.FailedNodes}
-}
-
 // rowsOf returns the job's rows, starting with the first row of the task.
 func (c *reconciler) rowsOf(t *api.Task) []api.AllocationRow {
 	first, _ := slices.BinarySearchFunc(c.rows, t.Name, func(row api.AllocationRow, name string) int {

@@ -1,0 +1,70 @@
+package fsm
+
+import (
+	"slices"
+
+	"cube/api"
+)
+
+// TagVersion adds a tag to a version or removes it. Version has the same format as RevertJob.To.
+type TagVersion struct {
+	Name    string
+	Version string `json:",omitempty"`
+	Tag     string
+	Remove  bool `json:",omitempty"`
+}
+
+func (*TagVersion) kind() Kind { return kindTagVersion }
+
+// tagVersion adds, moves or removes a tag. It leaves the job's modify index unchanged, because tags do not affect
+// plans.
+func (s *state) tagVersion(b *TagVersion) Result {
+	row := s.jobs.get(b.Name)
+	if row.current() == nil {
+		return refused(s.index, noJob(b.Name))
+	}
+	if err := api.CheckTag(b.Tag); err != nil {
+		return refused(s.index, api.Errorf(api.CodeInvalid, "tag %.80q %w", b.Tag, err))
+	}
+	had := slices.IndexFunc(row.versions, func(v version) bool { return slices.Contains(v.job.Tags, b.Tag) })
+	to := had
+	if !b.Remove {
+		var err error
+		if to, err = row.find(b.Version); err != nil {
+			return refused(s.index, err)
+		}
+	} else if had < 0 {
+		return refused(s.index, api.Errorf(api.CodeNotFound, "job %.80q has no tag %s", b.Name, b.Tag))
+	}
+	tags := 0
+	for i := range row.versions {
+		tags += len(row.versions[i].job.Tags)
+	}
+	if !b.Remove && had < 0 && tags >= api.MaxTags {
+		return refused(s.index, api.Errorf(api.CodeConflict,
+			"job %.80q already has %d tags, which is the maximum. Remove one first", b.Name, tags))
+	}
+	if had >= 0 && (b.Remove || had != to) {
+		without := *row.versions[had].job
+		without.Tags = slices.DeleteFunc(slices.Clone(without.Tags), func(tag string) bool { return tag == b.Tag })
+		row = s.replaceVersion(row, had, &without)
+	}
+	if !b.Remove && had != to {
+		with := *row.versions[to].job
+		with.Tags = append(slices.Clone(with.Tags), b.Tag)
+		slices.Sort(with.Tags)
+		row = s.replaceVersion(row, to, &with)
+	}
+	r := s.done()
+	version := row.versions[to].job.Version
+	r.Registered = []RegisteredJob{{Name: row.name, Version: version, Changed: b.Remove || had != to}}
+	switch {
+	case b.Remove:
+		s.emit(api.Event{Type: api.EventTagged, Job: row.name, Version: version, By: s.by,
+			Detail: api.NewReason(api.ReasonUntagged, version, b.Tag)})
+	case had != to:
+		s.emit(api.Event{Type: api.EventTagged, Job: row.name, Version: version, By: s.by,
+			Detail: api.NewReason(api.ReasonTagged, version, b.Tag)})
+	}
+	return r
+}
