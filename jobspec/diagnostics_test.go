@@ -411,7 +411,7 @@ func TestSingleFaults(t *testing.T) {
 		{inTask("dispatch_payload {\n file = \"x\"\n }"),
 			`3:3: dispatch_payload is only allowed in parameterized jobs`},
 		{inTask("type = \"batch\"\n parameterized {}\n dispatch_payload {}"),
-			`5:2: file is missing: choose a name for the file with the payload, such as input.json`},
+			`5:2: file is missing: set a name for the payload file, such as input.json`},
 		{inTask("type = \"batch\"\n parameterized {}\n dispatch_payload {\n file = \"../x\"\n }"),
 			`6:9: file must be a file name without a directory, got "../x"`},
 		{inTask("type = \"batch\"\n parameterized {\n payload = \"forbidden\"\n }\n dispatch_payload {\n file = " +
