@@ -30,27 +30,28 @@ type agentFlags struct {
 
 func (f *agentFlags) declare(s *flag.FlagSet) {
 	s.BoolVar(&f.dev, "dev", false,
-		"Run a server and a client in one process, for development: on loopback only, with raw_exec enabled and "+
-			"data in a temporary directory. Ctrl-C stops all instances and deletes the data.")
+		"Run a server and a client in one process, for development: "+
+			"on loopback only, with raw_exec enabled and data in a temporary directory. "+
+			"Ctrl-C stops all instances and deletes the data.")
 	s.BoolVar(&f.server, "server", false, "Run a server. Servers store the cluster's state and schedule instances.")
 	s.BoolVar(&f.client, "client", false, "Run a client, so that this machine can run tasks.")
 	s.Var(&f.join, "join",
-		"Join the cluster of the agent at this `host`[:port]. Can be repeated. The port is the gossip port, 5557 by "+
-			"default.")
+		"Join the cluster of the agent at this `host`[:port]. Can be repeated. "+
+			"The port is the gossip port, 5557 by default.")
 	s.StringVar(&f.cfg.Bind, "bind", "",
 		"IP `address` to listen on. Default: all addresses, except for the HTTP API, which listens on loopback.")
 	s.StringVar(&f.cfg.Advertise, "advertise", "",
-		"IP `address` that other agents use to connect to this one. Default: the bind address, or the address of "+
-			"the default route.")
+		"IP `address` that other agents use to connect to this one. "+
+			"Default: the bind address, or the address of the default route.")
 	s.StringVar(&f.cfg.HTTP, "http", "", "`Host:port` of the HTTP API. Default: 127.0.0.1:5555.")
 	s.StringVar(&f.cfg.Name, "name", "", "`Name` of this agent. Default: the hostname.")
 	s.StringVar(&f.cfg.Datacenter, "dc", "", "`Datacenter` of this agent. Default: dc1.")
 	s.StringVar(&f.cfg.DataDir, "data-dir", "",
-		"`Directory` for persistent data. Default: /var/lib/cube for root, .local/share/cube in the home directory "+
-			"for other users.")
+		"`Directory` for persistent data. "+
+			"Default: /var/lib/cube for root, .local/share/cube in the home directory for other users.")
 	s.IntVar(&f.cfg.Server.BootstrapExpect, "bootstrap-expect", 0,
-		"Number of `servers` that form a new cluster. They wait until all of them have found each other. Without this "+
-			"flag, a server without -join starts a new cluster on its own.")
+		"Number of `servers` that form a new cluster. They wait until all of them have found each other. "+
+			"Without this flag, a server without -join starts a new cluster on its own.")
 	s.Var(&f.files, "config",
 		"HCL configuration `file`, or a directory of them. Can be repeated. Flags override the files.")
 	s.StringVar(&f.cfg.LogLevel, "log-level", "", "Log `level`: trace, debug, info, warn or error. Default: info.")
@@ -152,8 +153,8 @@ func tuneGC(cfg agent.Config) {
 func stopMessage(cfg agent.Config) string {
 	switch {
 	case cfg.Dev:
-		return "Stopping all instances, then the agent. To stop the agent immediately and leave the instances " +
-			"running, press Ctrl-C again"
+		return "Stopping all instances, then the agent. " +
+			"To stop the agent immediately and leave the instances running, press Ctrl-C again"
 	case cfg.Client.Enabled:
 		return "Stopping the agent. Instances keep running"
 	}

@@ -13,14 +13,14 @@ func newAllocStatus(m *Meta) *command {
 	var read readFlags
 	return &command{
 		meta: m, name: "alloc status", args: "[allocation]", max: 1, predict: predictAllocations,
-		synopsis: "List instances, or show one of them",
+		synopsis: "List instances or show an instance's status",
 		description: `
-Lists the instances of all jobs. With an allocation ID or a prefix of one, shows that instance: its state, resources,
+Lists the instances of all jobs. With an allocation ID or ID prefix, shows that instance: its state, resources,
 addresses, devices, checks, sidecars and hooks, and earlier instances with the same name. If the instance is failing,
 also shows its last log lines.
 
-CPU and memory usage, checks, sidecars and hooks come from the instance's node. They are not shown if the node cannot
-be reached.`,
+Resource usage and the status of checks, sidecars and hooks are fetched from the node, and are omitted if the node is
+unreachable.`,
 		example: `
 $ cube alloc status
 $ cube alloc status 3afe8858`,
@@ -62,7 +62,7 @@ $ cube alloc status 3afe8858`,
 func listAllocations(ctx context.Context, s *session, cluster api.Cluster, read *readFlags) error {
 	allocs, err := query(ctx, s, read, cluster.ListAllocations)
 	if err != nil {
-		return failed(err, "listing the allocations")
+		return failed(err, "listing allocations")
 	}
 	if done, err := read.emit(s, allocs); done {
 		return err
@@ -114,7 +114,7 @@ func printAllocation(s *session, f format, report *allocationReport, used usage)
 	}
 	b.addIf("Message", a.Message)
 	if a.Disconnected != nil {
-		b.add("Away", "%s", wording.Disconnected(a.NodeName, a.Disconnected))
+		b.add("Disconnected", "%s", wording.Disconnected(a.NodeName, a.Disconnected))
 	}
 	b.add("Restarts", "%d", a.Restarts)
 	if a.ExitCode != nil && !a.StartedAt.IsZero() {

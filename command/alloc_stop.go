@@ -17,7 +17,7 @@ func newAllocStop(m *Meta) *command {
 Stops one instance. The scheduler then starts a replacement, possibly on another node. To stop a whole job, use 'cube
 task stop'.
 
-Waits until the instance has stopped. Ctrl-C ends the waiting, not the stop.`,
+Waits until the instance has stopped. Pressing Ctrl-C detaches without canceling the request.`,
 		example: "$ cube alloc stop 3afe8858",
 		flags:   func(f *flag.FlagSet) { o.declare(f) },
 		run: func(ctx context.Context, s *session, args []string) error {

@@ -16,7 +16,7 @@ func firstRun(status *api.JobStatus, now time.Time) string {
 			requiredFlags(status.Job.Parameterized))
 	}
 	if l == nil || len(l.Next) == 0 {
-		return "Its schedule has no future runs"
+		return "No future runs are scheduled"
 	}
 	return fmt.Sprintf("First run at %s, in %s", status.Job.Periodic.Local(l.Next[0]), duration(l.Next[0].Sub(now)))
 }

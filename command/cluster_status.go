@@ -24,7 +24,7 @@ capacity. In a large cluster that is nearly full, it only checks the fullest nod
 see what would happen without a particular node, use 'cube sim node-down'.`,
 		example: "$ cube cluster status",
 		flags:   read.declare,
-		run: readAndShow(&read, "reading the cluster's status",
+		run: readAndShow(&read, "reading cluster status",
 			func(ctx context.Context, s *session, c api.Cluster, _ []string) (*api.ClusterStatus, error) {
 				return query(ctx, s, &read, c.ClusterStatus)
 			}, printCluster),

@@ -76,7 +76,7 @@ func (c *command) parse(g *generalFlags, args []string) ([]string, error) {
 	}
 	for _, a := range positional {
 		if a == "" {
-			return nil, errors.New("an argument is empty")
+			return nil, errors.New("arguments must not be empty")
 		}
 	}
 	return positional, nil
@@ -86,7 +86,7 @@ func (c *command) parse(g *generalFlags, args []string) ([]string, error) {
 func (c *command) checkCount(n int) error {
 	switch {
 	case n < c.min:
-		return fmt.Errorf("missing argument: this command needs %s", c.args)
+		return fmt.Errorf("missing argument: this command requires %s", c.args)
 	case c.max == 0 && n > 0:
 		return errors.New("this command takes no arguments")
 	case c.max > 0 && n > c.max:

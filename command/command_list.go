@@ -94,9 +94,9 @@ it fails, or when a newer version is submitted.`,
 			example: "$ cube deployment status web"},
 		{meta: m, name: "task", synopsis: "Run and manage tasks",
 			description: `
-A task runs an image or a command, in one or more instances. A task file defines one or more tasks. They belong to a
-job, which is named after the task if the file does not name it. Where a command takes a <name>, give the name of the
-job, or job/task for one of its tasks.`,
+A task runs one or more instances of an image or command. A task file defines one or more tasks. Each task belongs to
+a job, which is named after the task by default. The <name> argument is a job name, or job/task to select a single
+task.`,
 			example: `
 $ cube task init
 $ cube task run web.hcl
@@ -113,7 +113,7 @@ A node is a machine that runs a Cube client. You can refer to it by name, ID, or
 			example: "$ cube node status"},
 		{meta: m, name: "volume", synopsis: "Manage volumes on nodes",
 			description: `
-A volume is a directory on one node that tasks can mount. Its data survives when instances stop. Volumes are defined
+A volume is a directory on one node that tasks can mount. Its data persists after instances stop. Volumes are defined
 in the configuration of the node's agent or created with these commands.`,
 			example: `
 $ cube volume create -node n1 db-data

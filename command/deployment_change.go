@@ -12,19 +12,22 @@ import (
 func newDeploymentChanges(m *Meta) []*command {
 	return []*command{
 		newDeploymentChange(m, api.DeploymentPause, "Pause a deployment",
-			"Pauses a deployment until you run 'cube deployment resume'. Updates in progress still "+
-				"finish. If an instance of the old version is lost, its replacement also runs the old version. "+
+			"Pauses a deployment until you run 'cube deployment resume'. "+
+				"Updates in progress are allowed to finish. "+
+				"If an instance of the old version is lost, its replacement also runs the old version. "+
 				"A deployment that is paused for 24 hours fails."),
 		newDeploymentChange(m, api.DeploymentResume, "Resume a deployment",
-			"Resumes a paused deployment, or retries a failed one if its version is still the current version. Its "+
-				"deadlines start over."),
+			"Resumes a paused deployment, or retries a failed one if its version is still the current version. "+
+				"Its deadlines are reset."),
 		newDeploymentChange(m, api.DeploymentPromote, "Promote the canaries of a deployment",
-			"Promotes the canaries of a deployment: they replace the old instances, and the remaining instances "+
-				"are updated. All canaries must be healthy."),
+			"Promotes the canaries of a deployment: "+
+				"they replace the old instances, and the remaining instances are updated. "+
+				"All canaries must be healthy."),
 		newDeploymentChange(m, api.DeploymentFail, "Mark a deployment as failed",
-			"Stops a deployment and marks it as failed. With auto_revert, the job reverts to its last stable "+
-				"version. Otherwise, instances stay as they are, except that new instances running next to old ones "+
-				"are stopped."),
+			"Stops a deployment and marks it as failed. "+
+				"With auto_revert, the job reverts to its last stable version. "+
+				"Otherwise, new instances that are running alongside the old ones are stopped, "+
+				"and all others keep running."),
 	}
 }
 
@@ -35,12 +38,10 @@ func newDeploymentChange(m *Meta, action, synopsis, description string) *command
 		meta: m, name: "deployment " + action, args: "<deployment>", min: 1, max: 1, predict: predictJobs,
 		synopsis: synopsis,
 		description: description +
-			"\n\n<deployment> is the ID of a deployment or a unique prefix of it, or the name of a job for its " +
-			"latest deployment.",
+			"\n\n<deployment> is a deployment ID or ID prefix. Use a job name to select the job's latest deployment.",
 		example: "$ cube deployment " + action + " web",
 		flags: func(f *flag.FlagSet) {
-			f.StringVar(&reason, "reason", "", "Short `text` that explains this change. It is stored with the "+
-				"deployment.")
+			f.StringVar(&reason, "reason", "", "Record a `reason` for the change.")
 			read.declare(f)
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
@@ -55,7 +56,7 @@ func newDeploymentChange(m *Meta, action, synopsis, description string) *command
 				return cluster.SteerDeployment(ctx, args[0], api.DeploymentAction{Action: action, Reason: reason}, w)
 			})
 			if err != nil {
-				return failed(err, "changing deployment %q", args[0])
+				return failed(err, "updating deployment %q", args[0])
 			}
 			if done, err := read.emit(s, d); done {
 				return err

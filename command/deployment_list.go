@@ -21,7 +21,7 @@ of each job.`,
 $ cube deployment list
 $ cube deployment list web`,
 		flags: read.declare,
-		run: readAndShow(&read, "listing the deployments",
+		run: readAndShow(&read, "listing deployments",
 			func(ctx context.Context, s *session, c api.Cluster, args []string) ([]*api.DeploymentView, error) {
 				all, err := query(ctx, s, &read, c.ListDeployments)
 				return slices.DeleteFunc(all, func(d *api.DeploymentView) bool {

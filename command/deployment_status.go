@@ -16,7 +16,7 @@ func newDeploymentStatus(m *Meta) *command {
 		description: `
 Shows the progress of a deployment for each task, what it is waiting for, and when it times out.
 
-<deployment> is the ID of a deployment or a unique prefix of it, or the name of a job for its latest deployment.`,
+<deployment> is a deployment ID or ID prefix. Use a job name to select the job's latest deployment.`,
 		example: "$ cube deployment status web",
 		flags:   read.declare,
 		run: readAndShow(&read, "reading deployment %q",

@@ -11,7 +11,7 @@ import (
 
 func newEvalStatus(m *Meta) *command {
 	var read readFlags
-	all := readAndShow(&read, "listing the evaluations",
+	all := readAndShow(&read, "listing evaluations",
 		func(ctx context.Context, s *session, c api.Cluster, _ []string) ([]*api.EvaluationView, error) {
 			return query(ctx, s, &read, c.ListEvaluations)
 		}, printEvaluationList)
@@ -24,10 +24,10 @@ func newEvalStatus(m *Meta) *command {
 		}, printEvaluation)
 	return &command{
 		meta: m, name: "eval status", args: "[evaluation]", max: 1, predict: predictEvaluations,
-		synopsis: "List evaluations, or show one of them",
+		synopsis: "List evaluations or show an evaluation's status",
 		description: `
-Lists evaluations, newest first. With an evaluation ID or a prefix of one, shows its cause, how many instances were
-placed and stopped, and why others were not placed.
+Lists evaluations, newest first. With an evaluation ID or ID prefix, shows its cause, how many instances were placed
+and stopped, and why others were not placed.
 
 A blocked evaluation waits until there is enough capacity. Cube retries it when resources become free or a node joins.`,
 		example: `

@@ -23,18 +23,18 @@ type eventFlags struct {
 }
 
 func (o *eventFlags) declare(f *flag.FlagSet) {
-	f.BoolVar(&o.follow, "f", false, "Keep showing new events until interrupted.")
+	f.BoolVar(&o.follow, "f", false, "Stream new events until interrupted.")
 	f.StringVar(&o.topics, "topic", "",
 		"Show only these `topics`, separated by commas: job, deployment, evaluation, allocation, node.")
-	f.StringVar(&o.job, "job", "", "Show only events of this `job`.")
-	f.StringVar(&o.node, "node", "", "Show only events of this `node`, given by name or ID.")
+	f.StringVar(&o.job, "job", "", "Show only events for this `job`.")
+	f.StringVar(&o.node, "node", "", "Show only events for this `node` (name or ID).")
 	f.Uint64Var(&o.since, "since", 0,
-		"Show the events after this `index`. -json shows the index of each event. Fails if the server no longer "+
-			"has them all.")
-	f.IntVar(&o.last, "n", 50, "Number of earlier `events` to show first, or -1 for all.")
+		"Show the events after this `index`. -json shows the index of each event. "+
+			"Fails if some of these events are no longer available.")
+	f.IntVar(&o.last, "n", 50, "Number of past `events` to show, or -1 for all.")
 	f.BoolVar(&o.json, "json", false,
-		"Print one JSON object per line. A line with only an index means that there are no more events up to that "+
-			"index.")
+		"Print one JSON object per line. "+
+			"A line with only an index means that all events up to that index have been sent.")
 	f.BoolVar(&o.verbose, "verbose", false, "Show exact times, indexes and evaluation IDs.")
 }
 
@@ -65,9 +65,9 @@ func newEvents(m *Meta) *command {
 		meta: m, name: "events",
 		synopsis: "Show events in the cluster",
 		description: `
-Shows recent events of jobs, deployments, evaluations, instances and nodes, with their causes. The
-events come from the memory of one server. With -f, the command keeps showing new events. If the server fails, the
-command continues with another one, without gaps or duplicates.
+Shows recent events for jobs, deployments, evaluations, instances and nodes, with their causes. Each server keeps
+these events in memory. With -f, the command streams new events. If the server fails, it switches to another server
+without missing or repeating any events.
 
 For the full history of one job, use 'cube task timeline'.`,
 		example: `
@@ -93,7 +93,7 @@ $ cube events -since 4711 -json`,
 			}
 			// Ctrl-C is the normal way to stop following
 			if err := o.show(ctx, s, cluster, request); err != nil && ctx.Err() == nil {
-				return failed(err, "reading the events")
+				return failed(err, "reading events")
 			}
 			return nil
 		},
@@ -109,7 +109,7 @@ func (o *eventFlags) show(ctx context.Context, s *session, cluster api.Cluster, 
 			return o.print(s, b)
 		})
 		if err == nil && !shown && !o.json && !o.follow {
-			s.print("No matching events in the memory of this server\n")
+			s.print("No matching events in this server's event buffer\n")
 		}
 		if !o.follow || r.After == nil || !isTransient(err) || ctx.Err() != nil {
 			return err

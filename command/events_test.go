@@ -79,7 +79,7 @@ func TestEventsCommand(t *testing.T) {
 
 	p = eventTerminal(t, c)
 	p.cube(0, "events", "-since", "999")
-	p.shows("No matching events in the memory of this server")
+	p.shows("No matching events in this server's event buffer")
 	p = eventTerminal(t, c)
 	p.cube(0, "events", "-since", "999", "-json")
 	if got := p.stdout.String(); got != "" {

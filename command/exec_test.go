@@ -66,7 +66,7 @@ func TestExecExitCodes(t *testing.T) {
 			stderr: "Error running a command in \"shop\": the job has several tasks. Choose one of: shop/cart, " +
 				"shop/pay\n"},
 		{args: "shop/none -- true", exit: 125, stderr: "Error: job \"shop\" has no task \"none\""},
-		{args: "web", exit: 125, stderr: "Error: missing argument: this command needs <name> -- <command>"},
+		{args: "web", exit: 125, stderr: "Error: missing argument: this command requires <name> -- <command>"},
 		{args: "-nope web -- true", exit: 125, stderr: "Error: unknown flag -nope"},
 		{args: "-it web -- sh", exit: 125,
 			stderr: "Error running sh in web[0]: -t requires standard input to be a terminal"},

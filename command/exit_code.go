@@ -64,6 +64,6 @@ func (s *session) hint(err error) {
 	case api.CodeNoLeader:
 		fmt.Fprintln(s.Stderr, "The cluster has no leader. Check the servers with 'cube server members'")
 	case api.CodeUnknown:
-		fmt.Fprintln(s.Stderr, "The change may have been made. Check before you retry")
+		fmt.Fprintln(s.Stderr, "The change may have been applied. Check the current state before retrying")
 	}
 }

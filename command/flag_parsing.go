@@ -33,7 +33,7 @@ func reorder(f *flag.FlagSet, args []string) (flags, rest []string, err error) {
 			continue
 		}
 		if i+1 == len(args) {
-			return nil, nil, fmt.Errorf("flag -%s needs a value", name)
+			return nil, nil, fmt.Errorf("flag -%s requires a value", name)
 		}
 		i++
 		flags = append(flags, args[i])

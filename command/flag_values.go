@@ -34,7 +34,7 @@ func (k keyValues) String() string { return "" }
 func (k keyValues) Set(s string) error {
 	key, value, ok := strings.Cut(s, "=")
 	if !ok || key == "" {
-		return errors.New("must have the form name=value")
+		return errors.New("must be in the form name=value")
 	}
 	k[key] = value
 	return nil
@@ -89,8 +89,8 @@ func (i *indexFlag) Set(s string) error {
 
 func (i *indexFlag) declareCheck(f *flag.FlagSet) {
 	f.Var(i, "check-index",
-		"Make the change only if the job's modify index still has this `value`. 'cube task plan' and 'cube task "+
-			"history' show the index. 0 means that the job must not exist yet.")
+		"Make the change only if the job's modify index still has this `value`. "+
+			"'cube task plan' and 'cube task history' show the index. 0 means that the job must not exist yet.")
 }
 
 // timeoutFlag is the value of the -timeout flag.

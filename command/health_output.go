@@ -54,7 +54,7 @@ func printChecks(s *session, checks []api.CheckStatus) {
 		return
 	}
 	s.section("Checks")
-	t := newTable("Check", "Type", "Every", "Status", "Last Probe")
+	t := newTable("Check", "Type", "Interval", "Status", "Last Result")
 	t.colorColumn(3, s.style.state)
 	for _, c := range checks {
 		found := c.Message

@@ -24,10 +24,11 @@ type generalFlags struct {
 func (g *generalFlags) declare(f *flag.FlagSet, offline bool) {
 	if !offline {
 		f.StringVar(&g.address, "address", "",
-			"`Address` of the agent: http://host:port, host:port or unix:///path. Default: the environment "+
-				"variable CUBE_ADDR, or http://127.0.0.1:5555.")
+			"`Address` of the agent: http://host:port, host:port or unix:///path. "+
+				"Default: the CUBE_ADDR environment variable, or http://127.0.0.1:5555.")
 	}
-	f.BoolVar(&g.noColor, "no-color", false, "Disable colors. The environment variable NO_COLOR does the same.")
+	f.BoolVar(&g.noColor, "no-color", false,
+		"Disable colored output. You can also set the NO_COLOR environment variable.")
 }
 
 // cluster returns a client for the agent.

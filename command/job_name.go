@@ -23,7 +23,7 @@ func onlyTask(status *api.JobStatus, task string) (*api.JobStatus, error) {
 		for _, t := range status.Job.Tasks {
 			names = append(names, t.Name)
 		}
-		return nil, api.Errorf(api.CodeNotFound, "job %q has no task %q, only %s", status.Job.Name, task,
+		return nil, api.Errorf(api.CodeNotFound, "job %q has no task %q. Available tasks: %s", status.Job.Name, task,
 			strings.Join(names, ", "))
 	}
 	one := *status

@@ -27,8 +27,9 @@ func (o *logFlags) declare(f *flag.FlagSet) {
 	f.IntVar(&o.tail, "tail", 100,
 		"Number of `lines` to show from the end of the logs, or -1 for all. With -since, the default is all.")
 	f.StringVar(&o.since, "since", "",
-		"Show logs since this `time`: a duration such as 10m, or a time such as 15:04, \"2006-01-02 15:04\" or "+
-			"2006-01-02T15:04:05Z. Times come from the clocks of the nodes.")
+		"Show logs since this `time`: "+
+			"a duration such as 10m, or a time such as 15:04, \"2006-01-02 15:04\" or 2006-01-02T15:04:05Z. "+
+			"Timestamps are based on each node's clock.")
 	f.StringVar(&o.part, "part", "",
 		"Show the logs of the sidecar or hook with this `name` instead of the main container.")
 	f.BoolVar(&o.timestamps, "timestamps", false, "Show timestamps.")
@@ -87,11 +88,11 @@ func parseSince(text string, now time.Time) (time.Time, error) {
 	}
 	switch {
 	case !ok:
-		return since,
-			fmt.Errorf("invalid -since %.40q: use a duration such as 10m, or a time such as 15:04 or "+
-				"2006-01-02T15:04:05Z", text)
+		return since, fmt.Errorf(
+			"invalid -since %.40q: use a duration such as 10m, or a time such as 15:04 or 2006-01-02T15:04:05Z",
+			text)
 	case since.After(now):
-		return since, fmt.Errorf("-since %s is in the future: the time is %s", text, now.Format(time.DateTime))
+		return since, fmt.Errorf("-since %s is in the future: the current time is %s", text, now.Format(time.DateTime))
 	}
 	return since, nil
 }

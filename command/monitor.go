@@ -121,7 +121,7 @@ func (m *monitor) reportConnection(offline bool, err error) bool {
 	case now && !offline:
 		m.screen.log(false, "Servers unreachable, retrying: "+printable(err.Error()))
 	case !now && offline:
-		m.screen.log(false, "Connected to the servers again")
+		m.screen.log(false, "Reconnected to the servers")
 	}
 	return now
 }

@@ -26,10 +26,11 @@ func (o *drainFlags) declare(f *flag.FlagSet) {
 		"Stop all remaining instances after this `duration`, such as 90m.")
 	f.BoolVar(&o.force, "force", false, "Stop all instances immediately, without waiting for replacements.")
 	f.BoolVar(&o.ignoreSystem, "ignore-system", false, "Do not stop instances of system jobs.")
-	f.StringVar(&o.message, "message", "", "Short `text` that explains the drain. It is stored with the drain.")
+	f.StringVar(&o.message, "message", "", "Record a `message` that explains why the node is being drained.")
 	f.BoolVar(&o.cancel, "cancel", false, "Cancel the drain. Instances that have already moved do not move back.")
-	f.BoolVar(&o.keepIneligible, "keep-ineligible", false, "With -cancel: keep the node ineligible.")
-	f.BoolVar(&o.detach, "detach", false, "Do not wait until the drain is complete.")
+	f.BoolVar(&o.keepIneligible, "keep-ineligible", false,
+		"Keep the node ineligible after canceling the drain. Requires -cancel.")
+	f.BoolVar(&o.detach, "detach", false, "Do not wait for the drain to complete.")
 	o.isSet = func(name string) (yes bool) {
 		f.Visit(func(g *flag.Flag) { yes = yes || g.Name == name })
 		return yes
@@ -75,12 +76,13 @@ func newNodeDrain(m *Meta) *command {
 		description: `
 Drains a node: the scheduler stops placing instances on it, and moves the existing ones to other nodes. The migrate
 block of each task limits how many instances move at a time. The next instance moves when the previous one is healthy
-on its new node. Instances of batch jobs can finish. Instances of system jobs stop last. At the deadline, all remaining
-instances are stopped.
+on its new node. Instances of batch jobs are allowed to finish. Instances of system jobs stop last. At the deadline,
+all remaining instances are stopped.
 
 The node stays ineligible until you run 'cube node eligibility -enable'.
 
-Waits until the drain is complete. Ctrl-C ends the waiting, not the drain. To cancel the drain, use -cancel.`,
+Waits until the drain is complete. If you press Ctrl-C, the command detaches and the drain continues. To cancel the
+drain, use -cancel.`,
 		example: `
 $ cube node drain -deadline 30m -message 'kernel update' n2
 $ cube node drain -cancel n2`,
@@ -143,11 +145,11 @@ func followDrain(ctx context.Context, s *session, cluster api.Cluster, node *api
 		case ctx.Err() != nil:
 			m.screen.finish()
 			m.screen.log(true,
-				fmt.Sprintf("Detached. To check the drain, run 'cube node status %s'. To cancel it, run 'cube node "+
-					"drain -cancel %s'", printable(node.Name), printable(node.Name)))
+				fmt.Sprintf("Detached. To check the drain, run 'cube node status %s'. "+
+					"To cancel it, run 'cube node drain -cancel %s'", printable(node.Name), printable(node.Name)))
 			return nil
 		case err != nil && !isTransient(err):
-			return failed(err, "reading the drain of node %q", node.Name)
+			return failed(err, "reading drain status for node %q", node.Name)
 		}
 		offline = m.reportConnection(offline, err)
 		if err != nil {

@@ -24,7 +24,7 @@ $ cube node eligibility -enable n2`,
 		flags: func(f *flag.FlagSet) {
 			f.BoolVar(&enable, "enable", false, "Allow new instances on the node.")
 			f.BoolVar(&disable, "disable", false, "Do not allow new instances on the node.")
-			f.StringVar(&reason, "reason", "", "Short `text` that explains this change. It is stored with the node.")
+			f.StringVar(&reason, "reason", "", "Record a `reason` for the change.")
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
 			if enable == disable {

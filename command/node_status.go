@@ -14,13 +14,13 @@ func newNodeStatus(m *Meta) *command {
 	var self bool
 	return &command{
 		meta: m, name: "node status", args: "[node]", max: 1, predict: predictNodes,
-		synopsis: "List nodes, or show one of them",
+		synopsis: "List nodes or show a node's status",
 		description: `
 Lists the nodes with their reserved and total CPU, memory and disk, and the time of their last contact. Problems, such
 as a Docker engine that does not respond, are listed below the table.
 
 With a node's name, ID or ID prefix, shows that node: its resources and their usage, its instances, devices, volumes,
-drivers, attributes for constraints, the progress of a drain, and recent events.
+drivers, attributes, drain progress, and recent events.
 
 With -verbose, also shows instances that have ended, and all attributes.`,
 		example: `
@@ -36,7 +36,7 @@ $ cube node status -self`,
 				return err
 			}
 			if self && len(args) > 0 {
-				return errors.New("-self cannot be combined with the name of a node")
+				return errors.New("-self cannot be combined with a node argument")
 			}
 			cluster, err := s.cluster()
 			if err != nil {
@@ -45,7 +45,7 @@ $ cube node status -self`,
 			if self {
 				id, err := selfNode(ctx, cluster)
 				if err != nil {
-					return failed(err, "finding the agent's own node")
+					return failed(err, "looking up the local node")
 				}
 				args = []string{id}
 			}
@@ -54,7 +54,7 @@ $ cube node status -self`,
 			}
 			nodes, err := query(ctx, s, &read, cluster.ListNodes)
 			if err != nil {
-				return failed(err, "listing the nodes")
+				return failed(err, "listing nodes")
 			}
 			if done, err := read.emit(s, nodes); done {
 				return err
@@ -67,7 +67,7 @@ $ cube node status -self`,
 
 func printNodes(s *session, f format, nodes []*api.NodeView) {
 	if len(nodes) == 0 {
-		s.print("No nodes. To add one, run on another machine: cube agent -client -join <server>\n")
+		s.print("No nodes. To add one, run this on another machine: cube agent -client -join <server>\n")
 		return
 	}
 	t := newTable("ID", "Name", "DC", "Status", "Eligibility", "CPU", "Memory", "Disk", "Running", "Version",
@@ -135,8 +135,7 @@ func selfNode(ctx context.Context, cluster api.Cluster) (string, error) {
 	case err != nil:
 		return "", err
 	case health.Node == "":
-		return "", errors.New("this agent is not a node, because it does not run a client. To list the nodes, " +
-			"run 'cube node status'")
+		return "", errors.New("this agent is not running in client mode. To list the nodes, run 'cube node status'")
 	}
 	return health.Node, nil
 }

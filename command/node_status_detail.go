@@ -48,7 +48,7 @@ func nodeDetail(ctx context.Context, s *session, cluster api.Cluster, read *read
 		return cluster.NodeAllocations(ctx, node.ID, q)
 	})
 	if err != nil {
-		return failed(err, "reading the allocations of node %q", nameOrID)
+		return failed(err, "listing allocations on node %q", nameOrID)
 	}
 	if node.Drain.Active() {
 		report.Draining,
@@ -56,7 +56,7 @@ func nodeDetail(ctx context.Context, s *session, cluster api.Cluster, read *read
 			return cluster.NodeDrain(ctx, node.ID, q)
 		})
 		if err != nil {
-			return failed(err, "reading the drain of node %q", nameOrID)
+			return failed(err, "reading drain status for node %q", nameOrID)
 		}
 	}
 	report.Events = latestPerTopic(eventsOfNode(ctx, cluster, node.ID), nodeEvents)
@@ -149,7 +149,7 @@ func yesNo(v bool) string {
 // printResources shows the node's capacity, reserved resources and actual usage.
 func printResources(s *session, f format, n *api.NodeView, sum usageSum) {
 	s.section("Resources")
-	t := newTable("", "Capacity", "Reserved", "Used by Instances", "Used in Total")
+	t := newTable("", "Capacity", "Reserved", "Used by Instances", "Total Used")
 	t.blank = unknownValue
 	load := n.Load
 	if load == nil || n.Status == api.NodeDown { // the load is stale if the node is down

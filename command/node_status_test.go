@@ -13,12 +13,12 @@ func TestNodeStatusSelf(t *testing.T) {
 	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
 		populated(c)
 		p.cube(1, "node", "status", "-self")
-		p.complains("this agent is not a node")
+		p.complains("this agent is not running in client mode")
 		c.self = c.nodes[1].ID
 		p.cube(0, "node", "status", "-self")
 		p.shows("Name         = n2\n")
 		p.cube(1, "node", "status", "-self", "n1")
-		p.complains("-self cannot be combined with the name of a node")
+		p.complains("-self cannot be combined with a node argument")
 	})
 }
 

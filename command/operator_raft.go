@@ -19,7 +19,7 @@ Lists the servers in the Raft configuration. Shows which one is the leader, whic
 last seen. Works without a leader.`,
 		example: "$ cube operator raft list-peers",
 		flags:   read.declare,
-		run: readAndShow(&read, "listing the Raft peers",
+		run: readAndShow(&read, "listing Raft peers",
 			func(ctx context.Context, _ *session, c api.Cluster, _ []string) ([]api.RaftPeer, error) {
 				return c.RaftPeers(ctx)
 			}, printPeers),
@@ -44,8 +44,8 @@ func newRaftRemovePeer(m *Meta) *command {
 		meta: m, name: "operator raft remove-peer", args: "<server>", min: 1, max: 1, predict: predictPeers,
 		synopsis: "Remove a dead server from the Raft peers",
 		description: `
-Removes a server that will not come back from the Raft configuration, so that it no longer counts towards the
-majority. <server> is its name, ID or ID prefix. To remove a running server, use 'cube server leave'.`,
+Removes a permanently failed server from the Raft configuration, so that it no longer counts toward the quorum.
+<server> is its name, ID or ID prefix. To remove a running server, use 'cube server leave'.`,
 		example: "$ cube operator raft remove-peer 8c1d22e0",
 		run: func(ctx context.Context, s *session, args []string) error {
 			cluster, err := s.cluster()
@@ -54,7 +54,7 @@ majority. <server> is its name, ID or ID prefix. To remove a running server, use
 			}
 			peers, err := cluster.RaftPeers(ctx)
 			if err != nil {
-				return failed(err, "listing the Raft peers")
+				return failed(err, "listing Raft peers")
 			}
 			id, err := resolvePeer(peers, args[0])
 			if err != nil {
@@ -91,8 +91,8 @@ func resolvePeer(peers []api.RaftPeer, nameOrID string) (string, error) {
 		return found[0], nil
 	}
 	return "",
-		api.Errorf(api.CodeAmbiguous, "%q matches %d servers. Use a full ID from 'cube operator raft list-peers "+
-			"-verbose'", nameOrID, len(found))
+		api.Errorf(api.CodeAmbiguous,
+			"%q matches %d servers. Use a full ID from 'cube operator raft list-peers -verbose'", nameOrID, len(found))
 }
 
 func newRaftRecover(m *Meta) *command {
@@ -102,9 +102,8 @@ func newRaftRecover(m *Meta) *command {
 		meta: m, name: "operator raft recover", offline: true, readsInput: true,
 		synopsis: "Make a stopped server the only voter",
 		description: `
-Recovers a cluster that has lost the majority of its servers for good. Stop the server that should continue, run this
-command on its machine, start it again, and let new servers join it. Changes that were not replicated to this
-server are lost.
+Recovers a cluster that has permanently lost a majority of its servers. Stop the surviving server, run this command on
+its machine, restart it, and then join new servers to it. Changes that were not replicated to this server are lost.
 
 The command changes files in the data directory of the stopped agent.`,
 		example: "$ cube operator raft recover -data-dir /var/lib/cube",
@@ -114,7 +113,7 @@ The command changes files in the data directory of the stopped agent.`,
 			f.BoolVar(&yes, "yes", false, "Do not ask for confirmation.")
 		},
 		run: func(_ context.Context, s *session, _ []string) error {
-			if err := s.confirm(yes, "Are all other servers of this cluster permanently lost?"); err != nil {
+			if err := s.confirm(yes, "Are all other servers in this cluster permanently lost?"); err != nil {
 				return failed(err, "recovering the server")
 			}
 			done, err := s.Recover(dataDir)

@@ -51,7 +51,7 @@ func newSnapshotRestore(m *Meta) *command {
 		synopsis:   "Restore the cluster's state from a file",
 		description: `
 Replaces the state of the cluster with a snapshot. Use - for standard input. All changes made after the snapshot are
-lost. If the snapshot is damaged or has a newer format, nothing is changed.`,
+lost. If the snapshot is corrupt or uses a newer format, nothing is changed.`,
 		example: "$ cube operator snapshot restore cube.snap",
 		flags:   func(f *flag.FlagSet) { f.BoolVar(&yes, "yes", false, "Do not ask for confirmation.") },
 		run: func(ctx context.Context, s *session, args []string) error {

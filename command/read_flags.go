@@ -46,7 +46,7 @@ func (r *readFlags) check() error {
 	}
 	t, err := template.New("-t").Funcs(template.FuncMap{"json": toJSON, "join": strings.Join}).Parse(r.template)
 	if err != nil {
-		return failed(err, "parsing the template of -t")
+		return failed(err, "parsing the -t template")
 	}
 	r.parsed = t
 	return nil
@@ -77,7 +77,7 @@ func (r *readFlags) emit(s *session, v any) (done bool, err error) {
 	case r.parsed != nil:
 		var b strings.Builder
 		if err := r.parsed.Execute(&b, v); err != nil {
-			return true, failed(err, "executing the template of -t")
+			return true, failed(err, "executing the -t template")
 		}
 		fmt.Fprintln(s.Stdout, strings.TrimSuffix(b.String(), "\n"))
 		return true, nil

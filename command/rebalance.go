@@ -20,15 +20,16 @@ func (o *rebalanceFlags) declare(f *flag.FlagSet) {
 	defaults := api.DefaultRebalanceBudget()
 	f.BoolVar(&o.plan, "plan", false, "Show which instances would move, without moving them.")
 	f.BoolVar(&o.status, "status", false, "Show the progress or result of the latest rebalance.")
-	f.BoolVar(&o.cancel, "cancel", false, "Cancel the rebalance. Moves in progress still finish.")
-	f.BoolVar(&o.detach, "detach", false, "Do not wait until all moves have finished.")
+	f.BoolVar(&o.cancel, "cancel", false, "Cancel the rebalance. Moves in progress are allowed to finish.")
+	f.BoolVar(&o.detach, "detach", false, "Do not wait for the rebalance to complete.")
 	f.IntVar(&o.budget.MaxMoves, "max-moves", defaults.MaxMoves,
-		"Maximum `number` of instances that move at the same time. With -per: maximum number of moves in that time.")
+		"Maximum `number` of concurrent moves. If -per is set, this is the maximum number of moves per interval.")
 	f.DurationVar(&o.budget.Per, "per", defaults.Per,
-		"Start at most -max-moves moves in this `duration`, such as 10m. By default, a move starts as soon as another "+
-			"one has finished.")
+		"Start at most -max-moves moves in this `duration`, such as 10m. "+
+			"By default, a move starts as soon as another one has finished.")
 	f.Float64Var(&o.budget.MinGain, "min-gain", defaults.MinGain,
-		"Minimum gain of a move, in `points`. A point is one hundredth of the scheduler's score.")
+		"Only move an instance if its placement score improves by this many `points`. "+
+			"One point equals a score of 0.01.")
 	o.isSet = func(name string) (yes bool) {
 		f.Visit(func(g *flag.Flag) { yes = yes || g.Name == name })
 		return yes
@@ -72,19 +73,19 @@ func newRebalance(m *Meta) *command {
 		meta: m, name: "rebalance", readsInput: true, errorCode: exitPlanError,
 		synopsis: "Move instances to better nodes",
 		description: `
-Moves instances to nodes where the scheduler would place them now, for example after a node has joined. A new
-instance starts first, and the old one stops when the new one is healthy, so the number of healthy instances does not
-drop. Which node is better depends on the scheduling algorithm: binpack fills up nodes, the others distribute load
-evenly. Affinities and spreads count, too.
+Moves instances to nodes where the scheduler would place them now, for example after a node has joined. A new instance
+starts first, and the old one stops when the new one is healthy, so the number of healthy instances does not drop.
+Which node is better depends on the scheduling algorithm: binpack fills up nodes, the others distribute load evenly.
+Affinities and spreads are also taken into account.
 
-Some instances do not move: those of batch and system jobs, those that use volumes or devices, those whose migrate
-block says stop-first, and those of jobs that are being deployed or have unhealthy instances.
+Rebalancing skips batch and system jobs, and jobs that are being deployed or have unhealthy instances. It also skips
+tasks that use volumes or devices, or whose migrate order is stop-first.
 
-Waits until all moves have finished. Ctrl-C ends the waiting, not the moves. To cancel them, use -cancel. If a new
-instance is not healthy within the task's healthy_deadline, the move is undone, and no other instances move to
-that node.
+Waits until all moves have finished. If you press Ctrl-C, the command detaches and the rebalance continues. To cancel
+it, use -cancel. If a new instance is not healthy within the task's healthy_deadline, the move is undone, and no other
+instances move to that node.
 
-Exit codes with -plan: 0 if there is nothing to move, 1 if there is, 255 on an error. Otherwise: 0 if all moves
+Exit codes with -plan: 0 if there is nothing to move, 1 if there is, 255 on error. Otherwise: 0 if all moves
 succeeded, 2 if some did not.`,
 		example: `
 $ cube rebalance -plan
@@ -93,7 +94,7 @@ $ cube rebalance -cancel`,
 		flags: func(f *flag.FlagSet) {
 			o.declare(f)
 			read.declareData(f)
-			f.BoolVar(&read.verbose, "verbose", false, "With -plan: show all moves.")
+			f.BoolVar(&read.verbose, "verbose", false, "Show all moves in the output of -plan.")
 		},
 		run: func(ctx context.Context, s *session, _ []string) error {
 			if err := read.check(); err != nil {

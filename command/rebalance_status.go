@@ -13,7 +13,7 @@ import (
 func showRebalance(ctx context.Context, s *session, cluster api.Cluster, read *readFlags) error {
 	status, err := query(ctx, s, read, cluster.Rebalance)
 	if err != nil {
-		return failed(err, "reading the rebalance")
+		return failed(err, "reading rebalance status")
 	}
 	if done, err := read.emit(s, status); done || err != nil {
 		return err
@@ -23,7 +23,7 @@ func showRebalance(ctx context.Context, s *session, cluster api.Cluster, read *r
 		return nil
 	}
 	s.section("Moves")
-	t := newTable("Instance", "From", "To", "Gain", "Stage", "Now")
+	t := newTable("Instance", "From", "To", "Gain", "Stage", "Message")
 	t.blank = "-"
 	for i := range status.Moves {
 		m := &status.Moves[i]
@@ -58,11 +58,11 @@ func followRebalance(ctx context.Context, s *session, cluster api.Cluster, start
 		case ctx.Err() != nil:
 			m.screen.finish()
 			m.screen.log(true,
-				"Detached. To check the rebalance, run 'cube rebalance -status'. To cancel it, run 'cube rebalance "+
-					"-cancel'")
+				"Detached. To check the rebalance, run 'cube rebalance -status'. "+
+					"To cancel it, run 'cube rebalance -cancel'")
 			return nil
 		case err != nil && !isTransient(err):
-			return failed(err, "reading the rebalance")
+			return failed(err, "reading rebalance status")
 		}
 		offline = m.reportConnection(offline, err)
 		if err != nil {
@@ -126,7 +126,7 @@ func movedText(status *api.RebalanceStatus) string {
 // rebalanceText describes a rebalance in one line.
 func rebalanceText(status *api.RebalanceStatus, now time.Time) string {
 	if status.Stage == "" {
-		return "There has been no rebalance yet"
+		return "No rebalance has been run yet"
 	}
 	text := "Rebalance"
 	switch {
@@ -141,7 +141,7 @@ func rebalanceText(status *api.RebalanceStatus, now time.Time) string {
 	}
 	switch {
 	case status.Active() && status.Stage == api.RebalanceCancelled:
-		return text + ", cancelled; moves in progress still finish"
+		return text + ", cancelled; moves in progress will finish"
 	case status.Active() && status.Budget.Per > 0:
 		return text + fmt.Sprintf("; at most %d in %s", status.Budget.MaxMoves, duration(status.Budget.Per))
 	case status.Active():

@@ -25,7 +25,7 @@ func TestRebalance(t *testing.T) {
 		p.cube(0, "rebalance", "-detach")
 		p.shows(": 0 of 3 instances moved; 2 at a time")
 		p.cube(0, "rebalance", "-cancel")
-		p.shows("Rebalance: 0 of 3 instances moved, cancelled; moves in progress still finish")
+		p.shows("Rebalance: 0 of 3 instances moved, cancelled; moves in progress will finish")
 		p.cube(0, "rebalance", "-status")
 		p.shows("web[0]    n1    n4  33.0  moving  waits to be healthy on n4")
 		p.cube(0, "rebalance", "-status", "-json")

@@ -124,11 +124,11 @@ func (m *runMonitor) troubleshoot(ctx context.Context) {
 		m.print(indented(m.driverProblems(ctx)))
 	}
 	if retrying {
-		m.print("    Cube keeps trying to start the missing instances\n")
+		m.print("    Cube will keep trying to start the missing instances\n")
 	}
 	for _, job := range sortedKeys(m.jobs) {
 		if m.canRevert(ctx, m.jobs[job]) {
-			m.print("    To go back: cube task revert " + job + "\n")
+			m.print("    To roll back: cube task revert " + job + "\n")
 		}
 	}
 	printTails(ctx, m.session, m.cluster, failing)

@@ -420,7 +420,7 @@ func TestRunFailedUpdate(t *testing.T) {
 		c.history = []*api.Revision{{Job: &failed}, {Job: stable}}
 		p.cube(2, "run", "-timeout=1m", jobFile(t, job))
 		p.shows("web[0]: exited with code 1", "Still running an older version: 1 instance",
-			"    To go back: cube task revert web\n")
+			"    To roll back: cube task revert web\n")
 		if strings.Contains(p.stdout.String(), "stopped") {
 			t.Errorf("what has ended is no reason:\n%s", p.stdout.String())
 		}
@@ -656,7 +656,7 @@ func TestRunSurvivesElection(t *testing.T) {
 			c.phase(id, api.PhaseRunning, "")
 		}
 		p.cube(0, "run", jobFile(t, webJob(1)))
-		p.shows("Servers unreachable, retrying: no leader", "Connected to the servers again")
+		p.shows("Servers unreachable, retrying: no leader", "Reconnected to the servers")
 	})
 }
 

@@ -10,8 +10,8 @@ func newServerLeave(m *Meta) *command {
 		meta: m, name: "server leave",
 		synopsis: "Make a server leave the cluster",
 		description: `
-Removes the server at -address from the cluster and shuts it down. If it is the leader, another server first
-becomes the leader. When the server is started again, it rejoins the cluster.`,
+Removes the server at -address from the cluster and shuts it down. If it is the leader, it transfers leadership first.
+When the server is started again, it rejoins the cluster.`,
 		example: "$ cube server leave -address 10.0.0.3:5555",
 		run: func(ctx context.Context, s *session, _ []string) error {
 			cluster, err := s.cluster()

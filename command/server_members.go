@@ -18,7 +18,7 @@ Lists all servers and clients that are known through gossip, with their gossip a
 without a leader.`,
 		example: "$ cube server members",
 		flags:   read.declare,
-		run: readAndShow(&read, "listing the members", func(ctx context.Context, _ *session, c api.Cluster,
+		run: readAndShow(&read, "listing members", func(ctx context.Context, _ *session, c api.Cluster,
 			_ []string) ([]api.Member, error) {
 			return c.Members(ctx)
 		}, printMembers),

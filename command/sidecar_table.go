@@ -11,7 +11,7 @@ func printParts(s *session, f format, parts []api.PartStatus) {
 	if len(parts) == 0 {
 		return
 	}
-	s.section("Parts")
+	s.section("Sidecars and hooks")
 	t := newTable("Name", "Kind", "Status", "Restarts", "Started", "Last Exit", "Message")
 	t.colorColumn(2, s.style.state)
 	for _, p := range parts {

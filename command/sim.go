@@ -23,22 +23,22 @@ func newSim(m *Meta) *command {
 	return &command{
 		meta: m, name: "sim", args: "node-down|drain|scale|run <target> ...", min: 2, max: -1,
 		predict: predictSimArgs, readsInput: true, errorCode: exitPlanError,
-		synopsis: "Simulate losing a node and other changes",
+		synopsis: "Simulate node failures and other changes",
 		description: `
 Shows what would happen after one or more changes, without making them. The simulation uses the real scheduler and the
 current state of the cluster.
 
     node-down <node>       the node fails, and its instances are lost
     drain <node>           the node is drained
-    scale <name>=<count>   a task has a different number of instances
+    scale <name>=<count>   the task is scaled to <count> instances
     run <file>             a task file is submitted; - is standard input
 
 The first line says whether everything would fit. Below it are the affected jobs, the reasons why instances would not
-fit, and the nodes that change most. Instances that are already waiting for capacity do not count. Lower-priority
+fit, and the nodes that change most. Instances that are already waiting for capacity are ignored. Lower-priority
 instances can be preempted, as in the real cluster. The result is the final state: rolling updates may need more
 capacity while they are in progress.
 
-Exit codes: 0 if everything would fit, 1 if not, 255 on an error.`,
+Exit codes: 0 if everything would fit, 1 if not, 255 on error.`,
 		example: `
 $ cube sim node-down n3
 $ cube sim drain n3 scale web=12
@@ -99,7 +99,7 @@ func parseSimArgs(s *session, variables *variableFlags, args []string) (r api.Si
 			return r, errorf("unknown change %.40q: must be one of %s", word, strings.Join(simChanges(), ", "))
 		}
 		if i+1 == len(args) {
-			return r, errorf("missing argument after %s, as in 'cube sim node-down n3' or 'cube sim scale web=12'",
+			return r, errorf("missing argument after %s. Example: 'cube sim node-down n3' or 'cube sim scale web=12'",
 				word)
 		}
 		arg, what := args[i+1], api.Assumption{}

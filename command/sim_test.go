@@ -113,7 +113,7 @@ func TestSimErrors(t *testing.T) {
 		says string
 		args []string
 	}{
-		{"this command needs node-down|drain|scale|run <target>", []string{"node-down"}},
+		{"this command requires node-down|drain|scale|run <target>", []string{"node-down"}},
 		{"Did you mean node-down?", []string{"node-dwn", "n1"}},
 		{"must be one of node-down, drain, scale, run", []string{"elephant", "n1"}},
 		{"missing argument after drain", []string{"node-down", "n1", "drain"}},

@@ -22,7 +22,7 @@ func query[T any](ctx context.Context, s *session, r *readFlags,
 		}
 	}
 	if err == nil && meta.Stale && !r.stale {
-		fmt.Fprintln(s.Stderr, "Warning: not confirmed by the leader. The data may be out of date")
+		fmt.Fprintln(s.Stderr, "Warning: the response was not confirmed by the leader. The data may be out of date")
 	}
 	return v, err
 }

@@ -14,7 +14,7 @@ type superviseCommand struct{}
 func newSuperviseCommand(*Meta) cli.Command { return superviseCommand{} }
 
 func (superviseCommand) Help() string {
-	return "Supervises one raw_exec instance. The agent starts it."
+	return "Supervises a raw_exec instance. This command is used internally by the agent."
 }
 func (superviseCommand) Synopsis() string      { return "Supervise one raw_exec instance" }
 func (superviseCommand) Run(args []string) int { return agent.Supervise(args) }

@@ -385,7 +385,7 @@ func TestJSONAndTemplates(t *testing.T) {
 			p.cube(1, append(strings.Fields(line), "-json", "-t", "x")...)
 			p.complains("-json cannot be combined with -t")
 			p.cube(1, append(strings.Fields(line), "-t", "{{.")...)
-			p.complains("Error parsing the template of -t: ")
+			p.complains("Error parsing the -t template: ")
 		})
 	}
 }
@@ -398,7 +398,7 @@ func TestTemplate(t *testing.T) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 		p.cube(1, "node", "status", "-t", "{{range .}}{{.Nonsense}}{{end}}")
-		p.complains("Error executing the template of -t: ")
+		p.complains("Error executing the -t template: ")
 	})
 }
 
@@ -434,7 +434,7 @@ func TestStatusWithoutLeader(t *testing.T) {
 func TestUnknownAndAmbiguousNames(t *testing.T) {
 	for line, want := range map[string]string{
 		"status nope":                       `Error: no job is named "nope"`,
-		"status shop/nope":                  `job "shop" has no task "nope", only cart, pay`,
+		"status shop/nope":                  `job "shop" has no task "nope". Available tasks: cart, pay`,
 		"stop nope":                         `Error: no job is named "nope"`,
 		"stop shop/pay":                     `cannot stop a single task`,
 		"logs nope":                         `Error: no job is named "nope"`,
@@ -453,7 +453,7 @@ func TestUnknownAndAmbiguousNames(t *testing.T) {
 		"alloc stop nope":                   `Error: no allocation matches the ID prefix "nope"`,
 		"alloc logs nope":                   `Error: no allocation matches the ID prefix "nope"`,
 		"eval status nope":                  `Error: no evaluation matches the ID prefix "nope"`,
-		"operator raft remove-peer":         `missing argument: this command needs <server>`,
+		"operator raft remove-peer":         `missing argument: this command requires <server>`,
 		"operator raft remove-peer nope":    `no Raft peer matches "nope"`,
 		"operator raft remove-peer 8c1d":    "matches 2 servers",
 		"operator raft recover -data-dir=x": "this cannot be undone. To confirm it without a terminal, use -yes",

@@ -38,25 +38,26 @@ func newTaskConvert(m *Meta) *command {
 		synopsis: "Convert a Compose file or a Nomad job",
 		description: `
 Converts a Compose file or a Nomad job to a task file. Prints it to standard output, or writes it to a file with -o.
-Settings that could not be converted are listed on standard error, with advice. Comments in the task file mark the
-places that need a decision. Use - to read from standard input.
+Settings that could not be converted are listed on standard error, with suggested alternatives. Comments in the task
+file mark the settings that you need to review. Use - to read from standard input.
 
 Files ending in .yml or .yaml are read as Compose files, those ending in .hcl or .nomad as Nomad jobs. To override
 this, use -from.
 
-Exit codes: 0 if a task file was created, even if parts are missing, 1 if not.`,
+Exit codes: 0 if a task file was created, even if some settings were not converted, and 1 otherwise.`,
 		example: `
 $ cube task convert -o shop.hcl compose.yml
 $ cube task convert -core-mhz 3200 web.nomad.hcl > web.hcl`,
 		flags: func(f *flag.FlagSet) {
-			f.StringVar(&o.out, "o", "", "Write to this `file`. It must not exist yet, unless you use -force.")
+			f.StringVar(&o.out, "o", "",
+				"Write the result to this `file`. Fails if the file exists, unless -force is set.")
 			f.BoolVar(&o.force, "force", false, "Overwrite the file given with -o.")
 			f.StringVar(&o.from, "from", "",
-				"Format of the file: `compose or nomad`. Default: depends on the file name.")
+				"Format of the file: `compose or nomad`. Default: detected from the file extension.")
 			f.StringVar(&o.name, "name", "",
 				"`Name` of the job, if the Compose file has none. Default: the name of its directory.")
 			f.IntVar(&o.coreMHz, "core-mhz", convert.DefaultCoreMHz,
-				"Number of `MHz` in a Nomad job that equal one core.")
+				"Clock speed of one core in `MHz`, used to convert Nomad's CPU values.")
 			f.BoolVar(&o.json, "json", false, "Print the task file and the findings as JSON.")
 		},
 		run: func(_ context.Context, s *session, args []string) error {
@@ -97,7 +98,7 @@ func (o *converter) convert(path string) error {
 		fmt.Fprintln(o.Stderr, printable(f.String()))
 	}
 	if o.out != "" {
-		fmt.Fprintf(o.Stdout, "Created %s with %s to check. To see what it would do, run: cube task plan %s\n",
+		fmt.Fprintf(o.Stdout, "Created %s with %s to review. To see what it would do, run: cube task plan %s\n",
 			printable(o.out), countOf(len(result.Findings), "finding"), printable(o.out))
 	}
 	return nil

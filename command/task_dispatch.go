@@ -29,20 +29,22 @@ Runs a parameterized job with a payload and metadata, or runs a periodic job now
 run is a separate job. Its instances can read the payload from the file set in dispatch_payload, and the metadata from
 CUBE_META_<key>.
 
-Waits until the job has ended, however long that takes. Ctrl-C ends the waiting, not the job.
+Waits for the job to finish, with no timeout by default. If you press Ctrl-C, the command detaches and the job keeps
+running.
 
-With -id, a request that is sent twice runs only once: the second time, the command finds the existing job and waits
-for it. If the payload or the metadata is different, the request is rejected.
+Use -id to make the request idempotent. If a job was already dispatched with that ID, the command waits for it instead
+of starting another one. If the payload or the metadata is different, the request is rejected.
 
-Exit codes: 0 if the job completed, 1 if it was not started, 2 if it failed, was stopped or did not end in time.`,
+Exit codes: 0 if the job completed, 1 if it was not started, 2 if it failed, was stopped or did not finish in time.`,
 		example: `
 $ cube task dispatch -meta size=800x600 -payload photo.json resize
 $ cube task dispatch -detach -id nightly-7 backup`,
 		flags: func(f *flag.FlagSet) {
 			o.meta = keyValues{}
 			f.Var(o.meta, "meta", "Metadata for the job, as `key=value`. Can be repeated.")
-			f.StringVar(&o.payload, "payload", "", "`File` with the payload, up to 16 KiB. Use - for standard input.")
-			f.StringVar(&o.id, "id", "", "Unique `ID` of this request, so that it runs only once.")
+			f.StringVar(&o.payload, "payload", "",
+				"`File` containing the payload, up to 16 KiB. Use - for standard input.")
+			f.StringVar(&o.id, "id", "", "Unique request `ID`, which prevents the job from being dispatched twice.")
 			f.BoolVar(&o.follow.detach, "detach", false, "Do not wait. Print the name of the job and return.")
 			f.BoolVar(&o.follow.json, "json", false, "Do not wait. Print the API's response as JSON.")
 			f.BoolVar(&o.follow.verbose, "verbose", false, "Show full IDs and exact times.")
@@ -91,8 +93,8 @@ func readPayload(stdin io.Reader, path string) ([]byte, error) {
 	}
 	if len(b) > api.MaxPayload {
 		return nil,
-			failed(errors.New("the payload is too large: the limit is 16 KiB. Store it where the task can download "+
-				"it, and pass the address"), "reading %q", path)
+			failed(errors.New("the payload is too large: the limit is 16 KiB. "+
+				"Store it where the task can download it, and pass its URL instead"), "reading %q", path)
 	}
 	return b, nil
 }

@@ -210,7 +210,7 @@ func TestDispatchErrors(t *testing.T) {
 			`the payload is too large: the limit is 16 KiB`: {"-payload",
 				writePayload(t, api.MaxPayload+1)},
 			`no such file or directory`:             {"-payload", "/no/such/file"},
-			`must have the form name=value`:         {"-meta", "size"},
+			`must be in the form name=value`:        {"-meta", "size"},
 			`must be a duration such as 90s or 10m`: {"-timeout", "soon"},
 		} {
 			p.fresh()

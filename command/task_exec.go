@@ -40,16 +40,17 @@ func newTaskExec(m *Meta) *command {
 		errorCode: exitExec, readsInput: true,
 		synopsis: "Run a command in a running instance",
 		description: `
-Runs a command in a running instance, with the instance's environment, directory and user. Put -- in front of the
-command. It does not run in a shell.
+Runs a command in a running instance, with the instance's environment, directory and user. Use -- to separate the
+command from Cube's options. The command is executed directly, not through a shell.
 
 Without -instance, the command runs in the first running instance. If the job has several tasks, use job/task.
 
-Use -it for an interactive shell. Without -t, signals are passed on to the command, and the third Ctrl-C ends it.
+Use -it for an interactive shell. Without -t, signals are forwarded to the command. Press Ctrl-C three times to
+terminate it.
 
-The exit code is that of the command. If Cube prints an error message, 125 means that Cube failed, 126 that the command
-could not be started, and 127 that it was not found. The command also ends if the instance stops or the connection
-breaks. Cube has no access control yet: anyone who can connect to the agent can run commands.`,
+Exits with the command's exit code. If Cube prints an error message, 125 means that Cube failed, 126 that the command
+could not be started, and 127 that it was not found. The command is terminated if the instance stops or the connection
+is lost. Cube has no access control yet: anyone who can connect to the agent can run commands.`,
 		example: `
 $ cube task exec -it web -- sh
 $ cube task exec web -instance 2 -- cat /etc/hosts
@@ -138,7 +139,7 @@ func (s *session) instanceFor(ctx context.Context, cluster api.Cluster, name str
 		slots = append(slots, strconv.Itoa(a.Slot))
 	}
 	if len(slots) == 0 {
-		return nil, api.Errorf(api.CodeNotFound, "instance %d not found, no instance is running", instance)
+		return nil, api.Errorf(api.CodeNotFound, "instance %d not found. No instances are running", instance)
 	}
 	return nil, api.Errorf(api.CodeNotFound, "instance %d not found. Running instances: %s", instance,
 		api.FirstOf(slots, 10))
@@ -154,7 +155,7 @@ func (s *session) exec(ctx context.Context, cluster api.Cluster, a *api.Allocati
 	}
 	stdin, isTTY := terminalOf(s.Stdin)
 	if o.tty && !isTTY {
-		return -1, api.Errorf(api.CodeInvalid, "-t requires standard input to be a terminal. In scripts, leave it out")
+		return -1, api.Errorf(api.CodeInvalid, "-t requires standard input to be a terminal. Omit -t in scripts")
 	}
 	ctx, signals, stop := relaySignals(ctx, stdin, o.tty)
 	defer stop()

@@ -34,7 +34,7 @@ $ cube task explain -node n2 web`,
 		flags: func(f *flag.FlagSet) {
 			read.declareData(f)
 			f.BoolVar(&read.verbose, "verbose", false, "Show full IDs and exact times, and list every node.")
-			f.StringVar(&node, "node", "", "Show all checks of one `node`, given by name or ID prefix.")
+			f.StringVar(&node, "node", "", "Show the result of each filter for this `node` (name or ID prefix).")
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
 			if err := read.check(); err != nil {
@@ -70,7 +70,7 @@ func selectTaskAndNode(d *api.JobDiagnosis, task, node string) error {
 		}
 		d.Tasks = slices.DeleteFunc(d.Tasks, func(t api.TaskDiagnosis) bool { return t.Task != task })
 		if len(d.Tasks) == 0 {
-			return api.Errorf(api.CodeNotFound, "job %q has no task %q, only %s", d.Job, task,
+			return api.Errorf(api.CodeNotFound, "job %q has no task %q. Available tasks: %s", d.Job, task,
 				strings.Join(names, ", "))
 		}
 	}
@@ -91,7 +91,7 @@ func selectTaskAndNode(d *api.JobDiagnosis, task, node string) error {
 		case len(found) == 0:
 			return fmt.Errorf("no node matches %q (name or ID prefix)", node)
 		case len(found) > 1:
-			return fmt.Errorf("%q matches %d nodes. Use a longer prefix of the ID", node, len(found))
+			return fmt.Errorf("%q matches %d nodes. Use a longer ID prefix", node, len(found))
 		}
 		t.Nodes, t.Nearest = found, -1
 		if len(found[0].Failures) > 0 {

@@ -134,10 +134,10 @@ func TestExplainGroupsManyNodes(t *testing.T) {
 
 func TestExplainErrors(t *testing.T) {
 	for _, c := range []struct{ args, want string }{
-		{"web/db", `job "web" has no task "db", only web`},
+		{"web/db", `job "web" has no task "db". Available tasks: web`},
 		{"-node aa web", `"aa" matches 2 nodes`},
 		{"-node n9 web", `no node matches "n9"`},
-		{"", "missing argument: this command needs <name>"},
+		{"", "missing argument: this command requires <name>"},
 		{"nobody", `job "nobody" not found`},
 	} {
 		p := explainTerminal(t, newFakeCluster())

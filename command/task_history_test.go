@@ -89,7 +89,7 @@ func TestTag(t *testing.T) {
 	if d := cmp.Diff(c.asks, any(api.TagRequest{Tag: "stable", Remove: true})); d != "" {
 		t.Error(d)
 	}
-	for args, want := range map[string]string{"web": "this command needs <name> <version> <tag>",
+	for args, want := range map[string]string{"web": "this command requires <name> <version> <tag>",
 		"web stable": "<name> <version> <tag>", "-delete web 3 stable": "usage: cube task tag -delete <name> <tag>"} {
 		c.asks = nil
 		p = newTerminal(t, c)
@@ -142,10 +142,10 @@ func TestRevertAndScaleErrors(t *testing.T) {
 	for args, want := range map[string]string{
 		"scale web many": `count must be between 0 and 100000, got "many"`, "scale web -- -1": "count must be between",
 		"scale web -1": "count must be between", "scale web 100001": "count must be between",
-		"scale web": "this command needs <name> <count>", "scale nobody 3": `Error: job "nobody" not found`,
+		"scale web": "this command requires <name> <count>", "scale nobody 3": `Error: job "nobody" not found`,
 		"restart nobody": `Error: job "nobody" not found`, "restart -instance x web": "must be between 0 and 99999",
 		"restart -instance -1 web":    "must be between 0 and 99999",
-		"revert":                      "this command needs <name> [version]",
+		"revert":                      "this command requires <name> [version]",
 		"revert nobody 3":             `Error: job "nobody" not found`,
 		"revert -check-index x web 3": "must be a number such as 42",
 	} {

@@ -16,8 +16,8 @@ func newTaskInspect(m *Meta) *command {
 		meta: m, name: "task inspect", args: "<name>", min: 1, max: 1, predict: predictJobs,
 		synopsis: "Print the task file of a job",
 		description: `
-Prints a job's task file exactly as it was submitted. Any variables that were set and any later change of the count
-are reported on standard error. Sensitive values are never shown.
+Prints a job's task file exactly as it was submitted. Any variables that were set and any later scaling are reported
+on standard error. Sensitive values are never shown.
 
 With -json, prints the full job specification, including defaults.`,
 		example: `

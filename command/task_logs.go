@@ -18,8 +18,8 @@ instance, and the lines are sorted by time. The logs include the last 256 KiB fr
 they also include instances that have been replaced. For a periodic or parameterized job, shows the latest run.
 
 With -f, the command follows the logs until the job ends. It also shows new instances, and it reconnects if a server
-or an agent fails. If the logs of an instance cannot be read, the command prints the error and shows the other logs.
-Without -f, the exit code is then 1.`,
+or an agent fails. If the logs of an instance cannot be read, the command prints an error and continues with the other
+instances. In that case it exits with 1, unless -f is set.`,
 		example: `
 $ cube task logs web -f -tail 20
 $ cube task logs web -since 10m -stderr

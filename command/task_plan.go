@@ -26,12 +26,12 @@ func newTaskPlan(m *Meta) *command {
 		synopsis:  "Show what running a task file would change",
 		description: `
 Shows what 'cube task run' would change, without changing anything: the differences from the current version (+ added,
-- removed, ~ changed), which instances would be replaced, how they would be updated, where new ones would run, and what
-would not fit. Use - to read from standard input.
+- removed, ~ changed), which instances would be replaced, how they would be updated, where new ones would run, and
+what would not fit. Use - to read from standard input.
 
 The last line is a command that runs the file only if nothing has changed since the plan.
 
-Exit codes: 0 if there are no changes, 1 if there are, 255 on an error.`,
+Exit codes: 0 if there are no changes, 1 if there are, 255 on error.`,
 		example: "$ cube task plan web.hcl",
 		flags: func(f *flag.FlagSet) {
 			variables.declare(f)

@@ -14,12 +14,12 @@ func newTaskRestart(m *Meta) *command {
 		meta: m, name: "task restart", args: "<name>", min: 1, max: 1, predict: predictJobs,
 		synopsis: "Restart a job",
 		description: `
-Replaces the instances of a job with new ones, step by step as in an update, according to each task's update block. If
-a new instance does not become healthy, the restart stops and the remaining instances keep running. Instances that
-failed permanently are started again.
+Performs a rolling restart of a job, replacing its instances according to each task's update block. If a new instance
+does not become healthy, the restart stops and the remaining instances keep running. Instances that failed permanently
+are started again.
 
-To restart one task, use job/task. To restart single instances, use -instance. A restart creates a new version and a
-deployment, so you can pause it with 'cube deployment pause'. You cannot restart a job that is stopped or being
+To restart one task, use job/task. To restart individual instances, use -instance. A restart creates a new version and
+a deployment, so you can pause it with 'cube deployment pause'. You cannot restart a job that is stopped or being
 deployed. Completed instances of a batch job are not restarted.
 
 Waits for the result like 'cube task run', with the same exit codes.`,

@@ -14,9 +14,9 @@ func newTaskScale(m *Meta) *command {
 		meta: m, name: "task scale", args: "<name> <count>", min: 2, max: 2, predict: predictJobs,
 		synopsis: "Change the number of instances of a task",
 		description: `
-Changes the number of instances of a task. The remaining instances are not restarted. If the job has several tasks, use
-job/task. Scaling does not create a new version. It does not change your task file either: when you run the file again,
-its count applies again.
+Changes the number of instances of a task. The remaining instances are not restarted. If the job has several tasks,
+use job/task. Scaling does not create a new version. The next time you run the task file, the count is reset to the
+value in the file.
 
 Waits for the result like 'cube task run', with the same exit codes.`,
 		example: `

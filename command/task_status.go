@@ -36,7 +36,7 @@ $ cube task status web`,
 			}
 			jobs, err := query(ctx, s, &read, cluster.ListJobs)
 			if err != nil {
-				return failed(err, "listing the jobs")
+				return failed(err, "listing jobs")
 			}
 			if done, err := read.emit(s, jobs); done {
 				return err

@@ -21,7 +21,7 @@ func (o *stopFlags) declare(f *flag.FlagSet) {
 	f.BoolVar(&o.detach, "detach", false, "Do not wait. Print the ID of the evaluation and return.")
 	f.BoolVar(&o.verbose, "verbose", false, "Show full IDs and exact times.")
 	f.BoolVar(&o.noDelay, "no-shutdown-delay", false,
-		"Skip the task's shutdown_delay, also for instances that are already waiting for it.")
+		"Skip the task's shutdown_delay, even for instances that are already shutting down.")
 	timeoutVar(f, &o.timeout, "")
 }
 
@@ -36,8 +36,8 @@ func newTaskStop(m *Meta) *command {
 Stops all instances of a job. The job and its version history are kept, and 'cube task run' starts it again. With
 -purge, the job is deleted once all its instances have stopped.
 
-Waits until all instances have stopped. Ctrl-C ends the waiting, not the stop. The exit code is 2 if some instances
-did not stop in time.`,
+Waits until all instances have stopped. Pressing Ctrl-C detaches without canceling the request. The exit code is 2 if
+some instances did not stop in time.`,
 		example: "$ cube task stop web",
 		flags: func(f *flag.FlagSet) {
 			o.declare(f)
@@ -50,8 +50,8 @@ did not stop in time.`,
 			name, task := splitName(args[0])
 			if task != "" && task != name {
 				return failed(api.Errorf(api.CodeInvalid,
-					"cannot stop a single task. Stop the whole job with 'cube task stop %s', or remove the task "+
-						"from the task file and run it", name), "stopping %q", args[0])
+					"cannot stop a single task. Stop the whole job with 'cube task stop %s', "+
+						"or remove the task from the task file and run it", name), "stopping %q", args[0])
 			}
 			cluster, err := s.cluster()
 			if err != nil {

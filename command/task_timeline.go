@@ -20,7 +20,7 @@ Shows the history of a job, newest last: new versions and who submitted them, wh
 restarts, failures, lost nodes and stops. Repeated events are combined into one line with the time of the latest one.
 For a periodic or parameterized job, shows its runs. With job/task, shows only the instances of that task.
 
-The servers store the last 100 lines of each job.`,
+The servers store the last 100 entries for each job.`,
 		example: `
 $ cube task timeline web
 $ cube task timeline -n 10 shop/web`,

@@ -17,8 +17,8 @@ func newTaskValidate(m *Meta) *command {
 		readsInput: true,
 		synopsis:   "Check a task file",
 		description: `
-Checks a task file without a connection to the cluster. Use - to read from standard input. With -json or -t, prints
-the jobs in the file with all defaults.`,
+Validates a task file locally, without connecting to the cluster. Use - to read from standard input. With -json or -t,
+prints the jobs in the file with defaults filled in.`,
 		example: "$ cube task validate web.hcl",
 		flags: func(f *flag.FlagSet) {
 			variables.declare(f)

@@ -48,7 +48,8 @@ $ cube top -job web`,
 				return topOnce(ctx, s, cluster, &o, scope)
 			}
 			if !s.isTerminal() {
-				return failed(errors.New("standard output is not a terminal. Use -once instead"), "showing the cluster")
+				return failed(errors.New("standard output is not a terminal. Use -once instead"),
+					"starting the live view")
 			}
 			return watchTop(ctx, s, newTopModel(ctx, s, cluster, scope, o.order))
 		},
@@ -112,10 +113,10 @@ func topOnce(ctx context.Context, s *session, cluster api.Cluster, o *topOptions
 	var d topData
 	var err error
 	if d.Nodes, _, err = cluster.ListNodes(ctx, api.Query{}); err != nil {
-		return failed(err, "listing the nodes")
+		return failed(err, "listing nodes")
 	}
 	if d.Jobs, _, err = cluster.ListJobs(ctx, api.Query{}); err != nil {
-		return failed(err, "listing the jobs")
+		return failed(err, "listing jobs")
 	}
 	var q api.UsageQuery
 	switch {
@@ -171,7 +172,7 @@ func watchTop(ctx context.Context, s *session, model *topModel) error {
 	cancel()
 	model.reading.close()
 	if err != nil && ctx.Err() == nil {
-		return failed(err, "showing the cluster")
+		return failed(err, "starting the live view")
 	}
 	return nil
 }

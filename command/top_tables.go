@@ -198,7 +198,7 @@ func (d *topData) summary() string {
 			used = used.Add(api.Resources{CPU: n.Load.CPU, Memory: n.Load.Memory})
 		}
 	}
-	return fmt.Sprintf("%d of %s ready, %s running of %s; CPU %s used, %s reserved; memory %s used, %s reserved",
+	return fmt.Sprintf("%d of %s ready, %s running in %s; CPU %s used, %s reserved; memory %s used, %s reserved",
 		ready, countOf(len(d.Nodes), "node"), countOf(running, "instance"), countOf(len(d.Jobs), "job"),
 		cpuShare(used.CPU, total.CPU), api.FormatCPU(held.CPU), mibShare(used.Memory, total.Memory),
 		api.FormatMiB(held.Memory))

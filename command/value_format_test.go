@@ -66,7 +66,7 @@ func TestReorder(t *testing.T) {
 		{"-timeout=3s web.hcl --detach=false", "-timeout=3s --detach=false", "web.hcl", ""},
 		{"-n -1 -", "-n -1", "-", ""},
 		{"-detach -- -web.hcl -timeout", "-detach", "-web.hcl -timeout", ""},
-		{"web.hcl -timeout", "", "", "flag -timeout needs a value"},
+		{"web.hcl -timeout", "", "", "flag -timeout requires a value"},
 		{"web.hcl -timout 3s", "", "", "unknown flag -timout. Did you mean -timeout?"},
 		{"web.hcl --frobnicate", "", "", "unknown flag -frobnicate"},
 	} {

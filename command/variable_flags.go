@@ -61,7 +61,7 @@ func (v *variableFlags) collect(m *Meta, source []byte) (map[string]string, erro
 	for _, path := range v.files {
 		values, err := readVariables(path)
 		if err != nil {
-			return nil, failed(err, "reading the variables of %q", path)
+			return nil, failed(err, "reading variables from %q", path)
 		}
 		maps.Copy(all, values)
 	}

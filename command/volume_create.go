@@ -17,7 +17,7 @@ func newVolumeCreate(m *Meta) *command {
 		meta: m, name: "volume create", args: "<name>", min: 1, max: 1,
 		synopsis: "Create a volume on a node",
 		description: `
-Creates a volume: an empty directory on a node that tasks can mount by its name. It exists until you run 'cube volume
+Creates a volume: an empty directory on a node that tasks can mount by name. It exists until you run 'cube volume
 delete'. Tasks that use the volume only run on this node.
 
 If a volume with this name was deleted on the node without -data, the new volume contains its data.`,
@@ -25,8 +25,8 @@ If a volume with this name was deleted on the node without -data, the new volume
 $ cube volume create -node n1 db-data
 $ cube volume create -node n1 -access single-writer queue`,
 		flags: func(f *flag.FlagSet) {
-			f.StringVar(&node, "node", "", "`Node` for the volume, given by name or ID prefix.")
-			f.StringVar(&access, "access", "", "`Access` that tasks may request: "+strings.Join(api.AccessModes(),
+			f.StringVar(&node, "node", "", "`Node` to create the volume on (name or ID prefix).")
+			f.StringVar(&access, "access", "", "`Access` mode that tasks may request: "+strings.Join(api.AccessModes(),
 				", ")+". Default: "+api.AccessMultiWriter+".")
 			read.declareData(f)
 		},
@@ -36,7 +36,7 @@ $ cube volume create -node n1 -access single-writer queue`,
 			}
 			order := api.VolumeOrder{Name: args[0], Node: node, Access: access}
 			if node == "" {
-				return errors.New("missing flag -node: on which node should the volume be created?")
+				return errors.New("the -node flag is required")
 			}
 			if err := order.Check(); err != nil {
 				return err

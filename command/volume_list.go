@@ -12,10 +12,10 @@ func newVolumeList(m *Meta) *command {
 		meta: m, name: "volume list", max: 0,
 		synopsis: "List the volumes of all nodes",
 		description: `
-Lists the volumes of all nodes. Volumes with the same name on different nodes have different data.`,
+Lists the volumes of all nodes. Volumes with the same name on different nodes do not share data.`,
 		example: "$ cube volume list",
 		flags:   read.declare,
-		run: readAndShow(&read, "listing the volumes", func(ctx context.Context, s *session, c api.Cluster,
+		run: readAndShow(&read, "listing volumes", func(ctx context.Context, s *session, c api.Cluster,
 			_ []string) ([]*api.VolumeView, error) {
 			return query(ctx, s, &read, c.ListVolumes)
 		}, printVolumes),

@@ -55,8 +55,8 @@ func (c *runCondition) checkCanaries(d *api.DeploymentView) outcome {
 		reverts = reverts || t.Update.AutoRevert
 	}
 	if canaries > 0 && ready && !automatic {
-		return metOutcome("job %q version %d: %d of %d canaries healthy. To update the rest, run 'cube deployment "+
-			"promote %s'",
+		return metOutcome(
+			"job %q version %d: %d of %d canaries healthy. To update the rest, run 'cube deployment promote %s'",
 			c.name, c.version, canaries, canaries, c.name)
 	}
 	return outcome{hasDeadline: reverts || canaries > 0}

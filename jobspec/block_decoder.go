@@ -48,7 +48,7 @@ func attributes(b *hclsyntax.Body) []*hclsyntax.Attribute {
 // label returns the block's label. It records an error unless there is exactly one.
 func (p *parser) label(b *hclsyntax.Block) (string, bool) {
 	if len(b.Labels) != 1 {
-		p.addf(b.DefRange(), "%s requires one name: write %s \"name\" { ... }", b.Type, b.Type)
+		p.addf(b.DefRange(), "%s requires exactly one name: use %s \"name\" { ... }", b.Type, b.Type)
 		return "", false
 	}
 	return b.Labels[0], true
@@ -201,9 +201,10 @@ func (b *body) stringMap(name string, to *map[string]string, opts evalOptions) (
 	if v, rng, ok := b.value(name, opts); ok {
 		switch t := v.Type(); {
 		case len(out) > 0:
-			b.p.addf(b.attr(name).NameRange, "%s is defined both as a block and as an attribute; use one of them", name)
+			b.p.addf(b.attr(name).NameRange, "%s is defined both as a block and as an attribute; remove one of them",
+				name)
 		case v.IsMarked():
-			b.p.addf(rng, "a name in %s must not be sensitive; only values can be", name)
+			b.p.addf(rng, "keys in %s cannot be sensitive, only values", name)
 		case !t.IsObjectType() && !t.IsMapType():
 			b.p.addf(rng, `%s must be a map such as { NAME = "value" }, not %s`, name, typeName(t))
 		default:
@@ -234,7 +235,7 @@ func (b *body) each(kind string, labels int, read func(*body)) {
 		}
 		switch {
 		case len(block.Labels) != labels && labels == 0:
-			b.p.addf(block.LabelRanges[0], "%s does not take a name: write %s { ... }", kind, kind)
+			b.p.addf(block.LabelRanges[0], "%s does not take a name: use %s { ... }", kind, kind)
 			continue
 		case len(block.Labels) != labels:
 			b.p.label(block)
@@ -304,7 +305,7 @@ func (b *body) finish() {
 		switch {
 		case slices.Contains(b.blocks, block.Type):
 		case slices.Contains(b.attrs, block.Type):
-			b.p.addf(block.TypeRange, "%s is not a block: write %s = ...", block.Type, block.Type)
+			b.p.addf(block.TypeRange, "%s is an attribute, not a block: use %s = ...", block.Type, block.Type)
 		default:
 			b.reportUnknownKey(block.Type, block.TypeRange, known)
 		}

@@ -100,7 +100,7 @@ func (p *parser) validConditionAt(r *body, example string, outer int, apply func
 		return false
 	}
 	if given := r.block.Body.Attributes; given["attribute"] == nil && given["distinct_hosts"] == nil {
-		p.addf(r.block.DefRange(), "attribute is missing, such as %q", example)
+		p.addf(r.block.DefRange(), "attribute is required, for example %q", example)
 		return false
 	}
 	t := api.DefaultTask("x")

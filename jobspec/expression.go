@@ -133,7 +133,7 @@ func (e *expression) resolve(t *hclsyntax.ScopeTraversalExpr) {
 		return
 	case root != "var" && root != "local":
 		e.addf(t.SrcRange, "unknown name %q%s", root,
-			cmp.Or(e.p.rootHint(root), `; put strings in quotes, and write var.NAME or local.NAME for a value`))
+			cmp.Or(e.p.rootHint(root), `; put strings in quotes, or use var.NAME or local.NAME to refer to a value`))
 		return
 	}
 	name := ""
@@ -164,8 +164,8 @@ func (e *expression) resolve(t *hclsyntax.ScopeTraversalExpr) {
 	}
 	if runtime && e.opaque > 0 {
 		e.addf(t.SrcRange,
-			"%s.%s contains a name that is only known when an instance starts, so it cannot be compared or changed "+
-				"here", root, name)
+			"%s.%s contains a variable that is only known when an instance starts, "+
+				"so it cannot be compared or transformed", root, name)
 	}
 	e.runtime = e.runtime || runtime
 	if e.refs[root] == nil {

@@ -33,8 +33,8 @@ func (e *expression) withinLimits(x hclsyntax.Expression, opts evalOptions) bool
 		e.p.exhausted = true
 	case e.runtime && opts&runtimeNames == 0:
 		e.addf(x.Range(),
-			"run-time names such as ${node.name} are only allowed in image, command, args, user, work_dir, env and "+
-				"config")
+			"runtime variables such as ${node.name} are only allowed in image, command, args, user, work_dir, "+
+				"env and config")
 	}
 	return !e.failed
 }
@@ -70,12 +70,12 @@ func (p *parser) checkOperands(e *expression, ctx *hcl.EvalContext) bool {
 	key := func(v cty.Value) bool { return number(v) || v.Type() == cty.String && len(v.AsString()) <= maxIndex }
 	// Check inner operands first, so that it is safe to evaluate the outer ones.
 	for _, x := range slices.Backward(e.numbers) {
-		if !check(x, number, "must be a number, and not an extremely large or small one") {
+		if !check(x, number, "must be a number within the supported range") {
 			return false
 		}
 	}
 	for _, x := range slices.Backward(e.keys) {
-		if !check(x, key, "must be a number or a short string") {
+		if !check(x, key, "the index must be a number or a short string") {
 			return false
 		}
 	}

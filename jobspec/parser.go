@@ -65,7 +65,7 @@ func (p *parser) readFile(root *hclsyntax.Body) []*api.Job {
 			p.declareVariable(b)
 		case "locals":
 			if len(b.Labels) > 0 {
-				p.addf(b.LabelRanges[0], "locals does not take a name: write locals { ... }")
+				p.addf(b.LabelRanges[0], "locals does not take a name: use locals { ... }")
 			}
 			p.declareLocals(b)
 		}
@@ -98,7 +98,8 @@ func (p *parser) readFile(root *hclsyntax.Body) []*api.Job {
 		}
 	}
 	if len(jobs) == 0 && len(p.list) == 0 {
-		p.addf(hcl.Range{Start: hcl.InitialPos}, `the file defines no task; write task "web" { image = "..." }`)
+		p.addf(hcl.Range{Start: hcl.InitialPos},
+			`the file defines no tasks; add one, such as task "web" { image = "..." }`)
 	}
 	source := p.source()
 	kept := len(source.HCL)

@@ -44,7 +44,7 @@ func (p *parser) readPlacement(b *body, t *api.Task) {
 		r.each("target", 1, func(target *body) {
 			st := api.SpreadTarget{Value: target.block.Labels[0]}
 			if target.attr("percent") == nil {
-				p.addf(target.block.DefRange(), "percent is missing")
+				p.addf(target.block.DefRange(), "percent is required")
 			}
 			target.integer("percent", &st.Percent, 0, 100)
 			s.Targets = append(s.Targets, st)

@@ -177,8 +177,8 @@ task "t" {
 		t.Errorf("%+v", task)
 	}
 	for src, want := range map[string]string{
-		"a = 1\nb {}\n": "prod.vars:2:1: a variables file contains only name = value; blocks belong in the task " +
-			"file",
+		"a = 1\nb {}\n": "prod.vars:2:1: a variables file can only contain name = value assignments; " +
+			"blocks belong in the task file",
 		"a = null":          "prod.vars:1:5: a must not be null",
 		"a = var.b":         "prod.vars:1:5: ",
 		"a = ((1":           "prod.vars:1:6: ( is never closed",

@@ -20,7 +20,7 @@ func (e *expression) deferRuntimeName(part hclsyntax.Expression) hclsyntax.Expre
 	// Replace invalid names too, so that they are only reported once.
 	kept := &hclsyntax.LiteralValueExpr{Val: cty.StringVal("${" + name + "}"), SrcRange: t.SrcRange}
 	if !ok {
-		e.addf(t.SrcRange, "[ ] is not supported for run-time names; write ${%s.KEY}", t.Traversal.RootName())
+		e.addf(t.SrcRange, "index syntax is not supported for runtime variables; use ${%s.KEY}", t.Traversal.RootName())
 		return kept
 	}
 	if !strings.HasPrefix(name, "CUBE_") {
@@ -34,7 +34,7 @@ func (e *expression) deferRuntimeName(part hclsyntax.Expression) hclsyntax.Expre
 	}
 	e.runtime = true
 	if e.opaque > 0 {
-		e.addf(t.SrcRange, "%s is only known when an instance starts, so it cannot be compared or changed here", name)
+		e.addf(t.SrcRange, "%s is only known when an instance starts, so it cannot be compared or transformed", name)
 	}
 	return kept
 }

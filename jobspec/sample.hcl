@@ -1,12 +1,12 @@
-# A task runs an image, in one or more instances.
+# A task runs one or more instances of an image.
 #
-#   cube task run web.hcl       start it, or update it after a change to this file
+#   cube task run web.hcl       start it, or update it after editing this file
 #   cube task status web        show its instances
 #   cube task logs web -f       follow its logs
 #   cube task stop web          stop it
 
 variable "image" {
-  description = "image to run; for another one: cube task run -var image=nginx:alpine web.hcl"
+  description = "Image to run. To override it: cube task run -var image=nginx:alpine web.hcl"
   default     = "nginx:1.29"
 }
 
@@ -14,8 +14,8 @@ task "web" {
   image = var.image
   count = 2
 
-  # nginx listens on port 80 of its container. Each instance also gets a free
-  # port of its node. "cube task status web" shows the address.
+  # nginx listens on port 80 in the container. Each instance also gets a free
+  # port on its node. "cube task status web" shows the address.
   port "http" {
     to = 80
   }
@@ -29,7 +29,7 @@ task "web" {
     memory = 64  # MiB
   }
 
-  # Failed instances restart with growing delays. These are the defaults. With
+  # Failed instances restart with a backoff. These are the defaults. With
   # mode = "fail" and attempts = 3, Cube gives up after three restarts.
   restart {
     delay     = "1s"

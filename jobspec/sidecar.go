@@ -57,7 +57,7 @@ func partHints(kind api.PartKind) map[string]string {
 	case api.KindSidecar:
 		hints["timeout"] = "; a sidecar runs as long as the main container"
 	case api.KindPoststop:
-		hints["restart"] = "; a poststop runs only once"
+		hints["restart"] = "; a poststop hook runs only once"
 	}
 	return hints
 }

@@ -92,7 +92,7 @@ func (p *parser) checkNesting(tokens hclsyntax.Tokens) bool {
 		top := &stack[len(stack)-1]
 		switch {
 		case t.Type == hclsyntax.TokenTemplateControl:
-			p.addf(t.Range, "%s is not supported in a task file; write %%%%{ for the text itself", "%{")
+			p.addf(t.Range, "%s is not supported in a task file; write %%%%{ to escape it", "%{")
 			return false
 		case opens(t.Type):
 			if len(stack) > maxNesting {
@@ -103,12 +103,12 @@ func (p *parser) checkNesting(tokens hclsyntax.Tokens) bool {
 			stack = append(stack, level{open: t})
 		case closes(t.Type):
 			if len(stack) == 1 || closer(top.open.Type) != t.Type {
-				p.addf(t.Range, "unexpected %s: it does not match an open bracket", quoted(t))
+				p.addf(t.Range, "unexpected %s: no matching opening bracket", quoted(t))
 				return false
 			}
 			stack = stack[:len(stack)-1]
 		case t.Type == hclsyntax.TokenQuotedNewline:
-			p.addf(top.open.Range, "the string is not closed on this line; use <<EOT ... EOT for several lines")
+			p.addf(top.open.Range, "unterminated string; use <<EOT ... EOT for multi-line strings")
 			return false
 		case t.Type == hclsyntax.TokenNumberLit:
 			if message := numberError(t.Bytes); message != "" {

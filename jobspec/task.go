@@ -22,7 +22,7 @@ func (p *parser) readTask(b *body, j *api.Job) *api.Task {
 	b.textWith("user", &t.User, runtimeNames)
 	b.textWith("work_dir", &t.WorkDir, runtimeNames)
 	b.duration("shutdown_delay", &t.ShutdownDelay)
-	b.positiveDuration("max_run_duration", &t.MaxRunDuration, "run without a limit")
+	b.positiveDuration("max_run_duration", &t.MaxRunDuration, "run without a time limit")
 	b.duration("kill_timeout", &t.KillTimeout)
 	b.text("kill_signal", &t.KillSignal)
 	b.stringMap("meta", &t.Meta, 0)

@@ -136,7 +136,7 @@ func plural(t cty.Type) string {
 	case cty.Number:
 		return "numbers"
 	case cty.Bool:
-		return "true and false"
+		return "booleans"
 	}
 	return "strings"
 }

@@ -72,8 +72,9 @@ func (p *parser) declareDefault(v *variable, name string, a *hclsyntax.Attribute
 	case defaultValue.IsNull():
 		p.addf(a.Expr.Range(), "default must not be null; remove it to make the variable required")
 	case v.sensitive:
-		p.addf(a.NameRange, "default is not allowed in a sensitive variable, because the file is stored with the job: "+
-			"set the value with CUBE_VAR_%s", name)
+		p.addf(a.NameRange,
+			"default is not allowed in a sensitive variable, because the file is stored with the job: "+
+				"set the value with CUBE_VAR_%s", name)
 	default:
 		if v.typ == cty.NilType {
 			if v.typ, ok = inferType(defaultValue); !ok {
@@ -83,7 +84,7 @@ func (p *parser) declareDefault(v *variable, name string, a *hclsyntax.Attribute
 		}
 		converted, err := convertTo(defaultValue, v.typ)
 		if err != nil {
-			p.addf(a.Expr.Range(), "default must be %s, as declared by type, %s", typeName(v.typ), err)
+			p.addf(a.Expr.Range(), "default must be %s to match the declared type, %s", typeName(v.typ), err)
 			break
 		}
 		v.defaultValue = converted
@@ -122,8 +123,8 @@ func (p *parser) setVariables() {
 		case !v.missing:
 			v.missing = true
 			p.addf(v.rng,
-				"variable %q has no value; set it with -var %s=..., in a -var-file, or with CUBE_VAR_%s in the "+
-					"environment", name, name, name)
+				"variable %q has no value; "+
+					"set it with -var %s=..., in a -var-file, or with CUBE_VAR_%s in the environment", name, name, name)
 		}
 		if v.sensitive && !v.missing {
 			v.value = markSensitive(v.value)
@@ -224,7 +225,8 @@ func ParseVariables(src []byte, fileName string) (map[string]string, error) {
 		return nil, p.err()
 	}
 	for _, b := range body.Blocks {
-		p.addf(b.DefRange(), "a variables file contains only name = value; blocks belong in the task file")
+		p.addf(b.DefRange(),
+			"a variables file can only contain name = value assignments; blocks belong in the task file")
 	}
 	for _, a := range attributes(body) {
 		v, ok := p.value(a.Expr, runtimeNames|wantString)

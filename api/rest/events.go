@@ -121,7 +121,7 @@ func (c *Client) Events(ctx context.Context, r api.EventRequest, handle func(api
 		case errors.Is(err, io.EOF) && !r.Follow && marked && len(batch.Events) == 0:
 			return nil
 		case err != nil:
-			return api.Errorf(api.CodeUnavailable, "the events from %s were interrupted: %w", c.address, err)
+			return api.Errorf(api.CodeUnavailable, "the event stream from %s was interrupted: %w", c.address, err)
 		case line.Error != nil:
 			return line.Error
 		case line.Type != "":

@@ -22,7 +22,7 @@ func internalHandler[In, Out any](f func(ctx context.Context, in *In) (*Out, err
 		if err != nil {
 			var tooLarge *http.MaxBytesError
 			if errors.As(err, &tooLarge) {
-				err = api.Errorf(api.CodeTooLarge, "%s: the request body must have at most %d bytes", r.URL.Path,
+				err = api.Errorf(api.CodeTooLarge, "%s: the request body must not exceed %d bytes", r.URL.Path,
 					maxInternalBody)
 			}
 			writeError(w, err)

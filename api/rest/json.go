@@ -36,14 +36,14 @@ func readJSON(w http.ResponseWriter, r *http.Request, v any) error {
 	var wrongType *json.UnmarshalTypeError
 	switch {
 	case errors.As(err, &tooLarge):
-		return api.Errorf(api.CodeTooLarge, "the request body must have at most %d bytes", maxJSONBody)
+		return api.Errorf(api.CodeTooLarge, "the request body must not exceed %d bytes", maxJSONBody)
 	case errors.As(err, &wrongType):
 		return api.Errorf(api.CodeInvalid, "invalid JSON in the request body: %s must be %s, got %s",
 			cmp.Or(wrongType.Field, "the value"), typeName(wrongType.Type), wrongType.Value)
 	case errors.Is(err, io.EOF):
 		return api.Errorf(api.CodeInvalid, "the request body must be JSON, but it is empty")
 	case errors.Is(err, io.ErrUnexpectedEOF):
-		return api.Errorf(api.CodeInvalid, "invalid JSON in the request body: unexpected end")
+		return api.Errorf(api.CodeInvalid, "invalid JSON in the request body: unexpected end of input")
 	}
 	return api.Errorf(api.CodeInvalid, "invalid JSON in the request body: %s", strings.TrimPrefix(err.Error(),
 		"json: "))

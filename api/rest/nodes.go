@@ -28,7 +28,7 @@ func (h *handler) nodeRoutes(r chi.Router) {
 func (h *handler) setEligibility(ctx context.Context, id string, in eligibilityBody,
 	m api.WriteMeta) (*api.NodeView, error) {
 	if in.Eligible == nil {
-		return nil, api.Errorf(api.CodeInvalid, `Eligible is missing: send {"Eligible": true} or {"Eligible": false}`)
+		return nil, api.Errorf(api.CodeInvalid, `Eligible is required: send {"Eligible": true} or {"Eligible": false}`)
 	}
 	return h.cluster.SetNodeEligibility(ctx, id, api.EligibilityRequest{Eligible: *in.Eligible, Reason: in.Reason}, m)
 }

@@ -145,8 +145,8 @@ func fromNode[In, Out any](sender senderFunc, node func(*In) string, f handlerFu
 }
 
 func wrongNodeError(role api.Role, id, node string) *api.Error {
-	return api.Errorf(api.CodeForbidden, "%s %.32s made a request for node %.32s, but nodes can only make requests "+
-		"for themselves", role, id, node)
+	return api.Errorf(api.CodeForbidden,
+		"%s %.32s made a request for node %.32s, but nodes can only make requests for themselves", role, id, node)
 }
 
 // fromServer rejects calls that do not come from a server.

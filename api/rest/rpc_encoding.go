@@ -26,8 +26,8 @@ func newLayoutReader(b []byte) *layoutReader {
 	r := &layoutReader{wire.Reader{B: b}}
 	if v := r.Uint8(); r.Err == nil && v != layout {
 		r.B = nil
-		r.Err = api.Errorf(api.CodeIncompatible, "this version of Cube does not support message layout %d: update the "+
-			"servers before the clients", v)
+		r.Err = api.Errorf(api.CodeIncompatible,
+			"this version of Cube does not support message format %d: update the servers before the clients", v)
 	}
 	return r
 }

@@ -14,7 +14,7 @@ func write[T any](f func(ctx context.Context, r *http.Request, m api.WriteMeta) 
 	return func(w http.ResponseWriter, r *http.Request) {
 		m := api.WriteMeta{RequestID: r.Header.Get(HeaderRequestID), Who: r.Header.Get(HeaderWho)}
 		if len(m.RequestID) > maxRequestID || len(m.Who) > maxRequestID {
-			writeError(w, api.Errorf(api.CodeInvalid, "%s and %s must have at most %d bytes", HeaderRequestID,
+			writeError(w, api.Errorf(api.CodeInvalid, "%s and %s must not exceed %d bytes", HeaderRequestID,
 				HeaderWho,
 				maxRequestID))
 			return

@@ -35,7 +35,7 @@ const (
 const handshakeTimeout = 5 * time.Second
 
 // errProtocol means that the peer sent invalid data.
-var errProtocol = errors.New("the other side does not use Cube's protocol")
+var errProtocol = errors.New("the peer is not using Cube's protocol")
 
 // handshake runs f and interrupts its I/O after handshakeTimeout or when ctx is canceled. It closes the connection on
 // error.
@@ -94,7 +94,7 @@ func readFrame(r io.Reader) (ver, kind byte, body []byte, err error) {
 	ver, kind = h[len(magic)], h[len(magic)+1]
 	size := int(binary.BigEndian.Uint16(h[len(magic)+2:]))
 	if size > maxBody {
-		return ver, kind, nil, fmt.Errorf("%w: invalid preamble length of %d bytes", errProtocol, size)
+		return ver, kind, nil, fmt.Errorf("%w: invalid handshake length of %d bytes", errProtocol, size)
 	}
 	body = make([]byte, size)
 	_, err = io.ReadFull(r, body)
@@ -105,7 +105,7 @@ func (h Hello) encode() ([]byte, error) {
 	body := binary.BigEndian.AppendUint64(nil, h.Incarnation)
 	for _, s := range []string{h.ClusterID, string(h.Role), h.Sender, h.Target} {
 		if len(s) > 255 {
-			return nil, api.Errorf(api.CodeTooLarge, "%.20q... must have at most 255 bytes", s)
+			return nil, api.Errorf(api.CodeTooLarge, "handshake field %.20q... exceeds 255 bytes", s)
 		}
 		body = append(append(body, byte(len(s))), s...)
 	}
@@ -118,14 +118,14 @@ func decodeHello(kind byte, body []byte) (Hello, error) {
 		return h, api.Errorf(api.CodeIncompatible, "unknown protocol %d", kind)
 	}
 	if len(body) < 8 {
-		return h, api.Errorf(api.CodeInvalid, "the preamble is incomplete")
+		return h, api.Errorf(api.CodeInvalid, "incomplete handshake")
 	}
 	h.Incarnation = binary.BigEndian.Uint64(body)
 	body = body[8:]
 	var role string
 	for _, s := range []*string{&h.ClusterID, &role, &h.Sender, &h.Target} {
 		if len(body) == 0 || len(body) < 1+int(body[0]) {
-			return h, api.Errorf(api.CodeInvalid, "the preamble is incomplete")
+			return h, api.Errorf(api.CodeInvalid, "incomplete handshake")
 		}
 		*s = string(body[1 : 1+int(body[0])])
 		body = body[1+int(body[0]):]

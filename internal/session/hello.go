@@ -32,7 +32,8 @@ func (h Hello) Admit(clusterID, id string) error {
 			clusterID, h.Role, h.Sender, h.ClusterID)
 	}
 	if h.Target != "" && id != "" && h.Target != id {
-		return api.Errorf(api.CodeConflict, "this is server %s, not %s: another server uses this address now", id,
+		return api.Errorf(api.CodeConflict, "this is server %s, not %s: the address now belongs to a different server",
+			id,
 			h.Target)
 	}
 	return nil

@@ -202,7 +202,7 @@ func (s *Session) ended() bool {
 }
 
 // errPingTimeout means that the peer didn't respond in time.
-var errPingTimeout = errors.New("silence")
+var errPingTimeout = errors.New("ping timed out")
 
 // Err returns nil while the session is open. Afterwards, it returns an *api.Error with CodeUnavailable that explains
 // why the session ended.

@@ -47,7 +47,7 @@ func (r *Reader) Fail(format string, args ...any) {
 // Take returns the next n bytes, without copying them.
 func (r *Reader) Take(n uint64) []byte {
 	if n > uint64(len(r.B)) {
-		r.Fail("unexpected end of the data")
+		r.Fail("unexpected end of data")
 		return nil
 	}
 	p := r.B[:n:n]
@@ -94,7 +94,7 @@ func (r *Reader) Float() float64 {
 func (r *Reader) Uvarint() uint64 {
 	v, n := binary.Uvarint(r.B)
 	if n <= 0 {
-		r.Fail("invalid length of a number")
+		r.Fail("invalid varint")
 		return 0
 	}
 	r.B = r.B[n:]

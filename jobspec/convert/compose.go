@@ -59,21 +59,22 @@ func (c *compose) readTopLevel(root *tree) {
 		switch {
 		case slices.Contains([]string{"services", "name", "version"}, e.key) || strings.HasPrefix(e.key, "x-"):
 		case e.key == "include":
-			c.drop(e.line, "include", "other files are not read", useConfig)
+			c.drop(e.line, "include", "external files are not read", useConfig)
 		case e.key == "networks" || e.key == "secrets" || e.key == "configs":
-			advice := "use ports of the nodes to connect tasks"
+			advice := "connect tasks through published ports"
 			if e.key != "networks" {
 				advice = unsupported()[e.key]
 			}
 			for _, inner := range e.value.entries {
-				c.drop(inner.line, e.key+"."+short(inner.key), "Cube has no "+e.key, advice)
+				c.drop(inner.line, e.key+"."+short(inner.key), "Cube does not support "+e.key, advice)
 			}
 		case e.key == "volumes":
 			for _, volume := range e.value.entries {
 				for _, o := range volume.value.entries {
 					local := o.key == "driver" && o.value.text == "local"
 					if !local && o.key != "name" && o.key != "labels" && !strings.HasPrefix(o.key, "x-") {
-						c.drop(o.line, "volumes."+short(volume.key+"."+o.key), "Cube only has volumes on nodes", "")
+						c.drop(o.line, "volumes."+short(volume.key+"."+o.key), "Cube only supports node-local volumes",
+							"")
 					}
 				}
 			}
@@ -98,7 +99,7 @@ func (c *compose) readServices(root, services *tree) {
 	for _, e := range services.entries {
 		path := "services." + short(e.key)
 		if !e.value.isMap() {
-			c.drop(e.line, path, "it is empty", "")
+			c.drop(e.line, path, "the service is empty", "")
 			continue
 		}
 		name := tasks.unique(dnsLabel(e.key, "task"))
@@ -116,9 +117,9 @@ func (c *compose) readServices(root, services *tree) {
 		own.attr("type", quote(string(s.kind)), e.line)
 		own.children = append(own.children, s.task)
 		if s.kind == api.JobSystem {
-			own.note("It runs on every node, so it is a job of its own.")
+			own.note("This service runs on every node, so it needs a separate job.")
 		} else {
-			own.note("It runs to completion, so it is a job of its own.")
+			own.note("This service runs to completion, so it needs a separate job.")
 		}
 	}
 	if len(job.children) > 0 {

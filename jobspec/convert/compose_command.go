@@ -12,7 +12,7 @@ func (s *service) commandLine(e entry) ([]text, bool) {
 	}
 	list, ok := words(e.value.text)
 	if !ok {
-		s.drop(e.line, e.key, "a quote is not closed", "")
+		s.drop(e.line, e.key, "unterminated quote", "")
 		return nil, false
 	}
 	out := make([]text, len(list))
@@ -30,7 +30,7 @@ func (s *service) texts(e entry) []text {
 			out = append(out, s.text(item, false))
 			continue
 		}
-		s.drop(item.line, e.key, "an entry is not a single value", "")
+		s.drop(item.line, e.key, "list entries must be strings", "")
 	}
 	return out
 }
@@ -40,8 +40,8 @@ func (s *service) readEntrypoint(e entry) {
 	switch {
 	case !ok || e.value.isNull():
 	case len(line) == 0:
-		s.drop(e.line, "entrypoint", "Cube cannot remove the entry point of an image",
-			"write the program in config { entrypoint = [...] }")
+		s.drop(e.line, "entrypoint", "Cube cannot clear an image's entrypoint",
+			"set the program with config { entrypoint = [...] }")
 	default:
 		config := s.task.ensure("config", e.line)
 		config.attr("entrypoint", list(expressions(line)), e.line).named(s.path + ".entrypoint")
@@ -54,7 +54,7 @@ func (s *service) readCommand(e entry) {
 		return
 	}
 	if len(line) == 0 {
-		s.drop(e.line, "command", "Cube cannot remove the command of an image", "")
+		s.drop(e.line, "command", "Cube cannot clear an image's default command", "")
 		return
 	}
 	s.task.attr("command", line[0].String(), e.line).named(s.path + ".command")
@@ -64,7 +64,7 @@ func (s *service) readCommand(e entry) {
 }
 
 // words splits a command line like a shell, but does not expand anything. Quotes keep words together, a backslash
-// escapes the next character, and ${...} is one word. ok is false if a quote is not closed.
+// escapes the next character, and ${...} is one word. ok is false if unterminated quote.
 func words(s string) (list []string, ok bool) {
 	var b strings.Builder
 	var open rune

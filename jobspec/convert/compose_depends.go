@@ -32,8 +32,8 @@ func (s *service) waitFor(name, condition string, line int) {
 	}
 	other := s.services[i]
 	if other.kind != api.JobService || s.kind != api.JobService {
-		s.drop(line, key, "the services are in different jobs, which do not wait for each other",
-			"run the job of "+other.task.label+" first, or let the program retry")
+		s.drop(line, key, "dependencies between different jobs are not supported",
+			"run the job that contains "+other.task.label+" first, or make the application retry")
 		return
 	}
 	conditions := map[string]string{"service_healthy": "", "service_started": `"running"`}

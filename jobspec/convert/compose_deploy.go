@@ -21,7 +21,7 @@ func (s *service) readDeploy(e entry) {
 		case d.key == "placement":
 			s.readPlacement(d)
 		case d.key == "rollback_config":
-			s.drop(d.line, "deploy.rollback_config", "Cube uses the settings of update to roll back", "")
+			s.drop(d.line, "deploy.rollback_config", "Cube uses the update settings for rollbacks", "")
 		default:
 			s.drop(d.line, "deploy."+short(d.key), "unknown key", "")
 		}
@@ -58,11 +58,11 @@ func (s *service) readUpdate(e entry) {
 		case u.key == "parallelism", u.key == "order" && v == api.OrderStopFirst,
 			u.key == "failure_action" && v == "pause": // these match Cube's defaults
 		case u.key == "delay":
-			s.drop(u.line, key, "Cube continues when the new instance is healthy", "set min_healthy_time")
+			s.drop(u.line, key, "Cube continues as soon as the new instance is healthy", "set min_healthy_time")
 		case u.key == "failure_action":
 			s.drop(u.line, key, "a deployment stops if an instance does not become healthy", "")
 		default:
-			s.drop(u.line, key, "Cube has no such setting", "")
+			s.drop(u.line, key, "Cube has no equivalent setting", "")
 		}
 	}
 }

@@ -18,7 +18,7 @@ func (s *service) readEnvironment(e entry) {
 		name, value, ok := strings.Cut(item.text, "=")
 		switch {
 		case !item.isScalar() || strings.ContainsAny(name, "$") || leadingName(name) != name && !ok:
-			s.drop(item.line, "environment", "an entry does not have the form NAME=value", "")
+			s.drop(item.line, "environment", "entries must be in the form NAME=value", "")
 		case ok:
 			add(name, item.line, &tree{kind: item.kind, tag: "!!str", text: value, line: item.line})
 		default:
@@ -30,7 +30,7 @@ func (s *service) readEnvironment(e entry) {
 			add(v.key, v.line, v.value)
 			continue
 		}
-		s.drop(v.line, "environment."+short(v.key), "it must be a single value", "")
+		s.drop(v.line, "environment."+short(v.key), "must be a single value", "")
 	}
 	s.task.pairs("env", entries, e.line)
 }
@@ -42,6 +42,7 @@ func (s *service) readEnvFile(e entry) {
 			files = append(files, short(t.text))
 		}
 	})
-	s.annotate(s.task.ensure("env", e.line), e.line, "env_file", "other files are not read",
-		"copy the lines of "+strings.Join(files, ", ")+" to env, and use variables with sensitive = true for secrets")
+	s.annotate(s.task.ensure("env", e.line), e.line, "env_file", "external files are not read",
+		"copy the variables from "+strings.Join(files, ", ")+
+			" to env, and use sensitive variables for secrets")
 }

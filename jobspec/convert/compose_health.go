@@ -16,7 +16,7 @@ func (s *service) readHealth(e entry) {
 	}
 	test := e.value.get("test")
 	if test == nil {
-		s.drop(e.line, "healthcheck", "Cube does not use the health check of an image", "write a check")
+		s.drop(e.line, "healthcheck", "Cube ignores health checks defined in the image", "add a check block")
 		return
 	}
 	line, shell, ok := s.healthCommand(test)
@@ -62,7 +62,7 @@ func (s *service) healthCommand(test *tree) (line []string, shell string, ok boo
 	case line[0] == "CMD" && len(line) > 1:
 		return line[1:], "", true
 	}
-	s.drop(test.line, "healthcheck.test", "it must be a list that starts with CMD or CMD-SHELL", "")
+	s.drop(test.line, "healthcheck.test", "must be a list that starts with CMD or CMD-SHELL", "")
 	return nil, "", false
 }
 

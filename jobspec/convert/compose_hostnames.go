@@ -41,11 +41,11 @@ func (s *service) findHostName(line int, key, text string, other *service) {
 		switch {
 		case other != s && containsHost(key, text, name):
 			s.warn(line, short(key), "Cube does not resolve the service name "+short(name),
-				"use the address of a node, and a static port of "+other.task.label)
+				"use a node address and a static port to reach "+other.task.label)
 			return
 		case other == s && containsHost("", text, name):
 			s.warn(line, short(key), "Cube does not resolve the service name "+short(name),
-				"use localhost, or the address of the node if other tasks use it")
+				"use localhost, or the node's address if other tasks need to connect")
 			return
 		}
 	}

@@ -21,14 +21,14 @@ func (s *service) readPlacement(e entry) {
 				if attribute, ok := swarmAttribute(name); ok {
 					s.task.block("spread", "", preference.line).attr("attribute", quote(attribute), preference.line)
 				} else {
-					s.drop(preference.line, key, "nodes have no attribute "+short(name), "")
+					s.drop(preference.line, key, "unknown node attribute "+short(name), "")
 				}
 			}
 		case "max_replicas_per_node":
 			if v, _ := s.constant(p.value, s.path+"."+key); v == "1" {
 				s.task.block("constraint", "", p.line).attr("distinct_hosts", "true", p.line)
 			} else {
-				s.drop(p.line, key, "Cube can limit a node to one instance, but not to several", "")
+				s.drop(p.line, key, "only a limit of one instance per node is supported", "")
 			}
 		default:
 			s.drop(p.line, key, "unknown key", "")
@@ -49,8 +49,8 @@ func (s *service) readConstraint(t *tree, key string) {
 	}
 	attribute, known := swarmAttribute(strings.TrimSpace(name))
 	if !found || !known {
-		s.drop(t.line, key, "Cube has no such constraint: "+short(v),
-			"use meta in the nodes' configuration to mark them")
+		s.drop(t.line, key, "unsupported constraint: "+short(v),
+			"label the nodes with meta in their configuration")
 		return
 	}
 	b := s.task.block("constraint", "", t.line).named(s.path + "." + key)
@@ -60,7 +60,8 @@ func (s *service) readConstraint(t *tree, key string) {
 	}
 	b.attr("value", quote(strings.TrimSpace(value)), t.line)
 	if strings.HasPrefix(attribute, "meta.") {
-		s.warn(t.line, key, "the node label becomes "+attribute, "set it in meta in the nodes' configuration")
+		s.warn(t.line, key, "the node label becomes "+attribute,
+			"add it to the meta block of each node's configuration")
 	}
 }
 
@@ -89,7 +90,7 @@ func (s *service) readPlatform(e entry) {
 	}
 	parts := strings.Split(v, "/")
 	if parts[0] != "linux" || len(parts) < 2 {
-		s.drop(e.line, "platform", "it must be a Linux platform, got "+short(v), "")
+		s.drop(e.line, "platform", "must be a Linux platform, got "+short(v), "")
 		return
 	}
 	b := s.task.block("constraint", "", e.line)

@@ -86,7 +86,7 @@ func (s *service) isTCP(line int, what, protocol string) bool {
 func (s *service) addPorts(target *tree, published, what, name, host string) {
 	p := port{label: name, line: target.line, what: what}
 	if host, _ := s.resolved(host, 0); host != "" && host != "0.0.0.0" && host != "::" {
-		p.note = "Compose publishes it on " + short(host) + " only, and Cube on the address of the node"
+		p.note = "Compose publishes this port on " + short(host) + " only, but Cube publishes it on the node's address"
 		s.compose.warn(target.line, what, p.note, "use a firewall to restrict access")
 	}
 	text, ok := s.constant(target, what)
@@ -114,7 +114,7 @@ func (s *service) addPorts(target *tree, published, what, name, host string) {
 			s.compose.drop(target.line, what, "the published ports "+short(published)+" do not match "+short(text), "")
 			return
 		case last == first && to > from:
-			s.compose.warn(target.line, what, "it gets any free port, not one of "+short(published), "")
+			s.compose.warn(target.line, what, "a dynamic port is used instead of the range "+short(published), "")
 			from = 0
 		}
 	}
@@ -146,7 +146,7 @@ func (s *service) readExpose(e entry) {
 		text, protocol, _ := strings.Cut(text, "/")
 		first, last, fits := portRange(text)
 		if !fits || protocol != "" && protocol != "tcp" {
-			s.drop(item.line, fmt.Sprintf("expose[%d]", i), "it must be a TCP port, got "+short(item.text), "")
+			s.drop(item.line, fmt.Sprintf("expose[%d]", i), "must be a TCP port, got "+short(item.text), "")
 			continue
 		}
 		for n := first; n <= last; n++ {
@@ -189,7 +189,7 @@ func (s *service) writePorts() {
 		}
 	}
 	if count := s.task.find("count"); count != nil && count.value != "0" && fixed {
-		s.warn(count.origin, "ports", "only one instance per node can have a fixed port",
-			"remove static to use free ports")
+		s.warn(count.origin, "ports", "only one instance per node can use a static port",
+			"remove static to use dynamic ports")
 	}
 }

@@ -44,7 +44,7 @@ func (s *service) writeCPU(e entry, key string) {
 	}
 	n, valid := new(big.Float).SetString(v)
 	if !valid || len(v) > 12 || n.Sign() <= 0 {
-		s.drop(e.line, key, "it must be a number of cores, got "+short(v), "")
+		s.drop(e.line, key, "must be a number of cores, got "+short(v), "")
 		return
 	}
 	s.task.ensure("resources", e.line).attr("cpu", n.Text('f', -1), e.line).named(s.path + "." + key)
@@ -75,7 +75,7 @@ func (s *service) readSwap(e entry) {
 	case total == "-1":
 		s.drop(e.line, "memswap_limit", "Cube does not support unlimited swap", "set resources { swap = ... }")
 	case !ok:
-		s.drop(e.line, "memswap_limit", "it must be at least mem_limit", "set resources { swap = ... }")
+		s.drop(e.line, "memswap_limit", "must be at least mem_limit", "set resources { swap = ... }")
 	case swap != "":
 		s.task.ensure("resources", e.line).attr("swap", quote(swap), e.line).named(s.path + ".memswap_limit")
 	}
@@ -143,7 +143,7 @@ func (s *service) writeGPU(line int, count, ids *tree) {
 			device.attr("count", n, line)
 		}
 	case ids != nil:
-		s.annotate(device, line, key+".device_ids", "Cube chooses the devices", "")
+		s.annotate(device, line, key+".device_ids", "specific devices cannot be requested", "")
 		if len(ids.items) > 1 {
 			device.attr("count", strconv.Itoa(len(ids.items)), line)
 		}

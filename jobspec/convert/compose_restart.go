@@ -21,7 +21,7 @@ func (s *service) readRestart(e entry) {
 	switch condition {
 	case "always", "unless-stopped":
 		if s.kind.Completes() {
-			s.warn(e.line, "restart", "an instance that exits with 0 does not restart: it has completed", "")
+			s.warn(e.line, "restart", "batch instances are not restarted after exiting with code 0", "")
 		}
 	case "no", "false":
 		s.disableRestart(e.line, "restart")
@@ -39,14 +39,15 @@ func (s *service) readRestart(e entry) {
 func (s *service) disableRestart(line int, key string) {
 	s.attempts("0", line)
 	if !s.kind.Completes() {
-		s.annotate(s.task.ensure("restart", line), line, key, "an instance of a service fails if it exits, even with 0",
+		s.annotate(s.task.ensure("restart", line), line, key,
+			"service instances are marked as failed even if they exit with code 0",
 			runsToCompletion)
 	}
 }
 
 func (s *service) onFailure(line int, key string) {
 	if !s.kind.Completes() {
-		s.warn(line, key, "an instance of a service restarts even if it exits with 0", runsToCompletion)
+		s.warn(line, key, "service instances are restarted even if they exit with code 0", runsToCompletion)
 	}
 }
 
@@ -95,7 +96,7 @@ func (s *service) duration(t *tree, key string) (string, bool) {
 		return "", false
 	}
 	if d, err := time.ParseDuration(v); err != nil || d < 0 {
-		s.drop(t.line, key, "it must be a duration such as 1m30s, got "+short(v), "")
+		s.drop(t.line, key, "must be a duration such as 1m30s, got "+short(v), "")
 		return "", false
 	}
 	return quote(v), true

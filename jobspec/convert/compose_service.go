@@ -48,7 +48,7 @@ func (s *service) read() {
 			case e.value.hasShape(h.shapes):
 				h.read(e)
 			default:
-				s.drop(e.line, e.key, "it must be "+expected(h.shapes), "")
+				s.drop(e.line, e.key, "must be "+expected(h.shapes), "")
 			}
 		}
 	}
@@ -155,7 +155,8 @@ func (s *service) jobName() string {
 func (s *service) readProfiles(e entry) {
 	if len(e.value.items) > 0 {
 		count := s.task.attr("count", "0", e.line)
-		s.annotate(count, e.line, "profiles", "it does not start by default", "set count, or use 'cube task scale'")
+		s.annotate(count, e.line, "profiles", "services with profiles are not started by default",
+			"set count, or use 'cube task scale'")
 	}
 }
 
@@ -181,7 +182,7 @@ func (s *service) readSignal(e entry) {
 	}
 	v = "SIG" + strings.TrimPrefix(strings.ToUpper(v), "SIG")
 	if !slices.Contains(api.KillSignals(), v) {
-		s.drop(e.line, "stop_signal", "Cube does not send "+short(v),
+		s.drop(e.line, "stop_signal", "unsupported signal "+short(v),
 			"use one of "+strings.Join(api.KillSignals(), ", "))
 	} else {
 		s.task.attr("kill_signal", quote(v), e.line)
@@ -200,7 +201,7 @@ func (s *service) readPull(e entry) {
 	case v == "always":
 		s.task.ensure("config", e.line).attr("force_pull", "true", e.line)
 	default:
-		s.drop(e.line, "pull_policy", "Cube pulls missing images, or all of them with force_pull = true", "")
+		s.drop(e.line, "pull_policy", "Cube only pulls missing images, unless force_pull = true", "")
 	}
 }
 
@@ -257,7 +258,8 @@ func (s *service) labels(e entry) []pair {
 
 func (s *service) readLogging(e entry) {
 	if driver := e.value.get("driver").scalar(); driver != "" && driver != "json-file" && driver != "local" {
-		s.drop(e.line, "logging", "Cube stores logs on the node", "collect them from 'cube task logs', or on the node")
+		s.drop(e.line, "logging", "Cube stores logs on the node",
+			"read them with 'cube task logs', or collect them on the node")
 		return
 	}
 	for _, o := range e.value.get("options").pairsOf() {
@@ -280,7 +282,7 @@ func (s *service) readLogging(e entry) {
 // readNetworks only reports networks with options, such as aliases. The others need no conversion.
 func (s *service) readNetworks(e entry) {
 	if slices.ContainsFunc(e.value.entries, func(n entry) bool { return len(n.value.entries) > 0 }) {
-		s.drop(e.line, "networks", "Cube has no container networks", "")
+		s.drop(e.line, "networks", "Cube does not support container networks", "")
 	}
 }
 
@@ -293,6 +295,6 @@ func (s *service) readNetworkMode(e entry) {
 func (s *service) readContainerName(e entry) {
 	if e.value.text != s.name {
 		s.drop(e.line, "container_name", "Cube names containers itself",
-			"the instances are "+s.task.label+"[0] and so on")
+			"instances are named "+s.task.label+"[0] and so on")
 	}
 }

@@ -181,7 +181,8 @@ func (c *compose) text(t *tree, secret bool) text { return c.expand(t.text, t.li
 func (c *compose) expand(s string, line int, secret bool, depth int) text {
 	parts, ok := scan(s)
 	if !ok && depth == 0 {
-		c.warn(line, strconv.Quote(short(s)), "a $ that does not start a variable is kept", "write $$ instead")
+		c.warn(line, strconv.Quote(short(s)), "a $ that does not start a variable is treated as a literal",
+			"write $$ instead")
 	}
 	out := text{}
 	for _, p := range parts {
@@ -265,7 +266,7 @@ func (c *compose) resolved(s string, depth int) (string, bool) {
 // were any.
 func (c *compose) constant(t *tree, what string) (string, bool) {
 	if !t.isScalar() {
-		c.drop(t.line, what, "it must be a single value", "")
+		c.drop(t.line, what, "must be a single value", "")
 		return "", false
 	}
 	s, ok := c.resolved(t.text, 0)
@@ -273,9 +274,10 @@ func (c *compose) constant(t *tree, what string) (string, bool) {
 	refers := slices.ContainsFunc(parts, func(p any) bool { return !isText(p) })
 	switch {
 	case !ok:
-		c.drop(t.line, what, "it cannot be a variable, and "+short(t.text)+" has no default", "write the value")
+		c.drop(t.line, what, "variables are not supported here, and "+short(t.text)+" has no default",
+			"use a literal value")
 	case refers:
-		c.warn(t.line, what, "it cannot be a variable, so the default "+short(s)+" is used",
+		c.warn(t.line, what, "variables are not supported here, so the default "+short(s)+" is used",
 			"change it in the task file")
 	}
 	return s, ok
@@ -304,7 +306,7 @@ func (c *compose) number(t *tree, what string) (string, bool) {
 	}
 	n, err := strconv.Atoi(strings.ReplaceAll(s, "_", ""))
 	if err != nil {
-		c.drop(t.line, what, "it must be a whole number, got "+short(s), "")
+		c.drop(t.line, what, "must be a whole number, got "+short(s), "")
 		return "", false
 	}
 	return strconv.Itoa(n), true

@@ -62,7 +62,7 @@ func (s *service) readVolumes(e entry) {
 	for _, v := range e.value.items {
 		m := s.readMount(v)
 		if m.target == "" {
-			s.drop(v.line, "volumes", "an entry has no path in the container", "")
+			s.drop(v.line, "volumes", "the container path is missing", "")
 			continue
 		}
 		written := m.source
@@ -79,7 +79,8 @@ func (s *service) readVolumes(e entry) {
 			s.task.ensure("config", v.line).item("tmpfs", destination.String(), v.line).named(s.path + ".volumes")
 		case named && volume:
 			if written != m.source {
-				s.warn(v.line, "volumes", "its name cannot be a variable, so the default "+short(m.source)+" is used",
+				s.warn(v.line, "volumes",
+					"volume names cannot be variables, so the default "+short(m.source)+" is used",
 					"")
 			}
 			s.readNamed(v.line, m, destination.String())

@@ -39,7 +39,7 @@ type conversion struct {
 
 func newConversion(o Options) conversion {
 	c := conversion{Options: o, draft: &node{isBlock: true}}
-	c.draft.note("Converted from " + o.FileName + ". Comments mark what you have to decide.")
+	c.draft.note("Converted from " + o.FileName + ". Review the settings that are marked with comments.")
 	return c
 }
 

@@ -1,8 +1,8 @@
 package convert
 
 const (
-	writeImage = "write the name of the image here"
-	buildImage = "build it, push it to a registry, and write its name here"
+	writeImage = "set the image name here"
+	buildImage = "build the image, push it to a registry, and set its name here"
 )
 
 // placeholder returns a placeholder image name, so that a task without a valid image can still be converted. The job

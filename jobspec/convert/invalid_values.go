@@ -27,7 +27,7 @@ func (c *conversion) renderValid(values map[string]string) ([]byte, error) {
 		for _, f := range diags {
 			path := c.draft.at(f.Line)
 			if len(path) == 0 {
-				return nil, api.Errorf(api.CodeInvalid, "%s: nothing in this file can run in Cube: %s",
+				return nil, api.Errorf(api.CodeInvalid, "%s: nothing in this file could be converted: %s",
 					c.FileName, c.firstDropped(f.Text))
 			}
 			value := path[len(path)-1]
@@ -42,7 +42,7 @@ func (c *conversion) renderValid(values map[string]string) ([]byte, error) {
 		}
 		c.draft.remove(removed)
 	}
-	return nil, api.Errorf(api.CodeInvalid, "%s: too much of this file cannot run in Cube, for example: %s",
+	return nil, api.Errorf(api.CodeInvalid, "%s: too many settings could not be converted, for example: %s",
 		c.FileName, c.firstDropped("?"))
 }
 

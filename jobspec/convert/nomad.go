@@ -56,7 +56,7 @@ func Nomad(src []byte, o Options) (*Result, error) {
 	result, err := n.finish(n.values)
 	if err == nil && n.hasChildJobs && n.job.find("periodic") == nil && n.job.find("parameterized") == nil {
 		result.Findings = mergeFindings(append(result.Findings, Finding{File: n.FileName, Line: line(job), What: "job",
-			Why: "its schedule was not converted, so it runs as soon as it is submitted"}))
+			Why: "the schedule was not converted, so the job runs as soon as it is submitted"}))
 	}
 	return result, err
 }

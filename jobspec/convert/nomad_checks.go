@@ -51,7 +51,7 @@ func (t *nomadTask) readService(b *hclsyntax.Block, taken nameSet) {
 	r.skip(strings.Fields(`name provider task tags meta canary_tags canary_meta address_mode enable_tag_override on_update
 		cluster tagged_addresses weights`)...)
 	r.warn(r.line, r.path, "Cube has no service registry",
-		"see the addresses with 'cube task status', or use a static port")
+		"look up addresses with 'cube task status', or use a static port")
 	r.reportUnused()
 }
 

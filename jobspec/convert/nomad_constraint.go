@@ -66,8 +66,8 @@ func (r *reader) readAttribute(out *node) bool {
 	attribute, same := nodeAttribute(name)
 	if !known || !same {
 		text := short(string(a.Expr.Range().SliceBytes(r.src)))
-		r.drop(a.NameRange.Start.Line, r.path, "nodes have no attribute "+text,
-			"'cube node status NODE' lists them; add others to meta in the nodes' configuration")
+		r.drop(a.NameRange.Start.Line, r.path, "unknown node attribute "+text,
+			"'cube node status NODE' lists the available attributes; define others as node meta")
 		return false
 	}
 	out.attr("attribute", quote(attribute), r.line)

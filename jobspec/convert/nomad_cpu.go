@@ -16,16 +16,16 @@ func (t *nomadTask) readMHz(r *reader, out *node) {
 	text, constant := plainText(a.Expr)
 	if !constant {
 		if value, ok := r.expression(a.Expr, r.path+".cpu"); ok {
-			out.attr("cpu", "("+value+") / "+clock, at).note("MHz, at " + clock + " MHz a core")
+			out.attr("cpu", "("+value+") / "+clock, at).note("MHz, at " + clock + " MHz per core")
 		}
 		return
 	}
 	mhz, err := strconv.ParseFloat(text, 64)
 	if err != nil || mhz <= 0 || mhz > 1<<40 {
-		r.drop(at, r.path+".cpu", "it must be a number of MHz, got "+short(text), "")
+		r.drop(at, r.path+".cpu", "must be a number of MHz, got "+short(text), "")
 		return
 	}
 	milli := max(1, int64(mhz/float64(t.CoreMHz)*1000+0.5))
 	cpu := out.attr("cpu", strconv.FormatFloat(float64(milli)/1000, 'f', -1, 64), at)
-	cpu.note(text + " MHz, at " + clock + " MHz a core")
+	cpu.note(text + " MHz, at " + clock + " MHz per core")
 }

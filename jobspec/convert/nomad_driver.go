@@ -21,18 +21,18 @@ func (t *nomadTask) readDriver() bool {
 		t.out.attr("driver", `"raw_exec"`, t.line)
 	case "exec", "exec2":
 		driver := t.out.attr("driver", `"raw_exec"`, t.line)
-		t.annotate(driver, t.line, t.path+".driver", "it becomes raw_exec, which does not isolate the process",
-			"put it into an image, and use docker")
+		t.annotate(driver, t.line, t.path+".driver", "converted to raw_exec, which does not isolate the process",
+			"build an image and use the docker driver")
 	case "":
 		t.drop(t.line, t.path, "the driver is missing", "")
 		return false
 	default:
 		image := t.out.attr("image", t.placeholder(), t.line)
-		t.annotate(image, t.line, t.path+".driver", "Cube has no driver "+short(t.driver),
-			"put the program into an image, and write its name here")
+		t.annotate(image, t.line, t.path+".driver", "unsupported driver "+short(t.driver),
+			"build an image for the program and set its name here")
 		t.driver = "docker"
 		for _, b := range t.blocks("config") {
-			t.drop(line(b), t.path+".config", "it belongs to the driver", "")
+			t.drop(line(b), t.path+".config", "the driver is not supported", "")
 		}
 		t.config = nil
 	}

@@ -38,7 +38,7 @@ func (n *nomad) expression(x hclsyntax.Expression, what string) (string, bool) {
 		return n.object(x, what)
 	}
 	if why := unsupportedReason(x); why != "" {
-		n.drop(x.Range().Start.Line, what, why, "write the value")
+		n.drop(x.Range().Start.Line, what, why, "use a literal value")
 		return "", false
 	}
 	return string(x.Range().SliceBytes(n.src)), true
@@ -58,14 +58,14 @@ func (w *supportChecker) Enter(n hclsyntax.Node) hcl.Diagnostics {
 	switch n := n.(type) {
 	case *hclsyntax.FunctionCallExpr:
 		if !slices.Contains([]string{"join", "jsonencode", "lower", "upper", "tostring"}, n.Name) {
-			w.why = "Cube has no function " + short(n.Name) + "()"
+			w.why = "unsupported function " + short(n.Name) + "()"
 		}
 	case *hclsyntax.ScopeTraversalExpr:
 		if root := n.Traversal.RootName(); root != "var" && root != "local" {
 			w.why = short(root) + " is only known when an instance starts"
 		}
 	case *hclsyntax.ForExpr, *hclsyntax.SplatExpr:
-		w.why = "Cube has no loops"
+		w.why = "for and splat expressions are not supported"
 	}
 	return nil
 }
@@ -95,7 +95,7 @@ func (n *nomad) template(x *hclsyntax.TemplateExpr, what string) (string, bool) 
 			}
 		}
 		if why := unsupportedReason(p); why != "" {
-			n.drop(p.Range().Start.Line, what, why, "write the value")
+			n.drop(p.Range().Start.Line, what, why, "use a literal value")
 			return "", false
 		}
 		out = append(out, part{expression: string(p.Range().SliceBytes(n.src))})
@@ -125,7 +125,7 @@ func (n *nomad) object(x *hclsyntax.ObjectConsExpr, what string) (string, bool) 
 	for _, item := range x.Items {
 		key, ok := keyText(item.KeyExpr)
 		if !ok {
-			n.drop(item.KeyExpr.Range().Start.Line, what, "a key is not a constant", "")
+			n.drop(item.KeyExpr.Range().Start.Line, what, "map keys must be constants", "")
 			return "", false
 		}
 		value, ok := n.expression(item.ValueExpr, what+"."+short(key))

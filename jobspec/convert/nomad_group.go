@@ -26,8 +26,8 @@ func (n *nomad) readGroup(b *hclsyntax.Block, from inherited) {
 	tasks, parts := partsOf(r.blocks("task"))
 	g.singleTask = len(tasks) == 1
 	if len(tasks) > 1 {
-		n.warn(r.line, r.path, "its tasks can run on different nodes, and do not share a network",
-			"let them connect through ports")
+		n.warn(r.line, r.path, "the group's tasks may run on different nodes and do not share a network",
+			"connect them through published ports")
 	}
 	r.copy(g.settings, "count shutdown_delay")
 	r.each("network", func(c *reader) { g.ports = append(g.ports, c.readNetwork()...) })
@@ -57,7 +57,7 @@ func (n *nomad) readGroup(b *hclsyntax.Block, from inherited) {
 		}
 	}
 	for _, s := range g.services {
-		n.drop(line(s), r.path+".service", "no task in the group has its port", "define a check in the task")
+		n.drop(line(s), r.path+".service", "no task in the group uses the service's port", "define a check in the task")
 	}
 	r.reportUnused()
 }

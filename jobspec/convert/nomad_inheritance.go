@@ -77,7 +77,7 @@ func (r *reader) finishPolicy(out *node) {
 	case "update":
 		if v, ok := r.constant("health_check"); ok && v != "checks" {
 			r.drop(r.line, r.path+".health_check",
-				"an instance is healthy if its checks pass, or if it runs without checks", "")
+				"Cube always uses health checks if the task has any", "")
 		}
 	case "reschedule":
 		if out.text("unlimited") == "true" { // Nomad ignores attempts and interval in this case
@@ -95,7 +95,7 @@ func (r *reader) finishPolicy(out *node) {
 			out.attr("reconcile", quote(keep), r.line)
 		default:
 			r.warn(r.line, r.path, "after a reconnect, Cube keeps the original instance if it is healthy",
-				`or set reconcile = "keep_replacement" or "longest_running"`)
+				`to change this, set reconcile = "keep_replacement" or "longest_running"`)
 		}
 	}
 }
@@ -106,7 +106,7 @@ func (r *reader) disableReplace(out *node, noReplace bool, key string) {
 	case !noReplace || r.everyNode:
 	case out.find("lost_after") == nil:
 		r.drop(r.line, r.path+"."+key, "Cube replaces instances as soon as their node is down",
-			"set lost_after to wait before that")
+			"set lost_after to delay the replacement")
 	default:
 		out.attr("replace", "false", r.line)
 	}

@@ -30,10 +30,10 @@ func (n *nomad) readJob(b *hclsyntax.Block) {
 		r.copy(n.job, "datacenters")
 	}
 	if region, ok := r.constant("region"); ok && region != "global" {
-		n.drop(r.line, "job.region", "Cube has no regions", "run the job in the cluster of the region")
+		n.drop(r.line, "job.region", "Cube does not support regions", "run the job in that region's cluster")
 	}
 	if namespace, ok := r.constant("namespace"); ok && namespace != "default" {
-		n.drop(r.line, "job.namespace", "Cube has no namespaces", "use it as a prefix of the job name")
+		n.drop(r.line, "job.namespace", "Cube does not support namespaces", "prefix the job name with the namespace")
 	}
 	r.copy(n.job, "priority -id -enabled -all_at_once -version")
 	n.job.pairs("meta", r.pairs("meta"), r.line)

@@ -45,15 +45,15 @@ func (r *reader) readNetwork() []nomadPort {
 }
 
 const (
-	bridgeOnly = "containers use the bridge network of the engine, and ports of the node"
-	fixedPort  = "choose another port if it must be fixed"
+	bridgeOnly = "containers always use Docker's bridge network with published ports"
+	fixedPort  = "choose another port if you need a static one"
 )
 
 // isDynamic reports whether a port is in Cube's dynamic port range.
 func isDynamic(port int) bool { return port >= api.MinDynamicPort && port <= api.MaxDynamicPort }
 
 func dynamicPort(port int) string {
-	return fmt.Sprintf("port %d is in the range of dynamic ports, %d to %d, so it becomes any free one",
+	return fmt.Sprintf("port %d is in the dynamic range (%d to %d), so a dynamic port is used instead",
 		port, api.MinDynamicPort, api.MaxDynamicPort)
 }
 

@@ -148,7 +148,7 @@ func (r *reader) pairs(key string) (out []pair) {
 	}
 	object, ok := a.Expr.(*hclsyntax.ObjectConsExpr)
 	if !ok {
-		r.drop(a.NameRange.Start.Line, r.path+"."+key, "the map must be written out", "")
+		r.drop(a.NameRange.Start.Line, r.path+"."+key, "must be a map literal", "")
 		return out
 	}
 	for _, item := range object.Items {
@@ -156,7 +156,7 @@ func (r *reader) pairs(key string) (out []pair) {
 		if name, ok := keyText(item.KeyExpr); ok {
 			add(name, item.ValueExpr, at)
 		} else {
-			r.drop(at, r.path+"."+key, "a key is not a constant", "")
+			r.drop(at, r.path+"."+key, "map keys must be constants", "")
 		}
 	}
 	return out

@@ -38,7 +38,7 @@ func (t *nomadTask) readSwap(out *node) {
 	what := t.path + ".config.memory_swap"
 	swap, ok := swapSize(total, out.text("memory")+"m")
 	if !ok {
-		t.drop(line, what, "it must be at least memory", "set resources { swap = ... }")
+		t.drop(line, what, "must not be less than the memory limit", "set resources { swap = ... }")
 	} else if swap != "" {
 		out.attr("swap", quote(swap), line).named(what)
 	}

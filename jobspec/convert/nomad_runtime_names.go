@@ -35,12 +35,12 @@ func (n *nomad) runtime(x hclsyntax.Expression, name, what string) text {
 	if cube, ok := n.cubeName(name); ok {
 		return text{{expression: cube, needsQuotes: true}}
 	}
-	why, advice := "Cube has no ${"+short(name)+"}, so it stays as text", ""
+	why, advice := "${"+short(name)+"} is not supported and is kept as literal text", ""
 	switch {
 	case strings.HasSuffix(name, "_DIR"):
-		advice = "write a path in the container"
+		advice = "use an explicit container path"
 	case strings.HasPrefix(name, "NOMAD_META_"):
-		advice = "write the value"
+		advice = "use a literal value"
 	}
 	n.warn(x.Range().Start.Line, what, why, advice)
 	return literal("${" + name + "}")

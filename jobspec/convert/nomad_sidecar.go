@@ -80,19 +80,19 @@ func (t *nomadTask) readLifecycle() bool {
 	t.each("lifecycle", func(r *reader) {
 		hook, _ := r.constant("hook")
 		sidecarAttr, _ := r.constant("sidecar")
-		why := "a " + short(hook) + " hook requires one other task in the group, which must use docker"
+		why := "a " + short(hook) + " hook requires a group with exactly one main task that uses docker"
 		if hook != "prestart" && hook != "poststop" {
-			why = "Cube has no " + short(hook) + " hooks"
+			why = "Cube does not support " + short(hook) + " hooks"
 		}
 		switch {
 		case sidecarAttr == "true" && hook != "poststop":
-			r.warn(r.line, r.path, "it becomes a task that starts and stops on its own", "")
+			r.warn(r.line, r.path, "converted to an independent task", "")
 		case t.everyNode: // system jobs can't set count = 0
 			ok = false
-			r.drop(r.line, t.path, why, "run it by hand")
+			r.drop(r.line, t.path, why, "run it manually")
 		default:
 			count := t.out.attr("count", "0", r.line)
-			t.annotate(count, r.line, r.path, "it does not start: "+why, "run it by hand, or set count")
+			t.annotate(count, r.line, r.path, "the task is disabled: "+why, "run it manually, or set count")
 		}
 	})
 	return ok
@@ -110,7 +110,8 @@ func (n *nomad) readPart(b *hclsyntax.Block, g *group, main *nomadTask, taken na
 	out := main.out.block(kind, taken.unique(dnsLabel(b.Labels[0], kind)), t.line).named(t.path)
 	out.notes = t.out.notes
 	if hook, _ := lifecycle(b); hook == "prestart" && kind == "sidecar" {
-		t.warn(t.line, t.path+".lifecycle", "it starts after the task, not before", "let the task wait for it")
+		t.warn(t.line, t.path+".lifecycle", "sidecars start after the main task, not before it",
+			"make the task wait for the sidecar")
 	}
 	for _, c := range t.out.children {
 		switch c.key {
@@ -131,7 +132,7 @@ func (n *nomad) readPart(b *hclsyntax.Block, g *group, main *nomadTask, taken na
 				out.item("volumes", quote(name), t.line)
 			} else {
 				t.drop(c.origin, t.path+".volume_mount",
-					"sidecars and hooks have a volume at the same path as the task", "")
+					"sidecars and hooks must mount volumes at the same path as the task", "")
 			}
 		case "port": // the task already has the ports of the group
 			if main.port(c.label) == nil {
@@ -140,7 +141,7 @@ func (n *nomad) readPart(b *hclsyntax.Block, g *group, main *nomadTask, taken na
 		case "check":
 			main.out.children = append(main.out.children, c)
 		default:
-			t.drop(c.origin, t.path+"."+c.key, "sidecars and hooks use the setting of their task", "")
+			t.drop(c.origin, t.path+"."+c.key, "sidecars and hooks inherit this setting from their task", "")
 		}
 	}
 }
@@ -150,7 +151,7 @@ func (t *nomadTask) dropKeys(n *node, keys ...string) {
 	n.children = slices.DeleteFunc(n.children, func(c *node) bool {
 		gone := slices.Contains(keys, c.key)
 		if gone {
-			t.drop(c.origin, t.path+"."+n.key+"."+c.key, "only the task can have it", "")
+			t.drop(c.origin, t.path+"."+n.key+"."+c.key, "only supported for the main task", "")
 		}
 		return gone
 	})

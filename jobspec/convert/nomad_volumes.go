@@ -7,9 +7,9 @@ import (
 )
 
 const (
-	lostData = "data written there is lost with the container"
+	lostData = "data written there is lost when the container is removed"
 	addFiles = "add the files to the image"
-	addMount = addFiles + ", or add the directory to the node's configuration and use volume"
+	addMount = addFiles + ", or add the directory to the node's configuration and use a volume block"
 )
 
 // cleanPath normalizes the path in an HCL expression, because Cube only accepts clean paths.
@@ -36,7 +36,7 @@ func (c *conversion) addVolume(task *node, line int, what, source, destination s
 	}
 	v := task.block("volume", name, line).named(what)
 	v.attr("destination", cleanPath(destination), line)
-	c.warn(line, what, "the task only runs on nodes with a volume "+name,
+	c.warn(line, what, "the task only runs on nodes that have the volume "+name,
 		"create it with 'cube volume create -node NODE "+name+"'")
 	return v
 }
@@ -73,7 +73,7 @@ func (t *nomadTask) readClaims() {
 		source, plain := plainAttribute(claim, "source")
 		switch {
 		case kind != "host" || !plain:
-			lost("Cube only has volumes on nodes")
+			lost("Cube only supports node-local volumes")
 			return
 		case r.attr("destination") == nil:
 			lost("it has no destination")

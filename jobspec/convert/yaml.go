@@ -70,7 +70,7 @@ func (r *yamlReader) read(n *yaml.Node, depth int) (*tree, error) {
 		n = n.Alias
 	}
 	if r.left--; r.left < 0 {
-		return nil, fmt.Errorf("line %d: the file has too many values, with aliases resolved: the limit is %d", n.Line,
+		return nil, fmt.Errorf("line %d: the file has too many values after expanding aliases: the limit is %d", n.Line,
 			maxNodes)
 	}
 	if depth > maxDepth {
@@ -91,7 +91,7 @@ func (r *yamlReader) read(n *yaml.Node, depth int) (*tree, error) {
 	case yaml.MappingNode:
 		return t, r.readMapping(t, n, depth)
 	default:
-		return nil, fmt.Errorf("line %d: not a value", n.Line)
+		return nil, fmt.Errorf("line %d: unexpected YAML node", n.Line)
 	}
 	return t, nil
 }
@@ -108,7 +108,7 @@ func (r *yamlReader) readMapping(t *tree, n *yaml.Node, depth int) error {
 		case key.Kind == yaml.ScalarNode && key.ShortTag() == "!!merge":
 			merged = append(merged, value)
 		case key.Kind != yaml.ScalarNode:
-			return fmt.Errorf("line %d: a key must be a single value", key.Line)
+			return fmt.Errorf("line %d: map keys must be scalars", key.Line)
 		case t.get(key.Value) != nil:
 			return fmt.Errorf("line %d: key %.80q is already defined at line %d", key.Line, key.Value,
 				t.get(key.Value).line)

@@ -1,4 +1,4 @@
-# Converted from anchors. Comments mark what you have to decide.
+# Converted from anchors. Review the settings that are marked with comments.
 
 job "shop" {
   task "one" {

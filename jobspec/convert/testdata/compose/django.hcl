@@ -1,4 +1,4 @@
-# Converted from django. Comments mark what you have to decide.
+# Converted from django. Review the settings that are marked with comments.
 
 variable "WORKERS" {
   default = "3"
@@ -24,13 +24,13 @@ job "django-shop" {
     command = "gunicorn"
     args    = ["shop.wsgi", "--bind", "0.0.0.0:8000", "--workers", var.WORKERS]
 
-    # Compose publishes it on 127.0.0.1 only, and Cube on the address of the node
+    # Compose publishes this port on 127.0.0.1 only, but Cube publishes it on the node's address
     port "http" {
       static = 8000
       to     = 8000
     }
 
-    # other files are not read; copy the lines of .env to env, and use variables with sensitive = true for secrets
+    # external files are not read; copy the variables from .env to env, and use sensitive variables for secrets
     env {
       DATABASE_URL           = "postgres://shop:${var.POSTGRES_PASSWORD}@db:5432/shop"
       REDIS_URL              = "redis://cache:6379/0"
@@ -63,7 +63,7 @@ job "django-shop" {
     kill_signal  = "SIGINT"
     kill_timeout = "1m30s"
 
-    # other files are not read; copy the lines of .env to env, and use variables with sensitive = true for secrets
+    # external files are not read; copy the variables from .env to env, and use sensitive variables for secrets
     env {
       C_FORCE_ROOT           = "true"
       DATABASE_URL           = "postgres://shop:${var.POSTGRES_PASSWORD}@db:5432/shop"
@@ -120,7 +120,7 @@ job "django-shop" {
   }
 }
 
-# It runs to completion, so it is a job of its own.
+# This service runs to completion, so it needs a separate job.
 job "django-shop-migrate" {
   type = "batch"
 
@@ -129,7 +129,7 @@ job "django-shop-migrate" {
     command = "python"
     args    = ["manage.py", "migrate", "--noinput"]
 
-    # other files are not read; copy the lines of .env to env, and use variables with sensitive = true for secrets
+    # external files are not read; copy the variables from .env to env, and use sensitive variables for secrets
     env {
       DATABASE_URL           = "postgres://shop:${var.POSTGRES_PASSWORD}@db:5432/shop"
       REDIS_URL              = "redis://cache:6379/0"

@@ -1,4 +1,4 @@
-# Converted from ending. Comments mark what you have to decide.
+# Converted from ending. Review the settings that are marked with comments.
 
 job "shop" {
   task "web" {

@@ -1,4 +1,4 @@
-# Converted from gpu. Comments mark what you have to decide.
+# Converted from gpu. Review the settings that are marked with comments.
 
 variable "UI_PORT" {
   type    = number
@@ -30,7 +30,7 @@ job "shop" {
 
   task "webui" {
     image = "open-webui:0.6"
-    # it does not start by default; set count, or use 'cube task scale'
+    # services with profiles are not started by default; set count, or use 'cube task scale'
     count = 0
 
     port "http" {

@@ -1,4 +1,4 @@
-# Converted from hardened. Comments mark what you have to decide.
+# Converted from hardened. Review the settings that are marked with comments.
 
 job "shop" {
   task "proxy" {

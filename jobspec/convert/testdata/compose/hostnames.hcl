@@ -1,4 +1,4 @@
-# Converted from hostnames. Comments mark what you have to decide.
+# Converted from hostnames. Review the settings that are marked with comments.
 
 variable "DB_HOST" {
   default = "ledger"

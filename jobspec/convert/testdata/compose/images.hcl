@@ -1,8 +1,8 @@
-# Converted from images. Comments mark what you have to decide.
+# Converted from images. Review the settings that are marked with comments.
 
 job "shop" {
   task "shared" {
-    # the image is missing; write the name of the image here
+    # the image is missing; set the image name here
     image = "shop-shared"
 
     port "http" {
@@ -15,7 +15,7 @@ job "shop" {
   }
 
   task "typo" {
-    # write the name of the image here
+    # set the image name here
     image = "shop-typo"
 
     env {

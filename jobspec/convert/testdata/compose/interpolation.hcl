@@ -1,4 +1,4 @@
-# Converted from interpolation. Comments mark what you have to decide.
+# Converted from interpolation. Review the settings that are marked with comments.
 
 variable "REGISTRY" {
   default = "docker.io"

@@ -1,4 +1,4 @@
-# Converted from monitoring. Comments mark what you have to decide.
+# Converted from monitoring. Review the settings that are marked with comments.
 
 variable "ADMIN_USER" {
   default = "admin"
@@ -62,12 +62,12 @@ job "shop" {
   }
 }
 
-# It runs on every node, so it is a job of its own.
+# This service runs on every node, so it needs a separate job.
 job "shop-node-exporter" {
   type = "system"
 
   # / at /rootfs is not mounted; add the files to the image, or add the directory to the node's configuration and
-  # use volume
+  # use a volume block
   task "node-exporter" {
     image   = "prom/node-exporter:v1.9.1"
     command = "--path.rootfs=/rootfs"

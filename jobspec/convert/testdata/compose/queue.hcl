@@ -1,4 +1,4 @@
-# Converted from queue. Comments mark what you have to decide.
+# Converted from queue. Review the settings that are marked with comments.
 
 job "shop" {
   task "rabbitmq" {
@@ -31,7 +31,7 @@ job "shop" {
   }
 
   # ./data at /data is not mounted; add the files to the image, or add the directory to the node's configuration
-  # and use volume
+  # and use a volume block
   task "consumer" {
     image = "shop/consumer:9"
 

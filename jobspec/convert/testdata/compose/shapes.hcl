@@ -1,4 +1,4 @@
-# Converted from shapes. Comments mark what you have to decide.
+# Converted from shapes. Review the settings that are marked with comments.
 
 variable "HTTPS_PORT" {
   type    = number
@@ -21,7 +21,7 @@ variable "API_KEY" {}
 
 job "shop" {
   # ./config/web at /etc/web is not mounted; add the files to the image, or add the directory to the node's
-  # configuration and use volume
+  # configuration and use a volume block
   task "web" {
     image = "shop/web:1"
 
@@ -78,7 +78,7 @@ job "shop" {
   }
 
   task "worker" {
-    # the image is missing; write the name of the image here
+    # the image is missing; set the image name here
     image = "shop-worker"
 
     # memory: the default limit is 128 MiB

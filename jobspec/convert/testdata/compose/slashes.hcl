@@ -1,4 +1,4 @@
-# Converted from slashes. Comments mark what you have to decide.
+# Converted from slashes. Review the settings that are marked with comments.
 
 variable "ROOT" {
   default = "/srv"

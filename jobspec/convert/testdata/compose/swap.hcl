@@ -1,4 +1,4 @@
-# Converted from swap. Comments mark what you have to decide.
+# Converted from swap. Review the settings that are marked with comments.
 
 job "shop" {
   task "some" {

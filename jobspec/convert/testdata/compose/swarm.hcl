@@ -1,4 +1,4 @@
-# Converted from swarm. Comments mark what you have to decide.
+# Converted from swarm. Review the settings that are marked with comments.
 
 job "shop" {
   task "api" {
@@ -72,7 +72,7 @@ job "shop" {
   }
 }
 
-# It runs to completion, so it is a job of its own.
+# This service runs to completion, so it needs a separate job.
 job "shop-report" {
   type = "batch"
 

@@ -1,8 +1,8 @@
-# Converted from traefik. Comments mark what you have to decide.
+# Converted from traefik. Review the settings that are marked with comments.
 
 job "shop" {
   # /var/run/docker.sock at /var/run/docker.sock is not mounted; add the files to the image, or add the directory
-  # to the node's configuration and use volume
+  # to the node's configuration and use a volume block
   task "traefik" {
     image   = "traefik:v3.5"
     command = "--providers.docker=true"
@@ -13,13 +13,13 @@ job "shop" {
       to     = 80
     }
 
-    # Compose publishes it on 127.0.0.1 only, and Cube on the address of the node
+    # Compose publishes this port on 127.0.0.1 only, but Cube publishes it on the node's address
     port "http-2" {
       static = 8080
       to     = 8080
     }
 
-    # Compose publishes it on ::1 only, and Cube on the address of the node
+    # Compose publishes this port on ::1 only, but Cube publishes it on the node's address
     port "https" {
       static = 8443
       to     = 443

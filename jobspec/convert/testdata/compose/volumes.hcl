@@ -1,8 +1,8 @@
-# Converted from volumes. Comments mark what you have to decide.
+# Converted from volumes. Review the settings that are marked with comments.
 
 job "shop" {
-  # /srv/second is not mounted, and data written there is lost with the container; add the files to the image, or
-  # add the directory to the node's configuration and use volume
+  # /srv/second is not mounted, and data written there is lost when the container is removed; add the files to
+  # the image, or add the directory to the node's configuration and use a volume block
   task "api" {
     image = "shop/api:3"
     count = 3
@@ -26,8 +26,8 @@ job "shop" {
     }
   }
 
-  # ${DATA} at /data is not mounted, and data written there is lost with the container; add the files to the
-  # image, or add the directory to the node's configuration and use volume
+  # ${DATA} at /data is not mounted, and data written there is lost when the container is removed; add the files
+  # to the image, or add the directory to the node's configuration and use a volume block
   task "worker" {
     image = "shop/worker:3"
 
@@ -49,7 +49,7 @@ job "shop" {
   }
 }
 
-# It runs on every node, so it is a job of its own.
+# This service runs on every node, so it needs a separate job.
 job "shop-agent" {
   type = "system"
 
@@ -61,7 +61,7 @@ job "shop-agent" {
   }
 }
 
-# It runs to completion, so it is a job of its own.
+# This service runs to completion, so it needs a separate job.
 job "shop-sweep" {
   type = "sysbatch"
 

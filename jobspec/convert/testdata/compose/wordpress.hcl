@@ -1,4 +1,4 @@
-# Converted from wordpress. Comments mark what you have to decide.
+# Converted from wordpress. Review the settings that are marked with comments.
 
 variable "DB_PASSWORD" {
   sensitive = true

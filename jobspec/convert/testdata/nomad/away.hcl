@@ -1,4 +1,4 @@
-# Converted from away. Comments mark what you have to decide.
+# Converted from away. Review the settings that are marked with comments.
 
 job "edge" {
   task "camera" {

@@ -1,4 +1,4 @@
-# Converted from bare. Comments mark what you have to decide.
+# Converted from bare. Review the settings that are marked with comments.
 
 job "bare" {
   task "one" {
@@ -16,7 +16,7 @@ job "bare" {
   }
 
   task "two" {
-    # write the name of the image here
+    # set the image name here
     image = "bare-two"
 
     resources {

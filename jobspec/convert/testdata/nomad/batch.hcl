@@ -1,4 +1,4 @@
-# Converted from batch. Comments mark what you have to decide.
+# Converted from batch. Review the settings that are marked with comments.
 
 job "nightly" {
   type     = "batch"
@@ -14,7 +14,7 @@ job "nightly" {
     args  = ["report --day=$${DAY} > /out"]
 
     resources {
-      # 2500 MHz, at 2500 MHz a core
+      # 2500 MHz, at 2500 MHz per core
       cpu    = 1
       memory = 1024
       disk   = 500

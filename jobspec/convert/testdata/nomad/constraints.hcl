@@ -1,4 +1,4 @@
-# Converted from constraints. Comments mark what you have to decide.
+# Converted from constraints. Review the settings that are marked with comments.
 
 job "placed" {
   task "t" {

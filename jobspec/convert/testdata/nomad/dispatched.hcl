@@ -1,4 +1,4 @@
-# Converted from dispatched. Comments mark what you have to decide.
+# Converted from dispatched. Review the settings that are marked with comments.
 
 job "report" {
   type = "batch"

@@ -1,4 +1,4 @@
-# Converted from expressions. Comments mark what you have to decide.
+# Converted from expressions. Review the settings that are marked with comments.
 
 variable "size" {
   type    = number
@@ -30,7 +30,7 @@ job "expr" {
     }
 
     resources {
-      # MHz, at 2500 MHz a core
+      # MHz, at 2500 MHz per core
       cpu    = (var.size) / 2500
       memory = var.size / 2
     }

@@ -1,4 +1,4 @@
-# Converted from groups. Comments mark what you have to decide.
+# Converted from groups. Review the settings that are marked with comments.
 
 job "stack" {
   task "app" {
@@ -53,7 +53,7 @@ job "stack" {
   }
 
   task "main" {
-    # Cube has no driver java; put the program into an image, and write its name here
+    # unsupported driver java; build an image for the program and set its name here
     image = "stack-main"
 
     resources {

@@ -1,4 +1,4 @@
-# Converted from hooks. Comments mark what you have to decide.
+# Converted from hooks. Review the settings that are marked with comments.
 
 job "lighthouse" {
   task "lamp" {
@@ -13,8 +13,8 @@ job "lighthouse" {
 
   task "sign-on" {
     driver = "raw_exec"
-    # it does not start: a prestart hook requires one other task in the group, which must use docker; run it by
-    # hand, or set count
+    # the task is disabled: a prestart hook requires a group with exactly one main task that uses docker; run it
+    # manually, or set count
     count   = 0
     command = "/opt/lamp/register"
 
@@ -26,7 +26,7 @@ job "lighthouse" {
 
   task "greet" {
     driver = "raw_exec"
-    # it does not start: Cube has no poststart hooks; run it by hand, or set count
+    # the task is disabled: Cube does not support poststart hooks; run it manually, or set count
     count   = 0
     command = "/opt/lamp/greet"
 
@@ -38,8 +38,8 @@ job "lighthouse" {
 
   task "sign-off" {
     driver = "raw_exec"
-    # it does not start: a poststop hook requires one other task in the group, which must use docker; run it by
-    # hand, or set count
+    # the task is disabled: a poststop hook requires a group with exactly one main task that uses docker; run it
+    # manually, or set count
     count   = 0
     command = "/opt/lamp/delete-from-register"
 
@@ -79,8 +79,8 @@ job "lighthouse" {
 
   task "close" {
     driver = "raw_exec"
-    # it does not start: a poststop hook requires one other task in the group, which must use docker; run it by
-    # hand, or set count
+    # the task is disabled: a poststop hook requires a group with exactly one main task that uses docker; run it
+    # manually, or set count
     count   = 0
     command = "/opt/gate/close"
 

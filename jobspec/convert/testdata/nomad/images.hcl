@@ -1,13 +1,13 @@
-# Converted from images. Comments mark what you have to decide.
+# Converted from images. Review the settings that are marked with comments.
 
 job "till" {
-  # /srv/receipts at /out is not mounted, and data written there is lost with the container; add the files to the
-  # image, or add the directory to the node's configuration and use volume
+  # /srv/receipts at /out is not mounted, and data written there is lost when the container is removed; add the
+  # files to the image, or add the directory to the node's configuration and use a volume block
   # local/logo.png at /logo.png is not mounted; add the files to the image
   # /etc/fonts at /fonts is not mounted; add the files to the image, or add the directory to the node's
-  # configuration and use volume
+  # configuration and use a volume block
   task "receipts" {
-    # write the name of the image here
+    # set the image name here
     image = "till-receipts"
 
     port "web" {
@@ -25,7 +25,7 @@ job "till" {
   }
 
   task "ledger" {
-    # Cube has no driver java; put the program into an image, and write its name here
+    # unsupported driver java; build an image for the program and set its name here
     image = "till-ledger"
     count = 2
 
@@ -38,7 +38,7 @@ job "till" {
     }
 
     resources {
-      # 500 MHz, at 2500 MHz a core
+      # 500 MHz, at 2500 MHz per core
       cpu    = 0.2
       memory = 512
     }

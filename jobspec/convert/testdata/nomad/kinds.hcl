@@ -1,12 +1,12 @@
-# Converted from kinds. Comments mark what you have to decide.
+# Converted from kinds. Review the settings that are marked with comments.
 
 job "sweep" {
   type = "sysbatch"
 
-  # volume shared at /shared is missing: Cube only has volumes on nodes, and data written there is lost with the
-  # container
-  # volume nowhere at /nowhere is missing: the group does not define it, and data written there is lost with the
-  # container
+  # volume shared at /shared is missing: Cube only supports node-local volumes, and data written there is lost
+  # when the container is removed
+  # volume nowhere at /nowhere is missing: the group does not define it, and data written there is lost when the
+  # container is removed
   task "sweep" {
     image            = "shop/sweep:4"
     max_run_duration = "30m"

@@ -1,4 +1,4 @@
-# Converted from lastday. Comments mark what you have to decide.
+# Converted from lastday. Review the settings that are marked with comments.
 
 job "report" {
   type = "batch"

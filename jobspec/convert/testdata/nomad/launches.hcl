@@ -1,4 +1,4 @@
-# Converted from launches. Comments mark what you have to decide.
+# Converted from launches. Review the settings that are marked with comments.
 
 job "report" {
   type = "batch"

@@ -1,4 +1,4 @@
-# Converted from oldstyle. Comments mark what you have to decide.
+# Converted from oldstyle. Review the settings that are marked with comments.
 
 job "legacy" {
   datacenters = ["dc1"]
@@ -11,7 +11,7 @@ job "legacy" {
     }
 
     resources {
-      # 100 MHz, at 2500 MHz a core
+      # 100 MHz, at 2500 MHz per core
       cpu    = 0.04
       memory = 64
     }

@@ -1,4 +1,4 @@
-# Converted from parameterized. Comments mark what you have to decide.
+# Converted from parameterized. Review the settings that are marked with comments.
 
 job "transcode" {
   type = "batch"
@@ -9,7 +9,7 @@ job "transcode" {
   }
 
   task "ffmpeg" {
-    # it becomes raw_exec, which does not isolate the process; put it into an image, and use docker
+    # converted to raw_exec, which does not isolate the process; build an image and use the docker driver
     driver  = "raw_exec"
     command = "/usr/bin/ffmpeg"
     args    = ["-i", "local/in.mp4", "-preset", "${CUBE_META_profile}"]

@@ -1,4 +1,4 @@
-# Converted from parts. Comments mark what you have to decide.
+# Converted from parts. Review the settings that are marked with comments.
 
 job "shop" {
   task "shop" {
@@ -40,7 +40,7 @@ job "shop" {
       volumes = ["shop-data"]
 
       resources {
-        # 100 MHz, at 2500 MHz a core
+        # 100 MHz, at 2500 MHz per core
         cpu    = 0.04
         memory = 128
       }

@@ -1,11 +1,11 @@
-# Converted from podman. Comments mark what you have to decide.
+# Converted from podman. Review the settings that are marked with comments.
 
 job "cache" {
   task "redis" {
     image = "docker.io/library/redis:8"
 
     resources {
-      # 500 MHz, at 2500 MHz a core
+      # 500 MHz, at 2500 MHz per core
       cpu    = 0.2
       memory = 256
       swap   = "512MiB"

@@ -1,4 +1,4 @@
-# Converted from quoted. Comments mark what you have to decide.
+# Converted from quoted. Review the settings that are marked with comments.
 
 job "ferry" {
   priority = 70
@@ -23,7 +23,7 @@ job "ferry" {
     }
 
     resources {
-      # 500 MHz, at 2500 MHz a core
+      # 500 MHz, at 2500 MHz per core
       cpu    = 0.2
       memory = 512
     }

@@ -1,4 +1,4 @@
-# Converted from redis. Comments mark what you have to decide.
+# Converted from redis. Review the settings that are marked with comments.
 
 job "example" {
   datacenters = ["dc1"]
@@ -11,7 +11,7 @@ job "example" {
     }
 
     resources {
-      # 500 MHz, at 2500 MHz a core
+      # 500 MHz, at 2500 MHz per core
       cpu    = 0.2
       memory = 256
       disk   = 300

@@ -1,4 +1,4 @@
-# Converted from shapes. Comments mark what you have to decide.
+# Converted from shapes. Review the settings that are marked with comments.
 
 variable "dc" {
   default = "dc1"

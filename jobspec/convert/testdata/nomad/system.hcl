@@ -1,4 +1,4 @@
-# Converted from system. Comments mark what you have to decide.
+# Converted from system. Review the settings that are marked with comments.
 
 job "agent" {
   type = "system"
@@ -13,7 +13,7 @@ job "agent" {
     }
 
     resources {
-      # 50 MHz, at 2500 MHz a core
+      # 50 MHz, at 2500 MHz per core
       cpu = 0.02
       # Nomad's default
       memory = 300

@@ -1,4 +1,4 @@
-# Converted from taskports. Comments mark what you have to decide.
+# Converted from taskports. Review the settings that are marked with comments.
 
 job "shop" {
   task "catalogue" {
@@ -67,8 +67,8 @@ job "shop" {
 
   task "keys" {
     driver = "raw_exec"
-    # it does not start: a prestart hook requires one other task in the group, which must use docker; run it by
-    # hand, or set count
+    # the task is disabled: a prestart hook requires a group with exactly one main task that uses docker; run it
+    # manually, or set count
     count   = 0
     command = "/usr/local/bin/make-keys"
 

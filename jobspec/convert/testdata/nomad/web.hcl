@@ -1,4 +1,4 @@
-# Converted from web. Comments mark what you have to decide.
+# Converted from web. Review the settings that are marked with comments.
 
 variable "image_tag" {
   description = "release"
@@ -58,7 +58,7 @@ job "shop-web" {
     }
 
     resources {
-      # 1000 MHz, at 2500 MHz a core
+      # 1000 MHz, at 2500 MHz per core
       cpu    = 0.4
       memory = 512
     }
