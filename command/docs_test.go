@@ -96,7 +96,7 @@ func TestHelp(t *testing.T) {
 		help := c.Help()
 		for _, want := range []string{"Usage: cube " + name + " ", "Example:\n\n      $ cube "} {
 			if !strings.Contains(help, want) {
-				t.Errorf("the help of %s does not hold %q:\n%s", name, want, help)
+				t.Errorf("the help of %s does not contain %q:\n%s", name, want, help)
 			}
 		}
 		if _, isNoun := c.(*commandGroup); !isNoun && !strings.Contains(help, "General Options:\n") {

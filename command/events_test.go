@@ -10,7 +10,7 @@ import (
 	"cube/api"
 )
 
-// eventTerminal shows a cluster with a few events.
+// eventTerminal returns a terminal connected to a cluster that has a few events.
 func eventTerminal(t *testing.T, c *fakeCluster) *terminal {
 	p := newTerminal(t, c)
 	now := time.Date(2026, 11, 23, 12, 0, 0, 0, time.UTC)

@@ -24,7 +24,7 @@ func execCluster(t *testing.T) *fakeCluster {
 	return c
 }
 
-func TestExecPassesEverythingOn(t *testing.T) {
+func TestExecForwardsStreams(t *testing.T) {
 	c := execCluster(t)
 	c.exec = func(_ context.Context, a *api.Allocation, r api.ExecRequest, command *attach.Command) (int, error) {
 		in, err := io.ReadAll(command.Stdin)
@@ -115,8 +115,8 @@ func TestExecChoosesFirstRunningInstance(t *testing.T) {
 	}
 }
 
-// TestExecOnATerminal types, changes the size of the window and presses Ctrl-C, which goes to the command. Afterwards,
-// the terminal must have its old settings again.
+// TestExecOnATerminal checks that input, resize events and Ctrl-C reach the command, and that the terminal settings are
+// restored afterwards.
 func TestExecOnATerminal(t *testing.T) {
 	person, tty, err := pty.Open()
 	if err != nil {

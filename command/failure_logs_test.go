@@ -28,8 +28,8 @@ func TestStatusShowsRecentEventsAndOutput(t *testing.T) {
 	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
 		_, _, id := failedWeb(c, nil)
 		for i := range 7 {
-			c.say(id, fmt.Sprint("out ", i))
-			c.cry(id, fmt.Sprint("err ", i))
+			c.logStdout(id, fmt.Sprint("out ", i))
+			c.logStderr(id, fmt.Sprint("err ", i))
 			c.events = append(c.events, &api.EventView{At: time.Now(), Job: "web", Task: "web",
 				Text: fmt.Sprint("event ", i)})
 		}
@@ -52,7 +52,7 @@ func TestLastOutputWithEmptyStderr(t *testing.T) {
 		_, _, id := failedWeb(c, nil)
 		p.cube(0, "task", "status", "web")
 		p.shows("Last output of web[0]\n    (no output)\n")
-		c.say(id, "no such table \x1b[2J")
+		c.logStdout(id, "no such table \x1b[2J")
 		p.cube(0, "task", "status", "web")
 		p.shows("Last output of web[0] (stdout)\n    no such table \\x1b[2J\n")
 	})
@@ -86,7 +86,7 @@ func TestMoreFailingInstancesAreCounted(t *testing.T) {
 func TestLastOutputUntilReplacementIsHealthy(t *testing.T) {
 	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
 		job, node, id := failedWeb(c, nil)
-		c.cry(id, "panic: no database")
+		c.logStderr(id, "panic: no database")
 		next := c.place(job, "web", 0, node, nil)
 		for _, phase := range []api.Phase{api.PhasePending, api.PhaseRunning} {
 			c.phase(next, phase, "")
@@ -103,7 +103,7 @@ func TestLastOutputUntilReplacementIsHealthy(t *testing.T) {
 	})
 }
 
-// Of several failing instances of a task, the newest is shown.
+// If several instances of a task are failing, only the newest is shown.
 func TestNewestFailing(t *testing.T) {
 	now := time.Now()
 	at := func(task string, slot int, index uint64, phase api.Phase) *api.Allocation {

@@ -18,9 +18,9 @@ import (
 	"cube/api/wording"
 )
 
-// fakeCluster is a cluster in memory. It stores jobs, nodes, allocations and evaluations, answers blocking queries,
-// remembers request IDs and streams logs. Tests call its methods to do what the scheduler and clients would do. It is
-// not a real cluster, because tests need states and timings that a real one rarely reaches. Its task files are JSON.
+// fakeCluster is an in-memory api.Cluster that supports blocking queries, request IDs and log streams. Tests drive it
+// in place of the scheduler and clients, which lets them set up states and timings that are hard to reproduce in a real
+// cluster. It takes JSON instead of task files.
 type fakeCluster struct {
 	mu       sync.Mutex
 	index    uint64
@@ -51,7 +51,7 @@ type fakeCluster struct {
 	history     []*api.Revision
 	events      []*api.EventView
 	streams     int                   // number of times to interrupt the event stream
-	stays       bool                  // event streams do not end by themselves
+	stays       bool                  // keep event streams open
 	deployments []*api.DeploymentView // newest first
 	left        bool
 	self        string // ID of the agent's own node
@@ -65,7 +65,7 @@ type fakeCluster struct {
 	registered func(c *fakeCluster, job *api.Job)
 	// launches returns the runs of a periodic or parameterized job.
 	launches func(*api.Job) *api.LaunchStatus
-	scripts  sync.WaitGroup // the goroutines of registered and exec
+	scripts  sync.WaitGroup // tracks the registered and exec goroutines
 	// exec simulates a command in an instance.
 	exec func(ctx context.Context, a *api.Allocation, r api.ExecRequest, c *attach.Command) (int, error)
 	// settle waits until all watchers have seen a change, so that the output of monitors does not depend on timing.
@@ -173,7 +173,7 @@ func (c *fakeCluster) set(id string, change func(*api.Allocation)) {
 	c.do(func() {
 		for i, a := range c.allocs {
 			if a.ID == id {
-				next := *a // do not change copies that were handed out
+				next := *a // don't mutate values that callers already have
 				change(&next)
 				c.allocs[i] = &next
 				c.output[id].ended = c.output[id].ended || next.Phase.Terminal()
@@ -194,7 +194,7 @@ func (c *fakeCluster) phase(id string, p api.Phase, message string) {
 	}
 }
 
-// becomesHealthy acts as a client that has watched an instance without checks for its min_healthy_time.
+// becomesHealthy simulates a client marking an instance as healthy after its min_healthy_time.
 func (c *fakeCluster) becomesHealthy(id string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -211,12 +211,12 @@ func (c *fakeCluster) becomesHealthy(id string) {
 	}
 }
 
-func (c *fakeCluster) say(id string, lines ...string) {
-	c.sayAt(time.Now(), id, lines...)
+func (c *fakeCluster) logStdout(id string, lines ...string) {
+	c.logAt(time.Now(), id, lines...)
 }
 
-// cry writes lines to an instance's stderr.
-func (c *fakeCluster) cry(id string, lines ...string) {
+// logStderr writes lines to an instance's stderr.
+func (c *fakeCluster) logStderr(id string, lines ...string) {
 	c.do(func() {
 		for _, text := range lines {
 			c.output[id].lines = append(c.output[id].lines, fakeLine{time.Now(), text, "stderr"})
@@ -224,8 +224,8 @@ func (c *fakeCluster) cry(id string, lines ...string) {
 	})
 }
 
-// sayAt writes lines with this timestamp.
-func (c *fakeCluster) sayAt(at time.Time, id string, lines ...string) {
+// logAt writes lines with this timestamp.
+func (c *fakeCluster) logAt(at time.Time, id string, lines ...string) {
 	c.do(func() {
 		for _, text := range lines {
 			c.output[id].lines = append(c.output[id].lines, fakeLine{at, text, ""})
@@ -233,8 +233,8 @@ func (c *fakeCluster) sayAt(at time.Time, id string, lines ...string) {
 	})
 }
 
-// cut interrupts all log streams, as a failing server does.
-func (c *fakeCluster) cut() { c.do(func() { c.cuts++ }) }
+// breakStreams interrupts all log streams, as a failing server does.
+func (c *fakeCluster) breakStreams() { c.do(func() { c.cuts++ }) }
 
 // evaluate sets the state of a job's newest evaluation.
 func (c *fakeCluster) evaluate(job string, status api.EvaluationStatus, explanations ...api.Explanation) {
@@ -507,7 +507,7 @@ func (c *fakeCluster) readMeta(q api.Query) api.ReadMeta {
 	return api.ReadMeta{Index: c.index, Stale: q.Stale}
 }
 
-// wait returns with the lock held when the state has changed after q.Index, or after q.Wait.
+// wait blocks until the index exceeds q.Index or q.Wait expires. It returns with the lock held.
 func (c *fakeCluster) wait(ctx context.Context, q api.Query) error {
 	timeout := time.NewTimer(cmp.Or(q.Wait, api.DefaultWait))
 	defer timeout.Stop()

@@ -17,7 +17,7 @@ import (
 	"cube/api"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write what the commands print into testdata/golden")
+var rewrite = flag.Bool("rewrite", false, "update the golden files")
 
 // buffer can be written and read concurrently.
 type buffer struct {
@@ -37,13 +37,13 @@ func (b *buffer) String() string {
 	return b.b.String()
 }
 
-// terminal is the user's side of a command: the keyboard, the screen and Ctrl-C.
+// terminal simulates the user's terminal, including input, output and Ctrl-C.
 type terminal struct {
 	t              *testing.T
 	meta           *Meta
 	stdin          bytes.Buffer
 	stdout, stderr buffer
-	columns, rows  int // 0: no terminal
+	columns, rows  int // 0 if the output is not a terminal
 	env            map[string]string
 	interrupt      context.CancelFunc
 }
@@ -98,7 +98,7 @@ func (p *terminal) shows(want ...string) {
 	p.t.Helper()
 	for _, w := range want {
 		if !strings.Contains(p.stdout.String(), w) {
-			p.t.Errorf("stdout does not hold %q:\n%s", w, p.stdout.String())
+			p.t.Errorf("stdout does not contain %q:\n%s", w, p.stdout.String())
 		}
 	}
 }
@@ -107,7 +107,7 @@ func (p *terminal) complains(want ...string) {
 	p.t.Helper()
 	for _, w := range want {
 		if !strings.Contains(p.stderr.String(), w) {
-			p.t.Errorf("stderr does not hold %q:\n%s", w, p.stderr.String())
+			p.t.Errorf("stderr does not contain %q:\n%s", w, p.stderr.String())
 		}
 	}
 }

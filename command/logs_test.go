@@ -17,8 +17,8 @@ import (
 func TestLogsMergeInstancesLineByLine(t *testing.T) {
 	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
 		populated(c)
-		c.say(c.allocs[1].ID, "one", "two", "three")
-		c.say(c.allocs[2].ID, "panic: \x1b]0;title\x07no database")
+		c.logStdout(c.allocs[1].ID, "one", "two", "three")
+		c.logStdout(c.allocs[2].ID, "panic: \x1b]0;title\x07no database")
 		c.set(c.allocs[2].ID, func(a *api.Allocation) { a.StartedAt = time.Now() })
 		p.cube(0, "logs", "web", "-tail", "2")
 		want := "web[1] | panic: no database\nweb[0] | two\nweb[0] | three\nweb[1] | panic: \x1b]0;title\x07no " +
@@ -49,13 +49,13 @@ func TestFollowEndsWithTheJob(t *testing.T) {
 			p.cube(0, "logs", "-f", "web")
 		}()
 		c.phase(first, api.PhaseRunning, "")
-		c.say(first, "hello")
+		c.logStdout(first, "hello")
 		synctest.Wait()
 		c.phase(first, api.PhaseFailed, "")
 		second := c.place(job, "web", 0, node, nil)
 		c.phase(second, api.PhaseRunning, "")
 		synctest.Wait()
-		c.say(second, "again")
+		c.logStdout(second, "again")
 		if _, err := c.StopJob(t.Context(), "web", api.StopRequest{}, api.WriteMeta{}); err != nil {
 			t.Fatal(err)
 		}
@@ -77,7 +77,7 @@ func TestFollowEndsWithTheJob(t *testing.T) {
 	})
 }
 
-// If the server that carries the logs fails, following continues. It ends when the instance is lost.
+// Following survives the failure of the server that relays the logs, and stops when the instance is lost.
 func TestFollowSurvivesInterruptions(t *testing.T) {
 	for _, command := range []string{"task logs -f web", "alloc logs -f %s"} {
 		bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
@@ -86,7 +86,7 @@ func TestFollowSurvivesInterruptions(t *testing.T) {
 			c.do(func() { c.jobs["web"] = job })
 			id := c.place(job, "web", 0, c.addNode("n1", nil), nil)
 			c.phase(id, api.PhaseRunning, "")
-			c.say(id, "before")
+			c.logStdout(id, "before")
 			done := make(chan struct{})
 			go func() {
 				defer close(done)
@@ -102,15 +102,15 @@ func TestFollowSurvivesInterruptions(t *testing.T) {
 					return nil
 				}
 			})
-			c.cut()
+			c.breakStreams()
 			time.Sleep(time.Minute)
-			c.say(id, "meanwhile")
+			c.logStdout(id, "meanwhile")
 			c.do(func() { down = false })
 			time.Sleep(time.Second)
-			c.say(id, "after")
+			c.logStdout(id, "after")
 			synctest.Wait()
 			want, gap := "before\nmeanwhile\nafter\n", false
-			if strings.HasPrefix(command, "alloc") { // without timestamps, it cannot continue where it stopped
+			if strings.HasPrefix(command, "alloc") { // the stream can't be resumed exactly without timestamps
 				want, gap = "before\nafter\n", true
 			}
 			if got := strings.ReplaceAll(p.stdout.String(), "web[0] | ", ""); got != want {
@@ -123,7 +123,7 @@ func TestFollowSurvivesInterruptions(t *testing.T) {
 			if n := strings.Count(p.stderr.String(), "\n"); n != 1 {
 				t.Errorf("it is said %d times: %s", n, p.stderr.String())
 			}
-			c.cut()
+			c.breakStreams()
 			time.Sleep(time.Second)
 			synctest.Wait()
 			if n := strings.Count(p.stderr.String(), "connection lost"); n != 2 {
@@ -131,7 +131,7 @@ func TestFollowSurvivesInterruptions(t *testing.T) {
 			}
 			c.do(func() { down = true; c.jobs["web"].Stopped = true })
 			c.set(id, func(a *api.Allocation) { a.Phase = api.PhaseLost })
-			c.cut()
+			c.breakStreams()
 			<-done
 		})
 	}
@@ -145,16 +145,16 @@ func TestFollowShowsLaterInstancesFromTheirBeginning(t *testing.T) {
 		job.Version = 1
 		c.do(func() { c.jobs["web"] = job })
 		first, gone := c.place(job, "web", 0, node, nil), c.place(job, "web", 1, node, nil)
-		c.say(gone, "of a slot that the job has no more")
+		c.logStdout(gone, "of a slot that the job has no more")
 		c.phase(gone, api.PhaseComplete, "stopped")
 		c.phase(first, api.PhaseRunning, "")
-		c.say(first, "one", "two")
+		c.logStdout(first, "one", "two")
 		time.AfterFunc(time.Minute, p.interrupt)
 		c.scripts.Go(func() {
 			time.Sleep(time.Second)
 			c.phase(first, api.PhaseComplete, "stopped")
 			second := c.place(job, "web", 0, node, nil)
-			c.say(second, "three", "four")
+			c.logStdout(second, "three", "four")
 			c.phase(second, api.PhaseRunning, "")
 		})
 		p.cube(0, "logs", "-f", "-tail=1", "web")
@@ -178,7 +178,7 @@ func TestFollowEndsWithCtrlC(t *testing.T) {
 func TestAllocLogsAreUnchanged(t *testing.T) {
 	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
 		id := populated(c)
-		c.say(id, "\x1b[31mred\x1b[0m \x00 bytes")
+		c.logStdout(id, "\x1b[31mred\x1b[0m \x00 bytes")
 		p.cube(0, "alloc", "logs", id)
 		if got, want := p.stdout.String(), "\x1b[31mred\x1b[0m \x00 bytes\n"; got != want {
 			t.Errorf("got %q, want %q", got, want)
@@ -244,10 +244,10 @@ func TestLogsAreSortedByTime(t *testing.T) {
 			id := c.place(job, "web", slot, node, nil)
 			c.phase(id, api.PhaseRunning, "")
 			for _, n := range seconds {
-				c.sayAt(begin.Add(time.Duration(n)*time.Second), id, fmt.Sprintf("at %d", n))
+				c.logAt(begin.Add(time.Duration(n)*time.Second), id, fmt.Sprintf("at %d", n))
 			}
 			if len(seconds) == 0 {
-				c.sayAt(time.Time{}, id, "some time", "later")
+				c.logAt(time.Time{}, id, "some time", "later")
 			}
 		}
 		time.Sleep(time.Minute)
@@ -276,7 +276,7 @@ func TestSinceIncludesReplacedInstances(t *testing.T) {
 		for n := range 3 {
 			id := c.place(job, "web", 0, node, nil)
 			c.phase(id, api.PhaseRunning, "")
-			c.say(id, fmt.Sprintf("this is number %d", n))
+			c.logStdout(id, fmt.Sprintf("this is number %d", n))
 			time.Sleep(time.Minute)
 			if n < 2 {
 				c.set(id, func(a *api.Allocation) { a.Phase, a.FinishedAt = api.PhaseComplete, time.Now() })
@@ -302,7 +302,7 @@ func TestLogsWithUnreachableNode(t *testing.T) {
 			c.place(job, "web", 1, c.addNode("n2", nil), nil)
 		for _, id := range []string{near, far} {
 			c.phase(id, api.PhaseRunning, "")
-			c.say(id, "here I am")
+			c.logStdout(id, "here I am")
 		}
 		c.do(func() { c.unreachable = map[string]bool{far: true} })
 		p.cube(1, "logs", "web")

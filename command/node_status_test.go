@@ -90,7 +90,7 @@ func TestNodesSummary(t *testing.T) {
 func TestEligibilityText(t *testing.T) {
 	now := time.Date(2026, 11, 23, 12, 0, 0, 0, time.UTC)
 	for _, c := range []struct {
-		since   time.Duration // 0: not known
+		since   time.Duration // 0 if unknown
 		by, why string
 		want    string
 	}{
@@ -109,8 +109,8 @@ func TestEligibilityText(t *testing.T) {
 	}
 }
 
-// Events of a node's instances must not hide events of the node.
-func TestLatestOfEach(t *testing.T) {
+// Instance events must not crowd out node events.
+func TestLatestPerTopic(t *testing.T) {
 	var events []*api.EventView
 	for i := range 9 {
 		events = append(events, &api.EventView{Topic: api.TopicAllocation, Text: fmt.Sprint("a", i)})

@@ -13,7 +13,7 @@ func loggerJob() *api.Job {
 	return j
 }
 
-// Only the scheduler knows on how many nodes a system job runs, so the command waits for it.
+// The number of instances of a system job isn't known until the scheduler has run, so the command must wait for it.
 func TestRunSystemJobWaitsForEachNode(t *testing.T) {
 	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
 		n1, n2 := c.addNode("n1", nil), c.addNode("n2", nil)

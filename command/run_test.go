@@ -51,7 +51,7 @@ func bubble(t *testing.T, f func(t *testing.T, c *fakeCluster, p *terminal)) {
 // since returns the elapsed virtual time without the nanoseconds that settle takes.
 func since(begun time.Time) time.Duration { return time.Since(begun).Truncate(time.Millisecond) }
 
-// startsAll acts as a scheduler and clients that work: instance n runs after n+1 seconds.
+// startsAll simulates a healthy cluster in which instance n starts after n+1 seconds.
 func startsAll(node *api.NodeView) func(*fakeCluster, *api.Job) {
 	return func(c *fakeCluster, job *api.Job) {
 		var ids []string
@@ -255,7 +255,7 @@ func TestRunGivesUpOnUnhealthyInstance(t *testing.T) {
 			id := c.place(job, "web", 0, node, nil)
 			c.evaluate("web", api.EvalComplete)
 			c.phase(id, api.PhaseRunning, "")
-			c.say(id, "the database does not answer")
+			c.logStdout(id, "the database does not answer")
 			time.Sleep(40 * time.Second)
 			c.setHealth(id, api.HealthUnhealthy, "check up: 503 Service Unavailable")
 		}
@@ -353,7 +353,7 @@ func TestRunMissingImage(t *testing.T) {
 func (c *fakeCluster) crashes(id string, after time.Duration, tries int) {
 	for try := 1; try <= tries; try++ {
 		c.phase(id, api.PhaseRunning, "")
-		c.say(id, fmt.Sprintf("panic: no \x1b[2Jdatabase, try %d", try))
+		c.logStdout(id, fmt.Sprintf("panic: no \x1b[2Jdatabase, try %d", try))
 		time.Sleep(after)
 		delay := time.Second << (try - 1)
 		c.set(id, func(a *api.Allocation) {

@@ -93,8 +93,8 @@ func populated(c *fakeCluster) (web string) {
 		a.Ports = []api.PortBinding{{Label: "admin", Host: 20001, To: 9000}, {Label: "http", Host: 20000, To: 80}}
 		a.Message = "exited with code 1; restart 7 in 1m4s"
 	})
-	c.say(broken, "starting", "listening")
-	c.cry(broken, "panic: no database")
+	c.logStdout(broken, "starting", "listening")
+	c.logStderr(broken, "panic: no database")
 	c.place(shop, "cart", 0, n1, func(a *api.Allocation) { a.Phase = api.PhaseComplete })
 	c.place(shop, "pay", 0, n1, func(a *api.Allocation) {
 		a.Phase, a.Devices = api.PhaseRunning, []api.DeviceClaim{{Type: "gpu", ID: gpu, Share: 250},
@@ -170,7 +170,7 @@ func TestStatusShowsHealth(t *testing.T) {
 			c.set(id, func(a *api.Allocation) { a.Health = health })
 			if health == api.HealthUnhealthy {
 				c.set(id, func(a *api.Allocation) { a.Message = "check up: 503 Service Unavailable: no database" })
-				c.say(id, "the database does not answer")
+				c.logStdout(id, "the database does not answer")
 			}
 		}
 		p.cube(0, "status", "web")
@@ -301,7 +301,7 @@ func TestOneAllocationAndOneEvaluationByPrefix(t *testing.T) {
 	})
 }
 
-// TestRemoteTextCannotTouchTheTerminal puts control characters into all text that comes from elsewhere.
+// TestRemoteTextCannotTouchTheTerminal checks that control characters in API responses are escaped.
 func TestRemoteTextCannotTouchTheTerminal(t *testing.T) {
 	const evil = "x\x1b[2J\x1b]0;t\x07\r\n\u202e\x9b\x80y"
 	for _, line := range []string{"task status", "task status web", "node status", "node status n1", "alloc status",
@@ -325,7 +325,7 @@ func TestRemoteTextCannotTouchTheTerminal(t *testing.T) {
 			c.set(id, func(a *api.Allocation) {
 				a.NodeName, a.Message, a.Restarts, a.StartedAt = evil, evil, 3, time.Now()
 			})
-			c.say(id, evil)
+			c.logStdout(id, evil)
 			p.cube(0, strings.Fields(line)...)
 			if i := strings.IndexFunc(p.stdout.String(), func(r rune) bool {
 				return r != '\n' && unsafeRune(r)

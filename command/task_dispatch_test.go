@@ -43,8 +43,8 @@ func resizeJob() *api.Job {
 	return j
 }
 
-// takes simulates instances that run for a while and then end in a phase.
-func takes(c *fakeCluster, d time.Duration, end api.Phase, message string) func(*fakeCluster, *api.Job) {
+// runsFor simulates instances that run for a while and then end in a phase.
+func runsFor(c *fakeCluster, d time.Duration, end api.Phase, message string) func(*fakeCluster, *api.Job) {
 	node := c.addNode("n1", nil)
 	return func(c *fakeCluster, j *api.Job) {
 		if j.Launches() {
@@ -59,7 +59,7 @@ func takes(c *fakeCluster, d time.Duration, end api.Phase, message string) func(
 
 func TestDispatchWaitsForTheEnd(t *testing.T) {
 	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		c.registered = takes(c, 3*time.Hour, api.PhaseComplete, "")
+		c.registered = runsFor(c, 3*time.Hour, api.PhaseComplete, "")
 		p.cube(0, "run", jobFile(t, resizeJob()))
 		p.shows(`Job "resize" version 1 is registered. ` +
 			`To run it: cube task dispatch resize -meta size=... -payload FILE`)
@@ -81,7 +81,7 @@ func TestDispatchWaitsForTheEnd(t *testing.T) {
 
 func TestDispatchFails(t *testing.T) {
 	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		c.registered = takes(c, time.Minute, api.PhaseFailed, "exit code 3")
+		c.registered = runsFor(c, time.Minute, api.PhaseFailed, "exit code 3")
 		p.cube(0, "run", jobFile(t, resizeJob()))
 		p.cube(2, "task", "dispatch", "resize", "-meta", "size=3", "-payload", writePayload(t, 5))
 		p.shows(`Job "resize-00000001" has failed`, "web[0]: exit code 3")
@@ -176,7 +176,7 @@ func writePayload(t *testing.T, size int) string {
 // With -id, a request runs only once.
 func TestDispatchOnce(t *testing.T) {
 	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		c.registered = takes(c, time.Minute, api.PhaseComplete, "")
+		c.registered = runsFor(c, time.Minute, api.PhaseComplete, "")
 		p.cube(0, "run", jobFile(t, resizeJob()))
 		dispatch := func(code int, flags ...string) {
 			t.Helper()
@@ -226,7 +226,7 @@ func TestDispatchErrors(t *testing.T) {
 // The status of a parameterized job counts all runs and lists the latest. Its logs are those of the latest run.
 func TestManyChildJobs(t *testing.T) {
 	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		c.registered = takes(c, time.Second, api.PhaseComplete, "")
+		c.registered = runsFor(c, time.Second, api.PhaseComplete, "")
 		p.cube(0, "run", jobFile(t, resizeJob()))
 		p.cube(1, "task", "logs", "resize")
 		p.complains(`has not run yet. To run it now: cube task dispatch resize`)

@@ -11,7 +11,7 @@ import (
 	"cube/api"
 )
 
-// historyTerminal shows a job with three versions.
+// historyTerminal returns a terminal connected to a cluster that has a job with three versions.
 func historyTerminal(t *testing.T, c *fakeCluster) *terminal {
 	p := newTerminal(t, c)
 	now := time.Date(2026, 11, 23, 12, 0, 0, 0, time.UTC)

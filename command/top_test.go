@@ -51,8 +51,8 @@ func TestTopErrors(t *testing.T) {
 	})
 }
 
-// on returns a model with the cluster's rows on a terminal of this size.
-func on(t *testing.T, c *fakeCluster, p *terminal, columns, rows int) *topModel {
+// topModelFor returns a model with the cluster's rows on a terminal of this size.
+func topModelFor(t *testing.T, c *fakeCluster, p *terminal, columns, rows int) *topModel {
 	t.Helper()
 	m := newTopModel(t.Context(), &session{Meta: p.meta}, c, topScope{}, byName)
 	m.Update(tea.WindowSizeMsg{Width: columns, Height: rows})
@@ -63,7 +63,7 @@ func on(t *testing.T, c *fakeCluster, p *terminal, columns, rows int) *topModel 
 	return m
 }
 
-// typed sends keys and the results of the commands that they start.
+// typed sends key presses to the model and feeds back the results of any commands.
 func (m *topModel) typed(keys ...tea.KeyPressMsg) {
 	for _, k := range keys {
 		_, cmd := m.Update(k)
@@ -116,7 +116,7 @@ func (m *topModel) chosenLine(t *testing.T) string {
 func TestTopKeys(t *testing.T) {
 	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
 		populated(c)
-		m := on(t, c, p, 120, 30)
+		m := topModelFor(t, c, p, 120, 30)
 		m.play(m.measure(false), 1)
 		for _, step := range []struct{ key, chosen, shows string }{
 			{"", "n1", "Nodes (3)"},
@@ -161,7 +161,7 @@ func TestTopFitsTheTerminal(t *testing.T) {
 				c.jobs[name] = &api.Job{Name: name, Type: api.JobService, Tasks: []*api.Task{api.DefaultTask("x")}}
 			})
 		}
-		m := on(t, c, p, 100, 24)
+		m := topModelFor(t, c, p, 100, 24)
 		m.typed(key("tab"))
 		for range 60 {
 			m.typed(key("j"))
@@ -190,7 +190,7 @@ func TestTopFitsTheTerminal(t *testing.T) {
 func TestTopWithoutConnection(t *testing.T) {
 	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
 		populated(c)
-		m := on(t, c, p, 100, 24)
+		m := topModelFor(t, c, p, 100, 24)
 		m.Update(nodesRead{err: api.Errorf(api.CodeUnavailable, "nobody answers\x1b[2J")})
 		if screen := strings.Join(m.screen(), "\n"); !strings.Contains(screen,
 			`Servers unreachable, retrying: nobody answers\x1b[2J`) || !strings.Contains(screen, "n1") {

@@ -27,8 +27,8 @@ func inShop(line string) string {
 		"\n  }\n}\n"
 }
 
-// TestSingleFaults checks the position and the beginning of the message for files with a single error.
-func TestSingleFaults(t *testing.T) {
+// TestSingleErrors checks the position and the beginning of the message for files with a single error.
+func TestSingleErrors(t *testing.T) {
 	cases := []struct{ src, want string }{
 		// Counts and numbers
 		{inTask(`count = -1`), `3:11: count must be between 0 and 100000, got -1`},
@@ -514,7 +514,7 @@ func TestSingleFaults(t *testing.T) {
 		}
 		line, rest, _ := strings.Cut(err.Error(), "\n")
 		if !strings.HasPrefix(line, "f.hcl:"+c.want) {
-			t.Errorf("%s\nsays %s\nwant f.hcl:%s", c.src, line, c.want)
+			t.Errorf("%s\ngot  %s\nwant f.hcl:%s", c.src, line, c.want)
 		}
 		if strings.Contains(rest, "f.hcl:") {
 			t.Errorf("%s\none fault is said as several:\n%s", c.src, err)

@@ -14,7 +14,7 @@ import (
 	"cube/api"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write what is now the outcome into testdata")
+var rewrite = flag.Bool("rewrite", false, "update the golden files")
 
 // variablesOf reads variables from the first line of a test file: # vars: name=value name=value. Values can contain
 // spaces.

@@ -10,7 +10,7 @@ import (
 	"cube/api"
 )
 
-// times returns n lines. The format contains the line number.
+// times returns n lines, passing the line number to the format string.
 func times(n int, format string) string {
 	var b strings.Builder
 	for i := range n {
@@ -28,7 +28,7 @@ func inLocals(start, step string, n int) string {
 	return b.String() + "}\n" + inTask("")
 }
 
-// hostile returns texts that once crashed a parser or kept it busy for a minute, and similar ones.
+// hostile returns inputs that are known to crash or stall parsers, and variations of them.
 func hostile() map[string]string {
 	r := strings.Repeat
 	return map[string]string{
@@ -104,11 +104,11 @@ func hostile() map[string]string {
 	}
 }
 
-// TestHostileText checks that hostile texts are rejected quickly, and with hardly more memory than normal texts need. A
-// stack overflow would end the test binary.
+// TestHostileText checks that malicious input is rejected quickly and without using much memory. A stack overflow would
+// crash the test binary.
 func TestHostileText(t *testing.T) {
-	// The time is for a busy machine with the race detector. The memory is the sum of all allocations, most of which
-	// are freed soon.
+	// The time limit allows for a busy machine and the race detector. The memory limit applies to total allocations,
+	// not to the live heap.
 	const patience, room = 20 * time.Second, 512 << 20
 	for name, src := range hostile() {
 		t.Run(name, func(t *testing.T) {

@@ -205,8 +205,8 @@ func TestDeclared(t *testing.T) {
 	}
 }
 
-// TestManyFaults checks that ten errors are shown and the others are counted.
-func TestManyFaults(t *testing.T) {
+// TestManyErrors checks that ten errors are shown and the others are counted.
+func TestManyErrors(t *testing.T) {
 	_, err := Parse([]byte(inTask("\n"+times(25, "x# = 1\n"))), "f.hcl", nil)
 	if n := strings.Count(err.Error(), "f.hcl:"); n != 10 || !strings.HasSuffix(err.Error(), "\nand 15 more") {
 		t.Errorf("%d are shown:\n%s", n, err)

@@ -908,7 +908,7 @@ func (*node) EphemeralDisk(_ context.Context, id api.ID, taken bool) (io.ReadClo
 		return nil, api.Errorf(api.CodeNotFound, "no such allocation")
 	case taken:
 		return nil, nil
-	case id == 1: // it breaks
+	case id == 1: // simulate a broken stream
 		return io.NopCloser(io.MultiReader(strings.NewReader("half"), iotest.ErrReader(io.ErrClosedPipe))), nil
 	}
 	return io.NopCloser(strings.NewReader(fmt.Sprint("of ", id))), nil

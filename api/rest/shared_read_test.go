@@ -96,7 +96,7 @@ func together(ctx context.Context, h http.Handler, n int, url func(i int) string
 
 func always(url string) func(int) string { return func(int) string { return url } }
 
-// TestWaitingRequestsShareARead lets many requests wait for the same change.
+// TestWaitingRequestsShareARead checks that requests waiting for the same change share a single read.
 func TestWaitingRequestsShareARead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCounter()

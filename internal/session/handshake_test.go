@@ -47,7 +47,7 @@ func TestRefusals(t *testing.T) {
 	for name, c := range map[string]struct {
 		hello Hello
 		check func(Hello) error
-		code  api.Code // "": accepted
+		code  api.Code // empty if the connection should be accepted
 		says  string
 	}{
 		"the right one":     {Hello{ClusterID: "c1", Target: "s1"}, admit, "", ""},

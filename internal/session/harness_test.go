@@ -25,7 +25,7 @@ const (
 
 var node = Hello{ClusterID: "c1", Role: api.RoleClient, Sender: "n1", Incarnation: 7, Target: "s1"}
 
-// wire is two hosts. One of them listens on the RPC port.
+// wire is a pair of connected hosts, one of which listens on the RPC port.
 type wire struct {
 	net *memnet.Network
 	lis net.Listener

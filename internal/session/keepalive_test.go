@@ -16,7 +16,7 @@ func (s *Session) pings() int {
 	return s.keepalive.pings
 }
 
-func TestPulse(t *testing.T) {
+func TestKeepalive(t *testing.T) {
 	const s = time.Second
 	for name, c := range map[string]struct {
 		p                *keepalive

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestValuesComeBack(t *testing.T) {
+func TestRoundTrip(t *testing.T) {
 	var w Writer
 	for _, n := range []uint64{0, 1, 127, 128, math.MaxUint32, math.MaxUint64} {
 		w.Uvarint(n)

@@ -13,7 +13,7 @@ import (
 	"cube/jobspec"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write what is now the outcome into testdata")
+var rewrite = flag.Bool("rewrite", false, "update the golden files")
 
 // converters returns the function for each directory of examples.
 func converters() map[string]func([]byte, Options) (*Result, error) {
@@ -39,7 +39,7 @@ func TestGolden(t *testing.T) {
 					compare(t, strings.TrimSuffix(file, ".in")+".err", err.Error()+"\n")
 					return
 				}
-				sound(t, result)
+				checkResult(t, result)
 				var findings strings.Builder
 				for _, f := range result.Findings {
 					findings.WriteString(f.String() + "\n")
@@ -74,8 +74,8 @@ type fataler interface {
 	Fatalf(format string, args ...any)
 }
 
-// sound checks that a result is a valid and formatted task file, and that all findings are complete.
-func sound(t fataler, r *Result) {
+// checkResult checks that a result is a valid and formatted task file, and that all findings are complete.
+func checkResult(t fataler, r *Result) {
 	t.Helper()
 	if _, err := jobspec.Parse(r.HCL, "f.hcl", needed(t, r.HCL)); err != nil {
 		t.Fatalf("Cube does not take it: %v\n%s", err, r.HCL)

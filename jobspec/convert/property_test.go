@@ -76,7 +76,7 @@ func check(t fataler, convert func([]byte, Options) (*Result, error), src string
 		}
 		return
 	}
-	sound(t, result)
+	checkResult(t, result)
 	again, err := convert([]byte(src), Options{FileName: "source", Name: "shop"})
 	if err != nil || string(again.HCL) != string(result.HCL) || len(again.Findings) != len(result.Findings) {
 		t.Fatalf("another time it is something else: %v", err)
@@ -118,7 +118,7 @@ func TestTextsAreEscaped(t *testing.T) {
 	})
 }
 
-// TestLimits checks that texts that would take too much time or memory are rejected.
+// TestLimits checks that input is rejected if it would take too much time or memory.
 func TestLimits(t *testing.T) {
 	laughs := "a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n"
 	for i := range 9 {
