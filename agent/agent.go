@@ -30,20 +30,20 @@ type Agent struct {
 	logger hclog.Logger
 
 	http   net.Listener
-	rpc    net.Listener // nil without a server
+	rpc    net.Listener // nil on client-only agents
 	gossip string       // host:port that other agents use to join
 
 	pool         *gossip.Pool
-	server       *server.Server // nil without a server
-	client       *client.Client // nil without a client
+	server       *server.Server // nil on client-only agents
+	client       *client.Client // nil on server-only agents
 	sessions     errgroup.Group // goroutines that serve the client's sessions
 	notes        []string       // messages to show to the user at startup
-	knownServers peerCache      // known servers, to rejoin the cluster after a restart
+	knownServers peerCache      // used to rejoin the cluster after a restart
 
 	membersChanged signal.Broadcast
 }
 
-// serverAPI is the part of a server that the HTTP layer uses.
+// serverAPI is the subset of the server's methods that the HTTP layer needs.
 type serverAPI interface {
 	api.Cluster
 	api.Dispatcher
@@ -160,8 +160,8 @@ func (a *Agent) newClient() error {
 	return err
 }
 
-// servers returns the RPC addresses of the live servers that gossip knows. It returns nil until the gossip pool is
-// created.
+// servers returns the RPC addresses of the live servers discovered through gossip. It returns nil until the gossip pool
+// is created.
 func (a *Agent) servers() []string {
 	if a.pool == nil {
 		return nil
@@ -175,9 +175,9 @@ func (a *Agent) servers() []string {
 	return addrs
 }
 
-// Run runs the agent until ctx is done or a part of the agent fails. It shuts down in this order: the HTTP API, so that
-// the agent accepts no new requests; the client, which stops its instances if -dev is set; the server, which transfers
-// leadership; and gossip, because the others need the member list until the end.
+// Run runs the agent until ctx is done or one of its components fails. It shuts down in this order: the HTTP API, so
+// that the agent accepts no new requests; the client, which stops its instances if -dev is set; the server, which
+// transfers leadership; and gossip, because the others need the member list until the end.
 func (a *Agent) Run(ctx context.Context) error {
 	httpAPI := stage{func(ctx context.Context) error {
 		return serveHTTP(ctx, a.http, a.apiHandler(), a.logger.Named("http"))

@@ -20,8 +20,8 @@ func defaultRoute() net.IP {
 	return nil
 }
 
-// reservedPrefixes returns ranges that net.IP treats as global, but that are not reachable from the internet: shared
-// address space, benchmarking and documentation.
+// reservedPrefixes returns the ranges that net.IP considers global unicast even though they aren't routed on the
+// internet: carrier-grade NAT, benchmarking and documentation addresses.
 func reservedPrefixes() []netip.Prefix {
 	return []netip.Prefix{
 		netip.MustParsePrefix("100.64.0.0/10"),   // RFC 6598

@@ -27,8 +27,8 @@ func (c *clientConn) Probe()                { c.session.Probe() }
 func (c *clientConn) Heard() time.Time      { return c.session.Heard() }
 
 // Connector returns a function that opens a client's sessions over n, or over the host's network if n is nil. The
-// handler from worker serves the servers' requests on a session. The goroutines that serve sessions run in group and
-// end with their sessions.
+// worker function provides the handler for requests from the server. Each session is served by a goroutine in group,
+// which exits when the session closes.
 func Connector(n Network, group *errgroup.Group, worker func() http.Handler) func(context.Context, string,
 	client.Hello) (client.Conn, error) {
 	if n == nil {

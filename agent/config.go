@@ -20,38 +20,42 @@ const (
 	DefaultGossipPort = 5557 // TCP and UDP
 )
 
-// Config is the configuration of an agent. A zero value means the default, which Complete fills in.
+// Config is the configuration of an agent. Complete replaces zero values with defaults.
 type Config struct {
-	Name       string // display name; default: the host name
+	Name       string // display name; defaults to the host name
 	Datacenter string
 	DataDir    string // contains server/ and client/, each with its own lock
 	Server     ServerConfig
 	Client     ClientConfig
-	Dev        bool // server and client on loopback, with a temporary data directory
+	Dev        bool // run a server and a client on loopback, with a temporary data directory
 
-	Bind         string   // IP address to listen on; default: all, or Network.Own if the machine has a public address
-	Advertise    string   // IP address that other agents use; default: Bind, or Network.Own if Bind is 0.0.0.0
-	HTTP         string   // host:port of the HTTP API; default: see completeAddresses
-	InsecureBind bool     // allow listening on a public address, although nothing is encrypted yet
+	// Bind is the IP address to listen on. It defaults to all interfaces, or to Network.DefaultAddress if the machine
+	// has a public address.
+	Bind string
+	// Advertise is the IP address that other agents connect to. It defaults to Bind, or to Network.DefaultAddress if
+	// Bind is 0.0.0.0.
+	Advertise    string
+	HTTP         string   // host:port of the HTTP API; see completeAddresses for the default
+	InsecureBind bool     // allow binding to a public address even though traffic is unencrypted
 	Join         []string // host[:port] of one or more cluster members
 
 	LogLevel string
 	LogJSON  bool
 	Debug    bool // serve Go profiles (pprof) on the HTTP API
 
-	Network Network // nil: the host's network
+	Network Network // defaults to the host network
 }
 
 // ServerConfig is the configuration of the server.
 type ServerConfig struct {
 	Enabled         bool
-	BootstrapExpect int                  // number of servers that bootstrap the cluster; 0: not set
+	BootstrapExpect int                  // number of servers to wait for before bootstrapping; 0 if unset
 	Scheduler       string               // scheduling algorithm for jobs that do not set one
 	Preempt         []api.JobType        // job types that can preempt lower-priority instances
-	Rebalance       *api.RebalanceBudget // limits for automatic rebalancing; nil: disabled
-	RaftMultiplier  int                  // multiplies Raft's timeouts; 1 is right for a LAN
-	GracePeriods    server.GracePeriods  // how long servers wait for a node that lost contact
-	Audit           server.Audit         // for tests: called with the state after every log entry
+	Rebalance       *api.RebalanceBudget // limits for automatic rebalancing; nil disables it
+	RaftMultiplier  int                  // scales Raft's timeouts; 1 is suitable for a LAN
+	GracePeriods    server.GracePeriods  // how long a disconnected node has before it is marked as down
+	Audit           server.Audit         // test hook, called with the state after every log entry
 }
 
 // ClientConfig is the configuration of the client.
@@ -63,7 +67,7 @@ type ClientConfig struct {
 	Volumes     []volume.Block // host directories that tasks can mount
 	NewIdentity bool           // register as a new node, for example if the data directory was copied
 	RawExec     bool           // enable the raw_exec driver, which runs instances without isolation
-	Drivers     DriverFactory  // nil: docker, and raw_exec if enabled
+	Drivers     DriverFactory  // defaults to docker, plus raw_exec if enabled
 }
 
 // DevConfig returns the configuration for `cube agent -dev`.
@@ -76,7 +80,7 @@ func DevConfig() Config {
 	}
 }
 
-// Complete fills in the defaults and validates the configuration. The only thing it creates is a temporary data
+// Complete fills in the defaults and validates the configuration. Its only side effect is to create a temporary data
 // directory if Dev is set.
 func (c *Config) Complete() error {
 	if !c.Server.Enabled && !c.Client.Enabled {

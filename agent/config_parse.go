@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 )
 
-// maxConfigBytes is the maximum size of a configuration file. Typical files are about a page long.
+// maxConfigBytes is the maximum size of a configuration file.
 const maxConfigBytes = 64 << 10
 
 // configFile is the schema of a configuration file. Pointers distinguish missing keys from zero values, so that a later
@@ -123,7 +123,7 @@ func readConfig(path string) ([]byte, error) {
 	return src, nil
 }
 
-// checkSyntaxLimits rejects input that could crash or block the HCL parser: deep nesting, because the parser is
+// checkSyntaxLimits rejects input that could crash or hang the HCL parser: deep nesting, because the parser is
 // recursive, and huge numbers such as 1e10000000. It also rejects templates, because a configuration has no
 // expressions.
 func checkSyntaxLimits(src []byte, path string) error {

@@ -14,8 +14,8 @@ import (
 // DriverFactory creates a client's drivers. Their containers and processes belong to the given owner.
 type DriverFactory func(driver.Owner) ([]driver.Driver, error)
 
-// hostDrivers returns a factory for the drivers of a real machine: docker, and raw_exec if it is enabled. The docker
-// driver is always included, so that a node without a running Docker engine can report the problem.
+// hostDrivers returns a factory for the production drivers: docker, plus raw_exec if it is enabled. The docker driver
+// is always included so that a node can report that Docker isn't running.
 func hostDrivers(dataDir string, rawExec bool, logger hclog.Logger) DriverFactory {
 	return func(owner driver.Owner) ([]driver.Driver, error) {
 		d, err := docker.New(docker.Config{Owner: owner, DataDir: filepath.Join(dataDir, "docker"),

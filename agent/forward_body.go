@@ -10,11 +10,11 @@ import (
 	"cube/api"
 )
 
-// replayBody is a request body. It is kept in memory so that it can be sent again, except for PUT bodies (snapshots),
-// which are streamed and can only be sent once.
+// replayBody buffers a request body in memory so that the request can be retried. PUT bodies (snapshots) are streamed
+// instead and can only be sent once.
 type replayBody struct {
 	buffered   []byte
-	stream     io.ReadCloser // the body to stream; nil if held contains the body
+	stream     io.ReadCloser // nil if the body is buffered
 	length     int64
 	replayable bool
 }

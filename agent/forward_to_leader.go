@@ -22,20 +22,20 @@ const (
 	// electionWait is how long a request for the Raft peers waits for a leader. After that, this server answers it, so
 	// that users can find out why there is no leader.
 	electionWait = 2 * time.Second
-	// maxForwardBody limits request bodies, which are kept in memory so that they can be sent again. The largest ones
-	// are node inventories, which take up to a third of this. Snapshots are streamed instead, and sent only once.
+	// maxForwardBody limits the size of request bodies, which are buffered in memory for retries. The largest
+	// legitimate bodies are node inventories, at about a third of this limit. Snapshots are streamed and never retried.
 	maxForwardBody = 16 << 20
 )
 
-// leadership is what the forwarder needs to know about the servers.
+// leadership lets the forwarder find and reach the current leader.
 type leadership interface {
 	LeaderInfo() (leader api.Leader, self, known bool)
-	LeaderChanged() <-chan struct{} // closed at the next change
+	LeaderChanged() <-chan struct{} // closed when the leader changes
 	Transport(serverID string) http.RoundTripper
 }
 
-// forwarder sends requests to the leader if only the leader can answer them. It passes all other requests to next. It
-// retries a request only if the first attempt cannot have changed anything.
+// forwarder is middleware that forwards leader-only requests to the leader and passes all others to the next handler. A
+// request is retried only if the failed attempt can't have had any effect.
 type forwarder struct {
 	leadership leadership
 	local      func(*http.Request) bool
@@ -89,7 +89,7 @@ func (f *forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// serve answers the request on this server. If this server is no longer the leader, it returns false and does not write
+// serve handles the request on this server. If this server is no longer the leader, it returns false and does not write
 // to w, so that the caller can send the request to the new leader.
 func (f *forwarder) serve(w http.ResponseWriter, r *http.Request, body *replayBody) bool {
 	r.Body = body.reader()
@@ -102,7 +102,7 @@ func (f *forwarder) serve(w http.ResponseWriter, r *http.Request, body *replayBo
 	return !d.dropped
 }
 
-// notLeaderFilter is a ResponseWriter that drops the response if it says that this server is not the leader.
+// notLeaderFilter is a ResponseWriter that suppresses "not the leader" error responses.
 type notLeaderFilter struct {
 	http.ResponseWriter
 	wroteHeader, dropped bool
@@ -130,7 +130,7 @@ func (d *notLeaderFilter) Write(b []byte) (int, error) {
 func (d *notLeaderFilter) Unwrap() http.ResponseWriter { return d.ResponseWriter }
 
 // forward sends the request through rt and copies the response to w. If the request failed and can be retried, it
-// returns false and does not write to w. err is the reason if the other server could not be reached.
+// returns false and does not write to w. err is set if the other server could not be reached.
 func (f *forwarder) forward(w http.ResponseWriter, r *http.Request, rt http.RoundTripper, hops int,
 	body *replayBody) (done bool, err error) {
 	sent := &senderBody{ReadCloser: body.reader()}
@@ -190,14 +190,14 @@ func copyResponse(w http.ResponseWriter, r *http.Request, resp *http.Response) {
 	w.WriteHeader(resp.StatusCode)
 	control := http.NewResponseController(w)
 	if resp.ContentLength < 0 {
-		control.Flush() // tell the reader of a stream immediately that it is connected
+		control.Flush() // send the headers now so that streaming clients know they are connected
 	}
 	buf := make([]byte, 32<<10)
 	for {
 		n, err := resp.Body.Read(buf)
 		if n > 0 {
 			if _, err := w.Write(buf[:n]); err != nil {
-				return // the reader has disconnected
+				return // the client has disconnected
 			}
 			control.Flush()
 		}
@@ -205,13 +205,13 @@ func copyResponse(w http.ResponseWriter, r *http.Request, resp *http.Response) {
 			return
 		}
 		if err != nil {
-			panic(http.ErrAbortHandler) // otherwise, the reader would mistake the truncated response for a complete one
+			panic(http.ErrAbortHandler) // don't let a truncated response look complete
 		}
 	}
 }
 
-// abortIfGone aborts a request if its sender has disconnected. If the handler just returned, net/http would send an
-// empty 200 response. A sender that has only closed its own half of the connection would mistake that for success.
+// abortIfGone aborts the request if the client has disconnected. If the handler simply returned, net/http would send an
+// empty 200 response, which a client with a half-closed connection would mistake for success.
 func abortIfGone(r *http.Request) {
 	if r.Context().Err() != nil {
 		panic(http.ErrAbortHandler)

@@ -14,14 +14,14 @@ import (
 // proxy sends all requests to the server that the client is connected to.
 type proxy struct {
 	current func() (http.RoundTripper, bool)
-	changed func() <-chan struct{} // closed at the next change
+	changed func() <-chan struct{} // closed when the connection changes
 	servers func() []string        // known servers, for the error message
 }
 
 func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	timeout := server.LeaderWait
 	if r.URL.Path == "/v1/health" {
-		timeout = time.Duration(0) // don't wait: a health check asks for the current state
+		timeout = time.Duration(0) // health checks should fail fast
 	}
 	answered := signal.Retry(r.Context(), timeout, p.changed, func() (done, attempted bool) {
 		rt, connected := p.current()

@@ -7,8 +7,8 @@ import (
 	"cube/internal/signal"
 )
 
-// followGossip notifies changed of each gossip event until ctx is done. If events is closed earlier, it still waits for
-// ctx, because the agent stops when one of its functions returns.
+// followGossip broadcasts a notification for every gossip event. It blocks until ctx is done even if the events channel
+// is closed, because returning early would shut down the agent.
 func followGossip(ctx context.Context, events <-chan api.MemberEvent, changed *signal.Broadcast) error {
 	for {
 		select {

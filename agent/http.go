@@ -52,8 +52,8 @@ func serveHTTP(ctx context.Context, l net.Listener, h http.Handler, logger hclog
 	return nil
 }
 
-// apiHandler returns the handler of this agent's HTTP API. A server answers requests or forwards them to the leader.
-// A client without a server forwards them to a server.
+// apiHandler returns the handler of this agent's HTTP API. A server handles requests or forwards them to the leader. A
+// client without a server forwards them to a server.
 func (a *Agent) apiHandler() http.Handler {
 	node := ""
 	if a.client != nil {
@@ -78,8 +78,8 @@ func (a *Agent) apiHandler() http.Handler {
 		a.cfg.Name)
 }
 
-// serverHandlers returns the handlers of a server agent. The first one serves the HTTP API. The second one serves
-// sessions: the HTTP API, the internal calls of agents, and requests to relay to nodes.
+// serverHandlers returns a server's two handlers: one for the public HTTP API, and one for sessions with other agents.
+// The session handler also serves internal RPCs and relays requests to nodes.
 func serverHandlers(s serverAPI, metrics http.Handler,
 	logger hclog.Logger) (httpAPI http.Handler, sessions session.Handler) {
 	routes := withMetrics(metrics, &forwarder{leadership: s, local: rest.Local, next: rest.NewHandler(s, logger)})
@@ -92,8 +92,8 @@ func serverHandlers(s serverAPI, metrics http.Handler,
 	return routes, session.Handler{HTTP: internal, Call: rest.NewRPCHandler(s, s, sender)}
 }
 
-// withMetrics serves this agent's own metrics, even if another server is the leader. It passes all other requests to
-// next unchanged. A router would answer some of them itself, with a redirect or an empty response.
+// withMetrics serves /v1/metrics locally rather than forwarding it to the leader, and passes all other requests
+// through. It avoids using a router, which would intercept some requests with a redirect or an empty response.
 func withMetrics(metrics, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/v1/metrics" {
@@ -104,8 +104,8 @@ func withMetrics(metrics, next http.Handler) http.Handler {
 	})
 }
 
-// withNode adds the ID of the node on this agent to health responses, unless the ID is empty. The server that answers a
-// health request does not know which agent received it.
+// withNode adds the local node ID, if any, to health responses. This has to happen here because the server that handles
+// the request doesn't know which agent originally received it.
 func withNode(id string, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if id != "" && r.URL.Path == "/v1/health" {

@@ -11,8 +11,8 @@ import (
 // serversFile contains the gossip addresses of known servers, one per line.
 const serversFile = "gossip-servers"
 
-// peerCache saves the addresses of known servers. With them, an agent can rejoin the cluster after a restart even if
-// the member in -join is down or is this agent itself. The agent also works if it cannot read or write the file.
+// peerCache persists the addresses of known servers so that a restarted agent can rejoin the cluster even if its -join
+// address is down or points to the agent itself. Read and write errors are not fatal.
 type peerCache struct {
 	path   string
 	logger hclog.Logger

@@ -8,8 +8,8 @@ import (
 	"syscall"
 )
 
-// listen opens the agent's listeners. If a port is in use, a client or a -dev agent uses another port and adds a note.
-// Other servers fail instead, because the cluster knows them by their address.
+// listen opens the agent's listeners. If a port is in use, clients and -dev agents fall back to another port and print
+// a notice. Regular servers fail instead, because their address is recorded in the Raft configuration.
 func (a *Agent) listen() (err error) {
 	allowFallback := !a.cfg.Server.Enabled || a.cfg.Dev
 	host, portText, err := net.SplitHostPort(a.cfg.HTTP)
@@ -75,7 +75,8 @@ func (a *Agent) gossipBind() string {
 	return net.JoinHostPort(a.cfg.Bind, port)
 }
 
-// listen listens on host:port. If the port is in use and allowFallback is set, it uses a free port, and moved is true.
+// listen listens on host:port. If the port is in use and allowFallback is set, it falls back to a free port and sets
+// moved.
 func listen(n Network, host string, port int, allowFallback bool) (l net.Listener, moved bool, err error) {
 	addr := net.JoinHostPort(host, strconv.Itoa(port))
 	l, err = n.Listen(addr)

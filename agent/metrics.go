@@ -57,8 +57,8 @@ func runtimeMetrics(p *prometheus) {
 	p.counter("go_gc_pause_seconds_total", "Total pause time of garbage collections.", stats.PauseTotal.Seconds())
 }
 
-// withProfiles serves Go profiles under /debug/pprof/ if wanted is true. They are off by default, because taking a
-// profile costs CPU time and can reveal what is in memory.
+// withProfiles serves pprof profiles under /debug/pprof/ if enabled. Profiling is off by default because it uses CPU
+// time and can expose memory contents.
 func withProfiles(enabled bool, next http.Handler) http.Handler {
 	if !enabled {
 		return next

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// Network is the network that an agent uses: the host's network, or an in-memory one in tests.
+// Network abstracts the agent's network access so that tests can use an in-memory network.
 type Network interface {
 	Listen(addr string) (net.Listener, error)
 	Dial(ctx context.Context, addr string) (net.Conn, error)
@@ -22,7 +22,7 @@ type Network interface {
 	DefaultAddress() (advertise string, public bool)
 }
 
-// hostNetwork is the host's network.
+// hostNetwork implements Network using the operating system's network stack.
 type hostNetwork struct{}
 
 func (hostNetwork) Listen(addr string) (net.Listener, error) { return net.Listen("tcp", addr) }

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// timedBody is a request body with a read timeout of bodyTimeout. The timeout applies to the whole body or, if each is
-// set, to each read.
+// timedBody wraps a request body and enforces bodyTimeout, either on the body as a whole or, if perRead is set, on each
+// read.
 type timedBody struct {
 	io.ReadCloser
 	control *http.ResponseController
@@ -21,8 +21,8 @@ func newTimedBody(w http.ResponseWriter, body io.ReadCloser, perRead bool) io.Re
 	return b
 }
 
-// setDeadline sets the read deadline. It ignores the error, which only occurs without a connection, as in handler
-// tests.
+// setDeadline sets the read deadline. The error is ignored because the call only fails when there is no underlying
+// connection, as in handler tests.
 func (b *timedBody) setDeadline(t time.Time) { _ = b.control.SetReadDeadline(t) }
 
 func (b *timedBody) Read(p []byte) (int, error) {

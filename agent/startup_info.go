@@ -9,7 +9,7 @@ import (
 // StartupInfo is one line of the information that an agent prints when it starts.
 type StartupInfo struct{ Key, Value string }
 
-// StartupInfo returns the version, role, addresses and directories of the agent.
+// StartupInfo returns the agent's version, role, addresses and directories.
 func (a *Agent) StartupInfo() []StartupInfo {
 	role := "client"
 	switch {

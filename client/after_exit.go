@@ -7,7 +7,7 @@ import (
 	"cube/client/driver"
 )
 
-// shortRun limits how long a failed instance may have run for missing data to be reported as a possible cause.
+// shortRun is the uptime below which a crash may be blamed on sticky data that couldn't be fetched.
 const shortRun = time.Minute
 
 // afterExit completes, restarts or fails the allocation after its current instance has exited.

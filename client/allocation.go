@@ -16,11 +16,11 @@ const (
 	stagePending  stage = iota // no instance is running; the next one starts at Due
 	stageStarting              // the driver is starting an instance
 	stageRunning               // an instance is running, as far as the client knows
-	stageExited                // the instance has exited, but the client needs the job to decide what to do next
+	stageExited                // the instance has exited; waiting for the job spec to decide whether to restart it
 	stageStopping              // the instance has to stop, or is stopping
-	stageTerminal              // ended; only old instances still have to be removed
-	stageUnknown               // loaded after a restart of the agent, but not yet listed by the driver
-	stageCleanup               // ended; sidecars still have to stop and poststops have to run
+	stageTerminal              // finished, although old instances may still need to be removed
+	stageUnknown               // restored after an agent restart, but not yet confirmed by the driver
+	stageCleanup               // the main instance has exited; waiting for sidecars and poststop hooks
 )
 
 // op is a call to a driver. An allocation has at most one call in flight, and so does each of its hooks.
@@ -33,14 +33,14 @@ const (
 	opRemove    // remove Old[0], after stopping it if it is still running
 )
 
-// allocation is the client's state of one allocation. It is a value: step takes the current state and returns the new
-// one. Only the runner's goroutine owns the current state.
+// allocation is the client-side state of an allocation. It has value semantics: step takes the current state and
+// returns an updated copy. The current state is owned by the runner goroutine.
 type allocation struct {
 	ID api.ID
 	assigned
 
 	Stage          stage
-	Status         api.AllocationStatus // the latest status, reported or not
+	Status         api.AllocationStatus // the latest status, which may not have been reported yet
 	Instance       driver.Handle        // the current instance, which may have exited unnoticed; zero if there is none
 	StartedVersion uint64               // the job version of the current or latest instance
 	Old            []driver.Handle      // previous instances that have not been removed yet
@@ -48,8 +48,7 @@ type allocation struct {
 
 	Tracker    restartTracker
 	StopReason api.Reason // why the allocation has to stop; "" if it should keep running
-	// Outcome is the failure that caused the stop while the stage is stageStopping, if any. In stageCleanup, it is the
-	// final result.
+	// Outcome holds the failure that triggered the stop (in stageStopping) or the final result (in stageCleanup).
 	Outcome *outcome
 	// Replacing is set if a running instance is being restarted. The next instance then waits until Old is empty.
 	Replacing bool
@@ -57,7 +56,7 @@ type allocation struct {
 	Due            time.Time // when to start (stagePending) or stop (stageStopping)
 	StopAt         time.Time `json:",omitzero"` // end of the shutdown delay; zero if there is none
 	RemoveAt       time.Time // when to retry the removal of Old[0]
-	OrphanDeadline time.Time // when to stop an instance that the servers do not know; zero if they do
+	OrphanDeadline time.Time // when to stop an instance that is unknown to the servers; zero otherwise
 	Failures       int       // consecutive failed stops or removals
 
 	Acked uint64       // the latest Status.Seq that the servers have acknowledged
@@ -65,7 +64,8 @@ type allocation struct {
 	transient
 }
 
-// assigned describes the work that the servers assigned to an allocation, or the work of one of its hooks.
+// assigned holds the fields that come from the servers' assignment. Hooks inherit most of them from the main
+// allocation.
 type assigned struct {
 	Job     string
 	Task    string
@@ -74,7 +74,7 @@ type assigned struct {
 	Driver  string // "" until the job specification arrives
 	Ports   []api.PortBinding
 	Devices []api.DeviceClaim `json:",omitempty"`
-	Moved   bool              `json:",omitempty"` // replaces an instance that had to leave another node
+	Moved   bool              `json:",omitempty"` // replaces an instance that is migrating off another node
 
 	// Previous lists the slot's previous allocations on other nodes, from which sticky data is fetched.
 	Previous  []api.PreviousAllocation `json:",omitempty"`
@@ -107,8 +107,8 @@ type transient struct {
 	data         dataState
 }
 
-// next returns the driver call that the allocation needs now. If it does not need one, wake is the time to call next
-// again, or zero if only an event can change the result. mayStart and mayRemove say which calls are allowed.
+// next returns the driver call that the allocation needs now. If there is none, wake is the time to check again, or
+// zero to wait for an event. mayStart and mayRemove restrict which calls can be returned.
 func (a *allocation) next(now time.Time, mayStart, mayRemove bool) (do op, wake time.Time) {
 	if a.busy != opNone || a.Stage == stageUnknown {
 		return opNone, a.OrphanDeadline
@@ -155,8 +155,8 @@ func (a *allocation) retire() {
 	a.Failures = 0
 }
 
-// setStatus calls change to edit the status. If this changes the status, it gets a new Seq, and the runner reports it.
-// The status must not be changed in any other way.
+// setStatus applies a change to the status and, if anything changed, increments Seq so that the runner reports it. All
+// status updates must go through this method.
 func (a *allocation) setStatus(change func(*api.AllocationStatus)) {
 	s := a.Status
 	change(&s)

@@ -7,7 +7,7 @@ import (
 	"cube/client/driver"
 )
 
-// Events of an allocation
+// Events that drive an allocation's state machine.
 type (
 	evStop     struct{ Reason api.Reason }  // stop without a shutdown delay
 	evStarting struct{}                     // the client is about to call the driver's Start

@@ -9,7 +9,7 @@ import (
 
 // view is a copy of an allocation's or hook's state for use outside the runner's goroutine.
 type view struct {
-	id         string        // allocation ID as shown to users
+	id         string        // user-facing allocation ID
 	driver     driver.Driver // nil if the driver is not enabled
 	instance   driver.Handle // zero if no instance is running
 	started    int64         // start time of the latest instance in Unix milliseconds

@@ -6,7 +6,7 @@ import (
 	"cube/api"
 )
 
-// action is what the client has to do for an assignment.
+// action is the client's response to an assignment.
 type action uint8
 
 const (
@@ -14,7 +14,7 @@ const (
 	actionRefuse                // report a new allocation as ended, because it was told to stop before it started
 	actionStop                  // stop the allocation
 	actionUpdate                // keep the instance running, but update it to another job version
-	actionRestart               // start a new run, because the servers know of a later run than this node
+	actionRestart               // start a new run, because the servers have a higher restart count
 	actionReport                // report the latest status again, because the servers don't have it
 )
 
@@ -66,9 +66,9 @@ func diff(assigned []api.Assignment, known func(api.ID) *allocation) []change {
 	return changes
 }
 
-// serversMissStatus reports whether the servers lack a status that they had already acknowledged. This happens if their
-// state was restored from a snapshot. It also happens if the agent crashed before it saved a status that it had
-// reported, and then used the same number again.
+// serversMissStatus reports whether the servers' copy of the status is out of sync and must be resent. This happens
+// after a snapshot restore, or when the agent crashed before persisting a reported status and then reused its sequence
+// number.
 func serversMissStatus(w *api.Assignment, a *allocation) bool {
 	if w.Seq == a.Status.Seq {
 		return w.Restarts != a.Status.Restarts || w.Phase != a.Status.Phase
@@ -76,8 +76,8 @@ func serversMissStatus(w *api.Assignment, a *allocation) bool {
 	return w.Seq > a.Status.Seq || w.Seq < a.Acked
 }
 
-// newAllocation returns the allocation for a new assignment, with the progress that the servers know of. An instance of
-// it may already exist, so the client first has to wait for the driver's list.
+// newAllocation creates the allocation for a new assignment, starting from the status that the servers last saw. It
+// begins in stageUnknown because the driver may already have an instance for it.
 func newAllocation(w *api.Assignment) allocation {
 	return allocation{
 		ID: w.ID, Stage: stageUnknown,
@@ -89,7 +89,7 @@ func newAllocation(w *api.Assignment) allocation {
 	}
 }
 
-// newerRun replaces the current run with one that is later than all runs known to the servers.
+// newerRun retires the current instance and schedules a new one with a restart count higher than the servers'.
 func newerRun(a allocation, w *api.Assignment) allocation {
 	a.retire()
 	a.Stage = stagePending
@@ -103,7 +103,7 @@ func newerRun(a allocation, w *api.Assignment) allocation {
 	return a
 }
 
-// update applies those parts of an assignment that can change while an allocation is running.
+// update applies the assignment fields that can be updated in place.
 func update(a allocation, w *api.Assignment) allocation {
 	a.Job = w.Job
 	a.Task = w.Task
@@ -113,7 +113,7 @@ func update(a allocation, w *api.Assignment) allocation {
 	return a
 }
 
-// renumber gives the latest status a higher number than the one that the servers have, so that they accept it.
+// renumber bumps the status's sequence number past the servers' copy so that they will accept it.
 func renumber(a allocation, seq uint64) allocation {
 	if a.Status.Seq <= seq {
 		a.Status.Seq = seq + 1
@@ -141,7 +141,7 @@ func (r *runner) applyAssignments(assignments []api.Assignment, specs []api.JobS
 			if len(a.Hooks) > 0 {
 				r.handle(a, evJobArrived{})
 			}
-			r.markDirty(a) // the checks of the new version may start now
+			r.markDirty(a) // start the new version's checks
 		}
 	}
 	r.forgetSpecs()

@@ -8,7 +8,7 @@ import (
 	"cube/client/driver"
 )
 
-// checkState is the state of one check of an instance.
+// checkState tracks the results of a single health check.
 type checkState struct {
 	due      time.Time // when to probe next
 	inFlight bool      // a probe is running or queued
@@ -150,7 +150,8 @@ func (a *allocation) nextProbe(
 	return due
 }
 
-// record counts a result. While the instance is starting, failures are ignored until the check has passed once.
+// record updates the check's state with a probe result. During the start period, failures are ignored until the check
+// first passes.
 func (c *checkState) record(check *api.Check, failure string, starting bool) {
 	c.inFlight, c.output = false, failure
 	switch {

@@ -16,15 +16,15 @@ import (
 	"cube/client/driver"
 )
 
-// Client runs a node of the cluster. It implements api.Worker. Create it with New, then call Run once.
+// Client runs instances on a node. It implements api.Worker. Create it with New, then call Run once.
 type Client struct {
 	cfg         Config
 	log         hclog.Logger
 	id          string      // node ID
-	incarnation uint64      // random number that is different after each start of the agent
-	dir         *dataDir    // nil with Config.Ephemeral
+	incarnation uint64      // random value that changes on every agent start
+	dir         *dataDir    // nil if Config.Ephemeral is set
 	saved       *savedState // state from before the restart; nil after Run has restored it
-	save        *saver      // nil with Config.Ephemeral
+	save        *saver      // nil if Config.Ephemeral is set
 	runner      *runner
 	link        *link
 	probe       func(context.Context, *api.Check, check.Target) (failure string) // see check.Prober
@@ -33,14 +33,14 @@ type Client struct {
 
 	attributes     map[string]string // attributes of the machine
 	total          api.Resources
-	node           atomic.Pointer[api.Node] // the node as registered with the servers; replaced on changes
-	findingVolumes sync.Mutex               // held while searching for volumes
+	node           atomic.Pointer[api.Node] // the current node description; replaced, never modified
+	findingVolumes sync.Mutex               // serializes volume fingerprinting
 	updatingNode   sync.Mutex               // held while building a new node description
 
 	mu               sync.Mutex // guards the fields below
 	driverOwner      driver.Owner
 	drivers          []driver.Driver
-	driverGeneration int // how many times the drivers were created
+	driverGeneration int // incremented each time the drivers are recreated
 	driverInfos      map[string]api.DriverInfo
 	devices          foundDevices
 	volumes          foundVolumes
@@ -95,8 +95,8 @@ func (c *Client) open() error {
 	return nil
 }
 
-// Run runs the client until ctx is done and then returns nil. It returns an error if it fails to measure the machine or
-// to create the drivers. Instances keep running after Run returns, unless Config.Dev is set.
+// Run runs the client until ctx is done and then returns nil. It returns an error if it fails to fingerprint the
+// machine or to create the drivers. Instances keep running after Run returns, unless Config.Dev is set.
 func (c *Client) Run(ctx context.Context) (err error) {
 	// Shut down in reverse order of use: the link, the runner, exec sessions and transfers, the drivers, the saver, and
 	// finally the lock.

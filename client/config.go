@@ -17,7 +17,7 @@ type Config struct {
 	Datacenter string
 	Address    string // IP address on which ports are published
 	HTTPAddr   string // address of the agent's HTTP API, shown to users
-	Version    string // version of Cube
+	Version    string // Cube version
 
 	// DataDir is the client's data directory. It must not be shared with another agent. The free space of its file
 	// system is the disk capacity of the node.
@@ -34,9 +34,8 @@ type Config struct {
 	// Ephemeral keeps all state in memory. Simulations use it to run many nodes in one process.
 	Ephemeral bool
 
-	// NewDrivers creates the drivers. A new node calls it twice, because it does not know its cluster until it has
-	// registered. The first call gets an empty ClusterID. Its drivers are only used for their Fingerprint and are then
-	// closed. The second call follows the first registration.
+	// NewDrivers creates the drivers. On a new node, it is called twice: first with an empty ClusterID, only to
+	// fingerprint the drivers, and again once registration has provided the cluster ID.
 	NewDrivers func(driver.Owner) ([]driver.Driver, error)
 	// Connect opens a session with the server at addr. It must return when ctx is done.
 	Connect func(ctx context.Context, addr string, h Hello) (Conn, error)
@@ -49,7 +48,7 @@ type Config struct {
 	// DecodeJob decodes api.JobSpec.Body.
 	DecodeJob func([]byte) (*api.Job, error)
 
-	// Machine measures the machine. The default implementation reads /proc.
+	// Machine reports the host's resources and load. The default implementation reads /proc.
 	Machine Machine
 	Tuning  Tuning
 	Logger  hclog.Logger
@@ -57,8 +56,8 @@ type Config struct {
 
 // Tuning contains intervals and limits. Zero fields are replaced by their defaults.
 type Tuning struct {
-	// OrphanAfter is how long instances keep running if the servers no longer know them after their state was restored.
-	// The default is 10 minutes, which gives operators time to restore a newer snapshot.
+	// OrphanAfter is how long instances keep running when the servers have no record of them after a snapshot restore.
+	// The default of 10 minutes gives operators time to restore a newer snapshot.
 	OrphanAfter time.Duration
 	// LoadInterval is how often the node reports its load when it has nothing else to report. The default is 10
 	// seconds, because the load only helps to rank nodes. If LoadInterval is negative, the load is only sent together
@@ -106,7 +105,7 @@ type Volumes interface {
 type Hello struct {
 	NodeID      string
 	Incarnation uint64
-	ClusterID   string // "" before the first registration, when the node joins the server's cluster
+	ClusterID   string // empty until the node has registered for the first time
 }
 
 // Conn is a session with one server. Its methods must be safe for concurrent use. Closing it ends all calls in flight.
@@ -122,7 +121,7 @@ type Conn interface {
 	Close() error
 }
 
-// Machine measures a machine. Its methods must be safe for concurrent use.
+// Machine reports the host's attributes, resources and load. Its methods must be safe for concurrent use.
 type Machine interface {
 	// Fingerprint returns the machine's attributes, such as kernel.name and cpu.arch, and its total resources. The
 	// client calls it once at startup.

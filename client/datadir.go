@@ -52,7 +52,7 @@ func (d *dataDir) close() error { return d.lock.Close() }
 
 func (d *dataDir) statePath() string { return filepath.Join(d.path, "state.db") }
 
-// allocation returns the path of an allocation's directory. id is the allocation's ID as shown to users.
+// allocation returns the path of an allocation's directory. id is the user-facing allocation ID.
 func (d *dataDir) allocation(id string) string { return filepath.Join(d.path, "alloc", id) }
 
 // nodeID reads the node's ID. It returns "" if the file does not exist yet.

@@ -53,8 +53,8 @@ func (r *runner) advance(a *allocation) {
 	}
 }
 
-// call makes the driver call that m needs now, if any. m is either the allocation a or one of its hooks. If call
-// returns true, a may have changed. It is then marked dirty again, and pointers to its hooks are invalid.
+// call starts the next driver call for m, which is either the allocation itself or one of its hooks. A true result
+// means that the allocation may have changed: it has been marked dirty, and any pointers to its hooks are invalid.
 func (r *runner) call(a, m *allocation, now time.Time, mayStart, mayRemove bool) (changed bool) {
 	do, wake := m.next(now, mayStart, mayRemove)
 	if do == opNone {
@@ -165,11 +165,11 @@ func (r *runner) cancelObsolete(a *allocation) {
 	}
 }
 
-// progressInterval is the minimum time between two progress reports of a start. The servers have to commit each report.
+// progressInterval throttles progress updates while an instance is starting, because each update is a Raft write.
 const progressInterval = time.Second
 
-// progress returns a function that a driver calls to report the progress of a start. Messages that follow too soon
-// after the previous one are dropped.
+// progress returns the callback through which a driver reports startup progress. Updates that arrive within
+// progressInterval of the previous one are dropped.
 func (r *runner) progress(ref instanceRef) driver.Progress {
 	var last atomic.Int64 // Unix nanoseconds
 	return func(message string) {
@@ -185,7 +185,7 @@ func (r *runner) progress(ref instanceRef) driver.Progress {
 	}
 }
 
-// killSettings returns the task's kill signal and kill timeout. The signal is "" if the driver decides.
+// killSettings returns the task's kill signal and kill timeout. An empty signal selects the driver's default.
 func (r *runner) killSettings(a *allocation) (signal string, timeout time.Duration) {
 	if t := r.spec(a).task(a.Task); t != nil {
 		return t.KillSignal, t.KillTimeout

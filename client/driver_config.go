@@ -18,16 +18,16 @@ import (
 
 // startRequest describes an instance to start.
 type startRequest struct {
-	main     *allocation // the allocation
-	instance *allocation // either main itself or the hook to start
+	main     *allocation // the main allocation
+	instance *allocation // the main allocation or the hook being started
 	spec     *spec
 	driver   driver.Driver
-	id       string             // the allocation's ID as shown to users
+	id       string             // the user-facing allocation ID
 	previous []migrate.Previous // see runner.previousData
 }
 
 // prepareStart creates the allocation's directory with its contents, and returns the configuration for the driver. If
-// retrying cannot help, the error is a permanent driver.StartError.
+// retrying won't help, the error is a permanent driver.StartError.
 func (c *Client) prepareStart(r *startRequest) (*driver.Config, error) {
 	permanent := func(err error) error {
 		return &driver.StartError{Failure: api.FailureStart, Permanent: true, Err: err}
@@ -94,8 +94,8 @@ func (c *Client) prepareDir(r *startRequest, t *api.Task) (string, error) {
 	return dir, writePayload(dir, r.spec.job, t)
 }
 
-// configure returns the driver configuration for the next instance of an allocation. id is the allocation's ID as shown
-// to users, and dir is its directory. configure returns an error if the task uses an unknown ${name}, or if a device or
+// configure returns the driver configuration for the next instance of an allocation. id is the user-facing allocation
+// ID, and dir is its directory. configure returns an error if the task uses an unknown ${name}, or if a device or
 // volume no longer exists.
 func configure(
 	j *api.Job, a *allocation, t *api.Task, n *api.Node, o driver.Owner, id, dir string,

@@ -59,8 +59,8 @@ func (c *Client) owner() driver.Owner {
 	return c.driverOwner
 }
 
-// joinCluster replaces the drivers after the first registration. Only then does the node know which cluster owns its
-// instances. It returns the channel from startDrivers.
+// joinCluster recreates the drivers after the first registration, once the cluster ID is known. The returned channel is
+// closed when every driver has tried to list its instances.
 func (c *Client) joinCluster(clusterID string) (<-chan struct{}, error) {
 	if err := c.closeDrivers(); err != nil {
 		c.log.Warn("failed to close the drivers that took the first fingerprint", "error", err)
@@ -95,7 +95,7 @@ func (c *Client) startDrivers() <-chan struct{} {
 	return listed
 }
 
-// waitForDrivers waits until answered is closed or adoptTimeout has passed.
+// waitForDrivers waits up to adoptTimeout for the drivers to list their instances.
 func (c *Client) waitForDrivers(ctx context.Context, listed <-chan struct{}) {
 	t := time.NewTimer(adoptTimeout)
 	defer t.Stop()
@@ -106,9 +106,9 @@ func (c *Client) waitForDrivers(ctx context.Context, listed <-chan struct{}) {
 	}
 }
 
-// useDrivers starts adopting and watching the drivers' instances. It calls answered once for each driver, after the
-// first attempt to list its instances. Allocations fail if their driver is no longer enabled, because the client can
-// neither watch nor stop them.
+// useDrivers starts adopting and watching the drivers' instances. The listed callback is invoked once per driver, after
+// the first attempt to list its instances. Allocations fail if their driver is no longer enabled, because the client
+// can neither watch nor stop them.
 func (r *runner) useDrivers(list []driver.Driver, clusterID string, listed func()) {
 	r.text = api.NewIDText(clusterID)
 	for _, d := range list {
@@ -144,8 +144,8 @@ const (
 	driverMaxRetryDelay = 15 * time.Second
 )
 
-// watchDriver adopts a driver's instances and then watches for exits. Its goroutine ends when r.calls is done. It calls
-// answered once, after the first attempt to list the instances.
+// watchDriver starts a goroutine that adopts a driver's instances and then watches for exits until the runner stops.
+// The listed callback is invoked once, after the first attempt to list the instances.
 func (r *runner) watchDriver(d *managedDriver, listed func()) {
 	ctx, name := r.calls, d.Name()
 	listed = sync.OnceFunc(listed)

@@ -17,8 +17,8 @@ const (
 	stickyDataRetention = api.DefaultDrainDeadline
 )
 
-// retain keeps a terminal allocation once it is cleaned up, and deletes older allocations that exceed the limits. It
-// does nothing for allocations that are not terminal.
+// retain adds a terminal allocation to the retention list once it has been cleaned up, and garbage collects older
+// allocations that exceed the limits. It ignores non-terminal allocations.
 func (r *runner) retain(a *allocation) {
 	if a.Stage != stageTerminal || a.Acked < a.Status.Seq || !a.isCleanedUp() || slices.Contains(r.ended, a.ID) {
 		return

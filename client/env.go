@@ -17,7 +17,7 @@ func containerPort(b api.PortBinding, driver string) int {
 	return b.To
 }
 
-// environment returns the CUBE_ variables of an allocation. id is the allocation's ID as shown to users.
+// environment returns the CUBE_ variables of an allocation. id is the user-facing allocation ID.
 func environment(a *allocation, t *api.Task, n *api.Node, id string) map[string]string {
 	env := map[string]string{
 		"CUBE_ALLOC_ID":    id,
@@ -51,8 +51,8 @@ func environment(a *allocation, t *api.Task, n *api.Node, id string) map[string]
 		}
 		env["CUBE_VOLUME_"+api.VolumeKey(t.Volumes[i].Name)] = path
 	}
-	// The device IDs come last. Otherwise, the share of a device of type "x" would overwrite the IDs of devices of type
-	// "x-share".
+	// Set the device IDs last so that they win a name collision: CUBE_DEVICE_X_SHARE could be either the share of
+	// device type "x" or the IDs of type "x-share".
 	maps.Copy(env, devices)
 	return env
 }

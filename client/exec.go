@@ -12,20 +12,20 @@ import (
 	"cube/client/driver"
 )
 
-// maxExecs limits how many exec commands run on a node at the same time. Each of them needs a few hundred KiB of memory
-// and some connections.
+// maxExecs limits the number of concurrent exec sessions on a node. Each one uses a few hundred KiB of memory and
+// several connections.
 const maxExecs = 64
 
 // streams tracks the exec commands and data transfers that use the current session. They would break if the session
 // ended.
 type streams struct {
-	execSlots chan struct{}  // contains one element for each running command
-	sendSlots chan struct{}  // contains one element for each outgoing transfer to another node
+	execSlots chan struct{}  // semaphore for exec sessions
+	sendSlots chan struct{}  // semaphore for outgoing transfers
 	transfers atomic.Int32   // data transfers in either direction
 	running   sync.WaitGroup // goroutines of commands and outgoing transfers
 }
 
-// active reports whether a stream is open. As long as one is, the node does not move to another server on its own.
+// active reports whether any stream is open. The node won't switch servers voluntarily while this is the case.
 func (s *streams) active() bool { return len(s.execSlots) > 0 || s.transfers.Load() > 0 }
 
 // Exec runs a command in an instance on this node; see api.Allocations.

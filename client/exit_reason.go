@@ -19,7 +19,7 @@ func exitReason(x driver.Exit, memory int64) api.Reason {
 	} else if x.OOM { // the kernel killed a child process, but the program exited by itself
 		exit = api.JoinReasons(exit, api.NewReason(api.ReasonChildMemory, memory))
 	}
-	if x.Interrupted { // by somebody else, because nobody asks for a reason after Cube has stopped an instance
+	if x.Interrupted { // stopped externally; this function isn't called for stops that Cube initiates
 		exit = api.JoinReasons(exit, api.NewReason(api.ReasonInterrupted))
 	}
 	if x.Message != "" {

@@ -39,7 +39,7 @@ func (c *Client) watchNode(ctx context.Context) {
 	}
 }
 
-// fingerprintMachine measures the attributes and resources that don't change while the agent is running.
+// fingerprintMachine detects the attributes and resources that don't change while the agent is running.
 func (c *Client) fingerprintMachine() error {
 	attributes, total, err := c.cfg.Machine.Fingerprint(c.cfg.DataDir)
 	if err != nil {
@@ -83,14 +83,14 @@ func (c *Client) fingerprintDrivers(ctx context.Context, due func(latest api.Dri
 	c.updateNode()
 }
 
-// foundDevices is the result of the latest search for devices.
+// foundDevices is the result of the latest device fingerprint.
 type foundDevices struct {
 	groups  []api.DeviceGroup
 	problem string // which devices are unavailable, and why
 }
 
-// fingerprintDevices searches for devices. If all is false, it only does so if the last search had a problem. The next
-// updateNode adds the devices to the node's description.
+// fingerprintDevices detects the node's devices, which the next updateNode call publishes. Unless all is set, it only
+// runs if the previous attempt reported a problem.
 func (c *Client) fingerprintDevices(all bool) {
 	c.mu.Lock()
 	before := c.devices.problem

@@ -10,17 +10,17 @@ import (
 // the agent restarts. The checks then start from Status.Health, so a restart does not change the health of instances.
 type healthTracker struct {
 	version       uint64 // job version of the checks
-	restarts      uint32 // run that is being checked
+	restarts      uint32 // restart count of the instance being checked
 	checks        []checkState
-	passingSince  time.Time // when all checks started to pass; zero if one is not passing
+	passingSince  time.Time // when all checks started passing; zero if any check isn't passing
 	lastUnhealthy time.Time // when the instance last became unhealthy
-	flaps         int       // how many times it became unhealthy, with less than flapReset in between
+	flaps         int       // number of recent transitions to unhealthy; see flapReset
 	reported      time.Time // when the output of a check was last copied to the status
 }
 
 const (
-	// outputInterval is the minimum time between two statuses that only differ in the output of a check. The servers
-	// have to commit each status.
+	// outputInterval throttles status updates in which only a check's output has changed, because each update is a Raft
+	// write.
 	outputInterval = 10 * time.Second
 	// Each time an instance becomes unhealthy again, it has to pass its checks for longer before it counts as healthy.
 	// The required time grows from flapDelay to flapMaxDelay, so a flapping check causes at most two status updates a
@@ -79,8 +79,8 @@ func (t *healthTracker) recoveryDelay() time.Duration {
 	return backoff(flapDelay, flapMaxDelay, t.flaps-2)
 }
 
-// updateHealth updates the health in the status. An instance with checks only becomes healthy when a check passes. It
-// is not enough that time has passed, because the instance may have exited unnoticed since the last check.
+// updateHealth recomputes the instance's health status. An instance with checks only becomes healthy on a passing
+// probe, never on a timer alone, because it may have exited since the last probe.
 func (a *allocation) updateHealth(event any, p *policy, now time.Time) {
 	if a.Stage != stageRunning || p == nil {
 		return
@@ -108,8 +108,8 @@ func (a *allocation) updateHealth(event any, p *policy, now time.Time) {
 	}
 }
 
-// findFailure reports whether a sidecar is down or a check is critical, and returns the reason. If neither is the case,
-// fault is the output of the first check that has not passed yet.
+// findFailure reports whether a sidecar is down or a check is critical, and returns the reason. Otherwise, it returns
+// the output of the first check that has not passed yet.
 func (a *allocation) findFailure(p *policy) (critical bool, failure api.Reason) {
 	if failure := a.sidecarFailure(); failure != "" {
 		return true, failure
@@ -127,7 +127,8 @@ func (a *allocation) findFailure(p *policy) (critical bool, failure api.Reason) 
 	return critical, failure
 }
 
-// sidecarFailure returns the reason if a sidecar has crashed and is not running again yet. Otherwise, it returns "".
+// sidecarFailure returns the failure reason of a sidecar that has crashed and not yet restarted, or "" if there is
+// none.
 func (a *allocation) sidecarFailure() api.Reason {
 	for i := range a.Hooks {
 		h := &a.Hooks[i]
@@ -142,7 +143,7 @@ func (a *allocation) sidecarFailure() api.Reason {
 // recordUnhealthy records that the instance became unhealthy.
 func (a *allocation) recordUnhealthy(now time.Time) {
 	if a.health == nil {
-		return // the instance has no checks that could flap
+		return // flapping is only tracked for instances with checks
 	}
 	t := *a.health
 	if now.Sub(t.lastUnhealthy) > flapReset {

@@ -2,7 +2,7 @@ package client
 
 import "cube/api"
 
-// interpolator replaces ${name} in the strings of a task. It collects the names that are unknown.
+// interpolator replaces ${name} in the strings of a task. It records any undefined variables.
 type interpolator struct {
 	lookup  func(string) (string, bool)
 	unknown []string

@@ -28,8 +28,8 @@ func (r *runner) inventory() []api.InventoryItem {
 	return out
 }
 
-// applyInventoryActions applies the servers' answer to an inventory. restored is true if the servers' state was
-// restored from a snapshot since the last registration. ready is true if the servers are not waiting for the stops.
+// applyInventoryActions applies the servers' response to the node's inventory. restored indicates that a snapshot was
+// restored since the last registration, and ready that the servers already consider the node ready.
 func (r *runner) applyInventoryActions(items []api.InventoryItem, actions []api.Directive, restored, ready bool) {
 	first := !r.registered
 	r.registered, r.pending.unready = true, !ready
@@ -52,15 +52,15 @@ func (r *runner) applyInventoryActions(items []api.InventoryItem, actions []api.
 	}
 	if first {
 		for _, a := range r.allocs {
-			r.markDirty(a) // starts had to wait for the registration
+			r.markDirty(a) // starts were blocked until the node registered
 		}
 	}
 	r.reportReady()
 }
 
-// applyInventoryAction applies the servers' verdict on one allocation. If the servers' state was restored from an old
-// snapshot, it may not contain allocations that should be running. Unknown allocations therefore keep running for
-// orphanAfter, which gives operators time to restore a newer snapshot.
+// applyInventoryAction applies the servers' decision to keep or stop an allocation. If the servers' state was restored
+// from an old snapshot, it may not contain allocations that should be running. Unknown allocations therefore keep
+// running for orphanAfter, which gives operators time to restore a newer snapshot.
 func applyInventoryAction(a allocation, v api.Directive, p *policy, restored bool, now time.Time,
 	orphanAfter time.Duration) allocation {
 	if a.Stage == stageTerminal {
@@ -86,7 +86,7 @@ func applyInventoryAction(a allocation, v api.Directive, p *policy, restored boo
 	return a
 }
 
-// reportReady tells the servers that the node is ready once everything that had to stop has ended.
+// reportReady tells the servers that the node is ready once all stale instances have stopped.
 func (r *runner) reportReady() {
 	if r.pending.unready && len(r.pending.allocs) == 0 {
 		r.pending.unready = false

@@ -9,7 +9,7 @@ import (
 	"cube/client/driver"
 )
 
-// Logs streams the output of an allocation that is running on this node or was kept there. With Follow, the stream
+// Logs streams the output of an allocation on this node, whether it is running or has finished. With Follow, the stream
 // continues with the next instance after a restart, until the allocation is terminal. The caller must close the stream.
 // Logs returns CodeNotFound if the allocation is not on this node.
 func (c *Client) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) (io.ReadCloser, error) {
@@ -33,9 +33,9 @@ func (c *Client) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) 
 	return f, nil
 }
 
-// logFollower follows the output of an allocation across restarts. A driver's stream ends with its instance, and the
-// next stream starts with the old output that the driver has kept. The follower therefore measures this output before
-// the next instance starts, and then skips it.
+// logFollower follows an allocation's logs across restarts. A driver's stream ends when its instance exits, and the
+// next stream replays the retained output. To avoid duplicates, the follower records the size of that output before the
+// next instance starts and skips that many bytes.
 type logFollower struct {
 	c       *Client
 	ctx     context.Context // done when the caller's context is done or after Close
@@ -44,8 +44,8 @@ type logFollower struct {
 	request api.LogRequest
 
 	// These fields are only used by Read.
-	started int64 // start time of the instance that was the latest when the current stream was opened
-	seen    int64 // bytes of kept output that were already read; -1 if unknown
+	started int64 // start time of the instance being followed
+	seen    int64 // bytes of retained output already read; -1 if unknown
 
 	mu      sync.Mutex // guards current
 	current io.ReadCloser

@@ -21,15 +21,15 @@ const mib = 1 << 20
 
 var _ Machine = (*procMachine)(nil)
 
-// procMachine measures the machine that this process runs on. It reads /proc with the parsers from goprocinfo. gopsutil
-// and procfs would make the binary larger without making this code shorter.
+// procMachine implements Machine by reading /proc with goprocinfo. gopsutil or procfs would increase the binary size
+// without simplifying this code.
 type procMachine struct {
 	root string // "/", except in tests
 
 	mu   sync.Mutex    // guards the fields below
 	load *api.NodeLoad // latest measurement; nil if there is none
 	at   time.Time     // time of the latest measurement
-	cpu  linux.CPUStat // CPU counters at that time
+	cpu  linux.CPUStat // CPU counters from the latest measurement
 }
 
 func (m *procMachine) path(p string) string { return filepath.Join(m.root, p) }
@@ -48,7 +48,7 @@ func read[T any](parse func(string) (*T, error), path string) (out *T, err error
 	return out, nil
 }
 
-// Fingerprint implements Machine. The disk capacity is the space that is free at that time.
+// Fingerprint implements Machine. It reports the currently free space as the disk capacity.
 func (m *procMachine) Fingerprint(diskPath string) (map[string]string, api.Resources, error) {
 	attrs := map[string]string{"cpu.arch": runtime.GOARCH, "kernel.name": runtime.GOOS}
 	var total api.Resources
@@ -67,7 +67,7 @@ func (m *procMachine) Fingerprint(diskPath string) (map[string]string, api.Resou
 		return nil, total, err
 	}
 	if free >= 10<<10 {
-		// Round to GiB, so that the node rarely changes when the agent restarts.
+		// Round down to whole GiB so that the fingerprint is usually stable across agent restarts.
 		free = free >> 10 << 10
 	}
 	total = api.Resources{CPU: int64(cores) * 1000, Memory: int64(memory.MemTotal >> 10), Disk: free}
@@ -138,12 +138,12 @@ func diskMiB(path string) (total, available int64, err error) {
 	}
 }
 
-// minLoadInterval is the minimum time between two measurements. If they were more frequent, they would themselves cause
-// most of the measured CPU usage.
+// minLoadInterval is the minimum time between load measurements. At shorter intervals, the sampling itself would
+// dominate the measured CPU usage.
 const minLoadInterval = time.Second
 
-// Load implements Machine. It returns the latest measurement if it is younger than minLoadInterval. The CPU usage is
-// the average since the previous measurement.
+// Load implements Machine. Results are cached for minLoadInterval. The CPU usage is the average since the previous
+// measurement.
 func (m *procMachine) Load(diskPath string) (*api.NodeLoad, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -191,8 +191,8 @@ func (m *procMachine) measure(diskPath string) (*api.NodeLoad, *linux.CPUStat, e
 	return load, &stat.CPUStatAll, nil
 }
 
-// cpuUsage returns the fraction of time that the CPUs were busy between two samples. Guest time is not added, because
-// /proc/stat already includes it in user time.
+// cpuUsage returns the average CPU usage between two samples, in the same unit as total. Guest time is not added,
+// because /proc/stat already includes it in user time.
 func cpuUsage(before, after linux.CPUStat, total int64) int64 {
 	busy := func(s linux.CPUStat) uint64 { return s.User + s.Nice + s.System + s.IRQ + s.SoftIRQ + s.Steal }
 	b := int64(busy(after)) - int64(busy(before))

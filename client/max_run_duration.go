@@ -6,8 +6,8 @@ import (
 	"cube/api"
 )
 
-// maxRunDeadline returns when the current instance reaches its max_run_duration, or a hook its timeout. It returns zero
-// if there is no limit.
+// maxRunDeadline returns when the instance's max_run_duration (or a hook's timeout) expires, or zero if there is no
+// limit.
 func (a *allocation) maxRunDeadline(p *policy) time.Time {
 	if a.Stage != stageRunning || p == nil || p.MaxRun <= 0 || a.Status.StartedAt == 0 {
 		return time.Time{}

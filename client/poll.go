@@ -30,7 +30,7 @@ func (s *session) poll(ctx context.Context) error {
 	}
 }
 
-// pollOnce makes one request and applies the answer. changed reports whether the answer contained any changes.
+// pollOnce makes one request and applies the response. changed reports whether the response contained any changes.
 func (s *session) pollOnce(ctx context.Context) (changed bool, err error) {
 	call, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
@@ -44,7 +44,7 @@ func (s *session) pollOnce(ctx context.Context) (changed bool, err error) {
 	s.mu.Lock()
 	s.cancelPoll = nil
 	s.mu.Unlock()
-	// The node is going to request all assignments again, including those in this answer.
+	// Discard this response, since the node is about to request all assignments again.
 	if resynced {
 		return true, nil
 	}
@@ -74,7 +74,8 @@ func (s *session) pollOnce(ctx context.Context) (changed bool, err error) {
 	return len(resp.Assignments) > 0 || resp.Index > from, nil
 }
 
-// applyPoll passes the answer to the runner and updates the poll index. from is the index of the request.
+// applyPoll passes the response to the runner and updates the poll index. The from argument is the index that was sent
+// in the request.
 func (s *session) applyPoll(resp *api.PollAnswer, from uint64) {
 	s.mu.Lock()
 	if s.pollIndex == from { // otherwise, the index was reset in the meantime

@@ -9,9 +9,9 @@ import (
 	"cube/client/driver"
 )
 
-// After a restart of the agent, the client recovers its allocations from the drivers, which list the existing
-// instances. state.db only adds data that is not in the container labels: counters, and statuses that the servers have
-// not acknowledged yet. The client can therefore recover even if state.db is lost or outdated.
+// After an agent restart, the client recovers its allocations from the drivers, which list the existing instances.
+// state.db only adds data that is not in the container labels: counters, and statuses that the servers have not
+// acknowledged yet. The client can therefore recover even if state.db is lost or outdated.
 
 // restore loads the allocations from state.db. It must be called before run. No instance counts as running until its
 // driver has listed it.
@@ -72,7 +72,7 @@ func (r *runner) adoptListed(d *managedDriver, found []driver.Instance) {
 		r.allListed()
 	}
 	if r.registered {
-		// The servers sent their last answer without knowing about these instances.
+		// Register again, because the last registration didn't include these instances.
 		r.c.link.resync()
 	}
 }
@@ -85,7 +85,7 @@ func (r *runner) adopt(id api.ID, d *managedDriver, found []driver.Instance) {
 	var seq uint64
 	if a == nil {
 		added := adopt(nil, id, mains, nil, now)
-		if len(mains) == 0 { // without a main instance, there is at least one hook
+		if len(mains) == 0 { // only hooks were found
 			last := hooks[len(hooks)-1]
 			added.Job = last.Job
 			added.Task = last.Task
@@ -131,8 +131,8 @@ func (r *runner) allListed() {
 	})
 }
 
-// adoptWithoutInstance updates an allocation for which no driver has listed an instance. The caller must then call
-// changed.
+// adoptWithoutInstance updates an allocation for which no driver has listed an instance. The caller must call r.changed
+// afterward.
 func (r *runner) adoptWithoutInstance(a *allocation) {
 	now := time.Now()
 	*a = adopt(a, a.ID, nil, r.policy(a), now)

@@ -20,7 +20,7 @@ func (s *session) registerWithRetry(ctx context.Context) error {
 	}
 }
 
-// register sends the node and its inventory to the servers, and applies their verdicts.
+// register sends the node and its inventory to the servers, and stops any instances that they reject.
 func (s *session) register(ctx context.Context) error {
 	s.registering.Lock()
 	defer s.registering.Unlock()
@@ -56,7 +56,8 @@ func (s *session) register(ctx context.Context) error {
 		if items, err = s.joinCluster(ctx, resp.ClusterID); err != nil {
 			return err
 		}
-		// The node has lost its state but still has instances. Register again to get the servers' verdicts on them.
+		// The node has lost its state but still has instances. Register again to find out which of them should keep
+		// running.
 		if len(items) > 0 {
 			s.registerAgain()
 			return nil
@@ -76,7 +77,7 @@ func (s *session) register(ctx context.Context) error {
 	return nil
 }
 
-// sendRegistration registers the node and checks the answer.
+// sendRegistration registers the node and checks the response.
 func (s *session) sendRegistration(
 	ctx context.Context, cluster clusterState, node *api.Node, items []api.InventoryItem,
 ) (*api.RegistrationAnswer, error) {

@@ -61,15 +61,15 @@ func (s *session) reportOnce(ctx context.Context) (*api.ReportAnswer, error) {
 		s.out.putBack(c)
 		return nil, err
 	}
-	if len(c.statuses) > 0 || c.ready { // the answer came from a leader, because only a leader accepts statuses
+	if len(c.statuses) > 0 || c.ready { // only the leader accepts statuses, so the cluster must have one
 		s.reconnected()
 		s.runner.post(func() { s.runner.acknowledged(c.statuses, resp.Unknown) })
 	}
 	return resp, nil
 }
 
-// acknowledged records which statuses the servers have accepted. If the servers do not know an allocation, the node
-// registers again to get a verdict on it.
+// acknowledged records which statuses the servers have accepted. If an allocation is unknown to them, the node
+// re-registers to find out whether to stop it.
 func (r *runner) acknowledged(statuses []api.AllocationStatus, unknown []api.ID) {
 	register := false
 	for i := range statuses {
@@ -90,8 +90,8 @@ func (r *runner) acknowledged(statuses []api.AllocationStatus, unknown []api.ID)
 	}
 }
 
-// reportAll reports the latest status of every allocation that has not ended. The servers request this when their own
-// data may be wrong.
+// reportAll resends the status of every non-terminal allocation. The servers request this when their copy may be out of
+// date.
 func (r *runner) reportAll() {
 	for _, a := range r.allocs {
 		if a.Stage != stageTerminal && a.Status.Seq > 0 {

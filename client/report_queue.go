@@ -9,24 +9,24 @@ import (
 	"cube/api"
 )
 
-// startingDelay is how long to hold back a status that only reports that a start has begun. Most starts finish within
-// this time, so the servers only have to commit one status instead of two.
+// startingDelay is how long a "preparing" status is held back. Most instances start within this time, so the servers
+// only have to commit one status instead of two.
 const startingDelay = 250 * time.Millisecond
 
 // maxReport is the maximum number of statuses in a report.
 const maxReport = 500
 
-// outbox contains the latest status of each allocation until the servers have acknowledged it. The runner adds
-// statuses, and the current session sends them. Its methods are safe for concurrent use.
+// outbox holds the latest status of each allocation until the servers have acknowledged it. The runner adds statuses,
+// and the current session sends them. Its methods are safe for concurrent use.
 type outbox struct {
-	wake chan struct{} // contains one element if the result of due may have changed
+	wake chan struct{} // signals that the next report may be due earlier
 
 	mu      sync.Mutex // guards the fields below
 	pending map[api.ID]api.AllocationStatus
 	urgent  bool      // a pending status must be sent immediately
 	lazyAt  time.Time // when to send pending statuses that are not urgent
 	ready   bool      // the servers must be told that the node is ready
-	// registration counts the registrations, because ready only applies to one of them.
+	// registration is a generation counter that keeps a stale ready flag from applying to a later registration.
 	registration uint64
 }
 
@@ -47,8 +47,8 @@ func (o *outbox) put(s api.AllocationStatus, now time.Time) {
 	o.notify()
 }
 
-// setReady(false) marks the start of a registration. setReady(true) queues the report that everything that had to stop
-// has ended.
+// setReady sets whether the next report marks the node as ready. It is called with false when a registration begins,
+// and with true once all stale instances have stopped.
 func (o *outbox) setReady(ready bool) {
 	o.mu.Lock()
 	o.ready = ready
@@ -81,15 +81,15 @@ func (o *outbox) due(now time.Time) time.Time {
 	return time.Time{}
 }
 
-// reportContent contains what one report sends to the servers.
+// reportContent is the payload of a single report.
 type reportContent struct {
 	statuses     []api.AllocationStatus
 	ready        bool
 	registration uint64
 }
 
-// take removes and returns up to maxReport statuses, starting with the oldest allocations. The last report also
-// contains ready.
+// take removes and returns up to maxReport statuses, starting with the oldest allocations. The ready flag is only
+// included once no statuses are left.
 func (o *outbox) take() reportContent {
 	o.mu.Lock()
 	defer o.mu.Unlock()

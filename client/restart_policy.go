@@ -10,7 +10,7 @@ import (
 type restartTracker struct {
 	Since time.Time // start of the current interval
 	Used  int       // restarts in the current interval
-	// Streak is the number of restarts without a long run in between. It is the exponent of the backoff.
+	// Streak counts the restarts since the instance last ran for a full interval. It is used as the backoff exponent.
 	Streak int
 }
 
@@ -18,7 +18,7 @@ type restartTracker struct {
 type restartRequest struct {
 	reason      api.Reason
 	uptime      time.Duration // how long the instance ran
-	useMaxDelay bool          // use the maximum delay, because retrying soon would not help
+	useMaxDelay bool          // set for permanent errors, where a quick retry wouldn't help
 }
 
 // scheduleRestart schedules the next instance. If the restart policy does not permit another one, it returns false and
@@ -68,9 +68,8 @@ func (a *allocation) replace(p *policy, reason api.Reason, now time.Time) {
 	a.Replacing = true
 }
 
-// nextRestart applies a restart policy. ran is how long the last instance ran, and slowly requests the maximum delay.
-// It returns the updated tracker and the delay before the next instance. ok is false if the policy does not permit a
-// restart.
+// nextRestart applies a restart policy, given the uptime of the last instance. It returns the updated tracker and the
+// delay before the next start. ok is false if the policy doesn't allow another restart.
 func nextRestart(
 	p api.Restart, t restartTracker, now time.Time, uptime time.Duration, useMaxDelay bool,
 ) (next restartTracker, delay time.Duration, ok bool) {
@@ -101,7 +100,7 @@ func nextRestart(
 	return t, delay, true
 }
 
-// backoff returns base doubled n times, but at most ceiling.
+// backoff returns base * 2^n, capped at ceiling.
 func backoff(base, ceiling time.Duration, n int) time.Duration {
 	d := base
 	for ; n > 0 && d < ceiling; n-- {

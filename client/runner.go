@@ -22,9 +22,9 @@ type runner struct {
 	save *saver // nil if the client has no data directory
 	mail mailbox
 	done chan struct{}  // closed when run has returned
-	ops  sync.WaitGroup // goroutines of driver calls and file operations
+	ops  sync.WaitGroup // tracks in-flight driver calls and file operations
 
-	// Only run's goroutine uses the fields below.
+	// The fields below are only accessed from the runner goroutine.
 
 	allocs     map[api.ID]*allocation
 	specs      map[specKey]*spec
@@ -36,14 +36,14 @@ type runner struct {
 	probing    int       // number of probes in flight
 	probeQueue []probeRequest
 
-	calls   context.Context                    // context of driver calls and watches
-	cancels map[instanceRef]context.CancelFunc // cancel functions of starts and data migrations in flight
+	calls   context.Context                    // parent context for driver calls and watches
+	cancels map[instanceRef]context.CancelFunc // cancels in-flight starts and data migrations
 	// registered is set by the first registration after the agent has started. No instance starts before that.
 	registered bool
 	closing    bool // the client is shutting down, so no more instances start
 	pending    pendingStops
 	ended      []api.ID                 // terminal allocations that are kept for their logs and data, oldest first
-	unsaved    stateChanges             // changes that have not been passed to save yet
+	unsaved    stateChanges             // changes not yet handed to the saver
 	watchers   map[api.ID]chan struct{} // channels that are closed when their allocation changes
 }
 
@@ -56,10 +56,10 @@ func newRunner(c *Client, out *outbox, save *saver) *runner {
 	}
 }
 
-// post makes run call f, without waiting for it. Posted functions run in order.
+// post queues f to run on the runner goroutine and returns immediately. Functions run in the order they were posted.
 func (r *runner) post(f func()) { r.mail.put(f) }
 
-// postAndWait makes run call f and waits until f has returned.
+// postAndWait runs f on the runner goroutine and waits for it to return.
 func (r *runner) postAndWait(ctx context.Context, f func()) error {
 	called := make(chan struct{})
 	r.post(func() { f(); close(called) })

@@ -4,7 +4,7 @@ import "sync"
 
 // mailbox is an unbounded queue of functions for the runner. put never blocks.
 type mailbox struct {
-	wake chan struct{} // contains one element if the queue may not be empty
+	wake chan struct{} // signals that the queue may be non-empty
 
 	mu    sync.Mutex // guards queue
 	queue []func()

@@ -47,7 +47,7 @@ func (r *runner) fireTimers() {
 	}
 }
 
-// wakeAt sets the allocation's timer, unless it already fires earlier. A zero time is ignored.
+// wakeAt sets the allocation's timer unless it is already set to fire earlier. A zero time is ignored.
 func (r *runner) wakeAt(a *allocation, at time.Time) {
 	if at.IsZero() || !a.wake.IsZero() && !at.Before(a.wake) {
 		return

@@ -19,17 +19,16 @@ const (
 	reportTimeout   = 30 * time.Second // enough for a commit on a busy cluster
 	pollTimeout     = 3 * time.Minute  // servers answer after about a minute even if nothing has changed
 
-	// The delay before a new attempt is random. Its upper limit doubles from retryBase to retryCeiling.
+	// Retries use exponential backoff with full jitter, from retryBase up to retryCeiling.
 	retryBase    = 100 * time.Millisecond
 	retryCeiling = 5 * time.Second
-	// leaderlessTimeout is how long the client stays connected to a server that does not know a leader, if there are
-	// other servers to try.
+	// leaderlessTimeout is how long the client stays connected to a server that has no leader, if there are other
+	// servers to try.
 	leaderlessTimeout = 3 * time.Second
 	// minSession is the minimum time before the client leaves a server that has too many nodes. The actual time is
 	// random and can be up to twice as long.
 	minSession = 5 * time.Minute
-	// probeAfter is how long the client waits for an answer before it checks whether the server is alive. Most answers
-	// take milliseconds.
+	// probeAfter is how long to wait for a response before pinging the server. Most requests complete in milliseconds.
 	probeAfter = time.Second
 	// gossipDelay is how long the client waits after a gossip change before it reacts, so that several changes are
 	// handled together.
@@ -46,7 +45,7 @@ type link struct {
 	out    *outbox
 	save   *saver // nil if the client has no data directory
 
-	registerSoon chan struct{} // contains one element if the node has to register again
+	registerSoon chan struct{} // signals that the node needs to re-register
 
 	registering sync.Mutex // held during a registration
 
@@ -54,14 +53,14 @@ type link struct {
 	cluster        clusterState
 	pollIndex      uint64    // index for the next poll
 	registered     bool      // true if the node has registered since the agent started
-	lastMove       time.Time // when the node last left a server because the server asked it to
+	lastMove       time.Time // when the node last followed a redirect to another server
 	registeredNode *api.Node // the node as last registered
 	// cancelPoll cancels the poll in flight after pollIndex has changed. It is nil if there is none.
 	cancelPoll        func()
 	conn              Conn      // nil if there is no session
 	disconnectedSince time.Time // see stop_on_client_after.go; zero while connected
 	connChanged       signal.Broadcast
-	loggedErrors      map[string]string // latest logged error of each server
+	loggedErrors      map[string]string // last error logged for each server, to suppress repeats
 }
 
 func newLink(c *Client, r *runner, out *outbox, save *saver, cluster clusterState) *link {
@@ -112,7 +111,7 @@ func (l *link) serve(ctx context.Context, addr string) error {
 	l.setConn(conn)
 	err = s.run(ctx)
 	l.setConn(nil)
-	if ctx.Err() == nil { // a shutdown of the agent does not count as a disconnect
+	if ctx.Err() == nil { // an agent shutdown does not count as a disconnect
 		l.disconnected(conn.Heard())
 	}
 	if e := conn.Close(); err == nil {

@@ -7,15 +7,15 @@ import (
 	"time"
 )
 
-// Nodes choose their servers at random. If a server has more nodes than the others, or if it is a busy leader, its
-// answers ask some of the nodes to move to other servers.
+// Nodes choose their servers at random. If a server has more nodes than the others, or if it is a busy leader, it asks
+// some of the nodes to move to other servers.
 var (
 	errRebalance  = errors.New("the server has more nodes than the others")
 	errLeaderBusy = errors.New("the server is the leader, and other servers can serve its nodes")
 )
 
 // candidates returns the servers to try, in random order. Servers known from gossip come first, then servers from
-// earlier sessions. avoid comes last.
+// earlier sessions. The address in avoid is moved to the end.
 func (l *link) candidates(avoid string) []string {
 	out := slices.Clone(l.c.cfg.Servers())
 	rand.Shuffle(len(out), func(i, j int) { out[i], out[j] = out[j], out[i] })
@@ -32,7 +32,7 @@ func (l *link) candidates(avoid string) []string {
 	return out
 }
 
-// isOnlyServer reports whether the client does not know any server other than addr.
+// isOnlyServer reports whether addr is the only known server.
 func (l *link) isOnlyServer(addr string) bool {
 	for _, s := range l.candidates("") {
 		if s != addr {
@@ -54,8 +54,8 @@ func (s *session) shouldRebalance(excess float64) bool {
 	return rand.Float64() < excess && !s.isOnlyServer(s.addr)
 }
 
-// shouldLeaveLeader decides whether to leave the server, which has asked the node to move. A node does so at most once
-// in minSession. If it has already returned to this server, the other servers may be unreachable.
+// shouldLeaveLeader decides whether to follow the leader's request to switch servers. A node does so at most once per
+// minSession: if it ends up back on the leader, the other servers are probably unreachable.
 func (s *session) shouldLeaveLeader(asked bool) bool {
 	if !asked || s.c.streams.active() || s.isOnlyServer(s.addr) {
 		return false

@@ -36,8 +36,7 @@ func (s *session) run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// monitor registers the node again when that is requested. It also probes the connection when the server disappears
-// from gossip.
+// monitor re-registers the node on request, and pings the server if it disappears from gossip.
 func (s *session) monitor(ctx context.Context) error {
 	serversChanged := func() <-chan struct{} { return nil }
 	if f := s.c.cfg.ServersChanged; f != nil {
@@ -65,7 +64,7 @@ func (s *session) monitor(ctx context.Context) error {
 	}
 }
 
-// probeIfSlow probes the connection unless the caller calls answered within probeAfter.
+// probeIfSlow pings the server after probeAfter unless the returned function is called first.
 func (s *session) probeIfSlow() (answered func() bool) {
 	return time.AfterFunc(probeAfter, s.conn.Probe).Stop
 }

@@ -6,9 +6,9 @@ import (
 	"cube/api"
 )
 
-// stopAfter makes the allocation stop after its shutdown delay. During the delay, the instance keeps running without a
-// health status, so that load balancers stop sending requests to it. The delay is skipped if the instance is unhealthy
-// or not running, because it does not get any requests in that case.
+// stopAfter stops the allocation after its shutdown delay. During the delay, the instance keeps running but is no
+// longer reported as healthy, so load balancers stop routing to it. The delay is skipped for instances that are
+// unhealthy or not running, since they receive no traffic anyway.
 func (a *allocation) stopAfter(delay time.Duration, reason api.Reason, now time.Time) {
 	runs := a.Stage == stageRunning || a.Stage == stageUnknown && a.Status.Phase == api.PhaseRunning
 	if a.StopReason == "" && runs && delay > 0 && a.Status.Health != api.HealthUnhealthy {
@@ -21,7 +21,7 @@ func (a *allocation) stopAfter(delay time.Duration, reason api.Reason, now time.
 	a.requestStop(reason)
 }
 
-// stopNow makes the allocation stop without a shutdown delay. It also ends a delay that is in progress.
+// stopNow stops the allocation immediately, cutting short any shutdown delay in progress.
 func (a *allocation) stopNow(reason api.Reason) {
 	if a.Stage == stageStopping && a.Due.Equal(a.StopAt) {
 		a.Due = time.Time{}

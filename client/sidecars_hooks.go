@@ -8,8 +8,8 @@ import (
 	"cube/api"
 )
 
-// A task's sidecars, prestarts and poststops are its hooks. They start, stop, fail and are adopted in the same way as
-// main instances, so each hook is an allocation of its own, stored in allocation.Hooks. The servers only know the main
+// In this package, "hook" covers sidecars as well as prestart and poststop hooks. Hooks have the same lifecycle as main
+// instances, so each one is modeled as a nested allocation in allocation.Hooks. The servers only see the main
 // allocation.
 
 // instanceRef identifies an allocation or one of its hooks.
@@ -53,7 +53,7 @@ func (a *allocation) hook(name string, run uint32) *allocation {
 	return nil
 }
 
-// hookAssigned returns the assigned work for one of the allocation's hooks.
+// hookAssigned derives a hook's assignment fields from the main allocation.
 func (a *allocation) hookAssigned(name string, run uint32, kind api.PartKind) assigned {
 	return assigned{Job: a.Job, Task: a.Task, Slot: a.Slot, Version: a.Version, Driver: a.Driver, Part: name, Of: run,
 		Kind: kind}
@@ -75,7 +75,8 @@ func (a *allocation) isCleanedUp() bool {
 }
 
 // syncHooks decides which hooks have to run or stop, and applies the failures of hooks to the allocation. It is a pure
-// function. The runner calls it after every change to the allocation. mayStart says whether new poststops may start.
+// function. The runner calls it after every change to the allocation. New poststop hooks are only started if mayStart
+// is true.
 func (a *allocation) syncHooks(p *policy, now time.Time, mayStart bool) {
 	if a.Part != "" || !a.HasHooks && len(a.Hooks) == 0 && !p.hasHooks() {
 		return
@@ -96,7 +97,7 @@ func (a *allocation) syncHooks(p *policy, now time.Time, mayStart bool) {
 	a.reportHookProgress()
 }
 
-// applyHookFailures restarts or stops the allocation if a hook of the current run has failed for good.
+// applyHookFailures restarts or stops the allocation if a hook of the current run has failed permanently.
 func (a *allocation) applyHookFailures(p *policy, now time.Time) {
 	if p == nil {
 		return
@@ -139,8 +140,8 @@ func (a *allocation) stopHooks(now time.Time, mayStart bool) {
 	}
 }
 
-// mayRunHook reports whether a hook may run in the current stage of the allocation. It also returns true while this
-// cannot be decided yet.
+// mayRunHook reports whether a hook may run in the current stage of the allocation. If there isn't enough information
+// yet, it returns true.
 func (a *allocation) mayRunHook(h *allocation, mayStart bool) bool {
 	if a.Stage == stageUnknown || a.Stage == stageExited || h.Stage == stageUnknown {
 		return true
@@ -239,8 +240,8 @@ func (a *allocation) waitsForHooks(p *policy) bool {
 	return false
 }
 
-// mustKeepHook reports whether an ended hook must not be removed yet. The container of a prestart is kept until the
-// main instance has started, because it proves that the prestart has run, even after a restart of the agent.
+// mustKeepHook reports whether a finished hook's container must be kept. A prestart container is kept until the main
+// instance starts, so that a restarted agent can tell that the hook has already run.
 func (a *allocation) mustKeepHook(h *allocation) bool {
 	return h.Kind == api.KindPrestart && a.currentHook(h) && (a.Stage == stagePending || a.Stage == stageStarting)
 }

@@ -37,9 +37,9 @@ func (g *gate) enter(a *allocation) bool {
 
 func (g *gate) leave() { g.inFlight-- }
 
-// wakeQueued removes one allocation from the queue of each gate that is below its limit, and marks these allocations as
-// dirty. It returns false if there were none. Otherwise, the caller must call it again after processing them, because
-// they may no longer need the gate.
+// wakeQueued dequeues one allocation from each gate that has spare capacity and marks it dirty. It reports whether any
+// were dequeued. If so, the caller must process them and call it again, because they may not end up using the free
+// slot.
 func (r *runner) wakeQueued() bool {
 	gates := []*gate{&r.migrations}
 	for _, d := range r.drivers {

@@ -18,7 +18,7 @@ type clusterState struct {
 	DisconnectedSince time.Time `json:",omitzero"`
 }
 
-// savedState contains the contents of state.db.
+// savedState is the state loaded from state.db.
 type savedState struct {
 	Node        string // node ID; "" if the file is new
 	Cluster     clusterState
@@ -28,7 +28,7 @@ type savedState struct {
 
 // stateChanges contains changes to state.db. A nil value deletes the entry.
 type stateChanges struct {
-	Cluster     []byte // nil: unchanged
+	Cluster     []byte // nil if unchanged
 	Allocations map[api.ID][]byte
 	Specs       map[specKey][]byte
 }
@@ -64,7 +64,7 @@ func (s *stateChanges) merge(newer *stateChanges) {
 	}
 }
 
-// openState determines the node's ID, loads state.db and creates the saver. If state.db is damaged, openState renames
+// openState determines the node's ID, loads state.db and creates the saver. If state.db is corrupt, openState renames
 // it and continues with a new file. The instances are then recovered from their containers' labels. The client also
 // starts if the disk is full.
 func (c *Client) openState(dir *dataDir) error {
@@ -120,7 +120,7 @@ func resolveNodeID(dir *dataDir, fromFile, fromState string) (string, error) {
 	return fromFile, nil
 }
 
-// createStore opens state.db while the client is running. If the current file is damaged, it is renamed first.
+// createStore opens state.db while the client is running. If the current file is corrupt, it is renamed first.
 func (c *Client) createStore(dir *dataDir, damaged bool) (store, error) {
 	if damaged {
 		if err := dir.setStateAside("damaged"); err != nil {
@@ -136,7 +136,7 @@ func (c *Client) createStore(dir *dataDir, damaged bool) (store, error) {
 
 func (c *Client) ownStore(st *boltStore) *boltStore {
 	st.node = c.id
-	st.db.NoSync = c.cfg.Dev // with -dev, the state is not needed after the process has ended
+	st.db.NoSync = c.cfg.Dev // -dev state doesn't need to survive a crash
 	return st
 }
 
@@ -165,8 +165,8 @@ func (r *runner) flush() {
 	}
 }
 
-// rewriteState fills a new state.db. It requests all job versions from the servers again, because the client does not
-// keep their encoded form.
+// rewriteState repopulates state.db after it has been recreated. It requests all job versions from the servers again,
+// because the client does not keep their encoded form.
 func (r *runner) rewriteState() {
 	for _, a := range r.allocs {
 		r.saveAllocation(a)

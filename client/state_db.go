@@ -21,7 +21,7 @@ const stateFormat = 1
 
 // store persists the client's state.
 type store interface {
-	// Save writes either all changes or none. It returns errCorrupt if the store has to be replaced.
+	// Save writes the changes atomically. It returns errCorrupt if the store needs to be recreated.
 	Save(s *stateChanges) error
 	Close() error
 }

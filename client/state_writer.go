@@ -14,18 +14,18 @@ import (
 // full, changes are kept in memory.
 type saver struct {
 	log hclog.Logger
-	// st is nil until create succeeds. Only run's goroutine uses it.
+	// st is nil until the store has been created. It is only accessed from the saver goroutine.
 	st store
 	// create opens a new store. If damaged is set, it renames the current file first.
 	create func(damaged bool) (store, error)
-	// rewrite requests the complete state again after a damaged store was replaced.
+	// rewrite requests the complete state again after a corrupt store was replaced.
 	rewrite func()
 
 	mu      sync.Mutex // guards the fields below
 	pending stateChanges
-	lastErr error // error of the latest write
+	lastErr error // result of the most recent write
 
-	wake chan struct{} // contains one element if changes are pending
+	wake chan struct{} // signals that changes are pending
 }
 
 func newSaver(log hclog.Logger, create func(damaged bool) (store, error)) *saver {
@@ -46,7 +46,7 @@ func (s *saver) put(changes *stateChanges) {
 	}
 }
 
-// Backoff after a failed write. A full disk rarely has free space again within a second.
+// Backoff for failed writes. The usual cause is a full disk, so there is no point in retrying quickly.
 const (
 	saveRetryDelay    = time.Second
 	saveMaxRetryDelay = 30 * time.Second
@@ -104,7 +104,7 @@ func (s *saver) write() error {
 	return err
 }
 
-// save writes to the store. If the store is damaged, save replaces it.
+// save writes to the store. If the store is corrupt, save replaces it.
 func (s *saver) save(changes *stateChanges) (err error) {
 	if s.st == nil {
 		if s.st, err = s.create(false); err != nil {

@@ -17,7 +17,7 @@ import (
 // same node, it takes over the directory when it starts. If it is on another node, its client fetches the data before
 // it starts the allocation or any of its hooks.
 
-// dataState says whether an allocation has the data of the slot's previous allocations.
+// dataState tracks whether an allocation has received its sticky data.
 type dataState uint8
 
 const (
@@ -27,7 +27,7 @@ const (
 )
 
 // maxTransfers limits how many directories a node fetches at the same time, and how many it sends. A few transfers are
-// enough to use the full bandwidth.
+// enough to saturate the network.
 const maxTransfers = 4
 
 // isSticky reports whether the slot's next allocation takes over the data of this one.
@@ -36,7 +36,7 @@ func (r *runner) isSticky(a *allocation) bool {
 	return t != nil && t.Sticky()
 }
 
-// previousData returns the slot's previous allocations on this and other nodes, latest first. It returns nil if the
+// previousData returns the slot's previous allocations on this and other nodes, newest first. It returns nil if the
 // disk is not sticky.
 func (r *runner) previousData(a *allocation) []migrate.Previous {
 	if !r.isSticky(a) || r.c.dir == nil {
@@ -171,8 +171,8 @@ func (c *Client) EphemeralDisk(ctx context.Context, allocation api.ID, taken boo
 	return in, nil
 }
 
-// endedData returns the path of an ended allocation's sticky data. If taken is set, the client no longer keeps the
-// data.
+// endedData returns the path to a terminal allocation's sticky data. If taken is set, it also marks the data as
+// migrated so that it can be garbage collected.
 func (r *runner) endedData(ctx context.Context, allocation api.ID, taken bool) (path, id string, err error) {
 	var failure error
 	err = r.postAndWait(ctx, func() {

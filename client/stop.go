@@ -8,8 +8,8 @@ import (
 	"cube/client/driver"
 )
 
-// requestStop makes the allocation stop. If StopAt contains the end of a shutdown delay, the instance keeps running
-// until then.
+// requestStop begins stopping the allocation. If a shutdown delay is in progress, the instance keeps running until
+// StopAt.
 func (a *allocation) requestStop(reason api.Reason) {
 	if a.Stage == stageTerminal || a.Stage == stageStopping || a.Stage == stageCleanup {
 		a.StopReason = cmp.Or(a.StopReason, reason)
@@ -19,7 +19,7 @@ func (a *allocation) requestStop(reason api.Reason) {
 	a.Failures = 0
 	a.Due = time.Time{}
 	switch a.Stage {
-	case stageUnknown: // adopt stops the instance if the driver lists it
+	case stageUnknown: // the instance is stopped once the driver has listed it
 	case stageStarting, stageRunning:
 		// If a start is in flight, the runner cancels it. Its result then shows whether there is an instance to stop.
 		a.Stage, a.Due = stageStopping, a.StopAt
@@ -32,8 +32,8 @@ func (a *allocation) requestStop(reason api.Reason) {
 	}
 }
 
-// stopFailed stops the current instance. The allocation then fails with the given reason and the failure in its current
-// status.
+// stopFailed stops the current instance and then marks the allocation as failed with the given reason. The failure type
+// is taken from the current status.
 func (a *allocation) stopFailed(reason api.Reason) {
 	a.Stage = stageStopping
 	a.Failures = 0

@@ -6,11 +6,12 @@ import (
 	"cube/api"
 )
 
-// A node is disconnected while it has no connection to a server that knows a leader. With stop_on_client_after, a
-// task's instances stop some time after the node was disconnected, because the servers may have replaced them by then.
+// A node counts as disconnected while it can't reach a server that has a leader. If a task sets stop_on_client_after,
+// its instances are stopped once the node has been disconnected for that long, because the servers may have replaced
+// them by then.
 
 // startDisconnected marks the node as disconnected when the agent starts. If the node was already disconnected before
-// the restart, the time before the restart counts as well.
+// the restart, the original disconnect time is kept.
 func (l *link) startDisconnected(now time.Time) {
 	since := l.clusterState().DisconnectedSince
 	if since.IsZero() || since.After(now) {
@@ -20,7 +21,7 @@ func (l *link) startDisconnected(now time.Time) {
 }
 
 // disconnected marks the node as disconnected since the given time, unless it already is. The time is saved in
-// state.db, so that it survives a restart of the agent.
+// state.db, so that it survives an agent restart.
 func (l *link) disconnected(since time.Time) {
 	l.mu.Lock()
 	first := l.disconnectedSince.IsZero()
@@ -34,7 +35,7 @@ func (l *link) disconnected(since time.Time) {
 	}
 }
 
-// reconnected records that the node has reached a server that knows a leader.
+// reconnected records that the node has reached a server that has a leader.
 func (l *link) reconnected() {
 	l.mu.Lock()
 	first := !l.disconnectedSince.IsZero()
@@ -53,8 +54,8 @@ func (r *runner) disconnected(since time.Time) {
 	}
 }
 
-// reconnected tells all allocations that the node is connected again. It also stops instances that have passed their
-// deadline. If the machine was suspended, their timers could not fire.
+// reconnected tells all allocations that the node is connected again. It first stops any instances that are past their
+// deadline, since their timers won't have fired if the machine was suspended.
 func (r *runner) reconnected() {
 	for _, a := range r.allocs {
 		if at := a.disconnectDeadline(r.policy(a)); !at.IsZero() && !time.Now().Before(at) {

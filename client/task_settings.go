@@ -6,8 +6,8 @@ import (
 	"cube/api"
 )
 
-// policy contains those settings of a task or hook that step needs. A nil policy means that the job specification has
-// not arrived yet. Policies are shared and must not be modified.
+// policy holds the task or hook settings that drive an allocation's lifecycle. It is nil until the job spec has
+// arrived. Policies are shared and must not be modified.
 type policy struct {
 	Restart          api.Restart
 	Batch            bool // the instance is complete when it exits with code 0
@@ -18,7 +18,7 @@ type policy struct {
 	ShutdownDelay    time.Duration
 	MaxRun           time.Duration  // 0 means no limit
 	StopDisconnected time.Duration  // how long an instance may keep running on a disconnected node; 0 means forever
-	Hooks            []api.TaskPart // in the order of the task file
+	Hooks            []api.TaskPart // in the order they appear in the task file
 }
 
 // shutdownDelay returns how long an instance keeps running after a stop was requested.
@@ -58,7 +58,7 @@ func (p *policy) hook(name string) *policy {
 			return &policy{RunsOnce: true, Batch: true, Memory: h.Resources.Memory, MaxRun: h.Timeout}
 		}
 	}
-	return &policy{RunsOnce: true, Batch: true} // a hook from an older job version, which only has to stop
+	return &policy{RunsOnce: true, Batch: true} // the hook is from an older job version and just needs to be stopped
 }
 
 // policy returns the policy of a task, or nil if the task is unknown. moved is true for instances that replace an

@@ -23,8 +23,8 @@ func (c *Client) Stats(ctx context.Context) (*api.NodeLoad, error) {
 	return load, nil
 }
 
-// Usage returns the resource usage of allocations including their hooks, and the status of their checks and hooks. It
-// omits allocations that have none of these.
+// Usage returns the resource usage, check results and hook statuses of the given allocations. Usage includes sidecars
+// and hooks. Allocations with nothing to report are omitted.
 func (c *Client) Usage(ctx context.Context, allocations []api.ID) ([]api.AllocationUsage, error) {
 	var targets []meterTarget
 	found := map[api.ID]*api.AllocationUsage{}
@@ -75,7 +75,7 @@ func (r *runner) meterTargets(a *allocation) (out []meterTarget) {
 	return out
 }
 
-// hookStatuses returns the state of the current run's hooks, in the order of the task file.
+// hookStatuses returns the state of the current run's hooks, in the order they appear in the task file.
 func (a *allocation) hookStatuses(p *policy) []api.PartStatus {
 	if p == nil {
 		return nil

@@ -15,10 +15,9 @@ const (
 	// minSample is the minimum time between the two samples of a measurement. Over a shorter time, the kernel's
 	// counters are too coarse. The first request for an instance takes this long.
 	minSample = 200 * time.Millisecond
-	// maxSample is the maximum time between two samples. Older samples say too little about the current usage.
+	// maxSample is the maximum time between two samples. Older samples no longer reflect current usage.
 	maxSample = 10 * time.Second
-	// maxSampling limits how many requests are made to the drivers at the same time, because their engines have other
-	// work to do.
+	// maxSampling limits the number of concurrent stats requests to avoid overloading the container engine.
 	maxSampling = 8
 )
 

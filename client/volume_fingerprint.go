@@ -7,18 +7,18 @@ import (
 	"cube/api"
 )
 
-// foundVolumes is the result of the latest search for volumes.
+// foundVolumes is the result of the latest volume fingerprint.
 type foundVolumes struct {
 	list    []api.NodeVolume
 	problem string // which volumes are unavailable, and why
 }
 
-// fingerprintVolumes searches for the node's volumes. The next updateNode adds them to the node's description.
+// fingerprintVolumes detects the node's volumes, which the next updateNode call publishes.
 func (c *Client) fingerprintVolumes() {
 	if c.cfg.Volumes == nil {
 		return
 	}
-	// The lock covers the whole search, so that an older result cannot overwrite a newer one.
+	// Hold the lock for the whole scan so that an older result can't overwrite a newer one.
 	c.findingVolumes.Lock()
 	defer c.findingVolumes.Unlock()
 	var found foundVolumes

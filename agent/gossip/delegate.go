@@ -16,7 +16,7 @@ func (d *delegate) NodeMeta(int) []byte {
 	defer d.p.mu.Unlock()
 	b, err := encodeMeta(d.p.self, d.p.incarnation)
 	if err != nil {
-		return nil // impossible: New and Update have checked it
+		return nil // can't happen: New and Update validate the metadata
 	}
 	return b
 }

@@ -17,21 +17,20 @@ import (
 )
 
 const (
-	// minRetryDelay and maxRetryDelay are the first and the longest wait between attempts to join while the agent is
-	// alone. The wait doubles with each attempt.
+	// minRetryDelay and maxRetryDelay bound the exponential backoff between join attempts while the agent has no peers.
 	minRetryDelay = 500 * time.Millisecond
 	maxRetryDelay = 10 * time.Second
 	// rejoinInterval is the interval between attempts to reach failed servers. It is randomized, so that many clients
 	// do not retry at the same time.
 	rejoinInterval = 30 * time.Second
-	// lostServerInterval is the interval between these attempts if this agent is a server. It is shorter, because there
-	// are few servers and they depend on each other.
+	// lostServerInterval is used instead of rejoinInterval on servers. It is shorter because there are only a few
+	// servers, and they need each other for quorum.
 	lostServerInterval = 5 * time.Second
 	// warnInterval is the minimum time between warnings that the agent cannot join.
 	warnInterval = 30 * time.Second
 )
 
-// joinError is an address that could not be joined.
+// joinError records a failed attempt to join an address.
 type joinError struct {
 	addr string
 	err  error
@@ -41,8 +40,8 @@ func (u joinError) String() string {
 	return fmt.Sprintf("cannot reach %s: %s", u.addr, rootCause(u.err))
 }
 
-// Join contacts all addresses in parallel, once each, and returns how many responded. The default port is 5557. A host
-// name stands for all of its addresses. If none responded, the error has CodeUnavailable.
+// Join contacts all addresses in parallel, once each, and returns how many responded. The default port is 5557. Host
+// names are expanded to all of their IP addresses. If no agent responds, Join returns a CodeUnavailable error.
 func (p *Pool) Join(ctx context.Context, addrs []string) (int, error) {
 	targets, failed := resolve(ctx, addrs)
 	n, more := p.joinAll(ctx, targets)
@@ -96,14 +95,14 @@ func (p *Pool) stayJoined(ctx context.Context, join []string) {
 		default:
 			retry = minRetryDelay
 		}
-		wait = wait/2 + rand.N(wait) // 50% to 150%
+		wait = wait/2 + rand.N(wait) // add jitter of +/-50%
 		if !signal.Pause(ctx, wait) {
 			return
 		}
 	}
 }
 
-// rejoin contacts all failed servers and the configured addresses. It skips addresses of living members.
+// rejoin tries to join all failed servers and the configured addresses, skipping members that are already alive.
 func (p *Pool) rejoin(ctx context.Context, join []string) (int, []joinError) {
 	targets, failed := resolve(ctx, join)
 	alive := map[string]bool{p.addr: true}

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Leave tells the other members that this agent is leaving on purpose. It waits until some of them have received the
+// Leave tells the other members that this agent is leaving gracefully. It waits until some of them have received the
 // message, for at most a second or until ctx is done. Further calls have no effect.
 func (p *Pool) Leave(ctx context.Context) (err error) {
 	p.leave.Do(func() {

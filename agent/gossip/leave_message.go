@@ -6,13 +6,13 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// leaveMessage announces that an agent is leaving on purpose. memberlist tells its delegates only that a member is
-// gone, not why. The leave message can arrive before or after that notification (see table.leaving). The message
-// contains the agent's incarnation, so that a delayed message does not affect an agent that has restarted.
+// leaveMessage announces that an agent is leaving gracefully. memberlist tells its delegates only that a member is
+// gone, not why. The leave message can arrive before or after that notification (see memberTable.markLeaving). The
+// message contains the agent's incarnation, so that a delayed message does not affect an agent that has restarted.
 type leaveMessage struct {
 	name        string
 	incarnation uint64
-	sent        chan struct{} // closed after the message was sent to enough members; can be nil
+	sent        chan struct{} // optional; closed once the message has been sent to enough members
 }
 
 const leaveMessageVersion = 1

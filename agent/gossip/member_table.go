@@ -37,7 +37,7 @@ func newMemberTable() *memberTable {
 	return &memberTable{known: map[string]*entry{}, wake: make(chan struct{}, 1)}
 }
 
-// markAlive records the metadata of a living member.
+// markAlive records the metadata of a live member.
 func (t *memberTable) markAlive(m api.Member, incarnation uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -53,8 +53,8 @@ func (t *memberTable) markAlive(m api.Member, incarnation uint64) {
 	t.set(name, e, m)
 }
 
-// markLeaving records that a member is leaving on purpose. It can be called before or after gone. It returns false if
-// that was already known.
+// markLeaving records that a member is leaving gracefully. It may be called before or after markGone, and returns false
+// if the message is a duplicate or out of date.
 func (t *memberTable) markLeaving(name string, incarnation uint64) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -70,7 +70,7 @@ func (t *memberTable) markLeaving(name string, incarnation uint64) bool {
 	return true
 }
 
-// countAlive returns the number of living members.
+// countAlive returns the number of live members.
 func (t *memberTable) countAlive() (n int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -153,7 +153,7 @@ func (t *memberTable) members(cluster string) []api.Member {
 	return out
 }
 
-// reap deletes members that have been gone for a long time.
+// reap deletes failed and departed members whose retention period has expired.
 func (t *memberTable) reap(now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -10,18 +10,18 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// filteredTransport filters the data that memberlist 0.6 receives, because memberlist does not fully validate it. On a
-// stream, a state exchange with a short version list causes a panic, and a user message can make memberlist allocate
-// any amount of memory. A 64 KB packet of compressed zeros expands to 80 MB. The guard checks packets and the first
-// message of each stream, and only lets through what this pool sends. It also cancels dials when the pool is closed.
+// filteredTransport validates incoming data before it reaches memberlist, which as of v0.6 trusts its input too much: a
+// state exchange with a truncated version list causes a panic, a user message can trigger an unbounded allocation, and
+// a 64 KB packet of compressed zeros expands to 80 MB. The filter inspects every packet and the first message of every
+// stream, and only accepts message types that Cube uses. It also cancels pending dials when the pool is closed.
 type filteredTransport struct {
 	memberlist.NodeAwareTransport
 	streams chan net.Conn
 	packets chan *memberlist.Packet
-	ctx     context.Context // canceled by Shutdown, to cancel dials
+	ctx     context.Context // canceled by Shutdown to abort pending dials
 	cancel  context.CancelFunc
 	once    sync.Once
-	closed  chan struct{} // closed after the network was closed
+	closed  chan struct{} // closed once the underlying transport has shut down
 	done    sync.WaitGroup
 }
 
@@ -58,8 +58,8 @@ func newFilteredTransport(inner memberlist.NodeAwareTransport) *filteredTranspor
 	return g
 }
 
-// forward wraps incoming streams. It runs until the network is closed, because closing waits until all streams are
-// accepted.
+// forward wraps incoming streams. It must keep running until the underlying transport has shut down, because the
+// shutdown blocks until all pending streams have been accepted.
 func (g *filteredTransport) forward() {
 	defer g.done.Done()
 	for {
@@ -76,7 +76,8 @@ func (g *filteredTransport) forward() {
 	}
 }
 
-// forwardPackets drops packets that this pool would not send. Like forward, it runs until the network is closed.
+// forwardPackets passes valid packets on to memberlist and drops the rest. It runs until the underlying transport has
+// shut down.
 func (g *filteredTransport) forwardPackets() {
 	defer g.done.Done()
 	for {
@@ -98,7 +99,7 @@ func (g *filteredTransport) forwardPackets() {
 // PacketCh returns the filtered packets.
 func (g *filteredTransport) PacketCh() <-chan *memberlist.Packet { return g.packets }
 
-// allowedPacket reports whether a packet contains one or more messages that this pool sends.
+// allowedPacket reports whether a packet contains only message types that Cube uses.
 func allowedPacket(packet []byte) bool {
 	const crcHeader = 5
 	if len(packet) > crcHeader && packet[0] == msgHasCRC {
@@ -143,7 +144,7 @@ func (g *filteredTransport) DialTimeout(addr string, timeout time.Duration) (net
 	return g.DialAddressTimeout(memberlist.Address{Addr: addr}, timeout)
 }
 
-// DialAddressTimeout connects to a member. The data that the member sends is checked, too.
+// DialAddressTimeout connects to a member. Its responses are validated in the same way as incoming streams.
 func (g *filteredTransport) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
 	conn, err := g.dial(a, timeout)
 	if err != nil {
@@ -160,7 +161,7 @@ func (g *filteredTransport) dial(a memberlist.Address, timeout time.Duration) (n
 	return g.NodeAwareTransport.DialAddressTimeout(a, timeout)
 }
 
-// Shutdown cancels dials and closes the network.
+// Shutdown cancels pending dials and shuts down the underlying transport.
 func (g *filteredTransport) Shutdown() (err error) {
 	g.once.Do(func() {
 		g.cancel()

@@ -1,7 +1,7 @@
 // Package gossip tracks the agents of the cluster with memberlist. Servers and clients are in the same pool.
 //
-// Gossip finds servers, and detects within seconds that an agent does not respond. The detection can be wrong, so
-// gossip alone is never a reason to stop or remove anything.
+// Gossip is used to discover servers and to detect unresponsive agents within seconds. Because it can produce false
+// positives, nothing is ever stopped or removed based on gossip alone.
 //
 // Members are named "role:ID", so that a server and a client on one machine have different names. Each member has up to
 // 512 bytes of metadata (see encodeMeta). Members of other clusters are ignored. Agents that do not know their cluster
@@ -34,37 +34,36 @@ const (
 	// so small pools detect a failure within seconds.
 	probeInterval = 500 * time.Millisecond
 	probeTimeout  = 250 * time.Millisecond
-	// suspicionMaxMult multiplies the time to respond if no other member confirms the suspicion. The result is at most
-	// 8 s.
+	// suspicionMaxMult extends the suspicion timeout, up to 8s, when no other member confirms the failure.
 	suspicionMaxMult = 4
-	// streamTimeout limits a dial and a state exchange. Together with resolveTimeout it is below 5 s, so that a failed
-	// join is reported within 5 s.
+	// streamTimeout is the timeout for dials and state exchanges. It and resolveTimeout add up to less than 5s, so a
+	// failed join is reported quickly.
 	streamTimeout  = 3 * time.Second
 	resolveTimeout = 1500 * time.Millisecond
-	// exchangeInterval is the time between full state exchanges with another member. They make up for lost broadcasts.
-	// memberlist makes it longer in pools with more than 32 members.
+	// exchangeInterval is the interval between full state syncs (push/pull), which compensate for lost broadcasts.
+	// memberlist scales it up in pools with more than 32 members.
 	exchangeInterval = 15 * time.Second
-	// quietInterval is the probe and gossip interval of quiet agents.
+	// quietInterval is the probe and gossip interval when Config.Quiet is set.
 	quietInterval = 5 * time.Second
 	// reclaimAfter is how long a failed member must wait before it can rejoin from another address.
 	reclaimAfter = 30 * time.Second
-	// announceTimeout is the maximum time to send changed metadata or a leave message.
+	// announceTimeout is the timeout for broadcasting a metadata update or a leave message.
 	announceTimeout = time.Second
 )
 
 // Config is the configuration of a Pool.
 type Config struct {
 	Self      api.Member // Role and ID are required; Status and GossipAddr are ignored
-	Bind      string     // host:port for TCP and UDP; port 0: any free port
-	Advertise string     // host:port for other members; default: Bind; port 0: the port of Bind
+	Bind      string     // host:port for TCP and UDP; port 0 picks a free port
+	Advertise string     // host:port advertised to other members; defaults to the bound address and port
 	// Transport replaces the network in tests. Bind is then ignored.
 	Transport memberlist.NodeAwareTransport
-	// Remember, if set, is called with the sorted gossip addresses of the other living servers when they change. It is
-	// not called if there are none. The agent can join these servers after a restart.
+	// SaveServers, if set, is called with the sorted gossip addresses of the other live servers whenever they change,
+	// so that the agent can rejoin them after a restart. It is never called with an empty list.
 	SaveServers func(servers []string)
 	// Quiet reduces probes and gossip, for agents that expect no other members.
 	Quiet  bool
-	Logger hclog.Logger // nil: no logs
+	Logger hclog.Logger // nil disables logging
 }
 
 // Pool is an agent's view of the gossip members. All methods are safe for concurrent use.
@@ -73,7 +72,7 @@ type Pool struct {
 	list          *memberlist.Memberlist
 	addr          string
 	role          api.Role
-	incarnation   uint64 // Unix microseconds when New was called
+	incarnation   uint64 // creation time in Unix microseconds
 	table         *memberTable
 	leaveMessages *memberlist.TransmitLimitedQueue
 	events        chan api.MemberEvent
@@ -88,7 +87,7 @@ type Pool struct {
 	changed chan struct{} // capacity 1; signals that self has changed
 
 	leave     sync.Once
-	joins     sync.WaitGroup // attempts to join in progress
+	joins     sync.WaitGroup // tracks in-flight join attempts
 	conflicts limiter        // limits warnings about conflicting members
 }
 
@@ -181,8 +180,8 @@ func (p *Pool) Members() []api.Member { return p.table.members(p.cluster()) }
 // may miss intermediate states of a member, but not the latest one. The channel is closed when Run returns.
 func (p *Pool) Events() <-chan api.MemberEvent { return p.events }
 
-// Update changes the properties of this agent. Run sends them to the other members later. f must not change ID or Role,
-// or call the pool. If the metadata would become too long, Update logs an error and discards the change.
+// Update modifies this agent's metadata, which Run then broadcasts asynchronously. f must not change ID or Role, or
+// call back into the pool. If the result is too large, Update logs an error and discards the change.
 func (p *Pool) Update(f func(self *api.Member)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -215,15 +214,15 @@ func (p *Pool) cluster() string {
 	return p.self.ClusterID
 }
 
-// Run delivers events, sends updates, and keeps the agent connected. While the agent is alone, it retries the addresses
-// in join and logs which of them cannot be reached. Later it tries to reach failed servers, so that both sides of a
-// network partition find each other again. When ctx is done, Run leaves the pool, closes it and returns nil.
+// Run delivers events, sends updates, and keeps the agent connected. Until the agent has found a peer, it retries the
+// addresses in join and logs which of them cannot be reached. Later it tries to reach failed servers, so that both
+// sides of a network partition find each other again. When ctx is done, Run leaves the pool, closes it and returns nil.
 func (p *Pool) Run(ctx context.Context, join []string) error {
 	g, gctx := errgroup.WithContext(ctx)
 	g.Go(func() error { p.deliver(gctx); return nil })
 	g.Go(func() error { p.announceChanges(gctx); return nil })
 	g.Go(func() error { p.stayJoined(gctx, join); return nil })
-	g.Wait() // they return nil when ctx is done
+	g.Wait() // the goroutines never return an error
 	close(p.events)
 
 	leaveCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*announceTimeout)
@@ -234,7 +233,7 @@ func (p *Pool) Run(ctx context.Context, join []string) error {
 	return p.Close()
 }
 
-// deliver sends events to the Events channel, and calls remember when the known servers have changed.
+// deliver sends events to the Events channel, and saves the list of servers whenever it changes.
 func (p *Pool) deliver(ctx context.Context) {
 	var saved []string
 	for {
@@ -264,7 +263,7 @@ func (p *Pool) deliver(ctx context.Context) {
 	}
 }
 
-// otherServers returns the gossip addresses of the other living servers, sorted.
+// otherServers returns the gossip addresses of the other live servers, sorted.
 func (p *Pool) otherServers() []string {
 	var out []string
 	for _, m := range p.Members() {

@@ -58,7 +58,7 @@ func (s *Server) serve(ctx context.Context, conn net.Conn, handler session.Handl
 	s.logger.Debug("session ended", "role", in.Hello.Role, "from", in.Hello.Sender, "reason", err)
 }
 
-// admit decides whether the sender of a hello may open a connection.
+// admit decides whether to accept a connection, based on its handshake.
 func (s *Server) admit(h session.Hello) error {
 	if h.Role == api.RoleServer && s.inConfiguration(h.Sender) {
 		h.ClusterID = "" // restoring another cluster's snapshot changes the cluster ID, but not on all servers at once

@@ -10,7 +10,7 @@ import (
 	"cube/fsm"
 )
 
-// allocations returns the allocations of rows, in the same order.
+// allocations converts allocation rows to their API representation, preserving the order.
 func allocations(snapshot *fsm.Snapshot, rows iter.Seq[api.AllocationRow]) []*api.Allocation {
 	out := []*api.Allocation{}
 	for row := range rows {

@@ -6,7 +6,8 @@ import (
 	"cube/fsm"
 )
 
-// The state contains reasons as codes. These functions return copies for users, in which the reasons are English text.
+// The state stores reasons as codes. The functions in this file return copies for API responses, with the codes
+// rendered as English text.
 
 func allocationView(s *fsm.Snapshot, id api.ID) (*api.Allocation, bool) {
 	a, ok := s.Allocation(id)
@@ -17,7 +18,7 @@ func allocationView(s *fsm.Snapshot, id api.ID) (*api.Allocation, bool) {
 	return a, ok
 }
 
-// partOf returns the sidecar, prestart or poststop that a reason is about; "" if it is about the instance itself.
+// partOf returns the name of the sidecar or hook that a reason refers to, or "" if it refers to the main instance.
 func partOf(r api.Reason) string {
 	if parts := api.ReasonParts(r); len(parts) > 0 && parts[0].Code == api.ReasonHook && len(parts[0].Args) > 1 {
 		return parts[0].Args[1]
@@ -25,7 +26,7 @@ func partOf(r api.Reason) string {
 	return ""
 }
 
-// jobView leaves out sensitive values.
+// jobView returns the API representation of a job, with sensitive values redacted.
 func jobView(j *api.Job) *api.Job {
 	v := j.Redacted()
 	v.Origin = wording.Reason(v.Origin)

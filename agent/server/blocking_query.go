@@ -8,7 +8,7 @@ import (
 	"cube/fsm"
 )
 
-// awaitIndex waits until one of the keys has changed after q.Index, or until the wait is over. It returns the index of
+// awaitIndex blocks until one of the watched keys changes after q.Index or the query times out. It returns the index of
 // the latest change.
 func (s *Server) awaitIndex(ctx context.Context, q api.Query, lost <-chan struct{},
 	keys func(*fsm.Snapshot) ([]fsm.WatchKey, error)) (uint64, error) {

@@ -48,7 +48,7 @@ func (s *Server) bootstrap(peers []api.Member) error {
 	}
 	err := s.node.Bootstrap(servers)
 	if errors.Is(err, raft.ErrCantBootstrap) {
-		return nil // another server was faster
+		return nil // another server bootstrapped the cluster first
 	}
 	if err == nil {
 		s.logger.Info("bootstrapped a new cluster", "servers", len(servers))
@@ -69,7 +69,7 @@ func (s *Server) advertiseClusterID(ctx context.Context) error {
 		}
 		changed := entries
 		if id != "" {
-			changed = jobs // from now on, only a restored snapshot changes the ID, which wakes all watchers
+			changed = jobs // only a snapshot restore can change the ID now, and a restore fires every watch
 		}
 		if !signal.Wait(ctx, changed, time.Time{}) {
 			return nil

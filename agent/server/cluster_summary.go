@@ -14,12 +14,12 @@ import (
 	"cube/scheduler/whatif"
 )
 
-// maxSimulations is the maximum number of simulations for checking whether the cluster can lose any one node. A
-// simulation takes 3 to 8 ms in a large, full cluster. A cluster with enough free capacity does not need any.
+// maxSimulations caps the number of simulations used to check whether the cluster can survive the loss of any single
+// node. Each takes 3 to 8 ms in a large, full cluster. None are needed if there is enough spare capacity.
 const maxSimulations = 250
 
-// clusterStatus summarizes the state: nodes, capacity, jobs, and what could not be placed. connected reports whether a
-// node has a session. It is nil if that is unknown.
+// clusterStatus summarizes the cluster's nodes, capacity, jobs and blocked placements. The optional connected callback
+// reports whether a node has a session.
 func clusterStatus(s *fsm.Snapshot, connected func(node string) bool, o scheduler.Options) *api.ClusterStatus {
 	out := &api.ClusterStatus{Cluster: s.ClusterID(), Index: s.Index()}
 	devices := map[string]*api.DeviceFill{}
@@ -112,7 +112,7 @@ func addPhases(to, from *api.PhaseCounts) {
 	to.Lost += from.Lost
 }
 
-// blockedBy returns in one line why an evaluation is blocked.
+// blockedBy returns a one-line explanation of why an evaluation is blocked.
 func blockedBy(e *api.Evaluation) string {
 	for i := range e.Explanations {
 		if lines := wording.Explanation(&e.Explanations[i], time.Time{}); len(lines) > 0 {

@@ -19,32 +19,31 @@ import (
 // Config is the configuration of a server. All fields are required unless marked as optional.
 type Config struct {
 	ID      string // Raft ID, which never changes for a data directory
-	Name    string // name for display
-	Version string // version of Cube
+	Name    string // display name
+	Version string // Cube version
 	DataDir string // directory for raft.db, snapshots, marker and lock
 
-	Listener  net.Listener                                             // for sessions and Raft; Run closes it
+	Listener  net.Listener                                             // for sessions and Raft; closed by Run
 	Dial      func(ctx context.Context, addr string) (net.Conn, error) // connects to other servers
 	Advertise string                                                   // host:port where other servers reach Listener
 
-	Joining         bool // -join was given, so the server does not bootstrap alone
+	Joining         bool // true if -join was given, which prevents bootstrapping a single-server cluster
 	BootstrapExpect int  // optional: number of new servers that bootstrap together
-	// Dev is for a single server whose data is deleted at the end. It uses slow Raft timers, does not sync to disk, and
-	// rejects other servers.
+	// Dev runs a single throwaway server. It uses relaxed Raft timers, skips fsync, and rejects other servers.
 	Dev bool
 
 	Membership Membership
 	Wire
 
 	Policy         Policy       // optional
-	RaftMultiplier int          // optional: factor for Raft's timeouts; default 1
+	RaftMultiplier int          // optional: scales Raft's timeouts; defaults to 1
 	GracePeriods   GracePeriods // optional
-	// Audit, if set, receives the state after every applied entry, before anything else reads it. For tests.
+	// Audit is an optional test hook. It is called with the state after every applied log entry.
 	Audit  Audit
 	Logger hclog.Logger
 }
 
-// Wire creates the clients for nodes and other servers, and encodes jobs.
+// Wire holds the protocol-specific functions that create RPC clients and encode jobs.
 type Wire struct {
 	// NewWorker returns the client for a node; the others return clients for a server. The transport or call function
 	// belongs to an open session.
@@ -59,32 +58,31 @@ type Wire struct {
 type Policy struct {
 	Algorithm string        // default algorithm for jobs; binpack if empty
 	Preempt   []api.JobType // types of jobs that can preempt instances of jobs with lower priority
-	// Rebalance is the budget for automatic rebalances; nil: off.
+	// Rebalance limits automatic rebalancing. If nil, automatic rebalancing is disabled.
 	Rebalance *api.RebalanceBudget
 }
 
-// GracePeriods defines how long a node can be silent before it is declared down. Zero fields use the defaults.
+// GracePeriods defines how long a node can be unreachable before it is marked as down. Zero fields use the defaults.
 type GracePeriods = loops.GracePeriods
 
-// Audit inspects a state. No further entries are applied until it returns, so it must be fast.
+// Audit is a callback that inspects the state. It blocks the state machine, so it must be fast.
 type Audit = func(*fsm.Snapshot)
 
-// Membership is what a server needs from gossip.
+// Membership is the server's interface to the gossip pool.
 type Membership interface {
 	// Members returns all known members, including this server.
 	Members() []api.Member
 	// Events reports membership changes. The server is the only reader. The channel must stay open until Run returns.
 	Events() <-chan api.MemberEvent
-	// Update changes the properties of this server.
+	// Update modifies this server's gossip metadata.
 	Update(func(self *api.Member))
 }
 
 const (
-	// DefaultNodeGrace is how long a node can take to reconnect after its session has ended and gossip sees it as
-	// failed. Restarting an agent takes less time.
+	// DefaultNodeGrace is how long a node has to reconnect once its session has closed and gossip has reported it as
+	// failed. It is long enough to cover an agent restart.
 	DefaultNodeGrace = 5 * time.Second
-	// DefaultDisconnectAfter is how long a node can be without a session while gossip still sees it, or while there is
-	// no information from gossip.
+	// DefaultDisconnectAfter is how long a node has to reconnect if gossip has not reported it as failed.
 	DefaultDisconnectAfter = 30 * time.Second
 )
 

@@ -7,16 +7,16 @@ import (
 	"cube/fsm"
 )
 
-// lookup defines how to answer a read.
+// lookup describes a blocking query: what to watch and how to compute the result.
 type lookup[T any] struct {
 	// keys returns the watch keys that the result depends on, at most four. It returns an error if the requested object
 	// does not exist.
 	keys func(*fsm.Snapshot) ([]fsm.WatchKey, error)
-	// get returns the result.
+	// get computes the result from a state snapshot.
 	get func(*fsm.Snapshot) (T, error)
 }
 
-// read answers a query. Unless q.Stale is set, reads are linearizable: the result includes every write that was
+// read handles a query. Unless q.Stale is set, reads are linearizable: the result includes every write that was
 // confirmed before the query arrived. To guarantee this, the leader first reads and then checks that it is still the
 // leader. In the opposite order, a new leader could confirm a write between the two steps.
 func read[T any](ctx context.Context, s *Server, q api.Query, l lookup[T]) (result T, meta api.ReadMeta, err error) {
@@ -49,7 +49,7 @@ func read[T any](ctx context.Context, s *Server, q api.Query, l lookup[T]) (resu
 	return result, meta, nil
 }
 
-// staticKeys returns a keys function that always returns the same watch keys.
+// staticKeys returns a lookup.keys function for a fixed set of watch keys.
 func staticKeys(keys ...fsm.WatchKey) func(*fsm.Snapshot) ([]fsm.WatchKey, error) {
 	return func(*fsm.Snapshot) ([]fsm.WatchKey, error) { return keys, nil }
 }

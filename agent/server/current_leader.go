@@ -11,7 +11,7 @@ import (
 	"cube/internal/signal"
 )
 
-// leaderView is the leader as this server sees it.
+// leaderView tracks which server this server believes to be the leader.
 type leaderView struct {
 	changed signal.Broadcast
 
@@ -39,8 +39,8 @@ func (v *leaderView) get() (id, addr string, since time.Time) {
 	return v.id, v.addr, v.since
 }
 
-// LeaderInfo returns the current leader. self is true if this server is the leader and ready to answer. known is false
-// if there is no leader, or if this server was just elected and is still catching up.
+// LeaderInfo returns the current leader. self is true if this server is the leader and ready to serve requests. known
+// is false if there is no leader, or if this server was just elected and is still catching up.
 func (s *Server) LeaderInfo() (leader api.Leader, self, known bool) {
 	if s.leadership.Load() != nil {
 		return api.Leader{ID: s.cfg.ID, Name: s.cfg.Name, Address: s.cfg.Advertise}, true, true

@@ -9,10 +9,11 @@ import (
 	"cube/internal/session"
 )
 
-// The data of a sticky task moves with it: the node that runs the next instance of a slot fetches the directory that
-// the previous instance left on its node.
+// Sticky data follows its instance between nodes: the node running the replacement fetches the data directory from the
+// node that ran the previous instance.
 
-// maxPrevious is the maximum number of previous instances in an assignment. The state does not keep more per slot.
+// maxPrevious is the maximum number of previous instances in an assignment. It matches the number that the state
+// retains per slot.
 const maxPrevious = 3
 
 // assignPrevious adds information about the previous instances of a slot to an assignment: whether this instance
@@ -53,11 +54,11 @@ func taskOf(s *fsm.Snapshot, row *api.AllocationRow) *api.Task {
 }
 
 // checkFetch checks that a node may fetch the data of a previous allocation, and returns that allocation. The node must
-// run a later instance of the same slot, and the previous one must have ended. The error codes are those of
-// api.DataMigrator.
+// run a later instance of the same slot, and the previous one must have ended. See api.DataMigrator for the error
+// codes.
 func checkFetch(s *fsm.Snapshot, node string, r api.FetchRequest) (previous api.AllocationRow, err error) {
 	current, ok := s.Row(r.Allocation)
-	if !ok { // this server may be behind
+	if !ok { // this server's state may be stale
 		return previous, api.Errorf(api.CodeUnavailable, "allocation %s not found", s.Text().Format(r.Allocation))
 	}
 	t := taskOf(s, &current)
@@ -86,9 +87,8 @@ func checkFetch(s *fsm.Snapshot, node string, r api.FetchRequest) (previous api.
 	return previous, nil
 }
 
-// Fetch implements api.DataMigrator. The request goes to the server that has a session with the node that holds the
-// data. If that is another server, this one forwards the request to the leader, which knows all sessions; a forwarded
-// request is not forwarded again.
+// Fetch implements api.DataMigrator. If the node holding the data isn't connected to this server, the request is
+// forwarded to the leader, which knows where every node is connected. Requests are forwarded at most once.
 func (s *Server) Fetch(ctx context.Context, node string, r api.FetchRequest) (io.ReadCloser, error) {
 	previous, err := checkFetch(s.machine.Snapshot(), node, r)
 	if err != nil {

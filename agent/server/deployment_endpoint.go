@@ -12,8 +12,8 @@ import (
 	"cube/scheduler/rollout"
 )
 
-// viewDeployment returns a deployment as users see it. If the deployment is active, this includes the current progress.
-// It returns nil for nil.
+// viewDeployment converts a deployment to its API representation, including current progress if it is active. It
+// returns nil if d is nil.
 func viewDeployment(s *fsm.Snapshot, d *api.Deployment) *api.DeploymentView {
 	if d == nil {
 		return nil

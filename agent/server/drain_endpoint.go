@@ -31,7 +31,7 @@ func (s *Server) NodeDrain(ctx context.Context, id string, q api.Query) (*api.Dr
 				return nil, err
 			}
 			keys := []fsm.WatchKey{{Table: fsm.TableNodes, Key: n.ID}}
-			if n.Drain.Active() { // instances can wait for evaluations, or for instances on other nodes
+			if n.Drain.Active() { // drain progress also depends on evaluations and on instances on other nodes
 				keys = append(keys, fsm.WatchKey{Table: fsm.TableEvaluations},
 					fsm.WatchKey{Table: fsm.TableAllocations})
 			}

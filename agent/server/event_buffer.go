@@ -18,23 +18,25 @@ type journalLimits struct{ events, bytes, readers int }
 
 func defaultJournalLimits() journalLimits {
 	return journalLimits{
-		events:  32 << 10, // 5 MiB: an hour in a busy cluster, or a second while it places a million instances
-		bytes:   8 << 20,  // including text
-		readers: 64,       // every log entry wakes all of them
+		events:  32 << 10, // 5 MiB; covers an hour in a busy cluster, or a second while placing a million instances
+		bytes:   8 << 20,  // includes the events' text
+		readers: 64,       // kept low because every log entry wakes every reader
 	}
 }
 
 const (
-	// eventSize is the memory that an event needs, not counting its text. Names are shared with the state.
+	// eventSize is the size of an event in bytes, excluding its text. Names aren't counted because they are shared with
+	// the state.
 	eventSize = 168
-	// eventBatch is the number of events after which a batch ends. A batch never splits a log entry.
+	// eventBatch is a soft limit on the number of events per batch. Events from the same log entry are never split
+	// across batches.
 	eventBatch = 256
-	// eventScan is how many events a reader looks at before it lets the writer continue.
+	// eventScan is the number of events that a reader scans before releasing the lock.
 	eventScan = 1024
 )
 
-// journal keeps the latest events in memory for readers. It is an fsm.Observer. Events that must be kept longer are in
-// the state (fsm/timeline). Its methods are safe for concurrent use.
+// journal is an in-memory ring buffer of recent events. It implements fsm.Observer and is safe for concurrent use.
+// Events that need to be retained longer are stored in the job timelines (see fsm/timeline).
 type journal struct {
 	limits   journalLimits
 	snapshot func() *fsm.Snapshot
@@ -44,9 +46,9 @@ type journal struct {
 	ring         []api.Event
 	first        int    // position of the oldest event
 	n            int    // number of events
-	bytes        int    // their size in memory
-	evictedIndex uint64 // the journal has all events after this index
-	latest       uint64 // index of the state
+	bytes        int    // total size of the buffered events
+	evictedIndex uint64 // events up to this index may have been evicted
+	latest       uint64 // last applied index
 	readers      int
 }
 
@@ -106,8 +108,8 @@ func eventBytes(e *api.Event) int { return eventSize + len(e.Detail) + len(e.By)
 // at returns the i-th oldest event.
 func (j *journal) at(i int) *api.Event { return &j.ring[(j.first+i)%len(j.ring)] }
 
-// read returns the events after an index for which keep returns true, and the index up to which it has searched. It
-// returns either all events of a log entry or none.
+// read returns the matching events after the given index, along with the last index it scanned. It never returns only
+// part of a log entry's events.
 func (j *journal) read(after uint64, match func(*api.Event) bool) (out []api.Event, upTo uint64, err error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -130,8 +132,8 @@ func (j *journal) read(after uint64, match func(*api.Event) bool) (out []api.Eve
 	return out, max(after, j.latest), nil
 }
 
-// tailIndex returns the index after which the latest n events begin. If n is negative or there are fewer than n events,
-// it returns the index before the oldest event.
+// tailIndex returns the index to start reading from to get the last n matching events. If n is negative or there aren't
+// enough events, the result covers the whole buffer.
 func (j *journal) tailIndex(n int, match func(*api.Event) bool) uint64 {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -151,7 +153,7 @@ func (j *journal) tailIndex(n int, match func(*api.Event) bool) uint64 {
 	return j.evictedIndex
 }
 
-// filter returns a function that reports whether a request selects an event.
+// filter returns a predicate that matches the events selected by the request.
 func (j *journal) filter(r *api.EventRequest) (func(*api.Event) bool, error) {
 	for _, t := range r.Topics {
 		if !slices.Contains(api.Topics(), t) {
@@ -200,7 +202,7 @@ func (j *journal) Events(ctx context.Context, r api.EventRequest, send func(api.
 	heartbeatTimer := time.NewTimer(api.EventHeartbeat)
 	defer heartbeatTimer.Stop()
 	for begun, beat := false, true; ; begun = true {
-		appended := j.appended.Wait() // before reading, so that no event is missed
+		appended := j.appended.Wait() // subscribe before reading so that no event is missed
 		events, upTo, err := j.read(after, match)
 		switch {
 		case err != nil && begun:
@@ -234,7 +236,7 @@ func (j *journal) Events(ctx context.Context, r api.EventRequest, send func(api.
 	}
 }
 
-// isCaughtUp reports whether the index is the latest one.
+// isCaughtUp reports whether a reader at the given index has seen all events.
 func (j *journal) isCaughtUp(index uint64) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()

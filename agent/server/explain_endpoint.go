@@ -39,8 +39,8 @@ func (s *Server) ExplainJob(ctx context.Context, name string) (*api.JobDiagnosis
 	})
 }
 
-// instanceReasons returns why each instance of a task runs on its node. It includes instances that failed and have no
-// replacement. more is the number of instances beyond api.MaxExplained, which are omitted.
+// instanceReasons explains why each of a task's instances was placed on its node, including failed instances that
+// haven't been replaced. The list is truncated to api.MaxExplained entries; the second result is the number omitted.
 func instanceReasons(snapshot *fsm.Snapshot, job, task string) (out []api.InstanceReason, more int) {
 	var rows []api.AllocationRow
 	newest := map[uint32]api.AllocationRow{}

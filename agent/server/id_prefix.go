@@ -6,7 +6,8 @@ import (
 	"cube/api"
 )
 
-// resolve returns the object that prefix identifies. found contains all objects whose ID starts with prefix.
+// resolve picks the object identified by an ID prefix from the list of matches. It returns an error if there is no
+// match or the prefix is ambiguous.
 func resolve[T any](what, prefix string, found []T, text func(T) string) (T, error) {
 	const shown = 5
 	switch {

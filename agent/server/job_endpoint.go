@@ -49,8 +49,7 @@ func (s *Server) RestartJob(_ context.Context, name string, r api.RestartRequest
 	return s.writeJobs(&fsm.RestartJob{Name: name, RestartRequest: r}, w)
 }
 
-// DispatchJob implements api.Dispatches. Requests that no job could accept are rejected before anything is written to
-// the log.
+// DispatchJob implements api.Dispatches. Malformed requests are rejected before anything is written to the log.
 func (s *Server) DispatchJob(_ context.Context, name string, r api.DispatchRequest,
 	w api.WriteMeta) (*api.Registered, error) {
 	if err := r.Check(); err != nil {

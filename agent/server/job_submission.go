@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// maxParses is how many submissions can be parsed or waiting at the same time. Further ones are rejected.
+	// maxParses is the maximum number of submissions being parsed or queued. Additional submissions are rejected.
 	maxParses = 64
 	// maxFileName is the maximum length of a path on Linux. The name is stored with the job version.
 	maxFileName = 4 << 10
@@ -17,7 +17,7 @@ const (
 
 // parseLimiter limits concurrent parsing, which is the most CPU-intensive kind of request.
 type parseLimiter struct {
-	admitted chan struct{} // one element for each waiting or running parser
+	admitted chan struct{} // semaphore for queued and running parsers
 	running  chan struct{}
 }
 
@@ -25,8 +25,8 @@ func newParseLimiter() *parseLimiter {
 	return &parseLimiter{admitted: make(chan struct{}, maxParses), running: make(chan struct{}, runtime.GOMAXPROCS(0))}
 }
 
-// acquire waits for a free parser. The caller must call leave afterwards. If too many callers are waiting, the error
-// has CodeBusy.
+// acquire waits for a free slot, which the caller must release when done. It returns a CodeBusy error if the queue is
+// full.
 func (g *parseLimiter) acquire(ctx context.Context) (release func(), err error) {
 	select {
 	case g.admitted <- struct{}{}:
@@ -66,7 +66,7 @@ func (s *Server) parseSubmission(ctx context.Context, sub api.Submission) ([]*ap
 	}
 	defer release()
 	if sub.Job != nil {
-		job := sub.Job.UserSpec() // a copy, because the state keeps its tasks
+		job := sub.Job.UserSpec() // make a copy, because the state retains references to the tasks
 		job.Canonicalize()
 		if err := job.Validate(); err != nil {
 			return nil, err

@@ -14,20 +14,20 @@ import (
 	"cube/internal/signal"
 )
 
-// leadRetry is the pause before a leader restarts its loops after one of them has failed.
+// leadRetry is the delay before a leader restarts its loops after one of them has failed.
 const leadRetry = 250 * time.Millisecond
 
-// leadership begins when an elected server has caught up, and ends when the server stops being the leader. It contains
-// everything that a leader knows in addition to the replicated state.
+// leadership holds the leader's non-replicated state. It is created once a newly elected server has caught up with the
+// log, and discarded when the server steps down.
 type leadership struct {
-	ctx context.Context // ends with the leadership
-	// restart ends this leadership and begins a new one, without an election.
+	ctx context.Context // canceled when leadership is lost
+	// restart resets the leader's state and restarts its loops without an election.
 	restart   func()
 	directory *sessions.Directory
 	reports   *batcher[[]fsm.NodeReport, commitResult]
 }
 
-// currentLeadership returns the current leadership, or an error with CodeNotLeader.
+// currentLeadership returns the leader's state, or a CodeNotLeader error if this server isn't the leader.
 func (s *Server) currentLeadership() (*leadership, error) {
 	if l := s.leadership.Load(); l != nil {
 		return l, nil
@@ -35,8 +35,8 @@ func (s *Server) currentLeadership() (*leadership, error) {
 	return nil, notLeader()
 }
 
-// serveLeadership runs the leader's loops whenever this server is the leader, until ctx is done. Losing leadership
-// cancels the leadership's context. The next one begins only after all goroutines of the last one have ended.
+// serveLeadership starts the leader loops when this server gains leadership and stops them when it steps down. It waits
+// for the previous term's goroutines to exit before starting new ones, and returns when ctx is done.
 func (s *Server) serveLeadership(ctx context.Context) error {
 	isLeader := false
 	for {
@@ -65,8 +65,7 @@ func (s *Server) serveLeadership(ctx context.Context) error {
 	}
 }
 
-// leaderRetryLoop leads until ctx is done. If a loop fails while this server is still the leader, leaderRetryLoop
-// starts over.
+// leaderRetryLoop runs the leader loops until ctx is done, restarting all of them if one fails.
 func (s *Server) leaderRetryLoop(ctx context.Context) {
 	for ctx.Err() == nil {
 		err := s.lead(ctx)
@@ -109,8 +108,8 @@ func (s *Server) lead(ctx context.Context) error {
 	return g.Wait()
 }
 
-// catchUp applies everything that was committed. It also writes the entries that must come first: the cluster's ID, and
-// a new epoch if this server was recovered.
+// catchUp waits for all committed entries to be applied, then performs any initialization that must precede other
+// writes: assigning the cluster ID, and starting a new epoch after a recovery.
 func (s *Server) catchUp() error {
 	if err := s.node.Barrier(0).Error(); err != nil {
 		return fmt.Errorf("failed to apply all committed log entries: %w", err)

@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-// clock provides the time of log entries. It is this machine's time, but never earlier than that of the previous entry.
-// If an earlier leader's clock was ahead, time continues from there at normal speed, until this machine's clock catches
-// up. Otherwise, the state's time would stop for that long, because it cannot go back.
+// clock provides timestamps for log entries. It follows the wall clock but never goes backward. If the previous
+// leader's clock was ahead of ours, it keeps advancing from that leader's last timestamp rather than freezing until the
+// wall clock catches up.
 type clock struct {
 	mu    sync.Mutex
-	floor int64     // time at since, in Unix nanoseconds
-	since time.Time // with a monotonic reading
+	floor int64     // most recent timestamp, in Unix nanoseconds
+	since time.Time // monotonic time at which floor was set
 }
 
-// begin starts the clock. at is the time of the last entry that an earlier leader wrote.
+// begin initializes the clock with the timestamp of the previous leader's last entry.
 func (c *clock) begin(at int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -13,13 +13,13 @@ import (
 // LeaderWait is how long a request waits for a leader to be elected. Elections are usually faster.
 const LeaderWait = 5 * time.Second
 
-// notWritten reports whether a failed request certainly did not change anything, so that it can be retried.
+// notWritten reports whether a failed request is known to have had no effect and is therefore safe to retry.
 func notWritten(err error) bool {
 	return api.CodeOf(err) == api.CodeNotLeader || errors.Is(err, ErrNotSent)
 }
 
-// callLeader calls here if this server is the leader, and there otherwise. It retries errors for which again returns
-// true, and gives up if no leader has responded for LeaderWait.
+// callLeader calls the local function if this server is the leader, and the remote function otherwise. It repeats the
+// call after retryable errors and gives up if no leader responds within LeaderWait.
 func callLeader[T any](ctx context.Context, s *Server, retryable func(error) bool, local func() (T, error),
 	remote func(leader string) (T, error)) (out T, err error) {
 	answered := signal.Retry(ctx, LeaderWait, s.LeaderChanged, func() (done, attempted bool) {
@@ -64,7 +64,7 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 // breaks. The error wraps ErrNotSent if it is certain that the request did not reach the other server.
 func (s *Server) Transport(serverID string) http.RoundTripper { return transport{s.peers, serverID} }
 
-// relay sends requests to a node through the server that has its session.
+// relay sends requests to a node through the server it is connected to.
 type relay struct {
 	via  http.RoundTripper
 	node string

@@ -7,13 +7,13 @@ import (
 	"cube/api"
 )
 
-// allocationRow finds an allocation, for a request to its node.
+// allocationRow looks up an allocation by ID prefix so that a request can be routed to its node.
 func (s *Server) allocationRow(id string) (row api.AllocationRow, err error) {
 	snapshot := s.machine.Snapshot()
 	key, err := findAllocation(snapshot, id)
 	if err != nil {
 		if _, notLeading := s.currentLeadership(); notLeading != nil {
-			return row, notLeading // the leader may already know the allocation
+			return row, notLeading // our state may be stale, so let the leader handle the request
 		}
 		return row, err
 	}
@@ -24,8 +24,8 @@ func (s *Server) allocationRow(id string) (row api.AllocationRow, err error) {
 	return row, nil
 }
 
-// Logs implements api.Allocations. The leader can answer for all nodes, and any other server for the nodes that are
-// connected to it.
+// Logs implements api.Allocations. The leader can reach any node, while followers can only reach the nodes connected to
+// them.
 func (s *Server) Logs(ctx context.Context, id string, r api.LogRequest) (io.ReadCloser, error) {
 	row, err := s.allocationRow(id)
 	if err != nil {
@@ -38,7 +38,7 @@ func (s *Server) Logs(ctx context.Context, id string, r api.LogRequest) (io.Read
 	return worker.Logs(ctx, row.ID, r)
 }
 
-// Exec implements api.Allocations. See Logs for which server can answer.
+// Exec implements api.Allocations. Requests are routed in the same way as for Logs.
 func (s *Server) Exec(ctx context.Context, id string, r api.ExecRequest) (io.ReadWriteCloser, error) {
 	if err := r.Check(); err != nil {
 		return nil, err
@@ -49,7 +49,7 @@ func (s *Server) Exec(ctx context.Context, id string, r api.ExecRequest) (io.Rea
 	}
 	if row.Phase != api.PhaseRunning && (r.Part == "" || row.Phase.Terminal()) {
 		if _, err := s.currentLeadership(); err != nil {
-			return nil, err // the leader may already see it as running
+			return nil, err // our state may be stale, so let the leader handle the request
 		}
 		return nil, api.Errorf(api.CodeConflict, "%s (allocation %.8s) is not running: it is %s",
 			api.InstanceName(row.Job, row.Task, row.Slot), s.machine.Snapshot().Text().Format(row.ID), row.Phase)

@@ -27,7 +27,7 @@ func (s *Server) loops(l *leadership) []loop {
 		&loops.Liveness{State: s.loopState("liveness"), Directory: l.directory, Roster: s.roster,
 			GracePeriods: s.cfg.GracePeriods},
 	}
-	if s.cfg.Dev { // a -dev server is always alone
+	if s.cfg.Dev { // a -dev server never has peers
 		return all
 	}
 	return append(all, &loops.Membership{
@@ -36,7 +36,7 @@ func (s *Server) loops(l *leadership) []loop {
 	})
 }
 
-// loopState gives a loop access to the replicated state. Entries carry the loop's name.
+// loopState gives a loop access to the replicated state. The log entries it writes are attributed to the given name.
 func (s *Server) loopState(name string) loops.State {
 	return loops.State{
 		Machine: s.machine,

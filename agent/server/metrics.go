@@ -5,21 +5,21 @@ import (
 	"time"
 )
 
-// Metrics contains the metrics of a server. Totals start at zero when the server starts.
+// Metrics is a snapshot of a server's metrics. Counters reset when the server restarts.
 type Metrics struct {
 	AppliedIndex, CommitIndex, LastIndex, Term uint64
 
 	Leading     bool
 	LeaderKnown bool
-	Servers     int // in the Raft configuration
-	Sessions    int // sessions of nodes with this server
+	Servers     int // number of servers in the Raft configuration
+	Sessions    int // number of nodes connected to this server
 
 	Plans      uint64
 	PlanTime   time.Duration // total time to create and commit plans
 	Placements uint64
 	Rejections uint64
 
-	Reads uint64 // reads of the state for users; a shared read counts once
+	Reads uint64 // state reads for API requests; coalesced reads count once
 
 	Reports       uint64
 	ReportEntries uint64 // log entries that contained reports
@@ -28,7 +28,7 @@ type Metrics struct {
 	SnapshotTime time.Duration // total time to write snapshots
 }
 
-// counters contains the metrics that are updated when something happens.
+// counters holds the server's cumulative metrics.
 type counters struct {
 	plans, planTime, placements, rejections, reads, reports, reportEntries, snapshots, snapshotTime atomic.Uint64
 }

@@ -35,7 +35,7 @@ func (s *Server) checkIdentity(ctx context.Context, l *leadership, known, claime
 			"-new-identity", known.ID, known.Address)
 }
 
-// awaitSessions waits until all servers have reported their sessions to this leader, or have had enough time to do so.
+// awaitSessions waits until all servers have reported their sessions to this leader, or until the timeout expires.
 func (s *Server) awaitSessions(ctx context.Context, l *leadership) error {
 	var servers []string
 	for _, peer := range s.node.Servers() {

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// pollWait is how long a poll waits if nothing changes. Each poll adds up to 10%, so that they don't all end at the
-	// same time.
+	// pollWait is how long a poll blocks if nothing changes. Up to 10% jitter is added so that polls don't all expire
+	// at once.
 	pollWait = time.Minute
 	// catchUpWait is how long a request waits if this server's state is older than what the node has already seen.
 	catchUpWait = 5 * time.Second
@@ -22,8 +22,8 @@ const (
 	unknownWait = time.Second
 	// leaderlessWait is how long a poll waits for a leader before it tells the node that there is none.
 	leaderlessWait = 3 * time.Second
-	// A server that becomes leader of a large cluster sends its nodes to other servers, spread over redirectOver, once
-	// it knows how many sessions there are. Servers report their sessions every 2 s.
+	// In a large cluster, a new leader redirects its nodes to the followers. It first waits redirectAfter for the other
+	// servers to report their sessions, then spreads the redirects over redirectOver.
 	redirectAfter = sessions.OffloadDelay + 3*time.Second
 	redirectOver  = 10 * time.Second
 )
@@ -31,8 +31,8 @@ const (
 // poll contains the deadlines of a poll.
 type poll struct {
 	start    time.Time
-	end      time.Time // when the poll is answered even if nothing has changed
-	redirect time.Time // when the node is sent to another server; zero on a follower
+	end      time.Time // when the poll times out
+	redirect time.Time // when to redirect the node to another server; zero on followers
 }
 
 // deadline returns the time at which the poll must be answered even if nothing has changed.
@@ -93,7 +93,7 @@ func (s *Server) Poll(ctx context.Context, r *api.PollRequest) (*api.PollAnswer,
 			return s.buildPollResponse(snapshot, r, cursor, resp)
 		}
 		if changes {
-			allocations = nil // collect more changes until it is time for the node's next answer
+			allocations = nil // batch further changes until the rate limit allows a response
 		}
 		if err := awaitPoll(ctx, deadline, allocations, node, elected); err != nil {
 			return nil, err
@@ -101,12 +101,12 @@ func (s *Server) Poll(ctx context.Context, r *api.PollRequest) (*api.PollAnswer,
 	}
 }
 
-// shouldRedirectNodes reports whether this server is the leader and sends its nodes to other servers.
+// shouldRedirectNodes reports whether this server is the leader and should offload its nodes to the followers.
 func (s *Server) shouldRedirectNodes() bool {
 	return s.leadership.Load() != nil && s.registry.ShouldRedirect()
 }
 
-// awaitPoll waits for the deadline or for a change that may affect the answer.
+// awaitPoll waits for the deadline or for a change that may affect the response.
 func awaitPoll(ctx context.Context, deadline time.Time, allocations, node, elected <-chan struct{}) error {
 	timer := time.NewTimer(time.Until(deadline))
 	defer timer.Stop()
@@ -147,7 +147,8 @@ func (s *Server) awaitState(ctx context.Context, index uint64) error {
 	}
 }
 
-// buildPollResponse fills in an answer: general information, and the changes since the node's last answer.
+// buildPollResponse fills in the server list, load balancing hints, and any assignments that changed since the node's
+// last poll.
 func (s *Server) buildPollResponse(snapshot *fsm.Snapshot, r *api.PollRequest, cursor *sessions.Cursor,
 	resp *api.PollAnswer) (*api.PollAnswer, error) {
 	resp.Servers = s.serverAddresses()

@@ -9,10 +9,10 @@ import (
 )
 
 const (
-	// pingTimeout is how long another agent with the same node ID may take to prove that it is alive.
+	// pingTimeout is how long to wait for a ping response from an existing agent with the same node ID.
 	pingTimeout = 3 * time.Second
 
-	maxInventory = 100_000 // instances on one node
+	maxInventory = 100_000 // maximum number of instances per node
 	nodeIDLength = 32      // hexadecimal digits
 )
 
@@ -64,9 +64,8 @@ func (s *Server) Enroll(ctx context.Context, r *api.Registration) (*api.Registra
 	return resp, nil
 }
 
-// admitNode saves changes to a node, and decides which instances in its inventory may keep running. It only succeeds if
-// this server is still the leader: a leader that was replaced without noticing would stop instances that it doesn't
-// know about.
+// admitNode commits any changes to the node and decides which of its instances may keep running. It fails unless this
+// server is still the leader, because a deposed leader with stale state would stop instances it doesn't know about.
 func (s *Server) admitNode(ctx context.Context, l *leadership,
 	r *api.Registration) (*fsm.Snapshot, []api.Directive, error) {
 	snapshot := s.machine.Snapshot()
@@ -84,7 +83,8 @@ func (s *Server) admitNode(ctx context.Context, l *leadership,
 	if _, err := s.proposer.apply(c, nodeOrigin(r.Node.ID)); err != nil {
 		return nil, nil, err
 	}
-	// Decide again: the node may have been declared down in the meantime, and its lost instances must not keep running.
+	// Reconcile again: the node may have been marked as down in the meantime, in which case its lost instances must be
+	// stopped.
 	snapshot = s.machine.Snapshot()
 	actions, _ = reconcileInventory(snapshot, r)
 	return snapshot, actions, nil

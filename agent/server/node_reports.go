@@ -15,7 +15,7 @@ import (
 const deliverTimeout = 10 * time.Second
 
 // Report implements api.Dispatcher. It returns after the leader has committed the statuses. A report that contains only
-// the node's load is not forwarded, because the leader receives all loads together with the sessions.
+// the node's load is not forwarded, because load data reaches the leader with the periodic session reports.
 func (s *Server) Report(ctx context.Context, r *api.Report) (*api.ReportAnswer, error) {
 	now := time.Now()
 	s.registry.SetLoad(r.Node, r.Incarnation, r.Load)
@@ -42,8 +42,8 @@ func (s *Server) Report(ctx context.Context, r *api.Report) (*api.ReportAnswer, 
 	return &outcome.ReportAnswer, nil
 }
 
-// canRetryReport reports whether to send a report again after an error. That is safe even if it did arrive, because the
-// state accepts each status only once.
+// canRetryReport reports whether a failed report should be resent. Duplicates are harmless because status updates are
+// idempotent.
 func canRetryReport(err error) bool {
 	return notWritten(err) || api.CodeOf(err) == api.CodeUnavailable || api.CodeOf(err) == api.CodeUnknown
 }
@@ -56,7 +56,7 @@ func (s *Server) deliverOne(ctx context.Context, r *api.Report) (api.ReportOutco
 	return resp.Answers[0], nil
 }
 
-// forwardReports sends reports of nodes to the leader.
+// forwardReports sends a batch of node reports to the leader.
 func (s *Server) forwardReports(ctx context.Context, reports []*api.Report) ([]api.ReportOutcome, error) {
 	leader, self, known := s.LeaderInfo()
 	if self || !known {
@@ -85,8 +85,8 @@ func (s *Server) forwardReports(ctx context.Context, reports []*api.Report) ([]a
 	return resp.Answers, nil
 }
 
-// cancelWhenReplaced cancels a call to a leader as soon as another one is known. The old leader may be cut off from the
-// network, which the call would notice only later.
+// cancelWhenReplaced cancels an RPC as soon as a different leader is elected. If the old leader is partitioned, the
+// call would otherwise hang until it times out.
 func (s *Server) cancelWhenReplaced(ctx context.Context, leaderID string, cancel func()) {
 	for {
 		changed := s.LeaderChanged()
@@ -137,7 +137,7 @@ func (s *Server) Deliver(ctx context.Context, b *api.ReportBatch) (*api.ReportBa
 	return &api.ReportBatchAnswer{Answers: results}, nil
 }
 
-// acknowledge fills in the answers to reports whose statuses were committed.
+// acknowledge fills in the responses to reports whose statuses were committed.
 func (s *Server) acknowledge(snapshot *fsm.Snapshot, reports []api.Report, results []api.ReportOutcome,
 	result commitResult) {
 	for i := range reports {
@@ -152,8 +152,8 @@ func (s *Server) acknowledge(snapshot *fsm.Snapshot, reports []api.Report, resul
 			if !slices.Contains(result.unknown, status.ID) {
 				continue
 			}
-			// The entry may also contain another node's status for an allocation of this node. In this case, the
-			// allocation is known.
+			// The ID may have been flagged as unknown because another node in the same batch reported it. Only tell
+			// this node if the allocation really isn't assigned to it.
 			if row, ok := snapshot.Row(status.ID); !ok || row.Node != reports[i].Node {
 				results[i].Unknown = append(results[i].Unknown, status.ID)
 			}

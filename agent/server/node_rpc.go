@@ -17,8 +17,8 @@ func (s *Server) NodeTransport(nodeID string) (rt http.RoundTripper, ok bool) {
 	return s.registry.Transport(nodeID, n.Incarnation)
 }
 
-// SessionServer returns the server that has a node's session. ok is false if there is none. Only the leader knows the
-// sessions of other servers.
+// SessionServer returns the ID of the server that a node is connected to, if any. Only the leader knows about
+// connections to other servers.
 func (s *Server) SessionServer(nodeID string) (serverID string, ok bool) {
 	if _, here := s.NodeTransport(nodeID); here {
 		return s.cfg.ID, true
@@ -31,7 +31,8 @@ func (s *Server) SessionServer(nodeID string) (serverID string, ok bool) {
 	return holder, holder != "" && holder != s.cfg.ID
 }
 
-// workerOf returns the client for a node, directly or through the server that has its session.
+// workerOf returns an RPC client for a node. If the node is connected to another server, calls are relayed through that
+// server.
 func (s *Server) workerOf(nodeID string) (api.Worker, error) {
 	if rt, ok := s.NodeTransport(nodeID); ok {
 		return s.cfg.NewWorker(rt), nil

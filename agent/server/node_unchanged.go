@@ -7,7 +7,7 @@ import (
 	"cube/api"
 )
 
-// sameNode reports whether a registration does not change the node, so that no log entry is needed.
+// sameNode reports whether a registration matches the stored node, in which case the Raft write can be skipped.
 func sameNode(known, claimed *api.Node) bool {
 	return known.Incarnation == claimed.Incarnation && known.Name == claimed.Name &&
 		known.Datacenter == claimed.Datacenter && known.Address == claimed.Address &&

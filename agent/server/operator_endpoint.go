@@ -79,7 +79,7 @@ func (s *Server) serverName(id string) string {
 	return id
 }
 
-// serverAddresses returns the RPC addresses of all servers, for nodes to save.
+// serverAddresses returns the RPC addresses of all servers, which nodes cache for reconnecting.
 func (s *Server) serverAddresses() []string {
 	var out []string
 	for _, peer := range s.node.Servers() {

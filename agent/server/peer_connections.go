@@ -16,8 +16,7 @@ import (
 // unreachable.
 const dialTimeout = 3 * time.Second
 
-// ErrNotSent is wrapped by errors from Transport if it is certain that the request did not reach the other server. It
-// can then be retried.
+// ErrNotSent indicates that a request never reached the other server and is safe to retry.
 var ErrNotSent = errors.New("not sent")
 
 // notSent is an error with CodeUnavailable that wraps ErrNotSent without repeating it in the message.
@@ -29,21 +28,21 @@ func (e notSent) Unwrap() []error {
 	return []error{&api.Error{Code: api.CodeUnavailable, Message: e.cause.Error()}, ErrNotSent, e.cause}
 }
 
-// peers keeps one session with each server that this server sends requests to.
+// peers is a connection pool that holds one session per remote server.
 type peers struct {
 	dial   func(ctx context.Context, id string) (*session.Session, error)
-	ctx    context.Context // for dials; canceled by close
+	ctx    context.Context // parent context for dials; canceled on close
 	cancel context.CancelFunc
 
 	serving sync.WaitGroup // goroutines that serve sessions
 
 	mu       sync.Mutex
-	sessions map[string]*session.Session // latest session with each server; it may have ended
-	attempts map[string]*attempt         // attempts to open a session
+	sessions map[string]*session.Session // most recent session by server ID; may be closed
+	attempts map[string]*attempt         // in-flight dials by server ID
 }
 
-// attempt is an attempt to open a session. All requests that need the session share its result, even an error. If each
-// of them tried again, the last one would wait for all other attempts.
+// attempt is an in-flight dial. Concurrent requests share its result, even on failure, so that they don't queue up
+// behind each other's dial timeouts.
 type attempt struct {
 	done    chan struct{} // closed when session and err are set
 	session *session.Session
@@ -76,7 +75,7 @@ func (p *peers) get(ctx context.Context, id string) (*session.Session, error) {
 	p.attempts[id] = a
 	p.mu.Unlock()
 
-	// Other requests share this attempt and may wait longer, so this request's ctx does not apply.
+	// Don't use this request's context: the dial is shared with other requests that may have later deadlines.
 	dial, cancel := context.WithTimeout(p.ctx, dialTimeout)
 	defer cancel()
 	s, err := p.dial(dial, id)
@@ -102,7 +101,7 @@ func (p *peers) get(ctx context.Context, id string) (*session.Session, error) {
 // close closes all sessions. All further requests fail.
 func (p *peers) close() {
 	p.mu.Lock()
-	p.cancel() // while holding mu, so that no session starts after Wait
+	p.cancel() // cancel while holding mu so that no session is added after Wait
 	p.mu.Unlock()
 	p.serving.Wait()
 }

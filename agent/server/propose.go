@@ -25,7 +25,7 @@ type proposer struct {
 
 // origin identifies who caused a log entry.
 type origin struct {
-	RequestID string // identifies a user's change, so that a retry is applied only once
+	RequestID string // idempotency key, so that a retried request is applied only once
 	Who       string // a user's name, leader/<loop> or node/<ID>
 }
 
@@ -54,7 +54,7 @@ func (p *proposer) begin(body fsm.Body, o origin) proposal {
 	return proposal{future: p.raft.Apply(b, enqueueTimeout)}
 }
 
-// wait returns once the entry is applied on this server, or certainly won't be.
+// wait blocks until the entry has been applied locally or the write has failed.
 func (p proposal) wait() (fsm.Result, error) {
 	if p.err != nil {
 		return fsm.Result{}, p.err
@@ -70,7 +70,7 @@ func (p proposal) wait() (fsm.Result, error) {
 	return result, result.Err
 }
 
-// raftError converts an error from raft into one that says whether anything was written.
+// raftError maps a Raft error to an API error whose code tells the caller whether the write may have taken effect.
 func raftError(err error) error {
 	switch {
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress):

@@ -63,7 +63,7 @@ func (s *Server) Rebalance(ctx context.Context, q api.Query) (*api.RebalanceStat
 	return read(ctx, s, q, lookup[*api.RebalanceStatus]{
 		keys: func(snapshot *fsm.Snapshot) ([]fsm.WatchKey, error) {
 			keys := []fsm.WatchKey{{Table: fsm.TableRebalance}}
-			if snapshot.Rebalancing() != nil { // moves wait for their replacements, which are other allocations
+			if snapshot.Rebalancing() != nil { // progress depends on the status of the replacement allocations
 				keys = append(keys, fsm.WatchKey{Table: fsm.TableAllocations})
 			}
 			return keys, nil

@@ -60,8 +60,8 @@ func (s *Server) Leave(ctx context.Context) error {
 	return nil
 }
 
-// checkQuorumWithout returns an error if the remaining voters could not commit the removal of a voter, because too many
-// of them have failed. Removing a failed voter is possible whenever the cluster has a leader.
+// checkQuorumWithout returns an error if removing the given voter would leave too few live voters for a quorum. A
+// failed voter can always be removed as long as the cluster has a leader.
 func (s *Server) checkQuorumWithout(id string) error {
 	voters, alive := 0, 0
 	for _, peer := range s.node.Servers() {

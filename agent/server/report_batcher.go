@@ -13,14 +13,14 @@ const (
 	// batchStatuses and batchBytes limit one batch of statuses, which is either a log entry or a call to the leader.
 	batchStatuses = 4000
 	batchBytes    = 256 << 10
-	statusSize    = 64 // approximate bytes of a status in the log, without its message
+	statusSize    = 64 // approximate encoded size of a status in bytes, excluding its message
 )
 
 // batcher processes requests in batches. Requests that arrive while a batch is being processed form the next one, so a
 // thousand reports need only a few log entries or calls.
 type batcher[In, Out any] struct {
 	size    func(In) (statuses, bytes int)
-	fatal   func(error) bool // reports whether an error stops run; if nil, no error does
+	fatal   func(error) bool // reports whether an error should stop the batcher; optional
 	arrived signal.Broadcast
 
 	mu      sync.Mutex
@@ -68,7 +68,7 @@ func errBatcherEnded() error {
 		"leadership was lost while writing a report: it may or may not have been accepted, send it again")
 }
 
-// submit returns when the request's batch has been processed.
+// submit queues a request and blocks until its batch has been processed.
 func (b *batcher[In, Out]) submit(ctx context.Context, in In) (out Out, err error) {
 	r := &request[In, Out]{in: in, done: make(chan struct{})}
 	b.mu.Lock()
@@ -121,7 +121,7 @@ func (b *batcher[In, Out]) run(ctx context.Context, process func(context.Context
 	}
 }
 
-// end makes all waiting and future requests fail.
+// end fails all pending and future requests.
 func (b *batcher[In, Out]) end() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -133,7 +133,7 @@ func (b *batcher[In, Out]) end() {
 	b.waiting = nil
 }
 
-// take returns the oldest requests that fit into one batch, at least one if any are waiting.
+// take dequeues as many requests as fit in one batch, oldest first. An oversized request gets a batch of its own.
 func (b *batcher[In, Out]) take() []*request[In, Out] {
 	b.mu.Lock()
 	defer b.mu.Unlock()

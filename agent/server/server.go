@@ -1,8 +1,8 @@
-// Package server implements a Cube server. Servers agree through Raft on what should run. The leader schedules it,
-// declares nodes down, and keeps the state small.
+// Package server implements a Cube server. Servers replicate the cluster state with Raft. The leader schedules jobs,
+// detects failed nodes, and garbage collects old state.
 //
 // A Server implements three interfaces of package api: Cluster (for users), Dispatcher (for nodes) and Peer (for other
-// servers). It does not serve them over HTTP itself: Run answers requests on sessions with the handler it is given.
+// servers). It does not serve them over HTTP itself: Run handles requests on sessions with the handler it is given.
 // Methods that need the leader return CodeNotLeader on other servers, so that the handler can forward the request.
 //
 // DESIGN.md explains the decisions behind this package and lists all long-lived goroutines.
@@ -29,16 +29,16 @@ import (
 )
 
 const (
-	// shutdownTimeout is how long a server that must stop because of a disk fault waits for its goroutines. Some of
-	// them may hang on the disk forever.
+	// shutdownTimeout is how long to wait for goroutines to exit during shutdown. After a disk failure, some of them
+	// may be blocked on I/O forever.
 	shutdownTimeout = 5 * time.Second
 	// transferTimeout limits the leadership transfer at shutdown. Without a transfer the other servers elect a leader
 	// themselves.
 	transferTimeout = 2 * time.Second
 )
 
-// Server is a server of the cluster. It implements api.Cluster, api.Dispatcher and api.Peer. All methods are safe for
-// concurrent use.
+// Server is a Cube server. It implements api.Cluster, api.Dispatcher and api.Peer. All methods are safe for concurrent
+// use.
 type Server struct {
 	cfg    Config
 	logger hclog.Logger
@@ -66,8 +66,8 @@ type Server struct {
 
 // nodeTraffic handles the polls and reports of the nodes that are connected to this server.
 type nodeTraffic struct {
-	forwarder  *batcher[*api.Report, api.ReportOutcome] // forwards their reports to the leader
-	cursors    *sessions.Cursors                        // which assignments they have received
+	forwarder  *batcher[*api.Report, api.ReportOutcome] // forwards node reports to the leader
+	cursors    *sessions.Cursors                        // tracks the assignments sent to each node
 	reportRate sessions.Rate
 	pollRate   sessions.Rate // rate of polls that returned changes
 }
@@ -115,13 +115,12 @@ func New(cfg Config) (*Server, error) {
 	return s, nil
 }
 
-// Run runs the server until ctx is done, Leave has succeeded, or a fault forces it to stop: a disk that hangs, or a log
-// entry that it cannot apply. handler answers the requests on sessions.
+// Run runs the server until ctx is done, Leave succeeds, or a fatal error occurs, such as a stalled disk or a log entry
+// that can't be applied. Requests from other agents are served by handler.
 //
-// The server shuts down in this order. First it transfers leadership, so that the other servers don't have to wait for
-// the election timeout. Then it ends its loops and sessions, which may still need Raft. Then it stops Raft, which
-// writes to the disk, and releases the data directory. After an error, the process should exit, because some goroutines
-// may still hang on the disk.
+// On shutdown, the server first transfers leadership so that its peers don't have to wait for an election timeout. It
+// then stops its loops and sessions, shuts down Raft, and unlocks the data directory. If Run returns an error, the
+// process should exit, because some goroutines may still be blocked on disk I/O.
 func (s *Server) Run(ctx context.Context, handler session.Handler) error {
 	run, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
@@ -160,7 +159,8 @@ func (s *Server) Run(ctx context.Context, handler session.Handler) error {
 	return errors.Join(err, s.close(err != nil))
 }
 
-// close stops Raft. After a fault Raft may wait for its disk forever, so close gives up after shutdownTimeout.
+// close shuts down Raft. After a fatal error, Raft may be blocked on disk I/O indefinitely, so close gives up after
+// shutdownTimeout.
 func (s *Server) close(failed bool) error {
 	var timeout <-chan time.Time
 	if failed {
@@ -172,7 +172,7 @@ func (s *Server) close(failed bool) error {
 	case err := <-closed:
 		return err
 	case <-timeout:
-		return nil // the fault itself has been reported
+		return nil // the caller reports the original error
 	}
 }
 

@@ -11,8 +11,8 @@ import (
 	"cube/scheduler/whatif"
 )
 
-// onLeader calls answer with the leader's state and the load of the nodes, as the scheduling loop does. The result is
-// as fresh as that of a linearizable read.
+// onLeader runs compute with the same inputs as the scheduler: the leader's state and the current node loads. The
+// result has the same consistency as a linearizable read.
 func onLeader[T any](ctx context.Context, s *Server,
 	compute func(*fsm.Snapshot, scheduler.Options) (T, error)) (v T, err error) {
 	t, err := s.currentLeadership()
@@ -25,8 +25,8 @@ func onLeader[T any](ctx context.Context, s *Server,
 	return v, s.verifyLeadership(ctx, t)
 }
 
-// onServer calls answer with this server's state. Simulations need as much CPU time as parsing, so they share its
-// limit.
+// onServer runs compute against this server's local state. Simulations are CPU-intensive, so they share the concurrency
+// limit for parsing.
 func onServer[T any](ctx context.Context, s *Server, loads map[string]api.NodeLoad,
 	compute func(*fsm.Snapshot, scheduler.Options) (T, error)) (v T, err error) {
 	release, err := s.parseLimiter.acquire(ctx)

@@ -15,15 +15,16 @@ import (
 )
 
 const (
-	// maxSnapshot is the maximum size for RestoreSnapshot: ten times the size of a snapshot of the largest supported
-	// cluster.
+	// maxSnapshot is the largest snapshot that RestoreSnapshot accepts. It is ten times what the largest supported
+	// cluster needs.
 	maxSnapshot = 4 << 30
 	// restoreTimeout is how long Raft can take to load a snapshot.
 	restoreTimeout = time.Minute
-	// leaveTimeout is how long a server can take to leave: it transfers leadership and changes the configuration.
+	// leaveTimeout is the timeout for leaving the cluster, including the leadership transfer and the configuration
+	// change.
 	leaveTimeout = 15 * time.Second
-	// statusTimeout is how long other servers can take to report their health. A user is waiting, and a slower server
-	// is unhealthy anyway.
+	// statusTimeout is the timeout for querying another server's health. It is short because the request is
+	// interactive, and a server that slow is unhealthy anyway.
 	statusTimeout = time.Second
 )
 
@@ -37,7 +38,7 @@ func (s *Server) SaveSnapshot(ctx context.Context) (io.ReadCloser, error) {
 	if err := s.verifyLeadership(ctx, t); err != nil {
 		return nil, err
 	}
-	// Write it to a file first, so that a slow client does not block anything else.
+	// Write the snapshot to a file first so that a slow client doesn't block anything else.
 	f, err := s.createTempFile("save")
 	if err != nil {
 		return nil, err
@@ -51,7 +52,7 @@ func (s *Server) SaveSnapshot(ctx context.Context) (io.ReadCloser, error) {
 	return f, nil
 }
 
-// createTempFile creates a temporary file without a name in the data directory. It disappears when it is closed.
+// createTempFile creates an unlinked temporary file in the data directory. Its space is freed when it is closed.
 func (s *Server) createTempFile(what string) (*os.File, error) {
 	f, err := os.CreateTemp(s.cfg.DataDir, what+"-*")
 	if err != nil {
@@ -88,15 +89,15 @@ func (s *Server) RestoreSnapshot(_ context.Context, r io.Reader, w api.WriteMeta
 	if err := s.node.Restore(meta, f, restoreTimeout); err != nil {
 		return fmt.Errorf("failed to restore the snapshot: %w", raftError(err))
 	}
-	t.restart() // the loops remember data from the old state
+	t.restart() // the loops have cached data from the old state
 	s.logger.Warn("restored a snapshot", "cluster", header.ClusterID, "snapshot_index", header.Index,
 		"who", w.Who)
 	return nil
 }
 
-// raiseEpoch rewrites the snapshot in f with a new epoch. Doing this before Raft sees the snapshot makes the restore
-// atomic: a leader that crashes cannot leave a state that would assign old IDs again. It also proves that the snapshot
-// can be restored. Raft would panic otherwise.
+// raiseEpoch rewrites the snapshot in f with a new epoch. Doing this before handing it to Raft makes the restore
+// atomic, so a leader crash can't lead to IDs being reused. It also validates the snapshot, since Raft panics if a
+// restore fails.
 func (s *Server) raiseEpoch(f *os.File, who string) (*raft.SnapshotMeta, error) {
 	m := fsm.New()
 	if err := m.Restore(f); err != nil {
@@ -142,7 +143,7 @@ func receive(f *os.File, r io.Reader) (fsm.Header, error) {
 	return header, nil
 }
 
-// snapshotReader is a reader that copies everything it reads, up to maxSnapshot bytes.
+// snapshotReader is like io.TeeReader, but fails after maxSnapshot bytes and records I/O errors.
 type snapshotReader struct {
 	from io.Reader
 	to   io.Writer

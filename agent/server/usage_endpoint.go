@@ -13,14 +13,14 @@ import (
 )
 
 const (
-	// usageTimeout is how long a node may take to answer. It is short because a user is waiting, but long enough for
-	// two measurements by container engines that measure once per second.
+	// usageTimeout is the timeout for querying a node's resource usage. It is short because the request is interactive,
+	// but leaves time for two samples from engines that collect stats once per second.
 	usageTimeout = 2500 * time.Millisecond
-	// maxConcurrentUsage limits how many nodes are asked at the same time.
+	// maxConcurrentUsage limits the number of nodes queried concurrently.
 	maxConcurrentUsage = 64
 )
 
-// Usage implements api.Measures. It asks the nodes over their sessions and does not store the results.
+// Usage queries the nodes for the current resource usage of the selected instances. The results are not cached.
 func (s *Server) Usage(ctx context.Context, q api.UsageQuery) (*api.UsageReport, error) {
 	snapshot := s.machine.Snapshot()
 	req := newUsageRequest(snapshot.Text())
@@ -62,8 +62,8 @@ type usageRequest struct {
 
 type measuredNode struct {
 	id, name  string
-	worker    api.Worker // nil: the node cannot be asked
-	reason    string     // why it cannot be asked
+	worker    api.Worker // nil if the node is unreachable
+	reason    string     // why the node is unreachable
 	instances map[api.ID]*api.InstanceUsage
 }
 
@@ -71,8 +71,8 @@ func newUsageRequest(text api.IDText) *usageRequest {
 	return &usageRequest{text: text, nodes: map[string]*measuredNode{}}
 }
 
-// add requests the usage of all given allocations that are running or preparing, each only once, and at most
-// api.MaxUsage in total.
+// add adds the running and preparing allocations to the request, skipping duplicates. Allocations beyond api.MaxUsage
+// are counted as omitted.
 func (q *usageRequest) add(rows iter.Seq[api.AllocationRow]) {
 	for r := range rows {
 		if r.Phase != api.PhaseRunning && r.Phase != api.PhasePreparing ||
@@ -96,8 +96,8 @@ func (q *usageRequest) add(rows iter.Seq[api.AllocationRow]) {
 	}
 }
 
-// send asks all nodes at the same time. The report contains the answers that arrive in time. find returns a node's name
-// and its client, or an error if it cannot be reached.
+// send queries the nodes in parallel and collects the responses that arrive before the timeout. The find callback
+// returns a node's name and RPC client, or an error if the node is unreachable.
 func (q *usageRequest) send(ctx context.Context,
 	find func(node string) (name string, w api.Worker, err error)) *api.UsageReport {
 	report := &api.UsageReport{Instances: []api.InstanceUsage{}, Omitted: q.omitted}

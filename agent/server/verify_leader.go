@@ -7,8 +7,8 @@ import (
 	"cube/api"
 )
 
-// verifyLeadership returns nil if this server has been the leader without interruption since l began. Everything that
-// it read in that time is then up to date.
+// verifyLeadership checks that this server has held leadership continuously since l was created, which guarantees that
+// its reads weren't stale.
 func (s *Server) verifyLeadership(ctx context.Context, l *leadership) error {
 	if err := s.reads.wait(ctx); err != nil {
 		return err
@@ -25,8 +25,8 @@ type verifier struct {
 	verify func() error
 
 	mu      sync.Mutex
-	current *round // the running or the latest round
-	next    *round // not started, so more readers can join it
+	current *round // the in-flight or most recent round
+	next    *round // the upcoming round, which readers can still join
 }
 
 type round struct {
@@ -36,7 +36,8 @@ type round struct {
 
 func newVerifier(verify func() error) *verifier { return &verifier{verify: verify} }
 
-// wait returns the result of a round that began after the call. The first reader of a round runs it for all others.
+// wait returns the result of a round that began after the call. The first caller to join a round performs the check on
+// behalf of the rest.
 func (v *verifier) wait(ctx context.Context) error {
 	v.mu.Lock()
 	if r := v.next; r != nil {

@@ -23,8 +23,8 @@ func (s *Server) JobVersions(ctx context.Context, name string, q api.Query) ([]*
 	})
 }
 
-// JobHistory implements api.History. It compares the original versions, so that changed secrets are noticed, but the
-// result does not contain their values.
+// JobHistory implements api.History. It diffs the unredacted versions so that changes to secrets show up, but never
+// includes their values.
 func (s *Server) JobHistory(ctx context.Context, name string, q api.Query) ([]*api.Revision, api.ReadMeta, error) {
 	return read(ctx, s, q, lookup[[]*api.Revision]{
 		keys: jobKeys(name, fsm.TableJobs),

@@ -12,7 +12,8 @@ import (
 // immediately. A node that has lost its connection finds another server within this time.
 const registerWait = 10 * time.Second
 
-// create makes a node create a volume, and returns when the node offers it. The caller must have validated o.
+// create asks a node to create a volume and waits until the node has registered it. The caller must have validated the
+// request.
 func (c *volumes) create(ctx context.Context, n *api.Node, o api.VolumeOrder,
 	w api.WriteMeta) (*api.VolumeView, error) {
 	worker, err := c.connected(n, "create volume "+o.Name)
@@ -41,8 +42,8 @@ func (c *volumes) create(ctx context.Context, n *api.Node, o api.VolumeOrder,
 	return v, nil
 }
 
-// delete makes a node delete a volume. First, the node stops offering the volume, so that no new instance can use it.
-// If no instance uses the volume at that point, the node deletes it. Otherwise, the node offers it again.
+// delete deletes a volume in two phases. The node first stops advertising the volume so that no new instances can claim
+// it. It then deletes the volume if it is unused, or advertises it again if it isn't.
 func (c *volumes) delete(ctx context.Context, v *api.VolumeView, data bool) (*api.VolumeView, error) {
 	n := c.snapshot().Node(v.NodeID)
 	switch {
@@ -80,8 +81,8 @@ func (c *volumes) delete(ctx context.Context, v *api.VolumeView, data bool) (*ap
 	return &deleted, nil
 }
 
-// awaitUnused waits until a node has registered without a volume. It fails if an instance is using the volume at that
-// point.
+// awaitUnused waits until the node no longer advertises the volume. It fails if an instance is still using the volume
+// at that point.
 func (c *volumes) awaitUnused(ctx context.Context, n *api.Node, name string) error {
 	err := c.await(ctx, n.ID, func(s *fsm.Snapshot) bool {
 		v := c.get(s, n.ID, name)
@@ -109,7 +110,8 @@ func volumeInUse(v *api.VolumeView) error {
 		by)
 }
 
-// connected returns the worker of a node that is ready and connected. action is what the caller wants to do.
+// connected returns the RPC client for a node, or an error if the node isn't ready and connected. The action is used in
+// error messages.
 func (c *volumes) connected(n *api.Node, action string) (api.Worker, error) {
 	if n.Status != api.NodeReady {
 		return nil, api.Errorf(api.CodeUnavailable, "cannot %s: node %s is %s", action, n.Name, n.Status)

@@ -8,13 +8,13 @@ import (
 	"cube/fsm"
 )
 
-// volumes lists, creates and deletes volumes. The nodes know which volumes exist, and the state contains what each node
-// has registered. So a new volume can be used after its node has registered it.
+// volumes lists, creates and deletes volumes. Nodes are the source of truth and the state only mirrors what they
+// register, so a new volume becomes usable once its node has registered it.
 type volumes struct {
 	snapshot func() *fsm.Snapshot
 	watch    func(fsm.WatchKey) <-chan struct{} // closed at the next change
 	worker   func(node string) (api.Worker, error)
-	// allocations returns the allocations of a node that have not ended.
+	// allocations returns a node's non-terminal allocations.
 	allocations func(s *fsm.Snapshot, node string) []*api.Allocation
 }
 

@@ -62,7 +62,7 @@ func (c *volumes) ofNode(s *fsm.Snapshot, n *api.Node) iter.Seq[*api.VolumeView]
 	}
 }
 
-// get returns the volume of a node with this name, or nil.
+// get returns the named volume on a node, or nil if it doesn't exist.
 func (c *volumes) get(s *fsm.Snapshot, node, name string) *api.VolumeView {
 	if n := s.Node(node); n != nil {
 		for v := range c.ofNode(s, n) {

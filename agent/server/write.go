@@ -10,7 +10,7 @@ const (
 	maxWho       = 256 // bytes
 )
 
-// checkWrite checks that this server can accept a user's change: it is the leader, and the request is valid.
+// checkWrite verifies that this server is the leader and that the request's metadata is valid.
 func (s *Server) checkWrite(w api.WriteMeta) error {
 	if _, err := s.currentLeadership(); err != nil {
 		return err
@@ -22,7 +22,7 @@ func (s *Server) checkWrite(w api.WriteMeta) error {
 	return nil
 }
 
-// writeJobs commits a user's change that registers or changes jobs.
+// writeJobs commits a command that registers or updates jobs on behalf of a user.
 func (s *Server) writeJobs(body fsm.Body, w api.WriteMeta) (*api.Registered, error) {
 	if err := s.checkWrite(w); err != nil {
 		return nil, err

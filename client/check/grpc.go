@@ -22,7 +22,7 @@ const (
 )
 
 // errNoGRPC replaces all errors between connecting and receiving the response header. A server that doesn't speak
-// HTTP/2 causes a different read, write or protocol error each time, and each new text would cause a status update.
+// HTTP/2 causes a different read, write or protocol error each time, and each new message would cause a status update.
 var errNoGRPC = errors.New("connected, but received no gRPC response: the port must serve gRPC without TLS")
 
 func servingNames() []string { return []string{"UNKNOWN", "SERVING", "NOT_SERVING", "SERVICE_UNKNOWN"} }
@@ -53,7 +53,7 @@ func (p *Prober) probeGRPC(ctx context.Context, address string) error {
 	}
 	code := resp.Trailer.Get("Grpc-Status")
 	message := resp.Trailer.Get("Grpc-Message")
-	if code == "" { // without a message, the status is in the header
+	if code == "" { // a trailers-only response carries the status in its headers
 		code, message = resp.Header.Get("Grpc-Status"), resp.Header.Get("Grpc-Message")
 	}
 	if code != "0" {

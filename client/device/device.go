@@ -40,7 +40,7 @@ func (f *Finder) Find() ([]api.DeviceGroup, error) {
 	return groups, nil
 }
 
-// merge combines configured and detected devices. Devices that occur in both lists get their own group.
+// merge combines configured and detected devices. Devices that appear in both lists get their own group.
 func merge(configured, found []api.DeviceGroup) (groups []api.DeviceGroup) {
 	for _, g := range configured {
 		for i := range found {
@@ -58,7 +58,7 @@ func merge(configured, found []api.DeviceGroup) (groups []api.DeviceGroup) {
 	return slices.DeleteFunc(append(groups, found...), func(g api.DeviceGroup) bool { return len(g.IDs) == 0 })
 }
 
-// override returns the group for devices that occur in both lists. The configuration takes precedence.
+// override returns the group for devices that appear in both lists. The configuration takes precedence.
 func override(configured api.DeviceGroup, found *api.DeviceGroup, ids []string) api.DeviceGroup {
 	attributes := map[string]string{}
 	maps.Copy(attributes, found.Attributes)

@@ -21,8 +21,8 @@ type card struct {
 	excluded bool   // excluded in the driver's configuration
 }
 
-// nvidia returns the GPUs that NVIDIA's kernel module reports, grouped by model. faults says which GPUs are
-// unavailable, and why. If the module is not loaded, both are empty.
+// nvidia returns the GPUs that NVIDIA's kernel module reports, grouped by model. It also returns a message for each
+// unusable GPU. Both results are empty if the module isn't loaded.
 func nvidia(root string) (groups []api.DeviceGroup, problems []string) {
 	dir := filepath.Join(root, nvidiaFiles)
 	// The directories are named after PCI addresses, such as 0000:07:00.0.
@@ -81,7 +81,7 @@ func readCard(file string) (c card, err error) {
 	return c, nil
 }
 
-// usable returns an error if the card cannot be assigned to a task as a whole.
+// usable returns an error if the GPU can't be offered to tasks as a single device.
 func (c *card) usable(dir string) error {
 	switch {
 	case c.excluded:

@@ -51,7 +51,7 @@ func Static(blocks []Block) ([]api.DeviceGroup, error) {
 	return groups, nil
 }
 
-// check reports contradictions within the block. Names and limits are checked by api.CheckDevices.
+// check rejects conflicting settings within the block. Names and limits are validated by api.CheckDevices.
 func (b *Block) check() error {
 	file, hasFile := b.Attributes[attributePath]
 	switch {

@@ -32,7 +32,7 @@ type Key struct {
 type Config struct {
 	Owner   Owner
 	Key     Key
-	ID      string // the allocation's ID as shown to users; used for names and labels
+	ID      string // the user-facing allocation ID; used for names and labels
 	Job     string
 	Task    string
 	Slot    uint32
@@ -40,7 +40,7 @@ type Config struct {
 	Image   string
 	Command string
 	Args    []string
-	Env     map[string]string // CUBE_* variables and those of the task
+	Env     map[string]string // the task's environment plus the CUBE_* variables
 	User    string
 	WorkDir string
 	Network
@@ -70,13 +70,12 @@ type Device struct {
 // Volume is a directory on the node that is available to the instance.
 type Volume struct {
 	Name        string
-	Path        string // on the node
-	Destination string // inside the container
+	Path        string // path on the host
+	Destination string // mount point inside the container
 	ReadOnly    bool
 }
 
-// Handle identifies an instance to its driver, even after a restart of the agent. Clients save handles in their state
-// file.
+// Handle identifies an instance to its driver, even after an agent restart. Clients save handles in their state file.
 type Handle struct {
 	Key Key
 	// Data is set by the driver. It contains a container ID, or process IDs with their start times.
@@ -98,9 +97,9 @@ type Exit struct {
 	Code       int
 	Signal     int // the signal that ended the instance, or 0
 	OOM        bool
-	Message    string // additional details on one line, if there are any
+	Message    string // optional one-line description
 	FinishedAt time.Time
-	// Interrupted means that the instance was told to stop, by Cube or by somebody else, and then exited with code 0.
+	// Interrupted means that the instance was told to stop, either by Cube or externally, and then exited with code 0.
 	// Its work may be unfinished. Drivers that cannot detect this never set it.
 	Interrupted bool
 }
@@ -112,15 +111,15 @@ type Usage struct {
 	At     time.Time     // time of the measurement
 }
 
-// Progress receives messages for users about a start in progress, such as "pulling redis:7: 12 of 40 MiB".
+// Progress is a callback for user-facing startup messages, such as "pulling redis:7: 12 of 40 MiB".
 type Progress func(message string)
 
-// StartError describes a failed start to the client.
+// StartError tells the client why an instance failed to start.
 type StartError struct {
 	Failure api.Failure // FailureStart, FailurePortTaken or FailureImage
 	Port    int         // the host port; only set with FailurePortTaken
-	// Permanent means that retrying cannot help until the task or the node changes. Clients still retry, but less
-	// often.
+	// Permanent indicates that the start will keep failing until the task or the node changes. The client still
+	// retries, but waits for the restart policy's max_delay.
 	Permanent bool
 	Err       error
 }
@@ -151,9 +150,9 @@ type Driver interface {
 	Remove(ctx context.Context, h Handle) error
 	// List returns all instances of the owner, including those that have ended.
 	List(ctx context.Context) ([]Instance, error)
-	// Watch calls ended when an instance of the owner exits, and also for instances that exited before the call. It may
-	// report an instance more than once. Watch runs until ctx is done. It does not start a goroutine for each instance.
-	// ended must not block.
+	// Watch invokes the callback whenever one of the owner's instances exits, including instances that had already
+	// exited. An instance may be reported more than once, and the callback must not block. Watch runs until ctx is done
+	// and must not start a goroutine per instance.
 	Watch(ctx context.Context, ended func(Handle, Exit)) error
 	// Logs streams the output of an allocation's instances, oldest first, starting with the saved output of removed
 	// instances. r.Part selects a sidecar or hook.
@@ -161,8 +160,8 @@ type Driver interface {
 	// Usage returns the current resource usage of a running instance. It returns CodeConflict if the instance is not
 	// running, and CodeNotSupported if this node cannot measure usage.
 	Usage(ctx context.Context, h Handle) (Usage, error)
-	// Exec runs a command in a running instance. It returns the exit code after the command has ended and all of its
-	// output has been written. If the command was ended by a signal, the code is 128 plus the signal number.
+	// Exec runs a command in a running instance. It returns the exit code after the command has exited and all of its
+	// output has been written. If the command was terminated by a signal, the code is 128 plus the signal number.
 	//
 	// When ctx is done or the instance ends, the command and its child processes are killed. If ctx is done, Exec
 	// returns the context's error. If the command could not be started, Exec returns an error with the code

@@ -13,7 +13,7 @@ const (
 	ExecNotFound    = 127 // command not found
 )
 
-// EndOfInput ends a command's input on a terminal, like Ctrl-D.
+// EndOfInput is the terminal's end-of-file character (Ctrl-D).
 const EndOfInput = 0x04
 
 // ExecRequest describes a command to run in an instance, with the instance's environment and user. The command does not
@@ -22,13 +22,13 @@ const EndOfInput = 0x04
 // Reads and writes on the streams must return when Exec's context is done.
 type ExecRequest struct {
 	Command []string          // the program, which is looked up in the instance's PATH, and its arguments
-	Env     map[string]string // added to the instance's environment, over which it takes precedence
+	Env     map[string]string // merged into the instance's environment, overriding existing values
 	WorkDir string            // "" for the instance's working directory
 	// TTY runs the command in a terminal. All output then goes to Stdout.
 	TTY  bool
 	Size api.WindowSize // initial size of the terminal; zero if unknown
 
-	// Stdin can be nil. When it ends, the command's input is closed. Exec closes Stdin when the command has ended.
+	// Stdin is optional. When it reaches EOF, the command's input is closed. Exec closes Stdin when the command exits.
 	Stdin          io.ReadCloser
 	Stdout, Stderr io.Writer // nil discards the output
 

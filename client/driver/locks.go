@@ -13,8 +13,8 @@ type Locks struct {
 	locks map[Key]*lock
 }
 
-// lock is a mutex whose Lock can be cancelled. The goroutine that holds the lock has put a token into the channel.
-// users counts the holder and all waiters, and is guarded by Locks.mu.
+// lock is a cancelable mutex, acquired by sending to the token channel. The users field is a reference count of the
+// holder and waiters, guarded by Locks.mu.
 type lock struct {
 	token chan struct{}
 	users int

@@ -27,9 +27,9 @@ const (
 	// retryTimeout is how long to retry while the other node is unreachable. This is long enough for an agent or server
 	// to restart.
 	retryTimeout = time.Minute
-	// retryDelay is the pause between attempts.
+	// retryDelay is the delay between attempts.
 	retryDelay = 2 * time.Second
-	// idleTimeout is how long a stream may deliver no data before it is ended.
+	// idleTimeout is how long a transfer may stall before it is aborted.
 	idleTimeout = 30 * time.Second
 )
 
@@ -39,15 +39,15 @@ type Previous struct {
 	Remote api.PreviousAllocation // the allocation, if it ran on another node
 }
 
-// Migration provides an allocation with the data of the previous instances of its slot.
+// Migration moves sticky data from a slot's previous allocations to a new one.
 type Migration struct {
 	Dir       string     // the allocation's directory; it must exist
-	Previous  []Previous // latest first
-	MountPath string     // where the program sees its data directory; "" if it sees the node's own path
+	Previous  []Previous // newest first
+	MountPath string     // mount point inside the container; empty if the task uses the host path
 	Required  bool       // if the data cannot be fetched, fail instead of starting without it
 	// Fetch opens the stream from another node; see api.DataMigrator.Fetch.
 	Fetch func(ctx context.Context, previous api.ID, taken bool) (io.ReadCloser, error)
-	// Progress is called often with the current progress. It must not block.
+	// Progress receives frequent progress updates. It must not block.
 	Progress func(api.Reason)
 }
 
@@ -131,12 +131,12 @@ func (m *Migration) fetch(ctx context.Context, f api.PreviousAllocation) (got Un
 	if err := os.Rename(partial, DataDir(m.Dir)); err != nil {
 		return got, err
 	}
-	// Tell the other node to delete its copy. If this fails, the other node deletes the data by itself later.
+	// Tell the other node to delete its copy. If this fails, the copy will be garbage collected later.
 	_, _ = m.Fetch(ctx, f.Allocation, true)
 	return got, nil
 }
 
-// stream makes one attempt. temporary reports whether another attempt may succeed.
+// stream makes a single attempt to download the data. temporary reports whether a failure is worth retrying.
 func (m *Migration) stream(ctx context.Context, f api.PreviousAllocation, dir string) (got Unpacked, temporary bool,
 	err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -161,7 +161,7 @@ func (m *Migration) stream(ctx context.Context, f api.PreviousAllocation, dir st
 	return got, source.failed.Load() || errors.Is(err, io.ErrUnexpectedEOF), withCause(ctx, err)
 }
 
-// withCause returns the reason why ctx was cancelled, if there is one. Otherwise, it returns err.
+// withCause returns the reason why ctx was canceled, if there is one. Otherwise, it returns err.
 func withCause(ctx context.Context, err error) error {
 	if cause := context.Cause(ctx); err != nil && cause != nil && !errors.Is(cause, ctx.Err()) {
 		return cause

@@ -84,7 +84,7 @@ func (p *packer) walk(visit func(name string, info fs.FileInfo, stat *syscall.St
 	})
 }
 
-// firstName returns the name under which the walk has already visited this file, or "" if this is its first visit.
+// firstName returns the path at which a hard-linked file was first seen, or "" if it hasn't been seen before.
 func (p *packer) firstName(name string, stat *syscall.Stat_t) string {
 	if stat.Nlink < 2 {
 		return ""

@@ -26,7 +26,7 @@ type Limits struct {
 // Unpacked describes what Unpack has received.
 type Unpacked struct {
 	Bytes        int64 // total size of all files
-	SkippedLinks int   // symbolic links that point out of the directory
+	SkippedLinks int   // symbolic links that point outside the directory
 }
 
 // errInvalid means that the stream was not created by Pack.
@@ -35,12 +35,12 @@ var errInvalid = errors.New("the received data is not a data directory")
 // Unpack creates dir from a stream written by Pack. dir must not exist.
 //
 // Unpack does not trust the stream. It only writes below dir, does not follow links, and only accepts files,
-// directories and links. It skips symbolic links that point out of dir. Absolute links may point to mountPath, which is
-// where the program sees dir. If mountPath is "", all absolute links are skipped. Setuid and setgid bits are removed.
-// Owners are preserved if this process runs as root.
+// directories and links. It skips symbolic links that point outside dir. Absolute links may point to mountPath, which
+// is where dir is mounted in the container. If mountPath is "", all absolute links are skipped. Setuid and setgid bits
+// are removed. Owners are preserved if this process runs as root.
 //
-// Unpack calls progress often. After an error, dir may contain incomplete data. On success, all data has been synced to
-// disk.
+// Unpack reports progress after every read. After an error, dir may contain incomplete data. On success, all data has
+// been synced to disk.
 func Unpack(r io.Reader, dir, mountPath string, l Limits, progress func(done, all int64)) (Unpacked, error) {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return Unpacked{}, err
@@ -101,7 +101,7 @@ func (u *unpacker) readAll() error {
 	}
 }
 
-// unexpectedEnd turns any end of the stream into io.ErrUnexpectedEOF.
+// unexpectedEnd reports an EOF as an interrupted transfer, wrapping io.ErrUnexpectedEOF.
 func unexpectedEnd(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return fmt.Errorf("the transfer was interrupted: %w", io.ErrUnexpectedEOF)

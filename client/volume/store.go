@@ -17,9 +17,8 @@ import (
 	"cube/api"
 )
 
-// withdrawTime is how long a withdrawn volume stays withdrawn if the servers do not remove it. It is longer than the
-// servers need between these two steps. If the removal fails in between, the volume soon becomes available to tasks
-// again.
+// withdrawTime is how long a volume stays unavailable while waiting for the servers to confirm its deletion. If the
+// confirmation never arrives, the volume becomes available to tasks again.
 const withdrawTime = 30 * time.Second
 
 // Store manages the volumes of a node. Volumes created through the API are stored in one directory:
@@ -39,7 +38,7 @@ type Store struct {
 	loaded    bool                 // all files in dir have been read
 }
 
-// record contains the contents of NAME.json.
+// record is the metadata stored in NAME.json.
 type record struct {
 	ReadOnly     bool   `json:",omitempty"`
 	SingleWriter bool   `json:",omitempty"`
@@ -49,8 +48,8 @@ type record struct {
 	Request string `json:",omitempty"`
 }
 
-// New returns a Store that manages the given configured volumes and those in dir. It does not access the disk. dir is
-// created together with the first volume.
+// New returns a Store for the statically configured volumes and those stored in dir. It doesn't access the disk; dir is
+// created along with the first volume.
 func New(dir string, static []api.NodeVolume) *Store {
 	return &Store{dir: dir, static: static, made: map[string]record{}, withdrawn: map[string]time.Time{}}
 }

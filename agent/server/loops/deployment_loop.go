@@ -14,28 +14,28 @@ import (
 )
 
 const (
-	// Between two passes the loop waits for pausePerDeployment per active deployment, within these limits, so that one
-	// pass handles a burst of status reports.
+	// The loop sleeps between passes so that a burst of status reports is handled in one go. The delay is
+	// pausePerDeployment for each active deployment, clamped to these bounds.
 	minDeploymentPause = 50 * time.Millisecond
 	pausePerDeployment = time.Millisecond
 	maxDeploymentPause = time.Second
-	// recountInterval limits how often a job's instances are counted if the only change is that more of them are
-	// healthy. It is much shorter than the default progress_deadline, and long enough for a job that is starting
-	// 100,000 instances.
+	// recountInterval throttles recounting a job's instances when the only change is that more of them have become
+	// healthy. It is well below the default progress_deadline, but keeps the cost low for jobs with 100,000 instances.
 	recountInterval = 15 * time.Second
-	// maxTransitionsPerEntry is the maximum number of moves in one log entry.
+	// maxTransitionsPerEntry is the maximum number of deployment status changes in one log entry.
 	maxTransitionsPerEntry = 256
-	// maxQuoted limits how much of an instance's own message is quoted as the reason for a failed deployment, in bytes.
+	// maxQuoted is the maximum number of bytes of an instance's status message to include in a deployment's failure
+	// reason.
 	maxQuoted = 240
 )
 
-// Deployments judges active deployments: it promotes them, completes them, or fails them when they miss a deadline.
+// Deployments watches active deployments and promotes, completes or fails them based on their health and deadlines.
 type Deployments struct {
 	State
-	lastChecks map[api.ID]deploymentCheck // active deployments
+	lastChecks map[api.ID]deploymentCheck // keyed by deployment ID
 }
 
-// deploymentCheck records when a deployment was last judged, and the facts that the decision was based on.
+// deploymentCheck records when a deployment was last evaluated and with which inputs.
 type deploymentCheck struct {
 	row uint64 // modify index of the deployment
 	job uint64 // modify index of the job
@@ -46,7 +46,7 @@ type deploymentCheck struct {
 	next     time.Time
 }
 
-// Run returns when ctx ends or an entry cannot be written.
+// Run runs the loop until ctx is canceled or a Raft write fails.
 func (d *Deployments) Run(ctx context.Context) error { return run(ctx, d.Now, d.pass) }
 
 func (d *Deployments) pass(now time.Time) (wakeup, error) {
@@ -61,7 +61,7 @@ func (d *Deployments) pass(now time.Time) (wakeup, error) {
 	return wake, err
 }
 
-// Evaluate judges the deployments for which something has changed. It returns how many are active, and the next
+// Evaluate checks every deployment whose inputs have changed. It returns the number of active deployments and the next
 // deadline.
 func (d *Deployments) Evaluate(now time.Time) (active int, deadline time.Time, err error) {
 	s := d.Machine.Snapshot()
@@ -75,7 +75,7 @@ func (d *Deployments) Evaluate(now time.Time) (active int, deadline time.Time, e
 			if j, m = evaluateDeployment(s, row, now); m != nil && len(moves) < maxTransitionsPerEntry {
 				moves = append(moves, *m)
 				d.log(row, m)
-				j = deploymentCheck{} // the move changes the row
+				j = deploymentCheck{} // the transition invalidates the cached result
 			}
 		}
 		checks[row.ID] = j
@@ -93,8 +93,8 @@ func (d *Deployments) Evaluate(now time.Time) (active int, deadline time.Time, e
 	return table.NumActive(), deadline, nil
 }
 
-// due reports whether a deployment needs to be judged again. Its cost does not grow with the job, so the instances of a
-// large job are only counted when the result may have changed.
+// due reports whether a deployment needs to be re-evaluated. The check doesn't depend on the number of instances, which
+// avoids scanning a large job unless the outcome may have changed.
 func (d *Deployments) due(s *fsm.Snapshot, row *api.Deployment, last deploymentCheck, now time.Time) bool {
 	job := s.Job(row.Job)
 	placed, healthy, worsened := s.CurrentHealth(row.Job)
@@ -106,13 +106,13 @@ func (d *Deployments) due(s *fsm.Snapshot, row *api.Deployment, last deploymentC
 	switch {
 	case last.row != row.ModifyIndex, last.job != job.ModifyIndex, last.worsened != worsened, !now.Before(last.next):
 		return true
-	case healthy >= desired && placed >= desired: // it may be complete
+	case healthy >= desired && placed >= desired: // the deployment may be complete
 		return true
 	}
 	return healthy > last.healthy && (unpromoted || now.Sub(last.at) >= recountInterval)
 }
 
-// evaluateDeployment judges one deployment. The move is nil if the deployment keeps its status.
+// evaluateDeployment evaluates one deployment and returns its status transition, or nil if the status is unchanged.
 func evaluateDeployment(s *fsm.Snapshot, row *api.Deployment, now time.Time) (deploymentCheck, *deployment.Step) {
 	job := s.Job(row.Job)
 	_, healthy, worsened := s.CurrentHealth(row.Job)
@@ -130,8 +130,8 @@ func evaluateDeployment(s *fsm.Snapshot, row *api.Deployment, now time.Time) (de
 		Healthy: v.Healthy, Tasks: v.Tasks}
 }
 
-// transitionReason returns the reason for a move. It includes the message of the instance that caused a failure, which
-// usually says more than the verdict.
+// transitionReason returns the reason for a status change. For failures, it includes the message of the offending
+// instance, which is usually more informative.
 func transitionReason(s *fsm.Snapshot, v *rollout.Outcome) api.Reason {
 	if v.Step == api.StepFail && v.Culprit != 0 {
 		if a, ok := s.Allocation(v.Culprit); ok && a.Message != "" {
@@ -141,12 +141,12 @@ func transitionReason(s *fsm.Snapshot, v *rollout.Outcome) api.Reason {
 	return v.Reason
 }
 
-// DeploymentRows returns the allocations that determine the health of a job's deployment. If an instance's node was
-// disconnected, CreatedAt is the time of the reconnect. So the instance gets a full healthy_deadline: its health was
-// unknown before that, and it may have to start again.
+// DeploymentRows returns the allocations that determine the health of a job's deployment. For instances on a node that
+// has reconnected, CreatedAt is set to the reconnect time. This gives them a full healthy_deadline, since their health
+// was unknown during the outage and they may have to restart.
 func DeploymentRows(s *fsm.Snapshot, job string) iter.Seq[api.AllocationRow] {
 	return func(yield func(api.AllocationRow) bool) {
-		var node *api.Node // neighboring rows are often on the same node
+		var node *api.Node // cached, because consecutive rows are often on the same node
 		for row := range s.JobRows(job) {
 			if node == nil || node.ID != row.Node {
 				node = s.Node(row.Node)

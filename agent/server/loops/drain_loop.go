@@ -13,11 +13,11 @@ import (
 // the same time, the loops make ten passes per second instead of a thousand.
 const migrationInterval = 100 * time.Millisecond
 
-// Drains moves each drain to its next stage when its instances are gone or a deadline has passed. Deadlines are part of
-// the nodes' rows, so a new leader continues where the last one stopped.
+// Drains advances each drain to its next stage once its instances have left the node or its deadline has passed.
+// Deadlines are replicated, so a new leader picks up where the previous one left off.
 type Drains struct{ State }
 
-// Run returns when ctx ends or an entry cannot be written.
+// Run runs the loop until ctx is canceled or a Raft write fails.
 func (d *Drains) Run(ctx context.Context) error { return run(ctx, d.Now, d.pass) }
 
 func (d *Drains) pass(now time.Time) (wakeup, error) {
@@ -61,9 +61,9 @@ func DueDrains(s *fsm.Snapshot, now time.Time) (due []string, deadline time.Time
 }
 
 // pendingDataMigrations returns instances that have left a node, but whose replacements have not fetched their data
-// yet. The drain waits for them, because a drained machine is likely to be switched off.
+// yet. The drain waits for them, because a drained machine is likely to be shut down.
 func pendingDataMigrations(s *fsm.Snapshot, n *api.Node) (out []api.DrainingInstance) {
-	const ended = 1 // an index before any allocation; with 0, NodeRows would omit allocations that have ended
+	const ended = 1 // passing 0 would make NodeRows skip terminal allocations
 	for row := range s.NodeRows(n.ID, ended) {
 		job := s.Job(row.Job)
 		if row.Live() || row.Desired != api.DesiredStop || job == nil || job.Stopped {

@@ -37,7 +37,7 @@ func drainingInstance(s *fsm.Snapshot, row *api.AllocationRow) api.DrainingInsta
 	}
 }
 
-// drainProgress returns what an instance that is still running on the node is waiting for.
+// drainProgress describes why an instance hasn't left the draining node yet.
 func drainProgress(s *fsm.Snapshot, job *api.Job, row *api.AllocationRow) api.DrainingInstance {
 	i := drainingInstance(s, row)
 	successor, placed := s.Successor(row.ID)
@@ -67,7 +67,8 @@ func replacementProgress(successor *api.AllocationRow, node string) string {
 	return "starting on " + node
 }
 
-// unplacedReason returns why an instance has no replacement yet. stuck means that the scheduler found no node for it.
+// unplacedReason explains why an instance has no replacement yet. stuck is true if the scheduler couldn't find a
+// suitable node.
 func unplacedReason(s *fsm.Snapshot, row *api.AllocationRow) (text string, stuck bool) {
 	e := s.Open(row.Job)
 	if e == nil {

@@ -1,10 +1,9 @@
-// Package loops contains the leader's background loops. They schedule jobs, judge deployments, drain nodes, launch
-// periodic jobs, rebalance instances, declare nodes down, admit servers and delete old rows. The package also reports
-// the progress of drains, rebalances and launches.
+// Package loops contains the leader's background loops. They schedule jobs, watch deployments, drain nodes, launch
+// periodic jobs, rebalance instances, detect failed nodes, add servers and garbage collect old state. The package also
+// reports the progress of drains, rebalances and launches.
 //
-// All loops work the same way. A pass reads the replicated state and writes what is due. Then the loop waits for a
-// change or a deadline. A loop only remembers things between passes to save work, so a new leader can start without
-// them.
+// All loops follow the same pattern: read the replicated state, commit any changes that are due, and wait for the next
+// change or deadline. Anything a loop keeps between passes is only a cache, so a new leader can start from scratch.
 package loops
 
 import (
@@ -19,7 +18,7 @@ import (
 
 // State gives a loop access to the replicated state.
 type State struct {
-	Machine *fsm.Machine     // for reading
+	Machine *fsm.Machine     // read-only; use Apply to make changes
 	Now     func() time.Time // clock for log entries, which never goes backward while this server is the leader
 	// Apply commits an entry. It returns an error if the state rejects the entry, or if the entry could not be written.
 	Apply  func(fsm.Body) error
@@ -28,15 +27,15 @@ type State struct {
 
 func (s *State) watch(t fsm.Table) <-chan struct{} { return s.Machine.Watch(fsm.WatchKey{Table: t}) }
 
-// wakeup determines when a loop makes its next pass. A pass must get the channels before it reads the state. Otherwise,
-// it could miss a change.
+// wakeup determines when a loop runs its next pass. The channels must be obtained before reading the state, or a change
+// could be missed.
 type wakeup struct {
-	changes [4]<-chan struct{} // the next pass starts when one of them is closed; nil channels are ignored
-	at      time.Time          // the next pass starts at this time at the latest; zero: only after a change
+	changes [4]<-chan struct{} // wake up when any of these is closed; nil channels are ignored
+	at      time.Time          // wake up no later than this; zero means no deadline
 	pause   time.Duration      // how long to wait after a change, so that one pass handles a burst of changes
 }
 
-// run calls pass until ctx ends, or until a pass fails.
+// run calls pass until ctx is done, or until a pass fails.
 func run(ctx context.Context, clock func() time.Time, pass func(now time.Time) (wakeup, error)) error {
 	for ctx.Err() == nil {
 		next, err := pass(clock())

@@ -3,30 +3,30 @@ package loops
 import "time"
 
 const (
-	// If more than half of at least massFailureMinNodes nodes would go down within massFailureWindow, they probably
-	// share a fault, which may be in the leader's own network. No node is then declared down for massFailureDelay. This
-	// gives a failed switch time to come back. Otherwise, everything would restart on the remaining nodes, which may
-	// not even have enough capacity.
+	// If more than half of the nodes fail within massFailureWindow, they probably have a common cause, possibly in the
+	// leader's own network. The leader then waits massFailureDelay before marking any node as down. This gives a failed
+	// switch time to recover, rather than rescheduling everything onto the few remaining nodes. Clusters with fewer
+	// than massFailureMinNodes nodes are exempt.
 	massFailureWindow   = 30 * time.Second
 	massFailureDelay    = 2 * time.Minute
 	massFailureMinNodes = 4
 )
 
-// massFailureDetector decides whether to wait before declaring nodes down.
+// massFailureDetector delays marking nodes as down when many of them fail at once.
 type massFailureDetector struct {
-	until  time.Time   // zero: not waiting
-	recent []downEvent // within massFailureWindow
+	until  time.Time   // end of the current delay; zero if there is none
+	recent []downEvent // events within the last massFailureWindow
 }
 
-// downEvent records how many nodes were declared down at the same time.
+// downEvent records how many nodes were marked as down at the same time.
 type downEvent struct {
 	at    time.Time
 	nodes int
 }
 
-// check returns the time until which no node may be declared down, or zero if there is no need to wait. up is the
-// number of nodes that are not down, and due the number of nodes whose deadline has passed. soon is due plus the nodes
-// whose deadline is within massFailureWindow.
+// check returns the time until which nodes must not be marked as down, or zero if there is no need to wait. The
+// arguments are node counts: those not yet marked as down (up), those past their deadline (due), and those that will be
+// past it within massFailureWindow (soon, which includes due).
 func (h *massFailureDetector) check(now time.Time, up, due, soon int) (until time.Time) {
 	recent := 0
 	kept := h.recent[:0]
@@ -50,7 +50,7 @@ func (h *massFailureDetector) check(now time.Time, up, due, soon int) (until tim
 	return time.Time{}
 }
 
-// recordDown records that nodes were declared down.
+// recordDown records that nodes were marked as down.
 func (h *massFailureDetector) recordDown(now time.Time, nodes int) {
 	h.recent = append(h.recent, downEvent{now, nodes})
 }

@@ -15,11 +15,11 @@ import (
 	"cube/internal/signal"
 )
 
-// configurationRetry is the pause after a failed change to the Raft configuration. Most likely, an earlier change has
+// configurationRetry is the delay after a failed change to the Raft configuration. Most likely, an earlier change has
 // not been committed yet.
 const configurationRetry = time.Second
 
-// Membership admits new servers to the Raft configuration and later makes them voters.
+// Membership adds new servers to the Raft configuration and promotes them to voters once they are stable.
 type Membership struct {
 	Node      *raftnode.Node
 	Roster    *members.Roster
@@ -31,7 +31,7 @@ type Membership struct {
 	unresponsive unresponsiveServers
 }
 
-// unresponsiveServers are the servers that don't answer the leader's heartbeats.
+// unresponsiveServers tracks the servers that aren't responding to the leader's heartbeats.
 type unresponsiveServers struct {
 	changed signal.Broadcast
 	mu      sync.Mutex
@@ -63,8 +63,8 @@ func (s *unresponsiveServers) get() map[string]bool {
 	return maps.Clone(s.ids)
 }
 
-// Run returns when ctx ends or leadership is lost. It wakes up after changes in gossip or heartbeats, and when a new
-// server has been healthy for long enough.
+// Run runs the loop until ctx is canceled or leadership is lost. It wakes up on gossip events, on heartbeat failures
+// and recoveries, and when a new server is due for promotion.
 func (m *Membership) Run(ctx context.Context) error {
 	m.voters.Self = m.Self
 	m.unresponsive.ids = make(map[string]bool)

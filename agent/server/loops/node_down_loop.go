@@ -11,17 +11,17 @@ import (
 	"cube/fsm"
 )
 
-// livenessInterval limits how often all nodes are checked while sessions come and go.
+// livenessInterval limits how often all nodes are scanned while nodes are connecting or disconnecting.
 const livenessInterval = 250 * time.Millisecond
 
-// GracePeriods defines how long a node can be out of contact before it is declared down.
+// GracePeriods defines how long a node can be out of contact before it is marked as down.
 type GracePeriods struct {
-	Node       time.Duration // if its session ended and gossip reports its agent as failed
-	Disconnect time.Duration // in all other cases, for example if only its session ended
+	Node       time.Duration // applies if the session has closed and gossip reports the agent as failed
+	Disconnect time.Duration // applies in all other cases
 }
 
-// deadline returns the time at which a node will be declared down, and the reason. ok is false while the node is
-// connected: gossip alone never causes a node to be declared down.
+// deadline returns the time at which a node will be marked as down, and the reason. ok is false while the node is
+// connected: gossip alone never causes a node to be marked as down.
 func (g GracePeriods) deadline(c sessions.Contact, gossip api.MemberStatus) (at time.Time, reason api.Reason, ok bool) {
 	switch {
 	case c.Connected:
@@ -36,7 +36,7 @@ func (g GracePeriods) deadline(c sessions.Contact, gossip api.MemberStatus) (at 
 	}
 }
 
-// Liveness declares nodes down.
+// Liveness marks unreachable nodes as down.
 type Liveness struct {
 	State
 	Directory    *sessions.Directory
@@ -46,7 +46,8 @@ type Liveness struct {
 	massFailure massFailureDetector
 }
 
-// Run returns when ctx ends or an entry cannot be written. Sessions, gossip, registrations and deadlines wake it.
+// Run runs the loop until ctx is canceled or a Raft write fails. It wakes up on session changes, gossip events, node
+// registrations and deadlines.
 func (l *Liveness) Run(ctx context.Context) error { return run(ctx, time.Now, l.pass) }
 
 func (l *Liveness) pass(now time.Time) (wakeup, error) {

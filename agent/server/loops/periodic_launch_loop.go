@@ -14,11 +14,11 @@ import (
 // restart, and cron times are at least this far apart.
 const launchGrace = time.Minute
 
-// Launches launches periodic jobs when they are due. The state records each job's last launch, so a new leader
-// continues where the last one stopped.
+// Launches launches periodic jobs when they are due. The state records each job's last launch, so a new leader picks up
+// where the previous one left off.
 type Launches struct{ State }
 
-// Run returns when ctx ends or an entry cannot be written.
+// Run runs the loop until ctx is canceled or a Raft write fails.
 func (l *Launches) Run(ctx context.Context) error { return run(ctx, l.Now, l.pass) }
 
 func (l *Launches) pass(now time.Time) (wakeup, error) {
@@ -43,8 +43,8 @@ func (l *Launches) pass(now time.Time) (wakeup, error) {
 	return wake, nil
 }
 
-// atLaunchLimit reports whether a job has reached its limit of unfinished launched jobs. For a dispatch, the state
-// machine enforces this limit. For a periodic launch, the leader checks it once, when the launch is due.
+// atLaunchLimit reports whether a job has reached its limit of unfinished child jobs. For a dispatch, the state machine
+// enforces this limit. For a periodic launch, the leader checks it once, when the launch is due.
 func atLaunchLimit(snapshot *fsm.Snapshot, parent string) bool {
 	left := api.MaxUnfinished
 	snapshot.Launches().Each(parent, func(name string) bool {
@@ -75,8 +75,8 @@ func DueLaunch(j *api.Job, now time.Time) (entry *fsm.LaunchJob, next time.Time,
 		since = j.Launched.Time
 	}
 	var latest time.Time
-	// Search the last hour first, then the last month: a job that runs every minute has half a million launches in a
-	// year without a leader.
+	// Search the last hour first, then the last month, to avoid iterating over every missed launch. After a year of
+	// downtime, a job that runs every minute would have half a million of them.
 	for _, span := range []time.Duration{time.Hour, 32 * 24 * time.Hour, 0} {
 		from := since
 		if at := now.Add(-span); span > 0 && at.After(since) {
@@ -102,8 +102,8 @@ func DueLaunch(j *api.Job, now time.Time) (entry *fsm.LaunchJob, next time.Time,
 	return entry, next, nil
 }
 
-// LaunchStatus returns a job's next launches after now, and the jobs it has launched. It returns nil if the job cannot
-// launch others.
+// LaunchStatus returns a job's upcoming launch times and its child jobs. It returns nil unless the job is periodic or
+// parameterized.
 func LaunchStatus(snapshot *fsm.Snapshot, job *api.Job, now time.Time) *api.LaunchStatus {
 	if !job.Launches() {
 		return nil

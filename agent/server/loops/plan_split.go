@@ -2,8 +2,9 @@ package loops
 
 import "cube/api"
 
-// split cuts a plan into parts with at most the given number of changes and about size bytes each. A replacement's stop
-// and placement stay together. If a job's plan is split, all of its parts except the last leave the evaluation pending.
+// split divides a plan into chunks that respect the given limits on the number of changes and (approximately) on bytes.
+// The stop and placement that make up a replacement are kept together. If a job spans several chunks, its evaluation
+// stays pending until the last one.
 func split(p *api.Plan, changes, size int) []*api.Plan {
 	s := splitter{base: p.BaseIndex, changes: changes, size: size}
 	s.begin()
@@ -30,7 +31,7 @@ func (s *splitter) begin() {
 
 func (s *splitter) last() *api.Plan { return s.parts[len(s.parts)-1] }
 
-// fit begins a new part unless the last one is empty or has room for this much more.
+// fit starts a new chunk if the current one is non-empty and doesn't have room for the given changes and bytes.
 func (s *splitter) fit(changes, bytes int) (begun bool) {
 	if s.freeChanges >= changes && s.freeBytes >= bytes || len(s.last().Jobs) == 0 {
 		return false

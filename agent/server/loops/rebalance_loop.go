@@ -11,21 +11,21 @@ import (
 	"cube/scheduler"
 )
 
-// rebalanceCooldown is the minimum time before the next automatic rebalance after a move has failed. What failed once
-// is likely to fail again, and an operator should have time to find out why.
+// rebalanceCooldown is the minimum time before the next automatic rebalance after a move has failed. The move would
+// probably fail again, so give the operator time to investigate.
 const rebalanceCooldown = time.Hour
 
-// Rebalances starts and completes the moves of a rebalance, and begins automatic ones. Its deadlines are part of the
-// rebalance's row, so a new leader continues where the last one stopped.
+// Rebalances drives the current rebalance and starts automatic ones. Deadlines are replicated, so a new leader picks up
+// where the previous one left off.
 type Rebalances struct {
 	State
 	Auto    *api.RebalanceBudget // budget of automatic rebalances; nil disables them
 	Options func(now time.Time) scheduler.Options
 
-	lastSearch time.Time // when the loop last looked for moves on its own
+	lastSearch time.Time // when the loop last considered an automatic rebalance
 }
 
-// Run returns when ctx ends or an entry cannot be written.
+// Run runs the loop until ctx is canceled or a Raft write fails.
 func (r *Rebalances) Run(ctx context.Context) error {
 	r.lastSearch = r.Now() // a new leader has not heard from all nodes yet
 	return run(ctx, r.Now, r.pass)

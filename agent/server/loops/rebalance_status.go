@@ -10,7 +10,7 @@ import (
 	"cube/scheduler"
 )
 
-// findMoves returns the moves that a rebalance would make, and all nodes by ordinal.
+// findMoves returns the moves that a rebalance would make, along with all nodes indexed by ordinal.
 func findMoves(s *fsm.Snapshot, b api.RebalanceBudget, limit int,
 	o scheduler.Options) (*scheduler.Relocations, []api.Move, []*api.Node) {
 	var nodes []*api.Node

@@ -13,11 +13,11 @@ const (
 	reapInterval  = 10 * time.Second // deleting old rows is not urgent, so they are deleted in bulk
 )
 
-// Retention deletes old rows. It also writes an entry when something in the state expires, because the state's time
-// only advances with log entries.
+// Retention garbage collects old objects. It also writes a log entry when something is due to expire, because the state
+// machine's clock only advances when an entry is applied.
 type Retention struct{ State }
 
-// Run returns when ctx ends or an entry cannot be written.
+// Run runs the loop until ctx is canceled or a Raft write fails.
 func (r *Retention) Run(ctx context.Context) error { return run(ctx, r.Now, r.pass) }
 
 func (r *Retention) pass(now time.Time) (wakeup, error) {

@@ -11,14 +11,14 @@ import (
 // concurrent use.
 type pacer struct{ jobs map[string]attempt }
 
-// attempt is the last plan that left a job's evaluation pending without changing anything.
+// attempt records the last scheduling attempt that made no progress on a job.
 type attempt struct {
 	at    time.Time
 	index uint64 // index of the state after the plan
 }
 
-// admit returns the evaluations to process now. next is the time at which to process the next one, or zero if none is
-// held back.
+// admit returns the evaluations that can be processed now, and the time at which the earliest deferred evaluation is
+// due (zero if none were deferred).
 func (p *pacer) admit(evaluations []*api.Evaluation, now time.Time) (admitted []*api.Evaluation, next time.Time) {
 	for _, e := range evaluations {
 		last, tried := p.jobs[e.Job]
@@ -32,7 +32,7 @@ func (p *pacer) admit(evaluations []*api.Evaluation, now time.Time) (admitted []
 	return admitted, next
 }
 
-// planned records which jobs are still pending after a plan that changed nothing for them.
+// planned records the jobs on which a plan made no progress, so that their next attempt is delayed.
 func (p *pacer) planned(plan *api.Plan, after *fsm.Snapshot, now time.Time) {
 	if p.jobs == nil {
 		p.jobs = make(map[string]attempt)

@@ -22,8 +22,9 @@ const (
 
 	// retryInterval is how soon the scheduler retries a job that has not changed since its last plan.
 	retryInterval = time.Second
-	// rejectionsBeforeBackoff is how many of a job's plans in a row may be rejected before the scheduler backs off, up
-	// to maxBackoff. The scheduler and the commit then disagree about something, and more attempts don't help.
+	// rejectionsBeforeBackoff is the number of consecutive rejected plans after which the scheduler backs off, up to
+	// maxBackoff. Repeated rejections mean that the scheduler and the state machine disagree, so retrying quickly won't
+	// help.
 	rejectionsBeforeBackoff = 3
 	maxBackoff              = 30 * time.Second
 )
@@ -42,7 +43,7 @@ type Scheduling struct {
 	memory scheduler.Cache // caches lookups for the next plan
 }
 
-// Run returns when ctx ends or a plan cannot be written.
+// Run runs the loop until ctx is canceled or a plan can't be committed.
 func (s *Scheduling) Run(ctx context.Context) error { return run(ctx, s.Now, s.pass) }
 
 func (s *Scheduling) pass(now time.Time) (wakeup, error) {
@@ -60,7 +61,7 @@ func (s *Scheduling) pass(now time.Time) (wakeup, error) {
 	return wake, nil
 }
 
-// plan makes one plan and commits it.
+// plan runs the scheduler once and commits the resulting plan.
 func (s *Scheduling) plan(snapshot *fsm.Snapshot, evaluations []*api.Evaluation, now time.Time) error {
 	start := time.Now()
 	o := s.Options(now)

@@ -10,8 +10,8 @@ import (
 	"cube/fsm/launch"
 )
 
-// Timeline returns a job's events, oldest first. For a job that launches others it includes these launches, and the
-// latest skipped one. Launches are not stored as events: the launched jobs say when and why they were launched.
+// Timeline returns a job's events, oldest first. For periodic and parameterized jobs, it includes their launches and
+// the most recent skipped launch. Launch events aren't stored; they are derived from the child jobs.
 func Timeline(snapshot *fsm.Snapshot, name string) []*api.EventView {
 	entries := snapshot.Timeline(name)
 	if job := snapshot.Job(name); job != nil && job.Launches() {
@@ -28,7 +28,7 @@ func Timeline(snapshot *fsm.Snapshot, name string) []*api.EventView {
 	return out
 }
 
-// launchEvents returns the latest launches of a job, oldest first, at most as many as a timeline holds.
+// launchEvents returns a job's most recent launches, oldest first, up to api.MaxTimelineEntries.
 func launchEvents(snapshot *fsm.Snapshot, job *api.Job) (out []*api.TimelineEntry) {
 	add := func(e api.Event) {
 		m := e.TimelineEntry()

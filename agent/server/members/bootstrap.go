@@ -9,7 +9,7 @@ import (
 )
 
 // BootstrapPeers decides whether a server without Raft state can bootstrap a cluster, and with which servers. If it has
-// to wait, Founders returns nil and the reason.
+// to wait, it returns nil and the reason.
 //
 // A server without -join bootstraps alone. With -bootstrap-expect n, it waits until gossip shows exactly n new servers
 // with the same setting and no server that already has state. Then the server with the lowest ID bootstraps the cluster

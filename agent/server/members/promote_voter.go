@@ -11,29 +11,30 @@ import (
 	"cube/api"
 )
 
-// StabilizationTime is how long a new server must be healthy before it becomes a voter. A voter that fails does more
-// harm than one that votes a little later.
+// StabilizationTime is how long a new server must be healthy before it is promoted to voter. Promoting an unstable
+// server would put the quorum at risk.
 const StabilizationTime = 10 * time.Second
 
 // ChangeTimeout is the timeout for a change to the Raft configuration.
 const ChangeTimeout = 10 * time.Second
 
-// Change is a change to the Raft configuration. Only one is made at a time.
+// Change is a change to the Raft configuration. Changes are applied one at a time.
 type Change struct {
 	Server raft.Server // new state of the server, as Voter or Nonvoter
 	Remove bool
 	Reason string
 }
 
-// Voters decides how the leader changes the Raft configuration. It only remembers how long each new server has been
+// Voters decides how the leader changes the Raft configuration. Its only state is how long each new server has been
 // healthy. It is not safe for concurrent use.
 type Voters struct {
 	Self    string
 	healthy map[string]time.Time
 }
 
-// Next returns the next change to the Raft configuration, or nil if there is none. If again is not zero, call Next at
-// that time, even if nothing has changed. failing contains the servers that do not respond to the leader's heartbeats.
+// Next returns the next change to the Raft configuration, or nil if there is none. If recheckAt is set, the caller must
+// call Next again at that time, even if nothing has changed. failing contains the servers that do not respond to the
+// leader's heartbeats.
 func (v *Voters) Next(now time.Time, clusterID string, config []raft.Server, servers []MemberState,
 	failing map[string]bool) (change *Change, recheckAt time.Time) {
 	slices.SortFunc(servers, func(a, b MemberState) int { return cmp.Compare(a.ID, b.ID) })
@@ -66,7 +67,7 @@ func (v *Voters) Next(now time.Time, clusterID string, config []raft.Server, ser
 			continue
 		}
 		if s.ClusterID == "" || failing[s.ID] {
-			delete(v.healthy, s.ID) // it has not received the log yet
+			delete(v.healthy, s.ID) // the server isn't replicating the log yet
 			continue
 		}
 		since, ok := v.healthy[s.ID]

@@ -12,7 +12,7 @@ import (
 // failed server in two steps, and admit returns the next step.
 func (v *Voters) admit(s MemberState, config []raft.Server, seen map[string]MemberState) *Change {
 	if s.HasState {
-		return nil // a user has removed it, so its old vote must not come back
+		return nil // an operator removed this server, so don't add it back with its old state
 	}
 	for _, c := range config {
 		if string(c.Address) != s.RPCAddr {

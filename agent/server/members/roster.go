@@ -1,6 +1,6 @@
-// Package members decides which servers belong to the cluster. It tracks the members that gossip sees, decides when new
-// servers bootstrap a cluster, and which servers the leader adds to the Raft configuration. Gossip can be wrong. So
-// gossip alone can cause a server to be added, or a failed one to be replaced, but never just to be removed.
+// Package members manages server membership. It tracks gossip members, decides when to bootstrap a cluster, and decides
+// which servers to add to the Raft configuration. Because gossip can produce false positives, a failed server is only
+// removed automatically when a new one replaces it.
 package members
 
 import (
@@ -12,15 +12,15 @@ import (
 	"cube/internal/signal"
 )
 
-// Roster contains the members that gossip sees. It is safe for concurrent use.
+// Roster tracks the members of the gossip pool. It is safe for concurrent use.
 type Roster struct {
-	// Changed signals any change.
+	// Changed is notified whenever a member changes.
 	Changed  signal.Broadcast
 	onFailed func(node string)
 
 	mu      sync.Mutex
 	members map[memberKey]MemberState
-	nodes   map[string]memberKey // by node ID, because the agent of a server can also run a client
+	nodes   map[string]memberKey // keyed by node ID; includes servers that also run a client
 }
 
 type memberKey struct {
@@ -28,14 +28,14 @@ type memberKey struct {
 	id   string
 }
 
-// MemberState is a member, and the time of its last status change.
+// MemberState is a gossip member along with the time of its last status change.
 type MemberState struct {
 	api.Member
 	Since time.Time
 }
 
-// NewRoster returns a roster with these members. It calls onFailed for each node whose agent gossip sees as failed.
-// onFailed must not block.
+// NewRoster returns a roster with the given members. onFailed is called whenever gossip reports a node's agent as
+// failed, and must not block.
 func NewRoster(members []api.Member, onFailed func(node string)) *Roster {
 	r := &Roster{onFailed: onFailed, members: make(map[memberKey]MemberState), nodes: make(map[string]memberKey)}
 	for _, m := range members {
@@ -67,7 +67,7 @@ func (r *Roster) update(m api.Member) {
 		s.Since = old.Since
 	}
 	r.members[key] = s
-	// If an agent changes its role, the end of the old member may be reported after the new member.
+	// When an agent changes roles, the old member's departure may be reported after the new member has joined.
 	if m.NodeID != "" && (m.Status == api.MemberAlive || r.members[r.nodes[m.NodeID]].Status != api.MemberAlive) {
 		r.nodes[m.NodeID] = key
 	}
@@ -78,7 +78,7 @@ func (r *Roster) update(m api.Member) {
 	}
 }
 
-// Server returns a server. ok is false if gossip has never seen it.
+// Server looks up a server by ID. ok is false if it has never been seen in gossip.
 func (r *Roster) Server(id string) (s MemberState, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -6,22 +6,21 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// commitNotifier tells followers immediately which entries are committed. Raft would only tell them with the next
-// entries, or after Timing.Commit. A node with a session to a follower would have to wait that long for its
-// assignments.
+// commitNotifier sends the commit index to followers as soon as it advances. On its own, Raft only sends it with the
+// next batch of entries or after Timing.Commit, which would delay assignments for nodes connected to a follower.
 //
-// An announcement is an ordinary AppendEntries request without entries: it follows entry N of term T, and says that N
-// is committed. This is always safe. Entry N is applied here, so it is committed. And a follower that has an entry with
-// the same index and term also has all entries before it (Raft, section 5.3, log matching property). So an announcement
-// is still correct if it arrives late or under another leader, and if it is lost, Raft catches up. Each follower gets
-// one announcement at a time.
+// A notification is an empty AppendEntries request with both PrevLogEntry and LeaderCommitIndex set to N. This is
+// always safe: entry N has been applied locally, so it is committed, and a follower with a matching entry also has all
+// preceding ones (the log matching property, section 5.3 of the Raft paper). A notification therefore remains correct
+// even if it is delayed or the leader changes. If it is lost, normal replication catches up. Each follower has at most
+// one notification in flight.
 type commitNotifier struct {
 	send    func(raft.ServerID, raft.ServerAddress, *raft.AppendEntriesRequest, *raft.AppendEntriesResponse) error
-	sending sync.WaitGroup // goroutines that send announcements
+	sending sync.WaitGroup // tracks in-flight notifications
 
 	mu        sync.Mutex // guards the fields below
-	committed position   // latest entry applied here
-	term      uint64     // term of the followers' responses
+	committed position   // last entry applied locally
+	term      uint64     // term in which the followers were last updated
 	followers map[raft.ServerID]*follower
 	closed    bool
 }
@@ -29,13 +28,13 @@ type commitNotifier struct {
 // position identifies a log entry.
 type position struct{ index, term uint64 }
 
-// follower is what the leader knows about a follower.
+// follower tracks a follower's replication progress.
 type follower struct {
 	address     raft.ServerAddress
-	header      raft.RPCHeader // header that raft uses for it
+	header      raft.RPCHeader // copied from Raft's last request to the follower
 	leader      []byte
-	matchIndex  uint64 // latest entry that it has stored
-	commitIndex uint64 // latest entry that it knows to be committed
+	matchIndex  uint64 // last index that the follower has stored
+	commitIndex uint64 // last index that the follower knows is committed
 	inFlight    bool
 }
 
@@ -69,7 +68,7 @@ func (a *commitNotifier) acknowledged(id raft.ServerID, address raft.ServerAddre
 	a.notify(id, f)
 }
 
-// applied records that an entry was applied here.
+// applied records that an entry was applied locally and notifies the followers.
 func (a *commitNotifier) applied(l *raft.Log) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -79,7 +78,7 @@ func (a *commitNotifier) applied(l *raft.Log) {
 	}
 }
 
-// notify starts an announcement if the follower has a committed entry but does not know that it is committed. The
+// notify sends the commit index to a follower that has stored the entry but doesn't know yet that it is committed. The
 // caller must hold mu.
 func (a *commitNotifier) notify(id raft.ServerID, f *follower) {
 	c := a.committed
@@ -105,7 +104,7 @@ func (a *commitNotifier) notify(id raft.ServerID, f *follower) {
 	})
 }
 
-// close stops new announcements. Use sending to wait for the others.
+// close prevents new notifications. It doesn't wait for those in flight.
 func (a *commitNotifier) close() {
 	a.mu.Lock()
 	defer a.mu.Unlock()

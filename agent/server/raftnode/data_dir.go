@@ -15,12 +15,13 @@ import (
 )
 
 const (
-	// logCacheSize is the number of recent entries in memory for followers. The value is from raft's benchmarks.
+	// logCacheSize is the number of recent entries cached in memory for replication. The value comes from
+	// hashicorp/raft's benchmarks.
 	logCacheSize = 512
-	// retainSnapshots keeps a second snapshot in case the latest one is damaged.
+	// retainSnapshots keeps a second snapshot in case the latest one is corrupt.
 	retainSnapshots = 2
-	// writeTimeout is how long one write to raft.db may take. A leader whose disk hangs keeps its leadership but cannot
-	// commit anything (hashicorp/raft #503, #612, #614). So the process has to stop.
+	// writeTimeout is the time limit for a single write to raft.db. A leader with a stalled disk keeps its leadership
+	// but can't commit anything (hashicorp/raft #503, #612, #614), so the server exits when the limit is exceeded.
 	writeTimeout = 5 * time.Second
 )
 
@@ -34,11 +35,11 @@ type store struct {
 	bolt     *raftboltdb.BoltStore
 	snaps    *raft.FileSnapshotStore
 	marker   marker
-	hadState bool // it contained Raft state when it was opened
+	hadState bool // whether the directory contained Raft state when it was opened
 }
 
 // openStore locks and opens the data directory of a server. It rejects a directory that has lost data or belongs to
-// another server. If id is "", it accepts any server's directory that contains state. See Config.Volatile.
+// another server. If id is "", it accepts any server's directory that contains state. See Config.NoSync.
 func openStore(dir, id string, noSync bool, logger hclog.Logger) (*store, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("failed to create the data directory: %w", err)
@@ -49,7 +50,7 @@ func openStore(dir, id string, noSync bool, logger hclog.Logger) (*store, error)
 	}
 	s := &store{dir: dir, lock: lock}
 	if err := s.open(id, noSync, logger); err != nil {
-		s.close() // ignore its error, because err is more important
+		s.close() // report the original error, not the one from close
 		return nil, err
 	}
 	return s, nil
@@ -88,7 +89,8 @@ func (s *store) open(id string, noSync bool, logger hclog.Logger) error {
 	return s.verifyOwner(id, m)
 }
 
-// verifyOwner checks that raft.db belongs to the server id and matches the marker. In a new directory, it writes both.
+// verifyOwner checks that raft.db belongs to the given server and is consistent with the marker. In a new directory, it
+// initializes both files.
 func (s *store) verifyOwner(id string, m *marker) error {
 	path := filepath.Join(s.dir, raftFile)
 	owner, err := s.bolt.Get(serverKey)
@@ -142,7 +144,7 @@ func (s *store) lastIndex() (uint64, error) {
 	return last, nil
 }
 
-// updateMarker updates the marker.
+// updateMarker rewrites the marker file if any of its values have changed.
 func (s *store) updateMarker(clusterID string, index uint64, recovered bool) error {
 	if s.marker.ClusterID == clusterID && s.marker.Index == index && s.marker.Recovered == recovered {
 		return nil

@@ -10,7 +10,7 @@ import (
 	"cube/api"
 )
 
-// lockDir locks the data directory. The kernel releases the lock when the process ends.
+// lockDir locks the data directory. The kernel releases the lock when the process exits.
 func lockDir(dir string) (*os.File, error) {
 	path := filepath.Join(dir, lockFile)
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)

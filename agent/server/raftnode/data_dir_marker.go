@@ -20,13 +20,13 @@ const (
 	raftFile   = "raft.db"
 )
 
-// marker identifies the owner of a data directory and its progress. It is written after raft.db is created. So a marker
-// without a usable raft.db means that data was lost.
+// marker records which server owns a data directory and how far it has applied the log. It is written after raft.db is
+// created, so a marker without a usable raft.db indicates data loss.
 type marker struct {
 	Format    int
 	ServerID  string
 	ClusterID string // "" until the first entry is applied
-	Index     uint64 // an applied index, which raft.db and the snapshots must contain
+	Index     uint64 // raft.db or a snapshot must reach at least this index
 	Recovered bool   `json:",omitempty"` // see Node.Recovered
 }
 

@@ -17,7 +17,7 @@ import (
 )
 
 // checkRaftFile detects an empty or truncated raft.db before bbolt opens it. Otherwise, reading beyond the end of the
-// file would kill the process, and an empty file would look like a new server, which has forgotten its votes.
+// file would crash the process, and an empty file would make the server start afresh and forget its votes.
 func checkRaftFile(path string, m *marker) error {
 	info, err := os.Stat(path)
 	switch {
@@ -42,8 +42,9 @@ func checkRaftFile(path string, m *marker) error {
 	return nil
 }
 
-// checkBolt returns the size that the database should have. If the file is complete, it reads all pages. openBolt makes
-// bbolt read them as well, but in a separate goroutine, where a damaged page would kill the process.
+// checkBolt returns the expected size of the database and, unless the file is truncated, reads every page to detect
+// corruption. bbolt also scans the pages in openBolt, but does so in its own goroutine, where we can't recover from a
+// panic.
 func checkBolt(path string, have int64) (size int64, err error) {
 	defer recoverFault(&err)
 	defer guardFaults()()
@@ -59,7 +60,7 @@ func checkBolt(path string, have int64) (size int64, err error) {
 		return tx.ForEach(func(name []byte, b *bbolt.Bucket) error {
 			var last []byte
 			return b.ForEach(func(key, _ []byte) error {
-				// This prevents an endless loop if a damaged page refers to itself.
+				// This prevents an infinite loop if a corrupt page refers to itself.
 				if last != nil && bytes.Compare(last, key) >= 0 {
 					return fmt.Errorf("the keys of %q are out of order", name)
 				}
@@ -72,7 +73,7 @@ func checkBolt(path string, have int64) (size int64, err error) {
 }
 
 // openBolt opens raft.db. With NoFreelistSync, a commit does not write the list of free pages, which grows with the
-// log. Instead, bbolt scans the file when it opens it. A volatile file is not synced to disk.
+// log. Instead, bbolt scans the file when it opens it. If noSync is set, writes are not synced to disk.
 func openBolt(path string, noSync bool) (b *raftboltdb.BoltStore, err error) {
 	defer func() {
 		if err != nil {
@@ -94,7 +95,7 @@ func openBolt(path string, noSync bool) (b *raftboltdb.BoltStore, err error) {
 	})
 }
 
-// recoverFault converts panics into an error. bbolt panics on damaged pages and on faults in its memory map.
+// recoverFault converts panics into an error. bbolt panics on corrupt pages and on faults in its memory map.
 func recoverFault(err *error) {
 	if p := recover(); p != nil {
 		*err = fmt.Errorf("%v", p)

@@ -17,7 +17,7 @@ const (
 	// minFree is how much space must be free before a full disk is no longer considered full. This is enough for dozens
 	// of the largest entries, so that the server does not repeatedly become leader and fail.
 	minFree = 16 << 20
-	// minFreeShare is an alternative to minFree for small disks: this share of free space is enough, too.
+	// minFreeShare is the fraction of free space that is sufficient on disks too small for minFree.
 	minFreeShare = 0.05
 	// freeCheckInterval is how often to check for free space.
 	freeCheckInterval = time.Second
@@ -85,8 +85,8 @@ func (d *diskSpace) full() bool {
 	return false
 }
 
-// DiskFull reports whether an entry was not written because the leader's disk is full. The entry was then not sent to
-// any follower either, because leaders write first.
+// DiskFull reports whether an entry was not written because the leader's disk is full. Such an entry can't have reached
+// any follower, because the leader writes entries locally before replicating them.
 func DiskFull(err error) bool { return isFull(err) }
 
 // RequestPreVote implements raft.WithPreVote. It fails if the disk is full, so that this server does not start an

@@ -10,8 +10,8 @@ import (
 	"cube/api"
 )
 
-// watchedStore is raft.db with a watchdog. If a write takes longer than limit, it calls hung, and the write continues
-// to block. It also reports the result of writes to disk.
+// watchedStore wraps raft.db with a watchdog that reports a fatal error if a write exceeds the time limit. The write
+// itself stays blocked. Write errors are also passed to diskSpace so that it can detect a full disk.
 type watchedStore struct {
 	*raftboltdb.BoltStore
 	limit       time.Duration
@@ -21,10 +21,10 @@ type watchedStore struct {
 }
 
 // watchdogChecks is how many times the watchdog must fire before it reports a write. With a single timer, a suspended
-// process or machine would look like a hanging disk.
+// process or machine would look like a stalled disk.
 const watchdogChecks = 5
 
-// mustWrite handles errors from writing votes and terms, which would make raft panic. If the disk is full, mustWrite
+// mustWrite handles errors from writing votes and terms, which would make Raft panic. If the disk is full, mustWrite
 // stops the server cleanly instead and does not return.
 func (w *watchedStore) mustWrite(err error) error {
 	if !isFull(err) {
@@ -100,8 +100,8 @@ func (w *watchedStore) Set(key, value []byte) error {
 	return w.mustWrite(w.BoltStore.Set(key, value))
 }
 
-// SetUint64 implements raft.StableStore. The only voter waits for free space before it starts a new term. Otherwise, it
-// would repeatedly elect itself and fail.
+// SetUint64 implements raft.StableStore. A single-voter cluster waits for free space before it starts a new term.
+// Otherwise, it would repeatedly elect itself and fail.
 func (w *watchedStore) SetUint64(key []byte, value uint64) error {
 	if w.disk.wasFull.Load() && w.isOnlyVoter() {
 		w.disk.await()

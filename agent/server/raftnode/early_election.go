@@ -13,25 +13,25 @@ import (
 )
 
 const (
-	// dialAttempts is how often to try to connect to a leader whose connection has ended. A dying process may accept
-	// and reset a connection before it closes its port.
+	// dialAttempts is the number of times to redial the leader after losing its connection. An exiting process may
+	// still accept and reset connections before its port closes.
 	dialAttempts = 5
 	dialPause    = 20 * time.Millisecond
-	// probeTimeout is how long to wait for a leader that does not respond at all. Its machine may have failed, which
-	// the missing heartbeats will show.
+	// probeTimeout is the dial timeout for probing the leader. If its whole machine is down, the normal heartbeat
+	// timeout detects the failure instead.
 	probeTimeout = 200 * time.Millisecond
-	// maxApplyLag is how many committed entries a healthy server may have that it has not applied yet.
+	// maxApplyLag is the number of committed but unapplied entries above which a server is considered to be catching
+	// up.
 	maxApplyLag = 2048
 )
 
-// watchLeaderExit starts an election as soon as the leader's process has ended, without waiting for missing heartbeats.
-// The process has ended if a connection from it has ended and its address now refuses connections, because the kernel
-// only refuses connections if no process listens on the port.
+// watchLeaderExit starts an election as soon as the leader's process exits, rather than waiting for the heartbeat
+// timeout. It assumes that the process has exited if its connection drops and new connections are refused, which means
+// that nothing is listening on the port.
 //
-// This can only start an election earlier, not make it unsafe. It uses raft's own request for a leadership transfer,
-// and the candidate still needs a majority of votes and an up-to-date log. If a follower is wrong, for example because
-// a firewall refuses the connection, it costs the cluster one election. There is no second one, because the follower
-// only reacts to the end of another connection.
+// This doesn't affect safety. It uses Raft's own TimeoutNow request, and the candidate still needs a majority and an
+// up-to-date log. A false positive, such as a firewall rejecting connections, costs a single election, because the
+// check only runs again when another connection drops.
 func (n *Node) watchLeaderExit(ctx context.Context) error {
 	lastCampaignTerm := uint64(0)
 	for {
@@ -40,17 +40,17 @@ func (n *Node) watchLeaderExit(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		}
-		// The leader's connections end one after the other. A second election in the same term could end a leadership
-		// that this server has just won.
+		// The leader's connections drop one by one. Campaign only once per term, or a second election could depose this
+		// server right after it has won.
 		if n.CurrentTerm() != lastCampaignTerm {
 			lastCampaignTerm = max(lastCampaignTerm, n.takeOver(ctx))
 		}
 	}
 }
 
-// takeOver starts an election if the leader is gone. It returns the current term, or 0 if it did not start an election.
-// All followers notice the end of the leader at about the same time. So they take turns, to avoid split votes. Later
-// ones only get their turn if the earlier ones could not win, because they lack log entries.
+// takeOver starts an election if the leader has exited. It returns the current term, or 0 if it didn't start one. All
+// followers notice the exit at about the same time, so they stagger their campaigns to avoid split votes. A later
+// candidate only campaigns if the earlier ones lost, typically because their logs were behind.
 func (n *Node) takeOver(ctx context.Context) (term uint64) {
 	address, leader := n.LeaderWithID()
 	rank := n.electionRank(leader)
@@ -61,8 +61,8 @@ func (n *Node) takeOver(ctx context.Context) (term uint64) {
 	if !signal.Pause(ctx, time.Duration(rank)*n.config.HeartbeatTimeout/2) {
 		return 0
 	}
-	// If an earlier candidate did not get this server's vote, this server now has no leader and is in that candidate's
-	// term.
+	// An empty leader ID means that an earlier candidate has started a new term but hasn't won, so go ahead in that
+	// case too.
 	if _, now := n.LeaderWithID(); now != leader && now != "" || n.State() != raft.Follower {
 		return 0
 	}
@@ -71,8 +71,8 @@ func (n *Node) takeOver(ctx context.Context) (term uint64) {
 	return term
 }
 
-// electionRank returns this server's position among the possible successors of a leader, or -1 if its disk is full.
-// Servers that are not up to date come last.
+// electionRank returns this server's position in the order in which followers campaign, or -1 if its disk is full.
+// Servers that are catching up go last.
 func (n *Node) electionRank(leader raft.ServerID) int {
 	if n.disk.full() {
 		return -1
@@ -91,8 +91,8 @@ func (n *Node) electionRank(leader raft.ServerID) int {
 	return rank
 }
 
-// isCatchingUp reports whether this server is not up to date. Either it has no entry from the leader's term, or it is
-// still busy applying its log after a start and cannot respond.
+// isCatchingUp reports whether this server has no entry from the current term yet, or is still replaying its log after
+// a restart.
 func (n *Node) isCatchingUp() bool {
 	if n.CommitIndex() > n.AppliedIndex()+maxApplyLag {
 		return true

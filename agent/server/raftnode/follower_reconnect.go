@@ -7,14 +7,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// reconnectWait is the maximum wait for a server to come back. While raft's replication waits, it does not notice that
-// this server is no longer the leader.
+// reconnectWait limits how long replication blocks waiting for a follower to reconnect. While it is blocked, it can't
+// notice that this server has lost leadership.
 const reconnectWait = time.Minute
 
-// reconnects detects when an unreachable server is back. raft retries entries with pauses that double up to 10 s. So a
-// server that was away for some time would have to wait about as long again for its entries, and could not become
-// leader until then. Heartbeats are retried much more often. So failed requests wait here until a heartbeat has
-// succeeded, and raft counts only one failure.
+// reconnects resumes replication as soon as an unreachable follower comes back. Raft retries failed appends with an
+// exponential backoff of up to 10s, during which the follower can't catch up or become leader. Heartbeats are retried
+// much more often, so we block a failed append until a heartbeat succeeds. Raft then sees only a single failure and
+// barely backs off.
 type reconnects struct {
 	mu      sync.Mutex
 	waiters map[raft.ServerID]chan struct{} // closed after the next successful heartbeat
@@ -50,7 +50,7 @@ func (r *reconnects) reached(id raft.ServerID) {
 	}
 }
 
-// close ends all waits.
+// close unblocks all waiters.
 func (r *reconnects) close() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

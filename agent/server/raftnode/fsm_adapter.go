@@ -20,13 +20,13 @@ type adapter struct {
 	applied func(*raft.Log)     // called with the last entry of each batch
 	due     chan struct{}       // signaled when a snapshot is due
 
-	// Not locked: raft calls Apply, Snapshot and Restore from one goroutine.
+	// These fields need no lock because Raft calls Apply, Snapshot and Restore from a single goroutine.
 	fatalErr error
-	bytes    int64 // applied since the last snapshot
+	bytes    int64 // log bytes applied since the last snapshot
 
 	jitter   func(limit int64) int64
 	limit    atomic.Int64  // number of bytes after which a snapshot is due
-	restored atomic.Uint64 // index of the latest state from Restore
+	restored atomic.Uint64 // index of the most recently restored snapshot
 }
 
 var _ raft.BatchingFSM = (*adapter)(nil)
@@ -41,7 +41,7 @@ func newAdapter(m *fsm.Machine, fail func(error), audit func(*fsm.Snapshot)) *ad
 // Apply implements raft.FSM. The response is an fsm.Result.
 func (a *adapter) Apply(l *raft.Log) any {
 	if l.Type != raft.LogCommand {
-		return nil // raft handles configuration changes itself
+		return nil // Raft handles configuration changes itself
 	}
 	if a.fatalErr == nil {
 		c, err := fsm.Decode(l.Data)

@@ -2,7 +2,7 @@ package raftnode
 
 import "github.com/hashicorp/go-hclog"
 
-// quietLogger lowers raft's info messages to debug level. The server itself logs leader changes. Warnings and errors
+// quietLogger lowers Raft's info messages to debug level. The server itself logs leader changes. Warnings and errors
 // keep their level.
 type quietLogger struct{ hclog.Logger }
 

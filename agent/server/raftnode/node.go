@@ -16,17 +16,18 @@ import (
 
 const (
 	// trailingLogs is how many entries are kept after a snapshot, so that a follower that was briefly disconnected does
-	// not need the whole snapshot. This is raft's default. With a much lower number, a follower can be so slow to
-	// install a snapshot that it needs the next one (hashicorp/raft #697).
+	// not need the whole snapshot. This is Raft's default. With a much lower number, a slow follower can get stuck in a
+	// loop of installing snapshots (hashicorp/raft #697).
 	trailingLogs = 10240
-	// noSnapshotThreshold disables raft's own snapshots, which depend on the number of entries. See takeSnapshots.
+	// noSnapshotThreshold disables Raft's own snapshots, which depend on the number of entries. See takeSnapshots.
 	noSnapshotThreshold = 1 << 62
-	// markerInterval is how often the marker is written. It only detects a large loss of data, so it may lag behind.
+	// markerInterval is how often the marker is updated. The marker only has to detect major data loss, so it is
+	// allowed to lag behind.
 	markerInterval = 30 * time.Second
-	// snapshotRetry is the pause after a failed snapshot. The usual reasons are a full disk and an uncommitted
+	// snapshotRetry is the delay after a failed snapshot. The usual reasons are a full disk and an uncommitted
 	// configuration change.
 	snapshotRetry = time.Minute
-	// leadershipChanges is the capacity of the channel that reports leadership changes. raft blocks when it is full.
+	// leadershipChanges is the capacity of the channel that reports leadership changes. Raft blocks when it is full.
 	leadershipChanges = 64
 )
 
@@ -34,10 +35,10 @@ const (
 type Config struct {
 	Dir     string
 	ID      string
-	Machine *fsm.Machine // empty; only the Node may change it
+	Machine *fsm.Machine // must be empty, and must not be modified by the caller
 	Stream  *Stream
 	Timing  Timing
-	// NoSync disables syncing to disk, for data that is deleted when the process ends.
+	// NoSync disables fsync. It is only safe for throwaway data.
 	NoSync bool
 	Audit  func(*fsm.Snapshot) // receives the state after each entry; can be nil
 	Logger hclog.Logger
@@ -98,7 +99,7 @@ func Open(c Config) (*Node, error) {
 	return n, nil
 }
 
-// campaign starts an election immediately if this server is the only voter. Otherwise, raft would first wait for a
+// campaign starts an election immediately if this server is the only voter. Otherwise, Raft would first wait for a
 // leader's heartbeats. There cannot be another leader, because adding voters requires this server's vote.
 func (n *Node) campaign() {
 	if n.isOnlyVoter() {
@@ -120,14 +121,14 @@ func (n *Node) isOnlyVoter() (yes bool) {
 	return yes
 }
 
-// startElection starts an election.
+// startElection makes this server a candidate without waiting for the election timeout.
 func (n *Node) startElection() {
 	id := n.config.LocalID
 	n.transport.campaign(raft.RPCHeader{ProtocolVersion: n.config.ProtocolVersion, ID: []byte(id),
 		Addr: n.transport.EncodePeer(id, n.transport.LocalAddr())})
 }
 
-// start converts raft's panics on damaged logs into errors.
+// start starts Raft, converting panics caused by a corrupt log into errors.
 func (n *Node) start() (r *raft.Raft, err error) {
 	defer recoverFault(&err)
 	defer guardFaults()()
@@ -142,7 +143,7 @@ func raftConfig(c Config, lead chan<- bool) *raft.Config {
 	rc.LeaderLeaseTimeout = c.Timing.Lease
 	rc.CommitTimeout = c.Timing.Commit
 	rc.BatchApplyCh = true
-	rc.ShutdownOnRemove = false // calls to Apply would never return after raft shut itself down
+	rc.ShutdownOnRemove = false // calls to Apply would never return after Raft shut itself down
 	rc.TrailingLogs = trailingLogs
 	rc.SnapshotThreshold = noSnapshotThreshold
 	rc.SnapshotInterval = 24 * time.Hour
@@ -156,12 +157,12 @@ func raftConfig(c Config, lead chan<- bool) *raft.Config {
 // outdated, even if the modify index of a row has not changed.
 func (n *Node) RestoredAt() uint64 { return n.adapter.restored.Load() }
 
-// Recovered reports whether this server was made the only voter by Recover and has not started a new epoch since. A new
-// epoch is needed because IDs that the lost servers assigned may be lost. Call Renewed after starting it.
+// Recovered reports whether this server was made the only voter by Recover and has not started a new epoch since. The
+// new epoch prevents reuse of IDs that only the lost servers knew about. Call ClearRecovered once it has started.
 func (n *Node) Recovered() bool { return n.recovered.Load() }
 
-// ClearRecovered records the new epoch. If the server crashes before this is saved, it starts another epoch, which is
-// harmless.
+// ClearRecovered records that a new epoch has started. If the server crashes before this is persisted, it starts
+// another epoch, which is harmless.
 func (n *Node) ClearRecovered() { n.recovered.Store(false) }
 
 // fail makes Run return err. Only the first call has an effect.
@@ -188,9 +189,9 @@ func (n *Node) Bootstrap(servers []raft.Server) error {
 // Servers returns the servers in the latest configuration.
 func (n *Node) Servers() []raft.Server { return n.Raft.GetConfiguration().Configuration().Servers }
 
-// Run updates the marker and takes snapshots. It calls snapshot with the duration of each one. It returns nil when ctx
-// is done, and an error if the server must stop, because its disk hangs or because it cannot apply a log entry. After a
-// disk error, Close may never return, so the process should exit.
+// Run updates the marker and takes snapshots, reporting the duration of each snapshot to the callback. It returns nil
+// when ctx is done, or an error if the disk stalls or a log entry can't be applied. After a disk error, Close may block
+// forever, so the process should exit.
 func (n *Node) Run(ctx context.Context, snapshot func(time.Duration)) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
@@ -216,7 +217,7 @@ func (n *Node) markerLoop(ctx context.Context) error {
 			changed = n.machine.Watch(fsm.WatchKey{Table: fsm.TableAny})
 		}
 		if err := n.writeMarker(); isFull(err) {
-			n.disk.recordWrite(err) // the marker may lag behind
+			n.disk.recordWrite(err) // not fatal: the marker is allowed to lag behind
 		} else if err != nil {
 			return err
 		}
@@ -232,7 +233,7 @@ func (n *Node) markerLoop(ctx context.Context) error {
 	}
 }
 
-// writeMarker writes the marker. It is not safe for concurrent use.
+// writeMarker records the current applied index in the marker file. It is not safe for concurrent use.
 func (n *Node) writeMarker() error {
 	s := n.machine.Snapshot()
 	if s.ClusterID() == "" {
@@ -243,7 +244,7 @@ func (n *Node) writeMarker() error {
 
 // Close stops Raft, writes the marker and releases the data directory.
 func (n *Node) Close() error {
-	n.transport.reconnects.close() // otherwise, raft would wait for the blocked requests
+	n.transport.reconnects.close() // otherwise, Raft would wait for the blocked requests
 	close(n.disk.closing)
 	err := n.Raft.Shutdown().Error()
 	return errors.Join(err, n.transport.Close(), n.writeMarker(), n.store.close())

@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-// A snapshot is due when the log since the last one is as large as that snapshot, within these limits. The number of
-// entries would be a bad measure, because their sizes differ by a factor of 1000. A small state is written quickly, and
-// keeps the log short. That matters after a restart, because a server cannot vote while it replays its log.
+// A snapshot is triggered once the log has grown by the size of the previous snapshot, clamped to these bounds. We
+// count bytes rather than entries because entry sizes vary by a factor of 1000. Small states are cheap to snapshot, and
+// a short log speeds up restarts, during which a server can't vote.
 const (
 	minSnapshotBytes = 16 << 20
 	maxSnapshotBytes = 64 << 20
-	// throttleInterval is how long a snapshot is written between two pauses. Each pause is as long as the write before
-	// it. Snapshots are not urgent, and writing a million allocations would keep a core busy for seconds.
+	// throttleInterval is how long the snapshot writer runs before sleeping for the same amount of time. Snapshots
+	// aren't urgent, and writing a million allocations would otherwise tie up a core for seconds.
 	throttleInterval = 5 * time.Millisecond
-	// maxPause is the maximum pause, for example after a write that waited for a slow disk.
+	// maxPause caps the sleep time so that a slow disk write doesn't cause an equally long pause.
 	maxPause = 10 * throttleInterval
 )
 
@@ -24,11 +24,11 @@ func (a *adapter) setLimit(bytes int64) {
 	a.limit.Store(limit + a.jitter(limit))
 }
 
-// jitter returns a random addition to the limit. All servers apply the same entries, and should not write their
-// snapshots at the same time.
+// jitter returns a random amount to add to the snapshot threshold, so that the servers don't all take snapshots at the
+// same time.
 func jitter(limit int64) int64 { return rand.Int64N(limit / 2) }
 
-// count signals due when a snapshot is due, and again each time the log has grown by the limit.
+// count adds n bytes to the log size and requests a snapshot each time the size crosses a multiple of the threshold.
 func (a *adapter) count(n int) {
 	limit := a.limit.Load()
 	due := a.bytes / limit

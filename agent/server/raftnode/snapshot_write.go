@@ -52,7 +52,7 @@ func (c *counter) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// throttledWriter spends half of the time pausing, to leave CPU time for more urgent work.
+// throttledWriter sleeps half of the time to leave CPU for more urgent work.
 type throttledWriter struct {
 	w     io.Writer
 	began time.Time

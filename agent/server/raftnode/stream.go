@@ -10,21 +10,21 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Stream is raft's network layer. raft shares its port with other protocols, so the owner of the port passes raft's
+// Stream is Raft's network layer. Raft shares its port with other protocols, so the owner of the port passes Raft's
 // connections to Deliver.
 type Stream struct {
 	address string
 	dial    Dial
-	servers atomic.Pointer[func() []raft.Server] // current configuration; nil until raft is running
+	servers atomic.Pointer[func() []raft.Server] // current configuration; nil until Raft is running
 	conns   chan net.Conn
 	lost    chan struct{} // signaled when a connection from another server has ended
 	closed  chan struct{}
 
 	mu   sync.Mutex
-	open map[*streamConn]struct{} // nil when closed; raft does not close its connections itself
+	open map[*streamConn]struct{} // nil when closed; Raft does not close its connections itself
 }
 
-// streamConn is a connection that Stream.Close closes.
+// streamConn is a tracked connection that is closed along with its Stream.
 type streamConn struct {
 	net.Conn
 	stream   *Stream
@@ -49,13 +49,14 @@ func (c *streamConn) Close() error {
 	return c.Conn.Close()
 }
 
-// track adds a connection to those that Close closes. If the stream is already closed, it closes the connection.
+// track registers a connection to be closed on shutdown. If the stream is already closed, the connection is closed
+// immediately.
 func (s *Stream) track(conn net.Conn, accepted bool) (net.Conn, error) {
 	c := &streamConn{conn, s, accepted}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.open == nil {
-		conn.Close() // nobody will use it
+		conn.Close()
 		return nil, net.ErrClosed
 	}
 	s.open[c] = struct{}{}
@@ -74,7 +75,7 @@ func NewStream(address string, dial Dial) *Stream {
 		closed: make(chan struct{}), open: make(map[*streamConn]struct{})}
 }
 
-// Deliver passes an incoming connection to raft, or closes it if raft has shut down.
+// Deliver passes an incoming connection to Raft, or closes it if Raft has shut down.
 func (s *Stream) Deliver(c net.Conn) {
 	select {
 	case s.conns <- c:
@@ -109,7 +110,7 @@ func (s *Stream) Close() error {
 	return nil
 }
 
-// Addr implements net.Listener. It returns the address for other servers.
+// Addr implements net.Listener. It returns the advertised address.
 func (s *Stream) Addr() net.Addr { return streamAddr(s.address) }
 
 // Dial implements raft.StreamLayer.

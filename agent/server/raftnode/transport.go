@@ -9,21 +9,21 @@ import (
 )
 
 const (
-	// transportPool is the number of idle connections per server: one each for entries, heartbeats, announcements and
-	// votes.
+	// transportPool is the number of idle connections per server: one each for entries, heartbeats, commit
+	// notifications and votes.
 	transportPool = 4
-	// transportTimeout is the I/O timeout of a request. It is as long as a disk may hang before the server stops.
+	// transportTimeout is the I/O timeout for Raft RPCs. It matches the disk write timeout.
 	transportTimeout = writeTimeout
 )
 
-// guardedTransport extends raft's network transport:
+// guardedTransport extends Raft's network transport:
 //
 //   - A server with a full disk does not start elections (see diskSpace).
-//   - Followers learn immediately which entries are committed (see announcer).
+//   - Followers learn immediately which entries are committed (see commitNotifier).
 //   - Entries are resent as soon as a follower is back (see reconnects).
 //   - Only heartbeats from the current term bypass raft's main loop.
 //
-// The last point fixes hashicorp/raft #695. raft handles heartbeats on the connection's goroutine, so that disk writes
+// The last point fixes hashicorp/raft #695. Raft handles heartbeats on the connection's goroutine, so that disk writes
 // do not delay them. But a heartbeat from a newer term then changes the term while the main loop may be acting as
 // leader, and two servers could commit different entries at the same index.
 type guardedTransport struct {
@@ -35,7 +35,7 @@ type guardedTransport struct {
 	reconnects reconnects
 	closed     chan struct{}
 	once       sync.Once
-	done       sync.WaitGroup // the forward goroutine
+	done       sync.WaitGroup // tracks the forwarding goroutine
 }
 
 // newTransport returns a transport. The caller must close it.
@@ -69,7 +69,7 @@ func (t *guardedTransport) AppendEntries(id raft.ServerID, target raft.ServerAdd
 		}
 		return err
 	}
-	reached := t.reconnects.next(id) // called before the request, to include heartbeats that succeed while it fails
+	reached := t.reconnects.next(id) // subscribe first so that a heartbeat during the request isn't missed
 	err := t.NetworkTransport.AppendEntries(id, target, args, resp)
 	switch {
 	case err != nil:
@@ -80,12 +80,12 @@ func (t *guardedTransport) AppendEntries(id raft.ServerID, target raft.ServerAdd
 	return err
 }
 
-// isHeartbeat uses the same test as raft.
+// isHeartbeat reports whether a request is a heartbeat, using the same criteria as hashicorp/raft.
 func isHeartbeat(r *raft.AppendEntriesRequest) bool {
 	return len(r.Entries) == 0 && r.PrevLogEntry == 0 && r.PrevLogTerm == 0 && r.LeaderCommitIndex == 0
 }
 
-// forward passes requests to the channel that raft reads.
+// forward passes requests to the channel that Raft reads.
 func (t *guardedTransport) forward() {
 	in := t.NetworkTransport.Consumer()
 	for {
@@ -130,7 +130,7 @@ func (t *guardedTransport) sameTerm(rpc raft.RPC) bool {
 	return ok && term != nil && req.Term == (*term)()
 }
 
-// campaign makes raft start an election, using its request for a leadership transfer.
+// campaign triggers an election by sending a TimeoutNow request to the local Raft instance.
 func (t *guardedTransport) campaign(header raft.RPCHeader) {
 	t.enqueue(raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: header}, RespChan: make(chan raft.RPCResponse, 1)})
 }

@@ -10,25 +10,25 @@ import (
 )
 
 // Cursors contains an assignment cursor for each node that polls this server. A cursor knows which assignments its node
-// has received. So the cost of a poll only depends on the number of changes, and a row that changed only because the
+// has received, so the cost of a poll only depends on the number of changes, and a row that changed only because the
 // node reported its status is not sent back to the node.
 type Cursors struct {
 	mu    sync.Mutex
 	nodes map[string]*Cursor
 }
 
-// Cursor is what one incarnation of a node has received. Only one poll may use it at a time.
+// Cursor tracks the assignments that have been sent to one incarnation of a node. Only one poll may use it at a time.
 type Cursor struct {
-	Next time.Time // earliest time of the node's next answer with changes
+	Next time.Time // earliest time at which more changes may be sent
 
 	incarnation uint64
 	epoch       uint32
-	index       uint64              // index of the node's next poll if it has received everything
-	scanned     uint64              // no change up to this index concerns the node
-	received    map[api.ID]received // nil: not known yet
+	index       uint64              // index that the node's next poll is expected to send
+	scanned     uint64              // all changes up to this index have been sent or are irrelevant
+	received    map[api.ID]received // nil until loaded
 }
 
-// received is the part of an allocation that a node acts on.
+// received holds the allocation fields whose changes must be sent to the node.
 type received struct {
 	version           uint64
 	desired           api.Desired
@@ -38,8 +38,8 @@ type received struct {
 // NewCursors returns an empty set of cursors.
 func NewCursors() *Cursors { return &Cursors{nodes: make(map[string]*Cursor)} }
 
-// Take returns a node's cursor for one poll. If the node's index differs from that of its last answer, the node has
-// missed an answer or was restarted. The cursor then starts over from the node's index.
+// Take checks out a node's cursor for the duration of a poll. If the node's index doesn't match the last response, the
+// node missed that response or restarted, and the cursor is reset to the node's index.
 func (c *Cursors) Take(r *api.PollRequest) *Cursor {
 	c.mu.Lock()
 	n := c.nodes[r.Node]
@@ -57,7 +57,7 @@ func (c *Cursors) Take(r *api.PollRequest) *Cursor {
 	return n
 }
 
-// Put keeps a cursor for the node's next poll.
+// Put stores a cursor for the node's next poll.
 func (c *Cursors) Put(r *api.PollRequest, n *Cursor) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -90,7 +90,7 @@ func (n *Cursor) load(snapshot *fsm.Snapshot, r *api.PollRequest) {
 	}
 }
 
-// HasChanges reports whether there are changes that the node must receive.
+// HasChanges reports whether there are changes to send to the node.
 func (n *Cursor) HasChanges(snapshot *fsm.Snapshot, r *api.PollRequest) bool {
 	n.load(snapshot, r)
 	for row := range snapshot.NodeRows(r.Node, n.scanned) {
@@ -102,8 +102,8 @@ func (n *Cursor) HasChanges(snapshot *fsm.Snapshot, r *api.PollRequest) bool {
 	return false
 }
 
-// changed reports whether the node must receive a row. It already knows about instances that have ended, because it
-// reported their end.
+// changed reports whether a row needs to be sent to the node. Terminal allocations are skipped because the node
+// reported that status itself.
 func (n *Cursor) changed(row *api.AllocationRow) bool {
 	if row.Phase.Terminal() {
 		delete(n.received, row.ID)

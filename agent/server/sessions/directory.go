@@ -8,39 +8,38 @@ import (
 	"cube/internal/signal"
 )
 
-// serverTimeout is how long a server can miss its reports before its sessions count as unknown. This is enough for a
-// new connection to the leader and two attempts.
+// serverTimeout is how long a server can go without reporting before the status of its sessions is considered unknown.
+// It allows for reconnecting to the leader and two attempts.
 const serverTimeout = 10 * time.Second
 
-// InitialReportTimeout is how long a new leader waits for the other servers' sessions, if it needs to know them.
-// Servers usually report within one round trip.
+// InitialReportTimeout is how long a new leader waits for the other servers to report their sessions. This normally
+// takes one round trip.
 const InitialReportTimeout = 3 * time.Second
 
 const (
-	// offloadThreshold is the minimum number of sessions in the cluster at which the leader moves all of its own to
-	// other servers. Fewer sessions cost the leader almost nothing, and in a small cluster, a node may run on the same
-	// machine.
+	// offloadThreshold is the number of connected nodes at which the leader starts redirecting its nodes to the
+	// followers. Below that, serving nodes costs the leader very little, and a node may well be on the same machine.
 	offloadThreshold = 300
 	// OffloadDelay is how long to wait after an election before moving sessions away from the leader.
 	OffloadDelay = 5 * time.Second
 )
 
-// Directory contains the sessions of all nodes, from the reports of all servers. The leader creates a new one for each
-// leadership.
+// Directory is the leader's view of all node sessions, built from the servers' reports. It is recreated after every
+// election.
 type Directory struct {
-	Changed signal.Broadcast // signals changed sessions, and the first report of a server
+	Changed signal.Broadcast // notified when sessions change or a server reports for the first time
 	leader  string           // ID of this server
-	start   time.Time        // start of the leadership; the directory knows nothing about earlier times
+	start   time.Time        // when this server became the leader
 
 	mu       sync.Mutex
 	servers  map[string]*serverReports
 	nodes    map[string]*nodeContact
-	sessions int                     // number of sessions of all nodes
+	sessions int                     // total number of sessions
 	loads    map[string]api.NodeLoad // cache for Loads, created at loadsAt
 	loadsAt  time.Time
 }
 
-// serverReports is the state of one server's reports.
+// serverReports tracks the most recent report from a server.
 type serverReports struct {
 	boot, seq  uint64
 	lastReport time.Time
@@ -50,7 +49,7 @@ type nodeContact struct {
 	sessions []heldSession // usually one; more during a reconnect, or if two machines use the same ID
 	load     *api.NodeLoad
 	lostAt   time.Time // when the latest session ended; zero if none has ended
-	observed bool      // the end was reported by a running server
+	observed bool      // a live server reported the disconnect
 }
 
 type heldSession struct {
@@ -63,11 +62,11 @@ type Contact struct {
 	Connected bool
 	Since     time.Time // when the node disconnected; not set while it is connected
 	Observed  bool      // a running server reported when the node disconnected
-	LastSeen  time.Time // latest sign of life; zero if there was none during this leadership
-	Server    string    // server that has the session
+	LastSeen  time.Time // last contact; zero if there has been none since the election
+	Server    string    // server that the node is connected to
 }
 
-// NewDirectory returns an empty directory for a leadership of server leader that begins now.
+// NewDirectory returns an empty directory for a newly elected leader.
 func NewDirectory(leader string, now time.Time) *Directory {
 	return &Directory{leader: leader, start: now, servers: make(map[string]*serverReports),
 		nodes: make(map[string]*nodeContact)}
@@ -88,7 +87,7 @@ func (d *Directory) Report(r *api.SessionReport, now time.Time) *api.SessionAnsw
 		d.servers[r.Server] = s
 	}
 	if r.Full {
-		// If the server has restarted, it did not see how its old sessions ended. They are unknown, not lost.
+		// A restarted server can't know what happened to its old sessions, so don't treat them as observed disconnects.
 		changed = d.replace(r, known, now) || changed
 	}
 	*s = serverReports{boot: r.Boot, seq: r.Seq, lastReport: now}
@@ -107,8 +106,8 @@ func (d *Directory) Report(r *api.SessionReport, now time.Time) *api.SessionAnsw
 	return resp
 }
 
-// fairShare returns how many sessions each running server should have. With many sessions, the leader should have none.
-// The caller must hold d.mu.
+// fairShare returns the target number of sessions per live server, and whether the cluster is large enough that the
+// leader should have none. The caller must hold d.mu.
 func (d *Directory) fairShare(now time.Time) (share float64, offloadLeader bool) {
 	live, others := 0, 0
 	for id, s := range d.servers {
@@ -125,8 +124,8 @@ func (d *Directory) fairShare(now time.Time) (share float64, offloadLeader bool)
 	return float64(d.sessions) / float64(max(1, live)), false
 }
 
-// AllReported reports whether all these servers have reported their sessions, or have had enough time to. Until then, a
-// node may have a session that is not in the directory.
+// AllReported reports whether the given servers have all reported their sessions or InitialReportTimeout has expired.
+// Until then, the directory may be incomplete.
 func (d *Directory) AllReported(servers []string, now time.Time) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -138,7 +137,7 @@ func (d *Directory) AllReported(servers []string, now time.Time) bool {
 	return true
 }
 
-// replace ends all sessions of a server that are missing from its full report.
+// replace removes any of a server's sessions that are missing from its full report.
 func (d *Directory) replace(r *api.SessionReport, observed bool, now time.Time) (changed bool) {
 	type session struct {
 		node        string
@@ -225,7 +224,7 @@ func (d *Directory) Contact(node string, now time.Time) Contact {
 	return out
 }
 
-// ServerOf returns the server that has the session of this incarnation of a node, or "".
+// ServerOf returns the server that the given node incarnation is connected to, or "" if there is none.
 func (d *Directory) ServerOf(node string, incarnation uint64, now time.Time) string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -263,7 +262,8 @@ func (d *Directory) Load(node string) *api.NodeLoad {
 	return nil
 }
 
-// loadCacheTTL is how long Loads uses its cache. A busy leader needs the loads for every plan, but only to rank nodes.
+// loadCacheTTL is how long the result of Loads is cached. Every plan needs the node loads, but only for ranking, so
+// slightly stale values are fine.
 const loadCacheTTL = time.Second
 
 // Loads returns the loads of all nodes. They can be up to loadCacheTTL old. The caller must not change the map.
@@ -282,15 +282,15 @@ func (d *Directory) Loads(now time.Time) map[string]api.NodeLoad {
 	return d.loads
 }
 
-// Sessions returns the number of sessions of all servers.
+// Sessions returns the total number of sessions across all servers.
 func (d *Directory) Sessions() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.sessions
 }
 
-// NextTimeout returns the earliest time at which a server's sessions become unknown unless it reports again. It returns
-// zero if no server reports.
+// NextTimeout returns the earliest time at which a server will time out unless it reports again, or zero if no servers
+// are reporting.
 func (d *Directory) NextTimeout(now time.Time) time.Time {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// maxRate is how many requests of one kind per second a server accepts from all its nodes together. A request costs
-	// both sides 20 us of CPU time, so this is 5% of a core.
+	// maxRate is the target limit on polls or reports per second across all of a server's nodes. At 20µs of CPU time
+	// per request, this amounts to 5% of a core.
 	maxRate = 2500
 	// quietRate is the number of requests per second below which batching would save too little to justify a delay.
 	quietRate = maxRate / 10
@@ -26,8 +26,8 @@ const (
 // zero value is ready to use. It is safe for concurrent use.
 type Rate struct {
 	mu        sync.Mutex
-	perSecond float64 // smoothed
-	count     int     // since at
+	perSecond float64 // exponential moving average
+	count     int     // requests since the last update
 	at        time.Time
 }
 

@@ -10,17 +10,17 @@ import (
 	"cube/internal/signal"
 )
 
-// Link is the session of a node.
+// Link is a server's connection to a node.
 type Link interface {
 	Transport() http.RoundTripper
-	// Probe closes the session soon unless the node responds. It does not block.
+	// Probe pings the node in the background and closes the session if there is no response.
 	Probe()
 	Close() error
 }
 
 // Registry contains the node sessions of one server. It is safe for concurrent use.
 type Registry struct {
-	changed signal.Broadcast // signals changed sessions
+	changed signal.Broadcast // notified when a session is added or removed
 
 	mu           sync.Mutex
 	links        map[nodeIncarnation]*entry
@@ -31,8 +31,8 @@ type Registry struct {
 	redirectAll  bool                         // latest api.SessionAnswer.None
 }
 
-// nodeIncarnation is one incarnation of a node. A node can briefly have two, for example when its agent restarts. It
-// has two permanently if its data directory was copied.
+// nodeIncarnation identifies one run of a node's agent. Two incarnations can overlap briefly during a restart, or
+// indefinitely if the data directory was copied.
 type nodeIncarnation struct {
 	node        string
 	incarnation uint64
@@ -49,7 +49,8 @@ func NewRegistry() *Registry {
 		sessions: make(map[nodeIncarnation]bool), loads: make(map[nodeIncarnation]bool)}
 }
 
-// Add adds a session. If the same incarnation already has one, that one is closed. remove removes the session.
+// Add registers a session, closing any existing session for the same incarnation. It returns a function that
+// unregisters it.
 func (r *Registry) Add(node string, incarnation uint64, link Link) (remove func()) {
 	key := nodeIncarnation{node, incarnation}
 	e := &entry{link: link}
@@ -108,8 +109,8 @@ func (r *Registry) SetLoad(node string, incarnation uint64, load *api.NodeLoad) 
 	}
 }
 
-// tolerance is the maximum ratio of a server's sessions to its fair share. Nodes choose a server at random, and moving
-// sessions costs time.
+// tolerance is the factor by which a server may exceed its fair share of sessions. Some imbalance is expected because
+// nodes pick servers at random, and reconnecting isn't free.
 const tolerance = 1.25
 
 // Excess returns the fraction of this server's sessions that should move to other servers. It returns 0 if moving is
@@ -137,7 +138,7 @@ func (r *Registry) setShare(share float64, redirectAll bool) {
 	r.share, r.redirectAll = share, redirectAll
 }
 
-// Probe checks all sessions of a node.
+// Probe pings all of a node's sessions.
 func (r *Registry) Probe(node string) {
 	var links []Link
 	r.mu.Lock()
@@ -159,8 +160,8 @@ func (r *Registry) PingInterval() time.Duration {
 	return time.Duration(r.Len()) * time.Second / pingsPerSecond
 }
 
-// loadsPerSecond is the maximum number of reports per second with only a load. Loads are not urgent: they are only
-// displayed and used to rank nodes.
+// loadsPerSecond limits the rate of load-only reports. Load data isn't urgent, since it is only used for display and
+// for ranking nodes.
 const loadsPerSecond = 100
 
 // LoadInterval returns how often each node should report its load. It grows with the number of sessions.

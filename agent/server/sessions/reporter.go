@@ -11,17 +11,16 @@ import (
 )
 
 const (
-	// reportInterval is the interval between reports while no session changes. These reports show that the server is
-	// running.
+	// reportInterval is how often a server reports when nothing has changed. These reports act as heartbeats.
 	reportInterval = 2 * time.Second
 	// reportTimeout is how long the leader can take to respond. It needs only microseconds to process a report.
 	reportTimeout = 3 * time.Second
-	// reportRetry is the pause after a failed report.
+	// reportRetry is the delay after a failed report.
 	reportRetry = 250 * time.Millisecond
 )
 
-// Reporter sends a server's sessions to the leader. A new leader first gets all sessions, and then each change
-// immediately.
+// Reporter sends a server's sessions to the leader: the full list after each leader change, followed by incremental
+// updates.
 type Reporter struct {
 	Server   string
 	Boot     uint64 // changes each time the server starts
@@ -65,7 +64,7 @@ func (r *Reporter) Run(ctx context.Context) error {
 		case resp.Full:
 			last = ""
 			if report.Full {
-				signal.Pause(ctx, reportRetry) // unexpected: this report was already full
+				signal.Pause(ctx, reportRetry) // shouldn't happen: we just sent a full report
 			}
 			continue
 		}

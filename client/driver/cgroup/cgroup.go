@@ -1,4 +1,4 @@
-// Package cgroup reads the resource usage of control groups.
+// Package cgroup reads the resource usage of cgroups.
 package cgroup
 
 import (
@@ -12,18 +12,18 @@ import (
 	"cube/client/driver"
 )
 
-// Root is where control groups are mounted.
+// Root is where cgroups are mounted.
 const Root = "/sys/fs/cgroup"
 
-// Group contains the directories of a control group. In version 2, both fields are the same directory. Version 1 has
-// one directory for each controller.
+// Group contains the directories of a cgroup. In version 2, both fields are the same directory. Version 1 has one
+// directory for each controller.
 type Group struct {
-	Memory string // measures memory
-	CPU    string // directory of the controller that measures CPU time
+	Memory string // directory of the memory controller
+	CPU    string // directory of the CPU accounting controller
 }
 
-// Of returns the control group of a process. file is the process's cgroup file, such as /proc/1/cgroup, and root is
-// where control groups are mounted. ok is false if the group is unknown.
+// Of returns the cgroup of a process. file is the process's cgroup file, such as /proc/1/cgroup, and root is where
+// cgroups are mounted. ok is false if the group is unknown.
 func Of(file, root string) (g Group, ok bool) {
 	f, err := os.Open(file)
 	if err != nil {
@@ -74,8 +74,8 @@ func (g Group) Usage() (u driver.Usage, ok bool) {
 	return u, counted && counts
 }
 
-// readCounter reads a number from one of the group's files. The number is either the whole content of the file, or it
-// is on the line that begins with name.
+// readCounter reads an integer from a cgroup file. If name is set, it reads the value of that key; otherwise the file
+// must contain a single number.
 func readCounter(dir, file, name string) (n int64, ok bool) {
 	text, err := os.ReadFile(filepath.Join(dir, file))
 	if err != nil {

@@ -102,9 +102,8 @@ func (d *Driver) containerConfig(c *driver.Config, o *options) *container.Config
 	}
 }
 
-// hostConfig describes which parts of the machine the container can access. Tasks cannot get more than this: no
-// privileged mode, no host namespaces, no host directories except volumes, and no devices except those assigned to the
-// instance.
+// hostConfig defines the container's access to the host. Tasks can't use privileged mode or host namespaces, and can
+// only access their own volumes and devices.
 func hostConfig(c *driver.Config, o *options, init bool) *container.HostConfig {
 	memory, pids := c.Resources.Memory*mib, int64(pidsLimit)
 	network := container.NetworkMode("") // the engine's default bridge

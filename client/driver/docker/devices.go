@@ -14,8 +14,7 @@ import (
 // vendorNvidia is the vendor whose devices are requested by ID. NVIDIA's toolkit then adds them to the container.
 const vendorNvidia = "nvidia"
 
-// visibleNvidia is the environment variable that tells images and NVIDIA's runtime which devices are visible to the
-// container.
+// visibleNvidia is the environment variable that tells NVIDIA's runtime which devices are visible to the container.
 const visibleNvidia = "NVIDIA_VISIBLE_DEVICES"
 
 // fileAccess lets a container read and write a device file, but not create others. MKNOD is dropped for the same
@@ -40,8 +39,8 @@ func nvidiaIDs(c *driver.Config) []string {
 	return ids
 }
 
-// environment returns the program's environment variables. Images can select NVIDIA devices themselves, so environment
-// replaces their choice with the instance's devices.
+// environment returns the container's environment variables. Images often set NVIDIA_VISIBLE_DEVICES themselves, so it
+// is overridden with the devices assigned to the instance.
 func environment(c *driver.Config) map[string]string {
 	ids := nvidiaIDs(c)
 	if len(ids) == 0 {
@@ -69,11 +68,11 @@ func deviceFiles(c *driver.Config) []container.DeviceMapping {
 	return files
 }
 
-// deviceError explains how to fix a device that Docker could not add to the container. It returns "" if the engine's
-// message is about something else.
+// deviceError turns a device-related Docker error into an actionable message. It returns "" for unrelated errors.
 func deviceError(c *driver.Config, text string) string {
 	ids := nvidiaIDs(c)
-	// Skip the names of the outer layers. The useful text starts at nvidia-container-cli or nvidia-container-runtime.
+	// Skip the wrapping prefixes. The useful part of the error starts at nvidia-container-cli or
+	// nvidia-container-runtime.
 	toolkit := strings.Index(text, "nvidia-container-")
 	switch {
 	case len(ids) > 0 && strings.Contains(text, "could not select device driver"):

@@ -26,10 +26,11 @@ import (
 const Name = "docker"
 
 const (
-	// callTimeout limits calls that a healthy engine answers immediately. It is that long because every call takes
-	// seconds while a machine is starting dozens of containers.
+	// callTimeout is the timeout for API calls that normally return immediately. It is generous because any call can
+	// take seconds while the engine is starting dozens of containers.
 	callTimeout = 30 * time.Second
-	// fingerprintTimeout is shorter. An engine that takes longer to report its version cannot start containers either.
+	// fingerprintTimeout is the timeout for fingerprinting. An engine that is this slow to report its version can't
+	// start containers either.
 	fingerprintTimeout = 5 * time.Second
 	// pullTimeout is how long a pull may take without making progress.
 	pullTimeout = 60 * time.Second
@@ -55,11 +56,12 @@ type Driver struct {
 	negotiated  atomic.Bool
 	noInit      atomic.Bool // the engine does not have an init process
 
-	call time.Duration // callTimeout, pullTimeout and syncInterval, except in tests
+	// These default to callTimeout, pullTimeout and syncInterval. Tests override them.
+	call time.Duration
 	pull time.Duration
 	sync time.Duration
 
-	work sync.WaitGroup // starts that were abandoned by their caller
+	work sync.WaitGroup // tracks starts that may outlive their caller
 }
 
 var _ driver.Driver = (*Driver)(nil)
@@ -176,8 +178,8 @@ func (d *Driver) withTimeout(ctx context.Context) (context.Context, context.Canc
 		fmt.Errorf("docker has not answered for %v: %w", d.call, context.DeadlineExceeded))
 }
 
-// withStartTimeout limits how long it may take to open a stream. The caller must call begun when the stream is open.
-// After that, the stream only ends when ctx is done or cancel is called.
+// withStartTimeout returns a context whose timeout only applies to opening a stream. The caller must call opened once
+// the stream is established; after that, the context stays valid until it is canceled.
 func (d *Driver) withStartTimeout(
 	ctx context.Context,
 ) (stream context.Context, opened func(), cancel context.CancelFunc) {

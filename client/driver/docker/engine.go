@@ -68,7 +68,7 @@ func dial() (engine, error) {
 // Engine 19.03.
 const minAPIVersion = "1.40"
 
-// unreachable explains why the engine does not respond and how to fix that.
+// unreachable turns a connection error into a message that tells the user how to fix it.
 func unreachable(host string, err error) string {
 	where := strings.TrimPrefix(host, "unix://")
 	switch {
@@ -92,7 +92,7 @@ func unreachable(host string, err error) string {
 
 func hasText(err error, words string) bool { return strings.Contains(err.Error(), words) }
 
-// reason explains in one line why a call to the engine failed.
+// reason returns a one-line description of a failed Docker API call.
 func (d *Driver) reason(err error) string {
 	if client.IsErrConnectionFailed(err) {
 		return unreachable(d.engine.DaemonHost(), err)
@@ -100,7 +100,7 @@ func (d *Driver) reason(err error) string {
 	return reason(err)
 }
 
-// reason returns the engine's message in one line, without the layers that wrap it.
+// reason returns Docker's error message as a single line, with the wrapping prefixes removed.
 func reason(err error) string {
 	var request *url.Error
 	if errors.As(err, &request) {
@@ -110,7 +110,7 @@ func reason(err error) string {
 	text = strings.TrimPrefix(text, "Error response from daemon: ")
 	if hasText(err, "OCI runtime create failed") || hasText(err, execErrorPrefix) ||
 		hasText(err, "failed to create shim") {
-		// Each layer below the engine adds its own name. The innermost message is the useful one.
+		// containerd, the shim and runc each add a prefix. Only the innermost message is useful.
 		if i := strings.LastIndex(text, "caused: "); i >= 0 {
 			text = text[i+len("caused: "):]
 		}

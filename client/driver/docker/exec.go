@@ -28,7 +28,7 @@ import (
 )
 
 const (
-	// execKillTimeout is how long to wait for a command to end after SIGKILL.
+	// execKillTimeout is how long to wait for a command to exit after SIGKILL.
 	execKillTimeout = 5 * time.Second
 	// detachKeys replaces Docker's default, Ctrl-P Ctrl-Q, which would prevent shells from receiving Ctrl-P. Nobody is
 	// likely to type this sequence by accident.
@@ -39,7 +39,7 @@ const (
 //
 // The engine has no API to signal or stop such a command, so Exec signals its process directly. That only works if the
 // engine runs on this machine and the agent is allowed to signal its processes. Otherwise, signals are dropped, and if
-// ctx ends, the error says that the command may still be running.
+// ctx is done, the error says that the command may still be running.
 func (d *Driver) Exec(ctx context.Context, h driver.Handle, r *driver.ExecRequest) (int, error) {
 	if r.Stdin != nil {
 		defer r.Stdin.Close()
@@ -86,8 +86,8 @@ func (d *Driver) execError(ctx context.Context, h driver.Handle, err error) erro
 }
 
 // startExec starts the command and takes over the connection for its input and output. It replaces the SDK's
-// ContainerExecAttach (v28.5), which ignores its context while it waits for the engine's answer, and drops the engine's
-// error message.
+// ContainerExecAttach (v28.5), which ignores its context while it waits for the engine's response, and drops the
+// engine's error message.
 func (d *Driver) startExec(ctx context.Context, id string, r *driver.ExecRequest) (net.Conn, *bufio.Reader, error) {
 	callCtx, cancel := d.withTimeout(ctx)
 	defer cancel()
@@ -156,7 +156,7 @@ type execution struct {
 	stdout    errorFilter
 }
 
-// run copies input and output until the command has ended, and returns its exit code.
+// run copies input and output until the command has exited, and returns its exit code.
 func (x *execution) run(ctx context.Context) (int, error) {
 	var input sync.WaitGroup
 	if x.r.Stdin != nil {
@@ -236,7 +236,7 @@ func (x *execution) copyOutput() error {
 }
 
 // resize sets the size of the terminal. The engine delays the call until the command has started. If the command has
-// already ended, the call fails.
+// already exited, the call fails.
 func (x *execution) resize(ctx context.Context, size api.WindowSize) {
 	if !x.r.TTY || size == (api.WindowSize{}) {
 		return
@@ -250,7 +250,7 @@ func (x *execution) resize(ctx context.Context, size api.WindowSize) {
 	}
 }
 
-// kill kills the command and waits up to execKillTimeout for the end of its output. The error says why the command
+// kill kills the command and waits up to execKillTimeout for its output to close. It returns an error if the command
 // may still be running.
 func (x *execution) kill(output <-chan error) error {
 	killErr := x.signal(syscall.SIGKILL)
@@ -311,7 +311,7 @@ func (x *execution) inspect(ctx context.Context) (container.ExecInspect, error) 
 	return x.d.engine.ContainerExecInspect(ctx, x.id)
 }
 
-// awaitEnd waits until the engine reports that the command has ended.
+// awaitEnd waits until the engine reports that the command has exited.
 func (x *execution) awaitEnd(ctx context.Context) (container.ExecInspect, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -319,7 +319,7 @@ func (x *execution) awaitEnd(ctx context.Context) (container.ExecInspect, error)
 		filters.Arg("event", "die"))
 	messages, errs := x.d.engine.Events(ctx, events.ListOptions{Filters: f})
 	for {
-		// Inspect the command after subscribing, so that its end cannot be missed.
+		// Inspect the command after subscribing, so that its exit cannot be missed.
 		i, err := x.inspect(ctx)
 		if err != nil || !i.Running {
 			return i, err

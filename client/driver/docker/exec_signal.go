@@ -16,7 +16,7 @@ import (
 // as running before its process exists, and sends no event once the process has started.
 const startPause = 10 * time.Millisecond
 
-// signal sends a signal to the command and its child processes. It does nothing if the command has ended.
+// signal sends a signal to the command and its child processes. It does nothing if the command has exited.
 func (x *execution) signal(n syscall.Signal) error {
 	ctx, cancel := context.WithTimeout(context.Background(), execKillTimeout)
 	defer cancel()
@@ -44,7 +44,7 @@ func (x *execution) signal(n syscall.Signal) error {
 }
 
 // signalGroup sends a signal to the process group that pid leads. It first checks that the process belongs to the
-// container, because the PIDs of a remote engine belong to other processes on this machine.
+// container, because a PID reported by a remote engine could match an unrelated local process.
 func signalGroup(pid int, container string, n syscall.Signal) error {
 	fd, err := unix.PidfdOpen(pid, 0)
 	if errors.Is(err, unix.ESRCH) {
@@ -54,7 +54,7 @@ func signalGroup(pid int, container string, n syscall.Signal) error {
 		return fmt.Errorf("failed to open its process: %w", err)
 	}
 	defer unix.Close(fd)
-	// If the process still exists after this file has been read, the file belongs to it.
+	// To guard against PID reuse, read the file first and then check that the process is still alive.
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
 	if err != nil || !strings.Contains(string(text), container) {
 		return errors.New("its process is not visible from here")

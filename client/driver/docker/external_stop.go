@@ -17,14 +17,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// eventHistorySize is how many events an engine keeps. It forgets all of them when it restarts.
+// eventHistorySize is the number of past events that Docker retains. The history is lost when the daemon restarts.
 const eventHistorySize = 256
 
 // wasInterrupted reports whether a container that exited with code 0 was told to stop, by "docker stop" or because the
-// engine shut down. Many programs exit with code 0 then, although they have not finished their work.
+// engine shut down. Many programs exit with code 0 in that case even though their work is incomplete.
 //
-// The engine's events show who sent a signal. If the engine has no events of the container, it has restarted since the
-// end of the container. The container then probably ended because of that.
+// Docker's event history shows whether the container was signaled. If there are no events for the container, the daemon
+// has restarted since it exited, and the restart is the likely cause.
 func (d *Driver) wasInterrupted(ctx context.Context, c container.InspectResponse) (bool, error) {
 	s := c.State
 	if !hasEnded(s) || s.ExitCode != 0 || s.OOMKilled {
@@ -41,10 +41,10 @@ func (d *Driver) wasInterrupted(ctx context.Context, c container.InspectResponse
 	}
 	all := 0
 	err = d.pastEvents(ctx, s.StartedAt, filters.NewArgs(), func(events.Message) { all++ })
-	return all < eventHistorySize, err // otherwise, newer events may have replaced those of the container
+	return all < eventHistorySize, err // if the history is full, the container's events may simply have been evicted
 }
 
-// pastEvents calls visit for each event that the engine still has.
+// pastEvents calls visit for each matching event in Docker's event history.
 func (d *Driver) pastEvents(ctx context.Context, since string, f filters.Args, visit func(events.Message)) error {
 	ctx, cancel := d.withTimeout(ctx)
 	defer cancel()
@@ -65,8 +65,8 @@ func (d *Driver) pastEvents(ctx context.Context, since string, f filters.Args, v
 	}
 }
 
-// isStopSignal reports whether a signal asks a program to end. Others, such as SIGHUP, often have another purpose.
-// number is the signal in an event, and stopSignal is the one that "docker stop" sends to the container.
+// isStopSignal reports whether the signal number from a kill event is a request to terminate, as opposed to something
+// like SIGHUP. stopSignal is the signal that "docker stop" sends to this container.
 func isStopSignal(number, stopSignal string) bool {
 	n, err := strconv.Atoi(number)
 	if err != nil {

@@ -11,10 +11,9 @@ import (
 	"cube/client/driver"
 )
 
-// needsInit reports whether a container needs Docker's init process as process 1. Init reaps processes whose parent has
-// exited. Without it, such processes fill the process table as zombies, for example if an exec check leaves child
-// processes behind. Containers that start an init program of their own don't get Docker's, because most of these
-// programs only work as process 1.
+// needsInit reports whether to run Docker's init process as PID 1. Without an init process to reap them, orphaned
+// processes (left behind by exec checks, for example) pile up as zombies. Containers that run their own init don't get
+// Docker's, because most init systems only work as PID 1.
 func (d *Driver) needsInit(ctx context.Context, c *driver.Config, o *options) (bool, error) {
 	if o.init != nil {
 		return *o.init, nil

@@ -27,7 +27,7 @@ import (
 const keepLines = 10000
 
 // Logs streams an allocation's output; see driver.Driver. With Follow, it follows the latest container until that
-// container ends. Later containers are not included.
+// container exits. Later containers are not included.
 func (d *Driver) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) (io.ReadCloser, error) {
 	if err := d.negotiate(ctx); err != nil {
 		return nil, err
@@ -44,7 +44,7 @@ func (d *Driver) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) 
 	}), nil
 }
 
-// runs returns the allocation's main containers, or those of a sidecar or hook, starting with the oldest run.
+// runs returns the containers of an allocation's main task, or of the named sidecar or hook, oldest first.
 func (d *Driver) runs(ctx context.Context, allocation api.ID, part string) ([]container.Summary, error) {
 	all, err := d.list(ctx, filters.Arg("label", labelAlloc+"="+d.text.Format(allocation)))
 	if err != nil {
@@ -100,7 +100,7 @@ func (d *Driver) writeLogs(
 	return resp.EndHistory()
 }
 
-// follow forwards the output that a container has written after the time last, until the container ends.
+// follow streams a container's output after the given time until the container exits.
 func (d *Driver) follow(ctx context.Context, id string, last time.Time, fn func(transcript.Record) error) error {
 	return d.read(ctx, id, container.LogsOptions{Follow: true, Tail: "all", Since: since(last)},
 		func(r transcript.Record) error {
@@ -125,7 +125,7 @@ func (d *Driver) history(
 	ctx context.Context, id string, r api.LogRequest, fn func(transcript.Record) error,
 ) (last time.Time, err error) {
 	if !r.Since.IsZero() {
-		last = r.Since.Add(-1) // r.Since is inclusive, but follow skips lines up to last
+		last = r.Since.Add(-1) // r.Since is inclusive, whereas last is exclusive
 	}
 	if r.Tail < 0 {
 		err = d.read(ctx, id, container.LogsOptions{Tail: "all", Since: since(last)},
@@ -135,8 +135,8 @@ func (d *Driver) history(
 			})
 		return last, err
 	}
-	// The engine counts the lines of both streams together. If only one stream is requested, ask for more and more
-	// lines until there are enough.
+	// Docker's tail option counts stdout and stderr lines together. If only one stream was requested, keep increasing
+	// the tail size until we have enough lines.
 	for tail := 2*r.Tail + 1; ; tail *= 8 {
 		o := container.LogsOptions{Tail: strconv.Itoa(tail), Since: since(last)}
 		if tail >= keepLines {

@@ -12,15 +12,15 @@ import (
 	"cube/client/driver"
 )
 
-// The engine's out-of-memory event can arrive this long before or after the container ends. If an event is older, the
-// main process has survived it.
+// An OOM event is attributed to a container's exit if it falls within this window around the exit. An older event means
+// that the main process survived the OOM kill.
 const (
 	oomEarly = time.Second
 	oomLate  = 200 * time.Millisecond
 )
 
-// checkOOM sets OOMKilled if the engine sent an out-of-memory event for the container. The engine learns about the kill
-// and about the exit separately, and only sets OOMKilled itself if it learns about the kill first.
+// checkOOM sets OOMKilled if the engine sent an out-of-memory event for the container. Docker's own flag is racy: it is
+// only set if the OOM notification arrives before the exit notification.
 func (d *Driver) checkOOM(ctx context.Context, id string, s *container.State) {
 	if !hasEnded(s) || s.OOMKilled || s.ExitCode != 128+int(syscall.SIGKILL) {
 		return
@@ -39,9 +39,9 @@ func (d *Driver) checkOOM(ctx context.Context, id string, s *container.State) {
 	}
 }
 
-// exitOf returns how the container ended. Docker reports a process that was killed by a signal with the exit code 128
-// plus the signal number. This cannot be distinguished from a program that exits with such a code. If a container runs
-// out of memory while it starts, the engine only reports that it was killed.
+// exitOf returns the container's exit status. Docker reports a process that was killed by a signal with the exit code
+// 128 plus the signal number. This cannot be distinguished from a program that exits with such a code. If a container
+// runs out of memory while it starts, the engine only reports that it was killed.
 func exitOf(s *container.State) driver.Exit {
 	x := driver.Exit{Code: s.ExitCode, OOM: s.OOMKilled, Message: s.Error, FinishedAt: parseTime(s.FinishedAt)}
 	if n := s.ExitCode - 128; n > 0 && n < 65 {

@@ -12,7 +12,7 @@ import (
 // Default limits for a container's log.
 const (
 	logFileSize = 10 * mib // together with logFiles, this limits how much disk space a service can fill with its output
-	logFiles    = 2        // the older file is kept when a new one is started, so there is always some history
+	logFiles    = 2        // keep the previous file on rotation so that there is always some history
 )
 
 // options is a task's parsed config block.
@@ -30,8 +30,8 @@ type options struct {
 	tmpfs       map[string]string // mount options by path
 }
 
-// parseOptions checks a config block against the driver's table of options, and then checks the values that the table
-// does not cover.
+// parseOptions validates a config block against the driver's option schema, then applies the checks that the schema
+// can't express.
 func parseOptions(values map[string]any) (*options, error) {
 	if err := api.CheckOptions(Name, values); err != nil {
 		return nil, err

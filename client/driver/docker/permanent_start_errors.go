@@ -9,7 +9,7 @@ import (
 	"cube/client/driver"
 )
 
-// startError determines the kind of failure from the engine's message.
+// startError classifies a failed container start based on Docker's error message.
 func startError(c *driver.Config, text string) error {
 	if strings.Contains(text, "address already in use") || strings.Contains(text, "port is already allocated") {
 		port := takenPort(c, text)
@@ -17,7 +17,7 @@ func startError(c *driver.Config, text string) error {
 			Err: fmt.Errorf("port %d of %s is in use by another program", port, c.Address)}
 	}
 	if problem := deviceError(c, text); problem != "" {
-		return startFailed(true, errors.New(problem)).err // retrying cannot help until the machine is fixed
+		return startFailed(true, errors.New(problem)).err // retrying won't help until the machine is fixed
 	}
 	// These errors are permanent, because the command, user or address is wrong.
 	permanent := false

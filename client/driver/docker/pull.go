@@ -57,8 +57,8 @@ func (d *Driver) pullImage(ctx context.Context, name string, progress driver.Pro
 	return pullError(name, err, d.reason(err))
 }
 
-// receive reads the engine's progress messages until the pull is complete. It calls moved for each message, with the
-// new text for users, or "" if the text is unchanged.
+// receive reads Docker's progress messages until the pull completes. It calls onProgress for every message, passing the
+// updated status line or "" if it hasn't changed.
 func (d *Driver) receive(ctx context.Context, name, auth string, onProgress func(message string)) error {
 	body, err := d.engine.ImagePull(ctx, name, image.PullOptions{RegistryAuth: auth})
 	if err != nil {
@@ -108,15 +108,15 @@ func (l layers) add(name string, m *jsonmessage.JSONMessage) string {
 	return fmt.Sprintf("pulling %s: %d of %d MiB", name, current/mib, (total+mib-1)/mib)
 }
 
-// pullError explains in one line why an image could not be pulled.
+// pullError classifies a failed pull and gives it a one-line message.
 func pullError(name string, err error, text string) error {
-	// A proxy in front of the registry can answer "404 page not found" while the registry restarts. And "permission
-	// denied" is a problem with the engine's own files.
+	// Ignore two misleading phrases: a proxy may return "404 page not found" while the registry is restarting, and
+	// "permission denied" refers to Docker's local files.
 	relevant := strings.NewReplacer("page not found", "", "permission denied", "").Replace(text)
 	hasAny := func(words ...string) bool {
 		return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(relevant, w) })
 	}
-	// Docker Hub gives the same answer for missing images and for private ones.
+	// Docker Hub returns the same error for missing and private images.
 	missing := errdefs.IsNotFound(err) || hasAny("pull access denied", "manifest unknown", "not found",
 		"repository does not exist")
 	denied := errdefs.IsUnauthorized(err) || errdefs.IsPermissionDenied(err) ||

@@ -23,8 +23,8 @@ type startResult struct {
 
 // Start creates and starts a container; see driver.Driver. It pulls the image if the engine does not have it.
 //
-// The engine cannot cancel a request. If ctx ends while a container is being created, Start returns immediately and the
-// container is removed as soon as it exists. Until then, other calls for this instance wait.
+// Docker API requests can't be canceled once sent. If ctx is done while a container is being created, Start returns
+// immediately and the container is removed as soon as it exists. Until then, other calls for this instance wait.
 func (d *Driver) Start(
 	ctx context.Context, c *driver.Config, progress driver.Progress,
 ) (driver.Handle, time.Time, error) {
@@ -55,7 +55,7 @@ func (d *Driver) Start(
 		err = r.err
 	case <-ctx.Done():
 	}
-	if ctx.Err() != nil { // this also explains any other error
+	if ctx.Err() != nil { // any other error is probably a result of the cancellation
 		err = fmt.Errorf("failed to start container %s: %w", d.name(c.Key), ctx.Err())
 	}
 	return driver.Handle{}, time.Time{}, err
@@ -111,7 +111,7 @@ func (d *Driver) run(ctx context.Context, c *driver.Config, r *startResult) erro
 	return nil
 }
 
-// maxCreateAttempts is how many times create retries if another container already has the name.
+// maxCreateAttempts limits the attempts to create a container when its name is already taken.
 const maxCreateAttempts = 3
 
 // create creates the container, or finds an existing one.
@@ -126,7 +126,7 @@ func (d *Driver) create(ctx context.Context, c *driver.Config, o *options, progr
 		switch {
 		case err == nil:
 			return startResult{id: created, fresh: true}
-		case isNotFound(err) && !pulled: // nothing but the image can be missing
+		case isNotFound(err) && !pulled: // a 404 here can only mean that the image is missing
 			pulled = true
 			if err := d.pullImage(ctx, c.Image, progress); err != nil {
 				return startResult{err: err}
@@ -156,8 +156,8 @@ func (d *Driver) tryCreate(ctx context.Context, c *driver.Config, o *options, na
 	return created.ID, err
 }
 
-// adopt inspects the container that already has the name. If its labels match and it has been started, it is the
-// instance. Otherwise, adopt removes the container and returns false for done, so that the name can be used.
+// adopt handles a container name conflict. If the existing container has matching labels and has been started, it is
+// reused. A stale Cube container is removed instead, and done is false to tell the caller to retry.
 func (d *Driver) adopt(ctx context.Context, c *driver.Config, name string) (r startResult, done bool) {
 	i, err := d.inspect(ctx, name)
 	if isNotFound(err) {

@@ -12,7 +12,7 @@ import (
 	"cube/client/driver"
 )
 
-// killTimeout is how long to wait for a container to end after SIGKILL. Its processes can be stuck in the kernel.
+// killTimeout is how long to wait for a container to exit after SIGKILL. Its processes can be stuck in the kernel.
 const killTimeout = 15 * time.Second
 
 // Stop signals the container and kills it after the timeout; see driver.Driver. It does not lock the instance, so
@@ -94,7 +94,7 @@ func (d *Driver) await(ctx context.Context, id string, condition container.WaitC
 		return fmt.Errorf("failed to wait for container %.12s: %w", id, err)
 	case <-ctx.Done():
 		cancel()
-		select { // one result must be received, or the SDK's goroutine leaks
+		select { // drain one result, or the SDK's goroutine leaks
 		case <-results:
 		case <-errs:
 		}

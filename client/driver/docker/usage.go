@@ -18,9 +18,9 @@ func (d *Driver) notRunning(h driver.Handle) error {
 	return api.Errorf(api.CodeConflict, "instance %s is not running", d.text.Format(h.Key.Allocation))
 }
 
-// Usage returns a container's current resource usage; see driver.Driver. It reads the container's control group,
-// because the engine only collects statistics once a second and makes callers wait for them. If the engine is on
-// another machine, Usage asks the engine.
+// Usage returns a container's current resource usage; see driver.Driver. It reads the container's cgroup, because the
+// engine only collects statistics once a second and makes callers wait for them. If the engine is on another machine,
+// Usage asks the engine.
 func (d *Driver) Usage(ctx context.Context, h driver.Handle) (driver.Usage, error) {
 	if err := d.negotiate(ctx); err != nil {
 		return driver.Usage{}, err
@@ -58,7 +58,7 @@ func (d *Driver) engineUsage(ctx context.Context, h driver.Handle) (driver.Usage
 		return driver.Usage{}, fmt.Errorf("failed to read the usage of container %.12s: %w", h.Data, err)
 	}
 	if s.Read.IsZero() || s.MemoryStats.Usage == 0 {
-		return driver.Usage{}, d.notRunning(h) // the engine reports zero if the container has ended
+		return driver.Usage{}, d.notRunning(h) // the engine reports zero if the container has exited
 	}
 	files, ok := s.MemoryStats.Stats["total_inactive_file"] // cgroup v1
 	if !ok {

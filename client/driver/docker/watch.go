@@ -17,7 +17,7 @@ const (
 	// syncInterval limits how long an exit can go unnoticed if the engine's event is lost. Events are fast but not
 	// reliable.
 	syncInterval = 15 * time.Second
-	// retryAfter is the pause between attempts while the engine does not respond.
+	// retryAfter is the delay between retries while Docker is unresponsive.
 	retryAfter = time.Second
 	// maxInspections limits concurrent requests. The limit is high enough that one slow response does not delay the
 	// others.
@@ -109,7 +109,7 @@ func hasEnded(s *container.State) bool {
 }
 
 // watcher is the state of one Watch call. It is only used by the goroutine of that call. Requests run in separate
-// goroutines and send their results to answers.
+// goroutines and report back on the results channel.
 type watcher struct {
 	d         *Driver
 	ended     func(driver.Handle, driver.Exit)
@@ -130,8 +130,8 @@ type candidate struct {
 	handle driver.Handle
 }
 
-// watchResult is the result of a request. If of is nil, the answer contains a list of containers. Otherwise, it
-// contains the state of one container.
+// watchResult is the result of a background request: either the state of a single container or, if container is nil, a
+// container list.
 type watchResult struct {
 	container *candidate
 	list      []container.Summary
@@ -194,7 +194,7 @@ func (w *watcher) follow(ctx context.Context) {
 	}
 }
 
-// pause waits before the next attempt. Meanwhile, it keeps handling answers.
+// pause waits before the next attempt while continuing to process results.
 func (w *watcher) pause(ctx context.Context) {
 	t := time.NewTimer(retryAfter)
 	defer t.Stop()
@@ -210,7 +210,7 @@ func (w *watcher) pause(ctx context.Context) {
 	}
 }
 
-// failed logs the first failure in a series.
+// failed logs an error, suppressing repeats until the watch recovers.
 func (w *watcher) failed(err error) {
 	if !w.warned {
 		w.d.log.Warn("failed to watch containers; retrying", "error", err)
@@ -264,7 +264,7 @@ func (w *watcher) next(ctx context.Context) {
 			}
 			w.d.checkOOM(ctx, c.id, full.State)
 			interrupted, err := w.d.wasInterrupted(ctx, full)
-			if err != nil && ctx.Err() == nil { // the end of the container is more important than its cause
+			if err != nil && ctx.Err() == nil { // report the exit even if we can't determine its cause
 				w.d.log.Warn("failed to check whether a container was stopped", "container", c.id, "error", err)
 			}
 			return watchResult{container: &c, state: full.State, interrupted: interrupted}

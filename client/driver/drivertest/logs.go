@@ -260,7 +260,7 @@ func outOfMemory(b *bench) {
 	c := b.config(Program{Memory: 256, Lines: 1})
 	c.Resources.Memory = 32
 	h, _ := b.start(d, c)
-	// If a container ends while it is starting, Docker does not find out why it was killed.
+	// If a container exits while it is starting, Docker does not find out why it was killed.
 	b.awaitOutput(d, h.Key.Allocation, "out 1\n")
 	b.stop(d, h, "SIGUSR1", patience)
 	if x := e.of(h); !x.OOM {

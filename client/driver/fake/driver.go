@@ -145,7 +145,7 @@ func (d *Driver) find(h driver.Handle) *instance {
 	return nil
 }
 
-// Stop ends an instance in the way its script defines.
+// Stop stops an instance according to its script.
 func (d *Driver) Stop(ctx context.Context, h driver.Handle, signal string, timeout time.Duration) error {
 	if err := d.injectFaults(ctx, "stop", h.Key); err != nil {
 		return err

@@ -23,7 +23,7 @@ type Engine struct {
 	mu      sync.Mutex // guards the fields below
 	owners  map[driver.Owner]*owner
 	due     deadlines
-	timer   *time.Timer // fires at the first deadline; nil until there is one
+	timer   *time.Timer // fires at the earliest deadline; created lazily
 	serial  uint64
 	scripts scripts
 	ports   map[int]bool
@@ -39,7 +39,7 @@ type owner struct {
 	watches   []*watch
 }
 
-// source identifies the output of an allocation's main instances, or that of a sidecar or hook.
+// source identifies a log source: an allocation's main task, or one of its sidecars or hooks.
 type source struct {
 	allocation api.ID
 	part       string
@@ -60,7 +60,7 @@ type watch struct {
 	ended func(driver.Handle, driver.Exit)
 }
 
-// instance is one run. It is kept small, because simulations run a million instances.
+// instance is a simulated container. It is kept small because simulations run a million of them.
 type instance struct {
 	owner   *owner
 	key     driver.Key
@@ -92,7 +92,7 @@ func NewEngine() *Engine {
 // Driver returns a driver for the owner's instances.
 func (e *Engine) Driver(o driver.Owner) *Driver { return &Driver{engine: e, owner: o} }
 
-// Kill ends an allocation's main instance, whatever its owner, as if it had exited with x. It returns false if no
+// Kill makes an allocation's main instance exit with the given status, regardless of its owner. It returns false if no
 // instance is running.
 func (e *Engine) Kill(allocation api.ID, x driver.Exit) (ok bool) {
 	return e.KillPart(allocation, "", x)
@@ -161,8 +161,7 @@ func (e *Engine) Count() (all, running int) {
 	return all, running
 }
 
-// TakePort simulates another program that starts or stops using a host port. Instances that need this port fail to
-// start.
+// TakePort simulates another program binding or releasing a host port. Instances that need a bound port fail to start.
 func (e *Engine) TakePort(port int, taken bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -177,8 +176,8 @@ func (e *Engine) Break(reason string) {
 	e.broken = reason
 }
 
-// Hang calls wait before each start, stop, remove and list (with a zero key). The driver's call continues when the
-// returned channel is closed or the context is done. If the channel is nil, it continues immediately.
+// Hang installs a hook that runs before each start, stop, remove and list call (list passes a zero key). The call
+// blocks until the returned channel is closed or its context is done. A nil channel doesn't block.
 func (e *Engine) Hang(wait func(op string, key driver.Key) <-chan struct{}) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -226,7 +225,8 @@ func (i *instance) view() driver.Instance {
 	return in
 }
 
-// end ends an instance. The caller must hold mu, and must call tell after releasing it to notify the watchers.
+// end marks an instance as exited. The caller must hold mu, and must call notify after unlocking to inform the
+// watchers.
 func (e *Engine) end(i *instance, x driver.Exit) (notify func()) {
 	e.cancel(i)
 	if x.FinishedAt.IsZero() {
@@ -263,7 +263,7 @@ func (i *instance) wait() <-chan struct{} {
 	return i.gone
 }
 
-// scheduleExit makes the instance end after d, unless it already ends sooner. The caller must hold mu.
+// scheduleExit makes the instance exit after d, unless it is already due to exit sooner. The caller must hold mu.
 func (e *Engine) scheduleExit(i *instance, d time.Duration, x driver.Exit) *deadline {
 	at := time.Now().Add(d)
 	if i.next != nil {
@@ -315,7 +315,7 @@ func (e *Engine) fire() {
 	}
 }
 
-// killed returns the exit of an instance that got SIGKILL.
+// killed returns the exit status of an instance killed by SIGKILL.
 func killed() driver.Exit {
 	return driver.Exit{Code: 128 + int(syscall.SIGKILL), Signal: int(syscall.SIGKILL)}
 }

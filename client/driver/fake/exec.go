@@ -68,8 +68,8 @@ type program struct {
 	err  error
 }
 
-// watch waits for the command and returns -1 when it has ended by itself. If the command was ended by a signal or
-// because its instance ended, watch returns the corresponding exit code.
+// watch waits for the command and returns -1 if it exits on its own. If the command is signaled or its instance stops,
+// watch returns the corresponding exit code.
 func (p *program) watch(ctx context.Context, gone, done <-chan struct{}) (code int, err error) {
 	for {
 		select {

@@ -17,20 +17,18 @@ import (
 	"cube/client/driver/cgroup"
 )
 
-// group is the control group of one run. Version 2 has one directory, and version 1 has one for each controller. The
-// zero value means that the run has no control group. Such a run has no limits, and its processes are found as
-// descendants of the supervisor.
+// group is an instance's cgroup: a single directory on cgroup v2, or one per controller on v1. The zero value means no
+// cgroup, in which case there are no limits and the instance's processes are tracked as descendants of the supervisor.
 type group struct {
 	root    string
 	unified bool     // cgroup v2
 	dirs    []string // the directory with the memory limit comes first
 }
 
-// controllers contains the version 1 controllers that a run uses. The first two set limits, and cpuacct measures usage.
+// controllers lists the cgroup v1 controllers in use. memory and cpu enforce limits, and cpuacct tracks usage.
 var controllers = [...]string{"memory", "cpu", "cpuacct"}
 
-// cgroupVersion returns the version of the control groups below root if they are writable: "v2", "v1", or "" if there
-// are none.
+// cgroupVersion returns "v1" or "v2" for the cgroup hierarchy mounted at root, or "" if it is missing or not writable.
 func cgroupVersion(root string) string {
 	var s unix.Statfs_t
 	if err := unix.Statfs(root, &s); err != nil {
@@ -50,7 +48,7 @@ func cgroupVersion(root string) string {
 	return "v1"
 }
 
-// newGroup creates a control group with limits. The error says which limits could not be set. If the group could not be
+// newGroup creates a cgroup with limits. The error says which limits could not be set. If the group could not be
 // created at all, newGroup returns the zero value.
 func newGroup(root, name string, limits api.Resources) (group, error) {
 	var g group
@@ -104,7 +102,7 @@ func (g group) limit(limits api.Resources) error {
 		return errors.Join(set(0, "memory.max", bytes), set(0, "memory.swap.max", swap), set(0, "cpu.weight", weight))
 	}
 	err := errors.Join(set(0, "memory.limit_in_bytes", bytes), set(1, "cpu.shares", shares))
-	// Version 1 limits the sum of memory and swap. The file is missing if the kernel does not track swap usage.
+	// cgroup v1 limits the sum of memory and swap. The file is missing if the kernel does not track swap usage.
 	if refused := set(0, "memory.memsw.limit_in_bytes", bytes+swap); !errors.Is(refused, fs.ErrNotExist) {
 		err = errors.Join(err, refused)
 	}
@@ -112,12 +110,12 @@ func (g group) limit(limits api.Resources) error {
 }
 
 // enter moves the calling thread into the group, so that the next child process starts there. leave moves the thread
-// back. The goroutine must be locked to its thread. With version 2, enter does nothing; see attributes.
+// back. The goroutine must be locked to its thread. It is a no-op on cgroup v2; see attributes.
 func (g group) enter() (leave func() error, err error) {
 	if g.unified || len(g.dirs) == 0 {
 		return func() error { return nil }, nil
 	}
-	// In version 1, a thread can be in a different group than its process, and a child process starts in the group of
+	// On cgroup v1, a thread can be in a different group than its process, and a child process starts in the group of
 	// the thread that creates it.
 	current, err := currentGroups(g.root)
 	if err != nil {
@@ -141,8 +139,8 @@ func (g group) enter() (leave func() error, err error) {
 	return leave, nil
 }
 
-// attributes makes a child process start in the group if the machine uses version 2. The caller must call done after
-// the start.
+// attributes configures a child process to start inside the group on cgroup v2. The caller must call done once the
+// process has started.
 func (g group) attributes(a *syscall.SysProcAttr) (done func(), err error) {
 	if !g.unified {
 		return func() {}, nil
@@ -155,7 +153,8 @@ func (g group) attributes(a *syscall.SysProcAttr) (done func(), err error) {
 	return func() { d.Close() }, nil
 }
 
-// currentGroups returns the directories of this process's own groups, keyed by controller. It is only for version 1.
+// currentGroups returns the directories of this process's own groups, keyed by controller. It only applies to cgroup
+// v1.
 func currentGroups(root string) (map[string]string, error) {
 	f, err := os.Open("/proc/self/cgroup")
 	if err != nil {
@@ -201,7 +200,7 @@ func (g group) outOfMemory() bool {
 	return false
 }
 
-// accounting returns the directories that measure the group's usage.
+// accounting returns the directories that contain the group's usage counters.
 func (g group) accounting() cgroup.Group {
 	switch len(g.dirs) {
 	case 1:

@@ -18,9 +18,9 @@ import (
 	"cube/client/driver"
 )
 
-// Exec runs a command in the instance's environment; see driver.Driver. It starts this executable again, which enters
-// the instance's control group and then becomes the command. The agent must not enter the group itself, not even with
-// one thread, because everything in the group is killed when the instance ends.
+// Exec runs a command in the instance's environment; see driver.Driver. It re-executes the Cube binary, which joins the
+// instance's cgroup and then execs the command. The agent must not enter the group itself, not even with one thread,
+// because everything in the group is killed when the instance ends.
 func (d *Driver) Exec(ctx context.Context, h driver.Handle, r *driver.ExecRequest) (int, error) {
 	if r.Stdin != nil {
 		defer r.Stdin.Close()
@@ -73,7 +73,7 @@ func (d *Driver) notRunning(h driver.Handle) error {
 	return api.Errorf(api.CodeConflict, "instance %s is not running", d.text.Format(h.Key.Allocation))
 }
 
-// Usage reads the counters of the instance's control group; see driver.Driver.
+// Usage reads the counters of the instance's cgroup; see driver.Driver.
 func (d *Driver) Usage(_ context.Context, h driver.Handle) (driver.Usage, error) {
 	run, program, err := d.running(h)
 	if err != nil {
@@ -88,7 +88,7 @@ func (d *Driver) Usage(_ context.Context, h driver.Handle) (driver.Usage, error)
 	return u, nil
 }
 
-// running returns the state of a running instance and its open process.
+// running returns the state of a running instance and a handle to its main process.
 func (d *Driver) running(h driver.Handle) (*runState, *process, error) {
 	home, ok := d.archive.Dir(h.Key.Allocation)
 	if !ok {
@@ -167,7 +167,7 @@ func (d *Driver) enter(ctx context.Context, target *execSpec, ends *childEnds) (
 		err = fmt.Errorf("failed to send the command: %w", writeErr)
 	}
 	if err == nil && len(text) == 0 {
-		return command, nil // the pipe is closed when the process becomes the command
+		return command, nil // a successful exec closes the pipe without writing to it
 	}
 	var refused execError
 	if err == nil {
@@ -180,7 +180,7 @@ func (d *Driver) enter(ctx context.Context, target *execSpec, ends *childEnds) (
 	return nil, err
 }
 
-// run copies input and output until the command has ended, and returns its exit code.
+// run copies input and output until the command has exited, and returns its exit code.
 func (s *streams) run(ctx context.Context, command *exec.Cmd, program *process) (int, error) {
 	defer s.close()
 	callCtx, cancel := context.WithCancelCause(ctx)
@@ -242,7 +242,7 @@ func (s *streams) run(ctx context.Context, command *exec.Cmd, program *process) 
 // errInstanceEnded is the cancellation cause if a command was killed because its instance ended.
 var errInstanceEnded = errors.New("the instance has ended")
 
-// awaitChild returns when a child process has ended. It does not reap the child process, so the PID cannot be reused
+// awaitChild returns when a child process has exited. It does not reap the child process, so the PID cannot be reused
 // yet.
 func awaitChild(pid int) error {
 	child, err := openProcess(pid)
@@ -264,8 +264,8 @@ func (e *execError) Error() string { return e.Text }
 // execSpec describes a command and where to run it. It is sent through a pipe instead of as arguments, because the
 // environment can contain secrets.
 type execSpec struct {
-	// Program is the instance's main process. Once this process has entered the control groups, it checks that Program
-	// is still running. Only then is it certain to be killed when the instance ends.
+	// Program is the instance's main process. After joining the cgroup, the helper checks that Program is still
+	// running, which guarantees that the command will be killed along with the instance.
 	Program identity
 	Cgroups []string
 	User    string
@@ -318,7 +318,7 @@ func execCommand(in io.Reader) *execError {
 	return fail(driver.ExecNotRunnable, fmt.Errorf("failed to run %s: %w", e.Command[0], err))
 }
 
-// joinGroup moves this process, with all its threads, into a control group.
+// joinGroup moves this process, with all its threads, into a cgroup.
 func joinGroup(dir string) error {
 	f, err := os.OpenFile(dir+"/cgroup.procs", os.O_WRONLY, 0)
 	if err != nil {
@@ -331,7 +331,7 @@ func joinGroup(dir string) error {
 	return nil
 }
 
-// becomeUser changes the user of this process and gives the terminal to that user.
+// becomeUser switches this process to the given user and makes that user the owner of the terminal.
 func becomeUser(c *syscall.Credential, tty bool) error {
 	if c == nil {
 		return nil
@@ -366,6 +366,6 @@ func enterInstance() int {
 	if err := json.NewEncoder(&text).Encode(failed); err != nil {
 		return 1
 	}
-	_, _ = reports.Write(text.Bytes()) // this only fails if the driver no longer exists
+	_, _ = reports.Write(text.Bytes()) // this only fails if the agent has exited
 	return 1
 }

@@ -18,10 +18,10 @@ import (
 )
 
 const (
-	// drainQuiet is how long to wait for more output after a command has ended. If the command started background
+	// drainQuiet is how long to wait for more output after a command has exited. If the command started background
 	// processes, they can keep its pipes open forever.
 	drainQuiet = 500 * time.Millisecond
-	// drainBytes limits how much output is read after a command has ended. It is more than a pipe can hold, so none of
+	// drainBytes limits how much output is read after a command has exited. It is more than a pipe can hold, so none of
 	// the command's own output is lost.
 	drainBytes = 1 << 20
 )
@@ -38,7 +38,7 @@ type streams struct {
 	ended atomic.Bool
 }
 
-// childEnds contains the command's ends.
+// childEnds holds the child process's side of the pipes or terminal.
 type childEnds struct{ stdin, stdout, stderr *os.File }
 
 func (c *childEnds) close() { closeAll(c.stdin, c.stdout, c.stderr) }
@@ -131,7 +131,7 @@ func (s *streams) resize(size api.WindowSize) {
 
 func (s *streams) close() { closeAll(s.stdin, s.stdout, s.stderr) }
 
-// begin starts copying input and output. It calls failed if the caller's Stdout or Stderr returns an error.
+// begin starts copying input and output. Errors writing to the caller's Stdout or Stderr are passed to the callback.
 func (s *streams) begin(failed context.CancelCauseFunc) {
 	pass := func(from *os.File, to io.Writer) {
 		if from == nil {
@@ -161,8 +161,8 @@ func (s *streams) begin(failed context.CancelCauseFunc) {
 	})
 }
 
-// copyOutput copies output until it ends. Once the command has ended, it also stops when it reaches drainQuiet or
-// drainBytes.
+// copyOutput copies output until EOF. Once the command has exited, it also stops after drainQuiet of inactivity or
+// after drainBytes.
 func (s *streams) copyOutput(from *os.File, to io.Writer) error {
 	left := drainBytes
 	for buffer := make([]byte, 32<<10); left > 0; {
@@ -185,7 +185,7 @@ func (s *streams) copyOutput(from *os.File, to io.Writer) error {
 	return nil
 }
 
-// finish ends the input, and gives the remaining output some time to be read.
+// finish closes the input and sets a deadline for draining the remaining output.
 func (s *streams) finish() {
 	s.ended.Store(true)
 	for _, f := range []*os.File{s.stdout, s.stderr} {

@@ -75,7 +75,7 @@ func (d *Driver) follow(
 	}
 	defer changes.Close()
 	for {
-		// Check for the end before reading, so that the last output is not missed.
+		// Check whether the run has exited before reading, so that its final output isn't missed.
 		ended := true
 		if s, err := readState(dir); err == nil && s != nil {
 			x, err := d.exitOf(dir, s)

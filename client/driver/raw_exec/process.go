@@ -51,12 +51,12 @@ func identify(pid int) (i identity, ok bool) {
 	return i, ok && !zombie
 }
 
-// process is an open process. Its PID can be reused, but the descriptor always refers to the same process.
+// process is a handle to a process. Unlike a PID, it can never refer to a different process later.
 type process struct {
-	fd *os.File // a pidfd, which becomes readable when the process ends
+	fd *os.File // a pidfd, which becomes readable when the process exits
 }
 
-// open opens the process. It returns nil if the process has ended.
+// open returns a handle to the process, or nil if it has exited.
 func (i identity) open() (*process, error) {
 	p, err := openProcess(i.PID)
 	if errors.Is(err, unix.ESRCH) || errors.Is(err, unix.EINVAL) {
@@ -87,7 +87,7 @@ func openProcess(pid int) (*process, error) {
 	return &process{fd: os.NewFile(uintptr(fd), "pidfd")}, nil
 }
 
-// signal sends a signal. It does nothing if the process has ended.
+// signal sends a signal. It does nothing if the process has exited.
 func (p *process) signal(s syscall.Signal) error {
 	fd, err := fdOf(p.fd)
 	if err == nil {
@@ -99,7 +99,7 @@ func (p *process) signal(s syscall.Signal) error {
 	return nil
 }
 
-// wait waits for the process to end and reaps it if it is our child. It returns ctx's error if ctx ends first.
+// wait waits for the process to exit and reaps it if it is our child. It returns ctx's error if ctx is done first.
 func (p *process) wait(ctx context.Context) error {
 	err := p.await(ctx)
 	if err == nil {
@@ -108,7 +108,7 @@ func (p *process) wait(ctx context.Context) error {
 	return err
 }
 
-// await waits for the process to end. It returns ctx's error if ctx ends first.
+// await waits for the process to exit. It returns ctx's error if ctx is done first.
 func (p *process) await(ctx context.Context) error {
 	return awaitReadable(ctx, p.fd, func(fd int) bool {
 		n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 0)
@@ -138,7 +138,7 @@ func (i identity) reapZombie() {
 
 func (p *process) close() { p.fd.Close() }
 
-// awaitReadable waits until ready returns true or ctx ends. It uses the runtime's poller, so it does not block a
+// awaitReadable waits until ready returns true or ctx is done. It uses the runtime's poller, so it does not block a
 // thread.
 func awaitReadable(ctx context.Context, f *os.File, ready func(fd int) bool) error {
 	conn, err := f.SyscallConn()

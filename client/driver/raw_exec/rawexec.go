@@ -1,8 +1,8 @@
 // Package rawexec runs instances as plain processes on the node, without isolation.
 //
 // Each program has a supervisor process as its parent. The supervisor saves the program's output and records how it
-// ended, so instances survive a restart of the agent. The state of a run is in files in its allocation's directory,
-// and in /proc.
+// ended, so instances survive an agent restart. The state of a run is in files in its allocation's directory, and in
+// /proc.
 package rawexec
 
 import (
@@ -82,8 +82,8 @@ func (d *Driver) Name() string { return Name }
 // CheckOptions validates a task's config block. raw_exec does not have any options.
 func (d *Driver) CheckOptions(options map[string]any) error { return api.CheckOptions(Name, options) }
 
-// Fingerprint reports whether the machine can run instances. The cgroup attribute is v1, v2 or none. Without control
-// groups, instances have no CPU and memory limits.
+// Fingerprint reports whether the machine can run instances. The cgroup attribute is v1, v2 or none. Without cgroups,
+// instances have no CPU and memory limits.
 func (d *Driver) Fingerprint(context.Context) api.DriverInfo {
 	cgroup := cgroupVersion(cgroup.Root)
 	if cgroup == "" {

@@ -22,15 +22,15 @@ const (
 	// startTimeout is how long to wait for a supervisor to start its program. On an idle machine, a start takes
 	// milliseconds.
 	startTimeout = 30 * time.Second
-	// abortTimeout is how long to wait for a supervisor to end after the abort signal.
+	// abortTimeout is how long to wait for a supervisor to exit after the abort signal.
 	abortTimeout = 10 * time.Second
 )
 
 // defaultPath is used as PATH if neither the task nor the agent defines one.
 const defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
-// inheritedEnv lists the variables that programs inherit from the agent's environment. All others could contain the
-// agent's secrets.
+// inheritedEnv lists the variables that programs inherit from the agent's environment. Other variables are withheld
+// because they may contain secrets.
 var inheritedEnv = [...]string{"PATH", "HOME", "LANG", "TZ", "TMPDIR"}
 
 // Start starts a supervisor, which starts the program; see driver.Driver.
@@ -132,7 +132,7 @@ func (d *Driver) specOf(c *driver.Config) (*spec, error) {
 	}, nil
 }
 
-// isDir reports whether path is a directory. If the agent is not allowed to check that, it returns true.
+// isDir reports whether path is a directory. It assumes so if the agent lacks permission to check.
 func isDir(path string) bool {
 	i, err := os.Stat(path)
 	if err != nil {
@@ -141,7 +141,7 @@ func isDir(path string) bool {
 	return i.IsDir()
 }
 
-// startSupervisor starts a supervisor and waits for its report. If it returns an error, the supervisor has ended.
+// startSupervisor starts a supervisor and waits for its report. If it returns an error, the supervisor has exited.
 func (d *Driver) startSupervisor(ctx context.Context, dir string, c *driver.Config) (*runState, error) {
 	target, err := d.specOf(c)
 	if err != nil {
@@ -176,7 +176,7 @@ func (d *Driver) startSupervisor(ctx context.Context, dir string, c *driver.Conf
 		return &resp.State, command.Process.Release() // the process is reaped when its exit is noticed
 	}
 	if err == nil {
-		_, _ = command.Process.Wait() // the supervisor ends after reporting an error
+		_, _ = command.Process.Wait() // the supervisor exits after reporting an error
 		return nil, startError(resp.Permanent, errors.New(resp.Error))
 	}
 	d.endSupervisor(command.Process)
@@ -190,7 +190,7 @@ func (d *Driver) startSupervisor(ctx context.Context, dir string, c *driver.Conf
 }
 
 // superviseCommand returns a command that runs this executable as `EXECUTABLE supervise MODE` in a session of its own.
-// The process therefore survives the end of the agent's session, and all processes in its session can be signalled
+// The process therefore survives the end of the agent's session, and all processes in its session can be signaled
 // together.
 func (d *Driver) superviseCommand(path, mode string) *exec.Cmd {
 	return &exec.Cmd{
@@ -199,10 +199,9 @@ func (d *Driver) superviseCommand(path, mode string) *exec.Cmd {
 	}
 }
 
-// exchange starts a command, sends it the data, and returns everything that the command reports before it closes its
-// end of the pipe. It waits for up to startTimeout or until ctx is done. attach connects the command to its ends of the
-// two pipes. written is the error from sending the data. After an error, the command is still running unless
-// command.Process is nil.
+// exchange starts a command, writes data to one pipe, and reads the reply from another until EOF. It gives up after
+// startTimeout or when ctx is done. The attach callback connects the pipes to the command. Errors from sending the data
+// are returned separately in writeErr. After an error, the command may still be running unless command.Process is nil.
 func exchange(
 	ctx context.Context, command *exec.Cmd, data []byte, attach func(input, reports *os.File),
 ) (text []byte, writeErr, err error) {
@@ -215,7 +214,7 @@ func exchange(
 	if err != nil {
 		return nil, nil, fmt.Errorf("failed to create a pipe: %w", err)
 	}
-	defer closeAll(reader, reports) // if a supervisor cannot send its report, it ends its program
+	defer closeAll(reader, reports) // a supervisor that can't send its report kills its program
 	attach(input, reports)
 	if err := command.Start(); err != nil {
 		return nil, nil, fmt.Errorf("failed to start %s: %w", command.Path, err)
@@ -236,7 +235,7 @@ func exchange(
 	return text, writeErr, err
 }
 
-// endSupervisor ends a supervisor, and also its program if that has started.
+// endSupervisor terminates a supervisor along with its program, if it has started one.
 func (d *Driver) endSupervisor(p *os.Process) {
 	_ = p.Signal(abortSignal)
 	killTimer := time.AfterFunc(abortTimeout, func() { _ = p.Kill() })

@@ -18,11 +18,11 @@ import (
 // Files in a run's directory. The supervisor replaces them atomically.
 const (
 	stateFile = "state.json" // written after the program has started
-	exitFile  = "exit.json"  // written after the program has ended
+	exitFile  = "exit.json"  // written after the program has exited
 	errorFile = "supervisor.log"
 )
 
-// labels identify the instance that a run belongs to. They must match for a run to be adopted.
+// labels identify the instance that a run belongs to. A run is only adopted if they all match.
 type labels struct {
 	Owner   driver.Owner
 	Key     driver.Key
@@ -39,18 +39,18 @@ func labelsOf(c *driver.Config) labels {
 // that must not be written to disk.
 type spec struct {
 	Labels    labels
-	Name      string // unique on the machine; used as the name of the control group
+	Name      string // unique on the machine; used as the name of the cgroup
 	Command   string
 	Args      []string
 	Env       map[string]string
 	User      string
 	WorkDir   string
-	Resources api.Resources // limits for the control group
+	Resources api.Resources // limits for the cgroup
 	LogSize   int           // maximum size of each output file in bytes
 	Logs      int           // maximum number of output files
 }
 
-// runState is what the supervisor saves after the program has started.
+// runState is the record that the supervisor writes to disk once the program has started.
 type runState struct {
 	Labels     labels
 	Boot       string
@@ -67,7 +67,7 @@ func (s *runState) data() string {
 	return fmt.Sprintf("%s/%d/%d/%d/%d", s.Boot, s.Supervisor.PID, s.Supervisor.Start, s.Program.PID, s.Program.Start)
 }
 
-// parseData parses the result of data.
+// parseData decodes the handle data produced by runState.data.
 func parseData(data string) (s runState, err error) {
 	parts := strings.Split(data, "/")
 	if len(parts) != 5 {
@@ -108,7 +108,7 @@ func readState(dir string) (*runState, error) {
 	return &s, nil
 }
 
-// readExit returns nil if the end of the run has not been recorded.
+// readExit reads a run's exit status. It returns nil if none has been recorded yet.
 func readExit(dir string) (*driver.Exit, error) {
 	var x driver.Exit
 	ok, err := readJSON(filepath.Join(dir, exitFile), &x)

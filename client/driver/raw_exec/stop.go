@@ -15,7 +15,7 @@ import (
 	"cube/client/driver/transcript"
 )
 
-// killTimeout is how long to wait for an instance to end after SIGKILL. Its processes can be stuck in the kernel.
+// killTimeout is how long to wait for an instance to exit after SIGKILL. Its processes can be stuck in the kernel.
 const killTimeout = 15 * time.Second
 
 // Stop signals the program. After the timeout, it kills the program and all its descendants; see driver.Driver. It does
@@ -38,7 +38,7 @@ func (d *Driver) Stop(ctx context.Context, h driver.Handle, signal string, timeo
 	if err != nil {
 		return err
 	}
-	if program == nil { // the program has ended, and its supervisor is about to exit
+	if program == nil { // the program has exited, and its supervisor is about to exit
 		return d.awaitEnd(ctx, supervisor, killTimeout)
 	}
 	defer program.close()
@@ -73,7 +73,7 @@ func (d *Driver) awaitEnd(ctx context.Context, supervisor *process, timeout time
 	return err
 }
 
-// supervisorOf opens the run's supervisor. It returns nil if the supervisor has ended.
+// supervisorOf returns a handle to the run's supervisor, or nil if it has exited.
 func (d *Driver) supervisorOf(s *runState) (*process, error) {
 	boot, err := bootID()
 	if err != nil {
@@ -130,7 +130,7 @@ func (d *Driver) Remove(ctx context.Context, h driver.Handle) error {
 	return nil
 }
 
-// exitOf returns how a run ended, or nil if it is running. If the supervisor was killed before it could record the
+// exitOf returns a run's exit status, or nil if it is running. If the supervisor was killed before it could record the
 // result, exitOf records it.
 func (d *Driver) exitOf(dir string, s *runState) (*driver.Exit, error) {
 	x, err := readExit(dir)
@@ -158,7 +158,7 @@ func (d *Driver) exitOf(dir string, s *runState) (*driver.Exit, error) {
 		// The kernel has killed the program together with its supervisor, but not the program's child processes.
 		left := group{dirs: s.Cgroups}
 		left.kill()
-		left.remove() // if processes are still ending, Remove deletes the group later
+		left.remove() // if processes are still exiting, Remove deletes the group later
 	} else {
 		x.Message = "the node rebooted"
 	}

@@ -27,7 +27,7 @@ import (
 const (
 	// reportFD is the file descriptor on which a supervisor reports the result of the start.
 	reportFD = 3
-	// drainTimeout is how long to read output after the program and its descendants have ended. It only matters if a
+	// drainTimeout is how long to read output after the program and its descendants have exited. It only matters if a
 	// descendant has escaped and is keeping the pipe open.
 	drainTimeout = time.Second
 	// abortSignal is the signal that tells a supervisor to kill its program. Supervisors ignore the signals that stop
@@ -36,7 +36,7 @@ const (
 )
 
 // Supervise implements the hidden command `cube supervise DIRECTORY`, which the driver starts. It runs one program
-// until the program ends, records the result, and returns the exit code for this process. It takes over the process's
+// until the program exits, records the result, and returns the exit code for this process. It takes over the process's
 // signals and children, so the process must not do anything else.
 //
 // `cube supervise -enter` runs a command in the environment of a running program. It is started by Exec.
@@ -49,10 +49,10 @@ func Supervise(args []string) int {
 		return 2
 	}
 	// Lock the goroutine to its thread. The kernel kills the program when the thread that started it ends, and the
-	// program starts in that thread's control group.
+	// program starts in that thread's cgroup.
 	runtime.LockOSThread()
-	// Receive these signals instead of ignoring them, because the program would inherit ignored signals. All of them
-	// except abort are dropped.
+	// Catch these signals rather than ignoring them, because the program would inherit SIG_IGN. Everything except
+	// abortSignal is discarded.
 	signals := make(chan os.Signal, 8)
 	signal.Notify(signals, abortSignal, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGPIPE)
 	unix.CloseOnExec(reportFD) // the driver reads until this file is closed, so the program must not inherit it
@@ -87,7 +87,7 @@ func Supervise(args []string) int {
 
 // supervisor runs one program. All of its methods must be called on the same thread.
 type supervisor struct {
-	dir     *os.Root // still refers to the run's directory if that is renamed
+	dir     *os.Root // remains valid even if the run's directory is renamed
 	spec    spec
 	group   group
 	output  *transcript.Writer
@@ -98,7 +98,7 @@ type supervisor struct {
 
 func newSupervisor(dir string, in io.Reader) (*supervisor, error) {
 	// Orphaned descendants become children of this process, so that it can find and kill all of them even without
-	// control groups.
+	// cgroups.
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
 		return nil, fmt.Errorf("failed to become a subreaper: %w", err)
 	}
@@ -132,7 +132,7 @@ func (s *supervisor) start(signals <-chan os.Signal) error {
 	self, _ := identify(os.Getpid())
 	var running *process
 	if !ok {
-		program = identity{PID: pid} // the program has already ended, so its start time is no longer needed
+		program = identity{PID: pid} // the program has already exited, so its start time is no longer needed
 	} else if err == nil {
 		running, err = program.open()
 	}
@@ -196,7 +196,7 @@ func (s *supervisor) launch() (pid int, err error) {
 	}
 	if err != nil {
 		// The path was checked before, so these errors are caused by the file, the directory or the user. Retrying
-		// cannot help.
+		// won't help.
 		permanent := errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) ||
 			errors.Is(err, syscall.ENOEXEC)
 		err = fmt.Errorf("failed to start %s: %w", s.spec.Command, err)
@@ -272,7 +272,7 @@ func (s *supervisor) copy(stream transcript.Stream, from *os.File) {
 	}
 }
 
-// finish waits until the program and its descendants have ended, and records how the program ended.
+// finish waits for the program and its descendants to exit, then records the exit status.
 func (s *supervisor) finish() error {
 	status := s.reap(s.state.Program.PID)
 	x := driver.Exit{Code: status.ExitStatus(), FinishedAt: time.Now().Round(0)}
@@ -324,7 +324,7 @@ func children() []int {
 	for _, t := range threads {
 		text, err := os.ReadFile(filepath.Join("/proc/self/task", t.Name(), "children"))
 		if err != nil {
-			continue // the thread has already ended
+			continue // the thread has already exited
 		}
 		for field := range strings.FieldsSeq(string(text)) {
 			if pid, err := strconv.Atoi(field); err == nil {

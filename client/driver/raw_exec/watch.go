@@ -53,7 +53,7 @@ func (d *Driver) eachRun(fn func(dir string, s *runState) error) error {
 			dir := runDir(home, n)
 			s, err := readState(dir)
 			if err != nil {
-				// One damaged file must not hide all other instances.
+				// One corrupt file must not hide all other instances.
 				d.log.Warn("ignoring a run with damaged files", "dir", dir, "error", err)
 				continue
 			}
@@ -92,8 +92,8 @@ func (d *Driver) runs(id api.ID) ([]uint32, error) {
 	return all, nil
 }
 
-// watcher is the state of one Watch call: an epoll instance with the pidfds of all supervisors. It is only used by the
-// goroutine of that call, except for started and the read deadline of poll, which wakes the goroutine.
+// watcher holds the state of one Watch call: an epoll instance that monitors the pidfds of all supervisors. Other
+// goroutines only append to the started list and set the read deadline to wake the watcher.
 type watcher struct {
 	d     *Driver
 	ended func(driver.Handle, driver.Exit)
@@ -238,7 +238,7 @@ func (w *watcher) add(h driver.Handle, dir string, s *runState) error {
 	return nil
 }
 
-// done reports an instance whose supervisor has ended.
+// done reports an instance whose supervisor has exited.
 func (w *watcher) done(fd int32) error {
 	one, ok := w.alive[fd]
 	if !ok {

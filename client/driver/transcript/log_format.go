@@ -29,7 +29,8 @@ const (
 // needs.
 const maxText = 16 << 10
 
-// Record is a line of output with its line break, or a part of a longer line without one. Text has at most 16 KiB.
+// Record is either a complete line of output, including the newline, or a fragment of a longer line. Text is at most 16
+// KiB.
 type Record struct {
 	Stream Stream
 	At     time.Time // time of the output, rounded to milliseconds on disk; zero if unknown
@@ -60,7 +61,7 @@ func (e *encoder) append(b []byte, r Record) []byte {
 	return append(append(append(b, '+'), r.Text...), '\n')
 }
 
-// Split splits a stream's output into records and calls fn with each of them. The texts of the records are slices of p.
+// Split splits a stream's output into records and calls fn with each of them. The records' Text fields alias p.
 func Split(s Stream, at time.Time, p []byte, fn func(Record) error) error {
 	for len(p) > 0 {
 		n := min(len(p), maxText)

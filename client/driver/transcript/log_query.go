@@ -7,11 +7,11 @@ import (
 	"cube/api"
 )
 
-// maxLine is the maximum number of bytes of an unfinished line that are held back if only whole lines can be written.
+// maxLine is the maximum number of bytes of a partial line to buffer when adding timestamps.
 const maxLine = 64 << 10
 
-// Response writes the output that a request selects. Pass all available records to Add, oldest first. If the request
-// has a Tail, Response keeps the last lines in memory until EndHistory is called.
+// Response filters and formats log records for a request. Pass all available records to Add, oldest first. If the
+// request has a Tail, Response keeps the last lines in memory until EndHistory is called.
 type Response struct {
 	to      io.Writer
 	request api.LogRequest
@@ -24,7 +24,7 @@ type line struct {
 	open    bool // the end of the line has not arrived yet
 	skipped bool // the line began before request.Since
 	at      time.Time
-	held    []byte // text of a line that is held back until it is complete
+	held    []byte // buffered text of an incomplete line
 	broken  bool   // the line was too long, so its first part was written as a line
 }
 
@@ -56,8 +56,7 @@ func (a *Response) Add(r Record) error {
 	return a.write(r)
 }
 
-// EndRun marks the end of a run's output. If only whole lines can be written, EndRun completes the last line if
-// necessary.
+// EndRun marks the end of a run's output. If timestamps were requested, it terminates any incomplete line.
 func (a *Response) EndRun() error {
 	for _, s := range []Stream{Stdout, Stderr} {
 		l := a.lines[s]
@@ -71,7 +70,7 @@ func (a *Response) EndRun() error {
 	return nil
 }
 
-// EndHistory writes the selected records that were added so far. From then on, records are written immediately.
+// EndHistory flushes the buffered records. Records added afterward are written immediately.
 func (a *Response) EndHistory() error {
 	past := a.history
 	if past == nil {

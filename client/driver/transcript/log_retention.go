@@ -25,8 +25,8 @@ const (
 )
 
 // Archive finds the directories of allocations by ID, and saves the last output of removed instances there. It keeps
-// one symbolic link per allocation on disk, so it survives restarts of the agent. Links to deleted directories are
-// cleaned up later. Its methods are safe for concurrent use.
+// one symbolic link per allocation on disk, so it survives agent restarts. Links to deleted directories are cleaned up
+// later. Its methods are safe for concurrent use.
 type Archive struct {
 	dir        string
 	registered atomic.Uint32 // number of links that Place has created
@@ -129,8 +129,8 @@ func (a *Archive) Allocations() ([]api.ID, error) {
 
 const keptPrefix, keptSuffix = "kept-", ".log"
 
-// prefixOf returns the file name prefix for the saved output of the main instances, or for that of a sidecar or hook.
-// Names of sidecars and hooks do not contain dots, so the prefixes are unambiguous.
+// prefixOf returns the file name prefix for the saved logs of the main task, or of the named sidecar or hook. These
+// names can't contain dots, so the prefixes are unambiguous.
 func prefixOf(part string) string {
 	if part == "" {
 		return keptPrefix
@@ -138,7 +138,7 @@ func prefixOf(part string) string {
 	return "part." + part + "." + keptPrefix
 }
 
-// fileOf returns the file name for the saved output of one run. Sorting these names also sorts the runs.
+// fileOf returns the file name for the saved output of one run. The names sort in chronological order.
 func fileOf(k driver.Key) string {
 	if k.Part == "" {
 		return fmt.Sprintf("%s%010d%s", keptPrefix, k.Restarts, keptSuffix)
@@ -178,8 +178,7 @@ func (a *Archive) Keep(k driver.Key, t *Tail) error {
 	return nil
 }
 
-// savedFiles returns the files that contain the saved output of the main instances, or of a sidecar or hook, starting
-// with the oldest run.
+// savedFiles returns the saved log files of the main task, or of the named sidecar or hook, oldest first.
 func savedFiles(dir, part string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -195,8 +194,8 @@ func savedFiles(dir, part string) ([]string, error) {
 	return all, nil
 }
 
-// WriteKept adds the saved output of removed instances to a response, starting with the oldest run. It skips the runs
-// in existing, whose instances have not been removed.
+// WriteKept adds the saved output of removed instances to a response, starting with the oldest run. Runs listed in
+// existing are skipped because their logs can still be read directly.
 func (a *Archive) WriteKept(id api.ID, part string, resp *Response, existing ...driver.Key) error {
 	dir, ok := a.Dir(id)
 	if !ok {

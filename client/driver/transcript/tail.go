@@ -34,7 +34,7 @@ func (t *Tail) Add(r Record) {
 			t.drop()
 		}
 	}
-	if t.size >= 0 && t.bytes[r.Stream] > 2*t.size { // not after every record, because trim iterates over all of them
+	if t.size >= 0 && t.bytes[r.Stream] > 2*t.size { // trim in batches, because trimming scans all records
 		t.trim()
 	}
 	if t.first > 1024 && t.first > len(t.records)/2 {
