@@ -65,7 +65,7 @@ func TestAddresses(t *testing.T) {
 			http: "127.0.0.4:5555"},
 		{name: "private", cfg: Config{Network: private, Bind: "10.0.0.5"}, bind: "10.0.0.5", advertise: "10.0.0.5",
 			http: "127.0.0.1:5555"},
-		{name: "a public address beside", cfg: Config{Network: public}, bind: "10.0.0.5", advertise: "10.0.0.5",
+		{name: "private and public addresses", cfg: Config{Network: public}, bind: "10.0.0.5", advertise: "10.0.0.5",
 			http: "127.0.0.1:5555"},
 		{name: "only a public address", cfg: Config{Network: onlyPublic}, bind: "127.0.0.1", advertise: "127.0.0.1",
 			http: "127.0.0.1:5555"},
@@ -84,7 +84,7 @@ func TestAddresses(t *testing.T) {
 			err := cfg.Complete()
 			if c.refused != "" {
 				if err == nil || !strings.Contains(err.Error(), c.refused) {
-					t.Errorf("got %v, want a refusal that says %q", err, c.refused)
+					t.Errorf("got %v, want an error containing %q", err, c.refused)
 				}
 				return
 			}
@@ -108,7 +108,7 @@ func TestPorts(t *testing.T) {
 		t.Errorf("gossip moved to %d (%v), %v", port, moved, err)
 	}
 	if _, _, err := gossipPort(n, "127.0.0.1", false); err == nil {
-		t.Error("a server's gossip moved")
+		t.Error("the server fell back to another gossip port")
 	}
 }
 
@@ -216,18 +216,18 @@ client {
 	} {
 		err := new(Config).LoadConfig(write("bad.hcl", test.text))
 		if err == nil || !strings.Contains(err.Error(), test.says) || strings.Contains(err.Error(), "\n") {
-			t.Errorf("%.30q gives %v, want one line that says %q", test.text, err, test.says)
+			t.Errorf("%.30q gives %v, want one line containing %q", test.text, err, test.says)
 		}
 	}
 	if err := new(Config).LoadConfig(filepath.Join(dir, "none.hcl")); err == nil {
-		t.Error("a file that is not there is no error")
+		t.Error("expected an error for a missing file")
 	}
 	if err := new(Config).LoadConfig("/dev/zero"); err == nil || !strings.Contains(err.Error(), "bytes") {
-		t.Errorf("a file without an end: %v", err)
+		t.Errorf("infinite file: %v", err)
 	}
 }
 
-func TestRefusals(t *testing.T) {
+func TestInvalidConfig(t *testing.T) {
 	for says, cfg := range map[string]Config{
 		"-server, -client or -dev": {},
 		"not allowed with -dev":    {Dev: true, Server: ServerConfig{Enabled: true}, Join: []string{"a"}},
@@ -285,7 +285,7 @@ func TestServerIDIsKept(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := serverID(dir); err == nil {
-		t.Error("a damaged ID was taken")
+		t.Error("a corrupt ID was accepted")
 	}
 }
 
@@ -304,7 +304,7 @@ func TestDocumentedConfiguration(t *testing.T) {
 		blocks = append(blocks, strings.Split(string(text), "```hcl agent\n")[1:]...)
 	}
 	if len(blocks) == 0 {
-		t.Fatal("no page shows a configuration")
+		t.Fatal("no configuration found in the docs")
 	}
 	for _, b := range blocks {
 		src, _, _ := strings.Cut(b, "```")

@@ -119,7 +119,7 @@ func TestForwardWaitsForLeaderBubble(t *testing.T) {
 		start = time.Now()
 		if code, body := ask(h, "GET", "/v1/operator/raft/peers", ""); code != 200 || body != "here " ||
 			time.Since(start) != electionWait {
-			t.Errorf("who the servers are, without a leader: %d %s after %s", code, body, time.Since(start))
+			t.Errorf("listing peers without a leader: %d %s after %s", code, body, time.Since(start))
 		}
 		go func() {
 			time.Sleep(time.Second)
@@ -185,7 +185,7 @@ func TestForwardRetriesBubble(t *testing.T) {
 		}
 		calls = 0
 		if code, _ := ask(h, "GET", "/v1/jobs", ""); code != 503 || calls < 10 {
-			t.Errorf("a read is tried again until the wait is over: %d after %d calls", code, calls)
+			t.Errorf("retried read: status %d after %d calls", code, calls)
 		}
 	})
 }

@@ -79,7 +79,7 @@ func TestInternalRoutesAreRejected(t *testing.T) {
 		t.Errorf("%v passed", passed)
 	}
 	if ask(h, "GET", "/v1/jobs/dispatch", ""); len(passed) != 1 {
-		t.Error("a job of that name is not served")
+		t.Error("a job named like an internal route was rejected")
 	}
 }
 
@@ -117,9 +117,9 @@ func TestInvalidBody(t *testing.T) {
 	for name, next := range map[string]http.Handler{"a follower": forwarding(follower), "a client": client} {
 		addr := serveAPI(t, next)
 		for what, body := range map[string]string{
-			"cut short":    "Content-Length: 100\r\n\r\n{}",
-			"a bad chunk":  "Transfer-Encoding: chunked\r\n\r\nZZ\r\n{}\r\n0\r\n\r\n",
-			"no last byte": "Transfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n",
+			"cut short":   "Content-Length: 100\r\n\r\n{}",
+			"a bad chunk": "Transfer-Encoding: chunked\r\n\r\nZZ\r\n{}\r\n0\r\n\r\n",
+			"truncated":   "Transfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n",
 		} {
 			for _, method := range []string{"POST", "PUT"} {
 				got := speak(t, addr, method+" /v1/jobs HTTP/1.1\r\nHost: localhost\r\n"+body, false)
@@ -130,7 +130,7 @@ func TestInvalidBody(t *testing.T) {
 		}
 		if got := speak(t, addr, "POST /v1/jobs HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2\r\n\r\n{}",
 			true); !strings.HasPrefix(got, "200") {
-			t.Errorf("a whole body to %s: %q", name, got)
+			t.Errorf("complete body to %s: %q", name, got)
 		}
 	}
 }
@@ -140,7 +140,7 @@ func TestInvalidBody(t *testing.T) {
 func TestLargeBodyIsRejected(t *testing.T) {
 	s := newServers("b")
 	s.handlers["b"] = roundTrip(func(*http.Request) (*http.Response, error) {
-		t.Error("it was sent on")
+		t.Error("the request was forwarded")
 		return nil, io.ErrClosedPipe
 	})
 	h := restrictAccess(forwarding(s), &net.TCPAddr{IP: net.IPv4zero}, "n1")

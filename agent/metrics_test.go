@@ -23,7 +23,7 @@ func TestProfilesAreOptional(t *testing.T) {
 		{true, "/debug/pprof/none", "Unknown profile"},
 	} {
 		if _, body := ask(withProfiles(c.wanted, next), "GET", c.path, ""); !strings.Contains(body, c.want) {
-			t.Errorf("%s where profiles are wanted %v: %.200s, want %q", c.path, c.wanted, body, c.want)
+			t.Errorf("%s with profiling = %v: got %.200s, want %q", c.path, c.wanted, body, c.want)
 		}
 	}
 }

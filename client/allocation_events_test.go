@@ -62,18 +62,18 @@ func TestStep(t *testing.T) {
 		{"an exit is followed by a removal", run(0), exit(2), forever, stagePending, api.PhasePending, 7,
 			"exit code 2; restart 1 in 1s", opRemove},
 		{"the exit of an old instance", run(1), exit(2), forever, stageRunning, api.PhaseRunning, 5, "", opNone},
-		{"an exit nobody can judge yet", run(0), exit(2), nil, stageExited, api.PhaseRunning, 6,
+		{"exit before the job spec arrives", run(0), exit(2), nil, stageExited, api.PhaseRunning, 6,
 			"exit code 2; waiting for the job's specification", opNone},
-		{"a batch instance that is done", run(0), exit(0), batch, stageTerminal, api.PhaseComplete, 7, "exit code 0",
+		{"batch instance completes", run(0), exit(0), batch, stageTerminal, api.PhaseComplete, 7, "exit code 0",
 			opRemove},
-		{"a policy used up", run(0), exit(1), once, stageTerminal, api.PhaseFailed, 7,
+		{"restart limit reached", run(0), exit(1), once, stageTerminal, api.PhaseFailed, 7,
 			"exit code 1; restarts are disabled", opRemove},
 		{"asked to stop", run(0), evStop{Reason: "stopped"}, forever, stageStopping, api.PhaseRunning, 5, "", opStop},
 		{"asked to stop before a start", waiting, evStop{Reason: "stopped"}, forever, stageTerminal, api.PhaseComplete,
 			6, "stopped", opNone},
-		{"asked to stop under a start", starting, evStop{Reason: "stopped"}, forever, stageStopping,
+		{"stop during a start", starting, evStop{Reason: "stopped"}, forever, stageStopping,
 			api.PhasePreparing, 5, "", opNone},
-		{"a start that was too late", with(starting, func(a *allocation) {
+		{"start returns after a stop", with(starting, func(a *allocation) {
 			a.Stage, a.StopReason = stageStopping,
 				"stopped"
 		}),
@@ -95,7 +95,7 @@ func TestStep(t *testing.T) {
 		{"a start that fails", starting, evStartFailed{Err: errors.New("no such image")}, forever, stagePending,
 			api.PhasePending, 7,
 			"start failed: no such image; restart 1 in 1s", opNone},
-		{"a start that fails for good", starting, evStartFailed{Err: &driver.StartError{Failure: api.FailureStart,
+		{"permanent start failure", starting, evStartFailed{Err: &driver.StartError{Failure: api.FailureStart,
 			Permanent: true, Err: errors.New("bad name")}},
 			forever, stagePending, api.PhasePending, 7, "start failed: bad name; restart 1 in 5m", opNone},
 		{"a batch instance that was stopped outside of Cube", run(0),
@@ -111,15 +111,15 @@ func TestStep(t *testing.T) {
 		{"progress", starting, evProgress{Message: textReason(api.ReasonProgress, "pulling\nredis")}, forever,
 			stageStarting, api.PhasePreparing, 6,
 			"pulling redis", opNone},
-		{"progress too late", run(0), evProgress{Message: "pulling"}, forever, stageRunning, api.PhaseRunning, 5, "",
+		{"late progress update", run(0), evProgress{Message: "pulling"}, forever, stageRunning, api.PhaseRunning, 5, "",
 			opNone},
 		{"stopped", stopping, evStopped{}, forever, stageTerminal, api.PhaseComplete, 7, "stopped", opRemove},
 		{"a stop that fails", stopping, evStopped{Err: errors.New("no answer")}, forever, stageStopping,
 			api.PhaseRunning, 6, "stop failed: no answer; retrying in 1s", opNone},
 		{"time passes", waiting, evTick{}, forever, stagePending, api.PhasePending, 5, "", opNone},
-		{"an orphan's time is over", with(run(0), func(a *allocation) { a.OrphanDeadline = at(10) }), evTick{},
+		{"orphan deadline expired", with(run(0), func(a *allocation) { a.OrphanDeadline = at(10) }), evTick{},
 			forever, stageStopping, api.PhaseRunning, 5, "", opStop},
-		{"an orphan has time", with(run(0), func(a *allocation) { a.OrphanDeadline = at(11) }), evTick{}, forever,
+		{"orphan deadline pending", with(run(0), func(a *allocation) { a.OrphanDeadline = at(11) }), evTick{}, forever,
 			stageRunning, api.PhaseRunning, 5, "", opNone},
 	} {
 		before := c.a
@@ -133,7 +133,7 @@ func TestStep(t *testing.T) {
 				c.message, c.next)
 		}
 		if len(before.Old) != len(c.a.Old) {
-			t.Errorf("%s: the state before was changed", c.name)
+			t.Errorf("%s: step modified its input", c.name)
 		}
 	}
 }
@@ -200,7 +200,7 @@ func TestRandomEvents(t *testing.T) {
 			}
 			for h := range exists {
 				if a.Instance != h && !strings.Contains(fmt.Sprint(a.Old), h.Data) {
-					t.Fatalf("after %#v nobody knows of instance %+v any more: %+v", ev, h, a)
+					t.Fatalf("event %#v leaked instance %+v: %+v", ev, h, a)
 				}
 			}
 		}

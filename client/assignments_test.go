@@ -30,23 +30,23 @@ func TestDiff(t *testing.T) {
 		want   []action
 	}{
 		{"new", nil, as, []action{actionCreate}},
-		{"to stop, and never here", nil, stop, []action{actionRefuse}},
-		{"over, and not known any more", nil, lost, nil},
-		{"as it is", &reported, as, nil},
+		{"stop of an unknown allocation", nil, stop, []action{actionRefuse}},
+		{"terminal and unknown", nil, lost, nil},
+		{"unchanged", &reported, as, nil},
 		{"to stop", &running, stop, []action{actionStop}},
-		{"to stop, and numbered further by the servers", &reported, func(w *api.Assignment) { stop(w); w.Seq = 9 },
+		{"stop with a higher server Seq", &reported, func(w *api.Assignment) { stop(w); w.Seq = 9 },
 			[]action{actionReport, actionStop}},
-		{"lost never revives", &running, lost, []action{actionStop}},
+		{"lost allocation stays lost", &running, lost, []action{actionStop}},
 		{"another version", &reported, func(w *api.Assignment) { w.Version = 2 }, []action{actionUpdate}},
 		{"not reported yet", &running, func(w *api.Assignment) { w.Seq = 3 }, nil},
 		{"reported, and forgotten by the servers", &reported, func(w *api.Assignment) { w.Seq = 3 },
 			[]action{actionReport}},
-		{"numbered further by the servers", &reported, func(w *api.Assignment) { w.Seq = 9 }, []action{actionReport}},
-		{"another status under the same number", &reported, func(w *api.Assignment) { w.Phase = api.PhasePreparing },
+		{"higher server Seq", &reported, func(w *api.Assignment) { w.Seq = 9 }, []action{actionReport}},
+		{"different status with the same Seq", &reported, func(w *api.Assignment) { w.Phase = api.PhasePreparing },
 			[]action{actionReport}},
 		{"a later run is known", &running, func(w *api.Assignment) { w.Restarts = 4 }, []action{actionRestart}},
-		{"ended here, not there", &done, as, []action{actionReport}},
-		{"ended here, to stop there", &done, stop, []action{actionReport}},
+		{"terminal only on the client", &done, as, []action{actionReport}},
+		{"stop of a terminal allocation", &done, stop, []action{actionReport}},
 		{"ended on both sides", &done, lost, nil},
 	} {
 		var got []action
@@ -92,7 +92,7 @@ func TestStartAndStop(t *testing.T) {
 			t.Errorf("a running instance is reported as %+v", st)
 		}
 		if i := w.only(); i.Job != "web" || i.Task != "web" || i.Version != 1 || !i.Running {
-			t.Errorf("it runs as %+v", i)
+			t.Errorf("unexpected instance: %+v", i)
 		}
 		w.s.stop(id)
 		w.after(time.Second)
@@ -131,14 +131,14 @@ func TestUpdateInPlace(t *testing.T) {
 		})
 		w.after(time.Second)
 		if i := w.only(); i != before {
-			t.Errorf("an in-place change made %+v of %+v", i, before)
+			t.Errorf("after an in-place update: got %+v, want %+v", i, before)
 		}
 		// The instance's label still says version 1.
 		w.down()
 		w.up()
 		w.after(time.Second)
 		if i := w.only(); i != before {
-			t.Errorf("after a restart there is %+v, before it was %+v", i, before)
+			t.Errorf("after a restart got %+v, want %+v", i, before)
 		}
 		w.engine.Kill(id, driver.Exit{Code: 1})
 		w.after(50 * time.Second)
@@ -146,7 +146,7 @@ func TestUpdateInPlace(t *testing.T) {
 		w.after(15 * time.Second)
 		w.wantPhase(id, 1, api.PhaseRunning)
 		if i := w.only(); i.Version != 2 {
-			t.Errorf("the next instance is of version %d", i.Version)
+			t.Errorf("the next instance has version %d", i.Version)
 		}
 	})
 }

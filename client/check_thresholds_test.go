@@ -33,11 +33,11 @@ func TestReplacementWaitsForOldInstance(t *testing.T) {
 	}
 	stuck := step(a, evRemoved{Handle: a.Old[0], Err: context.DeadlineExceeded}, p, at(5))
 	if next, wake := stuck.next(at(5), true, true); next != opNone || !wake.Equal(at(6)) {
-		t.Errorf("while it will not go: next %d at %v", next, wake)
+		t.Errorf("while removal fails: next %d at %v", next, wake)
 	}
 	stopping := step(stuck, evStop{Reason: "stopped"}, p, at(5))
 	if stopping.Status.Phase.Terminal() {
-		t.Errorf("it was called ended while its instance runs: %+v", stopping.Status)
+		t.Errorf("terminal while its instance is running: %+v", stopping.Status)
 	}
 	stopping = step(stopping, evRemoved{Handle: a.Old[0]}, p, at(7))
 	if s := stopping.Status; s.Phase != api.PhaseComplete || wording.Reason(s.Message) != "stopped" {
@@ -45,7 +45,7 @@ func TestReplacementWaitsForOldInstance(t *testing.T) {
 	}
 	gone := step(stuck, evRemoved{Handle: a.Old[0]}, p, at(7))
 	if next, _ := gone.next(at(7), true, true); next != opStart {
-		t.Errorf("when it is gone: next %d", next)
+		t.Errorf("after removal: next %d", next)
 	}
 }
 
@@ -70,7 +70,7 @@ func TestStaleProbesAreIgnored(t *testing.T) {
 	}
 	a = step(a, evProbed{Key: a.key(), Version: 2, Began: at(3), Failure: "EOF"}, p, at(3))
 	if a.Status.Health != api.HealthUnhealthy {
-		t.Error("the new checks do not count")
+		t.Error("the new checks were ignored")
 	}
 	none := &policy{Restart: api.DefaultRestart()}
 	a.Version = 3
@@ -110,7 +110,7 @@ func TestProbeIntervals(t *testing.T) {
 				asked[i], last[i] = now, now
 			}
 			if wake.IsZero() && len(asked) == 0 {
-				t.Fatal("nothing is asked and nothing will be")
+				t.Fatal("no probe is in flight or scheduled")
 			}
 			for i, start := range asked {
 				if rapid.Bool().Draw(t, "answers") {
@@ -262,7 +262,7 @@ func TestExecCheck(t *testing.T) {
 		}
 		w.after(15 * time.Second)
 		if st := w.s.status(hangs); st.Restarts != 1 {
-			t.Errorf("what hangs is not restarted: %+v", st)
+			t.Errorf("the hung instance was not restarted: %+v", st)
 		}
 		w.after(time.Minute)
 		if st := w.s.status(hangs); st.Restarts != 2 {

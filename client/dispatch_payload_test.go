@@ -32,7 +32,7 @@ func TestWritePayload(t *testing.T) {
 		file := filepath.Join(payloadDir(dir), "input.json")
 		got, err := os.ReadFile(file)
 		if err != nil || string(got) != payload {
-			t.Errorf("it holds %.40q, want %.40q (%v)", got, payload, err)
+			t.Errorf("content = %.40q, want %.40q (%v)", got, payload, err)
 		}
 		if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o644 {
 			t.Errorf("it is %v (%v)", info, err)

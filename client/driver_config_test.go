@@ -82,7 +82,7 @@ func TestDispatch(t *testing.T) {
 	}
 	if _, told := got.Env["CUBE_META_owner"]; told || got.Env["CUBE_META_size"] != "3" ||
 		got.Env["CUBE_PAYLOAD_FILE"] != "/dispatch/photo.json" {
-		t.Errorf("its environment is %v", got.Env)
+		t.Errorf("unexpected environment: %v", got.Env)
 	}
 	task.Driver = "raw_exec"
 	got, err = configure(j, a, task, n, driver.Owner{}, "id7", "/data/alloc/id7")
@@ -90,7 +90,7 @@ func TestDispatch(t *testing.T) {
 		t.Errorf("raw_exec: %v, %+v in %q", err, got.Volumes, got.Env["CUBE_PAYLOAD_FILE"])
 	}
 	if _, err = configure(&api.Job{}, a, task, n, driver.Owner{}, "id7", "/data/alloc/id7"); err == nil {
-		t.Error("what nobody told is known")
+		t.Error("an undefined variable was resolved")
 	}
 }
 
@@ -131,7 +131,7 @@ func TestInstanceDevices(t *testing.T) {
 	a.Devices = []api.DeviceClaim{{Type: "gpu-share", ID: "s1", Share: 1000}, {Type: "gpu", ID: "GPU-1", Share: 500}}
 	if env := environment(a, task, n, "id7"); env["CUBE_DEVICE_GPU_SHARE"] != "s1" ||
 		env["CUBE_DEVICE_GPU_SHARE_SHARE"] != "1" {
-		t.Errorf("a type called gpu-share is told of as %q", env["CUBE_DEVICE_GPU_SHARE"])
+		t.Errorf("unexpected IDs for device type gpu-share: %q", env["CUBE_DEVICE_GPU_SHARE"])
 	}
 	a.Devices[1].ID = "GPU-9"
 	if _, err := configure(&api.Job{}, a, task, n, driver.Owner{}, "id7", ""); err == nil ||
@@ -173,7 +173,7 @@ func TestInterpolation(t *testing.T) {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	if task.Args[1] != "${CUBE_PORT_raw}" || task.Config["words"].([]string)[0] != "${node.id}" {
-		t.Error("the task, which is shared, was changed")
+		t.Error("the shared task was modified")
 	}
 }
 
@@ -209,16 +209,16 @@ func TestConfigureHook(t *testing.T) {
 	want := driver.Key{Allocation: 7, Of: 2, Part: "proxy", Restarts: 1}
 	if c.Key != want || c.Image != "proxy:8080" || c.NetworkOf != a.Instance.Data || len(c.Ports) != 0 ||
 		c.Resources.Memory != 32 || len(c.Volumes) != 1 || c.Volumes[0].Path != "/srv/logs" {
-		t.Errorf("it is started as %+v", c)
+		t.Errorf("unexpected config: %+v", c)
 	}
 	if c.Env["A"] != "" || c.Env["B"] != "web" || c.Env["CUBE_PART_NAME"] != "proxy" || c.Env["CUBE_MEMORY"] != "32" ||
 		c.Env["CUBE_ADDR_http"] != "10.0.0.1:20001" {
-		t.Errorf("its environment is %v", c.Env)
+		t.Errorf("unexpected environment: %v", c.Env)
 	}
 	p.Kind = api.KindPrestart
 	if c, err = configureHook(&api.Job{}, &a, &m, task, &p, node, driver.Owner{}, "7", "/dir"); err != nil ||
 		c.NetworkOf != "" {
-		t.Errorf("a prestart is beside %q, %v", c.NetworkOf, err)
+		t.Errorf("prestart hook joined network %q, %v", c.NetworkOf, err)
 	}
 	// A prestart can prepare the payload for the main instance.
 	task.DispatchPayload = &api.DispatchPayload{File: "x"}
@@ -226,6 +226,6 @@ func TestConfigureHook(t *testing.T) {
 		driver.Owner{}, "7", "/dir")
 	if _, told := c.Env["CUBE_META_k"]; err != nil || !told || c.Env["CUBE_PAYLOAD_FILE"] != "/dispatch/x" ||
 		len(c.Volumes) != 2 {
-		t.Errorf("a prestart of what was dispatched has %v in %v, %v", c.Volumes, c.Env, err)
+		t.Errorf("prestart hook of a dispatched job: got %v in %v, %v", c.Volumes, c.Env, err)
 	}
 }

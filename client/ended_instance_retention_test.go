@@ -34,7 +34,7 @@ func TestEndedAllocationsAreForgotten(t *testing.T) {
 		}
 		if len(found) != keepTotal || found[0] < 11 || found[len(found)-1] != 44 || slices.Contains(found, 40) ||
 			slices.Contains(found, 41) {
-			t.Errorf("kept are %v of 45; want the latest %d, and of the last slot %d", found, keepTotal, keepPerSlot)
+			t.Errorf("retained %v of 45; want the latest %d, with %d from the last slot", found, keepTotal, keepPerSlot)
 		}
 	})
 }

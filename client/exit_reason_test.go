@@ -30,7 +30,7 @@ func TestExitReason(t *testing.T) {
 	}
 }
 
-func TestBrief(t *testing.T) {
+func TestFormatDuration(t *testing.T) {
 	for d, want := range map[time.Duration]string{
 		0: "0s", time.Second: "1s", 90 * time.Second: "1m30s", time.Minute: "1m", 20 * time.Minute: "20m",
 		time.Hour:               "1h",

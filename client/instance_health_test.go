@@ -37,14 +37,14 @@ func TestHealth(t *testing.T) {
 		{"passes", nil, 0, "+", "h"},
 		{"not before min_healthy_time", nil, 3500 * time.Millisecond, "+++++", "uuuhh"},
 		{"three failures", nil, 0, "+---", "hhhx"},
-		{"two failures are none", nil, 0, "+--+--+", "hhhhhhh"},
+		{"two failures are tolerated", nil, 0, "+--+--+", "hhhhhhh"},
 		{"never well", nil, 0, "---", "uux"},
 		{"well again", nil, 0, "---+", "uuxh"},
-		{"slow to trust", func(c *api.Check) { c.SuccessBeforePassing = 3 }, 0, "++-+++-++", "uuuuuhhhh"},
-		{"quick to despair", func(c *api.Check) { c.FailuresBeforeCritical = 1 }, 0, "+-", "hx"},
-		{"the start period forgives", func(c *api.Check) { c.StartPeriod = 4500 * time.Millisecond }, 0, "-------",
+		{"higher success threshold", func(c *api.Check) { c.SuccessBeforePassing = 3 }, 0, "++-+++-++", "uuuuuhhhh"},
+		{"lower failure threshold", func(c *api.Check) { c.FailuresBeforeCritical = 1 }, 0, "+-", "hx"},
+		{"failures in the start period", func(c *api.Check) { c.StartPeriod = 4500 * time.Millisecond }, 0, "-------",
 			"uuuuuux"},
-		{"until it has passed once", func(c *api.Check) { c.StartPeriod = time.Minute }, 0, "--+---", "uuhhhx"},
+		{"a pass ends the start period", func(c *api.Check) { c.StartPeriod = time.Minute }, 0, "--+---", "uuhhhx"},
 		{"readiness alone restarts nothing", nil, 0, "+---------", "hhhxxxxxxx"},
 		{"liveness", func(c *api.Check) { c.RestartAfter = 5 }, 0, "+-----", "hhhxxr"},
 		{"liveness counts failures in a row", func(c *api.Check) { c.RestartAfter = 3 }, 0, "+--+--+", "hhhhhhh"},
@@ -53,7 +53,7 @@ func TestHealth(t *testing.T) {
 			c.RestartAfter, c.StartPeriod = 1,
 				2500*time.Millisecond
 		}, 0, "---", "uur"},
-		{"an instance that fails again is watched longer", func(c *api.Check) { c.FailuresBeforeCritical = 1 }, 0,
+		{"flapping delays recovery", func(c *api.Check) { c.FailuresBeforeCritical = 1 }, 0,
 			"-+-++++++++", "xhxxxxxxhhh"},
 	} {
 		p := &policy{Restart: api.DefaultRestart(), MinHealthy: c.healthy, Checks: []api.Check{webCheck()}}
@@ -70,7 +70,7 @@ func TestHealth(t *testing.T) {
 			before := a
 			a = step(a, evProbed{Key: before.key(), Version: 1, Began: at(i + 1), Failure: failure}, p, at(i+1))
 			if before.health == a.health || before.health.checks[0] == a.health.checks[0] && i == 0 {
-				t.Errorf("%s: the state before was changed", c.name)
+				t.Errorf("%s: step modified its input", c.name)
 			}
 			if a.Stage == stagePending {
 				got += "r"
@@ -119,7 +119,7 @@ func TestHealthMessages(t *testing.T) {
 	probed(10, 1, "EOF", doom, 10)
 	if next, _ := a.next(at(10), true, true); a.Stage != stageStopping || next != opStop ||
 		a.Status.Phase != api.PhaseRunning {
-		t.Fatalf("an instance that is to fail is stopped first: %+v", a)
+		t.Fatalf("a failing instance must be stopped first: %+v", a)
 	}
 	a = step(a, evExited{Key: a.key(), Exit: driver.Exit{Code: 143, Signal: 15, FinishedAt: at(11)}}, p, at(11))
 	a = step(a, evStopped{}, p, at(11))
@@ -144,11 +144,11 @@ func TestHealthWithoutChecks(t *testing.T) {
 		t.Errorf("%+v", a.Status)
 	}
 	if _, wake = a.dueChecks(p, at(5)); !wake.IsZero() {
-		t.Errorf("a healthy instance without checks is looked at again at %v", wake)
+		t.Errorf("unexpected wakeup at %v for a healthy instance without checks", wake)
 	}
 	a = step(a, evExited{Key: a.key(), Exit: driver.Exit{Code: 1, FinishedAt: at(9)}}, p, at(9))
 	if a.Status.Health != api.HealthUnknown {
-		t.Errorf("what does not run is %v", a.Status.Health)
+		t.Errorf("a stopped instance has health %v", a.Status.Health)
 	}
 	now := &policy{Restart: api.DefaultRestart()}
 	b := with(run(0), func(a *allocation) { a.Stage, a.Status.Phase = stageStarting, api.PhasePreparing })
@@ -161,7 +161,7 @@ func (w *world) wantHealth(id api.ID, want api.HealthStatus) api.AllocationStatu
 	w.Helper()
 	st := w.s.status(id)
 	if st.Health != want {
-		w.Errorf("the servers have it as %v and %v (%q), want it %v", st.Phase, st.Health, st.Message, want)
+		w.Errorf("server status = %v, %v (%q), want %v", st.Phase, st.Health, st.Message, want)
 	}
 	return st
 }
@@ -220,7 +220,7 @@ func TestHealthSurvivesAgentRestart(t *testing.T) {
 		w.after(time.Minute)
 		for i, id := range []api.ID{healthy, unhealthy, plain} {
 			if st := w.s.status(id); st.Seq != was[i] {
-				t.Errorf("the restart made %+v", st)
+				t.Errorf("unexpected status after the restart: %+v", st)
 			}
 		}
 		w.down()
@@ -255,12 +255,12 @@ func TestNewChecksRestartNothing(t *testing.T) {
 		w.after(time.Second)
 		w.wantHealth(id, api.HealthHealthy)
 		if w.only() != before {
-			t.Error("the instance was touched")
+			t.Error("the instance was restarted")
 		}
 		n := p.count()
 		w.after(time.Minute)
 		if p.count() != n {
-			t.Error("a check that is gone is probed")
+			t.Error("a removed check was probed")
 		}
 	})
 }

@@ -8,7 +8,7 @@ import (
 	"cube/client/driver"
 )
 
-func TestJudge(t *testing.T) {
+func TestInventoryActions(t *testing.T) {
 	orphan := with(run(0), func(a *allocation) { a.OrphanDeadline = at(100) })
 	for _, c := range []struct {
 		name    string
@@ -46,10 +46,10 @@ func TestUnknownInstanceIsStopped(t *testing.T) {
 		w.up()
 		w.after(time.Second)
 		if i := w.only(); i.Handle.Key.Allocation != keep {
-			t.Errorf("what is left is %+v", i)
+			t.Errorf("unexpected remaining instance: %+v", i)
 		}
 		if w.s.readies() != 1 {
-			t.Errorf("the node said %d times that it is ready, want once", w.s.readies())
+			t.Errorf("the node reported ready %d times, want 1", w.s.readies())
 		}
 	})
 }
@@ -64,11 +64,11 @@ func TestReadyAfterStops(t *testing.T) {
 		w.up()
 		w.after(api.DefaultKillTimeout - time.Second)
 		if w.s.readies() != 0 {
-			t.Error("the node is ready though an instance that is to stop runs on")
+			t.Error("the node is ready although a stale instance is still running")
 		}
 		w.after(2 * time.Second)
 		if w.s.readies() != 1 {
-			t.Errorf("the node said %d times that it is ready, want once", w.s.readies())
+			t.Errorf("the node reported ready %d times, want 1", w.s.readies())
 		}
 	})
 }
@@ -85,13 +85,13 @@ func TestRestoredServers(t *testing.T) {
 		})
 		w.after(9 * time.Minute)
 		w.wantCount(2)
-		w.down() // the deadline survives a restart of the agent
+		w.down() // the deadline survives an agent restart
 		w.up()
 		w.after(30 * time.Second)
 		w.wantCount(2)
 		w.after(time.Minute)
 		if i := w.only(); i.Handle.Key.Allocation != known {
-			t.Errorf("what is left is %+v", i)
+			t.Errorf("unexpected remaining instance: %+v", i)
 		}
 		w.wantPhase(known, 0, api.PhaseRunning)
 	})
@@ -121,17 +121,17 @@ func TestSilentServersStopNothing(t *testing.T) {
 		w.s.shut("s2")
 		w.after(time.Hour)
 		if i := w.only(); !i.Running || i.Handle.Key.Restarts != 0 {
-			t.Errorf("with the servers silent there is %+v", i)
+			t.Errorf("unexpected instance during the outage: %+v", i)
 		}
 		w.engine.Kill(id, driver.Exit{Code: 1})
 		w.after(time.Minute)
 		if i := w.only(); !i.Running || i.Handle.Key.Restarts != 1 {
-			t.Errorf("with the servers silent it is not restarted in place: %+v", i)
+			t.Errorf("not restarted during the outage: %+v", i)
 		}
 		w.s.open("s1")
 		w.after(10 * time.Second)
 		if st := w.wantPhase(id, 1, api.PhaseRunning); st.ExitCode != 1 {
-			t.Errorf("what happened meanwhile is reported as %+v", st)
+			t.Errorf("unexpected status after the outage: %+v", st)
 		}
 	})
 }

@@ -24,7 +24,7 @@ func TestLogsFollowRestarts(t *testing.T) {
 		}
 		defer l.Close()
 		if got, want := readAll(t, l), "out 2\n"+strings.Repeat("out 1\nout 2\n", 2); got != want {
-			t.Errorf("followed over two restarts the output is %q, want %q", got, want)
+			t.Errorf("output across two restarts = %q, want %q", got, want)
 		}
 		w.after(time.Second)
 		w.wantPhase(id, 2, api.PhaseFailed)
@@ -34,7 +34,7 @@ func TestLogsFollowRestarts(t *testing.T) {
 		}
 		defer l.Close()
 		if got, want := readAll(t, l), strings.Repeat("err 1\nerr 2\n", 3); got != want {
-			t.Errorf("of a terminal allocation the output is %q, want %q", got, want)
+			t.Errorf("output of a terminal allocation = %q, want %q", got, want)
 		}
 		if _, err := w.c.Logs(t.Context(), 12345, api.LogRequest{}); api.CodeOf(err) != api.CodeNotFound {
 			t.Errorf("logs of an unknown allocation: %v", err)
@@ -61,7 +61,7 @@ func TestCloseEndsLogs(t *testing.T) {
 			t.Error(err)
 		}
 		if err := <-read; err == nil {
-			t.Error("a reader of a closed stream sees a regular end")
+			t.Error("reading a closed stream returned a clean EOF")
 		}
 	})
 }

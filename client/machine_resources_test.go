@@ -57,7 +57,7 @@ func TestThisMachine(t *testing.T) {
 		t.Fatal(err)
 	}
 	if bavail := int64(fs.Bavail) * int64(fs.Bsize) / mib; total.Disk > bavail+1024 {
-		t.Errorf("%d MiB of disk are offered, and %d are there for us", total.Disk, bavail)
+		t.Errorf("fingerprinted %d MiB of disk, but %d are available", total.Disk, bavail)
 	}
 	load, err := m.Load(dir)
 	if err != nil {
@@ -66,7 +66,7 @@ func TestThisMachine(t *testing.T) {
 	if load.CPUTotal != total.CPU || load.MemoryTotal != total.Memory || load.Memory <= 0 ||
 		load.Memory > load.MemoryTotal ||
 		load.CPU < 0 || load.CPU > load.CPUTotal || load.Disk < 0 || load.Disk > load.DiskTotal || load.Uptime <= 0 {
-		t.Errorf("its load is %+v", load)
+		t.Errorf("load = %+v", load)
 	}
 }
 
@@ -92,7 +92,7 @@ const (
 	procMem = "MemTotal:        8388608 kB\nMemFree:         1048576 kB\nMemAvailable:    6291456 kB\n"
 )
 
-func TestFacts(t *testing.T) {
+func TestMachineAttributes(t *testing.T) {
 	m := tree(t, map[string]string{
 		"proc/stat": procStat, "proc/meminfo": procMem, "proc/sys/kernel/osrelease": "6.1.0\n",
 		"proc/sys/kernel/hostname":         "box\n",
@@ -119,7 +119,7 @@ func TestFacts(t *testing.T) {
 		t.Fatal(err)
 	}
 	if load.Memory != 2048 || load.CPU != 400 {
-		t.Errorf("its load is %+v; want 2048 MiB and a fifth of two cores", load)
+		t.Errorf("load = %+v; want 2048 MiB and a fifth of two cores", load)
 	}
 }
 
@@ -146,11 +146,11 @@ func TestMalformedProcFiles(t *testing.T) {
 		}
 	}
 	if _, _, err := tree(t, nil).Fingerprint("/"); err == nil {
-		t.Error("a machine without /proc can be measured")
+		t.Error("expected an error without /proc")
 	}
 }
 
-func TestBusyShare(t *testing.T) {
+func TestCPUUsage(t *testing.T) {
 	s := func(user, idle, iowait uint64) linux.CPUStat {
 		return linux.CPUStat{User: user, Idle: idle, IOWait: iowait}
 	}

@@ -35,12 +35,12 @@ func TestMaxRunDuration(t *testing.T) {
 		p := &policy{Restart: c.restart, Batch: true, MaxRun: 10 * time.Second}
 		a := run(0)
 		if at := a.maxRunDeadline(p); !at.Equal(time.UnixMilli(a.Status.StartedAt).Add(10 * time.Second)) {
-			t.Errorf("%s: it is overdue at %v", c.name, at)
+			t.Errorf("%s: unexpected deadline %v", c.name, at)
 		}
 		over := a.maxRunDeadline(p)
 		a = step(a, evTick{}, p, over.Add(-time.Millisecond))
 		if a.Stage != stageRunning {
-			t.Errorf("%s: it was ended before its time", c.name)
+			t.Errorf("%s: stopped before the deadline", c.name)
 		}
 		a = step(a, evTick{}, p, over)
 		if a.Stage != c.stage || wording.Reason(a.Status.Message) != c.message ||
@@ -50,7 +50,7 @@ func TestMaxRunDuration(t *testing.T) {
 		}
 		if c.stage == stagePending {
 			if next, _ := a.next(over.Add(time.Minute), true, true); next != opRemove {
-				t.Errorf("%s: the next run would begin beside the one that is to end", c.name)
+				t.Errorf("%s: the next run would overlap with the current one", c.name)
 			}
 			continue
 		}
@@ -60,7 +60,7 @@ func TestMaxRunDuration(t *testing.T) {
 		a = step(a, evStopped{}, p, over.Add(time.Second))
 		if s := a.Status; s.Phase != api.PhaseFailed || s.Failure != api.FailureTimeout ||
 			wording.Reason(s.Message) != c.message {
-			t.Errorf("%s: it ends as %+v", c.name, s)
+			t.Errorf("%s: unexpected final status: %+v", c.name, s)
 		}
 	}
 }
@@ -82,7 +82,7 @@ func TestMaxRunDurationWhileAgentIsDown(t *testing.T) {
 		w.after(2 * time.Minute)
 		if st := w.wantPhase(long, 0, api.PhaseFailed); st.Failure != api.FailureTimeout ||
 			wording.Reason(st.Message) != "exceeded max_run_duration (10m)" {
-			t.Errorf("it ends as %+v", st)
+			t.Errorf("unexpected final status: %+v", st)
 		}
 		w.wantPhase(short, 0, api.PhaseComplete)
 		w.wantPhase(longer, 0, api.PhaseRunning)

@@ -37,20 +37,20 @@ func TestAdopt(t *testing.T) {
 		old      int
 	}{
 		{"it runs", &look, []driver.Instance{in(2, true)}, stageRunning, 2, "i2", 0},
-		{"it has ended", &look, []driver.Instance{in(2, false)}, stagePending, 3, "", 1},
-		{"it is gone", &look, nil, stagePending, 3, "", 0},
-		{"a previous one is left", &look, []driver.Instance{in(1, false), in(2, true)}, stageRunning, 2, "i2", 1},
-		{"a later one than the state file knows", &look, []driver.Instance{in(3, true)}, stageRunning, 3, "i3", 0},
-		{"of another version", &look, []driver.Instance{in(2, true, other)}, stagePending, 3, "", 1},
-		{"of another task", &look, []driver.Instance{in(2, true, func(i *driver.Instance) { i.Task = "db" })},
+		{"exited", &look, []driver.Instance{in(2, false)}, stagePending, 3, "", 1},
+		{"missing", &look, nil, stagePending, 3, "", 0},
+		{"leftover previous instance", &look, []driver.Instance{in(1, false), in(2, true)}, stageRunning, 2, "i2", 1},
+		{"newer than the state file", &look, []driver.Instance{in(3, true)}, stageRunning, 3, "i3", 0},
+		{"different version", &look, []driver.Instance{in(2, true, other)}, stagePending, 3, "", 1},
+		{"different task", &look, []driver.Instance{in(2, true, func(i *driver.Instance) { i.Task = "db" })},
 			stagePending, 3, "", 1},
 		{"the state file is lost", nil, []driver.Instance{in(4, false), in(5, true)}, stageRunning, 5, "i5", 1},
 		{"the state file is lost, and it has ended", nil, []driver.Instance{in(5, false)}, stagePending, 6, "", 1},
 		{"wanted gone", ptr(with(look, func(a *allocation) { a.StopReason = "stopped" })),
 			[]driver.Instance{in(2, true)}, stageStopping, 2, "i2", 0},
-		{"wanted gone, and gone", ptr(with(look, func(a *allocation) { a.StopReason = "stopped" })), nil,
+		{"stopped and missing", ptr(with(look, func(a *allocation) { a.StopReason = "stopped" })), nil,
 			stageTerminal, 3, "", 0},
-		{"over long ago", ptr(with(run(2), func(a *allocation) { a.finish(api.PhaseFailed, ""); a.Old = nil })),
+		{"already terminal", ptr(with(run(2), func(a *allocation) { a.finish(api.PhaseFailed, ""); a.Old = nil })),
 			[]driver.Instance{in(2, true)}, stageTerminal, 2, "", 1},
 	} {
 		a := adopt(c.known, 7, c.found, p, at(10))
@@ -76,10 +76,10 @@ func TestAgentRestartAdoptsInstances(t *testing.T) {
 		w.up()
 		w.after(time.Second)
 		if w.c.NodeID() != node {
-			t.Errorf("the node became %s, it was %s", w.c.NodeID(), node)
+			t.Errorf("node ID = %s, want %s", w.c.NodeID(), node)
 		}
 		if i := w.only(); i != before {
-			t.Errorf("after the restart there is %+v, before it was %+v", i, before)
+			t.Errorf("after the restart got %+v, want %+v", i, before)
 		}
 		if st := w.wantPhase(id, 1, api.PhaseRunning); st.Seq != seq {
 			t.Errorf("status %d was reported, though nothing changed since %d", st.Seq, seq)
@@ -196,7 +196,7 @@ func TestEngineDownAtStart(t *testing.T) {
 			t.Errorf("the driver is registered as %+v", i)
 		}
 		if i := w.only(); i != before {
-			t.Errorf("there is %+v, before it was %+v", i, before)
+			t.Errorf("got %+v, want %+v", i, before)
 		}
 		w.wantPhase(id, 0, api.PhaseRunning)
 		w.engine.Kill(id, driver.Exit{Code: 1})

@@ -29,7 +29,7 @@ func TestUnchangedNodeDoesNotRegister(t *testing.T) {
 		w.engine.Break("")
 		w.after(6 * time.Second)
 		if n := len(w.s.registrations()); n != 3 || !w.s.registrations()[2].Node.Drivers["fake"].Healthy {
-			t.Errorf("registered %d times after it was healed, want three times", n)
+			t.Errorf("registered %d times after the driver recovered, want 3", n)
 		}
 	})
 }

@@ -9,11 +9,11 @@ func TestReadyBelongsToRegistration(t *testing.T) {
 	p := o.take()
 	o.putBack(p)
 	if p = o.take(); !p.ready {
-		t.Error("what could not be sent is forgotten")
+		t.Error("the unsent ready flag was lost")
 	}
 	o.setReady(false) // the node registers again while the report is in flight
 	o.putBack(p)
 	if o.take().ready {
-		t.Error("the word of an earlier registration is sent again")
+		t.Error("the ready flag of an earlier registration was resent")
 	}
 }

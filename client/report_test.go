@@ -27,7 +27,7 @@ func TestReportSpacing(t *testing.T) {
 			id := w.s.place(w.c.NodeID(), job(map[string]any{"run_for": "1h"}, healthyAfter(time.Hour)), slot)
 			w.after(100 * time.Millisecond)
 			if slot == 0 && len(w.s.history(id)) != 1 {
-				t.Errorf("%d statuses after the first change, which is to go at once", len(w.s.history(id)))
+				t.Errorf("got %d statuses, want the first change to be sent immediately", len(w.s.history(id)))
 			}
 		}
 		w.after(5 * time.Second)
@@ -81,7 +81,7 @@ func TestStatusNumbersGrow(t *testing.T) {
 	})
 }
 
-func TestUnknownAllocationIsJudged(t *testing.T) {
+func TestUnknownAllocationTriggersResync(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.up()
 		id := w.s.place(w.c.NodeID(), job(nil), 0)
@@ -107,7 +107,7 @@ func TestReconnectedNodeReportsEverything(t *testing.T) {
 		w.s.cut(time.Minute, w)
 		w.s.set(func() {
 			if w.s.unreported != 0 || w.s.ready == 0 {
-				t.Errorf("it was ready %d times, once before %d instances were told of", w.s.ready, w.s.unreported)
+				t.Errorf("reported ready %d times, once with %d instances still unreported", w.s.ready, w.s.unreported)
 			}
 		})
 		for _, id := range ids {

@@ -45,7 +45,7 @@ func TestNextRestart(t *testing.T) {
 		{"slowly", p, restartTracker{}, 0, 0, true, restartTracker{at(0), 1, 1}, 10 * time.Second, true},
 		{"the clock went back", p, restartTracker{at(100), 3, 0}, 0, 0, false, restartTracker{at(0), 1, 1},
 			time.Second, true},
-		{"no interval is the default's", api.Restart{Attempts: -1, Delay: time.Second}, restartTracker{at(0), 1, 1}, 5,
+		{"default interval", api.Restart{Attempts: -1, Delay: time.Second}, restartTracker{at(0), 1, 1}, 5,
 			time.Second, false, restartTracker{at(0), 2, 2}, time.Second, true},
 	} {
 		got, delay, ok := nextRestart(c.policy, c.before, at(c.now), c.ran, c.slowly)
@@ -103,7 +103,7 @@ func TestBatchCompletes(t *testing.T) {
 		}), 0)
 		w.after(6 * time.Second)
 		if st := w.wantPhase(good, 0, api.PhaseComplete); st.ExitCode != 0 || st.Failure != api.FailureNone {
-			t.Errorf("a batch instance that ended well is reported as %+v", st)
+			t.Errorf("unexpected status of a successful batch instance: %+v", st)
 		}
 		if st := w.wantPhase(bad, 0, api.PhaseFailed); st.ExitCode != 1 || st.Failure != api.FailureExit {
 			t.Errorf("a batch instance that failed is reported as %+v", st)

@@ -21,7 +21,7 @@ func TestDevRemovesInstances(t *testing.T) {
 		w.down()
 		w.wantCount(0)
 		if took := time.Since(start); took > api.DefaultKillTimeout+time.Second {
-			t.Errorf("the end took %v", took)
+			t.Errorf("shutdown took %v", took)
 		}
 	})
 }

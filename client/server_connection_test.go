@@ -25,7 +25,7 @@ func TestReconnect(t *testing.T) {
 		select {
 		case <-changed:
 		default:
-			t.Error("nobody was told that the session is another one")
+			t.Error("no notification for the new session")
 		}
 		second, ok := w.c.Current()
 		if !ok || second.(*memConn).addr == first.(*memConn).addr {

@@ -17,7 +17,7 @@ func TestLeavesLeaderlessServer(t *testing.T) {
 		w.s.change(func(uint64) { w.s.leading[addr] = false })
 		w.after(leaderlessTimeout - time.Second)
 		if now, _ := w.c.Current(); now != conn {
-			t.Error("it was left at once: elections take a moment")
+			t.Error("left the server without waiting for an election")
 		}
 		w.after(10 * time.Second)
 		now, ok := w.c.Current()
@@ -38,7 +38,7 @@ func TestLeavesServerWithTooManyNodes(t *testing.T) {
 		w.s.set(func() { w.s.excess = map[string]float64{addr: 1} })
 		w.after(minSession - time.Minute)
 		if now, _ := w.c.Current(); now != conn {
-			t.Error("it was left at once")
+			t.Error("left the server too early")
 		}
 		w.after(minSession + 3*time.Minute)
 		now, ok := w.c.Current()
@@ -50,7 +50,7 @@ func TestLeavesServerWithTooManyNodes(t *testing.T) {
 		}
 		w.after(30 * time.Minute)
 		if again, _ := w.c.Current(); again != now {
-			t.Error("a server that is not crowded was left")
+			t.Error("left a server that is not overloaded")
 		}
 		w.down()
 
@@ -62,7 +62,7 @@ func TestLeavesServerWithTooManyNodes(t *testing.T) {
 		conn, _ = w.c.Current()
 		w.after(30 * time.Minute)
 		if now, _ := w.c.Current(); now != conn {
-			t.Error("the session with the only server was given up")
+			t.Error("left the only server")
 		}
 	})
 }
@@ -82,13 +82,13 @@ func TestMovesOnRequest(t *testing.T) {
 		w.up()
 		w.after(time.Second)
 		if on() != "s2" {
-			t.Error("it stays where it was turned away")
+			t.Error("the client ignored the redirect")
 		}
 		w.after(minSession + time.Minute) // the node only moves once in minSession
 		w.s.set(func() { w.s.busy = map[string]bool{"s2": true} })
 		w.after(2 * time.Minute)
 		if on() != "s1" {
-			t.Error("it was not told by an answer")
+			t.Error("the client ignored the redirect in the response")
 		}
 		w.after(minSession + time.Minute)
 		w.s.shut("s2")
@@ -97,7 +97,7 @@ func TestMovesOnRequest(t *testing.T) {
 		enrolled := len(w.s.enrolled)
 		w.after(minSession / 2)
 		if on() != "s1" || len(w.s.enrolled) > enrolled {
-			t.Errorf("with nowhere to go it registered %d times", len(w.s.enrolled)-enrolled)
+			t.Errorf("registered %d times with no other server available", len(w.s.enrolled)-enrolled)
 		}
 	})
 }
@@ -110,7 +110,7 @@ func TestKeepsOnlyServer(t *testing.T) {
 		w.s.change(func(uint64) { w.s.leading["s1"] = false })
 		w.after(time.Minute)
 		if now, _ := w.c.Current(); now != conn {
-			t.Error("the only server there is was left")
+			t.Error("left the only server")
 		}
 		w.s.change(func(uint64) { w.s.leading["s1"] = true })
 		id := w.s.place(w.c.NodeID(), job(nil), 0)
@@ -123,8 +123,8 @@ func TestKeepsOnlyServer(t *testing.T) {
 // after a second. Otherwise, it notices when gossip reports the server as failed.
 func TestLeavesSilentServer(t *testing.T) {
 	for name, doubt := range map[string]func(w *world, id api.ID){
-		"when an answer is late": func(w *world, id api.ID) { w.engine.Kill(id, driver.Exit{Code: 1}) },
-		"when gossip has given it up": func(w *world, _ api.ID) {
+		"slow response": func(w *world, id api.ID) { w.engine.Kill(id, driver.Exit{Code: 1}) },
+		"failed in gossip": func(w *world, _ api.ID) {
 			w.gossips(slices.DeleteFunc(slices.Clone(w.addrs),
 				w.mine))
 		},
@@ -142,7 +142,7 @@ func TestLeavesSilentServer(t *testing.T) {
 				w.s.set(func() { w.s.silent[first.(*memConn).addr] = true })
 				w.after(time.Minute)
 				if now, _ := w.c.Current(); now != first {
-					t.Error("a session was given up for no reason")
+					t.Error("a healthy session was closed")
 				}
 				doubt(w, id)
 				w.after(5 * time.Second)

@@ -65,7 +65,7 @@ func (w *world) wantRuns(want ...string) {
 	slices.Sort(got)
 	slices.Sort(want)
 	if !slices.Equal(got, want) {
-		w.Errorf("what runs is %v, want %v", got, want)
+		w.Errorf("running instances = %v, want %v", got, want)
 	}
 }
 
@@ -121,7 +121,7 @@ func TestHookOrder(t *testing.T) {
 		st := w.wantMessage(id, 0, api.PhaseRunning,
 			"stopped; poststop tidy: running")
 		if st.Health != api.HealthUnknown {
-			t.Errorf("it ends as %+v", st)
+			t.Errorf("unexpected final status: %+v", st)
 		}
 		w.after(5 * time.Second)
 		w.wantMessage(id, 0, api.PhaseComplete, "stopped")
@@ -210,7 +210,7 @@ func TestSidecarRestarts(t *testing.T) {
 		st := w.wantMessage(id, 0, api.PhaseFailed,
 			"sidecar proxy: exit code 139 (SIGSEGV); restart limit reached (2 in 1h)")
 		if st.Failure != api.FailureExit {
-			t.Errorf("it ends as %+v", st)
+			t.Errorf("unexpected final status: %+v", st)
 		}
 		w.wantCount(0)
 	})
@@ -276,7 +276,7 @@ func TestAgentCrashWithHooks(t *testing.T) {
 							w.forgetState()
 						}
 						if got := w.engine.Instances(owner); len(got) == 0 {
-							t.Errorf("nothing is there when the agent falls")
+							t.Errorf("no instances exist at the time of the crash")
 						}
 						w.up()
 					}
@@ -293,7 +293,7 @@ func TestAgentCrashWithHooks(t *testing.T) {
 					}
 					w.after(30 * time.Second)
 					if st := w.wantPhase(id, 0, api.PhaseComplete); !strings.HasPrefix(st.Message, "stopped") {
-						t.Errorf("it ends as %+v", st)
+						t.Errorf("unexpected final status: %+v", st)
 					}
 					w.wantCount(0)
 					counts := map[string]int{}

@@ -64,7 +64,7 @@ func TestMemoryOfManyNodes(t *testing.T) {
 		t.Logf("an idle node: %d bytes and %.1f goroutines; an instance: %d bytes", perNode, float64(goroutines)/nodes,
 			perInstance)
 		if perNode > 100<<10 || perInstance > 2<<10 {
-			t.Errorf("an idle node weighs %d bytes, an instance %d; want at most 100 KiB and 2 KiB", perNode,
+			t.Errorf("an idle node uses %d bytes, an instance %d; want at most 100 KiB and 2 KiB", perNode,
 				perInstance)
 		}
 		cancel()

@@ -58,7 +58,7 @@ func TestDamagedStateIsRebuilt(t *testing.T) {
 				w.up()
 				w.after(time.Second)
 				if i := w.only(); i != before {
-					t.Errorf("after the damage there is %+v, before it was %+v", i, before)
+					t.Errorf("after the damage got %+v, want %+v", i, before)
 				}
 				w.wantPhase(id, 1, api.PhaseRunning)
 				w.engine.Kill(id, driver.Exit{Code: 1})
@@ -139,7 +139,7 @@ func TestInvalidDataDirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := New(cfg()); api.CodeOf(err) != api.CodeInvalid {
-		t.Errorf("a node-id that is none gives %v", err)
+		t.Errorf("invalid node-id: got error %v", err)
 	}
 	if err := os.Remove(filepath.Join(path, "node-id")); err != nil {
 		t.Fatal(err)

@@ -42,12 +42,12 @@ func TestFullDisk(t *testing.T) {
 		w.wantPhase(second, 0, api.PhaseRunning)
 		problem := func() string { return w.s.node(w.c.NodeID()).Attributes["client.trouble"] }
 		if !strings.Contains(problem(), "no space left") {
-			t.Errorf("the node says of its trouble %q", problem())
+			t.Errorf("unexpected client.trouble attribute: %q", problem())
 		}
 		full.Store(false)
 		w.after(time.Minute)
 		if problem() != "" {
-			t.Errorf("with room again the node says of its trouble %q", problem())
+			t.Errorf("client.trouble after freeing space: %q", problem())
 		}
 		w.down()
 		_, left, err := openAndClose(filepath.Join(w.dir, "client", "state.db"))
@@ -98,7 +98,7 @@ func TestRealFullDisk(t *testing.T) {
 			}
 		}
 		if problem := w.s.node(w.c.NodeID()).Attributes["client.trouble"]; said == 0 && problem == "" {
-			t.Error("nobody says that the disk is full")
+			t.Error("the full disk was not reported")
 		}
 		w.wantPhase(first, 0, api.PhaseRunning)
 		node := w.c.NodeID()
@@ -113,7 +113,7 @@ func TestRealFullDisk(t *testing.T) {
 		fill(t)
 		w.up() // there is not even space for a new state.db
 		if w.c.NodeID() != node {
-			t.Errorf("the node became %s, it was %s", w.c.NodeID(), node)
+			t.Errorf("node ID = %s, want %s", w.c.NodeID(), node)
 		}
 		w.after(10 * time.Second)
 		w.wantPhase(first, 0, api.PhaseRunning)
@@ -123,7 +123,7 @@ func TestRealFullDisk(t *testing.T) {
 		w.after(10 * time.Minute)
 		for _, id := range more {
 			if st := w.s.status(id); st.Phase != api.PhaseRunning {
-				t.Errorf("with room again an instance is reported as %+v", st)
+				t.Errorf("unexpected status after freeing space: %+v", st)
 			}
 		}
 		w.down()

@@ -125,7 +125,7 @@ func TestStickyDataFromAnotherNode(t *testing.T) {
 		w.after(5*time.Second + api.DefaultMinHealthyTime)
 		if st := w.wantPhase(id, 0, api.PhaseRunning); !strings.HasPrefix(wording.Reason(st.Message),
 			"data fetched from node n0: 1 KiB in ") {
-			t.Errorf("it runs as %+v", st)
+			t.Errorf("unexpected status: %+v", st)
 		}
 		without := place(2, named("two"))
 		w.after(time.Second + api.DefaultMinHealthyTime)
@@ -162,7 +162,7 @@ func TestStickyDataIsKeptForOtherNodes(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := w.c.EphemeralDisk(t.Context(), id, false); api.CodeOf(err) != api.CodeBusy {
-			t.Errorf("what runs is given away: %v", err)
+			t.Errorf("fetching a running instance's data returned %v", err)
 		}
 		w.s.stop(id)
 		w.after(time.Minute)
@@ -190,7 +190,7 @@ func TestStickyDataIsKeptForOtherNodes(t *testing.T) {
 			t.Error(err)
 		}
 		if _, err := w.c.EphemeralDisk(t.Context(), id, false); api.CodeOf(err) != api.CodeNotFound {
-			t.Errorf("it is there still: %v", err)
+			t.Errorf("the data was not deleted: %v", err)
 		}
 		if _, err := w.c.EphemeralDisk(t.Context(), 12345, false); api.CodeOf(err) != api.CodeNotFound {
 			t.Errorf("a stranger's: %v", err)

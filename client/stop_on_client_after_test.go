@@ -27,10 +27,10 @@ func TestStopDisconnected(t *testing.T) {
 		phase api.Phase
 	}{
 		{"it runs", stageRunning, stageStopping, api.PhaseRunning},
-		{"it is being started", stageStarting, stageStopping, api.PhasePreparing},
-		{"it waits for its next start", stagePending, stageTerminal, api.PhaseFailed},
-		{"it is stopping", stageStopping, stageStopping, api.PhaseRunning},
-		{"it is over", stageTerminal, stageTerminal, api.PhaseComplete},
+		{"starting", stageStarting, stageStopping, api.PhasePreparing},
+		{"waiting to restart", stagePending, stageTerminal, api.PhaseFailed},
+		{"stopping", stageStopping, stageStopping, api.PhaseRunning},
+		{"terminal", stageTerminal, stageTerminal, api.PhaseComplete},
 	} {
 		a := run(0)
 		a.disconnected = start
@@ -44,7 +44,7 @@ func TestStopDisconnected(t *testing.T) {
 		}
 		a = step(a, evTick{}, p, start.Add(2*time.Minute-time.Millisecond))
 		if a.Stage != c.stage {
-			t.Errorf("%s: it was ended before its time", c.name)
+			t.Errorf("%s: stopped before the deadline", c.name)
 		}
 		a = step(a, evTick{}, p, start.Add(2*time.Minute))
 		if a.Stage != c.want || a.Status.Phase != c.phase {
@@ -53,18 +53,18 @@ func TestStopDisconnected(t *testing.T) {
 		switch c.name {
 		case "it runs":
 			a = step(a, evStopped{}, p, start.Add(3*time.Minute))
-		case "it is being started":
+		case "starting":
 			a = step(a, evStartFailed{Err: context.Canceled}, p, start.Add(3*time.Minute))
 		default:
 			continue
 		}
 		if s := a.Status; s.Phase != api.PhaseFailed || s.Failure != api.FailureDisconnect ||
 			wording.Reason(s.Message) != text {
-			t.Errorf("%s: it ends as %+v", c.name, s)
+			t.Errorf("%s: unexpected final status: %+v", c.name, s)
 		}
 	}
 	if a := run(0); !a.disconnectDeadline(p).IsZero() {
-		t.Error("one that is not alone has a time")
+		t.Error("a connected allocation has a disconnect deadline")
 	}
 }
 
@@ -88,7 +88,7 @@ func TestStopOnClientAfter(t *testing.T) {
 		w.wantCount(2)
 		if st := w.wantPhase(short, 0, api.PhaseFailed); st.Failure != api.FailureDisconnect ||
 			wording.Reason(st.Message) != "disconnected from all servers for 2m (stop_on_client_after is 2m)" {
-			t.Errorf("it is reported as %+v", st)
+			t.Errorf("unexpected status: %+v", st)
 		}
 		w.s.cut(2*time.Hour, w)
 		w.wantCount(1)
@@ -97,7 +97,7 @@ func TestStopOnClientAfter(t *testing.T) {
 	})
 }
 
-// The disconnected time includes a restart of the agent, but only if the node was already disconnected when the agent
+// The disconnected time includes an agent restart, but only if the node was already disconnected when the agent
 // stopped.
 func TestDisconnectedOverRestart(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {

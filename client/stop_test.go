@@ -88,19 +88,19 @@ func TestStopStages(t *testing.T) {
 		due       time.Time
 		says      string
 	}{
-		{"a healthy instance leaves first", with(run(0), healthy), delay, false, stageStopping, at(15),
+		{"healthy instance is delayed", with(run(0), healthy), delay, false, stageStopping, at(15),
 			"stopping after a shutdown delay of 10s"},
-		{"one that has just started, too", run(0), delay, false, stageStopping, at(15),
+		{"new instance is delayed", run(0), delay, false, stageStopping, at(15),
 			"stopping after a shutdown delay of 10s"},
-		{"no delay is asked for", with(run(0), healthy), 0, false, stageStopping, time.Time{}, ""},
-		{"somebody is in a skipDelay", with(run(0), healthy), delay, true, stageStopping, time.Time{}, ""},
-		{"an unhealthy one is out of rotation already", with(run(0),
+		{"no delay configured", with(run(0), healthy), 0, false, stageStopping, time.Time{}, ""},
+		{"delay skipped on request", with(run(0), healthy), delay, true, stageStopping, time.Time{}, ""},
+		{"unhealthy instance is not delayed", with(run(0),
 			func(a *allocation) { a.Status.Health = api.HealthUnhealthy }), delay, false, stageStopping, time.Time{},
 			""},
-		{"what waits for a restart does not run", waiting, delay, false, stageTerminal, time.Time{}, "stopped"},
-		{"a start in flight is not in rotation yet", with(waiting, func(a *allocation) { a.Stage = stageStarting }),
+		{"waiting to restart", waiting, delay, false, stageTerminal, time.Time{}, "stopped"},
+		{"start in flight", with(waiting, func(a *allocation) { a.Stage = stageStarting }),
 			delay, false, stageStopping, time.Time{}, ""},
-		{"the driver has not said yet whether it runs", with(run(0), func(a *allocation) { a.Stage = stageUnknown }),
+		{"not yet listed by the driver", with(run(0), func(a *allocation) { a.Stage = stageUnknown }),
 			delay, false, stageUnknown, time.Time{}, "stopping after a shutdown delay of 10s"},
 	} {
 		a := c.a
@@ -128,7 +128,7 @@ func TestShutdownDelay(t *testing.T) {
 		st := w.wantPhase(id, 0, api.PhaseRunning)
 		if st.Health != api.HealthUnknown ||
 			wording.Reason(st.Message) != "stopping after a shutdown delay of 30s" {
-			t.Errorf("while it leaves it is reported as %+v", st)
+			t.Errorf("unexpected status during the delay: %+v", st)
 		}
 		w.wantCount(1)
 		w.after(2 * time.Second)
@@ -193,7 +193,7 @@ func TestExitDuringShutdownDelay(t *testing.T) {
 		w.engine.Kill(id, driver.Exit{Code: 1})
 		w.after(time.Second)
 		if st := w.wantPhase(id, 0, api.PhaseComplete); st.ExitCode != 1 {
-			t.Errorf("it ends as %+v", st)
+			t.Errorf("unexpected final status: %+v", st)
 		}
 		w.wantCount(0)
 	})

@@ -34,11 +34,11 @@ func TestMeasure(t *testing.T) {
 			targets []meterTarget
 			takes   time.Duration
 		}{
-			{"the first who asks waits for two counts", 0, []meterTarget{one, two}, minSample},
-			{"who asks at the same time is told the same", 0, []meterTarget{one}, 0},
-			{"who asks again is told at once", 2 * time.Second, []meterTarget{one, two}, 0},
-			{"what was long ago tells nothing", maxSample + time.Second, []meterTarget{one}, minSample},
-			{"nothing is asked", 0, nil, 0},
+			{"first request waits for two samples", 0, []meterTarget{one, two}, minSample},
+			{"concurrent request shares the result", 0, []meterTarget{one}, 0},
+			{"repeated request is immediate", 2 * time.Second, []meterTarget{one, two}, 0},
+			{"stale samples are discarded", maxSample + time.Second, []meterTarget{one}, minSample},
+			{"no targets", 0, nil, 0},
 		} {
 			time.Sleep(c.after)
 			start := time.Now()

@@ -19,7 +19,7 @@ func TestUsageIncludesHooks(t *testing.T) {
 		all, err := w.c.Usage(context.Background(), []api.ID{id})
 		if err != nil || len(all) != 1 || len(all[0].Parts) != 2 || all[0].Parts[0].Phase != api.PhaseRunning ||
 			all[0].Parts[1].Phase != api.PhasePending {
-			t.Errorf("while it is prepared: %+v, %v", all, err)
+			t.Errorf("while preparing: %+v, %v", all, err)
 		}
 		w.after(10 * time.Second)
 		all, err = w.c.Usage(context.Background(), []api.ID{id})
@@ -28,7 +28,7 @@ func TestUsageIncludesHooks(t *testing.T) {
 		}
 		if p := all[0].Parts; p[0].Name != "migrate" || p[0].Phase != api.PhaseComplete || p[0].ExitCode == nil ||
 			p[1].Name != "proxy" || p[1].Phase != api.PhaseRunning || p[1].ExitCode != nil {
-			t.Errorf("its parts are %+v", p)
+			t.Errorf("unexpected hooks: %+v", p)
 		}
 		logs, err := w.c.Logs(context.Background(), id, api.LogRequest{Tail: -1, Part: "proxy"})
 		if err != nil {
@@ -40,11 +40,11 @@ func TestUsageIncludesHooks(t *testing.T) {
 		_, err = w.c.Logs(context.Background(), id, api.LogRequest{Tail: -1, Part: "prox"})
 		if api.CodeOf(err) != api.CodeNotFound || !strings.Contains(err.Error(),
 			`no sidecar, prestart or poststop "prox"`) {
-			t.Errorf("of no part: %v", err)
+			t.Errorf("unknown hook: %v", err)
 		}
 		_, err = w.c.Exec(context.Background(), id, api.ExecRequest{Command: []string{"exit", "0"}, Part: "migrate"})
 		if api.CodeOf(err) != api.CodeConflict {
-			t.Errorf("a command in what has ended: %v", err)
+			t.Errorf("exec in a finished hook: %v", err)
 		}
 		conn, err := w.c.Exec(context.Background(), id, api.ExecRequest{Command: []string{"exit", "0"}, Part: "proxy"})
 		if err != nil {

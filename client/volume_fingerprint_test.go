@@ -66,7 +66,7 @@ func TestVolumeChangesAreReportedAtOnce(t *testing.T) {
 			t.Errorf("withdrawn: %v; the servers know it: %v", err, known())
 		}
 		if err := change(api.VolumeRemove); err == nil || err.Error() != "it is full" {
-			t.Errorf("an error of the disk comes back as %v", err)
+			t.Errorf("disk failure: got error %v", err)
 		}
 	})
 }

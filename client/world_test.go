@@ -159,7 +159,7 @@ func (w *world) wantPhase(id api.ID, restarts uint32, phase api.Phase) api.Alloc
 	w.Helper()
 	st := w.s.status(id)
 	if st.Phase != phase || st.Restarts != restarts {
-		w.Errorf("the servers have it as %v with %d restarts (%q), want %v with %d", st.Phase, st.Restarts, st.Message,
+		w.Errorf("server status = %v with %d restarts (%q), want %v with %d", st.Phase, st.Restarts, st.Message,
 			phase, restarts)
 	}
 	return st
@@ -170,7 +170,7 @@ func (w *world) wantMessage(id api.ID, restarts uint32, phase api.Phase, message
 	w.Helper()
 	st := w.wantPhase(id, restarts, phase)
 	if got := wording.Reason(st.Message); got != message {
-		w.Errorf("the status says %q, want %q", got, message)
+		w.Errorf("status message = %q, want %q", got, message)
 	}
 	return st
 }

@@ -95,7 +95,7 @@ func exchange(t *testing.T, nodes, sent int, versions []byte) []byte {
 	return b.Bytes()
 }
 
-func TestGuardChecksStreams(t *testing.T) {
+func TestStreamFilter(t *testing.T) {
 	six := []byte{1, 5, 2, 0, 0, 0}
 	for name, c := range map[string]struct {
 		sent []byte
@@ -133,7 +133,7 @@ func TestGuardChecksStreams(t *testing.T) {
 	}
 }
 
-func TestGuardChecksPackets(t *testing.T) {
+func TestPacketFilter(t *testing.T) {
 	compound := func(parts ...string) string {
 		head, body := string([]byte{msgCompound, byte(len(parts))}), ""
 		for _, p := range parts {

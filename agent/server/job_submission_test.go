@@ -8,7 +8,7 @@ import (
 	"cube/api"
 )
 
-func TestGateLimit(t *testing.T) {
+func TestParseLimit(t *testing.T) {
 	g := newParseLimiter()
 	var out []func()
 	ctx, cancel := context.WithCancel(context.Background())

@@ -121,7 +121,7 @@ func (w *volumeRig) remove(name, node string, data bool) (*api.VolumeView, error
 func (w *volumeRig) refused(err error, code api.Code, says string) {
 	w.Helper()
 	if api.CodeOf(err) != code || !strings.Contains(fmt.Sprint(err), says) {
-		w.Errorf("%v; want %s that says %q", err, code, says)
+		w.Errorf("%v; want %s containing %q", err, code, says)
 	}
 }
 

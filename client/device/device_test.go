@@ -65,7 +65,7 @@ func TestNvidiaCards(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, err := (&Finder{Root: root}).Find(); err != nil || len(got) != 1 {
-		t.Errorf("a card that was taken out is still there: %+v, %v", got, err)
+		t.Errorf("a removed GPU is still listed: %+v, %v", got, err)
 	}
 }
 
@@ -103,7 +103,7 @@ func TestUnusableGPUs(t *testing.T) {
 		got, err := (&Finder{Root: tree(t, files)}).Find()
 		if err == nil || !strings.HasPrefix(err.Error(), "GPU 0000:07:00.0: ") ||
 			!strings.Contains(err.Error(), c.says) || strings.Contains(err.Error(), "\n") {
-			t.Errorf("%s: %v, want one line that says %q", name, err, c.says)
+			t.Errorf("%s: %v, want one line containing %q", name, err, c.says)
 		}
 		if len(got) != 1 || got[0].Model != "B" || got[0].Attributes["driver_version"] != "" {
 			t.Errorf("%s: %+v", name, got)
@@ -183,7 +183,7 @@ func TestInvalidBlocks(t *testing.T) {
 		_, err := Static(blocks)
 		if err == nil || !strings.HasPrefix(err.Error(), "device \"") || !strings.Contains(err.Error(), says) ||
 			strings.Contains(err.Error(), "\n") {
-			t.Errorf("%+v: %v, want one line that says %q", blocks, err, says)
+			t.Errorf("%+v: %v, want one line containing %q", blocks, err, says)
 		}
 	}
 }
@@ -274,6 +274,6 @@ func TestDeviceFiles(t *testing.T) {
 		t.Errorf("%+v, %v", got, err)
 	}
 	if len(f.Static[0].IDs) != 2 || len(f.Static[2].IDs) != 3 {
-		t.Errorf("what the configuration says was changed: %+v", f.Static)
+		t.Errorf("Find modified the configuration: %+v", f.Static)
 	}
 }

@@ -93,10 +93,10 @@ func (k *taking) finds(want, note string) {
 	said := wording.Reason(reason)
 	b, _ := os.ReadFile(filepath.Join(DataDir(k.Dir), "said"))
 	if err != nil || string(b) != want || !strings.HasPrefix(said, note) || note == "" && said != "" {
-		k.t.Errorf("it finds %q, which is said to be %q, %v; want %q, %q", b, said, err, want, note)
+		k.t.Errorf("got data %q, note %q, error %v; want %q, %q", b, said, err, want, note)
 	}
 	if left, _ := filepath.Glob(filepath.Join(k.Dir, "*.part")); len(left) > 0 {
-		k.t.Errorf("a part is left: %v", left)
+		k.t.Errorf("partial data was left behind: %v", left)
 	}
 }
 
@@ -111,7 +111,7 @@ func TestFetch(t *testing.T) {
 	// The data directory already exists, so nothing is fetched.
 	k.finds("by the last", "")
 	if k.asked != 1 {
-		t.Errorf("it asks %d times", k.asked)
+		t.Errorf("unexpected number of fetches: %d", k.asked)
 	}
 }
 
@@ -142,7 +142,7 @@ func TestFetchFails(t *testing.T) {
 		t.Errorf("%q, %v", note, err)
 	}
 	if _, err := os.Stat(DataDir(k.Dir)); err == nil {
-		t.Error("it has a directory though it must not do without the data")
+		t.Error("a directory was created although the required data is missing")
 	}
 }
 
@@ -206,10 +206,10 @@ func TestFetchGivesUp(t *testing.T) {
 		stop, now := context.WithCancel(ctx)
 		time.AfterFunc(time.Second, now)
 		if _, err := k.Run(stop); err == nil {
-			t.Error("it goes on though nobody wants it any more")
+			t.Error("the migration ignored cancellation")
 		}
 		if _, err := os.Stat(DataDir(k.Dir)); err == nil {
-			t.Error("it has a directory though it was not to begin")
+			t.Error("a canceled migration created a directory")
 		}
 	})
 }

@@ -126,7 +126,7 @@ func TestPackAndUnpack(t *testing.T) {
 		}
 	}
 	if have := listing(t, to); have != want {
-		t.Errorf("it arrives as\n%s\nand left as\n%s", have, want)
+		t.Errorf("unpacked:\n%s\nwant:\n%s", have, want)
 	}
 	if got.Bytes != 140_014 || got.SkippedLinks != 0 {
 		t.Errorf("%+v", got)
@@ -136,7 +136,7 @@ func TestPackAndUnpack(t *testing.T) {
 	}
 	again, _, err := unpack(t, pack(t, to), limits)
 	if err != nil || listing(t, again) != want {
-		t.Errorf("passed on it is another: %v", err)
+		t.Errorf("a second round trip changed the data: %v", err)
 	}
 }
 
@@ -172,7 +172,7 @@ func TestLimits(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := Pack(ctx, io.Discard, furnish(t)); !errors.Is(err, context.Canceled) {
-		t.Errorf("packing goes on though nobody waits: %v", err)
+		t.Errorf("Pack ignored cancellation: %v", err)
 	}
 }
 
@@ -220,23 +220,23 @@ func TestMaliciousStreams(t *testing.T) {
 		"in place of a link":       {"3", []tar.Header{link("l", "x"), file("l")}},
 		"a directory in its place": {"3", []tar.Header{dir("a"), link("l", "a"), dir("l")}},
 		"twice":                    {"6", []tar.Header{file("x"), file("x")}},
-		"another name of a link":   {"0", []tar.Header{link("l", "x"), hard("h", "l")}},
-		"another name outside":     {"0", []tar.Header{hard("h", "../x")}},
-		"another name of nothing":  {"0", []tar.Header{hard("h", "x")}},
+		"hard link to a symlink":   {"0", []tar.Header{link("l", "x"), hard("h", "l")}},
+		"hard link to outside":     {"0", []tar.Header{hard("h", "../x")}},
+		"dangling hard link":       {"0", []tar.Header{hard("h", "x")}},
 		"a device": {"0", []tar.Header{{Typeflag: tar.TypeChar, Name: "mem", Devmajor: 1,
 			Devminor: 1}}},
-		"a pipe":            {"0", []tar.Header{{Typeflag: tar.TypeFifo, Name: "p"}}},
-		"more than it said": {"5", []tar.Header{file("x"), file("y")}},
-		"less than nothing": {"-1", nil},
-		"no number":         {"many", nil},
+		"a pipe":               {"0", []tar.Header{{Typeflag: tar.TypeFifo, Name: "p"}}},
+		"larger than declared": {"5", []tar.Header{file("x"), file("y")}},
+		"negative size":        {"-1", nil},
+		"no number":            {"many", nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, _, err := unpack(t, forge(t, c.promised, c.entries...), limits)
 			if err == nil {
-				t.Errorf("it is taken:\n%s", listing(t, got))
+				t.Errorf("the stream was accepted:\n%s", listing(t, got))
 			}
 			if entries, _ := os.ReadDir(filepath.Dir(got)); len(entries) > 1 {
-				t.Errorf("something is beside the directory: %v", entries)
+				t.Errorf("files were created outside the directory: %v", entries)
 			}
 		})
 	}
@@ -278,7 +278,7 @@ func TestSymbolicLinks(t *testing.T) {
 			t.Errorf("%s -> %s: kept %v", c.name, c.target, !c.kept)
 		}
 		if u.mountPath = ""; strings.HasPrefix(c.target, "/") && u.staysInside(c.name, c.target) {
-			t.Errorf("%s -> %s is kept where it leads nowhere", c.name, c.target)
+			t.Errorf("dangling link %s -> %s was kept", c.name, c.target)
 		}
 	}
 	to, got, err := unpack(t, forge(t, "0", tar.Header{Typeflag: tar.TypeSymlink, Name: "l", Linkname: "/etc/passwd"}),

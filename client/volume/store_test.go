@@ -27,7 +27,7 @@ func (n *node) offers(want string) {
 		all = append(all, v.Name+" "+v.Access())
 	}
 	if got := strings.Join(all, ", "); got != want || err != nil {
-		n.Errorf("it offers %q, %v; want %q", got, err, want)
+		n.Errorf("Find = %q, %v; want %q", got, err, want)
 	}
 }
 
@@ -43,7 +43,7 @@ func (n *node) change(c api.VolumeChange) *api.VolumeDone {
 func (n *node) refuses(c api.VolumeChange, code api.Code, says string) {
 	n.Helper()
 	if _, err := n.s.Change(c); api.CodeOf(err) != code || !strings.Contains(fmt.Sprint(err), says) {
-		n.Errorf("%+v: %v; want %s that says %q", c, err, code, says)
+		n.Errorf("%+v: %v; want %s containing %q", c, err, code, says)
 	}
 }
 
@@ -57,7 +57,7 @@ func newNode(t *testing.T) *node {
 	return n
 }
 
-// start simulates a restart of the agent.
+// start simulates an agent restart.
 func (n *node) start() {
 	n.s = New(filepath.Join(n.dir, "volumes"), []api.NodeVolume{{Name: "assets", Path: filepath.Join(n.dir, "assets"),
 		ReadOnly: true}})
@@ -98,27 +98,27 @@ func TestLifecycle(t *testing.T) {
 	n.change(api.VolumeChange{Step: api.VolumeWithdraw, Name: "data"})
 	n.offers("assets multi-reader, one single-writer, still multi-reader")
 	if done := n.change(api.VolumeChange{Step: api.VolumeRemove, Name: "data"}); !done.Kept {
-		t.Error("the data is not said to be kept")
+		t.Error("the data was not reported as kept")
 	}
 	n.refuses(api.VolumeChange{Step: api.VolumeWithdraw, Name: "data"}, api.CodeNotFound, "volume data not found")
 	n.start()
 	n.offers("assets multi-reader, one single-writer, still multi-reader")
 
 	if done := n.change(api.VolumeChange{Step: api.VolumeMake, Name: "data"}); !done.Kept {
-		t.Error("what the former volume left is not said to be there")
+		t.Error("the previous volume's data was not reported")
 	}
 	if b, err := os.ReadFile(file); err != nil || string(b) != "kept" {
 		t.Errorf("the file holds %q, %v", b, err)
 	}
 	n.change(api.VolumeChange{Step: api.VolumeWithdraw, Name: "data"})
 	if done := n.change(api.VolumeChange{Step: api.VolumeRemove, Name: "data", Data: true}); done.Kept {
-		t.Error("the data is said to be kept")
+		t.Error("deleted data was reported as kept")
 	}
 	left, err := filepath.Glob(filepath.Join(n.dir, "volumes", "*"))
 	hidden, _ := filepath.Glob(filepath.Join(n.dir, "volumes", ".*"))
 	if want := "[one one.json still still.json]"; err != nil || len(hidden) > 0 ||
 		strings.ReplaceAll(fmt.Sprint(left), n.dir+"/volumes/", "") != want {
-		t.Errorf("left are %v and %v, %v; want %s", left, hidden, err, want)
+		t.Errorf("remaining: %v and %v, %v; want %s", left, hidden, err, want)
 	}
 }
 
@@ -171,7 +171,7 @@ func TestUnavailableVolumes(t *testing.T) {
 	for _, want := range []string{"volume spoilt: failed to read ", "volume gone: stat ",
 		"volume mine: a volume in the configuration"} {
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "\n") {
-			t.Errorf("%v does not say %q in one line", err, want)
+			t.Errorf("%v does not contain %q in one line", err, want)
 		}
 	}
 	n.refuses(api.VolumeChange{Step: api.VolumeMake, Name: "spoilt"}, api.CodeInternal,

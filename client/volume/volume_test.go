@@ -34,13 +34,13 @@ func TestFind(t *testing.T) {
 	}
 	for _, said := range []string{"volume gone: ", "srv/file is not a directory"} {
 		if err == nil || !strings.Contains(err.Error(), said) {
-			t.Errorf("%v does not say %q", err, said)
+			t.Errorf("%v does not contain %q", err, said)
 		}
 	}
 	if found, err := Find(nil); len(found) != 0 || err != nil {
 		t.Errorf("of nothing: %v, %v", found, err)
 	}
 	if _, err := Static([]Block{{Name: "a", Path: "/x"}, {Name: "a", Path: "/y"}}); err == nil {
-		t.Error("two volumes of one name are taken")
+		t.Error("duplicate volume names were accepted")
 	}
 }

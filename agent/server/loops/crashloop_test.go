@@ -122,31 +122,31 @@ func TestCrashLoopCost(t *testing.T) {
 			}
 			s := c.m.Snapshot()
 			if e := s.Open("web"); e == nil || e.Status != api.EvalWaiting || s.NextWake() != e.WakeAt.UnixNano() {
-				t.Fatalf("all has failed, and the evaluation is %+v", e)
+				t.Fatalf("unexpected evaluation after all instances failed: %+v", e)
 			}
 			if errs := fsm.Check(s); len(errs) > 0 {
 				t.Fatal(errs)
 			}
 			rows, evaluations := len(slices.Collect(s.Rows())), len(s.JobEvaluations("web"))
 			if rows > 3*slots || evaluations > 10 {
-				t.Fatalf("%d rows and %d evaluations are kept of %d slots", rows, evaluations, slots)
+				t.Fatalf("retained %d rows and %d evaluations for %d slots", rows, evaluations, slots)
 			}
 			c.now = s.NextWake()
 		}
 		days[day] = c.bytes - before
 	}
 	rounds := c.nodes["n1"] + c.nodes["n2"] + c.nodes["n3"]
-	t.Logf("%d bytes the first day and %d the second, in %v entries by kind; placed %v", days[0], days[1], c.kinds,
+	t.Logf("wrote %d bytes on day 1 and %d on day 2; entries: %v; placements: %v", days[0], days[1], c.kinds,
 		c.nodes)
 	if limit := 2 * slots * 150; rounds > limit {
-		t.Errorf("%d placements in two days, more than %d: the delay does not grow to ten minutes", rounds, limit)
+		t.Errorf("got %d placements in two days, want at most %d with a 10m backoff", rounds, limit)
 	}
 	if perSlot := days[1] / slots; perSlot > 192<<10 || days[1] > days[0]+days[0]/10 {
-		t.Errorf("a day of crash looping costs %d bytes of log a slot", perSlot)
+		t.Errorf("a day of crash looping wrote %d log bytes per slot", perSlot)
 	}
 	for id, n := range c.nodes {
 		if n < rounds/4 {
-			t.Errorf("%s got %d of %d placements: they do not go round", id, n, rounds)
+			t.Errorf("uneven distribution: %s got %d of %d placements", id, n, rounds)
 		}
 	}
 }

@@ -76,7 +76,7 @@ func (r *deploymentRig) report(slot uint32, health api.HealthStatus) {
 }
 
 // TestDeadlineOfLaterInstance checks that an instance has its own healthy_deadline, even though placing it does not
-// trigger a new judgement.
+// trigger a new check.
 func TestDeadlineOfLaterInstance(t *testing.T) {
 	r := newDeploymentRig(t, 1)
 	r.sweep(api.DeploymentRunning) // nothing is placed yet
@@ -86,7 +86,7 @@ func TestDeadlineOfLaterInstance(t *testing.T) {
 	r.at = r.at.Add(4 * time.Minute)
 	next := r.sweep(api.DeploymentRunning)
 	if want := r.at.Add(time.Minute); !next.Equal(want) {
-		t.Errorf("the next look is in %s, want it at the instance's deadline in %s", next.Sub(r.at), want.Sub(r.at))
+		t.Errorf("next check in %s, want %s (the instance's deadline)", next.Sub(r.at), want.Sub(r.at))
 	}
 	r.at = next
 	r.sweep(api.DeploymentFailed)
@@ -133,7 +133,7 @@ func TestMissingImage(t *testing.T) {
 	r.sweep(api.DeploymentFailed)
 	if got, want := wording.Reason(r.Machine.Snapshot().Deployment("web").Reason),
 		"web[0] cannot pull its image: start failed: image web:9 not found"; got != want {
-		t.Errorf("the deployment failed because %q, want %q", got, want)
+		t.Errorf("failure reason = %q, want %q", got, want)
 	}
 }
 
@@ -178,7 +178,7 @@ func TestPromoteAfterScaling(t *testing.T) {
 	r.sweep(api.DeploymentRunning)
 	d := r.Machine.Snapshot().Deployment("web")
 	if n := d.Tasks[0].Desired; n != 1 {
-		t.Errorf("it is for %d instances, want 1", n)
+		t.Errorf("desired count = %d, want 1", n)
 	}
 	r.apply(&fsm.SteerDeployment{ID: d.ID, DeploymentAction: api.DeploymentAction{Action: api.DeploymentPromote}})
 }

@@ -16,30 +16,30 @@ func TestDeadlines(t *testing.T) {
 		gossip  api.MemberStatus
 		want    int // deadline in seconds; negative: never
 	}{
-		{"connected and well", sessions.Contact{Connected: true}, api.MemberAlive, -1},
-		{"gossip alone never brings a node down", sessions.Contact{Connected: true}, api.MemberFailed, -1},
-		{"session gone, gossip failed", sessions.Contact{Since: at(0), Observed: true}, api.MemberFailed, 5},
-		{"session gone, its agent left in good order", sessions.Contact{Since: at(0), Observed: true}, api.MemberLeft,
+		{"connected and alive", sessions.Contact{Connected: true}, api.MemberAlive, -1},
+		{"connected, failed in gossip", sessions.Contact{Connected: true}, api.MemberFailed, -1},
+		{"disconnected, failed in gossip", sessions.Contact{Since: at(0), Observed: true}, api.MemberFailed, 5},
+		{"disconnected, left gracefully", sessions.Contact{Since: at(0), Observed: true}, api.MemberLeft,
 			30},
-		{"session gone, gossip still sees it", sessions.Contact{Since: at(0), Observed: true}, api.MemberAlive, 30},
-		{"session gone, gossip never saw it", sessions.Contact{Since: at(0), Observed: true}, "", 30},
-		{"a new leader has not observed the silence", sessions.Contact{Since: at(0)}, api.MemberFailed, 30},
-		{"its server died: nobody knows", sessions.Contact{Since: at(3), Observed: false}, api.MemberAlive, 33},
+		{"disconnected, alive in gossip", sessions.Contact{Since: at(0), Observed: true}, api.MemberAlive, 30},
+		{"disconnected, unknown to gossip", sessions.Contact{Since: at(0), Observed: true}, "", 30},
+		{"disconnect not seen by the new leader", sessions.Contact{Since: at(0)}, api.MemberFailed, 30},
+		{"node's server failed", sessions.Contact{Since: at(3), Observed: false}, api.MemberAlive, 33},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			got, reason, ok := g.deadline(test.contact, test.gossip)
 			switch {
 			case ok != (test.want >= 0):
-				t.Errorf("deadline: %v, want %v", ok, test.want >= 0)
+				t.Errorf("has deadline = %v, want %v", ok, test.want >= 0)
 			case ok && (!got.Equal(at(float64(test.want))) || reason == ""):
-				t.Errorf("deadline after %s because %q, want %d s", got.Sub(at(0)), reason, test.want)
+				t.Errorf("deadline = %s (reason %q), want %ds", got.Sub(at(0)), reason, test.want)
 			}
 		})
 	}
 }
 
-func TestMassHold(t *testing.T) {
+func TestMassFailureDelay(t *testing.T) {
 	type look struct {
 		at            int
 		up, due, soon int
@@ -51,16 +51,16 @@ func TestMassHold(t *testing.T) {
 		looks []look
 	}{
 		{"one of ten", []look{{0, 10, 1, 1, -1, 1}}},
-		{"half of ten is not over half", []look{{0, 10, 5, 5, -1, 5}}},
-		{"two of three: too small a cluster to tell", []look{{0, 3, 2, 2, -1, 2}}},
-		{"three of four wait two minutes and then fall",
+		{"exactly half", []look{{0, 10, 5, 5, -1, 5}}},
+		{"cluster too small", []look{{0, 3, 2, 2, -1, 2}}},
+		{"three of four are delayed by two minutes",
 			[]look{{0, 4, 3, 3, 120, 0}, {60, 4, 3, 3, 120, 0}, {120, 4, 3, 3, -1, 3}}},
 		{"the rest will be due within the window", []look{{0, 10, 1, 6, 120, 0}}},
-		{"they come back in time", []look{{0, 10, 6, 6, 120, 0}, {30, 10, 1, 1, -1, 1}}},
-		{"one after the other within the window",
+		{"nodes reconnect in time", []look{{0, 10, 6, 6, 120, 0}, {30, 10, 1, 1, -1, 1}}},
+		{"sequential failures within the window",
 			[]look{{0, 8, 2, 2, -1, 2}, {10, 6, 2, 2, -1, 2}, {20, 4, 2, 2, 140, 0}}},
-		{"one after the other, slowly", []look{{0, 8, 2, 2, -1, 2}, {40, 6, 2, 2, -1, 2}, {80, 4, 2, 2, -1, 2}}},
-		{"silent but not due yet: nothing to hold", []look{{0, 10, 0, 8, -1, 0}}},
+		{"sequential failures far apart", []look{{0, 8, 2, 2, -1, 2}, {40, 6, 2, 2, -1, 2}, {80, 4, 2, 2, -1, 2}}},
+		{"disconnected but not yet due", []look{{0, 10, 0, 8, -1, 0}}},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -68,7 +68,7 @@ func TestMassHold(t *testing.T) {
 			for i, l := range test.looks {
 				wait := h.check(at(float64(l.at)), l.up, l.due, l.soon)
 				if wait.IsZero() != (l.want < 0) || !wait.IsZero() && !wait.Equal(at(float64(l.want))) {
-					t.Fatalf("look %d: waits until %v, want %d s", i, wait, l.want)
+					t.Fatalf("check %d: delayed until %v, want %ds", i, wait, l.want)
 				}
 				if l.fall > 0 {
 					h.recordDown(at(float64(l.at)), l.fall)

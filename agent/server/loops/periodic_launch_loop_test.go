@@ -98,7 +98,7 @@ func TestYearOfLaunches(t *testing.T) {
 			want = append(want, api.LaunchName("job", at))
 		}
 		if len(c.done) < 365 || !slices.Equal(c.done, want) {
-			t.Errorf("it was launched %d times:\n%s\nwant\n%s", len(c.done), strings.Join(c.done, "\n"),
+			t.Errorf("got %d launches:\n%s\nwant\n%s", len(c.done), strings.Join(c.done, "\n"),
 				strings.Join(want, "\n"))
 		}
 	})
@@ -155,14 +155,14 @@ func TestUnfinishedLaunches(t *testing.T) {
 		c.lead(150 * time.Second)
 		if note := wording.Reason(c.m.Snapshot().Job("job").Launched.Note); len(c.done) > 0 ||
 			note != "1000 earlier runs have not finished" {
-			t.Errorf("launched %v, with %q", c.done, note)
+			t.Errorf("at the limit: got launches %v and note %q", c.done, note)
 		}
 		if err := c.apply(&fsm.StopJob{Name: hung[7]}); err != nil {
 			t.Fatal(err)
 		}
 		c.lead(90 * time.Second)
 		if len(c.done) != 1 {
-			t.Errorf("with room for one, %d were launched", len(c.done))
+			t.Errorf("got %d launches after one run finished, want 1", len(c.done))
 		}
 	})
 }

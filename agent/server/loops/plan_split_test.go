@@ -30,17 +30,17 @@ func TestSplit(t *testing.T) {
 				}
 				for _, p := range j.Placements {
 					if p.Replaces != 0 && !stops[p.Replaces] {
-						t.Fatalf("the placement that replaces %d is without its stop", p.Replaces)
+						t.Fatalf("the replacement for %d was separated from its stop", p.Replaces)
 					}
 				}
 				merge(t, &got, j)
 			}
 			if n > changes || part.BaseIndex != plan.BaseIndex {
-				t.Fatalf("a part has %d changes of %d, base %d", n, changes, part.BaseIndex)
+				t.Fatalf("chunk has %d changes (limit %d) and base index %d", n, changes, part.BaseIndex)
 			}
 		}
 		if len(got.Jobs) != len(plan.Jobs) {
-			t.Fatalf("%d jobs of %d", len(got.Jobs), len(plan.Jobs))
+			t.Fatalf("got %d jobs, want %d", len(got.Jobs), len(plan.Jobs))
 		}
 		for i, want := range plan.Jobs {
 			g := got.Jobs[i]
@@ -82,7 +82,7 @@ func drawPlan(t *rapid.T) *api.Plan {
 			case 3:
 				j.InPlace = append(j.InPlace, id)
 			case 4:
-				j.Preemptions = append(j.Preemptions, api.Preemption{Allocation: id, Job: "low", Reason: "gives way"})
+				j.Preemptions = append(j.Preemptions, api.Preemption{Allocation: id, Job: "low", Reason: "preempted"})
 			}
 		}
 		plan.Jobs = append(plan.Jobs, j)
@@ -99,7 +99,7 @@ func merge(t *rapid.T, into *api.Plan, j api.JobPlan) {
 	}
 	last := &into.Jobs[n-1]
 	if last.Status != api.EvalPending || len(last.Explanations)+len(last.Reservations) > 0 || last.WakeAt != 0 {
-		t.Fatalf("a part before the last says %s", last.Status)
+		t.Fatalf("non-final chunk has status %s, want pending", last.Status)
 	}
 	last.Placements = append(last.Placements, j.Placements...)
 	last.Stops = append(last.Stops, j.Stops...)

@@ -147,7 +147,7 @@ func (r *rebalanceRig) run() (stop func()) {
 	return func() {
 		cancel()
 		if err := <-done; err != nil {
-			r.Errorf("the keeper ends with %v", err)
+			r.Errorf("Run failed: %v", err)
 		}
 	}
 }
@@ -157,7 +157,7 @@ func (r *rebalanceRig) want(what string, entries ...string) {
 	r.Helper()
 	synctest.Wait()
 	if got, want := strings.Join(r.told, ", "), strings.Join(entries, ", "); got != want {
-		r.Fatalf("%s: the keeper writes %q, want %q", what, got, want)
+		r.Fatalf("%s: loop wrote %q, want %q", what, got, want)
 	}
 	r.told = nil
 }
@@ -183,29 +183,29 @@ func TestAutomaticRebalance(t *testing.T) {
 		r := newRebalanceRig(t, &tenMinutes)
 		stop := r.run()
 		r.sleep(10*time.Minute - time.Second)
-		r.want("who leads since a moment ago waits first")
+		r.want("a new leader waits")
 		r.sleep(time.Second)
-		r.want("then it begins what the budget allows", "begin 1", "step")
+		r.want("first rebalance starts within the budget", "begin 1", "step")
 		if s := RebalanceStatus(r.Machine.Snapshot()); !s.Automatic || s.By != "" {
-			t.Errorf("nobody asked for it, and the status says %+v", s)
+			t.Errorf("status = %+v, want an automatic rebalance", s)
 		}
 		r.status("moving", "web[0] not placed on n2 yet")
 		r.schedule()
 		r.status("moving", "web[0] starting on n2")
 		stop()
 		stop = r.run()
-		r.want("a new leader has nothing to add")
+		r.want("after a leader change")
 		r.report(api.HealthHealthy)
 		r.arrive()
-		r.want("it has arrived", "step")
+		r.want("first move completes", "step")
 		r.status("complete", "web[0] moved")
 
 		r.sleep(9 * time.Minute)
-		r.want("the ten minutes are not over")
+		r.want("before the interval has passed")
 		r.sleep(time.Minute)
-		r.want("the next one", "begin 1", "step")
+		r.want("second rebalance starts", "begin 1", "step")
 		r.arrive()
-		r.want("arrives too", "step")
+		r.want("second move completes", "step")
 		r.sleep(72 * time.Hour)
 		r.want("nothing is left to move")
 		stop()
@@ -218,20 +218,20 @@ func TestCooldownAfterFailedMove(t *testing.T) {
 		r := newRebalanceRig(t, &tenMinutes)
 		stop := r.run()
 		r.sleep(10 * time.Minute)
-		r.want("it begins", "begin 1", "step")
+		r.want("rebalance starts", "begin 1", "step")
 		r.schedule()
 		r.sleep(api.DefaultHealthyDeadline)
-		r.want("what is not healthy in time is undone", "step")
+		r.want("unhealthy move is rolled back", "step")
 		r.schedule()
 		r.report(api.HealthHealthy)
 		r.sleep(time.Second)
-		r.want("and its move over", "step")
+		r.want("rollback completes", "step")
 		r.status("complete",
 			"web[0] the new instance was not healthy on n2 within "+api.Brief(api.DefaultHealthyDeadline))
 		r.sleep(time.Hour - api.DefaultHealthyDeadline - 2*time.Second)
-		r.want("within the hour nothing else begins")
+		r.want("during the cooldown")
 		r.sleep(2 * time.Second)
-		r.want("then it is tried again", "begin 1", "step")
+		r.want("after the cooldown", "begin 1", "step")
 		stop()
 	})
 }
@@ -247,10 +247,10 @@ func TestUserRebalanceWins(t *testing.T) {
 			r.apply(&fsm.Rebalance{Begin: &balance.Request{Budget: api.DefaultRebalanceBudget(), Moves: moves}})
 		}
 		r.sleep(10 * time.Minute)
-		r.want("the keeper's is refused, and it takes the first step of the other", "begin 1", "step")
+		r.want("the user's rebalance takes precedence", "begin 1", "step")
 		r.status("moving", "web[0] not placed on n2 yet", "web[1] not placed on n2 yet")
 		r.arrive()
-		r.want("which comes to its end", "step")
+		r.want("rebalance completes", "step")
 		r.status("complete", "web[0] moved", "web[1] moved")
 		stop()
 	})
@@ -263,17 +263,17 @@ func TestRebalanceOnRequest(t *testing.T) {
 		r := newRebalanceRig(t, nil)
 		stop := r.run()
 		r.sleep(72 * time.Hour)
-		r.want("nobody asks for it")
+		r.want("without a request")
 		plan, moves := PlanRebalance(r.Machine.Snapshot(), api.DefaultRebalanceBudget(), r.Options(time.Now()))
 		if plan.Summary() != "2 moves" || plan.Before.Used != 1 || plan.After.Used != 2 ||
 			plan.After.Fullest != plan.After.Emptiest {
-			t.Errorf("the plan is %+v", plan)
+			t.Errorf("unexpected plan: %+v", plan)
 		}
 		r.apply(&fsm.Rebalance{Begin: &balance.Request{Budget: api.DefaultRebalanceBudget(), Moves: moves}})
-		r.want("somebody does", "step")
+		r.want("after a request", "step")
 		r.apply(&fsm.Rebalance{Cancel: true})
 		r.arrive()
-		r.want("what is under way arrives", "step")
+		r.want("in-flight moves complete", "step")
 		r.status("cancelled", "web[0] moved", "web[1] moved")
 		stop()
 	})

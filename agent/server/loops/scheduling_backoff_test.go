@@ -17,13 +17,13 @@ func TestPacer(t *testing.T) {
 		at         float64
 		next       float64 // second of the next attempt; 0: admitted now
 	}{
-		{"never seen", nil, waiting(0, 5), 0, 0},
-		{"nothing changed, at once", &attempt{at(0), 9}, waiting(1, 9), 0.1, 1},
-		{"nothing changed, a second later", &attempt{at(0), 9}, waiting(1, 9), 1, 0},
-		{"something changed", &attempt{at(0), 9}, waiting(1, 10), 0.1, 0},
+		{"first attempt", nil, waiting(0, 5), 0, 0},
+		{"unchanged, immediate retry", &attempt{at(0), 9}, waiting(1, 9), 0.1, 1},
+		{"unchanged, after one second", &attempt{at(0), 9}, waiting(1, 9), 1, 0},
+		{"job changed", &attempt{at(0), 9}, waiting(1, 10), 0.1, 0},
 		{"rejected three times", &attempt{at(0), 9}, waiting(3, 9), 0.5, 1},
 		{"rejected five times", &attempt{at(0), 9}, waiting(5, 9), 3.9, 4},
-		{"rejected for ever", &attempt{at(0), 9}, waiting(50, 9), 29, 30},
+		{"maximum backoff", &attempt{at(0), 9}, waiting(50, 9), 29, 30},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

@@ -107,7 +107,7 @@ func TestTimelineOfParameterizedJob(t *testing.T) {
 		select {
 		case <-changed:
 		default:
-			t.Error("who waits for news of the job is not woken by a dispatch")
+			t.Error("the dispatch did not trigger the job's watch")
 		}
 		// A repeated request has no effect.
 		c.ask(api.DispatchRequest{ID: "photo-17", Meta: map[string]string{"zone": "secret", "size": "800"}})
@@ -118,7 +118,7 @@ func TestTimelineOfParameterizedJob(t *testing.T) {
 		e := Timeline(c.m.Snapshot(), "job")[1]
 		if e.Type != "launched" || e.Topic != api.TopicJob || e.By != "ada@host" || e.Job != "job" ||
 			e.Index != c.index-2 {
-			t.Errorf("for machines it is %+v", e)
+			t.Errorf("unexpected event fields: %+v", e)
 		}
 
 		var last []string
@@ -133,7 +133,7 @@ func TestTimelineOfParameterizedJob(t *testing.T) {
 			got = append(got, strings.Fields(e.Text)[1])
 		}
 		if !slices.Equal(got, last) {
-			t.Errorf("the latest %d are\n%v\nwant\n%v", api.MaxTimelineEntries, got, last)
+			t.Errorf("last %d events:\n%v\nwant\n%v", api.MaxTimelineEntries, got, last)
 		}
 	})
 }

@@ -31,7 +31,7 @@ func seen(members ...api.Member) []MemberState {
 	return out
 }
 
-func TestFounders(t *testing.T) {
+func TestBootstrapPeers(t *testing.T) {
 	server := func(id string, expect int) api.Member { return api.Member{ID: id, Name: id, Expect: expect} }
 	tests := []struct {
 		name    string

@@ -16,8 +16,8 @@ import (
 	"cube/fsm"
 )
 
-// TestAnnouncements checks what a leader of term 2 announces after a series of responses and applied entries.
-func TestAnnouncements(t *testing.T) {
+// TestCommitNotifications checks what a leader of term 2 announces after a series of responses and applied entries.
+func TestCommitNotifications(t *testing.T) {
 	entries := func(last uint64) []*raft.Log { return []*raft.Log{{Index: last, Term: 2}} }
 	type acks = raft.AppendEntriesRequest
 	tests := []struct {
@@ -81,10 +81,10 @@ func TestAnnouncements(t *testing.T) {
 	}
 }
 
-// TestAnnouncementsAreSafe lets two followers store entries, and respond or fail, in random order. A follower must
-// never be told that an entry is committed if it has not stored that entry. At the end, each follower must know the
-// latest committed entry that it has.
-func TestAnnouncementsAreSafe(t *testing.T) {
+// TestCommitNotificationsAreSafe lets two followers store entries, and respond or fail, in random order. A follower
+// must never be told that an entry is committed if it has not stored that entry. At the end, each follower must know
+// the latest committed entry that it has.
+func TestCommitNotificationsAreSafe(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		has, told := map[raft.ServerID]uint64{}, map[raft.ServerID]uint64{}
 		fails := false

@@ -14,9 +14,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestGone checks that a leader counts as gone only if its address refuses connections. A dying process may first
-// accept or reset some. A slow or disconnected server is not gone.
-func TestGone(t *testing.T) {
+// TestRefusesConnections checks that a leader counts as gone only if its address refuses connections. A dying process
+// may first accept or reset some. A slow or disconnected server is not gone.
+func TestRefusesConnections(t *testing.T) {
 	refused := fmt.Errorf("dial: %w", syscall.ECONNREFUSED)
 	reset := fmt.Errorf("dial: %w", syscall.ECONNRESET)
 	for _, c := range []struct {

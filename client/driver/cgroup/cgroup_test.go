@@ -63,7 +63,7 @@ func TestUsage(t *testing.T) {
 			}
 			if ok != c.ok || ok && (got.CPU != c.want.CPU || got.Memory != c.want.Memory ||
 				time.Since(got.At) > time.Minute) {
-				t.Errorf("it uses %+v, %v; want %+v, %v", got, ok, c.want, c.ok)
+				t.Errorf("Usage = %+v, %v; want %+v, %v", got, ok, c.want, c.ok)
 			}
 		})
 	}

@@ -28,9 +28,9 @@ func held(kind, id, vendor, path string) driver.Device {
 		Path: path}
 }
 
-// TestADeviceGetsIntoTheContainer checks that a program can only open the device if it is assigned to the instance. It
+// TestDevicePassthrough checks that a program can only open the device if it is assigned to the instance. It
 // also checks that such a container is adopted like any other.
-func TestADeviceGetsIntoTheContainer(t *testing.T) {
+func TestDevicePassthrough(t *testing.T) {
 	t.Parallel()
 	path := deviceFile(t)
 	s := newHarness(t)
@@ -59,9 +59,9 @@ func TestADeviceGetsIntoTheContainer(t *testing.T) {
 	}
 }
 
-// TestTheEngineCountsToo checks the usage reported by the engine, which is used if a container's control group is not
+// TestEngineUsage checks the usage reported by the engine, which is used if a container's control group is not
 // visible to the agent.
-func TestTheEngineCountsToo(t *testing.T) {
+func TestEngineUsage(t *testing.T) {
 	t.Parallel()
 	s := newHarness(t)
 	h, _, err := s.Start(s.ctx, s.config(drivertest.Program{Lines: 1}), nil)
@@ -99,9 +99,9 @@ func (s *harness) reads(h driver.Handle, line string) {
 	}
 }
 
-// TestDevicesThatCannotBeHandedOver requests devices that this machine does not have. The error must explain on one
+// TestMissingDevices requests devices that this machine does not have. The error must explain on one
 // line how to fix this.
-func TestDevicesThatCannotBeHandedOver(t *testing.T) {
+func TestMissingDevices(t *testing.T) {
 	t.Parallel()
 	s := newHarness(t)
 	for name, c := range map[string]struct {
@@ -118,7 +118,7 @@ func TestDevicesThatCannotBeHandedOver(t *testing.T) {
 		var failed *driver.StartError
 		if !errors.As(err, &failed) || failed.Failure != api.FailureStart || !failed.Permanent ||
 			!strings.Contains(err.Error(), c.says) || strings.Contains(err.Error(), "\n") {
-			t.Errorf("%s: %v, want one line that says %q", name, err, c.says)
+			t.Errorf("%s: %v, want one line containing %q", name, err, c.says)
 		}
 	}
 	if left := s.containers(); len(left) != 0 {
@@ -126,7 +126,7 @@ func TestDevicesThatCannotBeHandedOver(t *testing.T) {
 	}
 }
 
-func TestDeviceTrouble(t *testing.T) {
+func TestDeviceErrors(t *testing.T) {
 	gpu := &driver.Config{Devices: []driver.Device{held("gpu", "GPU-1", "nvidia", "")}}
 	file := &driver.Config{Devices: []driver.Device{held("kvm", "kvm-00", "", "/dev/kvm")}}
 	for _, c := range []struct {

@@ -91,7 +91,7 @@ func TestInterrupted(t *testing.T) {
 	}
 }
 
-func TestStops(t *testing.T) {
+func TestIsStopSignal(t *testing.T) {
 	for _, c := range []struct {
 		number, stopSignal string
 		want               bool

@@ -145,7 +145,7 @@ func (s *harness) await(seen <-chan driver.Handle, h driver.Handle) {
 				return
 			}
 		case <-s.ctx.Done():
-			s.Fatalf("the end of %+v was not reported", h)
+			s.Fatalf("the exit of %+v was not reported", h)
 		}
 	}
 }
@@ -187,7 +187,7 @@ func TestLostEvents(t *testing.T) {
 	s.await(s.watch(), h)
 }
 
-func TestEventsThatBreakOff(t *testing.T) {
+func TestEventStreamFailure(t *testing.T) {
 	t.Parallel()
 	s := newHarness(t)
 	var broken atomic.Int32

@@ -1,4 +1,4 @@
-// Package drivertest tests whether drivers fulfill the contract of driver.Driver. Every driver calls Run in its tests.
+// Package drivertest is a conformance suite for driver.Driver implementations. Every driver calls Run from its tests.
 package drivertest
 
 import (
@@ -22,20 +22,20 @@ type Program struct {
 	Serve      bool          // answers GET / with 200 on the port "http"
 	Show       bool          // first prints one line of JSON: {"Args": [], "Env": {}, "Dir": "", "UID": 0}
 	Args       []string      // additional arguments, printed by Show
-	Ends       bool          // exits by itself when After has passed
-	After      time.Duration // with Ends
+	Ends       bool          // exits on its own once After has elapsed
+	After      time.Duration // only used if Ends is set
 	ExitCode   int
 	IgnoreTerm bool   // ignores SIGTERM
 	Memory     int    // MiB to allocate on SIGUSR1
-	Get        string // prints the response of a URL as soon as there is one
+	Get        string // polls this URL and prints the first response
 
 	// Only for commands that run inside an instance:
 	Echo bool // copies stdin to stdout after Lines, until stdin ends or a signal arrives
 	Size bool // prints the terminal's size as 24x80, again after each change, until stdin ends
 }
 
-// Flags returns the program as arguments for the test program hello. If the program serves requests, the driver must
-// tell it on which port.
+// Flags converts the program to arguments for the hello test binary. For programs that serve HTTP, the caller must add
+// the port.
 func (p Program) Flags() []string {
 	flags := []string{"-lines", strconv.Itoa(p.Lines), "-exit-code", strconv.Itoa(p.ExitCode),
 		"-memory", strconv.Itoa(p.Memory)}
@@ -66,9 +66,9 @@ type Harness struct {
 	Configure func(c *driver.Config, p Program)
 	// Command returns the program as a command for Exec.
 	Command func(p Program) []string
-	// Break makes c name an image or command that does not exist.
+	// Break points c at an image or command that doesn't exist.
 	Break func(c *driver.Config)
-	// These fields say what the driver supports. Tests of unsupported features are skipped.
+	// These fields declare the driver's capabilities. Tests for unsupported features are skipped.
 	Ports       bool // instances listen on real ports
 	Surrounding bool // instances can print their arguments, environment and directory; see Program.Show
 	OOM         bool // instances are killed at their memory limit, and the driver reports that
@@ -77,8 +77,8 @@ type Harness struct {
 	Networks    bool // sidecars share the network of the main instance; see Program.Serve and Program.Get
 }
 
-// patience limits each test. It is long because test machines are slow and busy.
-const patience = 40 * time.Second
+// testTimeout limits each test. It is long because test machines are slow and busy.
+const testTimeout = 40 * time.Second
 
 // Run runs all tests.
 func Run(t *testing.T, h Harness) {
@@ -88,35 +88,35 @@ func Run(t *testing.T, h Harness) {
 		test func(b *bench)
 	}{
 		// Must run first and alone, because it counts goroutines.
-		{"idle instances own no goroutine", true, idleInstancesOwnNoGoroutine},
+		{"idle instances use no goroutines", true, idleInstancesOwnNoGoroutine},
 		{"fingerprint", true, fingerprint},
 		{"options", true, options},
-		{"start runs", true, startRuns},
-		{"start adopts", true, startAdopts},
-		{"starts at the same time make one instance", true, startsAtTheSameTime},
-		{"start replaces an instance with other labels", true, startReplaces},
+		{"start runs an instance", true, startRuns},
+		{"start is idempotent", true, startAdopts},
+		{"concurrent starts create one instance", true, startsAtTheSameTime},
+		{"start replaces an instance with different labels", true, startReplaces},
 		{"a failed start leaves nothing behind", true, failedStart},
-		{"a cancelled start leaves nothing behind", true, cancelledStart},
+		{"a canceled start leaves nothing behind", true, cancelledStart},
 		{"stop sends the signal", true, stopAsks},
 		{"stop kills after the timeout", true, stopKills},
-		{"stop ends with its context", true, stopEndsWithItsContext},
-		{"stop and remove twice", true, stopAndRemoveTwice},
+		{"stop honors cancellation", true, stopEndsWithItsContext},
+		{"stop and remove are idempotent", true, stopAndRemoveTwice},
 		{"a call that hangs does not delay others", true, oneThatHangs},
 		{"list filters by owner", true, listFilters},
-		{"watch reports ends", true, watchReports},
-		{"watch reports earlier ends", true, watchReportsThePast},
+		{"watch reports exits", true, watchReports},
+		{"watch reports past exits", true, watchReportsThePast},
 		{"a restarted agent finds its instances", true, reattach},
 		{"logs", true, logs},
 		{"logs follow", true, logsFollow},
 		{"logs of earlier runs come first", true, logsOfFormerRuns},
-		{"logs have timestamps", true, logsTellTimes},
+		{"logs have timestamps", true, logTimestamps},
 		{"exec returns code and output", true, execTellsCodeAndOutput},
 		{"exec reads stdin", true, execReadsStdin},
-		{"exec ignores unread input", true, execLeavesStdin},
+		{"exec ignores unread input", true, execIgnoresStdin},
 		{"exec of a missing command", true, execOfNothing},
-		{"exec in an ended instance", true, execInTheEnded},
-		{"exec ends with its context", true, execEndsWithItsContext},
-		{"exec ends with its instance", true, execEndsWithItsInstance},
+		{"exec in a stopped instance", true, execInTheEnded},
+		{"exec honors cancellation", true, execEndsWithItsContext},
+		{"exec is killed with its instance", true, execEndsWithItsInstance},
 		{"exec forwards signals", true, execSignals},
 		{"exec with a terminal", true, execTerminal},
 		{"concurrent execs", true, execsAtTheSameTime},
@@ -125,16 +125,16 @@ func Run(t *testing.T, h Harness) {
 		{"ports", h.Ports, ports},
 		{"out of memory", h.OOM, outOfMemory},
 		{"usage", h.Counts, usageIsCounted},
-		{"usage of an ended instance", true, usageOfTheEnded},
-		{"parts are separate instances", h.Parts, partsAreInstances},
-		{"a part joins a running instance", h.Parts, partJoinsWhatRuns},
-		{"a part shares the network", h.Networks, partSharesTheNetwork},
+		{"usage of a stopped instance", true, usageOfTheEnded},
+		{"sidecars are separate instances", h.Parts, sidecarsAreInstances},
+		{"a sidecar requires a running instance", h.Parts, sidecarNeedsRunningMain},
+		{"a sidecar shares the network", h.Networks, partSharesTheNetwork},
 	} {
 		if !c.need {
 			continue
 		}
 		t.Run(c.name, func(t *testing.T) {
-			if c.name != "idle instances own no goroutine" {
+			if c.name != "idle instances use no goroutines" {
 				t.Parallel()
 			}
 			c.test(newBench(t, h))
@@ -155,7 +155,7 @@ type bench struct {
 }
 
 func newBench(t *testing.T, h Harness) *bench {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	t.Cleanup(cancel)
 	// Every test has its own owner, because tests of several packages share the machine's engine.
 	owner := driver.Owner{ClusterID: "test-" + rand.Text(), NodeID: rand.Text()}
@@ -170,7 +170,7 @@ func (b *bench) driverOf(owner driver.Owner) driver.Driver {
 	b.Helper()
 	d := b.open(b.T, owner)
 	b.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 		defer cancel()
 		left, err := d.List(ctx)
 		if err != nil {
@@ -264,7 +264,7 @@ func (b *bench) only(d driver.Driver) driver.Instance {
 	b.Helper()
 	l := b.list(d)
 	if len(l) != 1 {
-		b.Fatalf("the driver lists %d instances, want 1: %+v", len(l), l)
+		b.Fatalf("List returned %d instances, want 1: %+v", len(l), l)
 	}
 	return l[0]
 }

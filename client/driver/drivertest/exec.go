@@ -39,16 +39,16 @@ func execTellsCodeAndOutput(b *bench) {
 	} {
 		code, out, errs := b.exec(d, h, driver.ExecRequest{Command: b.h.Command(p)})
 		if want := lines("out", 1, p.Lines); code != p.ExitCode || out != want || errs != lines("err", 1, p.Lines) {
-			b.Errorf("%+v ends with %d after printing %q and %q, want %d after %q, with stderr separate", p, code, out,
+			b.Errorf("%+v: got code %d, stdout %q, stderr %q; want code %d, stdout %q", p, code, out,
 				errs, p.ExitCode, want)
 		}
 	}
 	if code, err := d.Exec(b.ctx, h, &driver.ExecRequest{
 		Command: b.h.Command(Program{Lines: 2, Ends: true, ExitCode: 4})}); code != 4 || err != nil {
-		b.Errorf("a command without streams ends with %d, %v", code, err)
+		b.Errorf("Exec without streams = %d, %v", code, err)
 	}
 	if i := b.only(d); !i.Running || i.Handle != h {
-		b.Errorf("after that the driver lists %+v; want %+v running", i, h)
+		b.Errorf("List after Exec = %+v, want %+v running", i, h)
 	}
 }
 
@@ -62,27 +62,27 @@ func execReadsStdin(b *bench) {
 		code, out, _ := b.exec(d, h, driver.ExecRequest{Command: b.h.Command(Program{Echo: true}),
 			Stdin: io.NopCloser(bytes.NewReader(in))})
 		if code != 0 || out != string(in) {
-			b.Errorf("%[2]d of %[1]d bytes came back, with code %[3]d", len(in), len(out), code)
+			b.Errorf("read back %[2]d of %[1]d bytes, exit code %[3]d", len(in), len(out), code)
 		}
 	}
 	if code, out, _ := b.exec(d, h, driver.ExecRequest{Command: b.h.Command(Program{Echo: true})}); code != 0 ||
 		out != "" {
-		b.Errorf("without input it ends with %d after printing %q", code, out)
+		b.Errorf("without stdin: got exit code %d and output %q", code, out)
 	}
 }
 
-// execLeavesStdin runs a command that exits without reading its input.
-func execLeavesStdin(b *bench) {
+// execIgnoresStdin runs a command that exits without reading its input.
+func execIgnoresStdin(b *bench) {
 	d := b.driver()
 	h, _ := b.start(d, b.config(Program{}))
 	read, write := io.Pipe()
 	defer write.Close()
 	if code, _, _ := b.exec(d, h, driver.ExecRequest{Command: b.h.Command(Program{Ends: true, ExitCode: 6}),
 		Stdin: read}); code != 6 {
-		b.Errorf("it ends with %d, want 6", code)
+		b.Errorf("exit code = %d, want 6", code)
 	}
 	if _, err := write.Write([]byte("late")); !errors.Is(err, io.ErrClosedPipe) {
-		b.Errorf("a write to the input of an ended command returns %v, want an error", err)
+		b.Errorf("writing to stdin after the exit returned %v, want an error", err)
 	}
 }
 
@@ -102,11 +102,11 @@ func execSurroundings(b *bench) {
 			Dir string
 		}
 		if err := json.Unmarshal([]byte(out), &got); err != nil {
-			b.Fatalf("the command prints %q: %v", out, err)
+			b.Fatalf("failed to parse output %q: %v", out, err)
 		}
 		for k, want := range map[string]string{"GREETING": "hello\tworld = 1", "CUBE_TEST": "no", "MORE": "x=y"} {
 			if got.Env[k] != want {
-				b.Errorf("the command sees %s=%q, want %q", k, got.Env[k], want)
+				b.Errorf("got %s=%q, want %q", k, got.Env[k], want)
 			}
 		}
 		want := dir
@@ -114,7 +114,7 @@ func execSurroundings(b *bench) {
 			want = c.WorkDir
 		}
 		if got.Dir != want {
-			b.Errorf("the command runs in %q, want %q", got.Dir, want)
+			b.Errorf("working directory = %q, want %q", got.Dir, want)
 		}
 	}
 }
@@ -127,15 +127,16 @@ func execOfNothing(b *bench) {
 		code, err := d.Exec(b.ctx, h, &driver.ExecRequest{Command: command, Stdout: &out, Stderr: &out})
 		if code != driver.ExecNotFound || api.CodeOf(err) != api.CodeInvalid ||
 			!strings.Contains(err.Error(), command[0]) {
-			b.Errorf("%q returns %d, %v (%s), want 127 and an error that names it", command, code, err, api.CodeOf(err))
+			b.Errorf("Exec(%q) = %d, %v (%s), want 127 and an error naming the command", command, code, err,
+				api.CodeOf(err))
 		}
 		if out.Len() > 0 {
-			b.Errorf("%q writes %q, want nothing: the error has the details", command, &out)
+			b.Errorf("Exec(%q) wrote %q, want no output", command, &out)
 		}
-		b.Logf("the error is %v", err)
+		b.Logf("got error: %v", err)
 	}
 	if i := b.only(d); !i.Running || i.Handle != h {
-		b.Errorf("after that the driver lists %+v; want %+v running", i, h)
+		b.Errorf("List after Exec = %+v, want %+v running", i, h)
 	}
 }
 
@@ -149,16 +150,16 @@ func execInTheEnded(b *bench) {
 		if code != -1 || api.CodeOf(err) != api.CodeConflict {
 			b.Errorf("exec in an instance that %s returns %d, %v (%s)", when, code, err, api.CodeOf(err))
 		}
-		b.Logf("the error is %v", err)
+		b.Logf("got error: %v", err)
 	}
-	refused("has ended")
+	refused("has exited")
 	if i := b.only(d); i.Running {
-		b.Errorf("after that the driver lists %+v", i)
+		b.Errorf("List after Exec = %+v", i)
 	}
 	b.remove(d, h)
-	refused("is gone")
+	refused("was removed")
 	if l := b.list(d); len(l) != 0 {
-		b.Errorf("after that the driver lists %+v", l)
+		b.Errorf("List after Exec = %+v", l)
 	}
 }
 
@@ -182,16 +183,16 @@ func execEndsWithItsContext(b *bench) {
 		b.await(read, "out 1")
 		cancel()
 		if err := <-done; !errors.Is(err, context.Canceled) {
-			b.Errorf("a command whose context has ended returns %v", err)
+			b.Errorf("canceled Exec returned %v", err)
 		}
 		if pid := processWith(mark); pid != "" {
-			b.Errorf("process %s is still running after its context has ended", pid)
+			b.Errorf("process %s is still running after cancellation", pid)
 		}
 		stop()
 		typing.Close()
 	}
 	if i := b.only(d); !i.Running || i.Handle != h {
-		b.Errorf("after that the driver lists %+v; want %+v running", i, h)
+		b.Errorf("List after Exec = %+v, want %+v running", i, h)
 	}
 }
 
@@ -229,7 +230,7 @@ func execEndsWithItsInstance(b *bench) {
 	b.await(read, "out 1\n")
 	b.stop(d, h, "SIGKILL", 0)
 	if r := <-done; r.code == 0 && r.err == nil {
-		b.Errorf("a command whose instance was killed returns no error")
+		b.Errorf("Exec succeeded although its instance was killed")
 	}
 }
 
@@ -246,7 +247,7 @@ func execSignals(b *bench) {
 		r.Stdin = in
 		code, err := d.Exec(b.ctx, h, r)
 		if err != nil {
-			b.Errorf("a command that got a signal returns %v", err)
+			b.Errorf("Exec failed after a signal: %v", err)
 		}
 		write.Close()
 		done <- code
@@ -254,7 +255,7 @@ func execSignals(b *bench) {
 	b.await(read, "out 1\n")
 	signals <- syscall.SIGTERM
 	if code := <-done; code != 128+int(syscall.SIGTERM) {
-		b.Errorf("after SIGTERM it ends with %d, want 143", code)
+		b.Errorf("exit code after SIGTERM = %d, want 143", code)
 	}
 }
 
@@ -286,11 +287,11 @@ func execTerminal(b *bench) {
 	rest.Go(func() { _, _ = io.Copy(io.Discard, read) })
 	typing.Close() // a terminal's input ends with a special character, not with the stream
 	if code := <-done; code != 9 {
-		b.Errorf("it ends with %d, want 9", code)
+		b.Errorf("exit code = %d, want 9", code)
 	}
 	rest.Wait()
 	if errs.Len() > 0 {
-		b.Errorf("with a terminal, stderr got %q", &errs)
+		b.Errorf("stderr = %q, want none with a terminal", &errs)
 	}
 }
 
@@ -303,7 +304,7 @@ func execsAtTheSameTime(b *bench) {
 			if code, out, _ := b.exec(d, h, driver.ExecRequest{
 				Command: b.h.Command(Program{Lines: n, Ends: true, ExitCode: n})}); code != n ||
 				out != lines("out", 1, n) {
-				b.Errorf("command %d ends with %d after %q", n, code, out)
+				b.Errorf("command %d: got exit code %d and output %q", n, code, out)
 			}
 		})
 	}

@@ -53,7 +53,7 @@ func (b *bench) await(l io.Reader, text string) {
 	}
 }
 
-// lines returns what a Program with Lines prints to a stream, starting with line number first.
+// lines returns the output expected on a stream, starting at the given line number.
 func lines(stream string, first, last int) string {
 	var s strings.Builder
 	for i := first; i <= last; i++ {
@@ -96,11 +96,11 @@ func logs(b *bench) {
 			}
 		}
 		if got, want := part.String(), lines(stream, 1, 20); got != want {
-			b.Errorf("both streams contain %s %q, want %q", stream, got, want)
+			b.Errorf("combined output: got %s %q, want %q", stream, got, want)
 		}
 	}
 	if got := b.output(d, id, api.LogRequest{Tail: 7}); strings.Count(got, "\n") != 7 {
-		b.Errorf("the last 7 lines of both streams are %q", got)
+		b.Errorf("unexpected last 7 lines of combined output: %q", got)
 	}
 }
 
@@ -113,9 +113,9 @@ func logsFollow(b *bench) {
 	}
 	defer l.Close()
 	b.await(l, lines("out", 1, 3))
-	b.stop(d, h, "SIGTERM", 10*patience)
+	b.stop(d, h, "SIGTERM", 10*testTimeout)
 	if _, err := io.Copy(io.Discard, l); err != nil {
-		b.Errorf("following until the end returns %v", err)
+		b.Errorf("failed to follow logs to the end: %v", err)
 	}
 }
 
@@ -128,7 +128,7 @@ func logsOfFormerRuns(b *bench) {
 	b.remove(d, h)
 	id := h.Key.Allocation
 	if got, want := b.output(d, id, api.LogRequest{Stream: "stdout", Tail: -1}), lines("out", 1, 3); got != want {
-		b.Errorf("after its removal the output is %q, want %q", got, want)
+		b.Errorf("output after Remove = %q, want %q", got, want)
 	}
 	second, _ := b.start(d, b.next(first, Program{Lines: 2, Ends: true}))
 	e.of(second)
@@ -142,8 +142,8 @@ func logsOfFormerRuns(b *bench) {
 	}
 }
 
-// logsTellTimes reads the output of two runs with a pause between them. The first run has been removed.
-func logsTellTimes(b *bench) {
+// logTimestamps reads the output of two runs with a pause between them. The first run has been removed.
+func logTimestamps(b *bench) {
 	d := b.driver()
 	e := b.watch(d)
 	begin := time.Now().Truncate(time.Millisecond)
@@ -179,7 +179,7 @@ func logsTellTimes(b *bench) {
 		for line := range strings.Lines(b.output(d, id, c.request)) {
 			at, text := api.CutLogTime(line)
 			if at.Before(last) || at.After(time.Now()) {
-				b.Errorf("logs %+v: the line %q comes after a later one, from %v", c.request, line, last)
+				b.Errorf("logs %+v: line %q is out of order; previous timestamp: %v", c.request, line, last)
 			}
 			last = at
 			plain.WriteString(text)
@@ -205,18 +205,18 @@ func surrounding(b *bench) {
 	}
 	first, _, _ := strings.Cut(b.output(d, h.Key.Allocation, api.LogRequest{Stream: "stdout", Tail: -1}), "\n")
 	if err := json.Unmarshal([]byte(first), &got); err != nil {
-		b.Fatalf("the instance prints %q: %v", first, err)
+		b.Fatalf("failed to parse output %q: %v", first, err)
 	}
 	if len(got.Args) != 3 || got.Args[0] != "one" || got.Args[1] != "two words" || got.Args[2] != "" {
-		b.Errorf("the instance sees the arguments %q", got.Args)
+		b.Errorf("unexpected arguments: %q", got.Args)
 	}
 	for k, want := range map[string]string{"GREETING": "hello\tworld = 1", "CUBE_TEST": "yes"} {
 		if got.Env[k] != want {
-			b.Errorf("the instance sees %s=%q, want %q", k, got.Env[k], want)
+			b.Errorf("got %s=%q, want %q", k, got.Env[k], want)
 		}
 	}
 	if got.Dir != "/tmp" {
-		b.Errorf("the instance runs in %q, want /tmp", got.Dir)
+		b.Errorf("working directory = %q, want /tmp", got.Dir)
 	}
 }
 
@@ -239,7 +239,7 @@ func ports(b *bench) {
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		b.Errorf("the instance responds with %s", response.Status)
+		b.Errorf("unexpected response: %s", response.Status)
 	}
 }
 
@@ -262,9 +262,9 @@ func outOfMemory(b *bench) {
 	h, _ := b.start(d, c)
 	// If a container exits while it is starting, Docker does not find out why it was killed.
 	b.awaitOutput(d, h.Key.Allocation, "out 1\n")
-	b.stop(d, h, "SIGUSR1", patience)
+	b.stop(d, h, "SIGUSR1", testTimeout)
 	if x := e.of(h); !x.OOM {
-		b.Errorf("at its memory limit it ended with %+v; want OOM", x)
+		b.Errorf("exit = %+v, want an OOM kill", x)
 	}
 }
 
@@ -272,7 +272,7 @@ func usageIsCounted(b *bench) {
 	d := b.driver()
 	c := b.config(Program{Lines: 1})
 	h, started := b.start(d, c)
-	b.awaitOutput(d, h.Key.Allocation, "out 1\n") // by now, the instance has used some CPU time
+	b.awaitOutput(d, h.Key.Allocation, "out 1\n") // give the instance time to use some CPU
 	first, err := d.Usage(b.ctx, h)
 	if err != nil {
 		b.Fatal(err)
@@ -282,11 +282,11 @@ func usageIsCounted(b *bench) {
 		b.Fatal(err)
 	}
 	if first.CPU <= 0 || first.Memory <= 0 || first.Memory > c.Resources.Memory<<20 {
-		b.Errorf("it uses %+v, want some CPU time, and some memory below its limit of %d MiB", first,
+		b.Errorf("usage = %+v, want nonzero CPU time and memory below %d MiB", first,
 			c.Resources.Memory)
 	}
 	if second.CPU < first.CPU || !second.At.After(first.At) || first.At.Before(started.Add(-time.Second)) {
-		b.Errorf("it uses %+v, and later %+v; started at %v", first, second, started)
+		b.Errorf("inconsistent usage: %+v, then %+v; started at %v", first, second, started)
 	}
 }
 
@@ -295,9 +295,9 @@ func usageOfTheEnded(b *bench) {
 	e := b.watch(d)
 	h, _ := b.start(d, b.config(Program{Ends: true}))
 	e.of(h)
-	for _, when := range []string{"after its end", "after its removal"} {
+	for _, when := range []string{"after Stop", "after Remove"} {
 		if u, err := d.Usage(b.ctx, h); api.CodeOf(err) != api.CodeConflict {
-			b.Errorf("%s its usage is %+v, %v, want %s", when, u, err, api.CodeConflict)
+			b.Errorf("Usage %s = %+v, %v, want %s", when, u, err, api.CodeConflict)
 		}
 		b.remove(d, h)
 	}

@@ -18,19 +18,19 @@ func (b *bench) part(c *driver.Config, name string, beside driver.Handle, p Prog
 	return n
 }
 
-// partsAreInstances checks that a sidecar or hook has its own key, exit and output, and does not affect the main
+// sidecarsAreInstances checks that a sidecar or hook has its own key, exit and output, and does not affect the main
 // instance.
-func partsAreInstances(b *bench) {
+func sidecarsAreInstances(b *bench) {
 	d, c := b.driver(), b.config(Program{Lines: 1})
 	ends := b.watch(d)
 	main, _ := b.start(d, c)
 	sidecar := b.part(c, "proxy", main, Program{Lines: 2})
 	h, at := b.start(d, sidecar)
 	if h.Key != sidecar.Key || h.Data == main.Data {
-		b.Errorf("the part's handle is %+v, the main instance's %+v, want key %+v and other data", h, main, sidecar.Key)
+		b.Errorf("sidecar handle = %+v, main handle = %+v; want key %+v and different data", h, main, sidecar.Key)
 	}
 	if again, atAgain := b.start(d, sidecar); again != h || !atAgain.Equal(at) {
-		b.Errorf("the second start returns %+v of %v, the first %+v of %v", again, atAgain, h, at)
+		b.Errorf("second Start = %+v, %v, want %+v, %v", again, atAgain, h, at)
 	}
 	found := map[driver.Key]driver.Instance{}
 	for _, i := range b.list(d) {
@@ -38,23 +38,23 @@ func partsAreInstances(b *bench) {
 	}
 	if i, j := found[c.Key], found[sidecar.Key]; len(found) != 2 || i.Handle != main || j.Handle != h || !j.Running ||
 		j.Job != c.Job || j.Task != c.Task || j.Version != c.Version {
-		b.Errorf("the driver lists %+v", found)
+		b.Errorf("unexpected instances: %+v", found)
 	}
 	b.awaitPart(d, h, "out 2\n")
 	if out := b.output(d, c.Key.Allocation, api.LogRequest{Stream: "stdout", Tail: -1}); out != lines("out", 1, 1) {
-		b.Errorf("the main instance's output is %q", out)
+		b.Errorf("unexpected output from the main instance: %q", out)
 	}
-	b.stop(d, h, "SIGTERM", patience)
+	b.stop(d, h, "SIGTERM", testTimeout)
 	if x := ends.of(h); x.FinishedAt.IsZero() {
-		b.Errorf("its end is reported as %+v", x)
+		b.Errorf("unexpected sidecar exit: %+v", x)
 	}
 	b.remove(d, h)
 	if i := b.only(d); i.Handle != main || !i.Running {
-		b.Errorf("after the end of the part, the driver lists %+v, want %+v running", i, main)
+		b.Errorf("List after the sidecar exited = %+v, want %+v running", i, main)
 	}
 	if out := b.output(d, c.Key.Allocation, api.LogRequest{Stream: "stdout", Tail: -1,
 		Part: "proxy"}); !strings.HasPrefix(out, lines("out", 1, 2)) {
-		b.Errorf("the saved output of the part is %q", out)
+		b.Errorf("unexpected saved sidecar output: %q", out)
 	}
 }
 
@@ -70,19 +70,19 @@ func (b *bench) awaitPart(d driver.Driver, h driver.Handle, text string) {
 	b.await(l, text)
 }
 
-// partJoinsWhatRuns checks that a sidecar does not start if the main instance has ended.
-func partJoinsWhatRuns(b *bench) {
+// sidecarNeedsRunningMain checks that a sidecar does not start if the main instance has ended.
+func sidecarNeedsRunningMain(b *bench) {
 	d, c := b.driver(), b.config(Program{})
 	main, _ := b.start(d, c)
 	b.stop(d, main, "SIGKILL", 0)
 	_, _, err := d.Start(b.ctx, b.part(c, "proxy", main, Program{}), func(string) {})
 	var failed *driver.StartError
 	if !errors.As(err, &failed) || failed.Failure != api.FailureStart || failed.Permanent {
-		b.Errorf("a part of an ended instance starts with %v, want a StartError that is not permanent", err)
+		b.Errorf("starting a sidecar of a stopped instance returned %v, want a temporary StartError", err)
 	}
-	b.Logf("the error is %v", err)
+	b.Logf("got error: %v", err)
 	if i := b.only(d); i.Handle != main {
-		b.Errorf("the driver lists %+v", i)
+		b.Errorf("unexpected instances: %+v", i)
 	}
 	hook := b.part(c, "migrate", driver.Handle{}, Program{}) // with its own network
 	b.start(d, hook)
@@ -95,6 +95,6 @@ func partSharesTheNetwork(b *bench) {
 	b.awaitPart(d, h, "ok\n")
 	out := b.output(d, c.Key.Allocation, api.LogRequest{Part: "proxy", Tail: -1})
 	if !strings.Contains(out, "ok\n") {
-		b.Errorf("the part prints %q", out)
+		b.Errorf("unexpected sidecar output: %q", out)
 	}
 }

@@ -17,7 +17,7 @@ func fingerprint(b *bench) {
 		b.Error("the driver has no name")
 	}
 	if i := d.Fingerprint(b.ctx); !i.Detected || !i.Healthy || i.Reason != "" {
-		b.Errorf("the driver reports %+v, want it healthy and without a reason", i)
+		b.Errorf("Fingerprint = %+v, want healthy with no reason", i)
 	}
 }
 
@@ -27,7 +27,7 @@ func options(b *bench) {
 		b.Errorf("empty options: %v", err)
 	}
 	if err := d.CheckOptions(map[string]any{"no_such_option": true}); err == nil {
-		b.Error("an unknown option is accepted")
+		b.Error("an unknown option was accepted")
 	}
 }
 
@@ -36,18 +36,18 @@ func startRuns(b *bench) {
 	before := time.Now()
 	h, at := b.start(d, c)
 	if h.Key != c.Key || h.Data == "" {
-		b.Errorf("the handle is %+v, want key %v and some data", h, c.Key)
+		b.Errorf("handle = %+v, want key %v and non-empty data", h, c.Key)
 	}
 	// Engines round times and have their own clocks.
 	if at.Before(before.Add(-time.Second)) || at.After(time.Now().Add(time.Second)) {
-		b.Errorf("it started at %v, want a time between %v and now", at, before)
+		b.Errorf("start time = %v, want between %v and now", at, before)
 	}
 	i := b.only(d)
 	if i.Handle != h || i.Job != c.Job || i.Task != c.Task || i.Version != c.Version || !i.Running || i.Exit != nil {
-		b.Errorf("the driver lists %+v; want %+v of %s/%s version %d, running", i, h, c.Job, c.Task, c.Version)
+		b.Errorf("List = %+v; want %+v of %s/%s version %d, running", i, h, c.Job, c.Task, c.Version)
 	}
 	if !i.StartedAt.Equal(at) {
-		b.Errorf("List says that it started at %v, Start said %v", i.StartedAt, at)
+		b.Errorf("List returned start time %v, but Start returned %v", i.StartedAt, at)
 	}
 }
 
@@ -56,10 +56,10 @@ func startAdopts(b *bench) {
 	h, at := b.start(d, c)
 	again, atAgain := b.start(d, c)
 	if again != h || !atAgain.Equal(at) {
-		b.Errorf("the second start returns %+v started at %v, the first returned %+v at %v", again, atAgain, h, at)
+		b.Errorf("second Start = %+v, %v, want %+v, %v", again, atAgain, h, at)
 	}
 	if i := b.only(d); i.Handle != h {
-		b.Errorf("the driver lists %+v, want %+v", i, h)
+		b.Errorf("List = %+v, want %+v", i, h)
 	}
 }
 
@@ -77,7 +77,7 @@ func startsAtTheSameTime(b *bench) {
 	}
 	for _, h := range handles {
 		if h != handles[0] {
-			b.Errorf("concurrent starts return %+v and %+v", handles[0], h)
+			b.Errorf("concurrent starts returned %+v and %+v", handles[0], h)
 		}
 	}
 	b.only(d)
@@ -90,10 +90,10 @@ func startReplaces(b *bench) {
 	other.Version = 2
 	again, _ := b.start(d, &other)
 	if again == h {
-		b.Errorf("an instance of version 1 was adopted as one of version 2: %+v", h)
+		b.Errorf("a version 1 instance was adopted for version 2: %+v", h)
 	}
 	if i := b.only(d); i.Handle != again || i.Version != 2 || !i.Running {
-		b.Errorf("the driver lists %+v; want %+v of version 2, running", i, again)
+		b.Errorf("List = %+v; want %+v of version 2, running", i, again)
 	}
 }
 
@@ -104,11 +104,11 @@ func failedStart(b *bench) {
 	_, _, err := d.Start(b.ctx, &broken, func(string) {})
 	var failed *driver.StartError
 	if !errors.As(err, &failed) || failed.Failure != api.FailureStart {
-		b.Fatalf("a start that cannot succeed returns %v, want a StartError with FailureStart", err)
+		b.Fatalf("Start returned %v, want a StartError with FailureStart", err)
 	}
-	b.Logf("the error is %v", err)
+	b.Logf("got error: %v", err)
 	if l := b.list(d); len(l) != 0 {
-		b.Errorf("the failed start left %+v", l)
+		b.Errorf("the failed start leaked %+v", l)
 	}
 	b.start(d, c) // start it again with the same key, now that the problem is fixed
 }
@@ -118,10 +118,10 @@ func cancelledStart(b *bench) {
 	ctx, cancel := context.WithCancel(b.ctx)
 	cancel()
 	if _, _, err := d.Start(ctx, c, func(string) {}); !errors.Is(err, context.Canceled) {
-		b.Errorf("a cancelled start returns %v", err)
+		b.Errorf("canceled Start returned %v", err)
 	}
 	if l := b.list(d); len(l) != 0 {
-		b.Errorf("the cancelled start left %+v", l)
+		b.Errorf("the canceled start leaked %+v", l)
 	}
 }
 
@@ -131,18 +131,18 @@ func oneThatHangs(b *bench) {
 	b.awaitOutput(d, slow.Key.Allocation, "out 1\n")
 	ctx, cancel := context.WithCancel(b.ctx)
 	stopped := make(chan error, 1)
-	go func() { stopped <- d.Stop(ctx, slow, "SIGTERM", 10*patience) }()
+	go func() { stopped <- d.Stop(ctx, slow, "SIGTERM", 10*testTimeout) }()
 
 	other := b.config(Program{})
 	h, _ := b.start(d, other)
-	b.stop(d, h, "SIGTERM", patience)
+	b.stop(d, h, "SIGTERM", testTimeout)
 	b.remove(d, h)
 	if i := b.only(d); i.Handle != slow || !i.Running {
-		b.Errorf("the driver lists %+v, want %+v still running", i, slow)
+		b.Errorf("List = %+v, want %+v still running", i, slow)
 	}
 	cancel()
 	if err := <-stopped; !errors.Is(err, context.Canceled) {
-		b.Errorf("the stop that hung returns %v", err)
+		b.Errorf("the blocked Stop returned %v", err)
 	}
 }
 

@@ -62,7 +62,7 @@ func (e *ends) of(h driver.Handle) driver.Exit {
 		select {
 		case <-changed:
 		case <-e.b.ctx.Done():
-			e.b.Fatalf("the end of %+v was not reported", h)
+			e.b.Fatalf("the exit of %+v was not reported", h)
 		}
 	}
 }
@@ -78,16 +78,16 @@ func stopAsks(b *bench) {
 	e := b.watch(d)
 	h, at := b.start(d, b.config(Program{Lines: 1, ExitCode: 7}))
 	b.awaitOutput(d, h.Key.Allocation, "out 1\n") // from now on, the program handles signals
-	b.stop(d, h, "SIGTERM", 10*patience)
+	b.stop(d, h, "SIGTERM", 10*testTimeout)
 	x := e.of(h)
 	if x.Code != 7 || x.Signal != 0 || x.OOM {
-		b.Errorf("after SIGTERM it ended with %+v, want code 7 and no signal", x)
+		b.Errorf("exit after SIGTERM = %+v, want code 7 and no signal", x)
 	}
 	if x.FinishedAt.Before(at) || x.FinishedAt.After(time.Now().Add(time.Second)) {
-		b.Errorf("it ended at %v, want a time between %v and now", x.FinishedAt, at)
+		b.Errorf("exit time = %v, want between %v and now", x.FinishedAt, at)
 	}
 	if i := b.only(d); i.Running || i.Exit == nil || i.Exit.Code != 7 {
-		b.Errorf("the driver lists %+v; want it ended with code 7", i)
+		b.Errorf("List = %+v, want exit code 7", i)
 	}
 }
 
@@ -100,10 +100,10 @@ func stopKills(b *bench) {
 	before := time.Now()
 	b.stop(d, h, "SIGTERM", timeout)
 	if took := time.Since(before); took < timeout {
-		b.Errorf("it was killed after %v, want %v", took, timeout)
+		b.Errorf("killed after %v, want %v", took, timeout)
 	}
 	if x := e.of(h); x.Signal != int(syscall.SIGKILL) || x.OOM {
-		b.Errorf("it ended with %+v; want signal 9", x)
+		b.Errorf("exit = %+v; want signal 9", x)
 	}
 }
 
@@ -113,11 +113,11 @@ func stopEndsWithItsContext(b *bench) {
 	b.awaitOutput(d, h.Key.Allocation, "out 1\n")
 	ctx, cancel := context.WithTimeout(b.ctx, 200*time.Millisecond)
 	defer cancel()
-	if err := d.Stop(ctx, h, "SIGTERM", 10*patience); !errors.Is(err, context.DeadlineExceeded) {
-		b.Errorf("a stop after its deadline returns %v", err)
+	if err := d.Stop(ctx, h, "SIGTERM", 10*testTimeout); !errors.Is(err, context.DeadlineExceeded) {
+		b.Errorf("Stop with an expired context returned %v", err)
 	}
 	if i := b.only(d); !i.Running {
-		b.Errorf("the driver lists %+v, want it running: it ignores the signal, and the timeout has not passed", i)
+		b.Errorf("List = %+v, want the instance to keep running until the kill timeout", i)
 	}
 }
 
@@ -130,7 +130,7 @@ func stopAndRemoveTwice(b *bench) {
 	b.remove(d, h)
 	b.stop(d, h, "SIGTERM", time.Second)
 	if l := b.list(d); len(l) != 0 {
-		b.Errorf("after its removal the driver lists %+v", l)
+		b.Errorf("List after Remove = %+v, want none", l)
 	}
 }
 
@@ -144,11 +144,11 @@ func listFilters(b *bench) {
 	b.only(mine)
 	for _, d := range []driver.Driver{cluster, node} {
 		if l := b.list(d); len(l) != 0 {
-			b.Errorf("another owner's driver lists %+v", l)
+			b.Errorf("List for another owner = %+v, want none", l)
 		}
 	}
 	if n := ofCluster.count() + ofNode.count(); n != 0 {
-		b.Errorf("%d ends of other owners' instances were reported", n)
+		b.Errorf("Watch reported %d exits that belong to other owners", n)
 	}
 }
 
@@ -160,13 +160,13 @@ func watchReports(b *bench) {
 	killed, _ := b.start(d, b.config(Program{}))
 	b.stop(d, killed, "SIGKILL", time.Second)
 	if x := e.of(three); x.Code != 3 || x.Signal != 0 || x.OOM || x.FinishedAt.Before(at) {
-		b.Errorf("exit code 3 is reported as %+v", x)
+		b.Errorf("exit = %+v, want code 3", x)
 	}
 	if x := e.of(zero); x.Code != 0 || x.Signal != 0 || x.OOM {
-		b.Errorf("exit code 0 is reported as %+v", x)
+		b.Errorf("exit = %+v, want code 0", x)
 	}
 	if x := e.of(killed); x.Signal != int(syscall.SIGKILL) || x.OOM {
-		b.Errorf("SIGKILL is reported as %+v", x)
+		b.Errorf("exit = %+v, want SIGKILL", x)
 	}
 }
 
@@ -177,10 +177,10 @@ func watchReportsThePast(b *bench) {
 	e.of(h)
 	end()
 	if x := b.watch(d).of(h); x.Code != 5 {
-		b.Errorf("exit code 5 is reported later as %+v", x)
+		b.Errorf("past exit = %+v, want code 5", x)
 	}
 	if x := b.watch(b.driver()).of(h); x.Code != 5 {
-		b.Errorf("after a restart of the agent, exit code 5 is reported as %+v", x)
+		b.Errorf("exit after an agent restart = %+v, want code 5", x)
 	}
 }
 
@@ -194,10 +194,10 @@ func reattach(b *bench) {
 	}
 	d := b.driver()
 	if i := b.only(d); i.Handle != h || !i.Running || !i.StartedAt.Equal(at) {
-		b.Errorf("after a restart, the agent finds %+v, want %+v running since %v", i, h, at)
+		b.Errorf("List after an agent restart = %+v, want %+v running since %v", i, h, at)
 	}
 	if again, atAgain := b.start(d, c); again != h || !atAgain.Equal(at) {
-		b.Errorf("after a restart, Start returns %+v started at %v, want %+v at %v", again, atAgain, h, at)
+		b.Errorf("Start after an agent restart = %+v, %v, want %+v, %v", again, atAgain, h, at)
 	}
 	b.awaitOutput(d, c.Key.Allocation, "out 1\nout 2\n")
 	e := b.watch(d)
@@ -211,8 +211,8 @@ func reattach(b *bench) {
 	if err := json.Unmarshal(text, &kept); err != nil {
 		b.Fatal(err)
 	}
-	b.stop(d, kept, "SIGTERM", 10*patience)
+	b.stop(d, kept, "SIGTERM", 10*testTimeout)
 	if x := e.of(h); x.Code != 4 {
-		b.Errorf("it ended with %+v, want code 4", x)
+		b.Errorf("exit = %+v, want code 4", x)
 	}
 }

@@ -19,7 +19,7 @@ func SwapLimit(t testing.TB, pid int) int64 {
 	t.Helper()
 	g, ok := cgroup.Of(fmt.Sprintf("/proc/%d/cgroup", pid), cgroup.Root)
 	if !ok {
-		t.Fatalf("process %d is in no control group", pid)
+		t.Fatalf("process %d is not in a cgroup", pid)
 	}
 	read := func(file string) (int64, error) {
 		text, err := os.ReadFile(filepath.Join(g.Memory, file))
@@ -36,7 +36,7 @@ func SwapLimit(t testing.TB, pid int) int64 {
 			sum, err = read("memory.memsw.limit_in_bytes")
 		}
 		if errors.Is(err, fs.ErrNotExist) {
-			t.Skip("this machine does not count swap")
+			t.Skip("swap accounting is disabled on this machine")
 		}
 		swap = sum - memory
 	}

@@ -53,7 +53,7 @@ func TestCommandIsInTheInstancesGroup(t *testing.T) {
 	}
 }
 
-func TestCancelEndsWhatACommandStarted(t *testing.T) {
+func TestCancelKillsChildProcesses(t *testing.T) {
 	s := newHarness(t)
 	h := s.sleeper()
 	ctx, cancel := context.WithCancel(s.ctx)
@@ -87,12 +87,12 @@ func TestCancelEndsWhatACommandStarted(t *testing.T) {
 	}
 }
 
-func TestWhatACommandLeavesBehindHoldsNothingUp(t *testing.T) {
+func TestBackgroundProcessDoesNotBlockExec(t *testing.T) {
 	s := newHarness(t)
 	h := s.sleeper()
 	code, out := s.exec(h, "sleep 1000 & echo begun; exit 3") // sleep keeps the output open
 	if code != 3 || out != "begun\n" {
-		t.Errorf("it ends with %d after %q", code, out)
+		t.Errorf("got exit code %d and output %q", code, out)
 	}
 }
 
@@ -108,7 +108,7 @@ func TestCommandRunsAsTheInstancesUser(t *testing.T) {
 	r := &driver.ExecRequest{Command: []string{"/bin/sh", "-c", "id -un; echo x > /dev/tty && tty"}, TTY: true,
 		Stdout: &b}
 	if code, err := s.Exec(s.ctx, h, r); code != 0 || err != nil {
-		t.Errorf("it ends with %d, %v", code, err)
+		t.Errorf("Exec = %d, %v", code, err)
 	}
 	if out := b.String(); !strings.HasPrefix(out, "nobody\r\nx\r\n/dev/pts/") {
 		t.Errorf("it writes %q", out)

@@ -92,7 +92,7 @@ func (s *harness) end(h driver.Handle) driver.Exit {
 				return e.exit
 			}
 		case <-s.ctx.Done():
-			s.Fatalf("the end of %+v was not reported", h)
+			s.Fatalf("the exit of %+v was not reported", h)
 		}
 	}
 }
@@ -179,9 +179,9 @@ func TestSupervisorKilled(t *testing.T) {
 	}
 }
 
-// TestSupervisorIgnoresWhatEndsAgents sends the signals that terminals and init systems use to stop an agent's
+// TestSupervisorIgnoresShutdownSignals sends the signals that terminals and init systems use to stop an agent's
 // processes.
-func TestSupervisorIgnoresWhatEndsAgents(t *testing.T) {
+func TestSupervisorIgnoresShutdownSignals(t *testing.T) {
 	t.Parallel()
 	s := newHarness(t)
 	h := s.start(s.config("sh", "-c", "echo up; exec sleep 1000"))

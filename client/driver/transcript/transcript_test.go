@@ -52,8 +52,8 @@ func collect(into *strings.Builder, want Stream) func(Record) error {
 	}
 }
 
-// TestWhatIsWrittenIsRead writes chunks of both streams to a rotating set of files while a reader is following.
-func TestWhatIsWrittenIsRead(t *testing.T) {
+// TestRoundTrip writes chunks of both streams to a rotating set of files while a reader is following.
+func TestRoundTrip(t *testing.T) {
 	parent := t.TempDir()
 	rapid.Check(t, func(rt *rapid.T) {
 		dir, err := os.MkdirTemp(parent, "")
@@ -146,8 +146,8 @@ func TestLastBytes(t *testing.T) {
 	}
 }
 
-// TestLinesAskedForByNumberAreBounded checks that a Tail is limited in size even if the number of lines is huge.
-func TestLinesAskedForByNumberAreBounded(t *testing.T) {
+// TestTailSizeLimit checks that a Tail is limited in size even if the number of lines is huge.
+func TestTailSizeLimit(t *testing.T) {
 	tail, long := LastLines(1<<30), bytes.Repeat([]byte("x"), maxText)
 	long[len(long)-1] = '\n'
 	for range 3 * maxTail / maxText {
@@ -225,8 +225,8 @@ func TestResponse(t *testing.T) {
 	})
 }
 
-// TestALineComesWholeToWhoFollows adds partial lines from both streams, before and after EndHistory.
-func TestALineComesWholeToWhoFollows(t *testing.T) {
+// TestFollowJoinsPartialLines adds partial lines from both streams, before and after EndHistory.
+func TestFollowJoinsPartialLines(t *testing.T) {
 	at := time.Date(2026, 11, 23, 10, 0, 0, 0, time.UTC)
 	var got strings.Builder
 	a := NewResponse(&got, api.LogRequest{Tail: 2, Timestamps: true})
@@ -323,7 +323,7 @@ func TestRotationBoundsTheDisk(t *testing.T) {
 	}
 }
 
-func TestReaderPassesOverDamage(t *testing.T) {
+func TestReaderSkipsCorruptLines(t *testing.T) {
 	text := "1 one\n" + "garbage\n" + "\n" + "3 no stream\n" + strings.Repeat("x", 100<<10) + "\n" + "2 two\n" + "1+thr"
 	r := NewReader(strings.NewReader(text))
 	var got strings.Builder
@@ -397,7 +397,7 @@ func TestArchive(t *testing.T) {
 	if err := a.Keep(driver.Key{Allocation: gone}, LastBytes(1)); err != nil {
 		t.Errorf("saving output of a missing allocation returns %v", err)
 	}
-	b, err := OpenArchive(dir) // after a restart of the agent
+	b, err := OpenArchive(dir) // after an agent restart
 	if err != nil {
 		t.Fatal(err)
 	}
