@@ -197,8 +197,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	if a.server == nil {
 		if len(joining) == 0 {
 			a.logger.Warn(
-				"this client does not know any cluster members: restart it with -join HOST, or wait until a " +
-					"member joins this agent")
+				"no known cluster members: restart this client with -join HOST, or wait for a member to contact it")
 		}
 		// Without a server, nothing else reads the gossip events.
 		members = append(members, func(ctx context.Context) error {

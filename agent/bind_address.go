@@ -72,8 +72,9 @@ func (c *Config) completeAddresses() error {
 	}
 	bind := net.ParseIP(c.Bind)
 	if isPublic(bind) && !c.InsecureBind {
-		return fmt.Errorf("%s is a public address, and connections are not encrypted yet: anyone could run tasks "+
-			"here. Bind to a private address, or add -insecure-bind if a firewall protects this machine", c.Bind)
+		return fmt.Errorf(
+			"%s is a public address, and connections are not encrypted yet: anyone could run tasks here. "+
+				"Bind to a private address, or add -insecure-bind if a firewall protects this machine", c.Bind)
 	}
 	if c.Advertise == "" {
 		c.Advertise = c.Bind

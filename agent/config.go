@@ -97,7 +97,7 @@ func (c *Config) Complete() error {
 		c.Name = host
 	}
 	if len(c.Name) > 128 || c.Name != printable(c.Name) {
-		return fmt.Errorf("invalid name %.160q: must have at most 128 bytes and only printable characters", c.Name)
+		return fmt.Errorf("invalid name %.160q: must be printable and at most 128 bytes long", c.Name)
 	}
 	if c.Datacenter == "" {
 		c.Datacenter = api.DefaultDatacenter

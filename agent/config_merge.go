@@ -102,7 +102,7 @@ func (c *Config) merge(path string, f *configFile) error {
 		}
 		if r := s.Reserved; r != nil {
 			if r.CPU < 0 || r.Memory < 0 || r.Disk < 0 {
-				return fmt.Errorf("%s: client.reserved: amounts must not be negative", path)
+				return fmt.Errorf("%s: client.reserved: values must not be negative", path)
 			}
 			c.Client.Reserved = api.Resources{CPU: int64(r.CPU * 1000), Memory: r.Memory, Disk: r.Disk}
 		}

@@ -31,7 +31,7 @@ func newReplayBody(r *http.Request) (*replayBody, error) {
 		return nil, bodyError(err)
 	}
 	if len(buffered) > maxForwardBody {
-		return nil, api.Errorf(api.CodeTooLarge, "the request body must have at most %d bytes", maxForwardBody)
+		return nil, api.Errorf(api.CodeTooLarge, "the request body must not exceed %d bytes", maxForwardBody)
 	}
 	return &replayBody{buffered: buffered, length: int64(len(buffered)), replayable: true}, nil
 }
@@ -62,7 +62,7 @@ func (b *senderBody) Read(p []byte) (int, error) {
 func bodyError(err error) error {
 	var tooLarge *http.MaxBytesError
 	if errors.As(err, &tooLarge) {
-		return api.Errorf(api.CodeTooLarge, "the request body must have at most %d bytes", tooLarge.Limit)
+		return api.Errorf(api.CodeTooLarge, "the request body must not exceed %d bytes", tooLarge.Limit)
 	}
 	return api.Errorf(api.CodeInvalid, "failed to read the request body: %w", err)
 }

@@ -84,8 +84,8 @@ func (f *forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case unreachable != nil:
 		rest.WriteError(w, api.Errorf(api.CodeUnavailable, "this server cannot reach the leader: %w", unreachable))
 	default:
-		rest.WriteError(w, api.Errorf(api.CodeNoLeader, "the cluster has no leader: nothing was changed. Check the "+
-			"servers with 'cube server members', then try again"))
+		rest.WriteError(w, api.Errorf(api.CodeNoLeader, "the cluster has no leader: nothing was changed. "+
+			"Check the servers with 'cube server members', then try again"))
 	}
 }
 
@@ -148,7 +148,7 @@ func (f *forwarder) forward(w http.ResponseWriter, r *http.Request, rt http.Roun
 			return false, err
 		}
 		rest.WriteError(w, api.Errorf(api.CodeUnknown,
-			"the connection to the leader was lost: the request may or may not have been carried out (%w)", err))
+			"the connection to the leader was lost: the request may or may not have been applied (%w)", err))
 		return true, nil
 	}
 	defer resp.Body.Close()

@@ -35,8 +35,8 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (p *proxy) disconnected() error {
 	known := p.servers()
 	if len(known) == 0 {
-		return api.Errorf(api.CodeUnavailable, "this client does not know any servers: check that a server is "+
-			"running, and that -join contains its address")
+		return api.Errorf(api.CodeUnavailable,
+			"no known servers: check that a server is running and that -join points to it")
 	}
 	return api.Errorf(api.CodeUnavailable, "this client is not connected to a server. Retrying: %s",
 		strings.Join(known, ", "))
@@ -57,7 +57,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, rt http.RoundTri
 			return false
 		}
 		rest.WriteError(w, api.Errorf(api.CodeUnknown,
-			"the connection to the server was lost: the request may or may not have been carried out (%w)", err))
+			"the connection to the server was lost: the request may or may not have been applied (%w)", err))
 		return true
 	}
 	defer resp.Body.Close()

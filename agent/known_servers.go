@@ -21,7 +21,7 @@ type peerCache struct {
 func (a peerCache) save(servers []string) {
 	if err := writeSynced(a.path, strings.Join(servers, "\n")+"\n"); err != nil {
 		a.logger.Warn(
-			"failed to save the addresses of known servers: after a restart, this agent only tries those from -join",
+			"failed to save known server addresses; only the -join addresses will be used after a restart",
 			"error", err)
 	}
 }

@@ -20,8 +20,8 @@ func serverID(dir string) (string, error) {
 		id := strings.TrimSpace(string(b))
 		if raw, err := hex.DecodeString(id); err != nil || len(raw) != 16 {
 			return "", fmt.Errorf(
-				"%s does not contain a server ID (32 hexadecimal digits). Restore the file, or move %s "+
-					"away to join as a new server", path, dir)
+				"%s does not contain a server ID (32 hexadecimal digits). "+
+					"Restore the file, or move %s aside to join as a new server", path, dir)
 		}
 		return id, nil
 	}

@@ -63,7 +63,7 @@ func (c *Client) owner() driver.Owner {
 // closed when every driver has tried to list its instances.
 func (c *Client) joinCluster(clusterID string) (<-chan struct{}, error) {
 	if err := c.closeDrivers(); err != nil {
-		c.log.Warn("failed to close the drivers that took the first fingerprint", "error", err)
+		c.log.Warn("failed to close the drivers after initial fingerprinting", "error", err)
 	}
 	c.mu.Lock()
 	c.driverOwner.ClusterID = clusterID
@@ -123,7 +123,7 @@ func (r *runner) useDrivers(list []driver.Driver, clusterID string, listed func(
 			a.Hooks, a.HasHooks = nil, false
 			a.finish(api.PhaseFailed, api.NewReason(api.ReasonDriverDisabled, a.Driver))
 			r.log.Error(
-				"failed an instance because its driver is no longer enabled; the instance may still be running",
+				"marked an instance as failed because its driver is no longer enabled; it may still be running",
 				"allocation", r.text.Format(a.ID), "driver", a.Driver)
 			r.changed(a, seq)
 			continue
@@ -159,7 +159,7 @@ func (r *runner) watchDriver(d *managedDriver, listed func()) {
 			}
 			listed()
 			if failures == 0 && ctx.Err() == nil {
-				r.log.Warn("failed to list instances, retrying; nothing starts on this driver until it succeeds",
+				r.log.Warn("failed to list instances, retrying; new instances will wait for the driver",
 					"driver", name, "error", err)
 			}
 			signal.Pause(ctx, backoff(driverRetryDelay, driverMaxRetryDelay, failures))

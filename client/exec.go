@@ -50,7 +50,7 @@ func (c *Client) Exec(ctx context.Context, allocation api.ID, r api.ExecRequest)
 	case c.streams.execSlots <- struct{}{}:
 	default:
 		return nil, api.Errorf(api.CodeBusy,
-			"node %s is already running %d 'cube task exec' sessions, the maximum: end one of them first",
+			"node %s has reached its limit of %d 'cube task exec' sessions: close one and try again",
 			c.cfg.Name, maxExecs)
 	}
 	remote, local := net.Pipe()

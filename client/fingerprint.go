@@ -43,7 +43,7 @@ func (c *Client) watchNode(ctx context.Context) {
 func (c *Client) fingerprintMachine() error {
 	attributes, total, err := c.cfg.Machine.Fingerprint(c.cfg.DataDir)
 	if err != nil {
-		return fmt.Errorf("failed to measure this machine's resources: %w", err)
+		return fmt.Errorf("failed to detect this machine's resources: %w", err)
 	}
 	c.attributes = attributes
 	c.total = total.Sub(c.cfg.Reserved)

@@ -134,7 +134,7 @@ func diskMiB(path string) (total, available int64, err error) {
 			path = parent
 			continue
 		}
-		return 0, 0, fmt.Errorf("failed to measure the file system of %s: %w", path, err)
+		return 0, 0, fmt.Errorf("failed to get disk usage for %s: %w", path, err)
 	}
 }
 

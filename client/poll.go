@@ -21,7 +21,7 @@ func (s *session) poll(ctx context.Context) error {
 		if err == nil {
 			// The server answered immediately without any changes. Wait before the next poll, but stay connected to
 			// this server.
-			err = api.Errorf(api.CodeUnavailable, "server %s returns empty answers too quickly", s.addr)
+			err = api.Errorf(api.CodeUnavailable, "server %s is returning empty responses too quickly", s.addr)
 			r.since = time.Time{}
 		}
 		if err := r.wait(ctx, s, err); err != nil {

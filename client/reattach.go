@@ -123,10 +123,10 @@ func (r *runner) allListed() {
 	r.ops.Go(func() {
 		n, err := dir.sweep(keep, now)
 		if err != nil {
-			r.log.Warn("failed to remove all directories of old allocations", "error", err)
+			r.log.Warn("failed to remove some old allocation directories", "error", err)
 		}
 		if n > 0 {
-			r.log.Info("removed directories of old allocations", "directories", n)
+			r.log.Info("removed old allocation directories", "directories", n)
 		}
 	})
 }

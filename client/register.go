@@ -97,7 +97,7 @@ func (s *session) sendRegistration(
 				"correct -join, or delete the data directory", s.addr, resp.ClusterID,
 			cluster.Cluster)
 	case len(resp.Verdicts) != len(items):
-		return nil, api.Errorf(api.CodeInternal, "server %s only answered for %d of %d instances", s.addr,
+		return nil, api.Errorf(api.CodeInternal, "server %s returned results for %d of %d instances", s.addr,
 			len(resp.Verdicts), len(items))
 	}
 	return resp, nil

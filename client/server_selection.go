@@ -11,7 +11,7 @@ import (
 // some of the nodes to move to other servers.
 var (
 	errRebalance  = errors.New("the server has more nodes than the others")
-	errLeaderBusy = errors.New("the server is the leader, and other servers can serve its nodes")
+	errLeaderBusy = errors.New("the leader is offloading its nodes to other servers")
 )
 
 // candidates returns the servers to try, in random order. Servers known from gossip come first, then servers from

@@ -103,7 +103,7 @@ func load(db *bbolt.DB, file *os.File) (*savedState, error) {
 			return err
 		}
 		if info.Size() < tx.Size() {
-			return fmt.Errorf("%w: only %d of %d bytes are left", errCorrupt, info.Size(), tx.Size())
+			return fmt.Errorf("%w: truncated to %d of %d bytes", errCorrupt, info.Size(), tx.Size())
 		}
 		meta := tx.Bucket(bucketMeta)
 		if meta == nil {

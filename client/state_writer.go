@@ -99,7 +99,7 @@ func (s *saver) write() error {
 	case err != nil && before == nil:
 		s.log.Error("failed to save the client's state, retrying; instances keep running", "error", err)
 	case err == nil && before != nil:
-		s.log.Info("saving the client's state works again")
+		s.log.Info("resumed saving the client's state")
 	}
 	return err
 }
@@ -115,7 +115,7 @@ func (s *saver) save(changes *stateChanges) (err error) {
 	if !errors.Is(err, errCorrupt) {
 		return err
 	}
-	s.log.Error("state.db is damaged, writing a new one; the old one is renamed to state.db.damaged", "error", err)
+	s.log.Error("state.db is damaged; renaming it to state.db.damaged and creating a new one", "error", err)
 	s.st = nil // do not close the store, because bbolt may still be holding its internal lock
 	st, createErr := s.create(true)
 	if createErr != nil {

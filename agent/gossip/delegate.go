@@ -72,8 +72,8 @@ func (d *delegate) NotifyMerge(nodes []*memberlist.Node) error {
 
 func (d *delegate) reject(n *memberlist.Node, remote, own string) error {
 	if d.p.conflicts.allow() {
-		d.p.log.Warn("rejected an agent of another cluster", "agent", n.Name, "address", n.Address(), "cluster", remote,
-			"own_cluster", own)
+		d.p.log.Warn("rejected an agent from another cluster", "agent", n.Name, "address", n.Address(),
+			"cluster", remote, "own_cluster", own)
 	}
 	return fmt.Errorf("it belongs to cluster %s, but this agent belongs to cluster %s", remote, own)
 }

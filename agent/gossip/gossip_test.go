@@ -235,11 +235,11 @@ func TestOtherClustersAreRejected(t *testing.T) {
 			if got := fmt.Sprint(c.a.alive()); got != c.want {
 				t.Errorf("%s sees %s, want %s", c.a.ip, got, c.want)
 			}
-			if n := c.a.logs.count("rejected an agent of another cluster"); n > 6 {
+			if n := c.a.logs.count("rejected an agent from another cluster"); n > 6 {
 				t.Errorf("%s logged %d rejected agents in 5 minutes", c.a.ip, n)
 			}
 		}
-		if a1.logs.count("rejected an agent of another cluster") == 0 {
+		if a1.logs.count("rejected an agent from another cluster") == 0 {
 			t.Error("the rejection was not logged")
 		}
 	})

@@ -38,14 +38,14 @@ func encodeMeta(m api.Member, incarnation uint64) ([]byte, error) {
 	b = binary.AppendUvarint(b, uint64(max(m.Expect, 0)))
 	for _, s := range []string{m.Datacenter, m.Version, m.RPCAddr, m.HTTPAddr, m.ClusterID, m.NodeID} {
 		if len(s) > 255 {
-			return nil, api.Errorf(api.CodeTooLarge, "%.20q... must have at most 255 bytes", s)
+			return nil, api.Errorf(api.CodeTooLarge, "%.20q... must not exceed 255 bytes", s)
 		}
 		b = append(append(b, byte(len(s))), s...)
 	}
 	available := min(memberlist.MetaMaxSize-len(b)-1, 255)
 	if available < 0 {
 		return nil, api.Errorf(api.CodeTooLarge,
-			"datacenter, version, addresses and IDs must have at most %d bytes in total, got %d",
+			"datacenter, version, addresses and IDs must not exceed %d bytes in total, got %d",
 			memberlist.MetaMaxSize, len(b))
 	}
 	name := api.Shorten(m.Name, available)
@@ -61,7 +61,7 @@ func decodeNode(n *memberlist.Node) (m api.Member, incarnation uint64, err error
 	}
 	b := n.Meta
 	if len(b) < 2 || b[0] != metaVersion {
-		return m, 0, fmt.Errorf("unknown metadata format of member %s", n.Name)
+		return m, 0, fmt.Errorf("member %s uses an unknown metadata format", n.Name)
 	}
 	m.HasState = b[1]&flagHasState != 0
 	b = b[2:]
@@ -69,14 +69,14 @@ func decodeNode(n *memberlist.Node) (m api.Member, incarnation uint64, err error
 	for _, v := range []*uint64{&incarnation, &expect} {
 		var size int
 		if *v, size = binary.Uvarint(b); size <= 0 {
-			return m, 0, fmt.Errorf("invalid metadata of member %s", n.Name)
+			return m, 0, fmt.Errorf("invalid metadata for member %s", n.Name)
 		}
 		b = b[size:]
 	}
 	m.Expect = int(min(expect, 1<<16))
 	for _, s := range []*string{&m.Datacenter, &m.Version, &m.RPCAddr, &m.HTTPAddr, &m.ClusterID, &m.NodeID, &m.Name} {
 		if len(b) == 0 || len(b) < 1+int(b[0]) {
-			return m, 0, fmt.Errorf("invalid metadata of member %s", n.Name)
+			return m, 0, fmt.Errorf("invalid metadata for member %s", n.Name)
 		}
 		*s = strings.ToValidUTF8(string(b[1:1+int(b[0])]), "?")
 		b = b[1+int(b[0]):]

@@ -51,7 +51,7 @@ func checkStream(conn io.Reader) (io.Reader, error) {
 func checkExchange(r io.Reader) (err error) {
 	defer func() {
 		if x := recover(); x != nil { // the decoder panics on some invalid data
-			err = fmt.Errorf("cannot decode it: %v", x)
+			err = fmt.Errorf("failed to decode: %v", x)
 		}
 	}()
 	var kind [1]byte
@@ -67,7 +67,7 @@ func checkExchange(r io.Reader) (err error) {
 		return err
 	}
 	if header.Nodes < 0 || header.Nodes > maxStates || header.UserStateLen != 0 {
-		return fmt.Errorf("it has %d members and %d bytes of user state", header.Nodes, header.UserStateLen)
+		return fmt.Errorf("invalid header: %d members, %d bytes of user state", header.Nodes, header.UserStateLen)
 	}
 	for range header.Nodes {
 		var state struct{ Vsn []uint8 }
@@ -75,7 +75,7 @@ func checkExchange(r io.Reader) (err error) {
 			return err
 		}
 		if len(state.Vsn) < versionFields {
-			return errors.New("a member has no version list")
+			return errors.New("member is missing its version list")
 		}
 	}
 	return nil

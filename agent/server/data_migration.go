@@ -64,7 +64,8 @@ func checkFetch(s *fsm.Snapshot, node string, r api.FetchRequest) (previous api.
 	t := taskOf(s, &current)
 	if current.Node != node || !current.Wanted() || t == nil || !t.MovesData() {
 		return previous, api.Errorf(api.CodeForbidden,
-			"node %.32s does not run allocation %s, or its task does not move data", node, s.Text().Format(current.ID))
+			"node %.32s is not running allocation %s, or its task does not migrate data", node,
+			s.Text().Format(current.ID))
 	}
 	previous, ok = s.Row(r.Previous)
 	switch {

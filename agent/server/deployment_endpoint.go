@@ -92,7 +92,7 @@ func (s *Server) SteerDeployment(_ context.Context, id string, o api.DeploymentA
 		return nil, err
 	}
 	if len(o.Reason) > api.MaxStatusMessage {
-		return nil, api.Errorf(api.CodeTooLarge, "the reason must have at most %d bytes, got %d",
+		return nil, api.Errorf(api.CodeTooLarge, "the reason must not exceed %d bytes, got %d",
 			api.MaxStatusMessage, len(o.Reason))
 	}
 	d, err := findDeployment(s.machine.Snapshot(), id)

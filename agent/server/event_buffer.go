@@ -207,7 +207,7 @@ func (j *journal) Events(ctx context.Context, r api.EventRequest, send func(api.
 		switch {
 		case err != nil && begun:
 			return api.Errorf(api.CodeTooOld,
-				"the client reads events too slowly: some events after index %d are no longer available", after)
+				"the client is reading events too slowly: some events after index %d are no longer available", after)
 		case err != nil:
 			return err
 		}

@@ -50,11 +50,11 @@ func (s *Server) parseSubmission(ctx context.Context, sub api.Submission) ([]*ap
 		return nil, api.Errorf(api.CodeInvalid, "a submission must contain either a non-empty source or a job")
 	}
 	if len(sub.Source) > api.MaxSourceBytes {
-		return nil, api.Errorf(api.CodeTooLarge, "%s must have at most %d bytes, got %d", sub.FileName,
+		return nil, api.Errorf(api.CodeTooLarge, "%s must not exceed %d bytes, got %d", sub.FileName,
 			api.MaxSourceBytes, len(sub.Source))
 	}
 	if len(sub.FileName) > maxFileName {
-		return nil, api.Errorf(api.CodeTooLarge, "the file name must have at most %d bytes, got %d", maxFileName,
+		return nil, api.Errorf(api.CodeTooLarge, "the file name must not exceed %d bytes, got %d", maxFileName,
 			len(sub.FileName))
 	}
 	if sub.FileName == "" {

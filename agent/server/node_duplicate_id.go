@@ -31,8 +31,8 @@ func (s *Server) checkIdentity(ctx context.Context, l *leadership, known, claime
 		return nil
 	}
 	return api.Errorf(api.CodeConflict,
-		"node %s is already connected from %s. If its data directory was copied, start one of the two agents with "+
-			"-new-identity", known.ID, known.Address)
+		"node %s is already connected from %s. "+
+			"If its data directory was copied, start one of the two agents with -new-identity", known.ID, known.Address)
 }
 
 // awaitSessions waits until all servers have reported their sessions to this leader, or until the timeout expires.

@@ -38,8 +38,9 @@ func (s *Server) Enroll(ctx context.Context, r *api.Registration) (*api.Registra
 	}
 	snapshot := s.machine.Snapshot()
 	if r.ClusterID != "" && r.ClusterID != snapshot.ClusterID() {
-		return nil, api.Errorf(api.CodeConflict, "node %s belongs to cluster %s, but this is cluster %s. Join the "+
-			"other cluster, or start the client with -new-identity", r.Node.ID, r.ClusterID, snapshot.ClusterID())
+		return nil, api.Errorf(api.CodeConflict, "node %s belongs to cluster %s, but this is cluster %s. "+
+			"Join the other cluster, or start the client with -new-identity", r.Node.ID, r.ClusterID,
+			snapshot.ClusterID())
 	}
 	if r.Epoch == snapshot.Epoch() { // the node's index is only comparable within an epoch
 		if err := s.awaitState(ctx, r.Index); err != nil {

@@ -79,7 +79,7 @@ func (s *Server) forwardReports(ctx context.Context, reports []*api.Report) ([]a
 		return nil, err
 	}
 	if len(resp.Answers) != len(reports) {
-		return nil, api.Errorf(api.CodeInternal, "the leader only answered %d of %d reports", len(resp.Answers),
+		return nil, api.Errorf(api.CodeInternal, "the leader returned results for %d of %d reports", len(resp.Answers),
 			len(reports))
 	}
 	return resp.Answers, nil

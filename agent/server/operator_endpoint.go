@@ -15,7 +15,7 @@ import (
 func (s *Server) Health(context.Context) (*api.Health, error) {
 	leader, self, known := s.LeaderInfo()
 	if !known {
-		return nil, api.Errorf(api.CodeNoLeader, "this server does not know the leader")
+		return nil, api.Errorf(api.CodeNoLeader, "this server has no known leader")
 	}
 	snapshot := s.machine.Snapshot()
 	return &api.Health{
@@ -27,7 +27,7 @@ func (s *Server) Health(context.Context) (*api.Health, error) {
 func (s *Server) Leader(context.Context) (*api.Leader, error) {
 	leader, _, known := s.LeaderInfo()
 	if !known {
-		return nil, api.Errorf(api.CodeNoLeader, "this server does not know the leader")
+		return nil, api.Errorf(api.CodeNoLeader, "this server has no known leader")
 	}
 	return &leader, nil
 }

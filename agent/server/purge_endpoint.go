@@ -42,8 +42,8 @@ func (s *Server) PurgeJob(_ context.Context, name string, w api.WriteMeta) error
 		return err
 	}
 	if s.machine.Snapshot().Job(name) != nil {
-		return api.Errorf(api.CodeConflict, "job %.80q may still have instances on nodes that are down. Purge it "+
-			"again when the nodes are back, or one day after they went down", name)
+		return api.Errorf(api.CodeConflict, "job %.80q may still have instances on nodes that are down. "+
+			"Purge it again when the nodes are back, or one day after they went down", name)
 	}
 	return nil
 }

@@ -97,7 +97,7 @@ func (s *Server) leave(ctx context.Context) error {
 		}
 		if !signal.Wait(ctx, changed, time.Now().Add(leadRetry)) {
 			return api.Errorf(api.CodeNoLeader,
-				"no other server became leader within %s: this server stays in the cluster", leaveTimeout)
+				"no other server became leader within %s: this server is still in the cluster", leaveTimeout)
 		}
 	}
 }

@@ -65,7 +65,7 @@ func sizeOf(list []api.AllocationStatus) (statuses, bytes int) {
 
 func errBatcherEnded() error {
 	return api.Errorf(api.CodeUnknown,
-		"leadership was lost while writing a report: it may or may not have been accepted, send it again")
+		"leadership was lost while writing a report: it may not have been committed and must be resent")
 }
 
 // submit queues a request and blocks until its batch has been processed.

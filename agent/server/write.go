@@ -16,7 +16,8 @@ func (s *Server) checkWrite(w api.WriteMeta) error {
 		return err
 	}
 	if len(w.RequestID) > maxRequestID || len(w.Who) > maxWho {
-		return api.Errorf(api.CodeTooLarge, "a request ID must have at most %d bytes, and a user name at most %d",
+		return api.Errorf(api.CodeTooLarge,
+			"the request ID must not exceed %d bytes, and the user name must not exceed %d",
 			maxRequestID, maxWho)
 	}
 	return nil

@@ -148,7 +148,7 @@ func (u *unpacker) createEntry(h *tar.Header) error {
 
 func (u *unpacker) createFile(name string, h *tar.Header) error {
 	if u.Bytes+h.Size > u.total {
-		return fmt.Errorf("%w: a file is larger than announced", errInvalid)
+		return fmt.Errorf("%w: the data exceeds its declared size", errInvalid)
 	}
 	f, err := u.root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {

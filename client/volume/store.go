@@ -195,7 +195,7 @@ func (s *Store) create(c api.VolumeChange) (*api.VolumeDone, error) {
 		return nil, err
 	}
 	if err := os.MkdirAll(s.dir, 0o711); err != nil {
-		return nil, fmt.Errorf("failed to create the directory of volumes: %w", err)
+		return nil, fmt.Errorf("failed to create the volumes directory: %w", err)
 	}
 	err := os.Mkdir(path, 0o777)
 	done := &api.VolumeDone{Kept: errors.Is(err, fs.ErrExist)}

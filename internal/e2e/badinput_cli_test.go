@@ -317,7 +317,7 @@ func (v *victim) agents(t *testing.T) {
 		{config(strings.Repeat("a {\n", 16_000)), "agent.hcl:17:3: brackets and blocks must not be nested"},
 		{config(`name = "x${1e10000000}"`), "agent.hcl:1:10: expressions with ${"},
 		{config("server {\n  raft_multiplier = 1e10000000\n}"), "agent.hcl:2:21: a number must have at most"},
-		{config("client {\n  reserved {\n    memory = -1\n  }\n}"), "client.reserved: amounts must not be negative"},
+		{config("client {\n  reserved {\n    memory = -1\n  }\n}"), "client.reserved: values must not be negative"},
 		// These two directories are in use, whatever the port.
 		{[]string{"-server", "-bind", "127.0.9.3", "-data-dir", v.server.dir},
 			v.server.dir + "/server is in use by another Cube server: stop it, or"},

@@ -251,7 +251,7 @@ func TestJoinToNothing(t *testing.T) {
 				}
 				return nil
 			})
-			want := "this client does not know any servers"
+			want := "no known servers"
 			if role == "-server" {
 				want = "the cluster has no leader: nothing was changed"
 			}

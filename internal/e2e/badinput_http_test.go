@@ -133,9 +133,9 @@ func badRequests() []badRequest {
 		{"compressed", post("/v1/jobs", "\x1f\x8b\x08\x00", "Content-Encoding: gzip"),
 			"invalid JSON in the request body"},
 		{"a long name for the file", post("/v1/jobs", `{"Source":"x","FileName":"`+strings.Repeat("x", 5000)+`"}`),
-			"must have at most 4096 bytes, got 5000"},
+			"must not exceed 4096 bytes, got 5000"},
 		{"a long request ID",
-			post("/v1/jobs", good, "X-Cube-Request-ID: "+strings.Repeat("x", 100)), "at most 64 bytes"},
+			post("/v1/jobs", good, "X-Cube-Request-ID: "+strings.Repeat("x", 100)), "exceed 64 bytes"},
 		{"no chunk", raw("POST", "/v1/jobs", []string{chunked}, "ZZ\r\n{}\r\n0\r\n\r\n"),
 			"invalid byte in chunk length"},
 

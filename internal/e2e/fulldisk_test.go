@@ -80,7 +80,7 @@ func TestLeaderDiskFull(t *testing.T) {
 		}
 	}
 	// The message is also sent to servers that ask for its vote.
-	if n := strings.Count(full.log.String(), "the disk is full: this server stores no entries"); n != 1 {
+	if n := strings.Count(full.log.String(), "the disk is full: this server cannot store log"); n != 1 {
 		t.Errorf("disk-full error was logged %d times", n)
 	}
 	select {

@@ -50,7 +50,7 @@ func drainProgress(s *fsm.Snapshot, job *api.Job, row *api.AllocationRow) api.Dr
 	case placed:
 		i.Waits = i.Name + " is " + replacementProgress(&successor, i.Node)
 	case job.Type == api.JobBatch || job.Type == api.JobSysbatch:
-		i.Waits = "batch instances may finish until the deadline"
+		i.Waits = "batch instances have until the deadline to finish"
 	case job.Type == api.JobSystem:
 		i.Waits = "system jobs are stopped last"
 	default:

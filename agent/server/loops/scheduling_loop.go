@@ -100,7 +100,7 @@ func (s *Scheduling) warn(plan *api.Plan, snapshot *fsm.Snapshot) {
 		if e == nil || e.Rejections < rejectionsBeforeBackoff {
 			continue
 		}
-		s.Logger.Warn("plans of a job are rejected repeatedly", "job", j.Job, "plans", e.Rejections)
+		s.Logger.Warn("plans for a job keep getting rejected", "job", j.Job, "plans", e.Rejections)
 		j.Message = api.JoinReasons(j.Message,
 			api.NewReason(api.ReasonPlansRejected, e.Rejections, backoff(e.Rejections+1)))
 	}

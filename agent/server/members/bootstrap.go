@@ -30,7 +30,8 @@ func BootstrapPeers(self api.Member, joining bool, servers []MemberState) (peers
 			return nil, fmt.Sprintf("server %s already belongs to a cluster: waiting for its leader to add this server",
 				s.Name)
 		case s.Expect != self.Expect:
-			return nil, fmt.Sprintf("server %s has -bootstrap-expect %d, but this server has %d: both must be equal",
+			return nil, fmt.Sprintf(
+				"server %s has -bootstrap-expect %d, but this server has %d: the values must be equal",
 				s.Name,
 				s.Expect, self.Expect)
 		default:
@@ -42,7 +43,8 @@ func BootstrapPeers(self api.Member, joining bool, servers []MemberState) (peers
 	}
 	slices.SortFunc(peers, func(a, b api.Member) int { return cmp.Compare(a.ID, b.ID) })
 	if peers[0].ID != self.ID {
-		return nil, fmt.Sprintf("server %s bootstraps the cluster for all %d servers", peers[0].Name, self.Expect)
+		return nil, fmt.Sprintf("waiting for server %s to bootstrap the cluster with %d servers", peers[0].Name,
+			self.Expect)
 	}
 	return peers, ""
 }

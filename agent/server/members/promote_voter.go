@@ -61,7 +61,7 @@ func (v *Voters) Next(now time.Time, clusterID string, config []raft.Server, ser
 		member := config[i]
 		if string(member.Address) != s.RPCAddr {
 			member.Address = raft.ServerAddress(s.RPCAddr)
-			return &Change{Server: member, Reason: "its address changed"}, time.Time{}
+			return &Change{Server: member, Reason: "address changed"}, time.Time{}
 		}
 		if member.Suffrage == raft.Voter {
 			continue

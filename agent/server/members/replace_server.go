@@ -24,5 +24,5 @@ func (v *Voters) admit(s MemberState, config []raft.Server, seen map[string]Memb
 		return &Change{Server: c, Remove: true, Reason: fmt.Sprintf("server %s took its address", s.ID)}
 	}
 	return &Change{Server: raft.Server{ID: raft.ServerID(s.ID), Address: raft.ServerAddress(s.RPCAddr),
-		Suffrage: raft.Nonvoter}, Reason: "it joined"}
+		Suffrage: raft.Nonvoter}, Reason: "new server joined"}
 }

@@ -100,8 +100,7 @@ func (s *store) verifyOwner(id string, m *marker) error {
 	switch {
 	case len(owner) > 0 && string(owner) != id:
 		return api.Errorf(api.CodeConflict,
-			"%s is the log of server %s, but this is server %s: restore the right file, or delete %s and join "+
-				"again",
+			"%s is the log of server %s, but this is server %s: restore the correct file, or delete %s and join again",
 			path, owner, id, s.dir)
 	case m == nil && s.hadState:
 		return api.Errorf(api.CodeConflict,

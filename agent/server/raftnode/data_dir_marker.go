@@ -38,7 +38,7 @@ func readMarker(dir string) (*marker, error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("failed to read the marker of the data directory: %w", err)
+		return nil, fmt.Errorf("failed to read the data directory's marker file: %w", err)
 	}
 	var m marker
 	if err := json.Unmarshal(b, &m); err != nil {

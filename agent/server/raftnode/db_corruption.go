@@ -37,7 +37,7 @@ func checkRaftFile(path string, m *marker) error {
 		return corruptionError(path, err)
 	}
 	if info.Size() < want {
-		return dataLossError(path, fmt.Sprintf("only %d of %d bytes are left", info.Size(), want), filepath.Dir(path))
+		return dataLossError(path, fmt.Sprintf("truncated to %d of %d bytes", info.Size(), want), filepath.Dir(path))
 	}
 	return nil
 }
@@ -111,15 +111,15 @@ func guardFaults() (restore func()) {
 
 func dataLossError(path, what, dir string) error {
 	return api.Errorf(api.CodeConflict,
-		"%s has lost data: %s. This server must not vote until you restore %s from a backup, or delete it and "+
-			"start with -join",
+		"%s has lost data: %s. "+
+			"This server must not vote until you restore %s from a backup, or delete it and start with -join",
 		path, what, dir)
 }
 
 func corruptionError(path string, err error) error {
 	if isFull(err) {
-		return api.Errorf(api.CodeUnavailable, "the disk of %s is full (%w): free some space and start again", path,
-			err)
+		return api.Errorf(api.CodeUnavailable, "no space left for %s (%w): free up disk space and restart the agent",
+			path, err)
 	}
 	return api.Errorf(api.CodeConflict,
 		"%s is damaged (%w): restore the data directory from a backup, or delete it and start with -join", path,

@@ -63,8 +63,8 @@ func (d *diskSpace) recordWrite(err error) {
 	switch {
 	case isFull(err) && !d.wasFull.Swap(true):
 		d.logger.Error(
-			"the disk is full: this server stores no entries and cannot become leader until there is free space. "+
-				"No confirmed data is lost", "error", err)
+			"the disk is full: this server cannot store log entries or become leader until space is freed. "+
+				"No committed data has been lost", "error", err)
 	case err == nil:
 		d.full() // logs a message if there is free space again
 	}

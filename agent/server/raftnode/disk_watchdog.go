@@ -31,7 +31,7 @@ func (w *watchedStore) mustWrite(err error) error {
 		return err
 	}
 	w.fail(api.Errorf(api.CodeUnavailable,
-		"the disk is full (%w), so this server stops. Free some space and start it again", err))
+		"shutting down because the disk is full (%w). Free up space and restart the agent", err))
 	select {}
 }
 
@@ -50,7 +50,7 @@ func (w *watchedStore) watch(what string) (stop func()) {
 			t.Reset(w.limit / watchdogChecks)
 		default:
 			w.fail(api.Errorf(api.CodeUnavailable,
-				"the disk hangs: %s has taken longer than %s. This server stops so that another one can become leader",
+				"the disk is unresponsive: %s took longer than %s. Shutting down so that another server can take over",
 				what,
 				w.limit))
 		}

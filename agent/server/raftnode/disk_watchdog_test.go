@@ -27,7 +27,7 @@ func TestHangingWriteIsReported(t *testing.T) {
 		}
 		w.watch("a write")
 		time.Sleep(writeTimeout + time.Millisecond)
-		if err := <-hung; !strings.Contains(err.Error(), "hangs") {
+		if err := <-hung; !strings.Contains(err.Error(), "unresponsive") {
 			t.Error(err)
 		}
 	})

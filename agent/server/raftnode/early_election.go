@@ -57,7 +57,7 @@ func (n *Node) takeOver(ctx context.Context) (term uint64) {
 	if leader == "" || rank < 0 || !n.refusesConnections(ctx, address, leader) {
 		return 0
 	}
-	n.logger.Info("the leader's process has ended", "leader", leader, "address", address)
+	n.logger.Info("the leader's process has exited", "leader", leader, "address", address)
 	if !signal.Pause(ctx, time.Duration(rank)*n.config.HeartbeatTimeout/2) {
 		return 0
 	}

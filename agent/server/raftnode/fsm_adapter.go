@@ -54,8 +54,9 @@ func (a *adapter) Apply(l *raft.Log) any {
 			return result
 		}
 		a.fatalErr = api.Errorf(api.CodeIncompatible,
-			"cannot apply entry %d of the Raft log: %w. Run the version of Cube that wrote it, or delete the "+
-				"whole data directory and join again", l.Index, err)
+			"cannot apply entry %d of the Raft log: %w. "+
+				"Run the version of Cube that wrote it, or delete the whole data directory and join again",
+			l.Index, err)
 		a.fail(a.fatalErr)
 	}
 	return fsm.Result{Err: a.fatalErr}

@@ -25,8 +25,7 @@ func (n *Node) takeSnapshots(ctx context.Context, took func(time.Duration)) erro
 		case errors.Is(err, raft.ErrNothingNewToSnapshot), errors.Is(err, raft.ErrRaftShutdown):
 		default:
 			n.logger.Error("failed to take a snapshot: the log will grow until one succeeds", "error", err,
-				"again_after",
-				snapshotRetry)
+				"retry_in", snapshotRetry)
 			if !signal.Pause(ctx, snapshotRetry) {
 				return nil
 			}

@@ -130,8 +130,9 @@ func (d *Driver) Fingerprint(ctx context.Context) api.DriverInfo {
 	}}
 	switch {
 	case versions.LessThan(d.engine.ClientVersion(), minAPIVersion):
-		found.Reason = fmt.Sprintf("Docker Engine %s only supports API %s, but Cube needs %s: update Docker to "+
-			"19.03 or later", info.ServerVersion, d.engine.ClientVersion(), minAPIVersion)
+		found.Reason = fmt.Sprintf(
+			"Docker Engine %s only supports API %s, but Cube needs %s: update Docker to 19.03 or later",
+			info.ServerVersion, d.engine.ClientVersion(), minAPIVersion)
 	case info.OSType != "linux":
 		found.Reason = fmt.Sprintf("the Docker engine runs %s containers, but Cube needs Linux containers", info.OSType)
 	default:
@@ -175,7 +176,7 @@ func (d *Driver) negotiate(ctx context.Context) error {
 
 func (d *Driver) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeoutCause(ctx, d.call,
-		fmt.Errorf("docker has not answered for %v: %w", d.call, context.DeadlineExceeded))
+		fmt.Errorf("no response from Docker after %v: %w", d.call, context.DeadlineExceeded))
 }
 
 // withStartTimeout returns a context whose timeout only applies to opening a stream. The caller must call opened once
@@ -185,7 +186,7 @@ func (d *Driver) withStartTimeout(
 ) (stream context.Context, opened func(), cancel context.CancelFunc) {
 	stream, cancelCause := context.WithCancelCause(ctx)
 	t := time.AfterFunc(d.call, func() {
-		cancelCause(fmt.Errorf("docker has not answered for %v: %w", d.call, context.DeadlineExceeded))
+		cancelCause(fmt.Errorf("no response from Docker after %v: %w", d.call, context.DeadlineExceeded))
 	})
 	return stream, func() { t.Stop() }, func() { t.Stop(); cancelCause(context.Canceled) }
 }

@@ -73,15 +73,15 @@ func unreachable(host string, err error) string {
 	where := strings.TrimPrefix(host, "unix://")
 	switch {
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Sprintf("cannot connect to Docker at %s: permission denied. Add the user to the docker group or "+
-			"run as root", where)
+		return fmt.Sprintf(
+			"cannot connect to Docker at %s: permission denied. Add the user to the docker group or run as root", where)
 	case errors.Is(err, fs.ErrNotExist):
 		return fmt.Sprintf("Docker is not running at %s. Install and start it, or set DOCKER_HOST", where)
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return fmt.Sprintf("cannot connect to Docker at %s: connection refused. Start the engine (systemctl start "+
-			"docker)", where)
+		return fmt.Sprintf(
+			"cannot connect to Docker at %s: connection refused. Start the engine (systemctl start docker)", where)
 	case errors.Is(err, context.DeadlineExceeded):
-		return fmt.Sprintf("Docker at %s did not answer in time. Check the engine's log (journalctl -u docker)", where)
+		return fmt.Sprintf("Docker at %s did not respond in time. Check the engine's log (journalctl -u docker)", where)
 	case hasText(err, "permission denied"): // the SDK returns some errors only as text
 		return unreachable(host, fs.ErrPermission)
 	case hasText(err, "no such file or directory"), hasText(err, "Is the docker daemon running"):

@@ -48,7 +48,7 @@ func (x *execution) signal(n syscall.Signal) error {
 func signalGroup(pid int, container string, n syscall.Signal) error {
 	fd, err := unix.PidfdOpen(pid, 0)
 	if errors.Is(err, unix.ESRCH) {
-		return errors.New("its process is not visible from here")
+		return errors.New("its process is not visible to the agent")
 	}
 	if err != nil {
 		return fmt.Errorf("failed to open its process: %w", err)
@@ -57,7 +57,7 @@ func signalGroup(pid int, container string, n syscall.Signal) error {
 	// To guard against PID reuse, read the file first and then check that the process is still alive.
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
 	if err != nil || !strings.Contains(string(text), container) {
-		return errors.New("its process is not visible from here")
+		return errors.New("its process is not visible to the agent")
 	}
 	if err := unix.PidfdSendSignal(fd, 0, nil, 0); err != nil { // check that the process still exists
 		return signalError(err)

@@ -37,7 +37,7 @@ func (d *Driver) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) 
 		return nil, err
 	}
 	if _, ok := d.archive.Dir(allocation); !ok && len(containers) == 0 {
-		return nil, api.Errorf(api.CodeNotFound, "no output of allocation %s on this node", d.text.Format(allocation))
+		return nil, api.Errorf(api.CodeNotFound, "no logs for allocation %s on this node", d.text.Format(allocation))
 	}
 	return transcript.Pipe(ctx, func(ctx context.Context, w io.Writer) error {
 		return d.writeLogs(ctx, w, allocation, containers, r)

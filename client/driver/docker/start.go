@@ -180,7 +180,7 @@ func (d *Driver) adopt(ctx context.Context, c *driver.Config, name string) (r st
 		err = fmt.Errorf("container %s exists but does not belong to Cube; remove it (docker rm -f %s)", name, name)
 		return startFailed(true, err), true
 	}
-	d.log.Info("replacing a container that has other labels or was never started", "container", name)
+	d.log.Info("replacing a container that has different labels or was never started", "container", name)
 	if err := d.removeContainer(ctx, i.ID, true); err != nil {
 		return startFailed(false, err), true
 	}

@@ -114,7 +114,7 @@ func (d *Driver) Remove(ctx context.Context, h driver.Handle) error {
 	}
 	if err := d.keepOutput(ctx, h); err != nil && !isNotFound(err) {
 		// A container must be removed even if its output is unreadable.
-		d.log.Warn("failed to save the last output of a container", "container", d.name(h.Key), "error", err)
+		d.log.Warn("failed to save a container's logs", "container", d.name(h.Key), "error", err)
 	}
 	return d.removeContainer(ctx, h.Data, false)
 }

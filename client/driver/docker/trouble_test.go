@@ -332,8 +332,8 @@ func TestUnreachable(t *testing.T) {
 		{fmt.Errorf("dial: %w", syscall.ECONNREFUSED),
 			"cannot connect to Docker at /var/run/docker.sock: connection refused. Start the engine (systemctl " +
 				"start docker)"},
-		{context.DeadlineExceeded, "Docker at /var/run/docker.sock did not answer in time. Check the engine's log " +
-			"(journalctl -u docker)"},
+		{context.DeadlineExceeded,
+			"Docker at /var/run/docker.sock did not respond in time. Check the engine's log (journalctl -u docker)"},
 	} {
 		if got := unreachable(host, c.err); got != c.want {
 			t.Errorf("%v is explained as %q, want %q", c.err, got, c.want)

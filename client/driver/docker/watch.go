@@ -82,7 +82,7 @@ func (d *Driver) describe(ctx context.Context, s container.Summary) *driver.Inst
 	}
 	x := exitOf(full.State)
 	if x.Interrupted, err = d.wasInterrupted(ctx, full); err != nil {
-		d.log.Warn("failed to find out why a container ended", "container", s.ID, "error", err)
+		d.log.Warn("failed to determine why a container exited", "container", s.ID, "error", err)
 		return i
 	}
 	i.Exit = &x
@@ -303,7 +303,7 @@ func (w *watcher) handleList(ctx context.Context, a watchResult) {
 		return
 	}
 	if w.warned {
-		w.d.log.Info("watching containers again")
+		w.d.log.Info("resumed watching containers")
 		w.warned = false
 	}
 	existing := make(map[string]bool, len(a.list))

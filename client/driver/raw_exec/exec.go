@@ -162,7 +162,7 @@ func (d *Driver) enter(ctx context.Context, target *execSpec, ends *childEnds) (
 	case ctx.Err() != nil:
 		err = ctx.Err()
 	case err != nil:
-		err = fmt.Errorf("failed to read whether the command has started: %w", err)
+		err = fmt.Errorf("failed to confirm that the command started: %w", err)
 	case writeErr != nil && len(text) == 0:
 		err = fmt.Errorf("failed to send the command: %w", writeErr)
 	}

@@ -71,7 +71,7 @@ func openStreams(r *driver.ExecRequest) (*streams, *childEnds, error) {
 	if err != nil {
 		s.close()
 		c.close()
-		return nil, nil, fmt.Errorf("failed to create the command's input and output: %w", err)
+		return nil, nil, fmt.Errorf("failed to set up the command's standard streams: %w", err)
 	}
 	return s, c, nil
 }

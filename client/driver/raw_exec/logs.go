@@ -18,7 +18,7 @@ import (
 func (d *Driver) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) (io.ReadCloser, error) {
 	home, ok := d.archive.Dir(allocation)
 	if !ok {
-		return nil, api.Errorf(api.CodeNotFound, "no output of allocation %s on this node", d.text.Format(allocation))
+		return nil, api.Errorf(api.CodeNotFound, "no logs for allocation %s on this node", d.text.Format(allocation))
 	}
 	runs, err := d.runs(allocation)
 	if err != nil {
@@ -33,7 +33,8 @@ func (d *Driver) writeLogs(
 	ctx context.Context, w io.Writer, allocation api.ID, home string, runs []uint32, r api.LogRequest,
 ) error {
 	if r.Part != "" {
-		return api.Errorf(api.CodeNotFound, "allocation %s has no part %.80s: raw_exec tasks have no sidecars or hooks",
+		return api.Errorf(api.CodeNotFound,
+			"allocation %s has no sidecar or hook %.80s: raw_exec does not support them",
 			d.text.Format(allocation), r.Part)
 	}
 	resp := transcript.NewResponse(w, r)

@@ -97,7 +97,7 @@ func (d *Driver) Fingerprint(context.Context) api.DriverInfo {
 	}
 	unix.Close(fd)
 	if _, err := os.Stat(d.executable); err != nil {
-		info.Reason = fmt.Sprintf("the agent's executable is gone: %v. Restart the agent", err)
+		info.Reason = fmt.Sprintf("the agent's executable is missing: %v. Restart the agent", err)
 		return info
 	}
 	info.Healthy = true

@@ -149,7 +149,7 @@ func (d *Driver) startSupervisor(ctx context.Context, dir string, c *driver.Conf
 	}
 	in, err := json.Marshal(target)
 	if err != nil {
-		return nil, startError(false, fmt.Errorf("failed to encode the supervisor's instructions: %w", err))
+		return nil, startError(false, fmt.Errorf("failed to encode the supervisor's configuration: %w", err))
 	}
 	log, err := os.OpenFile(filepath.Join(dir, errorFile), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
@@ -168,7 +168,7 @@ func (d *Driver) startSupervisor(ctx context.Context, dir string, c *driver.Conf
 	case err != nil:
 		err = fmt.Errorf("failed to read the supervisor's report: %w", err)
 	case len(text) == 0:
-		err = errors.Join(errors.New("the supervisor ended without a report"), writeErr)
+		err = errors.Join(errors.New("the supervisor exited without reporting a result"), writeErr)
 	default:
 		err = json.Unmarshal(text, &resp)
 	}
@@ -241,7 +241,7 @@ func (d *Driver) endSupervisor(p *os.Process) {
 	killTimer := time.AfterFunc(abortTimeout, func() { _ = p.Kill() })
 	defer killTimer.Stop()
 	if _, err := p.Wait(); err != nil && !errors.Is(err, syscall.ECHILD) {
-		d.log.Warn("failed to end a supervisor", "pid", p.Pid, "error", err)
+		d.log.Warn("failed to stop a supervisor", "pid", p.Pid, "error", err)
 	}
 }
 

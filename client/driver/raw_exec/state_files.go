@@ -71,13 +71,13 @@ func (s *runState) data() string {
 func parseData(data string) (s runState, err error) {
 	parts := strings.Split(data, "/")
 	if len(parts) != 5 {
-		return runState{}, fmt.Errorf("invalid handle of a raw_exec instance: %q", data)
+		return runState{}, fmt.Errorf("invalid raw_exec handle: %q", data)
 	}
 	s.Boot = parts[0]
 	var numbers [4]uint64
 	for i := range numbers {
 		if numbers[i], err = strconv.ParseUint(parts[i+1], 10, 64); err != nil {
-			return runState{}, fmt.Errorf("invalid handle of a raw_exec instance %q: %w", data, err)
+			return runState{}, fmt.Errorf("invalid raw_exec handle %q: %w", data, err)
 		}
 	}
 	s.Supervisor = identity{int(numbers[0]), numbers[1]}

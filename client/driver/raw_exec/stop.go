@@ -66,7 +66,7 @@ func (d *Driver) awaitEnd(ctx context.Context, supervisor *process, timeout time
 	case err == nil:
 		return nil
 	case ctx.Err() != nil:
-		return fmt.Errorf("failed to wait for the instance to end: %w", ctx.Err())
+		return fmt.Errorf("failed to wait for the instance to exit: %w", ctx.Err())
 	case errors.Is(err, context.DeadlineExceeded):
 		return errStillRunning
 	}
@@ -122,7 +122,7 @@ func (d *Driver) Remove(ctx context.Context, h driver.Handle) error {
 	}
 	if err != nil {
 		// An instance must be removed even if its output is unreadable.
-		d.log.Warn("failed to save the last output of an instance", "dir", dir, "error", err)
+		d.log.Warn("failed to save an instance's logs", "dir", dir, "error", err)
 	}
 	if err := os.RemoveAll(dir); err != nil {
 		return fmt.Errorf("failed to delete the run's directory: %w", err)

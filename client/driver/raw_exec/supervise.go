@@ -75,7 +75,7 @@ func Supervise(args []string) int {
 		return 1
 	}
 	if reported != nil {
-		fmt.Fprintln(os.Stderr, "supervise: failed to report the start; ending the program:", reported)
+		fmt.Fprintln(os.Stderr, "supervise: failed to report the start; killing the program:", reported)
 		signals <- abortSignal
 	}
 	if err := s.finish(); err != nil {
@@ -108,7 +108,7 @@ func newSupervisor(dir string, in io.Reader) (*supervisor, error) {
 	}
 	s := &supervisor{dir: root}
 	if err := json.NewDecoder(in).Decode(&s.spec); err != nil {
-		return nil, errors.Join(fmt.Errorf("failed to read what to run: %w", err), root.Close())
+		return nil, errors.Join(fmt.Errorf("failed to read the supervisor's configuration: %w", err), root.Close())
 	}
 	return s, nil
 }
@@ -120,7 +120,7 @@ func (s *supervisor) start(signals <-chan os.Signal) error {
 		return err
 	}
 	if s.group, err = newGroup(cgroup.Root, s.spec.Name, s.spec.Resources); err != nil {
-		fmt.Fprintln(os.Stderr, "supervise: failed to limit the resources of the program:", err)
+		fmt.Fprintln(os.Stderr, "supervise: failed to apply resource limits:", err)
 	}
 	pid, err := s.launch()
 	if err != nil {
@@ -161,7 +161,7 @@ func handleAbort(signals <-chan os.Signal, program *process) {
 			continue
 		}
 		if err := program.signal(syscall.SIGKILL); err != nil {
-			fmt.Fprintln(os.Stderr, "supervise: failed to end the program:", err)
+			fmt.Fprintln(os.Stderr, "supervise: failed to kill the program:", err)
 		}
 	}
 }
@@ -183,7 +183,7 @@ func (s *supervisor) launch() (pid int, err error) {
 
 	leave, err := s.group.enter()
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "supervise: failed to limit the resources of the program:", err)
+		fmt.Fprintln(os.Stderr, "supervise: failed to apply resource limits:", err)
 		leave = func() error { return nil }
 	}
 	opened, err := s.group.attributes(command.SysProcAttr)

@@ -258,8 +258,8 @@ func (w *watcher) report(h driver.Handle, dir string, s *runState) error {
 	x, err := w.d.exitOf(dir, s)
 	if err != nil {
 		// One unreadable run must not stop the watch for all others. The agent tries again after it restarts.
-		w.d.log.Warn("failed to read how an instance ended", "dir", filepath.Base(dir), "error", err)
-		x = &driver.Exit{Code: -1, Message: "failed to read how it ended: " + err.Error(), FinishedAt: time.Now()}
+		w.d.log.Warn("failed to read an instance's exit status", "dir", filepath.Base(dir), "error", err)
+		x = &driver.Exit{Code: -1, Message: "failed to read the exit status: " + err.Error(), FinishedAt: time.Now()}
 	}
 	if x != nil {
 		w.ended(h, *x)

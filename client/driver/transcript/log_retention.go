@@ -29,7 +29,7 @@ const (
 // later. Its methods are safe for concurrent use.
 type Archive struct {
 	dir        string
-	registered atomic.Uint32 // number of links that Place has created
+	registered atomic.Uint32 // number of links that Register has created
 }
 
 // pruneInterval is the number of new allocations after which stale links are deleted.
@@ -42,7 +42,7 @@ func OpenArchive(dir string) (*Archive, error) {
 		return nil, fmt.Errorf("failed to resolve the directory %s: %w", dir, err)
 	}
 	if err := os.MkdirAll(full, 0o700); err != nil {
-		return nil, fmt.Errorf("failed to create the directory of allocations: %w", err)
+		return nil, fmt.Errorf("failed to create the allocations directory: %w", err)
 	}
 	a := &Archive{dir: full}
 	return a, a.prune()
@@ -52,7 +52,7 @@ func OpenArchive(dir string) (*Archive, error) {
 func (a *Archive) prune() error {
 	entries, err := os.ReadDir(a.dir)
 	if err != nil {
-		return fmt.Errorf("failed to read the directory of allocations: %w", err)
+		return fmt.Errorf("failed to read the allocations directory: %w", err)
 	}
 	for _, e := range entries {
 		link := filepath.Join(a.dir, e.Name())
@@ -112,7 +112,7 @@ func (a *Archive) Dir(id api.ID) (dir string, ok bool) {
 func (a *Archive) Allocations() ([]api.ID, error) {
 	entries, err := os.ReadDir(a.dir)
 	if err != nil {
-		return nil, fmt.Errorf("failed to read the directory of allocations: %w", err)
+		return nil, fmt.Errorf("failed to read the allocations directory: %w", err)
 	}
 	var ids []api.ID
 	for _, e := range entries {
@@ -160,10 +160,10 @@ func (a *Archive) Keep(k driver.Key, t *Tail) error {
 	}
 	path := filepath.Join(dir, fileOf(k))
 	if err := os.WriteFile(path+".new", text, 0o600); err != nil {
-		return fmt.Errorf("failed to save the instance's last output: %w", err)
+		return fmt.Errorf("failed to save the instance's logs: %w", err)
 	}
 	if err := os.Rename(path+".new", path); err != nil {
-		return fmt.Errorf("failed to save the instance's last output: %w", err)
+		return fmt.Errorf("failed to save the instance's logs: %w", err)
 	}
 	all, err := savedFiles(dir, k.Part)
 	if err != nil {

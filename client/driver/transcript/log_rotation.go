@@ -44,7 +44,7 @@ func NewWriter(dir *os.Root, size, files int) (*Writer, error) {
 func (w *Writer) next() error {
 	f, err := w.dir.OpenFile(outputName(w.number+1), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
-		return fmt.Errorf("failed to create a file for output: %w", err)
+		return fmt.Errorf("failed to create a log file: %w", err)
 	}
 	if w.file != nil {
 		w.file.Close()
