@@ -28,21 +28,21 @@ func (r *runner) inventory() []api.InventoryItem {
 	return out
 }
 
-// applyInventoryActions applies the servers' response to the node's inventory. restored indicates that a snapshot was
+// applyDirectives applies the servers' response to the node's inventory. restored indicates that a snapshot was
 // restored since the last registration, and ready that the servers already consider the node ready.
-func (r *runner) applyInventoryActions(items []api.InventoryItem, actions []api.Directive, restored, ready bool) {
+func (r *runner) applyDirectives(items []api.InventoryItem, directives []api.Directive, restored, ready bool) {
 	first := !r.registered
 	r.registered, r.pending.unready = true, !ready
 	clear(r.pending.allocs)
-	for i := range min(len(items), len(actions)) {
+	for i := range min(len(items), len(directives)) {
 		a := r.allocs[items[i].ID]
 		if a == nil {
 			continue
 		}
 		seq := a.Status.Seq
-		*a = applyInventoryAction(*a, actions[i], r.policy(a), restored, time.Now(), r.c.cfg.Tuning.OrphanAfter)
+		*a = applyDirective(*a, directives[i], r.policy(a), restored, time.Now(), r.c.cfg.Tuning.OrphanAfter)
 		if a.StopReason != "" && a.Stage != stageTerminal {
-			if actions[i] != api.DirectiveShutdown { // with DirectiveShutdown, the servers keep the resources reserved
+			if directives[i] != api.DirectiveShutdown { // a graceful shutdown keeps its resources reserved
 				r.pending.allocs[a.ID] = struct{}{}
 			}
 			r.log.Info("stopping instance", "instance", api.InstanceName(a.Job, a.Task, a.Slot), "allocation",
@@ -58,10 +58,10 @@ func (r *runner) applyInventoryActions(items []api.InventoryItem, actions []api.
 	r.reportReady()
 }
 
-// applyInventoryAction applies the servers' decision to keep or stop an allocation. If the servers' state was restored
+// applyDirective applies the servers' decision to keep or stop an allocation. If the servers' state was restored
 // from an old snapshot, it may not contain allocations that should be running. Unknown allocations therefore keep
 // running for orphanAfter, which gives operators time to restore a newer snapshot.
-func applyInventoryAction(a allocation, v api.Directive, p *policy, restored bool, now time.Time,
+func applyDirective(a allocation, v api.Directive, p *policy, restored bool, now time.Time,
 	orphanAfter time.Duration) allocation {
 	if a.Stage == stageTerminal {
 		return a

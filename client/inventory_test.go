@@ -8,15 +8,15 @@ import (
 	"cube/client/driver"
 )
 
-func TestInventoryActions(t *testing.T) {
+func TestApplyDirective(t *testing.T) {
 	orphan := with(run(0), func(a *allocation) { a.OrphanDeadline = at(100) })
 	for _, c := range []struct {
-		name    string
-		a       allocation
-		verdict api.Directive
-		strange bool
-		stage   stage
-		orphan  time.Time
+		name      string
+		a         allocation
+		directive api.Directive
+		strange   bool
+		stage     stage
+		orphan    time.Time
 	}{
 		{"run", run(0), api.DirectiveRun, false, stageRunning, time.Time{}},
 		{"run again", orphan, api.DirectiveRun, true, stageRunning, time.Time{}},
@@ -26,7 +26,7 @@ func TestInventoryActions(t *testing.T) {
 		{"unknown to a restored state", run(0), api.DirectiveUnknown, true, stageRunning, at(610)},
 		{"unknown still", orphan, api.DirectiveUnknown, false, stageRunning, at(100)},
 	} {
-		if a := applyInventoryAction(c.a, c.verdict, nil, c.strange, at(10), 10*time.Minute); a.Stage != c.stage ||
+		if a := applyDirective(c.a, c.directive, nil, c.strange, at(10), 10*time.Minute); a.Stage != c.stage ||
 			!a.OrphanDeadline.Equal(c.orphan) {
 			t.Errorf("%s: stage %d, orphan %v; want stage %d, %v", c.name, a.Stage, a.OrphanDeadline, c.stage, c.orphan)
 		}

@@ -67,7 +67,7 @@ func (s *session) register(ctx context.Context) error {
 		if resp.Anew {
 			s.runner.reportAll()
 		}
-		s.runner.applyInventoryActions(items, resp.Verdicts, restored, resp.Ready)
+		s.runner.applyDirectives(items, resp.Verdicts, restored, resp.Ready)
 	}); err != nil {
 		return err
 	}

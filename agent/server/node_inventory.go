@@ -7,26 +7,26 @@ import (
 
 // reconcileInventory decides what to do with each instance that exists on a node. clean is false if any of them must be
 // stopped first.
-func reconcileInventory(snapshot *fsm.Snapshot, r *api.Registration) (actions []api.Directive, clean bool) {
-	actions = make([]api.Directive, len(r.Inventory))
+func reconcileInventory(snapshot *fsm.Snapshot, r *api.Registration) (directives []api.Directive, clean bool) {
+	directives = make([]api.Directive, len(r.Inventory))
 	clean = true
 	for i, item := range r.Inventory {
 		row, ok := snapshot.Row(item.ID)
 		switch {
 		case !ok:
-			actions[i] = api.DirectiveUnknown
+			directives[i] = api.DirectiveUnknown
 		case row.Node != r.Node.ID || row.Phase.Terminal() || row.SkipShutdownDelay && row.Desired == api.DesiredStop:
-			actions[i] = api.DirectiveStop
+			directives[i] = api.DirectiveStop
 		case row.Desired == api.DesiredStop:
-			actions[i] = api.DirectiveShutdown // stopping can take a long time, so do not wait for it
+			directives[i] = api.DirectiveShutdown // stopping can take a long time, so do not wait for it
 			continue
 		default:
-			actions[i] = api.DirectiveRun
+			directives[i] = api.DirectiveRun
 			continue
 		}
 		if !item.Phase.Terminal() {
 			clean = false
 		}
 	}
-	return actions, clean
+	return directives, clean
 }

@@ -50,12 +50,12 @@ func (s *Server) Enroll(ctx context.Context, r *api.Registration) (*api.Registra
 	if err := s.checkIdentity(ctx, l, s.machine.Snapshot().Node(r.Node.ID), r.Node); err != nil {
 		return nil, err
 	}
-	snapshot, actions, err := s.admitNode(ctx, l, r)
+	snapshot, directives, err := s.admitNode(ctx, l, r)
 	if err != nil {
 		return nil, err
 	}
 	resp := &api.RegistrationAnswer{
-		ClusterID: snapshot.ClusterID(), Epoch: snapshot.Epoch(), Index: snapshot.Index(), Verdicts: actions,
+		ClusterID: snapshot.ClusterID(), Epoch: snapshot.Epoch(), Index: snapshot.Index(), Verdicts: directives,
 		Servers: s.serverAddresses(),
 	}
 	if n := snapshot.Node(r.Node.ID); n != nil {
@@ -71,9 +71,9 @@ func (s *Server) admitNode(ctx context.Context, l *leadership,
 	r *api.Registration) (*fsm.Snapshot, []api.Directive, error) {
 	snapshot := s.machine.Snapshot()
 	known := snapshot.Node(r.Node.ID)
-	actions, clean := reconcileInventory(snapshot, r)
+	directives, clean := reconcileInventory(snapshot, r)
 	if known != nil && known.Status != api.NodeDown && sameNode(known, r.Node) {
-		return snapshot, actions, s.verifyLeadership(ctx, l)
+		return snapshot, directives, s.verifyLeadership(ctx, l)
 	}
 	c := &fsm.RegisterNode{Node: r.Node, Ready: clean}
 	if known != nil {
@@ -87,8 +87,8 @@ func (s *Server) admitNode(ctx context.Context, l *leadership,
 	// Reconcile again: the node may have been marked as down in the meantime, in which case its lost instances must be
 	// stopped.
 	snapshot = s.machine.Snapshot()
-	actions, _ = reconcileInventory(snapshot, r)
-	return snapshot, actions, nil
+	directives, _ = reconcileInventory(snapshot, r)
+	return snapshot, directives, nil
 }
 
 func checkRegistration(r *api.Registration) error {

@@ -88,7 +88,7 @@ func TestNodeGoesDownDuringRegistration(t *testing.T) {
 			t.Errorf("the registration did not wait for the old process: %s", took)
 		}
 		if resp.Verdicts[0] != api.DirectiveStop || resp.Ready {
-			t.Errorf("a lost instance got action %d, and ready is %v", resp.Verdicts[0], resp.Ready)
+			t.Errorf("a lost instance got directive %d, and ready is %v", resp.Verdicts[0], resp.Ready)
 		}
 	})
 }

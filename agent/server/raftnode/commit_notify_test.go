@@ -46,7 +46,7 @@ func TestCommitNotifications(t *testing.T) {
 			acks{Term: 1, Entries: entries(7)}, acks{Term: 2, Entries: entries(3)}, &raft.Log{Index: 7, Term: 2}}, ""},
 		{"late response of an earlier term", []any{
 			acks{Term: 2, Entries: entries(3)}, acks{Term: 1, Entries: entries(7)}, &raft.Log{Index: 7, Term: 2}}, ""},
-		{"one announcement per commit", []any{
+		{"one notification per commit", []any{
 			acks{Term: 2, Entries: entries(9)}, &raft.Log{Index: 7, Term: 2}, acks{Term: 2, Entries: entries(9)},
 			&raft.Log{Index: 8, Term: 2}}, "f:7/2 f:8/2"},
 	}
@@ -56,7 +56,7 @@ func TestCommitNotifications(t *testing.T) {
 			a := &commitNotifier{send: func(id raft.ServerID, _ raft.ServerAddress, r *raft.AppendEntriesRequest,
 				resp *raft.AppendEntriesResponse) error {
 				if len(r.Entries) > 0 || r.LeaderCommitIndex != r.PrevLogEntry || r.Term != 2 {
-					t.Errorf("invalid announcement %+v", r)
+					t.Errorf("invalid notification %+v", r)
 				}
 				got += fmt.Sprintf(" %s:%d/%d", id, r.PrevLogEntry, r.PrevLogTerm)
 				resp.Success = true
@@ -135,7 +135,7 @@ func TestCommitNotificationsAreSafe(t *testing.T) {
 	})
 }
 
-// TestFollowersLearnOfCommitsAtOnce sets Timing.Commit to an hour, so that followers depend on announcements.
+// TestFollowersLearnOfCommitsAtOnce sets Timing.Commit to an hour, so that followers depend on notifications.
 func TestFollowersLearnOfCommitsAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var servers []raft.Server
