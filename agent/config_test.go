@@ -25,7 +25,7 @@ type card struct {
 	taken  map[string]bool
 }
 
-func (c card) Own() (string, bool) { return c.own, c.public }
+func (c card) DefaultAddress() (string, bool) { return c.own, c.public }
 func (c card) Listen(addr string) (net.Listener, error) {
 	if c.taken[addr] {
 		return nil, &net.OpError{Op: "listen", Err: os.NewSyscallError("bind", syscall.EADDRINUSE)}
@@ -34,7 +34,7 @@ func (c card) Listen(addr string) (net.Listener, error) {
 }
 func (c card) Dial(context.Context, string) (net.Conn, error)       { return nil, syscall.ENETUNREACH }
 func (c card) Gossip(string) (memberlist.NodeAwareTransport, error) { return nil, nil }
-func (c card) GossipFree(addr string) error {
+func (c card) CheckGossipPort(addr string) error {
 	_, err := c.Listen(addr)
 	return err
 }

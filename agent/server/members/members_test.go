@@ -49,7 +49,7 @@ func TestBootstrapPeers(t *testing.T) {
 		{"lowest ID bootstraps", server("a", 3), true, []api.Member{server("c", 3), server("b", 3)}, "a b c",
 			""},
 		{"not the lowest ID", server("b", 3), false, []api.Member{server("a", 3), server("c", 3)}, "",
-			"server a bootstraps"},
+			"server a to bootstrap"},
 		{"too many servers", server("a", 3), false, []api.Member{server("b", 3), server("c", 3), server("d", 3)},
 			"", "found 4 of 3"},
 		{"different -bootstrap-expect", server("a", 3), false, []api.Member{server("b", 3), server("c", 5)}, "",
@@ -71,7 +71,7 @@ func TestBootstrapPeers(t *testing.T) {
 				ids = append(ids, m.ID)
 			}
 			if s := strings.Join(ids, " "); s != test.want || !strings.Contains(reason, test.why) {
-				t.Errorf("got founders %q (reason %q), want %q (%q)", s, reason, test.want, test.why)
+				t.Errorf("got peers %q (reason %q), want %q (%q)", s, reason, test.want, test.why)
 			}
 		})
 	}
