@@ -244,9 +244,18 @@ func (w *watcher) done(fd int32) error {
 	if !ok {
 		return nil
 	}
+	// Closing the pidfd isn't enough to unregister it while a concurrently forked child still holds a copy. Its stale
+	// event would be attributed to the next instance that reuses the number, and that instance's exit would be lost.
+	poll, err := fdOf(w.poll)
+	if err == nil {
+		err = unix.EpollCtl(poll, unix.EPOLL_CTL_DEL, int(fd), nil)
+	}
+	if err != nil {
+		return fmt.Errorf("failed to stop watching an instance: %w", err)
+	}
 	delete(w.alive, fd)
 	one.supervisor.reap()
-	one.supervisor.close() // this also removes the pidfd from the epoll instance
+	one.supervisor.close()
 	s, err := readState(one.dir)
 	if err != nil || s == nil {
 		return nil // the instance has already been removed
