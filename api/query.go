@@ -47,11 +47,29 @@ type LogRequest struct {
 	// included. The zero time means no limit.
 	Since time.Time
 	// Timestamps adds the time before each line (see CutLogTime). In this case, only complete lines are sent, unless
-	// they are longer than 64 KiB or their instance has ended.
+	// they are longer than MaxLogLine or their instance has ended.
 	Timestamps bool
 	// Part selects a sidecar or hook by name. If it is empty, the logs of the main container are returned.
 	Part string
+	// Runs is set by clients, to follow an allocation across restarts. It isn't part of the HTTP API. nil: all runs.
+	Runs *LogRuns
 }
+
+// LogRuns selects runs of an allocation by their numbers; see driver.Key.Run.
+type LogRuns struct {
+	From, Before uint64
+	Resumed      bool // the reader has followed the earlier runs, so it expects these from their first line
+}
+
+// Contains reports whether a run is selected.
+func (r *LogRuns) Contains(run uint64) bool { return r == nil || r.From <= run && run < r.Before }
+
+// MaxLogLine is the size in bytes at which a log line is split, so that output without line breaks can't use up the
+// memory of its reader.
+const MaxLogLine = 16 << 20
+
+// LogGap takes the place of log lines that were deleted before the reader got to them. It never has a timestamp.
+const LogGap = "[cube: log lines are missing here]\n"
 
 // logTime has a fixed width, so that it is unlikely to be confused with an instance's output.
 const logTime = "2006-01-02T15:04:05.000000000Z"

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"math"
 
 	"cube/api"
 	"cube/client/driver"
@@ -9,13 +10,12 @@ import (
 
 // view is a copy of an allocation's or hook's state for use outside the runner's goroutine.
 type view struct {
-	id         string        // user-facing allocation ID
-	driver     driver.Driver // nil if the driver is not enabled
-	instance   driver.Handle // zero if no instance is running
-	started    int64         // start time of the latest instance in Unix milliseconds
-	terminal   bool
-	restarting bool          // the previous instance has been removed and the next one has not started yet
-	changed    chan struct{} // closed when the allocation changes
+	id       string        // user-facing allocation ID
+	driver   driver.Driver // nil if the driver is not enabled
+	instance driver.Handle // zero if no instance is running
+	nextRun  uint64        // number of the first run that has not started yet; see driver.Key.Run
+	terminal bool
+	changed  chan struct{} // closed when the allocation changes
 }
 
 // view returns the current state of an allocation or of one of its hooks.
@@ -33,11 +33,16 @@ func (r *runner) view(ctx context.Context, id api.ID, hook string) (v view, err 
 		if hook != "" {
 			subject, known = r.latestHook(a, hook)
 		}
-		v.started = subject.Status.StartedAt
+		v.nextRun = subject.key().Run()
+		switch {
+		case v.terminal:
+			v.nextRun = math.MaxUint64
+		case subject.hasInstance(), subject.ended(), subject.Stage == stageCleanup:
+			v.nextRun++
+		}
 		if subject.Stage == stageRunning {
 			v.instance = subject.Instance
 		}
-		v.restarting = subject.Stage == stagePending && len(subject.Old) == 0
 		if d := r.drivers[a.Driver]; d != nil {
 			v.driver = d.Driver
 		}
@@ -60,6 +65,7 @@ func (r *runner) view(ctx context.Context, id api.ID, hook string) (v view, err 
 // the task has no such hook.
 func (r *runner) latestHook(a *allocation, name string) (latest *allocation, known bool) {
 	latest, known = &allocation{}, r.policy(a).hookKind(name) != ""
+	latest.Of = a.Status.Restarts
 	for i := range a.Hooks {
 		if h := &a.Hooks[i]; h.Part == name && (latest.ID == 0 || h.Of > latest.Of) {
 			latest, known = h, true

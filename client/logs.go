@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"cube/api"
-	"cube/client/driver"
 )
 
 // Logs streams the output of an allocation on this node, whether it is running or has finished. With Follow, the stream
@@ -25,6 +24,7 @@ func (c *Client) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) 
 		return v.driver.Logs(ctx, allocation, r)
 	}
 	ctx, cancel := context.WithCancel(ctx)
+	r.Runs = &api.LogRuns{Before: v.nextRun}
 	f := &logFollower{c: c, ctx: ctx, cancel: cancel, id: allocation, request: r}
 	if err := f.open(v); err != nil {
 		cancel()
@@ -33,19 +33,14 @@ func (c *Client) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) 
 	return f, nil
 }
 
-// logFollower follows an allocation's logs across restarts. A driver's stream ends when its instance exits, and the
-// next stream replays the retained output. To avoid duplicates, the follower records the size of that output before the
-// next instance starts and skips that many bytes.
+// logFollower follows the output of an allocation across restarts. A driver's stream ends with its instance, so the
+// follower then opens a stream for the runs that have started since.
 type logFollower struct {
 	c       *Client
 	ctx     context.Context // done when the caller's context is done or after Close
 	cancel  context.CancelFunc
 	id      api.ID
-	request api.LogRequest
-
-	// These fields are only used by Read.
-	started int64 // start time of the instance being followed
-	seen    int64 // bytes of retained output already read; -1 if unknown
+	request api.LogRequest // request for the current stream; only used by Read
 
 	mu      sync.Mutex // guards current
 	current io.ReadCloser
@@ -62,7 +57,6 @@ func (f *logFollower) open(v view) error {
 	}
 	f.current = stream
 	f.mu.Unlock()
-	f.started = v.started
 	return nil
 }
 
@@ -87,7 +81,6 @@ func (f *logFollower) Read(p []byte) (int, error) {
 
 // next waits for the next instance and opens its output. It returns io.EOF if there will not be another instance.
 func (f *logFollower) next() error {
-	f.seen = -1
 	for {
 		v, err := f.c.runner.view(f.ctx, f.id, f.request.Part)
 		switch {
@@ -95,12 +88,15 @@ func (f *logFollower) next() error {
 			return io.EOF
 		case err != nil:
 			return err
-		case v.started != f.started && v.driver != nil:
-			return f.reopen(v)
+		case v.nextRun > f.request.Runs.Before && v.driver != nil:
+			f.request.Runs = &api.LogRuns{From: f.request.Runs.Before, Before: v.nextRun, Resumed: true}
+			f.request.Tail = -1
+			if err := f.open(v); api.CodeOf(err) != api.CodeNotFound {
+				return err
+			}
+			return io.EOF // the allocation was deleted in the meantime
 		case v.terminal:
 			return io.EOF
-		case v.restarting && f.seen < 0 && v.driver != nil:
-			f.seen = f.keptBytes(v.driver)
 		}
 		select {
 		case <-v.changed:
@@ -108,40 +104,6 @@ func (f *logFollower) next() error {
 			return f.ctx.Err()
 		}
 	}
-}
-
-// keptBytes returns how many bytes of the allocation's output the driver has kept, or -1 if that is unknown.
-func (f *logFollower) keptBytes(d driver.Driver) int64 {
-	r := f.request
-	r.Tail, r.Follow = -1, false
-	stream, err := d.Logs(f.ctx, f.id, r)
-	if err != nil {
-		return -1
-	}
-	defer stream.Close()
-	n, err := io.Copy(io.Discard, stream)
-	if err != nil {
-		return -1
-	}
-	return n
-}
-
-// reopen opens the output again and skips the part that was already read. If the length of that part is unknown, reopen
-// skips all existing output, which may include the first lines of the new instance.
-func (f *logFollower) reopen(v view) error {
-	f.request.Tail = 0
-	if f.seen >= 0 {
-		f.request.Tail = -1
-	}
-	if err := f.open(v); err != nil {
-		return err
-	}
-	if f.seen > 0 {
-		if _, err := io.CopyN(io.Discard, f.current, f.seen); err != nil && err != io.EOF {
-			return err
-		}
-	}
-	return nil
 }
 
 // Close ends the stream. It also unblocks Read.

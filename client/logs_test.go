@@ -65,3 +65,20 @@ func TestCloseEndsLogs(t *testing.T) {
 		}
 	})
 }
+
+func TestSlowFollowerSeesAllRuns(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.up()
+		id := w.s.place(w.c.NodeID(), job(map[string]any{"run_for": "10s", "exit_code": 1, "lines": 1}, twice()), 0)
+		w.after(time.Second)
+		l, err := w.c.Logs(t.Context(), id, api.LogRequest{Stream: "stdout", Tail: -1, Follow: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.Close()
+		w.after(25 * time.Second)
+		if got, want := readAll(t, l), strings.Repeat("out 1\n", 3); got != want {
+			t.Errorf("the output is %q, want %q", got, want)
+		}
+	})
+}

@@ -1,10 +1,14 @@
 package command
 
-import "bytes"
+import (
+	"bytes"
 
-// maxLogLine is how much of a line is buffered. Longer lines are passed on in pieces. Lines with timestamps arrive in
-// pieces of at most 80 KiB.
-const maxLogLine = 96 << 10
+	"cube/api"
+)
+
+// maxLogLine is how much of a line is buffered. Longer lines are passed on in pieces. Nodes split lines with timestamps
+// before they reach this size.
+const maxLogLine = 2 * api.MaxLogLine
 
 // lineSplitter is a writer that calls onLine for every line, without the trailing newline. The slice is only valid
 // during the call.

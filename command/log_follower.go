@@ -40,7 +40,7 @@ func (o *logFollower) copy(ctx context.Context) (streamErr, err error) {
 	}
 	defer body.Close()
 	in := &sourceReader{Reader: body}
-	n, err := io.Copy(o.to, in)
+	n, err := copyLog(o.to, in, o.warnOfGap)
 	o.receivedData = n > 0
 	if in.err != nil {
 		return in.err, nil
@@ -85,6 +85,10 @@ func (o *logFollower) follow(ctx context.Context) error {
 // warn prints a message about the instance to standard error. The first verb in format is the instance's name.
 func (o *logFollower) warn(format string, args ...any) {
 	fmt.Fprintf(o.Stderr, format+"\n", append([]any{printable(o.name)}, args...)...)
+}
+
+func (o *logFollower) warnOfGap() {
+	o.warn("%s: some lines are missing: the log was rotated before they could be read")
 }
 
 // sourceReader remembers its error, so that copy can tell read errors from write errors.

@@ -48,6 +48,7 @@ type logStream struct {
 	merger  *logMerger
 	ctx     context.Context // unblocks enqueue when canceled
 	prefix  string
+	gap     func()        // called if lines were deleted during an interruption
 	notFull chan struct{} // signaled when a line is removed from the queue
 
 	// Only the writing goroutine uses these fields.
@@ -172,6 +173,9 @@ func (s *logStream) enqueue(line []byte) error {
 	if s.skip > 0 && at.Equal(s.last) {
 		s.skip--
 		return nil
+	}
+	if s.skip > 0 && s.skip == s.repeated && at.After(s.last) { // the node no longer has the line to resume at
+		s.gap()
 	}
 	s.seen, s.skip, s.untimed = true, 0, s.untimed || at.IsZero()
 	if at.Equal(s.last) {

@@ -142,6 +142,7 @@ func (l *logReader) attach(ctx context.Context, allocs []*api.Allocation, stream
 		to := l.merger.open(ctx, prefix) // open synchronously, so the merger waits for this stream
 		out := &logFollower{session: l.session, cluster: l.cluster, id: a.ID, name: a.Name, request: l.request, to: to,
 			resume: to.resume}
+		to.gap = out.warnOfGap
 		streams.Go(func() {
 			show(a, out)
 			l.reportMissing(ctx, a, to.Close())

@@ -224,11 +224,11 @@ func TestLineSplitter(t *testing.T) {
 func TestEndlessLineIsWritten(t *testing.T) {
 	out := 0
 	w := &lineSplitter{onLine: func(line []byte) error { out += len(line); return nil }}
-	for range 100 {
-		w.Write(bytes.Repeat([]byte("x"), 1000))
+	for range 5 {
+		w.Write(bytes.Repeat([]byte("x"), maxLogLine/4))
 	}
 	if out < maxLogLine {
-		t.Errorf("only %d of 100,000 bytes are out", out)
+		t.Errorf("only %d bytes were written", out)
 	}
 }
 

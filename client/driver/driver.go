@@ -27,6 +27,9 @@ type Key struct {
 	Part       string `json:",omitempty"` // "" for the main instance
 }
 
+// Run returns a number that increases with each run of an allocation, or of one of its sidecars or hooks.
+func (k Key) Run() uint64 { return uint64(k.Of)<<32 | uint64(k.Restarts) }
+
 // Config contains everything that a driver needs to start an instance. All ${...} references have already been
 // replaced.
 type Config struct {
@@ -155,7 +158,8 @@ type Driver interface {
 	// and must not start a goroutine per instance.
 	Watch(ctx context.Context, ended func(Handle, Exit)) error
 	// Logs streams the output of an allocation's instances, oldest first, starting with the saved output of removed
-	// instances. r.Part selects a sidecar or hook.
+	// instances. r.Part selects a sidecar or hook. If output is deleted before the reader gets to it, the stream
+	// contains api.LogGap.
 	Logs(ctx context.Context, allocation api.ID, r api.LogRequest) (io.ReadCloser, error)
 	// Usage returns the current resource usage of a running instance. It returns CodeConflict if the instance is not
 	// running, and CodeNotSupported if this node cannot measure usage.

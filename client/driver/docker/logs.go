@@ -1,9 +1,9 @@
 package docker
 
 import (
+	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -26,6 +26,9 @@ import (
 // lines, but not by bytes.
 const keepLines = 10000
 
+// allRecords is the number of records from which the whole log is read. A log of the default size has fewer.
+const allRecords = 1 << 19
+
 // Logs streams an allocation's output; see driver.Driver. With Follow, it follows the latest container until that
 // container exits. Later containers are not included.
 func (d *Driver) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) (io.ReadCloser, error) {
@@ -39,6 +42,10 @@ func (d *Driver) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) 
 	if _, ok := d.archive.Dir(allocation); !ok && len(containers) == 0 {
 		return nil, api.Errorf(api.CodeNotFound, "no logs for allocation %s on this node", d.text.Format(allocation))
 	}
+	containers = slices.DeleteFunc(containers, func(s container.Summary) bool {
+		h, _ := d.handle(s.ID, s.Labels)
+		return !r.Runs.Contains(h.Key.Run())
+	})
 	return transcript.Pipe(ctx, func(ctx context.Context, w io.Writer) error {
 		return d.writeLogs(ctx, w, allocation, containers, r)
 	}), nil
@@ -78,18 +85,19 @@ func (d *Driver) writeLogs(
 		return err
 	}
 	for i, s := range containers {
-		last, err := d.history(ctx, s.ID, r, resp.Add)
-		if isNotFound(err) || errdefs.IsConflict(err) { // being removed, so its output has already been saved
-			err = d.archive.WriteRun(existing[i], resp)
+		cursor, err := d.history(ctx, s.ID, r, resp.Add)
+		removed := isRemoved(err)
+		if removed {
+			err = d.archive.ReadRun(existing[i], resp.Add)
 		}
 		if err != nil {
 			return fmt.Errorf("failed to read the output of container %.12s: %w", s.ID, err)
 		}
-		if i == len(containers)-1 && r.Follow {
+		if i == len(containers)-1 && r.Follow && !removed {
 			if err := resp.EndHistory(); err != nil {
 				return err
 			}
-			if err := d.follow(ctx, s.ID, last, resp.Add); err != nil && !isNotFound(err) {
+			if err := d.follow(ctx, driver.Handle{Key: existing[i], Data: s.ID}, cursor, resp.Add); err != nil {
 				return err
 			}
 		}
@@ -100,15 +108,16 @@ func (d *Driver) writeLogs(
 	return resp.EndHistory()
 }
 
-// follow streams a container's output after the given time until the container exits.
-func (d *Driver) follow(ctx context.Context, id string, last time.Time, fn func(transcript.Record) error) error {
-	return d.read(ctx, id, container.LogsOptions{Follow: true, Tail: "all", Since: since(last)},
-		func(r transcript.Record) error {
-			if !r.At.After(last) {
-				return nil
-			}
-			return fn(r)
-		})
+// isRemoved reports whether a container's log is unavailable because of its removal. By then, the end of its output has
+// been saved.
+func isRemoved(err error) bool { return isNotFound(err) || errdefs.IsConflict(err) }
+
+// lastRecords formats a number of records for the engine, which splits long lines into records of 16 KiB.
+func lastRecords(n int) string {
+	if n >= allRecords {
+		return "all"
+	}
+	return strconv.Itoa(n)
 }
 
 // since formats a time for the engine. A zero time becomes "", which selects all lines.
@@ -119,58 +128,49 @@ func since(at time.Time) string {
 	return fmt.Sprintf("%d.%09d", at.Unix(), at.Nanosecond())
 }
 
-// history reads the output that a container has written so far. With r.Tail, it forwards at least that many lines. It
-// returns the time of the latest line, so that follow can continue there.
+// history reads the output that a container has written so far. With r.Tail, it forwards that many lines. It returns
+// the position at which follow continues.
 func (d *Driver) history(
 	ctx context.Context, id string, r api.LogRequest, fn func(transcript.Record) error,
-) (last time.Time, err error) {
-	if !r.Since.IsZero() {
-		last = r.Since.Add(-1) // r.Since is inclusive, whereas last is exclusive
-	}
+) (*logCursor, error) {
+	cursor := &logCursor{}
 	if r.Tail < 0 {
-		err = d.read(ctx, id, container.LogsOptions{Tail: "all", Since: since(last)},
+		return cursor, d.read(ctx, id, container.LogsOptions{Tail: "all", Since: since(r.Since)},
 			func(record transcript.Record) error {
-				last = later(last, record.At)
+				cursor.advance(record)
 				return fn(record)
 			})
-		return last, err
 	}
-	// Docker's tail option counts stdout and stderr lines together. If only one stream was requested, keep increasing
-	// the tail size until we have enough lines.
-	for tail := 2*r.Tail + 1; ; tail *= 8 {
-		o := container.LogsOptions{Tail: strconv.Itoa(tail), Since: since(last)}
-		if tail >= keepLines {
-			o.Tail = "all"
-		}
-		lines, both, wanted, end := transcript.LastLines(tail), 0, 0, last
-		err := d.read(ctx, id, o, func(record transcript.Record) error {
-			both, end = both+1, later(end, record.At)
-			if transcript.Wanted(r, record.Stream) {
-				wanted++
-				lines.Add(record)
-			}
-			return nil
-		})
+	// The engine counts the records of both streams, not lines, so ask for more until there are enough lines. The first
+	// line of each stream doesn't count, because its beginning may be missing.
+	need := min(r.Tail, allRecords) + 2
+	for window := 2 * need; ; window *= 8 {
+		*cursor = logCursor{}
+		tail := transcript.LastLines(r.Tail)
+		var records, lines int
+		err := d.read(ctx, id, container.LogsOptions{Tail: lastRecords(window), Since: since(r.Since)},
+			func(record transcript.Record) error {
+				cursor.advance(record)
+				records++
+				if transcript.Wanted(r, record.Stream) {
+					lines += bytes.Count(record.Text, []byte("\n"))
+					tail.Add(record)
+				}
+				return nil
+			})
 		if err != nil {
-			return last, err
+			return nil, err
 		}
-		if o.Tail != "all" && wanted < r.Tail && both >= tail {
+		if window < allRecords && lines < need && records >= window {
 			continue
 		}
-		for _, record := range lines.Records() {
+		for _, record := range tail.Records() {
 			if err := fn(record); err != nil {
-				return end, err
+				return nil, err
 			}
 		}
-		return end, nil
+		return cursor, nil
 	}
-}
-
-func later(a, b time.Time) time.Time {
-	if b.After(a) {
-		return b
-	}
-	return a
 }
 
 // keepOutput saves the last part of a container's output for Logs, before the container is removed.
@@ -178,42 +178,55 @@ func (d *Driver) keepOutput(ctx context.Context, h driver.Handle) error {
 	ctx, cancel := d.withTimeout(ctx)
 	defer cancel()
 	tail := transcript.LastBytes(transcript.KeepBytes)
+	records := 0
 	err := d.read(ctx, h.Data, container.LogsOptions{Tail: strconv.Itoa(keepLines)},
 		func(record transcript.Record) error {
+			records++
 			tail.Add(record)
 			return nil
 		})
 	if err != nil {
 		return err
 	}
+	if records >= keepLines {
+		tail.Add(transcript.Record{Stream: transcript.Gap})
+	}
 	return d.archive.Keep(h.Key, tail)
 }
 
-// read calls fn for every line of a container's output. The text is only valid during the call.
+// read calls fn for every record of a container's output. The text is only valid during the call.
 func (d *Driver) read(
 	ctx context.Context, id string, o container.LogsOptions, fn func(transcript.Record) error,
 ) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	read, err := d.openLog(ctx, id, o)
+	if err != nil {
+		return err
+	}
+	return read(fn)
+}
+
+// logSource calls a function for each of its records.
+type logSource func(func(transcript.Record) error) error
+
+// openLog makes the engine open a container's log files. They can be read once, and stay open until ctx is done.
+func (d *Driver) openLog(ctx context.Context, id string, o container.LogsOptions) (logSource, error) {
 	o.ShowStdout = true
 	o.ShowStderr = true
 	o.Timestamps = true
 	stream, opened, cancel := d.withStartTimeout(ctx)
-	defer cancel()
 	body, err := d.engine.ContainerLogs(stream, id, o)
 	opened()
 	if err != nil {
-		return err
+		cancel()
+		return nil, err
 	}
-	defer body.Close()
-	_, err = stdcopy.StdCopy(
-		frames{transcript.Stdout, fn}, frames{transcript.Stderr, fn}, body,
-	)
-	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return nil // the container was removed in the meantime
-	}
-	if ctx.Err() != nil {
-		return ctx.Err()
-	}
-	return err
+	context.AfterFunc(ctx, func() { body.Close() })
+	return func(fn func(transcript.Record) error) error {
+		_, err := stdcopy.StdCopy(frames{transcript.Stdout, fn}, frames{transcript.Stderr, fn}, body)
+		return cmp.Or(ctx.Err(), err)
+	}, nil
 }
 
 // frames parses one stream of the engine's log. Each Write gets a timestamp, a space, and a complete or partial line.

@@ -253,7 +253,7 @@ func (d *Driver) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) 
 			}
 			i := o.instances[in.Handle.Key]
 			all = append(all, i.written())
-			if i.exit == nil && r.Follow {
+			if i.exit == nil && r.Follow && r.Runs.Contains(i.key.Run()) {
 				l.until = i.wait()
 			}
 		}

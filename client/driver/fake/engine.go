@@ -75,7 +75,9 @@ type instance struct {
 	next    *deadline     // nil if the instance runs until it is stopped
 }
 
-func (i *instance) written() instanceOutput { return instanceOutput{i.script.lines, i.started} }
+func (i *instance) written() instanceOutput {
+	return instanceOutput{i.script.lines, i.started, i.key.Run()}
+}
 
 // deadline is a scheduled exit of an instance.
 type deadline struct {

@@ -69,6 +69,7 @@ func parse(options map[string]any) (script, error) {
 type instanceOutput struct {
 	lines int // number of lines in each stream
 	at    time.Time
+	run   uint64
 }
 
 // output returns the part of the instances' output that a request selects.
@@ -76,6 +77,9 @@ func output(all []instanceOutput, r api.LogRequest) (string, error) {
 	var b strings.Builder
 	resp := transcript.NewResponse(&b, r)
 	for _, w := range all {
+		if !r.Runs.Contains(w.run) {
+			continue
+		}
 		for i := range w.lines {
 			err := errors.Join(
 				resp.Add(transcript.Record{Stream: transcript.Stdout, At: w.at,

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"time"
 
 	"golang.org/x/sys/unix"
 
 	"cube/api"
+	"cube/client/driver"
 	"cube/client/driver/transcript"
 )
 
@@ -38,23 +40,18 @@ func (d *Driver) writeLogs(
 			d.text.Format(allocation), r.Part)
 	}
 	resp := transcript.NewResponse(w, r)
-	if err := d.archive.WriteKept(allocation, "", resp); err != nil {
+	var existing []driver.Key
+	for _, n := range runs {
+		if k := (driver.Key{Allocation: allocation, Restarts: n}); r.Runs.Contains(k.Run()) {
+			existing = append(existing, k)
+		}
+	}
+	if err := d.archive.WriteKept(allocation, "", resp, existing...); err != nil {
 		return err
 	}
-	for i, n := range runs {
-		dir := runDir(home, n)
-		output := transcript.OpenOutput(dir)
-		defer output.Close()
-		if err := output.Each(resp.Add); err != nil {
+	for i, k := range existing {
+		if err := d.writeRun(ctx, resp, home, k, r.Follow && i == len(existing)-1); err != nil {
 			return err
-		}
-		if i == len(runs)-1 && r.Follow {
-			if err := resp.EndHistory(); err != nil {
-				return err
-			}
-			if err := d.follow(ctx, dir, output, resp.Add); err != nil {
-				return err
-			}
 		}
 		if err := resp.EndRun(); err != nil {
 			return err
@@ -63,13 +60,55 @@ func (d *Driver) writeLogs(
 	return resp.EndHistory()
 }
 
+// writeRun adds the output of one run to a response.
+func (d *Driver) writeRun(
+	ctx context.Context, resp *transcript.Response, home string, k driver.Key, follow bool,
+) error {
+	dir := runDir(home, k.Restarts)
+	output := transcript.OpenOutput(dir)
+	defer output.Close()
+	var last time.Time
+	add := func(r transcript.Record) error {
+		if r.At.After(last) {
+			last = r.At
+		}
+		return resp.Add(r)
+	}
+	if err := output.Each(add); err != nil {
+		return err
+	}
+	if follow && !output.Incomplete() {
+		if err := resp.EndHistory(); err != nil {
+			return err
+		}
+		if err := d.follow(ctx, dir, output, add); err != nil {
+			return err
+		}
+	}
+	if !output.Incomplete() {
+		return nil
+	}
+	// The run was removed before the reader got to its end, which is now in the archive.
+	if !last.IsZero() {
+		if err := resp.Add(transcript.Record{Stream: transcript.Gap}); err != nil {
+			return err
+		}
+	}
+	return d.archive.ReadRun(k, func(r transcript.Record) error {
+		if r.Stream != transcript.Gap && !r.At.After(last) {
+			return nil
+		}
+		return resp.Add(r)
+	})
+}
+
 // follow forwards new output until the run has ended.
 func (d *Driver) follow(
 	ctx context.Context, dir string, output *transcript.Output, each func(transcript.Record) error,
 ) error {
 	changes, err := watchDir(dir)
 	if errors.Is(err, unix.ENOENT) {
-		return nil // the run was removed
+		return output.Each(each) // the run was removed, but the open file can still be read
 	}
 	if err != nil {
 		return err

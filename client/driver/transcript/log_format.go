@@ -5,7 +5,8 @@
 // output, or a + if it is part of a longer line.
 //
 // A line such as @2026-11-23T10:05:01.123Z gives the time of the output after it. It is only written when the
-// millisecond has changed. Readers skip all other lines.
+// time has changed. The line ! stands for deleted output, and the line > means that the output continues in the next
+// file. Readers skip all other lines.
 package transcript
 
 import (
@@ -23,17 +24,18 @@ type Stream byte
 const (
 	Stdout Stream = '1'
 	Stderr Stream = '2'
+	// Gap marks a record without text, which stands for deleted output of either stream.
+	Gap Stream = '!'
 )
 
 // maxText is the maximum number of bytes in a record. Longer lines are split, which limits the memory that a reader
 // needs.
 const maxText = 16 << 10
 
-// Record is either a complete line of output, including the newline, or a fragment of a longer line. Text is at most 16
-// KiB.
+// Record is either a complete line of output, including the newline, or a fragment of a longer line.
 type Record struct {
 	Stream Stream
-	At     time.Time // time of the output, rounded to milliseconds on disk; zero if unknown
+	At     time.Time // time of the output; zero if unknown
 	Text   []byte
 }
 
@@ -41,8 +43,10 @@ type Record struct {
 func (r Record) Whole() bool { return len(r.Text) > 0 && r.Text[len(r.Text)-1] == '\n' }
 
 const (
-	timeMark   = '@'
-	timeFormat = "2006-01-02T15:04:05.000Z"
+	timeMark      = '@'
+	timeFormat    = time.RFC3339Nano
+	gapLine       = "!\n"
+	continuedLine = ">\n"
 )
 
 // encoder writes records in the file format. Each file needs its own.
@@ -50,9 +54,9 @@ type encoder struct{ at time.Time } // time of the previous record
 
 // append appends the encoded record to b.
 func (e *encoder) append(b []byte, r Record) []byte {
-	if at := r.At.Truncate(time.Millisecond); !r.At.IsZero() && !at.Equal(e.at) {
-		e.at = at
-		b = append(at.UTC().AppendFormat(append(b, timeMark), timeFormat), '\n')
+	if !r.At.IsZero() && !r.At.Equal(e.at) {
+		e.at = r.At
+		b = append(r.At.UTC().AppendFormat(append(b, timeMark), timeFormat), '\n')
 	}
 	b = append(b, byte(r.Stream))
 	if r.Whole() {
@@ -81,6 +85,8 @@ type Reader struct {
 	r    *bufio.Reader
 	part []byte // the beginning of a line that is not complete yet
 	at   time.Time
+
+	continued bool // the file is complete, and there is a next one
 }
 
 func NewReader(r io.Reader) *Reader { return &Reader{r: bufio.NewReaderSize(r, 2*maxText)} }
@@ -104,6 +110,12 @@ func (r *Reader) Next() (Record, error) {
 		if len(r.part) > 0 {
 			line = append(r.part, line...)
 			r.part = nil
+		}
+		switch string(line) {
+		case gapLine:
+			return Record{Stream: Gap}, nil
+		case continuedLine:
+			r.continued = true
 		}
 		if line[0] == timeMark {
 			if at, err := time.Parse(timeFormat, string(line[1:len(line)-1])); err == nil {

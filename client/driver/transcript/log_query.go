@@ -7,9 +7,6 @@ import (
 	"cube/api"
 )
 
-// maxLine is the maximum number of bytes of a partial line to buffer when adding timestamps.
-const maxLine = 64 << 10
-
 // Response filters and formats log records for a request. Pass all available records to Add, oldest first. If the
 // request has a Tail, Response keeps the last lines in memory until EndHistory is called.
 type Response struct {
@@ -17,6 +14,11 @@ type Response struct {
 	request api.LogRequest
 	history *Tail // nil if records are written immediately
 	lines   map[Stream]*line
+
+	following bool // the reader expects all output from here on
+	inRun     bool // records of the current run were added
+	inGap     bool // api.LogGap was the last thing written
+	inLine    bool // the last thing written did not end with a line break
 }
 
 // line is the state of a stream's current line.
@@ -30,6 +32,7 @@ type line struct {
 
 func NewResponse(to io.Writer, r api.LogRequest) *Response {
 	a := &Response{to: to, request: r, lines: map[Stream]*line{Stdout: {}, Stderr: {}}}
+	a.following = r.Runs != nil && r.Runs.Resumed
 	if r.Tail >= 0 {
 		a.history = LastLines(r.Tail)
 	}
@@ -38,6 +41,10 @@ func NewResponse(to io.Writer, r api.LogRequest) *Response {
 
 // Add adds the next record. It copies the text if it has to keep it.
 func (a *Response) Add(r Record) error {
+	if r.Stream == Gap {
+		return a.gap()
+	}
+	a.inRun = true
 	if !Wanted(a.request, r.Stream) {
 		return nil
 	}
@@ -56,6 +63,25 @@ func (a *Response) Add(r Record) error {
 	return a.write(r)
 }
 
+// gap tells the reader that output is missing. It is normal for a log to start in the middle of a run, so only
+// followers are told about that.
+func (a *Response) gap() error {
+	if a.history != nil || a.inGap || !a.inRun && !a.following {
+		return nil
+	}
+	if err := a.EndRun(); err != nil { // unfinished lines must not be joined with the output after the gap
+		return err
+	}
+	text := api.LogGap
+	if a.inLine {
+		text = "\n" + text
+	}
+	a.inGap = true
+	a.inLine = false
+	_, err := io.WriteString(a.to, text)
+	return err
+}
+
 // EndRun marks the end of a run's output. If timestamps were requested, it terminates any incomplete line.
 func (a *Response) EndRun() error {
 	for _, s := range []Stream{Stdout, Stderr} {
@@ -67,11 +93,13 @@ func (a *Response) EndRun() error {
 		}
 		l.open = false
 	}
+	a.inRun = false
 	return nil
 }
 
 // EndHistory flushes the buffered records. Records added afterward are written immediately.
 func (a *Response) EndHistory() error {
+	a.following = true
 	past := a.history
 	if past == nil {
 		return nil
@@ -86,7 +114,9 @@ func (a *Response) EndHistory() error {
 }
 
 func (a *Response) write(r Record) error {
+	a.inGap = false
 	if !a.request.Timestamps {
+		a.inLine = !r.Whole()
 		_, err := a.to.Write(r.Text)
 		return err
 	}
@@ -99,7 +129,7 @@ func (a *Response) write(r Record) error {
 		l.held = api.AppendLogTime(l.held, r.At)
 	}
 	l.held = append(l.held, r.Text...)
-	l.broken = !r.Whole() && len(l.held) >= maxLine
+	l.broken = !r.Whole() && len(l.held) >= api.MaxLogLine
 	switch {
 	case l.broken:
 		l.held = append(l.held, '\n')

@@ -146,6 +146,16 @@ func fileOf(k driver.Key) string {
 	return fmt.Sprintf("%s%010d-%010d%s", prefixOf(k.Part), k.Of, k.Restarts, keptSuffix)
 }
 
+// runOf returns the number of the run whose output is saved in a file; see driver.Key.Run.
+func runOf(path, part string) (run uint64) {
+	numbers := strings.TrimSuffix(strings.TrimPrefix(filepath.Base(path), prefixOf(part)), keptSuffix)
+	for number := range strings.SplitSeq(numbers, "-") {
+		n, _ := strconv.ParseUint(number, 10, 32) // the name comes from fileOf
+		run = run<<32 | n
+	}
+	return run
+}
+
 // Keep saves the last output of an instance before the instance is removed. It does nothing if the allocation's
 // directory no longer exists.
 func (a *Archive) Keep(k driver.Key, t *Tail) error {
@@ -155,8 +165,13 @@ func (a *Archive) Keep(k driver.Key, t *Tail) error {
 	}
 	var text []byte
 	var e encoder
-	for _, r := range t.Records() {
-		text = e.append(text, r)
+	if t.cut {
+		text = append(text, gapLine...)
+	}
+	for _, line := range t.Records() {
+		for piece := range slices.Chunk(line.Text, maxText) {
+			text = e.append(text, Record{Stream: line.Stream, At: line.At, Text: piece})
+		}
 	}
 	path := filepath.Join(dir, fileOf(k))
 	if err := os.WriteFile(path+".new", text, 0o600); err != nil {
@@ -205,8 +220,15 @@ func (a *Archive) WriteKept(id api.ID, part string, resp *Response, existing ...
 	if err != nil {
 		return err
 	}
+	runs := resp.request.Runs
+	if runs != nil && len(all) == keepRuns && runOf(all[0], part) > runs.From { // entire runs were deleted
+		if err := resp.gap(); err != nil {
+			return err
+		}
+	}
 	for _, path := range all {
-		if slices.ContainsFunc(existing, func(k driver.Key) bool { return fileOf(k) == filepath.Base(path) }) {
+		run := runOf(path, part)
+		if !runs.Contains(run) || slices.ContainsFunc(existing, func(k driver.Key) bool { return k.Run() == run }) {
 			continue
 		}
 		if err := readFile(path, resp.Add); err != nil {
@@ -219,19 +241,19 @@ func (a *Archive) WriteKept(id api.ID, part string, resp *Response, existing ...
 	return nil
 }
 
-// WriteRun adds the saved output of one run to a response.
-func (a *Archive) WriteRun(k driver.Key, resp *Response) error {
+// ReadRun calls fn for the saved output of one run.
+func (a *Archive) ReadRun(k driver.Key, fn func(Record) error) error {
 	dir, ok := a.Dir(k.Allocation)
 	if !ok {
 		return nil
 	}
-	return readFile(filepath.Join(dir, fileOf(k)), resp.Add)
+	return readFile(filepath.Join(dir, fileOf(k)), fn)
 }
 
 func readFile(path string, fn func(Record) error) error {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // the run is old and was deleted in the meantime
+		return fn(Record{Stream: Gap}) // the run is old and was deleted in the meantime
 	}
 	if err != nil {
 		return fmt.Errorf("failed to open saved output: %w", err)

@@ -47,6 +47,7 @@ func (w *Writer) next() error {
 		return fmt.Errorf("failed to create a log file: %w", err)
 	}
 	if w.file != nil {
+		_, _ = w.file.WriteString(continuedLine) // if the disk is full, the next Write reports it
 		w.file.Close()
 	}
 	w.file = f
@@ -72,7 +73,8 @@ func (w *Writer) Write(s Stream, p []byte) error {
 		}
 	}
 	w.buffer = w.buffer[:0]
-	err := Split(s, time.Now(), p, func(r Record) error {
+	now := time.Now().Truncate(time.Millisecond) // saves a line with the time for most writes of a busy program
+	err := Split(s, now, p, func(r Record) error {
 		w.buffer = w.encoder.append(w.buffer, r)
 		return nil
 	})
@@ -101,7 +103,8 @@ type Output struct {
 // OpenOutput returns an Output that starts with the oldest file in dir.
 func OpenOutput(dir string) *Output { return &Output{dir: dir} }
 
-// Each calls fn for every record that was written since the previous call.
+// Each calls fn for every record that was written since the previous call. It passes a Gap in place of files that
+// were rotated away.
 func (o *Output) Each(fn func(Record) error) error {
 	for {
 		if o.reader != nil {
@@ -128,9 +131,18 @@ func (o *Output) Each(fn func(Record) error) error {
 		if err != nil {
 			return fmt.Errorf("failed to open output: %w", err)
 		}
+		skipped := next > o.number+1
 		o.file, o.reader, o.number = f, NewReader(f), next
+		if skipped {
+			if err := fn(Record{Stream: Gap}); err != nil {
+				return err
+			}
+		}
 	}
 }
+
+// Incomplete reports whether Each has stopped early because the directory was deleted.
+func (o *Output) Incomplete() bool { return o.reader == nil || o.reader.continued }
 
 func (o *Output) drain(fn func(Record) error) error {
 	for {

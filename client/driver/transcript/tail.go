@@ -1,85 +1,75 @@
 package transcript
 
-import "slices"
+import (
+	"cmp"
+	"math"
+	"slices"
 
-// Tail keeps only the last lines of the added records, or the last bytes of each stream.
+	"cube/api"
+)
+
+// Tail keeps only the last lines of the added records. It never keeps the end of a line without its beginning.
 type Tail struct {
-	lines   int // maximum number of lines; negative for no limit
-	size    int // maximum number of bytes per stream; negative for no limit
-	records []Record
-	first   int // records before this index have been dropped
-	whole   int // number of complete lines in records[first:]
-	bytes   map[Stream]int
+	lines   int // maximum number of lines
+	size    int // number of bytes to keep of each stream
+	streams map[Stream]*streamTail
+	added   int  // number of lines so far
+	cut     bool // earlier output is missing
+}
+
+// streamTail contains the last lines of one stream.
+type streamTail struct {
+	lines []tailLine
+	bytes int
+}
+
+type tailLine struct {
+	Record
+	number int // position among the lines of both streams
 }
 
 // maxTail limits the memory that is used if a request asks for a very large number of lines.
 const maxTail = 16 << 20
 
-// LastLines returns a Tail that keeps the last n lines, up to 16 MiB per stream.
-func LastLines(n int) *Tail { return &Tail{lines: n, size: maxTail, bytes: map[Stream]int{}} }
+func newTail(lines, size int) *Tail {
+	return &Tail{lines: lines, size: size, streams: map[Stream]*streamTail{Stdout: {}, Stderr: {}}}
+}
 
-// LastBytes returns a Tail that keeps about the last n bytes of each stream, in whole records.
-func LastBytes(n int) *Tail { return &Tail{lines: -1, size: n, bytes: map[Stream]int{}} }
+// LastLines returns a Tail that keeps the last n lines, up to about 16 MiB per stream.
+func LastLines(n int) *Tail { return newTail(n, maxTail) }
+
+// LastBytes returns a Tail that keeps the lines that contain the last n bytes of each stream.
+func LastBytes(n int) *Tail { return newTail(math.MaxInt, n) }
 
 // Add adds a copy of the record.
 func (t *Tail) Add(r Record) {
-	r.Text = slices.Clone(r.Text)
-	t.records = append(t.records, r)
-	t.bytes[r.Stream] += len(r.Text)
-	if r.Whole() {
-		t.whole++
+	if r.Stream == Gap {
+		t.cut = true
+		return
 	}
-	if t.lines >= 0 {
-		for t.first < len(t.records) && t.overLimit() {
-			t.drop()
-		}
+	s := t.streams[r.Stream]
+	if n := len(s.lines); n == 0 || s.lines[n-1].Whole() || len(s.lines[n-1].Text) >= api.MaxLogLine {
+		s.lines = append(s.lines, tailLine{Record{Stream: r.Stream, At: r.At}, t.added})
+		t.added++
 	}
-	if t.size >= 0 && t.bytes[r.Stream] > 2*t.size { // trim in batches, because trimming scans all records
-		t.trim()
-	}
-	if t.first > 1024 && t.first > len(t.records)/2 {
-		t.records, t.first = slices.Clone(t.records[t.first:]), 0
+	last := &s.lines[len(s.lines)-1]
+	last.Text = append(last.Text, r.Text...)
+	s.bytes += len(r.Text)
+	for len(s.lines) > 1 && (len(s.lines) > t.lines || s.bytes-len(s.lines[0].Text) >= t.size) {
+		s.bytes -= len(s.lines[0].Text)
+		s.lines[0] = tailLine{}
+		s.lines = s.lines[1:]
+		t.cut = true
 	}
 }
 
-// overLimit reports whether there are too many lines. An unfinished line counts as one.
-func (t *Tail) overLimit() bool {
-	n := t.whole
-	if !t.records[len(t.records)-1].Whole() {
-		n++
-	}
-	return n > t.lines
-}
-
-func (t *Tail) drop() {
-	r := t.records[t.first]
-	t.bytes[r.Stream] -= len(r.Text)
-	if r.Whole() {
-		t.whole--
-	}
-	t.records[t.first] = Record{}
-	t.first++
-}
-
-// trim drops the oldest records of each stream that is over its limit.
-func (t *Tail) trim() {
-	kept := t.records[t.first:]
-	t.records, t.first = slices.DeleteFunc(kept, func(r Record) bool {
-		if t.bytes[r.Stream] <= t.size {
-			return false
-		}
-		t.bytes[r.Stream] -= len(r.Text)
-		if r.Whole() {
-			t.whole--
-		}
-		return true
-	}), 0
-}
-
-// Records returns the records that were kept, oldest first.
+// Records returns one record for each line that was kept, oldest first.
 func (t *Tail) Records() []Record {
-	if t.size >= 0 {
-		t.trim()
+	lines := slices.Concat(t.streams[Stdout].lines, t.streams[Stderr].lines)
+	slices.SortFunc(lines, func(a, b tailLine) int { return cmp.Compare(a.number, b.number) })
+	var records []Record
+	for _, l := range lines[max(0, len(lines)-t.lines):] {
+		records = append(records, l.Record)
 	}
-	return t.records[t.first:]
+	return records
 }

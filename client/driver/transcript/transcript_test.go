@@ -140,7 +140,7 @@ func TestLastBytes(t *testing.T) {
 				got.Write(r.Text)
 			}
 		}
-		if got.Len() > 100 || got.Len() < 80 || !strings.HasSuffix(got.String(), last) {
+		if got.Len() < 100 || got.Len() >= 100+len(last) || !strings.HasSuffix(got.String(), last) {
 			t.Errorf("stream %c keeps %q, want about the last 100 bytes", s, got.String())
 		}
 	}
@@ -153,8 +153,8 @@ func TestTailSizeLimit(t *testing.T) {
 	for range 3 * maxTail / maxText {
 		tail.Add(Record{Stream: Stdout, Text: long})
 	}
-	if n := len(tail.Records()); n != maxTail/maxText || tail.whole != n {
-		t.Errorf("%d lines are held and %d counted, want %d", n, tail.whole, maxTail/maxText)
+	if n := len(tail.Records()); n != maxTail/maxText {
+		t.Errorf("%d lines are held, want %d", n, maxTail/maxText)
 	}
 }
 
@@ -229,6 +229,7 @@ func TestResponse(t *testing.T) {
 func TestFollowJoinsPartialLines(t *testing.T) {
 	at := time.Date(2026, 11, 23, 10, 0, 0, 0, time.UTC)
 	var got strings.Builder
+	longest := strings.Repeat("x", api.MaxLogLine)
 	a := NewResponse(&got, api.LogRequest{Tail: 2, Timestamps: true})
 	for n, step := range []func() error{
 		func() error { return a.Add(Record{Stream: Stdout, At: at, Text: []byte("old\n")}) },
@@ -237,7 +238,7 @@ func TestFollowJoinsPartialLines(t *testing.T) {
 		a.EndHistory,
 		func() error { return a.Add(Record{Stream: Stderr, Text: []byte("no time\n")}) },
 		func() error { return a.Add(Record{Stream: Stdout, At: at.Add(time.Hour), Text: []byte("line\n")}) },
-		func() error { return a.Add(Record{Stream: Stdout, At: at, Text: bytes.Repeat([]byte("x"), maxLine)}) },
+		func() error { return Split(Stdout, at, []byte(longest), a.Add) },
 		func() error { return a.Add(Record{Stream: Stdout, At: at, Text: []byte("\n")}) },
 		func() error { return a.Add(Record{Stream: Stdout, At: at, Text: []byte("the end")}) },
 		a.EndRun,
@@ -247,7 +248,7 @@ func TestFollowJoinsPartialLines(t *testing.T) {
 		}
 	}
 	stamp := "2026-11-23T10:00:00.000000000Z "
-	want := stamp + "news\n- no time\n" + stamp + "half a line\n" + stamp + strings.Repeat("x", maxLine) + "\n" +
+	want := stamp + "news\n- no time\n" + stamp + "half a line\n" + stamp + longest + "\n" +
 		stamp + "the end\n"
 	if got.String() != want {
 		t.Errorf("the response is %.200q, want %.200q", got.String(), want)
@@ -256,13 +257,13 @@ func TestFollowJoinsPartialLines(t *testing.T) {
 
 // TestTimesAreKept checks the times of records. Lines without a preceding time must not have one.
 func TestTimesAreKept(t *testing.T) {
-	at := time.Date(2026, 11, 23, 10, 5, 1, 123_456_789, time.UTC)
+	at := time.Date(2026, 11, 23, 10, 5, 1, 123_000_000, time.UTC)
 	var e encoder
 	var file []byte
 	for _, r := range []Record{
 		{Stream: Stdout, Text: []byte("nobody knows when\n")},
 		{Stream: Stdout, At: at, Text: []byte("one\n")},
-		{Stream: Stderr, At: at.Add(time.Microsecond), Text: []byte("the same millisecond\n")},
+		{Stream: Stderr, At: at, Text: []byte("the same millisecond\n")},
 		{Stream: Stdout, At: at.Add(time.Millisecond), Text: []byte("@2026-11-23T10:05:01.123Z\n")},
 	} {
 		file = e.append(file, r)
@@ -410,10 +411,11 @@ func TestArchive(t *testing.T) {
 	last := driver.Key{Allocation: one, Restarts: 4}
 	resp := NewResponse(&got, api.LogRequest{Tail: -1})
 	if err := errors.Join(b.WriteKept(one, "", resp, last, driver.Key{Allocation: one, Restarts: 9}),
-		b.WriteRun(driver.Key{Allocation: one, Restarts: 9}, resp)); err != nil || got.String() != "run 2\nrun 3\n" {
+		b.ReadRun(driver.Key{Allocation: one, Restarts: 9}, resp.Add)); err != nil ||
+		got.String() != "run 2\nrun 3\n" {
 		t.Errorf("the saved output without the last run is %q, %v", got.String(), err)
 	}
-	if err := b.WriteRun(last, resp); err != nil || !strings.HasSuffix(got.String(), "run 3\nrun 4\n") {
+	if err := b.ReadRun(last, resp.Add); err != nil || !strings.HasSuffix(got.String(), "run 3\nrun 4\n") {
 		t.Errorf("the saved output with the last run is %q, %v", got.String(), err)
 	}
 	got.Reset()
@@ -426,5 +428,33 @@ func TestArchive(t *testing.T) {
 	}
 	if _, err := os.Lstat(filepath.Join(dir, fmt.Sprintf("%x", uint64(gone)))); !os.IsNotExist(err) {
 		t.Errorf("the link of a removed allocation still exists: %v", err)
+	}
+}
+
+// A follower that gets to a run after its removal is told about deleted runs, and about the deleted start of a run.
+func TestGapsInSavedOutput(t *testing.T) {
+	a, err := OpenArchive(t.TempDir())
+	if err = errors.Join(err, a.Register(1, t.TempDir())); err != nil {
+		t.Fatal(err)
+	}
+	for run, text := range []string{"a\n", "b\n", "c\n", "d1\nd2\n", "e\n"} {
+		tail := LastBytes(1)
+		for line := range strings.Lines(text) {
+			tail.Add(Record{Stream: Stdout, Text: []byte(line)})
+		}
+		if err := a.Keep(driver.Key{Allocation: 1, Restarts: uint32(run)}, tail); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for runs, want := range map[api.LogRuns]string{
+		{Before: 5}:                         "c\nd2\ne\n",
+		{From: 1, Before: 3, Resumed: true}: api.LogGap + "c\n",
+		{From: 2, Before: 5, Resumed: true}: "c\n" + api.LogGap + "d2\ne\n",
+	} {
+		var got strings.Builder
+		err := a.WriteKept(1, "", NewResponse(&got, api.LogRequest{Tail: -1, Runs: &runs}))
+		if err != nil || got.String() != want {
+			t.Errorf("runs %+v: %q, %v, want %q", runs, &got, err, want)
+		}
 	}
 }

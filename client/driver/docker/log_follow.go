@@ -1,0 +1,153 @@
+package docker
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/docker/docker/api/types/container"
+
+	"cube/client/driver"
+	"cube/client/driver/transcript"
+)
+
+// The engine's follow mode silently skips log files if the reader falls behind. The driver therefore polls the end of
+// the log. Each response is contiguous, so nothing is missing if it contains the last line of the previous one.
+const (
+	minLogPoll = 25 * time.Millisecond  // while the container is writing
+	maxLogPoll = 250 * time.Millisecond // while it is quiet
+	// minLogWindow is the number of records to ask for, in addition to those that are expected.
+	minLogWindow = 4
+	// logEndWait is how long to wait after a failed read for the engine to report that the container has ended.
+	logEndWait = 5 * time.Second
+)
+
+// follow forwards a container's output after the cursor, until the container ends.
+func (d *Driver) follow(
+	ctx context.Context, h driver.Handle, cursor *logCursor, fn func(transcript.Record) error,
+) error {
+	ctx, cancel := context.WithCancel(ctx)
+	ended := make(chan struct{})
+	defer func() { cancel(); <-ended }()
+	// The container is removed soon after its end. Open its log before that, in case the reader is still behind.
+	var final logSource
+	var waitErr error
+	go func() {
+		defer close(ended)
+		waitErr = d.await(ctx, h.Data, container.WaitConditionNotRunning)
+		var err error
+		if final, err = d.openLog(ctx, h.Data, container.LogsOptions{Tail: "all"}); err != nil {
+			final = func(fn func(transcript.Record) error) error { return d.archive.ReadRun(h.Key, fn) }
+		}
+	}()
+	pause := minLogPoll
+	for expected := 0; ; {
+		last := false
+		select {
+		case <-ended:
+			last = true
+		case <-time.After(pause):
+		}
+		before := cursor.records
+		err := d.pollLog(ctx, h.Data, cursor, expected, fn)
+		if err != nil {
+			select {
+			case <-ended: // the removal of a container can make a read fail in several ways
+				if waitErr == nil {
+					return cursor.resume(final, true, fn)
+				}
+			case <-time.After(logEndWait):
+			}
+			return err
+		}
+		if last {
+			return waitErr
+		}
+		expected = cursor.records - before
+		pause = min(2*pause, maxLogPoll)
+		if expected > 0 {
+			pause = minLogPoll
+		}
+	}
+}
+
+// pollLog forwards the records after the cursor. expected is an estimate of their number.
+func (d *Driver) pollLog(
+	ctx context.Context, id string, cursor *logCursor, expected int, fn func(transcript.Record) error,
+) error {
+	window := minLogWindow + cursor.after + expected
+	if !cursor.line.Whole() {
+		window = allRecords
+	}
+	for ; ; window *= 2 {
+		err := cursor.resume(func(each func(transcript.Record) error) error {
+			return d.read(ctx, id, container.LogsOptions{Tail: lastRecords(window)}, each)
+		}, window >= allRecords, fn)
+		if !errors.Is(err, errPastCursor) {
+			return err
+		}
+	}
+}
+
+// logCursor is a position in a container's log. A time would not be enough: all records of a long line have the same
+// time, and the two streams can be out of order.
+type logCursor struct {
+	line    transcript.Record // the latest record that ended a line; zero if there was none
+	after   int               // number of records after it
+	latest  time.Time         // no record before the cursor is newer
+	records int               // number of records before the cursor
+}
+
+func (c *logCursor) isAt(r transcript.Record) bool {
+	return r.At.Equal(c.line.At) && r.Stream == c.line.Stream && bytes.Equal(r.Text, c.line.Text)
+}
+
+// advance moves the cursor past the next record.
+func (c *logCursor) advance(r transcript.Record) {
+	c.records++
+	c.after++
+	if r.At.After(c.latest) {
+		c.latest = r.At
+	}
+	if r.Whole() && !c.isAt(r) {
+		r.Text = append(c.line.Text[:0], r.Text...)
+		c.line = r
+		c.after = 0
+	}
+}
+
+var errPastCursor = errors.New("the records start after the cursor")
+
+// resume forwards the records of source that come after the cursor. complete means that source has all records that
+// still exist. If it starts after the cursor, resume then forwards a gap. Otherwise, it returns errPastCursor.
+func (c *logCursor) resume(source logSource, complete bool, fn func(transcript.Record) error) error {
+	found := !c.line.Whole()
+	skip := c.after
+	err := source(func(r transcript.Record) error {
+		isNew := r.At.After(c.latest)
+		switch {
+		case !found && !isNew:
+			found = c.isAt(r)
+			return nil
+		case !found && !complete:
+			return errPastCursor
+		case !found, skip > 0 && isNew:
+			*c = logCursor{records: c.records}
+			found = true
+			skip = 0
+			if err := fn(transcript.Record{Stream: transcript.Gap}); err != nil {
+				return err
+			}
+		case skip > 0:
+			skip--
+			return nil
+		}
+		c.advance(r)
+		return fn(r)
+	})
+	if err == nil && !found && !complete {
+		return errPastCursor
+	}
+	return err
+}

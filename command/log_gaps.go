@@ -1,0 +1,51 @@
+package command
+
+import (
+	"bytes"
+	"io"
+
+	"cube/api"
+)
+
+// copyLog is like io.Copy, but calls gap instead of copying an api.LogGap line. This keeps the notice out of pipes that
+// parse the log. Unfinished lines are copied immediately, unless they may turn out to be the notice.
+func copyLog(to io.Writer, from io.Reader, gap func()) (int64, error) {
+	f := &gapFilter{to: to, gap: gap}
+	n, err := io.Copy(f, from)
+	if err == nil && len(f.held) > 0 {
+		_, err = to.Write(f.held)
+	}
+	return n, err
+}
+
+type gapFilter struct {
+	to     io.Writer
+	gap    func()
+	held   []byte // the beginning of a line that matches api.LogGap so far
+	inLine bool   // the beginning of the current line has been written
+}
+
+func (f *gapFilter) Write(b []byte) (int, error) {
+	text := append(f.held, b...)
+	f.held = nil
+	var from, end int // text[from:end] still has to be written
+	for line := range bytes.Lines(text) {
+		if f.inLine || !bytes.HasPrefix([]byte(api.LogGap), line) {
+			end += len(line)
+			f.inLine = line[len(line)-1] != '\n'
+			continue
+		}
+		if len(line) < len(api.LogGap) {
+			f.held = line
+			break
+		}
+		if _, err := f.to.Write(text[from:end]); err != nil {
+			return 0, err
+		}
+		f.gap()
+		end += len(line)
+		from = end
+	}
+	_, err := f.to.Write(text[from:end])
+	return len(b), err
+}
