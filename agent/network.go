@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"cube/api"
 )
 
 // Network abstracts the agent's network access so that tests can use an in-memory network.
@@ -58,7 +60,7 @@ func (hostNetwork) DefaultAddress() (advertise string, public bool) {
 	routed := false
 	for _, x := range all {
 		n, ok := x.(*net.IPNet)
-		if !ok || n.IP.IsLoopback() || n.IP.IsLinkLocalUnicast() {
+		if !ok || n.IP.IsLoopback() || n.IP.IsLinkLocalUnicast() || api.IsLoopbackAlias(n.IP.String()) {
 			continue
 		}
 		if isPublic(n.IP) {

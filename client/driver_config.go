@@ -102,12 +102,18 @@ func configure(
 ) (*driver.Config, error) {
 	env := environment(a, t, n, id)
 	maps.Copy(env, j.DispatchEnv())
+	address := n.Address
 	i := interpolator{lookup: func(name string) (string, bool) {
 		if v, ok := env[api.VariableName(name)]; ok {
 			return v, true
 		}
+		if name == "node.address" {
+			return address, true
+		}
 		return n.Attribute(name)
 	}}
+	image := i.text(t.Image) // the engine pulls it from outside the container
+	address = nodeAddress(n, t.Driver)
 	devices, err := driverDevices(a, n)
 	if err != nil {
 		return nil, err
@@ -121,10 +127,10 @@ func configure(
 	}
 	c := &driver.Config{
 		Owner: o, Key: a.key(), ID: id, Job: a.Job, Task: a.Task, Slot: a.Slot, Version: a.Version,
-		Image: i.text(t.Image), Command: i.text(t.Command), Args: i.list(t.Args), User: i.text(t.User),
+		Image: image, Command: i.text(t.Command), Args: i.list(t.Args), User: i.text(t.User),
 		WorkDir: i.text(t.WorkDir),
-		Network: driver.Network{Address: n.Address, Ports: a.Ports}, Devices: devices, Volumes: volumes,
-		Resources: t.Resources, Dir: dir,
+		Network: driver.Network{Address: n.Address, Alias: n.LoopbackAlias(), Ports: a.Ports},
+		Devices: devices, Volumes: volumes, Resources: t.Resources, Dir: dir,
 		Env: make(map[string]string, len(env)+len(t.Env)),
 	}
 	for k, v := range t.Env {

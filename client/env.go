@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"maps"
 	"net"
 	"strconv"
@@ -17,6 +18,14 @@ func containerPort(b api.PortBinding, driver string) int {
 	return b.To
 }
 
+// nodeAddress returns the address at which an instance reaches its node.
+func nodeAddress(n *api.Node, driver string) string {
+	if api.TraitsOf(driver).HostNetwork {
+		return n.Address
+	}
+	return cmp.Or(n.LoopbackAlias(), n.Address)
+}
+
 // environment returns the CUBE_ variables of an allocation. id is the user-facing allocation ID.
 func environment(a *allocation, t *api.Task, n *api.Node, id string) map[string]string {
 	env := map[string]string{
@@ -31,10 +40,11 @@ func environment(a *allocation, t *api.Task, n *api.Node, id string) map[string]
 		"CUBE_CPU":         api.FormatCPU(t.Resources.CPU),            // cores
 		"CUBE_MEMORY":      strconv.FormatInt(t.Resources.Memory, 10), // MiB
 	}
+	address := nodeAddress(n, t.Driver)
 	for _, b := range a.Ports {
 		label := api.VariableName(b.Label)
-		env["CUBE_IP_"+label] = n.Address
-		env["CUBE_ADDR_"+label] = net.JoinHostPort(n.Address, strconv.Itoa(b.Host))
+		env["CUBE_IP_"+label] = address
+		env["CUBE_ADDR_"+label] = net.JoinHostPort(address, strconv.Itoa(b.Host))
 		env["CUBE_HOST_PORT_"+label] = strconv.Itoa(b.Host)
 		env["CUBE_PORT_"+label] = strconv.Itoa(containerPort(b, t.Driver))
 	}

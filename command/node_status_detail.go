@@ -118,7 +118,11 @@ func printNode(s *session, f format, n *api.NodeView) {
 	b.add("ID", "%s", n.ID)
 	b.add("Name", "%s", n.Name)
 	b.add("Datacenter", "%s", n.Datacenter)
-	b.add("Address", "%s", n.Address)
+	address := n.Address
+	if alias := n.LoopbackAlias(); alias != "" {
+		address += " (from containers: " + alias + ")"
+	}
+	b.add("Address", "%s", address)
 	b.add("Version", "%s", n.Version)
 	b.add("Status", "%s", n.Status)
 	b.addIf("Reason", n.StatusReason)

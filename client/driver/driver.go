@@ -57,6 +57,7 @@ type Config struct {
 // Network describes how an instance can be reached.
 type Network struct {
 	Address string // the node's address, on which the ports are published
+	Alias   string // second address for the ports, or ""; see api.Node.LoopbackAlias
 	Ports   []api.PortBinding
 	// NetworkOf makes a sidecar or hook share the network of a running instance. It is the Data field of that
 	// instance's handle. If it is "", the instance gets its own network.

@@ -99,6 +99,7 @@ func (p *reader) sweep() {
 				"label=cube.node="+strings.TrimSpace(string(node)))); len(left) > 0 {
 				docker(p.t, append([]string{"rm", "-f"}, left...)...)
 			}
+			removeNetworks(p.t, "cube.node="+strings.TrimSpace(string(node)))
 		}
 	}
 }

@@ -202,6 +202,15 @@ func (f *fleet) close() {
 			f.t.Errorf("docker rm -f %s: %v: %s", c.ID, err, out)
 		}
 	}
+	removeNetworks(f.t, "cube.cluster="+f.id)
+}
+
+// removeNetworks removes the networks of loopback aliases, which agents leave behind together with their containers.
+func removeNetworks(t *testing.T, label string) {
+	t.Helper()
+	for id := range strings.FieldsSeq(docker(t, "network", "ls", "-q", "--filter", "label="+label)) {
+		_ = exec.Command("docker", "network", "rm", id).Run() // an agent may have removed it in the meantime
+	}
 }
 
 // api returns a client for the i-th server.

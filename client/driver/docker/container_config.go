@@ -155,6 +155,9 @@ func portBindings(c *driver.Config) nat.PortMap {
 	for _, p := range c.Ports {
 		in := containerPort(p.Host, p.To)
 		m[in] = append(m[in], nat.PortBinding{HostIP: host, HostPort: strconv.Itoa(p.Host)})
+		if c.Alias != "" {
+			m[in] = append(m[in], nat.PortBinding{HostIP: c.Alias, HostPort: strconv.Itoa(p.Host)})
+		}
 	}
 	return m
 }

@@ -51,6 +51,7 @@ type Driver struct {
 	archive *transcript.Archive
 	log     hclog.Logger
 	locks   driver.Locks
+	alias   loopbackAlias
 
 	negotiating chan struct{} // held while negotiating the API version
 	negotiated  atomic.Bool
@@ -103,6 +104,7 @@ func (d *Driver) CheckOptions(options map[string]any) error {
 // running.
 func (d *Driver) Close() error {
 	d.work.Wait()
+	d.releaseAlias()
 	if err := d.engine.Close(); err != nil {
 		return fmt.Errorf("failed to close the connections to Docker: %w", err)
 	}

@@ -48,6 +48,9 @@ type engine interface {
 	ImageInspect(ctx context.Context, image string,
 		options ...client.ImageInspectOption) (image.InspectResponse, error)
 	ImagePull(ctx context.Context, reference string, options image.PullOptions) (io.ReadCloser, error)
+	NetworkInspect(ctx context.Context, name string, options network.InspectOptions) (network.Inspect, error)
+	NetworkCreate(ctx context.Context, name string, options network.CreateOptions) (network.CreateResponse, error)
+	NetworkRemove(ctx context.Context, name string) error
 	Events(ctx context.Context, options events.ListOptions) (<-chan events.Message, <-chan error)
 	Close() error
 }

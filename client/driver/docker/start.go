@@ -77,12 +77,18 @@ func (d *Driver) start(ctx context.Context, c *driver.Config, progress driver.Pr
 			return startResult{err: err}
 		}
 	}
+	if err := d.ensureAlias(ctx, c.Alias); err != nil {
+		c = d.withoutAlias(c, err)
+	}
 	r := d.create(ctx, c, o, progress)
 	if r.err != nil || !r.fresh {
 		return r
 	}
 	if err := d.run(ctx, c, &r); err != nil {
 		d.discard(r.id)
+		if c.Alias != "" && hasText(err, c.Alias+":") {
+			return d.start(ctx, d.withoutAlias(c, err), progress)
+		}
 		if o.init == nil && strings.Contains(err.Error(), "docker-init") && !d.noInit.Swap(true) {
 			d.log.Warn("this Docker engine has no init process (docker-init): containers start without one",
 				"error", err)

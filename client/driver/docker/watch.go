@@ -227,6 +227,7 @@ func (w *watcher) sync(ctx context.Context) {
 	w.listing = true
 	w.request(ctx, func() watchResult {
 		all, err := w.d.list(ctx)
+		w.d.restoreAlias(ctx, all)
 		return watchResult{list: all, err: err}
 	})
 }

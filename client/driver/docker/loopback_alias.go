@@ -1,0 +1,94 @@
+package docker
+
+import (
+	"context"
+	"net/netip"
+	"sync/atomic"
+
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/network"
+	"golang.org/x/sync/singleflight"
+
+	"cube/api"
+	"cube/client/driver"
+)
+
+// loopbackAlias is the state of the node's second address; see api.Node.LoopbackAlias. The driver adds the address to
+// the machine by creating a network that has it as its gateway, which doesn't require root. No container joins this
+// network. They stay on the default bridge, and connect to the alias as they would to the address of any other node.
+type loopbackAlias struct {
+	creating singleflight.Group
+	address  atomic.Pointer[string] // nil until a container needs the alias
+}
+
+func aliasNetwork(alias string) string { return "cube-" + alias }
+
+// ensureAlias adds the alias to the machine if it is missing. It does nothing if alias is "".
+func (d *Driver) ensureAlias(ctx context.Context, alias string) error {
+	if alias == "" {
+		return nil
+	}
+	gateway, err := netip.ParseAddr(alias)
+	if err != nil {
+		return err
+	}
+	d.alias.address.Store(&alias)
+	_, err, _ = d.alias.creating.Do(alias, func() (any, error) {
+		ctx, cancel := d.withTimeout(context.WithoutCancel(ctx)) // other starts may be waiting for the result
+		defer cancel()
+		if _, err := d.engine.NetworkInspect(ctx, aliasNetwork(alias), network.InspectOptions{}); !isNotFound(err) {
+			return nil, err
+		}
+		subnet := netip.PrefixFrom(gateway, api.LoopbackAliasBits).Masked()
+		return d.engine.NetworkCreate(ctx, aliasNetwork(alias), network.CreateOptions{
+			Driver:  "bridge",
+			IPAM:    &network.IPAM{Config: []network.IPAMConfig{{Subnet: subnet.String(), Gateway: alias}}},
+			Options: map[string]string{"com.docker.network.bridge.enable_ip_masquerade": "false"},
+			Labels:  map[string]string{labelCluster: d.owner.ClusterID, labelNode: d.owner.NodeID},
+		})
+	})
+	return err
+}
+
+// withoutAlias returns a configuration for engines that can't publish ports on their own networks, such as rootless
+// ones. Most tasks work without the alias.
+func (d *Driver) withoutAlias(c *driver.Config, cause error) *driver.Config {
+	d.log.Warn("containers can't reach the ports of this node: use -bind with an address other than loopback",
+		"container", d.name(c.Key), "error", d.reason(cause))
+	plain := *c
+	plain.Alias = ""
+	return &plain
+}
+
+// restoreAlias ensures the alias if containers publish ports on it, because "docker network prune" considers its
+// network unused.
+func (d *Driver) restoreAlias(ctx context.Context, containers []container.Summary) {
+	for _, c := range containers {
+		for _, p := range c.Ports {
+			if !api.IsLoopbackAlias(p.IP) {
+				continue
+			}
+			if err := d.ensureAlias(ctx, p.IP); err != nil {
+				d.log.Warn("failed to restore a network", "network", aliasNetwork(p.IP), "error", d.reason(err))
+			}
+			return
+		}
+	}
+}
+
+// releaseAlias removes the alias from the machine unless the node still has containers.
+func (d *Driver) releaseAlias() {
+	alias := d.alias.address.Load()
+	if alias == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), fingerprintTimeout)
+	defer cancel()
+	left, err := d.list(ctx)
+	if err == nil && len(left) == 0 {
+		err = d.engine.NetworkRemove(ctx, aliasNetwork(*alias))
+	}
+	if err != nil && !isNotFound(err) {
+		d.log.Warn("failed to remove a network", "network", aliasNetwork(*alias), "error", d.reason(err))
+	}
+}
