@@ -128,6 +128,12 @@ func (c *compose) readServices(root, services *tree) {
 	for _, s := range c.services {
 		s.read()
 	}
+	for _, s := range c.services {
+		s.findHostNames() // adds ports to other services
+	}
+	for _, s := range c.services {
+		s.writePorts()
+	}
 	if len(c.unlimited) > 0 {
 		c.warn(services.line, "services", "no memory limit for "+strings.Join(c.unlimited, ", ")+
 			": Cube's default is 128 MiB, and a container that needs more is killed", "set resources { memory = ... }")

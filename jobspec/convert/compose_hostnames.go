@@ -1,7 +1,11 @@
 package convert
 
 import (
+	"cmp"
+	"path"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -35,20 +39,88 @@ func (s *service) findHostNames() {
 	}
 }
 
-// findHostName warns if text uses the given service's name as a hostname. This includes a service referring to itself.
+// findHostName reports a string that contains a name of a service as a host. A service can also use its own name.
 func (s *service) findHostName(line int, key, text string, other *service) {
 	for _, name := range other.hostNames() {
+		var advice string
 		switch {
 		case other != s && containsHost(key, text, name):
-			s.warn(line, short(key), "Cube does not resolve the service name "+short(name),
-				"use a node address and a static port to reach "+other.task.label)
-			return
+			advice = other.offerAddress(cmp.Or(portAfter(text, name), other.defaultPort()), line)
 		case other == s && containsHost("", text, name):
-			s.warn(line, short(key), "Cube does not resolve the service name "+short(name),
-				"use localhost, or the node's address if other tasks need to connect")
-			return
+			advice = "use localhost, or ${node.address} if other tasks need to connect"
+		default:
+			continue
+		}
+		s.annotate(s.converted(key), line, short(key), "Cube does not resolve the service name "+short(name), advice)
+		return
+	}
+}
+
+// converted returns the part of the task that a key such as environment.DB_HOST has become, or the nearest one around
+// it.
+func (s *service) converted(key string) *node {
+	section, name, _ := strings.Cut(key, ".")
+	n := s.task
+	for _, step := range map[string][]string{
+		"environment": {"env", name}, "command": {"args"}, "entrypoint": {"config", "entrypoint"},
+		"healthcheck": {"check"},
+	}[section] {
+		n = cmp.Or(n.find(step), n)
+	}
+	return n
+}
+
+// offerAddress makes a port of the service static if possible, and returns advice on how to connect to it. to is 0 if
+// the port is unknown.
+func (s *service) offerAddress(to, line int) string {
+	where := " if both tasks run on the same node, or else the address of the node that runs " + s.task.label
+	i := slices.IndexFunc(s.ports, func(p port) bool { return p.to == to && p.static != "" })
+	if i < 0 {
+		if to == 0 || s.task.find("count") != nil { // with a static port, each instance would need its own node
+			return "give " + s.task.label + " a static port, and use ${node.address}" + where
+		}
+		i = s.portIndex(to, line)
+		p := &s.ports[i]
+		p.static = s.freeStaticPort(to)
+		p.note = "port " + p.static + " is published on the node, so that other tasks can connect to it"
+		s.compose.warn(s.task.origin, s.path, p.note, "use a firewall to restrict access")
+	}
+	return "use port " + s.ports[i].static + " at ${node.address}" + where
+}
+
+// freeStaticPort returns the preferred port, or another one if it is taken or reserved for dynamic ports.
+func (c *compose) freeStaticPort(preferred int) string {
+	taken := map[string]bool{}
+	for _, s := range c.services {
+		for _, p := range s.ports {
+			taken[p.static] = true
+			taken[p.byDefault] = true
 		}
 	}
+	n := preferred
+	for next := 10000 + preferred%10000; isDynamic(n) || taken[strconv.Itoa(n)]; next++ {
+		n = next
+	}
+	return strconv.Itoa(n)
+}
+
+// portAfter returns the port that follows a host name in a string, or 0 if there is none.
+func portAfter(text, name string) int {
+	for _, m := range regexp.MustCompile(`([\w.-]+):(\d+)`).FindAllStringSubmatch(text, -1) {
+		if port, err := strconv.ParseUint(m[2], 10, 16); m[1] == name && err == nil {
+			return int(port)
+		}
+	}
+	return 0
+}
+
+// defaultPort returns the port that clients of a well-known image use by default, or 0 for other images.
+func (s *service) defaultPort() int {
+	name, _, _ := strings.Cut(path.Base(s.task.text("image")), ":")
+	return map[string]int{
+		"postgres": 5432, "mysql": 3306, "mariadb": 3306, "redis": 6379, "valkey": 6379, "mongo": 27017,
+		"rabbitmq": 5672, "memcached": 11211,
+	}[name]
 }
 
 // hostNames returns the names by which other containers can reach a service in Compose.

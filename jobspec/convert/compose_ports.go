@@ -19,6 +19,8 @@ type port struct {
 	line   int
 	what   string // path in the source
 	note   string
+
+	byDefault string // default value of static, if that is a variable
 }
 
 // readPorts reads [address:][published:]target[/protocol] with ranges, or the long form.
@@ -101,6 +103,7 @@ func (s *service) addPorts(target *tree, published, what, name, host string) {
 	if last == first && strings.Contains(published, "$") { // a single port can be a variable
 		if n, ok := s.number(&tree{kind: target.kind, tag: "!!str", text: published, line: target.line}, what); ok {
 			p.static, p.to = n, first
+			p.byDefault, _ = s.resolved(published, 0)
 			s.ports = append(s.ports, p)
 			return
 		}

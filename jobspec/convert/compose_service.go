@@ -66,8 +66,6 @@ func (s *service) read() {
 		image := s.task.attr("image", placeholder(s.jobName(), s.name), s.task.origin)
 		s.annotate(image, s.task.origin, "image", "the image is missing", writeImage)
 	}
-	s.writePorts()
-	s.findHostNames()
 	if r := s.task.find("resources"); r == nil || r.find("memory") == nil {
 		s.task.ensure("resources", s.task.origin).note("memory: the default limit is 128 MiB")
 		s.unlimited = append(s.unlimited, s.task.label)

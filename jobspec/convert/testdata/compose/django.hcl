@@ -32,7 +32,11 @@ job "django-shop" {
 
     # external files are not read; copy the variables from .env to env, and use sensitive variables for secrets
     env {
-      DATABASE_URL           = "postgres://shop:${var.POSTGRES_PASSWORD}@db:5432/shop"
+      # Cube does not resolve the service name db; use port 5432 at ${node.address} if both tasks run on the same
+      # node, or else the address of the node that runs db
+      DATABASE_URL = "postgres://shop:${var.POSTGRES_PASSWORD}@db:5432/shop"
+      # Cube does not resolve the service name cache; use port 6379 at ${node.address} if both tasks run on the same
+      # node, or else the address of the node that runs cache
       REDIS_URL              = "redis://cache:6379/0"
       DJANGO_SETTINGS_MODULE = "shop.settings"
     }
@@ -65,8 +69,12 @@ job "django-shop" {
 
     # external files are not read; copy the variables from .env to env, and use sensitive variables for secrets
     env {
-      C_FORCE_ROOT           = "true"
-      DATABASE_URL           = "postgres://shop:${var.POSTGRES_PASSWORD}@db:5432/shop"
+      C_FORCE_ROOT = "true"
+      # Cube does not resolve the service name db; use port 5432 at ${node.address} if both tasks run on the same
+      # node, or else the address of the node that runs db
+      DATABASE_URL = "postgres://shop:${var.POSTGRES_PASSWORD}@db:5432/shop"
+      # Cube does not resolve the service name cache; use port 6379 at ${node.address} if both tasks run on the same
+      # node, or else the address of the node that runs cache
       REDIS_URL              = "redis://cache:6379/0"
       DJANGO_SETTINGS_MODULE = "shop.settings"
     }
@@ -80,8 +88,10 @@ job "django-shop" {
   task "db" {
     image = "postgres:17"
 
+    # port 5432 is published on the node, so that other tasks can connect to it
     port "postgres" {
-      to = 5432
+      static = 5432
+      to     = 5432
     }
 
     env {
@@ -111,8 +121,10 @@ job "django-shop" {
     command = "redis-server"
     args    = ["--save", "", "--appendonly", "no"]
 
+    # port 6379 is published on the node, so that other tasks can connect to it
     port "redis" {
-      to = 6379
+      static = 6379
+      to     = 6379
     }
 
     # memory: the default limit is 128 MiB
@@ -131,7 +143,11 @@ job "django-shop-migrate" {
 
     # external files are not read; copy the variables from .env to env, and use sensitive variables for secrets
     env {
-      DATABASE_URL           = "postgres://shop:${var.POSTGRES_PASSWORD}@db:5432/shop"
+      # Cube does not resolve the service name db; use port 5432 at ${node.address} if both tasks run on the same
+      # node, or else the address of the node that runs db
+      DATABASE_URL = "postgres://shop:${var.POSTGRES_PASSWORD}@db:5432/shop"
+      # Cube does not resolve the service name cache; use port 6379 at ${node.address} if both tasks run on the same
+      # node, or else the address of the node that runs cache
       REDIS_URL              = "redis://cache:6379/0"
       DJANGO_SETTINGS_MODULE = "shop.settings"
     }

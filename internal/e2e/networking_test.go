@@ -1,0 +1,85 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+)
+
+const shopCompose = `
+name: shop
+services:
+  db:
+    image: cube/hello:1
+    command: ["-listen", ":15432"]
+  web:
+    image: cube/hello:1
+    command: ["-get", "http://db:15432/"]
+    depends_on: [db]
+`
+
+// TestTasksReachEachOther follows the converter's advice, which is also that of networking.md, and runs the same file
+// with -dev and on a node with a normal address.
+func TestTasksReachEachOther(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "shop.hcl")
+	run(t, "", "task", "convert", "-o", file, write(t, "compose.yml", shopCompose))
+	converted, err := os.ReadFile(file)
+	advice := regexp.MustCompile(`#.* use port (\d+) at (\S+)`).FindSubmatch(converted)
+	if err != nil || advice == nil {
+		t.Fatalf("no advice in the converted file: %v\n%s", err, converted)
+	}
+	address := fmt.Sprintf("%s:%s", advice[2], advice[1])
+	file = write(t, "shop.hcl", strings.ReplaceAll(string(converted), "db:15432", address))
+	check := func(f *fleet) {
+		f.does("task", "run", "-detach", file)
+		f.comesToSay(2*time.Minute, "shop/db[0]", "task", "logs", "shop/web")
+	}
+	t.Run("dev", func(t *testing.T) {
+		t.Setenv("TMPDIR", t.TempDir())
+		check(newAlone(t, "127.0.122.1", "-dev"))
+	})
+	t.Run("normal address", func(t *testing.T) {
+		// This network only provides an address that isn't loopback, without listening on the machine's real one.
+		id := strings.TrimSpace(docker(t, "network", "create", fmt.Sprint("cube-test-", os.Getpid())))
+		t.Cleanup(func() { docker(t, "network", "rm", id) })
+		address := strings.TrimSpace(docker(t, "network", "inspect", "-f", "{{(index .IPAM.Config 0).Gateway}}", id))
+		check(newAlone(t, address, "-http", address+":5555"))
+	})
+}
+
+// TestLoopbackNodesShareAMachine publishes the same port on two nodes, and connects to both from each.
+func TestLoopbackNodesShareAMachine(t *testing.T) {
+	f := newAlone(t, "127.0.122.2")
+	f.join("n2", "127.0.122.3")
+	aliases := map[string]string{"n1": "244.122.2.1", "n2": "244.122.3.1"}
+	for node, alias := range aliases {
+		f.says(0, "(from containers: "+alias+")", "node", "status", node)
+		f.does("task", "run", write(t, "db.hcl", fmt.Sprintf(`task "db-%s" {
+			image = "cube/hello:1"
+			port "http" { static = 15432 }
+			update { min_healthy_time = "1ms" }
+			constraint {
+				attribute = "node.name"
+				value     = %[1]q
+			}
+		}`, node)))
+	}
+	for _, c := range f.running() {
+		for node, alias := range aliases {
+			out := docker(t, "exec", c.ID, "/hello", "-listen", "none", "-exit-after", "0s", "-get",
+				"http://"+alias+":15432/")
+			if !strings.Contains(out, "db-"+node) {
+				t.Errorf("%s responds with %q, want db-%s", alias, out, node)
+			}
+		}
+		for line := range strings.Lines(docker(t, "port", c.ID)) {
+			if !strings.Contains(line, "-> 127.0.122.") && !strings.Contains(line, "-> 244.122.") {
+				t.Errorf("a port is published on another address: %s", line)
+			}
+		}
+	}
+}
