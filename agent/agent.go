@@ -153,6 +153,7 @@ func (a *Agent) newClient() error {
 			Volumes: volume.New(filepath.Join(dir, "volumes"), volumes),
 		},
 		NewIdentity: a.cfg.Client.NewIdentity, Dev: a.cfg.Dev, NewDrivers: drivers,
+		KeepImages: a.cfg.Client.KeepImages, Tuning: client.Tuning{ImageGC: a.cfg.Client.ImageGCInterval},
 		Connect: Connector(a.cfg.Network, &a.sessions, func() http.Handler { return rest.NewWorkerHandler(a.client) }),
 		Servers: a.servers, ServersChanged: a.membersChanged.Wait, DecodeJob: rest.DecodeJob,
 		Logger: a.logger.Named("client"),

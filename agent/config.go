@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"time"
 
 	"cube/agent/server"
 	"cube/api"
@@ -68,6 +69,9 @@ type ClientConfig struct {
 	NewIdentity bool           // register as a new node, for example if the data directory was copied
 	RawExec     bool           // enable the raw_exec driver, which runs instances without isolation
 	Drivers     DriverFactory  // defaults to docker, plus raw_exec if enabled
+
+	KeepImages      bool          // never remove images
+	ImageGCInterval time.Duration // see client.Tuning.ImageGC
 }
 
 // DevConfig returns the configuration for `cube agent -dev`.

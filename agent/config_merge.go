@@ -106,6 +106,7 @@ func (c *Config) merge(path string, f *configFile) error {
 			}
 			c.Client.Reserved = api.Resources{CPU: int64(r.CPU * 1000), Memory: r.Memory, Disk: r.Disk}
 		}
+		return s.ImageGC.apply(&c.Client, path)
 	}
 	return nil
 }
@@ -125,5 +126,21 @@ func setDuration(to *time.Duration, from *string, path, key string) error {
 		return fmt.Errorf("%s: %s must be a positive duration such as 30s, got %q", path, key, *from)
 	}
 	*to = d
+	return nil
+}
+
+func (f *imageGCFile) apply(c *ClientConfig, path string) error {
+	if f == nil {
+		return nil
+	}
+	if f.Enabled != nil {
+		c.KeepImages = !*f.Enabled
+	}
+	if err := setDuration(&c.ImageGCInterval, f.Interval, path, "client.image_gc.interval"); err != nil {
+		return err
+	}
+	if f.Interval != nil && c.ImageGCInterval < time.Second {
+		return fmt.Errorf("%s: client.image_gc.interval must be at least 1s, got %q", path, *f.Interval)
+	}
 	return nil
 }

@@ -58,6 +58,12 @@ type clientFile struct {
 	Reserved *reservedFile     `hcl:"reserved,block"`
 	Devices  []deviceFile      `hcl:"device,block"`
 	Volumes  []volumeFile      `hcl:"volume,block"`
+	ImageGC  *imageGCFile      `hcl:"image_gc,block"`
+}
+
+type imageGCFile struct {
+	Enabled  *bool   `hcl:"enabled"`
+	Interval *string `hcl:"interval"`
 }
 
 // deviceFile is the HCL form of device.Block.

@@ -20,6 +20,9 @@ type Dispatcher interface {
 	// and lists them in the response. If a report only contains the node's load, nothing is committed and Report
 	// returns immediately.
 	Report(ctx context.Context, r *Report) (*ReportAnswer, error)
+	// NeededImages returns those of the images that a kept version of any job refers to. It returns CodeUnavailable if
+	// the server's state may be out of date.
+	NeededImages(ctx context.Context, q *ImageQuery) (*ImageAnswer, error)
 }
 
 // Registration announces a node. A node sends it when the agent starts, after each reconnect, when its properties

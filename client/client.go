@@ -142,6 +142,9 @@ func (c *Client) Run(ctx context.Context) (err error) {
 	}
 	var watching sync.WaitGroup
 	watching.Go(func() { c.watchNode(ctx) })
+	if !c.cfg.KeepImages && !c.cfg.Ephemeral {
+		watching.Go(func() { c.collectImages(ctx) })
+	}
 	c.link.run(ctx)
 	watching.Wait()
 	return nil

@@ -33,6 +33,8 @@ type Config struct {
 	Dev bool
 	// Ephemeral keeps all state in memory. Simulations use it to run many nodes in one process.
 	Ephemeral bool
+	// KeepImages disables the removal of unneeded images.
+	KeepImages bool
 
 	// NewDrivers creates the drivers. On a new node, it is called twice: first with an empty ClusterID, only to
 	// fingerprint the drivers, and again once registration has provided the cluster ID.
@@ -69,6 +71,9 @@ type Tuning struct {
 	// Fingerprint is how often healthy drivers are checked. The default is 30 seconds. Unhealthy drivers are checked
 	// six times as often.
 	Fingerprint time.Duration
+	// ImageGC is how often the client asks a server whether its unused images are still needed. The default is 5
+	// minutes, so 5,000 nodes send at most 17 queries per second.
+	ImageGC time.Duration
 }
 
 func (t Tuning) withDefaults() Tuning {
@@ -83,6 +88,9 @@ func (t Tuning) withDefaults() Tuning {
 	}
 	if t.Fingerprint <= 0 {
 		t.Fingerprint = 30 * time.Second
+	}
+	if t.ImageGC <= 0 {
+		t.ImageGC = 5 * time.Minute
 	}
 	return t
 }

@@ -112,7 +112,7 @@ func configure(
 		}
 		return n.Attribute(name)
 	}}
-	image := i.text(t.Image) // the engine pulls it from outside the container
+	images := imagesOf(t, a.Part == "", &i) // the engine pulls them from outside the container
 	address = nodeAddress(n, t.Driver)
 	devices, err := driverDevices(a, n)
 	if err != nil {
@@ -127,8 +127,8 @@ func configure(
 	}
 	c := &driver.Config{
 		Owner: o, Key: a.key(), ID: id, Job: a.Job, Task: a.Task, Slot: a.Slot, Version: a.Version,
-		Image: image, Command: i.text(t.Command), Args: i.list(t.Args), User: i.text(t.User),
-		WorkDir: i.text(t.WorkDir),
+		Image: images[0].Name, Command: i.text(t.Command), Args: i.list(t.Args), User: i.text(t.User),
+		WorkDir: i.text(t.WorkDir), Images: images,
 		Network: driver.Network{Address: n.Address, Alias: n.LoopbackAlias(), Ports: a.Ports},
 		Devices: devices, Volumes: volumes, Resources: t.Resources, Dir: dir,
 		Env: make(map[string]string, len(env)+len(t.Env)),
@@ -146,6 +146,18 @@ func configure(
 			"}, ${"))
 	}
 	return c, nil
+}
+
+// imagesOf returns the images that an instance requires, starting with its own; see driver.Config.Images.
+func imagesOf(t *api.Task, main bool, i *interpolator) []driver.ImageUse {
+	images := []driver.ImageUse{{Name: i.text(t.Image), Written: t.Image}}
+	for n := range t.Parts {
+		if p := &t.Parts[n]; main && p.Kind != api.KindPrestart { // prestarts have already run
+			images = append(images,
+				driver.ImageUse{Name: i.text(p.Image), Written: p.Image, Part: string(p.Kind) + " " + p.Name})
+		}
+	}
+	return images
 }
 
 // mountAllocationDir returns the mounts for the ephemeral disk and the payload. It also adds environment variables that

@@ -376,3 +376,7 @@ func (c *memConn) Report(ctx context.Context, r *api.Report) (*api.ReportAnswer,
 	}
 	return a, nil
 }
+
+func (c *memConn) NeededImages(context.Context, *api.ImageQuery) (*api.ImageAnswer, error) {
+	return &api.ImageAnswer{}, nil
+}

@@ -95,6 +95,25 @@ func (a *allocation) syncHooks(p *policy, now time.Time, mayStart bool) {
 		a.finishCleanup()
 	}
 	a.reportHookProgress()
+	a.reportMissingImage()
+}
+
+// reportMissingImage tells the servers while a sidecar can't pull its image, so that a deployment doesn't wait for it.
+// This can happen after the main instance has started if the sidecar sets force_pull.
+func (a *allocation) reportMissingImage() {
+	if a.Stage != stageRunning {
+		return
+	}
+	missing := slices.ContainsFunc(a.Hooks, func(h allocation) bool {
+		return a.currentHook(&h) && h.Status.Failure == api.FailureImage
+	})
+	a.setStatus(func(s *api.AllocationStatus) {
+		if missing {
+			s.Failure = api.FailureImage
+		} else if s.Failure == api.FailureImage {
+			s.Failure = api.FailureNone
+		}
+	})
 }
 
 // applyHookFailures restarts or stops the allocation if a hook of the current run has failed permanently.

@@ -58,6 +58,7 @@ type Server struct {
 	reads        *verifier
 	parseLimiter *parseLimiter
 	specs        *specCache
+	images       *imageIndex
 	metrics      *counters
 
 	leaving   chan struct{} // closed when Leave has succeeded
@@ -99,6 +100,7 @@ func New(cfg Config) (*Server, error) {
 	s.journal = newJournal(defaultJournalLimits(), s.machine.Snapshot)
 	s.machine.Observe(s.journal)
 	s.roster = members.NewRoster(cfg.Membership.Members(), s.registry.Probe)
+	s.images = newImageIndex()
 	s.specs = newSpecCache(cfg.EncodeJob)
 	s.stream = raftnode.NewStream(cfg.Advertise, s.dialRaft)
 	s.peers = newPeers(s.dialServer)

@@ -28,6 +28,7 @@ func NewRPCHandler(d api.Dispatcher, p api.Peer, sender senderFunc) CallFunc {
 	serve(methods, registerMethod(), fromNode(sender, registering, d.Register))
 	serve(methods, pollMethod(), fromNode(sender, func(in *api.PollRequest) string { return in.Node }, d.Poll))
 	serve(methods, reportMethod(), fromNode(sender, func(in *api.Report) string { return in.Node }, d.Report))
+	serve(methods, imagesMethod(), fromNode(sender, func(in *api.ImageQuery) string { return in.Node }, d.NeededImages))
 	serve(methods, sessionsMethod(), fromServer(sender, p.Sessions))
 	serve(methods, enrollMethod(), fromServer(sender, p.Enroll))
 	serve(methods, deliverMethod(), fromServer(sender, p.Deliver))
@@ -79,6 +80,11 @@ func enrollMethod() method[api.Registration, api.RegistrationAnswer] {
 func sessionsMethod() method[api.SessionReport, api.SessionAnswer] {
 	return method[api.SessionReport, api.SessionAnswer]{
 		"sessions", jsonCoder[api.SessionReport](), jsonCoder[api.SessionAnswer]()}
+}
+
+func imagesMethod() method[api.ImageQuery, api.ImageAnswer] {
+	return method[api.ImageQuery, api.ImageAnswer]{
+		"images", jsonCoder[api.ImageQuery](), jsonCoder[api.ImageAnswer]()}
 }
 
 func pollMethod() method[api.PollRequest, api.PollAnswer] {
@@ -176,6 +182,10 @@ func (d dispatcher) Poll(ctx context.Context, r *api.PollRequest) (*api.PollAnsw
 
 func (d dispatcher) Report(ctx context.Context, r *api.Report) (*api.ReportAnswer, error) {
 	return reportMethod().call(ctx, d.call, r)
+}
+
+func (d dispatcher) NeededImages(ctx context.Context, q *api.ImageQuery) (*api.ImageAnswer, error) {
+	return imagesMethod().call(ctx, d.call, q)
 }
 
 // peer implements api.Peer over a session.

@@ -106,6 +106,10 @@ func (m machines) Poll(_ context.Context, r *api.PollRequest) (*api.PollAnswer, 
 func (m machines) Report(_ context.Context, r *api.Report) (*api.ReportAnswer, error) {
 	return &api.ReportAnswer{Index: r.Statuses[0].Seq}, m.failing
 }
+
+func (m machines) NeededImages(context.Context, *api.ImageQuery) (*api.ImageAnswer, error) {
+	return &api.ImageAnswer{}, nil
+}
 func (m machines) Sessions(_ context.Context, r *api.SessionReport) (*api.SessionAnswer, error) {
 	return &api.SessionAnswer{Share: float64(len(r.Up)) / 2}, m.failing
 }

@@ -52,6 +52,9 @@ type Config struct {
 	Resources api.Resources
 	Options   map[string]any // the task's config block, already validated by CheckOptions
 	Dir       string         // the allocation's directory on the node, which already exists
+	// Images must be on the node before the instance starts. In addition to Image, a main instance lists the images of
+	// its sidecars and poststops, so that a missing one fails the deployment immediately.
+	Images []ImageUse
 }
 
 // Network describes how an instance can be reached.

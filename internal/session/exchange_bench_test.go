@@ -31,6 +31,10 @@ func (s *stub) Poll(ctx context.Context, r *api.PollRequest) (*api.PollAnswer, e
 func (s *stub) Report(ctx context.Context, r *api.Report) (*api.ReportAnswer, error) {
 	return &api.ReportAnswer{Index: 12345, Spacing: time.Second}, nil
 }
+
+func (s *stub) NeededImages(context.Context, *api.ImageQuery) (*api.ImageAnswer, error) {
+	return &api.ImageAnswer{}, nil
+}
 func (s *stub) Sessions(context.Context, *api.SessionReport) (*api.SessionAnswer, error) {
 	return &api.SessionAnswer{}, nil
 }

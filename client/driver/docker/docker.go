@@ -1,7 +1,7 @@
 // Package docker runs instances as containers of a Docker engine. It is the only package that uses the Docker SDK.
 //
-// The engine is the source of truth. Labels tie a container to its instance, and the driver keeps no state between
-// calls.
+// The engine is the source of truth. Labels tie a container to its instance, so the driver only has to remember which
+// images it has pulled.
 package docker
 
 import (
@@ -39,7 +39,7 @@ const (
 // Config configures New.
 type Config struct {
 	Owner   driver.Owner
-	DataDir string // contains links to the directories with saved output; must not be shared with another driver
+	DataDir string // for links to saved output and the list of pulled images; must not be shared with another driver
 	Logger  hclog.Logger
 }
 
@@ -51,6 +51,7 @@ type Driver struct {
 	archive *transcript.Archive
 	log     hclog.Logger
 	locks   driver.Locks
+	pulled  *pulledImages
 	alias   loopbackAlias
 
 	negotiating chan struct{} // held while negotiating the API version
@@ -88,6 +89,7 @@ func newDriver(c Config, e engine) (*Driver, error) {
 	}
 	return &Driver{
 		owner: c.Owner, text: api.NewIDText(c.Owner.ClusterID), engine: e, archive: archive, log: log,
+		pulled:      loadPulledImages(c.DataDir, log),
 		negotiating: make(chan struct{}, 1), call: callTimeout, pull: pullTimeout, sync: syncInterval,
 	}, nil
 }

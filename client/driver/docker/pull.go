@@ -22,12 +22,44 @@ import (
 // errStalled is the cancellation cause for a pull that has stopped making progress.
 var errStalled = errors.New("no progress")
 
+// ensureImages pulls the images that the engine doesn't have.
+func (d *Driver) ensureImages(ctx context.Context, images []driver.ImageUse, progress driver.Progress) error {
+	for _, use := range images {
+		if use.Part == "" && use.Name == use.Written {
+			continue // saves a request in the common case: create pulls the image if necessary
+		}
+		i, err := d.inspectImage(ctx, use.Name)
+		if isNotFound(err) || errdefs.IsInvalidArgument(err) {
+			if err = d.pullImage(ctx, use.Name, progress); err == nil {
+				i, err = d.inspectImage(ctx, use.Name)
+			}
+		}
+		if err != nil && use.Part != "" {
+			return fmt.Errorf("%s: %w", use.Part, err)
+		} else if err != nil {
+			return err
+		}
+		d.pulled.addTemplate(i.ID, use)
+	}
+	return nil
+}
+
+func (d *Driver) inspectImage(ctx context.Context, name string) (image.InspectResponse, error) {
+	ctx, cancel := d.withTimeout(ctx)
+	defer cancel()
+	return d.engine.ImageInspect(ctx, name)
+}
+
 // pullImage pulls an image. It fails if there is no progress for pullTimeout. A pull that is slow but makes progress
 // can take as long as it needs.
 func (d *Driver) pullImage(ctx context.Context, name string, progress driver.Progress) error {
 	named, err := reference.ParseNormalizedNamed(name)
 	if err != nil {
 		return startFailed(true, fmt.Errorf("invalid image name %q: %w", name, err)).err
+	}
+	before, err := d.listImages(ctx)
+	if err != nil {
+		return startFailed(false, err).err
 	}
 	stream, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -47,6 +79,7 @@ func (d *Driver) pullImage(ctx context.Context, name string, progress driver.Pro
 	})
 	switch {
 	case err == nil:
+		d.recordPull(context.WithoutCancel(ctx), name, before)
 		return nil
 	case ctx.Err() != nil:
 		return fmt.Errorf("failed to pull %s: %w", name, ctx.Err())

@@ -77,6 +77,9 @@ func (d *Driver) start(ctx context.Context, c *driver.Config, progress driver.Pr
 			return startResult{err: err}
 		}
 	}
+	if err := d.ensureImages(ctx, c.Images, progress); err != nil {
+		return startResult{err: err}
+	}
 	if err := d.ensureAlias(ctx, c.Alias); err != nil {
 		c = d.withoutAlias(c, err)
 	}

@@ -1,0 +1,86 @@
+package server
+
+import (
+	"context"
+	"time"
+
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/signal"
+)
+
+// NeededImages implements api.Dispatcher. Every server answers from its own state.
+func (s *Server) NeededImages(ctx context.Context, q *api.ImageQuery) (*api.ImageAnswer, error) {
+	snapshot := s.machine.Snapshot()
+	if _, _, known := s.LeaderInfo(); !known || snapshot.Epoch() != q.Epoch || snapshot.Index() < q.Index {
+		return nil, api.Errorf(api.CodeUnavailable, "the state of server %s may be out of date", s.cfg.Name)
+	}
+	images, err := s.images.get(ctx, s.machine)
+	if err != nil {
+		return nil, err
+	}
+	answer := &api.ImageAnswer{}
+	for _, name := range q.Images {
+		if images[name] {
+			answer.Needed = append(answer.Needed, name)
+		}
+	}
+	return answer, nil
+}
+
+// Building the index reads every kept version. Queries therefore wait for each other and share a build, which limits
+// the cost to about 1% of a core, whatever the number of nodes.
+const (
+	imagePauseFactor = 100
+	maxImagePause    = 10 * time.Second // well below the time that nodes wait for an answer
+)
+
+// imageIndex caches the images of all kept job versions.
+type imageIndex struct {
+	lock      chan struct{} // guards the fields below
+	images    map[string]bool
+	epoch     uint32
+	index     uint64
+	nextBuild time.Time
+}
+
+func newImageIndex() *imageIndex { return &imageIndex{lock: make(chan struct{}, 1)} }
+
+// get returns the images of the current state or a later one. The caller must not modify the result.
+func (x *imageIndex) get(ctx context.Context, machine *fsm.Machine) (map[string]bool, error) {
+	snapshot := machine.Snapshot()
+	select {
+	case x.lock <- struct{}{}:
+		defer func() { <-x.lock }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	if x.epoch == snapshot.Epoch() && x.index >= snapshot.Index() {
+		return x.images, nil
+	}
+	if !signal.Pause(ctx, time.Until(x.nextBuild)) {
+		return nil, ctx.Err()
+	}
+	began := time.Now()
+	snapshot = machine.Snapshot()
+	x.images = keptImages(snapshot)
+	x.epoch, x.index = snapshot.Epoch(), snapshot.Index()
+	x.nextBuild = time.Now().Add(min(imagePauseFactor*time.Since(began), maxImagePause))
+	return x.images, nil
+}
+
+// keptImages includes stopped jobs, because they can be reverted too.
+func keptImages(snapshot *fsm.Snapshot) map[string]bool {
+	images := map[string]bool{}
+	for job := range snapshot.Jobs() {
+		for _, version := range snapshot.Versions(job.Name) {
+			for _, t := range version.Tasks {
+				images[api.CanonicalImage(t.Image)] = true
+				for i := range t.Parts {
+					images[api.CanonicalImage(t.Parts[i].Image)] = true
+				}
+			}
+		}
+	}
+	return images
+}

@@ -1,0 +1,114 @@
+package docker
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"github.com/hashicorp/go-hclog"
+
+	"cube/api"
+	"cube/client/driver"
+)
+
+// pulledImages records which images the driver has added to the engine. It needs a file, because an existing image
+// can't be labeled. If the file is lost, the images stay on the machine. Its methods are safe for concurrent use.
+type pulledImages struct {
+	path string
+	log  hclog.Logger
+
+	mu     sync.Mutex
+	images map[string]pulledImage // by ID; the slices are only appended to
+}
+
+type pulledImage struct {
+	Names []string // canonical names that the driver has added
+	// Templates are uses with runtime variables. The servers only know these images by their written names.
+	Templates []driver.ImageUse `json:",omitempty"`
+}
+
+func loadPulledImages(dir string, log hclog.Logger) *pulledImages {
+	p := &pulledImages{path: filepath.Join(dir, "images.json"), log: log}
+	text, err := os.ReadFile(p.path)
+	if err == nil {
+		err = json.Unmarshal(text, &p.images)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		log.Warn("failed to read the list of pulled images; they won't be removed", "file", p.path, "error", err)
+	}
+	if err != nil || p.images == nil {
+		p.images = map[string]pulledImage{}
+	}
+	return p
+}
+
+// recordPull records a successful pull. before contains the engine's images from before the pull. Images and names that
+// were already there still belong to whoever added them.
+func (d *Driver) recordPull(ctx context.Context, name string, before map[string]imageNames) {
+	i, err := d.inspectImage(ctx, name)
+	if err != nil {
+		d.log.Warn("failed to inspect a pulled image; it won't be removed", "image", name, "error", err)
+		return
+	}
+	p := d.pulled
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	record, ours := p.images[i.ID]
+	if _, existed := before[i.ID]; existed && !ours {
+		return
+	}
+	name = api.CanonicalImage(name)
+	foreign := false
+	for id, names := range before {
+		foreign = foreign || slices.Contains(names.tags, name) && !slices.Contains(p.images[id].Names, name)
+	}
+	if !foreign && !slices.Contains(record.Names, name) {
+		record.Names = append(record.Names, name)
+	}
+	p.images[i.ID] = record
+	p.save()
+}
+
+// addTemplate records that a name with runtime variables has selected an image.
+func (p *pulledImages) addTemplate(id string, use driver.ImageUse) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if record, ours := p.images[id]; ours && use.Name != use.Written && !slices.Contains(record.Templates, use) {
+		record.Templates = append(record.Templates, use)
+		p.images[id] = record
+		p.save()
+	}
+}
+
+func (p *pulledImages) forget(id string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.images, id)
+	p.save()
+}
+
+func (p *pulledImages) all() map[string]pulledImage {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return maps.Clone(p.images)
+}
+
+// save requires p.mu. Errors are only logged, because images must still be removed when the disk is full.
+func (p *pulledImages) save() {
+	text, err := json.Marshal(p.images)
+	if err == nil {
+		err = os.WriteFile(p.path+".new", text, 0o600)
+	}
+	if err == nil {
+		err = os.Rename(p.path+".new", p.path)
+	}
+	if err != nil {
+		p.log.Warn("failed to save the list of pulled images", "error", err)
+	}
+}

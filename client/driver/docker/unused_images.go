@@ -1,0 +1,128 @@
+package docker
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/image"
+
+	"cube/api"
+	"cube/client/driver"
+)
+
+var _ driver.ImageStore = (*Driver)(nil)
+
+// imageNames contains the canonical names that currently refer to an image.
+type imageNames struct{ tags, digests []string }
+
+// listImages returns the engine's images by ID.
+func (d *Driver) listImages(ctx context.Context) (map[string]imageNames, error) {
+	ctx, cancel := d.withTimeout(ctx)
+	defer cancel()
+	all, err := d.engine.ImageList(ctx, image.ListOptions{All: true})
+	if err != nil {
+		return nil, fmt.Errorf("failed to list images: %s", d.reason(err))
+	}
+	images := map[string]imageNames{}
+	for _, i := range all {
+		images[i.ID] = imageNames{canonical(i.RepoTags), canonical(i.RepoDigests)}
+	}
+	return images, nil
+}
+
+func canonical(names []string) (out []string) {
+	for _, name := range names {
+		if !strings.HasPrefix(name, "<none>") {
+			out = append(out, api.CanonicalImage(name))
+		}
+	}
+	return out
+}
+
+// UnusedImages implements driver.ImageStore. An image is in use if any container on the engine was created from it, or
+// if it has a tag that the driver didn't add.
+//
+// The driver gives up an image for good when it sees that another cluster uses it, because it can't know how long that
+// cluster needs the image for reverts.
+func (d *Driver) UnusedImages(ctx context.Context) ([]driver.Image, error) {
+	pulled := d.pulled.all()
+	if len(pulled) == 0 {
+		return nil, nil
+	}
+	if err := d.negotiate(ctx); err != nil {
+		return nil, err
+	}
+	images, err := d.listImages(ctx)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := d.withTimeout(ctx)
+	defer cancel()
+	containers, err := d.engine.ContainerList(ctx, container.ListOptions{All: true})
+	if err != nil {
+		return nil, fmt.Errorf("failed to list containers: %s", d.reason(err))
+	}
+	used, shared := map[string]bool{}, map[string]bool{}
+	for _, c := range containers {
+		used[c.ImageID] = true
+		if cluster := c.Labels[labelCluster]; cluster != "" && cluster != d.owner.ClusterID {
+			shared[c.ImageID] = true
+		}
+	}
+	var unused []driver.Image
+	for id, record := range pulled {
+		names, exists := images[id]
+		foreign := func(tag string) bool { return !slices.Contains(record.Names, tag) }
+		if !exists || shared[id] {
+			d.pulled.forget(id)
+		} else if !used[id] && !slices.ContainsFunc(names.tags, foreign) {
+			unused = append(unused, driver.Image{ID: id, Names: record.namesInJobs(id, names)})
+		}
+	}
+	return unused, nil
+}
+
+// namesInJobs returns the names by which jobs can refer to the image. A tag that has moved to a newer image is not
+// among them, because a revert would get the newer image too.
+func (p pulledImage) namesInJobs(id string, current imageNames) []string {
+	names := slices.Concat(current.tags, current.digests, []string{id})
+	for _, use := range p.Templates {
+		if slices.Contains(names, api.CanonicalImage(use.Name)) {
+			names = append(names, api.CanonicalImage(use.Written))
+		}
+	}
+	return names
+}
+
+// RemoveImage implements driver.ImageStore. It never uses force, so the engine refuses if a container has just been
+// created from the image.
+func (d *Driver) RemoveImage(ctx context.Context, id string) error {
+	unused, err := d.UnusedImages(ctx)
+	if err != nil || !slices.ContainsFunc(unused, func(i driver.Image) bool { return i.ID == id }) {
+		return err
+	}
+	i, err := d.inspectImage(ctx, id)
+	if err != nil {
+		return fmt.Errorf("failed to inspect the image: %s", d.reason(err))
+	}
+	var names []string
+	if len(i.RepoTags) > 1 || len(i.RepoDigests) > 1 { // the engine only removes such an image name by name
+		names = slices.Concat(i.RepoTags, i.RepoDigests)
+	}
+	ctx, cancel := d.withTimeout(ctx)
+	defer cancel()
+	for _, name := range append(names, id) {
+		_, err := d.engine.ImageRemove(ctx, name, image.RemoveOptions{})
+		if err != nil && hasText(err, "dependent child images") {
+			return nil // an image was built from this one, so it is still in use
+		} else if err != nil && !isNotFound(err) {
+			return fmt.Errorf("failed to remove %s: %s", name, d.reason(err))
+		}
+	}
+	d.pulled.forget(id)
+	d.log.Info("removed an unused image", "id", id, "tags", i.RepoTags)
+	return nil
+}

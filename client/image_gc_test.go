@@ -1,0 +1,75 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"cube/api"
+	"cube/client/driver"
+)
+
+// oneImage is a driver with one unused image.
+type oneImage struct {
+	driver.Driver
+	removed *atomic.Bool
+}
+
+func (oneImage) UnusedImages(context.Context) ([]driver.Image, error) {
+	return []driver.Image{{ID: "1", Names: []string{"web:1"}}}, nil
+}
+
+func (d oneImage) RemoveImage(context.Context, string) error {
+	d.removed.Store(true)
+	return nil
+}
+
+// staleConn is a session whose server refuses image queries while stale is set.
+type staleConn struct {
+	Conn
+	stale *atomic.Bool
+}
+
+func (c staleConn) NeededImages(ctx context.Context, q *api.ImageQuery) (*api.ImageAnswer, error) {
+	if c.stale.Load() {
+		return nil, errors.New("no leader")
+	}
+	return c.Conn.NeededImages(ctx, q)
+}
+
+func TestImagesAreKeptWithoutAnswer(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		var removed, stale, unreachable atomic.Bool
+		w.tune = func(c *Config) {
+			c.NewDrivers = func(o driver.Owner) ([]driver.Driver, error) {
+				return []driver.Driver{oneImage{w.engine.Driver(o), &removed}}, nil
+			}
+			c.Connect = func(ctx context.Context, addr string, h Hello) (Conn, error) {
+				if unreachable.Load() {
+					return nil, errors.New("connection refused")
+				}
+				conn, err := w.s.connect(ctx, addr, h)
+				return staleConn{conn, &stale}, err
+			}
+		}
+		want := func(after time.Duration, want bool, when string) {
+			w.after(after)
+			if removed.Load() != want {
+				t.Errorf("%s: removed is %v, want %v", when, !want, want)
+			}
+		}
+		stale.Store(true)
+		w.up()
+		want(20*time.Minute, false, "without a leader")
+		w.down()
+		stale.Store(false)
+		unreachable.Store(true)
+		w.up()
+		want(20*time.Minute, false, "without servers")
+		unreachable.Store(false)
+		want(5*time.Minute-time.Second, false, "after one answer")
+		want(6*time.Minute, true, "after two answers")
+	})
+}
