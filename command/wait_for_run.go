@@ -114,6 +114,8 @@ func (c *runCondition) checkInstances(now time.Time) outcome {
 	case everyNode && desired == 0:
 		result = unmetOutcome(fmt.Sprintf("job %q version %d is not running on any node", c.name, c.version),
 			c.reasons("")...)
+	case ready >= desired && len(c.surplus()) > 0:
+		return outcome{}
 	case ready >= desired && c.untilDone:
 		return metOutcome("job %q is complete", c.name)
 	case ready >= desired:
@@ -180,6 +182,16 @@ func (c *runCondition) instances() []*api.Allocation {
 	})
 }
 
+// surplus returns the instances that the job no longer needs, but that have not stopped yet. They still use their ports
+// and volumes.
+func (c *runCondition) surplus() []*api.Allocation {
+	job := c.status.Job
+	return slices.DeleteFunc(slices.Clone(c.status.Allocations), func(a *api.Allocation) bool {
+		task := job.Task(a.Task)
+		return a.Phase.Terminal() || task != nil && a.Slot < job.Slots(task)
+	})
+}
+
 // isFailing reports whether an instance is unlikely to become healthy without intervention.
 func (c *runCondition) isFailing(a *api.Allocation, task *api.Task) bool {
 	switch {
@@ -239,6 +251,9 @@ func (c *runCondition) reasons(known string) []string {
 			out = append(out, printable(a.Name+": "+a.Message))
 			seen[a.Message] = true // report each distinct error only once
 		}
+	}
+	if n := len(c.surplus()); n > 0 {
+		out = append(out, "Still stopping: "+countOf(n, "instance"))
 	}
 	if n := c.outdated(); n > 0 {
 		out = append(out, "Still running an older version: "+countOf(n, "instance"))
@@ -305,6 +320,9 @@ func (c *runCondition) lines() []instanceLine {
 	for _, a := range c.instances() {
 		out = append(out, c.line(a))
 		placed[a.Name] = true
+	}
+	for _, a := range c.surplus() {
+		out = append(out, instanceLine{name: a.Name, id: a.ID, node: a.NodeName, phase: "stopping"})
 	}
 	for _, task := range c.status.Job.Tasks {
 		if c.status.Job.Type.EveryNode() {
