@@ -121,6 +121,7 @@ type Source struct {
 // JobSummary is an entry in a list of jobs.
 type JobSummary struct {
 	Name        string
+	Parent      string `json:",omitempty"` // the job that launched this one
 	Type        JobType
 	Priority    int
 	Version     uint64

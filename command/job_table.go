@@ -2,6 +2,7 @@ package command
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 
 	"cube/api"
@@ -28,4 +29,16 @@ func runningOf(j *api.JobSummary) string {
 		running += j.Counts.Complete
 	}
 	return fmt.Sprintf("%d/%d", running, j.Desired)
+}
+
+// withoutEarlierRuns omits the finished runs of periodic and parameterized jobs, except for the latest run of each.
+func withoutEarlierRuns(jobs []*api.JobSummary) []*api.JobSummary {
+	latest := map[string]uint64{}
+	for _, j := range jobs {
+		latest[j.Parent] = max(latest[j.Parent], j.CreateIndex)
+	}
+	return slices.DeleteFunc(slices.Clone(jobs), func(j *api.JobSummary) bool {
+		finished := j.Stopped || j.Status == api.JobComplete || j.Status == api.JobFailed
+		return j.Parent != "" && finished && j.CreateIndex < latest[j.Parent]
+	})
 }

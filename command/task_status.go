@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"strings"
 
@@ -10,6 +11,7 @@ import (
 
 func newTaskStatus(m *Meta) *command {
 	var read readFlags
+	var all bool
 	return &command{
 		meta: m, name: "task status", args: "[name]", max: 1, predict: predictJobs,
 		synopsis: "List jobs, or show one job and its instances",
@@ -22,7 +24,10 @@ If the cluster has no leader, the command shows the last known state and a warni
 		example: `
 $ cube task status
 $ cube task status web`,
-		flags: read.declare,
+		flags: func(f *flag.FlagSet) {
+			read.declare(f)
+			f.BoolVar(&all, "all", false, "Also list the earlier runs of periodic and parameterized jobs.")
+		},
 		run: func(ctx context.Context, s *session, args []string) error {
 			if err := read.check(); err != nil {
 				return err
@@ -41,7 +46,14 @@ $ cube task status web`,
 			if done, err := read.emit(s, jobs); done {
 				return err
 			}
-			printJobs(s, read.format(s), jobs)
+			shown := jobs
+			if !all {
+				shown = withoutEarlierRuns(jobs)
+			}
+			printJobs(s, read.format(s), shown)
+			if n := len(jobs) - len(shown); n > 0 {
+				s.print("\n" + s.style.paint(faint, countOf(n, "earlier run")+" not shown. Use -all") + "\n")
+			}
 			return nil
 		},
 	}

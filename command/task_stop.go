@@ -41,7 +41,7 @@ some instances did not stop in time.`,
 		example: "$ cube task stop web",
 		flags: func(f *flag.FlagSet) {
 			o.declare(f)
-			f.BoolVar(&o.purge, "purge", false, "Delete the job and its version history after it has stopped.")
+			f.BoolVar(&o.purge, "purge", false, "Also delete the job, its version history and its finished runs.")
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
 			if o.purge && o.detach {

@@ -152,6 +152,7 @@ func (s *Snapshot) Summary(name string) api.JobSummary {
 	t := s.counters(row.handle)
 	sum := api.JobSummary{Name: j.Name, Type: j.Type, Priority: j.Priority, Version: j.Version, Stopped: j.Stopped,
 		Healthy: int(t.healthy), SubmittedAt: j.SubmittedAt, CreateIndex: j.CreateIndex, ModifyIndex: j.ModifyIndex}
+	sum.Parent = j.Parent
 	sum.Desired = s.desired(j, &t)
 	sum.Counts = api.PhaseCounts{
 		Queued:  max(0, sum.Desired-int(t.occupied)),
