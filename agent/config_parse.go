@@ -80,6 +80,7 @@ type volumeFile struct {
 	Name     string `hcl:"name,label"`
 	Path     string `hcl:"path"`
 	ReadOnly bool   `hcl:"read_only,optional"`
+	Shared   bool   `hcl:"shared,optional"`
 }
 
 type reservedFile struct {

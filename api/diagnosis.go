@@ -31,6 +31,7 @@ type TaskDiagnosis struct {
 	// if there are no nodes.
 	Nearest   int
 	Limit     string           `json:",omitempty"` // describes which nodes have the task's volumes
+	Advice    Reason           `json:",omitempty"` // how to create, move or release these volumes
 	Instances []InstanceReason `json:",omitempty"`
 	More      int              `json:",omitempty"` // number of instances that are not listed
 }

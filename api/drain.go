@@ -102,6 +102,7 @@ type DrainStatus struct {
 	NodeName string
 	Drain    *Drain             // nil if the node was never drained, or the drain was cancelled
 	Left     []DrainingInstance // instances that still have to leave, sorted by name
+	Volumes  []*VolumeMove      `json:",omitempty"` // volumes that are being copied from the node
 }
 
 // DrainingInstance is an instance that still has to leave a node.
@@ -136,6 +137,9 @@ func (s *DrainStatus) Lines() []string {
 		if !slices.Contains(lines, left.Waits) {
 			lines = append(lines, left.Waits)
 		}
+	}
+	for _, m := range s.Volumes {
+		lines = append(lines, "volume "+m.Volume.Name+" is moving to "+m.ToName)
 	}
 	return lines
 }

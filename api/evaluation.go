@@ -36,6 +36,7 @@ const (
 	CauseRestart    = "job-restart" // a user restarted instances
 	CauseDeployment = "deployment"  // a deployment was promoted, paused, resumed or failed
 	CausePreempted  = "preempted"   // instances were preempted by a job with a higher priority
+	CauseVolumeMove = "volume-move" // instances were stopped, because their volume moves to another node
 	CauseLaunch     = "launch"      // a periodic or parameterized job launched the job
 	CauseRestore    = "restore"     // a snapshot was restored
 )

@@ -50,6 +50,7 @@ const (
 	FilterDevice        FilterKind = "device"        // type of device that the node must have
 	FilterFreeDevice    FilterKind = "free device"   // type of device that must be free
 	FilterVolume        FilterKind = "volume"        // volume that the node must offer
+	FilterVolumeData    FilterKind = "volume data"   // the node must have the slot's data; see VolumeBinding
 	FilterFreeVolume    FilterKind = "free volume"   // volume that other instances must not be using
 	FilterOther         FilterKind = "other"         // all filters that are not listed
 )

@@ -44,6 +44,8 @@ type Node struct {
 	EligibilityBy     string    `json:",omitempty"` // user who last changed the eligibility, if known
 	EligibilityReason string    `json:",omitempty"` // reason given by that user, or the reason for the drain
 	Drain             *Drain    `json:",omitempty"` // current or latest drain; nil if the node is eligible
+	// MovingVolumes contains the names of volumes that tasks cannot use on this node; see VolumeMove.Locks.
+	MovingVolumes []string `json:",omitempty"`
 	// Disconnection describes the node's latest disconnect during which instances were kept.
 	Disconnection *Disconnection `json:",omitempty"`
 	CreateIndex   uint64

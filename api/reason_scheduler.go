@@ -26,6 +26,19 @@ const (
 	ReasonVolumeInUse     ReasonCode = "volume-in-use"     // args: volume, writers, readers
 	ReasonVolumeHeld      ReasonCode = "volume-held"       // args: writers, readers
 	ReasonVolumeAccess    ReasonCode = "volume-access"     // args: requested access
+	ReasonVolumeMoving    ReasonCode = "volume-moving"     // volume
+	ReasonVolumeElsewhere ReasonCode = "volume-elsewhere"  // volume; node
+	ReasonVolumeNotShared ReasonCode = "volume-not-shared" // volume
+	ReasonVolumeRecreated ReasonCode = "volume-recreated"  // volume
+	ReasonVolumeOfOther   ReasonCode = "volume-of-other"   // volume
+	ReasonCreateVolume    ReasonCode = "create-volume"     // volume; node
+	ReasonBound           ReasonCode = "bound"             // instance; volumes; node
+	ReasonBoundToLost     ReasonCode = "bound-to-lost"     // instance; volume; node
+	ReasonBoundMoving     ReasonCode = "bound-moving"      // instance; volume
+	ReasonVolumeMovesTo   ReasonCode = "volume-moves-to"   // volume; node
+	ReasonVolumeCancelled ReasonCode = "volume-cancelled"  // user
+	ReasonVolumeRestored  ReasonCode = "volume-restored"
+	ReasonVolumeNodeLost  ReasonCode = "volume-node-lost" // node
 
 	ReasonDevices         ReasonCode = "devices"           // args: count, model (optional), constraints (optional)
 	ReasonNoDevices       ReasonCode = "no-devices"        // the node has no devices of this type

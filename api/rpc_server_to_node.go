@@ -20,6 +20,10 @@ type Worker interface {
 	// EphemeralDisk streams the sticky directory of a terminal allocation. If taken is set, it deletes the directory
 	// instead and returns nil. See DataMigrator.
 	EphemeralDisk(ctx context.Context, allocation ID, taken bool) (io.ReadCloser, error)
-	// Volume performs one step of creating or deleting a volume.
+	// Volume performs one step of creating, moving or deleting a volume.
 	Volume(ctx context.Context, c VolumeChange) (*VolumeDone, error)
+	// SendVolume streams the data of a volume that is not in use, in the format of package client/migrate.
+	SendVolume(ctx context.Context, name string) (io.ReadCloser, error)
+	// ReceiveVolume creates a volume from such a stream. The volume only appears once all its data is on disk.
+	ReceiveVolume(ctx context.Context, c VolumeChange, data io.Reader) error
 }

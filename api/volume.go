@@ -10,11 +10,13 @@ import (
 )
 
 // NodeVolume is a directory on a node that instances can mount. Volumes with the same name on different nodes contain
-// different data.
+// different data, unless they are shared.
 type NodeVolume struct {
 	Name     string
 	Path     string
 	ReadOnly bool `json:",omitempty"` // no instance can write to it
+	// Shared means that the data is the same on all nodes that mark the volume as shared, as with an NFS mount.
+	Shared bool `json:",omitempty"`
 	// SingleWriter allows only one instance to write at a time, regardless of what the tasks request.
 	SingleWriter bool          `json:",omitempty"`
 	Made         *VolumeOrigin `json:",omitempty"` // nil if the volume is defined in the node's configuration
@@ -28,11 +30,20 @@ type VolumeOrigin struct {
 
 // Same reports whether two volumes are equal.
 func (v NodeVolume) Same(o NodeVolume) bool {
-	equal := v.Name == o.Name && v.Path == o.Path && v.ReadOnly == o.ReadOnly && v.SingleWriter == o.SingleWriter
+	equal := v.Name == o.Name && v.Path == o.Path && v.ReadOnly == o.ReadOnly && v.SingleWriter == o.SingleWriter &&
+		v.Shared == o.Shared
 	if v.Made == nil || o.Made == nil {
 		return equal && v.Made == o.Made
 	}
 	return equal && v.Made.By == o.Made.By && v.Made.At.Equal(o.Made.At)
+}
+
+// Created returns when the volume was created, or the zero time if it is defined in the node's configuration.
+func (v *NodeVolume) Created() time.Time {
+	if v.Made == nil {
+		return time.Time{}
+	}
+	return v.Made.At
 }
 
 // Access returns the most permissive access mode that a task can request.
@@ -89,6 +100,8 @@ func (n *Node) Volume(name string) *NodeVolume {
 // ignores whether the volume is in use.
 func (n *Node) LacksVolume(r *VolumeRequest) Reason {
 	switch v := n.Volume(r.Source); {
+	case slices.Contains(n.MovingVolumes, r.Source):
+		return NewReason(ReasonVolumeMoving, r.Source)
 	case v == nil:
 		return NewReason(ReasonVolumeMissing, r.Source)
 	case v.ReadOnly && !r.Reads():
@@ -159,6 +172,10 @@ func (t *Task) validateVolumes() error {
 				errorAt("order", "order = %q is not allowed with the single-writer volume %q, "+
 					"because both instances would write to it: use %q, or access = %q",
 					OrderStartFirst, v.Name, OrderStopFirst, AccessMultiWriter))
+		}
+		if t.Update.Canary > 0 && v.Access == AccessSingleWriter {
+			return in("update", errorAt("canary", "canary is not allowed with the single-writer volume %q, "+
+				"because the canary and the old instance would both write to it", v.Name))
 		}
 		for _, o := range t.Volumes[:i] {
 			switch {

@@ -103,12 +103,21 @@ func TestVolumeOrderCheck(t *testing.T) {
 		"":                                   {Name: "data", Node: "n1", Access: AccessSingleWriter},
 		"must not be empty":                  {Node: "n1"},
 		"must consist of lower-case letters": {Name: "../x", Node: "n1"},
-		"node is missing":                    {Name: "data"},
 		"must be one of single-w":            {Name: "data", Node: "n1", Access: "rw"},
 	} {
 		if err := o.Check(); (err == nil) != (want == "") ||
 			err != nil && (CodeOf(err) != CodeInvalid || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%+v: got %v, want %q", o, err, want)
 		}
+	}
+}
+
+func TestCanaryWithSingleWriter(t *testing.T) {
+	task := DefaultTask("db")
+	task.Update.Order = OrderStopFirst
+	task.Update.Canary = 1
+	task.Volumes = []VolumeRequest{{Name: "v", Source: "v", Destination: "/v", Access: AccessSingleWriter}}
+	if err := task.validateVolumes(); err == nil || !strings.Contains(err.Error(), "canary is not allowed") {
+		t.Errorf("got %v", err)
 	}
 }

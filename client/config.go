@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"io"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -105,8 +106,10 @@ type Finders struct {
 // Volumes manages the node's volumes; see package client/volume. Its methods must be safe for concurrent use.
 type Volumes interface {
 	Find() ([]api.NodeVolume, error) // sorted by name
-	// Change executes one step of creating or deleting a volume; see api.VolumeStep.
+	// Change executes one step of creating, moving or deleting a volume; see api.VolumeStep.
 	Change(api.VolumeChange) (*api.VolumeDone, error)
+	// Receive creates a volume with data from another node; see api.Worker.ReceiveVolume.
+	Receive(api.VolumeChange, io.Reader) error
 }
 
 // Hello identifies the client when it opens a session.

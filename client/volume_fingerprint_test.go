@@ -2,6 +2,7 @@ package client
 
 import (
 	"errors"
+	"io"
 	"slices"
 	"sync"
 	"testing"
@@ -69,4 +70,8 @@ func TestVolumeChangesAreReportedAtOnce(t *testing.T) {
 			t.Errorf("disk failure: got error %v", err)
 		}
 	})
+}
+
+func (*memVolumes) Receive(api.VolumeChange, io.Reader) error {
+	return api.Errorf(api.CodeNotSupported, "volumes in memory have no data")
 }

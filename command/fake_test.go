@@ -22,6 +22,8 @@ import (
 // in place of the scheduler and clients, which lets them set up states and timings that are hard to reproduce in a real
 // cluster. It takes JSON instead of task files.
 type fakeCluster struct {
+	api.Volumes // nil: moves and releases are tested with real agents in internal/e2e
+
 	mu       sync.Mutex
 	index    uint64
 	changed  chan struct{} // closed and replaced with each change

@@ -139,6 +139,9 @@ func printDiagnosis(s *session, f format, d *api.JobDiagnosis, oneNode bool) {
 			n := &t.Nodes[t.Nearest]
 			s.print(printable("Closest match: "+n.Name+", "+n.Remedy) + "\n")
 		}
+		if t.Advice != "" {
+			s.print(printable("Note: "+t.Advice) + "\n")
+		}
 		printReasons(s, f, t)
 	}
 }

@@ -2,7 +2,6 @@ package command
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"strings"
@@ -25,7 +24,8 @@ If a volume with this name was deleted on the node without -data, the new volume
 $ cube volume create -node n1 db-data
 $ cube volume create -node n1 -access single-writer queue`,
 		flags: func(f *flag.FlagSet) {
-			f.StringVar(&node, "node", "", "`Node` to create the volume on (name or ID prefix).")
+			f.StringVar(&node, "node", "",
+				"`Node` to create the volume on (name or ID prefix). Default: the only node.")
 			f.StringVar(&access, "access", "", "`Access` mode that tasks may request: "+strings.Join(api.AccessModes(),
 				", ")+". Default: "+api.AccessMultiWriter+".")
 			read.declareData(f)
@@ -35,9 +35,6 @@ $ cube volume create -node n1 -access single-writer queue`,
 				return err
 			}
 			order := api.VolumeOrder{Name: args[0], Node: node, Access: access}
-			if node == "" {
-				return errors.New("the -node flag is required")
-			}
 			if err := order.Check(); err != nil {
 				return err
 			}

@@ -49,6 +49,9 @@ $ cube volume delete -data -yes -node n1 queue`,
 				with = ". Its data is still in " + v.Path
 			}
 			s.print(printable(fmt.Sprintf("Deleted volume %s on node %s%s", v.Name, v.NodeName, with)) + "\n")
+			if len(v.Bindings) > 0 {
+				s.print(printable(released(v)) + "\n")
+			}
 			return nil
 		},
 	}

@@ -41,6 +41,9 @@ func printAllocVolumes(s *session, f format, a *api.Allocation) {
 
 // accessText returns the access mode of a volume.
 func accessText(v *api.VolumeView) string {
+	if v.Gone && v.NodeStatus == "" {
+		return "node was removed"
+	}
 	if v.Gone {
 		return "no longer on the node"
 	}
@@ -49,15 +52,38 @@ func accessText(v *api.VolumeView) string {
 
 // usedBy summarizes the instances that use a volume, such as "db[0] and 2 others".
 func usedBy(v *api.VolumeView) string {
-	switch n := len(v.Claims); n {
+	var names []string
+	for _, c := range v.Claims {
+		names = append(names, c.Name)
+	}
+	switch {
+	case v.Move != nil:
+		return "move to " + v.Move.ToName
+	case len(names) == 0 && len(v.Bindings) > 0:
+		return boundTo(v) + " (not running)"
+	}
+	return someNames(names)
+}
+
+// boundTo lists the instances whose data is in a volume.
+func boundTo(v *api.VolumeView) string {
+	var names []string
+	for _, b := range v.Bindings {
+		names = append(names, b.Instance())
+	}
+	return someNames(names)
+}
+
+func someNames(names []string) string {
+	switch n := len(names); n {
 	case 0:
 		return "nobody"
 	case 1:
-		return v.Claims[0].Name
+		return names[0]
 	case 2:
-		return v.Claims[0].Name + " and " + v.Claims[1].Name
+		return names[0] + " and " + names[1]
 	default:
-		return fmt.Sprintf("%s and %d others", v.Claims[0].Name, n-1)
+		return fmt.Sprintf("%s and %d others", names[0], n-1)
 	}
 }
 

@@ -44,7 +44,6 @@ func TestVolumeErrors(t *testing.T) {
 	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
 		populated(c)
 		for want, args := range map[string][]string{
-			"the -node flag is required":                               {"create", "data"},
 			`volume name "../data" must consist of lower-case letters`: {"create", "-node", "n1", "../data"},
 			`invalid access "rw": must be one of single-writer, multi-writer`: {"create", "-node", "n1", "-access",
 				"rw", "data"},

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -42,7 +43,7 @@ Shows a volume and the instances that use it. If several nodes have a volume wit
 func printVolume(s *session, f format, v *api.VolumeView) {
 	var b block
 	b.add("Name", "%s", v.Name)
-	b.add("Node", "%s (%s), %s", printable(v.NodeName), f.id(v.NodeID), v.NodeStatus)
+	b.add("Node", "%s (%s), %s", printable(v.NodeName), f.id(v.NodeID), cmp.Or(v.NodeStatus, "removed"))
 	b.addIf("Path", v.Path)
 	b.add("Access", "%s", accessText(v))
 	b.add("From", "%s", printable(volumeSource(v)))
@@ -50,6 +51,15 @@ func printVolume(s *session, f format, v *api.VolumeView) {
 		b.add("Created", "%s", f.ago(v.Made.At))
 	}
 	b.add("Used By", "%s", v.Hold)
+	if v.Shared {
+		b.add("Shared", "yes")
+	}
+	if len(v.Bindings) > 0 {
+		b.add("Data Of", "%s", printable(boundTo(v)))
+	}
+	if m := v.Move; m != nil {
+		b.add("Move", "%s", printable("from "+m.FromName+" to "+m.ToName+": "+volumeMoveText(m)))
+	}
 	s.print(b.render(s.style))
 	if len(v.Claims) == 0 {
 		return

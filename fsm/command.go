@@ -33,13 +33,17 @@ const (
 	kindRestartJob         Kind = 20
 	kindLaunchJob          Kind = 21
 	kindRebalance          Kind = 22
+	kindMoveVolume         Kind = 23
+	kindAdvanceVolumeMove  Kind = 24
+	kindReleaseVolume      Kind = 25
 )
 
 var kindNames = [...]string{"", "init-cluster", "register-jobs", "stop-job", "stop-allocation", "register-node",
 	"node-ready",
 	"nodes-down", "set-eligibility", "commit-plan", "update-statuses", "reap", "raise-rules", "raise-epoch",
 	"tag-version", "revert-job", "scale-job", "steer-deployment",
-	"advance-deployments", "drain-node", "restart-job", "launch-job", "rebalance"}
+	"advance-deployments", "drain-node", "restart-job", "launch-job", "rebalance",
+	"move-volume", "advance-volume-move", "release-volume"}
 
 func (k Kind) String() string {
 	if int(k) < len(kindNames) && k > 0 {
@@ -86,6 +90,9 @@ func newBody(k Kind) Body {
 		kindLaunchJob:          func() Body { return &LaunchJob{} },
 		kindRestartJob:         func() Body { return &RestartJob{} },
 		kindRebalance:          func() Body { return &Rebalance{} },
+		kindMoveVolume:         func() Body { return &MoveVolume{} },
+		kindAdvanceVolumeMove:  func() Body { return &AdvanceVolumeMove{} },
+		kindReleaseVolume:      func() Body { return &ReleaseVolume{} },
 	}
 	if int(k) >= len(bodies) || bodies[k] == nil {
 		return nil
@@ -115,6 +122,12 @@ func (s *state) dispatch(c *Command) Result {
 		return s.drainNode(b, c.Who)
 	case *Rebalance:
 		return s.rebalance(b, c.Who)
+	case *MoveVolume:
+		return s.moveVolume(b)
+	case *AdvanceVolumeMove:
+		return s.advanceVolumeMove(b)
+	case *ReleaseVolume:
+		return s.releaseVolume(b)
 	case *CommitPlan:
 		return s.commitPlan(b)
 	case *UpdateStatuses:

@@ -31,7 +31,8 @@ func (s *state) initCluster(b *InitCluster) Result {
 // Above is the epoch before the restore. It ensures that restoring the same snapshot twice leads to two different
 // epochs.
 type RaiseEpoch struct {
-	Above uint32 `json:",omitempty"`
+	Above    uint32              `json:",omitempty"`
+	Bindings []api.VolumeBinding `json:",omitempty"` // the bindings before the restore
 }
 
 func (*RaiseEpoch) kind() Kind { return kindRaiseEpoch }
@@ -39,6 +40,8 @@ func (*RaiseEpoch) kind() Kind { return kindRaiseEpoch }
 // raiseEpoch starts a new epoch. It keeps the counter, so that the 8-digit short IDs shown to users remain unique.
 func (s *state) raiseEpoch(b *RaiseEpoch) Result {
 	s.epoch = max(s.epoch, b.Above) + 1
+	s.abandonMoves()
+	s.keepBindings(b.Bindings)
 	for _, j := range s.jobs.all() {
 		current := j.current()
 		if current == nil || current.Stopped && s.counters(j.handle).live == 0 {

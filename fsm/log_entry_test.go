@@ -151,6 +151,8 @@ func everyCommand() []*Command {
 		&UpdateStatuses{},
 		&Reap{Allocations: []api.ID{1}, Evaluations: []api.ID{2}, Jobs: []string{"web"}, Nodes: []string{"n1"}},
 		&RaiseRules{Version: 1}, &RaiseEpoch{Above: 1},
+		&MoveVolume{Volume: "data", From: "n1", To: "n2"}, &ReleaseVolume{Node: "n1", Volume: "data"},
+		&AdvanceVolumeMove{ID: "1", Stage: api.MoveCopying, Copied: 1, Total: 2},
 		&RegisterJobs{Jobs: []*api.Job{signed}, CheckIndex: &nine},
 		&TagVersion{Name: "web", Version: "3", Tag: "stable"},
 		&TagVersion{Name: "web", Tag: "stable", Remove: true},

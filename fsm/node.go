@@ -145,6 +145,7 @@ func (s *state) registerNode(b *RegisterNode) Result {
 	node.EligibilityBy = ""
 	node.EligibilityReason = ""
 	node.Drain, node.Disconnection = nil, nil
+	node.MovingVolumes = s.volumes.locked(node.ID)
 	status, event := api.NodeInitializing, api.Event{Type: api.EventRegistered, Node: node.ID}
 	row, known := s.nodes.get(node.ID)
 	if known {
@@ -177,6 +178,7 @@ func (s *state) registerNode(b *RegisterNode) Result {
 	row.excess = excessOf(&row)
 	s.syncDevices(&row)
 	s.putNode(s.withStatus(row, status, ""))
+	s.refreshBindings(&node)
 	if event.Type == api.EventRegistered || event.Detail != "" {
 		s.emit(event)
 	}

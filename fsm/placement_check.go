@@ -32,7 +32,10 @@ func (s *state) checkPlacement(j *job, p *api.Placement, stops map[api.ID]bool) 
 			return 0, reason
 		}
 	}
-	return task, s.checkNode(p, planned.job.Task(p.Task))
+	if reason := s.checkNode(p, planned.job.Task(p.Task)); reason != "" {
+		return 0, reason
+	}
+	return task, s.checkBindings(planned.job, p.Task, p.Slot, p.Node)
 }
 
 // checkSlot enforces that a slot has at most one live allocation and one live replacement of it. A placement with
@@ -109,6 +112,7 @@ func (s *state) place(j *job, task uint32, evaluation api.ID, p *api.Placement) 
 		position: position{job: j.handle, task: task, slot: p.Slot, node: s.handles[p.Node]},
 		version:  uint32(p.Version), desiredState: desiredState{desired: api.DesiredRun}, phase: api.PhasePending,
 	}, p.Ports, p.Devices)
+	s.bind(j.version(p.Version).job, p)
 	if p.Tracker != (api.RescheduleTracker{}) {
 		s.allocations.trackers.Set(tracker{id, p.Tracker})
 	}

@@ -33,6 +33,7 @@ type tables struct {
 	allocations allocationTables
 	ports       portTables
 	claims      *btree.BTreeG[claim] // device claims
+	volumes     volumeTables
 	evaluations evaluationTables
 	requests    requestTable
 	deployments deployment.Table
@@ -43,7 +44,7 @@ func newTables() tables {
 	return tables{
 		names: make([]string, 1),
 		jobs:  newJobTables(), nodes: newNodeTables(), allocations: newAllocationTables(), ports: newPortTables(),
-		claims:      newClaims(),
+		claims: newClaims(), volumes: newVolumeTables(),
 		evaluations: newEvaluationTables(), requests: newRequestTable(), deployments: deployment.New(),
 		timeline: timeline.New(),
 	}
@@ -55,6 +56,7 @@ func (t *tables) copy() tables {
 	c := *t
 	c.jobs, c.nodes, c.allocations = t.jobs.copy(), t.nodes.copy(), t.allocations.copy()
 	c.ports, c.claims = t.ports.copy(), t.claims.Copy()
+	c.volumes = t.volumes.copy()
 	c.evaluations, c.requests, c.deployments, c.timeline = t.evaluations.copy(), t.requests.copy(),
 		t.deployments.Copy(), t.timeline.Copy()
 	return c

@@ -178,6 +178,7 @@ func restore(r io.Reader) (*state, error) {
 		{sectionDeployments, s.restoreDeployment},
 		{sectionTimeline, s.restoreTimeline}, {sectionTrackers, s.restoreTracker},
 		{sectionRebalance, s.restoreRebalance},
+		{sectionVolumeBindings, s.restoreBinding}, {sectionVolumeMoves, s.restoreVolumeMove},
 	} {
 		if err := src.section(section.tag, section.row); err != nil {
 			return nil, snapshotError(err)

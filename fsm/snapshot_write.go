@@ -44,6 +44,8 @@ const (
 	sectionTimeline
 	sectionTrackers
 	sectionRebalance
+	sectionVolumeBindings
+	sectionVolumeMoves
 	sectionCount
 )
 
@@ -133,6 +135,8 @@ func (t *tables) persist(w io.Writer) (digest [sha256.Size]byte, err error) {
 	k.section(sectionTimeline, func() { t.persistTimeline(k) })
 	k.section(sectionTrackers, func() { t.allocations.persistTrackers(k) })
 	k.section(sectionRebalance, func() { t.nodes.persistRebalance(k) })
+	k.section(sectionVolumeBindings, func() { t.volumes.persistBindings(k) })
+	k.section(sectionVolumeMoves, func() { t.volumes.persistMoves(k) })
 	k.raw([]byte{sectionEnd})
 	k.sum.Sum(digest[:0])
 	if k.err == nil {

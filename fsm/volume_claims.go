@@ -4,7 +4,7 @@ import (
 	"cube/api"
 )
 
-// Volumes do not have their own table, because an allocation's task specifies which volumes it uses. The job version of
+// Claims do not have their own table, because an allocation's task specifies which volumes it uses. The job version of
 // a live allocation is always kept.
 
 // checkVolumes returns a rejection reason if the task cannot use the node's volumes.

@@ -21,6 +21,7 @@ const (
 	TableRunnable                     // changes when the scheduler may have work
 	TableDeployments                  // all deployments of a job; Key: job name
 	TableRebalance                    // the latest rebalance
+	TableVolumes                      // moves and releases of volumes
 	tableCount
 )
 

@@ -1,6 +1,9 @@
 package scheduler
 
-import "math/bits"
+import (
+	"math/bits"
+	"slices"
+)
 
 // bitmap is a set of node ordinals.
 type bitmap []uint64
@@ -18,6 +21,10 @@ func (b bitmap) intersect(other bitmap) {
 	for i := range b {
 		b[i] &= other[i]
 	}
+}
+
+func (b bitmap) empty() bool {
+	return !slices.ContainsFunc(b, func(word uint64) bool { return word != 0 })
 }
 
 // each calls f with every member, in order.

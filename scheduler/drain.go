@@ -63,7 +63,7 @@ func (c *reconciler) leaving(r *request, s *slot) *api.AllocationRow {
 // migrate block, and reports what the remaining instances are waiting for.
 func (c *reconciler) drain(r *request, slots []slot) {
 	draining := c.view.set("drain", func(n *api.Node) bool { return n.Drain.Active() })
-	if c.full || c.job.Type.EveryNode() || !slices.ContainsFunc(draining, func(word uint64) bool { return word != 0 }) {
+	if c.full || c.job.Type.EveryNode() || draining.empty() {
 		return
 	}
 	if !slices.ContainsFunc(slots, func(s slot) bool { return c.leaving(r, &s) != nil }) {
@@ -74,9 +74,10 @@ func (c *reconciler) drain(r *request, slots []slot) {
 	c.abandonLate(r, slots)
 	p := c.drainProgress(r, slots)
 	c.wakeForLate(r.task, slots, &p)
-	rankings := map[*request]*ranking{}
+	nodes := &placer{c: c}
+	r.count(c.rows, c.result.Placements)
 	for _, i := range p.next(r.task.Migrate) {
-		if !c.moveOut(r, &slots[i], rankings) {
+		if !c.moveOut(r, &slots[i], nodes) {
 			break
 		}
 		p.moving = append(p.moving, i)
@@ -181,14 +182,10 @@ func (s *slot) moveTimedOut() bool {
 }
 
 // moveOut starts migrating an instance off its node. On failure, it records the reason and returns false.
-func (c *reconciler) moveOut(r *request, s *slot, rankings map[*request]*ranking) bool {
+func (c *reconciler) moveOut(r *request, s *slot, nodes *placer) bool {
 	row, as := c.leaving(r, s), r
 	if s.state == slotOutdated && row == s.last {
 		as = r.before
-	}
-	if rankings[as] == nil {
-		as.count(c.rows, c.result.Placements)
-		rankings[as] = c.rank(as)
 	}
 	var away []int32
 	if s.moveTimedOut() && s.beside.NodeOrdinal >= 0 {
@@ -200,7 +197,7 @@ func (c *reconciler) moveOut(r *request, s *slot, rankings map[*request]*ranking
 		reason = api.NewReason(api.ReasonMakesRoom, api.InstanceName(c.job.Name, r.task.Name, s.number), n.Name)
 	}
 	begun := c.replace(replacement{slot: s, order: r.task.Migrate.Order, as: as, reason: reason,
-		place: func() (int, grant, bool) { return rankings[as].nextAvoiding(away) }})
+		place: func() (int, grant, bool) { return nodes.next(as, s.number, away) }})
 	if !begun && !c.full {
 		c.cannotLeave(r, s, row, api.NewReason(api.ReasonNoOtherNode), true)
 	}
@@ -280,7 +277,7 @@ func (c *reconciler) cannotLeave(r *request, s *slot, row *api.AllocationRow, wh
 	note := api.NewReason(api.ReasonCannotLeave, api.InstanceName(c.job.Name, r.task.Name, s.number),
 		c.view.nodes[row.NodeOrdinal].Name, why)
 	if e, fresh := c.addNote(r.task, note); fresh && filters {
-		r.explain(e)
+		r.explainSlot(e, s.number)
 	}
 }
 

@@ -15,7 +15,8 @@ func Diagnose(s State, job *api.Job, task string, o Options) api.TaskDiagnosis {
 		c.rows = append(c.rows, row)
 	}
 	t := job.Task(task)
-	r := newRequest(c.view, job, t)
+	slot := c.slotToDiagnose(t)
+	r := newRequest(c.view, job, t).forSlot(slot)
 	r.count(c.rows, nil)
 	d := api.TaskDiagnosis{Task: task, Wanted: t.Count, Algorithm: c.algorithmName(), Filters: r.filterNames()}
 	if job.Type.EveryNode() {
@@ -43,7 +44,19 @@ func Diagnose(s State, job *api.Job, task string, o Options) api.TaskDiagnosis {
 		d.Nodes = append(d.Nodes, nd)
 	}
 	d.Nearest = r.nearest(d.Nodes)
+	d.Advice = r.volumeAdvice(slot)
 	return d
+}
+
+// slotToDiagnose returns the first slot that needs a node, because it is vacant or its node is down or being drained.
+// If there is none, it returns slot 0. The choice only matters if slots are bound to volumes.
+func (c *reconciler) slotToDiagnose(t *api.Task) uint32 {
+	for n, rows := range c.bySlot(t) {
+		if holder := c.occupants(rows).holder; holder == nil || c.down(holder) || c.evicting(holder) != nil {
+			return uint32(n)
+		}
+	}
+	return 0
 }
 
 // nearest returns the index of the node that fails the fewest filters. Ties go to the node with fewer non-numeric

@@ -84,6 +84,9 @@ func (r *Headroom) Suffices(wants []Demand, without int) bool {
 		if w.Count == 0 {
 			continue
 		}
+		if len(w.Job.BoundVolumes(w.Task)) > 0 {
+			return false // the proof assumes that all instances of a task can use the same nodes
+		}
 		t := r.task(w)
 		others := 0 // instances that may block a node in other ways
 		if t.request.distinct {

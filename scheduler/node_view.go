@@ -176,6 +176,14 @@ func (v *view) ordinal(id string) int {
 	return i
 }
 
+// node returns the node with the given ID, or nil.
+func (v *view) node(id string) *api.Node {
+	if i := v.ordinal(id); i < len(v.nodes) && v.nodes[i].ID == id {
+		return v.nodes[i]
+	}
+	return nil
+}
+
 // everyNode yields the ordinal of each node.
 func (v *view) everyNode() iter.Seq[int] {
 	return func(yield func(int) bool) {

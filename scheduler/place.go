@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"iter"
 	"slices"
 
 	"cube/api"
@@ -48,10 +49,35 @@ func (c *reconciler) place(r *request, slots []slot) *api.Explanation {
 	if vacant > 0 {
 		c.result.Status = api.EvalBlocked
 		c.report(api.ReasonNotPlaced, r.task.Name, vacant, wanted)
-		r.explain(e)
-		c.preempt(r, vacant, c.anywhere, e)
+		left := vacantSlots(slots)
+		r.explainSlot(e, left[0])
+		c.preempt(r, vacant, func(i int) iter.Seq[int] { return r.forSlot(left[i]).feasibleNodes() }, e)
 	}
 	return e
+}
+
+// vacantSlots returns the numbers of the slots that still have to be filled.
+func vacantSlots(slots []slot) (numbers []uint32) {
+	for i := range slots {
+		if s := &slots[i]; s.state == slotVacant || s.state == slotPrevious {
+			numbers = append(numbers, s.number)
+		}
+	}
+	return numbers
+}
+
+// placer finds nodes for one slot after another. It keeps its ranking for as long as the slots have the same request.
+type placer struct {
+	c       *reconciler
+	ranking *ranking
+}
+
+// next reserves resources for a slot on the best node; see ranking.nextAvoiding. The task's counts must be up to date.
+func (p *placer) next(r *request, slot uint32, avoid []int32) (node int, given grant, ok bool) {
+	if r = r.forSlot(slot); p.ranking == nil || p.ranking.request != r {
+		p.ranking = p.c.rank(r)
+	}
+	return p.ranking.nextAvoiding(avoid)
 }
 
 // fill places instances in vacant slots of one kind until all such slots are filled, no node fits, or the plan is full.
@@ -61,7 +87,7 @@ func (c *reconciler) fill(r *request, slots []slot, vacant slotState) (placed in
 		placed = c.fillSticky(r, slots, vacant)
 		r.count(c.rows, c.result.Placements)
 	}
-	ranking := c.rank(r)
+	nodes := placer{c: c}
 	for i := range slots {
 		s := &slots[i]
 		if s.state != vacant {
@@ -71,12 +97,13 @@ func (c *reconciler) fill(r *request, slots []slot, vacant slotState) (placed in
 			c.full = true
 			break
 		}
-		node, given, ok := ranking.nextAvoiding(s.retry.avoid(c.view))
-		if !ok {
-			break
+		node, given, ok := nodes.next(r, s.number, s.retry.avoid(c.view))
+		if ok {
+			c.put(r, s, node, given)
+			placed++
+		} else if !r.forSlot(s.number).narrowed {
+			break // the remaining slots do not fit either
 		}
-		c.put(r, s, node, given)
-		placed++
 	}
 	return placed
 }
@@ -90,7 +117,7 @@ func (c *reconciler) fillSticky(r *request, slots []slot, vacant slotState) (pla
 			continue
 		}
 		node := s.last.NodeOrdinal
-		if node < 0 || !r.feasible.has(node) || slices.Contains(s.retry.avoid(c.view), int32(node)) {
+		if node < 0 || !r.forSlot(s.number).feasible.has(node) || slices.Contains(s.retry.avoid(c.view), int32(node)) {
 			continue
 		}
 		if given, ok := r.grantOn(node); ok {

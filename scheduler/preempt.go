@@ -73,11 +73,11 @@ func (r *request) preemptible(nodes iter.Seq[int]) iter.Seq[int] {
 	}
 }
 
-// anywhere yields every node as a preemption candidate, regardless of the instance.
-func (c *reconciler) anywhere(int) iter.Seq[int] {
+// feasibleNodes yields the nodes that pass the fixed filters.
+func (r *request) feasibleNodes() iter.Seq[int] {
 	return func(yield func(int) bool) {
-		for node := range c.view.nodes {
-			if !yield(node) {
+		for node := range r.view.nodes {
+			if r.feasible.has(node) && !yield(node) {
 				return
 			}
 		}

@@ -132,23 +132,27 @@ func (c *reconciler) waitInUpdate(what api.Reason) {
 // running and an explanation is added to the plan.
 func (c *reconciler) stopOlder(r *request, slots []slot, next []int) {
 	stays := api.Explanation{Task: r.task.Name, Wanted: len(next)}
+	first := uint32(0) // the first slot whose holder keeps running
 	r.count(c.rows, c.result.Placements)
 	for _, i := range next {
 		s := &slots[i]
 		begun := c.replace(replacement{slot: s, order: api.OrderStopFirst, as: r, reason: c.whyReplaced(),
 			place: func() (int, grant, bool) {
-				return 0, grant{}, s.last.Health != api.HealthHealthy || c.mayPreempt(r) || r.canReplace(s.last)
+				own := r.forSlot(s.number)
+				preempts := c.mayPreempt(r) && !(own.narrowed && own.feasible.empty())
+				return 0, grant{}, s.last.Health != api.HealthHealthy || preempts || own.canReplace(s.last)
 			}})
 		if begun {
 			stays.Placed++
 		} else if !c.full {
 			if stays.Note == "" {
+				first = s.number
 				stays.Note = api.NewReason(api.ReasonNoRoomForNew, api.InstanceName(c.job.Name, r.task.Name, s.number))
 			}
 		}
 	}
 	if stays.Placed < stays.Wanted && !c.full {
-		r.explain(&stays)
+		r.explainSlot(&stays, first)
 		c.result.Explanations = append(c.result.Explanations, stays)
 	}
 }
@@ -160,15 +164,16 @@ func (c *reconciler) startSuccessors(r *request, slots []slot, next []int) {
 		return
 	}
 	r.count(c.rows, c.result.Placements)
-	ranking := c.rank(r)
+	nodes := placer{c: c}
 	for n, i := range next {
-		if c.replace(replacement{slot: &slots[i], order: api.OrderStartFirst, as: r, place: ranking.next}) {
+		place := func() (int, grant, bool) { return nodes.next(r, slots[i].number, nil) }
+		if c.replace(replacement{slot: &slots[i], order: api.OrderStartFirst, as: r, place: place}) {
 			continue
 		}
 		if !c.full {
 			e := api.Explanation{Task: r.task.Name, Wanted: len(next), Placed: n,
 				Note: api.NewReason(api.ReasonNoRoomForBoth)}
-			r.explain(&e)
+			r.explainSlot(&e, slots[i].number)
 			c.result.Explanations = append(c.result.Explanations, e)
 		}
 		return

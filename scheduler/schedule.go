@@ -44,6 +44,8 @@ type State interface {
 	// VolumesHeld returns the current users of each volume on a node, keyed by volume name. It is only called for tasks
 	// that request volumes.
 	VolumesHeld(node int) map[string]api.VolumeUsers
+	// VolumeBindings yields the bindings of a job for one volume, sorted by slot and task. owner is Job.VolumeOwner.
+	VolumeBindings(owner, volume string) iter.Seq[api.VolumeBinding]
 	// JobRows yields all live allocations of a job, and the latest one of each slot. They are sorted by task, slot and
 	// ID.
 	JobRows(job string) iter.Seq[api.AllocationRow]

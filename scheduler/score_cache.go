@@ -34,7 +34,7 @@ type ratings struct {
 func (c *reconciler) rank(r *request) *ranking {
 	k := newRanking(r, c.algorithm(r), c.rows)
 	algorithm := cmp.Or(c.job.Scheduler, c.options.Algorithm, api.AlgorithmBinpack)
-	if len(r.task.Spreads) > 0 || len(r.task.Ports) > r.dynamic || algorithm == api.AlgorithmRoundRobin {
+	if len(r.task.Spreads) > 0 || len(r.task.Ports) > r.dynamic || algorithm == api.AlgorithmRoundRobin || r.narrowed {
 		// The ratings cannot be used, because the score of a node depends on other nodes, on static ports or on the
 		// job.
 		return k

@@ -102,7 +102,7 @@ func (c *reconciler) placeOnNodes(r *request, slots []slot, wanted, later int, f
 	switch {
 	case len(slots) == 0:
 		e.Note = api.NewReason(api.ReasonNoMatchingNode)
-		r.explain(e)
+		r.explainSlot(e, 0)
 		return e
 	case len(missing)+len(failed)+later == 0:
 		return nil

@@ -32,6 +32,9 @@ type request struct {
 	devices []deviceAsk // one for each device request of the task
 	chosen  []int       // reused buffer for device indexes
 
+	bound    bindings
+	narrowed bool // the request is only for some of the slots; see forSlot
+
 	turns []int32 // number of instances that round-robin has placed on each node
 }
 
@@ -72,6 +75,7 @@ func newRequest(v *view, job *api.Job, t *api.Task) *request {
 	for i := range t.Volumes {
 		r.requireVolume(t.Volumes[i])
 	}
+	r.loadBindings()
 	return r
 }
 

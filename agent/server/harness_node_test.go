@@ -128,6 +128,14 @@ func (worker) EphemeralDisk(_ context.Context, id api.ID, taken bool) (io.ReadCl
 	return io.NopCloser(strings.NewReader(fmt.Sprintf("data of %d", id))), nil
 }
 
+func (worker) SendVolume(context.Context, string) (io.ReadCloser, error) {
+	return nil, api.Errorf(api.CodeNotSupported, "not supported by the fake node")
+}
+
+func (worker) ReceiveVolume(context.Context, api.VolumeChange, io.Reader) error {
+	return api.Errorf(api.CodeNotSupported, "not supported by the fake node")
+}
+
 func (worker) Volume(context.Context, api.VolumeChange) (*api.VolumeDone, error) {
 	return nil, api.Errorf(api.CodeNotSupported, "not supported by the fake node")
 }

@@ -21,6 +21,7 @@ func (s *Server) loops(l *leadership) []loop {
 		s.scheduling(l),
 		&loops.Deployments{State: s.loopState("deployer")},
 		&loops.Drains{State: s.loopState("drain")},
+		&loops.VolumeMoves{State: s.loopState("volumes"), Worker: s.workerOf},
 		&loops.Launches{State: s.loopState("launch")},
 		&loops.Rebalances{State: s.loopState("balancer"), Auto: s.cfg.Policy.Rebalance, Options: s.schedulerOptions(l)},
 		&loops.Retention{State: s.loopState("retention")},

@@ -105,8 +105,11 @@ func (s *Server) raiseEpoch(f *os.File, who string) (*raft.SnapshotMeta, error) 
 	}
 	now := s.machine.Snapshot()
 	index := max(m.Snapshot().Index(), now.Index()) + 1
-	c := &fsm.Command{At: s.proposer.clock.now(), Who: who, Why: "snapshot restore",
-		Body: &fsm.RaiseEpoch{Above: now.Epoch()}}
+	raise := &fsm.RaiseEpoch{Above: now.Epoch()}
+	if now.ClusterID() == m.Snapshot().ClusterID() {
+		raise.Bindings = now.AllVolumeBindings()
+	}
+	c := &fsm.Command{At: s.proposer.clock.now(), Who: who, Why: "snapshot restore", Body: raise}
 	if err := m.Apply(index, c).Err; err != nil {
 		return nil, err
 	}

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"cube/api"
@@ -16,6 +17,9 @@ const registerWait = 10 * time.Second
 // request.
 func (c *volumes) create(ctx context.Context, n *api.Node, o api.VolumeOrder,
 	w api.WriteMeta) (*api.VolumeView, error) {
+	if slices.Contains(n.MovingVolumes, o.Name) {
+		return nil, api.Errorf(api.CodeConflict, "volume %s is being moved to or from node %s", o.Name, n.Name)
+	}
 	worker, err := c.connected(n, "create volume "+o.Name)
 	if err != nil {
 		return nil, err
@@ -49,11 +53,17 @@ func (c *volumes) delete(ctx context.Context, v *api.VolumeView, data bool) (*ap
 	switch {
 	case n == nil:
 		return nil, api.Errorf(api.CodeNotFound, "node %s no longer exists", v.NodeName)
+	case v.Move != nil:
+		return nil, api.Errorf(api.CodeConflict, "volume %s is being moved to or from node %s", v.Name, n.Name)
 	case v.Made == nil:
 		return nil, api.Errorf(api.CodeConflict,
 			"volume %s is defined in the configuration of node %s: remove it there", v.Name, n.Name)
 	case len(v.Claims) > 0:
 		return nil, volumeInUse(v)
+	case len(v.Bindings) > 0 && !data && c.existsElsewhere(v):
+		return nil, api.Errorf(api.CodeConflict, "%[1]s would start with other data, because another node also has a "+
+			"volume %[2]s. If you want that, run 'cube volume release -node %[3]s %[2]s' first",
+			v.Bindings[0].Instance(), v.Name, n.Name)
 	}
 	worker, err := c.connected(n, "delete volume "+v.Name)
 	if err != nil {
@@ -79,6 +89,12 @@ func (c *volumes) delete(ctx context.Context, v *api.VolumeView, data bool) (*ap
 	deleted := *v
 	deleted.Kept = done.Kept
 	return &deleted, nil
+}
+
+func (c *volumes) existsElsewhere(v *api.VolumeView) bool {
+	return slices.ContainsFunc(c.snapshot().FindNodes(""), func(n *api.Node) bool {
+		return n.ID != v.NodeID && n.Volume(v.Name) != nil
+	})
 }
 
 // awaitUnused waits until the node no longer advertises the volume. It fails if an instance is still using the volume

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"cube/api"
 	"cube/fsm"
@@ -37,7 +38,8 @@ func (s *Server) volumes() *volumes {
 // ListVolumes implements api.Volumes.
 func (s *Server) ListVolumes(ctx context.Context, q api.Query) ([]*api.VolumeView, api.ReadMeta, error) {
 	return read(ctx, s, q, lookup[[]*api.VolumeView]{
-		keys: staticKeys(fsm.WatchKey{Table: fsm.TableNodes}, fsm.WatchKey{Table: fsm.TableAllocations}),
+		keys: staticKeys(fsm.WatchKey{Table: fsm.TableNodes}, fsm.WatchKey{Table: fsm.TableAllocations},
+			fsm.WatchKey{Table: fsm.TableVolumes}),
 		get: func(snapshot *fsm.Snapshot) ([]*api.VolumeView, error) {
 			return s.volumes().list(snapshot, q.Prefix), nil
 		},
@@ -52,11 +54,27 @@ func (s *Server) CreateVolume(ctx context.Context, o api.VolumeOrder, w api.Writ
 	if err := s.checkWrite(w); err != nil {
 		return nil, err
 	}
-	n, err := findNode(s.machine.Snapshot(), o.Node)
+	n, err := nodeForVolume(s.machine.Snapshot(), o.Node)
 	if err != nil {
 		return nil, err
 	}
 	return s.volumes().create(ctx, n, o, w)
+}
+
+// nodeForVolume finds the node for a new volume. Without a name, it returns the only node.
+func nodeForVolume(s *fsm.Snapshot, name string) (*api.Node, error) {
+	if name != "" {
+		return findNode(s, name)
+	}
+	switch all := s.FindNodes(""); len(all) {
+	case 0:
+		return nil, api.Errorf(api.CodeConflict, "the cluster has no nodes")
+	case 1:
+		return all[0], nil
+	default:
+		return nil, api.Errorf(api.CodeInvalid, "the cluster has %d nodes: choose one, for example with -node %s",
+			len(all), all[0].Name)
+	}
 }
 
 // DeleteVolume implements api.Volumes.
@@ -76,5 +94,45 @@ func (s *Server) DeleteVolume(ctx context.Context, name string, r api.VolumeRemo
 	if err != nil {
 		return nil, err
 	}
-	return s.volumes().delete(ctx, v, r.Data)
+	deleted, err := s.volumes().delete(ctx, v, r.Data)
+	if err != nil || len(v.Bindings) == 0 {
+		return deleted, err
+	}
+	if _, err := s.proposer.apply(&fsm.ReleaseVolume{Node: v.NodeID, Volume: name}, userOrigin(w)); err != nil {
+		return nil, api.Errorf(api.CodeInternal, "the volume was deleted, but instances are still bound to it (%w). "+
+			"Run 'cube volume release -node %s %s'", err, v.NodeName, name)
+	}
+	return deleted, nil
+}
+
+// ReleaseVolume implements api.Volumes.
+func (s *Server) ReleaseVolume(_ context.Context, name string, on api.VolumeLocation,
+	w api.WriteMeta) (*api.VolumeView, error) {
+	if err := s.checkWrite(w); err != nil {
+		return nil, err
+	}
+	// The node may have been removed, and a new one may have its name. So only nodes with bindings are candidates.
+	found := slices.DeleteFunc(s.volumes().list(s.machine.Snapshot(), name), func(v *api.VolumeView) bool {
+		return v.Name != name || len(v.Bindings) == 0 || !isNode(on.Node, v.NodeID, v.NodeName)
+	})
+	switch {
+	case len(found) == 0 && on.Node != "":
+		return nil, api.Errorf(api.CodeNotFound, "no instance is bound to volume %.80q on node %.80q", name, on.Node)
+	case len(found) == 0:
+		return nil, api.Errorf(api.CodeNotFound, "no instance is bound to volume %.80q", name)
+	case len(found) > 1:
+		return nil, api.Errorf(api.CodeAmbiguous, "instances are bound to volume %[1]s on %[2]d nodes: choose one "+
+			"with -node. See 'cube volume status %[1]s'", name, len(found))
+	}
+	if _, err := s.proposer.apply(&fsm.ReleaseVolume{Node: found[0].NodeID, Volume: name}, userOrigin(w)); err != nil {
+		return nil, err
+	}
+	return found[0], nil
+}
+
+// isNode reports whether text selects a node. An empty text selects all nodes. Short ID prefixes are not accepted,
+// because they could be the names of other nodes.
+func isNode(text, id, name string) bool {
+	const shortID = 8
+	return text == "" || text == name || len(text) >= shortID && strings.HasPrefix(id, text)
 }

@@ -20,10 +20,39 @@ func (c *volumes) list(s *fsm.Snapshot, prefix string) []*api.VolumeView {
 			}
 		}
 	}
+	out = withBindings(s, out, prefix)
 	slices.SortFunc(out, func(a, b *api.VolumeView) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.NodeName, b.NodeName), cmp.Compare(a.NodeID, b.NodeID))
 	})
 	return out
+}
+
+// withBindings adds the bindings and moves to the volumes. It also adds the volumes that only exist in bindings, for
+// example because their node has been removed.
+func withBindings(s *fsm.Snapshot, views []*api.VolumeView, prefix string) []*api.VolumeView {
+	type key struct{ node, volume string }
+	byKey := map[key]*api.VolumeView{}
+	for _, v := range views {
+		byKey[key{v.NodeID, v.Name}] = v
+		v.Move = lockingMove(s, v.NodeID, v.Name)
+	}
+	for _, b := range s.AllVolumeBindings() {
+		if !strings.HasPrefix(b.Volume, prefix) {
+			continue
+		}
+		v := byKey[key{b.NodeID, b.Volume}]
+		if v == nil {
+			v = &api.VolumeView{NodeVolume: api.NodeVolume{Name: b.Volume}, NodeID: b.NodeID, NodeName: b.NodeName,
+				Gone: true}
+			if n := s.Node(b.NodeID); n != nil {
+				v.NodeStatus = n.Status
+			}
+			byKey[key{b.NodeID, b.Volume}] = v
+			views = append(views, v)
+		}
+		v.Bindings = append(v.Bindings, b)
+	}
+	return views
 }
 
 // ofNode yields the volumes of a node, each with the allocations that use it. This includes volumes that the node no

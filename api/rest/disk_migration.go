@@ -28,7 +28,7 @@ func NewMigrationHandler(e api.DataMigrator, sender func(context.Context) (api.R
 			writeError(w, api.Errorf(api.CodeInvalid, "invalid allocation ID %.40q", chi.URLParam(r, "previous")))
 			return
 		}
-		serveEphemeralDisk(w, r, func(ctx context.Context, copied bool) (io.ReadCloser, error) {
+		serveDirectory(w, r, func(ctx context.Context, copied bool) (io.ReadCloser, error) {
 			return e.Fetch(ctx, node, api.FetchRequest{Allocation: id, Previous: api.ID(previous), Copied: copied})
 		})
 	})
@@ -37,9 +37,9 @@ func NewMigrationHandler(e api.DataMigrator, sender func(context.Context) (api.R
 	return r
 }
 
-// serveEphemeralDisk streams an ephemeral disk as a tar archive. A DELETE request confirms that the copy is complete
+// serveDirectory streams an ephemeral disk as a tar archive. A DELETE request confirms that the copy is complete
 // and the original can be removed.
-func serveEphemeralDisk(w http.ResponseWriter, r *http.Request,
+func serveDirectory(w http.ResponseWriter, r *http.Request,
 	open func(ctx context.Context, copied bool) (io.ReadCloser, error)) {
 	copied := r.Method == http.MethodDelete
 	in, err := open(r.Context(), copied)
@@ -58,7 +58,7 @@ func serveEphemeralDisk(w http.ResponseWriter, r *http.Request,
 	}
 }
 
-// fetch is the client side of serveEphemeralDisk.
+// fetch is the client side of serveDirectory.
 func fetch(ctx context.Context, client *http.Client, path, from string, copied bool) (io.ReadCloser, error) {
 	method := http.MethodGet
 	if copied {

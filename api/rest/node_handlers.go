@@ -52,12 +52,13 @@ func NewWorkerHandler(worker api.Worker) http.Handler {
 		})
 	}))
 	serveData := withAllocID(func(w http.ResponseWriter, r *http.Request, id api.ID) {
-		serveEphemeralDisk(w, r, func(ctx context.Context, copied bool) (io.ReadCloser, error) {
+		serveDirectory(w, r, func(ctx context.Context, copied bool) (io.ReadCloser, error) {
 			return worker.EphemeralDisk(ctx, id, copied)
 		})
 	})
 	r.Get(pathEphemeralDisk+"{id}", serveData)
 	r.Delete(pathEphemeralDisk+"{id}", serveData)
+	volumeDataRoutes(r, worker)
 	return r
 }
 

@@ -199,6 +199,24 @@ func (e *echo) CreateVolume(_ context.Context, o api.VolumeOrder, w api.WriteMet
 	e.sent, e.write = o, w
 	return &api.VolumeView{NodeVolume: api.NodeVolume{Name: o.Name}, NodeName: o.Node, Kept: true}, e.err
 }
+func (e *echo) ReleaseVolume(_ context.Context, name string, r api.VolumeLocation,
+	w api.WriteMeta) (*api.VolumeView, error) {
+	e.sent, e.write = r, w
+	return &api.VolumeView{NodeID: name}, e.err
+}
+func (e *echo) MoveVolume(_ context.Context, name string, r api.VolumeMoveRequest,
+	w api.WriteMeta) (*api.VolumeMove, error) {
+	e.sent, e.write = r, w
+	return &api.VolumeMove{ID: name}, e.err
+}
+func (e *echo) CancelVolumeMove(_ context.Context, name string, r api.VolumeLocation,
+	w api.WriteMeta) (*api.VolumeMove, error) {
+	e.sent, e.write = r, w
+	return &api.VolumeMove{ID: name}, e.err
+}
+func (e *echo) ListVolumeMoves(context.Context, api.Query) ([]*api.VolumeMove, api.ReadMeta, error) {
+	return nil, api.ReadMeta{}, e.err
+}
 func (e *echo) DeleteVolume(_ context.Context, name string, r api.VolumeRemoval,
 	w api.WriteMeta) (*api.VolumeView, error) {
 	e.sent, e.write = r, w
@@ -447,6 +465,15 @@ func TestEveryMethod(t *testing.T) {
 		},
 		"CreateVolume": func(c api.Cluster) (any, error) {
 			return c.CreateVolume(ctx, api.VolumeOrder{Name: "db", Node: "n1", Access: api.AccessSingleWriter}, w)
+		},
+		"ReleaseVolume": func(c api.Cluster) (any, error) {
+			return c.ReleaseVolume(ctx, "db", api.VolumeLocation{Node: "n1"}, w)
+		},
+		"CancelVolumeMove": func(c api.Cluster) (any, error) {
+			return c.CancelVolumeMove(ctx, "db", api.VolumeLocation{Node: "n1"}, w)
+		},
+		"MoveVolume": func(c api.Cluster) (any, error) {
+			return c.MoveVolume(ctx, "db", api.VolumeMoveRequest{From: "n1", To: "n2"}, w)
 		},
 		"DeleteVolume": func(c api.Cluster) (any, error) {
 			return c.DeleteVolume(ctx, "db", api.VolumeRemoval{Node: "n1", Data: true}, w)
@@ -897,6 +924,14 @@ func (*node) Usage(_ context.Context, ids []api.ID) (all []api.AllocationUsage, 
 	}
 	return all, nil
 }
+func (*node) SendVolume(context.Context, string) (io.ReadCloser, error) {
+	return nil, api.Errorf(api.CodeNotSupported, "not supported by the fake node")
+}
+
+func (*node) ReceiveVolume(context.Context, api.VolumeChange, io.Reader) error {
+	return api.Errorf(api.CodeNotSupported, "not supported by the fake node")
+}
+
 func (*node) Volume(_ context.Context, c api.VolumeChange) (*api.VolumeDone, error) {
 	made := api.VolumeOrigin{By: c.By + c.Request, At: time.Unix(3, 4000).UTC()}
 	return &api.VolumeDone{Volume: api.NodeVolume{Name: c.Name, ReadOnly: c.Access == api.AccessMultiReader,

@@ -220,6 +220,7 @@ var causes = map[string]string{
 	api.CauseScale:      "count changed",
 	api.CauseRestart:    "restart requested",
 	api.CauseDeployment: "deployment status changed",
+	api.CauseVolumeMove: "volume move",
 	api.CausePreempted:  "preempted by a higher-priority job",
 	api.CauseRestore:    "snapshot restored",
 }

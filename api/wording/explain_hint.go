@@ -34,6 +34,8 @@ func remedy(d *api.NodeDiagnosis) string {
 			conditions = append(conditions, "volume "+f.Name+" were free")
 		case api.FilterVolume:
 			conditions = append(conditions, volumeRemedy(f))
+		case api.FilterVolumeData:
+			conditions = append(conditions, "the node had the instance's data")
 		default:
 			without = append(without, Filter(f.Filter))
 		}
@@ -58,6 +60,9 @@ func volumeRemedy(f *api.FilterFailure) string {
 	if parts := api.ReasonParts(f.Seen); len(parts) > 0 && parts[0].Code == api.ReasonVolumeMissing {
 		return "the node had volume " + f.Name
 	}
+	if api.HasReason(f.Seen, api.ReasonVolumeMoving) {
+		return "volume " + f.Name + " were not being moved"
+	}
 	return "volume " + f.Name + " allowed this access"
 }
 
@@ -74,7 +79,7 @@ func volumeLimit(d *api.TaskDiagnosis) string {
 	for i := range d.Nodes {
 		if !slices.ContainsFunc(
 			d.Nodes[i].Failures,
-			func(f api.FilterFailure) bool { return f.Kind == api.FilterVolume },
+			func(f api.FilterFailure) bool { return f.Kind == api.FilterVolume || f.Kind == api.FilterVolumeData },
 		) {
 			left = append(left, d.Nodes[i].Name)
 		}
@@ -89,6 +94,8 @@ func volumeLimit(d *api.TaskDiagnosis) string {
 	const named = 5
 	slices.Sort(left)
 	switch {
+	case len(left) == 0 && d.Filters[0].Kind == api.FilterVolumeData:
+		return "" // other nodes may have a volume with this name
 	case len(left) == 0:
 		return "No node has " + by
 	case len(left) > named:

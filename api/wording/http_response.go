@@ -39,6 +39,7 @@ func PlainExplanation(e *api.Explanation) *api.Explanation {
 // node to run the task.
 func PlainDiagnosis(d *api.TaskDiagnosis) {
 	d.Limit = volumeLimit(d)
+	d.Advice = Reason(d.Advice)
 	for i := range d.Nodes {
 		n := &d.Nodes[i]
 		n.Remedy = remedy(n)

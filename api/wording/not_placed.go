@@ -114,6 +114,8 @@ func filterCount(e *api.Explanation, i int) string {
 			Wanted(&f.FilterResult),
 			seen,
 		)
+	case api.FilterVolumeData:
+		return nodes + are + "ruled out (" + seen + ")"
 	case api.FilterVolume:
 		return fmt.Sprintf("%s on %s", seen, nodes)
 	case api.FilterFreeVolume:
@@ -141,7 +143,7 @@ func failure(f api.Filter, wanted, seen string) string {
 		return fmt.Sprintf("port %s is in use (%s)", f.Name, seen)
 	case api.FilterDevice:
 		return fmt.Sprintf("no suitable %s (%s requested, found: %s)", f.Name, wanted, seen)
-	case api.FilterVolume:
+	case api.FilterVolume, api.FilterVolumeData:
 		return seen
 	case api.FilterFreeVolume:
 		return fmt.Sprintf("volume %s is in use (%s)", f.Name, seen)

@@ -23,8 +23,24 @@ var schedulerTexts = map[api.ReasonCode]string{
 	api.ReasonVolumeReadOnly:  "volume {1} is read-only",
 	api.ReasonVolumeOneWriter: "volume {1} allows a single writer",
 	api.ReasonVolumeAccess:    "{1}",
-	api.ReasonNoDevices:       "none",
-	api.ReasonWholeDevices:    "{1}",
+	api.ReasonVolumeMoving:    "volume {1} is being moved",
+	api.ReasonVolumeElsewhere: "the data of volume {1} is on {2}",
+	api.ReasonVolumeNotShared: "the shared volume {1} is missing",
+	api.ReasonVolumeRecreated: "volume {1} was created again, with other data",
+	api.ReasonVolumeOfOther:   "volume {1} has the data of another instance",
+	api.ReasonCreateVolume:    "to create the volume, run 'cube volume create -node {2} {1}'",
+	api.ReasonBound: "{1} is bound to {3} by its data. To move the data, run " +
+		"'cube volume move -from {3} -to <node> {2}'",
+	api.ReasonBoundToLost: "{1} is waiting for its data, which is in volume {2} on {3}. If the data is " +
+		"gone from there for good, run 'cube volume release -node {3} {2}'",
+	api.ReasonBoundMoving:     "{1} starts when volume {2} has moved",
+	api.ReasonVolumeMovesTo:   "volume {1} is moving to {2}",
+	api.ReasonVolumeCancelled: "cancelled by {1}",
+	api.ReasonVolumeRestored:  "a snapshot was restored",
+	api.ReasonVolumeNodeLost:  "node {1} is down",
+
+	api.ReasonNoDevices:    "none",
+	api.ReasonWholeDevices: "{1}",
 
 	api.ReasonTaskRemoved:        "task removed from the job",
 	api.ReasonReplacementHealthy: "its replacement is healthy",

@@ -26,12 +26,17 @@ const (
 
 // Pack writes the contents of dir to w. dir must not change in the meantime.
 func Pack(ctx context.Context, w io.Writer, dir string) error {
+	return (&packer{ctx: ctx, tar: tar.NewWriter(w)}).pack(dir)
+}
+
+func (p *packer) pack(dir string) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return err
 	}
 	defer root.Close()
-	p := &packer{ctx: ctx, root: root, tar: tar.NewWriter(w), links: map[inode]string{}}
+	p.root = root
+	p.links = map[inode]string{}
 	if err := p.walk(p.addSize); err != nil {
 		return err
 	}
@@ -57,6 +62,7 @@ type packer struct {
 	tar   *tar.Writer
 	bytes int64
 	links map[inode]string // the first name of each file that has several hard links
+	exact bool             // see PackExact
 }
 
 func (p *packer) writeRecord(key, value string) error {
@@ -69,7 +75,7 @@ func (p *packer) walk(visit func(name string, info fs.FileInfo, stat *syscall.St
 		if err == nil {
 			err = p.ctx.Err()
 		}
-		if err != nil || name == "." {
+		if err != nil || name == "." && !p.exact {
 			return err
 		}
 		info, err := entry.Info()
@@ -109,7 +115,14 @@ func (p *packer) writeEntry(name string, info fs.FileInfo, stat *syscall.Stat_t)
 		Format: tar.FormatPAX, Name: name, Mode: int64(info.Mode().Perm()), ModTime: info.ModTime(),
 		Uid: int(stat.Uid), Gid: int(stat.Gid),
 	}
+	if p.exact {
+		if err := p.addExact(h, info, stat); err != nil {
+			return err
+		}
+	}
 	switch {
+	case p.exact && info.Mode()&fs.ModeNamedPipe != 0:
+		h.Typeflag = tar.TypeFifo
 	case info.IsDir():
 		h.Typeflag, h.Name = tar.TypeDir, name+"/"
 	case info.Mode()&fs.ModeSymlink != 0:

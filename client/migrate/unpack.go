@@ -42,6 +42,12 @@ var errInvalid = errors.New("the received data is not a data directory")
 // Unpack reports progress after every read. After an error, dir may contain incomplete data. On success, all data has
 // been synced to disk.
 func Unpack(r io.Reader, dir, mountPath string, l Limits, progress func(done, all int64)) (Unpacked, error) {
+	u := &unpacker{tar: tar.NewReader(r), mountPath: mountPath, limits: l, progress: progress,
+		keepOwners: os.Geteuid() == 0}
+	return u.unpack(dir)
+}
+
+func (u *unpacker) unpack(dir string) (Unpacked, error) {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return Unpacked{}, err
 	}
@@ -50,10 +56,8 @@ func Unpack(r io.Reader, dir, mountPath string, l Limits, progress func(done, al
 		return Unpacked{}, err
 	}
 	defer root.Close()
-	u := &unpacker{
-		root: root, tar: tar.NewReader(r), mountPath: mountPath, limits: l, progress: progress,
-		dirs: map[string]*tar.Header{".": nil}, keepOwners: os.Geteuid() == 0,
-	}
+	u.root = root
+	u.dirs = map[string]*tar.Header{".": nil}
 	if err := u.readAll(); err != nil {
 		return u.Unpacked, err
 	}
@@ -71,10 +75,11 @@ type unpacker struct {
 	dirs       map[string]*tar.Header // directories created so far; their modes and times are set at the end
 	order      []string               // names of the directories in dirs, in the order of their creation
 	keepOwners bool
+	exact      bool // see UnpackExact
 }
 
 func (u *unpacker) readAll() error {
-	h, err := u.tar.Next()
+	h, err := u.next()
 	if err != nil {
 		return unexpectedEnd(err)
 	}
@@ -86,7 +91,7 @@ func (u *unpacker) readAll() error {
 		return fmt.Errorf("the data is %s; the limit is %s", wording.Size(u.total), wording.Size(u.limits.Bytes))
 	}
 	for n := 0; ; n++ {
-		h, err := u.tar.Next()
+		h, err := u.next()
 		switch {
 		case err != nil:
 			return unexpectedEnd(err)
@@ -95,10 +100,23 @@ func (u *unpacker) readAll() error {
 		case n == u.limits.Entries:
 			return fmt.Errorf("the data has more than %d files", u.limits.Entries)
 		}
-		if err := u.createEntry(h); err != nil {
+		create := u.createEntry
+		if u.exact {
+			create = u.createExact
+		}
+		if err := create(h); err != nil {
 			return err
 		}
 	}
+}
+
+// next returns the next header, or the error that the sender has reported in its place.
+func (u *unpacker) next() (*tar.Header, error) {
+	h, err := u.tar.Next()
+	if err == nil && h.PAXRecords[recordError] != "" {
+		return nil, fmt.Errorf("failed to read the data: %.300s", h.PAXRecords[recordError])
+	}
+	return h, err
 }
 
 // unexpectedEnd reports an EOF as an interrupted transfer, wrapping io.ErrUnexpectedEOF.
@@ -124,7 +142,7 @@ func (u *unpacker) createEntry(h *tar.Header) error {
 	case tar.TypeReg:
 		return u.createFile(name, h)
 	case tar.TypeSymlink:
-		if !u.staysInside(name, h.Linkname) {
+		if !u.exact && !u.staysInside(name, h.Linkname) {
 			u.SkippedLinks++
 			return nil
 		}
@@ -154,7 +172,11 @@ func (u *unpacker) createFile(name string, h *tar.Header) error {
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(f, &countingReader{u})
+	if h.PAXRecords[recordSparse] != "" {
+		err = copySparse(f, &countingReader{u}, h.Size)
+	} else {
+		_, err = io.Copy(f, &countingReader{u})
+	}
 	if e := f.Close(); err == nil {
 		err = e
 	}
@@ -187,7 +209,14 @@ func (u *unpacker) setOwner(name string, h *tar.Header) error {
 }
 
 func (u *unpacker) setModeAndTime(name string, h *tar.Header) error {
-	if err := u.root.Chmod(name, fs.FileMode(h.Mode).Perm()); err != nil {
+	mode := fs.FileMode(h.Mode).Perm()
+	if u.exact {
+		mode = h.FileInfo().Mode()
+		if err := u.setAttributes(name, h); err != nil {
+			return err
+		}
+	}
+	if err := u.root.Chmod(name, mode); err != nil {
 		return err
 	}
 	return u.root.Chtimes(name, time.Now(), h.ModTime)
@@ -230,8 +259,10 @@ func (u *unpacker) finish(dir string) error {
 			return err
 		}
 	}
-	if err := os.Chmod(dir, 0o777); err != nil { // the umask may have removed permissions
-		return err
+	if !u.exact {
+		if err := os.Chmod(dir, 0o777); err != nil { // the umask may have removed permissions
+			return err
+		}
 	}
 	f, err := os.Open(dir)
 	if err != nil {

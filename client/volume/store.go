@@ -23,8 +23,10 @@ const withdrawTime = 30 * time.Second
 
 // Store manages the volumes of a node. Volumes created through the API are stored in one directory:
 //
-//	NAME/      the data
-//	NAME.json  who created the volume and how it may be used
+//	NAME/            the data
+//	NAME.json        who created the volume and how it may be used
+//	.incoming-NAME/  data that is being received from another node
+//	.moved-NAME      marks a configured volume whose data has moved to another node
 //
 // A volume exists if its JSON file exists. A directory without a JSON file contains the data of a removed volume. The
 // methods are safe for concurrent use. Create a Store with New.
@@ -35,6 +37,7 @@ type Store struct {
 	mu        sync.Mutex // guards the fields below and the files in dir
 	made      map[string]record
 	withdrawn map[string]time.Time // when each withdrawal expires
+	incoming  map[string]*transfer // the latest attempt to receive each volume
 	loaded    bool                 // all files in dir have been read
 }
 
@@ -44,14 +47,20 @@ type record struct {
 	SingleWriter bool   `json:",omitempty"`
 	By           string `json:",omitempty"`
 	At           time.Time
-	// Request is the ID of the request that created the volume. It identifies retries of that request.
+	// Request is the ID of the request or move that created the volume. It identifies retries of that request.
 	Request string `json:",omitempty"`
+}
+
+func newRecord(c api.VolumeChange) record {
+	return record{ReadOnly: c.Access == api.AccessMultiReader, SingleWriter: c.Access == api.AccessSingleWriter,
+		By: c.By, At: time.Now().UTC(), Request: c.Request}
 }
 
 // New returns a Store for the statically configured volumes and those stored in dir. It doesn't access the disk; dir is
 // created along with the first volume.
 func New(dir string, static []api.NodeVolume) *Store {
-	return &Store{dir: dir, static: static, made: map[string]record{}, withdrawn: map[string]time.Time{}}
+	return &Store{dir: dir, static: static, made: map[string]record{}, withdrawn: map[string]time.Time{},
+		incoming: map[string]*transfer{}}
 }
 
 // Find returns the volumes that are available to tasks, sorted by name. If some volumes are unavailable, Find returns
@@ -60,7 +69,8 @@ func (s *Store) Find() ([]api.NodeVolume, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	err := s.load()
-	all := slices.Clone(s.static)
+	all, outdated := s.configured()
+	err = errors.Join(err, outdated)
 	for _, name := range slices.Sorted(maps.Keys(s.made)) {
 		switch until, gone := s.withdrawn[name]; {
 		case s.named(name):
@@ -79,8 +89,8 @@ func (s *Store) Find() ([]api.NodeVolume, error) {
 	return found, err
 }
 
-// Change executes one step of creating or removing a volume. If the request is invalid, it returns an *api.Error and
-// does not change anything. A failed VolumeMake does not change anything either.
+// Change executes one step of creating, moving or removing a volume. If the request is invalid, it returns an
+// *api.Error and does not change anything. A failed VolumeMake does not change anything either.
 func (s *Store) Change(c api.VolumeChange) (*api.VolumeDone, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -93,9 +103,22 @@ func (s *Store) Change(c api.VolumeChange) (*api.VolumeDone, error) {
 			return nil, api.Errorf(api.CodeInternal, "failed to read volume %s: %w", c.Name, problem)
 		}
 	}
-	if c.Step == api.VolumeMake {
+	switch c.Step {
+	case api.VolumeMake:
 		return s.create(c)
+	case api.VolumeAccept:
+		return &api.VolumeDone{}, s.accept(c.Name)
+	case api.VolumeProgress:
+		return s.progress(c)
+	case api.VolumeDiscard:
+		return s.discard(c)
+	case api.VolumeRetire:
+		return s.retire(c)
 	}
+	return s.removalStep(c)
+}
+
+func (s *Store) removalStep(c api.VolumeChange) (*api.VolumeDone, error) {
 	if _, ok := s.made[c.Name]; !ok {
 		if s.named(c.Name) {
 			return nil, api.Errorf(api.CodeConflict,
@@ -154,7 +177,7 @@ func (s *Store) load() error {
 	if err != nil {
 		return fmt.Errorf("failed to list volumes in %s: %w", s.dir, err)
 	}
-	var problems error
+	problems := s.forgetMoved()
 	for _, file := range files {
 		name := strings.TrimSuffix(filepath.Base(file), ".json")
 		var r record
@@ -205,8 +228,7 @@ func (s *Store) create(c api.VolumeChange) (*api.VolumeDone, error) {
 	if err != nil && !done.Kept {
 		return nil, fmt.Errorf("failed to create volume %s: %w", c.Name, err)
 	}
-	r := record{ReadOnly: c.Access == api.AccessMultiReader, SingleWriter: c.Access == api.AccessSingleWriter,
-		By: c.By, At: time.Now().UTC(), Request: c.Request}
+	r := newRecord(c)
 	if err := s.write(c.Name, r); err != nil {
 		return nil, fmt.Errorf("failed to create volume %s: %w", c.Name, err)
 	}

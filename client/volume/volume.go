@@ -17,6 +17,7 @@ type Block struct {
 	Name     string
 	Path     string
 	ReadOnly bool
+	Shared   bool
 }
 
 // Static returns the volumes from a configuration. It does not check whether their directories exist, because Find does
@@ -24,7 +25,7 @@ type Block struct {
 func Static(blocks []Block) ([]api.NodeVolume, error) {
 	var volumes []api.NodeVolume
 	for _, b := range blocks {
-		volumes = append(volumes, api.NodeVolume{Name: b.Name, Path: b.Path, ReadOnly: b.ReadOnly})
+		volumes = append(volumes, api.NodeVolume{Name: b.Name, Path: b.Path, ReadOnly: b.ReadOnly, Shared: b.Shared})
 	}
 	slices.SortFunc(volumes, func(a, b api.NodeVolume) int { return cmp.Compare(a.Name, b.Name) })
 	return volumes, api.CheckVolumes(volumes)

@@ -39,7 +39,7 @@ client/driver/raw_exec     api client/driver client/driver/cgroup client/driver/
 client/driver/fake         api client/driver client/driver/transcript internal/signal
 client/device              api
 client/check               api
-client/volume              api
+client/volume              api client/migrate
 client/migrate             api api/wording internal/signal
 client                     api api/attach api/wording client/check client/device client/driver client/migrate
                            internal/signal

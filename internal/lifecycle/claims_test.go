@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"cmp"
 	"slices"
 
 	"pgregory.net/rapid"
@@ -37,6 +38,7 @@ func (w *world) drawClaims(job *api.Job, task *api.Task) {
 		task.Volumes = []api.VolumeRequest{{Name: "data", Destination: "/data", Access: access}}
 		if access == api.AccessSingleWriter {
 			task.Update.Order = api.OrderStopFirst
+			task.Update.Canary, task.Update.AutoPromote = 0, false
 		}
 	case 1:
 		if job.Type != api.JobService {
@@ -89,6 +91,25 @@ func (w *world) checkExclusive(m *machine, id api.ID, i *instance) {
 			w.fatalf("#%d starts on %s with volume %s as %s, which is in use as %s", id, m.id, v.Source, v.Access, of)
 		}
 	}
+}
+
+// writer is a slot that writes to the volume. All runs of a periodic or parameterized job count as one job.
+type writer struct {
+	job, task string
+	slot      uint32
+}
+
+// checkOwnData checks that a slot that has written to the volume of one machine never writes to that of another,
+// whatever has happened in between. It considers what the machines have run, not the bindings in the state.
+func (w *world) checkOwnData(m *machine, job *api.Job, row *api.AllocationRow, t *api.Task) {
+	if len(t.Volumes) == 0 || t.Volumes[0].Reads() || job.Type.EveryNode() {
+		return
+	}
+	slot := writer{cmp.Or(job.Parent, job.Name), row.Task, row.Slot}
+	if home, ok := w.written[slot]; ok && home != m.id {
+		w.fatalf("#%d of %+v starts on %s, but its data is on %s", row.ID, slot, m.id, home)
+	}
+	w.written[slot] = m.id
 }
 
 // checkClaims checks a placement. It must have the required ports and volumes, and be on the node with the slot's

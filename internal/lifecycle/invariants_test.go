@@ -426,7 +426,7 @@ func waitsToWrite(s *fsm.Snapshot, job string) bool {
 	return open != nil && open.Status == api.EvalBlocked &&
 		slices.ContainsFunc(open.Explanations, func(x api.Explanation) bool {
 			return slices.ContainsFunc(x.Filters, func(f api.FilterCount) bool {
-				return f.Kind == api.FilterVolume || f.Kind == api.FilterFreeVolume
+				return f.Kind == api.FilterVolume || f.Kind == api.FilterFreeVolume || f.Kind == api.FilterVolumeData
 			})
 		})
 }

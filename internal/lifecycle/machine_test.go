@@ -134,6 +134,7 @@ func (w *world) poll(m *machine) {
 		if i == nil && row.Desired == api.DesiredRun && row.Phase == api.PhasePending {
 			begun := newInstance(s, &row, api.AllocationStatus{ID: row.ID, Seq: 1, Phase: api.PhasePreparing})
 			w.checkExclusive(m, row.ID, begun)
+			w.checkOwnData(m, s.Job(row.Job), &row, begun.task)
 			m.instances[row.ID] = begun
 			continue
 		}

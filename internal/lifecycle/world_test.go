@@ -33,9 +33,10 @@ type world struct {
 	leader   *leader
 	order    string // scheduling algorithm
 	preempt  []api.JobType
-	events   []api.Event     // events of the latest entry
-	launched map[string]bool // all jobs that others have launched, including deleted ones
-	trail    []string        // the history for the error message
+	events   []api.Event       // events of the latest entry
+	launched map[string]bool   // all jobs that others have launched, including deleted ones
+	written  map[writer]string // the machine that has the data of each slot
+	trail    []string          // the history for the error message
 }
 
 // entry is a proposed command.
@@ -67,7 +68,7 @@ type attempt struct {
 }
 
 func newWorld(t *rapid.T) *world {
-	w := &world{t: t, at: time.Unix(1_700_000_000, 0), launched: map[string]bool{}}
+	w := &world{t: t, at: time.Unix(1_700_000_000, 0), launched: map[string]bool{}, written: map[writer]string{}}
 	w.m = fsm.New()
 	w.m.Observe(w)
 	w.elect()

@@ -36,7 +36,8 @@ type World struct {
 	now         int64                            // Unix nanoseconds
 	histories   map[api.ID]api.RescheduleHistory // does not include the nodes on which instances failed
 	moves       *api.Rebalance
-	started     map[api.ID]int64 // Unix milliseconds
+	bindings    []api.VolumeBinding // sorted by slot and task
+	started     map[api.ID]int64    // Unix milliseconds
 }
 
 type worldPort struct {
@@ -271,6 +272,7 @@ func (w *World) Apply(p *api.Plan) {
 			id := w.put(api.AllocationRow{Job: j.Job, Task: p.Task, Slot: p.Slot, Version: p.Version, Node: p.Node,
 				Replaces: p.Replaces, Evaluation: j.Evaluation, Held: p.Held, CreatedAt: w.now},
 				grant{p.Ports, p.Devices})
+			w.bind(w.JobVersion(j.Job, p.Version), &p)
 			past := w.histories[id]
 			past.Tracker = p.Tracker
 			set(&w.histories, id, past)

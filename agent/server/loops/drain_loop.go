@@ -45,7 +45,8 @@ func DueDrains(s *fsm.Snapshot, now time.Time) (due []string, deadline time.Time
 			continue
 		}
 		expired := !now.Before(n.Drain.Deadline)
-		if s.DrainDue(n, now.UnixNano()) && (expired || len(pendingDataMigrations(s, n)) == 0) {
+		if s.DrainDue(n, now.UnixNano()) &&
+			(expired || len(pendingDataMigrations(s, n))+len(leavingVolumes(s, n)) == 0) {
 			due = append(due, n.ID)
 			continue
 		}
@@ -87,6 +88,16 @@ func pendingDataMigrations(s *fsm.Snapshot, n *api.Node) (out []api.DrainingInst
 			i.Waits = i.Name + " has no replacement yet, and its data is still on this node"
 		}
 		out = append(out, i)
+	}
+	return out
+}
+
+// leavingVolumes returns the volumes that are being copied from a node. The drain waits for them as well.
+func leavingVolumes(s *fsm.Snapshot, n *api.Node) (out []*api.VolumeMove) {
+	for _, m := range s.VolumeMoves() {
+		if m.From == n.ID && m.Undecided() {
+			out = append(out, m)
+		}
 	}
 	return out
 }

@@ -3,6 +3,7 @@ package loops
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"cube/api"
 	"cube/api/wording"
@@ -24,6 +25,7 @@ func DrainStatus(s *fsm.Snapshot, n *api.Node) *api.DrainStatus {
 	if stage := n.Drain.Stage; stage == api.DrainMoving || stage == api.DrainSystem {
 		out.Left = append(out.Left, pendingDataMigrations(s, n)...)
 	}
+	out.Volumes = leavingVolumes(s, n)
 	slices.SortFunc(out.Left, func(a, b api.DrainingInstance) int {
 		return cmp.Or(cmp.Compare(len(a.Name), len(b.Name)), cmp.Compare(a.Name, b.Name)) // web[9] before web[10]
 	})
@@ -44,7 +46,8 @@ func drainProgress(s *fsm.Snapshot, job *api.Job, row *api.AllocationRow) api.Dr
 	if placed {
 		i.Successor, i.Node, i.Health = s.Text().Format(successor.ID), s.NodeName(successor.Node), successor.Health
 	}
-	switch {
+	n := s.Node(row.Node)
+	switch volumes := localVolumes(s, n, row); {
 	case row.Desired == api.DesiredStop:
 		i.Waits = i.Name + " is stopping"
 	case placed:
@@ -53,10 +56,22 @@ func drainProgress(s *fsm.Snapshot, job *api.Job, row *api.AllocationRow) api.Dr
 		i.Waits = "batch instances have until the deadline to finish"
 	case job.Type == api.JobSystem:
 		i.Waits = "system jobs are stopped last"
+	case volumes != "":
+		i.Waits = wording.Reason(api.NewReason(api.ReasonBound, i.Name, volumes, n.Name))
+		i.Stuck = true
 	default:
 		i.Waits, i.Stuck = unplacedReason(s, row)
 	}
 	return i
+}
+
+// localVolumes returns the names of the volumes that bind a live instance to its node, separated by spaces.
+func localVolumes(s *fsm.Snapshot, n *api.Node, row *api.AllocationRow) string {
+	job := s.JobVersion(row.Job, row.Version)
+	return strings.Join(slices.DeleteFunc(job.BoundVolumes(job.Task(row.Task)), func(name string) bool {
+		v := n.Volume(name)
+		return v != nil && v.Shared
+	}), " ")
 }
 
 // replacementProgress describes the progress of a replacement that is not healthy yet.

@@ -1,0 +1,134 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+)
+
+// MoveVolume implements api.Volumes. loops.VolumeMoves does the rest.
+func (s *Server) MoveVolume(ctx context.Context, name string, r api.VolumeMoveRequest,
+	w api.WriteMeta) (*api.VolumeMove, error) {
+	if r.To == "" {
+		return nil, api.Errorf(api.CodeInvalid, "the node to move the volume to is missing")
+	}
+	if err := s.checkWrite(w); err != nil {
+		return nil, err
+	}
+	snapshot := s.machine.Snapshot()
+	to, err := findNode(snapshot, r.To)
+	if err != nil {
+		return nil, err
+	}
+	if m := lockingMove(snapshot, to.ID, name); m != nil && m.To == to.ID && m.Undecided() &&
+		isNode(r.From, m.From, m.FromName) {
+		return m, nil
+	}
+	from, err := s.moveSource(snapshot, name, r.From, to)
+	if err != nil {
+		return nil, err
+	}
+	move := &fsm.MoveVolume{Volume: name, From: from, To: to.ID}
+	if err := snapshot.CheckMove(move); err != nil {
+		return nil, err
+	}
+	// Ask the new node first, so that no instance is stopped for a move that cannot succeed.
+	worker, err := s.volumes().connected(to, "move volume "+name)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := worker.Volume(ctx, api.VolumeChange{Step: api.VolumeAccept, Name: name}); err != nil {
+		return nil, withNode(to, err)
+	}
+	if _, err := s.proposer.apply(move, userOrigin(w)); err != nil {
+		return nil, err
+	}
+	for _, m := range slices.Backward(s.machine.Snapshot().VolumeMoves()) {
+		if m.Volume.Name == name && m.From == from {
+			return viewMove(m), nil
+		}
+	}
+	return nil, api.Errorf(api.CodeConflict, "the request ID was already used for another request")
+}
+
+// moveSource returns the ID of the node to move a volume from.
+func (s *Server) moveSource(snapshot *fsm.Snapshot, name, from string, to *api.Node) (string, error) {
+	if from != "" {
+		n, err := findNode(snapshot, from)
+		if err != nil {
+			return "", err
+		}
+		return n.ID, nil
+	}
+	found := slices.DeleteFunc(s.volumes().list(snapshot, name), func(v *api.VolumeView) bool {
+		return v.Name != name || v.Gone || v.NodeID == to.ID
+	})
+	switch {
+	case len(found) == 1:
+		return found[0].NodeID, nil
+	case len(found) > 1:
+		return "", api.Errorf(api.CodeAmbiguous,
+			"%[1]d other nodes have a volume %[2]s: choose one with -from. See 'cube volume status %[2]s'",
+			len(found), name)
+	case to.Volume(name) != nil:
+		return to.ID, nil // CheckMove explains this
+	}
+	return "", api.Errorf(api.CodeNotFound, "volume %.80q not found", name)
+}
+
+// CancelVolumeMove implements api.Volumes.
+func (s *Server) CancelVolumeMove(_ context.Context, name string, from api.VolumeLocation,
+	w api.WriteMeta) (*api.VolumeMove, error) {
+	if err := s.checkWrite(w); err != nil {
+		return nil, err
+	}
+	found := slices.DeleteFunc(slices.Clone(s.machine.Snapshot().VolumeMoves()), func(m *api.VolumeMove) bool {
+		return m.Volume.Name != name || !m.Undecided() || !isNode(from.Node, m.From, m.FromName)
+	})
+	switch {
+	case len(found) == 0:
+		return nil, api.Errorf(api.CodeConflict, "volume %.80q is not being moved", name)
+	case len(found) > 1:
+		return nil, api.Errorf(api.CodeAmbiguous, "volume %s is being moved from %d nodes: choose one with -from", name,
+			len(found))
+	}
+	cancel := &fsm.AdvanceVolumeMove{ID: found[0].ID, Stage: api.MoveReverting,
+		Failure: api.NewReason(api.ReasonVolumeCancelled, cmp.Or(w.Who, "unknown"))}
+	if _, err := s.proposer.apply(cancel, userOrigin(w)); err != nil {
+		return nil, err
+	}
+	return viewMove(cmp.Or(s.machine.Snapshot().VolumeMove(cancel.ID), found[0])), nil
+}
+
+// ListVolumeMoves implements api.Volumes.
+func (s *Server) ListVolumeMoves(ctx context.Context, q api.Query) ([]*api.VolumeMove, api.ReadMeta, error) {
+	return read(ctx, s, q, lookup[[]*api.VolumeMove]{
+		keys: staticKeys(fsm.WatchKey{Table: fsm.TableVolumes}),
+		get: func(snapshot *fsm.Snapshot) (out []*api.VolumeMove, _ error) {
+			for _, m := range snapshot.VolumeMoves() {
+				out = append(out, viewMove(m))
+			}
+			return out, nil
+		},
+	})
+}
+
+// lockingMove returns the move that keeps tasks from using a volume of a node, or nil.
+func lockingMove(s *fsm.Snapshot, node, volume string) *api.VolumeMove {
+	for _, m := range s.VolumeMoves() {
+		if m.Volume.Name == volume && m.Locks(node) {
+			return viewMove(m)
+		}
+	}
+	return nil
+}
+
+func viewMove(m *api.VolumeMove) *api.VolumeMove {
+	view := *m
+	view.Failure = wording.Reason(m.Failure)
+	return &view
+}

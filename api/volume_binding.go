@@ -1,0 +1,78 @@
+package api
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// VolumeBinding records which node has the data that a slot writes to a volume. The slot is only placed on this node,
+// because a volume with the same name on another node contains other data. A binding outlives the slot's allocations,
+// its job and the node. It only changes when a user moves, releases or deletes the volume.
+type VolumeBinding struct {
+	Job      string // see Job.VolumeOwner
+	Task     string
+	Slot     uint32
+	Volume   string
+	NodeID   string
+	NodeName string // for messages after the node has been removed
+	Shared   bool   `json:",omitempty"` // see NodeVolume.Shared
+	// Created distinguishes the volume from a later one with the same name on the same node.
+	Created time.Time `json:",omitzero"`
+}
+
+// Instance returns the name of the slot, such as db[0].
+func (b *VolumeBinding) Instance() string { return InstanceName(b.Job, b.Task, b.Slot) }
+
+// Allows reports whether the slot's data belongs on a node. The volume may be missing there at the moment.
+func (b *VolumeBinding) Allows(n *Node) bool {
+	v := n.Volume(b.Volume)
+	if !b.Shared {
+		return n.ID == b.NodeID && (v == nil || v.Created().Equal(b.Created))
+	}
+	return v != nil && v.Shared
+}
+
+// Lacks returns why the slot must not run on a node, or "" if the binding allows it.
+func (b *VolumeBinding) Lacks(n *Node) Reason {
+	switch {
+	case b.Allows(n):
+		return ""
+	case b.Shared:
+		return NewReason(ReasonVolumeNotShared, b.Volume)
+	case n.ID == b.NodeID:
+		return NewReason(ReasonVolumeRecreated, b.Volume)
+	}
+	return NewReason(ReasonVolumeElsewhere, b.Volume, b.NodeName)
+}
+
+// VolumeOwner returns the name under which the job's bindings are stored. All runs of a periodic or parameterized job
+// share their bindings, so that each run finds the data of the previous one.
+func (j *Job) VolumeOwner() string { return cmp.Or(j.Parent, j.Name) }
+
+// BoundVolumes returns the names of the volumes that bind the task's slots to a node: those that the task writes to.
+// Jobs that run on every node need no bindings, because their instances never move.
+func (j *Job) BoundVolumes(t *Task) (names []string) {
+	for i := range t.Volumes {
+		if v := &t.Volumes[i]; !v.Reads() && !j.Type.EveryNode() {
+			names = append(names, v.Source)
+		}
+	}
+	return names
+}
+
+// BindingOf returns the binding of a task, given the job's bindings for one volume and one slot number. If the task has
+// none, it inherits the binding of a task that no longer writes to the volume. This way, a renamed task keeps its data.
+func (j *Job) BindingOf(task string, candidates []VolumeBinding) (b VolumeBinding, ok bool) {
+	i := slices.IndexFunc(candidates, func(b VolumeBinding) bool { return b.Task == task })
+	if i < 0 {
+		i = slices.IndexFunc(candidates, func(b VolumeBinding) bool {
+			t := j.Task(b.Task)
+			return t == nil || !slices.Contains(j.BoundVolumes(t), b.Volume)
+		})
+	}
+	if i < 0 {
+		return b, false
+	}
+	return candidates[i], true
+}

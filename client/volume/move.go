@@ -1,0 +1,195 @@
+package volume
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+
+	"cube/api"
+	"cube/client/migrate"
+)
+
+const (
+	incomingPrefix = ".incoming-"
+	movedPrefix    = ".moved-"
+)
+
+// transfer is an attempt to receive a volume. Store.mu guards running and failure.
+type transfer struct {
+	move          string
+	copied, total atomic.Int64
+	running       bool
+	failure       error // set if another attempt would not help
+}
+
+// accept returns why the node cannot receive a volume, or nil. A move can replace an empty volume, but never any data.
+func (s *Store) accept(name string) error {
+	if s.named(name) {
+		return api.Errorf(api.CodeConflict, "volume %s is defined in the node's configuration: remove it there first",
+			name)
+	}
+	if _, ok := s.made[name]; !ok && len(s.made)+len(s.static) >= api.MaxNodeVolumes {
+		return api.Errorf(api.CodeConflict, "the node already has %d volumes, which is the limit", api.MaxNodeVolumes)
+	}
+	switch files, err := os.ReadDir(s.path(name)); {
+	case len(files) > 0:
+		return api.Errorf(api.CodeConflict, "%s already contains other data: delete it first, or choose another node",
+			s.path(name))
+	case err != nil && !errors.Is(err, fs.ErrNotExist):
+		return api.Errorf(api.CodeConflict, "failed to read volume %s: %w", name, err)
+	}
+	return api.CheckVolumes([]api.NodeVolume{{Name: name, Path: s.path(name)}})
+}
+
+// Receive creates a volume from a stream written by migrate.PackExact. c.Request is the ID of the move. Receive returns
+// CodeUnavailable if the stream was interrupted, and CodeConflict if another attempt would not help.
+func (s *Store) Receive(c api.VolumeChange, data io.Reader) error {
+	t, err := s.beginTransfer(c)
+	if err != nil {
+		return err
+	}
+	partial := s.path(incomingPrefix + c.Name)
+	if err = errors.Join(os.RemoveAll(partial), os.MkdirAll(s.dir, 0o711)); err == nil {
+		err = migrate.UnpackExact(connection{data}, partial, func(done, all int64) {
+			t.total.Store(all)
+			t.copied.Store(done)
+		})
+	}
+	if err == nil {
+		err = s.adopt(c, partial)
+	}
+	_ = os.RemoveAll(partial) // if this fails, the next attempt or VolumeDiscard reports it
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	t.running = false
+	switch {
+	case errors.Is(err, io.ErrUnexpectedEOF):
+		return api.Errorf(api.CodeUnavailable, "%w", err)
+	case err != nil:
+		t.failure = api.Errorf(api.CodeConflict, "%w", err)
+	}
+	return t.failure
+}
+
+// connection turns all read errors into io.ErrUnexpectedEOF, to distinguish them from errors of the disk.
+type connection struct{ io.Reader }
+
+func (c connection) Read(p []byte) (int, error) {
+	n, err := c.Reader.Read(p)
+	if err != nil && err != io.EOF {
+		err = io.ErrUnexpectedEOF
+	}
+	return n, err
+}
+
+func (s *Store) beginTransfer(c api.VolumeChange) (*transfer, error) {
+	if api.CheckName(c.Name) != nil || c.Request == "" {
+		return nil, api.Errorf(api.CodeInvalid, "invalid move of volume %.80q", c.Name)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if t := s.incoming[c.Name]; t != nil && t.running || s.received(c) {
+		return nil, api.Errorf(api.CodeBusy, "volume %s is already being received", c.Name)
+	}
+	t := &transfer{move: c.Request, failure: s.accept(c.Name)}
+	t.running = t.failure == nil
+	s.incoming[c.Name] = t
+	return t, t.failure
+}
+
+// adopt turns a complete copy into the volume. The rename comes last: after a crash, a record without a directory means
+// that the copy has to be repeated.
+func (s *Store) adopt(c api.VolumeChange, partial string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := os.Remove(s.path(c.Name)); err != nil && !errors.Is(err, fs.ErrNotExist) { // fails unless it is empty
+		return err
+	}
+	r := newRecord(c)
+	if err := s.write(c.Name, r); err != nil {
+		return err
+	}
+	s.made[c.Name] = r
+	delete(s.withdrawn, c.Name)
+	if err := os.Rename(partial, s.path(c.Name)); err != nil {
+		return err
+	}
+	return s.sync()
+}
+
+func (s *Store) createdBy(c api.VolumeChange) bool {
+	return c.Request != "" && s.made[c.Name].Request == c.Request
+}
+
+func (s *Store) received(c api.VolumeChange) bool { return s.createdBy(c) && s.exists(c.Name) }
+
+func (s *Store) progress(c api.VolumeChange) (*api.VolumeDone, error) {
+	t := s.incoming[c.Name]
+	done := &api.VolumeDone{Volume: s.volume(c.Name), Received: s.received(c)}
+	if t == nil || t.move != c.Request {
+		return done, nil
+	}
+	done.Received = done.Received && !t.running
+	done.Copied, done.Total = t.copied.Load(), t.total.Load()
+	return done, t.failure
+}
+
+// discard deletes what a failed move has created, and nothing else.
+func (s *Store) discard(c api.VolumeChange) (*api.VolumeDone, error) {
+	if t := s.incoming[c.Name]; t != nil && t.running {
+		return nil, api.Errorf(api.CodeBusy, "volume %s is still being received", c.Name)
+	}
+	delete(s.incoming, c.Name)
+	if err := os.RemoveAll(s.path(incomingPrefix + c.Name)); err != nil {
+		return nil, err
+	}
+	if s.createdBy(c) {
+		return &api.VolumeDone{}, s.remove(c.Name, true)
+	}
+	_, made := s.made[c.Name]
+	return &api.VolumeDone{Kept: made || s.named(c.Name)}, nil
+}
+
+// retire deletes the original of a moved volume. The files of a configured volume do not belong to Cube, so they stay,
+// but the node no longer offers them to tasks.
+func (s *Store) retire(c api.VolumeChange) (*api.VolumeDone, error) {
+	r, made := s.made[c.Name]
+	switch {
+	case s.named(c.Name):
+		return &api.VolumeDone{},
+			errors.Join(os.MkdirAll(s.dir, 0o711), os.WriteFile(s.path(movedPrefix+c.Name), nil, 0o600), s.sync())
+	case made && r.At.Equal(c.Created):
+		return &api.VolumeDone{}, s.remove(c.Name, true)
+	}
+	return &api.VolumeDone{Kept: made}, nil
+}
+
+// configured returns the configured volumes that have not moved. The error names the others.
+func (s *Store) configured() (volumes []api.NodeVolume, moved error) {
+	for _, v := range s.static {
+		if _, err := os.Stat(s.path(movedPrefix + v.Name)); err == nil {
+			moved = errors.Join(moved,
+				fmt.Errorf("volume %s has moved to another node: remove it from the configuration", v.Name))
+		} else {
+			volumes = append(volumes, v)
+		}
+	}
+	return volumes, moved
+}
+
+// forgetMoved deletes the marks of volumes that are no longer configured, so that their names can be used again.
+func (s *Store) forgetMoved() error {
+	marks, err := filepath.Glob(s.path(movedPrefix + "*"))
+	for _, mark := range marks {
+		if !s.named(strings.TrimPrefix(filepath.Base(mark), movedPrefix)) {
+			err = errors.Join(err, os.Remove(mark))
+		}
+	}
+	return err
+}

@@ -1,0 +1,230 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"cube/api"
+	"cube/api/wording"
+	"cube/internal/signal"
+)
+
+// cleanupWait is how long to wait until a node has deleted the data that a move left behind. The node may be down.
+const cleanupWait = 5 * time.Second
+
+// volumeMoveFlags are the flags of volume move.
+type volumeMoveFlags struct {
+	api.VolumeMoveRequest
+	read           readFlags
+	cancel, detach bool
+}
+
+func (o *volumeMoveFlags) declare(f *flag.FlagSet) {
+	f.StringVar(&o.To, "to", "", "`Node` to move the volume to, given by name or ID prefix.")
+	f.StringVar(&o.From, "from", "", "`Node` that has the data, if several nodes have a volume with this name.")
+	f.BoolVar(&o.cancel, "cancel", false, "Cancel the move. The volume stays on the old node.")
+	f.BoolVar(&o.detach, "detach", false, "Do not wait until the data has been copied.")
+	o.read.declareData(f)
+}
+
+func (o *volumeMoveFlags) check() error {
+	switch {
+	case o.cancel && o.To != "":
+		return errors.New("-cancel cannot be combined with -to")
+	case !o.cancel && o.To == "":
+		return errors.New("the -to flag is required")
+	}
+	return o.read.check()
+}
+
+func newVolumeMove(m *Meta) *command {
+	var o volumeMoveFlags
+	return &command{
+		meta: m, name: "volume move", args: "<name>...", min: 1, max: api.MaxTaskVolumes, predict: predictVolumes,
+		synopsis: "Move a volume and its data to another node",
+		description: `
+Moves a volume to another node. Cube stops the instances that use the volume, copies the data with its owners and
+permissions, and starts the instances on the new node. If an instance writes to several volumes, name all of them.
+
+The original is only deleted once the copy is complete. If the move fails, the volume stays on the old node, and the
+exit code is 2.
+
+Waits until the data has been copied. Ctrl-C ends the waiting, not the move. To cancel the move, use -cancel.`,
+		example: `
+$ cube volume move -to n2 db-data
+$ cube volume move -cancel db-data`,
+		flags: o.declare,
+		run: func(ctx context.Context, s *session, names []string) error {
+			if err := o.check(); err != nil {
+				return err
+			}
+			cluster, err := s.cluster()
+			if err != nil {
+				return err
+			}
+			return moveVolumes(ctx, s, cluster, &o, names)
+		},
+	}
+}
+
+func moveVolumes(ctx context.Context, s *session, cluster api.Cluster, o *volumeMoveFlags, names []string) error {
+	if !o.cancel {
+		if err := checkMovedTogether(ctx, cluster, o.VolumeMoveRequest, names); err != nil {
+			return failed(err, "moving volume %q", names[0])
+		}
+	}
+	m := newMonitor(s, cluster, timeoutFlag{}, false)
+	if o.read.json || o.read.template != "" {
+		m.screen = &plainScreen{out: s.Stderr, now: s.Now}
+	}
+	var moves []*api.VolumeMove
+	for _, name := range names {
+		move, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.VolumeMove, error) {
+			if o.cancel {
+				return cluster.CancelVolumeMove(ctx, name, api.VolumeLocation{Node: o.From}, w)
+			}
+			return cluster.MoveVolume(ctx, name, o.VolumeMoveRequest, w)
+		})
+		if err != nil {
+			return failed(err, "moving volume %q", name)
+		}
+		verb := "Moving"
+		if o.cancel {
+			verb = "Cancelled the move of"
+		}
+		m.screen.log(true, printable(fmt.Sprintf("%s volume %s from %s to %s", verb, name, move.FromName, move.ToName)))
+		moves = append(moves, move)
+	}
+	ctx, stop := s.Interrupt(ctx)
+	defer stop()
+	var result error
+	for i := 0; i < len(moves) && !o.cancel && !o.detach; i++ {
+		if err := followVolumeMove(ctx, m, cluster, moves[i]); err != nil {
+			return failed(err, "reading the move of volume %q", names[i])
+		}
+		printMoveResult(ctx, m, cluster, moves[i])
+		if moves[i].Failure != "" {
+			result = exitCode(exitNotPlaced)
+		}
+	}
+	if _, err := o.read.emit(s, moves); err != nil {
+		return err
+	}
+	return result
+}
+
+// checkMovedTogether returns an error if a running instance would end up with its volumes on different nodes.
+func checkMovedTogether(ctx context.Context, cluster api.Cluster, r api.VolumeMoveRequest, names []string) error {
+	all, _, err := cluster.ListVolumes(ctx, api.Query{})
+	if err != nil {
+		return err
+	}
+	moving := map[string]bool{} // allocation IDs
+	for _, name := range names {
+		if !slices.ContainsFunc(all, func(v *api.VolumeView) bool { return v.Name == name }) {
+			return api.Errorf(api.CodeNotFound, "volume %.80q not found", name)
+		}
+	}
+	for _, v := range all {
+		from := v.NodeName != r.To && (v.NodeName == r.From || strings.HasPrefix(v.NodeID, r.From))
+		for _, c := range v.Claims {
+			if from && slices.Contains(names, v.Name) && c.Access != api.AccessMultiReader {
+				moving[c.Allocation] = true
+			}
+		}
+	}
+	return leftBehind(all, moving, r.To, names)
+}
+
+// leftBehind returns an error if one of the moving allocations writes to a volume that does not move.
+func leftBehind(all []*api.VolumeView, moving map[string]bool, to string, names []string) error {
+	for _, v := range all {
+		stays := !slices.Contains(names, v.Name) && !v.Shared && v.Move == nil
+		for _, c := range v.Claims {
+			if stays && moving[c.Allocation] && c.Access != api.AccessMultiReader {
+				return api.Errorf(api.CodeConflict, "%s also writes to volume %s. To move the volumes together, run "+
+					"'cube volume move -from %s -to %s %s %s'", c.Name, v.Name, v.NodeName, to,
+					strings.Join(names, " "), v.Name)
+			}
+		}
+	}
+	return nil
+}
+
+// followVolumeMove updates a move and shows its progress, until the result is known or ctx ends.
+func followVolumeMove(ctx context.Context, m *monitor, cluster api.Cluster, move *api.VolumeMove) error {
+	last, offline := "", false
+	for index := uint64(0); !move.Ended(); {
+		q := api.Query{Index: index, Wait: cleanupWait}
+		if move.Undecided() && index > 0 {
+			q.Wait = watchWait
+			// One line for every five percent is enough, however long the copy takes.
+			if step := fmt.Sprint(move.Stage, 20*move.Copied/max(move.Total, 1)); step != last {
+				m.screen.log(false, printable(move.Volume.Name+": "+volumeMoveText(move)))
+				last = step
+			}
+		}
+		all, meta, err := cluster.ListVolumeMoves(ctx, q)
+		switch {
+		case ctx.Err() != nil, !move.Undecided() && meta.Index == index:
+			return nil
+		case err != nil && !isTransient(err):
+			return err
+		}
+		index = meta.Index // 0 after an error, so that the next read returns immediately
+		if offline = m.reportConnection(offline, err); err != nil {
+			signal.Pause(ctx, retryPause) // the loop checks ctx
+			continue
+		}
+		i := slices.IndexFunc(all, func(other *api.VolumeMove) bool { return other.ID == move.ID })
+		if i < 0 {
+			return api.Errorf(api.CodeNotFound, "the move no longer exists. See 'cube volume list'")
+		}
+		*move = *all[i]
+	}
+	return nil
+}
+
+// printMoveResult prints the result of a move.
+func printMoveResult(ctx context.Context, m *monitor, cluster api.Cluster, move *api.VolumeMove) {
+	log := func(heading bool, format string, args ...any) {
+		m.screen.log(heading, printable(fmt.Sprintf(format, args...)))
+	}
+	name := move.Volume.Name
+	switch {
+	case move.Undecided():
+		log(true, "Detached. To check the move, run 'cube volume status %s'", name)
+	case move.Failure != "":
+		log(true, "Failed to move volume %s: %s. The data is still on %s", name, move.Failure, move.FromName)
+		if n, _, err := cluster.Node(ctx, move.From, api.Query{}); err == nil && n.Ineligible {
+			log(false, "Its instances stay stopped until you move the volume again, or make %s eligible", move.FromName)
+		}
+	default:
+		log(true, "Moved volume %s to %s (%s). Instances that write to it now start there", name, move.ToName,
+			wording.Size(move.Total))
+		if move.Volume.Made == nil {
+			log(false, "The old files are still in %s on %s. Remove the volume from the configuration of that node",
+				move.Volume.Path, move.FromName)
+		}
+	}
+}
+
+// volumeMoveText describes a move that has not ended.
+func volumeMoveText(m *api.VolumeMove) string {
+	switch {
+	case m.Stage == api.MoveStopping:
+		return "waiting until no instance uses the volume"
+	case m.Stage == api.MoveSwitched:
+		return "copied, waiting for " + m.FromName + " to delete the original"
+	case m.Stage == api.MoveReverting:
+		return "failed (" + m.Failure + "), waiting for " + m.ToName + " to delete the copy"
+	case m.Total == 0:
+		return "copying"
+	}
+	return fmt.Sprintf("copying, %d%% of %s", 100*m.Copied/m.Total, wording.Size(m.Total))
+}

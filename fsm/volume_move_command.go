@@ -1,0 +1,217 @@
+package fsm
+
+import (
+	"slices"
+
+	"cube/api"
+)
+
+// keptVolumeMoves is the number of moves above which the oldest one that has ended is deleted.
+const keptVolumeMoves = 50
+
+// MoveVolume starts to move a volume. It locks the volume on both nodes and stops the instances that use it.
+type MoveVolume struct{ Volume, From, To string }
+
+func (*MoveVolume) kind() Kind { return kindMoveVolume }
+
+func (s *state) moveVolume(c *MoveVolume) Result {
+	if err := s.checkMove(c); err != nil {
+		return refused(s.index, err)
+	}
+	from, _ := s.nodes.get(c.From)
+	to, _ := s.nodes.get(c.To)
+	s.putMove(&api.VolumeMove{ID: s.text.Format(s.newID()), Volume: *from.node.Volume(c.Volume), From: c.From, To: c.To,
+		FromName: from.node.Name, ToName: to.node.Name, Stage: api.MoveStopping, By: s.by, StartedAt: s.time()})
+	var jobs []string
+	for _, a := range s.liveAllocations(from.handle) {
+		uses := slices.ContainsFunc(s.volumesOf(&a), func(r api.VolumeRequest) bool { return r.Source == c.Volume })
+		stop := api.Stop{Allocation: a.id, Reason: api.NewReason(api.ReasonVolumeMovesTo, c.Volume, to.node.Name)}
+		if uses && s.stop(s.jobs.get(s.names[a.job]), stop) {
+			s.emitStopping(&api.Evaluation{Cause: api.CauseVolumeMove}, stop)
+			jobs = append(jobs, s.names[a.job])
+		}
+	}
+	slices.Sort(jobs)
+	for _, name := range slices.Compact(jobs) {
+		s.evaluate(s.jobs.get(name), api.CauseVolumeMove, "", nil)
+	}
+	return s.done()
+}
+
+// CheckMove returns why a move cannot start, or nil.
+func (s *Snapshot) CheckMove(c *MoveVolume) error { return s.checkMove(c) }
+
+func (t *tables) checkMove(c *MoveVolume) error {
+	for _, id := range []string{c.From, c.To} {
+		switch n, ok := t.nodes.get(id); {
+		case !ok:
+			return noNode(id)
+		case slices.Contains(n.node.MovingVolumes, c.Volume):
+			return volumeMoving(n.node, c.Volume)
+		case n.node.Status == api.NodeDown && id == c.From:
+			return api.Errorf(api.CodeConflict, "node %[1]s is down, so its data cannot be copied. If the node is "+
+				"gone for good, run 'cube volume release -node %[1]s %[2]s'", n.node.Name, c.Volume)
+		case n.node.Status != api.NodeReady:
+			return api.Errorf(api.CodeConflict, "node %s is %s", n.node.Name, n.node.Status)
+		}
+	}
+	from, _ := t.nodes.get(c.From)
+	to, _ := t.nodes.get(c.To)
+	switch v := from.node.Volume(c.Volume); {
+	case v == nil:
+		return api.Errorf(api.CodeNotFound, "node %s has no volume %.80q", from.node.Name, c.Volume)
+	case c.From == c.To:
+		return api.Errorf(api.CodeConflict, "volume %s is already on node %s", c.Volume, to.node.Name)
+	case v.Shared:
+		return api.Errorf(api.CodeConflict, "volume %s is shared: add it to the configuration of node %s instead",
+			c.Volume, to.node.Name)
+	case !to.node.Ready():
+		return api.Errorf(api.CodeConflict,
+			"node %[1]s does not accept instances: run 'cube node eligibility -enable %[1]s' first", to.node.Name)
+	case len(t.volumes.on(c.To, c.Volume)) > 0 || t.volumeUsers(to.handle)[c.Volume] != api.VolumeUsers{}:
+		return api.Errorf(api.CodeConflict, "node %[1]s already has a volume %[2]s that other instances use. See "+
+			"'cube volume status %[2]s'", to.node.Name, c.Volume)
+	}
+	return nil
+}
+
+func volumeMoving(n *api.Node, volume string) error {
+	return api.Errorf(api.CodeConflict, "volume %[1]s on node %[2]s is being moved. See 'cube volume status %[1]s'",
+		volume, n.Name)
+}
+
+// AdvanceVolumeMove records the progress of a move. It is rejected if the move cannot go to this stage, for example
+// because it was cancelled in the meantime.
+type AdvanceVolumeMove struct {
+	ID            string
+	Stage         api.VolumeMoveStage
+	Copied, Total int64      `json:",omitempty"`
+	Failure       api.Reason `json:",omitempty"`
+}
+
+func (*AdvanceVolumeMove) kind() Kind { return kindAdvanceVolumeMove }
+
+func (s *state) advanceVolumeMove(c *AdvanceVolumeMove) Result {
+	old := s.volumes.move(c.ID)
+	if old == nil || !s.mayAdvance(old, c.Stage) {
+		return refused(s.index, api.Errorf(api.CodeConflict, "the move has changed in the meantime"))
+	}
+	m := *old
+	m.Stage = c.Stage
+	if c.Total > 0 {
+		m.Copied, m.Total = c.Copied, c.Total
+	}
+	switch c.Stage {
+	case api.MoveReverting:
+		m.Failure = api.LimitReason(c.Failure, api.MaxStatusMessage)
+	case api.MoveSwitched:
+		to, _ := s.nodes.get(m.To)
+		for _, b := range s.volumes.on(m.From, m.Volume.Name) {
+			if b.Created.Equal(m.Volume.Created()) {
+				b.NodeID, b.NodeName = m.To, m.ToName
+				b.Created = to.node.Volume(b.Volume).Created()
+				s.volumes.put(b)
+			}
+		}
+	}
+	s.putMove(&m)
+	return s.done()
+}
+
+func (t *tables) mayAdvance(m *api.VolumeMove, to api.VolumeMoveStage) bool {
+	switch to {
+	case api.MoveCopying:
+		// The instances of a node that is down count as lost, but they may still be writing.
+		n, ok := t.nodes.get(m.From)
+		return m.Undecided() && ok && n.node.Status == api.NodeReady &&
+			t.volumeUsers(n.handle)[m.Volume.Name] == api.VolumeUsers{}
+	case api.MoveSwitched:
+		n, ok := t.nodes.get(m.To)
+		return m.Stage == api.MoveCopying && ok && n.node.Status == api.NodeReady && n.node.Volume(m.Volume.Name) != nil
+	case api.MoveComplete:
+		return m.Stage == api.MoveSwitched
+	case api.MoveReverting:
+		return m.Undecided()
+	}
+	return to == api.MoveFailed && m.Stage == api.MoveReverting
+}
+
+// abandonMoves ends the moves in a restored snapshot without any cleanup. They may have gone on after the snapshot was
+// taken, so a cleanup could delete the only copy of the data.
+func (s *state) abandonMoves() {
+	for _, old := range s.volumes.moves {
+		if !old.Ended() {
+			m := *old
+			m.Stage = api.MoveFailed
+			m.Failure = api.NewReason(api.ReasonVolumeRestored)
+			s.putMove(&m)
+		}
+	}
+}
+
+// putMove stores a move and updates the locks on its nodes.
+func (s *state) putMove(m *api.VolumeMove) {
+	moves := slices.Clone(s.volumes.moves)
+	if i := slices.Index(moves, s.volumes.move(m.ID)); i >= 0 {
+		moves[i] = m
+	} else {
+		if oldest := slices.IndexFunc(moves, (*api.VolumeMove).Ended); oldest >= 0 && len(moves) >= keptVolumeMoves {
+			moves = slices.Delete(moves, oldest, oldest+1)
+		}
+		moves = append(moves, m)
+	}
+	s.volumes.moves = moves
+	s.touch(WatchKey{Table: TableVolumes})
+	for _, id := range []string{m.From, m.To} {
+		locked := s.volumes.locked(id)
+		if n, ok := s.nodes.get(id); ok && !slices.Equal(locked, n.node.MovingVolumes) {
+			changed := *n.node
+			changed.MovingVolumes = locked
+			n.node = &changed
+			s.putNode(n)
+			s.resourcesFreed() // even if the node is not ready, the explanations of blocked jobs have changed
+		}
+	}
+}
+
+func (t *volumeTables) move(id string) *api.VolumeMove {
+	if i := slices.IndexFunc(t.moves, func(m *api.VolumeMove) bool { return m.ID == id }); i >= 0 {
+		return t.moves[i]
+	}
+	return nil
+}
+
+// locked returns the value of Node.MovingVolumes.
+func (t *volumeTables) locked(node string) (names []string) {
+	for _, m := range t.moves {
+		if m.Locks(node) {
+			names = append(names, m.Volume.Name)
+		}
+	}
+	return names
+}
+
+// VolumeMoves returns the current and the most recent moves, oldest first.
+func (s *Snapshot) VolumeMoves() []*api.VolumeMove { return s.volumes.moves }
+
+// VolumeMove returns a move, or nil if it does not exist.
+func (s *Snapshot) VolumeMove(id string) *api.VolumeMove { return s.volumes.move(id) }
+
+// VolumeMoveMayAdvance reports whether a move can go to a stage now.
+func (s *Snapshot) VolumeMoveMayAdvance(m *api.VolumeMove, to api.VolumeMoveStage) bool {
+	return s.mayAdvance(m, to)
+}
+
+func (t *volumeTables) persistMoves(k *snapshotWriter) {
+	for _, m := range t.moves {
+		k.json(m)
+		k.row()
+	}
+}
+
+func (s *state) restoreVolumeMove(r *reader) {
+	m := &api.VolumeMove{}
+	if r.json(m); r.Err == nil {
+		s.volumes.moves = append(s.volumes.moves, m)
+	}
+}

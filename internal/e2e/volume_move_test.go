@@ -1,0 +1,102 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// TestVolumeMove drains the node of a database while another node has an empty volume with the same name. The database
+// must stay with its data until a user moves or releases the volume.
+func TestVolumeMove(t *testing.T) {
+	const patience = 3 * time.Minute
+	f := newAlone(t, "127.0.111.1")
+	rows := func(p *process) string { return filepath.Join(p.dir, "client", "volumes", "dbdata", "rows") }
+	fill := func(p *process) {
+		if err := os.WriteFile(rows(p), []byte("precious"), 0o666); err != nil {
+			t.Fatal(err)
+		}
+	}
+	runsOn := func(node string) {
+		t.Helper()
+		f.eventually("db[0] finds its file on "+node, patience, func() error {
+			out, err := f.said(0, node+" running", "volume", "list", "-t",
+				"{{range $v := .}}{{range .Claims}}{{$v.NodeName}} {{.Phase}};{{end}}{{end}}")
+			if err != nil || strings.Count(out, ";") != 1 {
+				return fmt.Errorf("instances: %s", out)
+			}
+			_, err = f.said(0, "opened /v/rows", "task", "logs", "db")
+			return err
+		})
+	}
+	f.does("task", "run", "-detach", write(t, "db.hcl", `task "db" {
+  image          = "cube/hello:1"
+  args           = ["-listen", "none", "-open", "/v/rows"]
+  shutdown_delay = "1s"
+  volume "dbdata" {
+    destination = "/v"
+  }
+  update {
+    min_healthy_time = "0s"
+  }
+}
+`))
+	f.comesToSay(patience, "cube volume create -node n1 dbdata", "task", "status", "db")
+	f.says(0, "on node n1", "volume", "create", "dbdata")
+	n1 := f.servers[0]
+	fill(n1)
+	runsOn("n1")
+
+	n2 := f.join("n2", "127.0.111.2")
+	f.says(1, "choose one", "volume", "create", "dbdata")
+	f.does("volume", "create", "-node", "n2", "dbdata")
+	f.does("task", "scale", "db", "0")
+	f.says(0, "db[0] (not running)", "volume", "list") // scale has waited for the stop
+	f.says(1, "would start with other data", "volume", "delete", "-node", "n1", "dbdata")
+	f.does("task", "scale", "db", "1")
+	runsOn("n1")
+	backup := filepath.Join(t.TempDir(), "backup")
+	f.does("operator", "snapshot", "save", backup)
+
+	const advice = "cube volume move -from n1 -to <node> dbdata"
+	if _, out := f.cube("sim", "drain", "n1"); !strings.Contains(out, advice) {
+		t.Errorf("the simulation does not say how to move the volume:\n%s", out)
+	}
+	f.does("node", "drain", "-detach", "n1")
+	f.says(0, advice, "task", "explain", "db")
+	f.says(0, advice, "node", "status", "n1")
+	f.does("node", "drain", "-deadline", "1s", "n1")
+	f.comesToSay(patience, "1 of 1 instance not placed", "task", "status", "db")
+
+	fill(n2)
+	f.says(1, "already contains other data", "volume", "move", "-to", "n2", "dbdata")
+	if err := os.Remove(rows(n2)); err != nil {
+		t.Fatal(err)
+	}
+	f.says(1, "the -to flag is required", "volume", "move", "dbdata")
+	f.says(1, "not found", "volume", "move", "-to", "n2", "nothing")
+	f.says(1, "is not being moved", "volume", "move", "-cancel", "dbdata")
+	f.does("node", "eligibility", "-enable", "n1")
+	runsOn("n1")
+	f.says(0, "Moved volume dbdata to n2", "volume", "move", "-to", "n2", "dbdata")
+	runsOn("n2")
+	if got, err := os.ReadFile(rows(n2)); string(got) != "precious" {
+		t.Errorf("the moved file contains %q, %v", got, err)
+	}
+	f.comesToSay(patience, "on node n1, empty", "volume", "create", "-node", "n1", "dbdata")
+
+	// According to the snapshot, the instance runs on n1.
+	f.does("operator", "snapshot", "restore", "-yes", backup)
+	runsOn("n2")
+
+	f.says(1, "stop the job first", "volume", "release", "-yes", "dbdata")
+	n2.end(t, syscall.SIGKILL)
+	f.comesToSay(patience, "cube volume release -node n2 dbdata", "task", "status", "db")
+	fill(n1)
+	f.says(0, "db[0] can now start", "volume", "release", "-yes", "-node", "n2", "dbdata")
+	runsOn("n1")
+}

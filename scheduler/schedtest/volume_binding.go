@@ -1,0 +1,33 @@
+package schedtest
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+
+	"cube/api"
+)
+
+// bind binds the slot of a placement to the volumes that it writes to.
+func (w *World) bind(job *api.Job, p *api.Placement) {
+	for _, volume := range job.BoundVolumes(job.Task(p.Task)) {
+		i, _ := w.ordinal(p.Node)
+		n := w.nodes[i]
+		b := api.VolumeBinding{Job: job.VolumeOwner(), Task: p.Task, Slot: p.Slot, Volume: volume, NodeID: n.ID,
+			NodeName: n.Name, Shared: n.Volume(volume).Shared}
+		at, found := slices.BinarySearchFunc(w.bindings, b, func(a, b api.VolumeBinding) int {
+			return cmp.Or(cmp.Compare(a.Slot, b.Slot), cmp.Compare(a.Task, b.Task), cmp.Compare(a.Job, b.Job),
+				cmp.Compare(a.Volume, b.Volume))
+		})
+		if !found {
+			w.bindings = slices.Insert(w.bindings, at, b)
+		}
+	}
+}
+
+// VolumeBindings implements State.
+func (w *World) VolumeBindings(owner, volume string) iter.Seq[api.VolumeBinding] {
+	return slices.Values(slices.DeleteFunc(slices.Clone(w.bindings), func(b api.VolumeBinding) bool {
+		return b.Job != owner || b.Volume != volume
+	}))
+}
