@@ -137,7 +137,7 @@ func followDrain(ctx context.Context, s *session, cluster api.Cluster, node *api
 	m := newMonitor(s, cluster, timeoutFlag{}, false)
 	m.screen.log(true,
 		printable(fmt.Sprintf("Node %s (%s): %s", node.Name, format{}.id(node.ID), drainText(node.Drain, s.Now()))))
-	last, offline := "", false
+	printed, offline := map[string]string{}, false
 	for index := uint64(0); ; {
 		status, meta, err := cluster.NodeDrain(ctx, node.ID, api.Query{Index: index, Wait: watchWait})
 		index = meta.Index // 0 after an error, so that the next read returns immediately
@@ -159,13 +159,48 @@ func followDrain(ctx context.Context, s *session, cluster api.Cluster, node *api
 		if !status.Drain.Active() {
 			return printDrainResult(m, status)
 		}
-		if m.screen.refreshEvery() > 0 {
-			m.screen.show(drainLines(status))
-		} else if text := strings.Join(status.Lines(), ", "); text != last {
-			m.screen.log(false, printable(text))
-			last = text
+		showDrain(m.screen, status, s.Now(), printed)
+	}
+}
+
+// showDrain shows what has changed in a drain. printed contains the last line that was printed about each subject.
+func showDrain(out screen, status *api.DrainStatus, now time.Time, printed map[string]string) {
+	log := func(subject, text string) {
+		if printed[subject] != text {
+			out.log(false, printable(text))
+			printed[subject] = text
 		}
 	}
+	redraws := out.refreshEvery() > 0
+	if !redraws {
+		log("", status.Lines()[0])
+	}
+	for _, left := range status.Left {
+		text := left.Waits
+		if !strings.HasPrefix(text, left.Name+" ") {
+			text = left.Name + ": " + text
+		}
+		if left.Stuck {
+			text += ". If it is still here at " + deadlineText(status.Drain, now) + ", it will be stopped"
+		}
+		if left.Stuck || !redraws { // the table on a terminal would cut off the advice
+			log(left.Allocation, text)
+		}
+	}
+	for _, move := range status.Volumes {
+		log(move.ID, "volume "+move.Volume.Name+" is moving to "+move.ToName)
+	}
+	if redraws {
+		out.show(drainLines(status))
+	}
+}
+
+// deadlineText returns the deadline of a drain in local time, with the date if the time alone could be misread.
+func deadlineText(d *api.Drain, now time.Time) string {
+	if d.Deadline.Sub(now) > 12*time.Hour {
+		return d.Deadline.In(now.Location()).Format(time.DateTime)
+	}
+	return d.Deadline.In(now.Location()).Format(time.TimeOnly)
 }
 
 // printDrainResult prints the result of a drain.

@@ -487,9 +487,9 @@ func TestNodeDrain(t *testing.T) {
 		p.cube(0, "node", "drain", "n1", "-deadline", "30m", "-message", "kernel update")
 		p.shows("Node n1 (6e310000): draining, 30m left, by ")
 		p.shows(": kernel update")
-		p.shows("0 of 3 instances moved, web[0] waits to be healthy on n2, web[1] waits to be healthy on n2, " +
-			"web[2] waits to be healthy on n2")
-		p.shows("2 of 3 instances moved, web[2] waits to be healthy on n2")
+		p.shows("0 of 3 instances moved\n")
+		p.shows(" web[2] waits to be healthy on n2\n")
+		p.shows("2 of 3 instances moved\n")
 		p.shows("Node n1 is drained: 3 instances moved or stopped in 1m")
 		p.cube(0, "node", "drain", "-detach", "-force", "n1")
 		p.shows("Node n1 (6e310000): draining, 0s left, by ")
