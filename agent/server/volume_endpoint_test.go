@@ -115,7 +115,10 @@ func (w *volumeRig) remove(name, node string, data bool) (*api.VolumeView, error
 	if err != nil {
 		return nil, err
 	}
-	return w.cluster().delete(w.Context(), v, data)
+	if v, err = w.cluster().delete(w.Context(), v, data); err == nil {
+		w.do(&fsm.ReleaseVolume{Node: v.NodeID, Volume: name}) // as Server.DeleteVolume does
+	}
+	return v, err
 }
 
 func (w *volumeRig) refused(err error, code api.Code, says string) {
