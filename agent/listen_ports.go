@@ -26,7 +26,7 @@ func (a *Agent) listen() (err error) {
 	}
 	if moved {
 		a.notes = append(a.notes,
-			fmt.Sprintf("Port %d is in use: the HTTP API of this agent is at %s (set -address or CUBE_ADDR)", port,
+			fmt.Sprintf("Port %d is in use: the HTTP API of this agent is at %s", port,
 				a.http.Addr()))
 	}
 	if a.cfg.Server.Enabled {

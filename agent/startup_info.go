@@ -3,6 +3,7 @@ package agent
 import (
 	"net"
 
+	"cube/api/rest"
 	"cube/internal/version"
 )
 
@@ -37,5 +38,16 @@ func (a *Agent) Notes() []string {
 		notes = append(notes,
 			"Connections are not encrypted or authenticated yet: only open ports 5556 and 5557 to a trusted network")
 	}
+	if address := commandAddress(a.http.Addr().String()); address != rest.DefaultAddress {
+		notes = append(notes, "To send commands to this agent, run: export CUBE_ADDR="+address)
+	}
 	return notes
+}
+
+// commandAddress returns the URL at which commands on this machine reach an HTTP API that listens on host:port.
+func commandAddress(listening string) string {
+	if host, port, err := net.SplitHostPort(listening); err == nil && net.ParseIP(host).IsUnspecified() {
+		listening = net.JoinHostPort("127.0.0.1", port)
+	}
+	return "http://" + listening
 }

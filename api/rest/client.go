@@ -194,7 +194,8 @@ func (c *Client) connectionError(ctx context.Context, err error) error {
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, refusedOnWindows), errors.Is(err, syscall.ENOENT):
 		return api.Errorf(api.CodeUnavailable,
-			"cannot connect to a Cube agent at %s. Start one with 'cube agent -dev', or set -address or CUBE_ADDR",
+			"cannot connect to a Cube agent at %s. Is it running? If it has another address, set CUBE_ADDR. "+
+				"To try out Cube, run 'cube agent -dev'",
 			c.address)
 	case errors.Is(err, syscall.EACCES):
 		return api.Errorf(api.CodeUnavailable, "permission denied on %s", c.address)

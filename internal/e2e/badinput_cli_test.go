@@ -179,11 +179,11 @@ func (v *victim) commands(t *testing.T) {
 // wrongAddresses uses addresses that are invalid, or have no Cube agent listening.
 func (v *victim) wrongAddresses(t *testing.T) {
 	for address, want := range map[string]string{
-		"127.0.9.9":                          "cannot connect to a Cube agent at http://127.0.9.9:5555. Start one",
-		"127.0.9.1:1":                        "cannot connect to a Cube agent at http://127.0.9.1:1. Start one",
+		"127.0.9.9":                          "cannot connect to a Cube agent at http://127.0.9.9:5555. Is it running?",
+		"127.0.9.1:1":                        "cannot connect to a Cube agent at http://127.0.9.1:1. Is it running?",
 		"[::1]:1":                            "http://[::1]:1",
 		"http://[::1%25lo]:1":                "http://[::1%25lo]:1",
-		"unix:///nowhere.sock":               "cannot connect to a Cube agent at unix:///nowhere.sock. Start one",
+		"unix:///nowhere.sock":               "cannot connect to a Cube agent at unix:///nowhere.sock. Is it running?",
 		"nowhere.invalid":                    "unknown host in address http://nowhere.invalid:5555",
 		v.server.bind + ":5556":              "failed to connect to the Cube agent at http://127.0.9.1:5556",
 		v.server.bind + ":5557":              "failed to connect to the Cube agent at http://127.0.9.1:5557",
