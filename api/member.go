@@ -48,6 +48,7 @@ type RaftPeer struct {
 	Address  string
 	Leader   bool
 	Voter    bool
+	Alive    bool   // according to gossip
 	LastSeen string // formatted for display
 }
 

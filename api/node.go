@@ -214,3 +214,9 @@ type NodeView struct {
 	LastContact time.Time              // zero if the node has not contacted the current leader
 	Connected   bool                   // whether it has a session with a server
 }
+
+// NodeRemoval contains the options for removing a node.
+type NodeRemoval struct {
+	// Force removes the node even if it has volumes, or if instances start on other nodes as a result.
+	Force bool `json:",omitempty"`
+}

@@ -84,6 +84,9 @@ type Nodes interface {
 	Node(ctx context.Context, id string, q Query) (*NodeView, ReadMeta, error)
 	NodeAllocations(ctx context.Context, id string, q Query) ([]*Allocation, ReadMeta, error)
 	SetNodeEligibility(ctx context.Context, id string, r EligibilityRequest, w WriteMeta) (*NodeView, error)
+	// RemoveNode deletes a node that is down, and returns its last state. If a node was replaced by one with the same
+	// name, the name refers to the old node here, and to the new node everywhere else.
+	RemoveNode(ctx context.Context, id string, r NodeRemoval, w WriteMeta) (*NodeView, error)
 }
 
 // Allocations is the API for querying and managing allocations.

@@ -51,7 +51,7 @@ func (m *Meta) leafCommands() []*command {
 		newTaskStatus(m), newTaskStop(m), newTaskLogs(m), newTaskExec(m),
 		newAllocStatus(m), newAllocLogs(m), newAllocStop(m),
 		newSim(m), newTop(m), newClusterStatus(m), newRebalance(m),
-		newNodeStatus(m), newNodeEligibility(m), newNodeDrain(m),
+		newNodeStatus(m), newNodeEligibility(m), newNodeDrain(m), newNodeRemove(m),
 		newVolumeCreate(m), newVolumeList(m), newVolumeStatus(m), newVolumeMove(m), newVolumeRelease(m),
 		newVolumeDelete(m),
 		newServerMembers(m), newServerLeave(m),
@@ -108,7 +108,7 @@ $ cube task stop web`},
 			description: `
 An allocation is one instance of a task on a node, such as web[0]. You can shorten its ID to any unique prefix.`,
 			example: "$ cube alloc status 3afe8858"},
-		{meta: m, name: "node", synopsis: "Inspect and drain nodes",
+		{meta: m, name: "node", synopsis: "Inspect, drain and remove nodes",
 			description: `
 A node is a machine that runs a Cube client. You can refer to it by name, ID, or any unique prefix of the ID.`,
 			example: "$ cube node status"},

@@ -34,6 +34,7 @@ var foreignCommands = map[string]string{
 	"deployment ls": "deployment list", "deployment unblock": "deployment resume",
 	"eval list": "eval status", "eval ls": "eval status",
 	"node list": "node status", "node ls": "node status", "node inspect": "node status",
+	"node rm": "node remove", "node delete": "node remove", "node purge": "node remove",
 	"server list": "server members", "server ls": "server members", "server status": "server members",
 	"volume ls": "volume list", "volume inspect": "volume status", "volume rm": "volume delete",
 }

@@ -668,6 +668,11 @@ func (c *fakeCluster) Node(_ context.Context, id string, q api.Query) (*api.Node
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	for _, n := range c.nodes {
+		if n.Name == id {
+			id = n.ID
+		}
+	}
 	n, err := byPrefix(c.nodes, "node", id, func(n *api.NodeView) string { return n.ID })
 	return n, c.readMeta(q), err
 }
@@ -679,6 +684,12 @@ func (c *fakeCluster) NodeAllocations(_ context.Context, id string, q api.Query)
 	return slices.DeleteFunc(slices.Clone(c.allocs), func(a *api.Allocation) bool {
 		return a.NodeID != id
 	}), c.readMeta(q), nil
+}
+
+func (c *fakeCluster) RemoveNode(ctx context.Context, id string, _ api.NodeRemoval,
+	_ api.WriteMeta) (*api.NodeView, error) {
+	n, _, err := c.Node(ctx, id, api.Query{})
+	return n, err
 }
 
 func (c *fakeCluster) SetNodeEligibility(_ context.Context, id string, r api.EligibilityRequest,

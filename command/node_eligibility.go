@@ -38,7 +38,7 @@ $ cube node eligibility -enable n2`,
 			if err != nil {
 				return err
 			}
-			id, err := resolveNode(ctx, cluster, args[0], api.Query{})
+			id, err := resolveNode(ctx, cluster, args[0])
 			if err != nil {
 				return failed(err, "reading node %q", args[0])
 			}

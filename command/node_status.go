@@ -76,18 +76,29 @@ func printNodes(s *session, f format, nodes []*api.NodeView) {
 	t.colorColumn(4, s.style.state)
 	t.optional = []string{"Version", "Disk", "DC"}
 	var notes []string
+	named := map[string]int{}
+	for _, n := range nodes {
+		named[n.Name]++
+	}
 	for _, n := range nodes {
 		t.add(f.id(n.ID), n.Name, n.Datacenter, string(n.Status), eligibility(n), cpuShare(n.Held.CPU, n.Resources.CPU),
 			mibShare(n.Held.Memory, n.Resources.Memory), mibShare(n.Held.Disk, n.Resources.Disk), runningOn(n),
 			n.Version, f.ago(n.LastContact))
+		name := n.Name
+		if named[n.Name] > 1 {
+			name += " (" + f.id(n.ID) + ")"
+		}
 		switch {
+		case n.Status == api.NodeDown && named[n.Name] > 1:
+			notes = append(notes, printable(name+": another node has the same name. To remove this one, run "+
+				"'cube node remove "+f.id(n.ID)+"'"))
 		case n.Drain != nil:
-			notes = append(notes, printable(n.Name+": "+drainText(n.Drain, f.now)))
+			notes = append(notes, printable(name+": "+drainText(n.Drain, f.now)))
 		case n.Ineligible && n.EligibilityBy+n.EligibilityReason != "":
-			notes = append(notes, printable(n.Name+": "+eligibilityText(f, n)))
+			notes = append(notes, printable(name+": "+eligibilityText(f, n)))
 		}
 		for _, problem := range nodeProblems(n) {
-			notes = append(notes, printable(n.Name+": "+problem))
+			notes = append(notes, printable(name+": "+problem))
 		}
 	}
 	s.printTable(f, t)

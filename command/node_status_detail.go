@@ -32,11 +32,7 @@ type nodeReport struct {
 
 func nodeDetail(ctx context.Context, s *session, cluster api.Cluster, read *readFlags, nameOrID string) error {
 	node, err := query(ctx, s, read, func(ctx context.Context, q api.Query) (*api.NodeView, api.ReadMeta, error) {
-		id, err := resolveNode(ctx, cluster, nameOrID, q)
-		if err != nil {
-			return nil, api.ReadMeta{}, err
-		}
-		return cluster.Node(ctx, id, q)
+		return cluster.Node(ctx, nameOrID, q)
 	})
 	if err != nil {
 		return failed(err, "reading node %q", nameOrID)

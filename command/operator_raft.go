@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"cube/api"
 )
@@ -45,7 +46,8 @@ func newRaftRemovePeer(m *Meta) *command {
 		synopsis: "Remove a dead server from the Raft peers",
 		description: `
 Removes a permanently failed server from the Raft configuration, so that it no longer counts toward the quorum.
-<server> is its name, ID or ID prefix. To remove a running server, use 'cube server leave'.`,
+<server> is its name, ID or ID prefix. If a new server has the same name, the name refers to the dead one.
+To remove a running server, use 'cube server leave'.`,
 		example: "$ cube operator raft remove-peer 8c1d22e0",
 		run: func(ctx context.Context, s *session, args []string) error {
 			cluster, err := s.cluster()
@@ -72,16 +74,28 @@ Removes a permanently failed server from the Raft configuration, so that it no l
 	}
 }
 
-// resolvePeer finds a server by ID, ID prefix or name.
+// resolvePeer finds the server to remove by its ID, name or ID prefix. A name never refers to a running server, because
+// it may be the replacement of the dead server that the user has in mind.
 func resolvePeer(peers []api.RaftPeer, nameOrID string) (string, error) {
-	var found []string
+	var found, running, prefixed []string
 	for _, p := range peers {
-		if p.ID == nameOrID {
+		switch {
+		case p.ID == nameOrID:
 			return p.ID, nil
-		}
-		if p.Name == nameOrID || len(nameOrID) < len(p.ID) && p.ID[:len(nameOrID)] == nameOrID {
+		case p.Name == nameOrID && p.Alive:
+			running = append(running, p.ID)
+		case p.Name == nameOrID:
 			found = append(found, p.ID)
+		case nameOrID != "" && strings.HasPrefix(p.ID, nameOrID):
+			prefixed = append(prefixed, p.ID)
 		}
+	}
+	if len(found) == 0 && len(running) > 0 {
+		return "", api.Errorf(api.CodeConflict, "the server with this name is running. Run 'cube server leave' on it, "+
+			"or remove it by its ID, %s", format{}.id(running[0]))
+	}
+	if len(found) == 0 {
+		found = prefixed
 	}
 	switch len(found) {
 	case 0:

@@ -46,6 +46,9 @@ $ cube task explain -node n2 web`,
 			}
 			job, task := splitName(args[0])
 			d, err := cluster.ExplainJob(ctx, job)
+			if err == nil && node != "" {
+				node, err = resolveNode(ctx, cluster, node)
+			}
 			if err == nil {
 				err = selectTaskAndNode(d, task, node)
 			}
@@ -61,7 +64,7 @@ $ cube task explain -node n2 web`,
 	}
 }
 
-// selectTaskAndNode filters the diagnosis by task and node. Empty arguments match everything.
+// selectTaskAndNode filters the diagnosis by task and node ID. Empty arguments match everything.
 func selectTaskAndNode(d *api.JobDiagnosis, task, node string) error {
 	if task != "" && len(d.Tasks) > 0 {
 		var names []string
@@ -79,19 +82,9 @@ func selectTaskAndNode(d *api.JobDiagnosis, task, node string) error {
 			continue
 		}
 		t := &d.Tasks[i]
-		found := slices.DeleteFunc(slices.Clone(t.Nodes), func(n api.NodeDiagnosis) bool {
-			return n.Name != node && !strings.HasPrefix(n.ID, node)
-		})
-		if named := slices.DeleteFunc(slices.Clone(found), func(n api.NodeDiagnosis) bool {
-			return n.Name != node
-		}); len(named) > 0 {
-			found = named
-		}
-		switch {
-		case len(found) == 0:
-			return fmt.Errorf("no node matches %q (name or ID prefix)", node)
-		case len(found) > 1:
-			return fmt.Errorf("%q matches %d nodes. Use a longer ID prefix", node, len(found))
+		found := slices.DeleteFunc(slices.Clone(t.Nodes), func(n api.NodeDiagnosis) bool { return n.ID != node })
+		if len(found) == 0 {
+			return fmt.Errorf("node %s has only just joined. Try again", node)
 		}
 		t.Nodes, t.Nearest = found, -1
 		if len(found[0].Failures) > 0 {

@@ -92,6 +92,10 @@ func explainTerminal(t *testing.T, c *fakeCluster) *terminal {
 	now := time.Date(2026, 11, 23, 12, 0, 0, 0, time.UTC)
 	p.meta.Now = func() time.Time { return now }
 	c.diagnosis = someDiagnosis(now)
+	c.nodes = nil
+	for _, of := range c.diagnosis.Tasks[0].Nodes {
+		c.addNode(of.Name, func(n *api.NodeView) { n.ID = of.ID })
+	}
 	return p
 }
 
@@ -135,8 +139,8 @@ func TestExplainGroupsManyNodes(t *testing.T) {
 func TestExplainErrors(t *testing.T) {
 	for _, c := range []struct{ args, want string }{
 		{"web/db", `job "web" has no task "db". Available tasks: web`},
-		{"-node aa web", `"aa" matches 2 nodes`},
-		{"-node n9 web", `no node matches "n9"`},
+		{"-node aa web", `2 nodes have IDs that begin with "aa"`},
+		{"-node n9 web", `no node matches the ID prefix "n9"`},
 		{"", "missing argument: this command requires <name>"},
 		{"nobody", `job "nobody" not found`},
 	} {

@@ -95,7 +95,7 @@ func (o *topOptions) scope(ctx context.Context, cluster api.Cluster) (topScope, 
 		}
 		return topScope{job: o.job}, nil
 	case o.node != "":
-		id, err := resolveNode(ctx, cluster, o.node, api.Query{})
+		id, err := resolveNode(ctx, cluster, o.node)
 		if err != nil {
 			return topScope{}, failed(err, "reading node %q", o.node)
 		}

@@ -36,6 +36,7 @@ const (
 	kindMoveVolume         Kind = 23
 	kindAdvanceVolumeMove  Kind = 24
 	kindReleaseVolume      Kind = 25
+	kindRemoveNode         Kind = 26
 )
 
 var kindNames = [...]string{"", "init-cluster", "register-jobs", "stop-job", "stop-allocation", "register-node",
@@ -43,7 +44,7 @@ var kindNames = [...]string{"", "init-cluster", "register-jobs", "stop-job", "st
 	"nodes-down", "set-eligibility", "commit-plan", "update-statuses", "reap", "raise-rules", "raise-epoch",
 	"tag-version", "revert-job", "scale-job", "steer-deployment",
 	"advance-deployments", "drain-node", "restart-job", "launch-job", "rebalance",
-	"move-volume", "advance-volume-move", "release-volume"}
+	"move-volume", "advance-volume-move", "release-volume", "remove-node"}
 
 func (k Kind) String() string {
 	if int(k) < len(kindNames) && k > 0 {
@@ -93,6 +94,7 @@ func newBody(k Kind) Body {
 		kindMoveVolume:         func() Body { return &MoveVolume{} },
 		kindAdvanceVolumeMove:  func() Body { return &AdvanceVolumeMove{} },
 		kindReleaseVolume:      func() Body { return &ReleaseVolume{} },
+		kindRemoveNode:         func() Body { return &RemoveNode{} },
 	}
 	if int(k) >= len(bodies) || bodies[k] == nil {
 		return nil
@@ -116,6 +118,8 @@ func (s *state) dispatch(c *Command) Result {
 		return s.nodeReady(b)
 	case *NodesDown:
 		return s.nodesDown(b)
+	case *RemoveNode:
+		return s.removeNode(b)
 	case *SetEligibility:
 		return s.setEligibility(b)
 	case *DrainNode:

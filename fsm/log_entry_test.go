@@ -150,7 +150,7 @@ func everyCommand() []*Command {
 		&CommitPlan{Plan: preempt}, &CommitPlan{Plan: retried}, &UpdateStatuses{Reports: reports},
 		&UpdateStatuses{},
 		&Reap{Allocations: []api.ID{1}, Evaluations: []api.ID{2}, Jobs: []string{"web"}, Nodes: []string{"n1"}},
-		&RaiseRules{Version: 1}, &RaiseEpoch{Above: 1},
+		&RaiseRules{Version: 1}, &RaiseEpoch{Above: 1}, &RemoveNode{Node: "n1", Force: true},
 		&MoveVolume{Volume: "data", From: "n1", To: "n2"}, &ReleaseVolume{Node: "n1", Volume: "data"},
 		&AdvanceVolumeMove{ID: "1", Stage: api.MoveCopying, Copied: 1, Total: 2},
 		&RegisterJobs{Jobs: []*api.Job{signed}, CheckIndex: &nine},

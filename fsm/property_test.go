@@ -177,6 +177,8 @@ func (h *history) step() {
 	case 6:
 		if h.n(4, "down") == 0 {
 			h.apply(&NodesDown{Nodes: []string{h.name("node", 5), h.name("node", 5)}, Reason: "gone"})
+		} else {
+			h.apply(&RemoveNode{Node: h.name("node", 5), Force: h.n(2, "force") == 0})
 		}
 	case 7:
 		h.eligibility()

@@ -109,9 +109,14 @@ func (t *tables) reapable(a *allocation) bool {
 		return true
 	}
 	n, _ := t.nodes.get(t.names[a.node])
-	lastFailure := !j.everyNode() && a.phase == api.PhaseFailed && a.slot < j.count(a.task) &&
+	return t.expired(&n) && !t.latestFailure(j, a)
+}
+
+// latestFailure reports whether an allocation has failed and was not replaced. Without it, the scheduler would see an
+// empty slot, and fill it regardless of the reschedule policy.
+func (t *tables) latestFailure(j *job, a *allocation) bool {
+	return !j.everyNode() && a.phase == api.PhaseFailed && a.slot < j.count(a.task) &&
 		t.allocations.newest(a.job, a.task, a.slot) == a.id
-	return t.expired(&n) && !lastFailure
 }
 
 // surplusEvaluation reports whether an evaluation is closed and its job has enough newer ones.
@@ -169,7 +174,7 @@ func (s *state) deleteNode(n nodeRow) {
 	s.nodes.updateDisconnected(n.handle, false)
 	s.nodes.order = &nodeOrder{}
 	s.touch(WatchKey{Table: TableNodes, Key: n.id})
-	s.emit(api.Event{Type: api.EventDeregistered, Node: n.id, Detail: api.TextReason(n.node.Name)})
+	s.emit(api.Event{Type: api.EventDeregistered, Node: n.id, By: s.by, Detail: api.TextReason(n.node.Name)})
 	s.deleted[TableNodes], s.deleted[TableNodeAllocations] = s.index, s.index
 }
 

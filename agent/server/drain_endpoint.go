@@ -26,7 +26,7 @@ func (s *Server) CancelDrain(_ context.Context, id string, r api.CancelDrainRequ
 func (s *Server) NodeDrain(ctx context.Context, id string, q api.Query) (*api.DrainStatus, api.ReadMeta, error) {
 	return read(ctx, s, q, lookup[*api.DrainStatus]{
 		keys: func(snapshot *fsm.Snapshot) ([]fsm.WatchKey, error) {
-			n, err := findNode(snapshot, id)
+			n, err := s.findNode(snapshot, id)
 			if err != nil {
 				return nil, err
 			}
@@ -38,7 +38,7 @@ func (s *Server) NodeDrain(ctx context.Context, id string, q api.Query) (*api.Dr
 			return keys, nil
 		},
 		get: func(snapshot *fsm.Snapshot) (*api.DrainStatus, error) {
-			n, err := findNode(snapshot, id)
+			n, err := s.findNode(snapshot, id)
 			if err != nil {
 				return nil, err
 			}

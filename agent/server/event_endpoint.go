@@ -21,7 +21,7 @@ func (s *Server) JobTimeline(ctx context.Context, name string, q api.Query) ([]*
 // Events implements api.Events.
 func (s *Server) Events(ctx context.Context, r api.EventRequest, send func(api.EventBatch) error) error {
 	if r.Node != "" {
-		n, err := findNode(s.machine.Snapshot(), r.Node)
+		n, err := s.findNode(s.machine.Snapshot(), r.Node)
 		if err != nil {
 			return err
 		}

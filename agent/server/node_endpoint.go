@@ -42,32 +42,10 @@ func (s *Server) nodeView(snapshot *fsm.Snapshot, n *api.Node) *api.NodeView {
 	return v
 }
 
-// findNode finds a node by its ID, a unique prefix of it, or a unique name.
-func findNode(snapshot *fsm.Snapshot, id string) (*api.Node, error) {
-	if n := snapshot.Node(id); n != nil {
-		return n, nil
-	}
-	var found []*api.Node
-	if id != "" {
-		found = snapshot.FindNodes(id)
-	}
-	if len(found) == 0 {
-		for n := range snapshot.Nodes() {
-			if n.Name == id {
-				found = append(found, n)
-			}
-		}
-	}
-	if len(found) == 0 {
-		return nil, api.Errorf(api.CodeNotFound, "no node matches %.40q (name or ID prefix)", id)
-	}
-	return resolve("node", id, found, func(n *api.Node) string { return n.ID })
-}
-
 // nodeKeys returns a function that returns the watch keys for queries about one node.
-func nodeKeys(id string, table fsm.Table) func(*fsm.Snapshot) ([]fsm.WatchKey, error) {
+func (s *Server) nodeKeys(id string, table fsm.Table) func(*fsm.Snapshot) ([]fsm.WatchKey, error) {
 	return func(snapshot *fsm.Snapshot) ([]fsm.WatchKey, error) {
-		n, err := findNode(snapshot, id)
+		n, err := s.findNode(snapshot, id)
 		if err != nil {
 			return nil, err
 		}
@@ -75,12 +53,12 @@ func nodeKeys(id string, table fsm.Table) func(*fsm.Snapshot) ([]fsm.WatchKey, e
 	}
 }
 
-// Node implements api.Nodes. It also accepts a unique name.
+// Node implements api.Nodes.
 func (s *Server) Node(ctx context.Context, id string, q api.Query) (*api.NodeView, api.ReadMeta, error) {
 	return read(ctx, s, q, lookup[*api.NodeView]{
-		keys: nodeKeys(id, fsm.TableNodes),
+		keys: s.nodeKeys(id, fsm.TableNodes),
 		get: func(snapshot *fsm.Snapshot) (*api.NodeView, error) {
-			n, err := findNode(snapshot, id)
+			n, err := s.findNode(snapshot, id)
 			if err != nil {
 				return nil, err
 			}
@@ -92,9 +70,9 @@ func (s *Server) Node(ctx context.Context, id string, q api.Query) (*api.NodeVie
 // NodeAllocations implements api.Nodes.
 func (s *Server) NodeAllocations(ctx context.Context, id string, q api.Query) ([]*api.Allocation, api.ReadMeta, error) {
 	return read(ctx, s, q, lookup[[]*api.Allocation]{
-		keys: nodeKeys(id, fsm.TableNodeAllocations),
+		keys: s.nodeKeys(id, fsm.TableNodeAllocations),
 		get: func(snapshot *fsm.Snapshot) ([]*api.Allocation, error) {
-			n, err := findNode(snapshot, id)
+			n, err := s.findNode(snapshot, id)
 			if err != nil {
 				return nil, err
 			}
@@ -114,12 +92,28 @@ func (s *Server) SetNodeEligibility(_ context.Context, id string, r api.Eligibil
 	})
 }
 
+// RemoveNode implements api.Nodes.
+func (s *Server) RemoveNode(_ context.Context, id string, r api.NodeRemoval, w api.WriteMeta) (*api.NodeView, error) {
+	if err := s.checkWrite(w); err != nil {
+		return nil, err
+	}
+	snapshot := s.machine.Snapshot()
+	n, err := s.findNodeToRemove(snapshot, id)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := s.proposer.apply(&fsm.RemoveNode{Node: n.ID, Force: r.Force}, person(w)); err != nil {
+		return nil, err
+	}
+	return s.nodeView(snapshot, n), nil
+}
+
 // writeNode commits a user's change to a node and returns the changed node.
 func (s *Server) writeNode(id string, w api.WriteMeta, body func(node string) fsm.Body) (*api.NodeView, error) {
 	if err := s.checkWrite(w); err != nil {
 		return nil, err
 	}
-	n, err := findNode(s.machine.Snapshot(), id)
+	n, err := s.findNode(s.machine.Snapshot(), id)
 	if err != nil {
 		return nil, err
 	}

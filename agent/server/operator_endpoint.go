@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -39,7 +40,12 @@ func (s *Server) Members(context.Context) ([]api.Member, error) {
 	for _, peer := range s.node.Servers() {
 		voters[string(peer.ID)] = peer.Suffrage == raft.Voter
 	}
-	out := s.cfg.Membership.Members()
+	snapshot := s.machine.Snapshot()
+	// Gossip still remembers dead agents after they were removed from the cluster.
+	out := slices.DeleteFunc(s.cfg.Membership.Members(), func(m api.Member) bool {
+		_, isPeer := voters[m.ID]
+		return leader.ID != "" && m.Status == api.MemberFailed && !isPeer && snapshot.Node(m.NodeID) == nil
+	})
 	for i := range out {
 		if m := &out[i]; m.Role == api.RoleServer {
 			m.Leader, m.Voter = m.ID == leader.ID, voters[m.ID]
@@ -56,12 +62,12 @@ func (s *Server) RaftPeers(context.Context) ([]api.RaftPeer, error) {
 		id := string(peer.ID)
 		p := api.RaftPeer{ID: id, Name: s.serverName(id), Address: string(peer.Address), Leader: id == leader.ID,
 			Voter: peer.Suffrage == raft.Voter}
-		if m, ok := s.roster.Server(id); ok && m.Status == api.MemberAlive {
+		m, seen := s.roster.Server(id)
+		p.Alive = id == s.cfg.ID || m.Status == api.MemberAlive
+		if p.Alive {
 			p.LastSeen = "now"
-		} else if ok {
+		} else if seen {
 			p.LastSeen = fmt.Sprintf("%s ago (%s)", time.Since(m.Since).Truncate(time.Second), m.Status)
-		} else if id == s.cfg.ID {
-			p.LastSeen = "now"
 		}
 		out = append(out, p)
 	}

@@ -44,7 +44,7 @@ func (s *Server) PurgeJob(_ context.Context, name string, w api.WriteMeta) error
 	}
 	if s.machine.Snapshot().Job(name) != nil {
 		return api.Errorf(api.CodeConflict, "job %.80q may still have instances on nodes that are down. "+
-			"Purge it again when the nodes are back, or one day after they went down", name)
+			"Purge it again when the nodes are back, or after 'cube node remove'", name)
 	}
 	// The state only deletes the runs that have finished. The retention loop deletes the others later.
 	for runs := range slices.Chunk(snapshot.Launches().Children(name), purgeBatchSize) {

@@ -73,7 +73,7 @@ func (s *Server) Simulate(ctx context.Context, r api.SimulationRequest,
 	}
 	compute := func(snapshot *fsm.Snapshot, o scheduler.Options) (*api.Simulation, error) {
 		for i := range r.Suppose {
-			if err := resolveStep(snapshot, &r.Suppose[i], &steps[i]); err != nil {
+			if err := s.resolveStep(snapshot, &r.Suppose[i], &steps[i]); err != nil {
 				return nil, err
 			}
 		}
@@ -102,7 +102,7 @@ func (s *Server) Simulate(ctx context.Context, r api.SimulationRequest,
 }
 
 // resolveStep replaces node names with IDs.
-func resolveStep(snapshot *fsm.Snapshot, from *api.Assumption, to *whatif.Step) error {
+func (s *Server) resolveStep(snapshot *fsm.Snapshot, from *api.Assumption, to *whatif.Step) error {
 	to.Scale = from.Scale
 	for _, node := range []struct {
 		name string
@@ -111,7 +111,7 @@ func resolveStep(snapshot *fsm.Snapshot, from *api.Assumption, to *whatif.Step) 
 		if node.name == "" {
 			continue
 		}
-		n, err := findNode(snapshot, node.name)
+		n, err := s.findNode(snapshot, node.name)
 		if err != nil {
 			return err
 		}

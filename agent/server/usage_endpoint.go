@@ -31,7 +31,7 @@ func (s *Server) Usage(ctx context.Context, q api.UsageQuery) (*api.UsageReport,
 		req.add(snapshot.JobRows(job))
 	}
 	for _, id := range q.Nodes {
-		n, err := findNode(snapshot, id)
+		n, err := s.findNode(snapshot, id)
 		if err != nil {
 			return nil, err
 		}

@@ -54,7 +54,7 @@ func (s *Server) CreateVolume(ctx context.Context, o api.VolumeOrder, w api.Writ
 	if err := s.checkWrite(w); err != nil {
 		return nil, err
 	}
-	n, err := nodeForVolume(s.machine.Snapshot(), o.Node)
+	n, err := s.nodeForVolume(s.machine.Snapshot(), o.Node)
 	if err != nil {
 		return nil, err
 	}
@@ -62,11 +62,11 @@ func (s *Server) CreateVolume(ctx context.Context, o api.VolumeOrder, w api.Writ
 }
 
 // nodeForVolume finds the node for a new volume. Without a name, it returns the only node.
-func nodeForVolume(s *fsm.Snapshot, name string) (*api.Node, error) {
+func (s *Server) nodeForVolume(snapshot *fsm.Snapshot, name string) (*api.Node, error) {
 	if name != "" {
-		return findNode(s, name)
+		return s.findNode(snapshot, name)
 	}
-	switch all := s.FindNodes(""); len(all) {
+	switch all := snapshot.FindNodes(""); len(all) {
 	case 0:
 		return nil, api.Errorf(api.CodeConflict, "the cluster has no nodes")
 	case 1:
@@ -86,7 +86,7 @@ func (s *Server) DeleteVolume(ctx context.Context, name string, r api.VolumeRemo
 	snapshot, node := s.machine.Snapshot(), (*api.Node)(nil)
 	if r.Node != "" {
 		var err error
-		if node, err = findNode(snapshot, r.Node); err != nil {
+		if node, err = s.findNode(snapshot, r.Node); err != nil {
 			return nil, err
 		}
 	}

@@ -20,7 +20,7 @@ func (s *Server) MoveVolume(ctx context.Context, name string, r api.VolumeMoveRe
 		return nil, err
 	}
 	snapshot := s.machine.Snapshot()
-	to, err := findNode(snapshot, r.To)
+	to, err := s.findNode(snapshot, r.To)
 	if err != nil {
 		return nil, err
 	}
@@ -58,7 +58,7 @@ func (s *Server) MoveVolume(ctx context.Context, name string, r api.VolumeMoveRe
 // moveSource returns the ID of the node to move a volume from.
 func (s *Server) moveSource(snapshot *fsm.Snapshot, name, from string, to *api.Node) (string, error) {
 	if from != "" {
-		n, err := findNode(snapshot, from)
+		n, err := s.findNode(snapshot, from)
 		if err != nil {
 			return "", err
 		}

@@ -19,6 +19,7 @@ func (h *handler) nodeRoutes(r chi.Router) {
 	r.Get("/nodes/{id}", read(h, "id", h.cluster.Node))
 	r.Get("/nodes/{id}/allocations", list(h, "id", h.cluster.NodeAllocations))
 	r.Post("/nodes/{id}/eligibility", writeBody("id", h.setEligibility))
+	r.Post("/nodes/{id}/remove", writeOptions("id", h.cluster.RemoveNode))
 	r.Get("/nodes/{id}/drain", read(h, "id", h.cluster.NodeDrain))
 	r.Post("/nodes/{id}/drain", writeOptions("id", h.cluster.DrainNode))
 	r.Post("/nodes/{id}/drain/cancel", writeOptions("id", h.cluster.CancelDrain))
@@ -46,6 +47,11 @@ func (c *Client) Node(ctx context.Context, id string, q api.Query) (*api.NodeVie
 // NodeAllocations implements api.Nodes.
 func (c *Client) NodeAllocations(ctx context.Context, id string, q api.Query) ([]*api.Allocation, api.ReadMeta, error) {
 	return get[[]*api.Allocation](ctx, c, path("nodes", id, "allocations"), q)
+}
+
+// RemoveNode implements api.Nodes.
+func (c *Client) RemoveNode(ctx context.Context, id string, r api.NodeRemoval, w api.WriteMeta) (*api.NodeView, error) {
+	return post[*api.NodeView](ctx, c, path("nodes", id, "remove"), r, w)
 }
 
 // SetNodeEligibility implements api.Nodes.

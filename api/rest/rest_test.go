@@ -173,6 +173,10 @@ func (e *echo) Node(_ context.Context, id string, q api.Query) (*api.NodeView, a
 func (e *echo) NodeAllocations(_ context.Context, id string, q api.Query) ([]*api.Allocation, api.ReadMeta, error) {
 	return []*api.Allocation{{NodeID: id}}, e.meta(q), e.err
 }
+func (e *echo) RemoveNode(_ context.Context, id string, r api.NodeRemoval, w api.WriteMeta) (*api.NodeView, error) {
+	e.sent, e.write = r, w
+	return &api.NodeView{Node: api.Node{ID: id}}, e.err
+}
 func (e *echo) SetNodeEligibility(_ context.Context, id string, r api.EligibilityRequest,
 	w api.WriteMeta) (*api.NodeView, error) {
 	e.sent, e.write = r, w
@@ -452,6 +456,9 @@ func TestEveryMethod(t *testing.T) {
 		"PurgeJob": func(c api.Cluster) (any, error) { return nil, c.PurgeJob(ctx, "web", w) },
 		"StopAllocation": func(c api.Cluster) (any, error) {
 			return c.StopAllocation(ctx, "a1", api.StopRequest{NoShutdownDelay: true}, w)
+		},
+		"RemoveNode": func(c api.Cluster) (any, error) {
+			return c.RemoveNode(ctx, "n1", api.NodeRemoval{Force: true}, w)
 		},
 		"SetNodeEligibility": func(c api.Cluster) (any, error) {
 			return c.SetNodeEligibility(ctx, "n1", api.EligibilityRequest{Reason: "new disks"}, w)

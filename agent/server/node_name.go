@@ -1,0 +1,74 @@
+package server
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"cube/api"
+	"cube/fsm"
+)
+
+// findNode finds a node by its ID, its name or a prefix of its ID. A machine that is reinstalled joins as a new node
+// with the same name. The name then refers to the new node.
+func (s *Server) findNode(snapshot *fsm.Snapshot, text string) (*api.Node, error) {
+	return matchNode(snapshot, text, s.currentNodes)
+}
+
+// findNodeToRemove is like findNode, but a name that several nodes share refers to the node that was replaced.
+func (s *Server) findNodeToRemove(snapshot *fsm.Snapshot, text string) (*api.Node, error) {
+	return matchNode(snapshot, text, func(named []*api.Node) []*api.Node {
+		current := s.currentNodes(named)
+		if len(current) == len(named) || current[0].Status == api.NodeDown {
+			return named
+		}
+		return slices.DeleteFunc(named, func(n *api.Node) bool { return slices.Contains(current, n) })
+	})
+}
+
+// matchNode returns the node that text refers to. If several nodes have this name, choose narrows them down. Names take
+// precedence over ID prefixes, because a name such as "db" or "a1" can be both.
+func matchNode(snapshot *fsm.Snapshot, text string, choose func([]*api.Node) []*api.Node) (*api.Node, error) {
+	if n := snapshot.Node(text); n != nil {
+		return n, nil
+	}
+	var found []*api.Node
+	for n := range snapshot.Nodes() {
+		if n.Name == text {
+			found = append(found, n)
+		}
+	}
+	switch {
+	case len(found) > 1:
+		found = choose(found)
+	case len(found) == 0 && text != "":
+		found = snapshot.FindNodes(text)
+	}
+	if len(found) == 0 {
+		return nil, api.Errorf(api.CodeNotFound, "no node matches %.40q (name or ID prefix)", text)
+	}
+	return resolve("node", text, found, func(n *api.Node) string { return n.ID })
+}
+
+// currentNodes takes nodes with the same name and returns those that are alive. If all of them are down, it returns the
+// newest one.
+func (s *Server) currentNodes(named []*api.Node) []*api.Node {
+	byCreation := func(a, b *api.Node) int { return cmp.Compare(a.CreateIndex, b.CreateIndex) }
+	alive := slices.DeleteFunc(slices.Clone(named), func(n *api.Node) bool { return n.Status == api.NodeDown })
+	if len(alive) == 0 {
+		return []*api.Node{slices.MaxFunc(named, byCreation)}
+	}
+	l := s.leadership.Load()
+	if l == nil {
+		return alive
+	}
+	// The new node can join before the old one is marked as down.
+	disconnected := func(n *api.Node) bool { return !l.directory.Contact(n.ID, time.Now()).Connected }
+	if disconnected(slices.MaxFunc(alive, byCreation)) {
+		return alive
+	}
+	if connected := slices.DeleteFunc(slices.Clone(alive), disconnected); len(connected) > 0 {
+		return connected
+	}
+	return alive
+}

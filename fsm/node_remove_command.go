@@ -1,0 +1,75 @@
+package fsm
+
+import (
+	"slices"
+
+	"cube/api"
+)
+
+// RemoveNode deletes a node that is down, along with its allocations. For Force, see api.NodeRemoval.
+type RemoveNode struct {
+	Node  string
+	Force bool `json:",omitempty"`
+}
+
+func (*RemoveNode) kind() Kind { return kindRemoveNode }
+
+func (s *state) removeNode(b *RemoveNode) Result {
+	n, ok := s.nodes.get(b.Node)
+	if !ok {
+		return refused(s.index, noNode(b.Node))
+	}
+	if n.node.Status != api.NodeDown {
+		return refused(s.index, api.Errorf(api.CodeConflict, "node %s (%.8s) is not down. Drain it, stop its agent, "+
+			"and wait until 'cube node status' shows it as down", n.node.Name, n.id))
+	}
+	if err := s.checkUnneeded(n); err != nil && !b.Force {
+		return refused(s.index, err)
+	}
+	for _, a := range s.liveAllocations(n.handle) {
+		s.markLost(s.jobs.get(s.names[a.job]), a, api.NewReason(api.ReasonNodeDown, n.node.Name, n.node.StatusReason))
+	}
+	var jobs []string
+	for _, a := range s.allocationsOn(n.handle) {
+		jobs = append(jobs, s.names[a.job])
+		s.deleteAllocation(a)
+	}
+	slices.Sort(jobs)
+	for _, name := range slices.Compact(jobs) {
+		if j := s.jobs.get(name); !s.fullyStopped(j) {
+			s.evaluate(j, api.CauseNodeDown, n.id, nil)
+		}
+	}
+	s.deleteNode(n)
+	return s.done()
+}
+
+// checkUnneeded returns an error if removing a node would have effects that the user may not expect.
+func (t *tables) checkUnneeded(n nodeRow) error {
+	for _, a := range t.allocationsOn(n.handle) {
+		j := t.jobs.get(t.names[a.job])
+		switch {
+		case a.live():
+			return api.Errorf(api.CodeConflict, "%s may still be running on the disconnected node. If you are sure "+
+				"that the machine is off, use -force", api.InstanceName(j.name, t.names[a.task], a.slot))
+		case !j.current().Stopped && t.latestFailure(j, &a):
+			return api.Errorf(api.CodeConflict, "%s failed on this node and would start again on another one. Stop "+
+				"its job first, or use -force", api.InstanceName(j.name, t.names[a.task], a.slot))
+		}
+	}
+	if len(n.node.Volumes) > 0 {
+		return api.Errorf(api.CodeConflict, "node %s (%.8s) has the volume %s. If its data is lost or no longer "+
+			"needed, use -force", n.node.Name, n.id, n.node.Volumes[0].Name)
+	}
+	return nil
+}
+
+// allocationsOn returns all allocations of a node, including those that have ended.
+func (t *tables) allocationsOn(node uint32) []allocation {
+	var all []allocation
+	t.eachOfNode(node, 0, func(a allocation) bool {
+		all = append(all, a)
+		return true
+	})
+	return all
+}

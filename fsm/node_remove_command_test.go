@@ -1,0 +1,58 @@
+package fsm
+
+import (
+	"testing"
+	"time"
+
+	"cube/api"
+)
+
+func TestRemoveNode(t *testing.T) {
+	c := newCluster(t)
+	c.nodes("n1", "n2")
+	c.register(testJob("web", api.JobService, 2))
+	web := c.run("web", 2, "n1", "n2")
+	c.refused(api.CodeNotFound, &RemoveNode{Node: "n9"})
+	c.refused(api.CodeConflict, &RemoveNode{Node: "n2", Force: true})
+	c.ok(&NodesDown{Nodes: []string{"n2"}})
+	c.ok(&RemoveNode{Node: "n2"})
+	equal(t, "node", c.m.Snapshot().Node("n2"), nil)
+	equal(t, "allocations", len(collect(c.m.Snapshot().JobAllRows("web"))), 1)
+	equals(t, "live", c.live("web"), web[:1])
+
+	c.nodes("n2")
+	equal(t, "status after rejoining", c.m.Snapshot().Node("n2").Status, api.NodeReady)
+}
+
+func TestRemoveNodeNeedsForce(t *testing.T) {
+	for name, prepare := range map[string]func(*cluster, *api.Job){
+		"disconnected instance": func(c *cluster, j *api.Job) {
+			j.Tasks[0].Disconnect.LostAfter = time.Hour
+			c.register(j)
+			c.run("web", 1, "n1")
+		},
+		"failed instance": func(c *cluster, j *api.Job) {
+			c.register(j)
+			c.report(c.run("web", 1, "n1")[0], api.PhaseFailed)
+		},
+		"volume": func(c *cluster, j *api.Job) {
+			n := testNode("n1")
+			n.Volumes = []api.NodeVolume{{Name: "data", Path: "/data"}}
+			c.ok(&RegisterNode{Node: n, Ready: true})
+			c.register(j)
+			c.run("web", 1, "n1")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t)
+			c.nodes("n1")
+			prepare(c, testJob("web", api.JobService, 1))
+			c.ok(&NodesDown{Nodes: []string{"n1"}})
+			c.ok(&CommitPlan{Plan: c.plan("web", api.EvalComplete)})
+			c.refused(api.CodeConflict, &RemoveNode{Node: "n1"})
+			c.ok(&RemoveNode{Node: "n1", Force: true})
+			equals(t, "live", c.live("web"), nil)
+			equals(t, "jobs to evaluate", c.runnable(), []string{"web"})
+		})
+	}
+}
