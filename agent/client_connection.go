@@ -41,7 +41,7 @@ func Connector(n Network, group *errgroup.Group, worker func() http.Handler) fun
 		}
 		s, err := session.Dial(ctx, conn, session.Hello{
 			Protocol: session.RPC, ClusterID: h.ClusterID, Role: api.RoleClient, Sender: h.NodeID,
-			Incarnation: h.Incarnation,
+			Incarnation: h.Incarnation, Name: h.Name,
 		})
 		if err != nil {
 			return nil, err

@@ -9,8 +9,9 @@ type ClusterStatus struct {
 	Healthy       int // healthy voters
 	Spare         int // how many more voters can fail before the cluster loses its quorum
 	Nodes         NodeCounts
-	Capacity      Fill         // resources of ready and eligible nodes
-	Devices       []DeviceFill `json:",omitempty"` // devices of ready and eligible nodes, by type
+	Refused       []RefusedClient `json:",omitempty"`
+	Capacity      Fill            // resources of ready and eligible nodes
+	Devices       []DeviceFill    `json:",omitempty"` // devices of ready and eligible nodes, by type
 	Jobs          JobCounts
 	Phases        PhaseCounts  // instances of all jobs
 	Blocked       []WaitingJob `json:",omitempty"` // blocked jobs, highest priority first; at most MaxBlocked

@@ -69,3 +69,12 @@ type Health struct {
 	Cluster string
 	Node    string `json:",omitempty"` // ID of this agent's node; "" if it has none
 }
+
+// RefusedClient is a client that cannot join because it belongs to another cluster. Except for the address, these are
+// the client's own claims.
+type RefusedClient struct {
+	NodeID    string
+	Name      string
+	Address   string // IP address that it connected from
+	ClusterID string
+}

@@ -87,6 +87,8 @@ type Nodes interface {
 	// RemoveNode deletes a node that is down, and returns its last state. If a node was replaced by one with the same
 	// name, the name refers to the old node here, and to the new node everywhere else.
 	RemoveNode(ctx context.Context, id string, r NodeRemoval, w WriteMeta) (*NodeView, error)
+	// RefusedClients lists the clients of other clusters that tried to connect in the last minute. It never blocks.
+	RefusedClients(ctx context.Context, q Query) ([]RefusedClient, ReadMeta, error)
 }
 
 // Allocations is the API for querying and managing allocations.

@@ -20,11 +20,12 @@ import (
 type Client struct {
 	cfg         Config
 	log         hclog.Logger
-	id          string      // node ID
-	incarnation uint64      // random value that changes on every agent start
-	dir         *dataDir    // nil if Config.Ephemeral is set
-	saved       *savedState // state from before the restart; nil after Run has restored it
-	save        *saver      // nil if Config.Ephemeral is set
+	id          string             // node ID
+	incarnation uint64             // random value that changes on every agent start
+	dir         *dataDir           // nil if Config.Ephemeral is set
+	saved       *savedState        // state from before the restart; nil after Run has restored it
+	save        *saver             // nil if Config.Ephemeral is set
+	previous    []previousIdentity // never changes after New
 	runner      *runner
 	link        *link
 	probe       func(context.Context, *api.Check, check.Target) (failure string) // see check.Prober

@@ -28,7 +28,7 @@ type Config struct {
 	Reserved api.Resources // subtracted from the machine's resources
 	Finders
 
-	// NewIdentity gives the node a new ID. This is needed if the data directory was copied from another machine.
+	// NewIdentity gives the node a new ID and lets it join any cluster; see previousIdentity.
 	NewIdentity bool
 	// Dev stops and removes all instances when Run ends. Without it, they keep running, and the next Run adopts them.
 	Dev bool
@@ -38,7 +38,7 @@ type Config struct {
 	KeepImages bool
 
 	// NewDrivers creates the drivers. On a new node, it is called twice: first with an empty ClusterID, only to
-	// fingerprint the drivers, and again once registration has provided the cluster ID.
+	// fingerprint the drivers, and again once registration has provided the cluster ID. After NewIdentity, it is also called for the old owner.
 	NewDrivers func(driver.Owner) ([]driver.Driver, error)
 	// Connect opens a session with the server at addr. It must return when ctx is done.
 	Connect func(ctx context.Context, addr string, h Hello) (Conn, error)
@@ -115,6 +115,7 @@ type Volumes interface {
 // Hello identifies the client when it opens a session.
 type Hello struct {
 	NodeID      string
+	Name        string
 	Incarnation uint64
 	ClusterID   string // empty until the node has registered for the first time
 }

@@ -18,10 +18,11 @@ import (
 
 // dataDir is the client's data directory. A lock prevents other agents from using it while it is open.
 //
-//	lock       locked by the running agent
-//	node-id    the node's ID: 32 hexadecimal digits and a newline
-//	state.db   the client's state; see boltStore
-//	alloc/ID/  the directory of one allocation
+//	lock locked by the running agent
+//	node-id the node's ID: 32 hexadecimal digits and a newline
+//	state.db the client's state; see boltStore
+//	previous earlier identities that may still have instances; see previousIdentity
+//	alloc/ID/ the directory of one allocation
 type dataDir struct {
 	path string
 	lock *os.File
@@ -52,6 +53,20 @@ func (d *dataDir) close() error { return d.lock.Close() }
 
 func (d *dataDir) statePath() string { return filepath.Join(d.path, "state.db") }
 
+// realPath returns the absolute path of the directory without symbolic links. It returns "" if the path is unknown or d
+// is nil.
+func (d *dataDir) realPath() string {
+	if d == nil {
+		return ""
+	}
+	path, err := filepath.Abs(d.path)
+	if err != nil {
+		return ""
+	}
+	path, _ = filepath.EvalSymlinks(path)
+	return path
+}
+
 // allocation returns the path of an allocation's directory. id is the user-facing allocation ID.
 func (d *dataDir) allocation(id string) string { return filepath.Join(d.path, "alloc", id) }
 
@@ -73,14 +88,16 @@ func (d *dataDir) nodeID() (string, error) {
 	return id, nil
 }
 
-// setNodeID writes the node's ID atomically: after a crash, the file is either complete or missing.
-func (d *dataDir) setNodeID(id string) error {
-	name := filepath.Join(d.path, "node-id")
-	f, err := os.CreateTemp(d.path, "node-id-")
+func (d *dataDir) setNodeID(id string) error { return d.writeFile("node-id", id+"\n") }
+
+// writeFile writes a file atomically, so that a crash cannot leave it incomplete.
+func (d *dataDir) writeFile(file, content string) error {
+	name := filepath.Join(d.path, file)
+	f, err := os.CreateTemp(d.path, file+"-")
 	if err != nil {
-		return fmt.Errorf("failed to write the node ID: %w", err)
+		return fmt.Errorf("failed to write %s: %w", name, err)
 	}
-	_, err = f.WriteString(id + "\n")
+	_, err = f.WriteString(content)
 	if err == nil {
 		err = f.Sync()
 	}
@@ -92,18 +109,9 @@ func (d *dataDir) setNodeID(id string) error {
 	}
 	if err != nil {
 		_ = os.Remove(f.Name())
-		return fmt.Errorf("failed to write the node ID: %w", err)
+		return fmt.Errorf("failed to write %s: %w", name, err)
 	}
 	return syncDir(d.path)
-}
-
-// replaceIdentity gives the node a new ID and sets the old state aside by renaming it.
-func (d *dataDir) replaceIdentity() (string, error) {
-	if err := d.setStateAside("replaced"); err != nil {
-		return "", err
-	}
-	id := newNodeID()
-	return id, d.setNodeID(id)
 }
 
 func newNodeID() string {

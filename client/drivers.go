@@ -152,7 +152,11 @@ func (r *runner) watchDriver(d *managedDriver, listed func()) {
 	r.ops.Go(func() {
 		defer listed()
 		for failures := 0; ctx.Err() == nil; failures++ {
-			found, err := d.List(ctx)
+			var found []driver.Instance
+			err := r.c.removePreviousInstances(ctx, name)
+			if err == nil {
+				found, err = d.List(ctx)
+			}
 			if err == nil {
 				_ = r.postAndWait(ctx, func() { r.adoptListed(d, found) })
 				break

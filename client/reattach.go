@@ -121,6 +121,9 @@ func (r *runner) allListed() {
 	}
 	now := time.Now()
 	r.ops.Go(func() {
+		if err := dir.forgetPreviousIdentities(); err != nil {
+			r.log.Warn("failed to delete the list of this node's previous identities", "error", err)
+		}
 		n, err := dir.sweep(keep, now)
 		if err != nil {
 			r.log.Warn("failed to remove some old allocation directories", "error", err)

@@ -37,6 +37,7 @@ func (s *session) register(ctx context.Context) error {
 	restored := cluster.Cluster != "" && resp.Epoch != cluster.Epoch
 	s.updateClusterState(func(c *clusterState) {
 		c.Cluster = resp.ClusterID
+		c.DataDir = s.c.dir.realPath()
 		c.Epoch = resp.Epoch
 		c.Index = resp.Index
 		if len(resp.Servers) > 0 {
@@ -94,7 +95,7 @@ func (s *session) sendRegistration(
 	case cluster.Cluster != "" && resp.ClusterID != cluster.Cluster:
 		return nil, api.Errorf(api.CodeConflict,
 			"server %s belongs to cluster %s, but this node's data directory belongs to cluster %s: "+
-				"correct -join, or delete the data directory", s.addr, resp.ClusterID,
+				"correct -join, or start the client once with -new-identity", s.addr, resp.ClusterID,
 			cluster.Cluster)
 	case len(resp.Verdicts) != len(items):
 		return nil, api.Errorf(api.CodeInternal, "server %s returned results for %d of %d instances", s.addr,

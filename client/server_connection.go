@@ -101,7 +101,7 @@ func (l *link) run(ctx context.Context) {
 // serve runs a session with one server and returns the reason why it ended.
 func (l *link) serve(ctx context.Context, addr string) error {
 	dial, cancel := context.WithTimeout(ctx, connectTimeout)
-	conn, err := l.c.cfg.Connect(dial, addr, Hello{NodeID: l.c.id, Incarnation: l.c.incarnation,
+	conn, err := l.c.cfg.Connect(dial, addr, Hello{NodeID: l.c.id, Name: l.c.cfg.Name, Incarnation: l.c.incarnation,
 		ClusterID: l.clusterState().Cluster})
 	cancel()
 	if err != nil {

@@ -14,6 +14,7 @@ type clusterState struct {
 	Epoch   uint32
 	Index   uint64 // the latest index that the node has seen
 	Servers []string
+	DataDir string // path of the data directory at the last registration, to detect copies
 	// DisconnectedSince is zero while the node is connected; see stop_on_client_after.go.
 	DisconnectedSince time.Time `json:",omitzero"`
 }
@@ -74,6 +75,9 @@ func (c *Client) openState(dir *dataDir) error {
 	}
 	id, err := identity()
 	if err != nil {
+		return err
+	}
+	if c.previous, err = dir.previousIdentities(); err != nil {
 		return err
 	}
 	st, saved, err := openStore(dir.statePath())

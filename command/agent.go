@@ -59,7 +59,8 @@ func (f *agentFlags) declare(s *flag.FlagSet) {
 	s.BoolVar(&f.cfg.InsecureBind, "insecure-bind", false,
 		"Allow the agent to use a public address. Traffic is not encrypted yet.")
 	s.BoolVar(&f.cfg.Client.NewIdentity, "new-identity", false,
-		"Register this client as a new node. Use it if the data directory was copied from another machine.")
+		"Register this client as a new node. Use it once, after cloning a machine or to join another cluster. "+
+			"The old node's instances on this machine are stopped, and its volumes are kept.")
 }
 
 // config merges the files and the flags.

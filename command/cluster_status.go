@@ -56,6 +56,7 @@ func printCluster(s *session, f format, c *api.ClusterStatus) {
 		s.print("\nCan lose any one node: " +
 			s.style.paint(paint, printable(wording.NodeLossCheck(c.NodeLossCheck))) + "\n")
 	}
+	s.print(refusedText(f, c.Refused))
 	printReserved(s, f, c)
 	printServers(s, f, c)
 	printBlocked(s, c)

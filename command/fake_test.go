@@ -677,6 +677,10 @@ func (c *fakeCluster) Node(_ context.Context, id string, q api.Query) (*api.Node
 	return n, c.readMeta(q), err
 }
 
+func (c *fakeCluster) RefusedClients(context.Context, api.Query) ([]api.RefusedClient, api.ReadMeta, error) {
+	return nil, api.ReadMeta{}, nil
+}
+
 func (c *fakeCluster) NodeAllocations(_ context.Context, id string, q api.Query) ([]*api.Allocation,
 	api.ReadMeta, error) {
 	c.mu.Lock()

@@ -59,7 +59,13 @@ $ cube node status -self`,
 			if done, err := read.emit(s, nodes); done {
 				return err
 			}
-			printNodes(s, read.format(s), nodes)
+			refused := refusedClients(ctx, cluster, api.Query{Stale: read.stale})
+			if len(nodes) == 0 && len(refused) > 0 {
+				s.print("No nodes\n")
+			} else {
+				printNodes(s, read.format(s), nodes)
+			}
+			s.print(refusedText(read.format(s), refused))
 			return nil
 		},
 	}

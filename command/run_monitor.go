@@ -118,8 +118,7 @@ func (m *runMonitor) troubleshoot(ctx context.Context) {
 		}
 	}
 	if noNodes {
-		m.print("    Start a client on each machine that should run tasks:\n\n")
-		m.print("        cube agent -client -join " + m.joinAddress(ctx) + "\n\n")
+		m.explainNoNodes(ctx)
 	} else {
 		m.print(indented(m.driverProblems(ctx)))
 	}
@@ -132,6 +131,16 @@ func (m *runMonitor) troubleshoot(ctx context.Context) {
 		}
 	}
 	printTails(ctx, m.session, m.cluster, failing)
+}
+
+// explainNoNodes prints how to add nodes to an empty cluster.
+func (m *runMonitor) explainNoNodes(ctx context.Context) {
+	if refused := refusedClients(ctx, m.cluster, api.Query{}); len(refused) > 0 {
+		m.print(refusedText(format{}, refused) + "\n")
+		return
+	}
+	m.print("    Start a client on each machine that should run tasks:\n\n")
+	m.print("        cube agent -client -join " + m.joinAddress(ctx) + "\n\n")
 }
 
 // canRevert reports whether an update failed and 'cube task revert' finds a stable version to go back to.

@@ -39,7 +39,12 @@ func (s *Server) accept(ctx context.Context, handler session.Handler) error {
 
 // serve handles one connection until it ends.
 func (s *Server) serve(ctx context.Context, conn net.Conn, handler session.Handler) {
-	in, err := session.Accept(ctx, conn, s.admit)
+	in, err := session.Accept(ctx, conn, func(h session.Hello) error {
+		if err := s.checkClientCluster(h, conn.RemoteAddr()); err != nil {
+			return err
+		}
+		return s.admit(h)
+	})
 	if err != nil {
 		s.logger.Debug("rejected a connection", "from", conn.RemoteAddr(), "error", err)
 		return

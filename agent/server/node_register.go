@@ -54,6 +54,7 @@ func (s *Server) Enroll(ctx context.Context, r *api.Registration) (*api.Registra
 	if err != nil {
 		return nil, err
 	}
+	s.refused.remove(r.Node.Name, r.Node.Address) // it may have connected to another server
 	resp := &api.RegistrationAnswer{
 		ClusterID: snapshot.ClusterID(), Epoch: snapshot.Epoch(), Index: snapshot.Index(), Verdicts: directives,
 		Servers: s.serverAddresses(),

@@ -49,6 +49,7 @@ type Server struct {
 	stream   *raftnode.Stream
 	roster   *members.Roster
 	registry *sessions.Registry // nodes connected to this server
+	refused  refusedClients
 	journal  *journal
 	peers    *peers // sessions with other servers
 	nodeTraffic

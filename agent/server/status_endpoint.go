@@ -36,6 +36,7 @@ func (s *Server) ClusterStatus(ctx context.Context, q api.Query) (*api.ClusterSt
 	}
 	leader, _, _ := s.LeaderInfo()
 	out.Leader = leader.Name
+	out.Refused = s.refused.list(out.Cluster, time.Now())
 	out.Servers = s.serverStatuses(ctx, leader.ID)
 	for i := range out.Servers {
 		status := &out.Servers[i]

@@ -23,6 +23,7 @@ func (h *handler) nodeRoutes(r chi.Router) {
 	r.Get("/nodes/{id}/drain", read(h, "id", h.cluster.NodeDrain))
 	r.Post("/nodes/{id}/drain", writeOptions("id", h.cluster.DrainNode))
 	r.Post("/nodes/{id}/drain/cancel", writeOptions("id", h.cluster.CancelDrain))
+	r.Get("/refused-clients", listAll(h, h.cluster.RefusedClients))
 	r.Get("/usage", h.usage)
 }
 
@@ -59,6 +60,11 @@ func (c *Client) SetNodeEligibility(ctx context.Context, id string, r api.Eligib
 	w api.WriteMeta) (*api.NodeView, error) {
 	return post[*api.NodeView](ctx, c, path("nodes", id, "eligibility"),
 		eligibilityBody{Eligible: &r.Eligible, Reason: r.Reason}, w)
+}
+
+// RefusedClients implements api.Nodes.
+func (c *Client) RefusedClients(ctx context.Context, q api.Query) ([]api.RefusedClient, api.ReadMeta, error) {
+	return get[[]api.RefusedClient](ctx, c, path("refused-clients"), q)
 }
 
 // DrainNode implements api.Drains.

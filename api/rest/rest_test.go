@@ -182,6 +182,9 @@ func (e *echo) SetNodeEligibility(_ context.Context, id string, r api.Eligibilit
 	e.sent, e.write = r, w
 	return &api.NodeView{Node: api.Node{ID: id, Ineligible: !r.Eligible, EligibilityReason: r.Reason}}, e.err
 }
+func (e *echo) RefusedClients(_ context.Context, q api.Query) ([]api.RefusedClient, api.ReadMeta, error) {
+	return []api.RefusedClient{{Name: "n1"}}, e.meta(q), e.err
+}
 func (e *echo) DrainNode(_ context.Context, id string, r api.DrainRequest, w api.WriteMeta) (*api.NodeView, error) {
 	e.sent, e.write = r, w
 	return &api.NodeView{Node: api.Node{ID: id, Drain: &api.Drain{Stage: api.DrainMoving}}}, e.err
@@ -360,6 +363,7 @@ func TestEveryMethod(t *testing.T) {
 			v, m, err := c.ClusterStatus(ctx, q)
 			return v, m, err
 		},
+		"RefusedClients": func(c api.Cluster) (any, api.ReadMeta, error) { return c.RefusedClients(ctx, q) },
 		"ListNodes": func(c api.Cluster) (any, api.ReadMeta, error) {
 			v, m, err := c.ListNodes(ctx, q)
 			return v, m, err

@@ -19,13 +19,16 @@ import (
 //
 //	magic "CUBE" | version, 1 byte | protocol or verdict, 1 byte | length of the body, 2 bytes big-endian | body
 //
-// The body of a hello is the incarnation (8 bytes, big-endian), then cluster, role, sender and target, each with its
-// length (1 byte). The body of a refusal is the error code, a newline and the message. Acceptance has no body.
+// The body of a hello is the incarnation (8 bytes, big-endian), then the strings of Hello, each with its length (1
+// byte). The fields after the target are optional. The body of a refusal is the error code, a newline and the message.
+// Acceptance has no body.
 const (
 	magic      = "CUBE"
 	version    = 1
 	headerSize = len(magic) + 4
-	maxBody    = 1200 // a hello is at most 8 + 4*256 bytes
+	maxBody    = 2048 // more than the longest hello
+
+	requiredStrings = 4
 
 	statusAccepted = 1
 	statusRejected = 2
@@ -103,7 +106,7 @@ func readFrame(r io.Reader) (ver, kind byte, body []byte, err error) {
 
 func (h Hello) encode() ([]byte, error) {
 	body := binary.BigEndian.AppendUint64(nil, h.Incarnation)
-	for _, s := range []string{h.ClusterID, string(h.Role), h.Sender, h.Target} {
+	for _, s := range []string{h.ClusterID, string(h.Role), h.Sender, h.Target, h.Name} {
 		if len(s) > 255 {
 			return nil, api.Errorf(api.CodeTooLarge, "handshake field %.20q... exceeds 255 bytes", s)
 		}
@@ -123,7 +126,10 @@ func decodeHello(kind byte, body []byte) (Hello, error) {
 	h.Incarnation = binary.BigEndian.Uint64(body)
 	body = body[8:]
 	var role string
-	for _, s := range []*string{&h.ClusterID, &role, &h.Sender, &h.Target} {
+	for i, s := range []*string{&h.ClusterID, &role, &h.Sender, &h.Target, &h.Name} {
+		if len(body) == 0 && i >= requiredStrings {
+			break
+		}
 		if len(body) == 0 || len(body) < 1+int(body[0]) {
 			return h, api.Errorf(api.CodeInvalid, "incomplete handshake")
 		}

@@ -22,6 +22,7 @@ type Hello struct {
 	Sender      string // ID of the server or node
 	Incarnation uint64 // changes each time the sender starts
 	Target      string // ID of the server to reach; "" for any
+	Name        string // name of the sender, for messages
 }
 
 // Admit checks that the hello is addressed to the given cluster and server. It returns CodeForbidden if the cluster

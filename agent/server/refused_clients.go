@@ -1,0 +1,112 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/session"
+)
+
+const (
+	// refusedRetention is how long a client is listed after its last attempt. Clients retry every few seconds.
+	refusedRetention = time.Minute
+	// maxRefused limits the list, because anyone who can reach the server can add to it.
+	maxRefused = 5000
+
+	howToJoin = "restore a snapshot of that cluster, or restart the client once with -new-identity, which stops its " +
+		"old instances"
+)
+
+// refusedClients records the clients of other clusters that try to connect. This happens when all servers were lost and
+// replaced. The list is not replicated, because these clients try every server. It is safe for concurrent use.
+type refusedClients struct {
+	mu      sync.Mutex
+	clients map[clientKey]refusal
+	pruned  time.Time
+}
+
+// clientKey identifies a client even after its node ID has changed.
+type clientKey struct{ name, address string }
+
+type refusal struct {
+	client api.RefusedClient
+	at     time.Time
+}
+
+// add records an attempt. It returns true if the client was not on the list before.
+func (r *refusedClients) add(c api.RefusedClient, now time.Time) (added bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.clients == nil {
+		r.clients = map[clientKey]refusal{}
+	}
+	if now.Sub(r.pruned) > refusedRetention {
+		maps.DeleteFunc(r.clients, func(_ clientKey, old refusal) bool { return now.Sub(old.at) > refusedRetention })
+		r.pruned = now
+	}
+	key := clientKey{c.Name, c.Address}
+	_, known := r.clients[key]
+	if !known && len(r.clients) >= maxRefused {
+		return false
+	}
+	r.clients[key] = refusal{c, now}
+	return !known
+}
+
+func (r *refusedClients) remove(name, address string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.clients, clientKey{name, address})
+}
+
+// list returns the clients, sorted by name. It omits those of ownCluster, which changes when a snapshot is restored.
+func (r *refusedClients) list(ownCluster string, now time.Time) []api.RefusedClient {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var out []api.RefusedClient
+	for _, last := range r.clients {
+		if now.Sub(last.at) <= refusedRetention && last.client.ClusterID != ownCluster {
+			out = append(out, last.client)
+		}
+	}
+	slices.SortFunc(out, func(a, b api.RefusedClient) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Address, b.Address))
+	})
+	return out
+}
+
+// checkClientCluster refuses and records a client that belongs to another cluster.
+func (s *Server) checkClientCluster(h session.Hello, from net.Addr) error {
+	if h.Role != api.RoleClient {
+		return nil
+	}
+	address, _, _ := net.SplitHostPort(from.String())
+	err := h.Admit(s.machine.Snapshot().ClusterID(), "")
+	if err == nil {
+		s.refused.remove(h.Name, address)
+		return nil
+	}
+	client := api.RefusedClient{NodeID: h.Sender, Name: h.Name, Address: address, ClusterID: h.ClusterID}
+	if s.refused.add(client, time.Now()) {
+		s.logger.Warn("refused a client of another cluster: "+howToJoin, "name", h.Name, "address", address,
+			"cluster", h.ClusterID)
+	}
+	return api.Errorf(api.CodeForbidden, "%w. If -join is correct, %s", err, howToJoin)
+}
+
+// RefusedClients implements api.Nodes.
+func (s *Server) RefusedClients(ctx context.Context, q api.Query) ([]api.RefusedClient, api.ReadMeta, error) {
+	return read(ctx, s, api.Query{Stale: q.Stale}, lookup[[]api.RefusedClient]{
+		keys: staticKeys(fsm.WatchKey{Table: fsm.TableNodes}),
+		get: func(snapshot *fsm.Snapshot) ([]api.RefusedClient, error) {
+			return s.refused.list(snapshot.ClusterID(), time.Now()), nil
+		},
+	})
+}

@@ -1,0 +1,137 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"cube/client/driver"
+)
+
+const (
+	previousFile = "previous"
+	// previousKillTimeout is how long the instances of a previous identity get to shut down. It is generous, because
+	// the settings of their tasks are no longer known.
+	previousKillTimeout = 30 * time.Second
+)
+
+// previousIdentity is the identity that a node had before Config.NewIdentity. No server manages its instances anymore,
+// but they still use ports and write to volumes. The client therefore removes them once it has joined a cluster, and
+// before their driver starts anything new. Until then, the identity is kept on disk.
+type previousIdentity struct {
+	driver.Owner
+	// Copied is true if the data directory had another path. The original directory may still be in use by an agent on
+	// this machine, so the instances are only reported, not removed.
+	Copied bool
+}
+
+// replaceIdentity gives the node a new ID and sets the old state aside by renaming it.
+func (d *dataDir) replaceIdentity() (string, error) {
+	if err := d.recordIdentity(); err != nil {
+		return "", err
+	}
+	if err := d.setStateAside("replaced"); err != nil {
+		return "", err
+	}
+	id := newNodeID()
+	return id, d.setNodeID(id)
+}
+
+// recordIdentity adds the identity in state.db to the previous identities.
+func (d *dataDir) recordIdentity() error {
+	st, saved, err := openStore(d.statePath())
+	if errors.Is(err, errCorrupt) {
+		return nil // the old cluster's ID is lost
+	}
+	if err != nil {
+		return err
+	}
+	if err := st.Close(); err != nil || saved.Cluster.Cluster == "" {
+		return err
+	}
+	all, err := d.previousIdentities()
+	if err != nil {
+		return err
+	}
+	b, err := encode(append(all, previousIdentity{
+		Owner:  driver.Owner{ClusterID: saved.Cluster.Cluster, NodeID: saved.Node},
+		Copied: saved.Cluster.DataDir != d.realPath(),
+	}))
+	if err != nil {
+		return err
+	}
+	return d.writeFile(previousFile, string(b))
+}
+
+func (d *dataDir) previousIdentities() (all []previousIdentity, err error) {
+	name := filepath.Join(d.path, previousFile)
+	b, err := os.ReadFile(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err == nil {
+		err = json.Unmarshal(b, &all)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("failed to read %s: %w. Delete the file, and check for old containers", name, err)
+	}
+	return all, nil
+}
+
+func (d *dataDir) forgetPreviousIdentities() error {
+	return os.RemoveAll(filepath.Join(d.path, previousFile))
+}
+
+// removePreviousInstances stops and removes the instances that a driver runs for the node's previous identities.
+func (c *Client) removePreviousInstances(ctx context.Context, driverName string) error {
+	for _, old := range c.previous {
+		if old.Owner == c.owner() {
+			continue // the agent crashed before it had replaced the identity
+		}
+		drivers, err := c.cfg.NewDrivers(old.Owner)
+		for _, d := range drivers {
+			if d.Name() == driverName {
+				err = errors.Join(err, c.removeInstancesOf(ctx, d, old))
+			}
+			err = errors.Join(err, d.Close())
+		}
+		if err != nil {
+			return fmt.Errorf("failed to remove the instances of this node's previous identity: %w", err)
+		}
+	}
+	return nil
+}
+
+func (c *Client) removeInstancesOf(ctx context.Context, d driver.Driver, old previousIdentity) error {
+	found, err := d.List(ctx)
+	if err != nil || len(found) == 0 {
+		return err
+	}
+	log := c.log.With("driver", d.Name(), "cluster", old.ClusterID, "node", old.NodeID)
+	if old.Copied {
+		log.Warn("not stopping the instances of this node's previous identity, because the data directory was copied "+
+			"or moved. If no other agent manages them, remove them manually", "instances", len(found))
+		return nil
+	}
+	var stops errgroup.Group
+	stops.SetLimit(maxStops)
+	for _, in := range found {
+		if in.Running {
+			log.Warn("stopping an instance of this node's previous identity", "job", in.Job, "task", in.Task)
+		}
+		stops.Go(func() error {
+			if err := d.Stop(ctx, in.Handle, "", previousKillTimeout); err != nil {
+				return err
+			}
+			return d.Remove(ctx, in.Handle)
+		})
+	}
+	return stops.Wait()
+}

@@ -1,0 +1,47 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"cube/api"
+)
+
+const (
+	// shownRefused is how many refused clients are listed without -verbose.
+	shownRefused = 10
+	// refusedTimeout keeps commands from waiting for an election just to list refused clients.
+	refusedTimeout = 2 * time.Second
+)
+
+// refusedClients returns the clients that the servers refuse. They only add to other output, so errors are ignored.
+func refusedClients(ctx context.Context, cluster api.Cluster, q api.Query) []api.RefusedClient {
+	ctx, cancel := context.WithTimeout(ctx, refusedTimeout)
+	defer cancel()
+	refused, _, _ := cluster.RefusedClients(ctx, q)
+	return refused
+}
+
+// refusedText lists the refused clients and explains how to add them. It returns "" if there are none.
+func refusedText(f format, refused []api.RefusedClient) string {
+	if len(refused) == 0 {
+		return ""
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, "\nRefused %s of another cluster:\n", countOf(len(refused), "client"))
+	for i, c := range refused {
+		if i == shownRefused && !f.verbose {
+			fmt.Fprintf(&b, "    and %d more. To see them all, run 'cube node status -verbose'\n", len(refused)-i)
+			break
+		}
+		fmt.Fprintf(&b, "    %s (from %s, cluster %s)\n", printable(cmp.Or(c.Name, f.id(c.NodeID))), c.Address,
+			printable(f.id(c.ClusterID)))
+	}
+	b.WriteString("To add a client to this cluster, restart it once with -new-identity. This stops its instances and " +
+		"keeps its volumes.\nTo replace this cluster with a backup of the other one instead, run " +
+		"'cube operator snapshot restore'.\n")
+	return b.String()
+}

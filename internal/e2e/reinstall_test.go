@@ -1,0 +1,117 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"cube/internal/hello/helloimage"
+)
+
+const survivorTask = `
+task "web" {
+  image = "%s"
+  port "http" {
+    static = 18101
+  }
+  resources {
+    cpu    = 0.05
+    memory = 32
+  }
+  update {
+    min_healthy_time = "1s"
+  }
+}
+`
+
+// reinstall kills an agent and starts it again with an empty data directory.
+func (p *process) reinstall(t *testing.T) {
+	t.Helper()
+	p.end(t, syscall.SIGKILL)
+	if err := os.RemoveAll(p.dir); err != nil {
+		t.Fatal(err)
+	}
+	p.start(t)
+}
+
+// agentLogs waits until the log of an agent contains want.
+func (f *fleet) agentLogs(p *process, want string) {
+	f.t.Helper()
+	f.eventually(fmt.Sprintf("%s logs %q", p.name, want), 2*time.Minute, func() error {
+		if !strings.Contains(p.log.String(), want) {
+			return fmt.Errorf("its log ends with:\n%s", tail(p.log.String(), 5))
+		}
+		return nil
+	})
+}
+
+// TestReinstalledNode replaces a node with a new one of the same name, and removes the old one.
+func TestReinstalledNode(t *testing.T) {
+	f := newAlone(t, "127.0.101.1")
+	f.agentLogs(f.servers[0], "export CUBE_ADDR=http://127.0.101.1:5555\n")
+	n2 := f.join("n2", "127.0.101.2")
+	old := f.does("node", "status", "-t", "{{.ID}}", "n2")[:8]
+	n2.reinstall(t)
+	f.comesToSay(5*time.Minute, "cube node remove "+old, "node", "status")
+
+	f.does("task", "run", write(t, "web.hcl", fmt.Sprintf(survivorTask, helloimage.Tag)))
+	f.says(0, "ready", "node", "status", "-t", "{{.Status}}", "n2")
+	f.does("volume", "create", "-node", "n2", "data")
+	f.does("task", "explain", "-node", "n2", "web")
+	f.does("sim", "node-down", "n2")
+	f.does("node", "eligibility", "-disable", "n2")
+
+	f.says(0, "Removed node n2 ("+old+")", "node", "remove", "n2")
+	f.says(0, "2 nodes: 1 ready, 1 ineligible;", "node", "status")
+	f.says(1, "is not down", "node", "remove", "n2")
+	f.says(1, "no node matches", "node", "remove", old)
+}
+
+// TestReinstalledServer loses the only server without a snapshot, and follows the advice of the new one.
+func TestReinstalledServer(t *testing.T) {
+	server := &process{name: "s1", bind: "127.0.102.1", dir: filepath.Join(t.TempDir(), "data"), log: &lockedBuffer{},
+		args: []string{"-server"}}
+	client := &process{name: "n1", bind: "127.0.102.2", dir: filepath.Join(t.TempDir(), "data"), log: &lockedBuffer{},
+		args: []string{"-client", "-join", server.bind}}
+	f := &fleet{t: t, servers: []*process{server}, clients: []*process{client}}
+	old := &fleet{t: t}
+	server.start(t)
+	client.start(t)
+	t.Cleanup(old.close)
+	t.Cleanup(f.close)
+	f.eventually("the node is ready", time.Minute, func() error { return f.nodesReady(1) })
+	f.learnID()
+	old.id = f.id
+	task := write(t, "web.hcl", fmt.Sprintf(survivorTask, helloimage.Tag))
+	f.does("task", "run", task)
+	f.does("volume", "create", "-node", "n1", "data")
+
+	server.reinstall(t)
+	const refused = "Refused 1 client of another cluster:\n    n1 ("
+	f.comesToSay(time.Minute, refused, "node", "status")
+	f.learnID()
+	f.says(0, refused, "cluster", "status")
+	f.says(2, refused, "task", "run", task)
+	f.agentLogs(server, "-new-identity")
+	f.agentLogs(client, "-new-identity")
+	if left := old.running(); len(left) != 1 {
+		t.Fatalf("containers of the refused client: %v", left)
+	}
+
+	client.end(t, syscall.SIGTERM)
+	client.args = append(client.args, "-new-identity")
+	client.start(t)
+	f.agree("web", 1, 2*time.Minute)
+	if left := old.containers(); len(left) != 0 {
+		t.Errorf("containers of the old cluster are left: %v", left)
+	}
+	f.agentLogs(client, "stopping an instance of this node's previous identity")
+	f.does("volume", "status", "data")
+	if out := f.does("node", "status"); strings.Contains(out, "Refused") {
+		t.Errorf("the client is still listed as refused:\n%s", out)
+	}
+}
