@@ -98,6 +98,7 @@ func (a *Agent) open() error {
 		}
 		self.Role = api.RoleServer
 		self.ID = id
+		self.StateVersions = server.StateVersions()
 		self.Expect = a.cfg.Server.BootstrapExpect
 		self.RPCAddr = a.advertised(a.rpc)
 		a.knownServers.path = filepath.Join(serverDir, serversFile)

@@ -33,8 +33,11 @@ type Member struct {
 	ClusterID  string // "" if not known yet
 	HasState   bool   // whether the server has Raft state; servers only
 	Expect     int    // value of -bootstrap-expect; servers only
-	Leader     bool   `json:",omitempty"` // filled in by the responding server
-	Voter      bool   `json:",omitempty"` // filled in by the responding server
+	// StateVersions lists the rules and formats that a server supports, separated by commas.
+	StateVersions string `json:",omitempty"`
+	Incompatible  string `json:",omitempty"` // why the server that answers cannot work with this one
+	Leader        bool   `json:",omitempty"` // filled in by the responding server
+	Voter         bool   `json:",omitempty"` // filled in by the responding server
 }
 
 // MemberEvent reports that a member joined, failed, left or changed its properties. Member.Status tells which of these

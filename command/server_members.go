@@ -41,4 +41,9 @@ func printMembers(s *session, f format, members []api.Member) {
 		t.add(m.Name, host, port, string(m.Role), string(m.Status), leader, m.Version, m.Datacenter)
 	}
 	s.printTable(f, t)
+	for _, m := range members {
+		if m.Incompatible != "" && m.Status == api.MemberAlive {
+			s.print(printable(m.Name+" is incompatible: "+m.Incompatible) + "\n")
+		}
+	}
 }

@@ -11,7 +11,7 @@ import (
 	"cube/internal/wire"
 )
 
-// entryFormat is the format that Encode writes. Decode reads this format and all older ones.
+// entryFormat is the newest format of log entries. Decode reads this format and all older ones.
 const entryFormat = 1
 
 // Errors returned by Decode. A server must stop if it cannot decode a committed entry. Otherwise, its state would
@@ -33,7 +33,10 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Encode returns the command as a log entry: kind, format, CRC32C of everything else, request ID, time, user, reason
 // and body. Plans and statuses have compact formats (plan_codec.go, status_command.go). Other bodies are JSON.
-func (c *Command) Encode() ([]byte, error) {
+func (c *Command) Encode() ([]byte, error) { return c.EncodeFor(RulesVersion) }
+
+// EncodeFor is like Encode, but uses the format that all servers can read while this version of the rules is active.
+func (c *Command) EncodeFor(rules uint16) ([]byte, error) {
 	if c.Body == nil {
 		return nil, api.Errorf(api.CodeInternal, "encode command: it has no body")
 	}
@@ -44,7 +47,7 @@ func (c *Command) Encode() ([]byte, error) {
 	}
 	w := wire.Writer{B: make([]byte, 0, prefixSize+64+len(c.RequestID)+len(c.Who)+len(c.Why)+len(body))}
 	w.Uint8(uint8(c.Kind))
-	w.Uint8(entryFormat)
+	w.Uint8(formatsOf(rules).entry)
 	w.Uint32(0) // placeholder for the CRC
 	w.String(c.RequestID)
 	w.Varint(c.At)

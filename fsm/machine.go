@@ -10,6 +10,7 @@ package fsm
 import (
 	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/tidwall/btree"
@@ -22,7 +23,8 @@ import (
 type Machine struct {
 	mu       sync.Mutex // guards state and snapshot
 	state    *state
-	snapshot *Snapshot // snapshot of the current state; nil until a reader requests it
+	snapshot *Snapshot     // snapshot of the current state; nil until a reader requests it
+	rules    atomic.Uint32 // copy of state.rules
 	watches  watches
 	observer Observer // can be nil
 }
@@ -66,6 +68,7 @@ func (m *Machine) Apply(index uint64, c *Command) Result {
 	m.mu.Lock()
 	m.snapshot = nil
 	result := m.state.apply(index, c)
+	m.rules.Store(uint32(m.state.rules))
 	changed, events := m.state.changes, m.state.events
 	m.state.changes, m.state.events = changed[:0], events[:0]
 	if m.observer != nil {
@@ -87,6 +90,9 @@ func (m *Machine) Snapshot() *Snapshot {
 	return m.snapshot
 }
 
+// Rules returns the active version of the rules. Unlike Snapshot, it doesn't wait for Apply.
+func (m *Machine) Rules() uint16 { return uint16(m.rules.Load()) }
+
 // Restore replaces the state with one that Persist wrote, and wakes all watchers. If it fails, nothing changes.
 // Afterwards, apply the log entries that follow the snapshot's index (see Inspect).
 func (m *Machine) Restore(r io.Reader) error {
@@ -96,6 +102,7 @@ func (m *Machine) Restore(r io.Reader) error {
 	}
 	m.mu.Lock()
 	m.state, m.snapshot = restored, nil
+	m.rules.Store(uint32(restored.rules))
 	if m.observer != nil {
 		m.observer.Restored(restored.index)
 	}

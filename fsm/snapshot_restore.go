@@ -144,6 +144,7 @@ func Inspect(r io.Reader) (Header, error) {
 	h.Index = s.index
 	h.ClusterID = s.clusterID
 	h.Epoch = s.epoch
+	h.Rules = s.rules
 	return h, snapshotError(err)
 }
 
@@ -197,6 +198,10 @@ func (s *state) restoreState(r *reader) {
 	s.clusterID = r.String()
 	s.epoch, s.counter, s.rules = r.Uvarint32(), r.Uvarint32(), r.Uvarint16()
 	s.now, s.freed = r.Varint(), r.Uvarint()
+	if s.rules > RulesVersion {
+		r.Fail("its rules version is %d, but this version supports up to %d: it was %w", s.rules, RulesVersion,
+			ErrNewer)
+	}
 	for i := range r.Count(2) {
 		changed, deleted := r.Uvarint(), r.Uvarint()
 		if i < int(tableCount) {

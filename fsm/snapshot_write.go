@@ -15,6 +15,7 @@ type Header struct {
 	Index     uint64 // index of the latest log entry in the snapshot
 	ClusterID string
 	Epoch     uint32
+	Rules     uint16
 }
 
 // A persisted snapshot starts with the magic string and the format, followed by sections. A section is a tag and blocks
@@ -120,7 +121,7 @@ func (s *Snapshot) Fingerprint() [32]byte {
 
 func (t *tables) persist(w io.Writer) (digest [sha256.Size]byte, err error) {
 	k := &snapshotWriter{to: w, sum: sha256.New()}
-	k.raw(binary.LittleEndian.AppendUint16([]byte(snapshotMagic), snapshotFormat))
+	k.raw(binary.LittleEndian.AppendUint16([]byte(snapshotMagic), formatsOf(t.rules).snapshot))
 	k.section(sectionState, func() { t.persistState(k) })
 	k.section(sectionNames, func() { t.persistNames(k) })
 	k.section(sectionRequests, func() { t.requests.persist(k) })

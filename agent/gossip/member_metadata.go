@@ -13,10 +13,10 @@ import (
 // Version 1 of a member's metadata is:
 //
 //	version, 1 byte | flags, 1 byte | incarnation, uvarint | expect, uvarint |
-//	datacenter, version, RPC address, HTTP address, cluster ID, node ID, name
+//	datacenter, version, RPC address, HTTP address, cluster ID, node ID, name, state versions
 //
 // The incarnation changes each time an agent starts. Strings start with one byte for their length. New fields must be
-// added after the name, because readers ignore what follows it. The role and ID are part of the member's name, and
+// added at the end, because readers ignore any extra data. The role and ID are part of the member's name, and
 // memberlist knows its address.
 const (
 	metaVersion = 1
@@ -42,14 +42,15 @@ func encodeMeta(m api.Member, incarnation uint64) ([]byte, error) {
 		}
 		b = append(append(b, byte(len(s))), s...)
 	}
-	available := min(memberlist.MetaMaxSize-len(b)-1, 255)
-	if available < 0 {
+	available := min(memberlist.MetaMaxSize-len(b)-len(m.StateVersions)-2, 255)
+	if available < 0 || len(m.StateVersions) > 255 {
 		return nil, api.Errorf(api.CodeTooLarge,
 			"datacenter, version, addresses and IDs must not exceed %d bytes in total, got %d",
 			memberlist.MetaMaxSize, len(b))
 	}
 	name := api.Shorten(m.Name, available)
-	return append(append(b, byte(len(name))), name...), nil
+	b = append(append(b, byte(len(name))), name...)
+	return append(append(b, byte(len(m.StateVersions))), m.StateVersions...), nil
 }
 
 // decodeNode converts a memberlist node to a Member with status alive.
@@ -80,6 +81,9 @@ func decodeNode(n *memberlist.Node) (m api.Member, incarnation uint64, err error
 		}
 		*s = strings.ToValidUTF8(string(b[1:1+int(b[0])]), "?")
 		b = b[1+int(b[0]):]
+	}
+	if len(b) > 0 && len(b) > int(b[0]) {
+		m.StateVersions = strings.ToValidUTF8(string(b[1:1+int(b[0])]), "?")
 	}
 	if m.NodeID == "" && m.Role == api.RoleClient {
 		m.NodeID = m.ID

@@ -29,6 +29,7 @@ func TestMetaRoundTrip(t *testing.T) {
 		}
 		if want.NodeID = want.ID; want.Role == api.RoleServer {
 			want.NodeID = short.Draw(t, "node")
+			want.StateVersions = short.Draw(t, "state versions")
 		}
 		incarnation := rapid.Uint64().Draw(t, "incarnation")
 		b, err := encodeMeta(want, incarnation)

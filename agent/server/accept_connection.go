@@ -77,6 +77,7 @@ func (s *Server) admit(h session.Hello) error {
 			return api.Errorf(api.CodeForbidden,
 				"a -dev server does not accept other servers: start it with -server instead")
 		}
+		return s.checkCompatible(h.Sender, h.Name, h.StateVersions, h.Rules)
 	case api.RoleClient:
 		if h.Protocol == session.Raft {
 			return api.Errorf(api.CodeForbidden, "clients cannot open Raft connections")

@@ -21,6 +21,9 @@ func (s *Server) maybeBootstrap(ctx context.Context) error {
 		gossip := s.roster.Changed.Wait()
 		self := api.Member{ID: s.cfg.ID, Name: s.cfg.Name, RPCAddr: s.cfg.Advertise, Expect: s.cfg.BootstrapExpect}
 		peers, reason := members.BootstrapPeers(self, s.cfg.Joining, s.roster.Servers())
+		if len(peers) != 1 && s.refusedByAny(ctx) {
+			peers, reason = nil, "waiting until all servers run compatible builds of Cube"
+		}
 		if len(peers) > 0 {
 			return s.bootstrap(peers)
 		}

@@ -86,7 +86,7 @@ func (c *cluster) open(n int, id, dir string, change func(*Config)) (*Server, er
 		change(&cfg)
 	}
 	m := api.Member{ID: id, Name: cfg.Name, Role: api.RoleServer, Status: api.MemberAlive, RPCAddr: cfg.Advertise,
-		Expect: cfg.BootstrapExpect}
+		Expect: cfg.BootstrapExpect, StateVersions: StateVersions()}
 	cfg.Membership = c.board.sit(m)
 	s, err := New(cfg)
 	if err != nil {

@@ -120,8 +120,8 @@ func (s *Server) catchUp() error {
 			return fmt.Errorf("failed to set the cluster ID: %w", err)
 		}
 	}
-	if s.oneVersion() { // usually true; raise the version first, so that no entry is applied under the old rules
-		if err := s.raiseRules(context.Background()); err != nil {
+	if s.machine.Rules() == 0 { // a new cluster should not apply any entries under old rules
+		if err := s.tryRaiseRules(context.Background()); err != nil {
 			return fmt.Errorf("failed to raise the rules version: %w", err)
 		}
 	}

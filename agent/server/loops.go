@@ -33,7 +33,7 @@ func (s *Server) loops(l *leadership) []loop {
 	}
 	return append(all, &loops.Membership{
 		Node: s.node, Roster: s.roster, Self: s.cfg.ID, ClusterID: s.machine.Snapshot().ClusterID(),
-		Logger: s.logger.Named("members"),
+		Compatible: s.compatibleMember, Logger: s.logger.Named("members"),
 	})
 }
 

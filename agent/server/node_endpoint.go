@@ -102,7 +102,7 @@ func (s *Server) RemoveNode(_ context.Context, id string, r api.NodeRemoval, w a
 	if err != nil {
 		return nil, err
 	}
-	if _, err := s.proposer.apply(&fsm.RemoveNode{Node: n.ID, Force: r.Force}, person(w)); err != nil {
+	if _, err := s.proposer.apply(&fsm.RemoveNode{Node: n.ID, Force: r.Force}, userOrigin(w)); err != nil {
 		return nil, err
 	}
 	return s.nodeView(snapshot, n), nil

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"cube/api"
+	"cube/fsm"
 )
 
 // Health implements api.Operator. Each server reports its own health. A server that does not know who the leader is
@@ -48,6 +49,10 @@ func (s *Server) Members(context.Context) ([]api.Member, error) {
 	})
 	for i := range out {
 		if m := &out[i]; m.Role == api.RoleServer {
+			// Followers don't connect to each other, so a refusal can outlast its cause.
+			if leader.ID == "" || !fsm.Compatible(m.StateVersions, s.requiredRules()) {
+				m.Incompatible = s.incompatible.reason(m.ID)
+			}
 			m.Leader, m.Voter = m.ID == leader.ID, voters[m.ID]
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/fsm"
 	"cube/internal/session"
 )
 
@@ -128,6 +129,7 @@ func (s *Server) dialServer(ctx context.Context, id string) (*session.Session, e
 		return nil, fmt.Errorf("failed to connect to server %s: %w", s.serverName(id), err)
 	}
 	link, err := session.Dial(ctx, conn, s.hello(id))
+	s.noteCompatibility(id, err)
 	if err != nil {
 		return nil, fmt.Errorf("failed to connect to server %s at %s: %w", s.serverName(id), address, err)
 	}
@@ -141,12 +143,14 @@ func (s *Server) dialRaft(ctx context.Context, address, id string) (net.Conn, er
 	if err != nil {
 		return nil, err
 	}
-	return session.DialRaw(ctx, conn, s.hello(id))
+	conn, err = session.DialRaw(ctx, conn, s.hello(id))
+	s.noteCompatibility(id, err)
+	return conn, err
 }
 
 func (s *Server) hello(target string) session.Hello {
 	return session.Hello{ClusterID: s.machine.Snapshot().ClusterID(), Role: api.RoleServer, Sender: s.cfg.ID,
-		Target: target}
+		Target: target, Name: s.cfg.Name, StateVersions: fsm.StateVersions(), Rules: s.requiredRules()}
 }
 
 // address returns the RPC address of a server, from the Raft configuration or else from gossip.

@@ -21,6 +21,7 @@ const enqueueTimeout = 5 * time.Second
 type proposer struct {
 	raft  *raft.Raft
 	clock clock
+	rules func() uint16 // returns the active version of the rules
 }
 
 // origin identifies who caused a log entry.
@@ -47,7 +48,7 @@ func (p *proposer) apply(body fsm.Body, o origin) (fsm.Result, error) { return p
 // begin enqueues an entry. Entries are committed in the order of these calls.
 func (p *proposer) begin(body fsm.Body, o origin) proposal {
 	c := fsm.Command{At: p.clock.now(), RequestID: o.RequestID, Who: o.Who, Body: body}
-	b, err := c.Encode()
+	b, err := c.EncodeFor(p.rules())
 	if err != nil {
 		return proposal{err: err}
 	}

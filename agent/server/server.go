@@ -62,6 +62,9 @@ type Server struct {
 	images       *imageIndex
 	metrics      *counters
 
+	upgrade      rulesUpgrade
+	incompatible incompatibleServers
+
 	leaving   chan struct{} // closed when Leave has succeeded
 	leaveOnce sync.Once
 }
@@ -113,7 +116,7 @@ func New(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.proposer = &proposer{raft: s.node.Raft}
+	s.proposer = &proposer{raft: s.node.Raft, rules: s.machine.Rules}
 	s.reads = newVerifier(func() error { return s.node.VerifyLeader().Error() })
 	return s, nil
 }

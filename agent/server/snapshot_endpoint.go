@@ -65,7 +65,7 @@ func (s *Server) createTempFile(what string) (*os.File, error) {
 }
 
 // RestoreSnapshot implements api.Operator.
-func (s *Server) RestoreSnapshot(_ context.Context, r io.Reader, w api.WriteMeta) error {
+func (s *Server) RestoreSnapshot(ctx context.Context, r io.Reader, w api.WriteMeta) error {
 	t, err := s.currentLeadership()
 	if err != nil {
 		return err
@@ -85,6 +85,9 @@ func (s *Server) RestoreSnapshot(_ context.Context, r io.Reader, w api.WriteMeta
 	meta, err := s.raiseEpoch(f, w.Who)
 	if err != nil {
 		return fmt.Errorf("failed to restore the snapshot: %w. Nothing was changed", err)
+	}
+	if err := s.requireRules(ctx, header.Rules); err != nil {
+		return fmt.Errorf("the snapshot requires newer rules on all servers: %w. Nothing was changed", err)
 	}
 	if err := s.node.Restore(meta, f, restoreTimeout); err != nil {
 		return fmt.Errorf("failed to restore the snapshot: %w", raftError(err))

@@ -13,12 +13,14 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
+
+	"cube/fsm"
 )
 
 // hello returns the first message on the servers' port. Package session describes its format.
 func hello(protocol byte, role, sender string) string {
 	body := make([]byte, 8) // incarnation
-	for _, s := range []string{"", role, sender, ""} {
+	for _, s := range []string{"", role, sender, "", "", fsm.StateVersions()} {
 		body = append(append(body, byte(len(s))), s...)
 	}
 	return "CUBE\x01" + string(protocol) + string(bits.BigEndian.AppendUint16(nil, uint16(len(body)))) + string(body)
@@ -42,9 +44,9 @@ func (v *victim) packets(t *testing.T) {
 		"an unknown protocol":          "CUBE\x01\x09\x00\x00",
 		"a hello cut short":            "CUBE\x01\x02\x00\x09\x00\x00\x00\x00\x00\x00\x00\x00\xff",
 		"an unknown role":              hello(2, "god", client),
-		"a client that votes":          hello(1, "client", client),
+		"a client that votes":          hello(3, "client", client),
 		"noise on a session":           hello(2, "client", client) + random(1<<16),
-		"noise to Raft":                hello(1, "server", client) + random(1<<16),
+		"noise to Raft":                hello(3, "server", client) + random(1<<16),
 		"a node with a path for an ID": hello(2, "client", "../../\x1b[2J\n"),
 	} {
 		t.Run(what, func(t *testing.T) {

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -52,6 +53,7 @@ func TestMain(m *testing.M) {
 // process is an agent.
 type process struct {
 	name string
+	exe  string // path of the binary; "" for the one that TestMain builds
 	bind string
 	args []string
 	dir  string // data directory
@@ -81,7 +83,7 @@ func (l *lockedBuffer) String() string {
 
 func (p *process) start(t *testing.T) {
 	t.Helper()
-	p.cmd = exec.Command(binary,
+	p.cmd = exec.Command(cmp.Or(p.exe, binary),
 		append([]string{"agent", "-bind", p.bind, "-name", p.name, "-data-dir", p.dir}, p.args...)...)
 	p.cmd.Stdout, p.cmd.Stderr = p.log, p.log
 	if err := p.cmd.Start(); err != nil {

@@ -20,8 +20,8 @@ import (
 //	magic "CUBE" | version, 1 byte | protocol or verdict, 1 byte | length of the body, 2 bytes big-endian | body
 //
 // The body of a hello is the incarnation (8 bytes, big-endian), then the strings of Hello, each with its length (1
-// byte). The fields after the target are optional. The body of a refusal is the error code, a newline and the message.
-// Acceptance has no body.
+// byte), then the rules version (2 bytes). The fields after the target are optional. The body of a refusal is the error
+// code, a newline and the message. Acceptance has no body.
 const (
 	magic      = "CUBE"
 	version    = 1
@@ -106,13 +106,13 @@ func readFrame(r io.Reader) (ver, kind byte, body []byte, err error) {
 
 func (h Hello) encode() ([]byte, error) {
 	body := binary.BigEndian.AppendUint64(nil, h.Incarnation)
-	for _, s := range []string{h.ClusterID, string(h.Role), h.Sender, h.Target, h.Name} {
+	for _, s := range []string{h.ClusterID, string(h.Role), h.Sender, h.Target, h.Name, h.StateVersions} {
 		if len(s) > 255 {
 			return nil, api.Errorf(api.CodeTooLarge, "handshake field %.20q... exceeds 255 bytes", s)
 		}
 		body = append(append(body, byte(len(s))), s...)
 	}
-	return body, nil
+	return binary.BigEndian.AppendUint16(body, h.Rules), nil
 }
 
 func decodeHello(kind byte, body []byte) (Hello, error) {
@@ -126,7 +126,7 @@ func decodeHello(kind byte, body []byte) (Hello, error) {
 	h.Incarnation = binary.BigEndian.Uint64(body)
 	body = body[8:]
 	var role string
-	for i, s := range []*string{&h.ClusterID, &role, &h.Sender, &h.Target, &h.Name} {
+	for i, s := range []*string{&h.ClusterID, &role, &h.Sender, &h.Target, &h.Name, &h.StateVersions} {
 		if len(body) == 0 && i >= requiredStrings {
 			break
 		}
@@ -135,6 +135,9 @@ func decodeHello(kind byte, body []byte) (Hello, error) {
 		}
 		*s = string(body[1 : 1+int(body[0])])
 		body = body[1+int(body[0]):]
+	}
+	if len(body) >= 2 {
+		h.Rules = binary.BigEndian.Uint16(body)
 	}
 	h.Role = api.Role(role)
 	if h.Role != api.RoleServer && h.Role != api.RoleClient {

@@ -10,8 +10,9 @@ import (
 type Protocol byte
 
 const (
-	Raft Protocol = 1 // hashicorp/raft's transport protocol
-	RPC  Protocol = 2 // calls and HTTP, see Session
+	RPC Protocol = 2 // calls and HTTP, see Session
+	// Raft is Raft's own protocol. Builds that don't check Hello.StateVersions use number 1, and so refuse this one.
+	Raft Protocol = 3
 )
 
 // Hello is what the dialing side sends in the handshake. Each string can be up to 255 bytes long.
@@ -23,6 +24,10 @@ type Hello struct {
 	Incarnation uint64 // changes each time the sender starts
 	Target      string // ID of the server to reach; "" for any
 	Name        string // name of the sender, for messages
+
+	// Only servers set these fields; see fsm.Compatible.
+	StateVersions string
+	Rules         uint16 // the version that the sender's log requires
 }
 
 // Admit checks that the hello is addressed to the given cluster and server. It returns CodeForbidden if the cluster

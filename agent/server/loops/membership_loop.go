@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 
 	"cube/agent/server/members"
 	"cube/agent/server/raftnode"
+	"cube/api"
 	"cube/internal/signal"
 )
 
@@ -21,11 +23,12 @@ const configurationRetry = time.Second
 
 // Membership adds new servers to the Raft configuration and promotes them to voters once they are stable.
 type Membership struct {
-	Node      *raftnode.Node
-	Roster    *members.Roster
-	Self      string // Raft ID
-	ClusterID string
-	Logger    hclog.Logger
+	Node       *raftnode.Node
+	Roster     *members.Roster
+	Self       string // Raft ID
+	ClusterID  string
+	Compatible func(members.MemberState) bool // incompatible servers are neither added nor promoted
+	Logger     hclog.Logger
 
 	voters       members.Voters
 	unresponsive unresponsiveServers
@@ -76,7 +79,10 @@ func (m *Membership) Run(ctx context.Context) error {
 
 func (m *Membership) pass(now time.Time) (wakeup, error) {
 	wake := wakeup{changes: [4]<-chan struct{}{m.Roster.Changed.Wait(), m.unresponsive.changed.Wait()}}
-	change, again := m.voters.Next(now, m.ClusterID, m.Node.Servers(), m.Roster.Servers(), m.unresponsive.get())
+	servers := slices.DeleteFunc(m.Roster.Servers(), func(s members.MemberState) bool {
+		return s.Status == api.MemberAlive && !m.Compatible(s)
+	})
+	change, again := m.voters.Next(now, m.ClusterID, m.Node.Servers(), servers, m.unresponsive.get())
 	wake.at = again
 	if change == nil {
 		return wake, nil

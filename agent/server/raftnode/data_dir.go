@@ -144,14 +144,10 @@ func (s *store) lastIndex() (uint64, error) {
 }
 
 // updateMarker rewrites the marker file if any of its values have changed.
-func (s *store) updateMarker(clusterID string, index uint64, recovered bool) error {
-	if s.marker.ClusterID == clusterID && s.marker.Index == index && s.marker.Recovered == recovered {
+func (s *store) updateMarker(next marker) error {
+	if s.marker == next {
 		return nil
 	}
-	next := s.marker
-	next.ClusterID = clusterID
-	next.Index = index
-	next.Recovered = recovered
 	if err := next.write(s.dir); err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"cube/api"
+	"cube/fsm"
 )
 
 // formatVersion is the current format of the data directory. This binary can also read older formats.
@@ -27,6 +28,7 @@ type marker struct {
 	ServerID  string
 	ClusterID string // "" until the first entry is applied
 	Index     uint64 // raft.db or a snapshot must reach at least this index
+	Rules     uint16 `json:",omitempty"` // highest version of the rules that this server has applied
 	Recovered bool   `json:",omitempty"` // see Node.Recovered
 }
 
@@ -49,6 +51,11 @@ func readMarker(dir string) (*marker, error) {
 		return nil, api.Errorf(api.CodeIncompatible,
 			"%s was written by a newer version of Cube (format %d, but this version supports %d): use that version",
 			dir, m.Format, formatVersion)
+	}
+	if m.Rules > fsm.RulesVersion {
+		return nil, api.Errorf(api.CodeIncompatible,
+			"%s was written by a newer version of Cube (rules %d, but this version supports %d): use that version",
+			dir, m.Rules, fsm.RulesVersion)
 	}
 	return &m, nil
 }

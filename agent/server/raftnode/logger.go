@@ -1,6 +1,10 @@
 package raftnode
 
-import "github.com/hashicorp/go-hclog"
+import (
+	"errors"
+
+	"github.com/hashicorp/go-hclog"
+)
 
 // quietLogger lowers Raft's info messages to debug level. The server itself logs leader changes. Warnings and errors
 // keep their level.
@@ -13,10 +17,10 @@ func (q quietLogger) Debug(msg string, args ...any) { q.Logger.Trace(msg, args..
 
 func (q quietLogger) With(args ...any) hclog.Logger { return quietLogger{q.Logger.With(args...)} }
 
-// Error lowers errors about a full disk to debug level, because diskSpace logs them once.
+// Error lowers errors about a full disk or an incompatible server to debug level. They are logged once elsewhere.
 func (q quietLogger) Error(msg string, args ...any) {
 	for _, arg := range args {
-		if err, ok := arg.(error); ok && isFull(err) {
+		if err, ok := arg.(error); ok && (isFull(err) || errors.Is(err, errIncompatible)) {
 			q.Logger.Debug(msg, args...)
 			return
 		}

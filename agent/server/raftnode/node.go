@@ -239,7 +239,12 @@ func (n *Node) writeMarker() error {
 	if s.ClusterID() == "" {
 		return nil // nothing is committed yet
 	}
-	return n.store.updateMarker(s.ClusterID(), max(n.store.marker.Index, s.Index()), n.recovered.Load())
+	next := n.store.marker
+	next.ClusterID = s.ClusterID()
+	next.Index = max(next.Index, s.Index())
+	next.Rules = max(next.Rules, s.Rules())
+	next.Recovered = n.recovered.Load()
+	return n.store.updateMarker(next)
 }
 
 // Close stops Raft, writes the marker and releases the data directory.

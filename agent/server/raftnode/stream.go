@@ -2,13 +2,19 @@ package raftnode
 
 import (
 	"context"
+	"errors"
 	"net"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"cube/api"
 )
+
+// errIncompatible replaces errors of Dial with CodeIncompatible. Dial logs the details.
+var errIncompatible = errors.New("the server is incompatible")
 
 // Stream is Raft's network layer. Raft shares its port with other protocols, so the owner of the port passes Raft's
 // connections to Deliver.
@@ -126,6 +132,9 @@ func (s *Stream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Co
 		}
 	}
 	conn, err := s.dial(ctx, string(address), id)
+	if api.CodeOf(err) == api.CodeIncompatible {
+		return nil, errIncompatible
+	}
 	if err != nil {
 		return nil, err
 	}

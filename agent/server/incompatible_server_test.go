@@ -1,0 +1,54 @@
+package server
+
+import (
+	"testing"
+	"time"
+
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/memnet"
+)
+
+// Upgrades need several builds, so TestRollingUpgrade in internal/e2e covers them.
+
+func TestIncompatibleHello(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		servers := newCluster(t).three()
+		leader := leaderOf(servers...)
+		if got := leader.machine.Rules(); got != fsm.RulesVersion {
+			t.Errorf("a new cluster has rules version %d", got)
+		}
+		for _, c := range []struct {
+			versions string
+			rules    uint16
+			accepted bool
+		}{
+			{StateVersions(), 0, true},
+			{StateVersions() + ",99.1.1-abc", fsm.RulesVersion, true},
+			{StateVersions() + ",99.1.1-abc", 99, false},
+			{"1.1.1-abc", 1, false},
+			{"", 0, false},
+		} {
+			h := successors(servers, leader)[0].hello(leader.cfg.ID)
+			h.StateVersions, h.Rules = c.versions, c.rules
+			if err := leader.admit(h); (err == nil) != c.accepted {
+				t.Errorf("%+v: got error %v", c, err)
+			}
+		}
+	})
+}
+
+func TestNoBootstrapWithIncompatibleServer(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := newCluster(t)
+		c.board.say(api.Member{ID: "s2", Role: api.RoleServer, Status: api.MemberAlive, RPCAddr: ip(2) + ":5556",
+			Expect: 2, StateVersions: "1.1.1-abc"})
+		expectTwo := func(cfg *Config) { cfg.BootstrapExpect = 2 }
+		first := c.start(1, "s1", t.TempDir(), expectTwo)
+		time.Sleep(time.Minute)
+		if peers := first.node.Servers(); len(peers) != 0 {
+			t.Fatalf("bootstrapped a cluster of %v", peers)
+		}
+		leaderOf(first, c.start(2, "s2", t.TempDir(), expectTwo))
+	})
+}

@@ -1,0 +1,188 @@
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"cube/api"
+	"cube/fsm"
+)
+
+// buildWith builds Cube with changes to package fsm. edits maps regular expressions to their replacements.
+func buildWith(t *testing.T, edits map[string]string) string {
+	t.Helper()
+	files, _ := filepath.Glob("../../fsm/*.*") // the pattern is valid
+	overlay := map[string]string{}
+	applied := 0
+	for _, file := range files {
+		original, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text := string(original)
+		for pattern, replacement := range edits {
+			if re := regexp.MustCompile(pattern); re.MatchString(text) {
+				text = re.ReplaceAllString(text, replacement)
+				overlay[file] = write(t, filepath.Base(file), text)
+				applied++
+			}
+		}
+	}
+	if applied != len(edits) {
+		t.Fatalf("each of these edits must match one file in fsm, but there are %d matches: %q", applied, edits)
+	}
+	config, err := json.Marshal(map[string]any{"Replace": overlay})
+	if err != nil {
+		t.Fatal(err)
+	}
+	exe := filepath.Join(t.TempDir(), "cube")
+	build := exec.Command("go", "build", "-tags", "hashicorpmetrics", "-ldflags", "-s -w", "-o", exe,
+		"-overlay", write(t, "overlay.json", string(config)), "cube")
+	build.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("build cube: %v\n%s", err, out)
+	}
+	return exe
+}
+
+// withRule returns the edits that add a rule, which applies from the given version on: an exclamation mark is appended
+// to the reason for a node's eligibility.
+func withRule(version uint16) map[string]string {
+	return map[string]string{
+		`func \(s \*state\) dispatch\(c \*Command\) Result \{`: fmt.Sprintf(
+			`$0 if b, ok := c.Body.(*SetEligibility); ok && s.rules >= %d { b.Reason += "!" }`, version),
+		`fsm\.state\.dispatch \w+`: "fsm.state.dispatch changed", // in rules.sum
+	}
+}
+
+// buildNextVersion builds Cube with one more version of the rules, which also has new formats.
+func buildNextVersion(t *testing.T) string {
+	current := strings.Fields(strings.NewReplacer(".", " ", "-", " ").Replace(fsm.StateVersion(fsm.RulesVersion)))
+	edits := withRule(fsm.RulesVersion + 1)
+	edits[`const RulesVersion uint16 = \d+`] = "$0 + 1"
+	edits[`entryFormat += \d+`] = "$0 + 1"
+	edits[`snapshotFormat += \d+`] = "$0 + 1"
+	edits[`if f, ok := frozen\[`] = fmt.Sprintf("frozen[%s] = formats{%s, %s, %q}; $0", current[0], current[1],
+		current[2], current[3])
+	return buildWith(t, edits)
+}
+
+// upgrade is a cluster of three servers whose binaries are replaced.
+type upgrade struct {
+	*fleet
+	writes int
+}
+
+func (u *upgrade) newServer(n int, args ...string) *process {
+	return &process{name: fmt.Sprint("s", n), bind: fmt.Sprint("127.0.103.", n), dir: u.t.TempDir(),
+		log: &lockedBuffer{}, args: append(args, "-server", "-join", "127.0.103.1", "-join", "127.0.103.2")}
+}
+
+// restart restarts a server with another binary. The server must not have exited by itself.
+func (u *upgrade) restart(p *process, exe string) {
+	u.t.Helper()
+	select {
+	case <-p.done:
+		u.t.Fatalf("%s has exited: %v\n%s", p.name, p.err, tail(p.log.String(), 10))
+	default:
+	}
+	p.end(u.t, syscall.SIGTERM)
+	p.exe, p.log = exe, &lockedBuffer{}
+	p.start(u.t)
+}
+
+// replicates writes to the cluster and waits until the first n servers have applied the write with this suffix.
+func (u *upgrade) replicates(n int, suffix string) {
+	u.t.Helper()
+	u.writes++
+	reason := fmt.Sprint("write ", u.writes)
+	u.eventually(fmt.Sprintf("%d servers have %q", n, reason+suffix), 2*time.Minute, func() error {
+		for _, r := range []api.EligibilityRequest{{Eligible: true}, {Reason: reason}} {
+			if _, err := u.api(0).SetNodeEligibility(u.t.Context(), "s1", r, api.WriteMeta{}); err != nil {
+				return err
+			}
+		}
+		return u.hasReason(0, api.Query{}, reason+suffix)
+	})
+	for i := range n {
+		u.eventually(u.servers[i].name+" has applied it", 2*time.Minute, func() error {
+			return u.hasReason(i, api.Query{Stale: true}, reason+suffix)
+		})
+	}
+}
+
+func (u *upgrade) hasReason(server int, q api.Query, want string) error {
+	node, _, err := u.api(server).Node(u.t.Context(), "s1", q)
+	if err == nil && node.EligibilityReason != want {
+		return fmt.Errorf("the reason is %q", node.EligibilityReason)
+	}
+	return err
+}
+
+// TestRollingUpgrade runs servers of different builds that all have the same version number.
+func TestRollingUpgrade(t *testing.T) {
+	next, changedInPlace := buildNextVersion(t), buildWith(t, withRule(0))
+	u := &upgrade{fleet: &fleet{t: t}}
+	s1 := u.newServer(1, "-bootstrap-expect", "3", "-client")
+	s2 := u.newServer(2, "-bootstrap-expect", "3")
+	s3 := u.newServer(3, "-bootstrap-expect", "3")
+	late := u.newServer(4)
+	u.servers = []*process{s1, s2, s3}
+	for _, p := range u.servers {
+		p.start(t)
+	}
+	t.Cleanup(u.close)
+	u.replicates(3, "")
+
+	t.Log("A voter whose rules were changed in place is refused, and can go back")
+	u.restart(s3, changedInPlace)
+	u.agentLogs(s3, "Run the same build of Cube on both")
+	u.replicates(2, "")
+	u.comesToSay(time.Minute, "s3 is incompatible", "server", "members")
+	if health, err := u.api(2).Health(t.Context()); err == nil {
+		t.Errorf("the refused server follows a leader: %+v", health)
+	}
+	u.restart(s3, binary)
+	u.replicates(3, "")
+
+	t.Log("A new leader uses the old rules and formats while an old server is left")
+	for _, p := range []*process{s1, s2} {
+		u.restart(p, next)
+		u.replicates(3, "")
+	}
+	s3.end(t, syscall.SIGTERM)
+	u.replicates(2, "")
+	s3.start(t)
+	u.replicates(3, "")
+	snapshot := filepath.Join(t.TempDir(), "snapshot")
+	u.comesToSay(time.Minute, "", "operator", "snapshot", "save", snapshot)
+	u.comesToSay(time.Minute, "", "operator", "snapshot", "restore", "-yes", snapshot)
+	u.replicates(3, "")
+
+	t.Log("The new rule takes effect when the last server is upgraded")
+	u.restart(s3, next)
+	u.replicates(3, "!")
+
+	t.Log("An old server cannot join until it is upgraded")
+	late.start(t)
+	u.servers = append(u.servers, late)
+	u.agentLogs(late, "Run the same build of Cube on both")
+	u.replicates(3, "!")
+	if peers := u.does("operator", "raft", "list-peers"); strings.Contains(peers, late.bind) {
+		t.Errorf("the old server was added:\n%s", peers)
+	}
+	u.restart(late, next)
+	u.replicates(4, "!")
+
+	t.Log("A downgraded server doesn't start")
+	u.restart(s3, binary)
+	u.agentLogs(s3, "was written by a newer version of Cube")
+}
