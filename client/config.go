@@ -38,7 +38,8 @@ type Config struct {
 	KeepImages bool
 
 	// NewDrivers creates the drivers. On a new node, it is called twice: first with an empty ClusterID, only to
-	// fingerprint the drivers, and again once registration has provided the cluster ID. After NewIdentity, it is also called for the old owner.
+	// fingerprint the drivers, and again once registration has provided the cluster ID. After NewIdentity, it is also
+	// called for the old owner.
 	NewDrivers func(driver.Owner) ([]driver.Driver, error)
 	// Connect opens a session with the server at addr. It must return when ctx is done.
 	Connect func(ctx context.Context, addr string, h Hello) (Conn, error)

@@ -18,11 +18,11 @@ import (
 
 // dataDir is the client's data directory. A lock prevents other agents from using it while it is open.
 //
-//	lock locked by the running agent
-//	node-id the node's ID: 32 hexadecimal digits and a newline
-//	state.db the client's state; see boltStore
-//	previous earlier identities that may still have instances; see previousIdentity
-//	alloc/ID/ the directory of one allocation
+//	lock       locked by the running agent
+//	node-id    the node's ID: 32 hexadecimal digits and a newline
+//	state.db   the client's state; see boltStore
+//	previous   earlier identities that may still have instances; see previousIdentity
+//	alloc/ID/  the directory of one allocation
 type dataDir struct {
 	path string
 	lock *os.File

@@ -46,8 +46,8 @@ func newRaftRemovePeer(m *Meta) *command {
 		synopsis: "Remove a dead server from the Raft peers",
 		description: `
 Removes a permanently failed server from the Raft configuration, so that it no longer counts toward the quorum.
-<server> is its name, ID or ID prefix. If a new server has the same name, the name refers to the dead one.
-To remove a running server, use 'cube server leave'.`,
+<server> is its name, ID or ID prefix. If a new server has the same name, the name refers to the dead one. To remove
+a running server, use 'cube server leave'.`,
 		example: "$ cube operator raft remove-peer 8c1d22e0",
 		run: func(ctx context.Context, s *session, args []string) error {
 			cluster, err := s.cluster()
