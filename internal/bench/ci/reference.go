@@ -14,8 +14,8 @@ import (
 	"cube/api"
 )
 
-// The reference workload mimics Cube's hot paths (B-trees, JSON and small loopback messages) but is unaffected by
-// changes to Cube. Dividing Cube's CPU time by the reference time cancels out the speed and load of the machine.
+// The reference workload mimics Cube's hot paths (B-trees, JSON and small loopback messages) without running any
+// of its logic. Dividing Cube's CPU time by the reference time cancels out the speed and load of the machine.
 const (
 	treeRows    = 100_000
 	jsonRows    = 4_000

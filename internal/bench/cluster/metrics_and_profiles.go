@@ -84,7 +84,8 @@ func (c *Cluster) get(ctx context.Context, i int, path string) (io.ReadCloser, e
 		return nil, fmt.Errorf("failed to get %s from %s: %w", path, c.servers[i].name, err)
 	}
 	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s returned %s for GET %s: %w", c.servers[i].name, resp.Status, path, resp.Body.Close())
+		resp.Body.Close()
+		return nil, fmt.Errorf("%s returned %s for GET %s", c.servers[i].name, resp.Status, path)
 	}
 	return resp.Body, nil
 }

@@ -39,9 +39,12 @@ func (c Churn) ring(classes int) (jobs []load.Job, stopped int, interval time.Du
 
 // Run measures replacement latency and server resource usage, both overall and per minute.
 func (c Churn) Run(ctx context.Context, cfg Config) (_ *result.Result, err error) {
+	if c.Rate <= 0 || c.Count <= 0 {
+		return nil, fmt.Errorf("the rate and the job size must be positive, got %d and %d", c.Rate, c.Count)
+	}
 	jobs, stopped, interval := c.ring(cfg.Classes)
 	moving := (len(jobs) - stopped) * c.Count
-	if c.Rate <= 0 || stopped == 0 || moving > c.Instances {
+	if stopped == 0 || moving > c.Instances {
 		return nil, fmt.Errorf("%d instances/s in jobs of %d with a lifetime of %s need %d instances at a time, but "+
 			"there are %d: choose a higher rate, smaller jobs or a shorter lifetime",
 			c.Rate, c.Count, c.Lifetime, moving, c.Instances)
