@@ -169,8 +169,8 @@ func (h *search) move(t *movableTask) {
 	v, from := h.view, s.node
 	h.out.Moves = append(h.out.Moves, Relocation{Row: *s.row, To: t.best.to, Gain: 100 * t.best.gain,
 		Why: h.describeGain(t)})
-	v.free[from] = v.free[from].Add(t.task.Resources)
-	v.planned[from] = v.planned[from].Sub(t.task.Resources)
+	v.free[from] = v.free[from].Add(t.task.Reserved())
+	v.planned[from] = v.planned[from].Sub(t.task.Reserved())
 	v.assign(from, api.Resources{}, grant{})
 	var ports []api.PortBinding
 	for _, p := range t.task.Ports {
@@ -182,7 +182,7 @@ func (h *search) move(t *movableTask) {
 		delete(h.vacated.ports, nodePort{t.best.to, p.Static})
 		ports = append(ports, api.PortBinding{Host: p.Static})
 	}
-	v.assign(t.best.to, t.task.Resources, grant{ports: ports})
+	v.assign(t.best.to, t.task.Reserved(), grant{ports: ports})
 	s.node, s.moved = t.best.to, true
 }
 

@@ -143,7 +143,7 @@ func (h *search) bestFor(t *movableTask, a *scores, k *ranking, fronts []front, 
 
 // remove removes an instance of the task from a node in the view. If sign is -1, it adds the instance again.
 func (h *search) remove(a *scores, node int, sign int64) {
-	v, res := h.view, a.task.Resources
+	v, res := h.view, a.task.Reserved()
 	res = api.Resources{CPU: sign * res.CPU, Memory: sign * res.Memory, Disk: sign * res.Disk}
 	v.free[node] = v.free[node].Add(res)
 	v.planned[node] = v.planned[node].Sub(res)
@@ -179,7 +179,7 @@ func (h *search) initAverages() {
 // avoids them. Every move must therefore improve a shared metric: the sum of squared node loads, which binpack
 // maximizes and the other algorithms minimize, plus the spread and affinity scores weighted by instance size.
 func (h *search) clusterGain(t *movableTask, a *scores, from, to int, preference float64) float64 {
-	v, ask := h.view, t.task.Resources
+	v, ask := h.view, t.task.Reserved()
 	cpu, memory := 0.0, 0.0 // requested resources, relative to an average node
 	if h.meanCPU > 0 {
 		cpu = float64(ask.CPU) / h.meanCPU

@@ -69,6 +69,11 @@ func drawUneven(t *rapid.T) (*schedtest.World, scheduler.Options) {
 		for _, task := range []string{"one", "two"}[:rapid.IntRange(1, 2).Draw(t, "tasks")] {
 			d := drawTask(t, task)
 			d.Devices = nil
+			if rapid.Bool().Draw(t, "sidecar") {
+				d.Parts = []api.TaskPart{
+					{Name: "proxy", Kind: api.KindSidecar, Resources: api.Resources{CPU: 200, Memory: 200}},
+				}
+			}
 			j.Tasks = append(j.Tasks, d)
 		}
 		w.PutJob(j)
