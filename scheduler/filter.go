@@ -68,7 +68,7 @@ func (r *request) requireDriver() {
 			case !d.Detected:
 				return api.NewReason(api.ReasonDriverMissing)
 			}
-			return api.NewReason(api.ReasonDriverUnhealthy)
+			return api.NewReason(api.ReasonDriverUnhealthy, name)
 		})
 }
 
