@@ -64,7 +64,10 @@ func (c *Client) fingerprintDrivers(ctx context.Context, due func(latest api.Dri
 	var checks sync.WaitGroup
 	var mu sync.Mutex // guards infos
 	for _, d := range list {
-		if !due(infos[d.Name()]) {
+		mu.Lock()
+		latest := infos[d.Name()]
+		mu.Unlock()
+		if !due(latest) {
 			continue
 		}
 		checks.Go(func() {
