@@ -102,6 +102,7 @@ func New(c Config) (*Pool, error) {
 	}
 	p := &Pool{
 		log:         c.Logger,
+		role:        c.Self.Role,
 		incarnation: uint64(time.Now().UnixMicro()),
 		table:       newMemberTable(),
 		events:      make(chan api.MemberEvent),
