@@ -101,12 +101,21 @@ func (c *Config) merge(path string, f *configFile) error {
 			c.Client.Meta[k] = v
 		}
 		if r := s.Reserved; r != nil {
-			if r.CPU < 0 || r.Memory < 0 || r.Disk < 0 {
-				return fmt.Errorf("%s: client.reserved: values must not be negative", path)
-			}
-			c.Client.Reserved = api.Resources{CPU: int64(r.CPU * 1000), Memory: r.Memory, Disk: r.Disk}
+			return mergeReserved(&c.Client.Reserved, r, path)
 		}
 		return s.ImageGC.apply(&c.Client, path)
+	}
+	return nil
+}
+
+func mergeReserved(to *api.Resources, from *reservedFile, path string) error {
+	if from.CPU != nil {
+		to.CPU = int64(*from.CPU * 1000)
+	}
+	set(&to.Memory, from.Memory)
+	set(&to.Disk, from.Disk)
+	if to.CPU < 0 || to.Memory < 0 || to.Disk < 0 {
+		return fmt.Errorf("%s: client.reserved: values must not be negative", path)
 	}
 	return nil
 }

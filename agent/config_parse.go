@@ -84,9 +84,9 @@ type volumeFile struct {
 }
 
 type reservedFile struct {
-	CPU    float64 `hcl:"cpu,optional"`    // cores
-	Memory int64   `hcl:"memory,optional"` // MiB
-	Disk   int64   `hcl:"disk,optional"`   // MiB
+	CPU    *float64 `hcl:"cpu,optional"`    // cores
+	Memory *int64   `hcl:"memory,optional"` // MiB
+	Disk   *int64   `hcl:"disk,optional"`   // MiB
 }
 
 func (c *Config) loadFile(path string) error {

@@ -321,3 +321,19 @@ func TestDocumentedConfiguration(t *testing.T) {
 		}
 	}
 }
+
+func TestReservedIsMergedByKey(t *testing.T) {
+	var cfg Config
+	path := filepath.Join(t.TempDir(), "agent.hcl")
+	for _, setting := range []string{"cpu = 0.5", "memory = 256", "memory = 512"} {
+		if err := os.WriteFile(path, []byte("client {\n  reserved { "+setting+" }\n}"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if err := cfg.LoadConfig(path); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if want := (api.Resources{CPU: 500, Memory: 512}); cfg.Client.Reserved != want {
+		t.Errorf("got %+v, want %+v", cfg.Client.Reserved, want)
+	}
+}
