@@ -98,7 +98,7 @@ type watcher struct {
 	d     *Driver
 	ended func(driver.Handle, driver.Exit)
 	poll  *os.File
-	seen  map[driver.Handle]bool // instances that are being watched or were already reported
+	seen  map[driver.Handle]bool // instances that are being watched
 	alive map[int32]watched      // by pidfd
 
 	mu      sync.Mutex
@@ -217,7 +217,6 @@ func (w *watcher) add(h driver.Handle, dir string, s *runState) error {
 	if w.seen[h] {
 		return nil
 	}
-	w.seen[h] = true
 	supervisor, err := w.d.supervisorOf(s)
 	if err != nil {
 		return err
@@ -234,6 +233,7 @@ func (w *watcher) add(h driver.Handle, dir string, s *runState) error {
 		supervisor.close()
 		return fmt.Errorf("failed to watch an instance: %w", err)
 	}
+	w.seen[h] = true
 	w.alive[int32(fd)] = watched{h, dir, supervisor}
 	return nil
 }
@@ -254,6 +254,7 @@ func (w *watcher) done(fd int32) error {
 		return fmt.Errorf("failed to stop watching an instance: %w", err)
 	}
 	delete(w.alive, fd)
+	delete(w.seen, one.handle)
 	one.supervisor.reap()
 	one.supervisor.close()
 	s, err := readState(one.dir)
