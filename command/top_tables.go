@@ -143,7 +143,7 @@ func (d *topData) jobTable(used usage) *topTable {
 		s.used = s.used.Add(api.Resources{CPU: i.CPU, Memory: i.Memory})
 		s.reserved = s.reserved.Add(api.Resources{CPU: i.Reserved.CPU, Memory: i.Reserved.Memory})
 	}
-	t := &topTable{title: "Tasks", state: 2, columns: []string{"Job", "Type", "Status", "Running", "CPU", "Memory"}}
+	t := &topTable{title: "Jobs", state: 2, columns: []string{"Job", "Type", "Status", "Running", "CPU", "Memory"}}
 	for _, j := range d.Jobs {
 		row := topRow{key: j.Name, target: topScope{job: j.Name}}
 		cpu, memory := unknownValue, unknownValue

@@ -120,7 +120,7 @@ func TestTopKeys(t *testing.T) {
 		m.play(m.measure(false), 1)
 		for _, step := range []struct{ key, chosen, shows string }{
 			{"", "n1", "Nodes (3)"},
-			{"down", "n2", "Tasks (2)"},
+			{"down", "n2", "Jobs (2)"},
 			{"k", "n1", ""},
 			{"tab", "shop", "2 of 3 nodes ready"},
 			{"down", "web", "0.042/0.1"},
@@ -131,7 +131,7 @@ func TestTopKeys(t *testing.T) {
 			{"enter", "shop/pay[0]", "Instances on n1 (2)"},
 			{"j", "web[0]", ""},
 			{"c", "web[0]", "now: cpu"},
-			{"esc", "n1", "Tasks (2)"},
+			{"esc", "n1", "Jobs (2)"},
 			{"m", "n1", "now: memory"},
 		} {
 			if step.key != "" {
