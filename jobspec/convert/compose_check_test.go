@@ -12,6 +12,7 @@ func TestProbes(t *testing.T) {
 		"curl -f http://localhost:8080/health":                                 "8080 /health",
 		"curl -fsSL -o /dev/null -m 3 http://127.0.0.1/ || exit 1":             "80 /",
 		"/usr/bin/curl --fail --silent localhost:3000/live?full=1 > /dev/null": "3000 /live?full=1",
+		"wget -q --header='Host: a.example' --tries=1 localhost/x":             `80 /x Host="a.example"`,
 		"curl -I http://[::1]:9000":                                            "9000 / HEAD",
 		"curl -X POST -H 'Host: shop.example' http://0.0.0.0:80/x":             `80 /x POST Host="shop.example"`,
 		"wget --no-verbose --tries=1 --spider http://localhost:9090/-/healthy": "9090 /-/healthy",

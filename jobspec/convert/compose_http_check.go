@@ -99,7 +99,7 @@ func withoutShell(line []string) []string {
 
 // flagOf reports whether the effect of a flag is known, and whether the flag takes a value.
 func flagOf(tool, word string) (takes, known bool) {
-	name, _, joined := strings.Cut(word, "=")
+	name, _, _ := strings.Cut(word, "=")
 	plain := map[string][]string{
 		"curl": {"--fail", "--silent", "--show-error", "--location", "--head", "-I", "--no-progress-meter", "--ipv4",
 			"-4", "--fail-with-body"},
@@ -114,7 +114,7 @@ func flagOf(tool, word string) (takes, known bool) {
 	case slices.Contains(plain[tool], word):
 		return false, true
 	case slices.Contains(valued[tool], name):
-		return !joined, true
+		return true, true
 	case tool == "curl" && len(word) > 1 && word[1] != '-': // combined short flags, such as -fsSL
 		return false, strings.Trim(word[1:], "fsSL") == ""
 	}

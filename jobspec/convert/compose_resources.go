@@ -24,8 +24,10 @@ func (s *service) readResources(e entry) {
 			case r.key == "cpus" || r.key == "memory":
 			case r.key == "devices":
 				s.readDevices(r)
-			default:
+			case r.key == "pids":
 				s.drop(r.line, path, "", unsupported()["pids_limit"])
+			default:
+				s.drop(r.line, path, "Cube has no such resource", "use cpus, memory or devices")
 			}
 		}
 	}
