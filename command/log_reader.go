@@ -32,6 +32,7 @@ type logReader struct {
 	limitWarned bool            // true once the maxLogStreams warning has been printed
 	padding     int             // length of the longest name so far
 
+	ended   atomic.Int32 // number of followed streams that have ended
 	missing atomic.Int32 // number of instances whose logs could not be read
 }
 
@@ -128,7 +129,7 @@ func (l *logReader) attach(ctx context.Context, allocs []*api.Allocation, stream
 		if l.attached[a.ID] || !mayHaveLogs(a, l.request.Part) {
 			continue
 		}
-		if len(l.attached) >= maxLogStreams {
+		if len(l.attached)-int(l.ended.Load()) >= maxLogStreams {
 			if !l.limitWarned {
 				fmt.Fprintf(l.Stderr, "Showing only the first %d instances. To show another one, use -instance\n",
 					maxLogStreams)
@@ -201,6 +202,7 @@ func (l *logReader) status(ctx context.Context, index uint64) (*api.JobStatus, u
 // follow shows the logs of one instance until it ends. An error does not affect the logs of the other instances.
 func (l *logReader) follow(ctx context.Context, a *api.Allocation, out *logFollower) {
 	err := out.follow(ctx)
+	l.ended.Add(1)
 	l.reportMissing(ctx, a, err)
 	if err == nil && ctx.Err() == nil && !a.Phase.Terminal() && !out.endReported {
 		fmt.Fprintf(l.Stderr, "%s (%s) has ended\n", printable(a.Name), format{}.id(a.ID))

@@ -391,3 +391,24 @@ func TestSince(t *testing.T) {
 		}
 	}
 }
+
+func TestEndedStreamsDoNotCountTowardTheLimit(t *testing.T) {
+	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
+		node := c.addNode("n1", nil)
+		job := webJob(1)
+		job.Version = 1
+		c.do(func() { c.jobs["web"] = job })
+		c.scripts.Go(func() {
+			defer p.interrupt()
+			for i := range maxLogStreams + 1 {
+				id := c.place(job, "web", 0, node, nil)
+				c.logStdout(id, fmt.Sprint("run ", i))
+				c.phase(id, api.PhaseRunning, "")
+				time.Sleep(time.Second) // virtual time
+				c.phase(id, api.PhaseFailed, "")
+			}
+		})
+		p.cube(0, "logs", "-f", "web")
+		p.shows(fmt.Sprint("run ", maxLogStreams))
+	})
+}
