@@ -33,7 +33,7 @@ func TestBadDataDirectories(t *testing.T) {
 		{"raft.db emptied", truncate(0, "server", "raft.db"),
 			[]string{"server/raft.db has lost data: it is empty", "-join"}},
 		{"raft.db cut short", truncate(20_000, "server", "raft.db"),
-			[]string{"server/raft.db has lost data: only 20000 of ", "-join"}},
+			[]string{"server/raft.db has lost data: truncated to 20000 of ", "-join"}},
 		{"raft.db cut in its head", truncate(5000, "server", "raft.db"),
 			[]string{"server/raft.db is damaged", "-join"}},
 		{"raft.db cut to nearly nothing", truncate(3, "server", "raft.db"),
