@@ -13,7 +13,7 @@ import (
 // Timeline returns a job's events, oldest first. For periodic and parameterized jobs, it includes their launches and
 // the most recent skipped launch. Launch events aren't stored; they are derived from the child jobs.
 func Timeline(snapshot *fsm.Snapshot, name string) []*api.EventView {
-	entries := snapshot.Timeline(name)
+	entries := causesFirst(snapshot.Timeline(name))
 	if job := snapshot.Job(name); job != nil && job.Launches() {
 		entries = append(launchEvents(snapshot, job), entries...)
 		slices.SortStableFunc(entries, func(a, b *api.TimelineEntry) int {
