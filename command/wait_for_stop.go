@@ -62,6 +62,8 @@ func (c *stopCondition) lines() []instanceLine {
 		line.done = a.Phase.Terminal()
 		if !line.done && a.Desired == api.DesiredStop {
 			line.phase = "stopping"
+		} else if e := c.status.Evaluation; !line.done && c.allocation == "" && e != nil && !e.WakeAt.IsZero() {
+			line.note = "stops after the tasks that depend on it"
 		}
 		out = append(out, line)
 	}

@@ -11,8 +11,9 @@ import (
 type reconciler struct {
 	*batch
 	job           *api.Job
-	toReplace     []api.ID // allocations that a user asked to replace
-	by            string   // user who requested the replacements, if known
+	toReplace     []api.ID  // allocations that a user asked to replace
+	by            string    // user who requested the replacements, if known
+	since         time.Time // when the evaluation was created
 	rows          []api.AllocationRow
 	result        *api.JobPlan
 	messages      []api.Reason
@@ -64,18 +65,16 @@ func (c *reconciler) stopAll() {
 	if c.job != nil { // the job may have been purged
 		by = c.job.StoppedBy
 	}
-	reason := api.NewReason(api.ReasonStoppedWithJob, by)
-	for i := range c.rows {
-		c.stop(&c.rows[i], reason)
-	}
+	c.stopInOrder(func(string) bool { return true }, api.NewReason(api.ReasonStoppedWithJob, by))
 }
 
 // stopUnwanted stops all instances that the job no longer needs. It is called before anything else.
 func (c *reconciler) stopUnwanted() {
+	removed := false
 	for i := range c.rows {
 		row := &c.rows[i]
 		if t := c.job.Task(row.Task); t == nil {
-			c.stop(row, api.NewReason(api.ReasonTaskRemoved))
+			removed = true
 		} else if int64(row.Slot) >= int64(c.job.Slots(t)) {
 			c.stop(row, c.whyScaledDown(t))
 		} else if n := c.evicting(row); n != nil && n.Drain.Stage != api.DrainMoving {
@@ -83,6 +82,9 @@ func (c *reconciler) stopUnwanted() {
 		} else if slices.Contains(c.toReplace, row.ID) {
 			c.stop(row, api.NewReason(api.ReasonReplacementRequested, c.by))
 		}
+	}
+	if removed {
+		c.stopInOrder(func(task string) bool { return c.job.Task(task) == nil }, api.NewReason(api.ReasonTaskRemoved))
 	}
 }
 

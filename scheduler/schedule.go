@@ -170,7 +170,7 @@ func (b *batch) process(e *api.Evaluation) api.JobPlan {
 	if job != nil {
 		result.JobModifyIndex = job.ModifyIndex
 	}
-	c := &reconciler{batch: b, job: job, toReplace: e.Stop, result: &result}
+	c := &reconciler{batch: b, job: job, toReplace: e.Stop, since: e.At, result: &result}
 	if e.Cause == api.CauseAllocStop {
 		c.by = e.By
 	}

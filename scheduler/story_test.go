@@ -24,7 +24,7 @@ import (
 //	              driver.D=ok, or driver.D=REASON if it is unhealthy, device.TYPE=COUNT*MODEL,ATTRIBUTE=VALUE...,
 //	              and the words down, initializing and ineligible
 //	job NAME      type=, priority=, dc=, scheduler=; each call registers a new version. The first line of a task is
-//	              task NAME count= cpu= memory= disk= image= driver=. These lines can follow:
+//	              task NAME count= cpu= memory= disk= image= driver= order= parallel=. These lines can follow:
 //	              constraint ATTR OP VALUE
 //	              affinity ATTR OP VALUE WEIGHT
 //	              spread ATTR WEIGHT VALUE=PERCENT...
@@ -302,7 +302,8 @@ func (s *story) schedule(d *datadriven.TestData) (string, error) {
 	var evals []*api.Evaluation
 	for _, name := range names {
 		s.evals++
-		e := &api.Evaluation{ID: s.evals, Job: name, Priority: api.DefaultPriority, Status: api.EvalPending, Stop: stop}
+		e := &api.Evaluation{ID: s.evals, Job: name, Priority: api.DefaultPriority, Status: api.EvalPending, Stop: stop,
+			At: time.Unix(0, 0)}
 		if j := s.world.Job(name); j != nil {
 			e.Priority = j.Priority
 		}
