@@ -50,6 +50,10 @@ type NodeCounts struct {
 type JobCounts struct {
 	Total, Running, Pending, Degraded, Failed, Complete, Stopped int
 	Waiting                                                      int `json:",omitzero"` // periodic or parameterized
+
+	Updating     int `json:",omitzero"` // including paused updates
+	UpdateStuck  int `json:",omitzero"`
+	UpdateFailed int `json:",omitzero"`
 }
 
 // DeviceFill shows how much of one device type is reserved on ready and eligible nodes, in thousandths of a device.

@@ -11,12 +11,17 @@ type Explanation struct {
 	Nodes   int           // number of nodes considered
 	Filters []FilterCount `json:",omitempty"` // sorted by the number of rejected nodes, highest first
 	Nearest *NearestMiss  `json:",omitempty"`
+	// Waiting is the number of missing instances that are only waiting for another task (depends_on).
+	Waiting int `json:",omitempty"`
 	// GaveUp is set if the task has stopped waiting for another task, because of a timeout or because the other task
 	// failed.
 	GaveUp bool   `json:",omitempty"`
 	Retry  *Retry `json:",omitempty"` // failed instances that will be rescheduled later
 	Note   Reason `json:",omitempty"` // reasons that do not depend on a node
 }
+
+// NoNodeFits reports whether instances are missing because no node can run them.
+func (e Explanation) NoNodeFits() bool { return e.Placed < e.Wanted && len(e.Filters) > 0 }
 
 // Retry describes the next failed instance to be rescheduled.
 type Retry struct {

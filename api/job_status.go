@@ -9,6 +9,11 @@ const (
 	JobComplete = "complete" // a batch job whose instances are all complete
 	JobWaiting  = "waiting"  // a periodic or parameterized job
 	JobDead     = "stopped"  // stopped, and no instances are left
+
+	JobUpdating     = "updating"      // a new version is replacing an older one
+	JobUpdateStuck  = "update-stuck"  // the update cannot continue, because new instances cannot be placed
+	JobUpdatePaused = "update-paused" // a user paused the update
+	JobUpdateFailed = "update-failed" // the update failed and was not reverted
 )
 
 // DeriveStatus computes the job's status from the other fields of s. live is the number of non-terminal allocations,

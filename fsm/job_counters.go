@@ -164,6 +164,9 @@ func (s *Snapshot) Summary(name string) api.JobSummary {
 	if j.Type.EveryNode() && !j.Stopped && !j.Launches() && s.nodesUndecided(&t, sum.Desired) {
 		sum.Status = api.JobPending
 	}
+	if status := s.updateStatus(j, &t); status != "" && sum.Status != api.JobDegraded {
+		sum.Status = status
+	}
 	return sum
 }
 

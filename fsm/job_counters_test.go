@@ -41,8 +41,8 @@ func TestSummaryCounts(t *testing.T) {
 	c.report(ids[2], api.PhaseFailed)
 	expect(api.JobDegraded, api.PhaseCounts{Queued: 1, Preparing: 1, Running: 1, Failed: 1})
 	c.register(testJob("web", api.JobService, 2))
-	expect(api.JobPending, api.PhaseCounts{Preparing: 1, Running: 1})
+	expect(api.JobUpdating, api.PhaseCounts{Preparing: 1, Running: 1})
 	c.report(ids[0], api.PhaseRunning)
-	expect(api.JobRunning, api.PhaseCounts{Running: 2})
+	expect(api.JobUpdating, api.PhaseCounts{Running: 2})
 	equal(t, "no such job", c.m.Snapshot().Summary("nobody").Name, "")
 }

@@ -87,6 +87,12 @@ func countJob(c *api.JobCounts, j *api.JobSummary) {
 	switch j.Status {
 	case api.JobRunning:
 		c.Running++
+	case api.JobUpdating, api.JobUpdatePaused:
+		c.Updating++
+	case api.JobUpdateStuck:
+		c.UpdateStuck++
+	case api.JobUpdateFailed:
+		c.UpdateFailed++
 	case api.JobDegraded:
 		c.Degraded++
 	case api.JobFailed:

@@ -61,7 +61,8 @@ func (s *Server) DispatchJob(_ context.Context, name string, r api.DispatchReque
 // ListJobs implements api.Jobs.
 func (s *Server) ListJobs(ctx context.Context, q api.Query) ([]*api.JobSummary, api.ReadMeta, error) {
 	return read(ctx, s, q, lookup[[]*api.JobSummary]{
-		keys: staticKeys(fsm.WatchKey{Table: fsm.TableJobs}, fsm.WatchKey{Table: fsm.TableAllocations}),
+		keys: staticKeys(fsm.WatchKey{Table: fsm.TableJobs}, fsm.WatchKey{Table: fsm.TableAllocations},
+			fsm.WatchKey{Table: fsm.TableDeployments}, fsm.WatchKey{Table: fsm.TableEvaluations}),
 		get: func(snapshot *fsm.Snapshot) ([]*api.JobSummary, error) {
 			out := []*api.JobSummary{}
 			for j := range snapshot.Jobs() {

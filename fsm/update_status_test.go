@@ -1,0 +1,39 @@
+package fsm
+
+import (
+	"testing"
+
+	"cube/api"
+)
+
+func TestStatusDuringUpdate(t *testing.T) {
+	c := newCluster(t)
+	c.nodes("n1")
+	status := func() string { return c.m.Snapshot().Summary("web").Status }
+	c.register(testJob("web", api.JobService, 2))
+	ids := c.run("web", 2, "n1")
+	for _, id := range ids {
+		c.report(id, api.PhaseRunning)
+	}
+	equal(t, "first version", status(), api.JobRunning)
+
+	next := testJob("web", api.JobService, 2)
+	next.Tasks[0].Image = "hello:2"
+	c.register(next)
+	p := c.plan("web", api.EvalBlocked)
+	p.Jobs[0].Explanations = []api.Explanation{{Task: "web", Wanted: 1, Filters: []api.FilterCount{{Nodes: 1}}}}
+	c.ok(&CommitPlan{Plan: p})
+	equal(t, "no node fits", status(), api.JobUpdateStuck)
+
+	p = c.plan("web", api.EvalBlocked)
+	p.Jobs[0].Stops = []api.Stop{{Allocation: ids[0]}}
+	c.ok(&CommitPlan{Plan: p})
+	c.report(ids[0], api.PhaseComplete)
+	equal(t, "one instance is being replaced", status(), api.JobUpdating)
+
+	id := c.m.Snapshot().Deployment("web").ID
+	c.ok(&SteerDeployment{id, api.DeploymentAction{Action: api.DeploymentPause}})
+	equal(t, "paused", status(), api.JobUpdatePaused)
+	c.ok(&SteerDeployment{id, api.DeploymentAction{Action: api.DeploymentFail}})
+	equal(t, "failed", status(), api.JobUpdateFailed)
+}
