@@ -115,6 +115,7 @@ func (m *runMonitor) troubleshoot(ctx context.Context) {
 		retrying = retrying || c.retrying()
 		if c.status != nil {
 			failing = append(failing, failingInstances(c.status.Allocations, m.Now())...)
+			failing = append(failing, c.abandoned()...)
 		}
 	}
 	if noNodes {

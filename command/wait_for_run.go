@@ -88,7 +88,8 @@ func (c *runCondition) check(now time.Time) outcome {
 		return unmetOutcome(fmt.Sprintf("the scheduler failed to evaluate job %q", c.name), printable(e.Message))
 	}
 	instances := c.checkInstances(now)
-	if instances.state == met && c.deploying() || instances.state == unmet && deployment.hasDeadline {
+	stuck := c.status.Summary.Status == api.JobUpdateStuck // waiting for the deadline would tell the user nothing new
+	if instances.state == met && c.deploying() || instances.state == unmet && deployment.hasDeadline && !stuck {
 		return outcome{hasDeadline: true} // wait for the deployment's result
 	}
 	instances.hasDeadline = c.deploying()
@@ -118,12 +119,14 @@ func (c *runCondition) checkInstances(now time.Time) outcome {
 		return outcome{}
 	case ready >= desired && c.untilDone:
 		return metOutcome("job %q is complete", c.name)
+	case ready >= desired && len(c.retiring()) > 0:
+		return outcome{}
 	case ready >= desired:
 		return metOutcome("job %q version %d: %d of %d instances %s", c.name, c.version, ready, desired,
 			c.targetState())
 	case c.noNodes:
 		result = unmetOutcome("the cluster has no clients")
-	case failing > 0 && starting == 0:
+	case failing > 0 && starting == 0 && len(c.retiring()) == 0:
 		which := "instances"
 		if c.outdated() > 0 { // instances of older versions are still running
 			which = "instances of this version"
@@ -208,8 +211,27 @@ func (c *runCondition) isFailing(a *api.Allocation, task *api.Task) bool {
 	return a.Restarts >= maxCrashes
 }
 
+// retiring returns the old instances that are still stopping although their successors are already in place.
+func (c *runCondition) retiring() (out []*api.Allocation) {
+	for _, a := range c.status.Allocations {
+		if a.JobVersion < c.version && a.ReplacedBy != "" && a.Desired == api.DesiredStop && !a.Phase.Terminal() {
+			out = append(out, a)
+		}
+	}
+	return out
+}
+
+// abandoned returns the new instances that crashed and were then stopped, because their deployment failed.
+func (c *runCondition) abandoned() []*api.Allocation {
+	return slices.DeleteFunc(newestPerSlot(c.status.Allocations), func(a *api.Allocation) bool {
+		return a.JobVersion != c.version || a.Desired != api.DesiredStop || a.Phase == api.PhaseFailed ||
+			a.Replaces == "" || a.Restarts == 0 || !mayHaveLogs(a, a.Part)
+	})
+}
+
 // notPlaced returns how many instances the scheduler cannot place. If the command waits for the job to complete, it
 // also waits for free capacity, so blocked instances do not count.
+// Neither do instances that wait for another task: the outcome depends on that task.
 func (c *runCondition) notPlaced() (n int) {
 	e := c.status.Evaluation
 	if e == nil || e.JobVersion < c.version {
@@ -218,7 +240,7 @@ func (c *runCondition) notPlaced() (n int) {
 	for i := range e.Explanations {
 		x := &e.Explanations[i]
 		if x.Retry == nil && (x.GaveUp || e.Status == api.EvalBlocked && !c.untilDone) {
-			n += x.Wanted - x.Placed
+			n += x.Wanted - x.Placed - x.Waiting
 		}
 	}
 	return n
@@ -263,8 +285,8 @@ func (c *runCondition) reasons(known string) []string {
 
 // outdated returns how many instances are still running an older version.
 func (c *runCondition) outdated() (n int) {
-	for _, a := range c.instances() {
-		if a.JobVersion < c.version && !a.Phase.Terminal() {
+	for _, a := range c.status.Allocations {
+		if a.JobVersion < c.version && !a.Phase.Terminal() && a.Desired == api.DesiredRun {
 			n++
 		}
 	}
@@ -278,6 +300,9 @@ func (c *runCondition) timedOut() outcome {
 	ready, _, _ := c.count()
 	summary := fmt.Sprintf("job %q version %d has %d of %d instances %s",
 		c.name, c.version, ready, c.desired(), c.targetState())
+	if n := len(c.retiring()); n > 0 && ready >= c.desired() {
+		return metOutcome("%s. Still stopping: %s", summary, countOf(n, "old instance"))
+	}
 	return unmetOutcome(summary, c.reasons("")...)
 }
 

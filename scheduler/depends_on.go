@@ -31,6 +31,11 @@ func (c *reconciler) explainWait(t *api.Task, slots []slot, e *api.Explanation, 
 	}
 	e.Note = api.JoinReasons(e.Note, waits.reason)
 	e.GaveUp = waits.failed
+	for i := range slots {
+		if slots[i].state == slotWaiting && !waits.failed {
+			e.Waiting++
+		}
+	}
 	c.report(api.ReasonAbout, t.Name, waits.reason)
 	if !waits.failed {
 		c.result.Status = api.EvalBlocked

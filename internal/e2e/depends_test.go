@@ -55,6 +55,10 @@ func TestDependsOn(t *testing.T) {
 	if n := len(f.running()); n != 1 {
 		t.Errorf("%d containers are running while db is unhealthy", n)
 	}
+	status, _, err := f.up().Job(t.Context(), "web", api.Query{})
+	if err != nil || status.Evaluation.Explanations[0].Waiting != 2 {
+		t.Errorf("front should count as waiting, or task run would give up on it: %+v, %v", status, err)
+	}
 	f.tell(f.instance("web/db[0]"), 200)
 	f.eventually("front is running", 10*time.Second, func() error {
 		if len(f.running()) != 3 {
@@ -69,4 +73,36 @@ func TestDependsOn(t *testing.T) {
 		`depends_on "db" { timeout = "2s" }`, 1)
 	f.says(2, "front: timed out after 2s waiting for db to be healthy", "task", "run", write(t, "bounded.hcl", bounded))
 	f.says(0, "timed out after 2s waiting for db to be healthy (0 of 1)", "task", "status", "web")
+}
+
+const tasksOnTwoNodes = `
+job "web" {
+  task "db" {
+    image = "%[1]s"
+    constraint {
+      attribute = "node.name"
+      value     = "n1"
+    }
+  }
+  task "front" {
+    image          = "%[1]s"
+    shutdown_delay = "2s"
+    constraint {
+      attribute = "node.name"
+      value     = "n2"
+    }
+    depends_on "db" { condition = "running" }
+  }
+}
+`
+
+// TestStopOrder checks that a task outlives a task on another node that depends on it.
+func TestStopOrder(t *testing.T) {
+	f := newAlone(t, "127.0.132.1")
+	f.join("n2", "127.0.132.2")
+	f.does("task", "run", write(t, "web.hcl", fmt.Sprintf(tasksOnTwoNodes, helloimage.Tag)))
+	f.does("task", "stop", "web")
+	if db, front := f.instance("web/db[0]"), f.instance("web/front[0]"); db.FinishedAt.Before(front.FinishedAt) {
+		t.Errorf("db ended at %s, before front at %s", db.FinishedAt, front.FinishedAt)
+	}
 }

@@ -1,0 +1,56 @@
+package command
+
+import (
+	"testing"
+	"time"
+
+	"cube/api"
+)
+
+// observedRun returns a condition for version 2 of a job, an hour after it last saw progress.
+func observedRun(status *api.JobStatus) (*runCondition, time.Time) {
+	start := time.Unix(1000, 0)
+	status.Job.Version = 2
+	c := newRunCondition(api.RegisteredJob{Name: "web", Version: 2}, start)
+	c.observe(status, nil, start)
+	return c, start.Add(time.Hour)
+}
+
+func healthyInstance(task string, version uint64) *api.Allocation {
+	return &api.Allocation{Task: task, JobVersion: version, Phase: api.PhaseRunning, Health: api.HealthHealthy}
+}
+
+// TestRunWaitsForDependentTask covers the moment when db is healthy, but the scheduler has not placed web yet.
+func TestRunWaitsForDependentTask(t *testing.T) {
+	job, db := webJob(1), healthyInstance("db", 2)
+	job.Tasks = append(job.Tasks, api.DefaultTask("db"))
+	c, now := observedRun(&api.JobStatus{Job: job, Summary: api.JobSummary{Desired: 2},
+		Allocations: []*api.Allocation{db},
+		Evaluation: &api.Evaluation{JobVersion: 2, Status: api.EvalBlocked,
+			Explanations: []api.Explanation{{Task: "web", Wanted: 1, Waiting: 1}}}})
+	if got := c.check(now); got.state != waiting {
+		t.Errorf("gave up although db is healthy: %+v", got)
+	}
+	db.Health = api.HealthUnhealthy
+	if got := c.check(now); got.state != unmet {
+		t.Errorf("still waiting although db stays unhealthy: %+v", got)
+	}
+}
+
+func TestRunWaitsForOldInstanceToStop(t *testing.T) {
+	old := healthyInstance("web", 1)
+	old.Desired = api.DesiredStop
+	old.ReplacedBy = "new"
+	c, now := observedRun(&api.JobStatus{Job: webJob(1), Summary: api.JobSummary{Desired: 1},
+		Allocations: []*api.Allocation{healthyInstance("web", 2), old}})
+	if got := c.check(now); got.state != waiting {
+		t.Errorf("did not wait for the old instance: %+v", got)
+	}
+	if got := c.timedOut(); got.state != met {
+		t.Errorf("a slow stop counts as a failed update: %+v", got)
+	}
+	old.Phase = api.PhaseComplete
+	if got := c.check(now); got.state != met {
+		t.Errorf("after the old instance stopped: %+v", got)
+	}
+}
