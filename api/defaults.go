@@ -82,7 +82,7 @@ const (
 
 // DefaultUpdate returns the settings of a task without an update block.
 func DefaultUpdate() Update {
-	return Update{MaxParallel: 1, Order: OrderStopFirst, MinHealthyTime: DefaultMinHealthyTime,
+	return Update{MaxParallel: 1, Order: OrderAuto, MinHealthyTime: DefaultMinHealthyTime,
 		HealthyDeadline:  DefaultHealthyDeadline,
 		ProgressDeadline: DefaultProgressDeadline}
 }

@@ -92,11 +92,11 @@ const (
 	ReasonReschedulingOff ReasonCode = "rescheduling-off" // the restart limit is reached, and rescheduling is off
 	ReasonRescheduleLimit ReasonCode = "reschedule-limit" // the restart limit and the reschedule limit are reached
 
-	ReasonPreempted     ReasonCode = "preempted"       // args: preempting job, its priority, priority of this job
-	ReasonPreempting    ReasonCode = "preempting"      // args: number to place, number preempted, sample names
-	ReasonRoomSoon      ReasonCode = "room-soon"       // args: number of instances waiting for others to stop
-	ReasonNoRoomForNew  ReasonCode = "no-room-for-new" // args: old instance that keeps running
-	ReasonNoRoomForBoth ReasonCode = "no-room-for-both"
+	ReasonPreempted     ReasonCode = "preempted"        // args: preempting job, its priority, priority of this job
+	ReasonPreempting    ReasonCode = "preempting"       // args: number to place, number preempted, sample names
+	ReasonRoomSoon      ReasonCode = "room-soon"        // args: number of instances waiting for others to stop
+	ReasonNoRoomForNew  ReasonCode = "no-room-for-new"  // args: old instance that keeps running
+	ReasonNoRoomForBoth ReasonCode = "no-room-for-both" // args: update setting that requires both
 
 	// Reason codes for a task that waits for a dependency (depends_on). The arguments are the other task, the
 	// condition, the number of instances that meet it, the total number, and the deadline in RFC 3339.
@@ -174,6 +174,20 @@ const (
 	ReasonDispatchOnly ReasonCode = "dispatch-only" // args: job
 	ReasonNeverRuns    ReasonCode = "never-runs"    // its schedule has no time in the future
 	ReasonFirstRun     ReasonCode = "first-run"     // args: time in the job's time zone
+)
+
+// Why an update stops an old instance before it starts the new one.
+const (
+	ReasonOrderJobType     ReasonCode = "order-job-type"     // args: job type
+	ReasonOrderSet         ReasonCode = "order-set"          // args: block that sets the order
+	ReasonOrderVolume      ReasonCode = "order-volume"       // args: volume
+	ReasonOrderStaticPort  ReasonCode = "order-static-port"  // args: port
+	ReasonOrderHostNetwork ReasonCode = "order-host-network" // args: driver
+	ReasonOrderStickyDisk  ReasonCode = "order-sticky-disk"
+	ReasonOrderDevices     ReasonCode = "order-devices"
+	ReasonOrderNoReplace   ReasonCode = "order-no-replace"
+	ReasonOrderNoRoom      ReasonCode = "order-no-room"
+	ReasonOrderRoomNeeded  ReasonCode = "order-room-needed" // args: task that needs the resources
 )
 
 // Why a node is marked as down.

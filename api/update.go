@@ -13,7 +13,7 @@ type Update struct {
 	// healthy.
 	MaxParallel int
 	// Order defines when the old instance stops: before the new one starts (OrderStopFirst), or once the new one is
-	// healthy (OrderStartFirst), which requires resources for both.
+	// healthy (OrderStartFirst), which requires resources for both. With OrderAuto, the scheduler decides.
 	Order string
 	// MinHealthyTime is how long an instance must run before it can count as healthy. Without checks, it is healthy
 	// after this time.
@@ -35,6 +35,7 @@ type Update struct {
 const (
 	OrderStopFirst  = "stop-first"  // the new instance starts once the old one has stopped
 	OrderStartFirst = "start-first" // the old instance stops once the new one is healthy
+	OrderAuto       = "auto"        // start-first where possible; only for updates (see Task.StopsFirst)
 )
 
 // IsZero reports whether all settings have their default values. JSON omits such a block, so that a task without an
@@ -69,12 +70,11 @@ func (u Update) MarshalJSON() ([]byte, error) {
 	return json.Marshal(out)
 }
 
-// RollOut describes how the given number of instances would be replaced in a job of this type.
-func (t *Task) RollOut(kind JobType, replaced int) string {
+// RollOut describes how the given number of instances would be replaced in a job of this type. order is the order that
+// the scheduler would use.
+func (t *Task) RollOut(kind JobType, replaced int, order string) string {
 	u := t.Update
-	if kind.EveryNode() {
-		u.Order = OrderStopFirst // each node runs one instance
-	}
+	u.Order = order
 	pace := fmt.Sprintf("%d at a time", u.MaxParallel)
 	if u.MaxParallel >= replaced {
 		pace = "all at once"
@@ -107,8 +107,8 @@ func (u Update) validate() error {
 	switch {
 	case u.MaxParallel < 1 || u.MaxParallel > MaxTaskInstances:
 		return outOfRange("max_parallel", 1, MaxTaskInstances, u.MaxParallel)
-	case u.Order != OrderStopFirst && u.Order != OrderStartFirst:
-		return notOneOf("order", u.Order, OrderStopFirst, OrderStartFirst)
+	case u.Order != OrderAuto && u.Order != OrderStopFirst && u.Order != OrderStartFirst:
+		return notOneOf("order", u.Order, OrderAuto, OrderStopFirst, OrderStartFirst)
 	case u.MinHealthyTime < 0 || u.MinHealthyTime > maxTimeout:
 		return outOfRange("min_healthy_time", 0, maxTimeout, u.MinHealthyTime)
 	case u.HealthyDeadline <= 0 || u.HealthyDeadline > maxDeadline:
@@ -136,7 +136,7 @@ func (u Update) validateFor(kind JobType) error {
 	switch {
 	case kind == JobService:
 		return nil
-	case u.Order != OrderStopFirst:
+	case u.Order == OrderStartFirst:
 		return errorAt("order", "order = %q is only allowed in %s jobs, not in a %s job", u.Order, JobService, kind)
 	case u.Canary > 0:
 		return errorAt("canary", "canary is only allowed in %s jobs, not in a %s job", JobService, kind)

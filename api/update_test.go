@@ -35,14 +35,15 @@ func TestRollOut(t *testing.T) {
 			"instance must run for at least 5s. If one is not healthy within 5m, the job is rolled back",
 			api.JobService, 4, func(u *api.Update) { u.Canary, u.AutoPromote, u.AutoRevert = 9, true, true }},
 		{"Instances are replaced 3 at a time (stop-first). Each new instance must run for at least 5s",
-			api.JobSystem, 4, func(u *api.Update) { u.MaxParallel, u.Order = 3, api.OrderStartFirst }},
+			api.JobSystem, 4, func(u *api.Update) { u.MaxParallel = 3 }},
 	} {
 		task := api.DefaultTask("web")
 		task.Count = 4
+		task.Update.Order = api.OrderStopFirst
 		if c.change != nil {
 			c.change(&task.Update)
 		}
-		if got := task.RollOut(c.kind, c.replaced); got != c.want {
+		if got := task.RollOut(c.kind, c.replaced, task.Update.Order); got != c.want {
 			t.Errorf("got %q\nwant %q", got, c.want)
 		}
 	}

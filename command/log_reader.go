@@ -112,7 +112,11 @@ func (l *logReader) followAll(ctx context.Context, status *api.JobStatus, index 
 
 // showOnce shows the logs without following them.
 func (l *logReader) showOnce(ctx context.Context, status *api.JobStatus, streams *sync.WaitGroup) {
-	l.attach(ctx, append(newestPerSlot(l.selectAllocs(status)), l.replaced(status)...), streams,
+	// During an update, and after a failed one, the instance that serves is not the newest one of its slot.
+	live := slices.DeleteFunc(slices.Clone(status.Allocations), func(a *api.Allocation) bool {
+		return a.Phase.Terminal()
+	})
+	l.attach(ctx, slices.Concat(newestPerSlot(l.selectAllocs(status)), live, l.replaced(status)), streams,
 		func(a *api.Allocation, out *logFollower) {
 			streamErr, err := out.copy(ctx)
 			l.reportMissing(ctx, a, errors.Join(streamErr, err))

@@ -109,6 +109,9 @@ func printEffects(s *session, j *api.JobForecast) {
 		if t.RollOut != "" {
 			s.print("    " + printable(t.RollOut) + "\n")
 		}
+		if t.Gap != nil {
+			s.print("    " + s.style.paint(yellow, printable(gapNote(t))) + "\n")
+		}
 		if t.Explanation != nil {
 			for _, line := range explainAll([]api.Explanation{*t.Explanation}) {
 				s.print(s.style.paint(yellow, line) + "\n")
@@ -120,7 +123,20 @@ func printEffects(s *session, j *api.JobForecast) {
 	}
 }
 
+// gapNote returns how an update would interrupt a task, and why.
+func gapNote(t *api.TaskForecast) string {
+	why := wording.Reason(t.Gap.Reason)
+	if t.Gap.Instances >= t.Wanted {
+		return "Expect a gap: " + t.Task + " is down until a new instance is ready, because " + why
+	}
+	return fmt.Sprintf("Expect a gap: %d of %d instances will be down at a time, because %s", t.Gap.Instances, t.Wanted,
+		why)
+}
+
 func effects(t *api.TaskForecast) string {
+	if t.Stuck {
+		return fmt.Sprintf("%d to replace, but the update would get stuck", t.Replace)
+	}
 	var parts []string
 	add := func(n int, what string) {
 		if n > 0 {

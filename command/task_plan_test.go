@@ -27,7 +27,8 @@ func someForecast() *api.Forecast {
 			Diff:        api.DiffJobs(old, next),
 			Tasks: []api.TaskForecast{{
 				Task: "web", Effect: api.EffectDestructive, Wanted: 4, Replace: 3,
-				RollOut: next.Tasks[0].RollOut(api.JobService, 3),
+				RollOut: next.Tasks[0].RollOut(api.JobService, 3, api.OrderStopFirst),
+				Gap:     &api.Gap{Instances: 1, Reason: api.NewReason(api.ReasonOrderNoRoom)},
 				Nodes:   []api.NodeCount{{Node: "n1", Count: 2}, {Node: "n2", Count: 1}},
 				Explanation: &api.Explanation{
 					Task:   "web",

@@ -250,7 +250,7 @@ func TestSingleErrors(t *testing.T) {
 		{inTask(`start_period = "1s"`), `3:3: unknown key "start_period"; it belongs in check "name" { ... }`},
 		{inTask(`update { max_parallel = 0 }`), `3:27: max_parallel must be between 1 and 100000, got 0`},
 		{inTask(`update { order = "sideways" }`),
-			`3:20: invalid order "sideways": must be one of stop-first, start-first`},
+			`3:20: invalid order "sideways": must be one of auto, stop-first, start-first`},
 		{inTask(`update { healthy_deadline = "0s" }`),
 			`3:31: healthy_deadline must be positive and at most 96h, got 0s`},
 		{inTask(`update { healthy_deadline = "5s" }`),

@@ -52,6 +52,7 @@ func (c *reconciler) place(r *request, slots []slot) *api.Explanation {
 		left := vacantSlots(slots)
 		r.explainSlot(e, left[0])
 		c.preempt(r, vacant, func(i int) iter.Seq[int] { return r.forSlot(left[i]).feasibleNodes() }, e)
+		c.reclaimRoom(r.forSlot(left[0]))
 	}
 	return e
 }

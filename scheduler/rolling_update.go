@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"slices"
+	"time"
 
 	"cube/api"
 )
@@ -55,7 +56,7 @@ func (c *reconciler) updateProgress(slots []slot) (p updateProgress) {
 			p.current++
 		case s.state == slotDisconnected && c.job.Type.EveryNode(): // system jobs do not wait for disconnected nodes
 			p.current++
-		case older && s.next == slotFailed && s.beside.Version != s.last.Version, older && s.next == slotStarting,
+		case older && c.successorFailed(s), older && s.next == slotStarting,
 			s.state == slotStarting, s.broken():
 			p.current++
 			p.unready = true
@@ -73,6 +74,16 @@ func (c *reconciler) updateProgress(slots []slot) (p updateProgress) {
 	return p
 }
 
+// successorFailed reports whether the slot's successor has failed in the new version. Resuming the deployment gives
+// the slot another attempt.
+func (c *reconciler) successorFailed(s *slot) bool {
+	if s.next != slotFailed || s.beside.Version == s.last.Version {
+		return false
+	}
+	d := c.state.Deployment(c.job.Name)
+	return d == nil || !time.Unix(0, s.beside.CreatedAt).Before(d.Since)
+}
+
 // oldIsStopping reports whether the slot has an instance of an older version that is stopping.
 func (c *reconciler) oldIsStopping(s *slot) bool {
 	return s.state == slotStopping && s.last.Version != c.job.Version || s.next == slotStopping &&
@@ -87,7 +98,8 @@ func (c *reconciler) startCanaries(r *request, slots []slot, p *updateProgress, 
 	}
 	missing := min(canaries, len(slots)) - p.current
 	next := firstFree(missing, 0, stays(p.healthy), stays(p.unhealthy))
-	c.startSuccessors(r, slots, next)
+	rest := c.startSuccessors(r, slots, next)
+	c.explainNoRoomForBoth(r, slots, next, rest, "canary")
 	switch {
 	case len(next) > 0 && len(p.busy) == 0:
 		c.waitInUpdate(c.waitsFor(r.task, &slots[next[0]]))
@@ -108,13 +120,7 @@ func (c *reconciler) startCanaries(r *request, slots []slot, p *updateProgress, 
 // that the update interrupts as few healthy instances as possible.
 func (c *reconciler) replaceOlder(r *request, slots []slot, p *updateProgress) {
 	next := firstFree(r.task.Update.MaxParallel, len(p.busy), p.unhealthy, p.healthy)
-	// Jobs that run on every node always stop the old instance first, because both instances may need the same static
-	// port.
-	if r.task.Update.Order == api.OrderStartFirst && !c.job.Type.EveryNode() {
-		c.startSuccessors(r, slots, next)
-	} else {
-		c.stopOlder(r, slots, next)
-	}
+	c.replaceInOrder(r, slots, next)
 	if waits := append(p.busy, next...); len(waits) > 0 {
 		c.waitInUpdate(c.waitsFor(r.task, &slots[waits[0]]))
 	} else {
@@ -130,13 +136,13 @@ func (c *reconciler) waitInUpdate(what api.Reason) {
 
 // stopOlder stops the outdated instances in the given slots. If an instance's replacement would not fit, it is left
 // running and an explanation is added to the plan.
-func (c *reconciler) stopOlder(r *request, slots []slot, next []int) {
+func (c *reconciler) stopOlder(r *request, slots []slot, next []int, reason api.Reason) {
 	stays := api.Explanation{Task: r.task.Name, Wanted: len(next)}
 	first := uint32(0) // the first slot whose holder keeps running
 	r.count(c.rows, c.result.Placements)
 	for _, i := range next {
 		s := &slots[i]
-		begun := c.replace(replacement{slot: s, order: api.OrderStopFirst, as: r, reason: c.whyReplaced(),
+		begun := c.replace(replacement{slot: s, order: api.OrderStopFirst, as: r, reason: reason,
 			place: func() (int, grant, bool) {
 				own := r.forSlot(s.number)
 				preempts := c.mayPreempt(r) && !(own.narrowed && own.feasible.empty())
@@ -157,27 +163,52 @@ func (c *reconciler) stopOlder(r *request, slots []slot, next []int) {
 	}
 }
 
-// startSuccessors places replacements alongside the instances in the given slots. It adds an explanation to the plan if
-// one does not fit.
-func (c *reconciler) startSuccessors(r *request, slots []slot, next []int) {
+// startSuccessors places replacements alongside the instances in the given slots. It returns the slots whose
+// replacements don't fit.
+func (c *reconciler) startSuccessors(r *request, slots []slot, next []int) (rest []int) {
 	if len(next) == 0 {
-		return
+		return nil
 	}
+	restore := discountHolders(slots, next)
+	defer restore()
 	r.count(c.rows, c.result.Placements)
 	nodes := placer{c: c}
 	for n, i := range next {
 		place := func() (int, grant, bool) { return nodes.next(r, slots[i].number, nil) }
-		if c.replace(replacement{slot: &slots[i], order: api.OrderStartFirst, as: r, place: place}) {
-			continue
+		if !c.replace(replacement{slot: &slots[i], order: api.OrderStartFirst, as: r, place: place}) {
+			return next[n:]
 		}
-		if !c.full {
-			e := api.Explanation{Task: r.task.Name, Wanted: len(next), Placed: n,
-				Note: api.NewReason(api.ReasonNoRoomForBoth)}
-			r.explainSlot(&e, slots[i].number)
-			c.result.Explanations = append(c.result.Explanations, e)
+	}
+	return nil
+}
+
+// discountHolders makes the instances that are being replaced count as stopping until restore is called. Otherwise,
+// they would push their replacements to other nodes, and an update would undo an even spread.
+func discountHolders(slots []slot, next []int) (restore func()) {
+	leaving := slices.Clone(next)
+	for i := range slots {
+		if slots[i].isUpdating() {
+			leaving = append(leaving, i)
 		}
+	}
+	mark := func(desired api.Desired) {
+		for _, i := range leaving {
+			slots[i].last.Desired = desired
+		}
+	}
+	mark(api.DesiredStop)
+	return func() { mark(api.DesiredRun) }
+}
+
+// explainNoRoomForBoth explains why the slots in rest got no replacement. key is the setting that requires one.
+func (c *reconciler) explainNoRoomForBoth(r *request, slots []slot, next, rest []int, key string) {
+	if len(rest) == 0 || c.full {
 		return
 	}
+	e := api.Explanation{Task: r.task.Name, Wanted: len(next), Placed: len(next) - len(rest),
+		Note: api.NewReason(api.ReasonNoRoomForBoth, key)}
+	r.explainSlot(&e, slots[rest[0]].number)
+	c.result.Explanations = append(c.result.Explanations, e)
 }
 
 // reportLeftovers keeps the evaluation open if other work is in progress. For example, a slot can still have two

@@ -25,6 +25,10 @@ func taskWords(t *api.Task, words []string) (err error) {
 			t.Count, err = strconv.Atoi(value)
 		case "image":
 			t.Image = value
+		case "order":
+			t.Update.Order = value
+		case "parallel":
+			t.Update.MaxParallel, err = strconv.Atoi(value)
 		case "driver":
 			t.Driver = value
 		case "cpu", "memory", "disk":

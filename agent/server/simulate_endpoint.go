@@ -50,6 +50,9 @@ func (s *Server) PlanJobs(ctx context.Context, sub api.Submission) (*api.Forecas
 			job.Message = wording.Reason(job.Message)
 			for k := range job.Tasks {
 				job.Tasks[k].Explanation = wording.PlainExplanation(job.Tasks[k].Explanation)
+				if gap := job.Tasks[k].Gap; gap != nil {
+					gap.Reason = wording.Reason(gap.Reason)
+				}
 			}
 		}
 		return f, nil

@@ -62,7 +62,19 @@ var schedulerTexts = map[api.ReasonCode]string{
 	api.ReasonRescheduleLimit: "restart limit and reschedule limit reached",
 	api.ReasonPreempted:       "preempted by job {1} (priority {2}, this job has {3})",
 	api.ReasonNoRoomForNew:    "{1} keeps running: its replacement would not fit",
-	api.ReasonNoRoomForBoth:   "order is start-first, so the old and the new instance must fit at the same time",
+	api.ReasonNoRoomForBoth: "the old and the new instance must fit at the same time: add a node, or remove {1} " +
+		"from the update block",
+
+	api.ReasonOrderJobType:     "{1} jobs never run an old and a new instance side by side",
+	api.ReasonOrderSet:         "the {1} block sets order to stop-first",
+	api.ReasonOrderVolume:      "the task writes to volume {1}",
+	api.ReasonOrderStaticPort:  "the task uses static port {1}",
+	api.ReasonOrderHostNetwork: "a {1} task without a port block may listen on a fixed port",
+	api.ReasonOrderStickyDisk:  "the task has a sticky disk",
+	api.ReasonOrderDevices:     "the task uses devices",
+	api.ReasonOrderNoReplace:   "the disconnect block sets replace to false",
+	api.ReasonOrderNoRoom:      "no node has room for an extra instance",
+	api.ReasonOrderRoomNeeded:  "task {1} needs the resources",
 
 	api.ReasonDependencyFailed: "its dependency {1} will not be {2} because {3}",
 	api.ReasonTaskNotStarted:   "its own dependencies cannot be met",

@@ -120,7 +120,7 @@ func TestPortTaken(t *testing.T) {
 	})
 }
 
-// TestRollingUpdate checks that an update replaces one instance at a time.
+// TestRollingUpdate checks that a default update never reduces the number of running instances.
 func TestRollingUpdate(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c := New(t, 3, 2)
@@ -152,10 +152,10 @@ func TestRollingUpdate(t *testing.T) {
 			}
 			return nil
 		})
-		if least != 3 {
-			t.Errorf("only %d of 4 instances were running, want 3", least)
+		if least != 4 {
+			t.Errorf("only %d of 4 instances were running", least)
 		}
-		c.Runs("web", 4, 5*time.Second)
+		c.Runs("web", 4, time.Minute)
 	})
 }
 

@@ -59,7 +59,7 @@ func TestDrainAfterFailedDeployment(t *testing.T) {
 		}
 		return nil
 	})
-	for _, c := range f.agree("web", 2, 10*time.Second) {
+	for _, c := range f.agree("web", 3, 10*time.Second) {
 		if c.Node != f.nodeID("n2") {
 			t.Errorf("%s runs on %s", c.Alloc, c.Node)
 		}

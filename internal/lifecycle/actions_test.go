@@ -73,7 +73,8 @@ func (w *world) drawTask(job *api.Job, name string, n int) *api.Task {
 	u := &task.Update
 	u.MaxParallel = 1 + w.pick("max_parallel", 3)
 	if job.Type == api.JobService {
-		u.Order = rapid.SampledFrom([]string{api.OrderStopFirst, api.OrderStartFirst}).Draw(w.t, "order")
+		orders := []string{api.OrderAuto, api.OrderStopFirst, api.OrderStartFirst}
+		u.Order = rapid.SampledFrom(orders).Draw(w.t, "order")
 		u.Canary = w.pick("canary", 3)
 		u.AutoPromote = u.Canary > 0 && rapid.Bool().Draw(w.t, "auto_promote")
 		u.AutoRevert = rapid.Bool().Draw(w.t, "auto_revert")

@@ -145,8 +145,10 @@ func (w *world) checkStops(s *fsm.Snapshot, job *api.Job, t *api.Task, p *api.Jo
 				w.fatalf("%s[%d] has no healthy instance left", t.Name, row.Slot)
 			}
 		case api.HasReason(stop.Reason, api.ReasonReplaced, api.ReasonRestartRequested):
-			updates = true
-			if t.Update.Order == api.OrderStartFirst && !job.Type.EveryNode() {
+			// A slot that switches to stop-first was checked against the limit when its successor started.
+			updates = updates || !api.HasReason(stop.Reason, api.ReasonOrderRoomNeeded)
+			noRoom := api.HasReason(stop.Reason, api.ReasonOrderNoRoom, api.ReasonOrderRoomNeeded)
+			if t.StopsFirst(job.Type) == "" && !(noRoom && t.Update.Order == api.OrderAuto) {
 				w.fatalf("%s[%d] is being stopped before its replacement exists", t.Name, row.Slot)
 			}
 		case api.HasReason(stop.Reason, api.ReasonNodeDrained) && s.Node(row.Node).Drain.Stage == api.DrainMoving:

@@ -131,8 +131,8 @@ func (w *world) finish() {
 			task.Image, task.Count, task.Resources.CPU = "good-last", min(task.Count, 3), 20
 			task.Update.Canary = 0
 			task.Update.AutoPromote = false
-			task.Update.Order = api.OrderStopFirst
-			task.Migrate.HealthyDeadline = 0 // use the default, because instances take minutes here
+			task.Update.Order = api.OrderAuto // must never get stuck
+			task.Migrate.HealthyDeadline = 0  // use the default, because instances take minutes here
 			task.DependsOn = slices.Clone(task.DependsOn)
 			for i := range task.DependsOn {
 				task.DependsOn[i].Timeout = 0

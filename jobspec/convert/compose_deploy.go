@@ -51,12 +51,11 @@ func (s *service) readUpdate(e entry) {
 			if n, ok := s.number(u.value, s.path+"."+key); ok {
 				set("max_parallel", n)
 			}
-		case u.key == "order" && v == api.OrderStartFirst:
+		case u.key == "order" && (v == api.OrderStartFirst || v == api.OrderStopFirst):
 			set("order", quote(v))
 		case u.key == "failure_action" && v == "rollback":
 			set("auto_revert", "true")
-		case u.key == "parallelism", u.key == "order" && v == api.OrderStopFirst,
-			u.key == "failure_action" && v == "pause": // these match Cube's defaults
+		case u.key == "parallelism", u.key == "failure_action" && v == "pause": // these match Cube's defaults
 		case u.key == "delay":
 			s.drop(u.line, key, "Cube continues as soon as the new instance is healthy", "set min_healthy_time")
 		case u.key == "failure_action":

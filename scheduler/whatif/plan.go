@@ -14,7 +14,7 @@ import (
 //
 // It calls the scheduler twice. The first plan shows which instances are updated in place and which have to stop. The
 // second plan assumes that the latter have stopped. It shows where the new instances would be placed and which ones
-// would not fit, regardless of the order of the update.
+// would not fit, regardless of the order of the update. Updates are then simulated step by step (see rollingUpdate).
 func Plan(s State, jobs []*api.Job, o scheduler.Options) *api.Forecast {
 	p := newPlanning(newDraft(s))
 	f := &api.Forecast{Index: s.Index()}
@@ -52,6 +52,7 @@ func Plan(s State, jobs []*api.Job, o scheduler.Options) *api.Forecast {
 			job.Message = second.Jobs[at].Message
 		}
 	}
+	p.predictUpdates(f, names, o)
 	return f
 }
 
@@ -245,11 +246,6 @@ func (p *planning) tasks(plan *api.JobPlan) []api.TaskForecast {
 			if f.Wanted = f.Keep + f.InPlace + f.Replace + f.Place; f.Explanation != nil {
 				f.Wanted += f.Explanation.Wanted - f.Explanation.Placed
 			}
-		}
-	}
-	for _, t := range job.Tasks {
-		if f := byName[t.Name]; f.Replace > 0 {
-			f.RollOut = t.RollOut(job.Type, f.Replace)
 		}
 	}
 	out := make([]api.TaskForecast, 0, len(byName))

@@ -132,11 +132,11 @@ func TestPlanChanges(t *testing.T) {
 			webJob(1, func(t *api.Task) { t.Resources.Memory = 600 }),
 			webJob(1, func(t *api.Task) { t.Resources.Memory = 900 }),
 			api.TaskForecast{Effect: api.EffectDestructive, Wanted: 1, Replace: 1,
+				Gap:   &api.Gap{Instances: 1, Reason: api.NewReason(api.ReasonOrderNoRoom)},
 				Nodes: []api.NodeCount{{Node: "n1", Count: 1}}}, ""},
 		{"more than fits at all", []int64{1000}, webJob(2, func(t *api.Task) { t.Resources.Memory = 400 }),
 			webJob(2, func(t *api.Task) { t.Resources.Memory = 700 }),
-			api.TaskForecast{Effect: api.EffectDestructive, Wanted: 2, Replace: 2,
-				Nodes: []api.NodeCount{{Node: "n1", Count: 1}}},
+			api.TaskForecast{Effect: api.EffectDestructive, Wanted: 2, Replace: 2, Stuck: true},
 			"web: 1 of 2 instances not placed: not enough memory on the only node (700 MiB requested, 300 MiB free)"},
 		{"a port and a device of the old one", []int64{1000}, webJob(1, func(t *api.Task) {
 			t.Ports, t.Devices = []api.Port{{Label: "http", Static: 80}}, []api.DeviceRequest{{Type: "gpu", Count: 2}}
@@ -145,10 +145,11 @@ func TestPlanChanges(t *testing.T) {
 			t.Ports = []api.Port{{Label: "http", Static: 80}}
 			t.Devices = []api.DeviceRequest{{Type: "gpu", Count: 2}}
 		}), api.TaskForecast{Effect: api.EffectDestructive, Wanted: 1, Replace: 1,
+			Gap:   &api.Gap{Instances: 1, Reason: api.NewReason(api.ReasonOrderStaticPort, 80)},
 			Nodes: []api.NodeCount{{Node: "n1", Count: 1}}}, ""},
 		{"a constraint that its node does not meet", []int64{1000, 1000}, webJob(1, nil), webJob(1, func(t *api.Task) {
 			t.Constraints = []api.Constraint{{Attribute: "attr.class", Value: "edge"}}
-		}), api.TaskForecast{Effect: api.EffectInPlace, Wanted: 1, Replace: 1},
+		}), api.TaskForecast{Effect: api.EffectInPlace, Wanted: 1, Replace: 1, Stuck: true},
 			"web: 1 of 1 instance not placed: both nodes do not meet constraint attr.class = edge (found: not set)"},
 	} {
 		w := newWorld(c.memory...)
@@ -162,8 +163,12 @@ func TestPlanChanges(t *testing.T) {
 			got.Explanation = nil
 		}
 		c.want.Task = "web"
-		if c.want.Replace > 0 {
-			c.want.RollOut = c.to.Tasks[0].RollOut(c.to.Type, c.want.Replace)
+		order := api.OrderStartFirst
+		if c.want.Gap != nil {
+			order = api.OrderStopFirst
+		}
+		if c.want.Replace > 0 && !c.want.Stuck {
+			c.want.RollOut = c.to.Tasks[0].RollOut(c.to.Type, c.want.Replace, order)
 		}
 		if diff := cmp.Diff(c.want, got); diff != "" || explained != c.explain {
 			t.Errorf("%s: %q %s", c.name, explained, diff)
@@ -319,6 +324,7 @@ func TestPlanJobOnEveryNode(t *testing.T) {
 		got.Task = ""
 		got.Effect = ""
 		got.RollOut = ""
+		got.Gap = nil
 		got.Nodes = nil
 		if diff := cmp.Diff(c.want, got); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", c.what, diff)

@@ -34,14 +34,14 @@ type draft struct {
 	devices       [][]int16 // indexed by node ordinal; nil if the node has no devices
 	jobs          map[string]*api.Job
 	rows          map[api.ID]api.AllocationRow // rows that differ from the underlying state
-	freed         map[nodePort]bool
-	freedCapacity bool // a ready node has more free resources than before
+	ports         map[nodePort]bool            // whether a port is in use, where that has changed
+	freedCapacity bool                         // a ready node has more free resources than before
 }
 
 type nodePort struct{ node, port int }
 
 func newDraft(s State) *draft {
-	d := &draft{State: s, jobs: map[string]*api.Job{}, rows: map[api.ID]api.AllocationRow{}, freed: map[nodePort]bool{}}
+	d := &draft{State: s, jobs: map[string]*api.Job{}, rows: map[api.ID]api.AllocationRow{}, ports: map[nodePort]bool{}}
 	for n, held := range s.Nodes() {
 		d.nodes = append(d.nodes, n)
 		d.held = append(d.held, held)
@@ -57,7 +57,7 @@ func newDraft(s State) *draft {
 func (d *draft) fork() *draft {
 	return &draft{State: d.State, nodes: slices.Clone(d.nodes), held: slices.Clone(d.held),
 		devices: slices.Clone(d.devices),
-		jobs:    map[string]*api.Job{}, rows: map[api.ID]api.AllocationRow{}, freed: map[nodePort]bool{}}
+		jobs:    map[string]*api.Job{}, rows: map[api.ID]api.AllocationRow{}, ports: map[nodePort]bool{}}
 }
 
 // ordinal returns the position of the node with the given ID, and whether it exists.
@@ -68,6 +68,11 @@ func (d *draft) ordinal(id string) (int, bool) {
 // end marks an instance as ended and frees its resources.
 func (d *draft) end(row api.AllocationRow, phase api.Phase) {
 	row.Phase = phase
+	d.release(row, d.State.Ports(row.ID), d.State.Claims(row.ID))
+}
+
+// release stores the row of an ended instance and frees its resources, ports and devices.
+func (d *draft) release(row api.AllocationRow, ports []api.PortBinding, claims []api.DeviceClaim) {
 	d.rows[row.ID] = row
 	node := row.NodeOrdinal
 	if node < 0 {
@@ -75,10 +80,14 @@ func (d *draft) end(row api.AllocationRow, phase api.Phase) {
 	}
 	d.freedCapacity = d.freedCapacity || d.nodes[node].Ready()
 	d.held[node] = d.held[node].Sub(row.Held)
-	for _, p := range d.State.Ports(row.ID) {
-		d.freed[nodePort{node, p.Host}] = true
+	d.claim(node, ports, claims, -1)
+}
+
+// claim takes (by = 1) or frees (by = -1) ports and devices of a node.
+func (d *draft) claim(node int, ports []api.PortBinding, claims []api.DeviceClaim, by int16) {
+	for _, p := range ports {
+		d.ports[nodePort{node, p.Host}] = by > 0
 	}
-	claims := d.State.Claims(row.ID)
 	if len(claims) == 0 {
 		return
 	}
@@ -88,7 +97,7 @@ func (d *draft) end(row api.AllocationRow, phase api.Phase) {
 		for _, id := range g.IDs {
 			for _, c := range claims {
 				if c.ID == id && place < len(d.devices[node]) {
-					d.devices[node][place] -= int16(c.Share)
+					d.devices[node][place] += by * int16(c.Share)
 				}
 			}
 			place++
@@ -138,15 +147,20 @@ func (d *draft) DevicesHeld() iter.Seq2[int, []int16] {
 func (d *draft) VolumesHeld(node int) map[string]api.VolumeUsers {
 	held := map[string]api.VolumeUsers{}
 	for row := range d.NodeRows(d.nodes[node].ID, 0) {
-		if j := d.JobVersion(row.Job, row.Version); row.Live() && j != nil && j.Task(row.Task) != nil {
-			for _, v := range j.Task(row.Task).Volumes {
-				hold := held[v.Source]
-				hold.Add(v.Access)
-				held[v.Source] = hold
-			}
-		}
+		d.holdVolumes(held, &row)
 	}
 	return held
+}
+
+// holdVolumes adds the volumes that an instance uses to held.
+func (d *draft) holdVolumes(held map[string]api.VolumeUsers, row *api.AllocationRow) {
+	if j := d.JobVersion(row.Job, row.Version); row.Live() && j != nil && j.Task(row.Task) != nil {
+		for _, v := range j.Task(row.Task).Volumes {
+			hold := held[v.Source]
+			hold.Add(v.Access)
+			held[v.Source] = hold
+		}
+	}
 }
 
 // JobRows implements scheduler.State.
@@ -203,7 +217,10 @@ func (d *draft) Rebalancing() *api.Rebalance { return nil }
 
 // PortHeld implements scheduler.State.
 func (d *draft) PortHeld(node, port int) bool {
-	return !d.freed[nodePort{node, port}] && d.State.PortHeld(node, port)
+	if held, changed := d.ports[nodePort{node, port}]; changed {
+		return held
+	}
+	return d.State.PortHeld(node, port)
 }
 
 // evaluations returns an evaluation for each job, in the given order.

@@ -24,6 +24,10 @@ job "shop" {
       destination = "/srv/cache"
       sticky      = true
     }
+
+    update {
+      order = "stop-first"
+    }
   }
 
   # ${DATA} at /data is not mounted, and data written there is lost when the container is removed; add the files

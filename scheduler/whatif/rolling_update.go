@@ -1,0 +1,134 @@
+package whatif
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"cube/api"
+	"cube/scheduler"
+)
+
+// maxUpdateWork limits the simulation of an update to a fraction of a second. Each step costs one unit for each node
+// and each instance of the jobs. The limit is enough to replace about 500 instances one at a time.
+const maxUpdateWork = 1_000_000
+
+// rollingUpdate simulates updates step by step, because the final state doesn't show whether old and new instances fit
+// side by side. It assumes that every new instance becomes healthy, and that canaries are promoted.
+type rollingUpdate struct {
+	*future
+	placed map[string][]api.Placement // by job
+	gaps   map[taskOf]*api.Gap        // caused by a lack of room
+	final  *api.Plan                  // the plan that had nothing left to do; nil if the simulation was cut short
+}
+
+type taskOf struct{ job, task string }
+
+// predictUpdates adds to the forecast how instances would be replaced. names are the jobs that change.
+func (p *planning) predictUpdates(f *api.Forecast, names []string, o scheduler.Options) {
+	var u *rollingUpdate
+	for i := range f.Jobs {
+		for k := range f.Jobs[i].Tasks {
+			task := &f.Jobs[i].Tasks[k]
+			if task.Replace == 0 {
+				continue
+			}
+			if u == nil {
+				u = p.newRollingUpdate(names, time.Unix(0, o.Now))
+				u.run(names, o)
+			}
+			u.describe(u.Job(f.Jobs[i].Name), task)
+		}
+	}
+}
+
+func (p *planning) newRollingUpdate(names []string, now time.Time) *rollingUpdate {
+	u := &rollingUpdate{future: newFuture(p.State, now), placed: map[string][]api.Placement{},
+		gaps: map[taskOf]*api.Gap{}}
+	for _, name := range names {
+		job := *p.Job(name)
+		job.Tasks = p.submitted[name].Tasks // with their dependencies, which determine the order of the steps
+		job.SubmittedAt = now
+		u.submit(&job)
+	}
+	return u
+}
+
+func (u *rollingUpdate) run(names []string, o scheduler.Options) {
+	o.Cache = &scheduler.Cache{}
+	for work := 0; work < maxUpdateWork; work += len(u.nodes) {
+		plan := scheduler.Schedule(u.future, u.evaluations(names), o)
+		for i := range plan.Jobs {
+			p := &plan.Jobs[i]
+			u.noteGaps(p)
+			u.placed[p.Job] = append(u.placed[p.Job], p.Placements...)
+			u.apply(p)
+			work += 1 + len(u.instances[p.Job])
+		}
+		if changed := u.advance(names); !changed && plan.Empty() {
+			u.final = plan
+			return
+		}
+	}
+}
+
+// noteGaps records the instances that a plan stops early for lack of room.
+func (u *rollingUpdate) noteGaps(p *api.JobPlan) {
+	down := map[taskOf]int{}
+	for _, stop := range p.Stops {
+		why := api.PickReason(stop.Reason, func(code api.ReasonCode) bool {
+			return code == api.ReasonOrderNoRoom || code == api.ReasonOrderRoomNeeded
+		})
+		if why == "" {
+			continue
+		}
+		task := taskOf{p.Job, u.byID[stop.Allocation].Task}
+		down[task]++
+		if u.gaps[task] == nil || u.gaps[task].Instances < down[task] {
+			u.gaps[task] = &api.Gap{Instances: down[task], Reason: why}
+		}
+	}
+}
+
+// describe adds the result of the simulation to the forecast of a task.
+func (u *rollingUpdate) describe(job *api.Job, f *api.TaskForecast) {
+	t := job.Task(f.Task)
+	if u.final != nil && job.Type == api.JobService {
+		f.Nodes = u.spread(u.placed[job.Name], t.Name)
+		if e := u.obstacle(job, t.Name); e != nil {
+			f.Stuck = true
+			f.Explanation = cmp.Or(f.Explanation, e)
+			return
+		}
+	}
+	gap := u.gaps[taskOf{job.Name, t.Name}]
+	// Canaries run next to the old instances, regardless of the order.
+	if why, n := t.StopsFirst(job.Type), f.Replace-t.Update.Canary; why != "" && n > 0 {
+		gap = &api.Gap{Instances: min(t.Update.MaxParallel, n), Reason: why}
+	}
+	order := api.OrderStartFirst
+	if gap != nil {
+		order = api.OrderStopFirst
+	}
+	f.RollOut = t.RollOut(job.Type, f.Replace, order)
+	if !job.Type.Completes() {
+		f.Gap = gap
+	}
+}
+
+// obstacle returns why a task still has old instances at the end, or nil.
+func (u *rollingUpdate) obstacle(job *api.Job, task string) *api.Explanation {
+	if !slices.ContainsFunc(u.instances[job.Name], func(i *instance) bool {
+		return i.Task == task && i.Wanted() && i.Version != job.Version
+	}) {
+		return nil
+	}
+	for _, p := range u.final.Jobs {
+		for i := range p.Explanations {
+			if p.Job == job.Name && p.Explanations[i].Task == task {
+				return &p.Explanations[i]
+			}
+		}
+	}
+	return nil
+}

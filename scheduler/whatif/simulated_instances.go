@@ -1,0 +1,177 @@
+package whatif
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+	"time"
+
+	"cube/api"
+)
+
+// future is a draft that plans can be applied to. The instances of the submitted jobs start and stop without failures.
+type future struct {
+	*draft
+	now         time.Time
+	instances   map[string][]*instance // of the submitted jobs, in the order of JobRows
+	byID        map[api.ID]*instance
+	added       map[int][]*instance // new instances, by node ordinal
+	lastID      api.ID
+	deployments map[string]*api.Deployment
+}
+
+// instance is an allocation with its ports and devices.
+type instance struct {
+	api.AllocationRow
+	ports  []api.PortBinding
+	claims []api.DeviceClaim
+}
+
+func newFuture(s State, now time.Time) *future {
+	return &future{draft: newDraft(s), now: now, instances: map[string][]*instance{}, byID: map[api.ID]*instance{},
+		added: map[int][]*instance{}, deployments: map[string]*api.Deployment{},
+		lastID: 1 << 63} // higher than any real ID
+}
+
+// submit makes a version the current one and starts its deployment.
+func (f *future) submit(job *api.Job) {
+	f.jobs[job.Name] = job
+	for row := range f.State.JobRows(job.Name) {
+		i := &instance{row, f.Ports(row.ID), f.Claims(row.ID)}
+		f.byID[row.ID] = i
+		f.instances[job.Name] = append(f.instances[job.Name], i)
+	}
+	d := &api.Deployment{Job: job.Name, Version: job.Version, Status: api.DeploymentRunning, Since: f.now}
+	for _, t := range job.Tasks {
+		if effect(f.State.Job(job.Name), t) == api.EffectDestructive ||
+			f.State.Deployment(job.Name).Unpromoted(t.Name) {
+			d.Tasks = append(d.Tasks, api.DeploymentTask{Task: t.Name, Canaries: min(t.Update.Canary, t.Count)})
+		}
+	}
+	f.deployments[job.Name] = d
+}
+
+// apply commits the plan of a submitted job.
+func (f *future) apply(p *api.JobPlan) {
+	for _, stop := range p.Stops {
+		f.byID[stop.Allocation].Desired = api.DesiredStop
+	}
+	for _, id := range p.InPlace {
+		f.byID[id].Version = f.Job(p.Job).Version
+	}
+	for _, x := range p.Preemptions {
+		if i := f.byID[x.Allocation]; i != nil {
+			i.Desired = api.DesiredStop
+			continue
+		}
+		for row := range f.draft.JobRows(x.Job) {
+			if row.ID == x.Allocation && row.Live() {
+				f.end(row, api.PhaseComplete)
+			}
+		}
+	}
+	for i := range p.Placements {
+		f.place(p.Job, &p.Placements[i])
+	}
+	if len(p.Placements) > 0 {
+		slices.SortStableFunc(f.instances[p.Job], func(a, b *instance) int {
+			return cmp.Or(cmp.Compare(a.Task, b.Task), cmp.Compare(a.Slot, b.Slot))
+		})
+	}
+}
+
+func (f *future) place(job string, p *api.Placement) {
+	node, _ := f.ordinal(p.Node)
+	f.lastID++
+	i := &instance{api.AllocationRow{ID: f.lastID, Job: job, Task: p.Task, Slot: p.Slot, Version: p.Version,
+		Node: p.Node, NodeOrdinal: node, Replaces: p.Replaces, Held: p.Held, CreatedAt: f.now.UnixNano()},
+		p.Ports, p.Devices}
+	f.byID[i.ID] = i
+	f.instances[job] = append(f.instances[job], i)
+	f.added[node] = append(f.added[node], i)
+	f.held[node] = f.held[node].Add(p.Held)
+	f.claim(node, p.Ports, p.Devices, 1)
+}
+
+// advance moves the instances of the jobs one step further, and reports whether anything changed. It assumes that
+// stopping takes less time than becoming healthy.
+func (f *future) advance(jobs []string) (changed bool) {
+	for _, step := range []func(job string) bool{f.startAndStop, f.becomeHealthy, f.promote} {
+		for _, job := range jobs {
+			changed = step(job) || changed
+		}
+		if changed {
+			break
+		}
+	}
+	return changed
+}
+
+func (f *future) startAndStop(job string) (changed bool) {
+	for _, i := range f.instances[job] {
+		switch {
+		case !i.Live():
+		case i.Desired == api.DesiredStop:
+			i.Phase = api.PhaseComplete
+			f.release(i.AllocationRow, i.ports, i.claims)
+			changed = true
+		case i.Phase != api.PhaseRunning:
+			i.Phase = api.PhaseRunning
+			changed = true
+		}
+	}
+	return changed
+}
+
+func (f *future) becomeHealthy(job string) (changed bool) {
+	version := f.Job(job).Version
+	for _, i := range f.instances[job] {
+		if i.Wanted() && i.Version == version && i.Health != api.HealthHealthy {
+			i.Health = api.HealthHealthy
+			changed = true
+		}
+	}
+	return changed
+}
+
+// promote promotes the job's deployment if all its canaries are running.
+func (f *future) promote(job string) (changed bool) {
+	d := f.deployments[job]
+	running := map[string]int{}
+	for _, i := range f.instances[job] {
+		if i.Wanted() && i.Version == d.Version {
+			running[i.Task]++
+		}
+	}
+	if len(d.Tasks) == 0 ||
+		slices.ContainsFunc(d.Tasks, func(t api.DeploymentTask) bool { return running[t.Task] < t.Canaries }) {
+		return false
+	}
+	d.Tasks = nil
+	return true
+}
+
+// JobRows implements scheduler.State for the submitted jobs.
+func (f *future) JobRows(job string) iter.Seq[api.AllocationRow] {
+	return func(yield func(api.AllocationRow) bool) {
+		all := f.instances[job]
+		for n, i := range all {
+			latest := n+1 == len(all) || all[n+1].Slot != i.Slot || all[n+1].Task != i.Task
+			if (i.Live() || latest) && !yield(i.AllocationRow) {
+				return
+			}
+		}
+	}
+}
+
+// VolumesHeld implements scheduler.State.
+func (f *future) VolumesHeld(node int) map[string]api.VolumeUsers {
+	held := f.draft.VolumesHeld(node)
+	for _, i := range f.added[node] {
+		f.holdVolumes(held, &i.AllocationRow)
+	}
+	return held
+}
+
+// Deployment implements scheduler.State for the submitted jobs.
+func (f *future) Deployment(job string) *api.Deployment { return f.deployments[job] }
