@@ -95,9 +95,24 @@ func selectTaskAndNode(d *api.JobDiagnosis, task, node string) error {
 	return nil
 }
 
+// statusPhrase returns a job's status as the predicate of a sentence about its current version.
+func statusPhrase(status string) string {
+	switch status {
+	case api.JobUpdating:
+		return "is rolling out"
+	case api.JobUpdateStuck:
+		return "cannot be rolled out"
+	case api.JobUpdatePaused:
+		return "is paused"
+	case api.JobUpdateFailed:
+		return "failed to roll out"
+	}
+	return "is " + status
+}
+
 func printDiagnosis(s *session, f format, d *api.JobDiagnosis, oneNode bool) {
-	s.print(printable(fmt.Sprintf("Job %q version %d is %s: %s instances running", d.Job, d.Summary.Version,
-		d.Summary.Status, runningOf(&d.Summary))) + "\n")
+	s.print(printable(fmt.Sprintf("Job %q version %d %s: %s instances running", d.Job, d.Summary.Version,
+		statusPhrase(d.Summary.Status), runningOf(&d.Summary))) + "\n")
 	if d.MadeBy != "" || d.MadeFrom != "" {
 		submitted := fmt.Sprintf("Version %d was submitted %s", d.Summary.Version, f.ago(d.MadeAt))
 		s.print(printable(submitted+createdBy(d)) + "\n")
