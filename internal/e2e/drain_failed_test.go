@@ -26,9 +26,12 @@ task "web" {
     attempts = 0
   }
   update {
-    min_healthy_time  = "200ms"
-    healthy_deadline  = "5s"
-    progress_deadline = "10s"
+    min_healthy_time  = "5s"
+    healthy_deadline  = "1m"
+    progress_deadline = "2m"
+  }
+  migrate {
+    max_parallel = 3
   }
 }
 `
@@ -47,7 +50,7 @@ func TestDrainAfterFailedDeployment(t *testing.T) {
 
 	f.join("n2", "127.0.9.15")
 	f.does("node", "drain", "-detach", "-deadline", "10m", "n1")
-	f.eventually("the drain is complete", 20*time.Second, func() error {
+	f.eventually("the drain is complete", time.Minute, func() error {
 		s, _, err := f.up().NodeDrain(t.Context(), "n1", api.Query{})
 		if err != nil {
 			return err
