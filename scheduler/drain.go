@@ -13,6 +13,7 @@ type drainProgress struct {
 	pending []int // the instance is missing, or was placed on another node but is not healthy yet
 	failed  []int // there is no healthy instance, and none is expected soon
 	stuck   []int // the instance must move, but its replacement failed
+	serving []int // the canary must move, but it is the slot's only healthy instance
 
 	unhealthy []int // must move; unhealthy, so moving it causes no downtime
 	healthy   []int // must move; currently healthy
@@ -89,6 +90,11 @@ func (c *reconciler) drain(r *request, slots []slot) {
 		s := &slots[p.stuck[0]]
 		c.cannotLeave(r, s, s.last, api.NewReason(api.ReasonNewFailed), false)
 	}
+	if len(p.serving) > 0 {
+		s := &slots[p.serving[0]]
+		old := api.NewReason(api.ReasonOldInstance, api.InstanceName(c.job.Name, r.task.Name, s.number))
+		c.cannotLeave(r, s, s.beside, api.NewReason(api.ReasonAwaitHealth, old), false)
+	}
 	switch {
 	case len(p.moving) > 0:
 		s := &slots[slices.Min(p.moving)]
@@ -125,7 +131,7 @@ func (c *reconciler) drainProgress(r *request, slots []slot) (p drainProgress) {
 		case s.state == slotStarting, s.state == slotHealthy, s.state == slotOutdated:
 			list := c.listOfStaying(r.task, s, &p)
 			if row := c.leaving(r, s); row != nil {
-				list = p.listOfLeaving(s, row)
+				list = p.listOfLeaving(s, row, r.task.Migrate.Order)
 			}
 			if list != nil {
 				*list = append(*list, i)
@@ -154,9 +160,11 @@ func (c *reconciler) listOfStaying(t *api.Task, s *slot, p *drainProgress) *[]in
 
 // listOfLeaving classifies a slot that is being drained. It returns the list to add the slot to, or nil if its instance
 // cannot move yet.
-func (p *drainProgress) listOfLeaving(s *slot, leaving *api.AllocationRow) *[]int {
+func (p *drainProgress) listOfLeaving(s *slot, leaving *api.AllocationRow, order string) *[]int {
 	unhealthy := s.last.Health != api.HealthHealthy
 	switch {
+	case s.isUpdating() && unhealthy && leaving == s.beside && s.next == slotHealthy && order == api.OrderStartFirst:
+		return &p.serving
 	case s.isUpdating() && !(unhealthy && leaving == s.last):
 		return &p.last
 	case s.isUpdating():

@@ -242,3 +242,36 @@ func TestDrainWithoutWorkingVersion(t *testing.T) {
 		t.Errorf("want web[0] stopped, got %+v", p)
 	}
 }
+
+// A canary moves by stopping and starting again. With start-first, that has to wait until the old instance can serve.
+func TestDrainKeepsCanaryOfUnhealthyInstance(t *testing.T) {
+	w := &schedtest.World{}
+	for i, drain := range []*api.Drain{nil, {Stage: api.DrainMoving}} {
+		name, version := []string{"n1", "n2"}[i], uint64(i+1)
+		node := api.Node{ID: name, Name: name, Status: api.NodeReady, Resources: api.Resources{CPU: 4000, Memory: 4000},
+			Drivers: map[string]api.DriverInfo{"docker": {Detected: true, Healthy: true}}}
+		w.PutNode(new(node))
+		task := api.DefaultTask("web")
+		task.Image = "web:" + name
+		task.Update.Canary = 1
+		w.PutJob(&api.Job{Name: "web", Type: api.JobService, Priority: 50, Version: version, ModifyIndex: w.Index() + 1,
+			Tasks: []*api.Task{task}})
+		w.Apply(&api.Plan{Jobs: []api.JobPlan{{Job: "web", Placements: []api.Placement{
+			{Task: "web", Version: version, Node: name, Replaces: api.ID(i), Beside: i > 0}}}}})
+		w.Report(api.ID(i+1), api.PhaseRunning, api.FailureNone)
+		node.Drain, node.Ineligible = drain, drain != nil
+		w.PutNode(&node)
+	}
+	w.PutDeployment(&api.Deployment{Job: "web", Version: 2, Status: api.DeploymentRunning,
+		Tasks: []api.DeploymentTask{{Task: "web", Desired: 1, Canaries: 1}}})
+	schedule := func(old api.HealthStatus) api.JobPlan {
+		w.SetHealth(1, old)
+		return scheduler.Schedule(w, []*api.Evaluation{{ID: 1, Job: "web", Priority: 50}}, scheduler.Options{}).Jobs[0]
+	}
+	if p := schedule(api.HealthUnhealthy); len(p.Stops) > 0 || len(p.Explanations) != 1 {
+		t.Errorf("want no stops and an explanation while the old instance is unhealthy, got %+v", p)
+	}
+	if p := schedule(api.HealthHealthy); len(p.Stops) != 1 || p.Stops[0].Allocation != 2 {
+		t.Errorf("want the canary to stop once the old instance is healthy, got %+v", p)
+	}
+}
