@@ -10,7 +10,7 @@ const (
 	ReasonBadConstraint  ReasonCode = "bad-constraint"   // args: error in the constraint
 	ReasonDriverMissing  ReasonCode = "driver-missing"   // the node does not have the driver
 	ReasonMoreValues     ReasonCode = "more-values"      // some values were omitted
-	ReasonNoNodes        ReasonCode = "no-nodes"         // no client has joined the cluster yet
+	ReasonNoNodes        ReasonCode = "no-nodes"         // the cluster has no nodes yet
 
 	// ReasonRetry means that a failed instance will be rescheduled. Its arguments are the fields of a Retry, in order,
 	// with the time in RFC 3339.

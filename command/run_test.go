@@ -124,7 +124,7 @@ func TestRunWithoutClientsPrintsTheJoinCommand(t *testing.T) {
 		}
 		c.registered = func(c *fakeCluster, job *api.Job) {
 			c.evaluate("web", api.EvalBlocked, api.Explanation{Task: "web", Wanted: 1,
-				Note: "no client has joined the cluster"})
+				Note: "the cluster has no nodes"})
 		}
 		begun := time.Now()
 		p.cube(2, "run", jobFile(t, webJob(1)))
@@ -139,14 +139,14 @@ func TestRunWaitsForNewClient(t *testing.T) {
 	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
 		c.registered = func(c *fakeCluster, job *api.Job) {
 			c.evaluate("web", api.EvalBlocked, api.Explanation{Task: "web", Wanted: 1,
-				Note: "no client has joined the cluster"})
+				Note: "the cluster has no nodes"})
 			time.Sleep(2 * time.Second)
 			id := c.place(job, "web", 0, c.addNode("n1", nil), nil)
 			c.evaluate("web", api.EvalComplete)
 			c.phase(id, api.PhaseRunning, "")
 		}
 		p.cube(0, "run", jobFile(t, webJob(1)))
-		p.shows("no client has joined the cluster", "1 of 1 instances running")
+		p.shows("the cluster has no nodes", "1 of 1 instances running")
 	})
 }
 

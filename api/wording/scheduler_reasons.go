@@ -15,7 +15,7 @@ var schedulerTexts = map[api.ReasonCode]string{
 	api.ReasonBadConstraint:   "invalid constraint: {1}",
 	api.ReasonDriverMissing:   "not detected",
 	api.ReasonMoreValues:      "...",
-	api.ReasonNoNodes:         "no client has joined the cluster",
+	api.ReasonNoNodes:         "the cluster has no nodes",
 	api.ReasonPortHeld:        "used by another instance",
 	api.ReasonPortReserved:    "reserved for a higher-priority job",
 	api.ReasonPortForeign:     "used by a program outside Cube, retry within {1}",
