@@ -202,7 +202,7 @@ client {
 		{"client {\n  device \"gpu\" {\n    count = 1.5\n  }\n}", "bad.hcl:3:13"},
 		{"client {\n  device \"gpu\" {\n  }\n}", "client: device \"gpu\": either ids, or a count"},
 		{"client {\n  device \"gpu\" {\n    count = 1\n    ids = [\"a\"]\n  }\n}", "ids and count cannot"},
-		{"client {\n  device \"GPU\" {\n    count = 1\n  }\n}", "must consist of lower-case letters"},
+		{"client {\n  device \"GPU\" {\n    count = 1\n  }\n}", "must contain only lowercase letters"},
 		{"client {\n  device \"gpu\" {\n    ids = [\"a\"]\n  }\n  device \"nic\" {\n    ids = [\"a\"]\n  }\n}",
 			"is already used by device \"gpu\""},
 		{"client {\n  device \"kvm\" {\n    count = 2\n    attributes = { path = \"dev/kvm\" }\n  }\n}",

@@ -92,10 +92,10 @@ func (j *Job) validateDependency(t *Task, d Dependency) error {
 	case !slices.Contains(DependConditions(), d.Condition):
 		return notOneOf("condition", d.Condition, DependConditions()...)
 	case d.Timeout != 0 && d.Timeout < time.Second:
-		return errorAt("timeout", "timeout must be at least 1s, got %s; remove it to wait without a limit",
+		return errorAt("timeout", "timeout must be at least 1s, got %s; remove it to wait indefinitely",
 			Brief(d.Timeout))
 	case d.Condition == DependComplete && j.Type != JobBatch:
-		return errorAt("condition", "condition \"complete\" is only allowed in batch jobs: a %s job does not complete",
+		return errorAt("condition", "condition \"complete\" is only allowed in batch jobs: a %s job never completes",
 			j.Type)
 	}
 	return nil

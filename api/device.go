@@ -130,7 +130,7 @@ func (n *Node) checkDeviceClaim(d *DeviceRequest, claims []DeviceClaim, left fun
 	group := -1
 	for _, c := range claims {
 		if c.Type != d.Type || c.Share != d.Share || c.Share < 1 || c.Share > WholeDevice {
-			return fmt.Sprintf("%d thousandths of a %s are assigned, but the task requests %d of a %s", c.Share,
+			return fmt.Sprintf("assigned share (%d/1000 %s) does not match the requested share (%d/1000 %s)", c.Share,
 				c.Type, d.Share, d.Type)
 		}
 		at := slices.IndexFunc(n.Devices, func(g DeviceGroup) bool {
@@ -141,7 +141,7 @@ func (n *Node) checkDeviceClaim(d *DeviceRequest, claims []DeviceClaim, left fun
 		case at < 0:
 			return fmt.Sprintf("the node has no %s %s", c.Type, c.ID)
 		case group >= 0 && at != group:
-			return fmt.Sprintf("the assigned %s devices are of different models", c.Type)
+			return fmt.Sprintf("the assigned %s devices are not all the same model", c.Type)
 		}
 		group = at
 		if free := left(c.ID); free < c.Share {

@@ -61,23 +61,23 @@ func (d Disconnect) validate() error {
 	case d.IsZero():
 		return nil
 	case d.LostAfter < 0 || d.LostAfter > 0 && d.LostAfter < time.Second || d.LostAfter > MaxLostAfter:
-		return errorAt("lost_after", "lost_after must be between 1s and 1 year, got %s; "+
-			"remove it to replace instances as soon as their node is down", Brief(d.LostAfter))
+		return errorAt("lost_after", "lost_after must be between 1s and 1 year, got %s; remove it to replace "+
+			"instances as soon as their node goes down", Brief(d.LostAfter))
 	case !slices.Contains(ReconcileModes(), d.Reconcile):
 		return notOneOf("reconcile", d.Reconcile, ReconcileModes()...)
 	case !d.Tolerated() && !d.Replace:
 		return errorAt("replace",
-			"replace requires lost_after: without it, instances are replaced as soon as their node is down")
+			"replace requires lost_after: without it, instances are replaced as soon as their node goes down")
 	case !d.Tolerated() && d.Reconcile != ReconcileOriginal:
-		return errorAt("reconcile", "reconcile requires lost_after: without it, only the replacement remains")
+		return errorAt("reconcile", "reconcile requires lost_after: otherwise, the replacement is always kept")
 	case !d.Replace && d.Reconcile != ReconcileOriginal:
 		return errorAt("reconcile",
-			"reconcile is not allowed with replace = false: there is no second instance to choose from")
+			"reconcile is not allowed with replace = false: there is no replacement to reconcile with")
 	case d.StopOnClientAfter != 0 && (d.StopOnClientAfter < MinStopOnClientAfter || d.StopOnClientAfter > MaxLostAfter):
 		return outOfRange("stop_on_client_after", MinStopOnClientAfter, MaxLostAfter, d.StopOnClientAfter)
 	case d.Tolerated() && d.StopOnClientAfter >= d.LostAfter:
 		return errorAt("stop_on_client_after", "stop_on_client_after must be less than lost_after (%s), got %s: "+
-			"otherwise, an instance could still run when its replacement starts", Brief(d.LostAfter),
+			"otherwise, an instance could still be running when its replacement starts", Brief(d.LostAfter),
 			Brief(d.StopOnClientAfter))
 	}
 	return nil

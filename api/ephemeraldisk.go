@@ -42,7 +42,7 @@ func (t *Task) validateEphemeralDisk() error {
 	hostFiles := TraitsOf(t.Driver).HostFiles
 	if hostFiles && d.Destination != "" {
 		return in("ephemeral_disk", errorAt("destination",
-			"destination is not supported by the %s driver: the path is in CUBE_ALLOC_DIR", t.Driver))
+			"destination is not supported by the %s driver: read the path from CUBE_ALLOC_DIR", t.Driver))
 	}
 	if !hostFiles {
 		if err := checkDestination(d.Destination); err != nil {
@@ -65,10 +65,9 @@ func (t *Task) validateEphemeralDisk() error {
 	}
 	if t.MovesData() && t.Migrate.Order == OrderStartFirst {
 		return in("migrate",
-			errorAt("order", "order = %q is not allowed with a sticky ephemeral_disk, "+
-				"because its data can only move while no instance runs: "+
-				"use %q, or move = %q in ephemeral_disk", OrderStartFirst, OrderStopFirst,
-				DiskMoveNever))
+			errorAt("order", "order = %q is not allowed with a sticky ephemeral_disk, because its data cannot be "+
+				"moved while an instance is running: use %q, or move = %q in ephemeral_disk",
+				OrderStartFirst, OrderStopFirst, DiskMoveNever))
 	}
 	if d.Sticky && t.Update.Canary > 0 {
 		return in("update",

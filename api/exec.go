@@ -22,7 +22,7 @@ type WindowSize struct {
 // Check returns an error if the request is invalid.
 func (r *ExecRequest) Check() error {
 	if len(r.Command) == 0 || r.Command[0] == "" {
-		return Errorf(CodeInvalid, "command is missing: name a program to run, such as sh")
+		return Errorf(CodeInvalid, "command is required: specify a program to run, such as sh")
 	}
 	for _, s := range r.Command {
 		if strings.ContainsRune(s, 0) {

@@ -129,11 +129,11 @@ func (t *Task) validateChecks() error {
 func (c *Check) validateType() error {
 	switch {
 	case c.Type == "":
-		return errorAt("type", "type is missing: must be one of %s", typeNames())
+		return errorAt("type", "type is required: must be one of %s", typeNames())
 	case !slices.Contains(CheckTypes(), c.Type):
 		return notOneOf("type", string(c.Type), typeNames())
 	case c.Type == CheckExec && len(c.Command) == 0:
-		return errorAt("command", "command is missing: an exec check requires one, such as [\"pg_isready\"]")
+		return errorAt("command", "command is required for exec checks, for example [\"pg_isready\"]")
 	}
 	// Reject keys that belong to another check type. The order matches the documentation.
 	for _, field := range []struct {
@@ -174,7 +174,7 @@ func (c *Check) validatePort(t *Task) error {
 	case len(t.Ports) == 0:
 		return errorAt("port", "%s checks require a port, but the task defines none", c.Type)
 	case c.Port == "":
-		return errorAt("port", "port is missing: must be one of %s", strings.Join(labels, ", "))
+		return errorAt("port", "port is required: must be one of %s", strings.Join(labels, ", "))
 	}
 	return errorAt("port", "port %.80q is not defined: must be one of %s", c.Port, strings.Join(labels, ", "))
 }
@@ -191,7 +191,7 @@ func (c *Check) validateRequest() error {
 	case len(c.Headers) > maxEntries:
 		return tooMany("headers", "headers", maxEntries, len(c.Headers))
 	case len(c.Body) > maxValue:
-		return errorAt("body", "body must have at most %d bytes, got %d", maxValue, len(c.Body))
+		return errorAt("body", "body must be at most %d bytes, got %d", maxValue, len(c.Body))
 	}
 	for _, word := range c.Command {
 		if err := checkText("command", word); err != nil {
@@ -213,7 +213,7 @@ func (c *Check) validateRequest() error {
 		case invalid(name):
 			return errorAt("headers", "headers: invalid header name %.80q", name)
 		case len(value) > maxText || !printable(value):
-			return in("headers", errorAt(name, "%s must have at most %d printable bytes", name, maxText))
+			return in("headers", errorAt(name, "%s must be at most %d bytes of printable text", name, maxText))
 		}
 	}
 	return nil

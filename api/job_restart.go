@@ -133,7 +133,7 @@ func (j *Job) CheckRestart(r RestartRequest) ([]int, error) {
 	case r.Task == "" && len(names) == 1:
 		t = j.Tasks[0]
 	case t == nil && len(r.Instances) > 0:
-		return nil, Errorf(CodeInvalid, "job %.80q has %d tasks: choose one, such as %s/%s", j.Name, len(names),
+		return nil, Errorf(CodeInvalid, "job %.80q has %d tasks: specify a task, such as %s/%s", j.Name, len(names),
 			j.Name, names[0])
 	}
 	if !slices.ContainsFunc(j.Tasks, func(o *Task) bool { return (t == nil || o == t) && j.Slots(o) > 0 }) {
@@ -144,8 +144,8 @@ func (j *Job) CheckRestart(r RestartRequest) ([]int, error) {
 	slots = slices.Compact(slots)
 	for _, slot := range slots {
 		if slot < 0 || slot >= j.Slots(t) {
-			return nil, Errorf(CodeNotFound, "instance %s[%d] not found: the last one is %s[%d]", t.Name, slot, t.Name,
-				j.Slots(t)-1)
+			return nil, Errorf(CodeNotFound,
+				"instance %s[%d] not found: the last instance is %s[%d]", t.Name, slot, t.Name, j.Slots(t)-1)
 		}
 	}
 	return slots, nil

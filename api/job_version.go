@@ -77,8 +77,8 @@ func (j *Job) CheckScale(task string, count int) (int, error) {
 	case task == "" && len(names) == 1:
 		return 0, nil
 	case task == "":
-		return 0, Errorf(CodeInvalid, "job %.80q has %d tasks: choose one, such as %s/%s", j.Name, len(names), j.Name,
-			names[0])
+		return 0, Errorf(CodeInvalid,
+			"job %.80q has %d tasks: specify a task, such as %s/%s", j.Name, len(names), j.Name, names[0])
 	case index < 0:
 		return 0, Errorf(CodeNotFound, "job %.80q has no task %.80q. Available: %s", j.Name, task, strings.Join(names,
 			", "))
@@ -108,7 +108,7 @@ func CheckTag(tag string) error {
 		return err
 	}
 	if _, err := strconv.ParseUint(tag, 10, 64); err == nil {
-		return fmt.Errorf("must not be a number, which would look like a version")
+		return fmt.Errorf("must not be numeric, to avoid confusion with version numbers")
 	}
 	if tag == VersionCurrent || tag == VersionPrevious {
 		return fmt.Errorf("is a reserved word")

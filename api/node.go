@@ -67,7 +67,7 @@ func (r *EligibilityRequest) Check() error { return checkReason("reason", r.Reas
 func checkReason(name, text string) error {
 	switch {
 	case len(text) > MaxReason:
-		return Errorf(CodeInvalid, "%s must have at most %d bytes, got %d", name, MaxReason, len(text))
+		return Errorf(CodeInvalid, "%s must be at most %d bytes, got %d", name, MaxReason, len(text))
 	case !printable(text):
 		return Errorf(CodeInvalid, "%s must not contain control characters", name)
 	}

@@ -103,7 +103,7 @@ func (r *DispatchRequest) Check() error {
 			"the payload is %d bytes; the limit is %d. Store larger data elsewhere and pass a reference",
 			len(r.Payload), MaxPayload)
 	case len(r.ID) > maxDispatchID || !printable(r.ID):
-		return Errorf(CodeInvalid, "id must have at most %d printable bytes, got %.80q", maxDispatchID, r.ID)
+		return Errorf(CodeInvalid, "id must be at most %d bytes of printable text, got %.80q", maxDispatchID, r.ID)
 	}
 	if err := checkPairs("meta", r.Meta); err != nil {
 		return Errorf(CodeInvalid, "%w", err)
@@ -195,7 +195,7 @@ func (j *Job) validateParameterized() error {
 			j.Type)
 	case len(j.Name) > maxParameterizedName:
 		err = errorAt("",
-			"the name of a parameterized job must have at most %d characters: each dispatch adds a suffix",
+			"the name of a parameterized job must be at most %d characters: each dispatch adds a suffix",
 			maxParameterizedName)
 	case !slices.Contains([]string{PayloadOptional, PayloadRequired, PayloadForbidden}, p.Payload):
 		err = notOneOf("payload", p.Payload, PayloadOptional, PayloadRequired, PayloadForbidden)
@@ -250,7 +250,7 @@ func (t *Task) validatePayloadFile(p *Parameterized) error {
 	case p.Payload == PayloadForbidden:
 		return errorAt("", "dispatch_payload is not allowed with payload = %q in parameterized", PayloadForbidden)
 	case file == "":
-		return errorAt("file", "file is missing: set a name for the payload file, such as input.json")
+		return errorAt("file", "file is required: specify a name for the payload file, such as input.json")
 	case strings.Contains(file, "/") || file == "." || file == ".." || len(file) > maxFileName || !printable(file):
 		return errorAt("file", "file must be a file name without a directory, got %.80q", file)
 	}

@@ -48,14 +48,14 @@ func TestCheckDispatch(t *testing.T) {
 		{unchangedJob, DispatchRequest{Meta: with("speed", "\x00")},
 			"invalid meta speed must not contain a NUL character"},
 		{unchangedJob, DispatchRequest{Meta: with("note", strings.Repeat("x", 1<<20))},
-			"invalid meta: note must have at most 4096 bytes"},
+			"invalid meta: note must be at most 4096 bytes"},
 		{unchangedJob, DispatchRequest{Meta: size, Payload: make([]byte, MaxPayload)}, ""},
 		{unchangedJob, DispatchRequest{Meta: size, Payload: make([]byte, MaxPayload+1)},
 			"too_large the payload is 16385 bytes; the limit is 16384. Store larger data elsewhere"},
 		{unchangedJob, DispatchRequest{Meta: size, ID: strings.Repeat("x", 129)},
-			"invalid id must have at most 128 printable bytes, got"},
+			"invalid id must be at most 128 bytes of printable text, got"},
 		{unchangedJob, DispatchRequest{Meta: size, ID: "a\nb"},
-			"invalid id must have at most 128 printable bytes, got \"a\\nb\""},
+			"invalid id must be at most 128 bytes of printable text, got \"a\\nb\""},
 		{payload(PayloadRequired), DispatchRequest{Meta: size}, `invalid job "resize" requires a payload`},
 		{payload(PayloadRequired), DispatchRequest{Meta: size, Payload: []byte{0}}, ""},
 		{payload(PayloadForbidden), DispatchRequest{Meta: size, Payload: []byte{0}},
@@ -107,8 +107,8 @@ func TestDispatchEnv(t *testing.T) {
 // TestInvalidParameterized checks errors that the tests of package jobspec do not cover.
 func TestInvalidParameterized(t *testing.T) {
 	for want, change := range map[string]func(*Job){
-		"parameterized: the name of a parameterized job must have at most 54 characters: " +
-			"each": func(j *Job) { j.Name = strings.Repeat("x", 55) },
+		"parameterized: the name of a parameterized job must be at most 54 " +
+			"characters: each": func(j *Job) { j.Name = strings.Repeat("x", 55) },
 		"parameterized: at most 64 meta keys are allowed, got " +
 			"65": func(j *Job) { j.Parameterized.MetaRequired = make([]string, 63) },
 		`parameterized: meta_required: invalid key "": use letters, digits and _, because the key`: func(j *Job) {

@@ -127,10 +127,10 @@ func (j *Job) validateLaunches() error {
 	case len(j.Name) > maxPeriodicName:
 		return in("periodic",
 			errorAt("",
-				"the name of a periodic job must have at most %d characters: each launch adds the time as a suffix",
+				"the name of a periodic job must be at most %d characters: each run appends a timestamp",
 				maxPeriodicName))
 	case len(p.Crons) == 0:
-		return in("periodic", errorAt("crons", `crons is missing: list cron expressions such as ["30 2 * * *"]`))
+		return in("periodic", errorAt("crons", `crons is required: specify cron expressions, such as ["30 2 * * *"]`))
 	case len(p.Crons) > maxCrons:
 		return in("periodic", tooMany("crons", "crons", maxCrons, len(p.Crons)))
 	case p.OnMissed != MissedSkip && p.OnMissed != MissedRun:

@@ -158,7 +158,7 @@ func (p *RebalancePlan) Summary() string {
 	case len(p.Moves) == 0 && p.Looked == 0:
 		return "Nothing to move: no instances can be moved"
 	case len(p.Moves) == 0:
-		return fmt.Sprintf("Nothing to move: no instance would gain enough from a move (%d checked)", p.Looked)
+		return fmt.Sprintf("Nothing to move: no instance would benefit enough from moving (%d checked)", p.Looked)
 	case len(p.Moves) == 1:
 		return "1 move" + p.more()
 	}
@@ -167,7 +167,7 @@ func (p *RebalancePlan) Summary() string {
 
 func (p *RebalancePlan) more() string {
 	if p.More {
-		return ". Run another rebalance afterward for further moves"
+		return ". To move more instances, rebalance again afterward"
 	}
 	return ""
 }

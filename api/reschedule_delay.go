@@ -96,13 +96,13 @@ func (r Reschedule) validate(t *Task) error {
 		return errorAt("attempts", "attempts must be between 0 and %d, or -1 for no limit, got %d", MaxTaskInstances,
 			r.Attempts)
 	case r.Attempts < 0 && r.Interval != 0:
-		return errorAt("interval", "interval requires attempts, which is unlimited by default")
+		return errorAt("interval", "interval requires attempts to be set: attempts are unlimited by default")
 	case r.Attempts > 0 && (r.Interval < minInterval || r.Interval > year):
 		return outOfRange("interval", minInterval, year, r.Interval)
 	case r.Delay < 0 || r.Delay > maxTimeout:
 		return outOfRange("delay", 0, maxTimeout, r.Delay)
 	case r.Attempts < 0 && r.Delay < minInterval:
-		return errorAt("delay", "delay must be at least %s with unlimited attempts, got %s", Brief(minInterval),
+		return errorAt("delay", "delay must be at least %s when attempts are unlimited, got %s", Brief(minInterval),
 			Brief(r.Delay))
 	case r.MaxDelay < r.Delay || r.MaxDelay > maxTimeout:
 		return errorAt("max_delay", "max_delay must be between delay (%s) and %s, got %s", Brief(r.Delay),

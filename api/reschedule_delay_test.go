@@ -112,7 +112,7 @@ func TestInvalidReschedule(t *testing.T) {
 		"attempts must be between 0 and 100000, or -1 for no limit, got -2": func(k *Task) {
 			k.Reschedule.Attempts = -2
 		},
-		"interval requires attempts, which is unlimited by default": func(k *Task) {
+		"interval requires attempts to be set: attempts are unlimited by default": func(k *Task) {
 			k.Reschedule.Interval = time.Hour
 		},
 		"interval must be between 1s and 1 year, got 0s": func(k *Task) {
@@ -121,7 +121,7 @@ func TestInvalidReschedule(t *testing.T) {
 		"delay must be between 0 and 24h, got -1s": func(k *Task) {
 			k.Reschedule.Delay = -time.Second
 		},
-		"delay must be at least 1s with unlimited attempts, got 1ms": func(k *Task) {
+		"delay must be at least 1s when attempts are unlimited, got 1ms": func(k *Task) {
 			k.Reschedule.Delay = time.Millisecond
 		},
 		"max_delay must be between delay (31s) and 24h, got 1s": func(k *Task) {

@@ -95,9 +95,9 @@ func (t *Task) RollOut(kind JobType, replaced int, order string) string {
 	case kind != JobService:
 		return text // only services have deployments, and thus deadlines
 	case u.AutoRevert:
-		return text + ". If one is not healthy within " + Brief(u.HealthyDeadline) + ", the job is rolled back"
+		return text + ". If an instance is not healthy within " + Brief(u.HealthyDeadline) + ", the job is rolled back"
 	}
-	return text + ". If one is not healthy within " + Brief(u.HealthyDeadline) + ", the update stops"
+	return text + ". If an instance is not healthy within " + Brief(u.HealthyDeadline) + ", the update stops"
 }
 
 // maxDeadline allows for two consecutive instances with the longest possible min_healthy_time.
@@ -137,11 +137,11 @@ func (u Update) validateFor(kind JobType) error {
 	case kind == JobService:
 		return nil
 	case u.Order == OrderStartFirst:
-		return errorAt("order", "order = %q is only allowed in %s jobs, not in a %s job", u.Order, JobService, kind)
+		return errorAt("order", "order = %q is only allowed in %s jobs, not in %s jobs", u.Order, JobService, kind)
 	case u.Canary > 0:
-		return errorAt("canary", "canary is only allowed in %s jobs, not in a %s job", JobService, kind)
+		return errorAt("canary", "canary is only allowed in %s jobs, not in %s jobs", JobService, kind)
 	case u.AutoRevert:
-		return errorAt("auto_revert", "auto_revert is only allowed in %s jobs, not in a %s job", JobService, kind)
+		return errorAt("auto_revert", "auto_revert is only allowed in %s jobs, not in %s jobs", JobService, kind)
 	}
 	return nil
 }

@@ -55,7 +55,7 @@ func (j *Job) ValidateTasks() error {
 			err = fmt.Errorf("task %d is null", i)
 		} else if patterns += t.patternSize(); patterns > MaxPatternSize {
 			err = fmt.Errorf(
-				"the regular expressions are too large in total: repetitions such as {100} multiply their size")
+				"the regular expressions exceed the total size limit: repetitions such as {100} multiply their size")
 		} else if i > 0 && j.Tasks[i-1].Name == t.Name {
 			err = fmt.Errorf("task %q is defined twice", t.Name)
 		} else {
@@ -123,14 +123,14 @@ func CheckName(name string) error {
 	case name == "":
 		return fmt.Errorf("must not be empty")
 	case len(name) > MaxNameLength:
-		return fmt.Errorf("must have at most %d characters, got %d", MaxNameLength, len(name))
+		return fmt.Errorf("must be at most %d characters, got %d", MaxNameLength, len(name))
 	}
 	for i := range len(name) {
 		c := name[i]
 		alphanumeric := c >= 'a' && c <= 'z' || c >= '0' && c <= '9'
 		if !alphanumeric && (c != '-' || i == 0 || i == len(name)-1) {
-			return fmt.Errorf("must consist of lower-case letters, digits and hyphens, " +
-				"and must not start or end with a hyphen")
+			return fmt.Errorf(
+				"must contain only lowercase letters, digits and hyphens, and must not start or end with a hyphen")
 		}
 	}
 	return nil
@@ -197,9 +197,9 @@ func (t *Task) validateProgram() error {
 	traits := TraitsOf(t.Driver)
 	switch {
 	case traits.NeedsImage && t.Image == "":
-		return errorAt("image", "image is missing: the %s driver requires one", t.Driver)
+		return errorAt("image", "image is required for the %s driver", t.Driver)
 	case traits.NeedsCommand && t.Command == "":
-		return errorAt("command", "command is missing: the %s driver requires one", t.Driver)
+		return errorAt("command", "command is required for the %s driver", t.Driver)
 	case traits.HostFiles && t.Image != "":
 		return errorAt("image", "image is not supported by the %s driver", t.Driver)
 	case len(t.Image) > maxImageName || strings.HasPrefix(t.Image, "-") || strings.ContainsAny(t.Image, " \t") ||
@@ -225,7 +225,8 @@ func (t *Task) validateProgram() error {
 
 func checkText(key, text string) error {
 	if len(text) > maxText || strings.ContainsRune(text, 0) {
-		return errorAt(key, "%s must have at most %d bytes and no NUL character, got %.40q", key, maxText, text)
+		return errorAt(key,
+			"%s must be at most %d bytes and must not contain NUL characters, got %.40q", key, maxText, text)
 	}
 	return nil
 }
@@ -239,12 +240,13 @@ func (t *Task) validateEnvironment() error {
 		case key == "" || len(key) > maxKey || strings.ContainsAny(key, "=\x00\n") || !printable(key):
 			return errorAt("env", "env: invalid variable name %.80q", key)
 		case len(t.Env[key]) > maxValue || strings.ContainsRune(t.Env[key], 0):
-			return in("env", errorAt(key, "%s must have at most %d bytes and no NUL character", key, maxValue))
+			return in("env", errorAt(key,
+				"%s must be at most %d bytes and must not contain NUL characters", key, maxValue))
 		}
 	}
 	for _, key := range t.Sensitive {
 		if _, ok := t.Env[key]; !ok {
-			return errorAt("env", "sensitive: env has no variable %.80q", key)
+			return errorAt("env", "sensitive: variable %.80q is not defined in env", key)
 		}
 	}
 	return checkPairs("meta", t.Meta)
@@ -259,7 +261,7 @@ func checkPairs(what string, m map[string]string) error {
 			return errorAt(what, "%s: invalid key %.80q", what, key)
 		}
 		if len(m[key]) > maxText {
-			return in(what, errorAt(key, "%s must have at most %d bytes", key, maxText))
+			return in(what, errorAt(key, "%s must be at most %d bytes", key, maxText))
 		}
 	}
 	return nil
@@ -297,7 +299,7 @@ func (p Port) validate() error {
 		return outOfRange("to", 1, 65535, p.To)
 	case p.Static >= MinDynamicPort && p.Static <= MaxDynamicPort:
 		return errorAt("static",
-			"static port %d is in the range of dynamic ports (%d to %d): choose another port, or remove static",
+			"static port %d is in the dynamic port range (%d to %d): choose another port, or remove static",
 			p.Static, MinDynamicPort, MaxDynamicPort)
 	}
 	return nil

@@ -26,7 +26,7 @@ func (t *Task) validateDevices() error {
 			return errorAt(block, "device type %.80q %w", d.Type, err)
 		}
 		if i > 0 && t.Devices[i-1].Type == d.Type {
-			return errorAt(block, "device %q is defined twice: use count to request several devices", d.Type)
+			return errorAt(block, "device %q is defined twice: use count to request multiple devices", d.Type)
 		}
 		if err := d.validate(); err != nil {
 			return in(block, err)
@@ -71,8 +71,8 @@ func CheckDeviceAttribute(name string) error {
 	case !ok && !strings.Contains(name, "."):
 		return fmt.Errorf("unknown attribute %.80q; did you mean device.%.80s?", name, name)
 	case !ok:
-		return fmt.Errorf("%.80q is not a device attribute: use device.model or device.KEY. "+
-			"Constraints on nodes belong in the task", name)
+		return fmt.Errorf("%.80q is not a device attribute: use device.model or device.KEY. Node constraints "+
+			"belong in the task", name)
 	}
 	return nil
 }
@@ -124,7 +124,7 @@ func (g *DeviceGroup) check() error {
 	}
 	switch {
 	case len(g.Model) > maxDeviceText || !printable(g.Model):
-		return fmt.Errorf("model must have at most %d printable bytes, got %.80q", maxDeviceText, g.Model)
+		return fmt.Errorf("model must be at most %d bytes of printable text, got %.80q", maxDeviceText, g.Model)
 	case len(g.IDs) == 0 || len(g.IDs) > MaxDevices:
 		return fmt.Errorf("the number of IDs must be between 1 and %d, got %d", MaxDevices, len(g.IDs))
 	case !slices.IsSorted(g.IDs):
@@ -133,7 +133,8 @@ func (g *DeviceGroup) check() error {
 	for _, id := range g.IDs {
 		// Programs receive the IDs as a comma-separated list.
 		if id == "" || len(id) > maxDeviceText || strings.ContainsAny(id, ", \t") || !printable(id) {
-			return fmt.Errorf("IDs must have 1 to %d bytes, and no commas or spaces, got %.80q", maxDeviceText, id)
+			return fmt.Errorf(
+				"IDs must be 1 to %d bytes long and must not contain commas or spaces, got %.80q", maxDeviceText, id)
 		}
 	}
 	for _, key := range []string{"type", "model"} {

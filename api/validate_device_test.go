@@ -44,7 +44,7 @@ func TestInvalidDevices(t *testing.T) {
 	}{
 		"no type": {func(d *DeviceRequest) { d.Type = "" }, `device type "" must not be empty`},
 		"type": {func(d *DeviceRequest) { d.Type = "GPU\n" },
-			"device type \"GPU\\n\" must consist of lower-case letters, digits and hyphens, and must not"},
+			"device type \"GPU\\n\" must contain only lowercase letters, digits and hyphens, and must not"},
 		"twice":       {func(d *DeviceRequest) { d.Type = "nic" }, "twice"},
 		"count -1":    {func(d *DeviceRequest) { d.Count = -1 }, "count must be between 1 and 64, got -1"},
 		"count 65":    {func(d *DeviceRequest) { d.Count = 65 }, "count must be between 1 and 64, got 65"},
@@ -53,21 +53,21 @@ func TestInvalidDevices(t *testing.T) {
 		"part of two": {func(d *DeviceRequest) { d.Count = 2 }, "share = 0.5 requires count = 1, got 2"},
 		"bare name":   {func(d *DeviceRequest) { d.Constraints[0].Attribute = "model" }, "did you mean device.model?"},
 		"of the node": {func(d *DeviceRequest) { d.Constraints[0].Attribute = "node.name" },
-			`"node.name" is not a device attribute: use device.model or device.KEY. Constraints`},
+			`"node.name" is not a device attribute: use device.model or device.KEY. Node constraints`},
 		"no key": {func(d *DeviceRequest) { d.Constraints[0].Attribute = "device." },
 			`invalid attribute "device."`},
 		"operator": {func(d *DeviceRequest) { d.Constraints[0].Operator = "~" }, "operator \"~\""},
 		"hosts": {func(d *DeviceRequest) { d.Constraints[0] = Constraint{Operator: OpDistinctHosts} },
 			"distinct_hosts is not supported for devices: use a constraint in the task"},
 		"no value": {func(d *DeviceRequest) { d.Constraints[1].Value = "" },
-			"value is missing: operator >= requires one"},
+			"value is required for operator >="},
 		"run time": {func(d *DeviceRequest) { d.Constraints[0].Value = "${node.name}" },
 			`value must not contain node attributes, got "${node.name}": constraints are checked`},
 		"regexp": {func(d *DeviceRequest) { d.Constraints[0].Operator, d.Constraints[0].Value = OpRegexp, "a(" },
 			"regular expression"},
 		"regexp, huge": {func(d *DeviceRequest) {
 			d.Constraints[0].Operator, d.Constraints[0].Value = OpRegexp, strings.Repeat("b{1,1000}", 30)
-		}, "too large"},
+		}, "size limit"},
 		"conditions": {func(d *DeviceRequest) { d.Constraints = make([]Constraint, 65) },
 			"at most 64 constraints are allowed, got 65"},
 	}
@@ -151,7 +151,7 @@ func TestCheckDevices(t *testing.T) {
 		want   string
 	}{
 		"type": {func(g []DeviceGroup) []DeviceGroup { g[0].Type = "My GPU"; return g },
-			"the type must consist of lower-case letters, digits and hyphens, and must not start or"},
+			"the type must contain only lowercase letters, digits and hyphens, and must not start or"},
 		"model": {func(g []DeviceGroup) []DeviceGroup { g[0].Model = "\x1b[31m"; return g }, "model"},
 		"long model": {func(g []DeviceGroup) []DeviceGroup { g[0].Model = strings.Repeat("m", 129); return g },
 			"model"},
@@ -160,7 +160,7 @@ func TestCheckDevices(t *testing.T) {
 		"65 IDs": {func(g []DeviceGroup) []DeviceGroup { g[0].IDs = make([]string, 65); return g },
 			"the number of IDs must be between 1 and 64, got 65"},
 		"empty ID": {func(g []DeviceGroup) []DeviceGroup { g[0].IDs[0] = ""; return g },
-			`IDs must have 1 to 128 bytes, and no commas or spaces, got ""`},
+			`IDs must be 1 to 128 bytes long and must not contain commas or spaces, got ""`},
 		"comma in ID": {func(g []DeviceGroup) []DeviceGroup { g[0].IDs[0] = "a,b"; return g }, "comma"},
 		"ID twice": {func(g []DeviceGroup) []DeviceGroup { g[1].IDs[0] = "GPU-1"; return g },
 			`ID "GPU-1" is already used by device "gpu"`},

@@ -24,8 +24,8 @@ func (t *Task) validatePlacement() error {
 		}
 		if o := slices.IndexFunc(t.Constraints[:i], c.Excludes); o >= 0 {
 			return in(fmt.Sprintf("constraint %d", i+1),
-				errorAt("value", "%s must be %.80q here, but %.80q in another constraint, so no node can match. "+
-					"To allow several values, use regexp", c.Attribute, c.Value, t.Constraints[o].Value))
+				errorAt("value", "%s must be %.80q here, but %.80q in another constraint, so no node can match. To "+
+					"allow multiple values, use regexp", c.Attribute, c.Value, t.Constraints[o].Value))
 		}
 	}
 	for i, a := range t.Affinities {
@@ -49,9 +49,9 @@ func (c Constraint) Excludes(o Constraint) bool {
 func (a Affinity) validate() error {
 	switch {
 	case a.Operator == OpDistinctHosts:
-		return errorAt("operator", "distinct_hosts is only allowed in constraint: use spread instead")
+		return errorAt("operator", "distinct_hosts is only allowed in constraints: use spread instead")
 	case a.Weight < -maxPercentage || a.Weight > maxPercentage || a.Weight == 0:
-		return errorAt("weight", "weight must be between -100 and 100, and not 0, got %d", a.Weight)
+		return errorAt("weight", "weight must be nonzero and between -100 and 100, got %d", a.Weight)
 	}
 	return Constraint{a.Attribute, a.Operator, a.Value}.Validate()
 }
@@ -104,9 +104,9 @@ func (c Constraint) validate(check func(name string) error) error {
 			"value must not contain node attributes, got %.80q: constraints are checked before a node is chosen",
 			c.Value)
 	case len(c.Value) > maxPattern:
-		return errorAt("value", "value must have at most %d bytes, got %d", maxPattern, len(c.Value))
+		return errorAt("value", "value must be at most %d bytes, got %d", maxPattern, len(c.Value))
 	case c.Value == "" && c.Operator != OpIsSet && c.Operator != OpEqual && c.Operator != OpNotEqual:
-		return errorAt("value", "value is missing: operator %s requires one", c.Operator)
+		return errorAt("value", "value is required for operator %s", c.Operator)
 	case c.Operator == OpRegexp:
 		if PatternSize(c.Value) > MaxPatternSize {
 			return errorAt("value",
@@ -141,7 +141,7 @@ func (s Spread) validate() error {
 		sum += t.Percent
 	}
 	if sum > maxPercentage {
-		return errorAt("", "the percentages of all targets must add up to at most 100, got %d", sum)
+		return errorAt("", "target percentages must not add up to more than 100, got %d", sum)
 	}
 	return nil
 }

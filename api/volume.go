@@ -141,7 +141,7 @@ func checkDirectory(text string) error {
 	case text == "/":
 		return fmt.Errorf("must not be the root directory")
 	case len(text) > maxText || strings.ContainsAny(text, ":,") || !printable(text):
-		return fmt.Errorf("must have at most %d printable bytes, and no colons or commas", maxText)
+		return fmt.Errorf("must be at most %d bytes of printable text without colons or commas", maxText)
 	}
 	return nil
 }
@@ -202,12 +202,13 @@ func (r *VolumeRequest) validate(driver string) error {
 	hostFiles := TraitsOf(driver).HostFiles
 	switch {
 	case hostFiles && r.Destination != "":
-		return errorAt("destination", "destination is not supported by the %s driver: the path is in CUBE_VOLUME_%s",
+		return errorAt("destination",
+			"destination is not supported by the %s driver: read the path from CUBE_VOLUME_%s",
 			driver, VolumeKey(r.Name))
 	case hostFiles:
 		return nil
 	case r.Destination == "":
-		return errorAt("destination", "destination is missing: set a path in the container, such as /var/lib/data")
+		return errorAt("destination", "destination is required: specify a path in the container, such as /var/lib/data")
 	}
 	return checkDestination(r.Destination)
 }
@@ -219,7 +220,7 @@ func checkDestination(path string) error {
 	}
 	for _, kernel := range []string{"/proc", "/sys", "/dev"} {
 		if path == kernel || strings.HasPrefix(path, kernel+"/") {
-			return errorAt("destination", "destination must not be in %s, got %.80q", kernel, path)
+			return errorAt("destination", "destination must not be under %s, got %.80q", kernel, path)
 		}
 	}
 	return nil

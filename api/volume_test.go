@@ -37,11 +37,11 @@ func TestCheckVolumes(t *testing.T) {
 		{"", []NodeVolume{{Name: "a", Path: "/srv/a"}, {Name: "b", Path: "/srv/a"}}},
 		{`got "a" out of order`, []NodeVolume{{Name: "a", Path: "/srv/a"}, {Name: "a", Path: "/srv/b"}}},
 		{`got "a" out of order`, []NodeVolume{{Name: "b", Path: "/srv/a"}, {Name: "a", Path: "/srv/b"}}},
-		{"must consist of lower-case letters", []NodeVolume{{Name: "A", Path: "/srv/a"}}},
+		{"must contain only lowercase letters", []NodeVolume{{Name: "A", Path: "/srv/a"}}},
 		{"must not be the root directory", []NodeVolume{{Name: "a", Path: "/"}}},
 		{"must be a clean absolute path", []NodeVolume{{Name: "a", Path: "/srv/../etc"}}},
 		{"must be a clean absolute path", []NodeVolume{{Name: "a"}}},
-		{"no colons or commas", []NodeVolume{{Name: "a", Path: "/srv/a:rw"}}},
+		{"without colons or commas", []NodeVolume{{Name: "a", Path: "/srv/a:rw"}}},
 		{"at most 256 volumes are allowed, got 257", make([]NodeVolume, MaxNodeVolumes+1)},
 	} {
 		err := CheckVolumes(c.volumes)
@@ -100,10 +100,10 @@ func TestSameVolume(t *testing.T) {
 
 func TestVolumeOrderCheck(t *testing.T) {
 	for want, o := range map[string]VolumeOrder{
-		"":                                   {Name: "data", Node: "n1", Access: AccessSingleWriter},
-		"must not be empty":                  {Node: "n1"},
-		"must consist of lower-case letters": {Name: "../x", Node: "n1"},
-		"must be one of single-w":            {Name: "data", Node: "n1", Access: "rw"},
+		"":                                    {Name: "data", Node: "n1", Access: AccessSingleWriter},
+		"must not be empty":                   {Node: "n1"},
+		"must contain only lowercase letters": {Name: "../x", Node: "n1"},
+		"must be one of single-w":             {Name: "data", Node: "n1", Access: "rw"},
 	} {
 		if err := o.Check(); (err == nil) != (want == "") ||
 			err != nil && (CodeOf(err) != CodeInvalid || !strings.Contains(err.Error(), want)) {

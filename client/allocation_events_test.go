@@ -63,7 +63,7 @@ func TestStep(t *testing.T) {
 			"exit code 2; restart 1 in 1s", opRemove},
 		{"the exit of an old instance", run(1), exit(2), forever, stageRunning, api.PhaseRunning, 5, "", opNone},
 		{"exit before the job spec arrives", run(0), exit(2), nil, stageExited, api.PhaseRunning, 6,
-			"exit code 2; waiting for the job's specification", opNone},
+			"exit code 2; waiting for the job specification", opNone},
 		{"batch instance completes", run(0), exit(0), batch, stageTerminal, api.PhaseComplete, 7, "exit code 0",
 			opRemove},
 		{"restart limit reached", run(0), exit(1), once, stageTerminal, api.PhaseFailed, 7,

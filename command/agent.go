@@ -30,32 +30,30 @@ type agentFlags struct {
 
 func (f *agentFlags) declare(s *flag.FlagSet) {
 	s.BoolVar(&f.dev, "dev", false,
-		"Run a server and a client in one process, for development: "+
-			"on loopback only, with raw_exec enabled and data in a temporary directory. "+
-			"Ctrl-C stops all instances and deletes the data.")
+		"Run a server and a client in one process for development. The agent listens on loopback only, enables "+
+			"raw_exec and stores its data in a temporary directory. Ctrl-C stops all instances and deletes the data.")
 	s.BoolVar(&f.server, "server", false, "Run a server. Servers store the cluster's state and schedule instances.")
-	s.BoolVar(&f.client, "client", false, "Run a client, so that this machine can run tasks.")
+	s.BoolVar(&f.client, "client", false, "Run a client. Clients run tasks.")
 	s.Var(&f.join, "join",
-		"Join the cluster of the agent at this `host`[:port]. Can be repeated. "+
-			"The port is the gossip port, 5557 by default.")
+		"Join a cluster through the agent at this `host`[:port]. Can be repeated. The port is the gossip port, "+
+			"5557 by default.")
 	s.StringVar(&f.cfg.Bind, "bind", "",
 		"IP `address` to listen on. Default: all addresses, except for the HTTP API, which listens on loopback.")
 	s.StringVar(&f.cfg.Advertise, "advertise", "",
-		"IP `address` that other agents use to connect to this one. "+
-			"Default: the bind address, or the address of the default route.")
+		"IP `address` that other agents use to reach this agent. Default: the bind address, or the address of the "+
+			"default route.")
 	s.StringVar(&f.cfg.HTTP, "http", "", "`Host:port` of the HTTP API. Default: 127.0.0.1:5555.")
 	s.StringVar(&f.cfg.Name, "name", "", "`Name` of this agent. Default: the hostname.")
 	s.StringVar(&f.cfg.Datacenter, "dc", "", "`Datacenter` of this agent. Default: dc1.")
 	s.StringVar(&f.cfg.DataDir, "data-dir", "",
-		"`Directory` for persistent data. "+
-			"Default: /var/lib/cube for root, .local/share/cube in the home directory for other users.")
+		"`Directory` for persistent data. Default: /var/lib/cube for root, ~/.local/share/cube for other users.")
 	s.IntVar(&f.cfg.Server.BootstrapExpect, "bootstrap-expect", 0,
-		"Number of `servers` that form a new cluster. They wait until all of them have found each other. "+
-			"Without this flag, a server without -join starts a new cluster on its own.")
+		"Number of `servers` to wait for before bootstrapping a new cluster. Without this flag, a server without "+
+			"-join starts a new cluster on its own.")
 	s.Var(&f.files, "config",
-		"HCL configuration `file`, or a directory of them. Can be repeated. Flags override the files.")
+		"HCL configuration `file` or directory. Can be repeated. Flags take precedence over configuration files.")
 	s.StringVar(&f.cfg.LogLevel, "log-level", "", "Log `level`: trace, debug, info, warn or error. Default: info.")
-	s.BoolVar(&f.cfg.LogJSON, "log-json", false, "Write the log as JSON, one object per line.")
+	s.BoolVar(&f.cfg.LogJSON, "log-json", false, "Write logs as JSON, one object per line.")
 	s.BoolVar(&f.cfg.InsecureBind, "insecure-bind", false,
 		"Allow the agent to use a public address. Traffic is not encrypted yet.")
 	s.BoolVar(&f.cfg.Client.NewIdentity, "new-identity", false,
@@ -104,7 +102,7 @@ func newAgentCommand(m *Meta) cli.Command {
 Runs an agent until it is interrupted. A server without -join starts a new cluster. Other servers and clients join
 through any agent that is already a member.
 
-When the agent stops, its instances keep running. When it starts again, it resumes managing them. With -dev, instances
+When the agent stops, its instances keep running. The agent reattaches to them when it restarts. With -dev, instances
 stop with the agent.
 
 The agent listens on port 5555 for the HTTP API (loopback only), 5556 for clients and other servers, and 5557 for

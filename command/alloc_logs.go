@@ -13,10 +13,10 @@ func newAllocLogs(m *Meta) *command {
 	var o logFlags
 	return &command{
 		meta: m, name: "alloc logs", args: "<allocation>", min: 1, max: 1, predict: predictAllocations,
-		synopsis: "Show the logs of one instance",
+		synopsis: "Show an instance's logs",
 		description: `
-Shows the logs of one instance, including the last 256 KiB from before each restart. To see all instances of a task,
-use 'cube task logs'.`,
+Shows an instance's logs, including the last 256 KiB from before each restart. To see logs for all instances of a
+task, use 'cube task logs'.`,
 		example: `
 $ cube alloc logs -f 3afe8858
 $ cube alloc logs -since 10m -timestamps 3afe8858
@@ -52,7 +52,7 @@ $ cube alloc logs -part proxy 3afe8858`,
 			}
 			// Ctrl-C is the normal way to stop following.
 			if err := errors.Join(err, to.Close()); err != nil && ctx.Err() == nil {
-				return failed(err, "reading the logs of allocation %q", args[0])
+				return failed(err, "reading logs for allocation %q", args[0])
 			}
 			return nil
 		},

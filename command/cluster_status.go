@@ -19,9 +19,9 @@ func newClusterStatus(m *Meta) *command {
 Shows the servers, nodes, jobs, reserved resources and blocked jobs. Also shows how many servers the cluster can lose,
 and whether it can lose any one node and still run everything.
 
-To check the nodes, Cube simulates the loss of each one with the real scheduler, unless there is clearly enough free
-capacity. In a large cluster that is nearly full, it only checks the fullest nodes, so the answer can be "unknown". To
-see what would happen without a particular node, use 'cube sim node-down'.`,
+Cube simulates the loss of each node with the real scheduler, unless there is clearly enough free capacity. In a large
+cluster that is nearly full, it only checks the fullest nodes, so the answer can be "unknown". To see what would
+happen without a particular node, use 'cube sim node-down'.`,
 		example: "$ cube cluster status",
 		flags:   read.declare,
 		run: readAndShow(&read, "reading cluster status",
@@ -130,7 +130,7 @@ func serversLine(c *api.ClusterStatus) string {
 	case c.Spare == 0 && c.Healthy > c.Voters/2:
 		line += "cannot lose another"
 	case c.Spare == 0:
-		line += "no majority: the cluster cannot accept changes"
+		line += "no quorum: the cluster cannot accept changes"
 	default:
 		line += fmt.Sprintf("can lose %d", c.Spare)
 	}

@@ -25,8 +25,8 @@ func someCluster() *api.ClusterStatus {
 		Blocked: []api.WaitingJob{
 			{
 				Name: "web",
-				Why: "web: 2 of 6 instances not placed: not enough memory on all 4 nodes (1 GiB requested, " +
-					"96 to 128 MiB free, most on n2)",
+				Why: "web: 2 of 6 instances not placed: not enough memory on all 4 nodes (1 GiB requested, 96 to 128 " +
+					"MiB free, most available on n2)",
 			},
 			{Name: "shop", Why: "cart: waiting for db to be healthy (0 of 1)"},
 		},
@@ -80,7 +80,7 @@ func TestServersLine(t *testing.T) {
 			Servers: make([]api.ServerStatus, 6)},
 		"2 of 3 voters healthy, cannot lose another": {Voters: 3, Healthy: 2,
 			Servers: make([]api.ServerStatus, 3)},
-		"1 of 3 voters healthy, no majority: the cluster cannot accept changes": {Voters: 3, Healthy: 1,
+		"1 of 3 voters healthy, no quorum: the cluster cannot accept changes": {Voters: 3, Healthy: 1,
 			Servers: make([]api.ServerStatus, 3)},
 		"1 of 1 voter healthy, no fault tolerance": {Voters: 1, Healthy: 1,
 			Servers: make([]api.ServerStatus, 1)},

@@ -82,8 +82,7 @@ func commandGroups(m *Meta) []*commandGroup {
 			example:     "$ cube operator raft list-peers"},
 		{meta: m, name: "operator snapshot", synopsis: "Save and restore the cluster's state",
 			description: `
-A snapshot contains the state of the servers: jobs, allocations, nodes and evaluations. It does not contain logs or
-volumes.`,
+A snapshot contains the cluster state: jobs, allocations, nodes and evaluations. It does not contain logs or volumes.`,
 			example: "$ cube operator snapshot save cube.snap"},
 		{meta: m, name: "operator", synopsis: "Manage Raft peers and snapshots",
 			description: "Commands for cluster operators.",
@@ -115,7 +114,7 @@ A node is a machine that runs a Cube client. You can refer to it by name, ID, or
 		{meta: m, name: "volume", synopsis: "Manage volumes on nodes",
 			description: `
 A volume is a directory on one node that tasks can mount. Its data persists after instances stop. Volumes are defined
-in the configuration of the node's agent or created with these commands.`,
+in the node's agent configuration or created with these commands.`,
 			example: `
 $ cube volume create -node n1 db-data
 $ cube volume list`},
@@ -127,8 +126,7 @@ $ cube volume list`},
 			example:     "$ cube server members"},
 		{meta: m, name: "eval", synopsis: "Inspect the scheduler's evaluations",
 			description: `
-The scheduler evaluates a job whenever something that affects it changes. An evaluation records the cause and the
-result.`,
+The scheduler evaluates a job whenever a change affects it. An evaluation records the cause and the result.`,
 			example: "$ cube eval status"},
 	}
 }

@@ -13,12 +13,12 @@ func (s *session) confirm(yes bool, question string) error {
 		return nil
 	}
 	if !s.isTerminal() {
-		return errors.New("this cannot be undone. To confirm it without a terminal, use -yes")
+		return errors.New("this cannot be undone. Use -yes to confirm in non-interactive mode")
 	}
 	fmt.Fprintf(s.Stdout, "%s [y/N] ", question)
 	reply, err := bufio.NewReader(s.Stdin).ReadString('\n')
 	if err != nil && reply == "" {
-		return fmt.Errorf("failed to read the answer: %w", err)
+		return fmt.Errorf("failed to read confirmation: %w", err)
 	}
 	switch strings.ToLower(strings.TrimSpace(reply)) {
 	case "y", "yes":

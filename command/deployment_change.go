@@ -12,10 +12,9 @@ import (
 func newDeploymentChanges(m *Meta) []*command {
 	return []*command{
 		newDeploymentChange(m, api.DeploymentPause, "Pause a deployment",
-			"Pauses a deployment until you run 'cube deployment resume'. "+
-				"Updates in progress are allowed to finish. "+
-				"If an instance of the old version is lost, its replacement also runs the old version. "+
-				"A deployment that is paused for 24 hours fails."),
+			"Pauses a deployment until you run 'cube deployment resume'. Updates in progress are allowed to finish. "+
+				"If an instance of the old version is lost, its replacement also runs the old version. A deployment "+
+				"fails if it stays paused for 24 hours."),
 		newDeploymentChange(m, api.DeploymentResume, "Resume a deployment",
 			"Resumes a paused deployment, or retries a failed one if its version is still the current version. "+
 				"Its deadlines are reset."),

@@ -15,8 +15,7 @@ func newDeploymentList(m *Meta) *command {
 		meta: m, name: "deployment list", args: "[job]", max: 1, predict: predictJobs,
 		synopsis: "List deployments",
 		description: `
-Lists the deployments of all jobs or of one job, newest first. Cube keeps the last ten deployments
-of each job.`,
+Lists deployments for all jobs or a single job, newest first. Cube keeps the last ten deployments of each job.`,
 		example: `
 $ cube deployment list
 $ cube deployment list web`,

@@ -29,8 +29,7 @@ func (o *eventFlags) declare(f *flag.FlagSet) {
 	f.StringVar(&o.job, "job", "", "Show only events for this `job`.")
 	f.StringVar(&o.node, "node", "", "Show only events for this `node` (name or ID).")
 	f.Uint64Var(&o.since, "since", 0,
-		"Show the events after this `index`. -json shows the index of each event. "+
-			"Fails if some of these events are no longer available.")
+		"Show events after this `index`, as reported by -json. Fails if any of those events are no longer available.")
 	f.IntVar(&o.last, "n", 50, "Number of past `events` to show, or -1 for all.")
 	f.BoolVar(&o.json, "json", false,
 		"Print one JSON object per line. "+
@@ -41,7 +40,7 @@ func (o *eventFlags) declare(f *flag.FlagSet) {
 func (o *eventFlags) request(isSet func(name string) bool) (api.EventRequest, error) {
 	r := api.EventRequest{Job: o.job, Node: o.node, Follow: o.follow, Tail: o.last}
 	if o.last < -1 {
-		return r, errors.New("-n must be a number of events, or -1 for all")
+		return r, errors.New("-n must be a non-negative integer, or -1 for all")
 	}
 	if isSet("since") {
 		r.After = &o.since
@@ -63,11 +62,11 @@ func newEvents(m *Meta) *command {
 	var set *flag.FlagSet
 	return &command{
 		meta: m, name: "events",
-		synopsis: "Show events in the cluster",
+		synopsis: "Show cluster events",
 		description: `
 Shows recent events for jobs, deployments, evaluations, instances and nodes, with their causes. Each server keeps
-these events in memory. With -f, the command streams new events. If the server fails, it switches to another server
-without missing or repeating any events.
+these events in memory. With -f, the command streams new events. If the server fails, the command switches to another
+server without missing or repeating any events.
 
 For the full history of one job, use 'cube task timeline'.`,
 		example: `

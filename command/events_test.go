@@ -48,7 +48,7 @@ func TestTimeline(t *testing.T) {
 	for _, n := range []string{"-2", "0"} {
 		p = eventTerminal(t, c)
 		p.cube(1, "task", "timeline", "-n", n, "web")
-		p.complains("-n must be a number of lines, or -1 for all")
+		p.complains("-n must be a non-negative integer, or -1 for all")
 	}
 	c.events = nil
 	p = newTerminal(t, c)
@@ -103,7 +103,7 @@ func TestEventsCommand(t *testing.T) {
 	}
 	for args, want := range map[string]string{
 		"-topic deploy": `invalid topic "deploy": must be job, deployment, evaluation, allocation or node`,
-		"-n -2":         "-n must be a number of events", "-since x": "x", "web": "takes no arguments",
+		"-n -2":         "-n must be a non-negative integer", "-since x": "x", "web": "takes no arguments",
 	} {
 		p = newTerminal(t, c)
 		p.cube(1, append([]string{"events"}, strings.Fields(args)...)...)

@@ -63,8 +63,8 @@ func TestExecExitCodes(t *testing.T) {
 		{args: "nobody -- true", exit: 125, stderr: "Error: no job is named \"nobody\""},
 		{args: "web -instance 7 -- true", exit: 125, stderr: "Error: instance 7 not found. Running instances: 0\n"},
 		{args: "shop -- true", exit: 125,
-			stderr: "Error running a command in \"shop\": the job has several tasks. Choose one of: shop/cart, " +
-				"shop/pay\n"},
+			stderr: "Error running a command in \"shop\": the job has multiple tasks. Choose one of: " +
+				"shop/cart, shop/pay\n"},
 		{args: "shop/none -- true", exit: 125, stderr: "Error: job \"shop\" has no task \"none\""},
 		{args: "web", exit: 125, stderr: "Error: missing argument: this command requires <name> -- <command>"},
 		{args: "-nope web -- true", exit: 125, stderr: "Error: unknown flag -nope"},

@@ -103,9 +103,9 @@ func readLastOutput(ctx context.Context, cluster api.Cluster, a *api.Allocation)
 
 func printLastOutputs(s *session, outputs []lastOutput, more int) {
 	for _, w := range outputs {
-		title := "Last output of " + printable(w.Instance)
+		title := "Last output from " + printable(w.Instance)
 		if w.Part != "" {
-			title = "Last output of " + w.Part + " of " + printable(w.Instance)
+			title = "Last output from " + w.Part + " of " + printable(w.Instance)
 		}
 		if w.Stream != "" {
 			title += " (" + w.Stream + ")"
@@ -181,7 +181,7 @@ func printTails(ctx context.Context, s *session, cluster api.Cluster, allocs []*
 		if part := a.Part; part != "" {
 			name = part + " of " + name
 		}
-		fmt.Fprintf(s.Stdout, "\n%s\n%s", s.style.heading("Last output of "+name), tails[i])
+		fmt.Fprintf(s.Stdout, "\n%s\n%s", s.style.heading("Last output from "+name), tails[i])
 	}
 	if more > 0 {
 		fmt.Fprintf(s.Stdout, "\n%s. To see their logs, run 'cube alloc logs'\n", moreFailing(more))

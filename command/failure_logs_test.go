@@ -35,7 +35,7 @@ func TestStatusShowsRecentEventsAndOutput(t *testing.T) {
 		}
 		p.cube(0, "task", "status", "web")
 		p.shows("Recent events\n00:00:00  event 2\n", "00:00:00  event 6\n",
-			"Last output of web[0] (stderr)\n    err 2\n    err 3\n    err 4\n    err 5\n    err 6\n\n",
+			"Last output from web[0] (stderr)\n    err 2\n    err 3\n    err 4\n    err 5\n    err 6\n\n",
 			"See also: cube task explain web, cube task timeline web, cube task logs web\n")
 		if text := p.stdout.String(); strings.Contains(text, "event 1") || strings.Contains(text, "err 1") ||
 			strings.Contains(text, "out ") {
@@ -51,10 +51,10 @@ func TestLastOutputWithEmptyStderr(t *testing.T) {
 	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
 		_, _, id := failedWeb(c, nil)
 		p.cube(0, "task", "status", "web")
-		p.shows("Last output of web[0]\n    (no output)\n")
+		p.shows("Last output from web[0]\n    (no output)\n")
 		c.logStdout(id, "no such table \x1b[2J")
 		p.cube(0, "task", "status", "web")
-		p.shows("Last output of web[0] (stdout)\n    no such table \\x1b[2J\n")
+		p.shows("Last output from web[0] (stdout)\n    no such table \\x1b[2J\n")
 	})
 }
 
@@ -64,7 +64,7 @@ func TestLastOutputOfUnreachableNode(t *testing.T) {
 		_, _, id := failedWeb(c, nil)
 		c.do(func() { c.unreachable = map[string]bool{id: true} })
 		p.cube(0, "task", "status", "web")
-		p.shows("Last output of web[0]\n    (not available: its node does not answer)\n", "See also")
+		p.shows("Last output from web[0]\n    (not available: its node does not answer)\n", "See also")
 	})
 }
 
@@ -92,7 +92,7 @@ func TestLastOutputUntilReplacementIsHealthy(t *testing.T) {
 			c.phase(next, phase, "")
 			p.stdout = buffer{}
 			p.cube(0, "task", "status", "web")
-			p.shows("Last output of web[0] (stderr)\n    panic: no database\n")
+			p.shows("Last output from web[0] (stderr)\n    panic: no database\n")
 		}
 		c.set(next, func(a *api.Allocation) { a.Health = api.HealthHealthy })
 		p.stdout = buffer{}

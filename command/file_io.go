@@ -10,7 +10,7 @@ import (
 
 var (
 	errIsDirectory = errors.New("is a directory")
-	errEmptySource = errors.New("the file is empty. 'cube task init' creates an example")
+	errEmptySource = errors.New("the file is empty. Run 'cube task init' to create an example")
 )
 
 // plainPathError strips the operation and path from an fs.PathError, because callers already include the path in their

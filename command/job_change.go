@@ -19,7 +19,7 @@ type runFlags struct {
 }
 
 func (o *runFlags) declareFollow(f *flag.FlagSet) {
-	f.BoolVar(&o.detach, "detach", false, "Do not wait. Print the ID of each evaluation and return.")
+	f.BoolVar(&o.detach, "detach", false, "Print the evaluation IDs and return immediately.")
 	f.BoolVar(&o.verbose, "verbose", false, "Show full IDs and exact times.")
 	timeoutVar(f, &o.timeout, ", or longer while a deployment is in progress")
 	o.check.declareCheck(f)

@@ -31,7 +31,7 @@ func (o *logFlags) declare(f *flag.FlagSet) {
 			"a duration such as 10m, or a time such as 15:04, \"2006-01-02 15:04\" or 2006-01-02T15:04:05Z. "+
 			"Timestamps are based on each node's clock.")
 	f.StringVar(&o.part, "part", "",
-		"Show the logs of the sidecar or hook with this `name` instead of the main container.")
+		"Show logs from the sidecar or hook with this `name` instead of the main container.")
 	f.BoolVar(&o.timestamps, "timestamps", false, "Show timestamps.")
 	f.BoolVar(&o.stdout, "stdout", false, "Show only standard output.")
 	f.BoolVar(&o.stderr, "stderr", false, "Show only standard error.")
@@ -40,7 +40,7 @@ func (o *logFlags) declare(f *flag.FlagSet) {
 func (o *logFlags) request(now time.Time) (api.LogRequest, error) {
 	r := api.LogRequest{Tail: o.tail, Follow: o.follow, Timestamps: o.timestamps, Part: o.part}
 	if o.tail < -1 {
-		return r, errors.New("-tail must be a number of lines, or -1 for all")
+		return r, errors.New("-tail must be a non-negative integer, or -1 for all")
 	}
 	if o.since != "" {
 		since, err := parseSince(o.since, now)

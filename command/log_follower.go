@@ -73,7 +73,7 @@ func (o *logFollower) follow(ctx context.Context) error {
 		a, _, err := o.cluster.Allocation(ctx, o.id, api.Query{Stale: true})
 		if err == nil && a.Phase.Terminal() {
 			o.endReported = true
-			o.warn("%s has ended. To see its last lines, run 'cube alloc logs %s'", format{}.id(o.id))
+			o.warn("%s has ended. To see its final output, run 'cube alloc logs %s'", format{}.id(o.id))
 			return nil
 		}
 		if !signal.Pause(ctx, retryPause) {

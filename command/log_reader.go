@@ -122,7 +122,7 @@ func (l *logReader) showOnce(ctx context.Context, status *api.JobStatus, streams
 			l.reportMissing(ctx, a, errors.Join(streamErr, err))
 		})
 	if len(l.attached) == 0 {
-		fmt.Fprintln(l.Stderr, "No instance has started yet")
+		fmt.Fprintln(l.Stderr, "No instances have started yet")
 	}
 }
 
@@ -135,7 +135,8 @@ func (l *logReader) attach(ctx context.Context, allocs []*api.Allocation, stream
 		}
 		if len(l.attached)-int(l.ended.Load()) >= maxLogStreams {
 			if !l.limitWarned {
-				fmt.Fprintf(l.Stderr, "Showing only the first %d instances. To show another one, use -instance\n",
+				fmt.Fprintf(l.Stderr,
+					"Showing only the first %d instances. Use -instance to select a different instance\n",
 					maxLogStreams)
 			}
 			l.limitWarned = true
@@ -220,7 +221,7 @@ func (l *logReader) reportMissing(ctx context.Context, a *api.Allocation, err er
 		return
 	}
 	l.missing.Add(1)
-	fmt.Fprintf(l.Stderr, "Error reading the logs of %s (%s): %s\n", printable(a.Name), format{}.id(a.ID),
+	fmt.Fprintf(l.Stderr, "Error reading logs for %s (%s): %s\n", printable(a.Name), format{}.id(a.ID),
 		printable(err.Error()))
 }
 

@@ -310,7 +310,7 @@ func TestLogsWithUnreachableNode(t *testing.T) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 		if got, want := p.stderr.String(),
-			fmt.Sprintf("Error reading the logs of web[1] (%.8s): its node does not answer\n", far); got != want {
+			fmt.Sprintf("Error reading logs for web[1] (%.8s): its node does not answer\n", far); got != want {
 			t.Errorf("stderr is %q, want %q", got, want)
 		}
 		p.stdout, p.stderr = buffer{}, buffer{}

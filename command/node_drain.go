@@ -74,10 +74,10 @@ func newNodeDrain(m *Meta) *command {
 		meta: m, name: "node drain", args: "<node>", min: 1, max: 1, predict: predictNodes,
 		synopsis: "Move all instances off a node",
 		description: `
-Drains a node: the scheduler stops placing instances on it, and moves the existing ones to other nodes. The migrate
-block of each task limits how many instances move at a time. The next instance moves when the previous one is healthy
-on its new node. Instances of batch jobs are allowed to finish. Instances of system jobs stop last. At the deadline,
-all remaining instances are stopped.
+Drains a node: the scheduler stops placing instances on it, and moves the existing ones to other nodes. Each task's
+migrate block limits how many instances move at a time. The next instance moves when the previous one is healthy on
+its new node. Instances of batch jobs are allowed to finish. Instances of system jobs stop last. At the deadline, all
+remaining instances are stopped.
 
 The node stays ineligible until you run 'cube node eligibility -enable'.
 
@@ -123,9 +123,9 @@ func cancelDrain(ctx context.Context, s *session, cluster api.Cluster, id, nameO
 		return cluster.CancelDrain(ctx, id, api.CancelDrainRequest{KeepIneligible: keep}, w)
 	})
 	if err != nil {
-		return failed(err, "cancelling the drain of node %q", nameOrID)
+		return failed(err, "cancelling the drain on node %q", nameOrID)
 	}
-	fmt.Fprintf(s.Stdout, "Cancelled the drain of node %s (%s). The node is %s\n", printable(node.Name),
+	fmt.Fprintf(s.Stdout, "Cancelled the drain on node %s (%s). The node is %s\n", printable(node.Name),
 		format{}.id(node.ID), eligibility(node))
 	return nil
 }
@@ -181,7 +181,7 @@ func showDrain(out screen, status *api.DrainStatus, now time.Time, printed map[s
 			text = left.Name + ": " + text
 		}
 		if left.Stuck {
-			text += ". If it is still here at " + deadlineText(status.Drain, now) + ", it will be stopped"
+			text += ". If it has not moved by " + deadlineText(status.Drain, now) + ", it will be stopped"
 		}
 		if left.Stuck || !redraws { // the table on a terminal would cut off the advice
 			log(left.Allocation, text)
@@ -208,7 +208,7 @@ func printDrainResult(m *monitor, status *api.DrainStatus) error {
 	m.screen.finish()
 	d := status.Drain
 	if d == nil {
-		m.screen.log(true, printable("The drain of node "+status.NodeName+" was cancelled"))
+		m.screen.log(true, printable("The drain on node "+status.NodeName+" was cancelled"))
 		return exitCode(exitNotPlaced)
 	}
 	how := ""

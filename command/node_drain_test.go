@@ -21,7 +21,7 @@ func TestDrainPrintsEachChangeOnce(t *testing.T) {
 	status.Left = status.Left[:1]
 	showDrain(out, status, now, printed)
 	want := `0 of 2 instances moved
-db[0] is bound to n1. If it is still here at 00:35:00, it will be stopped
+db[0] is bound to n1. If it has not moved by 00:35:00, it will be stopped
 web[0]: waiting
 1 of 2 instances moved
 `

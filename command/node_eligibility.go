@@ -14,10 +14,10 @@ func newNodeEligibility(m *Meta) *command {
 	var reason string
 	return &command{
 		meta: m, name: "node eligibility", args: "<node>", min: 1, max: 1, predict: predictNodes,
-		synopsis: "Allow or prevent new instances on a node",
+		synopsis: "Enable or disable scheduling on a node",
 		description: `
 Sets whether the scheduler may place new instances on a node. Running instances are not affected. 'cube node status'
-and 'cube task explain' show who changed it and why.`,
+and 'cube task explain' show who changed the setting and why.`,
 		example: `
 $ cube node eligibility -disable -reason "new disks" n2
 $ cube node eligibility -enable n2`,
@@ -28,7 +28,7 @@ $ cube node eligibility -enable n2`,
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
 			if enable == disable {
-				return errors.New("use either -enable or -disable")
+				return errors.New("specify either -enable or -disable")
 			}
 			request := api.EligibilityRequest{Eligible: enable, Reason: reason}
 			if err := request.Check(); err != nil {

@@ -16,20 +16,20 @@ func newNodeStatus(m *Meta) *command {
 		meta: m, name: "node status", args: "[node]", max: 1, predict: predictNodes,
 		synopsis: "List nodes or show a node's status",
 		description: `
-Lists the nodes with their reserved and total CPU, memory and disk, and the time of their last contact. Problems, such
-as a Docker engine that does not respond, are listed below the table.
+Lists the nodes with their reserved and total CPU, memory and disk, and when they were last seen. Problems, such as an
+unresponsive Docker engine, are listed below the table.
 
 With a node's name, ID or ID prefix, shows that node: its resources and their usage, its instances, devices, volumes,
 drivers, attributes, drain progress, and recent events.
 
-With -verbose, also shows instances that have ended, and all attributes.`,
+With -verbose, also shows terminated instances and all attributes.`,
 		example: `
 $ cube node status
 $ cube node status 5e7e850c
 $ cube node status -self`,
 		flags: func(f *flag.FlagSet) {
 			read.declare(f)
-			f.BoolVar(&self, "self", false, "Show the node of the agent that the command connects to.")
+			f.BoolVar(&self, "self", false, "Show the status of the agent's own node.")
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
 			if err := read.check(); err != nil {
@@ -197,7 +197,7 @@ func nodeProblems(n *api.NodeView) []string {
 	}
 	if n.Status == api.NodeReady && !n.Connected {
 		out = append(out,
-			"disconnected from the servers. Its instances keep running. They are replaced if the node goes down")
+			"disconnected from the servers. Its instances keep running but will be replaced if the node goes down")
 	}
 	for _, name := range sortedKeys(n.Drivers) {
 		d := n.Drivers[name]

@@ -43,7 +43,7 @@ func printPeers(s *session, f format, peers []api.RaftPeer) {
 func newRaftRemovePeer(m *Meta) *command {
 	return &command{
 		meta: m, name: "operator raft remove-peer", args: "<server>", min: 1, max: 1, predict: predictPeers,
-		synopsis: "Remove a dead server from the Raft peers",
+		synopsis: "Remove a failed Raft peer",
 		description: `
 Removes a permanently failed server from the Raft configuration, so that it no longer counts toward the quorum.
 <server> is its name, ID or ID prefix. If a new server has the same name, the name refers to the dead one. To remove
@@ -119,7 +119,7 @@ func newRaftRecover(m *Meta) *command {
 Recovers a cluster that has permanently lost a majority of its servers. Stop the surviving server, run this command on
 its machine, restart it, and then join new servers to it. Changes that were not replicated to this server are lost.
 
-The command changes files in the data directory of the stopped agent.`,
+This command modifies the stopped agent's data directory.`,
 		example: "$ cube operator raft recover -data-dir /var/lib/cube",
 		flags: func(f *flag.FlagSet) {
 			f.StringVar(&dataDir, "data-dir", "",

@@ -35,7 +35,7 @@ complete. It contains the variables and environment of all jobs, so keep it secr
 			}
 			n, err := saveFile(args[0], body)
 			if err != nil {
-				return failed(err, "saving a snapshot to %q", args[0])
+				return failed(err, "saving snapshot to %q", args[0])
 			}
 			fmt.Fprintf(s.Stdout, "Saved snapshot to %s (%d bytes)\n", printable(args[0]), n)
 			return nil

@@ -31,7 +31,7 @@ func (r *readFlags) declare(f *flag.FlagSet) {
 
 // declareData declares -json and -t.
 func (r *readFlags) declareData(f *flag.FlagSet) {
-	f.BoolVar(&r.json, "json", false, "Print the API's response as JSON.")
+	f.BoolVar(&r.json, "json", false, "Print the API response as JSON.")
 	f.StringVar(&r.template, "t", "",
 		"Format the response with a Go `template`: '{{range .}}{{.Name}} {{end}}'.")
 }

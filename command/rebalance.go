@@ -25,11 +25,11 @@ func (o *rebalanceFlags) declare(f *flag.FlagSet) {
 	f.IntVar(&o.budget.MaxMoves, "max-moves", defaults.MaxMoves,
 		"Maximum `number` of concurrent moves. If -per is set, this is the maximum number of moves per interval.")
 	f.DurationVar(&o.budget.Per, "per", defaults.Per,
-		"Start at most -max-moves moves in this `duration`, such as 10m. "+
-			"By default, a move starts as soon as another one has finished.")
+		"Start at most -max-moves moves per `duration`, such as 10m. By default, a move starts as soon as another "+
+			"one has finished.")
 	f.Float64Var(&o.budget.MinGain, "min-gain", defaults.MinGain,
-		"Only move an instance if its placement score improves by this many `points`. "+
-			"One point equals a score of 0.01.")
+		"Only move an instance if its placement score improves by at least this many `points`. One point equals a "+
+			"score of 0.01.")
 	o.isSet = func(name string) (yes bool) {
 		f.Visit(func(g *flag.Flag) { yes = yes || g.Name == name })
 		return yes
@@ -75,8 +75,8 @@ func newRebalance(m *Meta) *command {
 		description: `
 Moves instances to nodes where the scheduler would place them now, for example after a node has joined. A new instance
 starts first, and the old one stops when the new one is healthy, so the number of healthy instances does not drop.
-Which node is better depends on the scheduling algorithm: binpack fills up nodes, the others distribute load evenly.
-Affinities and spreads are also taken into account.
+Which node is better depends on the scheduling algorithm: binpack fills up nodes, while the others distribute load
+evenly. Affinities and spreads are also taken into account.
 
 Rebalancing skips batch and system jobs, and jobs that are being deployed or have unhealthy instances. It also skips
 tasks that use volumes or devices, or whose migrate order is stop-first.

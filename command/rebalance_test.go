@@ -11,7 +11,7 @@ func TestRebalance(t *testing.T) {
 		p.cube(1, "rebalance", "-plan")
 		golden(t, "rebalance-plan", p.stdout.String())
 		p.cube(0, "rebalance", "-plan", "-min-gain", "50")
-		p.shows("Nothing to move: no instance would gain enough from a move (4 checked)")
+		p.shows("Nothing to move: no instance would benefit enough from moving (4 checked)")
 		p.cube(1, "rebalance", "-plan", "-json")
 		p.shows(`"Why": "binpack +33"`)
 

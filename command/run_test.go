@@ -821,7 +821,7 @@ func TestRunWaitsForReschedule(t *testing.T) {
 			if took := since(begun); took < 41*time.Second || took > within {
 				t.Errorf("it took %s", took)
 			}
-			p.shows(message + "; rescheduled at 00:00:41 UTC (attempt 1 of 2)")
+			p.shows(message + "; rescheduling at 00:00:41 UTC (attempt 1 of 2)")
 		})
 	}
 }

@@ -8,7 +8,7 @@ import (
 func newServerLeave(m *Meta) *command {
 	return &command{
 		meta: m, name: "server leave",
-		synopsis: "Make a server leave the cluster",
+		synopsis: "Gracefully remove a server from the cluster",
 		description: `
 Removes the server at -address from the cluster and shuts it down. If it is the leader, it transfers leadership first.
 When the server is started again, it rejoins the cluster.`,

@@ -33,10 +33,10 @@ current state of the cluster.
     scale <name>=<count>   the task is scaled to <count> instances
     run <file>             a task file is submitted; - is standard input
 
-The first line says whether everything would fit. Below it are the affected jobs, the reasons why instances would not
-fit, and the nodes that change most. Instances that are already waiting for capacity are ignored. Lower-priority
-instances can be preempted, as in the real cluster. The result is the final state: rolling updates may need more
-capacity while they are in progress.
+The first line shows whether everything would fit. It is followed by the affected jobs, the reasons why instances
+would not fit, and the nodes that change most. Instances that are already waiting for capacity are ignored.
+Lower-priority instances can be preempted, as in the real cluster. The result is the final state: rolling updates may
+need more capacity while they are in progress.
 
 Exit codes: 0 if everything would fit, 1 if not, 255 on error.`,
 		example: `
@@ -143,7 +143,7 @@ func printSimulation(s *session, all bool, sim *api.Simulation) {
 		s.print(fmt.Sprintf("\nAlready waiting for capacity: %s\n", countOf(sim.Waiting, "instance")))
 	}
 	if sim.Unlooked > 0 {
-		s.print(fmt.Sprintf("\nNot simulated: %s waiting for capacity, which may use some of the free capacity\n",
+		s.print(fmt.Sprintf("\nNot simulated: %s waiting for capacity, which may take up some of the free resources\n",
 			countOf(sim.Unlooked, "job")))
 	}
 	s.section("Nodes")

@@ -439,10 +439,10 @@ func TestUnknownAndAmbiguousNames(t *testing.T) {
 		"stop shop/pay":                     `cannot stop a single task`,
 		"logs nope":                         `Error: no job is named "nope"`,
 		"logs web -instance 9":              `job "web" has no instance 9`,
-		"logs web -tail -2":                 `-tail must be a number of lines`,
+		"logs web -tail -2":                 `-tail must be a non-negative integer`,
 		"node status nope":                  `Error: no node matches the ID prefix "nope"`,
 		"node status 6e3":                   "3 nodes have IDs that begin with",
-		"node eligibility n1":               `use either -enable or -disable`,
+		"node eligibility n1":               `specify either -enable or -disable`,
 		"node drain nope":                   `Error: no node matches the ID prefix "nope"`,
 		"node drain n1 -deadline -5m":       `-deadline must be positive, got -5m0s`,
 		"node drain n1 -deadline 0":         `To stop all instances immediately, use -force`,
@@ -456,7 +456,7 @@ func TestUnknownAndAmbiguousNames(t *testing.T) {
 		"operator raft remove-peer":         `missing argument: this command requires <server>`,
 		"operator raft remove-peer nope":    `no Raft peer matches "nope"`,
 		"operator raft remove-peer 8c1d":    "matches 2 servers",
-		"operator raft recover -data-dir=x": "this cannot be undone. To confirm it without a terminal, use -yes",
+		"operator raft recover -data-dir=x": "this cannot be undone. Use -yes to confirm in non-interactive mode",
 	} {
 		bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
 			p.meta.Recover = func(string) (string, error) { t.Error("recovered unasked"); return "", nil }
@@ -494,7 +494,7 @@ func TestNodeDrain(t *testing.T) {
 		p.cube(0, "node", "drain", "-detach", "-force", "n1")
 		p.shows("Node n1 (6e310000): draining, 0s left, by ")
 		p.cube(0, "node", "drain", "-cancel", "n1", "-keep-ineligible")
-		p.shows("Cancelled the drain of node n1 (6e310000). The node is ineligible")
+		p.shows("Cancelled the drain on node n1 (6e310000). The node is ineligible")
 	})
 }
 

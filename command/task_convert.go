@@ -37,11 +37,11 @@ func newTaskConvert(m *Meta) *command {
 		},
 		synopsis: "Convert a Compose file or a Nomad job",
 		description: `
-Converts a Compose file or a Nomad job to a task file. Prints it to standard output, or writes it to a file with -o.
-Settings that could not be converted are listed on standard error, with suggested alternatives. Comments in the task
-file mark the settings that you need to review. Use - to read from standard input.
+Converts a Compose file or a Nomad job to a task file. The result is written to standard output, or to the file
+specified by -o. Settings that could not be converted are listed on standard error, with suggested alternatives.
+Comments in the task file mark the settings that you need to review. Use - to read from standard input.
 
-Files ending in .yml or .yaml are read as Compose files, those ending in .hcl or .nomad as Nomad jobs. To override
+Files ending in .yml or .yaml are read as Compose files, and files ending in .hcl or .nomad as Nomad jobs. To override
 this, use -from.
 
 Exit codes: 0 if a task file was created, even if some settings were not converted, and 1 otherwise.`,
@@ -51,11 +51,11 @@ $ cube task convert -core-mhz 3200 web.nomad.hcl > web.hcl`,
 		flags: func(f *flag.FlagSet) {
 			f.StringVar(&o.out, "o", "",
 				"Write the result to this `file`. Fails if the file exists, unless -force is set.")
-			f.BoolVar(&o.force, "force", false, "Overwrite the file given with -o.")
+			f.BoolVar(&o.force, "force", false, "Overwrite the file specified by -o.")
 			f.StringVar(&o.from, "from", "",
 				"Format of the file: `compose or nomad`. Default: detected from the file extension.")
 			f.StringVar(&o.name, "name", "",
-				"`Name` of the job, if the Compose file has none. Default: the name of its directory.")
+				"`Name` of the job, if the Compose file does not set one. Default: the directory name.")
 			f.IntVar(&o.coreMHz, "core-mhz", convert.DefaultCoreMHz,
 				"Clock speed of one core in `MHz`, used to convert Nomad's CPU values.")
 			f.BoolVar(&o.json, "json", false, "Print the task file and the findings as JSON.")
@@ -160,7 +160,7 @@ func (o *converter) write(source string, contents []byte) error {
 		return plainPathError(err)
 	}
 	if in, err := os.Stat(source); err == nil && os.SameFile(in, out) {
-		return errors.New("the output file must not be the input file")
+		return errors.New("the output file must be different from the input file")
 	}
 	return replaceFile(o.out, contents)
 }

@@ -32,8 +32,8 @@ CUBE_META_<key>.
 Waits for the job to finish, with no timeout by default. If you press Ctrl-C, the command detaches and the job keeps
 running.
 
-Use -id to make the request idempotent. If a job was already dispatched with that ID, the command waits for it instead
-of starting another one. If the payload or the metadata is different, the request is rejected.
+Use -id to make the request idempotent. If a job was already dispatched with that ID, the command waits for that job
+instead of starting a new one. If the payload or the metadata is different, the request is rejected.
 
 Exit codes: 0 if the job completed, 1 if it was not started, 2 if it failed, was stopped or did not finish in time.`,
 		example: `
@@ -45,8 +45,8 @@ $ cube task dispatch -detach -id nightly-7 backup`,
 			f.StringVar(&o.payload, "payload", "",
 				"`File` containing the payload, up to 16 KiB. Use - for standard input.")
 			f.StringVar(&o.id, "id", "", "Unique request `ID`, which prevents the job from being dispatched twice.")
-			f.BoolVar(&o.follow.detach, "detach", false, "Do not wait. Print the name of the job and return.")
-			f.BoolVar(&o.follow.json, "json", false, "Do not wait. Print the API's response as JSON.")
+			f.BoolVar(&o.follow.detach, "detach", false, "Print the job name and return immediately.")
+			f.BoolVar(&o.follow.json, "json", false, "Print the API response as JSON and return immediately.")
 			f.BoolVar(&o.follow.verbose, "verbose", false, "Show full IDs and exact times.")
 			o.follow.timeout.Duration = math.MaxInt64 // the job may take days
 			f.Var(&o.follow.timeout, "timeout",

@@ -40,16 +40,16 @@ func newTaskExec(m *Meta) *command {
 		errorCode: exitExec, readsInput: true,
 		synopsis: "Run a command in a running instance",
 		description: `
-Runs a command in a running instance, with the instance's environment, directory and user. Use -- to separate the
-command from Cube's options. The command is executed directly, not through a shell.
+Runs a command in a running instance, with the instance's environment, working directory and user. Use -- to separate
+the command from Cube's options. The command is executed directly, not through a shell.
 
-Without -instance, the command runs in the first running instance. If the job has several tasks, use job/task.
+Without -instance, the command runs in the first running instance. If the job has multiple tasks, use job/task.
 
 Use -it for an interactive shell. Without -t, signals are forwarded to the command. Press Ctrl-C three times to
 terminate it.
 
-Exits with the command's exit code. If Cube prints an error message, 125 means that Cube failed, 126 that the command
-could not be started, and 127 that it was not found. The command is terminated if the instance stops or the connection
+Exits with the command's exit code. If Cube itself reports an error, the exit code is 126 if the command could not be
+started, 127 if it was not found, and 125 otherwise. The command is terminated if the instance stops or the connection
 is lost. Cube has no access control yet: anyone who can connect to the agent can run commands.`,
 		example: `
 $ cube task exec -it web -- sh
@@ -108,7 +108,7 @@ func (s *session) instanceFor(ctx context.Context, cluster api.Cluster, name str
 		for _, t := range status.Job.Tasks {
 			names = append(names, job+"/"+t.Name)
 		}
-		return nil, api.Errorf(api.CodeAmbiguous, "the job has several tasks. Choose one of: %s",
+		return nil, api.Errorf(api.CodeAmbiguous, "the job has multiple tasks. Choose one of: %s",
 			strings.Join(names, ", "))
 	}
 	running := slices.DeleteFunc(slices.Clone(status.Allocations), func(a *api.Allocation) bool {
@@ -116,7 +116,7 @@ func (s *session) instanceFor(ctx context.Context, cluster api.Cluster, name str
 	})
 	if instance < 0 {
 		if len(running) == 0 {
-			return nil, api.Errorf(api.CodeConflict, "no instance is running. To see why, run 'cube task status %s'",
+			return nil, api.Errorf(api.CodeConflict, "no instances are running. To see why, run 'cube task status %s'",
 				name)
 		}
 		slices.SortStableFunc(running, func(a, b *api.Allocation) int { return a.Slot - b.Slot })

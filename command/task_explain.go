@@ -27,7 +27,7 @@ Shows which nodes could run another instance of each task now, with their scores
 If no node fits, shows what would have to change for the closest match. Also shows why each existing instance was
 placed. If there are many nodes, they are grouped by reason. To check one node in detail, use -node.
 
-Scores are calculated for the current state of the cluster, not for the time when an instance was placed.`,
+Scores reflect the current state of the cluster, not its state at placement time.`,
 		example: `
 $ cube task explain web
 $ cube task explain -node n2 web`,

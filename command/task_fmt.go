@@ -25,9 +25,9 @@ $ cube task fmt web.hcl
 $ cube task fmt -check .`,
 		flags: func(f *flag.FlagSet) {
 			f.BoolVar(&o.check, "check", false,
-				"Do not change anything. List the files that are not formatted, and exit with 1 if there are any.")
+				"List unformatted files without modifying them. Exit with code 1 if any are found.")
 			f.BoolVar(&o.write, "write", true,
-				"Write the result to the files. With -write=false, print it to standard output.")
+				"Format files in place. If false, print the result to standard output.")
 		},
 		run: func(_ context.Context, s *session, args []string) error {
 			o.session = s

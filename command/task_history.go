@@ -18,7 +18,7 @@ func newTaskHistory(m *Meta) *command {
 	var version string
 	return &command{
 		meta: m, name: "task history", args: "<name>", min: 1, max: 1, predict: predictJobs,
-		synopsis: "Show the versions of a job",
+		synopsis: "Show a job's version history",
 		description: `
 Lists the versions of a job, newest first, with their tags, when and by whom they were submitted, and where they came
 from. Cube keeps the last 10 versions, all versions that are still running, and all tagged versions.
@@ -31,7 +31,7 @@ $ cube task history -version stable web`,
 		flags: func(f *flag.FlagSet) {
 			read.declare(f)
 			f.BoolVar(&diff, "diff", false, "Show what each version changed.")
-			f.StringVar(&version, "version", "", "Show only this `version`: a number, a tag, previous or current.")
+			f.StringVar(&version, "version", "", "Show only this `version`: a number, a tag, 'previous' or 'current'.")
 		},
 		run: readAndShow(&read, "reading the history of %q",
 			func(ctx context.Context, s *session, c api.Cluster, args []string) ([]*api.Revision, error) {

@@ -14,7 +14,7 @@ func newTaskInspect(m *Meta) *command {
 	var version string
 	return &command{
 		meta: m, name: "task inspect", args: "<name>", min: 1, max: 1, predict: predictJobs,
-		synopsis: "Print the task file of a job",
+		synopsis: "Print a job's task file",
 		description: `
 Prints a job's task file exactly as it was submitted. Any variables that were set and any later scaling are reported
 on standard error. Sensitive values are never shown.
@@ -26,7 +26,7 @@ $ cube task inspect -version 2 web`,
 		flags: func(f *flag.FlagSet) {
 			read.declare(f)
 			f.StringVar(&version, "version", "",
-				"Print this `version` instead of the current one: a number, a tag or previous.")
+				"Print this `version` instead of the current one: a number, a tag or 'previous'.")
 		},
 		run: readAndShow(&read, "inspecting %q",
 			func(ctx context.Context, s *session, c api.Cluster, args []string) (*api.Job, error) {

@@ -13,13 +13,13 @@ func newTaskLogs(m *Meta) *command {
 		meta: m, name: "task logs", args: "<name>", min: 1, max: 1, predict: predictJobs,
 		synopsis: "Show a task's logs",
 		description: `
-Shows the logs of all instances of a job, or of one of its tasks (job/task). Each line starts with the name of its
-instance, and the lines are sorted by time. The logs include the last 256 KiB from before each restart. With -since,
-they also include instances that have been replaced. For a periodic or parameterized job, shows the latest run.
+Shows logs from all instances of a job or a single task (job/task). Each line is prefixed with the instance name, and
+the lines are sorted by time. The logs include the last 256 KiB from before each restart. With -since, they also
+include instances that have been replaced. For a periodic or parameterized job, shows the latest run.
 
-With -f, the command follows the logs until the job ends. It also shows new instances, and it reconnects if a server
-or an agent fails. If the logs of an instance cannot be read, the command prints an error and continues with the other
-instances. In that case it exits with 1, unless -f is set.`,
+With -f, the command follows the logs until the job ends. It picks up new instances and reconnects if a server or an
+agent fails. If an instance's logs cannot be read, the command prints an error and continues with the other instances.
+In that case it exits with 1, unless -f is set.`,
 		example: `
 $ cube task logs web -f -tail 20
 $ cube task logs web -since 10m -stderr
@@ -53,7 +53,7 @@ $ cube task logs web -part proxy`,
 				if errors.As(err, &code) {
 					return code
 				}
-				return failed(err, "reading the logs of %q", args[0])
+				return failed(err, "reading logs for %q", args[0])
 			}
 			return nil
 		},

@@ -22,13 +22,13 @@ To restart one task, use job/task. To restart individual instances, use -instanc
 a deployment, so you can pause it with 'cube deployment pause'. You cannot restart a job that is stopped or being
 deployed. Completed instances of a batch job are not restarted.
 
-Waits for the result like 'cube task run', with the same exit codes.`,
+Like 'cube task run', this command waits for the result and uses the same exit codes.`,
 		example: `
 $ cube task restart web
 $ cube task restart -instance 0 -instance 2 shop/cart`,
 		flags: func(f *flag.FlagSet) {
 			f.Var(&instances, "instance", "Restart only the instance with this `number`. Can be repeated.")
-			f.BoolVar(&o.json, "json", false, "Do not wait. Print the API's response as JSON.")
+			f.BoolVar(&o.json, "json", false, "Print the API response as JSON and return immediately.")
 			o.declareFollow(f)
 		},
 		run: func(ctx context.Context, s *session, args []string) error {

@@ -12,12 +12,11 @@ func newTaskRevert(m *Meta) *command {
 		meta: m, name: "task revert", args: "<name> [version]", min: 1, max: 2, predict: predictJobs,
 		synopsis: "Revert a job to an earlier version",
 		description: `
-Reverts a job to an earlier version, by submitting that version again as a new one. By default, this is the latest
-stable version that differs from the current one. A version is stable if its deployment succeeded. To choose another
-version, give its number, its tag or previous. 'cube task history' lists all versions. If the job is stopped, it starts
-again.
+Reverts a job to an earlier version by resubmitting it as a new version. By default, this is the latest stable version
+that differs from the current one. A version is stable if its deployment succeeded. To choose another version, specify
+a version number, a tag or 'previous'. 'cube task history' lists all versions. Reverting a stopped job also starts it.
 
-Waits for the result like 'cube task run', with the same exit codes.`,
+Like 'cube task run', this command waits for the result and uses the same exit codes.`,
 		example: `
 $ cube task revert web
 $ cube task revert web 3`,

@@ -12,13 +12,13 @@ func newTaskScale(m *Meta) *command {
 	var o runFlags
 	return &command{
 		meta: m, name: "task scale", args: "<name> <count>", min: 2, max: 2, predict: predictJobs,
-		synopsis: "Change the number of instances of a task",
+		synopsis: "Change a task's instance count",
 		description: `
-Changes the number of instances of a task. The remaining instances are not restarted. If the job has several tasks,
-use job/task. Scaling does not create a new version. The next time you run the task file, the count is reset to the
-value in the file.
+Changes a task's instance count. The remaining instances are not restarted. If the job has multiple tasks, use
+job/task. Scaling does not create a new version. The next time you run the task file, the count is reset to the value
+in the file.
 
-Waits for the result like 'cube task run', with the same exit codes.`,
+Like 'cube task run', this command waits for the result and uses the same exit codes.`,
 		example: `
 $ cube task scale web 5
 $ cube task scale shop/cart 3`,

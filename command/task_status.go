@@ -16,9 +16,9 @@ func newTaskStatus(m *Meta) *command {
 		meta: m, name: "task status", args: "[name]", max: 1, predict: predictJobs,
 		synopsis: "List jobs, or show one job and its instances",
 		description: `
-Lists all jobs. With the name of a job, or job/task for one of its tasks, shows its instances, why some are not
-running, recent events, and the last log lines of failing instances. Each instance is followed by the one it
-replaced. With -verbose, all earlier instances are listed.
+Lists all jobs. Given a job name (or job/task), shows the job's instances, the reasons any are not running, recent
+events, and the last log lines of failing instances. Each instance is followed by the one it replaced. With -verbose,
+all earlier instances are listed.
 
 If the cluster has no leader, the command shows the last known state and a warning.`,
 		example: `
@@ -26,7 +26,7 @@ $ cube task status
 $ cube task status web`,
 		flags: func(f *flag.FlagSet) {
 			read.declare(f)
-			f.BoolVar(&all, "all", false, "Also list the earlier runs of periodic and parameterized jobs.")
+			f.BoolVar(&all, "all", false, "Also list previous runs of periodic and parameterized jobs.")
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
 			if err := read.check(); err != nil {

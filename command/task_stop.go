@@ -18,7 +18,7 @@ type stopFlags struct {
 }
 
 func (o *stopFlags) declare(f *flag.FlagSet) {
-	f.BoolVar(&o.detach, "detach", false, "Do not wait. Print the ID of the evaluation and return.")
+	f.BoolVar(&o.detach, "detach", false, "Print the evaluation ID and return immediately.")
 	f.BoolVar(&o.verbose, "verbose", false, "Show full IDs and exact times.")
 	f.BoolVar(&o.noDelay, "no-shutdown-delay", false,
 		"Skip the task's shutdown_delay, even for instances that are already shutting down.")
@@ -50,8 +50,8 @@ some instances did not stop in time.`,
 			name, task := splitName(args[0])
 			if task != "" && task != name {
 				return failed(api.Errorf(api.CodeInvalid,
-					"cannot stop a single task. Stop the whole job with 'cube task stop %s', "+
-						"or remove the task from the task file and run it", name), "stopping %q", args[0])
+					"cannot stop a single task. Stop the whole job with 'cube task stop %s', or remove the task from "+
+						"the task file and resubmit the file", name), "stopping %q", args[0])
 			}
 			cluster, err := s.cluster()
 			if err != nil {

@@ -13,11 +13,11 @@ func newTaskTag(m *Meta) *command {
 	var remove bool
 	return &command{
 		meta: m, name: "task tag", args: "<name> <version> <tag>", min: 2, max: 3, predict: predictJobs,
-		synopsis: "Tag a version of a job",
+		synopsis: "Tag a job version",
 		description: `
-Tags a version of a job, for example as stable. Tagged versions are kept, and you can use the tag with 'cube task
-revert'. The version is a number, another tag, previous or current. If another version already has the tag, the tag
-moves. A job can have up to 10 tags.
+Tags a job version, for example as stable. Tagged versions are kept, and you can use the tag with 'cube task revert'.
+The version can be a number, an existing tag, 'previous' or 'current'. If the tag is already in use, it is moved to
+this version. A job can have up to 10 tags.
 
 To remove a tag, run: cube task tag -delete <name> <tag>`,
 		example: `

@@ -17,8 +17,8 @@ func newTaskTimeline(m *Meta) *command {
 		synopsis: "Show what happened to a job, and why",
 		description: `
 Shows the history of a job, newest last: new versions and who submitted them, where and why instances were placed,
-restarts, failures, lost nodes and stops. Repeated events are combined into one line with the time of the latest one.
-For a periodic or parameterized job, shows its runs. With job/task, shows only the instances of that task.
+restarts, failures, lost nodes and stops. Repeated events are combined into one line that shows when they last
+occurred. For a periodic or parameterized job, shows its runs. With job/task, shows only the instances of that task.
 
 The servers store the last 100 entries for each job.`,
 		example: `
@@ -33,7 +33,7 @@ $ cube task timeline -n 10 shop/web`,
 				return err
 			}
 			if last < -1 || last == 0 {
-				return errors.New("-n must be a number of lines, or -1 for all")
+				return errors.New("-n must be a non-negative integer, or -1 for all")
 			}
 			cluster, err := s.cluster()
 			if err != nil {

@@ -15,7 +15,7 @@ func newTaskValidate(m *Meta) *command {
 	return &command{
 		meta: m, name: "task validate", args: "<file>", min: 1, max: 1, predict: predictTaskFiles, offline: true,
 		readsInput: true,
-		synopsis:   "Check a task file",
+		synopsis:   "Validate a task file",
 		description: `
 Validates a task file locally, without connecting to the cluster. Use - to read from standard input. With -json or -t,
 prints the jobs in the file with defaults filled in.`,

@@ -126,7 +126,7 @@ func topOnce(ctx context.Context, s *session, cluster api.Cluster, o *topOptions
 		}
 	default:
 		if d.Instances, _, err = instancesIn(ctx, cluster, scope, 0); err != nil {
-			return failed(err, "reading the instances of %q", scope.job+scope.name)
+			return failed(err, "listing instances for %q", scope.job+scope.name)
 		}
 		q = scope.usage()
 	}

@@ -8,7 +8,7 @@ import (
 func newVersion(m *Meta) *command {
 	return &command{
 		meta: m, name: "version", offline: true,
-		synopsis: "Print the version of Cube",
+		synopsis: "Print the Cube version",
 		description: `
 Prints the version of this binary. To see the versions of all agents, run 'cube server members'.`,
 		example: "$ cube version",

@@ -19,7 +19,7 @@ func newVolumeCreate(m *Meta) *command {
 Creates a volume: an empty directory on a node that tasks can mount by name. It exists until you run 'cube volume
 delete'. Tasks that use the volume only run on this node.
 
-If a volume with this name was deleted on the node without -data, the new volume contains its data.`,
+If a volume with the same name was previously deleted from the node without -data, its data is reused.`,
 		example: `
 $ cube volume create -node n1 db-data
 $ cube volume create -node n1 -access single-writer queue`,
@@ -53,7 +53,7 @@ $ cube volume create -node n1 -access single-writer queue`,
 			}
 			with := "empty"
 			if v.Kept {
-				with = "with the data of an earlier volume"
+				with = "with data from a previous volume"
 			}
 			s.print(printable(fmt.Sprintf("Created volume %s on node %s, %s: %s", v.Name, v.NodeName, with, v.Path)) +
 				"\n")

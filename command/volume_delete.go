@@ -17,14 +17,14 @@ func newVolumeDelete(m *Meta) *command {
 		description: `
 Deletes a volume that was created with 'cube volume create'. The volume must not be in use.
 
-The data stays on the node, and is reused if you create another volume with the same name. To also delete the data,
-use -data.`,
+The data stays on the node and is reused if you create another volume with the same name. To also delete the data, use
+-data.`,
 		example: `
 $ cube volume delete db-data
 $ cube volume delete -data -yes -node n1 queue`,
 		flags: func(f *flag.FlagSet) {
 			f.StringVar(&node, "node", "",
-				"`Node` that the volume is on. Required if several nodes have a volume with this name.")
+				"`Node` that the volume is on. Required if multiple nodes have a volume with this name.")
 			f.BoolVar(&data, "data", false, "Also delete the data in the volume. This cannot be undone.")
 			f.BoolVar(&yes, "yes", false, "Skip the confirmation prompt for -data.")
 		},

@@ -10,9 +10,9 @@ func newVolumeList(m *Meta) *command {
 	var read readFlags
 	return &command{
 		meta: m, name: "volume list", max: 0,
-		synopsis: "List the volumes of all nodes",
+		synopsis: "List volumes on all nodes",
 		description: `
-Lists the volumes of all nodes. Volumes with the same name on different nodes do not share data.`,
+Lists volumes on all nodes. Volumes with the same name on different nodes do not share data.`,
 		example: "$ cube volume list",
 		flags:   read.declare,
 		run: readAndShow(&read, "listing volumes", func(ctx context.Context, s *session, c api.Cluster,

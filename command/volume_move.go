@@ -25,10 +25,11 @@ type volumeMoveFlags struct {
 }
 
 func (o *volumeMoveFlags) declare(f *flag.FlagSet) {
-	f.StringVar(&o.To, "to", "", "`Node` to move the volume to, given by name or ID prefix.")
-	f.StringVar(&o.From, "from", "", "`Node` that has the data, if several nodes have a volume with this name.")
+	f.StringVar(&o.To, "to", "", "`Node` to move the volume to (name or ID prefix).")
+	f.StringVar(&o.From, "from", "",
+		"`Node` to move the volume from. Required if multiple nodes have a volume with this name.")
 	f.BoolVar(&o.cancel, "cancel", false, "Cancel the move. The volume stays on the old node.")
-	f.BoolVar(&o.detach, "detach", false, "Do not wait until the data has been copied.")
+	f.BoolVar(&o.detach, "detach", false, "Do not wait for the data to be copied.")
 	o.read.declareData(f)
 }
 
@@ -48,13 +49,15 @@ func newVolumeMove(m *Meta) *command {
 		meta: m, name: "volume move", args: "<name>...", min: 1, max: api.MaxTaskVolumes, predict: predictVolumes,
 		synopsis: "Move a volume and its data to another node",
 		description: `
-Moves a volume to another node. Cube stops the instances that use the volume, copies the data with its owners and
-permissions, and starts the instances on the new node. If an instance writes to several volumes, name all of them.
+Moves a volume to another node. Cube stops the instances that use the volume, copies the data (preserving ownership
+and permissions), and starts the instances on the new node. If an instance writes to multiple volumes, you must
+specify all of them.
 
 The original is only deleted once the copy is complete. If the move fails, the volume stays on the old node, and the
 exit code is 2.
 
-Waits until the data has been copied. Ctrl-C ends the waiting, not the move. To cancel the move, use -cancel.`,
+Waits until the data has been copied. If you press Ctrl-C, the command detaches and the move continues. To cancel the
+move, use -cancel.`,
 		example: `
 $ cube volume move -to n2 db-data
 $ cube volume move -cancel db-data`,
@@ -105,7 +108,7 @@ func moveVolumes(ctx context.Context, s *session, cluster api.Cluster, o *volume
 	var result error
 	for i := 0; i < len(moves) && !o.cancel && !o.detach; i++ {
 		if err := followVolumeMove(ctx, m, cluster, moves[i]); err != nil {
-			return failed(err, "reading the move of volume %q", names[i])
+			return failed(err, "reading move status for volume %q", names[i])
 		}
 		printMoveResult(ctx, m, cluster, moves[i])
 		if moves[i].Failure != "" {
@@ -202,13 +205,15 @@ func printMoveResult(ctx context.Context, m *monitor, cluster api.Cluster, move 
 	case move.Failure != "":
 		log(true, "Failed to move volume %s: %s. The data is still on %s", name, move.Failure, move.FromName)
 		if n, _, err := cluster.Node(ctx, move.From, api.Query{}); err == nil && n.Ineligible {
-			log(false, "Its instances stay stopped until you move the volume again, or make %s eligible", move.FromName)
+			log(false, "Instances that use the volume remain stopped until you retry the move or "+
+				"make %s eligible", move.FromName)
 		}
 	default:
-		log(true, "Moved volume %s to %s (%s). Instances that write to it now start there", name, move.ToName,
+		log(true, "Moved volume %s to %s (%s). Instances that write to the volume will now start "+
+			"on that node", name, move.ToName,
 			wording.Size(move.Total))
 		if move.Volume.Made == nil {
-			log(false, "The old files are still in %s on %s. Remove the volume from the configuration of that node",
+			log(false, "The old files are still in %s on %s. Remove the volume from that node's configuration",
 				move.Volume.Path, move.FromName)
 		}
 	}
@@ -218,7 +223,7 @@ func printMoveResult(ctx context.Context, m *monitor, cluster api.Cluster, move 
 func volumeMoveText(m *api.VolumeMove) string {
 	switch {
 	case m.Stage == api.MoveStopping:
-		return "waiting until no instance uses the volume"
+		return "waiting for instances to stop using the volume"
 	case m.Stage == api.MoveSwitched:
 		return "copied, waiting for " + m.FromName + " to delete the original"
 	case m.Stage == api.MoveReverting:

@@ -44,7 +44,7 @@ func TestVolumeErrors(t *testing.T) {
 	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
 		populated(c)
 		for want, args := range map[string][]string{
-			`volume name "../data" must consist of lower-case letters`: {"create", "-node", "n1", "../data"},
+			`volume name "../data" must contain only lowercase letters`: {"create", "-node", "n1", "../data"},
 			`invalid access "rw": must be one of single-writer, multi-writer`: {"create", "-node", "n1", "-access",
 				"rw", "data"},
 			`volume "data" not found`:   {"status", "data"},

@@ -14,16 +14,16 @@ func newVolumeRelease(m *Meta) *command {
 	var yes bool
 	return &command{
 		meta: m, name: "volume release", args: "<name>", min: 1, max: 1, predict: predictVolumes,
-		synopsis: "Let instances start without their data",
+		synopsis: "Allow instances to start without their data",
 		description: `
-An instance that has written to a volume only runs on the node with that data. If the node or its disk is gone for
-good, release the volume. The instance then starts on any node that has a volume with this name, with whatever data it
-finds there. So create the new volume and restore your backup into it first.
+An instance that has written to a volume can only run on the node that stores the data. If the node or its disk is
+permanently lost, release the volume. The instance then starts on any node that has a volume with this name,
+regardless of its contents, so create the new volume and restore your backup first.
 
-No data is deleted. If the node still works, use 'cube volume move' instead.`,
+No data is deleted. If the node is still available, use 'cube volume move' instead.`,
 		example: "$ cube volume release -node n1 db-data",
 		flags: func(f *flag.FlagSet) {
-			f.StringVar(&on.Node, "node", "", "`Node` that had the data, given by name or ID.")
+			f.StringVar(&on.Node, "node", "", "`Node` where the data was stored (name or ID).")
 			f.BoolVar(&yes, "yes", false, "Do not ask for confirmation.")
 			read.declareData(f)
 		},
@@ -35,7 +35,7 @@ No data is deleted. If the node still works, use 'cube volume move' instead.`,
 			if err != nil {
 				return err
 			}
-			question := fmt.Sprintf("Let the instances of volume %q start without their data?", args[0])
+			question := fmt.Sprintf("Allow instances that use volume %q to start without their data?", args[0])
 			if err := s.confirm(yes, question); err != nil {
 				return failed(err, "releasing volume %q", args[0])
 			}
@@ -56,5 +56,5 @@ No data is deleted. If the node still works, use 'cube volume move' instead.`,
 
 // released says what follows from deleting the bindings to a volume.
 func released(v *api.VolumeView) string {
-	return boundTo(v) + " can now start on any node that has a volume " + v.Name
+	return boundTo(v) + " can now start on any node that has a volume named " + v.Name
 }

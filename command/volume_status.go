@@ -14,7 +14,7 @@ func newVolumeStatus(m *Meta) *command {
 		meta: m, name: "volume status", args: "<name>", min: 1, max: 1, predict: predictVolumes,
 		synopsis: "Show a volume and the instances that use it",
 		description: `
-Shows a volume and the instances that use it. If several nodes have a volume with this name, shows all of them.`,
+Shows a volume and the instances that use it. If multiple nodes have a volume with this name, shows all of them.`,
 		example: "$ cube volume status db-data",
 		flags:   read.declare,
 		run: readAndShow(&read, "reading volume %q", func(ctx context.Context, s *session, c api.Cluster,

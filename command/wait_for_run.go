@@ -366,12 +366,12 @@ func (c *runCondition) lines() []instanceLine {
 func (c *runCondition) line(a *api.Allocation) instanceLine {
 	line := lineOf(a)
 	if a.JobVersion < c.version {
-		line.note = fmt.Sprintf("still version %d", a.JobVersion)
+		line.note = fmt.Sprintf("still on version %d", a.JobVersion)
 		return line
 	}
 	line.note = cmp.Or(line.note, healthNote(c.status.Job.Task(a.Task), a))
 	if retry := c.retry(a.Task); retry != nil && a.Phase == api.PhaseFailed && retry.Instance == a.Name {
-		line.note += "; rescheduled at " + retry.At.Format(time.TimeOnly+" MST")
+		line.note += "; rescheduling at " + retry.At.Format(time.TimeOnly+" MST")
 		if retry.Attempts > 0 {
 			line.note += fmt.Sprintf(" (attempt %d of %d)", retry.Attempt, retry.Attempts)
 		}

@@ -183,7 +183,7 @@ func TestEvents(t *testing.T) {
 		web[0] is unhealthy: check up: 503
 	`+strings.Repeat("web[1] restarted: exit code 1\nweb[1] is healthy\n", 7)+`
 		web[1] failed: exit code 1; restart limit reached (7 in 5m)
-		evaluation created: an instance ended
+		evaluation created: an instance exited
 		web[1] failed and its restart policy is used up
 		scaled web from 3 to 2 by bob
 		evaluation created: count changed by bob
@@ -196,7 +196,7 @@ func TestEvents(t *testing.T) {
 		web[0] placed on host-n2: node host-n1 is down
 		evaluation complete
 		replacement of web[0] requested by ada@host
-		evaluation created: replacement of an instance requested by ada@host
+		evaluation created: instance replacement requested by ada@host
 		node host-n2 is no longer eligible by bob
 		job stopped by bob
 		deployment of version 1 cancelled by bob: the job was stopped

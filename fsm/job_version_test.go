@@ -103,8 +103,9 @@ func TestTagErrors(t *testing.T) {
 		c.ok(&TagVersion{Name: "web", Version: "1", Tag: fmt.Sprintf("t%d", i)})
 	}
 	c.refusedSaying(api.CodeConflict, "has 10 tags", &TagVersion{Name: "web", Version: "1", Tag: "more"})
-	for tag, words := range map[string]string{"": "must not be empty", "12": "must not be a number",
-		"current": "is a reserved word", "previous": "is a reserved word", "No": "must consist of lower-case letters"} {
+	for tag, words := range map[string]string{"": "must not be empty", "12": "must not be numeric",
+		"current": "is a reserved word", "previous": "is a reserved word",
+		"No": "must contain only lowercase letters"} {
 		c.refusedSaying(api.CodeInvalid, words, &TagVersion{Name: "web", Version: "1", Tag: tag})
 	}
 	c.refusedSaying(api.CodeNotFound, `job "nobody" not found`, &TagVersion{Name: "nobody", Version: "1", Tag: "x"})

@@ -106,7 +106,7 @@ func TestRestartErrors(t *testing.T) {
 	c.refusedSaying(api.CodeNotFound, `job "nobody" not found`, ask("nobody", ""))
 	c.register(testJob("web", api.JobService, 3))
 	c.refusedSaying(api.CodeNotFound, `job "web" has no task "db". Available: web`, ask("web", "db"))
-	c.refusedSaying(api.CodeNotFound, "instance web[3] not found: the last one is web[2]", ask("web", "", 1, 3))
+	c.refusedSaying(api.CodeNotFound, "instance web[3] not found: the last instance is web[2]", ask("web", "", 1, 3))
 	c.refusedSaying(api.CodeNotFound, "instance web[-1] not found", ask("web", "web", -1))
 	stale := uint64(1)
 	c.refusedSaying(api.CodeConflict, "has changed", &RestartJob{Name: "web",
@@ -115,7 +115,7 @@ func TestRestartErrors(t *testing.T) {
 	two.Tasks = append(two.Tasks, api.DefaultTask("side"))
 	two.Tasks[1].Count = 0
 	c.register(two)
-	c.refusedSaying(api.CodeInvalid, `job "two" has 2 tasks: choose one, such as two/two`, ask("two", "", 0))
+	c.refusedSaying(api.CodeInvalid, `job "two" has 2 tasks: specify a task, such as two/two`, ask("two", "", 0))
 	c.refusedSaying(api.CodeConflict, `job "two" has no instances to restart`, ask("two", ""))
 	c.ok(&StopJob{Name: "web"})
 	c.refusedSaying(api.CodeConflict, `job "web" is stopped: start it with 'cube task run' instead`, ask("web", ""))

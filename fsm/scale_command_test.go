@@ -35,7 +35,7 @@ func TestScalingKeepsVersion(t *testing.T) {
 	two := testJob("two", api.JobService, 1)
 	two.Tasks = append(two.Tasks, api.DefaultTask("side"))
 	c.register(two)
-	c.refusedSaying(api.CodeInvalid, `job "two" has 2 tasks: choose one, such as two/two`,
+	c.refusedSaying(api.CodeInvalid, `job "two" has 2 tasks: specify a task, such as two/two`,
 		&ScaleJob{Name: "two", Count: 1})
 	c.ok(&StopJob{Name: "web"})
 	c.refusedSaying(api.CodeConflict, `job "web" is stopped`, &ScaleJob{Name: "web", Count: 1})

@@ -126,7 +126,7 @@ func (b *body) duration(name string, to *time.Duration) {
 		return
 	}
 	if v.Type() != cty.String {
-		b.p.addf(rng, `%s must be a duration in quotes, such as "10s" or "1m30s"`, name)
+		b.p.addf(rng, `%s must be a quoted duration, such as "10s" or "1m30s"`, name)
 		return
 	}
 	d, err := time.ParseDuration(v.AsString())
@@ -154,7 +154,7 @@ func (b *body) stringList(name string, to *[]string, opts evalOptions) {
 		return
 	}
 	if t := v.Type(); !t.IsTupleType() && !t.IsListType() {
-		b.p.addf(rng, `%s must be a list such as ["a", "b"], not %s`, name, typeName(t))
+		b.p.addf(rng, `%s must be a list such as ["a", "b"], got %s`, name, typeName(t))
 		return
 	}
 	var list []string
@@ -194,7 +194,7 @@ func (b *body) stringMap(name string, to *map[string]string, opts evalOptions) (
 			}
 		}
 		for _, c := range inner.block.Body.Blocks {
-			b.p.addf(c.TypeRange, "%s can only contain NAME = value, not blocks", name)
+			b.p.addf(c.TypeRange, "%s can only contain NAME = value assignments, not blocks", name)
 		}
 		inner.allowAnyKey()
 	})
@@ -204,9 +204,9 @@ func (b *body) stringMap(name string, to *map[string]string, opts evalOptions) (
 			b.p.addf(b.attr(name).NameRange, "%s is defined both as a block and as an attribute; remove one of them",
 				name)
 		case v.IsMarked():
-			b.p.addf(rng, "keys in %s cannot be sensitive, only values", name)
+			b.p.addf(rng, "keys in %s cannot be sensitive; only values can", name)
 		case !t.IsObjectType() && !t.IsMapType():
-			b.p.addf(rng, `%s must be a map such as { NAME = "value" }, not %s`, name, typeName(t))
+			b.p.addf(rng, `%s must be a map such as { NAME = "value" }, got %s`, name, typeName(t))
 		default:
 			for it := v.ElementIterator(); it.Next(); {
 				k, element := it.Element()

@@ -55,7 +55,7 @@ func (p *parser) checkOperand(operator, value string) error {
 		}
 	case api.OpVersion:
 		if _, err := version.NewConstraint(value); err != nil {
-			return fmt.Errorf(`invalid version constraint %.80q: use a list such as ">= 1.2, < 2"`, value)
+			return fmt.Errorf(`invalid version constraint %.80q: use a constraint such as ">= 1.2, < 2"`, value)
 		}
 	case api.OpSemver:
 		return checkSemver(value)
@@ -75,15 +75,15 @@ func checkSemver(value string) error {
 		switch operator := part[:len(part)-len(number)]; operator {
 		case "", api.OpEqual, api.OpNotEqual, api.OpLess, api.OpLessEqual, api.OpGreater, api.OpGreaterEqual:
 		default:
-			return fmt.Errorf(`operator %s is not supported by semver: use a list such as ">= 1.2.0, < 2.0.0"`,
+			return fmt.Errorf(`operator %s is not supported by semver: use a constraint such as ">= 1.2.0, < 2.0.0"`,
 				operator)
 		}
 		if _, err := version.NewSemver(strings.TrimSpace(number)); err != nil {
-			return fmt.Errorf(`invalid semantic version %.80q: use a list such as ">= 1.2.0, < 2.0.0"`, part)
+			return fmt.Errorf(`invalid semantic version %.80q: use a constraint such as ">= 1.2.0, < 2.0.0"`, part)
 		}
 	}
 	if count == 0 {
-		return fmt.Errorf(`value must contain a version: use a list such as ">= 1.2.0, < 2.0.0"`)
+		return fmt.Errorf(`value must contain a version: use a constraint such as ">= 1.2.0, < 2.0.0"`)
 	}
 	return nil
 }

@@ -44,14 +44,14 @@ func (p *parser) readDevices(b *body, t *api.Task) {
 // integers.
 func parseShare(v cty.Value) (int, error) {
 	if v.Type() != cty.Number {
-		return 0, fmt.Errorf("must be a fraction of one device, such as 0.5, not %s", typeName(v.Type()))
+		return 0, fmt.Errorf("must be a fraction of one device, such as 0.5, got %s", typeName(v.Type()))
 	}
 	got := v.AsBigFloat().Text('g', 6)
 	share, _ := new(big.Float).Mul(v.AsBigFloat(), big.NewFloat(api.WholeDevice)).Float64()
 	n := math.Round(share)
 	switch {
 	case share > api.WholeDevice:
-		return 0, fmt.Errorf("must be at most 1, got %s; use count to request several devices", got)
+		return 0, fmt.Errorf("must be at most 1, got %s; use count to request multiple devices", got)
 	case share <= 0:
 		return 0, fmt.Errorf("must be between 0.001 and 1, got %s", got)
 	case n < 1 || math.Abs(share-n) > 1e-9: // tolerate floating-point rounding errors

@@ -6,7 +6,7 @@ import "cube/api"
 // their default values.
 func (p *parser) readDisconnect(r *body, t *api.Task, kind api.JobType) {
 	d := &t.Disconnect
-	r.positiveDuration("lost_after", &d.LostAfter, "replace instances as soon as their node is down")
+	r.positiveDuration("lost_after", &d.LostAfter, "replace instances as soon as their node goes down")
 	r.boolean("replace", &d.Replace)
 	r.text("reconcile", &d.Reconcile)
 	r.positiveDuration("stop_on_client_after", &d.StopOnClientAfter, "keep instances running")
@@ -17,7 +17,7 @@ func (p *parser) readDisconnect(r *body, t *api.Task, kind api.JobType) {
 			p.addf(a.NameRange, "%s is not allowed in a %s job: its instances never move to other nodes", key, kind)
 		case d.LostAfter == 0:
 			p.addf(a.NameRange,
-				"%s requires lost_after: without it, instances are replaced as soon as their node is down", key)
+				"%s requires lost_after: without it, instances are replaced as soon as their node goes down", key)
 		}
 	}
 	if d.LostAfter == 0 && d.StopOnClientAfter == 0 && !r.hasErrors() {

@@ -128,7 +128,7 @@ func (e *expression) resolve(t *hclsyntax.ScopeTraversalExpr) {
 		return
 	case runtimeRoot(root):
 		name, _ := dotted(t.Traversal)
-		e.addf(t.SrcRange, `%s is only known when an instance starts; write it in quotes: "${%s}"`, name,
+		e.addf(t.SrcRange, `%s is only known when an instance starts; put it in quotes: "${%s}"`, name,
 			cmp.Or(name, root+".KEY"))
 		return
 	case root != "var" && root != "local":
@@ -220,7 +220,8 @@ func (p *parser) evaluate(x hclsyntax.Expression, opts evalOptions) (v cty.Value
 func (p *parser) finalize(x hclsyntax.Expression, v cty.Value, opts evalOptions) (cty.Value, bool) {
 	if text, lost := lostDigits(v); lost {
 		p.addf(x.Range(),
-			"the number %s would lose digits here; put it in quotes, or declare its variable with type = string", text)
+			"the number %s would lose digits when converted to a string; put it in quotes, or declare its variable "+
+				"with type = string", text)
 		return v, false
 	}
 	if opts&wantString != 0 {

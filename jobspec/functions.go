@@ -66,7 +66,7 @@ func join(args []cty.Value) (string, error) {
 	separator, size := args[0].AsString(), 0
 	var parts []string
 	if t := args[1].Type(); !t.IsTupleType() && !t.IsListType() {
-		return "", fmt.Errorf("the second argument must be a list, not %s", typeName(t))
+		return "", fmt.Errorf("the second argument must be a list, got %s", typeName(t))
 	}
 	for it := args[1].ElementIterator(); it.Next(); {
 		_, element := it.Element()

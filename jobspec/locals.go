@@ -42,7 +42,7 @@ func (p *parser) local(l *local, rng hcl.Range) (value cty.Value, runtime, ok bo
 // declareLocals records the names of a locals block.
 func (p *parser) declareLocals(b *hclsyntax.Block) {
 	for _, l := range b.Body.Blocks {
-		p.addf(l.DefRange(), "a locals block can only contain name = value")
+		p.addf(l.DefRange(), "a locals block can only contain name = value assignments")
 	}
 	for _, a := range attributes(b.Body) {
 		if other := p.locals[a.Name]; other != nil {

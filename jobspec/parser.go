@@ -108,7 +108,8 @@ func (p *parser) readFile(root *hclsyntax.Body) []*api.Job {
 	}
 	if kept*len(jobs) > maxStoredSource {
 		p.addf(hcl.Range{Start: hcl.InitialPos},
-			"the file is too large for %d jobs, because each job stores the whole file: split the file", len(jobs))
+			"the file is too large for %d jobs, because each job stores a full copy; split it into "+
+				"smaller files", len(jobs))
 	}
 	for _, j := range jobs {
 		j.Source = source

@@ -54,7 +54,7 @@ func milliCores(v cty.Value) (int64, error) {
 		number, factor = n, big.NewFloat(1)
 	}
 	if number.Type() != cty.Number {
-		return 0, fmt.Errorf("cpu must be %s, not %s", cpuForms, typeName(v.Type()))
+		return 0, fmt.Errorf("cpu must be %s, got %s", cpuForms, typeName(v.Type()))
 	}
 	milli, _ := new(big.Float).Mul(number.AsBigFloat(), factor).Float64()
 	if milli > 1<<40 || milli < -1<<40 {
@@ -74,13 +74,13 @@ func mebibytes(v cty.Value) (int64, error) {
 	case cty.Number:
 		n, exact := v.AsBigFloat().Int64()
 		if exact != big.Exact {
-			return 0, fmt.Errorf(`must be a whole number of MiB, or a size such as "512MiB", got %s`,
+			return 0, fmt.Errorf(`must be an integer (in MiB) or a size such as "512MiB", got %s`,
 				v.AsBigFloat().Text('f', -1))
 		}
 		return n, nil
 	case cty.String:
 		if strings.Trim(v.AsString(), "0123456789. ") == "" {
-			return 0, fmt.Errorf(`must be a size with a unit, such as "512MiB", or a number without quotes, got %.40q`,
+			return 0, fmt.Errorf(`must be a size with a unit, such as "512MiB", or an unquoted number, got %.40q`,
 				v.AsString())
 		}
 		n, err := api.ParseBytes(v.AsString())
@@ -89,5 +89,5 @@ func mebibytes(v cty.Value) (int64, error) {
 		}
 		return (n + 1<<20 - 1) >> 20, nil
 	}
-	return 0, fmt.Errorf(`must be a number of MiB, or a size such as "512MiB", not %s`, typeName(v.Type()))
+	return 0, fmt.Errorf(`must be a number (in MiB) or a size such as "512MiB", got %s`, typeName(v.Type()))
 }

@@ -50,7 +50,7 @@ func (p *parser) readParts(b *body, t *api.Task) {
 func partHints(kind api.PartKind) map[string]string {
 	hints := map[string]string{
 		"port":   "; define it in the task: all of its containers share one network",
-		"volume": "; define it in the task, and list its name here: volumes = [\"name\"]",
+		"volume": "; define it in the task and list its name here: volumes = [\"name\"]",
 		"device": "; only the main container can have devices",
 	}
 	switch kind {

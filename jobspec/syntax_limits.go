@@ -29,7 +29,8 @@ func (p *parser) checkLimits() bool {
 		p.addf(hcl.Range{Start: hcl.InitialPos}, "the file is too large: the limit is %d bytes", api.MaxSourceBytes)
 		return false
 	case bytes.HasPrefix(p.src, []byte("\xef\xbb\xbf")):
-		p.addf(hcl.Range{Start: hcl.InitialPos}, "the file starts with a byte order mark; save it as UTF-8 without one")
+		p.addf(hcl.Range{Start: hcl.InitialPos},
+			"the file starts with a byte order mark; save it as UTF-8 without a BOM")
 		return false
 	}
 	if i := firstInvalidByte(p.src); i >= 0 {

@@ -48,7 +48,7 @@ func (p *parser) readTask(b *body, j *api.Job) *api.Task {
 	b.each("depends_on", 1, func(r *body) {
 		d := api.Dependency{Task: r.block.Labels[0]}
 		r.text("condition", &d.Condition)
-		r.positiveDuration("timeout", &d.Timeout, "wait without a limit")
+		r.positiveDuration("timeout", &d.Timeout, "wait indefinitely")
 		t.DependsOn = append(t.DependsOn, d)
 	})
 	b.singleBlock("config", func(c *body) { readConfig(c, t) })

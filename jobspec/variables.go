@@ -78,7 +78,7 @@ func (p *parser) declareDefault(v *variable, name string, a *hclsyntax.Attribute
 	default:
 		if v.typ == cty.NilType {
 			if v.typ, ok = inferType(defaultValue); !ok {
-				p.addf(a.Expr.Range(), "default must be a string, a number, true or false, or a list or map of these")
+				p.addf(a.Expr.Range(), "default must be a string, number or bool, or a list or map of those types")
 				break
 			}
 		}
@@ -180,7 +180,7 @@ func (p *parser) parseInput(text string, kind cty.Type) (cty.Value, error) {
 	}
 	v, ok := literal(text)
 	if !ok {
-		return cty.NilVal, fmt.Errorf(`written as in a task file, such as ["a", "b"] or {a = "b"}`)
+		return cty.NilVal, fmt.Errorf(`written in HCL syntax, such as ["a", "b"] or {a = "b"}`)
 	}
 	return convertTo(v, kind)
 }

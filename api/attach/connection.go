@@ -74,7 +74,7 @@ func (ep *endpoint) keepAlive(done <-chan struct{}) {
 		select {
 		case <-t.C:
 			if !ep.busy.Load() && time.Since(ep.started)-time.Duration(ep.lastRead.Load()) > idleTimeout {
-				ep.cancel(connectionLost(errors.New("no data received for a minute")))
+				ep.cancel(connectionLost(errors.New("no data received for 1 minute")))
 				return
 			}
 			select {

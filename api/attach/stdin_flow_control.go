@@ -40,7 +40,7 @@ func (i *input) add(p []byte) error {
 	case i.closed:
 		return nil
 	case i.ended || len(i.buffer)+len(p) > window:
-		return fmt.Errorf("%w: the input exceeds the window", errProtocol)
+		return fmt.Errorf("%w: input exceeds the flow control window", errProtocol)
 	}
 	i.buffer = append(i.buffer, p...)
 	i.wake()

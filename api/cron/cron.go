@@ -82,7 +82,7 @@ func Parse(text string) (*Schedule, error) {
 	}
 	s.weekdays = (s.weekdays | s.weekdays>>7) & (1<<7 - 1)
 	if !s.hasDate() {
-		return nil, fmt.Errorf("%.80q never matches a date", text)
+		return nil, fmt.Errorf("%.80q does not match any date", text)
 	}
 	return &s, nil
 }
@@ -111,7 +111,7 @@ func (f field) parse(part string) (set uint64, err error) {
 			}
 		}
 		if to < from {
-			return 0, fmt.Errorf("%s %.40q: the end of the range is before its start", f.name, part)
+			return 0, fmt.Errorf("%s %.40q: the range ends before it starts", f.name, part)
 		}
 	}
 	for v := from; v <= to; v += step {

@@ -103,13 +103,13 @@ func TestBadLines(t *testing.T) {
 		"* * * * monday":    `day of week must be between 0 and 7, or sun to sat, got "monday"`,
 		"*/0 * * * *":       `minute "*/0": the step must be between 1 and 59`,
 		"*/x * * * *":       `minute "*/x": the step must be between 1 and 59`,
-		"5-1 * * * *":       `minute "5-1": the end of the range is before its start`,
+		"5-1 * * * *":       `minute "5-1": the range ends before it starts`,
 		"1, * * * *":        `minute must be between 0 and 59, got ""`,
 		"-1 * * * *":        `minute must be between 0 and 59, got ""`,
 		"0 0 L * *":         `day of month must be between 1 and 31, got "l"`,
 		"@reboot":           `unknown schedule "@reboot": must be one of @hourly, @daily, @weekly, @monthly, @yearly`,
-		"0 0 30 2 *":        `"0 0 30 2 *" never matches a date`,
-		"0 0 31 4,6,9,11 *": `"0 0 31 4,6,9,11 *" never matches a date`,
+		"0 0 30 2 *":        `"0 0 30 2 *" does not match any date`,
+		"0 0 31 4,6,9,11 *": `"0 0 31 4,6,9,11 *" does not match any date`,
 	} {
 		if _, err := Parse(line); err == nil || !strings.Contains(err.Error(), want) ||
 			strings.Contains(err.Error(), "\n") {

@@ -66,7 +66,7 @@ func fetch(ctx context.Context, client *http.Client, path, from string, copied b
 	}
 	req, err := http.NewRequestWithContext(ctx, method, "http://cube"+path, nil)
 	if err != nil {
-		return nil, fmt.Errorf("failed to create the request for a data directory: %w", err)
+		return nil, fmt.Errorf("failed to create data directory request: %w", err)
 	}
 	resp, err := client.Do(req)
 	if err != nil {

@@ -82,7 +82,7 @@ func parseEventRequest(v url.Values) (api.EventRequest, error) {
 	if s := v.Get("tail"); s != "" {
 		n, err := strconv.Atoi(s)
 		if err != nil || n < -1 {
-			return r, api.Errorf(api.CodeInvalid, "tail must be a number of events, got %.40q", s)
+			return r, api.Errorf(api.CodeInvalid, "tail must be a non-negative integer or -1, got %.40q", s)
 		}
 		r.Tail = n
 	}

@@ -30,7 +30,7 @@ func serveExec(w http.ResponseWriter, r *http.Request,
 	}
 	if r.Header.Get("Upgrade") != protocolExec {
 		writeError(w, api.Errorf(api.CodeInvalid,
-			"this request must upgrade the connection: send the headers Connection: Upgrade and Upgrade: %s",
+			"this endpoint requires a connection upgrade: send the headers Connection: Upgrade and Upgrade: %s",
 			protocolExec))
 		return
 	}
@@ -46,11 +46,11 @@ func serveExec(w http.ResponseWriter, r *http.Request,
 func requestExec(ctx context.Context, h *http.Client, url string, r api.ExecRequest) (*http.Response, error) {
 	body, err := json.Marshal(r)
 	if err != nil {
-		return nil, fmt.Errorf("failed to encode the exec request: %w", err)
+		return nil, fmt.Errorf("failed to encode exec request: %w", err)
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
 	if err != nil {
-		return nil, fmt.Errorf("failed to create the exec request: %w", err)
+		return nil, fmt.Errorf("failed to create exec request: %w", err)
 	}
 	req.Header = http.Header{
 		"Content-Type": {"application/json"},
@@ -73,7 +73,7 @@ func upgraded(resp *http.Response, from string) (io.ReadWriteCloser, error) {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode/100 == 2 {
-		return nil, api.Errorf(api.CodeIncompatible, "%s does not support running commands: update the agent", from)
+		return nil, api.Errorf(api.CodeIncompatible, "%s does not support running commands: upgrade the agent", from)
 	}
 	return nil, responseError(resp, from)
 }

@@ -34,7 +34,7 @@ func EncodeJob(j *api.Job) ([]byte, error) {
 func DecodeJob(b []byte) (*api.Job, error) {
 	j := new(api.Job)
 	if err := codec.NewDecoderBytes(b, jobHandle()).Decode(j); err != nil {
-		return nil, fmt.Errorf("failed to decode the job: %w", err)
+		return nil, fmt.Errorf("failed to decode job: %w", err)
 	}
 	return j, nil
 }

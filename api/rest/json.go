@@ -41,7 +41,7 @@ func readJSON(w http.ResponseWriter, r *http.Request, v any) error {
 		return api.Errorf(api.CodeInvalid, "invalid JSON in the request body: %s must be %s, got %s",
 			cmp.Or(wrongType.Field, "the value"), typeName(wrongType.Type), wrongType.Value)
 	case errors.Is(err, io.EOF):
-		return api.Errorf(api.CodeInvalid, "the request body must be JSON, but it is empty")
+		return api.Errorf(api.CodeInvalid, "the request body is empty: expected JSON")
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		return api.Errorf(api.CodeInvalid, "invalid JSON in the request body: unexpected end of input")
 	}
@@ -100,7 +100,7 @@ func checkDuplicateKeys(b []byte) error {
 			open = open[:inside]
 		case inside >= 0 && open[inside] != nil && isText && !isValue:
 			if open[inside][name] {
-				return fmt.Errorf("duplicate key %.80q in an object", name)
+				return fmt.Errorf("duplicate key %.80q", name)
 			}
 			open[inside][name], isValue = true, true
 			continue

@@ -64,14 +64,15 @@ func parseLogRequest(v url.Values) (api.LogRequest, error) {
 	if s := v.Get("tail"); s != "" {
 		n, err := strconv.Atoi(s)
 		if err != nil || n < -1 {
-			return req, api.Errorf(api.CodeInvalid, "tail must be a number of lines, got %.40q", s)
+			return req, api.Errorf(api.CodeInvalid, "tail must be a non-negative integer or -1, got %.40q", s)
 		}
 		req.Tail = n
 	}
 	if s := v.Get("since"); s != "" {
 		at, err := time.Parse(time.RFC3339Nano, s)
 		if err != nil {
-			return req, api.Errorf(api.CodeInvalid, "since must be a time such as 2026-11-23T10:00:00Z, got %.40q", s)
+			return req, api.Errorf(api.CodeInvalid,
+				"since must be a timestamp such as 2026-11-23T10:00:00Z, got %.40q", s)
 		}
 		req.Since = at
 	}

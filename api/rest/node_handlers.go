@@ -94,7 +94,7 @@ func (w worker) Stats(ctx context.Context) (*api.NodeLoad, error) {
 func (w worker) Usage(ctx context.Context, allocations []api.ID) ([]api.AllocationUsage, error) {
 	measured, err := call[[]api.ID, []api.AllocationUsage](ctx, w.internalClient, pathUsage, &allocations)
 	if api.CodeOf(err) == api.CodeNotFound {
-		err = api.Errorf(api.CodeNotSupported, "the agent does not support resource usage: update the agent")
+		err = api.Errorf(api.CodeNotSupported, "the agent does not report resource usage: upgrade the agent")
 	}
 	if err != nil {
 		return nil, err
@@ -106,7 +106,7 @@ func (w worker) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) (
 	url := "http://cube" + pathLogs + strconv.FormatUint(uint64(allocation), 10) + logQuery(r)
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
-		return nil, fmt.Errorf("failed to create the log request: %w", err)
+		return nil, fmt.Errorf("failed to create log request: %w", err)
 	}
 	resp, err := w.http.Do(req)
 	if err != nil {

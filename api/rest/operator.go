@@ -102,7 +102,7 @@ func (h *handler) restoreSnapshot(w http.ResponseWriter, r *http.Request) {
 func (c *Client) Health(ctx context.Context) (*api.Health, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.base+path("health"), nil)
 	if err != nil {
-		return nil, api.Errorf(api.CodeInvalid, "failed to create the health request to %s: %w", c.address, err)
+		return nil, api.Errorf(api.CodeInvalid, "failed to create health request for %s: %w", c.address, err)
 	}
 	resp, err := c.http.Do(req)
 	if err != nil {

@@ -669,7 +669,7 @@ func TestBadRequests(t *testing.T) {
 		{name: "a command on a connection that stays", method: "POST", path: "/v1/allocations/a1/exec",
 			body: `{"Command":["sh"]}`, status: 400, says: "Upgrade: cube-exec/1"},
 		{name: "no command", method: "POST", path: "/v1/allocations/a1/exec", body: `{"Command":[]}`, status: 400,
-			says: "command is missing"},
+			says: "command is required"},
 		{name: "a command with a NUL", method: "POST", path: "/v1/allocations/a1/exec",
 			body: `{"Command":["a\u0000b"]}`, status: 400, says: "NUL"},
 		{name: "broken JSON", method: "POST", path: "/v1/jobs", body: `{"Source":`, status: 400,

@@ -36,7 +36,7 @@ func NewRPCHandler(d api.Dispatcher, p api.Peer, sender senderFunc) CallFunc {
 		f, ok := methods[method]
 		if !ok {
 			return nil, api.Errorf(api.CodeNotFound,
-				"unknown internal call %.40q: this server may be older than the caller", method)
+				"unknown internal call %.40q: this server may be running an older version than the caller", method)
 		}
 		return f(ctx, method, body)
 	}

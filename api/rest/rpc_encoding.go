@@ -35,7 +35,7 @@ func newLayoutReader(b []byte) *layoutReader {
 // done returns the first error as an *api.Error, or nil.
 func (r *layoutReader) done() error {
 	if r.Err != nil && api.CodeOf(r.Err) != api.CodeIncompatible {
-		return api.Errorf(api.CodeInvalid, "failed to read a message: %w", r.Err)
+		return api.Errorf(api.CodeInvalid, "failed to read message: %w", r.Err)
 	}
 	return r.Err
 }

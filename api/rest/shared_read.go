@@ -193,4 +193,4 @@ type panicError struct {
 	stack []byte
 }
 
-func (*panicError) Error() string { return "the request panicked" }
+func (*panicError) Error() string { return "the request handler panicked" }

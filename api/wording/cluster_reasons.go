@@ -37,7 +37,7 @@ var clusterTexts = map[api.ReasonCode]string{
 
 	api.ReasonMoveCancelled:    "the rebalance was cancelled",
 	api.ReasonMoveEnded:        "the instance exited before it could be moved",
-	api.ReasonMoveLate:         "the new instance was not healthy on {1} within {2}",
+	api.ReasonMoveLate:         "the new instance did not become healthy on {1} within {2}",
 	api.ReasonMoveNoRoom:       "{1} no longer has enough capacity",
 	api.ReasonMoveFailedBefore: "an earlier move to {1} failed",
 	api.ReasonMoveClosed:       "{1} no longer accepts new instances",

@@ -19,7 +19,7 @@ func remedy(d *api.NodeDiagnosis) string {
 		case api.FilterReady:
 			conditions = append(conditions, "the node were ready")
 		case api.FilterDriver:
-			conditions = append(conditions, "its "+f.Name+" driver worked")
+			conditions = append(conditions, "its "+f.Name+" driver were healthy")
 		case api.FilterDatacenter:
 			conditions = append(conditions, "the job allowed datacenter "+Seen(&f.FilterResult))
 		case api.FilterDynamicPorts:
@@ -63,7 +63,7 @@ func volumeRemedy(f *api.FilterFailure) string {
 	if api.HasReason(f.Seen, api.ReasonVolumeMoving) {
 		return "volume " + f.Name + " were not being moved"
 	}
-	return "volume " + f.Name + " allowed this access"
+	return "volume " + f.Name + " allowed the requested access mode"
 }
 
 // volumeLimit returns which nodes have the volumes of a task, such as "Limited to n2 by volume data". It returns "" if

@@ -20,9 +20,9 @@ var instanceTexts = map[api.ReasonCode]string{
 	api.ReasonHookTimeout:    "timed out after {1}",
 	api.ReasonDisconnected:   "disconnected from all servers for {1} (stop_on_client_after is {2})",
 	api.ReasonDriverDisabled: "driver {1} is no longer enabled; the instance may still be running",
-	api.ReasonLaterRun:       "restarted: the servers recorded a later run than this node",
+	api.ReasonLaterRun:       "restarted: this node's state was older than the state on the servers",
 	api.ReasonRestart:        "restart {1} in {2}",
-	api.ReasonAwaitingJob:    "waiting for the job's specification",
+	api.ReasonAwaitingJob:    "waiting for the job specification",
 	api.ReasonCheck:          "check {1}: {2}",
 	api.ReasonHook:           "{1} {2}: {3}",
 	api.ReasonRunning:        "running",
@@ -35,7 +35,7 @@ var instanceTexts = map[api.ReasonCode]string{
 	api.ReasonEndedElsewhere: "stopped: the servers have marked this instance as {1}",
 	api.ReasonUnknown:        "stopped: unknown to the servers",
 	api.ReasonOrphan:         "stopped: not in the restored snapshot",
-	api.ReasonAgentStopped:   "stopped with the -dev agent",
+	api.ReasonAgentStopped:   "stopped because the -dev agent shut down",
 
 	api.ReasonDataNotFetched: "failed to fetch data from node {1}: {2}",
 	api.ReasonOlderData:      "starting with older data from this node",
@@ -66,9 +66,9 @@ var instancePhrases = map[api.ReasonCode]func(a arguments) string{
 	},
 	api.ReasonLinksSkipped: func(a arguments) string {
 		if a.number(1) == 1 {
-			return "skipped 1 link that points outside of the data"
+			return "skipped 1 link that points outside the data directory"
 		}
-		return fmt.Sprintf("skipped %d links that point outside of the data", a.number(1))
+		return fmt.Sprintf("skipped %d links that point outside the data directory", a.number(1))
 	},
 	api.ReasonDataFetched: func(a arguments) string {
 		return fmt.Sprintf("data fetched from node %s: %s in %s", a.text(1), Size(int64(a.number(2))), a.text(3))

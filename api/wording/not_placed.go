@@ -91,7 +91,7 @@ func filterCount(e *api.Explanation, i int) string {
 	seen := Seen(&f.FilterResult)
 	amounts := fmt.Sprintf("%s requested, %s", Wanted(&f.FilterResult), seen)
 	if !one && e.Nearest != nil && e.Nearest.Filter == f.Filter {
-		amounts += ", most on " + e.Nearest.Node
+		amounts += ", most available on " + e.Nearest.Node
 	}
 	switch f.Kind {
 	case api.FilterReady:

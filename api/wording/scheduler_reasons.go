@@ -18,22 +18,22 @@ var schedulerTexts = map[api.ReasonCode]string{
 	api.ReasonNoNodes:         "the cluster has no nodes",
 	api.ReasonPortHeld:        "used by another instance",
 	api.ReasonPortReserved:    "reserved for a higher-priority job",
-	api.ReasonPortForeign:     "used by a program outside Cube, retry within {1}",
+	api.ReasonPortForeign:     "used by a program outside Cube, retrying within {1}",
 	api.ReasonVolumeMissing:   "volume {1} is missing",
 	api.ReasonVolumeReadOnly:  "volume {1} is read-only",
-	api.ReasonVolumeOneWriter: "volume {1} allows a single writer",
+	api.ReasonVolumeOneWriter: "volume {1} allows only one writer",
 	api.ReasonVolumeAccess:    "{1}",
 	api.ReasonVolumeMoving:    "volume {1} is being moved",
-	api.ReasonVolumeElsewhere: "the data of volume {1} is on {2}",
+	api.ReasonVolumeElsewhere: "the data for volume {1} is on {2}",
 	api.ReasonVolumeNotShared: "the shared volume {1} is missing",
-	api.ReasonVolumeRecreated: "volume {1} was created again, with other data",
-	api.ReasonVolumeOfOther:   "volume {1} has the data of another instance",
+	api.ReasonVolumeRecreated: "volume {1} was recreated with different data",
+	api.ReasonVolumeOfOther:   "volume {1} holds another instance's data",
 	api.ReasonCreateVolume:    "to create the volume, run 'cube volume create -node {2} {1}'",
-	api.ReasonBound: "{1} is bound to {3} by its data. To move the data, run " +
-		"'cube volume move -from {3} -to <node> {2}'",
-	api.ReasonBoundToLost: "{1} is waiting for its data, which is in volume {2} on {3}. If the data is " +
-		"gone from there for good, run 'cube volume release -node {3} {2}'",
-	api.ReasonBoundMoving:     "{1} starts when volume {2} has moved",
+	api.ReasonBound: "{1} must run on {3}, where its data is stored. To move the data, run 'cube volume move -from " +
+		"{3} -to <node> {2}'",
+	api.ReasonBoundToLost: "{1} is waiting for its data, which is in volume {2} on {3}. If the data is permanently " +
+		"lost, run 'cube volume release -node {3} {2}'",
+	api.ReasonBoundMoving:     "{1} will start once volume {2} has been moved",
 	api.ReasonVolumeMovesTo:   "volume {1} is moving to {2}",
 	api.ReasonVolumeCancelled: "cancelled by {1}",
 	api.ReasonVolumeRestored:  "a snapshot was restored",
@@ -62,7 +62,7 @@ var schedulerTexts = map[api.ReasonCode]string{
 	api.ReasonRescheduleLimit: "restart limit and reschedule limit reached",
 	api.ReasonPreempted:       "preempted by job {1} (priority {2}, this job has {3})",
 	api.ReasonNoRoomForNew:    "{1} keeps running: its replacement would not fit",
-	api.ReasonNoRoomForBoth: "the old and the new instance must fit at the same time: add a node, or remove {1} " +
+	api.ReasonNoRoomForBoth: "the old and new instances must fit at the same time: add a node, or remove {1} " +
 		"from the update block",
 
 	api.ReasonOrderJobType:     "{1} jobs never run an old and a new instance side by side",
@@ -87,11 +87,11 @@ var schedulerTexts = map[api.ReasonCode]string{
 	api.ReasonRebalancing:    "rebalancing: {1}",
 	api.ReasonDraining:       "draining {1}: {2}",
 	api.ReasonDrainWaits:     "draining: {1}",
-	api.ReasonDrainUpdate:    "draining {1}: {2} will move when the update continues, or stop at the drain's deadline",
+	api.ReasonDrainUpdate:    "draining {1}: {2} will move when the update continues, or stop at the drain deadline",
 	api.ReasonCannotLeave:    "{1} cannot leave draining node {2}: {3}",
 	api.ReasonNoOtherNode:    "no other node can run it",
 	api.ReasonNewFailed:      "its replacement failed",
-	api.ReasonReconnected:    "{1} reconnected on {2}: waiting for it or its replacement to be healthy",
+	api.ReasonReconnected:    "{1} reconnected on {2}: waiting for it or its replacement to become healthy",
 	api.ReasonContinued:      "the next plan will contain the remaining changes",
 	api.ReasonPlansRejected:  "the last {1} plans were rejected; backing off for {2} if this one is also rejected",
 	api.ReasonSchedulerPanic: "scheduler panic: {1} (in {2})",
@@ -118,7 +118,7 @@ var schedulerTexts = map[api.ReasonCode]string{
 	api.ReasonTypeNotMoved:    "{1} jobs are not moved",
 	api.ReasonRoundRobin:      "round-robin scheduling does not prefer any node",
 	api.ReasonBeingDeployed:   "the job is being deployed",
-	api.ReasonJobUnsettled:    "some instances of the job are not healthy or run an older version",
+	api.ReasonJobUnsettled:    "some of the job's instances are unhealthy or outdated",
 	api.ReasonJobWrongCount:   "the job is not at its desired count",
 	api.ReasonStickyDisk:      "sticky disk: its data moves only after the instance has stopped",
 	api.ReasonStopFirst:       "migrate order is stop-first: two instances must not run at the same time",
@@ -126,8 +126,8 @@ var schedulerTexts = map[api.ReasonCode]string{
 	api.ReasonUsesDevices:     "uses devices on its node",
 	api.ReasonNodeUnavailable: "its node is not ready or not eligible",
 
-	api.ReasonDispatchOnly: "Runs only on request: cube task dispatch {1}",
-	api.ReasonNeverRuns:    "Never runs: its schedule has no future times",
+	api.ReasonDispatchOnly: "Runs only when dispatched: cube task dispatch {1}",
+	api.ReasonNeverRuns:    "Never runs: the schedule does not match any future date",
 	api.ReasonFirstRun:     "First run: {1}",
 
 	api.ReasonAgentFailed:    "connection lost and agent failed",
@@ -161,7 +161,7 @@ var schedulerPhrases = map[api.ReasonCode]func(a arguments) string{
 	api.ReasonDeviceShare: func(a arguments) string { return api.FormatShare(a.number(1)) + " of one" },
 	api.ReasonDeviceShareLeft: func(a arguments) string {
 		return strings.TrimSpace(
-			fmt.Sprintf("%s free on the least used of %s %s", api.FormatShare(a.number(1)), a.text(2), a.text(3)),
+			fmt.Sprintf("largest free share is %s across %s %s", api.FormatShare(a.number(1)), a.text(2), a.text(3)),
 		)
 	},
 
@@ -250,7 +250,7 @@ func (a arguments) notHealthyOn(node int) string {
 
 // reconnect explains which of two instances is kept after a node has reconnected, and why.
 func (a arguments) reconnect(kept string) string {
-	why := "this one is not healthy"
+	why := "this instance is not healthy"
 	if reconcile := a.text(2); reconcile != "" {
 		why = "reconcile is " + reconcile
 	}

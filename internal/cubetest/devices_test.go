@@ -59,7 +59,7 @@ func TestDevices(t *testing.T) {
 				return fmt.Errorf("%+v", e)
 			}
 			lines := wording.Explanation(&e.Explanations[0], time.Now())
-			if !strings.Contains(lines[0], "0 free on the least used of 2 T4") {
+			if !strings.Contains(lines[0], "largest free share is 0 across 2 T4") {
 				return fmt.Errorf("%+v", e)
 			}
 			return nil

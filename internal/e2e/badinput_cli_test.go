@@ -75,7 +75,7 @@ func badFiles() []badFile {
 		{"a count on every node", "job \"j\" {\n  type = \"system\"\n" + task("count = 2") + "}\n", ":5:"},
 		{"a block that is not there yet", task(`template "log" {}`), ":3:3: template is not supported yet"},
 		{"a sidecar without an image", task(`sidecar "log" {}`),
-			":3:3: image is missing: the docker driver requires one"},
+			":3:3: image is required for the docker driver"},
 		{"a prestart with a port", task("prestart \"p\" {\n    image = \"i\"\n    port \"http\" {}\n  }"),
 			`:5:5: unknown key "port"; define it in the task`},
 		{"a task that waits for itself", task(`depends_on "web" {}`), ":3:3: a task cannot depend on itself"},
@@ -125,7 +125,7 @@ func (v *victim) commands(t *testing.T) {
 	}{
 		{[]string{"task", "run", path("nothing")}, `nothing": no such file or directory`},
 		{[]string{"task", "run", dir}, "is a directory"},
-		{[]string{"task", "run", path("empty")}, "the file is empty. 'cube task init'"},
+		{[]string{"task", "run", path("empty")}, "the file is empty. Run 'cube task init'"},
 		{[]string{"task", "run", path("5 GB")}, "the file is too large: the limit is 1048576 bytes"},
 		{[]string{"task", "validate", path("5 GB")}, "the file is too large: the limit is 1048576 bytes"},
 		{[]string{"task", "fmt", path("5 GB")}, "the file is too large: the limit is 1048576 bytes"},
@@ -159,7 +159,7 @@ func (v *victim) commands(t *testing.T) {
 			"no Raft peer matches"},
 		{[]string{"operator", "snapshot", "save", dir}, "is a directory"},
 		{[]string{"operator", "snapshot", "save", path("no/where")}, "no such file or directory"},
-		{[]string{"operator", "snapshot", "restore", path("empty")}, "To confirm it without a terminal, use -yes"},
+		{[]string{"operator", "snapshot", "restore", path("empty")}, "Use -yes to confirm in non-interactive mode"},
 		{[]string{"operator", "raft", "recover", "-yes", "-data-dir", dir}, "is not a server's data directory"},
 	}
 	for _, c := range cases {

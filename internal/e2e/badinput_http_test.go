@@ -103,7 +103,7 @@ func badRequests() []badRequest {
 	good := `{"Source":"task \"web\" {\n image = \"cube/hello:1\"\n}\n"}`
 	chunked := "Transfer-Encoding: chunked"
 	return append([]badRequest{
-		{"nothing", post("/v1/jobs", ""), "the request body must be JSON"},
+		{"nothing", post("/v1/jobs", ""), "the request body is empty"},
 		{"no JSON", post("/v1/jobs", "hello"), "invalid JSON in the request body"},
 		{"half of it", post("/v1/jobs", `{"Source":"x`), "unexpected end"},
 		{"a list", post("/v1/jobs", "[1]"), "invalid JSON in the request body"},
@@ -124,7 +124,7 @@ func badRequests() []badRequest {
 		{"port 65536", post("/v1/jobs", job(`"Count":1,"Ports":[{"Label":"a","Static":65536}]`)),
 			"static must be between 1 and 65535, got 65536"},
 		{"a name with a path", post("/v1/jobs", `{"Job":{"Name":"../x"}}`),
-			`"../x" must consist of lower-case letters`},
+			`"../x" must contain only lowercase letters`},
 		{"a task of null", post("/v1/jobs", `{"Job":{"Name":"web","Tasks":[null]}}`), "task 0 is null"},
 		{"no task", post("/v1/jobs", `{"Job":{"Name":"web"}}`), "a job must have at least one task"},
 		{"a pattern", post("/v1/jobs",

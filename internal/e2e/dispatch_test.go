@@ -47,7 +47,7 @@ func TestDispatch(t *testing.T) {
 	f := newAlone(t, "127.0.9.91")
 	file, photo := write(t, "resize.hcl", fmt.Sprintf(resize, helloimage.Tag)),
 		write(t, "photo.json", `{"photo": 17}`+"\n")
-	f.says(1, `Runs only on request: cube task dispatch resize`, "task", "plan", file)
+	f.says(1, `Runs only when dispatched: cube task dispatch resize`, "task", "plan", file)
 	f.says(0, `To run it: cube task dispatch resize -meta size=... -payload FILE`, "task",
 		"run", file)
 	f.says(1, `job "resize" has not run yet`, "task", "logs", "resize")

@@ -37,7 +37,7 @@ func TestRebalance(t *testing.T) {
 	f := newAlone(t, "127.0.9.44")
 	f.does("task", "run", write(t, "web.hcl", fmt.Sprintf(unevenTask, helloimage.Tag)))
 	f.deployed(1, api.DeploymentSuccessful)
-	f.says(0, "Nothing to move: no instance would gain enough from a move (4 checked)", "rebalance", "-plan")
+	f.says(0, "Nothing to move: no instance would benefit enough from moving (4 checked)", "rebalance", "-plan")
 	f.says(0, "Nothing to move", "rebalance")
 	f.says(255, "no rebalance is in progress", "rebalance", "-cancel")
 	f.join("n2", "127.0.9.45")

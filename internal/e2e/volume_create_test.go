@@ -44,7 +44,7 @@ func TestCreateVolume(t *testing.T) {
 	f.says(1, "volume db-data already exists", "volume", "create", "-node", "n1", "db-data")
 	f.says(1, "no node matches \"nowhere\" (name or ID prefix)", "volume", "create",
 		"-node", "nowhere", "db-data")
-	f.says(1, "must consist of lower-case letters", "volume", "create", "-node", "n1", "../db-data")
+	f.says(1, "must contain only lowercase letters", "volume", "create", "-node", "n1", "../db-data")
 	all := volumes()
 	if len(all) != 1 || all[0].NodeName != "n1" || all[0].Made == nil || all[0].Made.By == "" {
 		t.Fatalf("volumes: %+v", all)
@@ -91,7 +91,7 @@ func TestCreateVolume(t *testing.T) {
 	if len(volumes()) != 0 {
 		t.Errorf("volumes: %+v", volumes())
 	}
-	f.says(0, "with the data of an earlier volume", "volume", "create", "-node", "n1", "-access",
+	f.says(0, "with data from a previous volume", "volume", "create", "-node", "n1", "-access",
 		"single-writer", "db-data")
 	if kept, err := os.ReadFile(filepath.Join(path, "mark")); err != nil || string(kept) != "kept\n" {
 		t.Errorf("the file contains %q, %v", kept, err)

@@ -45,7 +45,7 @@ func Compose(src []byte, o Options) (*Result, error) {
 	services.scalars(func(t *tree) { c.collectDefaults(t.text, t.line, 0) })
 	c.readTopLevel(root)
 	if second > 0 {
-		c.drop(second, "document", "only the first document of a file is converted", useConfig)
+		c.drop(second, "document", "only the first document in the file is converted", useConfig)
 	}
 	c.readServices(root, services)
 	return c.finish(c.declare())
@@ -136,7 +136,7 @@ func (c *compose) readServices(root, services *tree) {
 	}
 	if len(c.unlimited) > 0 {
 		c.warn(services.line, "services", "no memory limit for "+strings.Join(c.unlimited, ", ")+
-			": Cube's default is 128 MiB, and a container that needs more is killed", "set resources { memory = ... }")
+			": Cube's default is 128 MiB, and containers that exceed it are killed", "set resources { memory = ... }")
 	}
 }
 

@@ -27,7 +27,7 @@ func (s *service) waitFor(name, condition string, line int) {
 	key := "depends_on." + short(name)
 	i := slices.IndexFunc(s.services, func(o *service) bool { return o.name == name })
 	if i < 0 {
-		s.drop(line, key, "there is no such service", "")
+		s.drop(line, key, "the service is not defined", "")
 		return
 	}
 	other := s.services[i]

@@ -81,7 +81,7 @@ func (s *service) readHealthTiming(check *node, e entry) {
 				check.attr("failures_before_critical", n, h.line).named(s.path + "." + key)
 			}
 		case "start_interval":
-			s.drop(h.line, key, "Cube checks every second while an instance starts", "")
+			s.drop(h.line, key, "Cube runs checks every second during startup", "")
 		default:
 			s.drop(h.line, key, "unknown key", "")
 		}
@@ -98,7 +98,7 @@ func (s *service) readHealthTiming(check *node, e entry) {
 		interval = given
 	}
 	if timeout, _ := time.ParseDuration(strings.Trim(d, `"`)); timeout > interval {
-		s.warn(t.line, "healthcheck.timeout", "shortened to the interval, "+api.Brief(interval), "")
+		s.warn(t.line, "healthcheck.timeout", "reduced to the check interval of "+api.Brief(interval), "")
 		d = quote(api.Brief(interval))
 	}
 	check.attr("timeout", d, t.line)

@@ -73,16 +73,16 @@ func (s *service) converted(key string) *node {
 // offerAddress makes a port of the service static if possible, and returns advice on how to connect to it. to is 0 if
 // the port is unknown.
 func (s *service) offerAddress(to, line int) string {
-	where := " if both tasks run on the same node, or else the address of the node that runs " + s.task.label
+	where := " if both tasks run on the same node; otherwise, use the address of the node that runs " + s.task.label
 	i := slices.IndexFunc(s.ports, func(p port) bool { return p.to == to && p.static != "" })
 	if i < 0 {
 		if to == 0 || s.task.find("count") != nil { // with a static port, each instance would need its own node
-			return "give " + s.task.label + " a static port, and use ${node.address}" + where
+			return "give " + s.task.label + " a static port and use ${node.address}" + where
 		}
 		i = s.portIndex(to, line)
 		p := &s.ports[i]
 		p.static = s.freeStaticPort(to)
-		p.note = "port " + p.static + " is published on the node, so that other tasks can connect to it"
+		p.note = "port " + p.static + " is published on the node so that other tasks can connect to it"
 		s.compose.warn(s.task.origin, s.path, p.note, "use a firewall to restrict access")
 	}
 	return "use port " + s.ports[i].static + " at ${node.address}" + where

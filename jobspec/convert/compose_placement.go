@@ -50,7 +50,7 @@ func (s *service) readConstraint(t *tree, key string) {
 	attribute, known := swarmAttribute(strings.TrimSpace(name))
 	if !found || !known {
 		s.drop(t.line, key, "unsupported constraint: "+short(v),
-			"label the nodes with meta in their configuration")
+			"add labels to the meta block of each node's configuration")
 		return
 	}
 	b := s.task.block("constraint", "", t.line).named(s.path + "." + key)

@@ -29,7 +29,7 @@ func (s *service) readPorts(e entry) {
 		what := fmt.Sprintf("%s.ports[%d]", s.path, i)
 		switch {
 		case item.isMap() && item.get("target") == nil:
-			s.compose.drop(item.line, what, "the target is missing", "")
+			s.compose.drop(item.line, what, "no target port is specified", "")
 		case item.isMap():
 			value := func(key string) string { return item.get(key).scalar() }
 			if s.isTCP(item.line, what, value("protocol")) {

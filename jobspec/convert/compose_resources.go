@@ -46,7 +46,7 @@ func (s *service) writeCPU(e entry, key string) {
 	}
 	n, valid := new(big.Float).SetString(v)
 	if !valid || len(v) > 12 || n.Sign() <= 0 {
-		s.drop(e.line, key, "must be a number of cores, got "+short(v), "")
+		s.drop(e.line, key, "must be a number (in cores), got "+short(v), "")
 		return
 	}
 	s.task.ensure("resources", e.line).attr("cpu", n.Text('f', -1), e.line).named(s.path + "." + key)

@@ -64,7 +64,7 @@ func (s *service) read() {
 	}
 	if s.task.find("image") == nil && s.body.get("provider") == nil {
 		image := s.task.attr("image", placeholder(s.jobName(), s.name), s.task.origin)
-		s.annotate(image, s.task.origin, "image", "the image is missing", writeImage)
+		s.annotate(image, s.task.origin, "image", "no image is specified", writeImage)
 	}
 	if r := s.task.find("resources"); r == nil || r.find("memory") == nil {
 		s.task.ensure("resources", s.task.origin).note("memory: the default limit is 128 MiB")
@@ -135,7 +135,7 @@ func (s *service) flag(as, when string) func(entry) {
 
 func (s *service) readBuild(e entry) {
 	if s.body.get("image") != nil {
-		s.drop(e.line, "build", "Cube does not build images", "build the image and push it")
+		s.drop(e.line, "build", "Cube does not build images", "build and push the image")
 		return
 	}
 	image := s.task.attr("image", placeholder(s.jobName(), s.name), e.line)
@@ -292,7 +292,7 @@ func (s *service) readNetworkMode(e entry) {
 
 func (s *service) readContainerName(e entry) {
 	if e.value.text != s.name {
-		s.drop(e.line, "container_name", "Cube names containers itself",
+		s.drop(e.line, "container_name", "Cube generates container names automatically",
 			"instances are named "+s.task.label+"[0] and so on")
 	}
 }

@@ -62,7 +62,7 @@ func (s *service) readVolumes(e entry) {
 	for _, v := range e.value.items {
 		m := s.readMount(v)
 		if m.target == "" {
-			s.drop(v.line, "volumes", "the container path is missing", "")
+			s.drop(v.line, "volumes", "no container path is specified", "")
 			continue
 		}
 		written := m.source

@@ -44,7 +44,7 @@ func Nomad(src []byte, o Options) (*Result, error) {
 		case b.Type == "job" && job == nil:
 			job = b
 		case b.Type == "job":
-			n.drop(line(b), "job", "only the first job in a file is converted", "")
+			n.drop(line(b), "job", "only the first job in the file is converted", "")
 		default:
 			n.drop(line(b), b.Type, "unknown block", "")
 		}

@@ -54,7 +54,7 @@ func (r *reader) readCondition(kind, more string) *node {
 func (r *reader) readAttribute(out *node) bool {
 	a := r.attr("attribute")
 	if a == nil {
-		r.drop(r.line, r.path, "the attribute is missing", "")
+		r.drop(r.line, r.path, "no attribute is specified", "")
 		return false
 	}
 	name, known := plainText(a.Expr)

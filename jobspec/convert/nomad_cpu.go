@@ -22,7 +22,7 @@ func (t *nomadTask) readMHz(r *reader, out *node) {
 	}
 	mhz, err := strconv.ParseFloat(text, 64)
 	if err != nil || mhz <= 0 || mhz > 1<<40 {
-		r.drop(at, r.path+".cpu", "must be a number of MHz, got "+short(text), "")
+		r.drop(at, r.path+".cpu", "must be a number (in MHz), got "+short(text), "")
 		return
 	}
 	milli := max(1, int64(mhz/float64(t.CoreMHz)*1000+0.5))

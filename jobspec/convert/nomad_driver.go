@@ -24,7 +24,7 @@ func (t *nomadTask) readDriver() bool {
 		t.annotate(driver, t.line, t.path+".driver", "converted to raw_exec, which does not isolate the process",
 			"build an image and use the docker driver")
 	case "":
-		t.drop(t.line, t.path, "the driver is missing", "")
+		t.drop(t.line, t.path, "no driver is specified", "")
 		return false
 	default:
 		image := t.out.attr("image", t.placeholder(), t.line)
@@ -51,7 +51,7 @@ func (t *nomadTask) readConfig() {
 	}
 	if t.driver == "docker" && t.out.find("image") == nil {
 		image := t.out.attr("image", t.placeholder(), t.line)
-		t.annotate(image, t.line, t.path+".config.image", "the image is missing", writeImage)
+		t.annotate(image, t.line, t.path+".config.image", "no image is specified", writeImage)
 	}
 }
 

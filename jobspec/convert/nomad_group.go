@@ -27,7 +27,7 @@ func (n *nomad) readGroup(b *hclsyntax.Block, from inherited) {
 	g.singleTask = len(tasks) == 1
 	if len(tasks) > 1 {
 		n.warn(r.line, r.path, "the group's tasks may run on different nodes and do not share a network",
-			"connect them through published ports")
+			"connect the tasks through published ports")
 	}
 	r.copy(g.settings, "count shutdown_delay")
 	r.each("network", func(c *reader) { g.ports = append(g.ports, c.readNetwork()...) })
@@ -52,7 +52,7 @@ func (n *nomad) readGroup(b *hclsyntax.Block, from inherited) {
 	}
 	for _, p := range g.ports {
 		if !p.used {
-			n.drop(p.node.origin, p.node.what, "no task in the group uses it in config { ports = [...] }",
+			n.drop(p.node.origin, p.node.what, "no task in the group lists this port in config { ports = [...] }",
 				"define port \""+p.node.label+"\" in the task that listens on it")
 		}
 	}

@@ -105,7 +105,7 @@ func (r *reader) disableReplace(out *node, noReplace bool, key string) {
 	switch {
 	case !noReplace || r.everyNode:
 	case out.find("lost_after") == nil:
-		r.drop(r.line, r.path+"."+key, "Cube replaces instances as soon as their node is down",
+		r.drop(r.line, r.path+"."+key, "Cube replaces instances as soon as their node goes down",
 			"set lost_after to delay the replacement")
 	default:
 		out.attr("replace", "false", r.line)

@@ -9,7 +9,7 @@ import (
 	"cube/api"
 )
 
-const validNames = "names must consist of lower-case letters, digits and hyphens"
+const validNames = "names must contain only lowercase letters, digits and hyphens"
 
 func (n *nomad) readJob(b *hclsyntax.Block) {
 	n.name = b.Labels[0]
@@ -43,7 +43,7 @@ func (n *nomad) readJob(b *hclsyntax.Block) {
 	common := r.inherit(inherited{})
 	for _, g := range groups {
 		if len(g.Labels) != 1 {
-			n.drop(line(g), "group", "the name is missing", "")
+			n.drop(line(g), "group", "no name is specified", "")
 			continue
 		}
 		n.readGroup(g, common)

@@ -105,7 +105,7 @@ func (t *nomadTask) writePorts() {
 	}
 	for _, label := range t.ports {
 		if t.port(label) == nil {
-			t.warn(t.line, t.path+".config.ports", "the group has no port "+short(label), "")
+			t.warn(t.line, t.path+".config.ports", "the group does not define port "+short(label), "")
 		}
 	}
 }

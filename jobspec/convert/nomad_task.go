@@ -24,7 +24,7 @@ type nomadTask struct {
 // readTask converts a task. It returns nil if that is not possible.
 func (n *nomad) readTask(b *hclsyntax.Block, g *group, from inherited) *nomadTask {
 	if len(b.Labels) != 1 {
-		n.drop(line(b), "task", "the name is missing", "")
+		n.drop(line(b), "task", "no name is specified", "")
 		return nil
 	}
 	name := b.Labels[0]

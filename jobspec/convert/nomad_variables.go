@@ -10,7 +10,7 @@ import (
 // readVariable converts a variable block.
 func (n *nomad) readVariable(b *hclsyntax.Block) {
 	if len(b.Labels) != 1 {
-		n.drop(line(b), "variable", "the name is missing", "")
+		n.drop(line(b), "variable", "no name is specified", "")
 		return
 	}
 	name := b.Labels[0]
@@ -35,7 +35,7 @@ func (n *nomad) readVariable(b *hclsyntax.Block) {
 			out.attr("sensitive", "true", r.line)
 		} else {
 			n.drop(r.line, r.path+".sensitive", "a sensitive variable cannot have a default",
-				"remove the default, and add sensitive = true")
+				"remove the default and add sensitive = true")
 		}
 	}
 	r.reportUnused()

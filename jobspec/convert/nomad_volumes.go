@@ -76,7 +76,7 @@ func (t *nomadTask) readClaims() {
 			lost("Cube only supports node-local volumes")
 			return
 		case r.attr("destination") == nil:
-			lost("it has no destination")
+			lost("no destination is specified")
 			return
 		}
 		destination, ok := r.expression(r.attr("destination").Expr, r.path+".destination")

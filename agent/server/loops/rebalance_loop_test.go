@@ -227,7 +227,7 @@ func TestCooldownAfterFailedMove(t *testing.T) {
 		r.sleep(time.Second)
 		r.want("rollback completes", "step")
 		r.status("complete",
-			"web[0] the new instance was not healthy on n2 within "+api.Brief(api.DefaultHealthyDeadline))
+			"web[0] the new instance did not become healthy on n2 within "+api.Brief(api.DefaultHealthyDeadline))
 		r.sleep(time.Hour - api.DefaultHealthyDeadline - 2*time.Second)
 		r.want("during the cooldown")
 		r.sleep(2 * time.Second)

@@ -33,10 +33,10 @@ job "django-shop" {
     # external files are not read; copy the variables from .env to env, and use sensitive variables for secrets
     env {
       # Cube does not resolve the service name db; use port 5432 at ${node.address} if both tasks run on the same
-      # node, or else the address of the node that runs db
+      # node; otherwise, use the address of the node that runs db
       DATABASE_URL = "postgres://shop:${var.POSTGRES_PASSWORD}@db:5432/shop"
       # Cube does not resolve the service name cache; use port 6379 at ${node.address} if both tasks run on the same
-      # node, or else the address of the node that runs cache
+      # node; otherwise, use the address of the node that runs cache
       REDIS_URL              = "redis://cache:6379/0"
       DJANGO_SETTINGS_MODULE = "shop.settings"
     }
@@ -71,10 +71,10 @@ job "django-shop" {
     env {
       C_FORCE_ROOT = "true"
       # Cube does not resolve the service name db; use port 5432 at ${node.address} if both tasks run on the same
-      # node, or else the address of the node that runs db
+      # node; otherwise, use the address of the node that runs db
       DATABASE_URL = "postgres://shop:${var.POSTGRES_PASSWORD}@db:5432/shop"
       # Cube does not resolve the service name cache; use port 6379 at ${node.address} if both tasks run on the same
-      # node, or else the address of the node that runs cache
+      # node; otherwise, use the address of the node that runs cache
       REDIS_URL              = "redis://cache:6379/0"
       DJANGO_SETTINGS_MODULE = "shop.settings"
     }
@@ -88,7 +88,7 @@ job "django-shop" {
   task "db" {
     image = "postgres:17"
 
-    # port 5432 is published on the node, so that other tasks can connect to it
+    # port 5432 is published on the node so that other tasks can connect to it
     port "postgres" {
       static = 5432
       to     = 5432
@@ -121,7 +121,7 @@ job "django-shop" {
     command = "redis-server"
     args    = ["--save", "", "--appendonly", "no"]
 
-    # port 6379 is published on the node, so that other tasks can connect to it
+    # port 6379 is published on the node so that other tasks can connect to it
     port "redis" {
       static = 6379
       to     = 6379
@@ -144,10 +144,10 @@ job "django-shop-migrate" {
     # external files are not read; copy the variables from .env to env, and use sensitive variables for secrets
     env {
       # Cube does not resolve the service name db; use port 5432 at ${node.address} if both tasks run on the same
-      # node, or else the address of the node that runs db
+      # node; otherwise, use the address of the node that runs db
       DATABASE_URL = "postgres://shop:${var.POSTGRES_PASSWORD}@db:5432/shop"
       # Cube does not resolve the service name cache; use port 6379 at ${node.address} if both tasks run on the same
-      # node, or else the address of the node that runs cache
+      # node; otherwise, use the address of the node that runs cache
       REDIS_URL              = "redis://cache:6379/0"
       DJANGO_SETTINGS_MODULE = "shop.settings"
     }

@@ -40,7 +40,7 @@ job "shop" {
 
     env {
       # Cube does not resolve the service name llm; use port 11434 at ${node.address} if both tasks run on the same
-      # node, or else the address of the node that runs llm
+      # node; otherwise, use the address of the node that runs llm
       OLLAMA_BASE_URL = "http://llm:11434"
     }
 

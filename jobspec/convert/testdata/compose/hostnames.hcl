@@ -12,7 +12,7 @@ job "shop" {
   task "ledger" {
     image = "postgres:17"
 
-    # port 5432 is published on the node, so that other tasks can connect to it
+    # port 5432 is published on the node so that other tasks can connect to it
     port "postgres" {
       static = 5432
       to     = 5432
@@ -48,24 +48,24 @@ job "shop" {
 
     env {
       # Cube does not resolve the service name ledger; use port 5432 at ${node.address} if both tasks run on the same
-      # node, or else the address of the node that runs ledger
+      # node; otherwise, use the address of the node that runs ledger
       DB_HOST = var.DB_HOST
       # Cube does not resolve the service name ledger-db; use port 5432 at ${node.address} if both tasks run on the
-      # same node, or else the address of the node that runs ledger
+      # same node; otherwise, use the address of the node that runs ledger
       DB_URL = "postgres://reader@ledger-db/books"
       # Cube does not resolve the service name books; use port 5432 at ${node.address} if both tasks run on the same
-      # node, or else the address of the node that runs ledger
+      # node; otherwise, use the address of the node that runs ledger
       ARCHIVE_URL = "postgres://reader@books:5432/archive"
       TRACE       = var.TRACE
       LABEL       = var.TRACE == "" ? "none" : var.TRACE
-      # Cube does not resolve the service name cache; give cache a static port, and use ${node.address} if both tasks
-      # run on the same node, or else the address of the node that runs cache
+      # Cube does not resolve the service name cache; give cache a static port and use ${node.address} if both tasks
+      # run on the same node; otherwise, use the address of the node that runs cache
       CACHE_HOST = "cache"
       # Cube does not resolve the service name search; use port 15432 at ${node.address} if both tasks run on the
-      # same node, or else the address of the node that runs search
+      # same node; otherwise, use the address of the node that runs search
       SEARCH_URL = "http://search:5432/"
-      # Cube does not resolve the service name workers; give workers a static port, and use ${node.address} if both
-      # tasks run on the same node, or else the address of the node that runs workers
+      # Cube does not resolve the service name workers; give workers a static port and use ${node.address} if both
+      # tasks run on the same node; otherwise, use the address of the node that runs workers
       WORKERS = "workers:9000"
     }
 
@@ -83,7 +83,7 @@ job "shop" {
   task "search" {
     image = "example/search:1"
 
-    # port 15432 is published on the node, so that other tasks can connect to it
+    # port 15432 is published on the node so that other tasks can connect to it
     port "postgres" {
       static = 15432
       to     = 5432

@@ -2,7 +2,7 @@
 
 job "shop" {
   task "shared" {
-    # the image is missing; set the image name here
+    # no image is specified; set the image name here
     image = "shop-shared"
 
     port "http" {

@@ -37,10 +37,10 @@ job "shop" {
 
     env {
       # Cube does not resolve the service name rabbitmq; use port 5672 at ${node.address} if both tasks run on the
-      # same node, or else the address of the node that runs rabbitmq
+      # same node; otherwise, use the address of the node that runs rabbitmq
       BROKER_HOST = "rabbitmq"
       # Cube does not resolve the service name rabbitmq; use port 5672 at ${node.address} if both tasks run on the
-      # same node, or else the address of the node that runs rabbitmq
+      # same node; otherwise, use the address of the node that runs rabbitmq
       BROKER_URL    = "amqp://guest:guest@rabbitmq:5672/"
       CONSUMER_NAME = "consumer:1"
     }

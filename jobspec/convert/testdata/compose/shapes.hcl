@@ -78,7 +78,7 @@ job "shop" {
   }
 
   task "worker" {
-    # the image is missing; set the image name here
+    # no image is specified; set the image name here
     image = "shop-worker"
 
     # memory: the default limit is 128 MiB

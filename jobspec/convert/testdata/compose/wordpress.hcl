@@ -12,7 +12,7 @@ job "shop" {
   task "db" {
     image = "mysql:8.4"
 
-    # port 3306 is published on the node, so that other tasks can connect to it
+    # port 3306 is published on the node so that other tasks can connect to it
     port "mysql" {
       static = 3306
       to     = 3306
@@ -43,7 +43,7 @@ job "shop" {
 
     env {
       # Cube does not resolve the service name db; use port 3306 at ${node.address} if both tasks run on the same
-      # node, or else the address of the node that runs db
+      # node; otherwise, use the address of the node that runs db
       WORDPRESS_DB_HOST     = "db:3306"
       WORDPRESS_DB_USER     = "wordpress"
       WORDPRESS_DB_PASSWORD = var.DB_PASSWORD
