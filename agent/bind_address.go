@@ -73,8 +73,8 @@ func (c *Config) completeAddresses() error {
 	bind := net.ParseIP(c.Bind)
 	if isPublic(bind) && !c.InsecureBind {
 		return fmt.Errorf(
-			"%s is a public address, and connections are not encrypted yet: anyone could run tasks here. "+
-				"Bind to a private address, or add -insecure-bind if a firewall protects this machine", c.Bind)
+			"%s is a public address and Cube does not encrypt connections yet, so anyone could run tasks here. Bind "+
+				"to a private address, or add -insecure-bind if this machine is behind a firewall", c.Bind)
 	}
 	if c.Advertise == "" {
 		c.Advertise = c.Bind

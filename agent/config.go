@@ -91,12 +91,12 @@ func (c *Config) Complete() error {
 		return fmt.Errorf("an agent must be a server, a client or both: set -server, -client or -dev")
 	}
 	if c.Dev && len(c.Join) > 0 {
-		return fmt.Errorf("-join is not allowed with -dev, which starts a separate cluster")
+		return fmt.Errorf("-join cannot be used with -dev, which starts a standalone cluster")
 	}
 	if c.Name == "" {
 		host, err := os.Hostname()
 		if err != nil {
-			return fmt.Errorf("failed to get the host name (set -name instead): %w", err)
+			return fmt.Errorf("failed to get hostname (set -name instead): %w", err)
 		}
 		c.Name = host
 	}
@@ -160,7 +160,7 @@ func (c *Config) completeDataDir() error {
 	if c.Dev {
 		dir, err := os.MkdirTemp("", "cube-dev-")
 		if err != nil {
-			return fmt.Errorf("failed to create a temporary data directory: %w", err)
+			return fmt.Errorf("failed to create temporary data directory: %w", err)
 		}
 		c.DataDir = dir
 		return nil
@@ -185,7 +185,7 @@ func DefaultDataDir() (string, error) {
 	}
 	home, err := os.UserHomeDir()
 	if err != nil {
-		return "", fmt.Errorf("failed to find the home directory (set -data-dir instead): %w", err)
+		return "", fmt.Errorf("failed to find home directory (set -data-dir instead): %w", err)
 	}
 	return filepath.Join(home, ".local", "share", "cube"), nil
 }

@@ -17,14 +17,14 @@ import (
 func (c *Config) LoadConfig(path string) error {
 	info, err := os.Stat(path)
 	if err != nil {
-		return fmt.Errorf("failed to read the configuration: %w", err)
+		return fmt.Errorf("failed to read configuration: %w", err)
 	}
 	if !info.IsDir() {
 		return c.loadFile(path)
 	}
 	files, err := filepath.Glob(filepath.Join(path, "*.hcl"))
 	if err != nil {
-		return fmt.Errorf("failed to list the configuration files in %s: %w", path, err)
+		return fmt.Errorf("failed to list configuration files in %s: %w", path, err)
 	}
 	sort.Strings(files)
 	if len(files) == 0 {

@@ -117,15 +117,15 @@ func (c *Config) loadFile(path string) error {
 func readConfig(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return nil, fmt.Errorf("failed to read the configuration: %w", err)
+		return nil, fmt.Errorf("failed to read configuration: %w", err)
 	}
 	defer f.Close()
 	src, err := io.ReadAll(io.LimitReader(f, maxConfigBytes+1))
 	if err != nil {
-		return nil, fmt.Errorf("failed to read the configuration: %w", err)
+		return nil, fmt.Errorf("failed to read configuration: %w", err)
 	}
 	if len(src) > maxConfigBytes {
-		return nil, fmt.Errorf("%s is larger than %d bytes, the limit for a configuration file", path, maxConfigBytes)
+		return nil, fmt.Errorf("configuration file %s is larger than %d bytes", path, maxConfigBytes)
 	}
 	return src, nil
 }
@@ -144,7 +144,7 @@ func checkSyntaxLimits(src []byte, path string) error {
 			problem = "expressions with ${ or %{ are not allowed in a configuration file"
 		case hclsyntax.TokenNumberLit:
 			if len(t.Bytes) > maxDigits || bytes.ContainsAny(t.Bytes, "eE") {
-				problem = fmt.Sprintf("a number must have at most %d digits and no exponent", maxDigits)
+				problem = fmt.Sprintf("numbers must have at most %d digits and no exponent", maxDigits)
 			}
 		case hclsyntax.TokenOBrace, hclsyntax.TokenOBrack, hclsyntax.TokenOParen:
 			if depth++; depth > maxNesting {

@@ -200,7 +200,7 @@ client {
 		{"client {\n  device {\n  }\n}", "bad.hcl:2:10: Missing type for device"},
 		{"client {\n  device \"gpu\" {\n    modle = \"x\"\n  }\n}", "bad.hcl:3:5"},
 		{"client {\n  device \"gpu\" {\n    count = 1.5\n  }\n}", "bad.hcl:3:13"},
-		{"client {\n  device \"gpu\" {\n  }\n}", "client: device \"gpu\": either ids, or a count"},
+		{"client {\n  device \"gpu\" {\n  }\n}", "client: device \"gpu\": must specify either ids"},
 		{"client {\n  device \"gpu\" {\n    count = 1\n    ids = [\"a\"]\n  }\n}", "ids and count cannot"},
 		{"client {\n  device \"GPU\" {\n    count = 1\n  }\n}", "must contain only lowercase letters"},
 		{"client {\n  device \"gpu\" {\n    ids = [\"a\"]\n  }\n  device \"nic\" {\n    ids = [\"a\"]\n  }\n}",
@@ -211,7 +211,7 @@ client {
 		{strings.Repeat("a {\n", 5000), "bad.hcl:17:3: brackets"},
 		{strings.Repeat("}", 5000) + "((", "bad.hcl:1:1"},
 		{"name = \"x${1e10000000}\"", "bad.hcl:1:10: expressions with ${"},
-		{"server {\n  raft_multiplier = 1e10000000\n}", "bad.hcl:2:21: a number"},
+		{"server {\n  raft_multiplier = 1e10000000\n}", "bad.hcl:2:21: numbers"},
 		{strings.Repeat("# x\n", 20_000), "bytes"},
 	} {
 		err := new(Config).LoadConfig(write("bad.hcl", test.text))
@@ -230,7 +230,7 @@ client {
 func TestInvalidConfig(t *testing.T) {
 	for says, cfg := range map[string]Config{
 		"-server, -client or -dev": {},
-		"not allowed with -dev":    {Dev: true, Server: ServerConfig{Enabled: true}, Join: []string{"a"}},
+		"cannot be used with -dev": {Dev: true, Server: ServerConfig{Enabled: true}, Join: []string{"a"}},
 		"-bootstrap-expect":        {Client: ClientConfig{Enabled: true}, Server: ServerConfig{BootstrapExpect: 3}},
 		"bootstrap-expect":         {Server: ServerConfig{Enabled: true, BootstrapExpect: -1}},
 		"scheduler":                {Server: ServerConfig{Enabled: true, Scheduler: "best"}},

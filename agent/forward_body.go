@@ -64,5 +64,5 @@ func bodyError(err error) error {
 	if errors.As(err, &tooLarge) {
 		return api.Errorf(api.CodeTooLarge, "the request body must not exceed %d bytes", tooLarge.Limit)
 	}
-	return api.Errorf(api.CodeInvalid, "failed to read the request body: %w", err)
+	return api.Errorf(api.CodeInvalid, "failed to read request body: %w", err)
 }

@@ -59,7 +59,7 @@ func (f *forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		unreachable = nil
 		if !self && hops >= maxHops {
 			rest.WriteError(w, api.Errorf(api.CodeNotLeader,
-				"this server is not the leader, and the request was already forwarded %d times", hops))
+				"this server is not the leader and the request has already been forwarded %d times", hops))
 			return true, true
 		}
 		if body == nil && known {

@@ -26,7 +26,7 @@ func (a *Agent) listen() (err error) {
 	}
 	if moved {
 		a.notes = append(a.notes,
-			fmt.Sprintf("Port %d is in use: the HTTP API of this agent is at %s", port,
+			fmt.Sprintf("Port %d is in use: serving the HTTP API at %s instead", port,
 				a.http.Addr()))
 	}
 	if a.cfg.Server.Enabled {
@@ -35,7 +35,7 @@ func (a *Agent) listen() (err error) {
 		}
 		if moved {
 			a.notes = append(a.notes, fmt.Sprintf(
-				"Port %d is in use: this agent listens for servers and clients on %s", DefaultRPCPort, a.rpc.Addr()))
+				"Port %d is in use: listening for servers and clients on %s instead", DefaultRPCPort, a.rpc.Addr()))
 		}
 	}
 	gossipPort, moved, err := gossipPort(a.cfg.Network, a.cfg.Bind, allowFallback)
@@ -43,7 +43,7 @@ func (a *Agent) listen() (err error) {
 		return err
 	}
 	if moved {
-		a.notes = append(a.notes, fmt.Sprintf("Port %d is in use: gossip uses port %d instead", DefaultGossipPort,
+		a.notes = append(a.notes, fmt.Sprintf("Port %d is in use: using port %d for gossip instead", DefaultGossipPort,
 			gossipPort))
 	}
 	a.gossip = net.JoinHostPort(a.cfg.Advertise, strconv.Itoa(gossipPort))
@@ -93,7 +93,7 @@ func listen(n Network, host string, port int, allowFallback bool) (l net.Listene
 	}
 	l, err = n.Listen(net.JoinHostPort(host, "0"))
 	if err != nil {
-		return nil, false, fmt.Errorf("failed to listen on a free port of %s: %w", host, err)
+		return nil, false, fmt.Errorf("failed to find a free port on %s: %w", host, err)
 	}
 	return l, true, nil
 }

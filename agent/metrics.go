@@ -20,7 +20,7 @@ func (a *Agent) metrics() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
 		p := &prometheus{w}
-		p.gauge("cube_build_info", "Always 1; the version is a label.", `{version="`+version.Number+`"}`, 1)
+		p.gauge("cube_build_info", "A constant 1, labeled with the Cube version.", `{version="`+version.Number+`"}`, 1)
 		if a.server != nil {
 			a.serverMetrics(p)
 		}
@@ -42,19 +42,19 @@ func runtimeMetrics(p *prometheus) {
 		{Name: "/gc/heap/live:bytes"},
 	}
 	metrics.Read(s)
-	p.gauge("go_heap_objects_bytes", "Heap memory of live objects, and of dead objects that are not freed yet.", "",
+	p.gauge("go_heap_objects_bytes", "Heap memory used by objects, including garbage that has not been freed yet.", "",
 		float64(s[0].Value.Uint64()))
-	p.gauge("go_heap_live_bytes", "Heap memory of objects that were live at the last garbage collection.", "",
+	p.gauge("go_heap_live_bytes", "Live heap size as of the last garbage collection.", "",
 		float64(s[5].Value.Uint64()))
 	p.gauge("go_memory_total_bytes", "Memory mapped by the Go runtime.", "", float64(s[1].Value.Uint64()))
 	p.counter("go_gc_cycles_total", "Number of garbage collections.", float64(s[2].Value.Uint64()))
-	p.counter("go_gc_cpu_seconds_total", "CPU time spent on garbage collection. Updated by each collection.",
+	p.counter("go_gc_cpu_seconds_total", "CPU time spent on garbage collection. Updated after each collection.",
 		s[3].Value.Float64())
-	p.counter("go_user_cpu_seconds_total", "CPU time spent running Go code. Updated by each garbage collection.",
+	p.counter("go_user_cpu_seconds_total", "CPU time spent running Go code. Updated after each garbage collection.",
 		s[4].Value.Float64())
 	var stats debug.GCStats
 	debug.ReadGCStats(&stats)
-	p.counter("go_gc_pause_seconds_total", "Total pause time of garbage collections.", stats.PauseTotal.Seconds())
+	p.counter("go_gc_pause_seconds_total", "Total time spent in garbage collection pauses.", stats.PauseTotal.Seconds())
 }
 
 // withProfiles serves pprof profiles under /debug/pprof/ if enabled. Profiling is off by default because it uses CPU
@@ -88,18 +88,19 @@ func (a *Agent) serverMetrics(p *prometheus) {
 	p.gauge("cube_raft_term", "Current Raft term.", "", float64(m.Term))
 	p.gauge("cube_raft_servers", "Number of servers in the Raft configuration.", "", float64(m.Servers))
 	p.gauge("cube_server_leading", "1 if this server is the leader, otherwise 0.", "", boolValue(m.Leading))
-	p.gauge("cube_server_leader_known", "1 if this server knows the leader, otherwise 0.", "", boolValue(m.LeaderKnown))
+	p.gauge("cube_server_leader_known", "1 if this server has a known leader, otherwise 0.",
+		"", boolValue(m.LeaderKnown))
 	p.gauge("cube_server_sessions", "Number of nodes connected to this server.", "", float64(m.Sessions))
 	p.counter("cube_plans_total", "Number of plans that this server committed as leader.", float64(m.Plans))
-	p.counter("cube_plan_seconds_total", "Total time to create and commit plans.", m.PlanTime.Seconds())
+	p.counter("cube_plan_seconds_total", "Total time spent creating and committing plans.", m.PlanTime.Seconds())
 	p.counter("cube_placements_total", "Number of accepted placements.", float64(m.Placements))
-	p.counter("cube_rejections_total", "Number of placements rejected at commit.", float64(m.Rejections))
-	p.counter("cube_reads_total", "Number of state reads for API requests. A shared read counts once.",
+	p.counter("cube_rejections_total", "Number of placements rejected at commit time.", float64(m.Rejections))
+	p.counter("cube_reads_total", "Number of state reads for API requests. Coalesced reads are counted once.",
 		float64(m.Reads))
 	p.counter("cube_reports_total", "Number of status reports from nodes.", float64(m.Reports))
 	p.counter("cube_report_entries_total", "Number of log entries that contain node reports.", float64(m.ReportEntries))
 	p.counter("cube_snapshots_total", "Number of snapshots taken.", float64(m.Snapshots))
-	p.counter("cube_snapshot_seconds_total", "Total time to take snapshots.", m.SnapshotTime.Seconds())
+	p.counter("cube_snapshot_seconds_total", "Total time spent taking snapshots.", m.SnapshotTime.Seconds())
 }
 
 // prometheus writes metrics to w. It ignores write errors, which mean that the reader has disconnected.

@@ -26,16 +26,16 @@ func serverID(dir string) (string, error) {
 		return id, nil
 	}
 	if !errors.Is(err, fs.ErrNotExist) {
-		return "", fmt.Errorf("failed to read the server ID: %w", err)
+		return "", fmt.Errorf("failed to read server ID: %w", err)
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return "", fmt.Errorf("failed to create the server's data directory: %w", err)
+		return "", fmt.Errorf("failed to create server data directory: %w", err)
 	}
 	var raw [16]byte
 	rand.Read(raw[:]) // never fails (crypto/rand)
 	id := hex.EncodeToString(raw[:])
 	if err := writeSynced(path, id+"\n"); err != nil {
-		return "", fmt.Errorf("failed to save the server ID: %w", err)
+		return "", fmt.Errorf("failed to save server ID: %w", err)
 	}
 	return id, nil
 }

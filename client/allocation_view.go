@@ -52,7 +52,7 @@ func (r *runner) view(ctx context.Context, id api.ID, hook string) (v view, err 
 		v.changed = r.watchers[id]
 	})
 	if err == nil && !known {
-		err = api.Errorf(api.CodeNotFound, "the task of allocation %.8s has no sidecar, prestart or poststop %.80q",
+		err = api.Errorf(api.CodeNotFound, "allocation %.8s has no sidecar or hook named %.80q",
 			v.id, hook)
 	}
 	if err == nil && !found {

@@ -120,7 +120,7 @@ func (c *Client) Run(ctx context.Context) (err error) {
 		stopSaver = cancel
 		saving.Go(func() {
 			if err := c.save.run(saverCtx); err != nil {
-				c.log.Error("failed to save the client's state at shutdown", "error", err)
+				c.log.Error("failed to save client state at shutdown", "error", err)
 			}
 		})
 	}

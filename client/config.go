@@ -148,7 +148,7 @@ func (c *Config) check() error {
 	case c.NewDrivers == nil || c.Connect == nil || c.Servers == nil || c.DecodeJob == nil:
 		return api.Errorf(api.CodeInternal, "client: NewDrivers, Connect, Servers and DecodeJob are required")
 	case c.DataDir == "" && !c.Ephemeral:
-		return api.Errorf(api.CodeInvalid, "a client requires a data directory")
+		return api.Errorf(api.CodeInvalid, "client configuration requires a data directory")
 	}
 	return nil
 }

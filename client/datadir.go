@@ -31,11 +31,11 @@ type dataDir struct {
 // openDataDir locks the directory and creates it if necessary. It returns an error if another agent holds the lock.
 func openDataDir(path string) (*dataDir, error) {
 	if err := os.MkdirAll(filepath.Join(path, "alloc"), 0o700); err != nil {
-		return nil, fmt.Errorf("failed to create the client's data directory: %w", err)
+		return nil, fmt.Errorf("failed to create client data directory: %w", err)
 	}
 	lock, err := os.OpenFile(filepath.Join(path, "lock"), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
-		return nil, fmt.Errorf("failed to open the client's lock file: %w", err)
+		return nil, fmt.Errorf("failed to open client lock file: %w", err)
 	}
 	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		_ = lock.Close()
@@ -78,7 +78,7 @@ func (d *dataDir) nodeID() (string, error) {
 		return "", nil
 	}
 	if err != nil {
-		return "", fmt.Errorf("failed to read the node ID: %w", err)
+		return "", fmt.Errorf("failed to read node ID: %w", err)
 	}
 	id := strings.TrimSpace(string(b))
 	if _, err := hex.DecodeString(id); err != nil || len(id) != 32 {
@@ -135,7 +135,7 @@ func (d *dataDir) setStateAside(reason string) error {
 func (d *dataDir) sweep(keep map[string]bool, now time.Time) (removed int, err error) {
 	entries, err := os.ReadDir(filepath.Join(d.path, "alloc"))
 	if err != nil {
-		return 0, fmt.Errorf("failed to list the allocation directories: %w", err)
+		return 0, fmt.Errorf("failed to list allocation directories: %w", err)
 	}
 	for _, e := range entries {
 		info, statErr := e.Info()

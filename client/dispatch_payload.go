@@ -26,7 +26,7 @@ func writePayload(allocation string, j *api.Job, t *api.Task) error {
 	dir := payloadDir(allocation)
 	file := filepath.Join(dir, t.DispatchPayload.File)
 	if err := replaceFile(allocation, dir, file, j.Dispatched.Payload); err != nil {
-		return fmt.Errorf("failed to write the payload to %s: %w", file, err)
+		return fmt.Errorf("failed to write payload to %s: %w", file, err)
 	}
 	return nil
 }

@@ -78,7 +78,7 @@ func TestDamagedPayloadIsRestored(t *testing.T) {
 	if err := os.WriteFile(payloadDir(dir), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := writePayload(dir, j, task); err == nil || !strings.Contains(err.Error(), "write the payload to") {
+	if err := writePayload(dir, j, task); err == nil || !strings.Contains(err.Error(), "write payload to") {
 		t.Errorf("a file in the directory's place: %v", err)
 	}
 }

@@ -212,7 +212,7 @@ func (r *runner) remove(a *allocation, d *managedDriver) {
 			err = d.Remove(r.calls, h)
 		}
 		if err != nil && !errors.Is(err, context.Canceled) {
-			r.log.Warn("failed to remove an old instance, retrying", "instance", name, "allocation", id, "error", err)
+			r.log.Warn("failed to remove old instance, retrying", "instance", name, "allocation", id, "error", err)
 		}
 		return evRemoved{Handle: h, Err: err}
 	})

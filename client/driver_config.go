@@ -84,11 +84,11 @@ func (c *Client) prepareDir(r *startRequest, t *api.Task) (string, error) {
 	}
 	dir := c.dir.allocation(r.id)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return "", fmt.Errorf("failed to create the allocation's directory: %w", err)
+		return "", fmt.Errorf("failed to create allocation directory: %w", err)
 	}
 	if t.EphemeralDisk != nil {
 		if err := migrate.EnsureDataDir(dir, r.previous); err != nil {
-			return "", fmt.Errorf("failed to create the ephemeral disk: %w", err)
+			return "", fmt.Errorf("failed to create ephemeral disk: %w", err)
 		}
 	}
 	return dir, writePayload(dir, r.spec.job, t)

@@ -31,7 +31,7 @@ const adoptTimeout = 5 * time.Second
 func (c *Client) makeDrivers() error {
 	list, err := c.cfg.NewDrivers(c.owner())
 	if err != nil {
-		return fmt.Errorf("failed to create the drivers: %w", err)
+		return fmt.Errorf("failed to create drivers: %w", err)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -63,7 +63,7 @@ func (c *Client) owner() driver.Owner {
 // closed when every driver has tried to list its instances.
 func (c *Client) joinCluster(clusterID string) (<-chan struct{}, error) {
 	if err := c.closeDrivers(); err != nil {
-		c.log.Warn("failed to close the drivers after initial fingerprinting", "error", err)
+		c.log.Warn("failed to close drivers after initial fingerprinting", "error", err)
 	}
 	c.mu.Lock()
 	c.driverOwner.ClusterID = clusterID
@@ -123,7 +123,7 @@ func (r *runner) useDrivers(list []driver.Driver, clusterID string, listed func(
 			a.Hooks, a.HasHooks = nil, false
 			a.finish(api.PhaseFailed, api.NewReason(api.ReasonDriverDisabled, a.Driver))
 			r.log.Error(
-				"marked an instance as failed because its driver is no longer enabled; it may still be running",
+				"marked instance as failed because its driver is no longer enabled; the instance may still be running",
 				"allocation", r.text.Format(a.ID), "driver", a.Driver)
 			r.changed(a, seq)
 			continue

@@ -59,7 +59,7 @@ func (r *runner) forget(i int) {
 		path := dir.allocation(r.text.Format(id))
 		r.ops.Go(func() {
 			if err := os.RemoveAll(path); err != nil {
-				r.log.Warn("failed to remove the directory of an old allocation", "directory", path, "error", err)
+				r.log.Warn("failed to remove old allocation directory", "directory", path, "error", err)
 			}
 		})
 	}

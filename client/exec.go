@@ -38,10 +38,10 @@ func (c *Client) Exec(ctx context.Context, allocation api.ID, r api.ExecRequest)
 	case err != nil:
 		return nil, err
 	case v.driver == nil:
-		return nil, api.Errorf(api.CodeUnavailable, "the driver of allocation %s is not enabled on node %s", v.id,
+		return nil, api.Errorf(api.CodeUnavailable, "the driver for allocation %s is not enabled on node %s", v.id,
 			c.cfg.Name)
 	case v.instance == driver.Handle{} && r.Part != "":
-		return nil, api.Errorf(api.CodeConflict, "%s of allocation %.8s is not running on node %s", r.Part, v.id,
+		return nil, api.Errorf(api.CodeConflict, "%s in allocation %.8s is not running on node %s", r.Part, v.id,
 			c.cfg.Name)
 	case v.instance == driver.Handle{}:
 		return nil, api.Errorf(api.CodeConflict, "allocation %.8s is not running on node %s", v.id, c.cfg.Name)

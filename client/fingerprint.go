@@ -140,7 +140,7 @@ func (c *Client) updateNode() {
 	}
 	if c.save != nil {
 		if err := c.save.lastError(); err != nil {
-			attributes["client.trouble"] = "failed to save the client's state: " + err.Error()
+			attributes["client.trouble"] = "failed to save client state: " + err.Error()
 		}
 	}
 	if devices.problem != "" {
@@ -166,7 +166,7 @@ func (c *Client) describe() *api.Node { return c.node.Load() }
 func (c *Client) load() *api.NodeLoad {
 	load, err := c.cfg.Machine.Load(c.cfg.DataDir)
 	if err != nil {
-		c.log.Debug("failed to measure the node's load", "error", err)
+		c.log.Debug("failed to measure node load", "error", err)
 		return nil
 	}
 	return load

@@ -38,7 +38,7 @@ func (c *Client) collectImages(ctx context.Context) {
 			unneeded = c.removeImages(ctx, store, unused, unneeded)
 		}
 		if err != nil { // the client already warns about unreachable servers and engines
-			c.log.Debug("failed to check for unneeded images", "error", err)
+			c.log.Debug("failed to check for unused images", "error", err)
 		}
 	}
 }
@@ -87,7 +87,7 @@ func (c *Client) removeImages(
 		if !before[i.ID] {
 			next[i.ID] = true
 		} else if err := store.RemoveImage(ctx, i.ID); err != nil && ctx.Err() == nil {
-			c.log.Warn("failed to remove an unused image", "image", i.Names[0], "error", err)
+			c.log.Warn("failed to remove unused image", "image", i.Names[0], "error", err)
 		}
 	}
 	return next

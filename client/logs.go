@@ -17,7 +17,7 @@ func (c *Client) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) 
 		return nil, err
 	}
 	if v.driver == nil {
-		return nil, api.Errorf(api.CodeUnavailable, "the driver of allocation %s is not enabled on node %s", v.id,
+		return nil, api.Errorf(api.CodeUnavailable, "the driver for allocation %s is not enabled on node %s", v.id,
 			c.cfg.Name)
 	}
 	if !r.Follow {

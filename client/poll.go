@@ -52,7 +52,7 @@ func (s *session) pollOnce(ctx context.Context) (changed bool, err error) {
 		return false, err
 	}
 	if resp.NoLeader {
-		return false, api.Errorf(api.CodeNoLeader, "server %s does not know the leader", s.addr)
+		return false, api.Errorf(api.CodeNoLeader, "server %s has no known leader", s.addr)
 	}
 	if resp.Register || resp.Epoch != epoch {
 		if err := s.register(ctx); err != nil {

@@ -46,7 +46,7 @@ func (s *session) register(ctx context.Context) error {
 	})
 	s.mu.Lock()
 	if restored {
-		s.log.Warn("the servers' state was restored from a snapshot; unknown instances keep running for now", "epoch",
+		s.log.Warn("cluster state was restored from a snapshot; leaving unknown instances running for now", "epoch",
 			resp.Epoch, "stop_after", s.c.cfg.Tuning.OrphanAfter)
 		s.pollIndex = 0
 	}
@@ -95,7 +95,7 @@ func (s *session) sendRegistration(
 	case cluster.Cluster != "" && resp.ClusterID != cluster.Cluster:
 		return nil, api.Errorf(api.CodeConflict,
 			"server %s belongs to cluster %s, but this node's data directory belongs to cluster %s: "+
-				"correct -join, or start the client once with -new-identity", s.addr, resp.ClusterID,
+				"check the -join address, or start the client once with -new-identity", s.addr, resp.ClusterID,
 			cluster.Cluster)
 	case len(resp.Verdicts) != len(items):
 		return nil, api.Errorf(api.CodeInternal, "server %s returned results for %d of %d instances", s.addr,

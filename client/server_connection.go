@@ -126,7 +126,7 @@ func (l *link) logError(addr string, err error) {
 		return
 	}
 	if errors.Is(err, errRebalance) || errors.Is(err, errLeaderBusy) {
-		l.log.Info("moving to another server", "from", addr, "reason", err)
+		l.log.Info("switching to another server", "from", addr, "reason", err)
 		return
 	}
 	l.mu.Lock()
@@ -136,7 +136,7 @@ func (l *link) logError(addr string, err error) {
 	if repeated {
 		l.log.Debug("not connected to a server, retrying", "server", addr, "error", err)
 	} else {
-		l.log.Warn("not connected to a server, retrying; instances keep running", "server", addr, "error", err)
+		l.log.Warn("not connected to a server, retrying; instances will keep running", "server", addr, "error", err)
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 // Nodes choose their servers at random. If a server has more nodes than the others, or if it is a busy leader, it asks
 // some of the nodes to move to other servers.
 var (
-	errRebalance  = errors.New("the server has more nodes than the others")
+	errRebalance  = errors.New("the server has more connected nodes than its peers")
 	errLeaderBusy = errors.New("the leader is offloading its nodes to other servers")
 )
 

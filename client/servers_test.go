@@ -255,7 +255,7 @@ func (c *memConn) Register(ctx context.Context, r *api.Registration) (*api.Regis
 		return nil, err
 	}
 	if leads, told := s.leading[c.addr]; told && !leads {
-		return nil, api.Errorf(api.CodeNoLeader, "server %s does not know the leader", c.addr)
+		return nil, api.Errorf(api.CodeNoLeader, "server %s has no known leader", c.addr)
 	}
 	s.enrolled = append(s.enrolled, *r)
 	s.nodes[r.Node.ID] = r.Node

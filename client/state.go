@@ -82,7 +82,7 @@ func (c *Client) openState(dir *dataDir) error {
 	}
 	st, saved, err := openStore(dir.statePath())
 	if errors.Is(err, errCorrupt) {
-		c.log.Error("state.db is damaged and was renamed to state.db.damaged, rebuilding it", "error", err)
+		c.log.Error("state.db is corrupt and was renamed to state.db.damaged; rebuilding client state", "error", err)
 		if err := dir.setStateAside("damaged"); err != nil {
 			return err
 		}

@@ -27,7 +27,7 @@ type store interface {
 }
 
 // errCorrupt means that the contents of state.db cannot be trusted.
-var errCorrupt = errors.New("state.db is damaged")
+var errCorrupt = errors.New("state.db is corrupt")
 
 var (
 	bucketMeta        = []byte("meta")
@@ -169,7 +169,7 @@ func loadSpecs(b *bbolt.Bucket, saved *savedState) error {
 			return err
 		}
 		if len(k) < 8 {
-			return fmt.Errorf("%w: a key has an invalid length of %d bytes", errCorrupt, len(k))
+			return fmt.Errorf("%w: invalid key length %d", errCorrupt, len(k))
 		}
 		key := specKey{Version: binary.BigEndian.Uint64(k), Job: string(k[8:])}
 		saved.Specs[key] = append([]byte(nil), body...)
@@ -243,7 +243,7 @@ func addChecksum(v []byte) []byte {
 
 func verifyChecksum(v []byte) ([]byte, error) {
 	if len(v) < 4 || binary.BigEndian.Uint32(v) != checksum(v[4:]) {
-		return nil, fmt.Errorf("%w: a value of %d bytes does not match its checksum", errCorrupt, len(v))
+		return nil, fmt.Errorf("%w: checksum mismatch in %d-byte value", errCorrupt, len(v))
 	}
 	return v[4:], nil
 }
@@ -254,7 +254,7 @@ func checksum(v []byte) uint32 { return crc32.Checksum(v, crc32.MakeTable(crc32.
 func encode(v any) ([]byte, error) {
 	b, err := json.Marshal(v)
 	if err != nil {
-		return nil, fmt.Errorf("failed to encode the state: %w", err)
+		return nil, fmt.Errorf("failed to encode state: %w", err)
 	}
 	return b, nil
 }

@@ -97,9 +97,9 @@ func (s *saver) write() error {
 	s.mu.Unlock()
 	switch {
 	case err != nil && before == nil:
-		s.log.Error("failed to save the client's state, retrying; instances keep running", "error", err)
+		s.log.Error("failed to save client state, retrying; instances will keep running", "error", err)
 	case err == nil && before != nil:
-		s.log.Info("resumed saving the client's state")
+		s.log.Info("resumed saving client state")
 	}
 	return err
 }
@@ -115,7 +115,7 @@ func (s *saver) save(changes *stateChanges) (err error) {
 	if !errors.Is(err, errCorrupt) {
 		return err
 	}
-	s.log.Error("state.db is damaged; renaming it to state.db.damaged and creating a new one", "error", err)
+	s.log.Error("state.db is corrupt; renaming it to state.db.damaged and creating a new database", "error", err)
 	s.st = nil // do not close the store, because bbolt may still be holding its internal lock
 	st, createErr := s.create(true)
 	if createErr != nil {

@@ -153,12 +153,12 @@ func (c *Client) EphemeralDisk(ctx context.Context, allocation api.ID, taken boo
 		return nil, nil
 	}
 	if _, err := os.Stat(data); err != nil {
-		return nil, api.Errorf(api.CodeNotFound, "node %s no longer has the data of allocation %s", c.cfg.Name, id)
+		return nil, api.Errorf(api.CodeNotFound, "node %s no longer has data for allocation %s", c.cfg.Name, id)
 	}
 	select {
 	case c.streams.sendSlots <- struct{}{}:
 	default:
-		return nil, api.Errorf(api.CodeBusy, "node %s is already sending the data of %d allocations", c.cfg.Name,
+		return nil, api.Errorf(api.CodeBusy, "node %s is already sending data for %d allocations", c.cfg.Name,
 			maxTransfers)
 	}
 	c.streams.transfers.Add(1)
@@ -179,7 +179,7 @@ func (r *runner) endedData(ctx context.Context, allocation api.ID, taken bool) (
 		a := r.allocs[allocation]
 		id = r.text.Format(allocation)
 		if a == nil || r.c.dir == nil || !r.isSticky(a) {
-			failure = api.Errorf(api.CodeNotFound, "node %s does not have the data of allocation %s", r.c.cfg.Name, id)
+			failure = api.Errorf(api.CodeNotFound, "node %s has no data for allocation %s", r.c.cfg.Name, id)
 			return
 		}
 		if a.Stage != stageTerminal {

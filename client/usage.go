@@ -18,7 +18,7 @@ func (c *Client) Stats(ctx context.Context) (*api.NodeLoad, error) {
 	}
 	load, err := c.cfg.Machine.Load(c.cfg.DataDir)
 	if err != nil {
-		return nil, api.Errorf(api.CodeInternal, "failed to measure the usage of node %s: %w", c.cfg.Name, err)
+		return nil, api.Errorf(api.CodeInternal, "failed to measure resource usage on node %s: %w", c.cfg.Name, err)
 	}
 	return load, nil
 }

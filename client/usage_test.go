@@ -39,7 +39,7 @@ func TestUsageIncludesHooks(t *testing.T) {
 		}
 		_, err = w.c.Logs(context.Background(), id, api.LogRequest{Tail: -1, Part: "prox"})
 		if api.CodeOf(err) != api.CodeNotFound || !strings.Contains(err.Error(),
-			`no sidecar, prestart or poststop "prox"`) {
+			`no sidecar or hook named "prox"`) {
 			t.Errorf("unknown hook: %v", err)
 		}
 		_, err = w.c.Exec(context.Background(), id, api.ExecRequest{Command: []string{"exit", "0"}, Part: "migrate"})

@@ -183,7 +183,7 @@ func TestStatusShowsHealth(t *testing.T) {
 func TestDevices(t *testing.T) {
 	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
 		n := c.addNode("n1", func(n *api.NodeView) {
-			n.Attributes["device.trouble"] = "GPU 0000:07:00.0: it is not initialized and has no UUID yet"
+			n.Attributes["device.trouble"] = "GPU 0000:07:00.0: the GPU is not initialized and has no UUID yet"
 		})
 		id := c.place(webJob(1), "web", 0, n, func(a *api.Allocation) {
 			a.Devices = []api.DeviceClaim{{Type: "gpu", ID: gpu, Share: 250},
@@ -195,7 +195,7 @@ func TestDevices(t *testing.T) {
 		p.cube(0, "alloc", "status", id, "-json")
 		p.shows(`"Share": 250`)
 		p.cube(0, "node", "status")
-		p.shows("n1: device not available: GPU 0000:07:00.0: it is not initialized and has no UUID yet")
+		p.shows("n1: device not available: GPU 0000:07:00.0: the GPU is not initialized and has no UUID yet")
 		if strings.Contains(p.stdout.String(), "\x1b") {
 			t.Error("a terminal would act on an ID")
 		}

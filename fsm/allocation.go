@@ -281,11 +281,11 @@ func (l *loader) restoreAllocation(r *reader) {
 		return
 	}
 	if a.id <= l.last || !l.nodes[a.node] || !l.jobs[a.job] || a.phase > api.PhaseLost || len(ports) > 255 {
-		r.Fail("allocation %d is out of order, or its job or node is missing", a.id)
+		r.Fail("allocation %d is out of order or refers to an unknown job or node", a.id)
 		return
 	}
 	if api.HealthOf(a.phase, a.health) != a.health {
-		r.Fail("allocation %d has an invalid health", a.id)
+		r.Fail("allocation %d has an invalid health status", a.id)
 		return
 	}
 	l.last = a.id

@@ -102,7 +102,7 @@ func (s *state) restoreCompleted(r *reader) {
 	c := completedSlots{job: s.handle(r), task: s.handle(r), lineage: r.Uvarint(), word: r.Uvarint32(),
 		bits: r.Uvarint()}
 	if s.jobs.get(s.names[c.job]) == nil {
-		r.Fail("the job of completed slots is missing")
+		r.Fail("completed slots refer to a job that does not exist")
 	}
 	if r.Err == nil {
 		s.jobs.completed.Set(c)

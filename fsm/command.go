@@ -157,5 +157,5 @@ func (s *state) dispatch(c *Command) Result {
 	case *AdvanceDeployments:
 		return s.advanceDeployments(b, c.Who)
 	}
-	return refused(s.index, api.Errorf(api.CodeInternal, "failed to apply a command: it has no body"))
+	return refused(s.index, api.Errorf(api.CodeInternal, "cannot apply a command with no body"))
 }

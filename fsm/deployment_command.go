@@ -178,7 +178,7 @@ func (s *state) restoreDeployment(r *reader) {
 	}
 	if s.jobs.get(d.Job).current() == nil || s.deployments.Get(d.ID) != nil ||
 		!slices.Contains(deployment.Statuses(), d.Status) {
-		r.Fail("deployment %d of job %q is a duplicate, or its job or status is invalid", d.ID, d.Job)
+		r.Fail("deployment %d for job %q is a duplicate or has an invalid job or status", d.ID, d.Job)
 		return
 	}
 	s.deployments.Set(d)

@@ -254,7 +254,7 @@ func (s *state) restoreClaims(r *reader) {
 	last, _ := s.claims.Max()
 	if _, ok := s.allocations.get(owner); r.Err == nil &&
 		(!ok || owner <= last.owner || len(claims) == 0 || len(claims) > 1<<16) {
-		r.Fail("device claims of allocation %d are empty or out of order, or the allocation is missing", owner)
+		r.Fail("device claims for allocation %d are empty, out of order, or refer to an unknown allocation", owner)
 	}
 	for _, c := range claims {
 		if r.Err == nil {

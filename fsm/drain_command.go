@@ -96,7 +96,7 @@ func (s *state) cancelDrain(n *api.Node, r *api.CancelDrainRequest) (*api.Node, 
 		return nil, api.Errorf(api.CodeConflict, "node %s is not being drained", n.Name)
 	case !n.Drain.Active():
 		return nil, api.Errorf(api.CodeConflict,
-			"the drain of node %s is complete. To use the node again, run 'cube node eligibility -enable %s'", n.Name,
+			"node %s has already been drained. To use the node again, run 'cube node eligibility -enable %s'", n.Name,
 			n.Name)
 	}
 	changed := s.withEligibility(n, !r.KeepIneligible, "")

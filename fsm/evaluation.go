@@ -229,7 +229,7 @@ func (s *state) restoreEvaluation(r *reader) {
 	}
 	j := s.jobs.get(e.Job)
 	if j.current() == nil || s.evaluations.get(e.ID) != nil || !slices.Contains(evaluationStatuses(), e.Status) {
-		r.Fail("evaluation %d of job %q is a duplicate, or its job or status is invalid", e.ID, e.Job)
+		r.Fail("evaluation %d for job %q is a duplicate or has an invalid job or status", e.ID, e.Job)
 		return
 	}
 	t := s.counters(j.handle)

@@ -16,7 +16,7 @@ func (*InitCluster) kind() Kind { return kindInitCluster }
 
 func (s *state) initCluster(b *InitCluster) Result {
 	if s.clusterID != "" {
-		return refused(s.index, api.Errorf(api.CodeConflict, "the cluster already has the ID %s", s.clusterID))
+		return refused(s.index, api.Errorf(api.CodeConflict, "cluster ID is already set to %s", s.clusterID))
 	}
 	if b.ClusterID == "" {
 		return refused(s.index, api.Errorf(api.CodeInvalid, "cluster ID must not be empty"))

@@ -18,15 +18,16 @@ func (c *checker) devices() {
 			held = sum.devices
 		}
 		has := numReported(n.node)
-		c.that(len(n.devices) >= has, "node %s has %d devices, but counters for %d", n.id, has, len(n.devices))
+		c.that(len(n.devices) >= has, "node %s has %d devices but %d device counters", n.id, has, len(n.devices))
 		seen, claimed := map[uint32]bool{}, 0
 		for i, d := range n.devices {
 			name := c.s.names[d.id]
-			c.that(!seen[d.id], "device %s of node %s has two counters", name, n.id)
+			c.that(!seen[d.id], "device %s on node %s has two counters", name, n.id)
 			c.that(int(d.held) == held[d.id],
-				"the counter says that %d of device %s on node %s is reserved, but its allocations reserve %d",
+				"counter shows %d thousandths reserved for device %s on node %s, but allocations reserve %d",
 				d.held, name, n.id, held[d.id])
-			c.that(d.held >= 0 && d.held <= api.WholeDevice, "%d thousandths of device %s on node %s are reserved",
+			c.that(d.held >= 0 && d.held <= api.WholeDevice,
+				"reserved share %d is out of range for device %s on node %s",
 				d.held, name, n.id)
 			c.that(i < has || d.held > 0,
 				"node %s has a counter for device %s, which does not exist and is not reserved", n.id, name)
@@ -34,13 +35,14 @@ func (c *checker) devices() {
 				claimed++
 			}
 		}
-		c.that(claimed == len(held), "allocations on node %s reserve %d devices, but only %d of them have counters",
+		c.that(claimed == len(held),
+			"allocations on node %s reserve %d devices, but only %d of those devices have counters",
 			n.id, len(held), claimed)
 		i := 0
 		for _, g := range n.node.Devices {
 			for _, id := range g.IDs {
 				c.that(i < len(n.devices) && c.s.names[n.devices[i].id] == id,
-					"the counter of device %s on node %s is out of order", id, n.id)
+					"counter for device %s on node %s is out of order", id, n.id)
 				i++
 			}
 		}
@@ -49,9 +51,9 @@ func (c *checker) devices() {
 	last := claim{}
 	c.s.claims.Scan(func(d claim) bool {
 		_, ok := c.s.allocations.get(d.owner)
-		c.that(ok, "allocation %d has a device claim, but does not exist", d.owner)
+		c.that(ok, "device claim refers to unknown allocation %d", d.owner)
 		follows := d.owner == last.owner && d.index == last.index+1 || d.owner != last.owner && d.index == 0
-		c.that(follows, "claim %d of allocation %d is out of order", d.index, d.owner)
+		c.that(follows, "claim %d for allocation %d is out of order", d.index, d.owner)
 		c.that(d.share > 0 && d.share <= api.WholeDevice, "allocation %d claims %d thousandths of a device", d.owner,
 			d.share)
 		last = d
@@ -63,7 +65,7 @@ func (c *checker) devices() {
 func (c *checker) volumes() {
 	c.s.nodes.rows.Scan(func(n nodeRow) bool {
 		for name, hold := range c.s.volumeUsers(n.handle) {
-			c.that(!hold.Single || hold.Writers == 1, "volume %s on node %s allows a single writer, but is used by %s",
+			c.that(!hold.Single || hold.Writers == 1, "volume %s on node %s allows a single writer but is used by %s",
 				name, n.id, hold)
 		}
 		return true
@@ -127,29 +129,31 @@ func (c *checker) allocations() {
 	t.trackers.Scan(func(row tracker) bool {
 		_, ok := t.get(row.id)
 		c.that(ok && row.RescheduleTracker != (api.RescheduleTracker{}),
-			"allocation %d has a reschedule count, but does not exist or was never rescheduled", row.id)
+			"reschedule count refers to allocation %d, which does not exist or was never rescheduled", row.id)
 		return true
 	})
 	t.messages.Scan(func(r messages) bool {
 		_, ok := t.get(r.id)
-		c.that(ok, "allocation %d has messages, but does not exist", r.id)
+		c.that(ok, "messages refer to unknown allocation %d", r.id)
 		return true
 	})
 }
 
 func (c *checker) allocation(a *allocation) {
-	c.that(c.issued(a.id), "ID %d of an allocation was never issued: the counter is at %d.%d", a.id, c.s.epoch,
+	c.that(c.issued(a.id), "allocation ID %d was never issued: the counter is at %d.%d", a.id, c.s.epoch,
 		c.s.counter)
 	c.that(a.create <= a.modify && a.modify <= c.s.index,
-		"allocation %d has the indexes %d and %d, but the state is at index %d", a.id, a.create, a.modify, c.s.index)
-	c.that(api.HealthOf(a.phase, a.health) == a.health, "allocation %d is %v, but its health is %v", a.id, a.phase,
+		"allocation %d has create index %d and modify index %d, but the state is at index %d",
+		a.id, a.create, a.modify, c.s.index)
+	c.that(api.HealthOf(a.phase, a.health) == a.health, "allocation %d is %v, but its health status is %v",
+		a.id, a.phase,
 		a.health)
 	_, inSlot := c.s.allocations.bySlot.Get(a.slotKey())
 	_, onNode := c.s.allocations.byNode.Get(a.nodeKey())
 	c.that(inSlot, "allocation %d is not in the slot index", a.id)
 	c.that(onNode, "allocation %d is not in the node index", a.id)
 	j := c.s.jobs.get(c.s.names[a.job])
-	c.that(j.current() != nil, "allocation %d is for job %q, which does not exist", a.id, c.s.names[a.job])
+	c.that(j.current() != nil, "allocation %d refers to unknown job %q", a.id, c.s.names[a.job])
 	if a.live() {
 		v := j.version(uint64(a.version))
 		c.that(v != nil && v.task(a.task) >= 0, "allocation %d is live, but version %d of job %q was deleted", a.id,
@@ -160,7 +164,8 @@ func (c *checker) allocation(a *allocation) {
 		c.s.names[a.node])
 	c.that(!ok || n.node.Status != api.NodeDown || !a.live() || n.node.Disconnected() && a.desired == api.DesiredRun,
 		"allocation %d is live, but node %s is down", a.id, n.id)
-	c.that(n.touched >= a.modify, "node %s was last changed at index %d, but its allocation %d at index %d", n.id,
+	c.that(n.touched >= a.modify,
+		"node %s was last modified at index %d, but its allocation %d was modified at index %d", n.id,
 		n.touched, a.id, a.modify)
 	sum := c.nodes[a.node]
 	if sum == nil {
@@ -181,7 +186,7 @@ func (c *checker) allocation(a *allocation) {
 	for _, b := range c.s.ports.of(a.id) {
 		sum.ports++
 		held, ok := c.s.ports.held.Get(heldPort{node: a.node, port: b.host})
-		c.that(ok && held.owner == a.id, "port %d of allocation %d is not reserved", b.host, a.id)
+		c.that(ok && held.owner == a.id, "port %d is assigned to allocation %d but is not reserved", b.host, a.id)
 	}
 }
 
@@ -197,7 +202,7 @@ func (c *checker) slots() {
 		if ended > keptEnded {
 			surplus++
 			_, ok := c.s.allocations.surplus.Get(slot)
-			c.that(ok, "slot %d of %s/%s has %d ended allocations, but is not marked for deletion", slot.slot,
+			c.that(ok, "slot %d of %s/%s has %d terminal allocations but is not marked for deletion", slot.slot,
 				c.s.names[slot.job], c.s.names[slot.task], ended)
 		}
 	}
@@ -244,17 +249,17 @@ func (c *checker) nodeRows() {
 			sum = &nodeSum{}
 		}
 		_, away := slices.BinarySearch(c.s.nodes.disconnected, n.handle)
-		c.that(away == n.node.Disconnected(), "node %s is disconnected: %v, but in the list of disconnected nodes: %v",
+		c.that(away == n.node.Disconnected(), "node %s has disconnected=%v, but the list of disconnected nodes says %v",
 			n.id, n.node.Disconnected(), away)
-		c.that(n.id == n.node.ID && c.s.names[n.handle] == n.id, "the handle of node %s belongs to %q", n.id,
+		c.that(n.id == n.node.ID && c.s.names[n.handle] == n.id, "handle for node %s resolves to %q", n.id,
 			c.s.names[n.handle])
-		c.that(n.held == sum.held, "the counter of node %s says that %v is reserved, but its allocations reserve %v",
+		c.that(n.held == sum.held, "counter for node %s shows %v reserved, but its allocations reserve %v",
 			n.id, n.held, sum.held)
 		c.that(n.live == sum.live && n.running == sum.running,
-			"node %s counts %d live and %d running allocations, want %d and %d",
+			"counters for node %s show %d live and %d running allocations, want %d and %d",
 			n.id, n.live, n.running, sum.live, sum.running)
 		c.that(excessOf(&n).Fits(n.excess),
-			"node %s has reserved %v of %v, which is over the limit after it shrank (%v)",
+			"node %s is overcommitted: %v reserved out of %v (allowed excess after shrinking: %v)",
 			n.id, n.held, n.node.Resources, n.excess)
 		return true
 	})
@@ -283,15 +288,16 @@ func (c *checker) ports() {
 	last := api.ID(0)
 	c.s.ports.bindings.Scan(func(b binding) bool {
 		_, ok := c.s.allocations.get(b.owner)
-		c.that(ok || b.owner == last, "allocation %d has ports, but does not exist", b.owner)
+		c.that(ok || b.owner == last, "ports are assigned to unknown allocation %d", b.owner)
 		last = b.owner
 		return true
 	})
-	c.that(c.s.ports.quarantine.Len() == c.s.ports.expiry.Len(), "%d ports are in quarantine, but %d have an expiry",
+	c.that(c.s.ports.quarantine.Len() == c.s.ports.expiry.Len(), "found %d quarantined ports but %d expiration times",
 		c.s.ports.quarantine.Len(), c.s.ports.expiry.Len())
 	c.s.ports.quarantine.Scan(func(q quarantine) bool {
 		_, ok := c.s.ports.expiry.Get(q)
-		c.that(ok && q.until > c.s.now, "the quarantine of port %d on node %s has expired, or has no expiry", q.port,
+		c.that(ok && q.until > c.s.now, "quarantine for port %d on node %s has expired or has no expiration time",
+			q.port,
 			c.s.names[q.node])
 		return true
 	})
@@ -303,10 +309,10 @@ func (c *checker) jobRows() {
 		fresh := c.s.countOf(j)
 		c.that(t.counts == fresh.counts && t.healthy == fresh.healthy && t.occupied == fresh.occupied &&
 			t.live == fresh.live && t.wanted == fresh.wanted,
-			"the counters of job %q are %v, %d, %d, %d, %d, want %v, %d, %d, %d, %d", j.name, t.counts, t.healthy,
+			"counters for job %q are %v, %d, %d, %d, %d, want %v, %d, %d, %d, %d", j.name, t.counts, t.healthy,
 			t.occupied, t.live, t.wanted, fresh.counts, fresh.healthy, fresh.occupied, fresh.live, fresh.wanted)
 		c.that(t.current == fresh.current && t.currentHealthy == fresh.currentHealthy,
-			"job %q counts %d instances of the current version with %d healthy, want %d with %d healthy",
+			"counters for job %q show %d up-to-date instances (%d healthy), want %d (%d healthy)",
 			j.name, t.current, t.currentHealthy,
 			fresh.current, fresh.currentHealthy)
 		for i, v := range j.versions {
@@ -325,7 +331,7 @@ func (c *checker) jobRows() {
 				known = true
 			}
 		}
-		c.that(known, "job %q has completed slots of an unknown version", j.name)
+		c.that(known, "completed slots for job %q refer to an unknown version", j.name)
 		return true
 	})
 }
@@ -337,8 +343,8 @@ func (c *checker) evaluations() {
 	t.rows.Scan(func(r evaluationRow) bool {
 		e := r.e
 		j := c.s.jobs.get(e.Job)
-		c.that(c.issued(e.ID), "ID %d of an evaluation was never issued", e.ID)
-		c.that(j.current() != nil, "evaluation %d is for job %q, which does not exist", e.ID, e.Job)
+		c.that(c.issued(e.ID), "evaluation ID %d was never issued", e.ID)
+		c.that(j.current() != nil, "evaluation %d refers to unknown job %q", e.ID, e.Job)
 		if j == nil {
 			return true
 		}
@@ -369,15 +375,15 @@ func (c *checker) evaluations() {
 			if e.NumReserved() > 0 {
 				reserving++
 				c.that(isQueued(t.reserving, queued{rank(e), 0, e.ID}),
-					"evaluation %d has reservations, but is not in the queue of reserving evaluations", e.ID)
+					"evaluation %d has reservations but is not in the reservation queue", e.ID)
 			}
 			c.that(isQueued(t.progressed, queued{rank(e), 0, e.ID}) == moved,
-				"evaluation %d does not match the queue of progressed jobs", e.ID)
+				"evaluation %d is inconsistent with the job progress queue", e.ID)
 		}
 		if a := timerOf(e); a.id != 0 {
 			timers++
 			_, set := t.timers.Get(a)
-			c.that(set, "evaluation %d has a wake-up time, but no timer", e.ID)
+			c.that(set, "evaluation %d has a wake-up time but no timer", e.ID)
 		}
 		return true
 	})
@@ -392,10 +398,10 @@ func (c *checker) evaluations() {
 	c.s.jobs.rows.Scan(func(j *job) bool {
 		sum := c.s.counters(j.handle)
 		c.that(sum.kept == kept[j.name] && sum.open == open[j.name],
-			"job %q counts %d evaluations with %d open, want %d with %d open",
+			"counters for job %q show %d evaluations (%d open), want %d (%d open)",
 			j.name, sum.kept, sum.open, kept[j.name], open[j.name])
 		_, overLimit := t.overLimit.Get(j.handle)
-		c.that(overLimit == (sum.kept > keptEvaluations), "job %q has %d evaluations, but marked for deletion is %v",
+		c.that(overLimit == (sum.kept > keptEvaluations), "job %q has %d evaluations, but its over-limit flag is %v",
 			j.name, sum.kept, overLimit)
 		return true
 	})
@@ -407,15 +413,15 @@ func (c *checker) deployments() {
 	c.s.deployments.Each(func(d *api.Deployment) bool {
 		of[d.Job]++
 		j := c.s.Job(d.Job)
-		c.that(c.issued(d.ID) && j != nil, "the ID of deployment %d was never issued, or its job %q does not exist",
+		c.that(c.issued(d.ID) && j != nil, "deployment ID %d was never issued, or job %q does not exist",
 			d.ID, d.Job)
 		c.that(!d.Status.Active() || c.s.Deployment(d.Job) == d && !j.Stopped,
-			"deployment %d of job %q is %s, but version %d is not the current one",
+			"deployment %d for job %q is %s, but version %d is not the current version",
 			d.ID, d.Job, d.Status, d.Version)
 		c.that(d.Status != api.DeploymentSuccessful || !deployment.Proven(d) ||
 			c.s.JobVersion(d.Job, d.Version) == nil ||
 			c.s.JobVersion(d.Job, d.Version).Stable,
-			"deployment %d of job %q is successful, but version %d is not stable", d.ID, d.Job, d.Version)
+			"deployment %d for job %q succeeded, but version %d is not stable", d.ID, d.Job, d.Version)
 		c.that(of[d.Job] <= api.KeptDeployments, "job %q has too many deployments: %d", d.Job, of[d.Job])
 		return true
 	})
@@ -433,16 +439,17 @@ func (c *checker) requests() {
 		ids[q.id] = true
 		return true
 	})
-	c.that(len(ids) <= rememberedRequests, "too many requests are remembered: %d", len(ids))
+	c.that(len(ids) <= rememberedRequests, "too many entries in the request deduplication table: %d", len(ids))
 }
 
 func (c *checker) timelines() {
 	rows := map[string]int{}
 	c.s.timeline.Scan(func(number uint64, m *api.TimelineEntry) bool {
-		c.that(c.s.jobs.get(m.Job).current() != nil, "timeline entry %d is for job %q, which does not exist", number,
+		c.that(c.s.jobs.get(m.Job).current() != nil, "timeline entry %d refers to unknown job %q", number,
 			m.Job)
 		c.that(m.Type.InTimeline() && m.Count > 0 && m.Since <= m.At && m.At <= c.s.now && m.Index <= c.s.index,
-			"timeline entry %d of job %q is invalid: %v, %d times from %d to %d", number, m.Job, m.Type, m.Count,
+			"timeline entry %d for job %q is invalid: type %v, count %d, time range %d to %d",
+			number, m.Job, m.Type, m.Count,
 			m.Since, m.At)
 		rows[m.Job]++
 		return true

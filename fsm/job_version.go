@@ -105,7 +105,7 @@ func (j *job) previous() (int, error) {
 	if before < len(j.versions) {
 		return before, nil
 	}
-	return 0, api.Errorf(api.CodeNotFound, "job %.80q has no version before %d", j.name,
+	return 0, api.Errorf(api.CodeNotFound, "job %.80q has no version earlier than %d", j.name,
 		j.versions[before-1].job.Version)
 }
 
@@ -169,7 +169,7 @@ func (s *state) restoreVersion(r *reader, name string) version {
 	v := version{job: &api.Job{}}
 	r.json(v.job)
 	if err := checkRegistered(v.job); r.Err == nil && (err != nil || v.job.Name != name) {
-		r.Fail("invalid version of job %q", name)
+		r.Fail("job %q has an invalid version", name)
 	}
 	if r.Err != nil {
 		return v

@@ -102,7 +102,7 @@ func TestTagErrors(t *testing.T) {
 	for i := range api.MaxTags {
 		c.ok(&TagVersion{Name: "web", Version: "1", Tag: fmt.Sprintf("t%d", i)})
 	}
-	c.refusedSaying(api.CodeConflict, "has 10 tags", &TagVersion{Name: "web", Version: "1", Tag: "more"})
+	c.refusedSaying(api.CodeConflict, "limit of 10 tags", &TagVersion{Name: "web", Version: "1", Tag: "more"})
 	for tag, words := range map[string]string{"": "must not be empty", "12": "must not be numeric",
 		"current": "is a reserved word", "previous": "is a reserved word",
 		"No": "must contain only lowercase letters"} {
@@ -111,7 +111,7 @@ func TestTagErrors(t *testing.T) {
 	c.refusedSaying(api.CodeNotFound, `job "nobody" not found`, &TagVersion{Name: "nobody", Version: "1", Tag: "x"})
 	c.refusedSaying(api.CodeNotFound, `job "web" has no version 7. Available: version 1 (t0, t1,`,
 		&TagVersion{Name: "web", Version: "7", Tag: "t1"})
-	c.refusedSaying(api.CodeNotFound, `job "web" has no version before 1`,
+	c.refusedSaying(api.CodeNotFound, `job "web" has no version earlier than 1`,
 		&TagVersion{Name: "web", Version: "previous", Tag: "t1"})
 	c.refusedSaying(api.CodeNotFound, `job "web" has no tag stabel`, &RevertJob{Name: "web", To: "stabel"})
 }

@@ -38,7 +38,7 @@ func (c *Command) Encode() ([]byte, error) { return c.EncodeFor(RulesVersion) }
 // EncodeFor is like Encode, but uses the format that all servers can read while this version of the rules is active.
 func (c *Command) EncodeFor(rules uint16) ([]byte, error) {
 	if c.Body == nil {
-		return nil, api.Errorf(api.CodeInternal, "encode command: it has no body")
+		return nil, api.Errorf(api.CodeInternal, "cannot encode a command with no body")
 	}
 	c.Kind = c.Body.kind()
 	body, err := encodeBody(c.Body)
@@ -66,7 +66,7 @@ func entryCRC(b []byte) uint32 {
 // does not share memory with b.
 func Decode(b []byte) (*Command, error) {
 	if len(b) < prefixSize {
-		return nil, fmt.Errorf("log entry of %d bytes is %w", len(b), ErrDamaged)
+		return nil, fmt.Errorf("%d-byte log entry is %w", len(b), ErrDamaged)
 	}
 	r := newReader(b)
 	kind, format := Kind(r.Uint8()), r.Uint8()
@@ -74,7 +74,7 @@ func Decode(b []byte) (*Command, error) {
 		return nil, fmt.Errorf("log entry %s is %w: checksum mismatch", kind, ErrDamaged)
 	}
 	if format > entryFormat {
-		return nil, fmt.Errorf("log entry %s was %w: its format is %d, but this version supports up to %d", kind,
+		return nil, fmt.Errorf("log entry %s was %w (format %d, but this version supports up to %d)", kind,
 			ErrNewer,
 			format, entryFormat)
 	}
@@ -93,7 +93,7 @@ func Decode(b []byte) (*Command, error) {
 	}
 	if raise, ok := body.(*RaiseRules); ok && raise.Version > RulesVersion {
 		return nil,
-			fmt.Errorf("log entry raises the rules to version %d: it was %w, but this version supports up to %d",
+			fmt.Errorf("log entry requires rules version %d and was %w (this version supports up to %d)",
 				raise.Version, ErrNewer, RulesVersion)
 	}
 	return c, nil

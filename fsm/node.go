@@ -126,7 +126,7 @@ func (s *state) registerNode(b *RegisterNode) Result {
 		return refused(s.index, api.Errorf(api.CodeInvalid, "node ID must not be empty"))
 	}
 	if r := b.Node.Resources; r.CPU < 0 || r.Memory < 0 || r.Disk < 0 {
-		return refused(s.index, api.Errorf(api.CodeInvalid, "resources of node %s must not be negative",
+		return refused(s.index, api.Errorf(api.CodeInvalid, "node %s must not have negative resources",
 			b.Node.ID))
 	}
 	if err := api.CheckDevices(b.Node.Devices); err != nil {
@@ -204,7 +204,7 @@ func (s *state) nodeReady(b *NodeReady) Result {
 		return refused(s.index, noNode(b.Node))
 	case n.node.Incarnation != b.Incarnation:
 		return refused(s.index, api.Errorf(api.CodeConflict,
-			"node %s has registered again in the meantime (incarnation %d, not %d)",
+			"node %s has re-registered (current incarnation is %d, got %d)",
 			b.Node, n.node.Incarnation, b.Incarnation))
 	case n.node.Status == api.NodeDown:
 		return refused(s.index, api.Errorf(api.CodeConflict, "node %s is down and must register first", b.Node))
@@ -326,7 +326,7 @@ func (s *state) restoreNode(r *reader) {
 	n.excess, n.touched = r.resources(), r.Uvarint()
 	handle, ok := s.handles[n.node.ID]
 	if _, twice := s.nodes.get(n.node.ID); r.Err == nil && (!ok || twice) {
-		r.Fail("node %q is a duplicate or not in the names section", n.node.ID)
+		r.Fail("node %q is a duplicate or is missing from the names section", n.node.ID)
 	}
 	if r.Err == nil {
 		n.id, n.handle = n.node.ID, handle

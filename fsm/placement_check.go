@@ -15,7 +15,7 @@ func (s *state) checkPlacement(j *job, p *api.Placement, stops map[api.ID]bool) 
 	}
 	planned := j.version(p.Version)
 	if planned == nil || planned.job.Task(p.Task) == nil {
-		return 0, fmt.Sprintf("version %d of the job does not have this task", p.Version)
+		return 0, fmt.Sprintf("the task does not exist in job version %d", p.Version)
 	}
 	task, known := s.handles[p.Task]
 	if !known || p.Slot >= current.count(task) {
@@ -56,7 +56,7 @@ func (s *state) checkSlot(j *job, task uint32, p *api.Placement, stops map[api.I
 	case holder.id == 0:
 		if old, ok := s.allocations.get(p.Replaces); ok &&
 			(old.job != j.handle || old.task != task || old.slot != p.Slot) {
-			return "the allocation to replace belongs to another slot"
+			return "the allocation being replaced belongs to another slot"
 		}
 	case holder.id != p.Replaces:
 		return fmt.Sprintf("the slot is already used by allocation %s", s.text.Format(holder.id))
@@ -77,7 +77,7 @@ func (s *state) checkNode(p *api.Placement, task *api.Task) string {
 	case p.Held.CPU < 0 || p.Held.Memory < 0 || p.Held.Disk < 0:
 		return "the requested resources are negative"
 	case len(p.Ports) > 255:
-		return "it requests more than 255 ports"
+		return "the placement requests more than 255 ports"
 	}
 	if free := n.node.Resources.Sub(n.held); !p.Held.Fits(free) {
 		name, wanted, seen := p.Held.Shortfall(free)
@@ -94,7 +94,7 @@ func (s *state) checkNode(p *api.Placement, task *api.Task) string {
 		}
 		for _, other := range p.Ports[:i] {
 			if other.Host == port.Host {
-				return fmt.Sprintf("it requests port %d twice", port.Host)
+				return fmt.Sprintf("the placement requests port %d twice", port.Host)
 			}
 		}
 	}

@@ -38,7 +38,7 @@ type planWriter struct {
 
 func encodePlan(p *api.Plan) ([]byte, error) {
 	if p == nil {
-		return nil, fmt.Errorf("the plan is missing")
+		return nil, fmt.Errorf("a plan is required")
 	}
 	var w planWriter
 	w.Uvarint(uint64(len(p.Jobs)))
@@ -68,7 +68,7 @@ func (w *planWriter) jobPlan(p *api.JobPlan) error {
 	w.Uvarint(p.JobModifyIndex)
 	status := slices.Index(evaluationStatuses(), p.Status)
 	if status < 0 {
-		return fmt.Errorf("the plan for job %q has the invalid status %q", p.Job, p.Status)
+		return fmt.Errorf("the plan for job %q has invalid status %q", p.Job, p.Status)
 	}
 	w.Uint8(uint8(status))
 	w.String(p.Message)

@@ -16,7 +16,7 @@ func (*CommitPlan) kind() Kind { return kindCommitPlan }
 // based on the same snapshot and conflict, the first one in the log wins.
 func (s *state) commitPlan(b *CommitPlan) Result {
 	if b.Plan == nil {
-		return refused(s.index, api.Errorf(api.CodeInvalid, "the plan is missing"))
+		return refused(s.index, api.Errorf(api.CodeInvalid, "a plan is required"))
 	}
 	r := s.done()
 	for i := range b.Plan.Jobs {

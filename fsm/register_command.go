@@ -64,9 +64,9 @@ func checkRegistered(j *api.Job) error {
 	for _, t := range j.Tasks {
 		switch {
 		case t == nil || t.Name == "" || seen[t.Name]:
-			return api.Errorf(api.CodeInvalid, "the tasks of job %q must have unique names", j.Name)
+			return api.Errorf(api.CodeInvalid, "tasks in job %q must have unique names", j.Name)
 		case t.Count < 0 || t.Count > api.MaxTaskInstances:
-			return api.Errorf(api.CodeInvalid, "count of task %q in job %q must be between 0 and %d, got %d",
+			return api.Errorf(api.CodeInvalid, "count for task %q in job %q must be between 0 and %d, got %d",
 				t.Name, j.Name, api.MaxTaskInstances, t.Count)
 		}
 		seen[t.Name] = true
@@ -89,10 +89,10 @@ func (s *state) checkIndex(check *uint64, jobs ...*api.Job) error {
 	switch {
 	case last == nil && *check != 0:
 		return api.Errorf(api.CodeConflict,
-			"job %.80q does not exist, so its modify index is not %d. Run 'cube task plan' again", jobs[0].Name, *check)
+			"job %.80q does not exist (expected modify index %d). Run 'cube task plan' again", jobs[0].Name, *check)
 	case last != nil && last.ModifyIndex != *check:
 		return api.Errorf(api.CodeConflict,
-			"job %.80q has changed since the plan (modify index is %d, not %d). Run 'cube task plan' again",
+			"job %.80q has changed since the plan (modify index is %d, expected %d). Run 'cube task plan' again",
 			last.Name, last.ModifyIndex, *check)
 	}
 	return nil
@@ -105,12 +105,13 @@ func (s *state) checkType(j *api.Job) error {
 	switch {
 	case old == nil:
 	case old.Parent != "" && j.Parent == "":
-		return api.Errorf(api.CodeConflict, "job %.80q was launched by job %.80q. Change that job instead", j.Name,
+		return api.Errorf(api.CodeConflict, "job %.80q was launched by job %.80q. Update the parent job instead",
+			j.Name,
 			old.Parent)
 	case old.Launches() != j.Launches():
 		return api.Errorf(api.CodeConflict,
-			"job %.80q cannot change between a regular and a periodic or parameterized job. "+
-				"Stop and purge it first, or choose another name", j.Name)
+			"job %.80q cannot be converted to or from a periodic or parameterized job. Stop and purge it first, or "+
+				"choose another name", j.Name)
 	case old.Type.EveryNode() != j.Type.EveryNode():
 		return api.Errorf(api.CodeConflict,
 			"job %.80q is a %s job and cannot become a %s job. Stop and purge it first, or choose another name", j.Name,

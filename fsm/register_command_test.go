@@ -45,7 +45,7 @@ func TestCheckIndex(t *testing.T) {
 
 	c.ok(&ScaleJob{Name: "a", Count: 2, CheckIndex: at(planned)})
 	now := c.m.Snapshot().Job("a").ModifyIndex
-	words := fmt.Sprintf(`job "a" has changed since the plan (modify index is %d, not %d)`, now, planned)
+	words := fmt.Sprintf(`job "a" has changed since the plan (modify index is %d, expected %d)`, now, planned)
 	c.refusedSaying(api.CodeConflict, words, &RegisterJobs{Jobs: both, CheckIndex: at(planned)})
 	c.refusedSaying(api.CodeConflict, words, &ScaleJob{Name: "a", Count: 3, CheckIndex: at(planned)})
 	c.refusedSaying(api.CodeConflict, words, &RevertJob{Name: "a", To: "1", CheckIndex: at(planned)})

@@ -40,7 +40,7 @@ func (s *state) findRetry(c *Command) (*Result, [sha256.Size]byte, error) {
 		return nil, hash, nil
 	}
 	if len(c.RequestID) > maxRequestID {
-		return nil, hash, api.Errorf(api.CodeInvalid, "request ID must have at most %d bytes, got %d", maxRequestID,
+		return nil, hash, api.Errorf(api.CodeInvalid, "request ID must not exceed %d bytes, got %d", maxRequestID,
 			len(c.RequestID))
 	}
 	body, err := encodeBody(c.Body)

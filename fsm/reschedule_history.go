@@ -58,7 +58,7 @@ func (t *allocationTables) persistTrackers(k *snapshotWriter) {
 func (s *state) restoreTracker(r *reader) {
 	row := tracker{id: api.ID(r.Uvarint()), RescheduleTracker: r.rescheduleTracker()}
 	if _, ok := s.allocations.get(row.id); !ok || row.RescheduleTracker == (api.RescheduleTracker{}) {
-		r.Fail("allocation %d is missing or has no reschedules", row.id)
+		r.Fail("allocation %d does not exist or has an empty reschedule history", row.id)
 		return
 	}
 	s.allocations.trackers.Set(row)

@@ -44,8 +44,8 @@ func (s *state) restartJob(b *RestartJob, who string) Result {
 func (s *state) restartable(row *job, task string, slots []int) error {
 	if d := s.deployments.Newest(row.name); d != nil && d.Status.Active() {
 		return api.Errorf(api.CodeConflict,
-			"version %d of job %.80q is being deployed, which already replaces its instances. "+
-				"Wait for the deployment to finish, or fail it first",
+			"version %d of job %.80q is being deployed, so its instances are already being replaced. Wait for the "+
+				"deployment to finish, or mark it as failed",
 			d.Version, row.name)
 	}
 	v := &row.versions[0]
@@ -72,7 +72,7 @@ func (s *state) restartable(row *job, task string, slots []int) error {
 	}
 	if !left && v.job.Type.Completes() {
 		return api.Errorf(api.CodeConflict,
-			"the selected instances of job %.80q have completed. To run the job again, stop it and submit it again",
+			"the selected instances of job %.80q have completed. To run the job again, stop and resubmit it",
 			row.name)
 	}
 	return nil

@@ -126,7 +126,7 @@ func TestRestartErrors(t *testing.T) {
 	c.refusedSaying(api.CodeConflict, `the selected instances of job "sum" have completed`, ask("sum", "", 0))
 	c.ok(ask("sum", "", 1))
 	c.report(ids[1], api.PhaseComplete)
-	c.refusedSaying(api.CodeConflict, "To run the job again, stop it and submit it again", ask("sum", ""))
+	c.refusedSaying(api.CodeConflict, "To run the job again, stop and resubmit it", ask("sum", ""))
 
 	c.register(testJob("logger", api.JobSystem, 1))
 	c.refusedSaying(api.CodeNotFound, "instance logger[0] not found", ask("logger", "", 0))

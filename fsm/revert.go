@@ -52,7 +52,8 @@ func (j *job) revertTarget(to string) (int, error) {
 	}
 	if pos < 0 {
 		return 0, api.Errorf(api.CodeNotFound,
-			"job %.80q has no other stable version to revert to. Specify one of these: %s", j.name, j.versionNames())
+			"job %.80q has no other stable version to revert to. Specify one of these versions: %s",
+			j.name, j.versionNames())
 	}
 	return pos, nil
 }

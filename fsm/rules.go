@@ -14,7 +14,7 @@ func (*RaiseRules) kind() Kind { return kindRaiseRules }
 
 func (s *state) raiseRules(b *RaiseRules) Result {
 	if b.Version < s.rules {
-		return refused(s.index, api.Errorf(api.CodeInvalid, "the rules version must not decrease from %d to %d",
+		return refused(s.index, api.Errorf(api.CodeInvalid, "cannot downgrade rules version from %d to %d",
 			s.rules, b.Version))
 	}
 	if b.Version > RulesVersion { // Decode already rejects such log entries; this protects direct callers

@@ -46,7 +46,8 @@ func openSnapshot(r io.Reader) (*snapshotReader, error) {
 		return nil, errors.New("not a Cube snapshot")
 	}
 	if src.format = binary.LittleEndian.Uint16(head[len(snapshotMagic):]); src.format > snapshotFormat {
-		return nil, fmt.Errorf("its format is %d, but this version supports up to %d: it was %w", src.format,
+		return nil, fmt.Errorf("unsupported format %d (this version supports up to %d): the snapshot was %w",
+			src.format,
 			snapshotFormat,
 			ErrNewer)
 	}
@@ -105,7 +106,7 @@ func (src *snapshotReader) end() error {
 	if tag, err := src.ReadByte(); err != nil {
 		return err
 	} else if tag != sectionEnd {
-		return fmt.Errorf("found section %d instead of the end", tag)
+		return fmt.Errorf("expected end of snapshot, found section %d", tag)
 	}
 	want := src.sum.Sum(nil)
 	got, err := src.take(sha256.Size)
@@ -119,7 +120,7 @@ func (src *snapshotReader) end() error {
 	case io.EOF:
 		return nil
 	case nil:
-		return errors.New("unexpected data after the end")
+		return errors.New("unexpected data after the end of the snapshot")
 	default:
 		return readError(err)
 	}
@@ -153,11 +154,12 @@ func snapshotError(err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, ErrNewer):
-		return api.Errorf(api.CodeIncompatible, "failed to read the snapshot: %w", err)
+		return api.Errorf(api.CodeIncompatible, "failed to read snapshot: %w", err)
 	case errors.Is(err, errReading):
-		return api.Errorf(api.CodeInternal, "failed to read the snapshot: %w", err)
+		return api.Errorf(api.CodeInternal, "failed to read snapshot: %w", err)
 	}
-	return api.Errorf(api.CodeInvalid, "failed to read the snapshot: %w", fmt.Errorf("it is %w: %w", ErrDamaged, err))
+	return api.Errorf(api.CodeInvalid, "failed to read snapshot: %w", fmt.Errorf("the data is %w: %w",
+		ErrDamaged, err))
 }
 
 // restore reads a state that was written by Persist.

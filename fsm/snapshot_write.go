@@ -104,7 +104,7 @@ func (k *snapshotWriter) json(v any) {
 func (s *Snapshot) Persist(w io.Writer) error {
 	_, err := s.persist(w)
 	if err != nil {
-		return fmt.Errorf("failed to write the snapshot of index %d: %w", s.index, err)
+		return fmt.Errorf("failed to write snapshot at index %d: %w", s.index, err)
 	}
 	return nil
 }
@@ -114,7 +114,7 @@ func (s *Snapshot) Fingerprint() [32]byte {
 	sum, err := s.persist(io.Discard)
 	if err != nil {
 		// This cannot happen, because the state was decoded from the log and can therefore be encoded.
-		panic(fmt.Sprintf("fsm: fingerprint of index %d: %v", s.index, err))
+		panic(fmt.Sprintf("fsm: failed to fingerprint state at index %d: %v", s.index, err))
 	}
 	return sum
 }

@@ -25,7 +25,7 @@ func (s *state) stopAllocation(b *StopAllocation) Result {
 		return refused(s.index, api.Errorf(api.CodeNotFound, "allocation %s not found", s.text.Format(b.ID)))
 	}
 	if !a.live() {
-		return refused(s.index, api.Errorf(api.CodeConflict, "allocation %s has already ended (%s)",
+		return refused(s.index, api.Errorf(api.CodeConflict, "allocation %s has already terminated (%s)",
 			s.text.Format(b.ID), a.phase))
 	}
 	s.emitReplaceRequested(&a)

@@ -48,7 +48,7 @@ func (s *state) checkNodeSlot(j *job, task uint32, p *api.Placement) (reason str
 	}
 	s.eachOfNode(node.handle, 0, func(a allocation) bool {
 		if a.job == j.handle && a.task == task {
-			reason = fmt.Sprintf("the node already has slot %d of the task", a.slot)
+			reason = fmt.Sprintf("the node is already assigned slot %d for this task", a.slot)
 		}
 		return reason == ""
 	})

@@ -103,7 +103,7 @@ func TestSystemJobSlotBelongsToNode(t *testing.T) {
 			t.Fatalf("slot %d on %s: %v, want %q", slot, node, r.Rejections, says)
 		}
 	}
-	rejected(1, "n1", "the node already has slot 0 of the task")
+	rejected(1, "n1", "the node is already assigned slot 0 for this task")
 	p := c.plan("logger", api.EvalComplete)
 	c.put(p, 7, "n2")
 	equal(t, "any number will do", c.ok(&CommitPlan{Plan: p}).Accepted, 1)
@@ -113,7 +113,7 @@ func TestSystemJobSlotBelongsToNode(t *testing.T) {
 	p.Jobs[0].Stops = []api.Stop{{Allocation: first}}
 	c.ok(&CommitPlan{Plan: p})
 	c.report(first, api.PhaseComplete)
-	rejected(1, "n1", "the node already has slot 0 of the task")
+	rejected(1, "n1", "the node is already assigned slot 0 for this task")
 	c.nodes("n3")
 	rejected(0, "n3", "the slot belongs to another node")
 

@@ -42,7 +42,7 @@ func (s *state) tagVersion(b *TagVersion) Result {
 	}
 	if !b.Remove && had < 0 && tags >= api.MaxTags {
 		return refused(s.index, api.Errorf(api.CodeConflict,
-			"job %.80q already has %d tags, which is the maximum. Remove one first", b.Name, tags))
+			"job %.80q has reached the limit of %d tags. Remove a tag first", b.Name, tags))
 	}
 	if had >= 0 && (b.Remove || had != to) {
 		without := *row.versions[had].job

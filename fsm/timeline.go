@@ -17,6 +17,6 @@ func (t *tables) persistTimeline(k *snapshotWriter) {
 func (s *state) restoreTimeline(r *reader) {
 	number, m := r.Uvarint(), &api.TimelineEntry{}
 	if r.json(m); r.Err == nil && (s.jobs.get(m.Job).current() == nil || !s.timeline.Load(number, m)) {
-		r.Fail("entry %d of job %q is out of order, or its job is missing", number, m.Job)
+		r.Fail("timeline entry %d for job %q is out of order or refers to an unknown job", number, m.Job)
 	}
 }

@@ -63,14 +63,14 @@ func (t *tables) checkMove(c *MoveVolume) error {
 	case c.From == c.To:
 		return api.Errorf(api.CodeConflict, "volume %s is already on node %s", c.Volume, to.node.Name)
 	case v.Shared:
-		return api.Errorf(api.CodeConflict, "volume %s is shared: add it to the configuration of node %s instead",
+		return api.Errorf(api.CodeConflict, "volume %s is shared: add it to the agent configuration on node %s instead",
 			c.Volume, to.node.Name)
 	case !to.node.Ready():
 		return api.Errorf(api.CodeConflict,
-			"node %[1]s does not accept instances: run 'cube node eligibility -enable %[1]s' first", to.node.Name)
+			"node %[1]s is not eligible for scheduling: run 'cube node eligibility -enable %[1]s' first", to.node.Name)
 	case len(t.volumes.on(c.To, c.Volume)) > 0 || t.volumeUsers(to.handle)[c.Volume] != api.VolumeUsers{}:
-		return api.Errorf(api.CodeConflict, "node %[1]s already has a volume %[2]s that other instances use. See "+
-			"'cube volume status %[2]s'", to.node.Name, c.Volume)
+		return api.Errorf(api.CodeConflict, "node %[1]s already has a volume named %[2]s that is used by other "+
+			"instances. See 'cube volume status %[2]s'", to.node.Name, c.Volume)
 	}
 	return nil
 }
@@ -94,7 +94,7 @@ func (*AdvanceVolumeMove) kind() Kind { return kindAdvanceVolumeMove }
 func (s *state) advanceVolumeMove(c *AdvanceVolumeMove) Result {
 	old := s.volumes.move(c.ID)
 	if old == nil || !s.mayAdvance(old, c.Stage) {
-		return refused(s.index, api.Errorf(api.CodeConflict, "the move has changed in the meantime"))
+		return refused(s.index, api.Errorf(api.CodeConflict, "the volume move was modified concurrently"))
 	}
 	m := *old
 	m.Stage = c.Stage

@@ -192,7 +192,7 @@ func semverRange(text string) (func(value string) bool, error) {
 		bounds = append(bounds, b)
 	}
 	if len(bounds) == 0 {
-		return nil, fmt.Errorf("%q: the version is missing", text)
+		return nil, fmt.Errorf("%q: a version is required", text)
 	}
 	return func(value string) bool {
 		v, err := version.NewSemver(value)

@@ -222,7 +222,7 @@ func TestOtherClustersAreRejected(t *testing.T) {
 		b2 := start(t, n, "10.0.0.4", in(client(4), "bbb"), "10.0.0.3", "10.0.0.1")
 		_, err := b1.Join(t.Context(), []string{"10.0.0.1"})
 		if api.CodeOf(err) != api.CodeUnavailable ||
-			!strings.Contains(err.Error(), "it belongs to cluster aaa, but this agent belongs to cluster bbb") {
+			!strings.Contains(err.Error(), "the peer belongs to cluster aaa, but this agent belongs to cluster bbb") {
 			t.Errorf("joining another cluster: %v", err)
 		}
 		// An agent that does not know its cluster joins both. It must not connect them.
@@ -235,11 +235,11 @@ func TestOtherClustersAreRejected(t *testing.T) {
 			if got := fmt.Sprint(c.a.alive()); got != c.want {
 				t.Errorf("%s sees %s, want %s", c.a.ip, got, c.want)
 			}
-			if n := c.a.logs.count("rejected an agent from another cluster"); n > 6 {
+			if n := c.a.logs.count("rejected agent from another cluster"); n > 6 {
 				t.Errorf("%s logged %d rejected agents in 5 minutes", c.a.ip, n)
 			}
 		}
-		if a1.logs.count("rejected an agent from another cluster") == 0 {
+		if a1.logs.count("rejected agent from another cluster") == 0 {
 			t.Error("the rejection was not logged")
 		}
 	})

@@ -18,7 +18,7 @@ func (p *Pool) Leave(ctx context.Context) (err error) {
 		message := leaveMessage{name: memberName(p.self), incarnation: p.incarnation, sent: make(chan struct{})}
 		p.leaveMessages.QueueBroadcast(message)
 		if e := p.list.Leave(timeLeft(ctx)); e != nil {
-			err = fmt.Errorf("failed to leave the gossip pool: %w", e)
+			err = fmt.Errorf("failed to leave gossip pool: %w", e)
 		}
 		if alone {
 			return

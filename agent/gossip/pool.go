@@ -285,7 +285,7 @@ func (p *Pool) announceChanges(ctx context.Context) {
 				return
 			}
 			if err := p.list.UpdateNode(announceTimeout); err != nil {
-				p.log.Debug("failed to send agent metadata in time, retrying", "error", err)
+				p.log.Debug("timed out broadcasting agent metadata, retrying", "error", err)
 			}
 		case <-ctx.Done():
 			return

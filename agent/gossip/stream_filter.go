@@ -45,7 +45,7 @@ func checkStream(conn io.Reader) (io.Reader, error) {
 		}
 		return io.MultiReader(&seen, r), nil
 	}
-	return nil, fmt.Errorf("unexpected gossip message of type %d on a stream", kind[0])
+	return nil, fmt.Errorf("unexpected message type %d on gossip stream", kind[0])
 }
 
 func checkExchange(r io.Reader) (err error) {

@@ -29,7 +29,7 @@ func (s *Server) accept(ctx context.Context, handler session.Handler) error {
 			}
 			// The process has most likely run out of file descriptors. Keep accepting, because some connections will
 			// end soon.
-			s.logger.Error("failed to accept a connection", "error", err)
+			s.logger.Error("failed to accept connection", "error", err)
 			signal.Wait(ctx, nil, time.Now().Add(100*time.Millisecond))
 			continue
 		}
@@ -75,7 +75,7 @@ func (s *Server) admit(h session.Hello) error {
 	case api.RoleServer:
 		if s.cfg.Dev {
 			return api.Errorf(api.CodeForbidden,
-				"a -dev server does not accept other servers: start it with -server instead")
+				"cannot join a server running in -dev mode: restart that server with -server instead")
 		}
 		return s.checkCompatible(h.Sender, h.Name, h.StateVersions, h.Rules)
 	case api.RoleClient:

@@ -25,7 +25,7 @@ func (s *Server) awaitIndex(ctx context.Context, q api.Query, lost <-chan struct
 		}
 		var changed [4]<-chan struct{}
 		if len(named) > len(changed) {
-			return 0, api.Errorf(api.CodeInternal, "a read can watch at most %d keys, got %d", len(changed),
+			return 0, api.Errorf(api.CodeInternal, "a blocking query can watch at most %d keys, got %d", len(changed),
 				len(named))
 		}
 		for i, k := range named {

@@ -90,14 +90,16 @@ const (
 func (c *Config) complete() error {
 	switch {
 	case c.ID == "" || c.DataDir == "" || c.Advertise == "":
-		return api.Errorf(api.CodeInvalid, "a server requires an ID, a data directory and an address to advertise")
+		return api.Errorf(api.CodeInvalid,
+			"server configuration requires an ID, a data directory and an advertise address")
 	case c.Listener == nil || c.Dial == nil || c.Membership == nil:
-		return api.Errorf(api.CodeInvalid, "a server requires a listener, a dialer and gossip")
+		return api.Errorf(api.CodeInvalid, "server configuration requires a listener, a dialer and a gossip pool")
 	case c.NewWorker == nil || c.NewPeer == nil || c.NewCluster == nil || c.NewMigrator == nil || c.EncodeJob == nil:
-		return api.Errorf(api.CodeInvalid, "a server requires clients for nodes and other servers")
+		return api.Errorf(api.CodeInvalid,
+			"server configuration requires NewWorker, NewPeer, NewCluster, NewMigrator and EncodeJob")
 	case c.Dev && (c.Joining || c.BootstrapExpect > 1):
 		return api.Errorf(api.CodeInvalid,
-			"-join and -bootstrap-expect are not allowed with -dev, which starts a single server")
+			"-join and -bootstrap-expect cannot be used with -dev, which starts a single server")
 	case c.BootstrapExpect < 0:
 		return api.Errorf(api.CodeInvalid, "-bootstrap-expect must not be negative, got %d", c.BootstrapExpect)
 	}

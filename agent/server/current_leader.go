@@ -71,8 +71,8 @@ func (s *Server) watchLeader(ctx context.Context) error {
 		s.leader.set(string(id), string(addr))
 		if id == "" && s.removed() {
 			s.logger.Error(
-				"this server was removed from the cluster. Stop it. " +
-					"To join again, delete its data directory and start it with -join")
+				"this server was removed from the cluster and should be stopped. To rejoin, delete its data " +
+					"directory and start it with -join")
 		}
 		select {
 		case <-seen:

@@ -64,7 +64,7 @@ func checkFetch(s *fsm.Snapshot, node string, r api.FetchRequest) (previous api.
 	t := taskOf(s, &current)
 	if current.Node != node || !current.Wanted() || t == nil || !t.MovesData() {
 		return previous, api.Errorf(api.CodeForbidden,
-			"node %.32s is not running allocation %s, or its task does not migrate data", node,
+			"node %.32s is not running allocation %s, or data migration is not enabled for the task", node,
 			s.Text().Format(current.ID))
 	}
 	previous, ok = s.Row(r.Previous)
@@ -73,14 +73,14 @@ func checkFetch(s *fsm.Snapshot, node string, r api.FetchRequest) (previous api.
 		return previous, api.Errorf(api.CodeNotFound, "allocation %s no longer exists", s.Text().Format(r.Previous))
 	case previous.Job != current.Job || previous.Task != current.Task || previous.Slot != current.Slot ||
 		previous.ID >= current.ID:
-		return previous, api.Errorf(api.CodeForbidden, "allocation %s is not a previous instance of allocation %s",
+		return previous, api.Errorf(api.CodeForbidden, "allocation %s is not a predecessor of allocation %s",
 			s.Text().Format(previous.ID), s.Text().Format(current.ID))
 	case previous.Live():
-		return previous, api.Errorf(api.CodeBusy, "allocation %s has not ended yet", s.Text().Format(previous.ID))
+		return previous, api.Errorf(api.CodeBusy, "allocation %s has not stopped yet", s.Text().Format(previous.ID))
 	}
 	switch n := s.Node(previous.Node); {
 	case n == nil:
-		return previous, api.Errorf(api.CodeNotFound, "the node of allocation %s no longer exists",
+		return previous, api.Errorf(api.CodeNotFound, "the node that ran allocation %s no longer exists",
 			s.Text().Format(previous.ID))
 	case n.Status == api.NodeDown:
 		return previous, api.Errorf(api.CodeConflict, "node %s is down", n.Name)

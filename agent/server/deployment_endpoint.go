@@ -104,7 +104,7 @@ func (s *Server) SteerDeployment(_ context.Context, id string, o api.DeploymentA
 	}
 	snapshot := s.machine.Snapshot()
 	if d = snapshot.Deployments().Get(d.ID); d == nil {
-		return nil, api.Errorf(api.CodeConflict, "the deployment was deleted in the meantime")
+		return nil, api.Errorf(api.CodeConflict, "the deployment no longer exists")
 	}
 	return viewDeployment(snapshot, d), nil
 }

@@ -115,7 +115,7 @@ func (j *journal) read(after uint64, match func(*api.Event) bool) (out []api.Eve
 	defer j.mu.Unlock()
 	if after < j.evictedIndex {
 		return nil, 0, api.Errorf(api.CodeTooOld,
-			"events up to index %d are no longer available. Continue after this index, or read the current state",
+			"events up to index %d are no longer available. Resume after that index or fetch the current state",
 			j.evictedIndex)
 	}
 	begin := sort.Search(j.n, func(i int) bool { return j.at(i).Index > after })
@@ -171,7 +171,7 @@ func (j *journal) addReader() error {
 	defer j.mu.Unlock()
 	if j.readers >= j.limits.readers {
 		return api.Errorf(api.CodeBusy,
-			"too many clients are reading events from this server (%d): use another server", j.readers)
+			"too many event subscribers on this server (%d): try another server", j.readers)
 	}
 	j.readers++
 	return nil
@@ -207,7 +207,7 @@ func (j *journal) Events(ctx context.Context, r api.EventRequest, send func(api.
 		switch {
 		case err != nil && begun:
 			return api.Errorf(api.CodeTooOld,
-				"the client is reading events too slowly: some events after index %d are no longer available", after)
+				"the subscriber fell behind: some events after index %d are no longer available", after)
 		case err != nil:
 			return err
 		}

@@ -192,7 +192,7 @@ func TestSlowEventReader(t *testing.T) {
 		return nil
 	})
 	if api.CodeOf(err) != api.CodeTooOld || !strings.Contains(err.Error(),
-		fmt.Sprintf("too slowly: some events after index %d are", last)) || batches != 1 ||
+		fmt.Sprintf("fell behind: some events after index %d are", last)) || batches != 1 ||
 		last != 128 {
 		t.Errorf("after %d batches up to %d: %v", batches, last, err)
 	}

@@ -44,7 +44,7 @@ func (s *Server) RestartJob(_ context.Context, name string, r api.RestartRequest
 	w api.WriteMeta) (*api.Registered, error) {
 	if j := s.machine.Snapshot().Job(name); j != nil && j.Launches() {
 		return nil, api.Errorf(api.CodeInvalid,
-			"job %.80q has no instances: restart one of the jobs that it launched", name)
+			"job %.80q has no instances of its own: restart one of its child jobs instead", name)
 	}
 	return s.writeJobs(&fsm.RestartJob{Name: name, RestartRequest: r}, w)
 }

@@ -32,7 +32,7 @@ func newSpecCache(encode func(*api.Job) ([]byte, error)) *specCache {
 func (c *specCache) get(snapshot *fsm.Snapshot, name string, version uint64) (api.JobSpec, error) {
 	job := snapshot.JobVersion(name, version)
 	if job == nil {
-		return api.JobSpec{}, api.Errorf(api.CodeInternal, "version %d of job %s is in use, but it was deleted",
+		return api.JobSpec{}, api.Errorf(api.CodeInternal, "version %d of job %s was deleted while still in use",
 			version, name)
 	}
 	key := specKey{name, version, job.CreateIndex}

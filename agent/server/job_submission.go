@@ -47,7 +47,7 @@ func (g *parseLimiter) acquire(ctx context.Context) (release func(), err error) 
 // parseSubmission parses and validates a submission. It returns canonical jobs.
 func (s *Server) parseSubmission(ctx context.Context, sub api.Submission) ([]*api.Job, error) {
 	if (sub.Source == "") == (sub.Job == nil) {
-		return nil, api.Errorf(api.CodeInvalid, "a submission must contain either a non-empty source or a job")
+		return nil, api.Errorf(api.CodeInvalid, "the request must include either a non-empty source or a job")
 	}
 	if len(sub.Source) > api.MaxSourceBytes {
 		return nil, api.Errorf(api.CodeTooLarge, "%s must not exceed %d bytes, got %d", sub.FileName,

@@ -75,7 +75,7 @@ func (s *Server) leaderRetryLoop(ctx context.Context) {
 		if lostLeadership(err) {
 			s.logger.Debug("leadership ended", "error", err)
 		} else {
-			s.logger.Error("a leader loop failed, restarting all of them", "error", err, "after", leadRetry)
+			s.logger.Error("leader loop failed, restarting all leader loops", "error", err, "after", leadRetry)
 		}
 		signal.Pause(ctx, leadRetry)
 	}
@@ -117,17 +117,17 @@ func (s *Server) catchUp() error {
 	s.proposer.clock.begin(s.machine.Snapshot().Now())
 	if s.machine.Snapshot().ClusterID() == "" {
 		if _, err := s.proposer.apply(&fsm.InitCluster{ClusterID: newClusterID()}, loopOrigin("lead")); err != nil {
-			return fmt.Errorf("failed to set the cluster ID: %w", err)
+			return fmt.Errorf("failed to set cluster ID: %w", err)
 		}
 	}
 	if s.machine.Rules() == 0 { // a new cluster should not apply any entries under old rules
 		if err := s.tryRaiseRules(context.Background()); err != nil {
-			return fmt.Errorf("failed to raise the rules version: %w", err)
+			return fmt.Errorf("failed to upgrade rules version: %w", err)
 		}
 	}
 	if s.node.Recovered() {
 		if _, err := s.proposer.apply(&fsm.RaiseEpoch{}, loopOrigin("lead")); err != nil {
-			return fmt.Errorf("failed to start a new epoch after the recovery: %w", err)
+			return fmt.Errorf("failed to start a new epoch after recovery: %w", err)
 		}
 		s.node.ClearRecovered()
 	}

@@ -51,7 +51,7 @@ func (s *Server) Exec(ctx context.Context, id string, r api.ExecRequest) (io.Rea
 		if _, err := s.currentLeadership(); err != nil {
 			return nil, err // our state may be stale, so let the leader handle the request
 		}
-		return nil, api.Errorf(api.CodeConflict, "%s (allocation %.8s) is not running: it is %s",
+		return nil, api.Errorf(api.CodeConflict, "%s (allocation %.8s) is not running (status: %s)",
 			api.InstanceName(row.Job, row.Task, row.Slot), s.machine.Snapshot().Text().Format(row.ID), row.Phase)
 	}
 	worker, err := s.workerOf(row.Node)

@@ -13,7 +13,7 @@ import (
 func (s *Server) NeededImages(ctx context.Context, q *api.ImageQuery) (*api.ImageAnswer, error) {
 	snapshot := s.machine.Snapshot()
 	if _, _, known := s.LeaderInfo(); !known || snapshot.Epoch() != q.Epoch || snapshot.Index() < q.Index {
-		return nil, api.Errorf(api.CodeUnavailable, "the state of server %s may be out of date", s.cfg.Name)
+		return nil, api.Errorf(api.CodeUnavailable, "server %s may have stale state", s.cfg.Name)
 	}
 	images, err := s.images.get(ctx, s.machine)
 	if err != nil {

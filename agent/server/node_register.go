@@ -95,9 +95,9 @@ func (s *Server) admitNode(ctx context.Context, l *leadership,
 func checkRegistration(r *api.Registration) error {
 	switch {
 	case r.Node == nil || len(r.Node.ID) != nodeIDLength:
-		return api.Errorf(api.CodeInvalid, "a node ID must have %d hexadecimal digits", nodeIDLength)
+		return api.Errorf(api.CodeInvalid, "node ID must be %d hexadecimal digits", nodeIDLength)
 	case r.Node.Resources.CPU < 0 || r.Node.Resources.Memory < 0 || r.Node.Resources.Disk < 0:
-		return api.Errorf(api.CodeInvalid, "the resources of node %s must not be negative, got %+v", r.Node.ID,
+		return api.Errorf(api.CodeInvalid, "node %s reported negative resources: %+v", r.Node.ID,
 			r.Node.Resources)
 	case len(r.Inventory) > maxInventory:
 		return api.Errorf(api.CodeTooLarge, "node %s reports %d instances; the limit is %d", r.Node.ID,

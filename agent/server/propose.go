@@ -84,7 +84,7 @@ func raftError(err error) error {
 	case errors.Is(err, raft.ErrLeadershipLost), errors.Is(err, raft.ErrRaftShutdown),
 		errors.Is(err, raft.ErrAbortedByRestore):
 		return api.Errorf(api.CodeUnknown,
-			"leadership was lost during the write (%w): the change may or may not have been made", err)
+			"leadership was lost during the write (%w): the change may or may not have been applied", err)
 	}
 	return fmt.Errorf("failed to write to the Raft log: %w", err)
 }

@@ -23,12 +23,12 @@ func (s *Server) PurgeJob(_ context.Context, name string, w api.WriteMeta) error
 	case job == nil:
 		return jobNotFound(name)
 	case !job.Stopped:
-		return api.Errorf(api.CodeConflict, "job %.80q is not stopped: stop it first", name)
+		return api.Errorf(api.CodeConflict, "job %.80q must be stopped before it can be purged", name)
 	}
 	ended := []api.ID{}
 	for row := range snapshot.JobAllRows(name) {
 		if row.Live() {
-			return api.Errorf(api.CodeConflict, "job %.80q is still stopping: %s has not ended yet", name,
+			return api.Errorf(api.CodeConflict, "job %.80q is still stopping: %s has not exited yet", name,
 				api.InstanceName(name, row.Task, row.Slot))
 		}
 		ended = append(ended, row.ID)
@@ -44,7 +44,7 @@ func (s *Server) PurgeJob(_ context.Context, name string, w api.WriteMeta) error
 	}
 	if s.machine.Snapshot().Job(name) != nil {
 		return api.Errorf(api.CodeConflict, "job %.80q may still have instances on nodes that are down. "+
-			"Purge it again when the nodes are back, or after 'cube node remove'", name)
+			"Try again once those nodes reconnect, or run 'cube node remove' first", name)
 	}
 	// The state only deletes the runs that have finished. The retention loop deletes the others later.
 	for runs := range slices.Chunk(snapshot.Launches().Children(name), purgeBatchSize) {

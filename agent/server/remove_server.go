@@ -37,7 +37,7 @@ func (s *Server) RemovePeer(_ context.Context, id string, _ api.WriteMeta) error
 	if err := s.node.RemoveServer(peer.ID, 0, members.ChangeTimeout).Error(); err != nil {
 		return fmt.Errorf("failed to remove server %s: %w", peer.ID, raftError(err))
 	}
-	s.logger.Info("removed a server on request", "server", peer.ID, "address", peer.Address)
+	s.logger.Info("removed server at operator's request", "server", peer.ID, "address", peer.Address)
 	return nil
 }
 
@@ -45,7 +45,7 @@ func (s *Server) RemovePeer(_ context.Context, id string, _ api.WriteMeta) error
 func (s *Server) Leave(ctx context.Context) error {
 	if s.otherVoters() == 0 {
 		return api.Errorf(api.CodeForbidden,
-			"the only voter cannot leave its cluster: stop the agent instead")
+			"this server is the only voter and cannot leave the cluster: stop the agent instead")
 	}
 	if err := s.checkQuorumWithout(s.cfg.ID); err != nil {
 		return err

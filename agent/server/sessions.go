@@ -36,7 +36,7 @@ func (s *Server) Sessions(ctx context.Context, r *api.SessionReport) (*api.Sessi
 	}
 	if from, ok := session.From(ctx); r.Server == "" || ok && (from.Role != api.RoleServer || from.Sender != r.Server) {
 		return nil, api.Errorf(api.CodeForbidden,
-			"%s %.40q cannot report the sessions of server %.40q", from.Role, from.Sender,
+			"%s %.40q cannot report sessions on behalf of server %.40q", from.Role, from.Sender,
 			r.Server)
 	}
 	return t.directory.Report(r, time.Now()), nil

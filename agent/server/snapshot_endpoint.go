@@ -44,10 +44,10 @@ func (s *Server) SaveSnapshot(ctx context.Context) (io.ReadCloser, error) {
 		return nil, err
 	}
 	if err := snapshot.Persist(f); err != nil {
-		return nil, errors.Join(fmt.Errorf("failed to write the snapshot: %w", err), f.Close())
+		return nil, errors.Join(fmt.Errorf("failed to write snapshot: %w", err), f.Close())
 	}
 	if err := rewind(f); err != nil {
-		return nil, errors.Join(fmt.Errorf("failed to read the snapshot: %w", err), f.Close())
+		return nil, errors.Join(fmt.Errorf("failed to read snapshot: %w", err), f.Close())
 	}
 	return f, nil
 }
@@ -56,10 +56,10 @@ func (s *Server) SaveSnapshot(ctx context.Context) (io.ReadCloser, error) {
 func (s *Server) createTempFile(what string) (*os.File, error) {
 	f, err := os.CreateTemp(s.cfg.DataDir, what+"-*")
 	if err != nil {
-		return nil, fmt.Errorf("failed to create a temporary file for the snapshot: %w", err)
+		return nil, fmt.Errorf("failed to create temporary file for the snapshot: %w", err)
 	}
 	if err := os.Remove(f.Name()); err != nil {
-		return nil, errors.Join(fmt.Errorf("failed to create a temporary file for the snapshot: %w", err), f.Close())
+		return nil, errors.Join(fmt.Errorf("failed to create temporary file for the snapshot: %w", err), f.Close())
 	}
 	return f, nil
 }
@@ -84,13 +84,13 @@ func (s *Server) RestoreSnapshot(ctx context.Context, r io.Reader, w api.WriteMe
 	}
 	meta, err := s.raiseEpoch(f, w.Who)
 	if err != nil {
-		return fmt.Errorf("failed to restore the snapshot: %w. Nothing was changed", err)
+		return fmt.Errorf("failed to restore snapshot: %w. Nothing was changed", err)
 	}
 	if err := s.requireRules(ctx, header.Rules); err != nil {
 		return fmt.Errorf("the snapshot requires newer rules on all servers: %w. Nothing was changed", err)
 	}
 	if err := s.node.Restore(meta, f, restoreTimeout); err != nil {
-		return fmt.Errorf("failed to restore the snapshot: %w", raftError(err))
+		return fmt.Errorf("failed to restore snapshot: %w", raftError(err))
 	}
 	t.restart() // the loops have cached data from the old state
 	s.logger.Warn("restored a snapshot", "cluster", header.ClusterID, "snapshot_index", header.Index,
@@ -138,13 +138,13 @@ func receive(f *os.File, r io.Reader) (fsm.Header, error) {
 		return header, api.Errorf(api.CodeTooLarge, "the snapshot is larger than %d bytes. Nothing was changed",
 			int64(maxSnapshot))
 	case in.err != nil:
-		return header, api.Errorf(api.CodeUnavailable, "failed to receive the snapshot: %w. Nothing was changed",
+		return header, api.Errorf(api.CodeUnavailable, "failed to receive snapshot: %w. Nothing was changed",
 			in.err)
 	case err != nil:
-		return header, fmt.Errorf("failed to restore the snapshot: %w. Nothing was changed", err)
+		return header, fmt.Errorf("failed to restore snapshot: %w. Nothing was changed", err)
 	}
 	if err := rewind(f); err != nil {
-		return header, fmt.Errorf("failed to read the snapshot: %w", err)
+		return header, fmt.Errorf("failed to read snapshot: %w", err)
 	}
 	return header, nil
 }

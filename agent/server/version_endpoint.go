@@ -54,7 +54,7 @@ func (s *Server) TagVersion(_ context.Context, name string, r api.TagRequest, w 
 	}
 	j := s.machine.Snapshot().JobVersion(name, out.Jobs[0].Version)
 	if j == nil {
-		return nil, api.Errorf(api.CodeConflict, "job %.80q was deleted in the meantime", name)
+		return nil, api.Errorf(api.CodeConflict, "job %.80q no longer exists", name)
 	}
 	return jobView(j), nil
 }

@@ -40,7 +40,8 @@ func (c *volumes) create(ctx context.Context, n *api.Node, o api.VolumeOrder,
 	}
 	v := c.get(c.snapshot(), n.ID, o.Name)
 	if v == nil {
-		return nil, api.Errorf(api.CodeConflict, "volume %s was created on node %s, then deleted again", o.Name, n.Name)
+		return nil, api.Errorf(api.CodeConflict, "volume %s was created on node %s but has since been deleted",
+			o.Name, n.Name)
 	}
 	v.Kept = done.Kept
 	return v, nil
@@ -57,12 +58,12 @@ func (c *volumes) delete(ctx context.Context, v *api.VolumeView, data bool) (*ap
 		return nil, api.Errorf(api.CodeConflict, "volume %s is being moved to or from node %s", v.Name, n.Name)
 	case v.Made == nil:
 		return nil, api.Errorf(api.CodeConflict,
-			"volume %s is defined in the configuration of node %s: remove it there", v.Name, n.Name)
+			"volume %s is defined in the agent configuration on node %s and must be removed there", v.Name, n.Name)
 	case len(v.Claims) > 0:
 		return nil, volumeInUse(v)
 	case len(v.Bindings) > 0 && !data && c.existsElsewhere(v):
-		return nil, api.Errorf(api.CodeConflict, "%[1]s would start with other data, because another node also has a "+
-			"volume %[2]s. If you want that, run 'cube volume release -node %[3]s %[2]s' first",
+		return nil, api.Errorf(api.CodeConflict, "%[1]s would start with different data because another node also "+
+			"has a volume named %[2]s. To allow this, run 'cube volume release -node %[3]s %[2]s' first",
 			v.Bindings[0].Instance(), v.Name, n.Name)
 	}
 	worker, err := c.connected(n, "delete volume "+v.Name)

@@ -72,7 +72,7 @@ func (s *Server) nodeForVolume(snapshot *fsm.Snapshot, name string) (*api.Node, 
 	case 1:
 		return all[0], nil
 	default:
-		return nil, api.Errorf(api.CodeInvalid, "the cluster has %d nodes: choose one, for example with -node %s",
+		return nil, api.Errorf(api.CodeInvalid, "the cluster has %d nodes: specify a node, for example -node %s",
 			len(all), all[0].Name)
 	}
 }
@@ -121,8 +121,8 @@ func (s *Server) ReleaseVolume(_ context.Context, name string, on api.VolumeLoca
 	case len(found) == 0:
 		return nil, api.Errorf(api.CodeNotFound, "no instance is bound to volume %.80q", name)
 	case len(found) > 1:
-		return nil, api.Errorf(api.CodeAmbiguous, "instances are bound to volume %[1]s on %[2]d nodes: choose one "+
-			"with -node. See 'cube volume status %[1]s'", name, len(found))
+		return nil, api.Errorf(api.CodeAmbiguous, "instances are bound to volume %[1]s on %[2]d nodes: use -node to "+
+			"select a node. See 'cube volume status %[1]s'", name, len(found))
 	}
 	if _, err := s.proposer.apply(&fsm.ReleaseVolume{Node: found[0].NodeID, Volume: name}, userOrigin(w)); err != nil {
 		return nil, err

@@ -116,7 +116,8 @@ func (c *volumes) find(s *fsm.Snapshot, name string, node *api.Node) (*api.Volum
 		for _, v := range found[:min(len(found), 5)] {
 			on = append(on, v.NodeName)
 		}
-		return nil, api.Errorf(api.CodeAmbiguous, "%d nodes have a volume %s, for example %s: choose one with -node",
+		return nil, api.Errorf(api.CodeAmbiguous,
+			"%d nodes have a volume named %s, including %s: use -node to select a node",
 			len(found), name, strings.Join(on, ", "))
 	case node != nil:
 		return nil, api.Errorf(api.CodeNotFound, "node %s has no volume %.80q", node.Name, name)

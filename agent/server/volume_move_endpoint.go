@@ -14,7 +14,7 @@ import (
 func (s *Server) MoveVolume(ctx context.Context, name string, r api.VolumeMoveRequest,
 	w api.WriteMeta) (*api.VolumeMove, error) {
 	if r.To == "" {
-		return nil, api.Errorf(api.CodeInvalid, "the node to move the volume to is missing")
+		return nil, api.Errorf(api.CodeInvalid, "a destination node is required")
 	}
 	if err := s.checkWrite(w); err != nil {
 		return nil, err
@@ -72,7 +72,8 @@ func (s *Server) moveSource(snapshot *fsm.Snapshot, name, from string, to *api.N
 		return found[0].NodeID, nil
 	case len(found) > 1:
 		return "", api.Errorf(api.CodeAmbiguous,
-			"%[1]d other nodes have a volume %[2]s: choose one with -from. See 'cube volume status %[2]s'",
+			"%[1]d other nodes have a volume named %[2]s: use -from to select the source node. See 'cube volume "+
+				"status %[2]s'",
 			len(found), name)
 	case to.Volume(name) != nil:
 		return to.ID, nil // CheckMove explains this
@@ -93,7 +94,8 @@ func (s *Server) CancelVolumeMove(_ context.Context, name string, from api.Volum
 	case len(found) == 0:
 		return nil, api.Errorf(api.CodeConflict, "volume %.80q is not being moved", name)
 	case len(found) > 1:
-		return nil, api.Errorf(api.CodeAmbiguous, "volume %s is being moved from %d nodes: choose one with -from", name,
+		return nil, api.Errorf(api.CodeAmbiguous,
+			"volume %s is being moved from %d nodes: use -from to select the source node", name,
 			len(found))
 	}
 	cancel := &fsm.AdvanceVolumeMove{ID: found[0].ID, Stage: api.MoveReverting,

@@ -17,7 +17,7 @@ func (s *Server) checkWrite(w api.WriteMeta) error {
 	}
 	if len(w.RequestID) > maxRequestID || len(w.Who) > maxWho {
 		return api.Errorf(api.CodeTooLarge,
-			"the request ID must not exceed %d bytes, and the user name must not exceed %d",
+			"the request ID must not exceed %d bytes and the username must not exceed %d bytes",
 			maxRequestID, maxWho)
 	}
 	return nil

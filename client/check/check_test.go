@@ -74,7 +74,7 @@ func TestTCP(t *testing.T) {
 		"somebody listens":       {listen(t, reads), ""},
 		"somebody greets":        {listen(t, greets), ""},
 		"nobody listens":         {closed, "connection refused"},
-		"an engine's proxy does": {listen(t, func(net.Conn) {}), "the connection was accepted, but closed immediately"},
+		"an engine's proxy does": {listen(t, func(net.Conn) {}), "the connection was accepted but closed immediately"},
 		"no port":                {"", `the instance has no port "http"`},
 	} {
 		got := probe(api.Check{Type: api.CheckTCP, Port: "http"}, c.address)
@@ -232,7 +232,7 @@ func TestExec(t *testing.T) {
 		{"no such command", func(context.Context, []string, io.Writer) (int, error) {
 			return 127, api.Errorf(api.CodeInvalid, "the instance has no command pg_isready")
 		}, "the instance has no command pg_isready"},
-		{"nowhere to run it", nil, "the instance cannot run commands"},
+		{"nowhere to run it", nil, "the instance does not support running commands"},
 	} {
 		spec := api.Check{Type: api.CheckExec, Command: []string{"pg_isready", "-q"}, Timeout: 10 * time.Second}
 		if c.name == "not in time" {

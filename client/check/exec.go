@@ -13,7 +13,7 @@ import (
 // programs such as pg_isready print the problem there.
 func probeExec(ctx context.Context, c *api.Check, run Exec) error {
 	if run == nil {
-		return errors.New("the instance cannot run commands")
+		return errors.New("the instance does not support running commands")
 	}
 	var out headBuffer
 	code, err := run(ctx, c.Command, &out)

@@ -45,7 +45,7 @@ func (p *Prober) probeGRPC(ctx context.Context, address string) error {
 	}
 	defer func() { _ = resp.Body.Close() }()
 	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("the response is HTTP %d, not gRPC", resp.StatusCode)
+		return fmt.Errorf("expected a gRPC response, got HTTP %d", resp.StatusCode)
 	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxBody))
 	if err != nil {

@@ -28,7 +28,7 @@ func probeTCP(ctx context.Context, address string) error {
 	case err == nil, errors.Is(err, os.ErrDeadlineExceeded): // the server has sent data or is waiting for a request
 		return nil
 	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET):
-		return errors.New("the connection was accepted, but closed immediately")
+		return errors.New("the connection was accepted but closed immediately")
 	default:
 		return err
 	}

@@ -89,10 +89,10 @@ func TestUnusableGPUs(t *testing.T) {
 		file, part, says string
 	}{
 		"no UUID yet": {information("A", "GPU-????????-????-????-????-????????????", 0), "", "not initialized"},
-		"no UUID":     {"Model: A\n", "", "does not report its UUID"},
-		"no model":    {"GPU UUID: GPU-1\n", "", "does not report its model"},
-		"nothing":     {"", "", "does not report its UUID"},
-		"noise":       {"\x00\xff:::\n::\n", "", "does not report its UUID"},
+		"no UUID":     {"Model: A\n", "", "did not report a UUID"},
+		"no model":    {"GPU UUID: GPU-1\n", "", "did not report the GPU model"},
+		"nothing":     {"", "", "did not report a UUID"},
+		"noise":       {"\x00\xff:::\n::\n", "", "did not report a UUID"},
 		"MIG": {information("A", "GPU-1", 4), "proc/driver/nvidia/capabilities/gpu4/mig/gi7/access",
 			"MIG partitions"},
 	} {
@@ -161,9 +161,9 @@ func TestInvalidBlocks(t *testing.T) {
 		map[string]string{"vendor": "nvidia"}
 	for says, blocks := range map[string][]Block{
 		"ids and count cannot":                         {{Type: "gpu", IDs: []string{"a"}, Count: 1}},
-		"either ids, or a count":                       {{Type: "gpu"}},
-		"a count between 1 and 64, is required":        {{Type: "gpu", Count: 65}},
-		"either ids, or a count between":               {{Type: "gpu", Count: -1}},
+		"either ids or a count":                        {{Type: "gpu"}},
+		"a count between 1 and 64":                     {{Type: "gpu", Count: 65}},
+		"either ids or a count between":                {{Type: "gpu", Count: -1}},
 		"the type must contain only lowercase letters": {{Type: "My GPU", Count: 1}},
 		"the type must not be empty":                   {{Count: 1}},
 		"comma":                                        {{Type: "gpu", IDs: []string{"a,b"}}},

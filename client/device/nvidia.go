@@ -63,7 +63,7 @@ func nvidia(root string) (groups []api.DeviceGroup, problems []string) {
 func readCard(file string) (c card, err error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
-		return c, fmt.Errorf("failed to read the driver's information: %w", err)
+		return c, fmt.Errorf("failed to read GPU information from the driver: %w", err)
 	}
 	for line := range strings.Lines(string(text)) {
 		key, value, _ := strings.Cut(line, ":")
@@ -87,19 +87,19 @@ func (c *card) usable(dir string) error {
 	case c.excluded:
 		return nil
 	case c.id == "":
-		return fmt.Errorf("the driver does not report its UUID")
+		return fmt.Errorf("the driver did not report a UUID for the GPU")
 	case strings.Contains(c.id, "?"): // the driver has not initialized the card yet
 		return fmt.Errorf(
-			"it is not initialized and has no UUID yet: start nvidia-persistenced, or run nvidia-smi once")
+			"the GPU is not initialized and has no UUID yet: start nvidia-persistenced or run nvidia-smi once")
 	case c.model == "":
-		return fmt.Errorf("the driver does not report its model")
+		return fmt.Errorf("the driver did not report the GPU model")
 	}
 	if c.minor == "" {
 		return nil
 	}
 	parts, err := filepath.Glob(filepath.Join(dir, "capabilities", "gpu"+c.minor, "mig", "gi*"))
 	if err == nil && len(parts) > 0 {
-		return fmt.Errorf("it is divided into MIG partitions: list them in the agent's configuration")
+		return fmt.Errorf("the GPU is divided into MIG partitions: list the partitions in the agent configuration")
 	}
 	return nil
 }

@@ -56,11 +56,11 @@ func (b *Block) check() error {
 	file, hasFile := b.Attributes[attributePath]
 	switch {
 	case len(b.IDs) > 0 && b.Count != 0:
-		return fmt.Errorf("ids and count cannot be used together, because each ID is one device")
+		return fmt.Errorf("ids and count cannot be used together: each ID represents a single device")
 	case len(b.IDs) == 0 && (b.Count < 1 || b.Count > api.MaxDevices):
-		return fmt.Errorf("either ids, or a count between 1 and %d, is required", api.MaxDevices)
+		return fmt.Errorf("must specify either ids or a count between 1 and %d", api.MaxDevices)
 	case hasFile && b.Attributes[attributeVendor] == VendorNvidia:
-		return fmt.Errorf("path is not allowed for vendor nvidia, whose devices are passed to containers by ID")
+		return fmt.Errorf("path is not allowed for vendor nvidia: NVIDIA devices are passed to containers by ID")
 	case b.Count != 0 && b.Attributes[attributeVendor] == VendorNvidia:
 		return fmt.Errorf("count is not allowed for vendor nvidia: use ids, such as GPU-5d3c...")
 	case hasFile && !isFile(file):
@@ -70,7 +70,8 @@ func (b *Block) check() error {
 		switch {
 		case !strings.HasPrefix(id, "/"):
 		case hasFile:
-			return fmt.Errorf("path must not be set if an ID is a path, got ID %.80q and path %.80q", id, file)
+			return fmt.Errorf("path must not be set when ids contains a device path, got ID %.80q and path %.80q",
+				id, file)
 		case !isFile(id):
 			return fmt.Errorf("invalid path %.80q in ids: use a path such as /dev/fuse", id)
 		}

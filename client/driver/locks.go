@@ -39,7 +39,7 @@ func (l *Locks) Lock(ctx context.Context, k Key) (unlock func(), err error) {
 		return func() { <-entry.token; l.release(k, entry) }, nil
 	case <-ctx.Done():
 		l.release(k, entry)
-		return nil, fmt.Errorf("failed to wait for another operation on the instance: %w", ctx.Err())
+		return nil, fmt.Errorf("failed to acquire instance lock: %w", ctx.Err())
 	}
 }
 

@@ -64,7 +64,7 @@ func UnpackExact(r io.Reader, dir string, progress func(done, all int64)) error 
 		return unexpectedEnd(err)
 	}
 	if !bytes.Equal(want, sum.Sum(nil)) {
-		return errors.New("the data was damaged in transit: checksum mismatch")
+		return errors.New("the data was corrupted in transit: checksum mismatch")
 	}
 	return nil
 }
@@ -72,7 +72,7 @@ func UnpackExact(r io.Reader, dir string, progress func(done, all int64)) error 
 // addExact adds what only exact streams contain to a header.
 func (p *packer) addExact(h *tar.Header, info fs.FileInfo, stat *syscall.Stat_t) error {
 	if info.Mode()&fs.ModeDevice != 0 {
-		return fmt.Errorf("%s is a device file, which cannot be copied", h.Name)
+		return fmt.Errorf("cannot copy device file %s", h.Name)
 	}
 	h.Mode = int64(stat.Mode & 0o7777)
 	h.PAXRecords = map[string]string{}
@@ -86,14 +86,14 @@ func (p *packer) addExact(h *tar.Header, info fs.FileInfo, stat *syscall.Stat_t)
 	}
 	buffer := make([]byte, maxAttribute)
 	if size, err = unix.Llistxattr(file, buffer); err != nil {
-		return fmt.Errorf("failed to list the attributes of %s: %w", h.Name, err)
+		return fmt.Errorf("failed to list extended attributes on %s: %w", h.Name, err)
 	}
 	for name := range strings.SplitSeq(string(buffer[:size]), "\x00") {
 		if name == "" || name == "security.selinux" { // labels depend on the policy of the machine
 			continue
 		}
 		if size, err = unix.Lgetxattr(file, name, buffer); err != nil {
-			return fmt.Errorf("failed to read attribute %s of %s: %w", name, h.Name, err)
+			return fmt.Errorf("failed to read attribute %s on %s: %w", name, h.Name, err)
 		}
 		h.PAXRecords[recordAttribute+name] = "=" + string(buffer[:size])
 	}
@@ -126,7 +126,7 @@ func (u *unpacker) setAttributes(name string, h *tar.Header) error {
 		if attribute, ok := strings.CutPrefix(key, recordAttribute); ok {
 			data := []byte(strings.TrimPrefix(value, "="))
 			if err := unix.Lsetxattr(filepath.Join(u.root.Name(), name), attribute, data, 0); err != nil {
-				return fmt.Errorf("failed to set attribute %s of %s: %w", attribute, name, err)
+				return fmt.Errorf("failed to set attribute %s on %s: %w", attribute, name, err)
 			}
 		}
 	}

@@ -30,7 +30,7 @@ type Unpacked struct {
 }
 
 // errInvalid means that the stream was not created by Pack.
-var errInvalid = errors.New("the received data is not a data directory")
+var errInvalid = errors.New("invalid data directory archive")
 
 // Unpack creates dir from a stream written by Pack. dir must not exist.
 //
@@ -88,7 +88,7 @@ func (u *unpacker) readAll() error {
 		return errInvalid
 	}
 	if u.total > u.limits.Bytes {
-		return fmt.Errorf("the data is %s; the limit is %s", wording.Size(u.total), wording.Size(u.limits.Bytes))
+		return fmt.Errorf("the data size is %s; the limit is %s", wording.Size(u.total), wording.Size(u.limits.Bytes))
 	}
 	for n := 0; ; n++ {
 		h, err := u.next()
@@ -98,7 +98,7 @@ func (u *unpacker) readAll() error {
 		case h.Typeflag == tar.TypeXGlobalHeader && h.PAXRecords[recordEnd] != "":
 			return nil
 		case n == u.limits.Entries:
-			return fmt.Errorf("the data has more than %d files", u.limits.Entries)
+			return fmt.Errorf("the archive contains more than %d files", u.limits.Entries)
 		}
 		create := u.createEntry
 		if u.exact {
@@ -114,7 +114,7 @@ func (u *unpacker) readAll() error {
 func (u *unpacker) next() (*tar.Header, error) {
 	h, err := u.tar.Next()
 	if err == nil && h.PAXRecords[recordError] != "" {
-		return nil, fmt.Errorf("failed to read the data: %.300s", h.PAXRecords[recordError])
+		return nil, fmt.Errorf("the source node failed to read the data: %.300s", h.PAXRecords[recordError])
 	}
 	return h, err
 }
@@ -161,7 +161,7 @@ func (u *unpacker) createEntry(h *tar.Header) error {
 		}
 		return u.root.Link(first, name)
 	}
-	return fmt.Errorf("%w: %.80q has the unsupported type %q", errInvalid, h.Name, h.Typeflag)
+	return fmt.Errorf("%w: %.80q has unsupported type %q", errInvalid, h.Name, h.Typeflag)
 }
 
 func (u *unpacker) createFile(name string, h *tar.Header) error {

@@ -30,15 +30,16 @@ type transfer struct {
 // accept returns why the node cannot receive a volume, or nil. A move can replace an empty volume, but never any data.
 func (s *Store) accept(name string) error {
 	if s.named(name) {
-		return api.Errorf(api.CodeConflict, "volume %s is defined in the node's configuration: remove it there first",
+		return api.Errorf(api.CodeConflict,
+			"volume %s is defined in the node's configuration and must be removed there first",
 			name)
 	}
 	if _, ok := s.made[name]; !ok && len(s.made)+len(s.static) >= api.MaxNodeVolumes {
-		return api.Errorf(api.CodeConflict, "the node already has %d volumes, which is the limit", api.MaxNodeVolumes)
+		return api.Errorf(api.CodeConflict, "the node has reached its limit of %d volumes", api.MaxNodeVolumes)
 	}
 	switch files, err := os.ReadDir(s.path(name)); {
 	case len(files) > 0:
-		return api.Errorf(api.CodeConflict, "%s already contains other data: delete it first, or choose another node",
+		return api.Errorf(api.CodeConflict, "%s already contains other data: delete the data or choose another node",
 			s.path(name))
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return api.Errorf(api.CodeConflict, "failed to read volume %s: %w", name, err)
@@ -90,7 +91,7 @@ func (c connection) Read(p []byte) (int, error) {
 
 func (s *Store) beginTransfer(c api.VolumeChange) (*transfer, error) {
 	if api.CheckName(c.Name) != nil || c.Request == "" {
-		return nil, api.Errorf(api.CodeInvalid, "invalid move of volume %.80q", c.Name)
+		return nil, api.Errorf(api.CodeInvalid, "invalid move request for volume %.80q", c.Name)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

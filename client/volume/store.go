@@ -75,7 +75,7 @@ func (s *Store) Find() ([]api.NodeVolume, error) {
 		switch until, gone := s.withdrawn[name]; {
 		case s.named(name):
 			err = errors.Join(err,
-				fmt.Errorf("volume %s: a volume in the configuration has the same name and takes precedence", name))
+				fmt.Errorf("volume %s is overridden by a volume with the same name in the agent configuration", name))
 		case !gone || !time.Now().Before(until):
 			delete(s.withdrawn, name)
 			all = append(all, s.volume(name))
@@ -122,7 +122,7 @@ func (s *Store) removalStep(c api.VolumeChange) (*api.VolumeDone, error) {
 	if _, ok := s.made[c.Name]; !ok {
 		if s.named(c.Name) {
 			return nil, api.Errorf(api.CodeConflict,
-				"volume %s is defined in the node's configuration: remove it there", c.Name)
+				"volume %s is defined in the node's configuration and must be removed there", c.Name)
 		}
 		return nil, api.Errorf(api.CodeNotFound, "volume %s not found", c.Name)
 	}
@@ -135,13 +135,13 @@ func (s *Store) removalStep(c api.VolumeChange) (*api.VolumeDone, error) {
 	case api.VolumeRemove:
 		if until, ok := s.withdrawn[c.Name]; !ok || !time.Now().Before(until) {
 			return nil, api.Errorf(api.CodeConflict,
-				"the removal of volume %s took too long, and tasks can use the volume again. Try again", c.Name)
+				"timed out removing volume %s; it is still available to tasks. Try again", c.Name)
 		}
 		done.Kept = !c.Data
 		return done, s.remove(c.Name, c.Data)
 	default:
 		return nil, api.Errorf(api.CodeNotSupported,
-			"the node's agent does not support the volume operation %.20q: update the agent", c.Step)
+			"the node's agent does not support volume operation %.20q: upgrade the agent", c.Step)
 	}
 	return done, nil
 }
@@ -208,17 +208,17 @@ func (s *Store) create(c api.VolumeChange) (*api.VolumeDone, error) {
 		return nil, api.Errorf(api.CodeConflict, "volume %s already exists on this node", c.Name)
 	}
 	if s.named(c.Name) {
-		return nil, api.Errorf(api.CodeConflict, "volume %s already exists in the configuration of this node", c.Name)
+		return nil, api.Errorf(api.CodeConflict, "volume %s already exists in this node's configuration", c.Name)
 	}
 	if n := len(s.made) + len(s.static); n >= api.MaxNodeVolumes {
-		return nil, api.Errorf(api.CodeInvalid, "the node already has %d volumes, which is the limit", n)
+		return nil, api.Errorf(api.CodeInvalid, "the node has reached its limit of %d volumes", n)
 	}
 	path := s.path(c.Name)
 	if err := api.CheckVolumes([]api.NodeVolume{{Name: c.Name, Path: path}}); err != nil {
 		return nil, err
 	}
 	if err := os.MkdirAll(s.dir, 0o711); err != nil {
-		return nil, fmt.Errorf("failed to create the volumes directory: %w", err)
+		return nil, fmt.Errorf("failed to create volumes directory: %w", err)
 	}
 	err := os.Mkdir(path, 0o777)
 	done := &api.VolumeDone{Kept: errors.Is(err, fs.ErrExist)}

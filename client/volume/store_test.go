@@ -132,7 +132,7 @@ func TestWithdrawalExpires(t *testing.T) {
 		n.change(api.VolumeChange{Step: api.VolumeWithdraw, Name: "data"})
 		time.Sleep(withdrawTime)
 		n.refuses(api.VolumeChange{Step: api.VolumeRemove, Name: "data"}, api.CodeConflict,
-			"tasks can use the volume again")
+			"still available to tasks")
 		n.offers("assets multi-reader, data multi-writer")
 	})
 }
@@ -143,11 +143,11 @@ func TestInvalidChanges(t *testing.T) {
 		n.refuses(api.VolumeChange{Step: api.VolumeMake, Name: name}, api.CodeInvalid, "volume name ")
 	}
 	n.refuses(api.VolumeChange{Step: api.VolumeMake, Name: "assets"}, api.CodeConflict,
-		"in the configuration of this node")
-	n.refuses(api.VolumeChange{Step: api.VolumeWithdraw, Name: "assets"}, api.CodeConflict, "remove it there")
+		"in this node's configuration")
+	n.refuses(api.VolumeChange{Step: api.VolumeWithdraw, Name: "assets"}, api.CodeConflict, "must be removed there")
 	n.refuses(api.VolumeChange{Step: api.VolumeRemove, Name: "nothing"}, api.CodeNotFound, "volume nothing not found")
 	n.change(api.VolumeChange{Step: api.VolumeMake, Name: "data"})
-	n.refuses(api.VolumeChange{Step: "paint", Name: "data"}, api.CodeNotSupported, "update the agent")
+	n.refuses(api.VolumeChange{Step: "paint", Name: "data"}, api.CodeNotSupported, "upgrade the agent")
 	n.offers("assets multi-reader, data multi-writer")
 }
 
@@ -169,7 +169,7 @@ func TestUnavailableVolumes(t *testing.T) {
 		t.Errorf("it offers %+v", found)
 	}
 	for _, want := range []string{"volume spoilt: failed to read ", "volume gone: stat ",
-		"volume mine: a volume in the configuration"} {
+		"volume mine is overridden by a volume"} {
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "\n") {
 			t.Errorf("%v does not contain %q in one line", err, want)
 		}

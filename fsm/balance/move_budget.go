@@ -34,8 +34,8 @@ type Request struct {
 func Begin(last *api.Rebalance, o *Request, by string, now time.Time) (*api.Rebalance, error) {
 	if last.Active() {
 		return nil, api.Errorf(api.CodeConflict,
-			"a rebalance is already in progress. Show it with 'cube rebalance -status', "+
-				"or cancel it with 'cube rebalance -cancel'")
+			"a rebalance is already in progress. Run 'cube rebalance -status' to view it or 'cube rebalance -cancel' "+
+				"to cancel it")
 	}
 	if err := o.Budget.Check(); err != nil {
 		return nil, err

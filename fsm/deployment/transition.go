@@ -53,7 +53,7 @@ func Steer(old *api.Deployment, o api.DeploymentAction, f Inputs) (*api.Deployme
 	d := *old
 	d.By, d.Reason = f.Who, api.TextReason(o.Reason)
 	conflict := func(format string, args ...any) error {
-		return api.Errorf(api.CodeConflict, "the deployment of version %d of job %.80q %s", d.Version, d.Job,
+		return api.Errorf(api.CodeConflict, "the deployment for version %d of job %.80q %s", d.Version, d.Job,
 			fmt.Sprintf(format, args...))
 	}
 	ended := func() error { return conflict("is %s, so you cannot %s it", d.Status, o.Action) }
@@ -68,7 +68,7 @@ func Steer(old *api.Deployment, o api.DeploymentAction, f Inputs) (*api.Deployme
 		case d.Status != api.DeploymentPaused && d.Status != api.DeploymentFailed:
 			return nil, ended()
 		case !f.Current:
-			return nil, conflict("cannot be resumed: the job has a newer version or is stopped")
+			return nil, conflict("cannot be resumed: the job is stopped or has a newer version")
 		}
 		d.Status = api.DeploymentRunning
 		d.Since = f.Now

@@ -27,13 +27,13 @@ func (t *Table) Dispatch(parent *api.Job, r *api.DispatchRequest, jobs Jobs, who
 	if p := parent.Periodic; p != nil && p.ProhibitOverlap {
 		if other := t.unfinished(parent.Name, 1, jobs); len(other) > 0 {
 			return d, api.Errorf(api.CodeConflict,
-				"cannot dispatch job %.80q: %s is still running, and prohibit_overlap is set", parent.Name, other[0])
+				"cannot dispatch job %.80q: %s is still running and prohibit_overlap is set", parent.Name, other[0])
 		}
 	}
 	if len(t.unfinished(parent.Name, api.MaxUnfinished, jobs)) == api.MaxUnfinished {
 		return d, api.Errorf(api.CodeConflict,
-			"cannot dispatch job %.80q: %d earlier runs have not finished, which is the maximum. "+
-				"Wait, or stop some of them",
+			"cannot dispatch job %.80q: the limit of %d unfinished runs has been reached. Stop a run or wait for "+
+				"one to finish",
 			parent.Name, api.MaxUnfinished)
 	}
 	name := parent.Name + "-" + newDigits()

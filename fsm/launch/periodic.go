@@ -32,7 +32,7 @@ func (t *Table) Launch(o *Request, parent *api.Job, jobs Jobs, now time.Time) (u
 	due := time.Unix(o.Time, 0).UTC()
 	switch {
 	case parent.Periodic == nil || parent.Stopped:
-		return nil, nil, api.Errorf(api.CodeConflict, "job %.80q is not periodic or is stopped",
+		return nil, nil, api.Errorf(api.CodeConflict, "job %.80q is stopped or is not periodic",
 			o.Name)
 	case parent.Launched != nil && !due.After(parent.Launched.Time):
 		return nil, nil, api.Errorf(api.CodeConflict, "the launch of job %.80q at %s was already processed", o.Name,

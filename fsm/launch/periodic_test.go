@@ -179,7 +179,7 @@ func TestSkippedLaunches(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := w.dispatch("backup", api.DispatchRequest{}); err == nil ||
-		err.Error() != `cannot dispatch job "backup": backup-00000001 is still running, and prohibit_overlap is set` {
+		err.Error() != `cannot dispatch job "backup": backup-00000001 is still running and prohibit_overlap is set` {
 		t.Errorf("an overlap: %v", err)
 	}
 	if _, note, _ := w.due("backup"); wording.Reason(note) != "backup-00000001 is still running" {
@@ -195,7 +195,7 @@ func TestSkippedLaunches(t *testing.T) {
 		}
 	}
 	if _, err := w.dispatch("resize", api.DispatchRequest{Meta: small}); api.CodeOf(err) != api.CodeConflict ||
-		!strings.Contains(err.Error(), "1000 earlier runs have not finished") {
+		!strings.Contains(err.Error(), "the limit of 1000 unfinished runs") {
 		t.Errorf("dispatched more jobs than allowed: %v", err)
 	}
 	w.finished["resize-00000003"] = true

@@ -160,7 +160,7 @@ func (v *victim) commands(t *testing.T) {
 		{[]string{"operator", "snapshot", "save", dir}, "is a directory"},
 		{[]string{"operator", "snapshot", "save", path("no/where")}, "no such file or directory"},
 		{[]string{"operator", "snapshot", "restore", path("empty")}, "Use -yes to confirm in non-interactive mode"},
-		{[]string{"operator", "raft", "recover", "-yes", "-data-dir", dir}, "is not a server's data directory"},
+		{[]string{"operator", "raft", "recover", "-yes", "-data-dir", dir}, "is not a server data directory"},
 	}
 	for _, c := range cases {
 		t.Run(strings.Join(c.args, " "), func(t *testing.T) {
@@ -292,13 +292,13 @@ func (v *victim) agents(t *testing.T) {
 	}{
 		{nil, "an agent must be a server, a client or both: set -server, -client or -dev"},
 		{[]string{"x"}, "this command takes no arguments"},
-		{[]string{"-dev", "-join", "127.0.9.1"}, "-join is not allowed with -dev"},
+		{[]string{"-dev", "-join", "127.0.9.1"}, "-join cannot be used with -dev"},
 		{[]string{"-dev", "-bind", "eth0"}, `invalid bind address "eth0": must be an IP address`},
 		{[]string{"-dev", "-bind", "127.0.9.3", "-log-level", "loud"}, `invalid log level "loud"`},
 		{[]string{"-dev", "-bind", "127.0.9.3", "-http", "127.0.9.3:65536"}, "the port must be between 0 and 65535"},
 		{[]string{"-dev", "-bind", "127.0.9.3", "-http", "x"}, `invalid HTTP address "x" (must be host:port)`},
 		{[]string{"-dev", "-bind", "192.0.2.1"}, "listen on 192.0.2.1:"},
-		{[]string{"-dev", "-bind", "8.8.4.4"}, "8.8.4.4 is a public address, and connections are not encrypted yet"},
+		{[]string{"-dev", "-bind", "8.8.4.4"}, "8.8.4.4 is a public address and Cube does not encrypt connections yet"},
 		{[]string{"-dev", "-bind", "127.0.9.3", "-name", "a\x1b[2J"}, `name "a\x1b[2J"`},
 		{[]string{"-server", "-bind", "127.0.9.3", "-data-dir", data, "-bootstrap-expect", "-1"},
 			"-bootstrap-expect must be between 1 and 9"},
@@ -316,7 +316,7 @@ func (v *victim) agents(t *testing.T) {
 		{config("name = " + strings.Repeat("(", 60_000)), "agent.hcl:1:24: brackets and blocks must not be nested"},
 		{config(strings.Repeat("a {\n", 16_000)), "agent.hcl:17:3: brackets and blocks must not be nested"},
 		{config(`name = "x${1e10000000}"`), "agent.hcl:1:10: expressions with ${"},
-		{config("server {\n  raft_multiplier = 1e10000000\n}"), "agent.hcl:2:21: a number must have at most"},
+		{config("server {\n  raft_multiplier = 1e10000000\n}"), "agent.hcl:2:21: numbers must have at most"},
 		{config("client {\n  reserved {\n    memory = -1\n  }\n}"), "client.reserved: values must not be negative"},
 		// These two directories are in use, whatever the port.
 		{[]string{"-server", "-bind", "127.0.9.3", "-data-dir", v.server.dir},

@@ -31,13 +31,13 @@ func TestBadDataDirectories(t *testing.T) {
 		want  []string
 	}{
 		{"raft.db emptied", truncate(0, "server", "raft.db"),
-			[]string{"server/raft.db has lost data: it is empty", "-join"}},
+			[]string{"server/raft.db has lost data: the file is empty", "-join"}},
 		{"raft.db cut short", truncate(20_000, "server", "raft.db"),
 			[]string{"server/raft.db has lost data: truncated to 20000 of ", "-join"}},
 		{"raft.db cut in its head", truncate(5000, "server", "raft.db"),
-			[]string{"server/raft.db is damaged", "-join"}},
+			[]string{"server/raft.db is corrupt", "-join"}},
 		{"raft.db cut to nearly nothing", truncate(3, "server", "raft.db"),
-			[]string{"server/raft.db is damaged", "-join"}},
+			[]string{"server/raft.db is corrupt", "-join"}},
 		{"raft.db with pages of zeros", func(t *testing.T, dir string) {
 			path := at(dir, "server", "raft.db")
 			whole, err := os.ReadFile(path)
@@ -46,22 +46,22 @@ func TestBadDataDirectories(t *testing.T) {
 			}
 			clear(whole[2*4096:])
 			content(string(whole), "server", "raft.db")(t, dir)
-		}, []string{"server/raft.db is damaged", "-join"}},
+		}, []string{"server/raft.db is corrupt", "-join"}},
 		{"raft.db lost", remove("server", "raft.db"),
-			[]string{"server/raft.db has lost data: it is missing", "-join"}},
+			[]string{"server/raft.db has lost data: the file is missing", "-join"}},
 		{"raft.db of noise", content(strings.Repeat("noise", 20_000), "server", "raft.db"),
-			[]string{"server/raft.db is damaged", "-join"}},
+			[]string{"server/raft.db is corrupt", "-join"}},
 		{"raft.db of an older day", func(t *testing.T, dir string) {
 			edit(t, at(dir, "server", "marker.json"), `"Index":\d+`, `"Index":999999`)
-		}, []string{"server/raft.db has lost data: it ends at index", "999999", "-join"}},
+		}, []string{"server/raft.db has lost data: the log ends at index", "999999", "-join"}},
 		{"the marker lost", remove("server", "marker.json"),
-			[]string{"marker.json is missing", "restore it, or delete"}},
+			[]string{"marker.json is missing", "restore the file, or delete"}},
 		{"the marker emptied", truncate(0, "server", "marker.json"),
-			[]string{"server/marker.json is damaged", "restore the data directory"}},
+			[]string{"server/marker.json is corrupt", "restore the data directory"}},
 		{"a newer server", func(t *testing.T, dir string) {
 			edit(t, at(dir, "server", "marker.json"), `"Format":1`, `"Format":2`)
 		}, []string{"/server was written by a newer version of Cube (format 2, but this version supports 1)",
-			"use that version"}},
+			"upgrade Cube"}},
 		{"another server's", content(other+"\n", "server", "server-id"),
 			[]string{"/server belongs to server", other, "choose another -data-dir"}},
 		{"a server ID of noise", content("noise", "server", "server-id"),

@@ -375,7 +375,7 @@ func (v *victim) snapshots(t *testing.T) {
 				t.Fatal(err)
 			}
 			cli(t, nil, at, "operator", "snapshot", "restore", "-yes", bad).complains(t,
-				"failed to restore the snapshot")
+				"failed to restore snapshot")
 			v.unharmed(t, "a damaged snapshot")
 		})
 	}

@@ -88,7 +88,7 @@ func TestFullDisk(t *testing.T) {
 	v.says(0, "no space left on device", "task", "status", "sleep")
 	v.says(0, "no space left on device", "node", "status", "full")
 
-	if n := strings.Count(full.log.String(), "failed to save the client's state"); n != 1 {
+	if n := strings.Count(full.log.String(), "failed to save client state"); n != 1 {
 		t.Errorf("failure to save state was logged %d times:\n%s", n, tail(full.log.String(), 20))
 	}
 

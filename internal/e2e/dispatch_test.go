@@ -145,7 +145,7 @@ task "backup" {
 }
 `, helloimage.Tag)))
 	name := strings.TrimSpace(f.says(0, "backup-", "task", "dispatch", "-detach", "backup"))
-	f.says(1, name+" is still running, and prohibit_overlap is set", "task", "dispatch", "backup")
+	f.says(1, name+" is still running and prohibit_overlap is set", "task", "dispatch", "backup")
 	f.says(1, `job "backup" is periodic and does not accept a payload or meta`, "task", "dispatch", "-meta", "a=b",
 		"backup")
 	f.eventually("the job is complete", 20*time.Second, func() error {
@@ -157,7 +157,7 @@ task "backup" {
 		return err
 	})
 	f.says(0, "out 1", "task", "logs", "backup")
-	f.says(1, `job "backup" has no instances: restart one of the jobs that it launched`, "task", "restart", "backup")
+	f.says(1, `job "backup" has no instances of its own: restart one of its child jobs`, "task", "restart", "backup")
 	f.says(0, "2028-02-29 02:30 UTC", "task", "status", "backup")
 	f.says(0, "is complete", "task", "dispatch", "backup")
 	if _, out := f.cube("task", "status", "backup"); !strings.Contains(out, "Runs: 2 complete") ||

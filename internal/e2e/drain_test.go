@@ -134,7 +134,7 @@ func TestDrain(t *testing.T) {
 			t.Errorf("%s was stopped because of %q", a.Name, a.DesiredReason)
 		}
 	}
-	f.says(1, "the drain of node n1 is complete", "node", "drain", "-cancel", "n1")
+	f.says(1, "node n1 has already been drained", "node", "drain", "-cancel", "n1")
 	f.says(0, "", "node", "eligibility", "-enable", "n1")
 	f.agree("web", 5, 10*time.Second)
 }

@@ -100,7 +100,7 @@ func TestLeaderDiskFull(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.eventually("it has caught up", 60*time.Second, func() error { return has(2) })
-	if !strings.Contains(full.log.String(), "the disk has free space again") {
+	if !strings.Contains(full.log.String(), "disk space is available again") {
 		t.Error("recovery from the full disk was not logged")
 	}
 

@@ -151,7 +151,7 @@ task "backup" {
 		return err
 	})
 	f.says(1, `"0 0 30 2 *" does not match any date`, "task", "run", nightly("0 0 30 2 *"))
-	f.says(1, `cannot change between a regular and a periodic`, "task", "run",
+	f.says(1, `cannot be converted to or from a periodic`, "task", "run",
 		write(t, "plain.hcl", fmt.Sprintf("task \"backup\" {\n  type  = \"batch\"\n  image = %q\n}\n", helloimage.Tag)))
 	if running := f.containers(); len(running) > 0 {
 		t.Errorf("want no containers, got %v", running)

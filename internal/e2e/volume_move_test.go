@@ -52,11 +52,11 @@ func TestVolumeMove(t *testing.T) {
 	runsOn("n1")
 
 	n2 := f.join("n2", "127.0.111.2")
-	f.says(1, "choose one", "volume", "create", "dbdata")
+	f.says(1, "specify a node", "volume", "create", "dbdata")
 	f.does("volume", "create", "-node", "n2", "dbdata")
 	f.does("task", "scale", "db", "0")
 	f.says(0, "db[0] (not running)", "volume", "list") // scale has waited for the stop
-	f.says(1, "would start with other data", "volume", "delete", "-node", "n1", "dbdata")
+	f.says(1, "would start with different data", "volume", "delete", "-node", "n1", "dbdata")
 	f.does("task", "scale", "db", "1")
 	runsOn("n1")
 	backup := filepath.Join(t.TempDir(), "backup")

@@ -126,5 +126,5 @@ func errorFrame(number uint32, err error) []byte {
 }
 
 func noCalls(_ context.Context, method string, _ []byte) ([]byte, error) {
-	return nil, api.Errorf(api.CodeNotFound, "unknown call %s", method)
+	return nil, api.Errorf(api.CodeNotFound, "unknown RPC method %s", method)
 }

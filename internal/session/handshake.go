@@ -38,7 +38,7 @@ const (
 const handshakeTimeout = 5 * time.Second
 
 // errProtocol means that the peer sent invalid data.
-var errProtocol = errors.New("the peer is not using Cube's protocol")
+var errProtocol = errors.New("the peer is not using the Cube protocol")
 
 // handshake runs f and interrupts its I/O after handshakeTimeout or when ctx is canceled. It closes the connection on
 // error.
@@ -85,7 +85,7 @@ func readFrame(r io.Reader) (ver, kind byte, body []byte, err error) {
 		m, err := r.Read(h[n:len(magic)])
 		n += m
 		if !strings.HasPrefix(magic, string(h[:n])) {
-			return 0, 0, nil, fmt.Errorf("%w: it sent %q", errProtocol, h[:n])
+			return 0, 0, nil, fmt.Errorf("%w: received %q", errProtocol, h[:n])
 		}
 		if err != nil && n < len(magic) {
 			return 0, 0, nil, err
@@ -166,7 +166,7 @@ func clientHandshake(ctx context.Context, conn net.Conn, h Hello) error {
 			return nil
 		case status != statusRejected:
 			return api.Errorf(api.CodeIncompatible,
-				"failed to connect to %s: it uses version %d of the protocol, but this agent uses version %d",
+				"failed to connect to %s: the peer uses protocol version %d, but this agent uses version %d",
 				conn.RemoteAddr(), ver, version)
 		}
 		code, message, ok := strings.Cut(string(body), "\n")
@@ -186,7 +186,7 @@ func serverHandshake(ctx context.Context, conn net.Conn, check func(Hello) error
 		}
 		if ver != version {
 			return reject(conn, api.Errorf(api.CodeIncompatible,
-				"this agent uses version %d of the protocol, not %d: update the servers before the clients",
+				"this agent requires protocol version %d, got %d: upgrade the servers before the clients",
 				version, ver))
 		}
 		if h, err = decodeHello(kind, body); err != nil {

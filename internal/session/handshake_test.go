@@ -104,7 +104,7 @@ func TestOtherVersion(t *testing.T) {
 		conn.Write([]byte("CUBE\x63\x02\x00\x03???"))
 		answer, _ := io.ReadAll(conn)
 		if !bytes.HasPrefix(answer, []byte("CUBE\x01\x02")) ||
-			!bytes.Contains(answer, []byte("incompatible\nthis agent uses version 1 of the protocol, not 99")) {
+			!bytes.Contains(answer, []byte("incompatible\nthis agent requires protocol version 1, got 99")) {
 			t.Errorf("response %q", answer)
 		}
 		if in := <-incoming; api.CodeOf(in.err) != api.CodeIncompatible {

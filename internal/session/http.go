@@ -72,7 +72,7 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		if sessionErr := t.s.Err(); sessionErr != nil {
 			return nil, sessionErr
 		}
-		return nil, api.Errorf(api.CodeUnavailable, "%s %s over the session with %s failed: %w", req.Method,
+		return nil, api.Errorf(api.CodeUnavailable, "%s %s request to %s failed: %w", req.Method,
 			req.URL.Path, t.s.RemoteAddr(), err)
 	}
 	return resp, err

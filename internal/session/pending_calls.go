@@ -54,7 +54,7 @@ func (a *incomingCalls) start(number uint32, cancel context.CancelFunc) error {
 		a.calls = make(map[uint32]context.CancelFunc)
 	}
 	if _, ok := a.calls[number]; ok {
-		return fmt.Errorf("%w: duplicate call number %d", errProtocol, number)
+		return fmt.Errorf("%w: duplicate call ID %d", errProtocol, number)
 	}
 	if len(a.calls) >= maxIncomingCalls {
 		return api.Errorf(api.CodeBusy, "too many concurrent calls on this connection (%d): try again",

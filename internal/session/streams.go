@@ -52,7 +52,8 @@ func (t *streams) open() (*yamux.Session, error) {
 	}
 	mux, err := begin(pipe, cfg)
 	if err != nil {
-		return nil, api.Errorf(api.CodeInternal, "failed to open streams with %s: %w", t.session.RemoteAddr(), err)
+		return nil, api.Errorf(api.CodeInternal, "failed to set up stream multiplexing with %s: %w",
+			t.session.RemoteAddr(), err)
 	}
 	t.mux, t.pipe = mux, pipe
 	if t.base != nil {

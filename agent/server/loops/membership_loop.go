@@ -92,7 +92,7 @@ func (m *Membership) pass(now time.Time) (wakeup, error) {
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipLost):
 		return wake, err
 	case err != nil:
-		m.Logger.Warn("failed to change the Raft configuration, retrying", "server", change.Server.ID, "error", err)
+		m.Logger.Warn("failed to change Raft configuration, retrying", "server", change.Server.ID, "error", err)
 		wake.at = time.Now().Add(configurationRetry)
 	default:
 		wake.at = now // there may be another change

@@ -27,7 +27,7 @@ func (l *Launches) pass(now time.Time) (wakeup, error) {
 	for _, name := range snapshot.Launches().Periodic() {
 		entry, at, err := DueLaunch(snapshot.Job(name), now)
 		if err != nil {
-			l.Logger.Error("failed to launch a periodic job", "job", name, "error", err)
+			l.Logger.Error("failed to launch periodic job", "job", name, "error", err)
 			continue
 		}
 		if entry != nil {

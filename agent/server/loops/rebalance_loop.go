@@ -73,7 +73,7 @@ func (r *Rebalances) due(s *fsm.Snapshot, now time.Time) (entry *fsm.Rebalance, 
 	if len(moves) == 0 {
 		return nil, r.earliest(nil)
 	}
-	r.Logger.Info("starting an automatic rebalance", "moves", len(moves))
+	r.Logger.Info("starting automatic rebalance", "moves", len(moves))
 	return &fsm.Rebalance{Begin: &balance.Request{Budget: *r.Auto, Automatic: true, Moves: moves}}, time.Time{}
 }
 

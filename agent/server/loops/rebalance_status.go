@@ -116,7 +116,7 @@ func moveView(s *fsm.Snapshot, m *api.Move) api.MoveView {
 	}
 	switch {
 	case m.Stage == api.MoveWaiting:
-		v.Text = "waiting for earlier moves"
+		v.Text = "waiting for earlier moves to finish"
 	case m.Stage == api.MoveDone:
 		v.Text = "moved"
 	case m.Stage == api.MoveDropped, m.Stage == api.MoveUndone:

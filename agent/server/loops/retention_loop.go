@@ -35,7 +35,7 @@ func (r *Retention) pass(now time.Time) (wakeup, error) {
 		garbage = new(fsm.Reap)
 	}
 	if err := r.Apply(garbage); err != nil {
-		return wake, fmt.Errorf("failed to delete old objects from the state: %w", err)
+		return wake, fmt.Errorf("failed to garbage collect old objects: %w", err)
 	}
 	return wakeup{at: now}, nil // there may be more
 }

@@ -77,7 +77,7 @@ func (s *Scheduling) plan(snapshot *fsm.Snapshot, evaluations []*api.Evaluation,
 	for _, wait := range entries {
 		result, err := wait()
 		if err != nil {
-			return fmt.Errorf("failed to commit a plan: %w", err)
+			return fmt.Errorf("failed to commit plan: %w", err)
 		}
 		placed += result.Accepted
 		rejected += len(result.Rejections)
@@ -100,7 +100,7 @@ func (s *Scheduling) warn(plan *api.Plan, snapshot *fsm.Snapshot) {
 		if e == nil || e.Rejections < rejectionsBeforeBackoff {
 			continue
 		}
-		s.Logger.Warn("plans for a job keep getting rejected", "job", j.Job, "plans", e.Rejections)
+		s.Logger.Warn("plans for job are being rejected repeatedly", "job", j.Job, "plans", e.Rejections)
 		j.Message = api.JoinReasons(j.Message,
 			api.NewReason(api.ReasonPlansRejected, e.Rejections, backoff(e.Rejections+1)))
 	}

@@ -58,7 +58,7 @@ func (v *VolumeMoves) drive(ctx context.Context, id string) {
 		}
 		pause = copyInterval
 		if failures++; failures%copyAttempts == 1 {
-			v.Logger.Warn("failed to move a volume", "volume", m.Volume.Name, "stage", m.Stage, "error", err)
+			v.Logger.Warn("failed to move volume", "volume", m.Volume.Name, "stage", m.Stage, "error", err)
 		}
 		temporary := api.CodeOf(err) != api.CodeConflict && api.CodeOf(err) != api.CodeNotFound
 		if m.Undecided() && (!temporary || failures >= copyAttempts) {
@@ -101,7 +101,7 @@ func (v *VolumeMoves) advance(m *api.VolumeMove, c fsm.AdvanceVolumeMove) {
 	}
 	c.ID = m.ID
 	if err := v.Apply(&c); err != nil {
-		v.Logger.Debug("failed to advance a volume move", "volume", m.Volume.Name, "error", err)
+		v.Logger.Debug("failed to advance volume move", "volume", m.Volume.Name, "error", err)
 	}
 }
 

@@ -31,7 +31,7 @@ func BootstrapPeers(self api.Member, joining bool, servers []MemberState) (peers
 				s.Name)
 		case s.Expect != self.Expect:
 			return nil, fmt.Sprintf(
-				"server %s has -bootstrap-expect %d, but this server has %d: the values must be equal",
+				"server %s has -bootstrap-expect %d, but this server has %d: the values must match",
 				s.Name,
 				s.Expect, self.Expect)
 		default:
@@ -39,7 +39,7 @@ func BootstrapPeers(self api.Member, joining bool, servers []MemberState) (peers
 		}
 	}
 	if len(peers) != self.Expect {
-		return nil, fmt.Sprintf("waiting for new servers: found %d of %d", len(peers), self.Expect)
+		return nil, fmt.Sprintf("waiting for more servers: found %d of %d", len(peers), self.Expect)
 	}
 	slices.SortFunc(peers, func(a, b api.Member) int { return cmp.Compare(a.ID, b.ID) })
 	if peers[0].ID != self.ID {

@@ -53,7 +53,7 @@ func TestBootstrapPeers(t *testing.T) {
 		{"too many servers", server("a", 3), false, []api.Member{server("b", 3), server("c", 3), server("d", 3)},
 			"", "found 4 of 3"},
 		{"different -bootstrap-expect", server("a", 3), false, []api.Member{server("b", 3), server("c", 5)}, "",
-			"must be equal"},
+			"must match"},
 		{"server with state", server("a", 3), false, []api.Member{server("b", 3), {ID: "c", Name: "c", HasState: true}},
 			"",
 			"already belongs to a cluster"},

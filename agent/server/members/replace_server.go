@@ -21,7 +21,7 @@ func (v *Voters) admit(s MemberState, config []raft.Server, seen map[string]Memb
 		if old, ok := seen[string(c.ID)]; string(c.ID) == v.Self || ok && old.Status == api.MemberAlive {
 			return nil // gossip has not noticed yet that the old server has failed
 		}
-		return &Change{Server: c, Remove: true, Reason: fmt.Sprintf("server %s took its address", s.ID)}
+		return &Change{Server: c, Remove: true, Reason: fmt.Sprintf("address reused by server %s", s.ID)}
 	}
 	return &Change{Server: raft.Server{ID: raft.ServerID(s.ID), Address: raft.ServerAddress(s.RPCAddr),
 		Suffrage: raft.Nonvoter}, Reason: "new server joined"}

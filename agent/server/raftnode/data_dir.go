@@ -42,7 +42,7 @@ type store struct {
 // another server. If id is "", it accepts any server's directory that contains state. See Config.NoSync.
 func openStore(dir, id string, noSync bool, logger hclog.Logger) (*store, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("failed to create the data directory: %w", err)
+		return nil, fmt.Errorf("failed to create data directory: %w", err)
 	}
 	lock, err := lockDir(dir)
 	if err != nil {
@@ -63,7 +63,7 @@ func (s *store) open(id string, noSync bool, logger hclog.Logger) error {
 	}
 	if id == "" {
 		if m == nil {
-			return api.Errorf(api.CodeNotFound, "%s is not a server's data directory: %s is missing", s.dir,
+			return api.Errorf(api.CodeNotFound, "%s is not a server data directory: %s is missing", s.dir,
 				markerFile)
 		}
 		id = m.ServerID
@@ -81,7 +81,7 @@ func (s *store) open(id string, noSync bool, logger hclog.Logger) error {
 		return err
 	}
 	if s.snaps, err = raft.NewFileSnapshotStoreWithLogger(s.dir, retainSnapshots, logger); err != nil {
-		return fmt.Errorf("failed to open the snapshots in %s: %w", s.dir, err)
+		return fmt.Errorf("failed to open snapshot store in %s: %w", s.dir, err)
 	}
 	if s.hadState, err = raft.HasExistingState(s.bolt, s.bolt, s.snaps); err != nil {
 		return corruptionError(path, err)
@@ -100,27 +100,28 @@ func (s *store) verifyOwner(id string, m *marker) error {
 	switch {
 	case len(owner) > 0 && string(owner) != id:
 		return api.Errorf(api.CodeConflict,
-			"%s is the log of server %s, but this is server %s: restore the correct file, or delete %s and join again",
+			"Raft log %s belongs to server %s, but this is server %s: restore the correct file, or delete %s and "+
+				"rejoin the cluster",
 			path, owner, id, s.dir)
 	case m == nil && s.hadState:
 		return api.Errorf(api.CodeConflict,
-			"%s contains data, but %s is missing: restore it, or delete %s and join again", path,
+			"%s contains data, but %s is missing: restore the file, or delete %s and rejoin the cluster", path,
 			markerFile, s.dir)
 	case m == nil:
 		if err := s.bolt.Set(serverKey, []byte(id)); err != nil {
-			return fmt.Errorf("failed to write the server's ID to %s: %w", path, err)
+			return fmt.Errorf("failed to write server ID to %s: %w", path, err)
 		}
 		s.marker = marker{Format: formatVersion, ServerID: id}
 		return s.marker.write(s.dir)
 	case len(owner) == 0:
-		return dataLossError(path, "it was emptied or replaced", s.dir)
+		return dataLossError(path, "the file was emptied or replaced", s.dir)
 	}
 	lastIndex, err := s.lastIndex()
 	if err != nil {
 		return corruptionError(path, err)
 	}
 	if lastIndex < m.Index {
-		return dataLossError(path, fmt.Sprintf("it ends at index %d, but this server has already applied index %d",
+		return dataLossError(path, fmt.Sprintf("the log ends at index %d, but this server has already applied index %d",
 			lastIndex, m.Index), s.dir)
 	}
 	s.marker = *m

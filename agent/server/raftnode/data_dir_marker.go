@@ -40,16 +40,17 @@ func readMarker(dir string) (*marker, error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("failed to read the data directory's marker file: %w", err)
+		return nil, fmt.Errorf("failed to read data directory marker file: %w", err)
 	}
 	var m marker
 	if err := json.Unmarshal(b, &m); err != nil {
 		return nil, api.Errorf(api.CodeInvalid,
-			"%s is damaged (%w): restore the data directory from a backup, or delete it and join again", path, err)
+			"%s is corrupt (%w): restore the data directory from a backup, or delete it and rejoin the cluster",
+			path, err)
 	}
 	if m.Format > formatVersion {
 		return nil, api.Errorf(api.CodeIncompatible,
-			"%s was written by a newer version of Cube (format %d, but this version supports %d): use that version",
+			"%s was written by a newer version of Cube (format %d, but this version supports %d): upgrade Cube",
 			dir, m.Format, formatVersion)
 	}
 	if m.Rules > fsm.RulesVersion {
@@ -64,14 +65,14 @@ func readMarker(dir string) (*marker, error) {
 func (m *marker) write(dir string) error {
 	b, err := json.Marshal(m)
 	if err != nil {
-		return fmt.Errorf("failed to encode the marker: %w", err)
+		return fmt.Errorf("failed to encode marker file: %w", err)
 	}
 	path := filepath.Join(dir, markerFile)
 	if err := writeDurably(path+".new", append(b, '\n')); err != nil {
 		return fmt.Errorf("failed to write %s: %w", path, err)
 	}
 	if err := os.Rename(path+".new", path); err != nil {
-		return fmt.Errorf("failed to replace the marker: %w", err)
+		return fmt.Errorf("failed to replace marker file: %w", err)
 	}
 	return syncDir(dir)
 }

@@ -21,8 +21,8 @@ func TestDamagedDirectories(t *testing.T) {
 		damage func(dir string) error
 		want   string
 	}{
-		{"empty raft.db", "s1", func(dir string) error { return os.Truncate(db(dir), 0) }, "it is empty"},
-		{"no raft.db", "s1", func(dir string) error { return os.Remove(db(dir)) }, "it is missing"},
+		{"empty raft.db", "s1", func(dir string) error { return os.Truncate(db(dir), 0) }, "the file is empty"},
+		{"no raft.db", "s1", func(dir string) error { return os.Remove(db(dir)) }, "the file is missing"},
 		{"half of raft.db", "s1", func(dir string) error {
 			info, err := os.Stat(db(dir))
 			if err != nil {
@@ -35,10 +35,10 @@ func TestDamagedDirectories(t *testing.T) {
 		{"zeros in raft.db", "s1", func(dir string) error {
 			return os.WriteFile(db(dir), make([]byte, 1<<20),
 				0o600)
-		}, "is damaged"},
+		}, "is corrupt"},
 		{"text in raft.db", "s1", func(dir string) error {
 			return os.WriteFile(db(dir), bytes.Repeat([]byte("no database "), 10_000), 0o600)
-		}, "is damaged"},
+		}, "is corrupt"},
 		{"raft.db of a new server", "s1", func(dir string) error {
 			os.Remove(db(dir))
 			b, err := openBolt(db(dir), false)
@@ -53,14 +53,14 @@ func TestDamagedDirectories(t *testing.T) {
 				return err
 			}
 			return errors.Join(b.DeleteRange(5, 1000), b.Close())
-		}, "it ends at index 4"},
+		}, "the log ends at index 4"},
 		{"raft.db of another server", "s1", func(dir string) error {
 			b, err := openBolt(db(dir), false)
 			if err != nil {
 				return err
 			}
 			return errors.Join(b.Set(serverKey, []byte("s2")), b.Close())
-		}, "the log of server s2"},
+		}, "belongs to server s2"},
 		{"directory of another server", "s2", func(string) error { return nil }, "belongs to server s1"},
 		{"no marker", "s1", func(dir string) error { return os.Remove(filepath.Join(dir, markerFile)) },
 			markerFile + " is missing"},
@@ -69,7 +69,7 @@ func TestDamagedDirectories(t *testing.T) {
 		}, "newer version"},
 		{"invalid marker", "s1", func(dir string) error {
 			return os.WriteFile(filepath.Join(dir, markerFile), []byte(`{"Format":`), 0o600)
-		}, "is damaged"},
+		}, "is corrupt"},
 	}
 	pristine := t.TempDir()
 	used(t, pristine, "s1")

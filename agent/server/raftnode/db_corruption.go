@@ -24,13 +24,13 @@ func checkRaftFile(path string, m *marker) error {
 	case errors.Is(err, fs.ErrNotExist) && m == nil:
 		return nil
 	case errors.Is(err, fs.ErrNotExist):
-		return dataLossError(path, "it is missing", filepath.Dir(path))
+		return dataLossError(path, "the file is missing", filepath.Dir(path))
 	case err != nil:
-		return fmt.Errorf("failed to read the Raft log: %w", err)
+		return fmt.Errorf("failed to read Raft log: %w", err)
 	case info.Size() == 0 && m == nil:
 		return nil
 	case info.Size() == 0:
-		return dataLossError(path, "it is empty", filepath.Dir(path))
+		return dataLossError(path, "the file is empty", filepath.Dir(path))
 	}
 	want, err := checkBolt(path, info.Size())
 	if err != nil {
@@ -62,7 +62,7 @@ func checkBolt(path string, have int64) (size int64, err error) {
 			return b.ForEach(func(key, _ []byte) error {
 				// This prevents an infinite loop if a corrupt page refers to itself.
 				if last != nil && bytes.Compare(last, key) >= 0 {
-					return fmt.Errorf("the keys of %q are out of order", name)
+					return fmt.Errorf("keys in bucket %q are out of order", name)
 				}
 				last = key
 				return nil
@@ -111,8 +111,8 @@ func guardFaults() (restore func()) {
 
 func dataLossError(path, what, dir string) error {
 	return api.Errorf(api.CodeConflict,
-		"%s has lost data: %s. "+
-			"This server must not vote until you restore %s from a backup, or delete it and start with -join",
+		"%s has lost data: %s. This server cannot safely vote. Restore %s from a backup, or delete it and "+
+			"start with -join",
 		path, what, dir)
 }
 
@@ -122,6 +122,6 @@ func corruptionError(path string, err error) error {
 			path, err)
 	}
 	return api.Errorf(api.CodeConflict,
-		"%s is damaged (%w): restore the data directory from a backup, or delete it and start with -join", path,
+		"%s is corrupt (%w): restore the data directory from a backup, or delete it and start with -join", path,
 		err)
 }

@@ -80,7 +80,7 @@ func (d *diskSpace) full() bool {
 		return true
 	}
 	if d.wasFull.Swap(false) {
-		d.logger.Info("the disk has free space again", "free_mib", free>>20)
+		d.logger.Info("disk space is available again", "free_mib", free>>20)
 	}
 	return false
 }

@@ -67,7 +67,7 @@ func TestFullDiskIsLoggedOnce(t *testing.T) {
 		}
 	}
 	if full, free := strings.Count(log.String(), "is full"),
-		strings.Count(log.String(), "free space again"); full != 2 || free != 2 {
+		strings.Count(log.String(), "space is available again"); full != 2 || free != 2 {
 		t.Errorf("logged %d times that the disk is full and %d times that it has free space, want 2:\n%s", full, free,
 			log.String())
 	}

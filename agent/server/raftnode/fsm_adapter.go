@@ -54,8 +54,8 @@ func (a *adapter) Apply(l *raft.Log) any {
 			return result
 		}
 		a.fatalErr = api.Errorf(api.CodeIncompatible,
-			"cannot apply entry %d of the Raft log: %w. "+
-				"Run the version of Cube that wrote it, or delete the whole data directory and join again",
+			"cannot apply Raft log entry %d: %w. Run the version of Cube that wrote it, or delete the entire data "+
+				"directory and rejoin the cluster",
 			l.Index, err)
 		a.fail(a.fatalErr)
 	}
@@ -91,7 +91,7 @@ func (a *adapter) Restore(r io.ReadCloser) error {
 	}
 	counted := &counter{r: r}
 	if err := a.machine.Restore(counted); err != nil {
-		return fmt.Errorf("failed to restore a snapshot: %w", err)
+		return fmt.Errorf("failed to restore snapshot: %w", err)
 	}
 	a.bytes = 0
 	a.setLimit(counted.bytes)

@@ -80,7 +80,7 @@ func Open(c Config) (*Node, error) {
 		isOnlyVoter: n.isOnlyVoter}
 	n.stable = watched
 	if n.logs, err = raft.NewLogCache(logCacheSize, watched); err != nil {
-		return nil, errors.Join(fmt.Errorf("failed to create the log cache: %w", err), n.store.close())
+		return nil, errors.Join(fmt.Errorf("failed to create log cache: %w", err), n.store.close())
 	}
 	n.adapter = newAdapter(c.Machine, n.fail, c.Audit)
 	n.transport = newTransport(c.Stream, quiet(c.Logger))
@@ -180,7 +180,7 @@ func (n *Node) Leadership() <-chan bool { return n.lead }
 // Bootstrap starts a new cluster with these voters. It fails if this server already has state.
 func (n *Node) Bootstrap(servers []raft.Server) error {
 	if err := n.BootstrapCluster(raft.Configuration{Servers: servers}).Error(); err != nil {
-		return fmt.Errorf("failed to bootstrap the cluster: %w", err)
+		return fmt.Errorf("failed to bootstrap cluster: %w", err)
 	}
 	n.campaign()
 	return nil

@@ -35,7 +35,7 @@ func (s *store) recover(logger hclog.Logger) (api.RaftPeer, error) {
 	discard := func(error) {} // the adapter returns the error in the calls below
 	old, err := raft.GetConfiguration(config(), newAdapter(fsm.New(), discard, nil), s.bolt, s.bolt, s.snaps, transport)
 	if err != nil {
-		return api.RaftPeer{}, fmt.Errorf("failed to read the servers from %s: %w", s.dir, err)
+		return api.RaftPeer{}, fmt.Errorf("failed to read Raft configuration from %s: %w", s.dir, err)
 	}
 	for _, server := range old.Servers {
 		if string(server.ID) != s.marker.ServerID {
@@ -54,5 +54,5 @@ func (s *store) recover(logger hclog.Logger) (api.RaftPeer, error) {
 		return api.RaftPeer{ID: string(server.ID), Address: string(server.Address), Voter: true}, nil
 	}
 	return api.RaftPeer{}, api.Errorf(api.CodeConflict,
-		"server %s was removed from the cluster: recover another server", s.marker.ServerID)
+		"server %s was removed from the cluster: run the recovery on another server", s.marker.ServerID)
 }

@@ -24,7 +24,8 @@ func (n *Node) takeSnapshots(ctx context.Context, took func(time.Duration)) erro
 			took(time.Since(start))
 		case errors.Is(err, raft.ErrNothingNewToSnapshot), errors.Is(err, raft.ErrRaftShutdown):
 		default:
-			n.logger.Error("failed to take a snapshot: the log will grow until one succeeds", "error", err,
+			n.logger.Error("failed to take snapshot; the Raft log will keep growing until a snapshot succeeds",
+				"error", err,
 				"retry_in", snapshotRetry)
 			if !signal.Pause(ctx, snapshotRetry) {
 				return nil

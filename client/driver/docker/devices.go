@@ -84,7 +84,7 @@ func deviceError(c *driver.Config, text string) string {
 	case strings.Contains(text, "error gathering device information"):
 		for _, f := range deviceFiles(c) {
 			if strings.Contains(text, fmt.Sprintf("%q", f.PathOnHost)) {
-				return fmt.Sprintf("Docker cannot add the device %s to the container: %s", f.PathOnHost, text)
+				return fmt.Sprintf("Docker cannot add device %s to the container: %s", f.PathOnHost, text)
 			}
 		}
 	}

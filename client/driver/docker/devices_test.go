@@ -110,7 +110,7 @@ func TestMissingDevices(t *testing.T) {
 	}{
 		"no runtime": {held("gpu", "GPU-0000", "nvidia", ""), "GPU-0000"},
 		"no file": {held("card", "c0", "", "/dev/no-such-device"),
-			"Docker cannot add the device /dev/no-such-device to the container: "},
+			"Docker cannot add device /dev/no-such-device to the container: "},
 	} {
 		cfg := s.config(drivertest.Program{})
 		cfg.Devices = []driver.Device{c.device}
@@ -139,7 +139,7 @@ func TestDeviceErrors(t *testing.T) {
 			"nvidia-container-cli: device error: GPU-1: unknown device",
 			"the NVIDIA Container Toolkit cannot add GPU-1 to the container: nvidia-container-cli"},
 		{file, `error gathering device information while adding custom device "/dev/kvm": no such file or directory`,
-			"Docker cannot add the device /dev/kvm"},
+			"Docker cannot add device /dev/kvm"},
 		{file, `error gathering device information while adding custom device "/dev/fuse": x`, ""},
 		{file, `could not select device driver "nvidia" with capabilities: [[gpu]]`, ""},
 		{gpu, "exec: no such file or directory", ""},

@@ -108,7 +108,7 @@ func (d *Driver) Close() error {
 	d.work.Wait()
 	d.releaseAlias()
 	if err := d.engine.Close(); err != nil {
-		return fmt.Errorf("failed to close the connections to Docker: %w", err)
+		return fmt.Errorf("failed to close Docker client: %w", err)
 	}
 	return nil
 }
@@ -135,10 +135,11 @@ func (d *Driver) Fingerprint(ctx context.Context) api.DriverInfo {
 	switch {
 	case versions.LessThan(d.engine.ClientVersion(), minAPIVersion):
 		found.Reason = fmt.Sprintf(
-			"Docker Engine %s only supports API %s, but Cube needs %s: update Docker to 19.03 or later",
+			"Docker Engine %s only supports API %s, but Cube requires %s: upgrade Docker to 19.03 or later",
 			info.ServerVersion, d.engine.ClientVersion(), minAPIVersion)
 	case info.OSType != "linux":
-		found.Reason = fmt.Sprintf("the Docker engine runs %s containers, but Cube needs Linux containers", info.OSType)
+		found.Reason = fmt.Sprintf("Docker is configured for %s containers, but Cube requires Linux containers",
+			info.OSType)
 	default:
 		found.Healthy = true
 	}
@@ -156,7 +157,7 @@ func (d *Driver) negotiate(ctx context.Context) error {
 	defer cancel()
 	failed := func(err error) error {
 		if ctx.Err() != nil {
-			return fmt.Errorf("failed to get Docker's version: %w", ctx.Err())
+			return fmt.Errorf("failed to get Docker version: %w", ctx.Err())
 		}
 		return errors.New(unreachable(d.engine.DaemonHost(), err))
 	}

@@ -82,7 +82,7 @@ func (d *Driver) execError(ctx context.Context, h driver.Handle, err error) erro
 	case isNotFound(err), errdefs.IsConflict(err):
 		return d.notRunning(h)
 	}
-	return fmt.Errorf("failed to run a command in container %.12s: %s", h.Data, d.reason(err))
+	return fmt.Errorf("failed to run command in container %.12s: %s", h.Data, d.reason(err))
 }
 
 // startExec starts the command and takes over the connection for its input and output. It replaces the SDK's
@@ -181,7 +181,7 @@ func (x *execution) run(ctx context.Context) (int, error) {
 				continue
 			}
 			if err := x.signal(n); err != nil {
-				x.d.log.Warn("failed to send a signal to a command in a container",
+				x.d.log.Warn("failed to signal exec process",
 					"container", x.container, "error", err)
 			}
 		case size, ok := <-sizes:
@@ -202,7 +202,7 @@ func (x *execution) run(ctx context.Context) (int, error) {
 		return -1, errors.Join(ctx.Err(), killErr)
 	case copyErr != nil:
 		killErr = x.signal(syscall.SIGKILL)
-		return -1, errors.Join(fmt.Errorf("failed to copy the command's output: %w", copyErr), killErr)
+		return -1, errors.Join(fmt.Errorf("failed to copy command output: %w", copyErr), killErr)
 	}
 	return x.code(ctx)
 }
@@ -246,7 +246,7 @@ func (x *execution) resize(ctx context.Context, size api.WindowSize) {
 	err := x.d.engine.ContainerExecResize(ctx, x.id,
 		container.ResizeOptions{Height: uint(size.Rows), Width: uint(size.Columns)})
 	if err != nil {
-		x.d.log.Debug("failed to resize a terminal in a container", "container", x.container, "error", err)
+		x.d.log.Debug("failed to resize exec terminal", "container", x.container, "error", err)
 	}
 }
 
@@ -278,7 +278,7 @@ func (x *execution) code(ctx context.Context) (int, error) {
 		if ctx.Err() != nil {
 			return -1, errors.Join(ctx.Err(), x.signal(syscall.SIGKILL))
 		}
-		return -1, fmt.Errorf("failed to get the exit code of a command in container %.12s: %s",
+		return -1, fmt.Errorf("failed to get exit code for command in container %.12s: %s",
 			x.container, x.d.reason(err))
 	}
 	if text := x.stdout.text(); text != "" {
@@ -286,7 +286,7 @@ func (x *execution) code(ctx context.Context) (int, error) {
 			return x.notStarted(text)
 		}
 		if err := x.stdout.release(); err != nil {
-			return -1, fmt.Errorf("failed to copy the command's output: %w", err)
+			return -1, fmt.Errorf("failed to copy command output: %w", err)
 		}
 	}
 	return i.ExitCode, nil

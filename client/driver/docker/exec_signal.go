@@ -26,19 +26,19 @@ func (x *execution) signal(n syscall.Signal) error {
 		case isNotFound(err):
 			return nil
 		case err != nil:
-			return fmt.Errorf("a command may still be running in container %.12s: %s", x.container, x.d.reason(err))
+			return fmt.Errorf("the command may still be running in container %.12s: %s", x.container, x.d.reason(err))
 		case !i.Running:
 			return nil
 		case i.Pid > 0:
 			if err := signalGroup(i.Pid, x.container, n); err != nil {
-				return fmt.Errorf("a command may still be running in container %.12s: %w", x.container, err)
+				return fmt.Errorf("the command may still be running in container %.12s: %w", x.container, err)
 			}
 			return nil
 		}
 		select {
 		case <-time.After(startPause):
 		case <-ctx.Done():
-			return fmt.Errorf("a command may still be running in container %.12s: %w", x.container, ctx.Err())
+			return fmt.Errorf("the command may still be running in container %.12s: %w", x.container, ctx.Err())
 		}
 	}
 }
@@ -48,16 +48,16 @@ func (x *execution) signal(n syscall.Signal) error {
 func signalGroup(pid int, container string, n syscall.Signal) error {
 	fd, err := unix.PidfdOpen(pid, 0)
 	if errors.Is(err, unix.ESRCH) {
-		return errors.New("its process is not visible to the agent")
+		return errors.New("the process is not visible to the agent")
 	}
 	if err != nil {
-		return fmt.Errorf("failed to open its process: %w", err)
+		return fmt.Errorf("failed to open process: %w", err)
 	}
 	defer unix.Close(fd)
 	// To guard against PID reuse, read the file first and then check that the process is still alive.
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
 	if err != nil || !strings.Contains(string(text), container) {
-		return errors.New("its process is not visible to the agent")
+		return errors.New("the process is not visible to the agent")
 	}
 	if err := unix.PidfdSendSignal(fd, 0, nil, 0); err != nil { // check that the process still exists
 		return signalError(err)
@@ -72,5 +72,5 @@ func signalError(err error) error {
 	if err == nil || errors.Is(err, unix.ESRCH) {
 		return nil
 	}
-	return fmt.Errorf("failed to signal its process: %w", err)
+	return fmt.Errorf("failed to signal process: %w", err)
 }

@@ -117,7 +117,7 @@ func (c *logCursor) advance(r transcript.Record) {
 	}
 }
 
-var errPastCursor = errors.New("the records start after the cursor")
+var errPastCursor = errors.New("first log record is past the cursor")
 
 // resume forwards the records of source that come after the cursor. complete means that source has all records that
 // still exist. If it starts after the cursor, resume then forwards a gap. Otherwise, it returns errPastCursor.

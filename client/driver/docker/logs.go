@@ -91,7 +91,7 @@ func (d *Driver) writeLogs(
 			err = d.archive.ReadRun(existing[i], resp.Add)
 		}
 		if err != nil {
-			return fmt.Errorf("failed to read the output of container %.12s: %w", s.ID, err)
+			return fmt.Errorf("failed to read logs from container %.12s: %w", s.ID, err)
 		}
 		if i == len(containers)-1 && r.Follow && !removed {
 			if err := resp.EndHistory(); err != nil {

@@ -53,7 +53,7 @@ func (d *Driver) ensureAlias(ctx context.Context, alias string) error {
 // withoutAlias returns a configuration for engines that can't publish ports on their own networks, such as rootless
 // ones. Most tasks work without the alias.
 func (d *Driver) withoutAlias(c *driver.Config, cause error) *driver.Config {
-	d.log.Warn("containers can't reach the ports of this node: use -bind with an address other than loopback",
+	d.log.Warn("containers cannot reach ports on this node: set -bind to a non-loopback address",
 		"container", d.name(c.Key), "error", d.reason(cause))
 	plain := *c
 	plain.Alias = ""
@@ -69,7 +69,7 @@ func (d *Driver) restoreAlias(ctx context.Context, containers []container.Summar
 				continue
 			}
 			if err := d.ensureAlias(ctx, p.IP); err != nil {
-				d.log.Warn("failed to restore a network", "network", aliasNetwork(p.IP), "error", d.reason(err))
+				d.log.Warn("failed to restore network", "network", aliasNetwork(p.IP), "error", d.reason(err))
 			}
 			return
 		}
@@ -89,6 +89,6 @@ func (d *Driver) releaseAlias() {
 		err = d.engine.NetworkRemove(ctx, aliasNetwork(*alias))
 	}
 	if err != nil && !isNotFound(err) {
-		d.log.Warn("failed to remove a network", "network", aliasNetwork(*alias), "error", d.reason(err))
+		d.log.Warn("failed to remove network", "network", aliasNetwork(*alias), "error", d.reason(err))
 	}
 }

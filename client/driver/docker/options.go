@@ -61,7 +61,7 @@ func (o *options) set(key string, value any) (err error) {
 		o.labels, _ = api.OptionStringMap(value)
 		for _, k := range slices.Sorted(maps.Keys(o.labels)) {
 			if strings.HasPrefix(k, "cube.") {
-				return api.Errorf(api.CodeInvalid, "must not begin with cube., which is reserved, got %q", k)
+				return api.Errorf(api.CodeInvalid, "must not use the reserved prefix 'cube.', got %q", k)
 			}
 		}
 	case "log_max_size":
@@ -95,7 +95,7 @@ func (o *options) set(key string, value any) (err error) {
 			o.tmpfs[path] = mount
 		}
 	default:
-		return api.Errorf(api.CodeInternal, "is not implemented by the docker driver")
+		return api.Errorf(api.CodeInternal, "is not supported by the docker driver")
 	}
 	return err
 }

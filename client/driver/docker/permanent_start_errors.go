@@ -14,7 +14,7 @@ func startError(c *driver.Config, text string) error {
 	if strings.Contains(text, "address already in use") || strings.Contains(text, "port is already allocated") {
 		port := takenPort(c, text)
 		return &driver.StartError{Failure: api.FailurePortTaken, Port: port,
-			Err: fmt.Errorf("port %d of %s is in use by another program", port, c.Address)}
+			Err: fmt.Errorf("port %d on %s is in use by another program", port, c.Address)}
 	}
 	if problem := deviceError(c, text); problem != "" {
 		return startFailed(true, errors.New(problem)).err // retrying won't help until the machine is fixed
@@ -25,7 +25,7 @@ func startError(c *driver.Config, text string) error {
 		"unable to find user", "cannot assign requested address"} {
 		permanent = permanent || strings.Contains(text, s)
 	}
-	return startFailed(permanent, fmt.Errorf("failed to start a container from %s: %s", c.Image, text)).err
+	return startFailed(permanent, fmt.Errorf("failed to start container from %s: %s", c.Image, text)).err
 }
 
 func startFailed(permanent bool, err error) startResult {

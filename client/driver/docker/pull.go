@@ -105,7 +105,7 @@ func (d *Driver) receive(ctx context.Context, name, auth string, onProgress func
 		if err := report.Decode(&m); errors.Is(err, io.EOF) {
 			return nil
 		} else if err != nil {
-			return fmt.Errorf("failed to read the progress of the pull: %w", err)
+			return fmt.Errorf("failed to read pull progress: %w", err)
 		}
 		if m.Error != nil {
 			return m.Error

@@ -188,7 +188,7 @@ func TestMissingImage(t *testing.T) {
 	for name, want := range map[string]driver.StartError{
 		r.host + "/shop/nope:1": {Failure: api.FailureImage,
 			Err: errors.New("image " + r.host + "/shop/nope:1 not found: manifest unknown")},
-		"UPPER:CASE:1": {Failure: api.FailureStart, Err: errors.New("failed to create a container from UPPER:CASE:1: " +
+		"UPPER:CASE:1": {Failure: api.FailureStart, Err: errors.New("failed to create container from UPPER:CASE:1: " +
 			"invalid reference format: repository name must be lowercase")},
 	} {
 		c := s.config(drivertest.Program{})

@@ -40,7 +40,8 @@ func loadPulledImages(dir string, log hclog.Logger) *pulledImages {
 		err = json.Unmarshal(text, &p.images)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		log.Warn("failed to read the list of pulled images; they won't be removed", "file", p.path, "error", err)
+		log.Warn("failed to read the list of pulled images; previously pulled images will not be garbage collected",
+			"file", p.path, "error", err)
 	}
 	if err != nil || p.images == nil {
 		p.images = map[string]pulledImage{}
@@ -53,7 +54,7 @@ func loadPulledImages(dir string, log hclog.Logger) *pulledImages {
 func (d *Driver) recordPull(ctx context.Context, name string, before map[string]imageNames) {
 	i, err := d.inspectImage(ctx, name)
 	if err != nil {
-		d.log.Warn("failed to inspect a pulled image; it won't be removed", "image", name, "error", err)
+		d.log.Warn("failed to inspect pulled image; it will not be garbage collected", "image", name, "error", err)
 		return
 	}
 	p := d.pulled

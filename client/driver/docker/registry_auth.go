@@ -34,7 +34,7 @@ func registryAuth(ctx context.Context, named reference.Named) (string, error) {
 	}()
 	select {
 	case <-ctx.Done():
-		return "", fmt.Errorf("failed to read the credentials for %s: %w", host, context.Cause(ctx))
+		return "", fmt.Errorf("failed to read credentials for %s: %w", host, context.Cause(ctx))
 	case r := <-found:
 		if r.err != nil || r.auth == (registry.AuthConfig{}) {
 			return "", r.err
@@ -54,11 +54,11 @@ func findCredentials(host string) (registry.AuthConfig, error) {
 	}
 	c, err := config.Load(dir)
 	if err != nil {
-		return registry.AuthConfig{}, fmt.Errorf("failed to read Docker's credentials: %w", err)
+		return registry.AuthConfig{}, fmt.Errorf("failed to read Docker credentials: %w", err)
 	}
 	auth, err := c.GetAuthConfig(host)
 	if err != nil {
-		return registry.AuthConfig{}, fmt.Errorf("failed to read the credentials for %s: %w", host, err)
+		return registry.AuthConfig{}, fmt.Errorf("failed to read credentials for %s: %w", host, err)
 	}
 	return registry.AuthConfig(auth), nil
 }

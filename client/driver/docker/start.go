@@ -93,7 +93,7 @@ func (d *Driver) start(ctx context.Context, c *driver.Config, progress driver.Pr
 			return d.start(ctx, d.withoutAlias(c, err), progress)
 		}
 		if o.init == nil && strings.Contains(err.Error(), "docker-init") && !d.noInit.Swap(true) {
-			d.log.Warn("this Docker engine has no init process (docker-init): containers start without one",
+			d.log.Warn("docker-init is not available; containers will run without an init process",
 				"error", err)
 			return d.start(ctx, c, progress)
 		}
@@ -105,7 +105,7 @@ func (d *Driver) start(ctx context.Context, c *driver.Config, progress driver.Pr
 // run starts the created container and records when it started.
 func (d *Driver) run(ctx context.Context, c *driver.Config, r *startResult) error {
 	if err := ctx.Err(); err != nil {
-		return fmt.Errorf("failed to start the container: %w", err)
+		return fmt.Errorf("failed to start container: %w", err)
 	}
 	ctx, cancel := d.withTimeout(context.WithoutCancel(ctx))
 	defer cancel()
@@ -114,7 +114,7 @@ func (d *Driver) run(ctx context.Context, c *driver.Config, r *startResult) erro
 	}
 	i, err := d.engine.ContainerInspect(ctx, r.id)
 	if err != nil {
-		return startFailed(false, fmt.Errorf("failed to get the container's start time: %s", d.reason(err))).err
+		return startFailed(false, fmt.Errorf("failed to get container start time: %s", d.reason(err))).err
 	}
 	r.at = parseTime(i.State.StartedAt)
 	return nil
@@ -129,7 +129,7 @@ func (d *Driver) create(ctx context.Context, c *driver.Config, o *options, progr
 	pulled := o.forcePull
 	for range maxCreateAttempts {
 		if err := ctx.Err(); err != nil {
-			return startResult{err: fmt.Errorf("failed to create the container: %w", err)}
+			return startResult{err: fmt.Errorf("failed to create container: %w", err)}
 		}
 		created, err := d.tryCreate(ctx, c, o, name)
 		switch {
@@ -147,7 +147,7 @@ func (d *Driver) create(ctx context.Context, c *driver.Config, o *options, progr
 		default:
 			permanent := errdefs.IsInvalidArgument(err) || isNotFound(err)
 			return startFailed(permanent,
-				fmt.Errorf("failed to create a container from %s: %s", c.Image, d.reason(err)))
+				fmt.Errorf("failed to create container from %s: %s", c.Image, d.reason(err)))
 		}
 	}
 	return startFailed(false, fmt.Errorf(
@@ -173,7 +173,7 @@ func (d *Driver) adopt(ctx context.Context, c *driver.Config, name string) (r st
 		return startResult{}, false
 	}
 	if err != nil {
-		err = fmt.Errorf("failed to inspect the existing container %s: %s", name, d.reason(err))
+		err = fmt.Errorf("failed to inspect existing container %s: %s", name, d.reason(err))
 		return startFailed(false, err), true
 	}
 	want := d.labels(c, &options{})
@@ -189,7 +189,7 @@ func (d *Driver) adopt(ctx context.Context, c *driver.Config, name string) (r st
 		err = fmt.Errorf("container %s exists but does not belong to Cube; remove it (docker rm -f %s)", name, name)
 		return startFailed(true, err), true
 	}
-	d.log.Info("replacing a container that has different labels or was never started", "container", name)
+	d.log.Info("replacing container that has mismatched labels or was never started", "container", name)
 	if err := d.removeContainer(ctx, i.ID, true); err != nil {
 		return startFailed(false, err), true
 	}
@@ -199,7 +199,7 @@ func (d *Driver) adopt(ctx context.Context, c *driver.Config, name string) (r st
 // discard removes a container, even if the caller's context is done.
 func (d *Driver) discard(id string) {
 	if err := d.removeContainer(context.Background(), id, true); err != nil {
-		d.log.Warn("failed to remove the container of a failed start", "container", id, "error", err)
+		d.log.Warn("failed to remove container after failed start", "container", id, "error", err)
 	}
 }
 

@@ -50,7 +50,7 @@ func (d *Driver) Stop(ctx context.Context, h driver.Handle, signal string, timeo
 }
 
 // errEnded means that a signal could not be sent because the container is not running.
-var errEnded = errors.New("the container has already ended")
+var errEnded = errors.New("the container has already exited")
 
 func (d *Driver) kill(ctx context.Context, id, signal string) error {
 	ctx, cancel := d.withTimeout(ctx)
@@ -114,7 +114,7 @@ func (d *Driver) Remove(ctx context.Context, h driver.Handle) error {
 	}
 	if err := d.keepOutput(ctx, h); err != nil && !isNotFound(err) {
 		// A container must be removed even if its output is unreadable.
-		d.log.Warn("failed to save a container's logs", "container", d.name(h.Key), "error", err)
+		d.log.Warn("failed to save container logs", "container", d.name(h.Key), "error", err)
 	}
 	return d.removeContainer(ctx, h.Data, false)
 }

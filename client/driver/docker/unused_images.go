@@ -106,7 +106,7 @@ func (d *Driver) RemoveImage(ctx context.Context, id string) error {
 	}
 	i, err := d.inspectImage(ctx, id)
 	if err != nil {
-		return fmt.Errorf("failed to inspect the image: %s", d.reason(err))
+		return fmt.Errorf("failed to inspect image: %s", d.reason(err))
 	}
 	var names []string
 	if len(i.RepoTags) > 1 || len(i.RepoDigests) > 1 { // the engine only removes such an image name by name
@@ -123,6 +123,6 @@ func (d *Driver) RemoveImage(ctx context.Context, id string) error {
 		}
 	}
 	d.pulled.forget(id)
-	d.log.Info("removed an unused image", "id", id, "tags", i.RepoTags)
+	d.log.Info("removed unused image", "id", id, "tags", i.RepoTags)
 	return nil
 }

@@ -50,12 +50,12 @@ func (d *Driver) engineUsage(ctx context.Context, h driver.Handle) (driver.Usage
 		return driver.Usage{}, d.notRunning(h)
 	}
 	if err != nil {
-		return driver.Usage{}, fmt.Errorf("failed to get the usage of container %.12s: %w", h.Data, err)
+		return driver.Usage{}, fmt.Errorf("failed to get stats for container %.12s: %w", h.Data, err)
 	}
 	defer resp.Body.Close()
 	var s container.StatsResponse
 	if err := json.NewDecoder(resp.Body).Decode(&s); err != nil {
-		return driver.Usage{}, fmt.Errorf("failed to read the usage of container %.12s: %w", h.Data, err)
+		return driver.Usage{}, fmt.Errorf("failed to read stats for container %.12s: %w", h.Data, err)
 	}
 	if s.Read.IsZero() || s.MemoryStats.Usage == 0 {
 		return driver.Usage{}, d.notRunning(h) // the engine reports zero if the container has exited

@@ -58,7 +58,7 @@ func (d *Driver) List(ctx context.Context) ([]driver.Instance, error) {
 func (d *Driver) describe(ctx context.Context, s container.Summary) *driver.Instance {
 	h, ok := d.handle(s.ID, s.Labels)
 	if !ok {
-		d.log.Warn("ignoring a container with invalid labels", "container", s.ID)
+		d.log.Warn("ignoring container with invalid labels", "container", s.ID)
 		return nil
 	}
 	version, _ := strconv.ParseUint(s.Labels[labelVersion], 10, 64) // handle has already checked this label
@@ -72,7 +72,7 @@ func (d *Driver) describe(ctx context.Context, s container.Summary) *driver.Inst
 		return nil
 	}
 	if err != nil {
-		d.log.Warn("failed to inspect a container", "container", s.ID, "error", err)
+		d.log.Warn("failed to inspect container", "container", s.ID, "error", err)
 		return i
 	}
 	i.Running = full.State.Running
@@ -82,7 +82,7 @@ func (d *Driver) describe(ctx context.Context, s container.Summary) *driver.Inst
 	}
 	x := exitOf(full.State)
 	if x.Interrupted, err = d.wasInterrupted(ctx, full); err != nil {
-		d.log.Warn("failed to determine why a container exited", "container", s.ID, "error", err)
+		d.log.Warn("failed to determine why container exited", "container", s.ID, "error", err)
 		return i
 	}
 	i.Exit = &x
@@ -266,7 +266,7 @@ func (w *watcher) next(ctx context.Context) {
 			w.d.checkOOM(ctx, c.id, full.State)
 			interrupted, err := w.d.wasInterrupted(ctx, full)
 			if err != nil && ctx.Err() == nil { // report the exit even if we can't determine its cause
-				w.d.log.Warn("failed to check whether a container was stopped", "container", c.id, "error", err)
+				w.d.log.Warn("failed to check whether container was stopped", "container", c.id, "error", err)
 			}
 			return watchResult{container: &c, state: full.State, interrupted: interrupted}
 		})

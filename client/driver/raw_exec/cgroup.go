@@ -59,7 +59,7 @@ func newGroup(root, name string, limits api.Resources) (group, error) {
 		// errors are ignored here.
 		for _, d := range []string{root, filepath.Join(root, "cube")} {
 			if err := os.MkdirAll(d, 0o755); err != nil {
-				return group{}, fmt.Errorf("failed to create the control group: %w", err)
+				return group{}, fmt.Errorf("failed to create cgroup: %w", err)
 			}
 			for _, c := range controllers {
 				_ = os.WriteFile(filepath.Join(d, "cgroup.subtree_control"), []byte("+"+c), 0)
@@ -71,12 +71,12 @@ func newGroup(root, name string, limits api.Resources) (group, error) {
 			g.dirs = append(g.dirs, filepath.Join(root, c, "cube", name))
 		}
 	default:
-		return group{}, errors.New("the machine's control groups are not writable")
+		return group{}, errors.New("cgroups are not writable on this host")
 	}
 	for _, d := range g.dirs {
 		if err := os.MkdirAll(d, 0o755); err != nil {
 			g.remove()
-			return group{}, fmt.Errorf("failed to create the control group: %w", err)
+			return group{}, fmt.Errorf("failed to create cgroup: %w", err)
 		}
 	}
 	return g, g.limit(limits)
@@ -126,14 +126,14 @@ func (g group) enter() (leave func() error, err error) {
 		var all error
 		for _, c := range controllers {
 			if err := os.WriteFile(filepath.Join(current[c], "tasks"), thread, 0); err != nil {
-				all = errors.Join(all, fmt.Errorf("failed to leave the control group: %w", err))
+				all = errors.Join(all, fmt.Errorf("failed to leave cgroup: %w", err))
 			}
 		}
 		return all
 	}
 	for _, d := range g.dirs {
 		if err := os.WriteFile(filepath.Join(d, "tasks"), thread, 0); err != nil {
-			return nil, errors.Join(fmt.Errorf("failed to enter the control group: %w", err), leave())
+			return nil, errors.Join(fmt.Errorf("failed to join cgroup: %w", err), leave())
 		}
 	}
 	return leave, nil
@@ -147,7 +147,7 @@ func (g group) attributes(a *syscall.SysProcAttr) (done func(), err error) {
 	}
 	d, err := os.Open(g.dirs[0])
 	if err != nil {
-		return nil, fmt.Errorf("failed to open the control group: %w", err)
+		return nil, fmt.Errorf("failed to open cgroup: %w", err)
 	}
 	a.UseCgroupFD, a.CgroupFD = true, int(d.Fd())
 	return func() { d.Close() }, nil
@@ -158,7 +158,7 @@ func (g group) attributes(a *syscall.SysProcAttr) (done func(), err error) {
 func currentGroups(root string) (map[string]string, error) {
 	f, err := os.Open("/proc/self/cgroup")
 	if err != nil {
-		return nil, fmt.Errorf("failed to find the agent's own control groups: %w", err)
+		return nil, fmt.Errorf("failed to find the agent's cgroups: %w", err)
 	}
 	defer f.Close()
 	current := map[string]string{}
@@ -173,7 +173,7 @@ func currentGroups(root string) (map[string]string, error) {
 	}
 	for _, c := range controllers {
 		if current[c] == "" {
-			return nil, fmt.Errorf("failed to find the agent's own control group for %s", c)
+			return nil, fmt.Errorf("failed to find the agent's %s cgroup", c)
 		}
 	}
 	return current, nil

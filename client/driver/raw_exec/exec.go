@@ -82,7 +82,7 @@ func (d *Driver) Usage(_ context.Context, h driver.Handle) (driver.Usage, error)
 	program.close()
 	u, ok := group{dirs: run.Cgroups}.accounting().Usage()
 	if !ok {
-		return u, api.Errorf(api.CodeNotSupported, "the usage of instance %s is unknown: it has no control group",
+		return u, api.Errorf(api.CodeNotSupported, "resource usage is unavailable because instance %s has no cgroup",
 			d.text.Format(h.Key.Allocation))
 	}
 	return u, nil
@@ -123,7 +123,7 @@ func (d *Driver) running(h driver.Handle) (*runState, *process, error) {
 func environmentOf(pid int) (map[string]string, error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
 	if err != nil {
-		return nil, fmt.Errorf("failed to read the instance's environment: %w", err)
+		return nil, fmt.Errorf("failed to read instance environment: %w", err)
 	}
 	env := map[string]string{}
 	for v := range strings.SplitSeq(strings.TrimRight(string(text), "\x00"), "\x00") {
@@ -145,7 +145,7 @@ func merge(env, more map[string]string) map[string]string {
 func (d *Driver) enter(ctx context.Context, target *execSpec, ends *childEnds) (*exec.Cmd, error) {
 	in, err := json.Marshal(target)
 	if err != nil {
-		return nil, fmt.Errorf("failed to send the command: %w", err)
+		return nil, fmt.Errorf("failed to send command: %w", err)
 	}
 	command := d.superviseCommand(target.Env["PATH"], enterFlag)
 	command.Stdin = ends.stdin
@@ -164,7 +164,7 @@ func (d *Driver) enter(ctx context.Context, target *execSpec, ends *childEnds) (
 	case err != nil:
 		err = fmt.Errorf("failed to confirm that the command started: %w", err)
 	case writeErr != nil && len(text) == 0:
-		err = fmt.Errorf("failed to send the command: %w", writeErr)
+		err = fmt.Errorf("failed to send command: %w", writeErr)
 	}
 	if err == nil && len(text) == 0 {
 		return command, nil // a successful exec closes the pipe without writing to it
@@ -240,7 +240,7 @@ func (s *streams) run(ctx context.Context, command *exec.Cmd, program *process) 
 }
 
 // errInstanceEnded is the cancellation cause if a command was killed because its instance ended.
-var errInstanceEnded = errors.New("the instance has ended")
+var errInstanceEnded = errors.New("the instance has exited")
 
 // awaitChild returns when a child process has exited. It does not reap the child process, so the PID cannot be reused
 // yet.
@@ -282,7 +282,7 @@ const enterFlag = "-enter"
 func execCommand(in io.Reader) *execError {
 	var e execSpec
 	if err := json.NewDecoder(in).Decode(&e); err != nil {
-		return &execError{-1, fmt.Sprintf("failed to read the command: %v", err)}
+		return &execError{-1, fmt.Sprintf("failed to read command: %v", err)}
 	}
 	fail := func(code int, err error) *execError { return &execError{code, err.Error()} }
 	for _, dir := range e.Cgroups {
@@ -322,11 +322,11 @@ func execCommand(in io.Reader) *execError {
 func joinGroup(dir string) error {
 	f, err := os.OpenFile(dir+"/cgroup.procs", os.O_WRONLY, 0)
 	if err != nil {
-		return fmt.Errorf("failed to enter the instance's control group: %w", err)
+		return fmt.Errorf("failed to join instance cgroup: %w", err)
 	}
 	_, err = fmt.Fprint(f, os.Getpid())
 	if err := errors.Join(err, f.Close()); err != nil {
-		return fmt.Errorf("failed to enter the instance's control group: %w", err)
+		return fmt.Errorf("failed to join instance cgroup: %w", err)
 	}
 	return nil
 }
@@ -338,7 +338,7 @@ func becomeUser(c *syscall.Credential, tty bool) error {
 	}
 	if tty {
 		if err := unix.Fchown(0, int(c.Uid), -1); err != nil {
-			return fmt.Errorf("failed to change the terminal's owner: %w", err)
+			return fmt.Errorf("failed to change terminal owner: %w", err)
 		}
 	}
 	groups := make([]int, len(c.Groups))
@@ -350,7 +350,7 @@ func becomeUser(c *syscall.Credential, tty bool) error {
 		err = syscall.Setuid(int(c.Uid))
 	}
 	if err != nil {
-		return fmt.Errorf("failed to become user %d: %w", c.Uid, err)
+		return fmt.Errorf("failed to switch to user %d: %w", c.Uid, err)
 	}
 	return nil
 }

@@ -71,7 +71,7 @@ func openStreams(r *driver.ExecRequest) (*streams, *childEnds, error) {
 	if err != nil {
 		s.close()
 		c.close()
-		return nil, nil, fmt.Errorf("failed to set up the command's standard streams: %w", err)
+		return nil, nil, fmt.Errorf("failed to set up stdio for command: %w", err)
 	}
 	return s, c, nil
 }
@@ -99,7 +99,7 @@ func openTerminal(size api.WindowSize) (master, tty *os.File, err error) {
 	}
 	if err != nil {
 		closeAll(master, tty)
-		return nil, nil, fmt.Errorf("failed to open a terminal: %w", err)
+		return nil, nil, fmt.Errorf("failed to open terminal: %w", err)
 	}
 	return master, tty, nil
 }
@@ -142,7 +142,7 @@ func (s *streams) begin(failed context.CancelCauseFunc) {
 		}
 		s.all.Go(func() {
 			if err := s.copyOutput(from, to); err != nil {
-				failed(fmt.Errorf("failed to copy the command's output: %w", err))
+				failed(fmt.Errorf("failed to copy command output: %w", err))
 			}
 		})
 	}

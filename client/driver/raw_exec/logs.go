@@ -36,7 +36,7 @@ func (d *Driver) writeLogs(
 ) error {
 	if r.Part != "" {
 		return api.Errorf(api.CodeNotFound,
-			"allocation %s has no sidecar or hook %.80s: raw_exec does not support them",
+			"allocation %s has no sidecar or hook %.80s: raw_exec does not support sidecars or hooks",
 			d.text.Format(allocation), r.Part)
 	}
 	resp := transcript.NewResponse(w, r)

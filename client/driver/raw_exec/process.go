@@ -24,7 +24,7 @@ type identity struct {
 func bootID() (string, error) {
 	b, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {
-		return "", fmt.Errorf("failed to read the machine's boot ID: %w", err)
+		return "", fmt.Errorf("failed to read boot ID: %w", err)
 	}
 	return strings.TrimSpace(string(b)), nil
 }
@@ -143,10 +143,10 @@ func (p *process) close() { p.fd.Close() }
 func awaitReadable(ctx context.Context, f *os.File, ready func(fd int) bool) error {
 	conn, err := f.SyscallConn()
 	if err != nil {
-		return fmt.Errorf("failed to wait: %w", err)
+		return fmt.Errorf("failed to poll file descriptor: %w", err)
 	}
 	if err := f.SetReadDeadline(time.Time{}); err != nil {
-		return fmt.Errorf("failed to wait: %w", err)
+		return fmt.Errorf("failed to poll file descriptor: %w", err)
 	}
 	stop := context.AfterFunc(ctx, func() { _ = f.SetReadDeadline(time.Unix(1, 0)) })
 	defer stop()
@@ -155,7 +155,7 @@ func awaitReadable(ctx context.Context, f *os.File, ready func(fd int) bool) err
 		return ctx.Err()
 	}
 	if err != nil {
-		return fmt.Errorf("failed to wait: %w", err)
+		return fmt.Errorf("failed to poll file descriptor: %w", err)
 	}
 	return nil
 }

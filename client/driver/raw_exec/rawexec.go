@@ -64,7 +64,7 @@ func New(c Config) (*Driver, error) {
 	executable := c.Executable
 	if executable == "" {
 		if executable, err = os.Executable(); err != nil {
-			return nil, fmt.Errorf("failed to find the agent's executable, which supervises instances: %w", err)
+			return nil, fmt.Errorf("failed to find the agent executable (needed to supervise instances): %w", err)
 		}
 	}
 	log := c.Logger
@@ -92,7 +92,7 @@ func (d *Driver) Fingerprint(context.Context) api.DriverInfo {
 	info := api.DriverInfo{Detected: true, Attributes: map[string]string{"cgroup": cgroup}}
 	fd, err := unix.PidfdOpen(os.Getpid(), 0)
 	if err != nil {
-		info.Reason = "the kernel does not support pidfd_open: raw_exec needs Linux 5.4 or later"
+		info.Reason = "the kernel does not support pidfd_open: raw_exec requires Linux 5.4 or later"
 		return info
 	}
 	unix.Close(fd)

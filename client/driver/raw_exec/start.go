@@ -55,7 +55,7 @@ func (d *Driver) Start(ctx context.Context, c *driver.Config, _ driver.Progress)
 func (d *Driver) start(ctx context.Context, c *driver.Config) (*runState, error) {
 	if c.Key.Part != "" { // the api package rejects such task files
 		return nil, startError(true,
-			fmt.Errorf("the %s driver does not support sidecars and hooks, got %q", Name, c.Key.Part))
+			fmt.Errorf("the %s driver does not support sidecars or hooks, got %q", Name, c.Key.Part))
 	}
 	if err := d.archive.Register(c.Key.Allocation, c.Dir); err != nil {
 		return nil, startError(false, err)
@@ -63,22 +63,22 @@ func (d *Driver) start(ctx context.Context, c *driver.Config) (*runState, error)
 	dir := runDir(c.Dir, c.Key.Restarts)
 	have, err := readState(dir)
 	if err != nil {
-		d.log.Warn("replacing a run with damaged files", "dir", dir, "error", err)
+		d.log.Warn("replacing run with corrupt state files", "dir", dir, "error", err)
 	}
 	if have != nil && have.Labels == labelsOf(c) {
 		return have, nil
 	}
 	if have != nil {
-		d.log.Info("replacing a run that belongs to another instance", "dir", dir)
+		d.log.Info("replacing run that belongs to another instance", "dir", dir)
 		if err := d.Stop(ctx, driver.Handle{Key: c.Key, Data: have.data()}, "SIGKILL", 0); err != nil {
-			return nil, startError(false, fmt.Errorf("failed to stop the existing run: %w", err))
+			return nil, startError(false, fmt.Errorf("failed to stop existing run: %w", err))
 		}
 	}
 	if err := os.RemoveAll(dir); err != nil {
-		return nil, startError(false, fmt.Errorf("failed to clear the run's directory: %w", err))
+		return nil, startError(false, fmt.Errorf("failed to clear run directory: %w", err))
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, startError(false, fmt.Errorf("failed to create the run's directory: %w", err))
+		return nil, startError(false, fmt.Errorf("failed to create run directory: %w", err))
 	}
 	made, err := d.startSupervisor(ctx, dir, c)
 	if err != nil {
@@ -122,7 +122,7 @@ func (d *Driver) specOf(c *driver.Config) (*spec, error) {
 	if dir == "" {
 		dir = filepath.Join(c.Dir, "work")
 		if err := os.MkdirAll(dir, 0o700); err != nil {
-			return nil, fmt.Errorf("failed to create the working directory: %w", err)
+			return nil, fmt.Errorf("failed to create working directory: %w", err)
 		}
 	}
 	return &spec{
@@ -149,11 +149,11 @@ func (d *Driver) startSupervisor(ctx context.Context, dir string, c *driver.Conf
 	}
 	in, err := json.Marshal(target)
 	if err != nil {
-		return nil, startError(false, fmt.Errorf("failed to encode the supervisor's configuration: %w", err))
+		return nil, startError(false, fmt.Errorf("failed to encode supervisor configuration: %w", err))
 	}
 	log, err := os.OpenFile(filepath.Join(dir, errorFile), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
-		return nil, startError(false, fmt.Errorf("failed to create the supervisor's log: %w", err))
+		return nil, startError(false, fmt.Errorf("failed to create supervisor log: %w", err))
 	}
 	defer log.Close()
 	command := d.superviseCommand(target.Env["PATH"], dir)
@@ -166,7 +166,7 @@ func (d *Driver) startSupervisor(ctx context.Context, dir string, c *driver.Conf
 	case command.Process == nil:
 		return nil, startError(false, err)
 	case err != nil:
-		err = fmt.Errorf("failed to read the supervisor's report: %w", err)
+		err = fmt.Errorf("failed to read supervisor report: %w", err)
 	case len(text) == 0:
 		err = errors.Join(errors.New("the supervisor exited without reporting a result"), writeErr)
 	default:
@@ -207,12 +207,12 @@ func exchange(
 ) (text []byte, writeErr, err error) {
 	input, sender, err := os.Pipe()
 	if err != nil {
-		return nil, nil, fmt.Errorf("failed to create a pipe: %w", err)
+		return nil, nil, fmt.Errorf("failed to create pipe: %w", err)
 	}
 	defer closeAll(input, sender)
 	reader, reports, err := os.Pipe()
 	if err != nil {
-		return nil, nil, fmt.Errorf("failed to create a pipe: %w", err)
+		return nil, nil, fmt.Errorf("failed to create pipe: %w", err)
 	}
 	defer closeAll(reader, reports) // a supervisor that can't send its report kills its program
 	attach(input, reports)
@@ -241,7 +241,7 @@ func (d *Driver) endSupervisor(p *os.Process) {
 	killTimer := time.AfterFunc(abortTimeout, func() { _ = p.Kill() })
 	defer killTimer.Stop()
 	if _, err := p.Wait(); err != nil && !errors.Is(err, syscall.ECHILD) {
-		d.log.Warn("failed to stop a supervisor", "pid", p.Pid, "error", err)
+		d.log.Warn("failed to stop supervisor", "pid", p.Pid, "error", err)
 	}
 }
 

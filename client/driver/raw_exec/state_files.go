@@ -124,7 +124,7 @@ func readJSON(path string, v any) (ok bool, err error) {
 		return false, nil
 	}
 	if err != nil {
-		return false, fmt.Errorf("failed to read the supervisor's files: %w", err)
+		return false, fmt.Errorf("failed to read supervisor state: %w", err)
 	}
 	if err := json.Unmarshal(text, v); err != nil {
 		return false, fmt.Errorf("failed to parse %s: %w", path, err)

@@ -122,10 +122,10 @@ func (d *Driver) Remove(ctx context.Context, h driver.Handle) error {
 	}
 	if err != nil {
 		// An instance must be removed even if its output is unreadable.
-		d.log.Warn("failed to save an instance's logs", "dir", dir, "error", err)
+		d.log.Warn("failed to save instance logs", "dir", dir, "error", err)
 	}
 	if err := os.RemoveAll(dir); err != nil {
-		return fmt.Errorf("failed to delete the run's directory: %w", err)
+		return fmt.Errorf("failed to delete run directory: %w", err)
 	}
 	return nil
 }
@@ -164,7 +164,7 @@ func (d *Driver) exitOf(dir string, s *runState) (*driver.Exit, error) {
 	}
 	root, err := os.OpenRoot(dir)
 	if err != nil {
-		return nil, fmt.Errorf("failed to open the run's directory: %w", err)
+		return nil, fmt.Errorf("failed to open run directory: %w", err)
 	}
 	defer root.Close()
 	return x, writeJSON(root, exitFile, x)

@@ -75,7 +75,7 @@ func Supervise(args []string) int {
 		return 1
 	}
 	if reported != nil {
-		fmt.Fprintln(os.Stderr, "supervise: failed to report the start; killing the program:", reported)
+		fmt.Fprintln(os.Stderr, "supervise: failed to report startup; killing the process:", reported)
 		signals <- abortSignal
 	}
 	if err := s.finish(); err != nil {
@@ -104,11 +104,11 @@ func newSupervisor(dir string, in io.Reader) (*supervisor, error) {
 	}
 	root, err := os.OpenRoot(dir)
 	if err != nil {
-		return nil, fmt.Errorf("failed to open the run's directory: %w", err)
+		return nil, fmt.Errorf("failed to open run directory: %w", err)
 	}
 	s := &supervisor{dir: root}
 	if err := json.NewDecoder(in).Decode(&s.spec); err != nil {
-		return nil, errors.Join(fmt.Errorf("failed to read the supervisor's configuration: %w", err), root.Close())
+		return nil, errors.Join(fmt.Errorf("failed to read supervisor configuration: %w", err), root.Close())
 	}
 	return s, nil
 }
@@ -161,7 +161,7 @@ func handleAbort(signals <-chan os.Signal, program *process) {
 			continue
 		}
 		if err := program.signal(syscall.SIGKILL); err != nil {
-			fmt.Fprintln(os.Stderr, "supervise: failed to kill the program:", err)
+			fmt.Fprintln(os.Stderr, "supervise: failed to kill process:", err)
 		}
 	}
 }
@@ -175,7 +175,7 @@ func (s *supervisor) launch() (pid int, err error) {
 	var ends [2]*os.File
 	for i := range ends {
 		if s.pipes[i], ends[i], err = os.Pipe(); err != nil {
-			return 0, fmt.Errorf("failed to create a pipe for the output: %w", err)
+			return 0, fmt.Errorf("failed to create output pipe: %w", err)
 		}
 		defer ends[i].Close()
 	}
@@ -285,12 +285,12 @@ func (s *supervisor) finish() error {
 
 	for _, p := range s.pipes {
 		if err := p.SetReadDeadline(time.Now().Add(drainTimeout)); err != nil {
-			return fmt.Errorf("failed to read the remaining output: %w", err)
+			return fmt.Errorf("failed to read remaining output: %w", err)
 		}
 	}
 	s.readers.Wait()
 	if err := s.output.Close(); err != nil {
-		fmt.Fprintln(os.Stderr, "supervise: failed to close the output:", err)
+		fmt.Fprintln(os.Stderr, "supervise: failed to close output:", err)
 	}
 	return writeJSON(s.dir, exitFile, &x)
 }

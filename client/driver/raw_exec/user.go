@@ -29,7 +29,7 @@ func credentialOf(name string) (*syscall.Credential, error) {
 	}
 	gid, err := strconv.ParseUint(u.Gid, 10, 32)
 	if err != nil {
-		return nil, fmt.Errorf("failed to run as %s: the group must be a number: %w", name, err)
+		return nil, fmt.Errorf("failed to run as %s: the group must be a numeric ID: %w", name, err)
 	}
 	if int(uid) == os.Getuid() && !grouped {
 		return nil, nil

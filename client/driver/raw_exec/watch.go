@@ -54,7 +54,7 @@ func (d *Driver) eachRun(fn func(dir string, s *runState) error) error {
 			s, err := readState(dir)
 			if err != nil {
 				// One corrupt file must not hide all other instances.
-				d.log.Warn("ignoring a run with damaged files", "dir", dir, "error", err)
+				d.log.Warn("ignoring run with corrupt state files", "dir", dir, "error", err)
 				continue
 			}
 			if s == nil || s.Labels.Owner != d.owner {
@@ -231,7 +231,7 @@ func (w *watcher) add(h driver.Handle, dir string, s *runState) error {
 	}
 	if err != nil {
 		supervisor.close()
-		return fmt.Errorf("failed to watch an instance: %w", err)
+		return fmt.Errorf("failed to watch instance: %w", err)
 	}
 	w.seen[h] = true
 	w.alive[int32(fd)] = watched{h, dir, supervisor}
@@ -251,7 +251,7 @@ func (w *watcher) done(fd int32) error {
 		err = unix.EpollCtl(poll, unix.EPOLL_CTL_DEL, int(fd), nil)
 	}
 	if err != nil {
-		return fmt.Errorf("failed to stop watching an instance: %w", err)
+		return fmt.Errorf("failed to stop watching instance: %w", err)
 	}
 	delete(w.alive, fd)
 	delete(w.seen, one.handle)
@@ -268,7 +268,7 @@ func (w *watcher) report(h driver.Handle, dir string, s *runState) error {
 	x, err := w.d.exitOf(dir, s)
 	if err != nil {
 		// One unreadable run must not stop the watch for all others. The agent tries again after it restarts.
-		w.d.log.Warn("failed to read an instance's exit status", "dir", filepath.Base(dir), "error", err)
+		w.d.log.Warn("failed to read instance exit status", "dir", filepath.Base(dir), "error", err)
 		x = &driver.Exit{Code: -1, Message: "failed to read the exit status: " + err.Error(), FinishedAt: time.Now()}
 	}
 	if x != nil {

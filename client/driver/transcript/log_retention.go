@@ -39,10 +39,10 @@ const pruneInterval = 256
 func OpenArchive(dir string) (*Archive, error) {
 	full, err := filepath.Abs(dir)
 	if err != nil {
-		return nil, fmt.Errorf("failed to resolve the directory %s: %w", dir, err)
+		return nil, fmt.Errorf("failed to resolve directory %s: %w", dir, err)
 	}
 	if err := os.MkdirAll(full, 0o700); err != nil {
-		return nil, fmt.Errorf("failed to create the allocations directory: %w", err)
+		return nil, fmt.Errorf("failed to create allocations directory: %w", err)
 	}
 	a := &Archive{dir: full}
 	return a, a.prune()
@@ -52,7 +52,7 @@ func OpenArchive(dir string) (*Archive, error) {
 func (a *Archive) prune() error {
 	entries, err := os.ReadDir(a.dir)
 	if err != nil {
-		return fmt.Errorf("failed to read the allocations directory: %w", err)
+		return fmt.Errorf("failed to read allocations directory: %w", err)
 	}
 	for _, e := range entries {
 		link := filepath.Join(a.dir, e.Name())
@@ -60,7 +60,7 @@ func (a *Archive) prune() error {
 			continue
 		}
 		if err := os.Remove(link); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("failed to delete the link of a removed allocation: %w", err)
+			return fmt.Errorf("failed to delete stale allocation symlink: %w", err)
 		}
 	}
 	return nil
@@ -77,18 +77,18 @@ func (a *Archive) Register(id api.ID, dir string) error {
 	}
 	dir, err := filepath.Abs(dir)
 	if err != nil {
-		return fmt.Errorf("failed to resolve the allocation's directory: %w", err)
+		return fmt.Errorf("failed to resolve allocation directory: %w", err)
 	}
 	link := a.link(id)
 	if have, err := os.Readlink(link); err == nil && have == dir {
 		return nil
 	} else if err == nil {
 		if err := os.Remove(link); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("failed to replace the link to an allocation's directory: %w", err)
+			return fmt.Errorf("failed to replace symlink to allocation directory: %w", err)
 		}
 	}
 	if err := os.Symlink(dir, link); err != nil && !errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("failed to link an allocation's directory: %w", err)
+		return fmt.Errorf("failed to link allocation directory: %w", err)
 	}
 	if a.registered.Add(1)%pruneInterval == 0 {
 		return a.prune()
@@ -112,7 +112,7 @@ func (a *Archive) Dir(id api.ID) (dir string, ok bool) {
 func (a *Archive) Allocations() ([]api.ID, error) {
 	entries, err := os.ReadDir(a.dir)
 	if err != nil {
-		return nil, fmt.Errorf("failed to read the allocations directory: %w", err)
+		return nil, fmt.Errorf("failed to read allocations directory: %w", err)
 	}
 	var ids []api.ID
 	for _, e := range entries {
@@ -175,10 +175,10 @@ func (a *Archive) Keep(k driver.Key, t *Tail) error {
 	}
 	path := filepath.Join(dir, fileOf(k))
 	if err := os.WriteFile(path+".new", text, 0o600); err != nil {
-		return fmt.Errorf("failed to save the instance's logs: %w", err)
+		return fmt.Errorf("failed to save instance logs: %w", err)
 	}
 	if err := os.Rename(path+".new", path); err != nil {
-		return fmt.Errorf("failed to save the instance's logs: %w", err)
+		return fmt.Errorf("failed to save instance logs: %w", err)
 	}
 	all, err := savedFiles(dir, k.Part)
 	if err != nil {
@@ -186,7 +186,7 @@ func (a *Archive) Keep(k driver.Key, t *Tail) error {
 	}
 	for len(all) > keepRuns {
 		if err := os.Remove(all[0]); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("failed to delete the output of an old run: %w", err)
+			return fmt.Errorf("failed to delete logs from old run: %w", err)
 		}
 		all = all[1:]
 	}

@@ -44,7 +44,7 @@ func NewWriter(dir *os.Root, size, files int) (*Writer, error) {
 func (w *Writer) next() error {
 	f, err := w.dir.OpenFile(outputName(w.number+1), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
-		return fmt.Errorf("failed to create a log file: %w", err)
+		return fmt.Errorf("failed to create log file: %w", err)
 	}
 	if w.file != nil {
 		_, _ = w.file.WriteString(continuedLine) // if the disk is full, the next Write reports it
@@ -56,7 +56,7 @@ func (w *Writer) next() error {
 	w.number++
 	if old := w.number - w.files; old > 0 {
 		if err := w.dir.Remove(outputName(old)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("failed to delete old output: %w", err)
+			return fmt.Errorf("failed to delete old log file: %w", err)
 		}
 	}
 	return nil
@@ -129,7 +129,7 @@ func (o *Output) Each(fn func(Record) error) error {
 			continue // the file was deleted in the meantime, but there is a newer one
 		}
 		if err != nil {
-			return fmt.Errorf("failed to open output: %w", err)
+			return fmt.Errorf("failed to open log file: %w", err)
 		}
 		skipped := next > o.number+1
 		o.file, o.reader, o.number = f, NewReader(f), next
@@ -166,7 +166,7 @@ func (o *Output) newer() (int, error) {
 		return 0, nil
 	}
 	if err != nil {
-		return 0, fmt.Errorf("failed to find output: %w", err)
+		return 0, fmt.Errorf("failed to list log files: %w", err)
 	}
 	var numbers []int
 	for _, e := range entries {
