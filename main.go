@@ -1,9 +1,9 @@
-// Cube runs tasks on a cluster of machines. This binary contains the server, the client and the command line.
+// Cube runs tasks on a cluster of machines. This binary contains the server, the client and the CLI.
 package main
 
 import (
 	"os"
-	_ "time/tzdata" // time zones, for systems without a time zone database
+	_ "time/tzdata" // fallback for systems without a time zone database
 
 	"cube/command"
 )

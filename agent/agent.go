@@ -53,15 +53,15 @@ type serverAPI interface {
 	NodeTransport(nodeID string) (http.RoundTripper, bool)
 }
 
-// New checks the configuration and opens the listeners and data directories, so that most errors show up early. It
-// writes logs to w. If it fails, it closes everything that it has opened. The caller must call Run exactly once.
+// New validates the configuration and opens the listeners and data directories so that most errors surface early. Logs
+// are written to w. On failure, New closes anything it has opened. The caller must call Run exactly once.
 func New(cfg Config, w io.Writer) (_ *Agent, err error) {
 	if err := cfg.Complete(); err != nil {
 		return nil, err
 	}
 	defer func() {
 		if err != nil && cfg.Dev {
-			err = errors.Join(err, os.RemoveAll(cfg.DataDir)) // the temporary directory of a -dev agent
+			err = errors.Join(err, os.RemoveAll(cfg.DataDir)) // temporary directory created for -dev
 		}
 	}()
 	level := hclog.LevelFromString(cfg.LogLevel)
@@ -201,7 +201,7 @@ func (a *Agent) Run(ctx context.Context) error {
 			a.logger.Warn(
 				"no known cluster members: restart this client with -join HOST, or wait for a member to contact it")
 		}
-		// Without a server, nothing else reads the gossip events.
+		// On a client-only agent, nothing else consumes gossip events.
 		members = append(members, func(ctx context.Context) error {
 			return followGossip(ctx, a.pool.Events(), &a.membersChanged)
 		})

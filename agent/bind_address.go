@@ -49,8 +49,8 @@ func isPublic(ip net.IP) bool {
 	return true
 }
 
-// completeAddresses sets the addresses to listen on and to advertise. If Bind is a loopback address, everything listens
-// on it. Otherwise, the HTTP API listens on 127.0.0.1 unless HTTP is set.
+// completeAddresses fills in the bind and advertise addresses. If Bind is a loopback address, all listeners use it.
+// Otherwise, the HTTP API listens on 127.0.0.1 unless c.HTTP is set.
 func (c *Config) completeAddresses() error {
 	if c.Bind != "" && net.ParseIP(c.Bind) == nil {
 		return fmt.Errorf("invalid bind address %q: must be an IP address", c.Bind)
@@ -65,8 +65,8 @@ func (c *Config) completeAddresses() error {
 	if c.Bind == "" {
 		c.Bind = "0.0.0.0"
 		if public && !c.InsecureBind {
-			// Don't listen on 0.0.0.0: this includes the public address, so anyone on the internet could run tasks
-			// here.
+			// Don't listen on 0.0.0.0. That would include the public address and let anyone on the internet run tasks
+			// on this machine.
 			c.Bind = own
 		}
 	}

@@ -21,7 +21,7 @@ const (
 	DefaultGossipPort = 5557 // TCP and UDP
 )
 
-// Config is the configuration of an agent. Complete replaces zero values with defaults.
+// Config holds the agent configuration. Call Complete to fill in defaults for unset fields.
 type Config struct {
 	Name       string // display name; defaults to the host name
 	Datacenter string
@@ -47,7 +47,7 @@ type Config struct {
 	Network Network // defaults to the host network
 }
 
-// ServerConfig is the configuration of the server.
+// ServerConfig holds the server-specific configuration.
 type ServerConfig struct {
 	Enabled         bool
 	BootstrapExpect int                  // number of servers to wait for before bootstrapping; 0 if unset
@@ -59,7 +59,7 @@ type ServerConfig struct {
 	Audit           server.Audit         // test hook, called with the state after every log entry
 }
 
-// ClientConfig is the configuration of the client.
+// ClientConfig holds the client-specific configuration.
 type ClientConfig struct {
 	Enabled     bool
 	Meta        map[string]string
@@ -190,7 +190,7 @@ func DefaultDataDir() (string, error) {
 	return filepath.Join(home, ".local", "share", "cube"), nil
 }
 
-// printable returns s without non-printable characters, such as terminal escapes.
+// printable strips non-printable characters, such as terminal escapes, from s.
 func printable(s string) string {
 	out := make([]rune, 0, len(s))
 	for _, r := range s {

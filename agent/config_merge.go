@@ -12,8 +12,8 @@ import (
 	"cube/client/volume"
 )
 
-// LoadConfig merges the configuration at path into c. The path is a file, or a directory whose *.hcl files are loaded
-// in alphabetical order. Errors, such as unknown keys, include the position in the file.
+// LoadConfig merges the configuration at path into c. If path is a directory, its *.hcl files are loaded in
+// alphabetical order. Errors, such as those for unknown keys, include the source position.
 func (c *Config) LoadConfig(path string) error {
 	info, err := os.Stat(path)
 	if err != nil {

@@ -130,12 +130,11 @@ func readConfig(path string) ([]byte, error) {
 	return src, nil
 }
 
-// checkSyntaxLimits rejects input that could crash or hang the HCL parser: deep nesting, because the parser is
-// recursive, and huge numbers such as 1e10000000. It also rejects templates, because a configuration has no
-// expressions.
+// checkSyntaxLimits rejects input that could crash or hang the recursive HCL parser: deep nesting and huge numbers such
+// as 1e10000000. It also rejects templates, since configuration files don't support expressions.
 func checkSyntaxLimits(src []byte, path string) error {
 	const maxNesting, maxDigits = 16, 15
-	tokens, _ := hclsyntax.LexConfig(src, path, hcl.InitialPos) // ignore errors: the parser reports them, too
+	tokens, _ := hclsyntax.LexConfig(src, path, hcl.InitialPos) // the parser will report any errors
 	depth := 0
 	for _, t := range tokens {
 		problem := ""

@@ -11,7 +11,7 @@ import (
 	rawexec "cube/client/driver/raw_exec"
 )
 
-// DriverFactory creates a client's drivers. Their containers and processes belong to the given owner.
+// DriverFactory creates the drivers for a client. Any containers and processes they start belong to the given owner.
 type DriverFactory func(driver.Owner) ([]driver.Driver, error)
 
 // hostDrivers returns a factory for the production drivers: docker, plus raw_exec if it is enabled. The docker driver

@@ -43,8 +43,8 @@ func (b *replayBody) reader() io.ReadCloser {
 	return io.NopCloser(bytes.NewReader(b.buffered))
 }
 
-// senderBody is a request body that is being forwarded to another agent. It records read errors, to distinguish a
-// problem with the sender from a problem with the other agent.
+// senderBody wraps a request body that is being forwarded to another agent. It records read errors so that failures on
+// the sender's side can be told apart from upstream failures.
 type senderBody struct {
 	io.ReadCloser
 	readErr atomic.Pointer[error]

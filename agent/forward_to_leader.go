@@ -15,12 +15,12 @@ import (
 
 const (
 	headerHops = "X-Cube-Hops"
-	// A request is forwarded at most twice: from a client to its server, and from there to the leader. If there are
-	// more hops, two servers are forwarding to each other.
+	// A request is forwarded at most twice: from a client to its server, and from there to the leader. Any more hops
+	// indicate a forwarding loop between two servers.
 	maxHops = 2
 
-	// electionWait is how long a request for the Raft peers waits for a leader. After that, this server answers it, so
-	// that users can find out why there is no leader.
+	// electionWait is how long to wait for a leader when handling a request to list the Raft peers. After that, the
+	// request is served locally so that users can diagnose why there is no leader.
 	electionWait = 2 * time.Second
 	// maxForwardBody limits the size of request bodies, which are buffered in memory for retries. The largest
 	// legitimate bodies are node inventories, at about a third of this limit. Snapshots are streamed and never retried.
@@ -89,8 +89,8 @@ func (f *forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// serve handles the request on this server. If this server is no longer the leader, it returns false and does not write
-// to w, so that the caller can send the request to the new leader.
+// serve handles the request locally. If this server is no longer the leader, serve returns false without writing to w
+// so that the caller can forward the request to the new leader.
 func (f *forwarder) serve(w http.ResponseWriter, r *http.Request, body *replayBody) bool {
 	r.Body = body.reader()
 	if !body.replayable {

@@ -17,14 +17,14 @@ import (
 )
 
 const (
-	headerTimeout  = 5 * time.Second  // time limit for request headers
-	bodyTimeout    = 60 * time.Second // time limit for a request body, or for each read of a snapshot
+	headerTimeout  = 5 * time.Second  // timeout for reading request headers
+	bodyTimeout    = 60 * time.Second // timeout for reading a request body; applied per read for snapshots
 	maxPostBytes   = 4 << 20          // upper limit for POST bodies; routes can set lower limits
 	idleTimeout    = 2 * time.Minute
 	maxHeaderBytes = 64 << 10
 )
 
-// serveHTTP serves the HTTP API on l until ctx is done. Then it waits up to one second for open requests to finish.
+// serveHTTP serves the HTTP API on l until ctx is done, then waits up to one second for in-flight requests to finish.
 func serveHTTP(ctx context.Context, l net.Listener, h http.Handler, logger hclog.Logger) error {
 	s := &http.Server{
 		Handler:           h,
@@ -52,8 +52,8 @@ func serveHTTP(ctx context.Context, l net.Listener, h http.Handler, logger hclog
 	return nil
 }
 
-// apiHandler returns the handler of this agent's HTTP API. A server handles requests or forwards them to the leader. A
-// client without a server forwards them to a server.
+// apiHandler returns the handler for this agent's HTTP API. Servers handle requests locally or forward them to the
+// leader. Client-only agents forward them to a server.
 func (a *Agent) apiHandler() http.Handler {
 	node := ""
 	if a.client != nil {
@@ -88,7 +88,7 @@ func serverHandlers(s serverAPI, metrics http.Handler,
 	internal.Handle("/v1/relay/{node}/*", relay(s))
 	internal.Handle("/v1/dispatch/ephemeral-disk/*", rest.NewMigrationHandler(s, sender))
 	internal.Mount("/", routes)
-	internal.MethodNotAllowed(routes.ServeHTTP) // let the routes also reject methods that chi does not know
+	internal.MethodNotAllowed(routes.ServeHTTP) // leave it to routes to reject methods that chi doesn't recognize
 	return routes, session.Handler{HTTP: internal, Call: rest.NewRPCHandler(s, s, sender)}
 }
 
@@ -115,8 +115,8 @@ func withNode(id string, next http.Handler) http.Handler {
 	})
 }
 
-// sender returns the role and ID of the agent that opened the session on which a request arrived. Without a session, it
-// returns the client role and no ID, which grants no access to any node.
+// sender returns the role and ID of the agent that opened the request's session. If there is no session, it returns the
+// client role and an empty ID, which doesn't grant access to any node.
 func sender(ctx context.Context) (api.Role, string) {
 	hello, ok := session.From(ctx)
 	if !ok {

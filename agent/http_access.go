@@ -9,9 +9,9 @@ import (
 	"cube/api/rest"
 )
 
-// restrictAccess protects the HTTP API. On loopback, it only accepts the host names of this machine, which prevents DNS
-// rebinding attacks. It rejects the internal routes of agents, because requests to this address are not authenticated.
-// It also limits the size of request bodies and the time to read them.
+// restrictAccess protects the HTTP API. When listening on loopback, it accepts only local host names, to prevent DNS
+// rebinding attacks. It blocks internal agent-to-agent routes because this listener is unauthenticated. It also
+// enforces a size limit and a read timeout on request bodies.
 func restrictAccess(next http.Handler, addr net.Addr, name string) http.Handler {
 	loopback := false
 	if t, ok := addr.(*net.TCPAddr); ok {
@@ -38,8 +38,8 @@ func restrictAccess(next http.Handler, addr net.Addr, name string) http.Handler 
 	})
 }
 
-// isInternalRoute reports whether a path is an internal route that agents only use over sessions. Such a request must
-// not be forwarded from the HTTP API into a session, because it would then appear to come from this agent.
+// isInternalRoute reports whether path is an internal route reserved for sessions between agents. Requests for these
+// routes must not be forwarded from the HTTP API over a session, because they would appear to come from this agent.
 func isInternalRoute(path string) bool {
 	for _, p := range []string{"/v1/dispatch/", "/v1/peer/", "/v1/relay/", "/v1/worker/"} {
 		if strings.HasPrefix(path, p) {

@@ -53,12 +53,12 @@ func (a *Agent) listen() (err error) {
 func (a *Agent) closeListeners() {
 	for _, l := range []net.Listener{a.http, a.rpc} {
 		if l != nil {
-			l.Close() // no connections were accepted yet
+			l.Close() // no connections have been accepted yet
 		}
 	}
 }
 
-// advertised returns the address at which other agents can reach a listener.
+// advertised returns the address that other agents use to reach l.
 func (a *Agent) advertised(l net.Listener) string {
 	_, port, err := net.SplitHostPort(l.Addr().String())
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"cube/internal/version"
 )
 
-// metrics serves this agent's metrics in the Prometheus text format (version 0.0.4). The values are read for each
+// metrics serves this agent's metrics in the Prometheus text format (version 0.0.4). Values are collected on every
 // request.
 func (a *Agent) metrics() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

@@ -9,8 +9,8 @@ import (
 	"cube/agent/server"
 )
 
-// Recover makes the server in an agent's data directory the only voter of its cluster, and returns a message for the
-// user. Use it when a majority of the servers is permanently lost. The agent must not be running.
+// Recover reconfigures the server whose state is in dataDir as the cluster's only voter and returns a message for the
+// user. Use it when a majority of servers have been permanently lost. The agent must not be running.
 func Recover(dataDir string) (string, error) {
 	if dataDir == "" {
 		var err error

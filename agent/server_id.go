@@ -11,8 +11,8 @@ import (
 	"strings"
 )
 
-// serverID returns the server's Raft ID from its data directory. On the first start, it generates the ID and syncs it
-// to disk before use: a server that loses its ID no longer matches its own Raft log.
+// serverID reads the server's Raft ID from dir. On first start, it generates an ID and syncs it to disk before
+// returning, because a server that loses its ID can no longer use its own Raft log.
 func serverID(dir string) (string, error) {
 	path := filepath.Join(dir, "server-id")
 	b, err := os.ReadFile(path)

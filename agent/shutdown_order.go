@@ -9,9 +9,9 @@ import (
 // stage is a set of blocking functions that are stopped together.
 type stage []func(ctx context.Context) error
 
-// runStages runs all functions of all stages until ctx is done or one of them returns. Then it stops the stages in
-// order, and waits for each stage before it stops the next one. A stage must therefore come before the stages that it
-// depends on. It returns all errors, including those from stopping.
+// runStages runs every function in every stage until ctx is done or any function returns. It then stops the stages in
+// order, waiting for each to finish before stopping the next. A stage must therefore be listed before its dependencies.
+// All errors are returned, including those that occur during shutdown.
 func runStages(ctx context.Context, stages ...stage) error {
 	type running struct {
 		cancel context.CancelFunc

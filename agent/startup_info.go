@@ -7,7 +7,7 @@ import (
 	"cube/internal/version"
 )
 
-// StartupInfo is one line of the information that an agent prints when it starts.
+// StartupInfo is a single line in the agent's startup banner.
 type StartupInfo struct{ Key, Value string }
 
 // StartupInfo returns the agent's version, role, addresses and directories.

@@ -20,7 +20,7 @@ type Phase uint8
 
 const (
 	PhasePending   Phase = iota // placed, but not yet picked up by the client
-	PhasePreparing              // the client is pulling the image, creating or starting the container
+	PhasePreparing              // the client is pulling the image, or creating or starting the container
 	PhaseRunning
 	PhaseComplete // exited as intended: exit code 0 in a batch job, or stopped on request
 	PhaseFailed   // exited unexpectedly and has no restarts left
@@ -79,14 +79,14 @@ const (
 	FailureCheck              // restarted by a check with restart_after
 	FailureTimeout            // ran longer than MaxRunDuration
 	FailureDisconnect         // stopped by its client after being disconnected for StopOnClientAfter
-	FailureImage              // the image does not exist, or its registry denies access; the client keeps trying
+	FailureImage              // image not found or access denied by the registry; the client keeps retrying
 )
 
 // External reports whether the failure was caused by the environment rather than the instance. In that case, the
 // instance is replaced immediately without using up a reschedule attempt.
 func (f Failure) External() bool { return f == FailurePortTaken || f == FailureDisconnect }
 
-// Reason returns the reason for replacing an instance after this failure. node is the name of the node it failed on.
+// Reason returns the reason for replacing an instance that failed with f on the named node.
 func (f Failure) Reason(node string) Reason {
 	switch f {
 	case FailurePortTaken:
@@ -97,8 +97,8 @@ func (f Failure) Reason(node string) Reason {
 	return NewReason(ReasonFailedOn, node)
 }
 
-// AllocationStatus is a client's report on one allocation. Seq increases with each new status. The servers ignore a
-// status if its Seq is not greater than the last one, or if the allocation's progress would go backward.
+// AllocationStatus is a client's status update for a single allocation. Seq increases with each update. The servers
+// ignore updates that don't advance Seq or that would move the allocation's progress backward.
 type AllocationStatus struct {
 	ID         ID
 	Seq        uint64
@@ -107,11 +107,11 @@ type AllocationStatus struct {
 	Health     HealthStatus // HealthUnknown unless the instance is running
 	Failure    Failure
 	ExitCode   int32
-	Signal     uint8  // signal that ended the instance; 0 if none
+	Signal     uint8  // signal that terminated the instance; 0 if none
 	Port       uint16 // host port to quarantine; only set for FailurePortTaken
 	Message    Reason // what the instance is waiting for, or why it exited
-	StartedAt  int64  // latest start, in Unix milliseconds by the node's clock
-	FinishedAt int64  // latest exit, in Unix milliseconds by the node's clock
+	StartedAt  int64  // last start time in Unix milliseconds (node's clock)
+	FinishedAt int64  // last exit time in Unix milliseconds (node's clock)
 }
 
 // MaxStatusMessage is the maximum length of AllocationStatus.Message in bytes.
@@ -136,11 +136,11 @@ type AllocationRow struct {
 	Job               string
 	Task              string
 	Slot              uint32
-	Version           uint64 // version of the job that the instance runs; increased by in-place updates
+	Version           uint64 // job version the instance is running; bumped by in-place updates
 	Node              string // node ID
-	NodeOrdinal       int    // index in State.Nodes of the same snapshot; -1 if the node no longer exists
+	NodeOrdinal       int    // index into this snapshot's State.Nodes; -1 if the node no longer exists
 	Replaces          ID     // the allocation that this one replaces; 0 if none
-	Evaluation        ID     // the evaluation that placed it
+	Evaluation        ID     // the evaluation that placed this allocation
 	Desired           Desired
 	SkipShutdownDelay bool // stop without waiting for the task's ShutdownDelay
 	Disconnected      bool // the node is disconnected; Phase and Health are the last known values
@@ -150,7 +150,7 @@ type AllocationRow struct {
 	Restarts          uint32
 	Seq               uint64
 	Held              Resources // resources reserved on the node until the allocation is terminal
-	CreatedAt         int64     // Unix nanoseconds, by the leader's clock
+	CreatedAt         int64     // Unix nanoseconds (leader's clock)
 	CreateIndex       uint64
 	ModifyIndex       uint64
 }
@@ -158,7 +158,7 @@ type AllocationRow struct {
 // Live reports whether the allocation is non-terminal and therefore still holds resources on its node.
 func (r *AllocationRow) Live() bool { return !r.Phase.Terminal() }
 
-// Wanted reports whether the instance should be running, which means that it has not ended and is not being stopped.
+// Wanted reports whether the instance should be running: it is neither terminal nor being stopped.
 func (r *AllocationRow) Wanted() bool { return r.Live() && r.Desired == DesiredRun }
 
 // FailedPermanently reports whether the instance failed and has no restarts left. External failures, such as port
@@ -187,7 +187,7 @@ type Allocation struct {
 	Signal        int                   `json:",omitempty"`
 	OOM           bool                  `json:",omitempty"`
 	Message       string                `json:",omitempty"`
-	Part          string                `json:",omitempty"` // the sidecar, prestart or poststop that Message refers to
+	Part          string                `json:",omitempty"` // the sidecar or hook that Message refers to
 	Disconnected  *DisconnectedInstance `json:",omitempty"` // set while the node is disconnected
 	Ports         []PortBinding         `json:",omitempty"`
 	Devices       []DeviceClaim         `json:",omitempty"`
@@ -198,14 +198,14 @@ type Allocation struct {
 	ReplacedBy    string `json:",omitempty"`
 	CreatedAt     time.Time
 	ModifiedAt    time.Time
-	StartedAt     time.Time // zero if it never started
-	FinishedAt    time.Time // zero if it has not ended
+	StartedAt     time.Time // zero if the instance never started
+	FinishedAt    time.Time // zero if the instance hasn't finished
 	CreateIndex   uint64
 	ModifyIndex   uint64
 }
 
-// InstanceName returns the name of an instance, such as web[0]. If the job and the task have different names, it
-// includes both, such as shop/web[0].
+// InstanceName returns an instance's display name, such as web[0]. If the job and task names differ, both are included,
+// as in shop/web[0].
 func InstanceName(job, task string, slot uint32) string {
 	if job == task {
 		return fmt.Sprintf("%s[%d]", task, slot)

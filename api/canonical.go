@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Canonicalize sets all defaults and sorts lists, so that equal jobs compare equal. It changes the job in place. Call
-// it once, before Validate and before the job is shared.
+// Canonicalize fills in defaults and sorts lists so that equivalent jobs compare equal. It modifies the job in place.
+// Call it once, before validating or sharing the job.
 func (j *Job) Canonicalize() {
 	if j.Type == "" {
 		j.Type = JobService
@@ -51,8 +51,8 @@ func (j *Job) UserSpec() *Job {
 	return out
 }
 
-// taskName returns the name of a task, or "" if the task is nil. A task can be nil if it is null in the JSON. Validate
-// rejects such a job later.
+// taskName returns t's name, or "" if t is nil. A null in the JSON input produces a nil task, which Validate rejects
+// later.
 func taskName(t *Task) string {
 	if t == nil {
 		return ""
@@ -100,7 +100,7 @@ func canonicalizeConstraints(list []Constraint) {
 	}
 }
 
-// bareAttribute removes ${} from the name of an attribute.
+// bareAttribute strips the enclosing ${} from an attribute name.
 func bareAttribute(s string) string {
 	if inner, ok := strings.CutPrefix(s, "${"); ok {
 		if inner, ok = strings.CutSuffix(inner, "}"); ok {

@@ -3,21 +3,21 @@ package api
 // ClusterStatus is a summary of the cluster's health.
 type ClusterStatus struct {
 	Cluster       string // cluster ID
-	Leader        string // name; "" if there is no leader
+	Leader        string // leader's name; "" if there is no leader
 	Servers       []ServerStatus
 	Voters        int
 	Healthy       int // healthy voters
-	Spare         int // how many more voters can fail before the cluster loses its quorum
+	Spare         int // number of additional voters that can fail without losing quorum
 	Nodes         NodeCounts
 	Refused       []RefusedClient `json:",omitempty"`
-	Capacity      Fill            // resources of ready and eligible nodes
-	Devices       []DeviceFill    `json:",omitempty"` // devices of ready and eligible nodes, by type
+	Capacity      Fill            // total resources across ready, eligible nodes
+	Devices       []DeviceFill    `json:",omitempty"` // devices on ready, eligible nodes, by type
 	Jobs          JobCounts
-	Phases        PhaseCounts  // instances of all jobs
+	Phases        PhaseCounts  // instance counts across all jobs
 	Blocked       []WaitingJob `json:",omitempty"` // blocked jobs, highest priority first; at most MaxBlocked
 	More          int          `json:",omitempty"` // number of blocked jobs that are not listed
 	NodeLossCheck *NodeLossCheck
-	Index         uint64 // Raft index of the state
+	Index         uint64 // Raft index at which the status was read
 }
 
 // MaxBlocked is the maximum number of blocked jobs in a ClusterStatus.
@@ -30,13 +30,13 @@ type ServerStatus struct {
 	Version  string `json:",omitempty"`
 	Voter    bool
 	Leader   bool
-	Healthy  bool   // the server responds and knows who the leader is
+	Healthy  bool   // the server is reachable and has a known leader
 	Trouble  string `json:",omitempty"` // why the server is not healthy
 	Index    uint64 // last applied Raft index
-	Behind   uint64 // number of log entries by which it trails the responding server
+	Behind   uint64 // log entries behind the server that handled the request
 }
 
-// NodeCounts is the number of nodes in each state.
+// NodeCounts counts nodes by state.
 type NodeCounts struct {
 	Total        int
 	Ready        int // ready and eligible
@@ -56,7 +56,8 @@ type JobCounts struct {
 	UpdateFailed int `json:",omitzero"`
 }
 
-// DeviceFill shows how much of one device type is reserved on ready and eligible nodes, in thousandths of a device.
+// DeviceFill reports reserved capacity for a single device type across ready, eligible nodes. Amounts are in
+// thousandths of a device.
 type DeviceFill struct {
 	Type        string
 	Held, Total int

@@ -1,6 +1,6 @@
 package api
 
-// Constraint operators. distinct_hosts has no attribute: it allows one instance of the task per node.
+// Constraint operators. distinct_hosts takes no attribute and limits the task to one instance per node.
 const (
 	OpEqual         = "="
 	OpNotEqual      = "!="
@@ -9,7 +9,7 @@ const (
 	OpGreater       = ">"
 	OpGreaterEqual  = ">="
 	OpRegexp        = "regexp"
-	OpVersion       = "version" // lenient versions, for example ">= 1.2"
+	OpVersion       = "version" // lenient version comparison, such as ">= 1.2"
 	OpSemver        = "semver"  // strict semantic versions
 	OpSetContains   = "set_contains"
 	OpIsSet         = "is_set"
@@ -38,8 +38,8 @@ type Affinity struct {
 	Weight    int
 }
 
-// Spread distributes instances across the values of an attribute, either evenly or by the percentages in Targets. The
-// remaining percentage is split among the other values. Weight ranges from 1 to 100.
+// Spread distributes instances across the values of an attribute, either evenly or according to the percentages in
+// Targets. Any remainder is split among the values not listed in Targets. Weight ranges from 1 to 100.
 type Spread struct {
 	Attribute string
 	Weight    int

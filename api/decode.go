@@ -7,7 +7,7 @@ import (
 	"io"
 )
 
-// DecodeJSON reads exactly one JSON value into v. Unknown fields are errors.
+// DecodeJSON decodes exactly one JSON value into v, rejecting unknown fields.
 func DecodeJSON(b []byte, v any) error {
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()

@@ -2,13 +2,13 @@ package api
 
 import "time"
 
-// Defaults for a job and for an agent.
+// Job and agent defaults.
 const (
 	DefaultPriority   = 50
 	DefaultDatacenter = "dc1"
 )
 
-// Defaults for a task.
+// Task defaults.
 const (
 	DefaultDriver      = "docker"
 	DefaultCPU         = 100             // a tenth of a core: enough for a small service, and available on any node
@@ -31,17 +31,17 @@ func DefaultTask(name string) *Task {
 	}
 }
 
-// DefaultRestart returns a policy that restarts instances forever, with delays from one second to five minutes. This
-// avoids overloading a broken dependency, and the task still recovers soon after the problem is fixed.
+// DefaultRestart returns a policy that restarts instances indefinitely, backing off from one second to five minutes.
+// This avoids overloading a broken dependency while letting the task recover soon after the problem is fixed.
 func DefaultRestart() Restart {
 	return Restart{Attempts: -1, Interval: 10 * time.Minute, Delay: time.Second, MaxDelay: 5 * time.Minute,
 		Mode: RestartDelay}
 }
 
-// DefaultReschedule returns the policy of a task without a reschedule block. A service is retried forever, at least
-// every ten minutes, so that it recovers once the problem is fixed. A batch instance is retried only once within a day:
-// if it also fails on another node, the instance itself is probably the cause. In jobs that run on every node, the
-// replacement stays on its node.
+// DefaultReschedule returns the policy used when a task has no reschedule block. Services are retried indefinitely, at
+// least every ten minutes, so that they recover once the problem is fixed. Batch instances are retried only once in 24
+// hours, since a second failure on a different node suggests that the instance itself is at fault. For jobs that run on
+// every node, the replacement is placed on the same node.
 func DefaultReschedule(t JobType) Reschedule {
 	if t.Completes() {
 		return Reschedule{Attempts: 1, Interval: 24 * time.Hour, Delay: 5 * time.Second, DelayFunction: DelayConstant,
@@ -51,11 +51,11 @@ func DefaultReschedule(t JobType) Reschedule {
 		MaxDelay: 10 * time.Minute}
 }
 
-// Defaults for a check.
+// Health check defaults.
 const (
 	DefaultCheckInterval          = 10 * time.Second // the usual interval in other orchestrators
 	DefaultCheckTimeout           = 2 * time.Second  // responses take milliseconds; leaves room for a GC pause
-	DefaultCheckStartPeriod       = 10 * time.Second // most programs have started by then
+	DefaultCheckStartPeriod       = 10 * time.Second // long enough for most programs to start
 	DefaultSuccessBeforePassing   = 1
 	DefaultFailuresBeforeCritical = 3 // one lost packet or slow response should not make an instance unhealthy
 )
@@ -68,7 +68,7 @@ func DefaultCheck(name string) Check {
 	}
 }
 
-// Defaults for an update block.
+// Defaults for the update block.
 const (
 	// DefaultMinHealthyTime is long enough to catch most configuration errors, which tend to crash a program at
 	// startup, but short enough to keep small deployments fast.
@@ -80,7 +80,7 @@ const (
 	DefaultProgressDeadline = 10 * time.Minute
 )
 
-// DefaultUpdate returns the settings of a task without an update block.
+// DefaultUpdate returns the settings used when a task has no update block.
 func DefaultUpdate() Update {
 	return Update{MaxParallel: 1, Order: OrderAuto, MinHealthyTime: DefaultMinHealthyTime,
 		HealthyDeadline:  DefaultHealthyDeadline,
@@ -91,13 +91,13 @@ func DefaultUpdate() Update {
 // drops below its count.
 func DefaultMigrate() Migrate { return Migrate{MaxParallel: 1, Order: OrderStartFirst} }
 
-// DefaultDisconnect returns the settings of a task without a disconnect block. By default, instances are replaced as
-// soon as their node is down. If a task only sets LostAfter, a healthy original instance is kept after a reconnect,
-// because it still has its data.
+// DefaultDisconnect returns the settings used when a task has no disconnect block. By default, instances are replaced
+// as soon as their node is marked as down. If a task sets only LostAfter, the original instance is kept on reconnect as
+// long as it is healthy, since it still has its data.
 func DefaultDisconnect() Disconnect { return Disconnect{Replace: true, Reconcile: ReconcileOriginal} }
 
-// DefaultPoststopTimeout is the default Timeout of a poststop. The instance's resources stay reserved until the
-// poststop ends.
+// DefaultPoststopTimeout is the default Timeout for poststop hooks. The instance's resources stay reserved until the
+// hook exits.
 const DefaultPoststopTimeout = time.Minute
 
 // DefaultPart returns a sidecar or hook with all defaults set.
@@ -112,5 +112,5 @@ func DefaultPart(kind PartKind, name string) TaskPart {
 // DefaultWeight is the default weight for affinities and spreads.
 const DefaultWeight = 50
 
-// DefaultEphemeralDisk is the default path of an ephemeral disk in the container.
+// DefaultEphemeralDisk is the default mount path for the ephemeral disk inside the container.
 const DefaultEphemeralDisk = "/alloc"

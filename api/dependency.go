@@ -8,20 +8,20 @@ import (
 	"time"
 )
 
-// Dependency makes a task wait for another task of the same job. New instances are placed, and updates start, only once
-// every instance of the other task meets the condition. Running instances and their replacements are not affected if
-// the condition is no longer met later.
+// Dependency makes a task wait for another task in the same job. New placements and updates are held until every
+// instance of the other task meets the condition. If the condition later becomes false, running instances and their
+// replacements are unaffected.
 type Dependency struct {
-	Task      string // name of the other task
+	Task      string // name of the task to wait for
 	Condition string
-	// Timeout limits how long the task waits (see Deadline). 0 means no limit. After the timeout, the deployment fails.
-	// The condition is then only checked again when the job is evaluated for another reason.
+	// Timeout limits how long the task waits (see Deadline). Zero means no limit. If the timeout expires, the
+	// deployment fails and the condition isn't rechecked until something else triggers an evaluation of the job.
 	Timeout time.Duration `json:",omitempty"`
 }
 
-// Deadline returns when the wait for a dependency times out, or the zero time if there is no timeout. The timer
-// restarts whenever a version is submitted, the job is scaled, or the deployment starts or resumes. deployment may be
-// nil. The deadline no longer applies once the task has started an instance, because the condition was then met.
+// Deadline returns the time at which the dependency times out, or the zero time if there is no timeout. The timer
+// resets whenever a version is submitted, the job is scaled, or the deployment starts or resumes. deployment may be
+// nil. The deadline no longer applies once the task has started an instance, since the condition must have been met.
 func (d Dependency) Deadline(j *Job, deployment *Deployment) time.Time {
 	if d.Timeout == 0 {
 		return time.Time{}
@@ -36,11 +36,11 @@ func (d Dependency) Deadline(j *Job, deployment *Deployment) time.Time {
 	return since.Add(d.Timeout)
 }
 
-// Conditions of a dependency. A completed instance meets all of them.
+// Dependency conditions. A completed instance satisfies all of them.
 const (
 	DependRunning  = "running"
 	DependHealthy  = "healthy"
-	DependComplete = "complete" // only in batch jobs
+	DependComplete = "complete" // batch jobs only
 )
 
 // DependConditions lists the conditions, with the default first.

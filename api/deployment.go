@@ -17,15 +17,15 @@ const (
 	DeploymentCancelled  DeploymentStatus = "cancelled"  // the job was stopped or updated again
 )
 
-// Active reports whether the deployment is running or paused. A job has at most one active deployment, and it belongs
-// to the current version.
+// Active reports whether the deployment is running or paused. A job has at most one active deployment, which is always
+// for the current version.
 func (s DeploymentStatus) Active() bool { return s == DeploymentRunning || s == DeploymentPaused }
 
-// MaxHold is how long a deployment can stay paused or wait for promotion. After that, it fails, so that a forgotten
-// deployment does not stay open forever.
+// MaxHold is how long a deployment can be paused or awaiting promotion before it fails. This keeps forgotten
+// deployments from staying active forever.
 const MaxHold = 24 * time.Hour
 
-// KeptDeployments is the maximum number of deployments that are kept for a job.
+// KeptDeployments is the maximum number of deployments retained per job.
 const KeptDeployments = 10
 
 // Deployment rolls out one version of a service job. Stored deployments are immutable: to change one, store a new copy.
@@ -33,15 +33,15 @@ type Deployment struct {
 	ID         ID
 	Job        string
 	Version    uint64
-	Before     uint64 `json:",omitempty"` // the version that it replaces; 0 if the job is new or was stopped
+	Before     uint64 `json:",omitempty"` // the version being replaced; 0 if the job is new or was stopped
 	Automatic  bool   `json:",omitempty"` // this is an automatic revert; if it fails, the job is not reverted again
 	Status     DeploymentStatus
 	Reason     Reason           `json:",omitempty"` // reason for the current status
-	By         string           // user or leader loop that last changed it
+	By         string           // user or leader loop that made the last change
 	RevertedTo uint64           `json:",omitempty"` // version that the job was reverted to after the deployment failed
 	Healthy    int              `json:",omitempty"` // highest number of healthy instances so far
 	Tasks      []DeploymentTask // sorted by name
-	Since      time.Time        // when it was started or last resumed; the earliest start of any deadline
+	Since      time.Time        // time started or last resumed; deadlines never count from before this
 	ProgressAt time.Time        // when the deployment last made progress
 	CreatedAt  time.Time        // all timestamps use the leader's clock
 	ModifiedAt time.Time
@@ -49,21 +49,21 @@ type Deployment struct {
 	ModifyIndex uint64
 }
 
-// DeploymentTask is the progress of a deployment for one task.
+// DeploymentTask tracks a single task's progress within a deployment.
 type DeploymentTask struct {
 	Task      string
 	Canaries  int  `json:",omitempty"` // number of canaries to start first
 	Promoted  bool `json:",omitempty"` // the canaries have been promoted
 	Desired   int  // total number of instances
-	Placed    int  // instances that run the new version
+	Placed    int  // instances running the new version
 	Healthy   int  // placed instances that are healthy
 	Unhealthy int  // new instances that failed or did not become healthy in time
-	// Unproven is set if the task was scaled to 0 before an instance became healthy. The version is then not marked as
-	// stable.
+	// Unproven is set if the task was scaled to 0 before any instance became healthy. It prevents the version from
+	// being marked as stable.
 	Unproven bool `json:",omitempty"`
 }
 
-// Task returns the progress of a task, or nil if the deployment does not include it.
+// Task returns the named task's progress, or nil if the task isn't part of the deployment.
 func (d *Deployment) Task(name string) *DeploymentTask {
 	for i := range d.Tasks {
 		if d.Tasks[i].Task == name {
@@ -92,8 +92,8 @@ func (d *Deployment) Change() Reason {
 	return NewReason(ReasonDeployment, d.Version, change)
 }
 
-// OnHold reports whether the task must not be updated further: its canaries have not been promoted, or the deployment
-// is paused or has failed. It returns false for a nil deployment.
+// OnHold reports whether the task's rollout is blocked, either because its canaries have not been promoted or because
+// the deployment is paused or has failed. It returns false if d is nil.
 func (d *Deployment) OnHold(task string) bool {
 	if d == nil {
 		return false
@@ -123,14 +123,14 @@ type DeploymentView struct {
 	By         string
 	RevertedTo uint64           `json:",omitempty"`
 	Tasks      []DeploymentTask // current progress, or final progress if the deployment has ended
-	Deadline   time.Time        // when the deployment fails if there is no progress; zero if it has ended
+	Deadline   time.Time        // progress deadline, after which the deployment fails; zero once it has ended
 	CreatedAt  time.Time
 	ModifiedAt time.Time
 	CreateIndex,
 	ModifyIndex uint64
 }
 
-// View converts the deployment for the HTTP API and the CLI.
+// View returns the representation of the deployment used by the HTTP API and the CLI.
 func (d *Deployment) View(text IDText) *DeploymentView {
 	return &DeploymentView{
 		ID: text.Format(d.ID), Job: d.Job, Version: d.Version, Before: d.Before, Automatic: d.Automatic,
@@ -140,15 +140,15 @@ func (d *Deployment) View(text IDText) *DeploymentView {
 	}
 }
 
-// Actions that users can request for a deployment.
+// Actions that users can perform on a deployment.
 const (
 	DeploymentPause   = "pause"   // pause a running deployment
-	DeploymentResume  = "resume"  // resume a paused deployment, or retry a failed one of the current version
+	DeploymentResume  = "resume"  // resume if paused, or retry if failed and the job version is still current
 	DeploymentPromote = "promote" // accept the canaries and update the other instances
 	DeploymentFail    = "fail"    // fail the deployment; with auto_revert, also revert to the last stable version
 )
 
-// Steps by which the leader advances an active deployment.
+// Steps the leader takes to advance an active deployment.
 const (
 	StepProgress = "progress" // record progress
 	StepPromote  = "promote"  // promote healthy canaries, for jobs with auto_promote
@@ -162,13 +162,13 @@ type DeploymentAction struct {
 	Reason string `json:",omitempty"` // stored with the deployment; at most MaxStatusMessage bytes
 }
 
-// Deployments is the API for querying and managing deployments. A deployment is selected by its ID, a unique prefix of
-// the ID, or the name of its job. The name selects the job's newest deployment.
+// Deployments is the API for querying and managing deployments. A deployment can be specified by ID, unique ID prefix,
+// or job name. A job name refers to that job's latest deployment.
 type Deployments interface {
-	// ListDeployments returns the newest deployments first. Query.Prefix applies to job names.
+	// ListDeployments lists deployments, newest first. Query.Prefix filters by job name.
 	ListDeployments(ctx context.Context, q Query) ([]*DeploymentView, ReadMeta, error)
 	Deployment(ctx context.Context, id string, q Query) (*DeploymentView, ReadMeta, error)
-	// SteerDeployment performs an action and returns the changed deployment. It returns CodeConflict if the
-	// deployment's status does not allow the action, for example if there are no healthy canaries to promote.
+	// SteerDeployment applies the given action and returns the updated deployment. It returns CodeConflict if the
+	// action is not allowed in the deployment's current state, such as promoting when there are no healthy canaries.
 	SteerDeployment(ctx context.Context, id string, o DeploymentAction, w WriteMeta) (*DeploymentView, error)
 }

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// WholeDevice is the share of an entire device. Shares are integer thousandths, which avoids rounding differences
-// between servers.
+// WholeDevice is the share that represents an entire device. Shares are stored as integers, in thousandths of a device,
+// to avoid rounding differences between servers.
 const WholeDevice = 1000
 
 // DeviceGroup is a group of identical devices on a node.
@@ -18,14 +18,14 @@ type DeviceGroup struct {
 	Attributes map[string]string `json:",omitempty"` // properties of each device, such as memory
 }
 
-// Equal reports whether both groups are the same.
+// Equal reports whether g and o are equal.
 func (g DeviceGroup) Equal(o DeviceGroup) bool {
 	return g.Type == o.Type && g.Model == o.Model && slices.Equal(g.IDs, o.IDs) &&
 		maps.Equal(g.Attributes, o.Attributes)
 }
 
-// Attribute returns an attribute for a constraint on devices: device.type, device.model, or device.KEY for an entry of
-// Attributes. ok is false if the group does not have the attribute.
+// Attribute looks up an attribute referenced by a device constraint. The name is device.type, device.model, or
+// device.KEY, where KEY is a key in Attributes. ok is false if the group has no such attribute.
 func (g *DeviceGroup) Attribute(name string) (value string, ok bool) {
 	switch name {
 	case "device.type":
@@ -40,8 +40,8 @@ func (g *DeviceGroup) Attribute(name string) (value string, ok bool) {
 	return value, ok
 }
 
-// DeviceRequest requests devices of one type for each instance of a task. All devices of a request come from the same
-// group, so they are identical.
+// DeviceRequest specifies the devices of a given type that each task instance needs. A request is always satisfied from
+// a single group, so the devices are identical.
 type DeviceRequest struct {
 	Type        string
 	Count       int          // number of devices, at least 1
@@ -49,14 +49,14 @@ type DeviceRequest struct {
 	Constraints []Constraint `json:",omitempty"` // evaluated against the group's attributes (see DeviceGroup.Attribute)
 }
 
-// DeviceClaim is an allocation's reservation of one device. It lasts until the allocation is terminal.
+// DeviceClaim records a device reserved for an allocation. The claim is held until the allocation is terminal.
 type DeviceClaim struct {
 	Type  string
 	ID    string
 	Share int // in thousandths
 }
 
-// DeviceUse is the reserved share of a device, as shown by the HTTP API and the CLI.
+// DeviceUse describes how much of a device is reserved. It is used by the HTTP API and the CLI.
 type DeviceUse struct {
 	Type  string
 	Model string `json:",omitempty"`
@@ -65,8 +65,8 @@ type DeviceUse struct {
 	Gone  bool `json:",omitempty"` // the node no longer reports the device, so new instances cannot use it
 }
 
-// Fits reports whether a group of devices has enough capacity for the request. left is the free share of each device,
-// in thousandths. Fits does not check the type or the constraints.
+// Fits reports whether a device group has enough capacity for the request. left holds each device's remaining capacity,
+// in thousandths. Fits does not check the device type or constraints.
 func (d *DeviceRequest) Fits(left []int16) bool {
 	enough := 0
 	for _, l := range left {
@@ -77,9 +77,9 @@ func (d *DeviceRequest) Fits(left []int16) bool {
 	return enough >= d.Count
 }
 
-// Choose selects the devices to reserve and appends their indexes to chosen. Among the devices with enough free
-// capacity, it picks the fullest ones, so that whole devices stay free. If several are equally full, it picks the first
-// one. The group must fit the request.
+// Choose selects the devices to reserve and appends their indexes to chosen. It prefers the most heavily used devices
+// that still have enough capacity, to keep whole devices free. Ties go to the lowest index. The group must have enough
+// capacity for the request.
 func (d *DeviceRequest) Choose(left []int16, chosen []int) []int {
 	from := len(chosen)
 	for range d.Count {
@@ -97,9 +97,10 @@ func (d *DeviceRequest) Choose(left []int16, chosen []int) []int {
 	return chosen
 }
 
-// CheckDeviceClaims verifies that the claims satisfy the requests, and describes the problem if they do not. Each
-// request needs the right number of distinct devices from one group of the right type, each with the requested share
-// free. left returns the free share of a device in thousandths. CheckDeviceClaims does not check constraints.
+// CheckDeviceClaims verifies that claims satisfy requests and returns a description of the problem if not. Each request
+// must be matched by the requested number of distinct devices, all from a single group of the requested type and each
+// with enough capacity for the requested share. left returns a device's remaining capacity in thousandths. Constraints
+// are not checked.
 func (n *Node) CheckDeviceClaims(requests []DeviceRequest, claims []DeviceClaim, left func(id string) int) string {
 	wanted := 0
 	for i := range requests {

@@ -6,8 +6,8 @@ import "time"
 // first.
 const MaxExplained = 100
 
-// JobDiagnosis explains why a job's instances run where they do, or why they don't run. It reflects the current state
-// of the nodes, not their state at placement time.
+// JobDiagnosis explains why a job's instances were placed where they are, or why they are not running. It reflects the
+// current state of the nodes, not their state at placement time.
 type JobDiagnosis struct {
 	Job        string
 	Summary    JobSummary
@@ -42,10 +42,11 @@ type NodeDiagnosis struct {
 	Instances int             // number of instances of the task on the node
 	Failures  []FilterFailure `json:",omitempty"` // all filters that reject the node
 	Score     *Score          `json:",omitempty"` // nil if a filter rejects the node
-	Remedy    string          `json:",omitempty"` // describes what would allow the node to run an instance
+	Remedy    string          `json:",omitempty"` // what must change for the node to run an instance
 }
 
-// Score rates a node for a new instance. Higher is better. Scores of different algorithms cannot be compared.
+// Score measures how suitable a node is for a new instance. Higher is better. Scores from different algorithms are not
+// comparable.
 type Score struct {
 	Total     float64
 	Algorithm float64 // the algorithm's contribution to Total
@@ -53,8 +54,8 @@ type Score struct {
 	Spread    float64 `json:",omitempty"` // penalty from the task's spreads; never positive
 }
 
-// InstanceReason explains why an instance is on its node: it contains the cause of the evaluation that placed the
-// instance. Failed instances without a replacement are included.
+// InstanceReason explains an instance's placement by recording what triggered the evaluation that placed it. It is also
+// reported for failed instances that have not been replaced.
 type InstanceReason struct {
 	Name       string
 	Allocation string
@@ -62,11 +63,11 @@ type InstanceReason struct {
 	JobVersion uint64
 	Desired    Desired
 	Phase      Phase
-	At         time.Time // when it was placed
+	At         time.Time // when the instance was placed
 	Evaluation string
-	Cause      string `json:",omitempty"` // cause of the evaluation; empty if it was garbage collected
-	CauseNode  string `json:",omitempty"` // name of the node that caused the evaluation
+	Cause      string `json:",omitempty"` // evaluation trigger; empty if the evaluation was garbage collected
+	CauseNode  string `json:",omitempty"` // name of the node that triggered the evaluation
 	CauseText  string `json:",omitempty"` // human-readable details of the cause
 	Replaces   string `json:",omitempty"` // ID of the allocation that this one replaced
-	Message    string `json:",omitempty"` // its latest status message, if it is not running
+	Message    string `json:",omitempty"` // latest status message, if the instance is not running
 }

@@ -21,8 +21,8 @@ const (
 	DiffEdited  DiffKind = "edited"
 )
 
-// Diff lists the changes to one block of a job, including its inner blocks. Unchanged fields are omitted. The order is
-// stable: fields are in the order of the Go struct, and blocks are sorted by name.
+// Diff lists the changes to a single block in a job, including nested blocks. Unchanged fields are omitted. The order
+// is stable: fields appear in struct declaration order, and blocks are sorted by name.
 type Diff struct {
 	Kind   DiffKind
 	Block  string      // name of the block in a task file: "job", "task", "port"
@@ -32,8 +32,8 @@ type Diff struct {
 	Blocks []*Diff     `json:",omitempty"`
 }
 
-// FieldDiff is a changed value. Values have the format of a task file, and "" means that the field is not set.
-// Sensitive values are never shown: if one has changed, Old and New are both RedactedValue.
+// FieldDiff describes a change to a single field. Values use task file syntax, and "" means unset. Sensitive values are
+// never shown: Old and New are both set to RedactedValue when such a value changes.
 type FieldDiff struct {
 	Kind     DiffKind
 	Name     string
@@ -41,9 +41,8 @@ type FieldDiff struct {
 	Forces   bool `json:",omitempty"` // the change replaces running instances
 }
 
-// DiffJobs returns the changes that turn a into b. If one of them is nil, everything is added or removed. DiffJobs
-// ignores the source text and the fields that the servers fill in. For tasks that were added or removed, it lists only
-// values that differ from the defaults.
+// DiffJobs returns the changes from a to b. If either is nil, everything is reported as added or removed. The source
+// text and server-populated fields are ignored. For added or removed tasks, only non-default values are listed.
 func DiffJobs(a, b *Job) *Diff {
 	d := differ{}
 	var x, y reflect.Value
@@ -66,8 +65,8 @@ type differ struct {
 	secrets map[string]bool // names of sensitive environment variables in the current block
 }
 
-// block compares two structs. An invalid value means that the block does not exist. It returns nil if there are no
-// changes.
+// block compares two structs and returns nil if there are no changes. The zero reflect.Value represents a missing
+// block.
 func (d differ) block(block, name string, a, b reflect.Value) *Diff {
 	out := &Diff{Kind: DiffEdited, Block: block, Name: name}
 	present := a
@@ -94,7 +93,7 @@ func (d differ) block(block, name string, a, b reflect.Value) *Diff {
 	return out
 }
 
-// field compares one field of two structs and adds any changes to out.
+// field compares field i of a and b and adds any changes to out.
 func (d differ) field(out *Diff, f reflect.StructField, i int, a, b reflect.Value) {
 	x, y := fieldAt(a, i), fieldAt(b, i)
 	if out.Kind != DiffEdited && isDefault(firstValid(a, b), i) {
@@ -131,8 +130,8 @@ func (d differ) add(out *Diff, inner *Diff) {
 	}
 }
 
-// value adds a field to the diff if a and b differ. Set differs to force this for redacted values, which always look
-// the same.
+// value adds a field to the diff if a and b differ or if differs is true. The flag is needed for redacted values, which
+// always compare equal.
 func (d differ) value(out *Diff, name, a, b string, differs bool) {
 	if a == b && !differs {
 		return
@@ -147,8 +146,7 @@ func (d differ) value(out *Diff, name, a, b string, differs bool) {
 	out.Fields = append(out.Fields, FieldDiff{Kind: kind, Name: name, Old: a, New: b})
 }
 
-// list compares two lists of blocks. It matches blocks by their label or, if there are no unique labels, by their whole
-// content.
+// list compares two lists of blocks. Blocks are matched by label, or by content if they have no unique labels.
 func (d differ) list(out *Diff, block string, a, b reflect.Value) {
 	x, y := indexByKey(a, false), indexByKey(b, false)
 	if x == nil || y == nil {
@@ -255,8 +253,8 @@ func isDefault(v reflect.Value, i int) bool {
 	return reflect.DeepEqual(v.Field(i).Interface(), defaults.Field(i).Interface())
 }
 
-// blockOf returns the name of v's block in a task file. Sidecar and hook blocks are named after their kind; all others
-// use the fallback.
+// blockOf returns the task file block name for v. Sidecar and hook blocks are named after their kind; all other blocks
+// use fallback.
 func blockOf(fallback string, v reflect.Value) string {
 	if p, ok := v.Interface().(TaskPart); ok {
 		return string(p.Kind)
@@ -264,12 +262,12 @@ func blockOf(fallback string, v reflect.Value) string {
 	return fallback
 }
 
-// isHeaderField reports whether a field is part of the block's header in a task file, such as its label.
+// isHeaderField reports whether field appears in the block header in a task file, as a label does.
 func isHeaderField(t reflect.Type, field string) bool {
 	return labelField(t) == field && field != "" || t == reflect.TypeFor[TaskPart]() && field == "Kind"
 }
 
-// labelField returns the name of the field that is the block's label in a task file, or "" if the block has no label.
+// labelField returns the name of the field that holds the block's label, or "" if the block has no label.
 func labelField(t reflect.Type) string {
 	if t == reflect.TypeFor[DeviceRequest]() {
 		return "Type"
@@ -338,7 +336,7 @@ func keyOf(v reflect.Value) string {
 	return string(b)
 }
 
-// formatValue formats a value as in a task file. It returns "" if the value is not set.
+// formatValue formats v using task file syntax. It returns "" if v is unset.
 func formatValue(block, field string, v reflect.Value) string {
 	if !v.IsValid() {
 		return ""
@@ -384,7 +382,7 @@ func formatExactMiB(mib int64) string {
 	return fmt.Sprintf("%d MiB", mib)
 }
 
-// plainJSON returns a value as JSON without escaping < and >, or "" for null. Encoding cannot fail, because all values
+// plainJSON encodes v as JSON without escaping < and >. It returns "" for null. Encoding cannot fail because all values
 // come from JSON or HCL.
 func plainJSON(v any) string {
 	var b strings.Builder
@@ -396,7 +394,7 @@ func plainJSON(v any) string {
 	return strings.TrimSuffix(b.String(), "\n")
 }
 
-// entries returns the values of a map as text.
+// entries returns a copy of m with the values formatted as strings.
 func entries(m reflect.Value) map[string]string {
 	out := map[string]string{}
 	if m.IsValid() {
@@ -407,7 +405,7 @@ func entries(m reflect.Value) map[string]string {
 	return out
 }
 
-// fieldName returns the name of a Go field in a task file, such as kill_timeout for KillTimeout.
+// fieldName converts a Go field name to its task file equivalent. For example, KillTimeout becomes kill_timeout.
 func fieldName(name string) string {
 	var b strings.Builder
 	runes := []rune(name)
@@ -421,8 +419,8 @@ func fieldName(name string) string {
 	return b.String()
 }
 
-// singular returns the block name for the elements of a list, such as constraint for constraints and affinity for
-// affinities.
+// singular converts a list name to the corresponding block name. For example, "constraints" becomes "constraint" and
+// "affinities" becomes "affinity".
 func singular(name string) string {
 	if stem, ok := strings.CutSuffix(name, "ies"); ok {
 		return stem + "y"

@@ -13,33 +13,35 @@ const (
 	ReconcileLongest     = "longest_running"
 )
 
-// ReconcileModes lists the values of Disconnect.Reconcile.
+// ReconcileModes returns the valid values for Disconnect.Reconcile.
 func ReconcileModes() []string {
 	return []string{ReconcileOriginal, ReconcileReplacement, ReconcileLongest}
 }
 
-// Disconnect defines what happens to the instances of a task when their node disconnects.
+// Disconnect defines what happens to a task's instances when their node disconnects.
 type Disconnect struct {
 	// LostAfter is how long an instance is kept after its node is declared down. If it is 0, the instance is lost
 	// immediately.
 	LostAfter time.Duration `json:",omitempty"`
-	// Replace starts a replacement immediately. Otherwise, the replacement starts when the instance is lost.
+	// Replace controls whether a replacement starts immediately. If false, no replacement starts until the instance is
+	// marked lost.
 	Replace bool
-	// Reconcile selects which of the two instances to keep after the node has reconnected.
+	// Reconcile determines whether the original instance or its replacement is kept when the node reconnects.
 	Reconcile string
 	// StopOnClientAfter is how long a client can be out of contact with the servers before it stops the instances
 	// itself. Zero disables this behavior.
 	StopOnClientAfter time.Duration `json:",omitempty"`
 }
 
-// MinStopOnClientAfter is longer than it usually takes to elect a leader and to find another server. With a smaller
-// value, the loss of one server could stop all instances.
+// MinStopOnClientAfter exceeds the typical time needed to elect a leader and fail over to another server. If it were
+// lower, losing a single server could stop all instances.
 const MinStopOnClientAfter = 5 * time.Second
 
 // MaxLostAfter is the upper limit for LostAfter and StopOnClientAfter.
 const MaxLostAfter = 365 * 24 * time.Hour
 
-// IsZero reports whether all settings have their default values, so that JSON omits the block. See Update.IsZero.
+// IsZero reports whether all settings have their default values, in which case the block is omitted from JSON output.
+// See Update.IsZero.
 func (d Disconnect) IsZero() bool { return d == DefaultDisconnect() || d == Disconnect{} }
 
 // UnmarshalJSON applies defaults for missing keys and rejects unknown keys.
@@ -53,7 +55,7 @@ func (d *Disconnect) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// Tolerated reports whether instances are kept for a while after their node is declared down.
+// Tolerated reports whether instances get a grace period after their node is declared down.
 func (d Disconnect) Tolerated() bool { return d.LostAfter > 0 }
 
 func (d Disconnect) validate() error {
@@ -99,16 +101,16 @@ func (d Disconnect) validateFor(kind JobType) error {
 
 // Disconnection records a node's most recent disconnect. It is only recorded if some instances tolerate disconnects.
 type Disconnection struct {
-	Since time.Time // when the node was declared down, by the leader's clock
+	Since time.Time // when the node was declared down, according to the leader's clock
 	Until time.Time `json:",omitzero"` // when the node became ready again; zero if it is still disconnected
 }
 
-// Disconnected reports whether the node is disconnected, or has reconnected but not yet reported its instances. Until
-// it reports them, their last known status is used.
+// Disconnected reports whether the node is disconnected, or has reconnected but not yet reported its instances.
+// Instances keep their last known status until that report arrives.
 func (n *Node) Disconnected() bool { return n.Disconnection != nil && n.Disconnection.Until.IsZero() }
 
 // DisconnectedInstance describes an instance on a disconnected node.
 type DisconnectedInstance struct {
 	Since  time.Time // when the node was declared down
-	LostAt time.Time // when the instance will be lost
+	LostAt time.Time // when the instance will be marked lost
 }

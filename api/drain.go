@@ -7,24 +7,24 @@ import (
 	"time"
 )
 
-// DrainStage is the stage of a node's drain.
+// DrainStage indicates how far a node drain has progressed.
 type DrainStage string
 
 const (
 	DrainMoving   DrainStage = "moving"   // services move to other nodes; batch instances run to completion
-	DrainSystem   DrainStage = "system"   // only instances of system jobs are left, and they are being stopped
+	DrainSystem   DrainStage = "system"   // only system job instances remain, and they are being stopped
 	DrainForced   DrainStage = "forced"   // the deadline has passed, and all remaining instances are being stopped
 	DrainComplete DrainStage = "complete" // all affected instances have left the node
 )
 
-// Drain describes the current or latest drain of a node. The node stays ineligible after the drain until a user makes
-// it eligible.
+// Drain describes a node's current or most recent drain. A drained node remains ineligible until a user marks it
+// eligible again.
 type Drain struct {
 	Stage        DrainStage
-	By           string    `json:",omitempty"` // user who started it; "" if unknown
+	By           string    `json:",omitempty"` // user who started the drain; "" if unknown
 	Message      string    `json:",omitempty"` // reason given by the user
 	StartedAt    time.Time // all timestamps use the leader's clock
-	Deadline     time.Time // when all remaining instances are stopped
+	Deadline     time.Time // when any remaining instances will be stopped
 	EndedAt      time.Time // zero while the drain is in progress
 	IgnoreSystem bool      `json:",omitempty"` // leave instances of system jobs on the node
 	Instances    int       // number of instances to migrate when the drain started
@@ -42,8 +42,8 @@ func (d *Drain) Reason(node string) Reason {
 	return NewReason(code, node, d.By, d.Message)
 }
 
-// Evicts reports whether instances of a job of type t must leave the node now. Services leave first. Batch instances
-// can run to completion until the deadline. Instances of system jobs leave last, or stay if IgnoreSystem is set.
+// Evicts reports whether jobs of type t must be evicted from the node now. Services are evicted first. Batch instances
+// have until the deadline to finish. System jobs are evicted last, or not at all if IgnoreSystem is set.
 func (n *Node) Evicts(t JobType) bool {
 	d := n.Drain
 	switch {
@@ -62,17 +62,17 @@ func (d *Drain) Drains(t JobType) bool {
 
 // Limits on a drain's deadline.
 const (
-	DefaultDrainDeadline = time.Hour // enough time to move slow services, and to notice stuck instances
+	DefaultDrainDeadline = time.Hour // long enough to migrate slow services and notice stuck instances
 	MaxDrainDeadline     = 365 * 24 * time.Hour
 )
 
-// DrainRequest starts a drain. If the node is already being drained, the request replaces the settings, and the
-// deadline is reset.
+// DrainRequest starts a drain. If the node is already draining, the request replaces the drain settings and resets the
+// deadline.
 type DrainRequest struct {
 	Deadline     time.Duration `json:",omitempty"` // relative to now; defaults to DefaultDrainDeadline
 	Force        bool          `json:",omitempty"` // stop all instances immediately
 	IgnoreSystem bool          `json:",omitempty"` // leave instances of system jobs on the node
-	// Message is the reason, at most MaxReason bytes. It is recorded with each instance that leaves.
+	// Message is the reason for the drain and is recorded on each evicted instance. It is limited to MaxReason bytes.
 	Message string `json:",omitempty"`
 }
 
@@ -96,29 +96,29 @@ type CancelDrainRequest struct {
 	KeepIneligible bool `json:",omitempty"` // do not make the node eligible again
 }
 
-// DrainStatus is the progress of a node's drain.
+// DrainStatus describes the progress of a node drain.
 type DrainStatus struct {
 	Node     string // node ID
 	NodeName string
-	Drain    *Drain             // nil if the node was never drained, or the drain was cancelled
-	Left     []DrainingInstance // instances that still have to leave, sorted by name
+	Drain    *Drain             // nil if the node was never drained or the drain was canceled
+	Left     []DrainingInstance // instances yet to be drained, sorted by name
 	Volumes  []*VolumeMove      `json:",omitempty"` // volumes that are being copied from the node
 }
 
-// DrainingInstance is an instance that still has to leave a node.
+// DrainingInstance describes an instance that has not yet been drained from its node.
 type DrainingInstance struct {
 	Allocation string // allocation ID
 	Name       string // e.g. web[3]
 	Desired    Desired
 	Phase      Phase
-	Successor  string       `json:",omitempty"` // allocation ID of its replacement
+	Successor  string       `json:",omitempty"` // ID of the replacement allocation
 	Node       string       `json:",omitempty"` // name of the replacement's node
 	Health     HealthStatus // health of the replacement
 	Waits      string       // describes what the instance is waiting for
 	Stuck      bool         `json:",omitempty"` // the instance cannot migrate before the deadline without intervention
 }
 
-// Moved returns how many instances have left.
+// Moved returns the number of instances drained so far.
 func (s *DrainStatus) Moved() int {
 	if s.Drain == nil {
 		return 0
@@ -126,8 +126,8 @@ func (s *DrainStatus) Moved() int {
 	return max(0, s.Drain.Instances-len(s.Left))
 }
 
-// Lines returns the progress, such as "12 of 20 instances moved", followed by what the remaining instances are waiting
-// for. It omits duplicate lines.
+// Lines returns a progress summary, such as "12 of 20 instances moved", followed by lines describing what the remaining
+// instances are waiting for. Duplicate lines are omitted.
 func (s *DrainStatus) Lines() []string {
 	if s.Drain == nil {
 		return []string{"node " + s.NodeName + " is not being drained"}
@@ -144,12 +144,12 @@ func (s *DrainStatus) Lines() []string {
 	return lines
 }
 
-// Drains is the API for starting, cancelling and monitoring node drains.
+// Drains is the API for starting, canceling and monitoring node drains.
 type Drains interface {
 	// DrainNode starts a drain or changes the current one. It returns CodeConflict if the node is down.
 	DrainNode(ctx context.Context, id string, r DrainRequest, w WriteMeta) (*NodeView, error)
-	// CancelDrain cancels a drain. It returns CodeConflict if there is none.
+	// CancelDrain cancels the node's drain. It returns CodeConflict if the node is not draining.
 	CancelDrain(ctx context.Context, id string, r CancelDrainRequest, w WriteMeta) (*NodeView, error)
-	// NodeDrain returns the progress of a drain. A blocking query returns after any change on the node.
+	// NodeDrain returns the node's drain status. A blocking query returns as soon as anything on the node changes.
 	NodeDrain(ctx context.Context, id string, q Query) (*DrainStatus, ReadMeta, error)
 }

@@ -11,15 +11,15 @@ type DriverTraits struct {
 	// HostNetwork means that instances use the node's network. They must listen on their host ports, and tasks cannot
 	// have sidecars or hooks.
 	HostNetwork bool
-	// HostFiles means that instances use the node's file system. Tasks cannot set an image, or destinations for
-	// volumes. Instances find their directories through environment variables.
+	// HostFiles means that instances use the node's file system. Tasks cannot specify an image or volume destinations.
+	// Directory paths are passed to instances in environment variables.
 	HostFiles bool
 }
 
 // driverType is the static description of a driver.
 type driverType struct {
 	name    string
-	hidden  bool // only for tests and benchmarks, so it is not mentioned in messages or documentation
+	hidden  bool // for tests and benchmarks only; omitted from messages and documentation
 	traits  DriverTraits
 	options []DriverOption // sorted by name
 }

@@ -74,7 +74,7 @@ func (o DriverOption) check(v any) error {
 	return nil
 }
 
-// OptionInt converts an integer from HCL, JSON or msgpack.
+// OptionInt converts an integer decoded from HCL, JSON or msgpack to an int64.
 func OptionInt(v any) (int64, bool) {
 	switch n := v.(type) {
 	case int:
@@ -89,7 +89,7 @@ func OptionInt(v any) (int64, bool) {
 	return 0, false
 }
 
-// OptionStrings converts a list of strings from HCL, JSON or msgpack.
+// OptionStrings converts a list decoded from HCL, JSON or msgpack to a []string.
 func OptionStrings(v any) ([]string, bool) {
 	switch l := v.(type) {
 	case []string:
@@ -108,7 +108,7 @@ func OptionStrings(v any) ([]string, bool) {
 	return nil, false
 }
 
-// OptionStringMap converts a map of strings from HCL, JSON or msgpack.
+// OptionStringMap converts a map decoded from HCL, JSON or msgpack to a map[string]string.
 func OptionStringMap(v any) (map[string]string, bool) {
 	switch m := v.(type) {
 	case map[string]string:

@@ -7,10 +7,10 @@ import "context"
 type DryRuns interface {
 	// PlanJobs returns what would change if the submission were registered.
 	PlanJobs(ctx context.Context, s Submission) (*Forecast, error)
-	// ExplainJob returns where the job's instances run and why. For each node, it also returns whether the node could
-	// run another instance.
+	// ExplainJob reports where the job's instances are running and why. It also reports whether each node could run
+	// another instance.
 	ExplainJob(ctx context.Context, name string) (*JobDiagnosis, error)
-	// Simulate returns how the cluster would change in a hypothetical situation. It ignores all query options except
+	// Simulate predicts how the cluster would change in a hypothetical scenario. It ignores all query options except
 	// Stale.
 	Simulate(ctx context.Context, r SimulationRequest, q Query) (*Simulation, ReadMeta, error)
 }
@@ -18,7 +18,8 @@ type DryRuns interface {
 // Forecast predicts the effects of a submission.
 type Forecast struct {
 	Jobs []JobForecast // in file order
-	// CheckIndex can be sent as Submission.CheckIndex. The submission then fails if a job has changed in the meantime.
+	// CheckIndex can be passed as Submission.CheckIndex to make the submission fail if any of its jobs has changed
+	// since the forecast.
 	CheckIndex uint64
 	Index      uint64 // Raft index of the state that the forecast is based on
 }
@@ -33,13 +34,13 @@ func (f *Forecast) Changes() bool {
 	return false
 }
 
-// JobForecast predicts the effects on one job.
+// JobForecast describes how a submission would affect a single job.
 type JobForecast struct {
 	Name        string
-	Version     uint64 // the version that the job would get
+	Version     uint64 // version the job would be assigned
 	ModifyIndex uint64 // current modify index; 0 if the job does not exist
 	Changed     bool   // false if the submitted job equals the current version
-	Starts      bool   `json:",omitempty"` // the job is stopped and would start again
+	Starts      bool   `json:",omitempty"` // the job is stopped and would be restarted
 	Diff        *Diff
 	Tasks       []TaskForecast `json:",omitempty"` // sorted by name, including removed tasks
 	Message     Reason         `json:",omitempty"` // other notes from the scheduler
@@ -54,7 +55,7 @@ const (
 	EffectRemove      = "remove"      // stopped
 )
 
-// TaskForecast predicts the instances of one task after the deployment has finished.
+// TaskForecast describes the expected state of a task's instances once the deployment finishes.
 type TaskForecast struct {
 	Task        string
 	Effect      string
@@ -77,7 +78,7 @@ type Gap struct {
 	Reason    Reason
 }
 
-// NodeCount is the number of instances that a node would get.
+// NodeCount is the number of instances that would be placed on a node.
 type NodeCount struct {
 	Node  string // node name
 	Count int

@@ -2,29 +2,29 @@ package api
 
 import "cmp"
 
-// EphemeralDisk gives each instance of a task its own directory. The directory survives restarts on the same node, and
-// is deleted with the instance unless it is sticky.
+// EphemeralDisk gives each task instance its own directory, which survives restarts on the same node. Unless Sticky is
+// set, the directory is deleted along with the instance.
 type EphemeralDisk struct {
 	Destination string `json:",omitempty"` // path in the container; defaults to DefaultEphemeralDisk
-	// Sticky places the next instance of a slot on the same node if possible, and gives it the previous instance's
+	// Sticky places a replacement instance on the same node if possible, where it reuses the previous instance's
 	// directory.
 	Sticky bool `json:",omitempty"`
-	// Move specifies whether a sticky directory moves with its slot to another node: DiskMoveMust, DiskMoveNever, or ""
-	// for DiskMoveTry.
+	// Move controls whether a sticky directory is migrated when its slot moves to another node. Valid values are
+	// DiskMoveMust, DiskMoveNever and "" (meaning DiskMoveTry).
 	Move string `json:",omitempty"`
 }
 
-// Sticky reports whether a new instance takes over the directory of the previous instance of its slot.
+// Sticky reports whether a new instance inherits its directory from the previous instance in the same slot.
 func (t *Task) Sticky() bool { return t.EphemeralDisk != nil && t.EphemeralDisk.Sticky }
 
-// MovesData reports whether directories move between nodes.
+// MovesData reports whether the task's ephemeral disk data is migrated between nodes.
 func (t *Task) MovesData() bool { return t.Sticky() && t.EphemeralDisk.Move != DiskMoveNever }
 
 func (t *Task) canonicalizeEphemeralDisk() {
 	if t.EphemeralDisk == nil {
 		return
 	}
-	d := *t.EphemeralDisk // copy it, because tasks may share the original
+	d := *t.EphemeralDisk // make a copy, since tasks may share the original
 	if !TraitsOf(t.Driver).HostFiles {
 		d.Destination = cmp.Or(d.Destination, DefaultEphemeralDisk)
 	}

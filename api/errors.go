@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// Code classifies an Error. It also determines the HTTP status, see Code.HTTPStatus.
+// Code classifies an Error and determines its HTTP status. See Code.HTTPStatus.
 type Code string
 
 const (
@@ -13,17 +13,17 @@ const (
 	CodeNotFound     Code = "not_found"     // the named object does not exist
 	CodeAmbiguous    Code = "ambiguous"     // an ID prefix matches several objects
 	CodeConflict     Code = "conflict"      // the request conflicts with the current state, or reuses a request ID
-	CodeTooLarge     Code = "too_large"     // a body or value exceeds its limit
+	CodeTooLarge     Code = "too_large"     // the request body or a value exceeds its size limit
 	CodeBusy         Code = "busy"          // a queue is full; retry later
 	CodeNoLeader     Code = "no_leader"     // no leader was elected in time; nothing was written
 	CodeNotLeader    Code = "not_leader"    // this server is not the leader; nothing was written
-	CodeUnknown      Code = "unknown"       // leadership was lost during a write; it may or may not have happened
+	CodeUnknown      Code = "unknown"       // leadership was lost mid-write; the write may or may not have been applied
 	CodeUnavailable  Code = "unavailable"   // a required node or server cannot be reached
 	CodeForbidden    Code = "forbidden"     // disallowed by the configuration
 	CodeNotSupported Code = "not_supported" // valid, but this version of Cube does not support it
 	CodeInternal     Code = "internal"      // a bug or an I/O error
 	CodeTooOld       Code = "too_old"       // the requested data has already been deleted
-	CodeIncompatible Code = "incompatible"  // a format or protocol that is newer than this binary
+	CodeIncompatible Code = "incompatible"  // the format or protocol is too new for this binary
 )
 
 // HTTPStatus returns the HTTP status for the code.
@@ -50,8 +50,8 @@ func (c Code) HTTPStatus() int {
 	}
 }
 
-// Error is an error that Cube returns to users and nodes. Message is one sentence in lower case without a period. It
-// states what is wrong and, if possible, how to fix it. Errors are sent as JSON.
+// Error is the error type returned to users and nodes. Message is a single lowercase sentence with no trailing period
+// that says what is wrong and, if possible, how to fix it. Errors are sent as JSON.
 type Error struct {
 	Code    Code
 	Message string
@@ -59,7 +59,8 @@ type Error struct {
 	cause error // for errors.Is and errors.As; not sent over the network
 }
 
-// Errorf returns an Error. It wraps the operands of %w like fmt.Errorf.
+// Errorf returns an Error with the given code and a formatted message. Like fmt.Errorf, it supports wrapping errors
+// with %w.
 func Errorf(code Code, format string, args ...any) *Error {
 	err := fmt.Errorf(format, args...)
 	e := &Error{Code: code, Message: err.Error(), cause: errors.Unwrap(err)}
@@ -71,7 +72,7 @@ func Errorf(code Code, format string, args ...any) *Error {
 
 func (e *Error) Error() string { return e.Message }
 
-// Unwrap returns the cause. It is nil if there is none or the error came over the network.
+// Unwrap returns the underlying error, or nil if there is none or e was received over the network.
 func (e *Error) Unwrap() error { return e.cause }
 
 // CodeOf returns the code of the first Error in err's chain, CodeInternal if there is none, and "" if err is nil.

@@ -27,21 +27,21 @@ const (
 	CauseNodeDown   = "node-down"
 	CauseNodeUp     = "node-up"
 	CauseReconnect  = "node-return" // a disconnected node reconnected
-	CauseDrain      = "node-drain"  // a drain started or was cancelled
-	CauseRebalance  = "rebalance"   // an instance must move to a better node, or its move was cancelled
-	CauseAllocEnded = "alloc-ended" // an instance ended or was lost
-	CauseUpdate     = "update"      // a rolling update can replace the next instances
+	CauseDrain      = "node-drain"  // a drain started or was canceled
+	CauseRebalance  = "rebalance"   // an instance must move to a better node, or its move was canceled
+	CauseAllocEnded = "alloc-ended" // an instance exited or was lost
+	CauseUpdate     = "update"      // a rolling update is ready to replace more instances
 	CauseRevert     = "job-revert"  // the job was reverted to an older version
-	CauseScale      = "job-scale"   // the count of a task changed
+	CauseScale      = "job-scale"   // a task's count changed
 	CauseRestart    = "job-restart" // a user restarted instances
 	CauseDeployment = "deployment"  // a deployment was promoted, paused, resumed or failed
-	CausePreempted  = "preempted"   // instances were preempted by a job with a higher priority
-	CauseVolumeMove = "volume-move" // instances were stopped, because their volume moves to another node
-	CauseLaunch     = "launch"      // a periodic or parameterized job launched the job
+	CausePreempted  = "preempted"   // instances were preempted by a higher-priority job
+	CauseVolumeMove = "volume-move" // instances were stopped because their volume is moving to another node
+	CauseLaunch     = "launch"      // the job was launched by a periodic or parameterized parent
 	CauseRestore    = "restore"     // a snapshot was restored
 )
 
-// Evaluation is a request to the scheduler to evaluate a job. It is stored in the state.
+// Evaluation is a request for the scheduler to evaluate a job. Evaluations are persisted in the state store.
 type Evaluation struct {
 	ID           ID
 	Job          string
@@ -53,25 +53,25 @@ type Evaluation struct {
 	Stop         []ID   `json:",omitempty"` // allocations that a user asked to stop and replace
 	Status       EvaluationStatus
 	Message      Reason        `json:",omitempty"`
-	JobVersion   uint64        // the job's version at the last evaluation
+	JobVersion   uint64        // job version that was last evaluated
 	Placed       int           // number of committed placements
 	Stopped      int           // number of committed stops
 	Explanations []Explanation `json:",omitempty"` // one per task with missing instances
 	Reservations []Reservation `json:",omitempty"` // capacity that stays reserved for the job while it is blocked
-	SeenIndex    uint64        // state index of the latest plan
-	Rejections   int           // number of consecutive plans that were rejected completely
+	SeenIndex    uint64        // state index that the latest plan was based on
+	Rejections   int           // number of consecutive fully rejected plans
 	WakeAt       time.Time     `json:",omitzero"` // when to evaluate the job again even if nothing has changed
-	// RejectedIndex is the index at which part of a plan for the evaluation was last rejected. A plan that was made
-	// before this index cannot close the evaluation.
+	// RejectedIndex is the index of the most recent plan rejection for this evaluation, including partial rejections.
+	// Plans created before this index cannot close the evaluation.
 	RejectedIndex uint64    `json:",omitempty"`
-	At            time.Time // creation time, by the leader's clock
+	At            time.Time // creation time, according to the leader's clock
 	ModifiedAt    time.Time
 	CreateIndex   uint64
 	ModifyIndex   uint64
 }
 
-// NumReserved returns the number of instances for which capacity is reserved, so that jobs with lower priority cannot
-// use it.
+// NumReserved returns the number of instances that have capacity reserved. Lower-priority jobs cannot use reserved
+// capacity.
 func (e *Evaluation) NumReserved() int {
 	if e.Status != EvalBlocked {
 		return 0
@@ -79,9 +79,9 @@ func (e *Evaluation) NumReserved() int {
 	return len(e.Reservations)
 }
 
-// UnrelatedTo reports whether the evaluation's cause has nothing to do with replacing the given allocation. This
-// happens when an event on another node triggers an evaluation while the allocation is being updated to the given
-// version.
+// UnrelatedTo reports whether the evaluation was triggered for a reason unrelated to the given allocation's
+// replacement. This happens when an event on another node triggers an evaluation while the allocation is being updated
+// to the given version.
 func (e *Evaluation) UnrelatedTo(last *AllocationRow, version uint64) bool {
 	switch e.Cause {
 	case CauseNodeDown, CauseNodeUp, CauseReconnect, CauseDrain, CauseRebalance:
@@ -106,14 +106,14 @@ type EvaluationView struct {
 	Placed       int
 	Stopped      int
 	Explanations []Explanation `json:",omitempty"`
-	WakeAt       time.Time     `json:",omitzero"` // when the job is evaluated again even if nothing has changed
+	WakeAt       time.Time     `json:",omitzero"` // when the job will be reevaluated even if nothing has changed
 	At           time.Time
 	ModifiedAt   time.Time
 	CreateIndex  uint64
 	ModifyIndex  uint64
 }
 
-// View converts the evaluation for the HTTP API and the CLI.
+// View returns the representation of the evaluation used by the HTTP API and the CLI.
 func (e *Evaluation) View(text IDText) *EvaluationView {
 	return &EvaluationView{
 		ID: text.Format(

@@ -16,12 +16,12 @@ const (
 	TopicDeployment Topic = "deployment"
 )
 
-// Topics lists the topics.
+// Topics returns all event topics.
 func Topics() []Topic {
 	return []Topic{TopicJob, TopicDeployment, TopicEvaluation, TopicAllocation, TopicNode}
 }
 
-// EventType is the type of an event. Snapshots store the names in eventTypes, so never change them.
+// EventType is the type of an event. The names in eventTypes are persisted in snapshots and must never change.
 type EventType uint8
 
 const (
@@ -68,7 +68,7 @@ type eventType struct {
 	inTimeline bool // whether the event appears in the job's timeline
 }
 
-// eventTypes is indexed by EventType. If you add a type, also add its text to package wording.
+// eventTypes is indexed by EventType. When adding a type, also add a message for it to the wording package.
 var eventTypes = [eventTypeCount]eventType{
 	EventSubmitted:     {"submitted", TopicJob, true}, // a new version was created, from a task file or by a revert
 	EventScaled:        {"scaled", TopicJob, true},
@@ -87,9 +87,9 @@ var eventTypes = [eventTypeCount]eventType{
 	EventUnhealthy:     {"unhealthy", TopicAllocation, true},
 	EventRestarted:     {"restarted", TopicAllocation, true},  // restarted on its node by the client
 	EventCompleted:     {"completed", TopicAllocation, true},  // exited successfully on its own
-	EventTerminated:    {"terminated", TopicAllocation, true}, // exited after a stop
+	EventTerminated:    {"terminated", TopicAllocation, true}, // exited after being told to stop
 	EventFailed:        {"failed", TopicAllocation, true},     // failed permanently
-	EventLost:          {"lost", TopicAllocation, true},       // lost with its node
+	EventLost:          {"lost", TopicAllocation, true},       // lost because its node went down
 	EventRegistered:    {"registered", TopicNode, false},
 	EventReady:         {"ready", TopicNode, false},
 	EventDown:          {"down", TopicNode, false},
@@ -100,11 +100,11 @@ var eventTypes = [eventTypeCount]eventType{
 	EventDraining:      {"draining", TopicNode, false},        // a drain started, changed or reached its deadline
 	EventDrained:       {"drained", TopicNode, false},         // the drain is complete
 	EventChanged:       {"changed", TopicNode, false},         // the node's properties changed without a restart
-	EventLaunched:      {"launched", TopicJob, false},         // the timeline of the launched job shows this instead
+	EventLaunched:      {"launched", TopicJob, false},         // shown in the launched job's timeline instead
 	EventSkipped:       {"skipped", TopicJob, false},          // a scheduled launch was skipped
 }
 
-// EventTypes lists all types.
+// EventTypes returns all event types.
 func EventTypes() []EventType {
 	all := make([]EventType, 0, eventTypeCount-1)
 	for t := EventNone + 1; t < eventTypeCount; t++ {
@@ -134,7 +134,7 @@ func (t *EventType) UnmarshalText(b []byte) error {
 	return Errorf(CodeInvalid, "unknown event type %.40q", b)
 }
 
-// Topic returns the topic of the event type, or "" if the type is unknown.
+// Topic returns the topic that t belongs to, or "" if t is unknown.
 func (t EventType) Topic() Topic {
 	if t < eventTypeCount {
 		return eventTypes[t].topic
@@ -145,12 +145,12 @@ func (t EventType) Topic() Topic {
 // InTimeline reports whether events of this type appear in a job's timeline.
 func (t EventType) InTimeline() bool { return t < eventTypeCount && eventTypes[t].inTimeline }
 
-// Event records one change of the state. Events are derived from log entries, so all servers record the same events in
-// the same order. Fields that do not apply to the type are zero.
+// Event records a single state change. Events are derived from log entries, so all servers record the same events in
+// the same order. Fields that do not apply to the event type are left zero.
 type Event struct {
 	Type       EventType
 	Index      uint64
-	At         int64  // Unix nanoseconds, by the leader's clock
+	At         int64  // Unix nanoseconds, from the leader's clock
 	Job        string `json:",omitempty"`
 	Task       string `json:",omitempty"`
 	Slot       uint32 `json:",omitempty"` // instance number within Task
@@ -164,7 +164,7 @@ type Event struct {
 	Detail     Reason `json:",omitempty"`
 }
 
-// TimelineEntry returns a timeline entry that only contains this event.
+// TimelineEntry returns a timeline entry containing only this event.
 func (e *Event) TimelineEntry() TimelineEntry {
 	m := TimelineEntry{Event: *e, Since: e.At, Count: max(1, e.Times)}
 	if e.Task != "" {
@@ -176,7 +176,7 @@ func (e *Event) TimelineEntry() TimelineEntry {
 	return m
 }
 
-// TimelineEntry is an entry of a job's timeline: one event, or several similar ones within a short time.
+// TimelineEntry is an entry in a job's timeline. It represents a single event or a burst of similar events.
 type TimelineEntry struct {
 	Event                  // the latest event
 	Since      int64       // time of the first event
@@ -186,7 +186,7 @@ type TimelineEntry struct {
 	Incomplete TimelineGap `json:",omitempty"`
 }
 
-// TimelineGap is a bit set that indicates which lists of a TimelineEntry were truncated.
+// TimelineGap is a bitmask indicating which lists in a TimelineEntry were truncated.
 type TimelineGap uint8
 
 const (
@@ -197,11 +197,11 @@ const (
 // Span is an inclusive range of slots.
 type Span struct{ From, To uint32 }
 
-// EventView is one event, or several similar ones, as shown by the HTTP API and the CLI. Text is meant for display;
+// EventView is the API and CLI representation of an event or a group of similar events. Text is meant for display;
 // programs should use the other fields.
 type EventView struct {
 	Index      uint64
-	At         time.Time `json:",omitzero"` // time of the latest event, by the leader's clock
+	At         time.Time `json:",omitzero"` // time of the latest event, according to the leader's clock
 	Since      time.Time `json:",omitzero"` // time of the first event, if there are several
 	Topic      Topic     `json:",omitempty"`
 	Type       string    `json:",omitempty"`
@@ -213,7 +213,7 @@ type EventView struct {
 	Version    uint64    `json:",omitempty"`
 	Nodes      []string  `json:",omitempty"` // node names
 	NodeIDs    []string  `json:",omitempty"`
-	Allocation string    `json:",omitempty"` // ID of the latest event's allocation
+	Allocation string    `json:",omitempty"` // allocation ID from the latest event
 	Evaluation string    `json:",omitempty"` // evaluation that caused the event
 	Cause      string    `json:",omitempty"` // what triggered the evaluation
 	By         string    `json:",omitempty"` // user who caused the event
@@ -225,28 +225,29 @@ type EventRequest struct {
 	Topics []Topic // nil selects all topics
 	Job    string  // empty selects all jobs
 	Node   string  // name or ID prefix; empty selects all nodes
-	// After, if set, selects all events after this index. If some of them are no longer kept, the error is CodeTooOld.
+	// After, if set, selects all events after this index. The request fails with CodeTooOld if any of those events have
+	// already been discarded.
 	After  *uint64
 	Tail   int  // number of past events to send first, or -1 for all; ignored if After is set
 	Follow bool // keep streaming new events
 }
 
-// EventBatch contains all selected events up to an index. It never splits a log entry. An empty batch means that there
-// were no events.
+// EventBatch contains all matching events up to a given index. Events from the same log entry are never split across
+// batches. An empty batch means that there were no events.
 type EventBatch struct {
 	Index  uint64
 	Events []*EventView
 }
 
-// Events reads the cluster's events.
+// Events is the API for reading cluster events.
 type Events interface {
 	// Events streams the selected events by calling take with each batch. It returns nil after the last event, or an
 	// error if take fails or ctx is done. Any server can serve the request from its local state. If the consumer falls
 	// too far behind, Events returns CodeTooOld.
 	Events(ctx context.Context, r EventRequest, take func(EventBatch) error) error
-	// JobTimeline returns up to MaxTimelineEntries of a job's most recent events, oldest first. For a periodic or
-	// parameterized job, it includes the launched jobs that still exist, and the latest scheduled launch if it was
-	// skipped.
+	// JobTimeline returns the job's most recent events, oldest first, up to a limit of MaxTimelineEntries. For a
+	// periodic or parameterized job, the timeline also covers any child jobs that still exist. If the most recent
+	// scheduled launch was skipped, that is included too.
 	JobTimeline(ctx context.Context, name string, q Query) ([]*EventView, ReadMeta, error)
 }
 

@@ -4,11 +4,11 @@ import "strings"
 
 // ExecRequest is a request to run a command in an instance.
 type ExecRequest struct {
-	Command []string          // program and arguments, which are not passed to a shell
+	Command []string          // program and arguments; not interpreted by a shell
 	Env     map[string]string `json:",omitempty"` // added to the instance's environment
 	WorkDir string            `json:",omitempty"` // default: the instance's working directory
 	Stdin   bool              `json:",omitempty"` // connect stdin
-	TTY     bool              `json:",omitempty"` // allocate a terminal; stdout and stderr are then one stream
+	TTY     bool              `json:",omitempty"` // allocate a terminal, which merges stdout and stderr
 	Size    WindowSize        // initial size of the terminal
 	Part    string            `json:",omitempty"` // name of a running sidecar or hook; defaults to the main container
 }

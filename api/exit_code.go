@@ -13,7 +13,7 @@ var signalNames = [...]string{
 	29: "SIGIO", 30: "SIGPWR", 31: "SIGSYS",
 }
 
-// SignalName returns the name of a Linux signal, or "" if the signal has no name.
+// SignalName returns the name of the given Linux signal, or "" if it has none.
 func SignalName(signal int) string {
 	if signal < 0 || signal >= len(signalNames) {
 		return ""
@@ -24,8 +24,8 @@ func SignalName(signal int) string {
 // signalBase is the number that shells and container engines add to the signal number to form the exit code.
 const signalBase = 128
 
-// ExitText describes how a program ended, such as "exit code 3" or "exit code 139 (SIGSEGV)". If signal is 0, it
-// derives the signal from an exit code above 128.
+// ExitText returns a description of how a program exited, such as "exit code 3" or "exit code 139 (SIGSEGV)". If signal
+// is 0 and code is greater than 128, the signal is inferred from code.
 func ExitText(code, signal int) string {
 	if signal == 0 {
 		signal = code - signalBase

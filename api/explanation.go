@@ -2,22 +2,22 @@ package api
 
 import "time"
 
-// Explanation explains why instances of a task are not placed. Each node is counted once, at the first filter that
-// rejects it, so the counts add up to Nodes.
+// Explanation describes why some of a task's instances could not be placed. Each node is counted only against the first
+// filter that rejects it, so the counts add up to Nodes.
 type Explanation struct {
 	Task    string
-	Wanted  int           // number of instances that the task should have, excluding completed ones
+	Wanted  int           // desired number of instances, excluding completed ones
 	Placed  int           // number of placed instances, including those from earlier plans
 	Nodes   int           // number of nodes considered
 	Filters []FilterCount `json:",omitempty"` // sorted by the number of rejected nodes, highest first
 	Nearest *NearestMiss  `json:",omitempty"`
 	// Waiting is the number of missing instances that are only waiting for another task (depends_on).
 	Waiting int `json:",omitempty"`
-	// GaveUp is set if the task has stopped waiting for another task, because of a timeout or because the other task
-	// failed.
+	// GaveUp is true if the task stopped waiting for a dependency, either because the wait timed out or because the
+	// dependency failed.
 	GaveUp bool   `json:",omitempty"`
 	Retry  *Retry `json:",omitempty"` // failed instances that will be rescheduled later
-	Note   Reason `json:",omitempty"` // reasons that do not depend on a node
+	Note   Reason `json:",omitempty"` // reasons that are not specific to any node
 }
 
 // NoNodeFits reports whether instances are missing because no node can run them.
@@ -32,15 +32,15 @@ type Retry struct {
 	More     int `json:",omitempty"` // number of other instances that will be rescheduled
 }
 
-// Reason returns the retry as a Reason.
+// Reason returns a Reason describing the retry.
 func (r *Retry) Reason() Reason {
 	return NewReason(ReasonRetry, r.Instance, r.At.UTC().Format(time.RFC3339), r.Attempt, r.Attempts, r.More)
 }
 
-// FilterKind is the kind of a scheduling filter.
+// FilterKind identifies a type of scheduling filter.
 type FilterKind string
 
-// Filter kinds. The comments describe what Filter.Name contains, or the unit of the amounts in a FilterResult.
+// Filter kinds. Each comment gives either the meaning of Filter.Name or the unit used in FilterResult.
 const (
 	FilterReady         FilterKind = "ready" // the node must be ready and eligible
 	FilterDatacenter    FilterKind = "datacenter"
@@ -51,16 +51,16 @@ const (
 	FilterMemory        FilterKind = "memory"        // in MiB
 	FilterDisk          FilterKind = "disk"          // in MiB
 	FilterDynamicPorts  FilterKind = "dynamic ports" // number of free ports
-	FilterPort          FilterKind = "port"          // number of a static port
+	FilterPort          FilterKind = "port"          // static port number
 	FilterDevice        FilterKind = "device"        // type of device that the node must have
 	FilterFreeDevice    FilterKind = "free device"   // type of device that must be free
-	FilterVolume        FilterKind = "volume"        // volume that the node must offer
+	FilterVolume        FilterKind = "volume"        // volume that the node must provide
 	FilterVolumeData    FilterKind = "volume data"   // the node must have the slot's data; see VolumeBinding
-	FilterFreeVolume    FilterKind = "free volume"   // volume that other instances must not be using
-	FilterOther         FilterKind = "other"         // all filters that are not listed
+	FilterFreeVolume    FilterKind = "free volume"   // volume that must not be in use by other instances
+	FilterOther         FilterKind = "other"         // catch-all for unlisted filters
 )
 
-// Numeric reports whether the filter compares the free amount of a resource on a node with the requested amount.
+// Numeric reports whether the filter compares a resource request against the amount available on a node.
 func (k FilterKind) Numeric() bool {
 	return k == FilterCPU || k == FilterMemory || k == FilterDisk || k == FilterDynamicPorts
 }
@@ -71,15 +71,15 @@ type Filter struct {
 	Name string `json:",omitempty"`
 }
 
-// FilterResult holds the required and the actual value for a filter. Filters that compare amounts set Need, Least and
-// Most, in the unit of their kind. All other filters set Wanted and Seen.
+// FilterResult holds the required and actual values for a filter. Numeric filters set Need, Least and Most, whose unit
+// depends on the filter kind. All other filters set Wanted and Seen.
 type FilterResult struct {
 	Filter
 	Wanted Reason `json:",omitempty"`
 	Seen   Reason `json:",omitempty"` // distinct values found, most frequent first
-	Need   int64  `json:",omitempty"` // amount that an instance requests
-	Least  int64  `json:",omitempty"` // smallest free amount on any of the nodes
-	Most   int64  `json:",omitempty"` // largest free amount on any of the nodes
+	Need   int64  `json:",omitempty"` // amount requested per instance
+	Least  int64  `json:",omitempty"` // smallest amount available across the nodes
+	Most   int64  `json:",omitempty"` // largest amount available across the nodes
 }
 
 // FilterCount is the number of nodes that a filter rejected.
@@ -88,14 +88,14 @@ type FilterCount struct {
 	Nodes int
 }
 
-// NearestMiss is the node that came closest to running an instance. This is the node that passed the most filters, with
-// ties broken by the smallest shortfall.
+// NearestMiss describes the node that came closest to meeting an instance's requirements: the one that passed the most
+// filters, with ties broken by the smallest shortfall.
 type NearestMiss struct {
 	Node string // node name
 	FilterResult
 }
 
-// FilterFailure is a filter that rejects a node.
+// FilterFailure describes a filter that rejected a node.
 type FilterFailure struct {
 	FilterResult
 	Since time.Time `json:",omitzero"` // when the node stopped being ready; only set for FilterReady

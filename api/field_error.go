@@ -8,15 +8,16 @@ import (
 	"time"
 )
 
-// FieldError is a validation error with its position in the job. The position consists of the enclosing blocks,
-// outermost first, and the key, for example task "web", port "http", static. Callers that have the source text use it
-// to find the line.
+// FieldError is a validation error for a specific field in a job. Its path lists the enclosing blocks, outermost first,
+// followed by the key (for example: task "web", port "http", static). Callers that have the source text use the path to
+// find the line number.
 type FieldError struct {
 	Path []string
 	Err  error
 }
 
-// Error returns the message with the enclosing blocks. The message of Err already contains the key.
+// Error returns the error message prefixed with the enclosing blocks. The key is omitted because Err already mentions
+// it.
 func (f *FieldError) Error() string {
 	return strings.Join(append(slices.Clone(f.Path[:len(f.Path)-1]), f.Err.Error()), ": ")
 }
@@ -28,7 +29,7 @@ func errorAt(key, format string, args ...any) error {
 	return &FieldError{[]string{key}, fmt.Errorf(format, args...)}
 }
 
-// in adds an enclosing block to the path of err. If err is nil, it returns nil.
+// in prepends an enclosing block to err's path. It returns nil if err is nil.
 func in(block string, err error) error {
 	var f *FieldError
 	switch {

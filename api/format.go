@@ -8,12 +8,12 @@ import (
 	"time"
 )
 
-// FormatCPU formats thousandths of a core as cores, such as "0.25" for 250.
+// FormatCPU formats a millicore value as cores. For example, 250 becomes "0.25".
 func FormatCPU(milli int64) string {
 	return strconv.FormatFloat(float64(milli)/1000, 'f', -1, 64)
 }
 
-// FormatMiB formats a number of MiB, such as "256 MiB" or "1.5 GiB".
+// FormatMiB formats a size in MiB as a string such as "256 MiB" or "1.5 GiB".
 func FormatMiB(mib int64) string {
 	if mib < 1024 && mib > -1024 {
 		return fmt.Sprintf("%d MiB", mib)

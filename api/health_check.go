@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// HealthStatus is the result of an instance's health checks. Instances that are not running have HealthUnknown.
+// HealthStatus is the result of an instance's health checks. It is HealthUnknown for instances that are not running.
 type HealthStatus uint8
 
 const (
@@ -37,7 +37,7 @@ func HealthOf(p Phase, h HealthStatus) HealthStatus {
 	return h
 }
 
-// CheckType is the protocol of a check.
+// CheckType is the protocol that a health check uses.
 type CheckType string
 
 const (
@@ -47,11 +47,11 @@ const (
 	CheckExec CheckType = "exec" // runs a command in the instance; passes if the exit code is 0
 )
 
-// CheckTypes lists the types of checks.
+// CheckTypes returns all supported check types.
 func CheckTypes() []CheckType { return []CheckType{CheckHTTP, CheckTCP, CheckGRPC, CheckExec} }
 
-// Check probes each instance of a task at regular intervals. An instance is healthy if all its checks pass (readiness).
-// A check with RestartAfter also restarts the instance (liveness).
+// Check defines a health check that periodically probes each of a task's instances. An instance is healthy if all its
+// checks pass (readiness). If RestartAfter is set, a failing check also restarts the instance (liveness).
 type Check struct {
 	Name    string
 	Type    CheckType
@@ -63,7 +63,7 @@ type Check struct {
 	Command []string          `json:",omitempty"` // exec checks only: the program and its arguments
 
 	Interval time.Duration // time from the start of one probe to the start of the next
-	Timeout  time.Duration // maximum duration of a probe; defaults to DefaultCheckTimeout, but at most Interval
+	Timeout  time.Duration // probe timeout; defaults to the smaller of DefaultCheckTimeout and Interval
 	// StartPeriod is the grace period after startup during which failures are ignored. Until the first probe passes,
 	// probes run every second, so that a new instance becomes healthy quickly.
 	StartPeriod            time.Duration
@@ -220,7 +220,7 @@ func (c *Check) validateRequest() error {
 }
 
 func (c *Check) validateTimes() error {
-	const limit = 1000 // maximum number of consecutive results
+	const limit = 1000 // upper bound on the success and failure thresholds
 	switch {
 	case c.Interval < minInterval || c.Interval > maxTimeout:
 		return outOfRange("interval", minInterval, maxTimeout, c.Interval)

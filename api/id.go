@@ -5,24 +5,24 @@ import (
 	"strconv"
 )
 
-// ID identifies an allocation or an evaluation. Newer IDs are greater. The high 32 bits are the cluster's epoch, and
-// the low 32 bits are a counter in the state. Restoring a snapshot starts a new epoch, so that IDs from the lost state
-// are never reused. Zero is not a valid ID.
+// ID identifies an allocation or an evaluation. IDs increase monotonically. The high 32 bits hold the cluster epoch,
+// and the low 32 bits come from a counter in the state store. Restoring a snapshot starts a new epoch so that IDs from
+// the discarded state are never reused. Zero is not a valid ID.
 //
-// Cube uses the number internally. Users see the text that IDText.Format returns.
+// The numeric form is internal. Users see the string returned by IDText.Format.
 type ID uint64
 
 func MakeID(epoch, counter uint32) ID { return ID(epoch)<<32 | ID(counter) }
 
 func (id ID) Epoch() uint32 { return uint32(id >> 32) }
 
-// IDText converts between IDs and the 16 hexadecimal digits that users see. The first eight digits are a permutation of
-// the counter that depends on the cluster ID. As a result, consecutive IDs differ in their leading digits, and a short
-// prefix is usually unique. The last eight digits are the epoch. The zero value is for a cluster that has no ID yet.
+// IDText converts IDs to and from their user-facing form of 16 hex digits. The first eight digits are a permutation of
+// the counter, keyed by the cluster ID, so consecutive IDs differ in their leading digits and a short prefix is usually
+// unique. The last eight digits are the epoch. The zero value is used until the cluster has an ID.
 type IDText struct{ key [4]uint32 }
 
-// NewIDText returns the converter for a cluster. It only depends on the cluster ID, so all machines show the same text
-// for an ID.
+// NewIDText returns the IDText for the given cluster. The encoding depends only on clusterID, so IDs are formatted
+// identically on every machine.
 func NewIDText(clusterID string) IDText {
 	var t IDText
 	for i := range t.key {
@@ -45,8 +45,8 @@ func (t IDText) Format(id ID) string {
 	return string(b[:])
 }
 
-// Parse parses the 16 digits of an ID. ok is false for any other text. Parse does not accept prefixes, which only the
-// state can resolve.
+// Parse parses a full 16-digit ID. ok is false for any other input, including ID prefixes, which only the state store
+// can resolve.
 func (t IDText) Parse(s string) (id ID, ok bool) {
 	if len(s) != 16 {
 		return 0, false
@@ -58,7 +58,8 @@ func (t IDText) Parse(s string) (id ID, ok bool) {
 	return MakeID(uint32(v), t.unscramble(uint32(v>>32))), true
 }
 
-// scramble is a balanced Feistel network with four rounds on 2 x 16 bits. It is a permutation for any round function.
+// scramble applies a four-round balanced Feistel network to the two 16-bit halves of v. This yields a permutation
+// regardless of the round function.
 func (t IDText) scramble(v uint32) uint32 {
 	l, r := uint16(v>>16), uint16(v)
 	for _, k := range t.key {
@@ -75,7 +76,7 @@ func (t IDText) unscramble(v uint32) uint32 {
 	return uint32(l)<<16 | uint32(r)
 }
 
-// mix32 is the finalizer of MurmurHash3 (Austin Appleby, public domain). Every input bit affects every output bit.
+// mix32 is the MurmurHash3 finalizer (Austin Appleby, public domain). Every input bit affects every output bit.
 func mix32(h uint32) uint32 {
 	h ^= h >> 16
 	h *= 0x85ebca6b

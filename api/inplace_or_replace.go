@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 )
 
-// SpecEqual reports whether two jobs have the same content, ignoring the source text and the fields that the servers
-// fill in. Registering an equal job does not create a new version.
+// SpecEqual reports whether two jobs have the same specification, ignoring the source text and server-populated fields.
+// Registering an unchanged job does not create a new version.
 func SpecEqual(a, b *Job) bool { return sameJSON(a.spec(), b.spec()) }
 
 // spec returns a copy of the job with only the fields that users set.
@@ -18,9 +18,9 @@ func (j *Job) spec() *Job {
 	}
 }
 
-// SameInstance reports whether a running instance of task a also satisfies task b. Some settings can change without a
-// new instance, for example counts, placement, dependencies, checks, restarts, updates, drains and meta. All other
-// changes require a new instance. See instance for the exact list.
+// SameInstance reports whether a running instance of task a also satisfies task b. Some settings can be updated in
+// place, including those for counts, placement, dependencies, checks, restarts, updates, drains and meta. Other changes
+// require a new instance. See Task.instance for the full list.
 func SameInstance(a, b *Task) bool { return sameJSON(a.instance(), b.instance()) }
 
 // SameLineage reports whether completed batch instances of task a also count as complete for task b. It runs when log
@@ -50,7 +50,7 @@ func (t *Task) instance() *Task {
 	return &c
 }
 
-// sameJSON compares two values by their JSON, so that nil equals an empty map and 3 equals 3.0.
+// sameJSON compares the JSON encodings of a and b, so nil equals an empty map and 3 equals 3.0.
 func sameJSON(a, b any) bool {
 	x, errX := json.Marshal(a)
 	y, errY := json.Marshal(b)
@@ -60,5 +60,6 @@ func sameJSON(a, b any) bool {
 // SameTask reports whether two tasks are equal.
 func SameTask(a, b *Task) bool { return sameJSON(a, b) }
 
-// CanRevertTo reports whether v qualifies as the default revert target for j. It must be stable and differ from j.
+// CanRevertTo reports whether v qualifies as the default revert target for j. To qualify, v must be stable and differ
+// from j.
 func (j *Job) CanRevertTo(v *Job) bool { return v.Stable && !SpecEqual(v, j) }

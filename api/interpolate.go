@@ -2,11 +2,11 @@ package api
 
 import "strings"
 
-// RuntimeRoots returns the prefixes of variable names that the client replaces when an instance starts. All other
-// variables must be known when a task file is parsed.
+// RuntimeRoots returns the name prefixes of the variables that the client interpolates when an instance starts. All
+// other variables must be known when the task file is parsed.
 func RuntimeRoots() []string { return []string{"node", "attr", "meta", "CUBE_"} }
 
-// IsRuntimeName reports whether name is a variable that only the client can replace.
+// IsRuntimeName reports whether name is a variable that only the client can resolve.
 func IsRuntimeName(name string) bool {
 	for _, r := range RuntimeRoots() {
 		if name == r && r != "CUBE_" || strings.HasPrefix(name, r+".") || r == "CUBE_" && strings.HasPrefix(name, r) {
@@ -16,9 +16,8 @@ func IsRuntimeName(name string) bool {
 	return false
 }
 
-// Interpolate replaces each ${name} that is a runtime variable with the result of lookup. It returns the names that
-// lookup does not know, in order. It leaves all other ${...} unchanged, because they are meant for the shell in the
-// instance.
+// Interpolate expands runtime variables of the form ${name} in s using lookup. Names that cannot be resolved are
+// returned in order of appearance. Any other ${...} expression is left for the instance's shell to expand.
 func Interpolate(s string, lookup func(name string) (string, bool)) (out string, unknown []string) {
 	if !strings.Contains(s, "${") {
 		return s, nil

@@ -2,12 +2,12 @@ package api
 
 import "time"
 
-// JobType determines where a job's instances run and when they are finished.
+// JobType determines where a job's instances run and when they are considered complete.
 type JobType string
 
 const (
 	JobService  JobType = "service"  // runs until it is stopped; any exit is a failure, even with exit code 0
-	JobBatch    JobType = "batch"    // runs to completion; exit code 0 completes an instance
+	JobBatch    JobType = "batch"    // runs to completion; an instance is complete when it exits with code 0
 	JobSystem   JobType = "system"   // like service, with one instance on every suitable node
 	JobSysbatch JobType = "sysbatch" // like batch, with one instance on every suitable node
 )
@@ -16,11 +16,11 @@ const (
 // replaced.
 func (t JobType) Completes() bool { return t == JobBatch || t == JobSysbatch }
 
-// EveryNode reports whether each task runs one instance on every suitable node, including nodes that join later,
-// instead of a fixed number of instances. Each instance number then belongs to one node for as long as the node exists.
+// EveryNode reports whether each task runs one instance on every suitable node, including nodes that join later, rather
+// than a fixed count. For such jobs, each instance number is tied to a node for that node's lifetime.
 func (t JobType) EveryNode() bool { return t == JobSystem || t == JobSysbatch }
 
-// Scheduling algorithms, for the scheduler key of a job and of the server configuration.
+// Scheduling algorithms accepted by the scheduler setting in jobs and in the server configuration.
 const (
 	AlgorithmBinpack    = "binpack"
 	AlgorithmSpread     = "spread"
@@ -34,10 +34,10 @@ func Algorithms() []string {
 	return []string{AlgorithmBinpack, AlgorithmSpread, AlgorithmEPVM, AlgorithmGreedy, AlgorithmRoundRobin}
 }
 
-// Limits on a job. They are high enough for real jobs, and low enough to protect the servers.
+// Job limits. They are high enough for real workloads but low enough to protect the servers.
 const (
-	MaxSourceBytes     = 1 << 20 // HCL source or JSON body of a submission
-	MaxTaskInstances   = 100_000 // maximum count of a task
+	MaxSourceBytes     = 1 << 20 // maximum size of a submission's HCL source or JSON body
+	MaxTaskInstances   = 100_000 // maximum number of instances per task
 	MaxJobTasks        = 256     // maximum number of tasks in a job
 	MaxNameLength      = 63      // job, task and port names must be DNS labels
 	MinPriority        = 1
@@ -45,7 +45,7 @@ const (
 	MinDynamicPort     = 20000 // first dynamic host port
 	MaxDynamicPort     = 32000 // last dynamic host port
 	MaxExplanationSize = 4 << 10
-	MinMemory          = 6 // in MiB; Docker does not accept less
+	MinMemory          = 6 // in MiB; the minimum that Docker allows
 )
 
 // Job is one version of a job. Stored jobs are immutable. Users set the first group of fields. The servers fill in the
@@ -62,26 +62,27 @@ type Job struct {
 
 	Parameterized *Parameterized `json:",omitempty"` // nil unless the job runs on dispatch
 
-	Version           uint64      // increases by one with each change, even after a purge
+	Version           uint64      // incremented on every change; not reset by a purge
 	Stopped           bool        // all instances must stop
 	SkipShutdownDelay bool        `json:",omitempty"` // stop instances without waiting for ShutdownDelay
-	SubmittedAt       time.Time   // by the leader's clock
+	SubmittedAt       time.Time   // according to the leader's clock
 	SubmittedBy       string      `json:",omitempty"` // the user who submitted this version; "" if unknown
-	Origin            Reason      `json:",omitempty"` // what created this version, if it was not submitted
+	Origin            Reason      `json:",omitempty"` // how this version was created, if not by a submission
 	StoppedBy         string      `json:",omitempty"` // the user who stopped the job; "" if unknown
 	Parent            string      `json:",omitempty"` // the job that launched this one
 	Dispatched        *Dispatched `json:",omitempty"` // the request that launched the job; nil if there was none
-	Launched          *Launched   `json:",omitempty"` // latest launch of a periodic job in this version
-	Scaled            *Scaling    `json:",omitempty"` // latest change of a task's count in this version
+	Launched          *Launched   `json:",omitempty"` // most recent periodic launch for this version
+	Scaled            *Scaling    `json:",omitempty"` // most recent scaling operation for this version
 	Restarted         *Restarted  `json:",omitempty"` // instances to replace even though their task has not changed
-	Stable            bool        `json:",omitempty"` // its deployment succeeded, so auto_revert can return to it
-	Tags              []string    `json:",omitempty"` // sorted; a version with tags is always kept
-	Source            *Source     `json:",omitempty"` // nil if the job was submitted as JSON
-	CreateIndex       uint64
-	ModifyIndex       uint64 // only updated when the job is changed, scaled or stopped
+	// This version deployed successfully, so auto_revert can roll back to it.
+	Stable      bool     `json:",omitempty"`
+	Tags        []string `json:",omitempty"` // sorted; tagged versions are always retained
+	Source      *Source  `json:",omitempty"` // nil if the job was submitted as JSON
+	CreateIndex uint64
+	ModifyIndex uint64 // only updated when the job is changed, scaled or stopped
 }
 
-// Task returns the task with this name, or nil.
+// Task returns the task with the given name, or nil if there is none.
 func (j *Job) Task(name string) *Task {
 	for _, t := range j.Tasks {
 		if t.Name == name {
@@ -91,7 +92,8 @@ func (j *Job) Task(name string) *Task {
 	return nil
 }
 
-// Slots returns how many instances a task can have: its count, or MaxTaskInstances if it runs on every node.
+// Slots returns the maximum number of instances of t: the task's count, or MaxTaskInstances if the job runs on every
+// node.
 func (j *Job) Slots(t *Task) int {
 	if j.Type.EveryNode() {
 		return MaxTaskInstances
@@ -102,8 +104,8 @@ func (j *Job) Slots(t *Task) int {
 // Bare reports whether the job consists of one task with the same name as the job.
 func (j *Job) Bare() bool { return len(j.Tasks) == 1 && j.Tasks[0].Name == j.Name }
 
-// Provenance returns the origin of this version: the name of its task file, or what created it from an older version.
-// It is empty for a job that was submitted as JSON.
+// Provenance returns where this version came from: either the task file name or the operation that derived it from an
+// earlier version. The result is empty for jobs submitted as JSON.
 func (j *Job) Provenance() Reason {
 	if j.Origin == "" && j.Source != nil {
 		return TextReason(j.Source.FileName)
@@ -111,7 +113,7 @@ func (j *Job) Provenance() Reason {
 	return j.Origin
 }
 
-// Source is the task file of a job version. It does not contain the values of sensitive variables.
+// Source holds the task file from which a job version was created. The values of sensitive variables are omitted.
 type Source struct {
 	FileName  string
 	HCL       string
@@ -127,7 +129,7 @@ type JobSummary struct {
 	Version     uint64
 	Status      string // one of the statuses below
 	Stopped     bool
-	Desired     int // desired number of instances of all tasks
+	Desired     int // desired number of instances across all tasks
 	Counts      PhaseCounts
 	Healthy     int // healthy running instances
 	SubmittedAt time.Time
@@ -135,7 +137,7 @@ type JobSummary struct {
 	ModifyIndex uint64
 }
 
-// PhaseCounts counts a job's instances by phase. Queued is the number of instances that are not placed.
+// PhaseCounts counts a job's instances by phase. Queued is the number of instances that have not been placed yet.
 type PhaseCounts struct {
 	Queued, Pending, Preparing, Running, Complete, Failed, Lost int
 }

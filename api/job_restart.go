@@ -6,21 +6,22 @@ import (
 	"strings"
 )
 
-// RestartRequest asks to replace a job's instances without changing their specification.
+// RestartRequest is a request to replace a job's instances without changing their specification.
 type RestartRequest struct {
-	Task      string `json:",omitempty"` // empty selects all tasks; required with Instances if there are several tasks
+	// Empty selects all tasks; required if Instances is set and the job has multiple tasks.
+	Task      string `json:",omitempty"`
 	Instances []int  `json:",omitempty"` // instance numbers; empty selects all
-	// CheckIndex, if set, must equal the job's modify index. Otherwise nothing is written and the error is
-	// CodeConflict.
+	// CheckIndex, if set, must match the job's modify index. Otherwise, the request fails with CodeConflict and nothing
+	// is written.
 	CheckIndex *uint64 `json:",omitempty"`
 }
 
-// Restarted describes the restarts that affect a version of a job.
+// Restarted describes the restarts that apply to a job version.
 type Restarted struct {
-	// Of is the version that was restarted, or 0 if the version was not created by a restart. After several restarts in
-	// a row, this is still the version that was originally submitted.
+	// Of is the version that was restarted, or 0 if this version was not created by a restart. After consecutive
+	// restarts, Of still refers to the originally submitted version.
 	Of uint64 `json:",omitempty"`
-	// Renewals contains all restarts that may still be in progress, including those of earlier versions.
+	// Renewals lists all restarts that may still be in progress, including those carried over from earlier versions.
 	Renewals []Renewal `json:",omitempty"`
 }
 
@@ -40,7 +41,7 @@ func (j *Job) Renews(task string, slot uint32, version uint64) bool {
 	return slices.ContainsFunc(j.Restarted.Renewals, func(r Renewal) bool { return r.Covers(task, slot, version) })
 }
 
-// Covers reports whether the renewal replaces this instance (see Job.Renews).
+// Covers reports whether the renewal applies to the given instance. See Job.Renews.
 func (r Renewal) Covers(task string, slot uint32, version uint64) bool {
 	if r.Task != task || version >= r.Before {
 		return false
@@ -52,12 +53,12 @@ func (r Renewal) Covers(task string, slot uint32, version uint64) bool {
 	return found
 }
 
-// IsRestart reports whether a restart created the version. If so, its content is the same as that of the previous
-// version.
+// IsRestart reports whether this version was created by a restart, in which case it has the same specification as the
+// previous version.
 func (j *Job) IsRestart() bool { return j.Restarted != nil && j.Restarted.Of > 0 }
 
-// Restart returns the fields Restarted and Origin for a new version that restarts this one. slots must be sorted. If it
-// is empty, all instances restart.
+// Restart returns the Restarted and Origin values for the new version created by restarting j. slots must be sorted; an
+// empty slice restarts all instances.
 func (j *Job) Restart(task string, slots []int, version uint64) (*Restarted, Reason) {
 	next := &Restarted{Of: j.Version}
 	if j.Restarted != nil {
@@ -85,7 +86,7 @@ func (j *Job) Restart(task string, slots []int, version uint64) (*Restarted, Rea
 	return next, NewReason(ReasonRestartOf, next.Of, what)
 }
 
-// instances returns the names of the first few slots of a task.
+// instances formats the instance names for the given task and slots, listing only the first few.
 func (j *Job) instances(task string, slots []int) string {
 	if task == "" {
 		task = j.Tasks[0].Name
@@ -115,9 +116,8 @@ func (r *Restarted) Pending(needed func(Renewal) bool) *Restarted {
 	return &Restarted{Renewals: left}
 }
 
-// CheckRestart returns the instance numbers that a restart replaces, sorted and without duplicates, or an error if the
-// request is invalid. It does not check whether an instance of a system job exists, or which instances are complete,
-// because only the state knows that.
+// CheckRestart validates r and returns the instance numbers to restart, sorted and deduplicated. It does not check
+// whether system job instances exist or which instances have completed, since that requires access to the state store.
 func (j *Job) CheckRestart(r RestartRequest) ([]int, error) {
 	var names []string
 	for _, t := range j.Tasks {

@@ -2,7 +2,7 @@ package api
 
 // Job statuses. They are computed from the instances and never stored.
 const (
-	JobPending  = "pending"  // some instances are not placed or not running yet
+	JobPending  = "pending"  // some instances have yet to be placed or started
 	JobRunning  = "running"  // all instances are running or complete
 	JobDegraded = "degraded" // some instances failed
 	JobFailed   = "failed"   // a batch job with failed instances, none of which will be retried
@@ -28,7 +28,7 @@ func (s *JobSummary) DeriveStatus(j *Job, live int, open bool) string {
 	case j.Launches():
 		return JobWaiting
 	case j.Type.Completes() && c.Complete == s.Desired &&
-		(s.Desired > 0 || live == 0 && !open): // a job with count 0 is complete, too
+		(s.Desired > 0 || live == 0 && !open): // a job with a count of 0 is also complete
 		return JobComplete
 	case c.Failed > 0 && j.Type.Completes() && live == 0 && !open: // otherwise, failed instances may be rescheduled
 		return JobFailed

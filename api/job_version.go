@@ -15,15 +15,16 @@ const (
 	MaxTags      = 10 // maximum number of tags per job; tagged versions are always kept
 )
 
-// Names that select a version, in addition to numbers and tags.
+// Special names that can be used in place of a version number or tag.
 const (
 	VersionCurrent  = "current"  // the current version
-	VersionPrevious = "previous" // the newest older version with different content
+	VersionPrevious = "previous" // the most recent earlier version with a different spec
 )
 
-// Scaling records a change of a task's count. It does not create a new version, because the instances stay the same.
+// Scaling records a change to a task's count. Scaling does not create a new job version because the instance
+// specification is unchanged.
 type Scaling struct {
-	At   time.Time // by the leader's clock
+	At   time.Time // according to the leader's clock
 	By   string
 	What Reason // the task, its old count and its new count
 }
@@ -31,27 +32,27 @@ type Scaling struct {
 // Revision is one version in a job's history.
 type Revision struct {
 	Job  *Job  // with sensitive values redacted
-	Diff *Diff `json:",omitempty"` // changes since the previous kept version; nil if there is none
+	Diff *Diff `json:",omitempty"` // changes since the previous retained version; nil if there is none
 }
 
-// TagRequest adds a tag to a version or removes it.
+// TagRequest adds or removes a tag on a job version.
 type TagRequest struct {
 	Version string `json:",omitempty"` // number, tag, VersionCurrent or VersionPrevious; empty if Remove is set
 	Tag     string
 	Remove  bool `json:",omitempty"`
 }
 
-// RevertRequest reverts a job to the content of an older version.
+// RevertRequest reverts a job to an earlier version.
 type RevertRequest struct {
-	// To is a version as in TagRequest.Version. If it is empty, the job returns to its latest stable version whose
-	// content differs from the current one.
+	// To is the version to revert to, in the same format as TagRequest.Version. It defaults to the latest stable
+	// version whose specification differs from the current one.
 	To string `json:",omitempty"`
-	// CheckIndex, if set, must equal the job's modify index. Otherwise nothing is written and the error is
-	// CodeConflict.
+	// CheckIndex, if set, must match the job's modify index. Otherwise, the request fails with CodeConflict and nothing
+	// is written.
 	CheckIndex *uint64 `json:",omitempty"`
 }
 
-// ScaleRequest changes the number of instances of a task.
+// ScaleRequest changes a task's instance count.
 type ScaleRequest struct {
 	Task       string `json:",omitempty"` // optional if the job has only one task
 	Count      int
@@ -86,19 +87,19 @@ func (j *Job) CheckScale(task string, count int) (int, error) {
 	return index, nil
 }
 
-// History is the API for a job's versions and the operations based on them.
+// History is the API for job version history and related operations.
 type History interface {
-	// JobHistory returns the retained versions of a job, newest first, with the changes in each version.
+	// JobHistory returns the job's retained versions, newest first, along with the changes made in each.
 	JobHistory(ctx context.Context, name string, q Query) ([]*Revision, ReadMeta, error)
-	// TagVersion tags a version, which protects it from garbage collection. If another version has the tag, the tag
-	// moves to the new one. If Remove is set, TagVersion removes the tag instead. It returns the changed version.
+	// TagVersion tags a job version, protecting it from garbage collection. If the tag is already on another version,
+	// it is moved. If Remove is set, the tag is removed instead. TagVersion returns the updated version.
 	TagVersion(ctx context.Context, name string, r TagRequest, w WriteMeta) (*Job, error)
-	// RevertJob registers the content of an older version as a new version. If the job is stopped, it starts again.
+	// RevertJob registers a copy of an earlier version as a new version. Reverting a stopped job also starts it.
 	RevertJob(ctx context.Context, name string, r RevertRequest, w WriteMeta) (*Registered, error)
-	// ScaleJob changes the count of a task. The remaining instances are not affected.
+	// ScaleJob changes a task's count without disturbing the instances that remain.
 	ScaleJob(ctx context.Context, name string, r ScaleRequest, w WriteMeta) (*Registered, error)
-	// RestartJob replaces instances with new ones that have the same content. It deploys a new version, so the tasks'
-	// update blocks apply. It returns CodeConflict while another deployment is in progress.
+	// RestartJob replaces instances without changing their specification. The restart is deployed as a new version, so
+	// each task's update block applies. RestartJob returns CodeConflict if another deployment is in progress.
 	RestartJob(ctx context.Context, name string, r RestartRequest, w WriteMeta) (*Registered, error)
 }
 

@@ -17,11 +17,11 @@ const (
 	MemberLeft   MemberStatus = "left"
 )
 
-// Member is an agent as seen by the gossip protocol. Gossip can be wrong, so nothing is ever stopped or removed based
-// on it alone.
+// Member is an agent as seen by the gossip protocol. Gossip data can be inaccurate, so it is never the sole basis for
+// stopping or removing anything.
 type Member struct {
-	ID         string // Raft ID of a server, or node ID of a client
-	NodeID     string // node ID of the client in the same agent, if there is one
+	ID         string // Raft ID for servers, node ID for clients
+	NodeID     string // node ID, if the agent also runs a client
 	Name       string
 	Role       Role
 	Status     MemberStatus
@@ -40,8 +40,7 @@ type Member struct {
 	Voter         bool   `json:",omitempty"` // filled in by the responding server
 }
 
-// MemberEvent reports that a member joined, failed, left or changed its properties. Member.Status tells which of these
-// happened.
+// MemberEvent reports that a member joined, failed, left or was updated. Member.Status indicates which.
 type MemberEvent struct{ Member Member }
 
 // RaftPeer is a server in the Raft configuration.
@@ -62,7 +61,7 @@ type Leader struct {
 	Address string
 }
 
-// Health is the response of /v1/health. The HTTP status is 200 if the agent knows who the leader is, and 503 otherwise.
+// Health is the response body for /v1/health. The HTTP status is 200 if the agent has a known leader and 503 otherwise.
 type Health struct {
 	Role    Role
 	Leader  string // name of the leader, as far as this agent knows; "" if there is none

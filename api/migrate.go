@@ -5,15 +5,15 @@ import (
 	"time"
 )
 
-// Migrate controls how instances leave a node that is being drained.
+// Migrate controls how instances are migrated off a draining node.
 type Migrate struct {
-	MaxParallel int    // how many instances can move at a time
+	MaxParallel int    // maximum number of instances to migrate at once
 	Order       string // OrderStartFirst or OrderStopFirst
-	// MinHealthyTime is how long a replacement must run before it can count as healthy. The default is the value in the
-	// task's Update.
+	// MinHealthyTime is how long a replacement must run before it is considered healthy. It defaults to the value in
+	// the task's update block.
 	MinHealthyTime time.Duration `json:",omitempty"`
-	// HealthyDeadline is how long a replacement can take to become healthy. After that, other instances no longer wait
-	// for it. The default is the value in the task's Update, extended if MinHealthyTime requires it.
+	// HealthyDeadline is how long to wait for a replacement to become healthy before migrating other instances anyway.
+	// It defaults to the value in the task's update block, extended if necessary to accommodate MinHealthyTime.
 	HealthyDeadline time.Duration `json:",omitempty"`
 }
 
@@ -27,7 +27,8 @@ func (t *Task) MigrateTimes() (minHealthy, deadline time.Duration) {
 	return minHealthy, cmp.Or(t.Migrate.HealthyDeadline, deadline)
 }
 
-// IsZero reports whether all settings have their default values, so that JSON omits the block. See Update.IsZero.
+// IsZero reports whether all settings have their default values, in which case the block is omitted from JSON output.
+// See Update.IsZero.
 func (m Migrate) IsZero() bool { return m == DefaultMigrate() }
 
 // UnmarshalJSON applies defaults for missing keys and rejects unknown keys.

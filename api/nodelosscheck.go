@@ -1,7 +1,7 @@
 package api
 
-// Values of NodeLossCheck.Tolerated, which indicates whether all instances could be placed again after the loss of any
-// single node.
+// Values of NodeLossCheck.Tolerated, which indicates whether all instances could be rescheduled if any single node were
+// lost.
 const (
 	ToleratedYes     = "yes"
 	ToleratedNo      = "no"
@@ -11,14 +11,14 @@ const (
 // MaxCriticalNodes is the maximum number of nodes in NodeLossCheck.Critical.
 const MaxCriticalNodes = 10
 
-// NodeLossCheck predicts what would happen if any single node were lost. It only considers placed instances, and
-// ignores the space that waiting instances need.
+// NodeLossCheck predicts what would happen if any single node were lost. It considers only instances that are already
+// placed and ignores the capacity needed by queued instances.
 type NodeLossCheck struct {
 	Tolerated string
 	Nodes     int        // number of nodes with instances that would have to move
 	Checked   int        // number of nodes that were checked
 	Failing   int        // number of checked nodes whose loss would leave instances unplaced
-	Critical  []NodeLoss `json:",omitempty"` // the nodes whose loss would leave the most instances without a node
+	Critical  []NodeLoss `json:",omitempty"` // nodes whose loss would leave the most instances unplaced
 	WorstLoss *WorstLoss `json:",omitempty"` // nil if no instance would have to move
 }
 
@@ -27,12 +27,12 @@ type NodeLoss struct {
 	ID, Name string
 	Missing  int
 	Instance string // first instance that could not be placed, such as web[3]
-	Lacks    Filter `json:",omitzero"` // the filter that rejects this instance on the closest node
+	Lacks    Filter `json:",omitzero"` // filter that rejects Instance on the node that comes closest to fitting it
 }
 
 // WorstLoss is the node whose loss would leave the remaining nodes with the least free capacity.
 type WorstLoss struct {
 	ID, Name string
-	Percent  float64 // usage of the other nodes' resources, in percent
+	Percent  float64 // resource utilization of the remaining nodes, as a percentage
 	Resource string  // the scarcest resource
 }

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// Values of Parameterized.Payload, which specifies whether a dispatch has a payload.
+// Values of Parameterized.Payload, which specifies whether a dispatch payload is optional, required or forbidden.
 const (
 	PayloadOptional  = "optional"
 	PayloadRequired  = "required"
@@ -17,64 +17,65 @@ const (
 )
 
 const (
-	// MaxPayload is the maximum size of a payload in bytes. The payload is stored with the launched job, both in the
-	// log and in every server's memory. Store larger data elsewhere, and put a reference to it in the payload.
+	// MaxPayload is the maximum payload size in bytes. The payload is stored with the launched job, both in the log and
+	// in memory on every server. Larger inputs should be stored elsewhere and referenced from the payload.
 	MaxPayload = 16 << 10
-	// MaxUnfinished is the maximum number of unfinished jobs launched by the same job. If you need more, use a message
-	// queue.
+	// MaxUnfinished is the maximum number of unfinished child jobs per parent. Workloads that need more should use a
+	// message queue.
 	MaxUnfinished = 1000
 
 	maxDispatchID   = 128 // in bytes
 	maxDispatchKeys = 64  // number of meta keys
-	maxFileName     = 255 // the usual limit of file systems
+	maxFileName     = 255 // the limit on most file systems
 )
 
-// PayloadDirectory is the directory in the container that contains the payload.
+// PayloadDirectory is the directory that holds the payload inside the container.
 const PayloadDirectory = "/dispatch"
 
 // maxParameterizedName is the maximum length of a parameterized job's name. This leaves room for the hyphen and eight
 // digits in the names of launched jobs.
 const maxParameterizedName = MaxNameLength - len("-01234567")
 
-// Parameterized makes a job run on request. Each dispatch launches a separate job with the same content. The
+// Parameterized configures a job to run on demand. Each dispatch launches a child job with the same specification. The
 // parameterized job itself has no instances.
 type Parameterized struct {
 	Payload      string   // PayloadOptional, PayloadRequired or PayloadForbidden
-	MetaRequired []string `json:",omitempty"` // sorted meta keys that a dispatch must set
-	MetaOptional []string `json:",omitempty"` // sorted meta keys that a dispatch may set
+	MetaRequired []string `json:",omitempty"` // meta keys that a dispatch request must set, sorted
+	MetaOptional []string `json:",omitempty"` // meta keys that a dispatch request may set, sorted
 }
 
-// DispatchPayload writes the payload of the dispatch to a file for the instances of a task.
+// DispatchPayload makes the dispatch payload available to a task's instances as a file.
 type DispatchPayload struct {
 	File string // file name without a directory; CUBE_PAYLOAD_FILE contains the full path
 }
 
-// DispatchRequest immediately launches a parameterized job with parameters, or a periodic job.
+// DispatchRequest is a request to launch a parameterized or periodic job immediately. For parameterized jobs, it also
+// carries the parameters.
 type DispatchRequest struct {
 	Payload []byte            `json:",omitempty"`
 	Meta    map[string]string `json:",omitempty"`
-	// ID, if set, makes the request idempotent. A second request with the same ID does not launch another job, as long
-	// as the first one exists.
+	// ID, if set, makes the request idempotent. Repeating a request with the same ID has no effect as long as the job
+	// it launched still exists.
 	ID string `json:",omitempty"`
 }
 
-// Dispatched is the request that launched a job.
+// Dispatched records the request that launched a job.
 type Dispatched struct {
 	DispatchRequest
 	Keys []string `json:",omitempty"` // sorted meta keys that are exposed to the instances
 }
 
-// Dispatches launches parameterized and periodic jobs on request.
+// Dispatches is the API for launching parameterized and periodic jobs on demand.
 type Dispatches interface {
-	// DispatchJob launches a parameterized or periodic job immediately. It returns the launched job. Changed is false
-	// if the request ID was already used. It returns CodeConflict if the job is stopped, has too many unfinished
-	// launches, or prohibits overlap while another run is in progress. It returns CodeInvalid if the job does not
-	// accept the request.
+	// DispatchJob immediately launches a parameterized or periodic job and returns the child job. Changed is false if
+	// the request ID has already been used. DispatchJob returns CodeConflict if the job is stopped, has too many
+	// unfinished children, or prohibits overlap and is already running. It returns CodeInvalid if the request is not
+	// valid for the job.
 	DispatchJob(ctx context.Context, name string, r DispatchRequest, w WriteMeta) (*Registered, error)
 }
 
-// DispatchEnv returns environment variables with the metadata of the dispatch that launched the job, or nil for other
-// jobs. If the dispatch did not set a key, the value comes from the metadata of the job, or is empty.
+// DispatchEnv returns the job's dispatch metadata as environment variables, or nil if the job was not dispatched. Keys
+// omitted from the dispatch request fall back to the job's own metadata and are otherwise empty.
 func (j *Job) DispatchEnv() map[string]string {
 	if j.Dispatched == nil {
 		return nil
@@ -116,8 +117,8 @@ func (r *DispatchRequest) Check() error {
 	return nil
 }
 
-// CheckDispatch checks whether a request can launch the job. It runs when log entries are applied, so later versions of
-// Cube must accept all requests that it accepts today.
+// CheckDispatch validates r against the job. It runs when log entries are applied, so any request accepted today must
+// also be accepted by future versions of Cube.
 func (j *Job) CheckDispatch(r *DispatchRequest) error {
 	if err := r.Check(); err != nil {
 		return err
@@ -151,7 +152,7 @@ func (j *Job) CheckDispatch(r *DispatchRequest) error {
 	return nil
 }
 
-// Dispatch returns the Dispatched field for the job that a request launches. The request must be valid.
+// Dispatch returns the Dispatched value for the job launched by r, which must be a valid request.
 func (j *Job) Dispatch(r *DispatchRequest) *Dispatched {
 	d := &Dispatched{DispatchRequest: *r}
 	if j.Parameterized != nil {
@@ -167,7 +168,7 @@ func orNone(keys []string) string {
 	return strings.Join(keys, ", ")
 }
 
-// keys returns the meta keys that a dispatch can have, sorted.
+// keys returns the sorted list of meta keys allowed in a dispatch request.
 func (p *Parameterized) keys() []string {
 	return slices.Sorted(slices.Values(slices.Concat(p.MetaRequired, p.MetaOptional)))
 }
@@ -223,7 +224,7 @@ func (j *Job) validateParameterized() error {
 	return j.validatePayloadFiles()
 }
 
-// isEnvSuffix reports whether key is valid as the last part of a variable name.
+// isEnvSuffix reports whether key is a valid suffix for an environment variable name.
 func isEnvSuffix(key string) bool {
 	return key != "" && len(key) <= MaxNameLength && !strings.ContainsFunc(key, func(r rune) bool {
 		return r != '_' && (r < '0' || r > '9') && (r < 'a' || r > 'z') && (r < 'A' || r > 'Z')

@@ -12,13 +12,13 @@ import (
 // leader.
 const (
 	MissedSkip = "skip" // skip them
-	MissedRun  = "run"  // launch the job once, for the latest missed time
+	MissedRun  = "run"  // run only the most recent missed launch
 )
 
-// Periodic makes a job run on a schedule. Each launch creates a separate job with the same content. The periodic job
-// itself has no instances.
+// Periodic configures a job to run on a schedule. Each launch creates a child job with the same specification. The
+// periodic job itself has no instances.
 type Periodic struct {
-	Crons           []string // see package cron; if several are due at the same time, the job is launched once
+	Crons           []string // see package cron; schedules that coincide trigger a single launch
 	TimeZone        string   `json:",omitempty"` // IANA name; defaults to UTC
 	ProhibitOverlap bool     `json:",omitempty"` // skip a launch if the previous one is still running
 	OnMissed        string
@@ -26,20 +26,20 @@ type Periodic struct {
 
 const maxCrons = 32
 
-// LaunchName returns the name of a launched job: the name of its parent followed by the scheduled time, in UTC and to
+// LaunchName returns the name for a child job: the parent's name followed by the scheduled time in UTC, truncated to
 // the minute.
 func LaunchName(parent string, due time.Time) string {
 	return parent + due.UTC().Format("-20060102-1504")
 }
 
-// maxPeriodicName is the maximum length of a periodic job's name. This leaves room for the time in the names of
-// launched jobs.
+// maxPeriodicName is the maximum length of a periodic job's name. It leaves room for the timestamp appended to child
+// job names.
 const maxPeriodicName = MaxNameLength - len("-20060102-1504")
 
 // Launches reports whether the job launches other jobs instead of running instances itself.
 func (j *Job) Launches() bool { return j.Periodic != nil || j.Parameterized != nil }
 
-// Launched records the latest scheduled time that was processed.
+// Launched records the most recent scheduled launch, whether it ran or was skipped.
 type Launched struct {
 	Time time.Time
 	Note Reason `json:",omitempty"` // why the launch was skipped; empty if it was not skipped
@@ -52,7 +52,7 @@ type LaunchStatus struct {
 	Counts   map[string]int `json:",omitempty"` // number of children by status; zero counts are omitted
 }
 
-// MaxShownChildren is the maximum number of children in a status.
+// MaxShownChildren is the maximum number of child jobs listed in a LaunchStatus.
 const MaxShownChildren = 100
 
 // Total returns the number of children.
@@ -74,8 +74,8 @@ func (p *Periodic) zone() (*time.Location, error) {
 	return z, nil
 }
 
-// Next returns the first launch after a time, in the time zone of the job. It fails if the job was not validated, or if
-// this machine does not know the time zone.
+// Next returns the next launch time after the given time, in the job's time zone. It returns an error if the job has
+// not been validated or the time zone is not available on this machine.
 func (p *Periodic) Next(after time.Time) (next time.Time, err error) {
 	z, err := p.zone()
 	if err != nil {
@@ -93,7 +93,7 @@ func (p *Periodic) Next(after time.Time) (next time.Time, err error) {
 	return next, nil
 }
 
-// Local formats a time in the time zone of the job, or in UTC if this machine does not know it.
+// Local formats t in the job's time zone, falling back to UTC if that zone is not available on this machine.
 func (p *Periodic) Local(t time.Time) string {
 	z, err := p.zone()
 	if err != nil {

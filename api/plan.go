@@ -1,8 +1,7 @@
 package api
 
-// Plan is the scheduler's result for a batch of evaluations. It records the indexes that it was computed from. When the
-// plan is committed, each placement is verified against the current state, and stale placements are rejected
-// individually.
+// Plan is the scheduler's output for a batch of evaluations. It records the state indexes it is based on. When the plan
+// is committed, each placement is verified against the current state, and stale placements are rejected individually.
 type Plan struct {
 	BaseIndex uint64 // index of the snapshot that the plan is based on
 	Jobs      []JobPlan
@@ -19,7 +18,7 @@ func (p *Plan) Empty() bool {
 	return true
 }
 
-// JobPlan is the result for one evaluation.
+// JobPlan is the part of a plan that corresponds to a single evaluation.
 type JobPlan struct {
 	Evaluation     ID
 	Job            string
@@ -29,8 +28,8 @@ type JobPlan struct {
 	Explanations   []Explanation
 	Placements     []Placement
 	Stops          []Stop
-	// WakeAt is when to evaluate the job again if the evaluation stays open, in Unix nanoseconds. If it is 0, the job
-	// is only evaluated again after a change.
+	// WakeAt is the time, in Unix nanoseconds, at which to reevaluate the job if the evaluation is still open. If zero,
+	// the job is reevaluated only when something changes.
 	WakeAt       int64
 	InPlace      []ID // allocations to update in place to the job's current version
 	Preemptions  []Preemption
@@ -38,28 +37,28 @@ type JobPlan struct {
 }
 
 // Reservation holds capacity on a node for a blocked job until enough has been freed to place an instance.
-// Lower-priority jobs cannot use it.
+// Lower-priority jobs cannot use the reserved capacity.
 type Reservation struct {
 	Node      string // node ID
 	Resources Resources
 }
 
-// Preemption stops an instance of a job with lower priority to make room for this job. It is ignored if the other job
-// no longer has a lower priority when the plan is committed.
+// Preemption stops an instance of a lower-priority job to make room for the job being scheduled. It is ignored if the
+// preempted job no longer has a lower priority when the plan is committed.
 type Preemption struct {
 	Allocation ID
-	Job        string // the job of the preempted allocation
+	Job        string // job that owns the preempted allocation
 	Reason     Reason
 }
 
-// Placement places an instance on a node.
+// Placement assigns an instance to a node.
 type Placement struct {
 	Task    string
 	Slot    uint32
 	Version uint64
 	Node    string
-	// Replaces is the allocation that this one replaces, or 0. If that allocation is live, the same JobPlan contains
-	// its Stop, and the two are committed atomically.
+	// Replaces is the allocation being replaced, or 0 if there is none. If that allocation is live, the same JobPlan
+	// contains a Stop for it, and the stop and placement are committed atomically.
 	Replaces ID
 	Beside   bool              // the old instance keeps running until a later plan stops it
 	Tracker  RescheduleTracker // previous attempts in this slot
@@ -68,13 +67,14 @@ type Placement struct {
 	Devices  []DeviceClaim // reserved devices, in the order of the task's requests
 }
 
-// Stop stops an allocation. Its resources are freed when its client reports that it has ended.
+// Stop is an instruction to stop an allocation. The allocation's resources are freed once the client reports that it
+// has terminated.
 type Stop struct {
 	Allocation ID
 	Reason     Reason
 }
 
-// Rejection is the reason why a placement was rejected when its plan was committed.
+// Rejection records why a placement was rejected at commit time.
 type Rejection struct {
 	Job    string
 	Task   string

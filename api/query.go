@@ -5,17 +5,17 @@ import (
 	"time"
 )
 
-// Query contains the options of a read request.
+// Query holds the options for a read request.
 type Query struct {
-	// Index makes the request a blocking query. It returns when the requested data changes after this index, or after
-	// Wait. If Index is 0, the request returns immediately.
+	// Index turns the request into a blocking query, which returns once the data changes after this index or Wait
+	// elapses. If Index is 0, the request returns immediately.
 	Index uint64
 	Wait  time.Duration // defaults to DefaultWait and is capped at MaxWait
 	// Stale allows any server to answer, not just the leader. The data may then be out of date.
 	Stale  bool
 	Prefix string // filters list results by ID or name prefix
-	// Awake, if set, is called after the wait and before the data is read. Requests that arrive before it is called can
-	// share the result. It is not sent over the network.
+	// Awake is an optional callback invoked when the query stops blocking, just before the data is read. Requests that
+	// arrive before that point can share the result. Awake is not sent over the network.
 	Awake func()
 }
 
@@ -24,13 +24,13 @@ const (
 	MaxWait     = 10 * time.Minute
 )
 
-// ReadMeta is returned with the result of a read.
+// ReadMeta is the metadata returned by read requests.
 type ReadMeta struct {
-	Index uint64 // pass it as Query.Index to wait for the next change; never 0
-	Stale bool   // the server did not check that it has the latest data
+	Index uint64 // pass as Query.Index to wait for the next change; never 0
+	Stale bool   // the server did not verify that its data was up to date
 }
 
-// WriteMeta is passed with every user write.
+// WriteMeta is the metadata sent with every write request from a user.
 type WriteMeta struct {
 	// RequestID makes a write idempotent. A repeated request with the same ID and body returns the first result without
 	// writing again. Reusing an ID with a different body is a conflict. The ID is optional and limited to 64 bytes.
@@ -38,46 +38,49 @@ type WriteMeta struct {
 	Who       string // user name, recorded with the change
 }
 
-// LogRequest selects logs of an allocation.
+// LogRequest specifies which of an allocation's logs to read.
 type LogRequest struct {
 	Stream string // "stdout", "stderr", or "" for both in the order they were written
 	Tail   int    // number of past lines to start with, or -1 for all
 	Follow bool   // stream new lines until the allocation is terminal or the context is done
-	// Since omits lines that started before this time, by the node's clock. Lines without a known time are always
-	// included. The zero time means no limit.
+	// Since omits lines that started before this time, according to the node's clock. Lines with no timestamp are
+	// always included. The zero value disables the filter.
 	Since time.Time
-	// Timestamps adds the time before each line (see CutLogTime). In this case, only complete lines are sent, unless
-	// they are longer than MaxLogLine or their instance has ended.
+	// Timestamps prefixes each line with a timestamp (see CutLogTime). If set, a partial line is held back until it is
+	// complete, it exceeds MaxLogLine, or the instance exits.
 	Timestamps bool
-	// Part selects a sidecar or hook by name. If it is empty, the logs of the main container are returned.
+	// Part selects a sidecar or hook by name. If empty, the main container's logs are returned.
 	Part string
-	// Runs is set by clients, to follow an allocation across restarts. It isn't part of the HTTP API. nil: all runs.
+	// Runs is set by clients to follow an allocation across restarts. If nil, all runs are selected. This field is not
+	// part of the HTTP API.
 	Runs *LogRuns
 }
 
-// LogRuns selects runs of an allocation by their numbers; see driver.Key.Run.
+// LogRuns selects a range of an allocation's runs by run number. See driver.Key.Run.
 type LogRuns struct {
 	From, Before uint64
-	Resumed      bool // the reader has followed the earlier runs, so it expects these from their first line
+	Resumed      bool // the reader was following earlier runs and expects these runs from the beginning
 }
 
-// Contains reports whether a run is selected.
+// Contains reports whether r includes the given run.
 func (r *LogRuns) Contains(run uint64) bool { return r == nil || r.From <= run && run < r.Before }
 
-// MaxLogLine is the size in bytes at which a log line is split, so that output without line breaks can't use up the
-// memory of its reader.
+// MaxLogLine is the maximum length of a log line in bytes. Longer lines are split so that output with no newlines
+// cannot exhaust the reader's memory.
 const MaxLogLine = 16 << 20
 
-// LogGap takes the place of log lines that were deleted before the reader got to them. It never has a timestamp.
+// LogGap is the placeholder for log lines that were deleted before they could be read. It never has a timestamp.
 const LogGap = "[cube: log lines are missing here]\n"
 
-// logTime has a fixed width, so that it is unlikely to be confused with an instance's output.
+// logTime is the layout for log timestamps. It is fixed-width, so timestamps are unlikely to be confused with instance
+// output.
 const logTime = "2006-01-02T15:04:05.000000000Z"
 
 // noLogTime marks a line whose time is unknown.
 const noLogTime = "- "
 
-// AppendLogTime appends the prefix for LogRequest.Timestamps: the time, or "-" if it is zero, and a space.
+// AppendLogTime appends the line prefix used by LogRequest.Timestamps to b: a timestamp ("-" for the zero time)
+// followed by a space.
 func AppendLogTime(b []byte, at time.Time) []byte {
 	if at.IsZero() {
 		return append(b, noLogTime...)
@@ -85,8 +88,8 @@ func AppendLogTime(b []byte, at time.Time) []byte {
 	return append(at.UTC().AppendFormat(b, logTime), ' ')
 }
 
-// CutLogTime splits a log line that was requested with LogRequest.Timestamps. If the time is unknown, at is the zero
-// time. If the agent is too old to send times, text is the whole line.
+// CutLogTime splits a log line requested with LogRequest.Timestamps into its timestamp and text. An unknown timestamp
+// is returned as the zero time. If the agent is too old to send timestamps, text is the entire line.
 func CutLogTime(line string) (at time.Time, text string) {
 	if text, ok := strings.CutPrefix(line, noLogTime); ok {
 		return time.Time{}, text

@@ -7,17 +7,17 @@ import (
 	"time"
 )
 
-// Reason explains why something happened, or what something is waiting for. It is a list of codes with arguments. The
-// state and the servers only handle codes, and package api/wording turns them into English for users. This way, new
-// wording never changes the state.
+// Reason explains why something happened or what it is waiting for. It is a list of codes with arguments. The state
+// store and servers deal only in codes, which package api/wording renders as English for users. Rewording a message
+// therefore never changes the state.
 //
 // The zero Reason is empty. Reasons are comparable with ==.
 type Reason = string
 
-// ReasonCode is the code of a reason. The reason_*.go files list the codes with their arguments.
+// ReasonCode identifies a kind of reason. The codes and their arguments are listed in the reason_*.go files.
 type ReasonCode string
 
-// ReasonPart is one code of a reason with its arguments.
+// ReasonPart is a single element of a Reason: a code and its arguments.
 type ReasonPart struct {
 	Code ReasonCode
 	Args []string `json:",omitempty"`
@@ -27,9 +27,9 @@ type ReasonPart struct {
 // as a Docker error can be arbitrarily long.
 const MaxReasonArg = 384
 
-// A reason is stored as one string, which is small, comparable and cheap to share between rows. Each part ends with
-// partEnd, and each argument starts with argStart. These characters are escaped within arguments, so an argument can be
-// a reason itself.
+// A reason is encoded as a single string, which makes it compact, comparable and cheap to share between rows. Each part
+// ends with partEnd, and each argument starts with argStart. Both characters are escaped inside arguments so that
+// reasons can be nested.
 const (
 	argStart = '\x1f'
 	partEnd  = '\x1e'
@@ -41,8 +41,8 @@ var (
 	unescaper = strings.NewReplacer("\x10p", "\x10", "\x10n", "\x1e", "\x10o", "\x1f")
 )
 
-// NewReason returns a reason with one code. Arguments are strings, integers, durations or other reasons. Control
-// characters become spaces, and strings are truncated to MaxReasonArg.
+// NewReason returns a reason with the given code and arguments, which may be strings, integers, durations or other
+// reasons. Control characters are replaced with spaces, and strings are truncated to MaxReasonArg.
 func NewReason(code ReasonCode, args ...any) Reason {
 	var b strings.Builder
 	b.WriteString(string(code))
@@ -57,8 +57,8 @@ func NewReason(code ReasonCode, args ...any) Reason {
 	return b.String()
 }
 
-// cleanArg reduces s to a single line of at most MaxReasonArg bytes. It does not change a nested reason, whose
-// arguments are already clean.
+// cleanArg reduces s to a single line of at most MaxReasonArg bytes. Nested reasons are returned unchanged because
+// their arguments have already been sanitized.
 func cleanArg(s string) string {
 	if IsReason(s) {
 		return s
@@ -75,7 +75,7 @@ func cleanArg(s string) string {
 // JoinReasons concatenates reasons.
 func JoinReasons(reasons ...Reason) Reason { return strings.Join(reasons, "") }
 
-// ReasonParts returns the codes of a reason with their arguments.
+// ReasonParts decodes r into its codes and their arguments.
 func ReasonParts(r Reason) []ReasonPart {
 	var parts []ReasonPart
 	for _, text := range strings.Split(strings.TrimSuffix(r, string(partEnd)), string(partEnd)) {
@@ -100,8 +100,8 @@ func TextReason(text string) Reason {
 	return NewReason(ReasonText, text)
 }
 
-// LimitReason shortens a reason to at most size bytes. It drops parts from the end and, if only one part is left,
-// shortens its arguments.
+// LimitReason truncates r to at most size bytes. It drops trailing parts first, then truncates the arguments of the
+// last remaining part if necessary.
 func LimitReason(r Reason, size int) Reason {
 	if len(r) <= size {
 		return r
@@ -132,7 +132,7 @@ func LimitReason(r Reason, size int) Reason {
 	return r
 }
 
-// PickReason returns a reason that only contains the parts whose code satisfies keep.
+// PickReason filters r, retaining only the parts whose code satisfies keep.
 func PickReason(r Reason, keep func(ReasonCode) bool) Reason {
 	var kept strings.Builder
 	for part := range strings.SplitAfterSeq(r, string(partEnd)) {
@@ -144,15 +144,15 @@ func PickReason(r Reason, keep func(ReasonCode) bool) Reason {
 	return kept.String()
 }
 
-// WithoutReason returns a reason without the parts that have one of the codes.
+// WithoutReason returns r with all parts matching the given codes removed.
 func WithoutReason(r Reason, codes ...ReasonCode) Reason {
 	return PickReason(r, func(c ReasonCode) bool { return !slices.Contains(codes, c) })
 }
 
-// HasReason reports whether a reason has a part with one of the codes.
+// HasReason reports whether r contains any of the given codes.
 func HasReason(r Reason, codes ...ReasonCode) bool {
 	return PickReason(r, func(c ReasonCode) bool { return slices.Contains(codes, c) }) != ""
 }
 
-// IsReason reports whether an argument is a nested reason.
+// IsReason reports whether arg is a nested reason.
 func IsReason(arg string) bool { return strings.HasSuffix(arg, string(partEnd)) }

@@ -5,7 +5,7 @@ const (
 	// ReasonText is text from outside Cube, quoted verbatim: a user's message, a driver's error or a file name.
 	ReasonText ReasonCode = "said"
 
-	// How a version of a job was created if it was not submitted (Job.Origin).
+	// How a job version was created, if not by a submission (see Job.Origin).
 	ReasonReverted        ReasonCode = "reverted"          // args: version, tag (if selected by tag)
 	ReasonRolledBack      ReasonCode = "rolled-back"       // args: version, failed version, why it failed
 	ReasonRestartOf       ReasonCode = "restart-of"        // args: version, task or instances (empty for all)
@@ -24,16 +24,16 @@ const (
 	ReasonTagged   ReasonCode = "tagged"   // args: version, tag
 	ReasonUntagged ReasonCode = "untagged" // args: version, tag
 
-	// ReasonUnplaced is the filter that excludes the most nodes. Its arguments are the fields of a FilterResult, in
+	// ReasonUnplaced identifies the filter that rejected the most nodes. Its arguments are the FilterResult fields, in
 	// order.
 	ReasonUnplaced ReasonCode = "unplaced"
 
 	// Changes to a deployment.
 	ReasonDeployment      ReasonCode = "deployment"        // args: version, DeploymentChange
-	ReasonFailedOnRequest ReasonCode = "failed-on-request" // a user failed the deployment
+	ReasonFailedOnRequest ReasonCode = "failed-on-request" // a user marked the deployment as failed
 	ReasonRevertedOnce    ReasonCode = "reverted-once"     // a failed revert is not reverted again
 	ReasonSameAsBefore    ReasonCode = "same-as-before"    // reverting a restart would change nothing
-	ReasonNoStableVersion ReasonCode = "no-stable-version" // there is no version to go back to
+	ReasonNoStableVersion ReasonCode = "no-stable-version" // there is no stable version to revert to
 	ReasonSuperseded      ReasonCode = "superseded"        // args: new version
 	ReasonJobStopped      ReasonCode = "job-stopped"       // the job was stopped
 
@@ -50,7 +50,7 @@ const (
 	ReasonCutOffOn    ReasonCode = "cut-off-on"    // args: node whose client lost contact with all servers
 
 	// Why a rebalance did not move an instance.
-	ReasonMoveCancelled    ReasonCode = "move-cancelled"     // the rebalance was cancelled
+	ReasonMoveCancelled    ReasonCode = "move-cancelled"     // the rebalance was canceled
 	ReasonMoveEnded        ReasonCode = "move-ended"         // the instance exited before it could move
 	ReasonMoveFailed       ReasonCode = "move-failed"        // args: node, how the new instance ended
 	ReasonMoveLate         ReasonCode = "move-late"          // args: node, healthy_deadline
@@ -65,7 +65,7 @@ const (
 
 	// Changes to a node.
 	ReasonDrainCancelled   ReasonCode = "drain-cancelled"
-	ReasonDrainDeadline    ReasonCode = "drain-deadline"    // the remaining instances stop now
+	ReasonDrainDeadline    ReasonCode = "drain-deadline"    // the remaining instances are stopped immediately
 	ReasonVolumeAdded      ReasonCode = "volume-added"      // args: volume
 	ReasonVolumeChanged    ReasonCode = "volume-changed"    // args: volume
 	ReasonVolumeRemoved    ReasonCode = "volume-removed"    // args: volume
@@ -75,7 +75,7 @@ const (
 	ReasonResourcesChanged ReasonCode = "resources-changed" // args: millicores, memory in MiB, disk in MiB
 )
 
-// DeploymentChange is an argument of ReasonDeployment.
+// DeploymentChange describes what happened to a deployment. It is passed as an argument to ReasonDeployment.
 type DeploymentChange string
 
 const (
@@ -89,7 +89,7 @@ const (
 	DeploymentReplaced  DeploymentChange = "cancelled"
 )
 
-// Reason returns the filter's result as a reason.
+// Reason encodes the filter result as a Reason.
 func (f *FilterResult) Reason() Reason {
 	return NewReason(ReasonUnplaced, f.Kind, f.Name, f.Wanted, f.Seen, f.Need, f.Least, f.Most)
 }

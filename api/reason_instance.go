@@ -5,11 +5,11 @@ const (
 	ReasonProgress ReasonCode = "progress" // args: a driver's progress during a start
 	ReasonDriver   ReasonCode = "driver"   // args: a driver's explanation of how an instance ended
 
-	// How an instance ended, or why it did not start.
+	// How an instance exited, or why it failed to start.
 	ReasonExit           ReasonCode = "exit"            // args: exit code, signal (0 for none)
 	ReasonOutOfMemory    ReasonCode = "out-of-memory"   // args: memory limit in MiB (0 if unknown)
 	ReasonChildMemory    ReasonCode = "child-memory"    // args: memory limit in MiB (a child process was killed)
-	ReasonServiceExit    ReasonCode = "service-exit"    // a service exited with code 0, which is a failure
+	ReasonServiceExit    ReasonCode = "service-exit"    // a service exited with code 0, which counts as a failure
 	ReasonInterrupted    ReasonCode = "interrupted"     // stopped outside of Cube
 	ReasonExitUnseen     ReasonCode = "exit-unseen"     // exited while the agent was down
 	ReasonInstanceGone   ReasonCode = "instance-gone"   // removed outside of Cube
@@ -22,28 +22,28 @@ const (
 	ReasonLaterRun       ReasonCode = "later-run"       // the servers already know about a later restart
 	ReasonRestart        ReasonCode = "restart"         // args: number of this restart, delay
 	ReasonRestartLimit   ReasonCode = "restart-limit"   // args: attempts, interval
-	ReasonAwaitingJob    ReasonCode = "awaiting-job"    // the job's specification is missing
+	ReasonAwaitingJob    ReasonCode = "awaiting-job"    // waiting for the job specification
 	ReasonCheck          ReasonCode = "check"           // args: check, output
 	ReasonHook           ReasonCode = "hook"            // args: kind, name, reason
 	ReasonRunning        ReasonCode = "running"         // the hook is running
 
-	// Why an instance stops or has stopped.
+	// Why an instance is stopping or has stopped.
 	ReasonStopped        ReasonCode = "stopped"         // stopped on request
-	ReasonNeverStarted   ReasonCode = "never-started"   // stopped before its first start
+	ReasonNeverStarted   ReasonCode = "never-started"   // stopped before it ever started
 	ReasonShutdownDelay  ReasonCode = "shutdown-delay"  // args: delay
 	ReasonStopFailed     ReasonCode = "stop-failed"     // args: error, delay until the next attempt
-	ReasonHookStopped    ReasonCode = "hook-stopped"    // the hook stopped with its instance
+	ReasonHookStopped    ReasonCode = "hook-stopped"    // the hook was stopped along with its instance
 	ReasonEndedElsewhere ReasonCode = "ended-elsewhere" // args: phase according to the servers
 	ReasonUnknown        ReasonCode = "unknown"         // unknown to the servers
-	ReasonOrphan         ReasonCode = "orphan"          // unknown to the servers, because a snapshot was restored
-	ReasonAgentStopped   ReasonCode = "agent-stopped"   // the agent ran with -dev and has shut down
+	ReasonOrphan         ReasonCode = "orphan"          // unknown to the servers after a snapshot restore
+	ReasonAgentStopped   ReasonCode = "agent-stopped"   // the agent was running in -dev mode and shut down
 
-	// What happened to the data of the previous instance, for jobs with a sticky disk.
+	// What happened to the previous instance's data, for jobs with a sticky disk.
 	ReasonDataFetched    ReasonCode = "data-fetched"     // args: node, bytes, duration
 	ReasonDataNotFetched ReasonCode = "data-not-fetched" // args: node, error
 	ReasonLinksSkipped   ReasonCode = "links-skipped"    // args: number of symbolic links that point outside the data
-	ReasonOlderData      ReasonCode = "older-data"       // it starts with older data from this node
-	ReasonNoData         ReasonCode = "no-data"          // it starts with an empty directory
+	ReasonOlderData      ReasonCode = "older-data"       // the instance starts with older data found on this node
+	ReasonNoData         ReasonCode = "no-data"          // the instance starts with an empty directory
 	ReasonDataFetching   ReasonCode = "data-fetching"    // args: node, bytes, percentage
 	ReasonDataWaiting    ReasonCode = "data-waiting"     // args: node, error
 )

@@ -12,12 +12,12 @@ const (
 	ReasonMoreValues     ReasonCode = "more-values"      // some values were omitted
 	ReasonNoNodes        ReasonCode = "no-nodes"         // the cluster has no nodes yet
 
-	// ReasonRetry means that a failed instance will be rescheduled. Its arguments are the fields of a Retry, in order,
-	// with the time in RFC 3339.
+	// ReasonRetry means that a failed instance will be rescheduled. Its arguments are the Retry fields, in order, with
+	// the time in RFC 3339 format.
 	ReasonRetry ReasonCode = "retry"
 
-	ReasonPortHeld     ReasonCode = "port-held"     // another instance uses the port
-	ReasonPortReserved ReasonCode = "port-reserved" // it is reserved for a job with a higher priority
+	ReasonPortHeld     ReasonCode = "port-held"     // the port is in use by another instance
+	ReasonPortReserved ReasonCode = "port-reserved" // the port is reserved for a higher-priority job
 	ReasonPortForeign  ReasonCode = "port-foreign"  // args: maximum retry delay (the port is used outside Cube)
 
 	ReasonVolumeMissing   ReasonCode = "volume-missing"    // args: volume
@@ -48,10 +48,10 @@ const (
 	ReasonDeviceShareLeft ReasonCode = "device-share-left" // args: largest free share, device count, model
 )
 
-// Why the scheduler stops an instance. The argument for a user is "" if the user is unknown.
+// Why the scheduler stopped an instance. The user argument is "" if unknown.
 const (
 	ReasonStoppedWithJob       ReasonCode = "stopped-with-job"      // args: user who stopped the job
-	ReasonTaskRemoved          ReasonCode = "task-removed"          // the job no longer has the task
+	ReasonTaskRemoved          ReasonCode = "task-removed"          // the task was removed from the job
 	ReasonCountReduced         ReasonCode = "count-reduced"         // args: user who reduced the count
 	ReasonReplacementRequested ReasonCode = "replacement-requested" // args: user who requested the replacement
 	ReasonRestartRequested     ReasonCode = "restart-requested"     // args: user who requested the restart
@@ -59,11 +59,12 @@ const (
 	ReasonReplacementHealthy   ReasonCode = "replacement-healthy"   // the new instance takes over
 	ReasonOvertaken            ReasonCode = "overtaken"             // args: version that superseded the replacement
 	ReasonCompletedBefore      ReasonCode = "completed-before"      // another instance with the same name has completed
-	ReasonNodeUnwanted         ReasonCode = "node-unwanted"         // the task no longer runs on nodes like this one
-	ReasonMakesRoom            ReasonCode = "makes-room"            // args: instance that must move first, its node
+	// The node no longer matches the task's constraints or datacenters.
+	ReasonNodeUnwanted ReasonCode = "node-unwanted"
+	ReasonMakesRoom    ReasonCode = "makes-room" // args: instance that must move first, its node
 
-	// ReasonNotHealthyOn means that a new instance was not healthy in time, so the old instance is kept. Its arguments
-	// are the node, or "" if it no longer exists, and the healthy_deadline.
+	// ReasonNotHealthyOn means that a new instance did not become healthy in time, so the old instance is kept. Its
+	// arguments are the node ("" if it no longer exists) and the healthy_deadline.
 	ReasonNotHealthyOn ReasonCode = "not-healthy-on"
 
 	// The instance's node is disconnected or has reconnected. If two instances have the same name, only one of them is
@@ -72,25 +73,25 @@ const (
 	ReasonReplacementKept  ReasonCode = "replacement-kept"  // args: node, reconcile mode (empty if health decided)
 	ReasonLostAfter        ReasonCode = "lost-after"        // args: node, lost_after
 	ReasonNodeDisconnected ReasonCode = "node-disconnected" // args: node
-	ReasonBothDisconnected ReasonCode = "both-disconnected" // the other instance is disconnected too, and is kept
-	ReasonNeverTookOver    ReasonCode = "never-took-over"   // a new instance disconnected before it was healthy
+	ReasonBothDisconnected ReasonCode = "both-disconnected" // both instances are disconnected; the other one is kept
+	ReasonNeverTookOver    ReasonCode = "never-took-over"   // the new instance disconnected before becoming healthy
 	ReasonReplacementMoves ReasonCode = "replacement-moves" // the old instance disconnected, and the new one must move
 )
 
-// Why instances are not placed, or are placed on an unexpected node. Reasons that depend on individual nodes are in an
+// Why instances were not placed or were placed on an unexpected node. Node-specific reasons are reported in an
 // Explanation.
 const (
 	ReasonAbout          ReasonCode = "about"            // args: subject (task, instance or reason), details
 	ReasonNotPlaced      ReasonCode = "not-placed"       // args: task, number of instances not placed, total number
 	ReasonNotPlacedOn    ReasonCode = "not-placed-on"    // args: task, nodes without an instance, total nodes
-	ReasonNoMatchingNode ReasonCode = "no-matching-node" // no node matches a task that runs on every node
+	ReasonNoMatchingNode ReasonCode = "no-matching-node" // no node meets the requirements of a system or sysbatch task
 	ReasonPlacedAgainOn  ReasonCode = "placed-again-on"  // args: instance, node on which it failed before
 
 	// ReasonNotPlacedAgain means that an instance has failed permanently. Its arguments are the instance, the number of
-	// other instances that have failed permanently, and the reason, which can be empty.
+	// other permanently failed instances, and an optional reason.
 	ReasonNotPlacedAgain  ReasonCode = "not-placed-again"
-	ReasonReschedulingOff ReasonCode = "rescheduling-off" // the restart limit is reached, and rescheduling is off
-	ReasonRescheduleLimit ReasonCode = "reschedule-limit" // the restart limit and the reschedule limit are reached
+	ReasonReschedulingOff ReasonCode = "rescheduling-off" // restart limit reached and rescheduling is disabled
+	ReasonRescheduleLimit ReasonCode = "reschedule-limit" // both the restart and reschedule limits have been reached
 
 	ReasonPreempted     ReasonCode = "preempted"        // args: preempting job, its priority, priority of this job
 	ReasonPreempting    ReasonCode = "preempting"       // args: number to place, number preempted, sample names
@@ -98,13 +99,13 @@ const (
 	ReasonNoRoomForNew  ReasonCode = "no-room-for-new"  // args: old instance that keeps running
 	ReasonNoRoomForBoth ReasonCode = "no-room-for-both" // args: update setting that requires both
 
-	// Reason codes for a task that waits for a dependency (depends_on). The arguments are the other task, the
-	// condition, the number of instances that meet it, the total number, and the deadline in RFC 3339.
-	// ReasonDependencyTimeout has the timeout instead of the deadline.
+	// Reason codes for a task that is waiting on a dependency (depends_on). The arguments are the dependency's name,
+	// the condition, the number of instances that meet the condition, the total number of instances, and the deadline
+	// in RFC 3339 format. ReasonDependencyTimeout takes the timeout instead of the deadline.
 	ReasonDependency        ReasonCode = "dependency"
 	ReasonDependencyTimeout ReasonCode = "dependency-timeout"
 	ReasonDependencyFailed  ReasonCode = "dependency-failed" // args: task, condition, why it will never be met
-	ReasonTaskNotStarted    ReasonCode = "task-not-started"  // the dependencies of the other task will not be met
+	ReasonTaskNotStarted    ReasonCode = "task-not-started"  // the other task's own dependencies cannot be met
 )
 
 // What a job's evaluation is waiting for.
@@ -124,11 +125,11 @@ const (
 	ReasonNewNotHealthy    ReasonCode = "new-not-healthy"   // args: node (empty if removed), healthy_deadline
 	ReasonReconnected      ReasonCode = "reconnected"       // args: instance, node (neither instance is healthy yet)
 	ReasonKeptDisconnected ReasonCode = "kept-disconnected" // args: node, disconnected at, lost at, count, sample names
-	ReasonContinued        ReasonCode = "continued"         // the next plan contains the rest
+	ReasonContinued        ReasonCode = "continued"         // the remaining work is deferred to the next plan
 	ReasonPlansRejected    ReasonCode = "plans-rejected"    // args: consecutive rejections, retry delay
 	ReasonSchedulerPanic   ReasonCode = "scheduler-panic"   // args: panic value, stack trace
 
-	// In these codes, an instance argument is a name, ReasonNewInstance or ReasonOldInstance.
+	// For the following codes, the instance argument may be an instance name, ReasonNewInstance or ReasonOldInstance.
 	ReasonAwaitStop      ReasonCode = "await-stop"      // args: instance
 	ReasonAwaitPlacement ReasonCode = "await-placement" // args: instance
 	ReasonAwaitStart     ReasonCode = "await-start"     // args: instance, node (optional)
@@ -140,7 +141,7 @@ const (
 	ReasonOldInstance    ReasonCode = "old-instance"    // args: name of the instance
 )
 
-// The progress of a deployment, and why it is promoted or fails.
+// Reason codes for deployment progress, promotion and failure.
 const (
 	ReasonHealthyCount    ReasonCode = "healthy-count"     // args: number of healthy instances, total number
 	ReasonCanariesHealthy ReasonCode = "canaries-healthy"  // the deployment can be promoted
@@ -154,25 +155,25 @@ const (
 	ReasonNoImage         ReasonCode = "no-image"          // args: instance (its registry does not provide the image)
 )
 
-// Why a rebalance would move an instance, or why it would not.
+// Why a rebalance would or would not move an instance.
 const (
 	ReasonGain            ReasonCode = "gain"             // args: pairs of score component and points
 	ReasonTypeNotMoved    ReasonCode = "type-not-moved"   // args: JobType
 	ReasonRoundRobin      ReasonCode = "round-robin"      // the algorithm does not prefer any node
 	ReasonBeingDeployed   ReasonCode = "being-deployed"   // the job has an active deployment
-	ReasonJobUnsettled    ReasonCode = "job-unsettled"    // an instance is unhealthy or has another version
+	ReasonJobUnsettled    ReasonCode = "job-unsettled"    // an instance is unhealthy or running an older version
 	ReasonJobWrongCount   ReasonCode = "job-wrong-count"  // the job is not at its desired count
-	ReasonStickyDisk      ReasonCode = "sticky-disk"      // its data moves only after the instance has stopped
-	ReasonStopFirst       ReasonCode = "stop-first"       // the task's migrate block has this order
+	ReasonStickyDisk      ReasonCode = "sticky-disk"      // the instance must stop before its data can be migrated
+	ReasonStopFirst       ReasonCode = "stop-first"       // the task's migration order is stop-first
 	ReasonUsesVolumes     ReasonCode = "uses-volumes"     // the instance uses volumes on its node
 	ReasonUsesDevices     ReasonCode = "uses-devices"     // the instance uses devices on its node
-	ReasonNodeUnavailable ReasonCode = "node-unavailable" // its node is not ready, or ineligible
+	ReasonNodeUnavailable ReasonCode = "node-unavailable" // the instance's node is ineligible or not ready
 )
 
-// When a periodic or parameterized job launches other jobs.
+// Reason codes that describe when a periodic or parameterized job will run.
 const (
 	ReasonDispatchOnly ReasonCode = "dispatch-only" // args: job
-	ReasonNeverRuns    ReasonCode = "never-runs"    // its schedule has no time in the future
+	ReasonNeverRuns    ReasonCode = "never-runs"    // the schedule has no future launch times
 	ReasonFirstRun     ReasonCode = "first-run"     // args: time in the job's time zone
 )
 
@@ -192,7 +193,7 @@ const (
 
 // Why a node is marked as down.
 const (
-	ReasonAgentFailed    ReasonCode = "agent-failed"    // connection lost, and other agents cannot reach it
+	ReasonAgentFailed    ReasonCode = "agent-failed"    // connection lost, and other agents cannot reach the node
 	ReasonConnectionLost ReasonCode = "connection-lost" // args: time since the connection was lost
 	ReasonNoConnection   ReasonCode = "no-connection"   // args: time without a reported connection
 )

@@ -12,22 +12,23 @@ type RebalanceBudget struct {
 	MaxMoves int
 	// Per is the rate limit interval for MaxMoves. If it is 0, the next move starts as soon as another one finishes.
 	Per time.Duration
-	// MinGain is the smallest score improvement that justifies a move, in points. A point is 0.01 of the scheduler's
-	// score.
+	// MinGain is the minimum score improvement, in points, needed to justify a move. One point corresponds to a
+	// scheduler score difference of 0.01.
 	MinGain float64
 }
 
 // Limits on a rebalance.
 const (
-	// MaxRebalanceMoves is the maximum number of moves. Larger clusters need several rebalances.
+	// MaxRebalanceMoves is the maximum number of moves in a single rebalance. Large clusters may need more than one
+	// rebalance.
 	MaxRebalanceMoves = 500
 	// MaxRebalancePer is the upper limit for RebalanceBudget.Per.
 	MaxRebalancePer = 7 * 24 * time.Hour
 	maxMinGain      = 1000
 )
 
-// DefaultRebalanceBudget returns the budget for a slow rebalance that ignores small improvements, such as making room
-// for one small instance.
+// DefaultRebalanceBudget returns a conservative budget that moves instances slowly and ignores marginal gains, such as
+// making room for a single small instance.
 func DefaultRebalanceBudget() RebalanceBudget { return RebalanceBudget{MaxMoves: 2, MinGain: 5} }
 
 // DefaultRebalancePer is the default rate limit interval for automatic rebalances.
@@ -53,25 +54,26 @@ type RebalanceStage string
 
 const (
 	RebalanceMoving    RebalanceStage = "moving"    // moves are waiting or in progress
-	RebalanceCancelled RebalanceStage = "cancelled" // no new moves start; moves in progress still finish
+	RebalanceCancelled RebalanceStage = "cancelled" // no new moves are started; those in progress run to completion
 	RebalanceComplete  RebalanceStage = "complete"
 )
 
-// Rebalance is the current or latest rebalance. It is stored in the state, so that a new leader can continue it.
+// Rebalance describes the current or most recent rebalance. It is persisted in the state store so that a new leader can
+// resume it.
 type Rebalance struct {
 	Stage     RebalanceStage
-	By        string    `json:",omitempty"` // the user who started it; "" if unknown
+	By        string    `json:",omitempty"` // user who started the rebalance; "" if unknown
 	Automatic bool      `json:",omitempty"` // started automatically rather than by a user
 	StartedAt time.Time // all timestamps use the leader's clock
 	EndedAt   time.Time // zero while moves are waiting or in progress
 	Budget    RebalanceBudget
-	Moves     []Move // in the order in which they start
+	Moves     []Move // in execution order
 }
 
 // Active reports whether moves are waiting or in progress. It returns false for a nil rebalance.
 func (r *Rebalance) Active() bool { return r != nil && r.EndedAt.IsZero() }
 
-// Reason returns why an instance moves from one node to another.
+// Reason returns the reason recorded when the rebalance moves an instance between the given nodes.
 func (r *Rebalance) Reason(from, to string) Reason {
 	return NewReason(ReasonRebalanced, from, to, r.By)
 }
@@ -81,8 +83,8 @@ type MoveStage string
 
 const (
 	MoveWaiting MoveStage = "waiting" // not started
-	MoveActive  MoveStage = "moving"  // the replacement is not placed or not healthy yet
-	MoveUndone  MoveStage = "undone"  // the replacement was not healthy in time and is being stopped
+	MoveActive  MoveStage = "moving"  // waiting for the replacement to be placed and become healthy
+	MoveUndone  MoveStage = "undone"  // the replacement did not become healthy in time and is being stopped
 	MoveDone    MoveStage = "done"    // the instance has moved
 	MoveDropped MoveStage = "dropped" // the instance stays on its node
 )
@@ -96,7 +98,7 @@ type Move struct {
 	Job, Task  string
 	Slot       uint32
 	From, To   string  // node IDs
-	Gain       float64 // in points, see RebalanceBudget.MinGain
+	Gain       float64 // in points; see RebalanceBudget.MinGain
 	Stage      MoveStage
 	BegunAt    time.Time `json:",omitzero"`
 	EndedAt    time.Time `json:",omitzero"`
@@ -110,7 +112,7 @@ func (m *Move) InProgress() bool { return m.Stage == MoveActive || m.Stage == Mo
 // RebalanceRequest starts or previews a rebalance.
 type RebalanceRequest struct{ Budget RebalanceBudget } // defaults to DefaultRebalanceBudget
 
-// Check sets the default budget if there is none, and returns an error if the request is invalid.
+// Check applies the default budget if none is set, then validates the request.
 func (r *RebalanceRequest) Check() error {
 	if r.Budget == (RebalanceBudget{}) {
 		r.Budget = DefaultRebalanceBudget()
@@ -123,7 +125,7 @@ type RebalancePlan struct {
 	Algorithm string        // default scheduling algorithm
 	Moves     []PlannedMove // sorted by gain, highest first
 	More      bool          `json:",omitempty"` // another rebalance could find further moves
-	Nodes     []NodeOutcome // nodes that instances leave or move to, fullest first
+	Nodes     []NodeOutcome // source and destination nodes, highest utilization first
 	Before    Levels
 	After     Levels
 	Looked    int         // number of instances that were considered
@@ -140,19 +142,20 @@ type PlannedMove struct {
 	Why        string // breakdown of the gain, such as "binpack +31, affinity +50"
 }
 
-// Levels shows how full the ready and eligible nodes are. Each node is measured by its scarcest resource.
+// Levels summarizes utilization across all ready, eligible nodes. A node's utilization is that of its most heavily used
+// resource.
 type Levels struct {
 	Fullest, Emptiest, Mean float64 // in percent
 	Used                    int     // number of nodes with instances
 }
 
-// SkipCount is the number of instances that a rebalance does not consider for a given reason.
+// SkipCount is the number of instances that a rebalance skipped for a given reason.
 type SkipCount struct {
 	Instances int
 	Why       string
 }
 
-// Summary summarizes the plan in one line.
+// Summary returns a one-line summary of the plan.
 func (p *RebalancePlan) Summary() string {
 	switch {
 	case len(p.Moves) == 0 && p.Looked == 0:
@@ -174,7 +177,7 @@ func (p *RebalancePlan) more() string {
 
 // RebalanceStatus is the progress or result of the latest rebalance.
 type RebalanceStatus struct {
-	Stage     RebalanceStage `json:",omitempty"` // "" if there was no rebalance
+	Stage     RebalanceStage `json:",omitempty"` // "" if no rebalance has ever run
 	By        string         `json:",omitempty"`
 	Automatic bool           `json:",omitempty"`
 	StartedAt time.Time      `json:",omitzero"`
@@ -190,7 +193,7 @@ type MoveView struct {
 	From, To   string // node names
 	Gain       float64
 	Stage      MoveStage
-	Successor  string       `json:",omitempty"` // ID of the allocation that replaces it; "" until it is placed
+	Successor  string       `json:",omitempty"` // ID of the replacement allocation; "" until it is placed
 	Phase      Phase        // phase of the replacement
 	Health     HealthStatus // health of the replacement
 	Text       string       // describes what the move is waiting for or how it ended
@@ -199,7 +202,7 @@ type MoveView struct {
 // Active reports whether moves are waiting or in progress.
 func (s *RebalanceStatus) Active() bool { return s.Stage != "" && s.EndedAt.IsZero() }
 
-// Count returns the number of moves in a stage.
+// Count returns the number of moves in the given stage.
 func (s *RebalanceStatus) Count(stage MoveStage) (n int) {
 	for i := range s.Moves {
 		if s.Moves[i].Stage == stage {
@@ -209,15 +212,16 @@ func (s *RebalanceStatus) Count(stage MoveStage) (n int) {
 	return n
 }
 
-// Rebalances moves instances to the nodes where the scheduler would place them now.
+// Rebalances is the API for rebalancing, which moves instances to the nodes the scheduler would choose given the
+// current cluster state.
 type Rebalances interface {
 	// PlanRebalance returns the moves that a rebalance would make, without changing anything.
 	PlanRebalance(ctx context.Context, r RebalanceRequest) (*RebalancePlan, error)
-	// BeginRebalance starts a rebalance. If there is nothing to move, it changes nothing and returns a status without
-	// moves. It returns CodeConflict if a rebalance is in progress.
+	// BeginRebalance starts a rebalance. If there is nothing to move, it is a no-op and returns a status with no moves.
+	// It returns CodeConflict if a rebalance is already in progress.
 	BeginRebalance(ctx context.Context, r RebalanceRequest, w WriteMeta) (*RebalanceStatus, error)
-	// CancelRebalance cancels all moves that have not started. Moves in progress still finish. It returns CodeConflict
-	// if no rebalance is in progress.
+	// CancelRebalance cancels all pending moves but lets those already started finish. It returns CodeConflict if no
+	// rebalance is in progress.
 	CancelRebalance(ctx context.Context, w WriteMeta) (*RebalanceStatus, error)
 	// Rebalance returns the progress or result of the latest rebalance.
 	Rebalance(ctx context.Context, q Query) (*RebalanceStatus, ReadMeta, error)

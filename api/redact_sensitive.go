@@ -2,10 +2,11 @@ package api
 
 import "slices"
 
-// RedactedValue replaces a sensitive value.
+// RedactedValue is the placeholder shown for sensitive values.
 const RedactedValue = "<sensitive>"
 
-// Redacted returns the job without the values of sensitive env keys. If there are none, it returns j itself.
+// Redacted returns a copy of the job with sensitive environment variables redacted. If there is nothing to redact, it
+// returns j itself.
 func (j *Job) Redacted() *Job {
 	var out *Job
 	for i, t := range j.Tasks {

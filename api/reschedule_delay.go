@@ -13,7 +13,7 @@ const (
 	DelayFibonacci   = "fibonacci"   // the sum of the two previous delays
 )
 
-// DelayFunctions lists the delay functions.
+// DelayFunctions returns the names of the supported delay functions.
 func DelayFunctions() []string { return []string{DelayConstant, DelayExponential, DelayFibonacci} }
 
 // Reschedule defines how an instance is replaced after it has reached its restart limit. The replacement runs on
@@ -26,7 +26,7 @@ type Reschedule struct {
 	MaxDelay      time.Duration // maximum delay
 }
 
-// Rescheduling returns the reschedule policy that applies to the task in a job of this type.
+// Rescheduling returns the task's effective reschedule policy for the given job type.
 func (t *Task) Rescheduling(kind JobType) Reschedule {
 	if t.Reschedule == (Reschedule{}) {
 		return DefaultReschedule(kind)
@@ -34,24 +34,25 @@ func (t *Task) Rescheduling(kind JobType) Reschedule {
 	return t.Reschedule
 }
 
-// RescheduleTracker counts the replacements of a slot after failures. It is zero for the first instance.
+// RescheduleTracker tracks how many times a slot has been rescheduled after a failure. The first instance in a slot has
+// the zero value.
 type RescheduleTracker struct {
 	Since  int64  // start of the current interval, in Unix nanoseconds
 	Used   uint32 // replacements in the current interval
 	Streak uint32 // consecutive short-lived replacements, which drive the backoff
 }
 
-// RescheduleHistory contains the data that determines how a failed instance is replaced.
+// RescheduleHistory holds the information needed to decide how to reschedule a failed instance.
 type RescheduleHistory struct {
 	Tracker  RescheduleTracker
 	PlacedAt int64 // Unix nanoseconds, by the leader's clock
 	EndedAt  int64 // Unix nanoseconds, by the leader's clock
-	// FailedNodes contains the nodes on which instances of the same slot and version failed recently, latest first.
+	// FailedNodes lists the nodes where instances with the same slot and version recently failed, most recent first.
 	FailedNodes []string
 }
 
-// Next returns when a failed instance can be replaced, in Unix nanoseconds, and the RescheduleTracker of its
-// replacement. ok is false if no attempts are left.
+// Next returns the RescheduleTracker for a failed instance's replacement and the earliest time it can be placed, in
+// Unix nanoseconds. ok is false if no attempts remain.
 func (r Reschedule) Next(p RescheduleHistory) (next RescheduleTracker, due int64, ok bool) {
 	next = p.Tracker
 	if next.Used == 0 || r.Interval > 0 && p.EndedAt-next.Since >= int64(r.Interval) {

@@ -13,8 +13,8 @@ type Resources struct {
 	CPU    int64 // thousandths of a core
 	Memory int64 // MiB
 	Disk   int64 // MiB
-	// Swap is how many MiB an instance can swap out, in addition to Memory. Swap is only a limit and is not reserved,
-	// so sums and Fits ignore it.
+	// Swap is the amount of swap, in MiB, that an instance may use on top of Memory. It is a limit rather than a
+	// reservation, so it is excluded from totals and ignored by Fits.
 	Swap int64 `json:",omitempty"`
 }
 
@@ -22,12 +22,13 @@ func (r Resources) Add(o Resources) Resources {
 	return Resources{CPU: r.CPU + o.CPU, Memory: r.Memory + o.Memory, Disk: r.Disk + o.Disk}
 }
 
-// Sub returns r - o. The result is negative if a node has fewer resources than its instances reserve.
+// Sub returns r - o. The result can be negative, such as when a node's instances have reserved more resources than it
+// has.
 func (r Resources) Sub(o Resources) Resources {
 	return Resources{CPU: r.CPU - o.CPU, Memory: r.Memory - o.Memory, Disk: r.Disk - o.Disk}
 }
 
-// Max returns the larger amount of each resource.
+// Max returns the element-wise maximum of r and o.
 func (r Resources) Max(o Resources) Resources {
 	return Resources{CPU: max(r.CPU, o.CPU), Memory: max(r.Memory, o.Memory), Disk: max(r.Disk, o.Disk)}
 }
@@ -72,8 +73,8 @@ func (r Resources) validate() error {
 	return nil
 }
 
-// ParseBytes parses a size such as "512MiB", "1.5 GiB" or "64k" and returns bytes. K, M, G and T are powers of 1024,
-// with or without iB or B. A number without a unit is in bytes.
+// ParseBytes parses a size such as "512MiB", "1.5 GiB" or "64k" and returns the number of bytes. The units K, M, G and
+// T are powers of 1024 and take an optional iB or B suffix. A bare number is interpreted as bytes.
 func ParseBytes(s string) (int64, error) {
 	text := strings.TrimSpace(s)
 	digits := strings.TrimRight(text, "iBbKkMmGgTt ")

@@ -16,21 +16,21 @@ type Dispatcher interface {
 	// the server's state is older than r.Index or r.Seen, Poll waits for the server to catch up, or returns
 	// CodeUnavailable so that the node tries another server.
 	Poll(ctx context.Context, r *PollRequest) (*PollAnswer, error)
-	// Report delivers allocation statuses and returns after they are committed. It ignores allocations of other nodes
-	// and lists them in the response. If a report only contains the node's load, nothing is committed and Report
+	// Report submits allocation statuses and blocks until they are committed. Allocations that belong to other nodes
+	// are ignored and listed in the response. If the report contains only load data, nothing is committed and Report
 	// returns immediately.
 	Report(ctx context.Context, r *Report) (*ReportAnswer, error)
-	// NeededImages returns those of the images that a kept version of any job refers to. It returns CodeUnavailable if
-	// the server's state may be out of date.
+	// NeededImages returns the subset of the given images that are referenced by any retained job version. It returns
+	// CodeUnavailable if the server's state may be stale.
 	NeededImages(ctx context.Context, q *ImageQuery) (*ImageAnswer, error)
 }
 
-// Registration announces a node. A node sends it when the agent starts, after each reconnect, when its properties
-// change, and when a server asks for it.
+// Registration announces a node to the servers. It is sent on agent startup, after each reconnect, when the node's
+// properties change, and at a server's request.
 type Registration struct {
 	Node      *Node
 	ClusterID string // "" if the node has never joined a cluster
-	Epoch     uint32 // epoch of the last state that the node saw
+	Epoch     uint32 // last cluster epoch seen by the node
 	Index     uint64 // highest index seen by the node; the response is at least this recent
 	Inventory []InventoryItem
 }
@@ -48,8 +48,8 @@ type Directive uint8
 
 const (
 	DirectiveRun      Directive = iota // keep the instance running
-	DirectiveStop                      // stop the instance, which should no longer be running
-	DirectiveUnknown                   // stop the instance, which the servers have no record of
+	DirectiveStop                      // stop the instance; it should no longer be running
+	DirectiveUnknown                   // stop the instance; the servers have no record of it
 	DirectiveShutdown                  // stop the instance gracefully; its resources are still reserved
 )
 
@@ -58,35 +58,36 @@ type RegistrationAnswer struct {
 	ClusterID string
 	Epoch     uint32
 	Index     uint64
-	Verdicts  []Directive // in the order of the inventory
+	Verdicts  []Directive // in the same order as the inventory
 	Ready     bool        // if false, the node must stop leftover instances and then report Ready
-	Anew      bool        // after a disconnect, the node must report all running instances before Ready
-	Servers   []string    // RPC addresses of the servers, which the node saves
+	Anew      bool        // after a disconnect, the node must report all running instances before reporting Ready
+	Servers   []string    // server RPC addresses for the node to persist
 	Elsewhere bool        // see PollAnswer.Elsewhere
 }
 
-// PollRequest asks for changes since an index.
+// PollRequest requests all changes since a given index.
 type PollRequest struct {
 	Node        string
 	Incarnation uint64
 	Epoch       uint32
 	Index       uint64 // 0 requests all of the node's non-terminal allocations
-	Seen        uint64 // latest index that the node saw, if greater than Index
+	Seen        uint64 // latest index seen by the node, if greater than Index
 	Load        *NodeLoad
 }
 
-// PollAnswer lists the node's changes since the requested index. If Register is set or Epoch differs from the node's,
-// the node must register again first. A node must never stop an allocation just because it is missing from a response.
+// PollAnswer lists the changes affecting the node since the requested index. If Register is set or Epoch does not match
+// the node's epoch, the node must re-register before continuing. A node must never stop an allocation just because it
+// is missing from a response.
 type PollAnswer struct {
 	Epoch       uint32
 	Index       uint64
 	Register    bool // the node must register before it can receive assignments
 	Assignments []Assignment
-	Specs       []JobSpec // specs of the jobs whose instances should run
+	Specs       []JobSpec // job specs for the instances that should be running
 	Servers     []string  // RPC addresses of the servers
-	NoLeader    bool      // this server does not know who the leader is; the node can try another server
+	NoLeader    bool      // this server has no known leader; the node may try another server
 	Excess      float64   // fraction of this server's sessions that should move to other servers
-	Elsewhere   bool      // the node should move to another server now, if it knows one
+	Elsewhere   bool      // the node should switch servers now if it knows of another
 }
 
 // Assignment is an allocation as sent to its node.
@@ -97,14 +98,14 @@ type Assignment struct {
 	Task              string
 	Slot              uint32
 	Desired           Desired
-	SkipShutdownDelay bool // with DesiredStop: skip the task's ShutdownDelay
+	SkipShutdownDelay bool // skip the task's ShutdownDelay; applies only to DesiredStop
 	Moved             bool // replaces an instance that is migrating from another node (see Task.MigrateTimes)
-	// Previous lists earlier allocations of the slot that have ended, latest first. A sticky task can take over their
-	// data.
+	// Previous lists earlier terminal allocations in the same slot, newest first. A task with a sticky disk can inherit
+	// their data.
 	Previous []PreviousAllocation
 	Ports    []PortBinding
 	Devices  []DeviceClaim
-	Restarts uint32 // last recorded restart count, from which the node continues
+	Restarts uint32 // last recorded restart count; the node resumes counting from here
 	Phase    Phase
 	Seq      uint64
 }
@@ -116,7 +117,7 @@ type JobSpec struct {
 	Body    []byte
 }
 
-// Report is a node's report on its allocations.
+// Report carries allocation status updates from a node.
 type Report struct {
 	Node        string
 	Incarnation uint64
@@ -125,13 +126,13 @@ type Report struct {
 	Load        *NodeLoad
 }
 
-// ReportAnswer confirms that every status in a Report is committed or outdated.
+// ReportAnswer confirms that every status in a Report was either committed or already out of date.
 type ReportAnswer struct {
 	Index   uint64
 	Unknown []ID // allocations that do not belong to this node
 	// Spacing is how long the node should batch changes before it sends the next report. The first change after a quiet
 	// period is reported immediately.
 	Spacing time.Duration
-	// LoadEvery is the minimum time between reports that only contain the node's load.
+	// LoadEvery is the minimum interval between reports that contain only load data.
 	LoadEvery time.Duration
 }

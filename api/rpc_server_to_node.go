@@ -12,18 +12,20 @@ type Worker interface {
 	Logs(ctx context.Context, allocation ID, r LogRequest) (io.ReadCloser, error)
 	// Exec runs a command in an instance. See Allocations.Exec.
 	Exec(ctx context.Context, allocation ID, r ExecRequest) (io.ReadWriteCloser, error)
-	// Stats measures the load of the machine.
+	// Stats returns the machine's current load.
 	Stats(ctx context.Context) (*NodeLoad, error)
-	// Usage measures instances and returns the status of their checks. It omits instances that are not running or have
-	// nothing to report.
+	// Usage returns resource usage and health check status for the given allocations. Those that are not running or
+	// have nothing to report are omitted.
 	Usage(ctx context.Context, allocations []ID) ([]AllocationUsage, error)
 	// EphemeralDisk streams the sticky directory of a terminal allocation. If taken is set, it deletes the directory
 	// instead and returns nil. See DataMigrator.
 	EphemeralDisk(ctx context.Context, allocation ID, taken bool) (io.ReadCloser, error)
 	// Volume performs one step of creating, moving or deleting a volume.
 	Volume(ctx context.Context, c VolumeChange) (*VolumeDone, error)
-	// SendVolume streams the data of a volume that is not in use, in the format of package client/migrate.
+	// SendVolume streams the contents of the named volume in the format defined by package client/migrate. The volume
+	// must not be in use.
 	SendVolume(ctx context.Context, name string) (io.ReadCloser, error)
-	// ReceiveVolume creates a volume from such a stream. The volume only appears once all its data is on disk.
+	// ReceiveVolume creates a volume from a stream produced by SendVolume. The volume does not become visible until all
+	// its data is on disk.
 	ReceiveVolume(ctx context.Context, c VolumeChange, data io.Reader) error
 }

@@ -7,32 +7,32 @@ import "context"
 type Peer interface {
 	// Sessions tells the leader which nodes have sessions with the sender.
 	Sessions(ctx context.Context, r *SessionReport) (*SessionAnswer, error)
-	// Enroll forwards the registration of a node that is connected to the calling server. If it returns CodeNotLeader,
+	// Enroll forwards a registration from a node connected to the calling server. A CodeNotLeader error guarantees that
 	// nothing was written.
 	Enroll(ctx context.Context, r *Registration) (*RegistrationAnswer, error)
-	// Deliver forwards a batch of node reports. It returns once all valid reports are committed, in the order of the
-	// batch. Delivering a batch twice is safe.
+	// Deliver forwards a batch of node reports. It commits the valid reports in order and returns once all have been
+	// committed. It is safe to deliver the same batch twice.
 	Deliver(ctx context.Context, r *ReportBatch) (*ReportBatchAnswer, error)
 }
 
-// ReportBatch contains the reports that several nodes sent at about the same time.
+// ReportBatch groups reports received from multiple nodes at about the same time.
 type ReportBatch struct{ Reports []Report }
 
-// ReportBatchAnswer contains the outcome of each report, in the same order.
+// ReportBatchAnswer contains the outcome of each report, in the same order as the batch.
 type ReportBatchAnswer struct{ Answers []ReportOutcome }
 
-// ReportOutcome is the response to a report, or the reason why it was rejected.
+// ReportOutcome holds either the response to a report or the reason the report was rejected.
 type ReportOutcome struct {
 	ReportAnswer
 	Refused *Error // nil if the report was accepted
 }
 
-// SessionReport tells the leader about a server's node sessions. The first report contains all sessions. Later reports
-// only contain changes, and are ordered by Seq.
+// SessionReport tells the leader about a server's node sessions. The first report lists all sessions. Subsequent
+// reports contain only changes and are ordered by Seq.
 type SessionReport struct {
 	Server string // Raft ID
 	Boot   uint64 // changes each time the server starts
-	Seq    uint64 // increases by one with each report, and starts over when Boot changes
+	Seq    uint64 // incremented with each report; reset when Boot changes
 	Full   bool   // Up is a complete list rather than a delta
 	Up     []NodeSession
 	Down   []NodeSession
@@ -47,7 +47,7 @@ type NodeSession struct {
 // SessionAnswer is the response to a SessionReport.
 type SessionAnswer struct {
 	Full bool // a report was missed, so the next one must be a full report
-	// Share is the number of sessions that each server would have if they were evenly distributed; 0 if not known yet.
+	// Share is the number of sessions each server would have under an even distribution, or 0 if not yet known.
 	Share float64
 	// None tells the server to shed all its sessions. It is set for the leader, to keep its load low.
 	None bool

@@ -7,16 +7,16 @@ import (
 	"time"
 )
 
-// PartKind is the kind of a sidecar or hook.
+// PartKind identifies a task part as a sidecar or a particular type of hook.
 type PartKind string
 
 const (
-	KindPrestart PartKind = "prestart" // runs to completion before each start of the main container
+	KindPrestart PartKind = "prestart" // runs to completion every time the main container is about to start
 	KindSidecar  PartKind = "sidecar"  // runs alongside the main container and shares its network
-	KindPoststop PartKind = "poststop" // runs once, after the final exit of the main container
+	KindPoststop PartKind = "poststop" // runs once, after the main container exits for the last time
 )
 
-// PartKinds lists the kinds in the order in which they run.
+// PartKinds returns all sidecar and hook kinds in execution order.
 func PartKinds() []PartKind { return []PartKind{KindPrestart, KindSidecar, KindPoststop} }
 
 // TaskPart is a sidecar or lifecycle hook. It is placed together with the task's main container and shares the
@@ -31,10 +31,11 @@ type TaskPart struct {
 	User      string            `json:",omitempty"`
 	WorkDir   string            `json:",omitempty"`
 	Resources Resources
-	// Volumes contains the sorted names of the task's volumes to mount. They are mounted at the same paths as in the
-	// task.
+	// Volumes lists which of the task's volumes to mount, sorted by name. Each is mounted at the same path as in the
+	// main container.
 	Volumes []string `json:",omitempty"`
-	// Timeout limits how long a prestart or poststop runs. 0 means no limit, which is only allowed for a prestart.
+	// Timeout limits how long a prestart or poststop hook may run. Zero means no limit and is allowed only for prestart
+	// hooks.
 	Timeout   time.Duration  `json:",omitempty"`
 	Config    map[string]any `json:",omitempty"` // see Task.Config
 	Sensitive []string       `json:",omitempty"` // see Task.Sensitive
@@ -54,7 +55,7 @@ func (p *TaskPart) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// Part returns the sidecar or hook with this name, or nil.
+// Part returns the sidecar or hook with the given name, or nil if there is none.
 func (t *Task) Part(name string) *TaskPart {
 	i := slices.IndexFunc(t.Parts, func(p TaskPart) bool { return p.Name == name })
 	if i < 0 {
@@ -85,8 +86,9 @@ func (p *TaskPart) AsTask(t *Task) *Task {
 	return &c
 }
 
-// Reserved returns the resources that an instance reserves on its node. Hooks never run at the same time as other
-// containers, so this is the maximum of any single hook and the main container plus its sidecars.
+// Reserved returns the resources that an instance reserves on its node. Hooks never run concurrently with other
+// containers, so each resource is the greater of two values: the largest hook request, and the total for the main
+// container and its sidecars.
 func (t *Task) Reserved() Resources {
 	held := Resources{}.Add(t.Resources) // Add ignores Swap, which is not reserved
 	for i := range t.Parts {
@@ -102,8 +104,8 @@ func (t *Task) Reserved() Resources {
 	return held
 }
 
-// canonicalizeParts sorts sidecars and hooks by the order in which they run. Prestarts and poststops keep the order of
-// the task file.
+// canonicalizeParts sorts sidecars and hooks into execution order. Hooks of the same kind stay in the order they appear
+// in the task file.
 func (t *Task) canonicalizeParts() {
 	slices.SortStableFunc(t.Parts, func(a, b TaskPart) int {
 		kinds := PartKinds()
@@ -156,7 +158,7 @@ func (t *Task) validateParts() error {
 }
 
 func (p *TaskPart) validate(t *Task) error {
-	// Reuse the task's validation for the settings that both have in common.
+	// Reuse task validation for the shared settings.
 	c := p.AsTask(t)
 	for _, check := range []func() error{c.validateProgram, c.validateEnvironment} {
 		if err := check(); err != nil {
@@ -190,7 +192,7 @@ func (p *TaskPart) validate(t *Task) error {
 	return in("resources", p.Resources.validate())
 }
 
-// PartStatus is the status of a sidecar or hook. Its node reports it on request; it is never stored.
+// PartStatus is the status of a sidecar or hook. It is fetched from the node on demand and never persisted.
 type PartStatus struct {
 	Name       string
 	Kind       PartKind
@@ -201,5 +203,5 @@ type PartStatus struct {
 	OOM        bool      `json:",omitempty"`
 	Message    string    `json:",omitempty"`
 	StartedAt  time.Time // zero if it never started
-	FinishedAt time.Time // zero if it has not ended
+	FinishedAt time.Time // zero if it has not finished
 }

@@ -11,13 +11,13 @@ const MaxAssumptions = 100
 
 // Assumption is a hypothetical change to the cluster. Exactly one field is set.
 type Assumption struct {
-	NodeDown string           `json:",omitempty"` // name or ID of a node that fails, with all its instances
-	Drain    string           `json:",omitempty"` // name or ID of a node that is drained completely
+	NodeDown string           `json:",omitempty"` // name or ID of a node to fail, along with all its instances
+	Drain    string           `json:",omitempty"` // name or ID of a node to drain completely
 	Scale    *ScaleAssumption `json:",omitempty"`
 	Run      *Submission      `json:",omitempty"`
 }
 
-// ScaleAssumption changes the count of a task.
+// ScaleAssumption is a hypothetical change to a task's count.
 type ScaleAssumption struct {
 	Job   string
 	Task  string `json:",omitempty"` // optional if the job has only one task
@@ -26,7 +26,7 @@ type ScaleAssumption struct {
 
 // SimulationRequest asks what would happen after a series of changes.
 type SimulationRequest struct {
-	Suppose []Assumption // applied in this order
+	Suppose []Assumption // applied in order
 }
 
 // Check returns an error if the request is invalid.
@@ -53,29 +53,27 @@ func (r *SimulationRequest) Check() error {
 // Instances that cannot be placed even without the change count as Waiting, not as Missing.
 type Simulation struct {
 	Totals
-	// Jobs contains the jobs that change. Jobs with missing instances come first. Within both groups, jobs are sorted
-	// by name.
+	// Jobs lists the affected jobs. Jobs with missing instances come first, and ties are broken by name.
 	Jobs   []JobOutcome  `json:",omitempty"`
-	Nodes  []NodeOutcome `json:",omitempty"` // fullest nodes after the change, plus lost or drained nodes
-	Before Fill          // resources of ready and eligible nodes
+	Nodes  []NodeOutcome `json:",omitempty"` // most heavily used nodes after the change, plus lost or drained nodes
+	Before Fill          // resources across all ready, eligible nodes
 	After  Fill
-	// Unlooked is the number of blocked jobs that were not evaluated, although they could use the resources that become
-	// free.
+	// Unlooked is the number of blocked jobs that could use the freed resources but were not evaluated.
 	Unlooked int    `json:",omitempty"`
 	Index    uint64 // Raft index of the state that the simulation is based on
 }
 
-// Totals counts instances by what happens to them.
+// Totals counts instances by outcome.
 type Totals struct {
 	Moved    int // rescheduled after losing their node
 	Placed   int // newly added or previously blocked
 	InPlace  int // updated without a restart
 	Replaced int // replaced by new instances
 	Stopped  int // stopped and not replaced
-	Missing  int // left without a suitable node by the change
+	Missing  int // cannot be placed as a result of the change
 	Waiting  int // unplaced both before and after the change
-	// GiveWay counts instances that are preempted by jobs with a higher priority. They also count as moved, missing or
-	// stopped.
+	// GiveWay is the number of instances preempted by higher-priority jobs. These instances are also counted in Moved,
+	// Missing or Stopped.
 	GiveWay int `json:",omitempty"`
 }
 
@@ -98,21 +96,21 @@ func (t *Totals) Empty() bool {
 // JobOutcome is the prediction for one job.
 type JobOutcome struct {
 	Name    string
-	Tasks   []TaskOutcome // tasks that change, sorted by name
-	Message Reason        `json:",omitempty"` // why the scheduler failed on this job, if it did
+	Tasks   []TaskOutcome // affected tasks, sorted by name
+	Message Reason        `json:",omitempty"` // scheduler error for this job, if any
 }
 
 // TaskOutcome is the prediction for one task.
 type TaskOutcome struct {
 	Task string
 	Totals
-	From        []NodeCount  `json:",omitempty"` // nodes that instances leave, sorted by number of instances
-	To          []NodeCount  `json:",omitempty"` // nodes that instances move to
-	Preempted   []Reason     `json:",omitempty"` // some of the preempted instances, and the jobs that preempt them
+	From        []NodeCount  `json:",omitempty"` // source nodes, sorted by instance count
+	To          []NodeCount  `json:",omitempty"` // destination nodes
+	Preempted   []Reason     `json:",omitempty"` // a sample of the preempted instances and the jobs preempting them
 	Explanation *Explanation `json:",omitempty"` // why some instances are missing
 }
 
-// NodeOutcome is the usage of a node before and after the change.
+// NodeOutcome describes a node's resource usage before and after the change.
 type NodeOutcome struct {
 	ID, Name string
 	Gone     string `json:",omitempty"` // "down" or "drained" if the node is lost or drained, otherwise ""
@@ -122,11 +120,11 @@ type NodeOutcome struct {
 	After    Fill
 }
 
-// Fill is the reserved and total amount of resources.
+// Fill holds reserved resources and total capacity.
 type Fill struct{ Held, Total Resources }
 
-// Fullest returns the name of the scarcest resource and how much of it is reserved, in percent. It returns 0 if there
-// are no resources.
+// Fullest returns the reserved percentage and name of the most heavily used resource. The percentage is 0 if there are
+// no resources.
 func (f *Fill) Fullest() (percent float64, resource string) {
 	for _, r := range []struct {
 		name        string
@@ -146,7 +144,7 @@ func (f *Fill) Fullest() (percent float64, resource string) {
 // Fits reports whether all instances can be placed.
 func (s *Simulation) Fits() bool { return s.Missing == 0 }
 
-// Summary summarizes the simulation in one sentence.
+// Summary returns a one-sentence summary of the simulation.
 func (s *Simulation) Summary() string {
 	var parts []string
 	noun := " instance"
@@ -162,7 +160,7 @@ func (s *Simulation) Summary() string {
 			noun += "s"
 		}
 		parts = append(parts, fmt.Sprintf("%d%s %s", p.n, noun, p.what))
-		noun = "" // only the first count names the unit: "2 instances moved, 1 added"
+		noun = "" // only the first count includes the noun: "2 instances moved, 1 added"
 	}
 	changes := strings.Join(parts, ", ")
 	switch {

@@ -2,8 +2,8 @@ package api
 
 import "time"
 
-// Task is a task of a job. Stored tasks are canonical, which means that all defaults are set. In task files and JSON,
-// omitted keys take their value from DefaultTask.
+// Task is a unit of work within a job. Stored tasks are canonicalized, so all defaults are filled in. Keys omitted from
+// a task file or JSON take their values from DefaultTask.
 type Task struct {
 	Name        string
 	Count       int
@@ -29,13 +29,13 @@ type Task struct {
 	KillTimeout time.Duration     // time between KillSignal and SIGKILL
 	KillSignal  string            `json:",omitempty"` // e.g. SIGTERM; if empty, the driver decides
 	Meta        map[string]string `json:",omitempty"`
-	Config      map[string]any    `json:",omitempty"` // options of the driver (see DriverOptions)
+	Config      map[string]any    `json:",omitempty"` // driver-specific options (see DriverOptions)
 
 	// ShutdownDelay is the time between taking an instance out of rotation and sending it KillSignal.
 	ShutdownDelay time.Duration `json:",omitempty"`
-	// MaxRunDuration limits how long an instance of a batch job can run. 0 means no limit. After this time, the
-	// instance is stopped and counts as failed. It is only restarted if Restart limits the number of attempts and the
-	// limit has not been reached.
+	// MaxRunDuration limits how long a batch instance may run. Zero means no limit. An instance that times out is
+	// stopped and marked as failed. It is restarted only if Restart specifies a finite number of attempts and some
+	// remain.
 	MaxRunDuration time.Duration `json:",omitempty"`
 
 	Migrate    Migrate    `json:",omitzero"` // omitted if it is the default
@@ -44,7 +44,7 @@ type Task struct {
 	EphemeralDisk   *EphemeralDisk   `json:",omitempty"` // optional scratch directory for each instance
 	DispatchPayload *DispatchPayload `json:",omitempty"` // optional file for the dispatch payload
 
-	// Parts are the sidecars and hooks of each instance, in the order of PartKinds.
+	// Parts lists each instance's sidecars and hooks, ordered as in PartKinds.
 	Parts []TaskPart `json:",omitempty"`
 
 	// Sensitive lists the env keys whose values come from sensitive variables. Redacted hides these values.
@@ -85,7 +85,7 @@ type PortBinding struct {
 	To    int // port in the container
 }
 
-// Values of Restart.Mode, which defines what happens after the last attempt in an interval.
+// Possible values for Restart.Mode, which controls what happens when all attempts in an interval are used up.
 const (
 	RestartDelay = "delay" // wait for the next interval, then keep restarting
 	RestartFail  = "fail"  // the instance fails

@@ -9,23 +9,23 @@ import (
 // Update defines how a new version of a task is rolled out. Changes that do not need a new instance (see SameInstance)
 // are applied in place.
 type Update struct {
-	// MaxParallel is how many slots are replaced at a time, at least 1. A slot is done when its new instance is
-	// healthy.
+	// MaxParallel is the number of slots to update at a time. It must be at least 1. A slot's update is complete once
+	// its new instance is healthy.
 	MaxParallel int
 	// Order defines when the old instance stops: before the new one starts (OrderStopFirst), or once the new one is
 	// healthy (OrderStartFirst), which requires resources for both. With OrderAuto, the scheduler decides.
 	Order string
-	// MinHealthyTime is how long an instance must run before it can count as healthy. Without checks, it is healthy
-	// after this time.
+	// MinHealthyTime is how long an instance must run before it can be considered healthy. An instance without health
+	// checks becomes healthy as soon as this time has elapsed.
 	MinHealthyTime time.Duration
-	// HealthyDeadline is the maximum time from the placement of an instance until it is healthy. If an instance takes
-	// longer, the deployment fails.
+	// HealthyDeadline is how long an instance has to become healthy after it is placed. If the deadline is exceeded,
+	// the deployment fails.
 	HealthyDeadline time.Duration
 	// ProgressDeadline is how long the deployment can go without a new healthy instance before it fails.
 	ProgressDeadline time.Duration
 	// Canary is how many new instances run alongside the old ones until the deployment is promoted. 0 means none.
 	Canary int
-	// AutoPromote promotes the deployment when all canaries of the job are healthy.
+	// AutoPromote promotes the deployment once all of the job's canaries are healthy.
 	AutoPromote bool
 	// AutoRevert reverts to the last stable version when the deployment fails.
 	AutoRevert bool
@@ -38,8 +38,8 @@ const (
 	OrderAuto       = "auto"        // start-first where possible; only for updates (see Task.StopsFirst)
 )
 
-// IsZero reports whether all settings have their default values. JSON omits such a block, so that a task without an
-// update block has the same JSON as one that spells out the defaults.
+// IsZero reports whether all settings have their default values. If so, the block is omitted from JSON, so a task
+// encodes the same way whether it has no update block or spells out the defaults.
 func (u Update) IsZero() bool { return u == DefaultUpdate() }
 
 // MarshalJSON omits all default values except MinHealthyTime. See IsZero.
@@ -93,14 +93,14 @@ func (t *Task) RollOut(kind JobType, replaced int, order string) string {
 	}
 	switch {
 	case kind != JobService:
-		return text // only services have deployments, and thus deadlines
+		return text // deadlines require a deployment, which only services have
 	case u.AutoRevert:
 		return text + ". If an instance is not healthy within " + Brief(u.HealthyDeadline) + ", the job is rolled back"
 	}
 	return text + ". If an instance is not healthy within " + Brief(u.HealthyDeadline) + ", the update stops"
 }
 
-// maxDeadline allows for two consecutive instances with the longest possible min_healthy_time.
+// maxDeadline is long enough for two instances in a row to wait out the maximum min_healthy_time.
 const maxDeadline = 4 * maxTimeout
 
 func (u Update) validate() error {

@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// Usage is the resource usage of an instance. Its node measures it on request. It is neither stored nor replicated.
+// Usage is an instance's resource usage, measured on demand by its node. It is neither stored nor replicated.
 type Usage struct {
 	CPU    int64     // thousandths of a core, averaged over 0.2 s or since the previous request
-	Memory int64     // MiB, rounded up, excluding page cache that the kernel can free
-	At     time.Time // by the node's clock
+	Memory int64     // MiB, rounded up, excluding reclaimable page cache
+	At     time.Time // according to the node's clock
 }
 
 // CheckStatus is the current status of a check.
@@ -21,36 +21,36 @@ type CheckStatus struct {
 	Message string `json:",omitempty"` // result of the latest probe, if it failed
 }
 
-// AllocationUsage is the resource usage of an allocation with its sidecars and hooks, and the status of its checks. If
-// it cannot be measured, Usage.At is zero.
+// AllocationUsage holds an allocation's check statuses and resource usage, including that of its sidecars and hooks.
+// Usage.At is zero if usage cannot be measured.
 type AllocationUsage struct {
 	ID ID
 	Usage
 	Checks []CheckStatus
-	Parts  []PartStatus // in the order of Task.Parts
+	Parts  []PartStatus // in the same order as Task.Parts
 }
 
-// UsageQuery selects the running instances of the given jobs and nodes, and the given allocations.
+// UsageQuery selects running instances by job, node or allocation. An instance is included if it matches any of these.
 type UsageQuery struct {
 	Jobs        []string
 	Nodes       []string // IDs or unique prefixes
 	Allocations []string // IDs or unique prefixes
-	// Stale allows any server to answer. It only includes nodes that are connected to that server.
+	// Stale allows any server to respond. The report then covers only the nodes connected to that server.
 	Stale bool
 }
 
 // MaxUsage is the maximum number of instances in one report. Measuring more would take too long.
 const MaxUsage = 1000
 
-// UsageReport contains the usage of all instances whose nodes responded in time. It omits instances that have nothing
-// to report because they have no measurement, checks, sidecars or hooks.
+// UsageReport contains usage data for all instances whose nodes responded in time. Instances with no measurements,
+// checks, sidecars or hooks are omitted.
 type UsageReport struct {
 	Instances []InstanceUsage // sorted by allocation ID
 	Silent    []SilentNode    `json:",omitempty"` // nodes that did not respond, sorted by name
 	Omitted   int             `json:",omitempty"` // number of instances beyond MaxUsage
 }
 
-// InstanceUsage is the usage of an instance and the resources that are reserved for it.
+// InstanceUsage holds an instance's resource usage and reserved resources.
 type InstanceUsage struct {
 	Allocation string // allocation ID
 	Name       string // e.g. web[0]
@@ -59,7 +59,7 @@ type InstanceUsage struct {
 	NodeID     string
 	Usage
 	Reserved Resources
-	Checks   []CheckStatus `json:",omitempty"` // in the order of the task file
+	Checks   []CheckStatus `json:",omitempty"` // in task file order
 	Parts    []PartStatus  `json:",omitempty"` // sidecars and hooks; their usage is included
 }
 

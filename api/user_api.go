@@ -32,8 +32,8 @@ type Submission struct {
 	FileName  string            `json:",omitempty"`
 	Variables map[string]string `json:",omitempty"` // unparsed values from -var, -var-file and CUBE_VAR_x
 	Job       *Job              `json:",omitempty"`
-	// CheckIndex, if set, must equal the highest modify index of the submitted jobs, or 0 if none of them exists yet.
-	// Otherwise nothing is written and the error is CodeConflict.
+	// CheckIndex, if set, must equal the highest modify index among the submitted jobs, or 0 if none of them exists
+	// yet. On a mismatch, the request fails with CodeConflict and nothing is written.
 	CheckIndex *uint64 `json:",omitempty"`
 }
 
@@ -43,7 +43,7 @@ type Registered struct {
 	Index uint64
 }
 
-// RegisteredJob is the result for one job of a submission.
+// RegisteredJob is the result for a single job in a submission.
 type RegisteredJob struct {
 	Name       string
 	Version    uint64
@@ -53,8 +53,8 @@ type RegisteredJob struct {
 
 // StopRequest specifies how to stop instances.
 type StopRequest struct {
-	// NoShutdownDelay stops the instances immediately, without their tasks' ShutdownDelay. This also applies to
-	// instances that are already waiting for the delay.
+	// NoShutdownDelay stops the instances immediately, ignoring their tasks' ShutdownDelay. It also cuts short any
+	// delay already in progress.
 	NoShutdownDelay bool `json:",omitempty"`
 }
 
@@ -68,8 +68,8 @@ type Jobs interface {
 	RegisterJobs(ctx context.Context, s Submission, w WriteMeta) (*Registered, error)
 	ValidateJobs(ctx context.Context, s Submission) (*Validation, error)
 	StopJob(ctx context.Context, name string, r StopRequest, w WriteMeta) (*EvaluationView, error)
-	// PurgeJob deletes a stopped job with its versions, allocations and evaluations. It returns CodeConflict if the job
-	// is not stopped, or if some of its instances may still be running.
+	// PurgeJob deletes a stopped job along with its versions, allocations and evaluations. It returns CodeConflict if
+	// the job is not stopped or any of its instances may still be running.
 	PurgeJob(ctx context.Context, name string, w WriteMeta) error
 	ListJobs(ctx context.Context, q Query) ([]*JobSummary, ReadMeta, error)
 	Job(ctx context.Context, name string, q Query) (*JobStatus, ReadMeta, error)
@@ -98,9 +98,9 @@ type Allocations interface {
 	StopAllocation(ctx context.Context, id string, r StopRequest, w WriteMeta) (*EvaluationView, error)
 	// Logs streams an allocation's logs as plain bytes. It never splits lines. The caller must close the stream.
 	Logs(ctx context.Context, id string, r LogRequest) (io.ReadCloser, error)
-	// Exec runs a command in a running instance. It returns a connection that uses the protocol defined in package
-	// attach. If the instance is not running, the error is CodeConflict. The command ends when the caller closes the
-	// connection or ctx is done.
+	// Exec runs a command in a running instance and returns a connection that speaks the protocol defined in package
+	// attach. It returns CodeConflict if the instance is not running. The command is terminated when the caller closes
+	// the connection or ctx is done.
 	Exec(ctx context.Context, id string, r ExecRequest) (io.ReadWriteCloser, error)
 }
 
@@ -120,10 +120,11 @@ type Operator interface {
 	// any server answer from its own state.
 	ClusterStatus(ctx context.Context, q Query) (*ClusterStatus, ReadMeta, error)
 	RemovePeer(ctx context.Context, id string, w WriteMeta) error
-	// Leave makes the server that receives the request transfer leadership, leave the Raft configuration and shut down.
+	// Leave tells the receiving server to transfer leadership, leave the Raft configuration and shut down.
 	Leave(ctx context.Context) error
-	// SaveSnapshot streams a consistent snapshot with its checksum. RestoreSnapshot replaces the whole state with a
-	// snapshot and starts a new epoch. It rejects damaged snapshots and newer formats without changing anything.
+	// SaveSnapshot streams a consistent snapshot and its checksum. RestoreSnapshot replaces the entire state with a
+	// snapshot and starts a new epoch. If the snapshot is corrupt or uses a newer format, it is rejected and the state
+	// is left unchanged.
 	SaveSnapshot(ctx context.Context) (io.ReadCloser, error)
 	RestoreSnapshot(ctx context.Context, r io.Reader, w WriteMeta) error
 }

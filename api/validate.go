@@ -24,9 +24,9 @@ const (
 	maxPercentage = 100
 )
 
-// Validate checks a canonical job. The error is one line and names the field, such as task "web": port "http": static
-// must be between 1 and 65535, got 65536. Its code is CodeInvalid, or CodeNotSupported for a feature that is not
-// implemented yet.
+// Validate checks a canonicalized job. It returns a single-line error that identifies the field, such as task "web":
+// port "http": static must be between 1 and 65535, got 65536. The error code is CodeInvalid, or CodeNotSupported for
+// features that are not yet implemented.
 func (j *Job) Validate() error {
 	if err := j.ValidateTasks(); err != nil {
 		return err
@@ -39,7 +39,7 @@ func (j *Job) Validate() error {
 	return nil
 }
 
-// ValidateTasks is like Validate, but does not check the names of variables, which depend on the whole job. Use it for
+// ValidateTasks is like Validate but skips variable names, which can only be checked against the whole job. Use it for
 // tasks that are parsed before the rest of their job.
 func (j *Job) ValidateTasks() error {
 	if err := checkName("job name", j.Name); err != nil {
@@ -109,7 +109,7 @@ func (j *Job) validateSettings() error {
 	return cmp.Or(checkPairs("meta", j.Meta), j.validateLaunches(), j.validateParameterized())
 }
 
-// checkName checks a name that becomes part of container names and DNS names: it must be a DNS label (RFC 1123).
+// checkName checks that name is a valid DNS label (RFC 1123), since it is used in container names and DNS names.
 func checkName(what, name string) error {
 	if err := CheckName(name); err != nil {
 		return Errorf(CodeInvalid, "%s %.80q %w", what, name, err)
@@ -210,7 +210,7 @@ func (t *Task) validateProgram() error {
 	case len(t.Args) > maxEntries:
 		return tooMany("args", "args", maxEntries, len(t.Args))
 	}
-	if !strings.Contains(t.Image, "${") && t.Image != "" { // names with variables are validated by the client
+	if !strings.Contains(t.Image, "${") && t.Image != "" { // the client validates image names that contain variables
 		if _, err := reference.ParseAnyReference(t.Image); err != nil {
 			return errorAt("image", "invalid image %.80q: %w", t.Image, err)
 		}

@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// Limits on the devices of a node and of a task. Most machines have a few accelerators, and at most a few dozen slots
-// for a shared device such as /dev/kvm.
+// Device limits per node and per task. Most machines have a few accelerators and at most a few dozen slots for a shared
+// device such as /dev/kvm.
 const (
 	MaxDevices      = 64 // number of devices in a group or request
-	maxDeviceGroups = 16 // number of groups on a node, or of requests in a task
+	maxDeviceGroups = 16 // groups per node, or requests per task
 	maxDeviceText   = 128
 )
 
@@ -54,7 +54,7 @@ func (d DeviceRequest) validate() error {
 	return nil
 }
 
-// validateDevice checks a constraint on devices.
+// validateDevice validates a device constraint.
 func (c Constraint) validateDevice() error {
 	if c.Operator == OpDistinctHosts {
 		return errorAt("operator", "distinct_hosts is not supported for devices: use a constraint in the task")
@@ -80,8 +80,8 @@ func CheckDeviceAttribute(name string) error {
 // FormatShare formats thousandths of a device as a fraction, such as "0.5" for 500.
 func FormatShare(thousandths int) string { return FormatCPU(int64(thousandths)) }
 
-// SortDevices sorts the devices of a node: groups by type, model and first ID, and the IDs of each group by name. This
-// way, the order in which the devices were detected does not matter.
+// SortDevices sorts a node's device groups by type, model and first ID, and sorts the IDs within each group. This makes
+// the result independent of detection order.
 func SortDevices(groups []DeviceGroup) {
 	for _, g := range groups {
 		slices.Sort(g.IDs)
@@ -93,9 +93,9 @@ func compareGroups(a, b DeviceGroup) int {
 	return cmp.Or(cmp.Compare(a.Type, b.Type), cmp.Compare(a.Model, b.Model), slices.Compare(a.IDs, b.IDs))
 }
 
-// CheckDevices checks the devices that a node reports. They must be in the order of SortDevices, and their IDs must be
-// unique. It runs when log entries are applied, so if you change what it accepts, raise the rules version. Otherwise,
-// replaying an old log could lead to a different state.
+// CheckDevices validates the devices reported by a node. They must be sorted with SortDevices and have unique IDs.
+// CheckDevices runs when log entries are applied, so bump the rules version if you change what it accepts. Otherwise,
+// replaying an old log could produce a different state.
 func CheckDevices(groups []DeviceGroup) error {
 	if len(groups) > maxDeviceGroups {
 		return Errorf(CodeInvalid, "at most %d device groups are allowed, got %d", maxDeviceGroups, len(groups))

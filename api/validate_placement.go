@@ -81,7 +81,7 @@ func CheckAttribute(name string) error {
 	return fmt.Errorf("unknown attribute %.80q: must start with node., attr. or meta.", name)
 }
 
-// Validate checks a canonical constraint. It does not check versions, because package jobspec does that.
+// Validate checks a canonicalized constraint. Version strings are validated by package jobspec instead.
 func (c Constraint) Validate() error { return c.validate(CheckAttribute) }
 
 // validate checks a constraint, using the given function to validate the attribute name.
@@ -150,8 +150,8 @@ func (s Spread) validate() error {
 // memory needed to compile them, which happens every time the job is evaluated.
 const MaxPatternSize = 20_000
 
-// PatternSize estimates the number of instructions in a regular expression after expanding its repetitions. It stops
-// counting just above MaxPatternSize. It returns 0 for an invalid expression.
+// PatternSize estimates the number of instructions in a regular expression with its repetitions expanded. It stops
+// counting once MaxPatternSize is exceeded. It returns 0 if the expression is invalid.
 func PatternSize(pattern string) int {
 	re, err := syntax.Parse(pattern, syntax.Perl)
 	if err != nil {

@@ -42,11 +42,11 @@ func (j *Job) Variables(t *Task) []string {
 	return slices.Compact(names)
 }
 
-// VariableName returns a label in the form used in variable names. Shells do not accept hyphens in these names.
+// VariableName converts label for use in a variable name, where shells do not allow hyphens.
 func VariableName(label string) string { return strings.ReplaceAll(label, "-", "_") }
 
-// validateVariables rejects ${CUBE_...} variables that do not exist in any instance of the task. Otherwise, a
-// misspelled name would only be noticed when an instance starts, after the old one has stopped.
+// validateVariables rejects references to ${CUBE_...} variables that are not defined for any instance of the task.
+// Otherwise, a typo would go unnoticed until the new instance starts, by which time the old one has stopped.
 func (j *Job) validateVariables(t *Task) error {
 	if err := j.checkVariables(t); err != nil {
 		return err
@@ -90,7 +90,7 @@ func (j *Job) checkVariables(t *Task) error {
 	return in("config", checkStrings("config", t.Config, check))
 }
 
-// checkStrings calls check for all strings in a driver's options.
+// checkStrings calls check on each string in the driver options.
 func checkStrings(key string, value any, check func(key, text string) error) error {
 	switch value := value.(type) {
 	case string:

@@ -46,7 +46,7 @@ func (v *NodeVolume) Created() time.Time {
 	return v.Made.At
 }
 
-// Access returns the most permissive access mode that a task can request.
+// Access returns the most permissive access mode that tasks can request for the volume.
 func (v *NodeVolume) Access() string {
 	switch {
 	case v.ReadOnly:
@@ -57,7 +57,7 @@ func (v *NodeVolume) Access() string {
 	return AccessMultiWriter
 }
 
-// VolumeRequest mounts a volume. Instances only run on nodes that have the volume.
+// VolumeRequest is a task's request to mount a volume. The task's instances run only on nodes that have the volume.
 type VolumeRequest struct {
 	Name        string // name within the task
 	Source      string // name of the volume on the node; defaults to Name
@@ -69,7 +69,7 @@ type VolumeRequest struct {
 const (
 	AccessSingleWriter = "single-writer" // no other instance can write
 	AccessMultiWriter  = "multi-writer"  // other instances with this mode can write as well
-	AccessMultiReader  = "multi-reader"  // the instance only reads
+	AccessMultiReader  = "multi-reader"  // read-only access
 )
 
 // AccessModes lists the access modes, with the default first.
@@ -80,13 +80,13 @@ func AccessModes() []string {
 // Reads reports whether the request is read-only.
 func (r *VolumeRequest) Reads() bool { return r.Access == AccessMultiReader }
 
-// Maximum numbers of volumes.
+// Limits on the number of volumes.
 const (
 	MaxTaskVolumes = 16  // per task
 	MaxNodeVolumes = 256 // per node
 )
 
-// Volume returns the volume with this name, or nil.
+// Volume returns the volume with the given name, or nil if there is none.
 func (n *Node) Volume(name string) *NodeVolume {
 	i, found := slices.BinarySearchFunc(n.Volumes, name,
 		func(v NodeVolume, name string) int { return cmp.Compare(v.Name, name) })
@@ -112,8 +112,8 @@ func (n *Node) LacksVolume(r *VolumeRequest) Reason {
 	return ""
 }
 
-// CheckVolumes checks the volumes that a node reports. They must be sorted by name. It runs when log entries are
-// applied, so if you change what it accepts, raise the rules version.
+// CheckVolumes validates the volumes reported by a node, which must be sorted by name. CheckVolumes runs when log
+// entries are applied, so bump the rules version if you change what it accepts.
 func CheckVolumes(volumes []NodeVolume) error {
 	if len(volumes) > MaxNodeVolumes {
 		return Errorf(CodeInvalid, "at most %d volumes are allowed, got %d", MaxNodeVolumes, len(volumes))
@@ -132,7 +132,7 @@ func CheckVolumes(volumes []NodeVolume) error {
 	return nil
 }
 
-// checkDirectory checks that text is a clean absolute path, without the characters that container engines use as
+// checkDirectory checks that text is a clean absolute path and contains no characters that container engines treat as
 // separators. Callers should prefix the error with the path.
 func checkDirectory(text string) error {
 	switch {
@@ -226,5 +226,5 @@ func checkDestination(path string) error {
 	return nil
 }
 
-// VolumeKey returns the name of a volume in the form used in the variable CUBE_VOLUME_NAME.
+// VolumeKey converts a volume name to the NAME part of its CUBE_VOLUME_NAME variable.
 func VolumeKey(name string) string { return strings.ToUpper(strings.ReplaceAll(name, "-", "_")) }

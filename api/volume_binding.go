@@ -6,16 +6,16 @@ import (
 	"time"
 )
 
-// VolumeBinding records which node has the data that a slot writes to a volume. The slot is only placed on this node,
-// because a volume with the same name on another node contains other data. A binding outlives the slot's allocations,
-// its job and the node. It only changes when a user moves, releases or deletes the volume.
+// VolumeBinding records which node holds a slot's volume data. The slot is pinned to that node, because a volume with
+// the same name on another node contains different data. A binding outlives the slot's allocations, its job and the
+// node. It changes only when a user moves, releases or deletes the volume.
 type VolumeBinding struct {
 	Job      string // see Job.VolumeOwner
 	Task     string
 	Slot     uint32
 	Volume   string
 	NodeID   string
-	NodeName string // for messages after the node has been removed
+	NodeName string // kept for display in case the node is removed
 	Shared   bool   `json:",omitempty"` // see NodeVolume.Shared
 	// Created distinguishes the volume from a later one with the same name on the same node.
 	Created time.Time `json:",omitzero"`
@@ -24,7 +24,8 @@ type VolumeBinding struct {
 // Instance returns the name of the slot, such as db[0].
 func (b *VolumeBinding) Instance() string { return InstanceName(b.Job, b.Task, b.Slot) }
 
-// Allows reports whether the slot's data belongs on a node. The volume may be missing there at the moment.
+// Allows reports whether the binding allows the slot to run on n. It may return true even if the volume is currently
+// missing from n.
 func (b *VolumeBinding) Allows(n *Node) bool {
 	v := n.Volume(b.Volume)
 	if !b.Shared {
@@ -33,7 +34,7 @@ func (b *VolumeBinding) Allows(n *Node) bool {
 	return v != nil && v.Shared
 }
 
-// Lacks returns why the slot must not run on a node, or "" if the binding allows it.
+// Lacks returns the reason the slot cannot run on n, or "" if the binding allows it.
 func (b *VolumeBinding) Lacks(n *Node) Reason {
 	switch {
 	case b.Allows(n):
@@ -47,11 +48,11 @@ func (b *VolumeBinding) Lacks(n *Node) Reason {
 }
 
 // VolumeOwner returns the name under which the job's bindings are stored. All runs of a periodic or parameterized job
-// share their bindings, so that each run finds the data of the previous one.
+// share the same bindings, so each run sees the previous run's data.
 func (j *Job) VolumeOwner() string { return cmp.Or(j.Parent, j.Name) }
 
-// BoundVolumes returns the names of the volumes that bind the task's slots to a node: those that the task writes to.
-// Jobs that run on every node need no bindings, because their instances never move.
+// BoundVolumes returns the names of the volumes that t writes to, which bind its slots to a node. Jobs that run on
+// every node do not need bindings because their instances never move.
 func (j *Job) BoundVolumes(t *Task) (names []string) {
 	for i := range t.Volumes {
 		if v := &t.Volumes[i]; !v.Reads() && !j.Type.EveryNode() {
@@ -61,8 +62,8 @@ func (j *Job) BoundVolumes(t *Task) (names []string) {
 	return names
 }
 
-// BindingOf returns the binding of a task, given the job's bindings for one volume and one slot number. If the task has
-// none, it inherits the binding of a task that no longer writes to the volume. This way, a renamed task keeps its data.
+// BindingOf selects the task's binding from candidates, the job's bindings for a single volume and slot number. A task
+// without a binding inherits one from a task that no longer writes to the volume, so a renamed task keeps its data.
 func (j *Job) BindingOf(task string, candidates []VolumeBinding) (b VolumeBinding, ok bool) {
 	i := slices.IndexFunc(candidates, func(b VolumeBinding) bool { return b.Task == task })
 	if i < 0 {

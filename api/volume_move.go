@@ -11,8 +11,8 @@ type VolumeMoveRequest struct {
 // VolumeMoveStage is the stage of a VolumeMove.
 type VolumeMoveStage string
 
-// A move goes through the first four stages. Until the end of MoveCopying, it can fail or be cancelled. It then goes
-// through the last two.
+// A successful move goes through the first four stages. A move can fail or be canceled at any point before MoveCopying
+// completes, in which case it goes through the last two.
 const (
 	MoveStopping  VolumeMoveStage = "stopping"  // the instances that use the volume are stopping
 	MoveCopying   VolumeMoveStage = "copying"   // the data is being copied
@@ -22,7 +22,7 @@ const (
 	MoveFailed    VolumeMoveStage = "failed"    // only the old node has the volume
 )
 
-// VolumeMove is the move of a volume from one node to another.
+// VolumeMove tracks a volume's move from one node to another.
 type VolumeMove struct {
 	ID               string
 	Volume           NodeVolume // the original
@@ -30,19 +30,19 @@ type VolumeMove struct {
 	FromName, ToName string
 	Stage            VolumeMoveStage
 	Copied, Total    int64  // bytes
-	Failure          Reason `json:",omitempty"` // why the move failed; the HTTP API returns it in English
+	Failure          Reason `json:",omitempty"` // why the move failed; rendered as text by the HTTP API
 	By               string `json:",omitempty"`
 	StartedAt        time.Time
 }
 
-// Undecided reports whether the move can still fail or be cancelled.
+// Undecided reports whether the move can still fail or be canceled.
 func (m *VolumeMove) Undecided() bool { return m.Stage == MoveStopping || m.Stage == MoveCopying }
 
-// Ended reports whether there is nothing left to do.
+// Ended reports whether the move has reached a terminal stage.
 func (m *VolumeMove) Ended() bool { return m.Stage == MoveComplete || m.Stage == MoveFailed }
 
-// Locks reports whether tasks must not use the volume on this node. At least one of the two nodes is locked for as long
-// as both may have the data.
+// Locks reports whether the move prevents tasks from using the volume on the given node. As long as both nodes may hold
+// the data, at least one of them is locked.
 func (m *VolumeMove) Locks(node string) bool {
 	return node == m.From && (m.Undecided() || m.Stage == MoveSwitched) ||
 		node == m.To && (m.Undecided() || m.Stage == MoveReverting)

@@ -10,7 +10,7 @@ type VolumeUsers struct {
 	Single           bool // set if a writer requires exclusive access
 }
 
-// Add counts another instance with this access mode.
+// Add records an instance that uses the given access mode.
 func (h *VolumeUsers) Add(access string) {
 	if access == AccessMultiReader {
 		h.Readers++
@@ -20,7 +20,7 @@ func (h *VolumeUsers) Add(access string) {
 	h.Single = h.Single || access == AccessSingleWriter
 }
 
-// Allows reports whether another instance with this access mode can use the volume.
+// Allows reports whether another instance can use the volume with the given access mode.
 func (h VolumeUsers) Allows(access string) bool {
 	switch access {
 	case AccessMultiReader:

@@ -7,7 +7,7 @@ import (
 	"cube/client/driver"
 )
 
-// shortRun is the uptime below which a crash may be blamed on sticky data that couldn't be fetched.
+// shortRun is how soon after startup a crash must occur to be attributed to a failed fetch of sticky data.
 const shortRun = time.Minute
 
 // afterExit completes, restarts or fails the allocation after its current instance has exited.

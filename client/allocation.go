@@ -16,8 +16,8 @@ const (
 	stagePending  stage = iota // no instance is running; the next one starts at Due
 	stageStarting              // the driver is starting an instance
 	stageRunning               // an instance is running, as far as the client knows
-	stageExited                // the instance has exited; waiting for the job spec to decide whether to restart it
-	stageStopping              // the instance has to stop, or is stopping
+	stageExited                // the instance has exited; the restart decision is waiting on the job spec
+	stageStopping              // the instance is stopping or needs to be stopped
 	stageTerminal              // finished, although old instances may still need to be removed
 	stageUnknown               // restored after an agent restart, but not yet confirmed by the driver
 	stageCleanup               // the main instance has exited; waiting for sidecars and poststop hooks
@@ -28,9 +28,9 @@ type op uint8
 
 const (
 	opNone   op = iota
-	opStart     // start the instance with the key (ID, Status.Restarts)
+	opStart     // start the instance identified by (ID, Status.Restarts)
 	opStop      // stop Instance
-	opRemove    // remove Old[0], after stopping it if it is still running
+	opRemove    // remove Old[0], stopping it first if necessary
 )
 
 // allocation is the client-side state of an allocation. It has value semantics: step takes the current state and
@@ -47,7 +47,7 @@ type allocation struct {
 	Exit           *driver.Exit         // set if the instance exited before the driver's Start returned
 
 	Tracker    restartTracker
-	StopReason api.Reason // why the allocation has to stop; "" if it should keep running
+	StopReason api.Reason // why the allocation is being stopped; "" if it should keep running
 	// Outcome holds the failure that triggered the stop (in stageStopping) or the final result (in stageCleanup).
 	Outcome *outcome
 	// Replacing is set if a running instance is being restarted. The next instance then waits until Old is empty.
@@ -55,9 +55,9 @@ type allocation struct {
 
 	Due            time.Time // when to start (stagePending) or stop (stageStopping)
 	StopAt         time.Time `json:",omitzero"` // end of the shutdown delay; zero if there is none
-	RemoveAt       time.Time // when to retry the removal of Old[0]
-	OrphanDeadline time.Time // when to stop an instance that is unknown to the servers; zero otherwise
-	Failures       int       // consecutive failed stops or removals
+	RemoveAt       time.Time // when to retry removing Old[0]
+	OrphanDeadline time.Time // when to stop the instance if the servers have no record of it; otherwise zero
+	Failures       int       // number of consecutive failed stop or remove calls
 
 	Acked uint64       // the latest Status.Seq that the servers have acknowledged
 	Hooks []allocation `json:",omitempty"` // sidecars, prestarts and poststops; see sidecars_hooks.go
@@ -83,7 +83,7 @@ type assigned struct {
 
 	HasHooks bool   `json:",omitempty"` // the task has hooks, as far as the client knows
 	Part     string `json:",omitempty"` // name of the hook; "" for the allocation itself
-	// Of is the main instance's run (Status.Restarts) that a hook belongs to. It is only set for hooks.
+	// Of identifies which run of the main instance (Status.Restarts) this hook belongs to. It is set only for hooks.
 	Of   uint32       `json:",omitempty"`
 	Kind api.PartKind `json:",omitempty"` // only set for hooks; "" if unknown
 }
@@ -99,7 +99,7 @@ type outcome struct {
 type transient struct {
 	busy   op   // the driver call in flight
 	queued bool // waiting in a gate's queue
-	// health tracks the checks of the current instance. It is nil if there are no checks. A healthTracker is never
+	// health tracks the current instance's health checks. It is nil if there are none. A healthTracker is never
 	// modified in place.
 	health       *healthTracker
 	wake         time.Time // when the runner's timer for this allocation fires; zero if not set
@@ -107,8 +107,8 @@ type transient struct {
 	data         dataState
 }
 
-// next returns the driver call that the allocation needs now. If there is none, wake is the time to check again, or
-// zero to wait for an event. mayStart and mayRemove restrict which calls can be returned.
+// next returns the next driver call to make for the allocation. If no call is due, wake is the time to check again, or
+// zero if the caller should wait for an event. mayStart and mayRemove restrict which calls can be returned.
 func (a *allocation) next(now time.Time, mayStart, mayRemove bool) (do op, wake time.Time) {
 	if a.busy != opNone || a.Stage == stageUnknown {
 		return opNone, a.OrphanDeadline
@@ -141,7 +141,7 @@ func (a *allocation) hasInstance() bool { return a.Instance.Key.Allocation != 0 
 // waitsForOld reports whether the next instance has to wait until the previous one has stopped.
 func (a *allocation) waitsForOld() bool { return a.Replacing && len(a.Old) > 0 }
 
-// key returns the driver key of the current run.
+// key returns the driver key for the current run.
 func (a *allocation) key() driver.Key {
 	return driver.Key{Allocation: a.ID, Restarts: a.Status.Restarts, Part: a.Part, Of: a.Of}
 }

@@ -11,8 +11,8 @@ import (
 type (
 	evStop     struct{ Reason api.Reason }  // stop without a shutdown delay
 	evStarting struct{}                     // the client is about to call the driver's Start
-	evProgress struct{ Message api.Reason } // a driver or data migration reports its progress
-	evMigrated struct {                     // a migration of sticky data has ended
+	evProgress struct{ Message api.Reason } // progress update from a driver or data migration
+	evMigrated struct {                     // sticky data migration has finished
 		Note api.Reason
 		Err  error
 	}
@@ -34,9 +34,8 @@ type (
 	evTick       struct{} // a timer has fired
 )
 
-// step applies an event and returns the new state of the allocation. It is a pure function. Only step and syncHooks
-// change the stage. p is nil until the job specification has arrived. After step, allocation.next returns the driver
-// call to make.
+// step is a pure function that applies an event and returns the allocation's new state. Only step and syncHooks change
+// the stage. p is nil until the job spec arrives. Call allocation.next afterward to get the next driver call.
 func step(a allocation, event any, p *policy, now time.Time) allocation {
 	switch e := event.(type) {
 	case evStop:
@@ -76,7 +75,7 @@ func step(a allocation, event any, p *policy, now time.Time) allocation {
 	return a
 }
 
-// checkDeadlines stops an allocation that has exceeded one of its time limits.
+// checkDeadlines stops the allocation if any of its deadlines has passed.
 func (a *allocation) checkDeadlines(p *policy, now time.Time) {
 	passed := func(deadline time.Time) bool { return !deadline.IsZero() && !now.Before(deadline) }
 	if passed(a.OrphanDeadline) {
@@ -124,7 +123,7 @@ func (a *allocation) started(e evStarted, p *policy, now time.Time) {
 
 func (a *allocation) exited(e evExited, p *policy, now time.Time) {
 	if e.Key != a.key() {
-		return // the event is about a previous instance that is being removed
+		return // the event is for a previous instance that is being removed
 	}
 	if e.Exit.FinishedAt.IsZero() {
 		e.Exit.FinishedAt = now
@@ -136,7 +135,7 @@ func (a *allocation) exited(e evExited, p *policy, now time.Time) {
 		a.afterExit(e.Exit, p, now)
 	case stageStopping:
 		a.recordExit(e.Exit)
-		a.Due = time.Time{} // call Stop again now; it succeeds immediately, because the instance has exited
+		a.Due = time.Time{} // retry Stop now; it will succeed immediately since the instance has exited
 	}
 }
 

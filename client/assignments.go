@@ -11,14 +11,14 @@ type action uint8
 
 const (
 	actionCreate  action = iota // create and run a new allocation
-	actionRefuse                // report a new allocation as ended, because it was told to stop before it started
+	actionRefuse                // report a new allocation as terminal; it was stopped before it could start
 	actionStop                  // stop the allocation
-	actionUpdate                // keep the instance running, but update it to another job version
+	actionUpdate                // update the running instance's job version in place
 	actionRestart               // start a new run, because the servers have a higher restart count
-	actionReport                // report the latest status again, because the servers don't have it
+	actionReport                // resend the latest status, which the servers are missing
 )
 
-// change is one difference between the assignments from the servers and the client's allocations.
+// change is a single difference between the servers' assignments and the client's allocations.
 type change struct {
 	Do         action
 	Assignment *api.Assignment
@@ -103,7 +103,7 @@ func newerRun(a allocation, w *api.Assignment) allocation {
 	return a
 }
 
-// update applies the assignment fields that can be updated in place.
+// update copies the fields that can change in place from w to the allocation.
 func update(a allocation, w *api.Assignment) allocation {
 	a.Job = w.Job
 	a.Task = w.Task
@@ -122,7 +122,7 @@ func renumber(a allocation, seq uint64) allocation {
 	return a
 }
 
-// applyAssignments applies the assignments and job specifications that a poll has returned.
+// applyAssignments applies the assignments and job specs returned by a poll.
 func (r *runner) applyAssignments(assignments []api.Assignment, specs []api.JobSpec) {
 	for i := range specs {
 		r.addSpec(&specs[i])
@@ -160,9 +160,9 @@ func (r *runner) apply(c change) {
 	switch c.Do {
 	case actionRefuse:
 		if w.Seq == 0 {
-			// This node has never reported the allocation, so it was never started. Don't wait for the driver's list,
-			// because an unresponsive engine would then block the job. If the driver lists an instance after all, the
-			// instance is removed.
+			// This node has never reported the allocation, so it was never started. Don't wait for the driver to list
+			// its instances, since an unresponsive engine would block the job. If an instance does turn up later, it is
+			// removed.
 			a.Stage = stagePending
 		}
 		a.requestStop(api.NewReason(api.ReasonNeverStarted))
@@ -187,8 +187,8 @@ func (r *runner) apply(c change) {
 	r.changed(a, seq)
 }
 
-// fillFromSpec sets the driver from the job specification. It also reuses the strings of the specification, which saves
-// memory on nodes with many instances.
+// fillFromSpec sets the allocation's driver from the job spec. It also shares the spec's strings to save memory on
+// nodes with many instances.
 func (r *runner) fillFromSpec(a *allocation) {
 	sp := r.spec(a)
 	if t := sp.task(a.Task); t != nil {

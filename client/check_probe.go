@@ -12,14 +12,14 @@ import (
 	"cube/client/driver"
 )
 
-// maxProbes limits how many probes are in flight on a node. This is enough for hundreds of instances, even if all their
-// checks time out. The limit prevents nodes with thousands of instances from spending all their time on probes.
+// maxProbes limits the number of concurrent probes on a node. It is high enough for hundreds of instances, even if all
+// their checks time out, but keeps a node with thousands of instances from spending all its time probing.
 const maxProbes = 64
 
 // probeRequest describes a probe that is due.
 type probeRequest struct {
 	key     driver.Key
-	version uint64 // job version of the check
+	version uint64 // job version that defines the check
 	check   int    // index of the check in the task
 }
 
@@ -58,7 +58,8 @@ func (r *runner) startProbe(a *allocation, q probeRequest) {
 	})
 }
 
-// startQueuedProbes starts queued probes until the limit is reached. It drops probes whose instance has ended.
+// startQueuedProbes starts queued probes up to the concurrency limit. It drops probes for instances that are no longer
+// running.
 func (r *runner) startQueuedProbes() {
 	for len(r.probeQueue) > 0 && r.probing < maxProbes {
 		q := r.probeQueue[0]
@@ -70,7 +71,7 @@ func (r *runner) startQueuedProbes() {
 	}
 }
 
-// probeTarget returns the target of one of the allocation's checks.
+// probeTarget returns the target to probe for check c.
 func (r *runner) probeTarget(a *allocation, c *api.Check) (t check.Target) {
 	if d := r.drivers[a.Driver]; d != nil && c.Type == api.CheckExec {
 		t.Exec = execIn(d.Driver, a.Instance)
@@ -83,7 +84,7 @@ func (r *runner) probeTarget(a *allocation, c *api.Check) (t check.Target) {
 	return t
 }
 
-// execIn returns a function that runs commands in an instance.
+// execIn returns a function that runs commands in the given instance.
 func execIn(d driver.Driver, h driver.Handle) check.Exec {
 	return func(ctx context.Context, command []string, out io.Writer) (int, error) {
 		return d.Exec(ctx, h, &driver.ExecRequest{Command: command, Stdout: out, Stderr: out})

@@ -19,24 +19,24 @@ type checkState struct {
 }
 
 const (
-	// startInterval is the maximum interval between probes of a new instance, until the check passes for the first time
-	// or its start period is over. This lets new instances become healthy quickly.
+	// startInterval caps the probe interval for a new instance until the check first passes or its start period ends.
+	// This lets new instances become healthy quickly.
 	startInterval = time.Second
-	// startSpread is the period over which the first probes of new instances are spread.
+	// startSpread is the window over which initial probes are staggered.
 	startSpread = 500 * time.Millisecond
 )
 
 // evProbed is the result of one probe.
 type evProbed struct {
 	Key     driver.Key
-	Version uint64 // job version of the check
+	Version uint64 // job version that defines the check
 	Check   int    // index of the check in the task
 	Began   time.Time
 	Failure string // "" if the check passed
 }
 
-// dueChecks returns the checks to probe now and marks them as in flight. wake is when to call dueChecks again, or zero
-// if only an event can change the result.
+// dueChecks returns the checks that are due and marks them as in flight. wake is the time to call dueChecks again, or
+// zero if nothing can become due until the next event.
 func (a *allocation) dueChecks(p *policy, now time.Time) (due []int, wake time.Time) {
 	if a.Stage != stageRunning || p == nil {
 		a.health = nil
@@ -67,8 +67,8 @@ func (a *allocation) dueChecks(p *policy, now time.Time) (due []int, wake time.T
 	return due, wake
 }
 
-// trackHealth makes sure that the health tracker matches the current instance and its checks. After an update, the new
-// checks start with the instance's current health.
+// trackHealth keeps the health tracker in sync with the current instance and its checks. After an update, new checks
+// inherit the instance's current health status.
 func (a *allocation) trackHealth(p *policy, now time.Time) {
 	if len(p.Checks) == 0 {
 		a.health = nil
@@ -91,16 +91,16 @@ func (a *allocation) trackHealth(p *policy, now time.Time) {
 	a.health = t
 }
 
-// probeJitter returns a delay between 0 and limit. It spreads out the first probes of instances that start at the same
-// time. The delay depends only on the arguments, which keeps step deterministic.
+// probeJitter returns a delay between 0 and limit, used to stagger the initial probes when many instances start at
+// once. The delay depends only on the arguments, which keeps step deterministic.
 func probeJitter(id api.ID, check int, limit time.Duration) time.Duration {
 	// Fibonacci hashing gives consecutive IDs very different delays.
 	x := (uint64(id)<<4 + uint64(check) + 1) * 0x9e3779b97f4a7c15
 	return time.Duration(float64(x>>11) / (1 << 53) * float64(limit))
 }
 
-// probed records the result of a probe and schedules the next one. If the check has failed too often, it restarts the
-// instance.
+// probed records a probe result and schedules the next probe. It restarts the instance if the check has failed too many
+// times.
 func (a *allocation) probed(e evProbed, p *policy, now time.Time) {
 	if a.Stage != stageRunning || p == nil || a.health == nil || e.Key != a.key() || e.Check >= len(p.Checks) {
 		return // the result is for a previous instance
@@ -128,8 +128,8 @@ func (a *allocation) probed(e evProbed, p *policy, now time.Time) {
 	}
 }
 
-// nextProbe returns when to run a check again. This can be before the end of the check's interval if the instance is
-// only waiting for this result to become healthy.
+// nextProbe returns the time at which the check should run next. This may be sooner than the check's interval if one
+// more result is all the instance needs to become healthy.
 func (a *allocation) nextProbe(
 	p *policy, check *api.Check, c *checkState, start time.Time, starting bool, now time.Time,
 ) time.Time {

@@ -1,5 +1,5 @@
-// Package client implements the agent's client, which runs tasks on its machine. It keeps a session with one server,
-// starts and stops instances through drivers, and reports their status. See DESIGN.md for the design decisions.
+// Package client implements the part of the agent that runs tasks on the local machine. It maintains a session with one
+// server, starts and stops instances through drivers, and reports instance status. See DESIGN.md for the rationale.
 package client
 
 import (
@@ -32,7 +32,7 @@ type Client struct {
 	meter       meter
 	streams     streams
 
-	attributes     map[string]string // attributes of the machine
+	attributes     map[string]string // machine attributes
 	total          api.Resources
 	node           atomic.Pointer[api.Node] // the current node description; replaced, never modified
 	findingVolumes sync.Mutex               // serializes volume fingerprinting
@@ -96,8 +96,8 @@ func (c *Client) open() error {
 	return nil
 }
 
-// Run runs the client until ctx is done and then returns nil. It returns an error if it fails to fingerprint the
-// machine or to create the drivers. Instances keep running after Run returns, unless Config.Dev is set.
+// Run runs the client until ctx is done, then returns nil. It returns an error if fingerprinting or driver creation
+// fails. Unless Config.Dev is set, instances keep running after Run returns.
 func (c *Client) Run(ctx context.Context) (err error) {
 	// Shut down in reverse order of use: the link, the runner, exec sessions and transfers, the drivers, the saver, and
 	// finally the lock.
@@ -151,7 +151,7 @@ func (c *Client) Run(ctx context.Context) (err error) {
 	return nil
 }
 
-// NodeID returns the node's ID, which has 32 hexadecimal digits. It stays the same when the agent restarts.
+// NodeID returns the node's ID as 32 hexadecimal digits. The ID is stable across agent restarts.
 func (c *Client) NodeID() string { return c.id }
 
 // Incarnation returns a number that changes each time the agent starts.

@@ -20,8 +20,8 @@ type Config struct {
 	HTTPAddr   string // address of the agent's HTTP API, shown to users
 	Version    string // Cube version
 
-	// DataDir is the client's data directory. It must not be shared with another agent. The free space of its file
-	// system is the disk capacity of the node.
+	// DataDir is the client's data directory. It must not be shared with another agent. The free space on its file
+	// system determines the node's disk capacity.
 	DataDir string
 
 	Meta     map[string]string
@@ -30,11 +30,12 @@ type Config struct {
 
 	// NewIdentity gives the node a new ID and lets it join any cluster; see previousIdentity.
 	NewIdentity bool
-	// Dev stops and removes all instances when Run ends. Without it, they keep running, and the next Run adopts them.
+	// Dev stops and removes all instances before Run returns. If false, instances keep running and are adopted by the
+	// next Run.
 	Dev bool
 	// Ephemeral keeps all state in memory. Simulations use it to run many nodes in one process.
 	Ephemeral bool
-	// KeepImages disables the removal of unneeded images.
+	// KeepImages disables garbage collection of unused images.
 	KeepImages bool
 
 	// NewDrivers creates the drivers. On a new node, it is called twice: first with an empty ClusterID, only to
@@ -43,11 +44,11 @@ type Config struct {
 	NewDrivers func(driver.Owner) ([]driver.Driver, error)
 	// Connect opens a session with the server at addr. It must return when ctx is done.
 	Connect func(ctx context.Context, addr string, h Hello) (Conn, error)
-	// Servers returns the RPC addresses of the servers that are known from gossip. If there are none, the client tries
-	// the servers that it used before.
+	// Servers returns the RPC addresses of servers discovered through gossip. If there are none, the client falls back
+	// to previously used servers.
 	Servers func() []string
-	// ServersChanged returns a channel that is closed when the result of Servers changes. It is optional, but without
-	// it, the client takes longer to notice new servers.
+	// ServersChanged returns a channel that is closed when the result of Servers changes. It may be nil, in which case
+	// the client takes longer to notice new servers.
 	ServersChanged func() <-chan struct{}
 	// DecodeJob decodes api.JobSpec.Body.
 	DecodeJob func([]byte) (*api.Job, error)
@@ -63,12 +64,12 @@ type Tuning struct {
 	// OrphanAfter is how long instances keep running when the servers have no record of them after a snapshot restore.
 	// The default of 10 minutes gives operators time to restore a newer snapshot.
 	OrphanAfter time.Duration
-	// LoadInterval is how often the node reports its load when it has nothing else to report. The default is 10
-	// seconds, because the load only helps to rank nodes. If LoadInterval is negative, the load is only sent together
-	// with other reports.
+	// LoadInterval is how often the node reports its load when it has nothing else to report. It defaults to 10
+	// seconds, which is enough because load is only used to rank nodes. If negative, the load is sent only along with
+	// other reports.
 	LoadInterval time.Duration
-	// Starts limits how many instances each driver starts at the same time. The default is 64. A higher limit would
-	// only slow down each start.
+	// Starts limits the number of concurrent instance starts per driver. The default is 64. A higher limit would only
+	// make each start slower.
 	Starts int
 	// Fingerprint is how often healthy drivers are checked. The default is 30 seconds. Unhealthy drivers are checked
 	// six times as often.
@@ -97,8 +98,9 @@ func (t Tuning) withDefaults() Tuning {
 	return t
 }
 
-// Finders detect devices and volumes. Both are optional. The client calls them at startup and then every
-// Tuning.Fingerprint. If some devices or volumes are unusable, they return the others together with a one-line error.
+// Finders holds optional detectors for devices and volumes. The client calls them at startup and then once per
+// Tuning.Fingerprint interval. If some devices or volumes are unusable, the detector returns the usable ones along with
+// a one-line error.
 type Finders struct {
 	Devices func() ([]api.DeviceGroup, error) // sorted by api.SortDevices
 	Volumes Volumes
@@ -121,7 +123,8 @@ type Hello struct {
 	ClusterID   string // empty until the node has registered for the first time
 }
 
-// Conn is a session with one server. Its methods must be safe for concurrent use. Closing it ends all calls in flight.
+// Conn is a session with a single server. Its methods must be safe for concurrent use. Closing a Conn aborts all
+// in-flight calls.
 type Conn interface {
 	api.Dispatcher
 	api.DataMigrator
@@ -129,7 +132,7 @@ type Conn interface {
 	Done() <-chan struct{}
 	// Heard returns the time at which the server last sent data.
 	Heard() time.Time
-	// Probe checks whether the server still responds, and ends the session if it does not. Probe does not block.
+	// Probe checks that the server is still responding and closes the session if not. It does not block.
 	Probe()
 	Close() error
 }

@@ -28,7 +28,7 @@ type dataDir struct {
 	lock *os.File
 }
 
-// openDataDir locks the directory and creates it if necessary. It returns an error if another agent holds the lock.
+// openDataDir creates the directory if necessary and locks it. It returns an error if another agent holds the lock.
 func openDataDir(path string) (*dataDir, error) {
 	if err := os.MkdirAll(filepath.Join(path, "alloc"), 0o700); err != nil {
 		return nil, fmt.Errorf("failed to create client data directory: %w", err)
@@ -120,8 +120,8 @@ func newNodeID() string {
 	return hex.EncodeToString(b[:])
 }
 
-// setStateAside renames state.db to state.db.<reason>, so that it can still be examined. An existing file with that
-// name is overwritten.
+// setStateAside renames state.db to state.db.<reason> for later inspection, overwriting any existing file with that
+// name.
 func (d *dataDir) setStateAside(reason string) error {
 	err := os.Rename(d.statePath(), d.statePath()+"."+reason)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -130,8 +130,8 @@ func (d *dataDir) setStateAside(reason string) error {
 	return nil
 }
 
-// sweep removes the directories of all allocations that are not in keep, and returns how many it removed. It skips
-// directories that are less than a minute old, because they may belong to new allocations that are not in keep yet.
+// sweep removes allocation directories that are not listed in keep and returns the number removed. It skips directories
+// less than a minute old, which may belong to new allocations that are not yet in keep.
 func (d *dataDir) sweep(keep map[string]bool, now time.Time) (removed int, err error) {
 	entries, err := os.ReadDir(filepath.Join(d.path, "alloc"))
 	if err != nil {

@@ -13,12 +13,12 @@ import (
 // payloadVariable is the environment variable that contains the path of the payload file.
 const payloadVariable = "CUBE_PAYLOAD_FILE"
 
-// payloadDir returns the directory of the payload file, given the allocation's directory.
+// payloadDir returns the payload directory within the given allocation directory.
 func payloadDir(allocation string) string { return filepath.Join(allocation, "dispatch") }
 
-// writePayload writes the payload of a dispatched job to the file that the task specifies, if any. The file also exists
-// if the payload is empty, so programs don't have to check for it. After a crash, the file is either complete or
-// missing. Concurrent calls for the same allocation are safe, because they write the same content.
+// writePayload writes a dispatched job's payload to the file specified by the task, if any. The file is created even if
+// the payload is empty, so programs can assume it exists. A crash never leaves a partial file. Concurrent calls for the
+// same allocation are safe because they write the same content.
 func writePayload(allocation string, j *api.Job, t *api.Task) error {
 	if t.DispatchPayload == nil || j.Dispatched == nil {
 		return nil
@@ -31,11 +31,11 @@ func writePayload(allocation string, j *api.Job, t *api.Task) error {
 	return nil
 }
 
-// replaceFile writes a file in dir, unless it already has this content. Temporary files are created in tmp, which is
-// not visible to the instance.
+// replaceFile writes content to the named file in dir, unless the file is already up to date. Temporary files are
+// created in tmp, which is not visible to the instance.
 func replaceFile(tmp, dir, file string, content []byte) error {
-	// The file is readable by any user, because the program in the container may run as any user. Other users of the
-	// machine have no access, because only the agent can enter the parent directory.
+	// The file is world-readable because the container may run as any user. Other users on the host still can't read
+	// it, since only the agent can access the parent directory.
 	const dirMode, fileMode = 0o755, 0o644
 	if old, err := os.ReadFile(file); err == nil && bytes.Equal(old, content) {
 		return nil

@@ -11,11 +11,11 @@ import (
 	"cube/client/driver"
 )
 
-// markDirty marks the allocation to be processed by the next advanceAll.
+// markDirty queues the allocation for the next call to advanceAll.
 func (r *runner) markDirty(a *allocation) { r.dirty = append(r.dirty, a.ID) }
 
-// advanceAll makes all driver calls that have become necessary because allocations have changed. It repeats until no
-// allocation is dirty, because a call may change its allocation again. run calls it after every posted function.
+// advanceAll issues pending driver calls for all dirty allocations. It loops until none are dirty, since a call may
+// dirty its allocation again. The run loop calls advanceAll after each posted function.
 func (r *runner) advanceAll() {
 	for len(r.dirty) > 0 || r.wakeQueued() {
 		dirty := r.dirty
@@ -29,7 +29,7 @@ func (r *runner) advanceAll() {
 	}
 }
 
-// advance makes the driver calls that the allocation and its hooks need now, and sets the timer for later ones.
+// advance issues any driver calls that are due for the allocation and its hooks, then sets a timer for future calls.
 func (r *runner) advance(a *allocation) {
 	now := time.Now()
 	p := r.policy(a)
@@ -85,8 +85,8 @@ func (r *runner) call(a, m *allocation, now time.Time, mayStart, mayRemove bool)
 }
 
 // mayStart reports whether the client may start an instance of the allocation. The node must have registered since the
-// agent started, because the allocation may be obsolete. The driver must have listed its instances, because the
-// instance may already be running.
+// agent started; otherwise, the allocation could be obsolete. The driver must also have listed its instances;
+// otherwise, the instance could already be running.
 func (r *runner) mayStart(a *allocation) bool {
 	if !r.registered || r.closing || r.spec(a) == nil {
 		return false
@@ -126,7 +126,7 @@ func (r *runner) inBackground(ref instanceRef, d *managedDriver, do op, f func()
 	})
 }
 
-// start starts the next instance of an allocation or of a hook.
+// start starts the next instance of the given allocation or hook.
 func (r *runner) start(a *allocation, d *managedDriver) {
 	ref := a.ref()
 	r.send(ref, evStarting{})

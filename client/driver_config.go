@@ -26,8 +26,8 @@ type startRequest struct {
 	previous []migrate.Previous // see runner.previousData
 }
 
-// prepareStart creates the allocation's directory with its contents, and returns the configuration for the driver. If
-// retrying won't help, the error is a permanent driver.StartError.
+// prepareStart creates and populates the allocation directory and returns the driver configuration. Non-retryable
+// failures are returned as a permanent driver.StartError.
 func (c *Client) prepareStart(r *startRequest) (*driver.Config, error) {
 	permanent := func(err error) error {
 		return &driver.StartError{Failure: api.FailureStart, Permanent: true, Err: err}
@@ -76,7 +76,7 @@ func (r *startRequest) task() (*api.Task, *api.TaskPart, error) {
 	return t, hook, nil
 }
 
-// prepareDir creates the allocation's directory with the ephemeral disk and the payload. It returns "" if the client
+// prepareDir creates the allocation directory, including the ephemeral disk and payload. It returns "" if the client
 // has no data directory.
 func (c *Client) prepareDir(r *startRequest, t *api.Task) (string, error) {
 	if c.dir == nil {
@@ -112,7 +112,7 @@ func configure(
 		}
 		return n.Attribute(name)
 	}}
-	images := imagesOf(t, a.Part == "", &i) // the engine pulls them from outside the container
+	images := imagesOf(t, a.Part == "", &i) // images are pulled on the host, so use the host address
 	address = nodeAddress(n, t.Driver)
 	devices, err := driverDevices(a, n)
 	if err != nil {
@@ -148,11 +148,11 @@ func configure(
 	return c, nil
 }
 
-// imagesOf returns the images that an instance requires, starting with its own; see driver.Config.Images.
+// imagesOf returns the images required by an instance. The instance's own image comes first; see driver.Config.Images.
 func imagesOf(t *api.Task, main bool, i *interpolator) []driver.ImageUse {
 	images := []driver.ImageUse{{Name: i.text(t.Image), Written: t.Image}}
 	for n := range t.Parts {
-		if p := &t.Parts[n]; main && p.Kind != api.KindPrestart { // prestarts have already run
+		if p := &t.Parts[n]; main && p.Kind != api.KindPrestart { // prestart hooks have already run
 			images = append(images,
 				driver.ImageUse{Name: i.text(p.Image), Written: p.Image, Part: string(p.Kind) + " " + p.Name})
 		}
@@ -182,8 +182,8 @@ func mountAllocationDir(j *api.Job, t *api.Task, dir string, env map[string]stri
 	return volumes
 }
 
-// configureHook returns the driver configuration for h, a hook of the allocation a. The hook gets environment variables
-// for the ports of the main instance, but only the main instance publishes them.
+// configureHook returns the driver configuration for hook h in allocation a. The main instance's ports are passed to
+// the hook as environment variables, but the hook does not publish them.
 func configureHook(
 	j *api.Job, a, h *allocation, t *api.Task, hook *api.TaskPart, n *api.Node, o driver.Owner, id, dir string,
 ) (*driver.Config, error) {
@@ -200,8 +200,8 @@ func configureHook(
 	return c, nil
 }
 
-// driverDevices returns the devices that are assigned to an allocation. It returns an error if the node no longer has
-// one of them.
+// driverDevices returns the devices assigned to the allocation. It returns an error if any of them is no longer present
+// on the node.
 func driverDevices(a *allocation, n *api.Node) ([]driver.Device, error) {
 	var out []driver.Device
 	for _, claim := range a.Devices {
@@ -217,8 +217,8 @@ func driverDevices(a *allocation, n *api.Node) ([]driver.Device, error) {
 	return out, nil
 }
 
-// driverVolumes returns a task's volumes. It returns an error if the node no longer has one of them or no longer
-// permits the access.
+// driverVolumes returns the task's volumes. It returns an error if a volume no longer exists on the node or the
+// requested access mode is no longer allowed.
 func driverVolumes(t *api.Task, n *api.Node) ([]driver.Volume, error) {
 	var out []driver.Volume
 	for i := range t.Volumes {

@@ -24,8 +24,8 @@ type managedDriver struct {
 	stops  gate // also used for removals
 }
 
-// adoptTimeout limits how long the first registration waits for the drivers to list their instances. If a driver takes
-// longer, the node registers with the data from state.db, and registers again when the driver has answered.
+// adoptTimeout limits how long the first registration waits for the drivers to list their instances. On timeout, the
+// node registers using the data in state.db and re-registers once the slow driver responds.
 const adoptTimeout = 5 * time.Second
 
 func (c *Client) makeDrivers() error {

@@ -12,8 +12,8 @@ import (
 const (
 	keepPerSlot = 3 // same limit as on the servers
 	keepTotal   = 32
-	// stickyDataRetention is how long sticky data is kept for other nodes, even if there are more than keepTotal
-	// allocations. It equals the default deadline of a drain.
+	// stickyDataRetention is how long sticky data remains available to other nodes, even if keepTotal is exceeded. It
+	// matches the default drain deadline.
 	stickyDataRetention = api.DefaultDrainDeadline
 )
 
@@ -40,12 +40,12 @@ func (r *runner) retain(a *allocation) {
 	}
 }
 
-// mustKeepData reports whether another node may still fetch the data of a terminal allocation.
+// mustKeepData reports whether another node may still fetch the terminal allocation's data.
 func (r *runner) mustKeepData(a *allocation) bool {
 	return !a.DataTaken && r.isSticky(a) && time.Since(time.UnixMilli(a.Status.FinishedAt)) < stickyDataRetention
 }
 
-// forget deletes the i-th ended allocation and its directory.
+// forget deletes the terminal allocation at index i, along with its directory.
 func (r *runner) forget(i int) {
 	id := r.ended[i]
 	r.ended = slices.Delete(r.ended, i, i+1)

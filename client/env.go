@@ -18,7 +18,7 @@ func containerPort(b api.PortBinding, driver string) int {
 	return b.To
 }
 
-// nodeAddress returns the address at which an instance reaches its node.
+// nodeAddress returns the node's address as seen from inside an instance.
 func nodeAddress(n *api.Node, driver string) string {
 	if api.TraitsOf(driver).HostNetwork {
 		return n.Address
@@ -26,7 +26,7 @@ func nodeAddress(n *api.Node, driver string) string {
 	return cmp.Or(n.LoopbackAlias(), n.Address)
 }
 
-// environment returns the CUBE_ variables of an allocation. id is the user-facing allocation ID.
+// environment returns the allocation's CUBE_* environment variables. id is the user-facing allocation ID.
 func environment(a *allocation, t *api.Task, n *api.Node, id string) map[string]string {
 	env := map[string]string{
 		"CUBE_ALLOC_ID":    id,

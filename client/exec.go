@@ -16,13 +16,13 @@ import (
 // several connections.
 const maxExecs = 64
 
-// streams tracks the exec commands and data transfers that use the current session. They would break if the session
-// ended.
+// streams tracks the exec commands and data transfers running over the current session. Closing the session would
+// interrupt them.
 type streams struct {
 	execSlots chan struct{}  // semaphore for exec sessions
 	sendSlots chan struct{}  // semaphore for outgoing transfers
 	transfers atomic.Int32   // data transfers in either direction
-	running   sync.WaitGroup // goroutines of commands and outgoing transfers
+	running   sync.WaitGroup // tracks exec and outgoing transfer goroutines
 }
 
 // active reports whether any stream is open. The node won't switch servers voluntarily while this is the case.

@@ -8,7 +8,7 @@ import (
 	"cube/client/driver"
 )
 
-// exitReason returns the reason for an exit. memory is the instance's memory limit in MiB, or 0 if unknown.
+// exitReason describes why an instance exited. memory is the instance's memory limit in MiB, or 0 if unknown.
 func exitReason(x driver.Exit, memory int64) api.Reason {
 	if x.Code < 0 && x.Message != "" { // the exit code is unknown
 		return textReason(api.ReasonDriver, x.Message)
@@ -37,14 +37,13 @@ func textReason(code api.ReasonCode, text string) api.Reason {
 	return api.NewReason(code, text)
 }
 
-// hasReason reports whether a reason starts with the given code.
+// hasReason reports whether r starts with the given code.
 func hasReason(r api.Reason, code api.ReasonCode) bool {
 	parts := api.ReasonParts(r)
 	return len(parts) > 0 && parts[0].Code == code
 }
 
-// formatDuration formats a duration, rounded to milliseconds and without trailing zero units, such as 5m instead of
-// 5m0s.
+// formatDuration formats d, rounding to milliseconds and omitting trailing zero units (5m instead of 5m0s).
 func formatDuration(d time.Duration) string {
 	return api.Brief(d.Round(time.Millisecond))
 }

@@ -12,14 +12,14 @@ import (
 	"cube/api"
 )
 
-// fingerprintTimeout limits how long a driver's fingerprint may take. It is shorter than adoptTimeout, so that the
-// first registration can already report an unresponsive engine.
+// fingerprintTimeout is the timeout for fingerprinting a driver. It is shorter than adoptTimeout so that an
+// unresponsive engine can be reported in the first registration.
 const fingerprintTimeout = 3 * time.Second
 
 // unhealthyFactor is how much more often unhealthy drivers are checked than healthy ones.
 const unhealthyFactor = 6
 
-// watchNode keeps the node's description up to date until ctx is done. It registers the node again after each change.
+// watchNode keeps the node's description up to date until ctx is done, re-registering the node after each change.
 func (c *Client) watchNode(ctx context.Context) {
 	tick := time.NewTicker(max(c.cfg.Tuning.Fingerprint/unhealthyFactor, time.Millisecond))
 	defer tick.Stop()
@@ -51,7 +51,8 @@ func (c *Client) fingerprintMachine() error {
 	return nil
 }
 
-// fingerprintDrivers checks all drivers for which due returns true, in parallel, and updates the node's description.
+// fingerprintDrivers concurrently fingerprints the drivers for which due returns true, then updates the node's
+// description.
 func (c *Client) fingerprintDrivers(ctx context.Context, due func(latest api.DriverInfo) bool) {
 	c.mu.Lock()
 	list, generation, infos := c.drivers, c.driverGeneration, maps.Clone(c.driverInfos)
@@ -92,8 +93,8 @@ type foundDevices struct {
 	problem string // which devices are unavailable, and why
 }
 
-// fingerprintDevices detects the node's devices, which the next updateNode call publishes. Unless all is set, it only
-// runs if the previous attempt reported a problem.
+// fingerprintDevices detects the node's devices. The result is published by the next call to updateNode. If all is
+// false, detection only runs if the previous attempt reported a problem.
 func (c *Client) fingerprintDevices(all bool) {
 	c.mu.Lock()
 	before := c.devices.problem
@@ -116,7 +117,7 @@ func (c *Client) fingerprintDevices(all bool) {
 
 // updateNode builds the node's description from the latest fingerprints.
 func (c *Client) updateNode() {
-	// The lock covers the whole update, so that an older description cannot overwrite a newer one.
+	// Hold the lock for the entire update so that a stale description cannot overwrite a newer one.
 	c.updatingNode.Lock()
 	defer c.updatingNode.Unlock()
 	c.mu.Lock()

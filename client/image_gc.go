@@ -13,17 +13,17 @@ import (
 )
 
 const (
-	// imageScans is how often per Tuning.ImageGC the client checks which images are in use. Only one of these scans
-	// involves a server.
+	// imageScans is the number of times the client scans for unused images in each Tuning.ImageGC interval. Only one of
+	// these scans queries a server.
 	imageScans        = 10
 	imageQueryTimeout = 30 * time.Second
 )
 
-// collectImages removes unneeded images until ctx is done. An image is only removed after the servers have said twice
-// in a row that no kept version needs it. This leaves time to resubmit a purged job.
+// collectImages garbage collects images until ctx is done. An image is only removed once two consecutive server queries
+// confirm that no retained job version references it. This gives users time to resubmit a purged job.
 func (c *Client) collectImages(ctx context.Context) {
-	unneeded := map[string]bool{} // IDs of the images that have been unused and unneeded since the previous query
-	// The random start spreads the queries of nodes that were started together.
+	unneeded := map[string]bool{} // IDs of images that have been eligible for removal since the last query
+	// Start at a random offset to stagger queries from nodes that started at the same time.
 	for scan := rand.N(imageScans); signal.Pause(ctx, c.cfg.Tuning.ImageGC/imageScans); scan++ {
 		store := c.imageStore()
 		if store == nil {
@@ -43,7 +43,8 @@ func (c *Client) collectImages(ctx context.Context) {
 	}
 }
 
-// imageStore returns the driver that pulls images. It returns nil if there is none, or if the node has no cluster yet.
+// imageStore returns the driver that pulls images, or nil if there is no such driver or the node has not joined a
+// cluster yet.
 func (c *Client) imageStore() driver.ImageStore {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -55,7 +56,7 @@ func (c *Client) imageStore() driver.ImageStore {
 	return nil
 }
 
-// withoutNeeded asks a server, and returns the images that no kept version refers to.
+// withoutNeeded queries a server and filters out images that are still referenced by a retained job version.
 func (c *Client) withoutNeeded(ctx context.Context, images []driver.Image) ([]driver.Image, error) {
 	conn, ok := c.Current()
 	if !ok {
@@ -78,7 +79,8 @@ func (c *Client) withoutNeeded(ctx context.Context, images []driver.Image) ([]dr
 	}), nil
 }
 
-// removeImages removes the unneeded images that were also unneeded before, and returns the IDs of the others.
+// removeImages removes images that were found to be unneeded in both this pass and the previous one. It returns the IDs
+// of the newly unneeded images.
 func (c *Client) removeImages(
 	ctx context.Context, store driver.ImageStore, unneeded []driver.Image, before map[string]bool,
 ) map[string]bool {

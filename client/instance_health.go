@@ -6,16 +6,17 @@ import (
 	"cube/api"
 )
 
-// healthTracker tracks the health of an allocation's current instance, if its task has checks. It is not preserved when
-// the agent restarts. The checks then start from Status.Health, so a restart does not change the health of instances.
+// healthTracker tracks the health of an allocation's current instance if the task has checks. It is not persisted.
+// After an agent restart, the checks are initialized from Status.Health, so the restart does not affect instance
+// health.
 type healthTracker struct {
-	version       uint64 // job version of the checks
+	version       uint64 // job version that defines the checks
 	restarts      uint32 // restart count of the instance being checked
 	checks        []checkState
 	passingSince  time.Time // when all checks started passing; zero if any check isn't passing
 	lastUnhealthy time.Time // when the instance last became unhealthy
 	flaps         int       // number of recent transitions to unhealthy; see flapReset
-	reported      time.Time // when the output of a check was last copied to the status
+	reported      time.Time // when check output was last copied to the status
 }
 
 const (
@@ -30,8 +31,9 @@ const (
 	flapReset    = 10 * time.Minute
 )
 
-// healthyAt returns when the instance becomes healthy if nothing fails before then. If the task has checks, one of them
-// also has to pass at or after that time. healthyAt returns zero if a check or sidecar still has to succeed first.
+// healthyAt returns the time at which the instance will become healthy, assuming no failures. If the task has checks,
+// one of them must also pass at or after that time. healthyAt returns the zero time while waiting for a check or
+// sidecar to succeed.
 func (a *allocation) healthyAt(p *policy) time.Time {
 	since, ok := a.sidecarsRunningSince(p)
 	if !ok {
@@ -53,8 +55,8 @@ func (a *allocation) healthyAt(p *policy) time.Time {
 	return at
 }
 
-// sidecarsRunningSince returns when the last sidecar of the current run started. ok is false if a sidecar is not
-// running. Completed sidecars of batch jobs count as running.
+// sidecarsRunningSince returns the most recent sidecar start time in the current run. ok is false if any sidecar is not
+// running. In batch jobs, completed sidecars count as running.
 func (a *allocation) sidecarsRunningSince(p *policy) (since time.Time, ok bool) {
 	for i := range p.Hooks {
 		if p.Hooks[i].Kind != api.KindSidecar {
@@ -108,8 +110,8 @@ func (a *allocation) updateHealth(event any, p *policy, now time.Time) {
 	}
 }
 
-// findFailure reports whether a sidecar is down or a check is critical, and returns the reason. Otherwise, it returns
-// the output of the first check that has not passed yet.
+// findFailure reports whether a sidecar is down or a check is critical and, if so, why. If neither is the case, failure
+// is the output of the first check that has not passed yet.
 func (a *allocation) findFailure(p *policy) (critical bool, failure api.Reason) {
 	if failure := a.sidecarFailure(); failure != "" {
 		return true, failure

@@ -2,7 +2,7 @@ package client
 
 import "cube/api"
 
-// interpolator replaces ${name} in the strings of a task. It records any undefined variables.
+// interpolator expands ${name} references in a task's string fields and records any undefined variables.
 type interpolator struct {
 	lookup  func(string) (string, bool)
 	unknown []string
@@ -14,7 +14,8 @@ func (i *interpolator) text(s string) string {
 	return out
 }
 
-// value replaces ${name} in a driver's config block at any depth. It copies lists and maps instead of modifying them.
+// value recursively expands ${name} references in a driver's config block. Lists and maps are copied, not modified in
+// place.
 func (i *interpolator) value(v any) any {
 	switch v := v.(type) {
 	case string:

@@ -11,11 +11,11 @@ import (
 
 // pendingStops tracks the stops that the servers requested in response to the inventory.
 type pendingStops struct {
-	allocs  map[api.ID]struct{} // allocations that have to end before the node is ready
+	allocs  map[api.ID]struct{} // allocations that must terminate before the node is ready
 	unready bool                // the servers are still waiting for the node to be ready
 }
 
-// inventory lists the allocations that have not ended, sorted by ID. It is part of each registration.
+// inventory returns all non-terminal allocations, sorted by ID. The list is sent with every registration.
 func (r *runner) inventory() []api.InventoryItem {
 	var out []api.InventoryItem
 	for _, a := range r.allocs {
@@ -28,8 +28,8 @@ func (r *runner) inventory() []api.InventoryItem {
 	return out
 }
 
-// applyDirectives applies the servers' response to the node's inventory. restored indicates that a snapshot was
-// restored since the last registration, and ready that the servers already consider the node ready.
+// applyDirectives applies the servers' response to the node's inventory. restored is true if a snapshot has been
+// restored since the last registration. ready is true if the servers already consider the node ready.
 func (r *runner) applyDirectives(items []api.InventoryItem, directives []api.Directive, restored, ready bool) {
 	first := !r.registered
 	r.registered, r.pending.unready = true, !ready
@@ -42,7 +42,7 @@ func (r *runner) applyDirectives(items []api.InventoryItem, directives []api.Dir
 		seq := a.Status.Seq
 		*a = applyDirective(*a, directives[i], r.policy(a), restored, time.Now(), r.c.cfg.Tuning.OrphanAfter)
 		if a.StopReason != "" && a.Stage != stageTerminal {
-			if directives[i] != api.DirectiveShutdown { // a graceful shutdown keeps its resources reserved
+			if directives[i] != api.DirectiveShutdown { // resources stay reserved during a graceful shutdown
 				r.pending.allocs[a.ID] = struct{}{}
 			}
 			r.log.Info("stopping instance", "instance", api.InstanceName(a.Job, a.Task, a.Slot), "allocation",

@@ -12,7 +12,7 @@ type specKey struct {
 type spec struct {
 	job   *api.Job // nil if decoding failed
 	err   error    // decoding error
-	saved bool     // true if it is stored in state.db
+	saved bool     // persisted in state.db
 
 	policies []*policy // two per task, created on demand by spec.policy
 }
@@ -25,7 +25,7 @@ func (s *spec) task(name string) *api.Task {
 	return s.job.Task(name)
 }
 
-// spec returns the job version of an allocation, or nil if it has not arrived.
+// spec returns the allocation's job version, or nil if it has not been received yet.
 func (r *runner) spec(a *allocation) *spec { return r.specs[specKey{a.Job, a.Version}] }
 
 // addSpec stores a job version received from a server.

@@ -33,11 +33,11 @@ func (c *Client) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) 
 	return f, nil
 }
 
-// logFollower follows the output of an allocation across restarts. A driver's stream ends with its instance, so the
-// follower then opens a stream for the runs that have started since.
+// logFollower follows an allocation's output across restarts. The driver's stream ends when the instance exits, at
+// which point the follower opens a new stream for any subsequent runs.
 type logFollower struct {
 	c       *Client
-	ctx     context.Context // done when the caller's context is done or after Close
+	ctx     context.Context // canceled by Close or when the caller's context is done
 	cancel  context.CancelFunc
 	id      api.ID
 	request api.LogRequest // request for the current stream; only used by Read
@@ -60,7 +60,7 @@ func (f *logFollower) open(v view) error {
 	return nil
 }
 
-// Read reads the output of the current instance. At the end, it waits for the next instance.
+// Read reads the current instance's output. At EOF, it waits for the next instance.
 func (f *logFollower) Read(p []byte) (int, error) {
 	for {
 		f.mu.Lock()
@@ -106,7 +106,7 @@ func (f *logFollower) next() error {
 	}
 }
 
-// Close ends the stream. It also unblocks Read.
+// Close closes the stream and unblocks any pending Read.
 func (f *logFollower) Close() error {
 	f.cancel()
 	f.mu.Lock()

@@ -48,7 +48,7 @@ func read[T any](parse func(string) (*T, error), path string) (out *T, err error
 	return out, nil
 }
 
-// Fingerprint implements Machine. It reports the currently free space as the disk capacity.
+// Fingerprint implements Machine. The reported disk capacity is the current amount of free space.
 func (m *procMachine) Fingerprint(diskPath string) (map[string]string, api.Resources, error) {
 	attrs := map[string]string{"cpu.arch": runtime.GOARCH, "kernel.name": runtime.GOOS}
 	var total api.Resources
@@ -104,7 +104,7 @@ func (m *procMachine) addOptional(attrs map[string]string) {
 }
 
 // cgroupVersion returns "2" if the unified hierarchy has controllers, "1" if the controllers are mounted separately,
-// and "" if there are none. Some machines with version 1 also have a unified hierarchy without controllers.
+// and "" if there are no controllers. Some cgroup v1 hosts also mount a unified hierarchy with no controllers.
 func (m *procMachine) cgroupVersion() string {
 	if b, err := os.ReadFile(m.path("sys/fs/cgroup/cgroup.controllers")); err == nil &&
 		len(strings.Fields(string(b))) > 0 {
@@ -118,9 +118,8 @@ func (m *procMachine) cgroupVersion() string {
 	return ""
 }
 
-// diskMiB returns the size of the file system that contains path, and the space that is available to unprivileged
-// processes. goprocinfo cannot be used for this, because the free space that it reports includes the blocks reserved
-// for root.
+// diskMiB returns the size of the file system containing path and the space available to unprivileged processes. It
+// avoids goprocinfo, which counts blocks reserved for root as free space.
 func diskMiB(path string) (total, available int64, err error) {
 	for {
 		var fs unix.Statfs_t
@@ -162,7 +161,7 @@ func (m *procMachine) Load(diskPath string) (*api.NodeLoad, error) {
 	return &load, nil
 }
 
-// measure returns the load without the CPU usage, and the current CPU counters.
+// measure returns the node's load (excluding CPU usage) and the current CPU counters.
 func (m *procMachine) measure(diskPath string) (*api.NodeLoad, *linux.CPUStat, error) {
 	stat, err := read(linux.ReadStat, m.path("proc/stat"))
 	if err != nil {

@@ -30,7 +30,7 @@ func (r *runner) restore(s *savedState, decode func([]byte) (*api.Job, error)) {
 	}
 }
 
-// markUnknown moves an allocation and its hooks to stageUnknown, except those that have ended.
+// markUnknown moves the allocation and its hooks to stageUnknown, skipping any that are terminal.
 func (a *allocation) markUnknown() {
 	if a.Stage != stageTerminal && a.Stage != stageCleanup {
 		a.Stage = stageUnknown
@@ -77,8 +77,8 @@ func (r *runner) adoptListed(d *managedDriver, found []driver.Instance) {
 	}
 }
 
-// adopt updates one allocation with the instances that its driver has listed. It creates the allocation if the client
-// does not know it yet.
+// adopt reconciles a single allocation with the instances listed by its driver. If the allocation is unknown to the
+// client, it is created.
 func (r *runner) adopt(id api.ID, d *managedDriver, found []driver.Instance) {
 	a, now := r.allocs[id], time.Now()
 	mains, hooks := splitHooks(found)
@@ -103,8 +103,8 @@ func (r *runner) adopt(id api.ID, d *managedDriver, found []driver.Instance) {
 	r.changed(a, seq)
 }
 
-// allListed runs when every driver has listed its instances. An instance that no driver has listed no longer exists.
-// allListed also removes the directories of deleted allocations.
+// allListed is called once every driver has listed its instances. Any instance that was not listed is considered gone.
+// allListed also removes directories left behind by deleted allocations.
 func (r *runner) allListed() {
 	keep := map[string]bool{}
 	for id, a := range r.allocs {
@@ -151,7 +151,7 @@ func (r *runner) allDriversListed() bool {
 	return true
 }
 
-// driverListed reports whether all drivers that may run instances of the allocation have listed them.
+// driverListed reports whether every driver that could be running the allocation has listed its instances.
 func (r *runner) driverListed(a *allocation) bool {
 	if a.Driver == "" {
 		return r.allDriversListed()
@@ -160,9 +160,8 @@ func (r *runner) driverListed(a *allocation) bool {
 	return d == nil || d.listed
 }
 
-// adopt returns a copy of the allocation, updated with the instances that its driver has listed. known is nil if
-// state.db does not contain the allocation. The latest instance is adopted if its labels match. All others will be
-// removed.
+// adopt returns a copy of the allocation, reconciled with the instances listed by its driver. known is nil if the
+// allocation is not in state.db. The latest instance is adopted if its labels match. All others will be removed.
 func adopt(known *allocation, id api.ID, found []driver.Instance, p *policy, now time.Time) allocation {
 	a := allocation{ID: id, Stage: stageUnknown, Status: api.AllocationStatus{ID: id}}
 	if known != nil {
@@ -262,7 +261,7 @@ func splitHooks(found []driver.Instance) (mains, hooks []driver.Instance) {
 	return mains, hooks
 }
 
-// adoptHooks updates the allocation's hooks with the instances that the driver has listed. The main instance must be
+// adoptHooks reconciles the allocation's hooks with the instances listed by the driver. The main instance must be
 // adopted first.
 func (a *allocation) adoptHooks(found []driver.Instance, p *policy, now time.Time) {
 	byHook := map[instanceRef][]driver.Instance{}

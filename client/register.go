@@ -104,8 +104,8 @@ func (s *session) sendRegistration(
 	return resp, nil
 }
 
-// joinCluster creates the drivers for the cluster that the node has just joined. It returns the inventory with the
-// instances that the drivers listed.
+// joinCluster creates the drivers for the cluster that the node has just joined. The returned inventory includes the
+// instances listed by those drivers.
 func (s *session) joinCluster(ctx context.Context, clusterID string) ([]api.InventoryItem, error) {
 	answered, err := s.c.joinCluster(clusterID)
 	if err != nil {
@@ -120,7 +120,7 @@ func (s *session) inventory(ctx context.Context) (items []api.InventoryItem, err
 	return items, err
 }
 
-// registerIfChanged makes the node register again if its description has changed.
+// registerIfChanged triggers re-registration if the node's description has changed.
 func (l *link) registerIfChanged(node *api.Node) {
 	l.mu.Lock()
 	changed := l.registered && !reflect.DeepEqual(l.registeredNode, node)

@@ -9,8 +9,8 @@ import (
 	"cube/internal/signal"
 )
 
-// report sends statuses when they change. In between, it reports the node's load. The server determines the minimum
-// time between two reports.
+// report sends status updates as they occur and load reports in between. The server sets the minimum interval between
+// reports.
 func (s *session) report(ctx context.Context) error {
 	var r retrier
 	var notBefore time.Time
@@ -61,7 +61,7 @@ func (s *session) reportOnce(ctx context.Context) (*api.ReportAnswer, error) {
 		s.out.putBack(c)
 		return nil, err
 	}
-	if len(c.statuses) > 0 || c.ready { // only the leader accepts statuses, so the cluster must have one
+	if len(c.statuses) > 0 || c.ready { // only the leader accepts status updates, so a leader must exist
 		s.reconnected()
 		s.runner.post(func() { s.runner.acknowledged(c.statuses, resp.Unknown) })
 	}

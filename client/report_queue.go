@@ -34,7 +34,7 @@ func newOutbox() *outbox {
 	return &outbox{wake: make(chan struct{}, 1), pending: map[api.ID]api.AllocationStatus{}}
 }
 
-// put replaces the pending status of an allocation.
+// put queues s, replacing any pending status for the same allocation.
 func (o *outbox) put(s api.AllocationStatus, now time.Time) {
 	o.mu.Lock()
 	o.pending[s.ID] = s
@@ -88,8 +88,8 @@ type reportContent struct {
 	registration uint64
 }
 
-// take removes and returns up to maxReport statuses, starting with the oldest allocations. The ready flag is only
-// included once no statuses are left.
+// take removes and returns up to maxReport statuses, oldest allocation first. The ready flag is only included once the
+// outbox has been drained.
 func (o *outbox) take() reportContent {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -101,7 +101,7 @@ func (o *outbox) take() reportContent {
 	o.urgent, o.lazyAt = false, time.Time{}
 	if len(statuses) > maxReport {
 		statuses = statuses[:maxReport:maxReport]
-		o.urgent = true // the remaining statuses are sent immediately afterwards
+		o.urgent = true // send the rest right after this report
 	}
 	for i := range statuses {
 		delete(o.pending, statuses[i].ID)
@@ -113,7 +113,7 @@ func (o *outbox) take() reportContent {
 	return c
 }
 
-// putBack puts unsent content back into the outbox. Newer statuses take precedence.
+// putBack requeues content that could not be sent. Newer statuses take precedence.
 func (o *outbox) putBack(c reportContent) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -126,7 +126,7 @@ func (o *outbox) putBack(c reportContent) {
 	o.ready = o.ready || c.ready && c.registration == o.registration
 }
 
-// drop removes the pending status of a deleted allocation.
+// drop discards any pending status for a deleted allocation.
 func (o *outbox) drop(id api.ID) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

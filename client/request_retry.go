@@ -7,7 +7,7 @@ import (
 	"cube/api"
 )
 
-// isTemporary reports whether a request may succeed if it is sent to the same server again.
+// isTemporary reports whether a request that failed with err is worth retrying on the same server.
 func isTemporary(err error) bool {
 	switch api.CodeOf(err) {
 	case api.CodeNoLeader, api.CodeNotLeader, api.CodeUnavailable, api.CodeBusy, api.CodeUnknown:
@@ -23,7 +23,7 @@ type retrier struct {
 	failures int
 }
 
-// wait waits before the next attempt. It returns err if the client should give up on this server.
+// wait blocks until the next attempt is due. It returns err if the client should give up on this server.
 func (r *retrier) wait(ctx context.Context, s *session, err error) error {
 	if ctx.Err() != nil || !isTemporary(err) {
 		return err

@@ -6,7 +6,7 @@ import (
 	"cube/api"
 )
 
-// restartTracker counts the restarts of one allocation for its restart policy.
+// restartTracker counts an allocation's restarts to enforce its restart policy.
 type restartTracker struct {
 	Since time.Time // start of the current interval
 	Used  int       // restarts in the current interval
@@ -14,15 +14,15 @@ type restartTracker struct {
 	Streak int
 }
 
-// restartRequest asks for a restart after an instance has exited, has failed to start or has to be replaced.
+// restartRequest is a request to restart an instance that exited, failed to start or needs to be replaced.
 type restartRequest struct {
 	reason      api.Reason
 	uptime      time.Duration // how long the instance ran
 	useMaxDelay bool          // set for permanent errors, where a quick retry wouldn't help
 }
 
-// scheduleRestart schedules the next instance. If the restart policy does not permit another one, it returns false and
-// the final reason.
+// scheduleRestart schedules the next instance. If the restart policy allows no more restarts, it returns the final
+// failure reason and false.
 func (a *allocation) scheduleRestart(p *policy, r restartRequest, now time.Time) (reason api.Reason, ok bool) {
 	// There is no policy if the job specification could not be decoded.
 	restart := api.DefaultRestart()
@@ -48,16 +48,15 @@ func (a *allocation) scheduleRestart(p *policy, r restartRequest, now time.Time)
 	return r.reason, true
 }
 
-// restartOrFail restarts an instance that has ended. If the restart policy does not permit another restart, the
-// allocation fails.
+// restartOrFail restarts a terminated instance, or fails the allocation if the restart policy allows no more restarts.
 func (a *allocation) restartOrFail(p *policy, r restartRequest, now time.Time) {
 	if reason, ok := a.scheduleRestart(p, r, now); !ok {
 		a.finish(api.PhaseFailed, reason)
 	}
 }
 
-// replace stops a running instance and schedules the next one, which starts once this one has stopped. If the restart
-// policy does not permit a restart, the allocation fails.
+// replace stops the running instance and schedules a replacement to start after it exits. If the restart policy does
+// not allow a restart, the allocation fails.
 func (a *allocation) replace(p *policy, reason api.Reason, now time.Time) {
 	uptime := now.Sub(time.UnixMilli(a.Status.StartedAt))
 	reason, ok := a.scheduleRestart(p, restartRequest{reason: reason, uptime: uptime}, now)

@@ -10,9 +10,9 @@ import (
 	"cube/api"
 )
 
-// runner owns all allocations on the node. A single goroutine, run, applies all events, decides what to do next and
-// starts the driver calls. Each call has its own goroutine and posts its result, so an unresponsive call only delays
-// its own allocation.
+// runner owns all allocations on the node. A single goroutine (see run) applies events, decides what to do next and
+// issues driver calls. Each call runs in its own goroutine and posts the result back, so a hung call only blocks its
+// own allocation.
 //
 // Other goroutines access the runner through post and postAndWait. run never blocks on I/O.
 type runner struct {
@@ -38,13 +38,13 @@ type runner struct {
 
 	calls   context.Context                    // parent context for driver calls and watches
 	cancels map[instanceRef]context.CancelFunc // cancels in-flight starts and data migrations
-	// registered is set by the first registration after the agent has started. No instance starts before that.
+	// registered is set once the node has registered since agent startup. No instances are started until then.
 	registered bool
-	closing    bool // the client is shutting down, so no more instances start
+	closing    bool // shutting down; don't start new instances
 	pending    pendingStops
 	ended      []api.ID                 // terminal allocations that are kept for their logs and data, oldest first
 	unsaved    stateChanges             // changes not yet handed to the saver
-	watchers   map[api.ID]chan struct{} // channels that are closed when their allocation changes
+	watchers   map[api.ID]chan struct{} // each channel is closed when its allocation changes
 }
 
 func newRunner(c *Client, out *outbox, save *saver) *runner {
@@ -73,8 +73,8 @@ func (r *runner) postAndWait(ctx context.Context, f func()) error {
 	}
 }
 
-// run handles posted functions and timers until ctx is done. With Config.Dev, it then stops and removes all instances.
-// It returns when no more driver calls are in flight.
+// run handles posted functions and timers until ctx is done. If Config.Dev is set, it then stops and removes all
+// instances. It waits for in-flight driver calls before returning.
 func (r *runner) run(ctx context.Context) {
 	defer close(r.done)
 	calls, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -110,8 +110,8 @@ func (r *runner) run(ctx context.Context) {
 	}
 }
 
-// close begins the shutdown. With Config.Dev, it tells all instances to stop and returns the maximum time to wait for
-// them.
+// close initiates shutdown. If Config.Dev is set, it tells all instances to stop and returns the maximum time to wait
+// for them.
 func (r *runner) close() time.Duration {
 	r.closing = true
 	if !r.c.cfg.Dev {
@@ -130,7 +130,7 @@ func (r *runner) close() time.Duration {
 	return longest + margin
 }
 
-// idle reports whether all instances have ended and been removed.
+// idle reports whether all instances have terminated and been removed.
 func (r *runner) idle() bool {
 	for _, a := range r.allocs {
 		if a.Stage != stageTerminal || !a.isCleanedUp() {
@@ -147,8 +147,8 @@ func (r *runner) handle(a *allocation, event any) {
 	r.changed(a, seq)
 }
 
-// handleIfChanged applies an event that is frequent but rarely changes anything. It only saves and reports the
-// allocation if the event has changed it.
+// handleIfChanged is like handle, but only saves and reports the allocation if it changed. It is meant for frequent
+// events that are usually no-ops.
 func (r *runner) handleIfChanged(a *allocation, event any) {
 	seq, stage, reason, hooks := a.Status.Seq, a.Stage, a.StopReason, a.Hooks
 	*a = step(*a, event, r.policy(a), time.Now())
@@ -171,7 +171,7 @@ func (r *runner) send(to instanceRef, event any) {
 	}
 }
 
-// find returns an allocation or one of its hooks, or nil if it no longer exists. The pointer to a hook is only valid
+// find returns the allocation or hook identified by ref, or nil if it no longer exists. Hook pointers are only valid
 // until the next event.
 func (r *runner) find(ref instanceRef) *allocation {
 	a := r.allocs[ref.ID]

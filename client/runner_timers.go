@@ -7,13 +7,13 @@ import (
 	"cube/api"
 )
 
-// allocTimer is the time at which an allocation has to be checked again.
+// allocTimer records when an allocation is next due to be checked.
 type allocTimer struct {
 	at time.Time
 	id api.ID
 }
 
-// timerHeap orders timers by time. Obsolete timers stay in the heap, because they do no harm when they fire.
+// timerHeap is a min-heap of timers ordered by deadline. Stale timers are not removed because firing them is harmless.
 type timerHeap []allocTimer
 
 func (h timerHeap) Len() int           { return len(h) }
@@ -27,7 +27,7 @@ func (h *timerHeap) Pop() any {
 	return last
 }
 
-// wait returns the time until the first timer, or an hour if there is none.
+// wait returns the time until the next timer fires, or one hour if the heap is empty.
 func (h timerHeap) wait(now time.Time) time.Duration {
 	if len(h) == 0 {
 		return time.Hour

@@ -17,7 +17,7 @@ const (
 	connectTimeout  = 5 * time.Second
 	registerTimeout = 15 * time.Second // enough for an election and a commit
 	reportTimeout   = 30 * time.Second // enough for a commit on a busy cluster
-	pollTimeout     = 3 * time.Minute  // servers answer after about a minute even if nothing has changed
+	pollTimeout     = 3 * time.Minute  // servers respond after about a minute even if nothing has changed
 
 	// Retries use exponential backoff with full jitter, from retryBase up to retryCeiling.
 	retryBase    = 100 * time.Millisecond
@@ -25,13 +25,13 @@ const (
 	// leaderlessTimeout is how long the client stays connected to a server that has no leader, if there are other
 	// servers to try.
 	leaderlessTimeout = 3 * time.Second
-	// minSession is the minimum time before the client leaves a server that has too many nodes. The actual time is
-	// random and can be up to twice as long.
+	// minSession is the minimum time the client stays connected before rebalancing away from a server with too many
+	// nodes. Random jitter can make the actual time up to twice as long.
 	minSession = 5 * time.Minute
 	// probeAfter is how long to wait for a response before pinging the server. Most requests complete in milliseconds.
 	probeAfter = time.Second
-	// gossipDelay is how long the client waits after a gossip change before it reacts, so that several changes are
-	// handled together.
+	// gossipDelay is how long the client waits before reacting to a gossip change, so that bursts of changes are
+	// coalesced.
 	gossipDelay = time.Second
 	// stableSession is how long a session must have lasted for the client to reconnect without backoff.
 	stableSession = 5 * time.Second
@@ -47,7 +47,7 @@ type link struct {
 
 	registerSoon chan struct{} // signals that the node needs to re-register
 
-	registering sync.Mutex // held during a registration
+	registering sync.Mutex // held while registering
 
 	mu             sync.Mutex // guards the fields below
 	cluster        clusterState
@@ -55,7 +55,7 @@ type link struct {
 	registered     bool      // true if the node has registered since the agent started
 	lastMove       time.Time // when the node last followed a redirect to another server
 	registeredNode *api.Node // the node as last registered
-	// cancelPoll cancels the poll in flight after pollIndex has changed. It is nil if there is none.
+	// cancelPoll cancels the in-flight poll when pollIndex changes. It is nil if no poll is in flight.
 	cancelPoll        func()
 	conn              Conn      // nil if there is no session
 	disconnectedSince time.Time // see stop_on_client_after.go; zero while connected
@@ -91,14 +91,14 @@ func (l *link) run(ctx context.Context) {
 			l.logError(addr, err)
 			if time.Since(start) >= stableSession {
 				failures = 0
-				break // start over with all servers
+				break // start over with the full server list
 			}
 		}
 		signal.Wait(ctx, gossipChanged, time.Now().Add(retryDelay(failures)))
 	}
 }
 
-// serve runs a session with one server and returns the reason why it ended.
+// serve runs a session with the server at addr and returns the error that ended it.
 func (l *link) serve(ctx context.Context, addr string) error {
 	dial, cancel := context.WithTimeout(ctx, connectTimeout)
 	conn, err := l.c.cfg.Connect(dial, addr, Hello{NodeID: l.c.id, Name: l.c.cfg.Name, Incarnation: l.c.incarnation,
@@ -147,7 +147,7 @@ func (l *link) setConn(conn Conn) {
 	l.connChanged.Notify()
 }
 
-// resync makes the node register again and request all assignments.
+// resync forces the node to re-register and fetch all assignments.
 func (l *link) resync() {
 	l.mu.Lock()
 	l.pollIndex = 0
@@ -171,7 +171,7 @@ func (l *link) clusterState() clusterState {
 	return l.cluster
 }
 
-// updateClusterState changes and saves the client's record of its cluster.
+// updateClusterState applies change to the client's cluster state and persists the result.
 func (l *link) updateClusterState(change func(*clusterState)) {
 	l.mu.Lock()
 	change(&l.cluster)
@@ -182,13 +182,14 @@ func (l *link) updateClusterState(change func(*clusterState)) {
 	}
 }
 
-// rewrite saves the cluster state again and requests all job versions. It is called after state.db was lost.
+// rewrite saves the cluster state again and refetches all job versions. It is used to recover from the loss of
+// state.db.
 func (l *link) rewrite() {
 	l.updateClusterState(func(*clusterState) {})
 	l.resync()
 }
 
-// retryDelay returns a random delay before the next attempt. Its upper limit doubles with each failure.
+// retryDelay returns a random delay to wait before the next attempt. The maximum delay doubles with each failure.
 func retryDelay(failures int) time.Duration {
 	return time.Duration(rand.Int64N(int64(backoff(retryBase, retryCeiling, failures)))) + time.Millisecond
 }

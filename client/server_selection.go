@@ -7,15 +7,15 @@ import (
 	"time"
 )
 
-// Nodes choose their servers at random. If a server has more nodes than the others, or if it is a busy leader, it asks
-// some of the nodes to move to other servers.
+// Each node picks a server at random. A server that has more than its share of nodes, or is a busy leader, asks some of
+// its nodes to switch servers.
 var (
 	errRebalance  = errors.New("the server has more connected nodes than its peers")
 	errLeaderBusy = errors.New("the leader is offloading its nodes to other servers")
 )
 
-// candidates returns the servers to try, in random order. Servers known from gossip come first, then servers from
-// earlier sessions. The address in avoid is moved to the end.
+// candidates returns a shuffled list of servers to try. Servers discovered through gossip come first, followed by those
+// from earlier sessions. The avoid address is placed last.
 func (l *link) candidates(avoid string) []string {
 	out := slices.Clone(l.c.cfg.Servers())
 	rand.Shuffle(len(out), func(i, j int) { out[i], out[j] = out[j], out[i] })
@@ -44,8 +44,8 @@ func (l *link) isOnlyServer(addr string) bool {
 
 func newStayUntil() time.Time { return time.Now().Add(minSession + rand.N(minSession)) }
 
-// shouldRebalance decides at random whether to leave a server that has too many nodes. excess is the fraction of nodes
-// that should leave, which is also the probability that this node leaves.
+// shouldRebalance randomly decides whether to leave a server that has too many nodes. excess is the fraction of nodes
+// that should leave and is used as the probability of leaving.
 func (s *session) shouldRebalance(excess float64) bool {
 	if excess == 0 || s.c.streams.active() || time.Now().Before(s.stayUntil) {
 		return false

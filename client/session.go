@@ -14,13 +14,14 @@ type session struct {
 	*link
 	conn Conn
 	addr string
-	// stayUntil is the earliest time to leave a server that has too many nodes. Only poll uses it.
+	// stayUntil is the earliest time at which the node may rebalance to another server. It is only accessed by poll.
 	stayUntil time.Time
 }
 
 var errSessionEnded = errors.New("the session ended")
 
-// run registers the node. It then polls and reports until the session ends or the client has to try another server.
+// run registers the node, then polls for assignments and sends reports until the session ends or the client needs to
+// switch servers.
 func (s *session) run(ctx context.Context) error {
 	if err := s.registerWithRetry(ctx); err != nil {
 		return err
@@ -36,7 +37,7 @@ func (s *session) run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// monitor re-registers the node on request, and pings the server if it disappears from gossip.
+// monitor re-registers the node on request. It also pings the server if the server drops out of the gossip pool.
 func (s *session) monitor(ctx context.Context) error {
 	serversChanged := func() <-chan struct{} { return nil }
 	if f := s.c.cfg.ServersChanged; f != nil {

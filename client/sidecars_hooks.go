@@ -21,13 +21,13 @@ type instanceRef struct {
 
 func (a *allocation) ref() instanceRef { return instanceRef{a.ID, a.Part, a.Of} }
 
-// evHook is an event for one hook.
+// evHook is an event addressed to a specific hook.
 type evHook struct {
 	Ref   instanceRef
 	Event any
 }
 
-// stepHook passes an event to its hook. Events for removed hooks are ignored.
+// stepHook delivers e to the target hook. Events for removed hooks are ignored.
 func (a *allocation) stepHook(e evHook, p *policy, now time.Time) {
 	a.Hooks = slices.Clone(a.Hooks)
 	if h := a.hook(e.Ref.Part, e.Ref.Of); h != nil {
@@ -59,13 +59,13 @@ func (a *allocation) hookAssigned(name string, run uint32, kind api.PartKind) as
 		Kind: kind}
 }
 
-// currentHook reports whether a hook belongs to the current run. Hooks of previous runs have to stop.
+// currentHook reports whether h belongs to the current run. Hooks from previous runs must be stopped.
 func (a *allocation) currentHook(h *allocation) bool { return h.Of == a.Status.Restarts }
 
-// ended reports whether a hook has ended and will not be restarted.
+// ended reports whether the hook has terminated and will not be restarted.
 func (a *allocation) ended() bool { return a.Stage == stageTerminal }
 
-// isRemoved reports whether a hook has ended and all of its instances are removed.
+// isRemoved reports whether the hook is terminal and all of its instances have been removed.
 func (a *allocation) isRemoved() bool { return a.ended() && len(a.Old) == 0 && a.busy == opNone }
 
 // isCleanedUp reports whether everything that belongs to a terminal allocation has been removed.
@@ -74,8 +74,8 @@ func (a *allocation) isCleanedUp() bool {
 		!slices.ContainsFunc(a.Hooks, func(h allocation) bool { return !h.isRemoved() })
 }
 
-// syncHooks decides which hooks have to run or stop, and applies the failures of hooks to the allocation. It is a pure
-// function. The runner calls it after every change to the allocation. New poststop hooks are only started if mayStart
+// syncHooks determines which hooks to start or stop and propagates hook failures to the allocation. It is a pure
+// function that the runner calls after every change to the allocation. New poststop hooks are only started if mayStart
 // is true.
 func (a *allocation) syncHooks(p *policy, now time.Time, mayStart bool) {
 	if a.Part != "" || !a.HasHooks && len(a.Hooks) == 0 && !p.hasHooks() {
@@ -98,8 +98,8 @@ func (a *allocation) syncHooks(p *policy, now time.Time, mayStart bool) {
 	a.reportMissingImage()
 }
 
-// reportMissingImage tells the servers while a sidecar can't pull its image, so that a deployment doesn't wait for it.
-// This can happen after the main instance has started if the sidecar sets force_pull.
+// reportMissingImage notifies the servers when a sidecar can't pull its image, so that deployments don't wait for the
+// allocation. If the sidecar sets force_pull, this can happen even after the main instance has started.
 func (a *allocation) reportMissingImage() {
 	if a.Stage != stageRunning {
 		return
@@ -116,7 +116,7 @@ func (a *allocation) reportMissingImage() {
 	})
 }
 
-// applyHookFailures restarts or stops the allocation if a hook of the current run has failed permanently.
+// applyHookFailures restarts or stops the allocation if any hook in the current run has failed permanently.
 func (a *allocation) applyHookFailures(p *policy, now time.Time) {
 	if p == nil {
 		return
@@ -159,8 +159,8 @@ func (a *allocation) stopHooks(now time.Time, mayStart bool) {
 	}
 }
 
-// mayRunHook reports whether a hook may run in the current stage of the allocation. If there isn't enough information
-// yet, it returns true.
+// mayRunHook reports whether h may run in the allocation's current stage. It returns true if there isn't enough
+// information to decide yet.
 func (a *allocation) mayRunHook(h *allocation, mayStart bool) bool {
 	if a.Stage == stageUnknown || a.Stage == stageExited || h.Stage == stageUnknown {
 		return true
@@ -177,7 +177,7 @@ func (a *allocation) mayRunHook(h *allocation, mayStart bool) bool {
 	return a.Stage != stageCleanup && a.Stage != stageTerminal
 }
 
-// addHooks adds the hooks that should start now: the next prestart, all sidecars, or the next poststop.
+// addHooks adds the hooks that are due to start: the next prestart hook, all sidecars, or the next poststop hook.
 func (a *allocation) addHooks(p *policy, mayStart bool) {
 	kind := a.hooksToStart(mayStart)
 	if p == nil || kind == "" {
@@ -203,17 +203,17 @@ func (a *allocation) addHooks(p *policy, mayStart bool) {
 		switch kind {
 		case api.KindPrestart:
 			if !h.ended() || h.Status.Phase != api.PhaseComplete {
-				return // the next prestart has to wait until this one has succeeded
+				return // each prestart hook must succeed before the next starts
 			}
 		case api.KindPoststop:
 			if !h.ended() {
-				return // the next poststop has to wait until this one has ended, whatever its result
+				return // each poststop hook must finish, successfully or not, before the next starts
 			}
 		}
 	}
 }
 
-// hooksToStart returns the kind of hooks that may start in the current stage, or "" for none.
+// hooksToStart returns the kind of hook that may start in the current stage, or "" if there is none.
 func (a *allocation) hooksToStart(mayStart bool) api.PartKind {
 	switch a.Stage {
 	case stagePending:
@@ -233,13 +233,14 @@ func (a *allocation) hooksToStart(mayStart bool) api.PartKind {
 	return ""
 }
 
-// previousRunEnded reports whether all instances and hooks of previous runs have ended, so that the next run may start.
+// previousRunEnded reports whether all instances and hooks from previous runs have terminated, allowing the next run to
+// start.
 func (a *allocation) previousRunEnded() bool {
 	return !a.waitsForOld() &&
 		!slices.ContainsFunc(a.Hooks, func(h allocation) bool { return !a.currentHook(&h) && !h.ended() })
 }
 
-// waitsForHooks reports whether the main instance has to wait for prestarts or for hooks of previous runs.
+// waitsForHooks reports whether the main instance is blocked on prestart hooks or on hooks from previous runs.
 func (a *allocation) waitsForHooks(p *policy) bool {
 	if !a.HasHooks && len(a.Hooks) == 0 && !p.hasHooks() {
 		return false
@@ -265,7 +266,7 @@ func (a *allocation) mustKeepHook(h *allocation) bool {
 	return h.Kind == api.KindPrestart && a.currentHook(h) && (a.Stage == stagePending || a.Stage == stageStarting)
 }
 
-// finishCleanup makes the allocation terminal after its last hook has ended.
+// finishCleanup marks the allocation as terminal once its last hook has finished.
 func (a *allocation) finishCleanup() {
 	phase, message := a.Outcome.Phase, a.Outcome.Message
 	for i := range a.Hooks {
@@ -301,7 +302,7 @@ func (a *allocation) reportHookProgress() {
 	}
 }
 
-// hookReason adds the hook's name to a reason.
+// hookReason annotates r with the hook's name.
 func (a *allocation) hookReason(r api.Reason) api.Reason {
 	return api.NewReason(api.ReasonHook, a.Kind, a.Part, r)
 }

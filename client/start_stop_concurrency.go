@@ -2,18 +2,18 @@ package client
 
 import "cube/api"
 
-// maxStops limits how many stops and removals are in flight for one driver. The limit is high, so that a few slow ones
-// don't delay the rest.
+// maxStops limits the number of concurrent stops and removals per driver. It is set high so that a few slow calls don't
+// block the rest.
 const maxStops = 64
 
-// gate limits how many operations of one kind are in flight. When the limit is reached, allocations wait in the queue.
+// gate limits concurrency for one kind of operation. Once the limit is reached, further allocations are queued.
 type gate struct {
 	limit    int
 	inFlight int
 	queue    []api.ID
 }
 
-// gate returns the gate for a kind of call. Starts have their own gate, so that slow stops don't delay them.
+// gate returns the gate for the given operation. Starts use a separate gate so that they aren't blocked by slow stops.
 func (d *managedDriver) gate(do op) *gate {
 	if do == opStart {
 		return &d.starts
@@ -38,8 +38,8 @@ func (g *gate) enter(a *allocation) bool {
 func (g *gate) leave() { g.inFlight-- }
 
 // wakeQueued dequeues one allocation from each gate that has spare capacity and marks it dirty. It reports whether any
-// were dequeued. If so, the caller must process them and call it again, because they may not end up using the free
-// slot.
+// allocations were dequeued. If so, the caller must process them and call wakeQueued again, because they may not end up
+// using the free slot.
 func (r *runner) wakeQueued() bool {
 	gates := []*gate{&r.migrations}
 	for _, d := range r.drivers {

@@ -8,7 +8,7 @@ import (
 	"cube/api"
 )
 
-// clusterState is the client's record of its cluster.
+// clusterState holds what the client knows about its cluster.
 type clusterState struct {
 	Cluster string // cluster ID; "" before the first registration
 	Epoch   uint32
@@ -27,7 +27,7 @@ type savedState struct {
 	Specs       map[specKey][]byte // encoded as received from the servers
 }
 
-// stateChanges contains changes to state.db. A nil value deletes the entry.
+// stateChanges is a batch of updates to state.db. A nil value deletes the entry.
 type stateChanges struct {
 	Cluster     []byte // nil if unchanged
 	Allocations map[api.ID][]byte
@@ -52,7 +52,7 @@ func (s *stateChanges) setSpec(key specKey, v []byte) {
 	s.Specs[key] = v
 }
 
-// merge adds newer changes, which replace older ones.
+// merge merges newer into s, overwriting existing entries.
 func (s *stateChanges) merge(newer *stateChanges) {
 	if newer.Cluster != nil {
 		s.Cluster = newer.Cluster
@@ -65,9 +65,9 @@ func (s *stateChanges) merge(newer *stateChanges) {
 	}
 }
 
-// openState determines the node's ID, loads state.db and creates the saver. If state.db is corrupt, openState renames
-// it and continues with a new file. The instances are then recovered from their containers' labels. The client also
-// starts if the disk is full.
+// openState determines the node's ID, loads state.db and creates the saver. If state.db is corrupt, it is moved aside
+// and replaced with a new file, and instances are recovered from their container labels. A full disk does not prevent
+// the client from starting.
 func (c *Client) openState(dir *dataDir) error {
 	identity := dir.nodeID
 	if c.cfg.NewIdentity {
@@ -89,7 +89,7 @@ func (c *Client) openState(dir *dataDir) error {
 		st, saved, err = openStore(dir.statePath())
 	}
 	if isDiskFull(err) {
-		saved, err = &savedState{}, nil // the saver creates the file as soon as there is space again
+		saved, err = &savedState{}, nil // the saver will create the file once disk space is available
 	}
 	if err != nil {
 		return err
@@ -148,7 +148,7 @@ func isDiskFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// saveAllocation adds the allocation's state to the changes for the next flush.
+// saveAllocation queues the allocation's state for the next flush.
 func (r *runner) saveAllocation(a *allocation) {
 	if r.save == nil {
 		return

@@ -38,14 +38,15 @@ var (
 	keyCluster        = []byte("cluster")
 )
 
-// boltStore is a store in a bbolt file. Every value has a checksum, because bbolt does not detect corrupted data pages.
+// boltStore is a store backed by a bbolt file. Values are checksummed because bbolt does not detect corrupted data
+// pages.
 type boltStore struct {
 	db   *bbolt.DB
 	node string // ID of the node that owns the file
 }
 
-// openStore opens or creates the file and reads all of it. It returns errCorrupt if the contents are unusable. After
-// any other error, the caller must leave the file as it is.
+// openStore opens or creates the file at path and loads its entire contents. It returns errCorrupt if the contents are
+// unusable. On any other error, the caller must leave the file untouched.
 func openStore(path string) (s *boltStore, saved *savedState, err error) {
 	var file *os.File
 	defer func() {
@@ -76,8 +77,8 @@ func openStore(path string) (s *boltStore, saved *savedState, err error) {
 	return &boltStore{db: db}, saved, nil
 }
 
-// recoverCorruption turns bbolt's panics into errCorrupt. bbolt panics when it reads an invalid page, and reading the
-// memory map faults when the file is truncated. Use it like this: defer recoverCorruption(&err)().
+// recoverCorruption turns bbolt panics into errCorrupt. bbolt panics on invalid pages, and a truncated file causes a
+// fault when the memory map is read. Usage: defer recoverCorruption(&err)().
 func recoverCorruption(err *error) func() {
 	before := debug.SetPanicOnFault(true)
 	return func() {
@@ -88,7 +89,7 @@ func recoverCorruption(err *error) func() {
 	}
 }
 
-// isSystemError reports whether an error comes from the operating system and not from the contents of the file.
+// isSystemError reports whether err is an operating system error rather than a problem with the file's contents.
 func isSystemError(err error) bool {
 	var path *os.PathError
 	var call *os.SyscallError
@@ -236,7 +237,7 @@ func put(b *bbolt.Bucket, key, value []byte) error {
 	return b.Put(key, addChecksum(value))
 }
 
-// addChecksum prepends a checksum to a value.
+// addChecksum prepends a checksum to v.
 func addChecksum(v []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(make([]byte, 0, len(v)+4), checksum(v)), v...)
 }
@@ -250,7 +251,7 @@ func verifyChecksum(v []byte) ([]byte, error) {
 
 func checksum(v []byte) uint32 { return crc32.Checksum(v, crc32.MakeTable(crc32.Castagnoli)) }
 
-// encode returns the JSON encoding of a value, without a checksum.
+// encode returns the JSON encoding of v, without a checksum.
 func encode(v any) ([]byte, error) {
 	b, err := json.Marshal(v)
 	if err != nil {
@@ -259,7 +260,7 @@ func encode(v any) ([]byte, error) {
 	return b, nil
 }
 
-// decode verifies the checksum of a value and decodes it.
+// decode verifies the checksum in v and decodes the payload.
 func decode(v []byte, into any) error {
 	body, err := verifyChecksum(v)
 	if err != nil {

@@ -18,7 +18,7 @@ type saver struct {
 	st store
 	// create opens a new store. If damaged is set, it renames the current file first.
 	create func(damaged bool) (store, error)
-	// rewrite requests the complete state again after a corrupt store was replaced.
+	// rewrite requests a full rewrite of the state after a corrupt store has been replaced.
 	rewrite func()
 
 	mu      sync.Mutex // guards the fields below
@@ -32,7 +32,7 @@ func newSaver(log hclog.Logger, create func(damaged bool) (store, error)) *saver
 	return &saver{log: log, create: create, wake: make(chan struct{}, 1)}
 }
 
-// put adds changes to the next write. It does not block.
+// put queues changes for the next write. It does not block.
 func (s *saver) put(changes *stateChanges) {
 	if changes.empty() {
 		return
@@ -76,7 +76,7 @@ func (s *saver) run(ctx context.Context) error {
 	}
 }
 
-// write saves the pending changes. If it fails, they stay pending.
+// write saves the pending changes. On failure, the changes remain pending.
 func (s *saver) write() error {
 	s.mu.Lock()
 	changes := s.pending
@@ -104,7 +104,7 @@ func (s *saver) write() error {
 	return err
 }
 
-// save writes to the store. If the store is corrupt, save replaces it.
+// save writes changes to the store, recreating the store if it is corrupt.
 func (s *saver) save(changes *stateChanges) (err error) {
 	if s.st == nil {
 		if s.st, err = s.create(false); err != nil {

@@ -13,9 +13,9 @@ import (
 	"cube/client/migrate"
 )
 
-// The data on a sticky ephemeral disk follows a slot from one allocation to the next. If the next allocation is on the
-// same node, it takes over the directory when it starts. If it is on another node, its client fetches the data before
-// it starts the allocation or any of its hooks.
+// Sticky ephemeral disk data is carried over between allocations in the same slot. On the same node, the new allocation
+// takes over the directory at startup. On a different node, the client fetches the data before starting the allocation
+// or any of its hooks.
 
 // dataState tracks whether an allocation has received its sticky data.
 type dataState uint8
@@ -26,11 +26,11 @@ const (
 	dataReady
 )
 
-// maxTransfers limits how many directories a node fetches at the same time, and how many it sends. A few transfers are
+// maxTransfers limits the number of concurrent directory transfers per node in each direction. A few transfers are
 // enough to saturate the network.
 const maxTransfers = 4
 
-// isSticky reports whether the slot's next allocation takes over the data of this one.
+// isSticky reports whether the allocation's data is carried over to the next allocation in the slot.
 func (r *runner) isSticky(a *allocation) bool {
 	t := r.spec(a).task(a.Task)
 	return t != nil && t.Sticky()
@@ -60,8 +60,8 @@ func (r *runner) previousData(a *allocation) []migrate.Previous {
 	return out
 }
 
-// dataReady reports whether the allocation's data is ready, so that the allocation can start. If the data may be on
-// another node, dataReady starts or queues the migration.
+// dataReady reports whether the data that the allocation needs to start is in place. If the data might be on another
+// node, dataReady starts or queues a migration.
 func (r *runner) dataReady(a *allocation) bool {
 	if len(a.Previous) == 0 || a.data == dataReady {
 		return true
@@ -72,7 +72,7 @@ func (r *runner) dataReady(a *allocation) bool {
 	return a.data == dataReady
 }
 
-// migrateData fetches the allocation's data in a separate goroutine, and then sends evMigrated.
+// migrateData fetches the allocation's data in a separate goroutine and sends evMigrated when done.
 func (r *runner) migrateData(a *allocation) {
 	ref, t, id := a.ref(), r.spec(a).task(a.Task), r.text.Format(a.ID)
 	previous := r.previousData(a)
@@ -115,7 +115,7 @@ func (r *runner) migrateData(a *allocation) {
 	})
 }
 
-// migrated handles the end of a data migration. A failed migration counts as a failed start.
+// migrated handles the result of a data migration. A failed migration counts as a failed start.
 func (a *allocation) migrated(e evMigrated, p *policy, now time.Time) {
 	switch {
 	case a.Stage != stagePending:
@@ -127,8 +127,7 @@ func (a *allocation) migrated(e evMigrated, p *policy, now time.Time) {
 	}
 }
 
-// fetch opens a stream that delivers data from another node, through the server of the current session. See
-// api.DataMigrator.
+// fetch streams data from another node via the currently connected server. See api.DataMigrator.
 func (l *link) fetch(ctx context.Context, r api.FetchRequest) (io.ReadCloser, error) {
 	l.mu.Lock()
 	conn := l.conn
@@ -139,8 +138,8 @@ func (l *link) fetch(ctx context.Context, r api.FetchRequest) (io.ReadCloser, er
 	return conn.Fetch(ctx, l.c.id, r)
 }
 
-// EphemeralDisk streams the sticky data of an allocation that has ended on this node. If taken is set, it deletes the
-// data instead, because another node already has it. See api.Worker.
+// EphemeralDisk streams the sticky data left by a terminal allocation on this node. If taken is set, another node
+// already has a copy, and the data is deleted instead. See api.Worker.
 func (c *Client) EphemeralDisk(ctx context.Context, allocation api.ID, taken bool) (io.ReadCloser, error) {
 	data, id, err := c.runner.endedData(ctx, allocation, taken)
 	if err != nil {

@@ -21,7 +21,8 @@ func (a *allocation) requestStop(reason api.Reason) {
 	switch a.Stage {
 	case stageUnknown: // the instance is stopped once the driver has listed it
 	case stageStarting, stageRunning:
-		// If a start is in flight, the runner cancels it. Its result then shows whether there is an instance to stop.
+		// The runner cancels any in-flight start call. The result of that call determines whether there is an instance
+		// to stop.
 		a.Stage, a.Due = stageStopping, a.StopAt
 	default:
 		if a.waitsForOld() {
@@ -42,8 +43,7 @@ func (a *allocation) stopFailed(reason api.Reason) {
 	a.setStatus(func(s *api.AllocationStatus) { s.Health, s.Message = api.HealthUnhealthy, reason })
 }
 
-// Backoff for attempts to stop or remove an instance. More frequent attempts would not help if the engine is
-// unresponsive.
+// Backoff for stopping or removing an instance. Retrying more often would not help if the engine is unresponsive.
 const (
 	stopRetryDelay    = time.Second
 	stopMaxRetryDelay = time.Minute
@@ -89,7 +89,7 @@ func (a *allocation) removed(e evRemoved, now time.Time) {
 	}
 }
 
-// finishStop ends an allocation after its instance has stopped.
+// finishStop finalizes the allocation once its instance has stopped.
 func (a *allocation) finishStop() {
 	o := a.Outcome
 	if o == nil {
@@ -100,8 +100,8 @@ func (a *allocation) finishStop() {
 	a.finish(o.Phase, o.Message)
 }
 
-// finish ends an allocation that has no running instance. It becomes terminal immediately, or after its hooks have
-// ended.
+// finish finalizes an allocation that has no running instance. The allocation becomes terminal as soon as its hooks, if
+// any, have finished.
 func (a *allocation) finish(phase api.Phase, message api.Reason) {
 	a.retire()
 	a.Exit = nil

@@ -20,8 +20,8 @@ func (l *link) startDisconnected(now time.Time) {
 	l.disconnected(since)
 }
 
-// disconnected marks the node as disconnected since the given time, unless it already is. The time is saved in
-// state.db, so that it survives an agent restart.
+// disconnected marks the node as disconnected as of the given time. It is a no-op if the node is already disconnected.
+// The time is persisted in state.db to survive agent restarts.
 func (l *link) disconnected(since time.Time) {
 	l.mu.Lock()
 	first := l.disconnectedSince.IsZero()
@@ -78,7 +78,7 @@ func (a *allocation) disconnectDeadline(p *policy) time.Time {
 	return time.Time{}
 }
 
-// stopDisconnected fails an allocation that was disconnected for too long.
+// stopDisconnected fails an allocation whose node has been disconnected for too long.
 func (a *allocation) stopDisconnected(p *policy, now time.Time) {
 	elapsed := now.Sub(a.disconnected).Round(time.Second)
 	reason := api.NewReason(api.ReasonDisconnected, formatDuration(elapsed), formatDuration(p.StopDisconnected))

@@ -11,7 +11,7 @@ import (
 type policy struct {
 	Restart          api.Restart
 	Batch            bool // the instance is complete when it exits with code 0
-	RunsOnce         bool // a prestart or poststop, which is never restarted
+	RunsOnce         bool // prestart or poststop hook; never restarted
 	Checks           []api.Check
 	MinHealthy       time.Duration // see api.Update and api.Task.Move
 	Memory           int64         // memory limit in MiB
@@ -43,7 +43,7 @@ func (p *policy) hookKind(name string) api.PartKind {
 	return ""
 }
 
-// hook returns the policy of the named hook.
+// hook returns the policy for the named hook.
 func (p *policy) hook(name string) *policy {
 	if p == nil {
 		return nil
@@ -61,8 +61,8 @@ func (p *policy) hook(name string) *policy {
 	return &policy{RunsOnce: true, Batch: true} // the hook is from an older job version and just needs to be stopped
 }
 
-// policy returns the policy of a task, or nil if the task is unknown. moved is true for instances that replace an
-// instance on another node. Only the runner may call this method.
+// policy returns the policy for the named task, or nil if the task is unknown. moved is true if the instance is
+// replacing one on another node. Only the runner may call this method.
 func (s *spec) policy(task string, moved bool) *policy {
 	if s == nil || s.job == nil {
 		return nil

@@ -58,7 +58,7 @@ func (c *Client) Usage(ctx context.Context, allocations []api.ID) ([]api.Allocat
 	return all, nil
 }
 
-// meterTargets returns the running instances of an allocation and its hooks.
+// meterTargets returns the allocation's running instances, including hooks.
 func (r *runner) meterTargets(a *allocation) (out []meterTarget) {
 	d := r.drivers[a.Driver]
 	if d == nil {

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// minSample is the minimum time between the two samples of a measurement. Over a shorter time, the kernel's
-	// counters are too coarse. The first request for an instance takes this long.
+	// minSample is the minimum sampling interval. The kernel's counters are too coarse for anything shorter. The first
+	// request for an instance's usage blocks for this long.
 	minSample = 200 * time.Millisecond
 	// maxSample is the maximum time between two samples. Older samples no longer reflect current usage.
 	maxSample = 10 * time.Second
@@ -21,8 +21,8 @@ const (
 	maxSampling = 8
 )
 
-// meter measures the resource usage of instances on request. CPU usage is the difference between two samples, so the
-// meter keeps the latest sample of each instance for up to maxSample. It does nothing between requests.
+// meter measures instance resource usage on demand. CPU usage is computed from the difference between two samples, so
+// each instance's latest sample is cached for up to maxSample. The meter is idle between requests.
 //
 // The zero value is ready to use. Its methods are safe for concurrent use.
 type meter struct {
@@ -42,8 +42,8 @@ type sample struct {
 	usage *api.Usage // usage since the previous sample; nil for the first one
 }
 
-// measure returns the resource usage of the targets. It omits instances that their driver cannot measure. It takes at
-// least minSample if one of the targets was not measured within the last maxSample.
+// measure returns resource usage for the given targets, omitting any that the driver cannot measure. It blocks for at
+// least minSample if any target has not been sampled within the last maxSample.
 func (m *meter) measure(ctx context.Context, targets []meterTarget) []api.AllocationUsage {
 	if again := m.sampleStale(ctx, targets); len(again) > 0 {
 		signal.Pause(ctx, minSample)
@@ -63,7 +63,7 @@ func (m *meter) measure(ctx context.Context, targets []meterTarget) []api.Alloca
 	return all
 }
 
-// sampleStale samples the targets without a recent measurement. It returns the targets that need a second sample.
+// sampleStale samples any targets that have not been measured recently. It returns those that need a second sample.
 func (m *meter) sampleStale(ctx context.Context, targets []meterTarget) (again []meterTarget) {
 	var stale []meterTarget
 	m.mu.Lock()

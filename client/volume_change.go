@@ -9,8 +9,8 @@ import (
 	"cube/client/migrate"
 )
 
-// Volume executes one step of creating, moving or deleting a volume on this node; see api.Worker. Before it returns, it
-// triggers a registration that includes the changed volumes.
+// Volume performs one step of a volume create, move or delete operation on this node; see api.Worker. Before returning,
+// it triggers a re-registration to publish the updated volumes.
 func (c *Client) Volume(ctx context.Context, change api.VolumeChange) (*api.VolumeDone, error) {
 	if c.cfg.Volumes == nil {
 		return nil, api.Errorf(api.CodeNotSupported, "node %s does not support creating volumes", c.cfg.Name)
@@ -69,8 +69,8 @@ func (c *Client) checkVolumeUnused(ctx context.Context, name string) error {
 		c.cfg.Name)
 }
 
-// volumeUser returns the name of an instance on this node that uses the volume, or "". The servers may consider this
-// instance lost although it is still running.
+// volumeUser returns the name of a local instance that is using the volume, or "" if there is none. An instance can
+// still be running even though the servers consider it lost.
 func (r *runner) volumeUser(volume string) string {
 	for _, a := range r.allocs {
 		if t := r.spec(a).task(a.Task); a.Stage != stageTerminal && t != nil &&

@@ -10,7 +10,7 @@ type foundVolumes struct {
 	problem string // which volumes are unavailable, and why
 }
 
-// fingerprintVolumes detects the node's volumes, which the next updateNode call publishes.
+// fingerprintVolumes detects the node's volumes. The result is published by the next call to updateNode.
 func (c *Client) fingerprintVolumes() {
 	if c.cfg.Volumes == nil {
 		return

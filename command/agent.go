@@ -21,7 +21,7 @@ func (m *Meta) addAgentCommands() {
 	m.Recover = agent.Recover
 }
 
-// agentFlags are the command line settings of an agent. They override the configuration files.
+// agentFlags holds the agent's command-line flags, which override the configuration files.
 type agentFlags struct {
 	dev, server, client bool
 	cfg                 agent.Config
@@ -61,7 +61,7 @@ func (f *agentFlags) declare(s *flag.FlagSet) {
 			"The old node's instances on this machine are stopped, and its volumes are kept.")
 }
 
-// config merges the files and the flags.
+// config merges the configuration files with the command-line flags.
 func (f *agentFlags) config() (agent.Config, error) {
 	var cfg agent.Config
 	if f.dev {
@@ -139,16 +139,16 @@ $ cube agent -client -join 10.0.0.1`,
 }
 
 // tuneGC lets a server's heap grow to three times its live size between garbage collections, unless GOGC is set.
-// Requests are slower during a collection. With GOGC=200, the 99th percentile of the write latency is a third lower,
-// and a server with a million instances needs 0.4 GiB more memory (website/docs/performance.md). Clients and -dev
-// agents keep the default, to use less memory.
+// Collections slow down requests. GOGC=200 cuts p99 write latency by a third, at the cost of an extra 0.4 GiB on a
+// server with a million instances (website/docs/performance.md). Clients and -dev agents keep the default to save
+// memory.
 func tuneGC(cfg agent.Config) {
 	if cfg.Server.Enabled && !cfg.Dev && os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(200)
 	}
 }
 
-// stopMessage is printed when the agent is told to stop, which can take a few seconds.
+// stopMessage returns the message to print when the agent begins shutting down. Shutdown can take a few seconds.
 func stopMessage(cfg agent.Config) string {
 	switch {
 	case cfg.Dev:

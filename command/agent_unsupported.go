@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/cli"
 )
 
-// addAgentCommands makes the commands that require Linux fail with an explanation.
+// addAgentCommands replaces the Linux-only commands with stubs that return a descriptive error.
 func (m *Meta) addAgentCommands() {
 	m.Agent = func(m *Meta) cli.Command { return unsupportedAgent{m} }
 	m.Recover = func(string) (string, error) {
@@ -17,7 +17,7 @@ func (m *Meta) addAgentCommands() {
 	}
 }
 
-// unsupportedAgent replaces 'cube agent'. It ignores its flags, so that users don't get an error about an unknown flag.
+// unsupportedAgent is a stub for 'cube agent'. It ignores all flags so that users don't get an unknown flag error.
 type unsupportedAgent struct{ meta *Meta }
 
 func (unsupportedAgent) Synopsis() string { return "Run a server, a client or both (Linux only)" }

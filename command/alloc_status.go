@@ -78,11 +78,11 @@ func listAllocations(ctx context.Context, s *session, cluster api.Cluster, read 
 	return nil
 }
 
-// allocationReport is the output of -json and -t for one allocation.
+// allocationReport is the -json and -t output for a single allocation.
 type allocationReport struct {
 	*api.Allocation
 	Usage  *api.InstanceUsage `json:",omitempty"`
-	Others []*api.Allocation  `json:",omitempty"` // other allocations of the same slot, newest first
+	Others []*api.Allocation  `json:",omitempty"` // other allocations in the same slot, newest first
 }
 
 // otherAllocations returns the other allocations in the same slot as a. It is best effort and returns nil on error.
@@ -168,7 +168,7 @@ func printAllocResources(s *session, f format, a *api.Allocation) {
 	printAllocVolumes(s, f, a)
 }
 
-// printOthers shows the other instances of a slot and why they ended.
+// printOthers prints the other instances in the same slot and why they stopped.
 func printOthers(s *session, f format, a *api.Allocation, others []*api.Allocation) {
 	if len(others) == 0 {
 		return
@@ -194,8 +194,8 @@ func optionalID(f format, id string) string {
 	return f.id(id)
 }
 
-// lastExit describes how an instance last exited, such as "exit code 139 (SIGSEGV)". It does not show the memory limit,
-// because the reserved memory in this table includes the sidecars.
+// lastExit describes the instance's last exit, such as "exit code 139 (SIGSEGV)". The memory limit is omitted because
+// the reserved memory shown in this table includes sidecars.
 func lastExit(a *api.Allocation) string {
 	text := api.ExitText(*a.ExitCode, a.Signal)
 	if a.OOM {

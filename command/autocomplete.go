@@ -10,7 +10,7 @@ import (
 	"cube/api"
 )
 
-// completionTimeout limits API requests made for tab completion.
+// completionTimeout is the timeout for API requests made during tab completion.
 const completionTimeout = time.Second
 
 // AutocompleteFlags implements cli.CommandAutocomplete.
@@ -77,7 +77,7 @@ func predictJobs(m *Meta) complete.Predictor {
 	}, func(j *api.JobSummary) string { return j.Name })
 }
 
-// predictNodes completes node names, and also IDs once the user has typed something.
+// predictNodes completes node names. Once the user has typed a prefix, it also completes node IDs.
 func predictNodes(m *Meta) complete.Predictor {
 	list := func(ctx context.Context, c api.Cluster, q api.Query) ([]*api.NodeView, error) {
 		rows, _, err := c.ListNodes(ctx, api.Query{Stale: q.Stale})

@@ -75,7 +75,7 @@ func printChildJobs(s *session, f format, b *block, status *api.JobStatus) {
 	}
 }
 
-// statusCounts returns the number of child jobs with each status, such as ": 2 complete, 1 running".
+// statusCounts formats child job counts by status, such as ": 2 complete, 1 running".
 func statusCounts(l *api.LaunchStatus) string {
 	var parts []string
 	for _, status := range sortedKeys(l.Counts) {
@@ -87,7 +87,7 @@ func statusCounts(l *api.LaunchStatus) string {
 	return ": " + strings.Join(parts, ", ")
 }
 
-// addParameters shows the parameters of a parameterized job.
+// addParameters adds a parameterized job's parameters to b.
 func addParameters(b *block, p *api.Parameterized) {
 	b.add("Payload", "%s", p.Payload)
 	if len(p.MetaRequired) > 0 {
@@ -98,7 +98,7 @@ func addParameters(b *block, p *api.Parameterized) {
 	}
 }
 
-// addDispatched shows the parameters that a job was dispatched with.
+// addDispatched adds a job's dispatch parameters to b.
 func addDispatched(b *block, d *api.Dispatched) {
 	var parts []string
 	if d.ID != "" {
@@ -115,7 +115,7 @@ func addDispatched(b *block, d *api.Dispatched) {
 	}
 }
 
-// addSchedule shows the schedule of a periodic job and its last run.
+// addSchedule adds a periodic job's schedule and last run to b.
 func addSchedule(b *block, status *api.JobStatus) {
 	j, l := status.Job, status.Launches
 	zone := j.Periodic.TimeZone

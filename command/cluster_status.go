@@ -121,7 +121,7 @@ func printBlocked(s *session, c *api.ClusterStatus) {
 	}
 }
 
-// serversLine returns how many voters are healthy, and how many of them the cluster can lose.
+// serversLine formats the number of healthy voters and the cluster's failure tolerance.
 func serversLine(c *api.ClusterStatus) string {
 	line := fmt.Sprintf("%d of %s healthy, ", c.Healthy, countOf(c.Voters, "voter"))
 	switch {
@@ -154,7 +154,7 @@ type labeledCount struct {
 	label string
 }
 
-// counts lists the counts that are not zero: "3 running, 1 pending".
+// counts formats the nonzero counts, such as "3 running, 1 pending".
 func counts(all []labeledCount) string {
 	var parts []string
 	for _, c := range all {

@@ -40,7 +40,7 @@ func (s style) state(word string) string {
 	return word
 }
 
-// instance colors the prefix of an instance's log lines. Each instance keeps its color.
+// instance colors an instance's log line prefix. A given instance always gets the same color.
 func (s style) instance(n int, text string) string {
 	palette := [...]string{"\x1b[36m", "\x1b[33m", "\x1b[32m", "\x1b[35m", "\x1b[34m", "\x1b[31m"}
 	return s.paint(palette[n%len(palette)], text)

@@ -11,7 +11,7 @@ import (
 	"github.com/posener/complete"
 )
 
-// command is one command, such as `cube task run`. It implements cli.Command and cli.CommandAutocomplete.
+// command is a single CLI command, such as `cube task run`. It implements cli.Command and cli.CommandAutocomplete.
 type command struct {
 	meta        *Meta
 	name        string // full name, such as "task run"
@@ -19,7 +19,7 @@ type command struct {
 	min, max    int    // number of arguments; max is -1 if there is no limit
 	synopsis    string
 	description string // long help text, wrapped when printed
-	example     string // example in the help, printed as is
+	example     string // usage example, printed verbatim in the help text
 	offline     bool   // true if the command doesn't need an agent; omits the -address flag
 	// readsInput is set for commands that read files or standard input. A blocked read can't be canceled, so these
 	// commands keep the default Ctrl-C behavior until they call Meta.Interrupt.
@@ -34,7 +34,7 @@ type command struct {
 // Synopsis implements cli.Command.
 func (c *command) Synopsis() string { return c.synopsis }
 
-// Run implements cli.Command: it parses the arguments, runs the command, prints its error and returns the exit code.
+// Run implements cli.Command. It parses the arguments, runs the command, prints any error and returns the exit code.
 func (c *command) Run(args []string) int {
 	s := &session{Meta: c.meta, errorCode: cmp.Or(c.errorCode, exitError)}
 	positional, err := c.parse(&s.general, args)

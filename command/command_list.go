@@ -7,13 +7,14 @@ import (
 	"github.com/hashicorp/cli"
 )
 
-// commonCommands are listed first in the help, in this order. Each is short for `cube task ...`.
+// commonCommands returns the commands listed first in the help output, in display order. Each is shorthand for `cube
+// task ...`.
 func commonCommands() []string { return []string{"run", "status", "logs", "stop"} }
 
 // hiddenSupervise is the command that a client starts for each raw_exec instance. It is not meant for users.
 const hiddenSupervise = "supervise"
 
-// commands returns all commands by name.
+// commands returns all commands, keyed by name.
 func (m *Meta) commands() map[string]cli.CommandFactory {
 	all := map[string]cli.CommandFactory{}
 	if m.Agent != nil {

@@ -2,7 +2,7 @@ package command
 
 import "cube/api"
 
-// slotKey identifies a slot of a job.
+// slotKey identifies a slot within a job.
 type slotKey struct {
 	task string
 	slot int
@@ -10,7 +10,7 @@ type slotKey struct {
 
 func slotOf(a *api.Allocation) slotKey { return slotKey{a.Task, a.Slot} }
 
-// newestPerSlot returns the newest allocation of each slot. allocs must be sorted by task, then slot, then newest
+// newestPerSlot returns the newest allocation in each slot. allocs must be sorted by task, then slot, then newest
 // first.
 func newestPerSlot(allocs []*api.Allocation) []*api.Allocation {
 	seen := map[slotKey]bool{}

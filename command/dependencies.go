@@ -29,9 +29,9 @@ type Meta struct {
 	Size func() (columns, rows int, ok bool)
 	// Interrupt returns a context that is canceled by Ctrl-C.
 	Interrupt func(context.Context) (context.Context, context.CancelFunc)
-	// Connect returns a client for the agent at an address. It does not connect yet.
+	// Connect returns a client for the agent at the given address. The connection is established lazily.
 	Connect func(address string) (api.Cluster, error)
-	// Recover makes the stopped server in dataDir the only voter of its cluster. It returns a summary for the user.
+	// Recover makes the stopped server in dataDir the sole voter in its cluster. It returns a human-readable summary.
 	Recover func(dataDir string) (string, error)
 	// Agent and Supervise create the agent and supervise commands. A command is not registered if its factory is nil.
 	Agent, Supervise func(*Meta) cli.Command

@@ -74,7 +74,7 @@ func foreignCommand(parent, verb string) string {
 	return foreignCommands[parent+verb]
 }
 
-// nearest returns the candidate that is most similar to word, or "" if none is similar enough.
+// nearest returns the candidate closest to word, or "" if there is no close match.
 func nearest(word string, candidates []string) string {
 	best, bestDistance := "", len(word)/3+2
 	for _, c := range candidates {

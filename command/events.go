@@ -142,7 +142,7 @@ func (o *eventFlags) print(s *session, b api.EventBatch) error {
 	return err
 }
 
-// eventLine formats an event: its time, its job and what happened.
+// eventLine formats an event as a line containing the time, job and description.
 func eventLine(e *api.EventView, now time.Time, verbose bool) string {
 	prefix := ""
 	if e.Job != "" && e.Instances == "" {
@@ -155,7 +155,7 @@ func eventLine(e *api.EventView, now time.Time, verbose bool) string {
 	return line
 }
 
-// verboseEvent returns the index and IDs of an event.
+// verboseEvent formats the event's index and associated IDs.
 func verboseEvent(e *api.EventView) string {
 	parts := []string{fmt.Sprintf("index %d", e.Index)}
 	if e.Allocation != "" {
@@ -167,7 +167,7 @@ func verboseEvent(e *api.EventView) string {
 	return " [" + strings.Join(parts, ", ") + "]"
 }
 
-// formatEventTime formats a time: without the date if it is today, in full with -verbose.
+// formatEventTime formats t, omitting the date for today's events. If verbose is set, it returns the full timestamp.
 func formatEventTime(t, now time.Time, verbose bool) string {
 	t = t.In(now.Location())
 	switch {

@@ -14,14 +14,14 @@ import (
 )
 
 const (
-	// recentEvents is how many events a job's status shows. 'cube task timeline' shows them all.
+	// recentEvents is the number of events shown in the job status output. 'cube task timeline' shows the full list.
 	recentEvents = 5
-	// recentLines is the number of log lines that are shown for a failing instance. Most programs print the reason for
-	// exiting on their last line.
+	// recentLines is the number of log lines shown for a failing instance. The last line usually explains why the
+	// program exited.
 	recentLines = 5
 )
 
-// lastOutput is the end of an instance's stderr, or of its stdout if stderr is empty.
+// lastOutput holds the tail of an instance's stderr, falling back to stdout if stderr is empty.
 type lastOutput struct {
 	Instance   string   // instance name, such as web[0]
 	Allocation string   // allocation ID
@@ -55,8 +55,8 @@ func newestFailing(allocs []*api.Allocation, now time.Time) (shown []*api.Alloca
 	return shown, more - len(shown)
 }
 
-// failingInSlot returns the slot's failing instance, or nil if there is none with logs. A failed instance still counts
-// until its replacement is healthy. The instances must be sorted newest first.
+// failingInSlot returns the slot's failing instance, or nil if no failing instance has logs. A failed instance counts
+// as failing until its replacement is healthy. The instances must be sorted newest first.
 func failingInSlot(slot []*api.Allocation, now time.Time) *api.Allocation {
 	for i, a := range slot {
 		switch {
@@ -69,7 +69,7 @@ func failingInSlot(slot []*api.Allocation, now time.Time) *api.Allocation {
 	return nil
 }
 
-// readLastOutputs reads the last output of all instances concurrently, each with a timeout.
+// readLastOutputs concurrently fetches recent output from the given instances, with a per-instance timeout.
 func readLastOutputs(ctx context.Context, cluster api.Cluster, allocs []*api.Allocation) []lastOutput {
 	outputs := make([]lastOutput, len(allocs))
 	var g errgroup.Group
@@ -118,7 +118,7 @@ func printLastOutputs(s *session, outputs []lastOutput, more int) {
 	}
 }
 
-// moreFailing returns the message about failing instances that are not shown.
+// moreFailing returns a note saying how many failing instances were omitted.
 func moreFailing(more int) string {
 	if more == 1 {
 		return "1 more instance is failing"
@@ -133,7 +133,7 @@ const (
 	tailInstances = 3
 	// tailTimeout is the timeout for fetching logs from a node.
 	tailTimeout = 3 * time.Second
-	// tailBytes limits how much is read if lines are very long.
+	// tailBytes caps the number of bytes read, in case lines are very long.
 	tailBytes = 64 << 10
 	// failingAfterRestart is how long a running instance counts as failing after a restart.
 	failingAfterRestart = time.Minute
@@ -163,7 +163,7 @@ func failingInstances(allocs []*api.Allocation, now time.Time) []*api.Allocation
 	return out
 }
 
-// printTails shows the last output of these instances, or why it cannot be read.
+// printTails prints each instance's most recent output, or an explanation if the output is unavailable.
 func printTails(ctx context.Context, s *session, cluster api.Cluster, allocs []*api.Allocation) {
 	more := len(allocs) - tailInstances
 	allocs = allocs[:min(len(allocs), tailInstances)]
@@ -188,7 +188,7 @@ func printTails(ctx context.Context, s *session, cluster api.Cluster, allocs []*
 	}
 }
 
-// readTail returns the last log lines of an instance, or of one of its sidecars or hooks, ready to print.
+// readTail returns the last few log lines from an instance, sidecar or hook, formatted for display.
 func readTail(ctx context.Context, cluster api.Cluster, id, part string) string {
 	ctx, cancel := context.WithTimeout(ctx, tailTimeout)
 	defer cancel()
@@ -200,8 +200,8 @@ func readTail(ctx context.Context, cluster api.Cluster, id, part string) string 
 	return tailText(lines, missing)
 }
 
-// tailOf reads the last r.Tail log lines of an instance. If reading fails, it returns the lines that it has read so
-// far, with the error.
+// tailOf reads the last r.Tail lines of an instance's log. On failure, it returns the lines read so far along with the
+// error.
 func tailOf(ctx context.Context, cluster api.Cluster, id string, r api.LogRequest) ([]string, error) {
 	body, err := cluster.Logs(ctx, id, r)
 	if err != nil {

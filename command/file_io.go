@@ -35,7 +35,7 @@ func openFile(path string) (io.ReadCloser, error) {
 	return f, plainPathError(err)
 }
 
-// writeNew creates a file. It fails if the file exists.
+// writeNew writes contents to a new file at path. It fails if the file already exists.
 func writeNew(path string, contents []byte) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if errors.Is(err, fs.ErrExist) {
@@ -48,7 +48,7 @@ func writeNew(path string, contents []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-// replaceFile replaces the contents of a file atomically and keeps its mode. It follows symbolic links.
+// replaceFile atomically replaces the contents of the file at path, preserving its mode. It follows symbolic links.
 func replaceFile(path string, contents []byte) error {
 	path, err := filepath.EvalSymlinks(path)
 	if err != nil {
@@ -76,8 +76,8 @@ func replaceFile(path string, contents []byte) error {
 	return err
 }
 
-// saveFile writes body to path through a temporary file, so that path never contains a partial snapshot. It refuses
-// to replace anything but a regular file: a rename would replace even /dev/null.
+// saveFile writes body to path via a temporary file, so that path never contains a partial snapshot. It only replaces
+// regular files, since the rename could otherwise clobber special files such as /dev/null.
 func saveFile(path string, body io.Reader) (int64, error) {
 	switch info, err := os.Stat(path); {
 	case err == nil && info.IsDir():

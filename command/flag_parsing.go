@@ -7,8 +7,9 @@ import (
 	"strings"
 )
 
-// reorder separates flags from arguments, so that flags can follow arguments. (Package flag stops at the first
-// argument.) Everything after "--" is an argument, and so are "-" for standard input and negative numbers.
+// reorder separates flags from positional arguments so that they can be interspersed. (Package flag stops parsing at
+// the first non-flag argument.) Negative numbers, "-" (standard input) and everything after "--" are treated as
+// positional.
 func reorder(f *flag.FlagSet, args []string) (flags, rest []string, err error) {
 	for i := 0; i < len(args); i++ {
 		arg := args[i]

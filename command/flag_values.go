@@ -25,7 +25,7 @@ func (w *stringList) Set(s string) error {
 	return nil
 }
 
-// keyValues is a flag of the form key=value that can be repeated. If a key is repeated, the last value wins.
+// keyValues is a repeatable key=value flag. If a key is given more than once, the last value wins.
 type keyValues map[string]string
 
 func (k keyValues) String() string { return "" }
@@ -40,7 +40,7 @@ func (k keyValues) Set(s string) error {
 	return nil
 }
 
-// slotFlag is the number of an instance, such as 2 for web[2], or -1 if it is not set.
+// slotFlag holds an instance's slot number, such as 2 for web[2], or -1 if unset.
 type slotFlag int
 
 // String implements flag.Value.
@@ -72,7 +72,7 @@ func (l *slotsFlag) Set(text string) error {
 	return nil
 }
 
-// indexFlag is a modify index, or nil if it is not set.
+// indexFlag holds an optional modify index. The index is nil if the flag is not set.
 type indexFlag struct{ index *uint64 }
 
 func (i *indexFlag) String() string { return "" }
@@ -109,7 +109,7 @@ func (p *timeoutFlag) Set(s string) error {
 	return nil
 }
 
-// timeoutVar declares the -timeout flag. note is appended to the default in the help.
+// timeoutVar defines the -timeout flag. note is shown after the default value in the help text.
 func timeoutVar(f *flag.FlagSet, p *timeoutFlag, note string) {
 	p.Duration = defaultTimeout
 	f.Var(p, "timeout", "Stop waiting after this `duration`, such as 90s or 10m. Default: 5m"+note+".")

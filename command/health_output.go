@@ -13,7 +13,7 @@ func awaitsHealth(t *api.Task) bool {
 	return len(t.Checks) > 0 || t.Update.MinHealthyTime > api.DefaultMinHealthyTime
 }
 
-// hasChecks reports whether any task of the job has health checks.
+// hasChecks reports whether any task in the job has health checks.
 func hasChecks(j *api.Job) bool {
 	return slices.ContainsFunc(j.Tasks, func(t *api.Task) bool { return len(t.Checks) > 0 })
 }
@@ -41,7 +41,7 @@ func healthNote(t *api.Task, a *api.Allocation) string {
 	return note
 }
 
-// healthOf returns the health of a running instance for a table.
+// healthOf formats a running instance's health status for display in a table.
 func healthOf(a *api.Allocation) string {
 	if a.Phase != api.PhaseRunning {
 		return none

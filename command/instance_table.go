@@ -60,7 +60,7 @@ func printInstances(s *session, f format, allocs []*api.Allocation, withHealth b
 	}
 }
 
-// instanceNote returns why an instance is not running or is stopping.
+// instanceNote explains why an instance is stopping or not running.
 func instanceNote(a *api.Allocation) string {
 	switch {
 	case a.Phase == api.PhaseComplete:
@@ -73,8 +73,8 @@ func instanceNote(a *api.Allocation) string {
 	return ""
 }
 
-// currentInstances returns the instances to show by default, and the number of hidden ones. Each slot shows its current
-// instance and the one before it. Terminal instances are hidden if their slot has been removed from the job.
+// currentInstances returns the instances to show by default and the number that were hidden. It includes the current
+// and previous instance in each slot. Terminal instances are hidden if their slot has been removed from the job.
 func currentInstances(status *api.JobStatus) (shown []*api.Allocation, hidden int) {
 	seen := map[slotKey]int{}
 	for _, a := range status.Allocations {
@@ -90,7 +90,7 @@ func currentInstances(status *api.JobStatus) (shown []*api.Allocation, hidden in
 	return shown, hidden
 }
 
-// tasksOf returns the names of the tasks that have instances, sorted.
+// tasksOf returns the sorted names of the tasks that appear in allocs.
 func tasksOf(allocs []*api.Allocation) []string {
 	seen := map[string]bool{}
 	for _, a := range allocs {

@@ -12,7 +12,7 @@ type session struct {
 	*Meta
 	style     style
 	general   generalFlags
-	errorCode int // exit code after an error
+	errorCode int // exit code to use on error
 }
 
 // generalFlags are the flags shared by all commands. Offline commands omit -address.
@@ -55,8 +55,8 @@ func (s *session) width() int {
 
 func (s *session) print(text string) { fmt.Fprint(s.Stdout, text) }
 
-// printTable prints a table that fits the terminal. With -verbose, the table is never shortened, because truncated IDs
-// are useless.
+// printTable prints t, truncated to fit the terminal. The -verbose flag disables truncation, because truncated IDs are
+// useless.
 func (s *session) printTable(f format, t *table) {
 	width := s.width()
 	if f.verbose {
@@ -65,5 +65,5 @@ func (s *session) printTable(f format, t *table) {
 	s.print(t.render(s.style, width))
 }
 
-// section prints a heading after an empty line.
+// section prints a blank line followed by a heading.
 func (s *session) section(title string) { s.print("\n" + s.style.heading(title) + "\n") }

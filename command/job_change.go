@@ -8,7 +8,8 @@ import (
 	"cube/api"
 )
 
-// runFlags are the flags of commands that change a job and wait for the result. Only task run uses the variables.
+// runFlags holds the flags shared by commands that modify a job and wait for the result. The variable flags are only
+// used by 'cube task run'.
 type runFlags struct {
 	variables variableFlags
 	detach    bool
@@ -25,7 +26,7 @@ func (o *runFlags) declareFollow(f *flag.FlagSet) {
 	o.check.declareCheck(f)
 }
 
-// changeJob sends a change to one job and waits for the result.
+// changeJob submits a change for the named job and waits for the result.
 func changeJob(ctx context.Context, s *session, o *runFlags, action, name string,
 	change func(context.Context, api.Cluster, api.WriteMeta) (*api.Registered, error)) error {
 	cluster, err := s.cluster()

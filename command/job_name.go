@@ -13,7 +13,7 @@ func splitName(name string) (job, task string) {
 	return job, task
 }
 
-// onlyTask filters the status down to the instances of one task. If task is empty, it returns status unchanged.
+// onlyTask filters status down to the given task's instances. If task is empty, it returns status unchanged.
 func onlyTask(status *api.JobStatus, task string) (*api.JobStatus, error) {
 	if task == "" {
 		return status, nil

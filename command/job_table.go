@@ -21,8 +21,8 @@ func printJobs(s *session, f format, jobs []*api.JobSummary) {
 	s.printTable(f, t)
 }
 
-// runningOf returns the number of running and desired instances: "2/3". Completed instances of a batch job count as
-// running.
+// runningOf formats the running and desired instance counts, such as "2/3". For batch jobs, completed instances count
+// as running.
 func runningOf(j *api.JobSummary) string {
 	running := j.Counts.Running
 	if j.Type.Completes() {

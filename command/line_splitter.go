@@ -6,8 +6,8 @@ import (
 	"cube/api"
 )
 
-// maxLogLine is how much of a line is buffered. Longer lines are passed on in pieces. Nodes split lines with timestamps
-// before they reach this size.
+// maxLogLine is the maximum number of bytes buffered per line. Longer lines are emitted in chunks. Timestamped lines
+// are split by the node before they reach this size.
 const maxLogLine = 2 * api.MaxLogLine
 
 // lineSplitter is a writer that calls onLine for every line, without the trailing newline. The slice is only valid

@@ -9,7 +9,7 @@ import (
 	"cube/api"
 )
 
-// logFlags are the flags of commands that show logs.
+// logFlags holds the flags shared by the log commands.
 type logFlags struct {
 	follow         bool
 	tail           int

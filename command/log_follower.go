@@ -61,7 +61,7 @@ func (o *logFollower) follow(ctx context.Context) error {
 		}
 		next, lossless := o.resume(o.request)
 		o.request = next
-		if !warned || o.receivedData { // report every interruption once
+		if !warned || o.receivedData { // warn once per interruption
 			gap := ""
 			if !lossless {
 				gap = " (some lines will be missing)"
@@ -82,7 +82,7 @@ func (o *logFollower) follow(ctx context.Context) error {
 	}
 }
 
-// warn prints a message about the instance to standard error. The first verb in format is the instance's name.
+// warn prints a message about the instance to standard error. The instance name is passed as the first format argument.
 func (o *logFollower) warn(format string, args ...any) {
 	fmt.Fprintf(o.Stderr, format+"\n", append([]any{printable(o.name)}, args...)...)
 }
@@ -91,7 +91,7 @@ func (o *logFollower) warnOfGap() {
 	o.warn("%s: some lines are missing: the log was rotated before they could be read")
 }
 
-// sourceReader remembers its error, so that copy can tell read errors from write errors.
+// sourceReader records read errors so that copy can distinguish them from write errors.
 type sourceReader struct {
 	io.Reader
 	err error

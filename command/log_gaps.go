@@ -7,8 +7,9 @@ import (
 	"cube/api"
 )
 
-// copyLog is like io.Copy, but calls gap instead of copying an api.LogGap line. This keeps the notice out of pipes that
-// parse the log. Unfinished lines are copied immediately, unless they may turn out to be the notice.
+// copyLog is like io.Copy, but strips api.LogGap lines and calls gap for each one. This keeps the gap notice from
+// reaching programs that parse the piped log. Partial lines are copied immediately unless they could be the start of a
+// gap notice.
 func copyLog(to io.Writer, from io.Reader, gap func()) (int64, error) {
 	f := &gapFilter{to: to, gap: gap}
 	n, err := io.Copy(f, from)
@@ -21,14 +22,14 @@ func copyLog(to io.Writer, from io.Reader, gap func()) (int64, error) {
 type gapFilter struct {
 	to     io.Writer
 	gap    func()
-	held   []byte // the beginning of a line that matches api.LogGap so far
-	inLine bool   // the beginning of the current line has been written
+	held   []byte // partial line that is a prefix of api.LogGap
+	inLine bool   // part of the current line has already been written
 }
 
 func (f *gapFilter) Write(b []byte) (int, error) {
 	text := append(f.held, b...)
 	f.held = nil
-	var from, end int // text[from:end] still has to be written
+	var from, end int // text[from:end] has not been written yet
 	for line := range bytes.Lines(text) {
 		if f.inLine || !bytes.HasPrefix([]byte(api.LogGap), line) {
 			end += len(line)

@@ -32,7 +32,7 @@ type logMerger struct {
 	maxDelay   time.Duration
 	now        func() time.Time
 
-	mu      sync.Mutex // guards the fields below and the queues of the streams
+	mu      sync.Mutex // guards the fields below and each stream's queue
 	streams []*logStream
 	closed  bool
 	changed chan struct{} // wakes up run when a stream changes
@@ -48,23 +48,23 @@ type logStream struct {
 	merger  *logMerger
 	ctx     context.Context // unblocks enqueue when canceled
 	prefix  string
-	gap     func()        // called if lines were deleted during an interruption
+	gap     func()        // called if lines were deleted while disconnected
 	notFull chan struct{} // signaled when a line is removed from the queue
 
 	// Only the writing goroutine uses these fields.
 	seen     bool      // at least one line has arrived
 	untimed  bool      // at least one line had no timestamp
-	last     time.Time // time of the latest line
+	last     time.Time // timestamp of the latest line
 	repeated int       // number of lines received with the latest timestamp
 	skip     int       // number of duplicate lines to skip after reconnecting
 
 	queue []logLine // guarded by merge.mu
-	bytes int       // size of the queue
+	bytes int       // queue size in bytes
 	order time.Time // sort key of the last queued line; never decreases
 	ended bool
 }
 
-// logLine is a line that is waiting in a queue.
+// logLine is a line queued for output.
 type logLine struct {
 	text    string    // includes the timestamp if timestamps are shown
 	order   time.Time // sort key
@@ -89,7 +89,7 @@ func (m *logMerger) signal() {
 	}
 }
 
-// finish tells run that there will be no further streams.
+// finish signals to run that no more streams will be opened.
 func (m *logMerger) finish() {
 	m.mu.Lock()
 	m.closed = true
@@ -130,8 +130,8 @@ func (m *logMerger) run(ctx context.Context) error {
 	}
 }
 
-// next dequeues the next line to write. If no line is ready, wait is the time until the next attempt, or 0 to wait for
-// a change.
+// next dequeues the next line to write. If no line is ready, wait is how long to wait before trying again; 0 means wait
+// until a stream changes.
 func (m *logMerger) next(now time.Time) (line *logLine, prefix string, wait time.Duration, done bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -174,7 +174,7 @@ func (s *logStream) enqueue(line []byte) error {
 		s.skip--
 		return nil
 	}
-	if s.skip > 0 && s.skip == s.repeated && at.After(s.last) { // the node no longer has the line to resume at
+	if s.skip > 0 && s.skip == s.repeated && at.After(s.last) { // the resume point is no longer in the node's log
 		s.gap()
 	}
 	s.seen, s.skip, s.untimed = true, 0, s.untimed || at.IsZero()
@@ -207,8 +207,8 @@ func (s *logStream) enqueue(line []byte) error {
 	}
 }
 
-// resume returns a request that continues after the last line received. That requires timestamps. Without them, lines
-// may be skipped and lossless is false.
+// resume returns a request that picks up after the last line received. If the lines have no timestamps, some may be
+// skipped and lossless is false.
 func (s *logStream) resume(r api.LogRequest) (next api.LogRequest, lossless bool) {
 	s.partial = nil // the partial line will be sent again
 	switch {

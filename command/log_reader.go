@@ -18,7 +18,7 @@ import (
 // maxLogStreams limits the number of concurrent log streams, since each one needs its own connection.
 const maxLogStreams = 256
 
-// logReader shows the logs of all instances of a job as one log.
+// logReader merges the logs from all of a job's instances into a single stream.
 type logReader struct {
 	*session
 	cluster   api.Cluster
@@ -27,7 +27,7 @@ type logReader struct {
 	instance  int // instance number, or -1 for all
 	merger    *logMerger
 
-	// Only run uses these fields.
+	// The fields below are only accessed by run.
 	attached    map[string]bool // allocations whose logs are being shown
 	limitWarned bool            // true once the maxLogStreams warning has been printed
 	padding     int             // length of the longest name so far
@@ -36,8 +36,8 @@ type logReader struct {
 	missing atomic.Int32 // number of instances whose logs could not be read
 }
 
-// latestChild returns the newest child of a periodic or parameterized job. Such a job has no instances of its own, so
-// its logs are those of the latest run.
+// latestChild returns the newest child of a periodic or parameterized job. The parent job has no instances of its own,
+// so logs are read from its latest run.
 func (l *logReader) latestChild(ctx context.Context, parent *api.JobStatus) (*api.JobStatus, uint64, error) {
 	if parent.Launches == nil || len(parent.Launches.Children) == 0 {
 		return nil, 0, api.Errorf(api.CodeNotFound, "job %q has not run yet. To run it now: cube task dispatch %[1]s",
@@ -90,9 +90,9 @@ func (l *logReader) run(ctx context.Context) error {
 	return nil
 }
 
-// followAll follows all instances, including those that start later, until the job has ended.
+// followAll streams logs from all instances, including any that start later, until the job finishes.
 func (l *logReader) followAll(ctx context.Context, status *api.JobStatus, index uint64, streams *sync.WaitGroup) error {
-	for tail := l.request.Tail; ; tail = -1 { // instances that start later are shown in full
+	for tail := l.request.Tail; ; tail = -1 { // show the full log for instances that start later
 		request := l.request
 		request.Tail = tail
 		l.attach(ctx, append(allocsToFollow(l.selectAllocs(status), l.request.Part), l.replaced(status)...), streams,
@@ -204,7 +204,7 @@ func (l *logReader) status(ctx context.Context, index uint64) (*api.JobStatus, u
 	return status, meta.Index, nil
 }
 
-// follow shows the logs of one instance until it ends. An error does not affect the logs of the other instances.
+// follow streams a single instance's logs until the instance exits. Errors do not affect the other streams.
 func (l *logReader) follow(ctx context.Context, a *api.Allocation, out *logFollower) {
 	err := out.follow(ctx)
 	l.ended.Add(1)
@@ -214,7 +214,7 @@ func (l *logReader) follow(ctx context.Context, a *api.Allocation, out *logFollo
 	}
 }
 
-// reportMissing reports that the logs of an instance could not be read completely.
+// reportMissing warns that some or all of an instance's logs could not be read.
 func (l *logReader) reportMissing(ctx context.Context, a *api.Allocation, err error) {
 	deleted := a.Phase.Terminal() && api.CodeOf(err) == api.CodeNotFound // the logs were garbage collected
 	if err == nil || ctx.Err() != nil || deleted {
@@ -225,7 +225,7 @@ func (l *logReader) reportMissing(ctx context.Context, a *api.Allocation, err er
 		printable(err.Error()))
 }
 
-// replaced returns the allocations that ended after the time given with -since.
+// replaced returns the allocations that terminated after the -since time.
 func (l *logReader) replaced(status *api.JobStatus) []*api.Allocation {
 	if l.request.Since.IsZero() {
 		return nil

@@ -31,7 +31,8 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	return code
 }
 
-// checkedWriter records write errors, so that the command fails if its output is lost, for example on a full disk.
+// checkedWriter records write errors so that the command fails if its output is lost, for example because the disk is
+// full.
 type checkedWriter struct {
 	io.Writer
 	mu  sync.Mutex // guards err

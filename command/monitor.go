@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// defaultTimeout is how long to wait for a job. Most images are pulled within this time.
+	// defaultTimeout is how long to wait for a job by default. It is long enough to pull most images.
 	defaultTimeout = 5 * time.Minute
 	// watchWait is the maximum duration of a blocking query. It bounds the time needed to detect a dead agent.
 	watchWait = time.Minute
@@ -22,8 +22,8 @@ const (
 	retryPause = 500 * time.Millisecond
 )
 
-// monitor shows the progress of jobs and waits until their conditions are met, can no longer be met, or the wait times
-// out. Ctrl-C ends the wait.
+// monitor displays job progress until each job's condition is met or can no longer be met. It stops early on timeout or
+// Ctrl-C.
 type monitor struct {
 	*session
 	cluster api.Cluster
@@ -43,7 +43,7 @@ func newMonitor(s *session, cluster api.Cluster, timeout timeoutFlag, verbose bo
 	return m
 }
 
-// result is the result of waiting for several jobs.
+// result is the outcome of waiting on a set of jobs.
 type result struct {
 	detached bool // the user pressed Ctrl-C
 	timedOut bool
@@ -113,8 +113,8 @@ func (m *monitor) wait(ctx context.Context, conditions map[string]condition,
 	}
 }
 
-// reportConnection prints a message when the servers become unreachable or reachable again. It returns whether they are
-// unreachable now.
+// reportConnection prints a message when the connection to the servers is lost or restored. It reports whether the
+// servers are currently unreachable.
 func (m *monitor) reportConnection(offline bool, err error) bool {
 	now := err != nil && isTransient(err)
 	switch {
@@ -180,7 +180,7 @@ func (m *monitor) report(r result, detached string) error {
 	return err
 }
 
-// capitalize capitalizes the first letter.
+// capitalize returns s with its first letter in upper case.
 func capitalize(s string) string { return strings.ToUpper(s[:1]) + s[1:] }
 
 func linesOf(conditions map[string]condition) []instanceLine {
@@ -191,8 +191,8 @@ func linesOf(conditions map[string]condition) []instanceLine {
 	return lines
 }
 
-// checkAll evaluates all conditions. decided is true if all of them are resolved. next is the earliest time at which
-// one needs to be checked again.
+// checkAll evaluates all conditions. decided is true if every condition is resolved. next is the earliest time at which
+// any condition needs to be rechecked.
 func checkAll(conditions map[string]condition, now time.Time) (outcomes map[string]outcome, next time.Time,
 	decided bool) {
 	outcomes, decided = map[string]outcome{}, true

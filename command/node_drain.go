@@ -12,7 +12,7 @@ import (
 	"cube/internal/signal"
 )
 
-// drainFlags are the flags of node drain.
+// drainFlags holds the flags for 'cube node drain'.
 type drainFlags struct {
 	deadline                       time.Duration
 	force, ignoreSystem            bool
@@ -130,7 +130,7 @@ func cancelDrain(ctx context.Context, s *session, cluster api.Cluster, id, nameO
 	return nil
 }
 
-// followDrain shows the progress of a drain until it ends.
+// followDrain displays drain progress until the drain finishes.
 func followDrain(ctx context.Context, s *session, cluster api.Cluster, node *api.NodeView) error {
 	ctx, stop := s.Interrupt(ctx)
 	defer stop()
@@ -163,7 +163,7 @@ func followDrain(ctx context.Context, s *session, cluster api.Cluster, node *api
 	}
 }
 
-// showDrain shows what has changed in a drain. printed contains the last line that was printed about each subject.
+// showDrain prints drain progress since the last call. printed maps each subject to the last line printed for it.
 func showDrain(out screen, status *api.DrainStatus, now time.Time, printed map[string]string) {
 	log := func(subject, text string) {
 		if printed[subject] != text {
@@ -183,7 +183,7 @@ func showDrain(out screen, status *api.DrainStatus, now time.Time, printed map[s
 		if left.Stuck {
 			text += ". If it has not moved by " + deadlineText(status.Drain, now) + ", it will be stopped"
 		}
-		if left.Stuck || !redraws { // the table on a terminal would cut off the advice
+		if left.Stuck || !redraws { // the live table would truncate the hint
 			log(left.Allocation, text)
 		}
 	}
@@ -195,7 +195,7 @@ func showDrain(out screen, status *api.DrainStatus, now time.Time, printed map[s
 	}
 }
 
-// deadlineText returns the deadline of a drain in local time, with the date if the time alone could be misread.
+// deadlineText formats the drain deadline in local time, including the date if the time alone would be ambiguous.
 func deadlineText(d *api.Drain, now time.Time) string {
 	if d.Deadline.Sub(now) > 12*time.Hour {
 		return d.Deadline.In(now.Location()).Format(time.DateTime)
@@ -221,7 +221,7 @@ func printDrainResult(m *monitor, status *api.DrainStatus) error {
 	return nil
 }
 
-// drainLines returns the instances that are still on the node.
+// drainLines returns a progress line for each instance still on the node.
 func drainLines(status *api.DrainStatus) []instanceLine {
 	out := []instanceLine{{name: fmt.Sprintf("%d of %d moved", status.Moved(),
 		max(status.Drain.Instances, len(status.Left))), done: true}}
@@ -233,7 +233,7 @@ func drainLines(status *api.DrainStatus) []instanceLine {
 	return out
 }
 
-// drainText describes a drain in one line.
+// drainText returns a one-line summary of the drain.
 func drainText(d *api.Drain, now time.Time) string {
 	text := ""
 	switch {

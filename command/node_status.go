@@ -119,7 +119,7 @@ func printNodes(s *session, f format, nodes []*api.NodeView) {
 	}
 }
 
-// runningOn returns how many of the node's instances are running: "3/4".
+// runningOn formats the node's running and total instance counts, such as "3/4".
 func runningOn(n *api.NodeView) string { return fmt.Sprintf("%d/%d", n.Running, n.Allocations) }
 
 // nodesSummary returns a summary line such as "5 nodes: 4 ready, 1 down; reserved: CPU 3/10, memory 12/40 GiB". Down
@@ -189,7 +189,7 @@ func eligibilityText(f format, n *api.NodeView) string {
 	return text
 }
 
-// nodeProblems lists the problems of a node.
+// nodeProblems lists any problems with the node.
 func nodeProblems(n *api.NodeView) []string {
 	var out []string
 	if n.StatusReason != "" && n.Status != api.NodeReady {
@@ -201,7 +201,7 @@ func nodeProblems(n *api.NodeView) []string {
 	}
 	for _, name := range sortedKeys(n.Drivers) {
 		d := n.Drivers[name]
-		// Drivers that are not installed are not a problem, except docker, which is the default driver.
+		// Ignore drivers that are not installed, except for docker, the default driver.
 		if d.Healthy || d.Reason == "" || !d.Detected && name != api.DefaultDriver {
 			continue
 		}

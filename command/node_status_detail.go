@@ -21,12 +21,12 @@ const (
 	nodeEventsTimeout = 3 * time.Second
 )
 
-// nodeReport is the output of -json and -t for one node.
+// nodeReport is the -json and -t output for a single node.
 type nodeReport struct {
 	*api.NodeView
 	Instances []*api.Allocation
 	Usage     *api.UsageReport `json:",omitempty"`
-	Draining  *api.DrainStatus `json:",omitempty"` // progress of the drain, if one is in progress
+	Draining  *api.DrainStatus `json:",omitempty"` // set while the node is draining
 	Events    []*api.EventView `json:",omitempty"` // recent events, oldest first
 }
 
@@ -96,7 +96,7 @@ func eventsOfNode(ctx context.Context, cluster api.Cluster, node string) (events
 	return events
 }
 
-// latestPerTopic keeps the latest n events of each topic, in order.
+// latestPerTopic returns the latest n events for each topic, preserving their order.
 func latestPerTopic(events []*api.EventView, n int) []*api.EventView {
 	var kept []*api.EventView
 	seen := map[api.Topic]int{}
@@ -224,13 +224,13 @@ func printDrivers(s *session, n *api.NodeView) {
 	s.print(t.render(s.style, 0)) // don't truncate error messages
 }
 
-// defaultAttributes are the attributes that are always shown.
+// defaultAttributes returns the attributes that are always shown.
 func defaultAttributes() []string {
 	return []string{"cpu.arch", "cpu.cores", "cpu.model", "driver.docker.version", "kernel.name", "kernel.version",
 		"os.name", "os.version"}
 }
 
-// printAttributes shows the most important attributes, or all with -verbose.
+// printAttributes prints the node's most important attributes, or all of them if -verbose is set.
 func printAttributes(s *session, f format, n *api.NodeView) {
 	shown := map[string]string{}
 	for name, value := range n.Attributes {
@@ -244,7 +244,7 @@ func printAttributes(s *session, f format, n *api.NodeView) {
 	}
 }
 
-// printDevices lists the devices of a node and how much of each is reserved.
+// printDevices lists the node's devices and how much of each is reserved.
 func printDevices(s *session, f format, n *api.NodeView) {
 	held := map[string]int{}
 	for _, u := range n.DeviceUse {
@@ -268,10 +268,10 @@ func printDevices(s *session, f format, n *api.NodeView) {
 	}
 }
 
-// deviceShare formats how much of one device is reserved: "0.5 of 1".
+// deviceShare formats the reserved share of a device, such as "0.5 of 1".
 func deviceShare(held int) string { return api.FormatShare(held) + " of 1" }
 
-// pairs formats attributes: "memory_gib=40, vendor=nvidia".
+// pairs formats m as key=value pairs, such as "memory_gib=40, vendor=nvidia".
 func pairs(m map[string]string) string {
 	var all []string
 	for _, k := range sortedKeys(m) {

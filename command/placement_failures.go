@@ -7,7 +7,7 @@ import (
 	"cube/api/wording"
 )
 
-// explainAll returns the reasons why instances are not placed, one per line.
+// explainAll formats the reasons for placement failures, one per line.
 func explainAll(explanations []api.Explanation) []string { return explainAt(explanations, time.Time{}) }
 
 // explainAt is like explainAll, but shows times relative to now.

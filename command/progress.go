@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// screen shows the progress of a monitor. It is not safe for concurrent use.
+// screen renders a monitor's progress output. It is not safe for concurrent use.
 type screen interface {
 	// log prints a line that stays on the screen. If heading is true, the line starts a new section.
 	log(heading bool, text string)
-	// show updates the state of the instances.
+	// show updates the displayed instance states.
 	show(lines []instanceLine)
 	// finish stops updating the instance list. Further output is printed below it.
 	finish()
@@ -17,7 +17,7 @@ type screen interface {
 	refreshEvery() time.Duration
 }
 
-// instanceLine is the state of one instance on a screen.
+// instanceLine holds the display state for a single instance.
 type instanceLine struct {
 	name, id, node string
 	phase          string
@@ -28,7 +28,7 @@ type instanceLine struct {
 
 func (l *instanceLine) shortID(verbose bool) string { return format{verbose: verbose}.id(l.id) }
 
-// status returns the phase with the number of restarts.
+// status formats the phase and restart count.
 func (l *instanceLine) status() string {
 	if l.restarts > 0 {
 		return fmt.Sprintf("%s (restart %d)", l.phase, l.restarts)

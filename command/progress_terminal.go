@@ -21,7 +21,7 @@ type terminalScreen struct {
 	lines   []instanceLine
 }
 
-// frameInterval is how often to redraw the frame, to keep the elapsed times in it up to date.
+// frameInterval is how often the frame is redrawn to keep elapsed times current.
 const frameInterval = time.Second
 
 func (t *terminalScreen) refreshEvery() time.Duration { return frameInterval }

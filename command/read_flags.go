@@ -13,7 +13,7 @@ import (
 	"cube/api"
 )
 
-// readFlags are the flags of commands that display data.
+// readFlags holds the flags shared by commands that display data.
 type readFlags struct {
 	json     bool
 	template string
@@ -54,7 +54,7 @@ func (r *readFlags) check() error {
 
 func toJSON(v any) (string, error) { return writeJSON(v, "") }
 
-// writeJSON encodes v without escaping < and >, which is only useful in HTML.
+// writeJSON encodes v as JSON with HTML escaping disabled.
 func writeJSON(v any, indent string) (string, error) {
 	var b strings.Builder
 	e := json.NewEncoder(&b)
@@ -85,8 +85,8 @@ func (r *readFlags) emit(s *session, v any) (done bool, err error) {
 	return false, nil
 }
 
-// readAndShow builds the run function of a command that fetches and displays an object. The what argument describes the
-// action in error messages, with %q replaced by the command's first argument.
+// readAndShow builds the run function for a command that fetches and displays an object. The "what" argument describes
+// the action in error messages, with %q replaced by the command's first argument.
 func readAndShow[T any](r *readFlags, what string,
 	read func(ctx context.Context, s *session, c api.Cluster, args []string) (T, error),
 	show func(*session, format, T)) func(context.Context, *session, []string) error {

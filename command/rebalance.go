@@ -9,7 +9,8 @@ import (
 	"cube/api"
 )
 
-// rebalanceFlags are the flags of rebalance. Without -plan, -status or -cancel, the command starts a rebalance.
+// rebalanceFlags holds the flags for 'cube rebalance'. The command starts a rebalance unless -plan, -status or -cancel
+// is set.
 type rebalanceFlags struct {
 	plan, status, cancel, detach bool
 	budget                       api.RebalanceBudget

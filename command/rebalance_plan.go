@@ -8,7 +8,7 @@ import (
 	"cube/api"
 )
 
-// maxShownMoves is how many moves a plan shows without -verbose.
+// maxShownMoves is the maximum number of moves listed in a plan unless -verbose is set.
 const maxShownMoves = 20
 
 func planRebalance(ctx context.Context, s *session, cluster api.Cluster, read *readFlags,

@@ -44,7 +44,7 @@ func cancelRebalance(ctx context.Context, s *session, cluster api.Cluster) error
 	return nil
 }
 
-// followRebalance shows the progress of the moves until they have finished.
+// followRebalance displays rebalance progress until all moves have finished.
 func followRebalance(ctx context.Context, s *session, cluster api.Cluster, started *api.RebalanceStatus) error {
 	ctx, stop := s.Interrupt(ctx)
 	defer stop()
@@ -81,7 +81,7 @@ func followRebalance(ctx context.Context, s *session, cluster api.Cluster, start
 	}
 }
 
-// printRebalanceResult prints the result, and why some instances did not move.
+// printRebalanceResult prints the result, including the reason for any instances that were not moved.
 func printRebalanceResult(m *monitor, status *api.RebalanceStatus, now time.Time) error {
 	m.screen.finish()
 	for i := range status.Moves {
@@ -96,7 +96,7 @@ func printRebalanceResult(m *monitor, status *api.RebalanceStatus, now time.Time
 	return nil
 }
 
-// moveLines returns the moves that have not finished.
+// moveLines returns a progress line for each unfinished move.
 func moveLines(status *api.RebalanceStatus) []instanceLine {
 	out := []instanceLine{{name: movedText(status), done: true}}
 	for i := range status.Moves {
@@ -123,7 +123,7 @@ func movedText(status *api.RebalanceStatus) string {
 	return fmt.Sprintf("%d of %s moved", status.Count(api.MoveDone), countOf(len(status.Moves), "instance"))
 }
 
-// rebalanceText describes a rebalance in one line.
+// rebalanceText returns a one-line summary of the rebalance.
 func rebalanceText(status *api.RebalanceStatus, now time.Time) string {
 	if status.Stage == "" {
 		return "No rebalance has been run yet"

@@ -12,13 +12,13 @@ import (
 // unresponsive nodes.
 const usageTimeout = 3 * time.Second
 
-// usage is the CPU and memory usage of instances. The zero value means that it is unknown.
+// usage holds per-instance CPU and memory usage. The zero value means usage is unknown.
 type usage struct {
-	*api.UsageReport // nil if it could not be read
+	*api.UsageReport // nil if the request failed
 	byAlloc          map[string]*api.InstanceUsage
 }
 
-// readUsage reads the usage of instances. If that fails, the command continues without it.
+// readUsage fetches instance resource usage. Failures are not fatal; the command continues without usage data.
 func readUsage(ctx context.Context, cluster api.Cluster, q api.UsageQuery) usage {
 	ctx, cancel := context.WithTimeout(ctx, usageTimeout)
 	defer cancel()
@@ -57,7 +57,7 @@ func (u usage) cpu(a *api.Allocation) string {
 	})
 }
 
-// memory returns the used and reserved memory of an instance: "88/256 MiB".
+// memory formats an instance's used and reserved memory, such as "88/256 MiB".
 func (u usage) memory(a *api.Allocation) string {
 	return u.share(a, api.FormatMiB(a.Resources.Memory), func(i *api.InstanceUsage) string {
 		return mibShare(i.Memory, a.Resources.Memory)

@@ -10,8 +10,7 @@ import (
 	"cube/api"
 )
 
-// runMonitor waits until the jobs of a submission are running. If they don't start, it prints troubleshooting
-// information.
+// runMonitor waits for submitted jobs to be running. If they fail to start, it prints troubleshooting information.
 type runMonitor struct {
 	*monitor
 	jobs      map[string]*runCondition
@@ -40,7 +39,7 @@ func (m *runMonitor) run(ctx context.Context) error {
 	return m.report(m.wait(ctx, conditions, m.onUpdate), detached)
 }
 
-// waitForRun waits until the jobs of a submission are running.
+// waitForRun blocks until the submitted jobs are running.
 func waitForRun(ctx context.Context, s *session, cluster api.Cluster, o *runFlags, registered *api.Registered) error {
 	ctx, stop := s.Interrupt(ctx)
 	defer stop()
@@ -144,7 +143,7 @@ func (m *runMonitor) explainNoNodes(ctx context.Context) {
 	m.print("        cube agent -client -join " + m.joinAddress(ctx) + "\n\n")
 }
 
-// canRevert reports whether an update failed and 'cube task revert' finds a stable version to go back to.
+// canRevert reports whether an update failed and there is a stable version for 'cube task revert' to restore.
 func (m *runMonitor) canRevert(ctx context.Context, c *runCondition) bool {
 	if c.status == nil || c.status.Job.Version != c.version || c.status.Job.Stopped || c.check(m.Now()).state == met {
 		return false
@@ -155,7 +154,8 @@ func (m *runMonitor) canRevert(ctx context.Context, c *runCondition) bool {
 	})
 }
 
-// joinAddress returns the value of -join for a new client: the leader's gossip address, without the default port.
+// joinAddress returns the -join address that a new client should use. This is the leader's gossip address, with the
+// port omitted if it is the default.
 func (m *runMonitor) joinAddress(ctx context.Context) string {
 	const defaultPort = "5557"
 	members, err := m.cluster.Members(ctx)

@@ -6,7 +6,7 @@ import (
 	"cube/api"
 )
 
-// printParts shows the sidecars and hooks of an instance.
+// printParts prints an instance's sidecars and hooks.
 func printParts(s *session, f format, parts []api.PartStatus) {
 	if len(parts) == 0 {
 		return

@@ -14,7 +14,7 @@ import (
 	"cube/api/wording"
 )
 
-// maxShownJobs is how many jobs a simulation shows without -verbose.
+// maxShownJobs is the maximum number of jobs listed in a simulation unless -verbose is set.
 const maxShownJobs = 20
 
 func newSim(m *Meta) *command {
@@ -84,7 +84,7 @@ $ cube sim run web.hcl node-down n1`,
 	}
 }
 
-// simChanges are the changes that can be simulated.
+// simChanges returns the kinds of changes that can be simulated.
 func simChanges() []string { return []string{"node-down", "drain", "scale", "run"} }
 
 // parseSimArgs parses the arguments, which come in pairs.
@@ -207,7 +207,7 @@ func printOutcomes(s *session, all bool, sim *api.Simulation) {
 	}
 }
 
-// totalsText describes what happens to the instances of a task.
+// totalsText summarizes the effect on a task's instances.
 func totalsText(t *api.Totals) string {
 	var parts []string
 	for _, p := range []struct {
@@ -222,7 +222,7 @@ func totalsText(t *api.Totals) string {
 	return strings.Join(parts, ", ")
 }
 
-// usageCells shows the reserved CPU, memory and disk before and after: "12% -> 93%".
+// usageCells formats the change in reserved CPU, memory and disk, such as "12% -> 93%".
 func usageCells(before, after *api.Fill, gone string) (cells [3]string) {
 	for i, arg := range [3][4]int64{
 		{before.Held.CPU, before.Total.CPU, after.Held.CPU, after.Total.CPU},
@@ -242,7 +242,7 @@ func usageCells(before, after *api.Fill, gone string) (cells [3]string) {
 	return cells
 }
 
-// percent formats a share in whole percent. It rounds up, so that only an empty node shows 0%.
+// percent formats held/total as an integer percentage. It rounds up so that only an empty node shows 0%.
 func percent(held, total int64) string {
 	if total <= 0 {
 		return "-"
@@ -258,7 +258,7 @@ func reservedOf[N int | int64](format func(N) string, held, total N) string {
 	return format(held) + " (" + percent(int64(held), int64(total)) + ")"
 }
 
-// predictSimArgs completes the changes and their arguments.
+// predictSimArgs provides shell completion for change types and their arguments.
 func predictSimArgs(m *Meta) complete.Predictor {
 	nodes, jobs, files := predictNodes(m), predictJobs(m), predictTaskFiles(m)
 	return complete.PredictFunc(func(a complete.Args) []string {

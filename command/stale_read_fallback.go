@@ -7,7 +7,7 @@ import (
 	"cube/api"
 )
 
-// query runs the read f. If the leader is unavailable, it falls back to a stale read and prints a warning.
+// query calls f to perform a read. If the leader is unavailable, it falls back to a stale read and prints a warning.
 func query[T any](ctx context.Context, s *session, r *readFlags,
 	f func(context.Context, api.Query) (T, api.ReadMeta, error)) (T, error) {
 	v, meta, err := f(ctx, api.Query{Stale: r.stale})

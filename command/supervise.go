@@ -8,7 +8,8 @@ import (
 	"cube/agent"
 )
 
-// superviseCommand is the hidden command that runs next to each raw_exec instance. The driver defines its arguments.
+// superviseCommand is the hidden command that runs alongside each raw_exec instance. Its arguments are defined by the
+// driver.
 type superviseCommand struct{}
 
 func newSuperviseCommand(*Meta) cli.Command { return superviseCommand{} }

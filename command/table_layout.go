@@ -23,7 +23,7 @@ type table struct {
 
 func newTable(header ...string) *table { return &table{header: header, blank: none} }
 
-// colorColumn sets a function that colors the cells of a column.
+// colorColumn sets the function used to color cells in the given column.
 func (t *table) colorColumn(column int, paint func(string) string) {
 	if t.color == nil {
 		t.color = map[int]func(string) string{}

@@ -16,7 +16,7 @@ import (
 	"cube/jobspec/convert"
 )
 
-// converter converts a file from another orchestrator.
+// converter converts another orchestrator's file to a task file.
 type converter struct {
 	*session
 	from    string
@@ -104,7 +104,7 @@ func (o *converter) convert(path string) error {
 	return nil
 }
 
-// reader returns the function that converts the file.
+// reader returns the conversion function for the file at path.
 func (o *converter) reader(path string) (func([]byte, convert.Options) (*convert.Result, error), error) {
 	kind := cmp.Or(o.from, fileFormat(path))
 	switch kind {
@@ -147,7 +147,7 @@ func (o *converter) jobName(path string) string {
 	return filepath.Base(filepath.Dir(absolute))
 }
 
-// write writes the task file. It overwrites existing files only with -force, and never the source.
+// write writes the task file. Overwriting an existing file requires -force. The source file is never overwritten.
 func (o *converter) write(source string, contents []byte) error {
 	if !o.force {
 		return writeNew(o.out, contents)

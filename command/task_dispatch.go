@@ -11,7 +11,7 @@ import (
 	"cube/api"
 )
 
-// dispatchFlags are the flags of task dispatch.
+// dispatchFlags holds the flags for 'cube task dispatch'.
 type dispatchFlags struct {
 	follow  runFlags
 	meta    keyValues
@@ -99,7 +99,7 @@ func readPayload(stdin io.Reader, path string) ([]byte, error) {
 	return b, nil
 }
 
-// followDispatch waits until the job has ended.
+// followDispatch waits for the dispatched job to finish.
 func followDispatch(ctx context.Context, s *session, cluster api.Cluster, o *runFlags, launched *api.Registered) error {
 	if o.json {
 		_, err := (&readFlags{json: true}).emit(s, launched)

@@ -18,14 +18,15 @@ import (
 	"cube/api/attach"
 )
 
-// exitExec is the exit code of `cube task exec` if Cube fails. Codes 126 and 127, together with an error message,
-// mean that the command could not be started or was not found. All other codes come from the command.
+// exitExec is the exit code used by `cube task exec` when Cube itself fails. When accompanied by an error message, 126
+// means the command could not be started and 127 means it was not found. All other codes are passed through from the
+// command.
 const exitExec = 125
 
 // maxSignals is the number of interrupts after which `cube task exec` exits without waiting for the remote command.
 const maxSignals = 3
 
-// execFlags are the flags of task exec.
+// execFlags holds the flags for 'cube task exec'.
 type execFlags struct {
 	stdin, tty, both bool
 	instance         int
@@ -92,7 +93,7 @@ $ cube task exec -i shop/db -- psql < dump.sql`,
 	}
 }
 
-// instanceFor returns the instance in which the command runs.
+// instanceFor selects the instance to run the command in.
 func (s *session) instanceFor(ctx context.Context, cluster api.Cluster, name string,
 	instance int) (*api.Allocation, error) {
 	job, task := splitName(name)
@@ -179,7 +180,7 @@ func (s *session) exec(ctx context.Context, cluster api.Cluster, a *api.Allocati
 	return p.Run(ctx, conn)
 }
 
-// terminalOf returns the stream's file and reports whether it is a terminal.
+// terminalOf returns the stream's underlying file and reports whether it is a terminal.
 func terminalOf(stream any) (*os.File, bool) {
 	f, ok := stream.(*os.File)
 	return f, ok && term.IsTerminal(int(f.Fd()))
@@ -193,8 +194,8 @@ func sizeOf(terminal *os.File) api.WindowSize {
 	return api.WindowSize{Rows: uint16(rows), Columns: uint16(columns)}
 }
 
-// signalRelay passes signals and window sizes to the command. If the node is too slow to accept them, they are dropped,
-// except for the latest size.
+// signalRelay forwards signals and window resizes to the remote command. If the node can't keep up, events are dropped,
+// but the latest window size is always kept.
 type signalRelay struct {
 	signals chan syscall.Signal
 	sizes   chan api.WindowSize

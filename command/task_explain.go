@@ -12,8 +12,8 @@ import (
 	"cube/api/wording"
 )
 
-// maxListedNodes is the maximum number of nodes that are listed one by one. If there are more, they are grouped by the
-// reasons that rule them out.
+// maxListedNodes is the maximum number of nodes to list individually. Above this limit, nodes are grouped by the
+// reasons they were filtered out.
 const maxListedNodes = 12
 
 func newTaskExplain(m *Meta) *command {
@@ -218,7 +218,7 @@ func scoreText(n *api.NodeDiagnosis, everyNode bool) string {
 	return fmt.Sprintf("%.3f", n.Score.Total)
 }
 
-// fitLine describes a node that can run an instance or already has one.
+// fitLine describes a node that can run an instance or is already hosting one.
 func fitLine(n *api.NodeDiagnosis, algorithm string) string {
 	text := n.Name + ": " + fitText(n, algorithm)
 	if algorithm != "" {
@@ -315,7 +315,7 @@ func printNodeGroups(s *session, f format, t *api.TaskDiagnosis) {
 	}
 }
 
-// printNodeFilters lists the result of every filter for one node.
+// printNodeFilters prints the result of each filter for a single node.
 func printNodeFilters(s *session, t *api.TaskDiagnosis) {
 	n := &t.Nodes[0]
 	table := newTable("Filter", "Passed", "Requested", "Found")
@@ -358,7 +358,7 @@ func printReasons(s *session, f format, t *api.TaskDiagnosis) {
 	}
 }
 
-// placementReason returns why an instance was placed, and what is wrong if it is not running.
+// placementReason explains why an instance was placed. If the instance is not running, it also describes the problem.
 func placementReason(f format, r *api.InstanceReason) string {
 	text := cmp.Or(r.CauseText, causeOf(r), "unknown: the evaluation was deleted")
 	if r.Replaces != "" {
@@ -370,7 +370,7 @@ func placementReason(f format, r *api.InstanceReason) string {
 	return text
 }
 
-// causeOf describes the cause of an evaluation, with the name of the node that caused it.
+// causeOf describes what triggered an evaluation, including the name of the node involved.
 func causeOf(r *api.InstanceReason) string {
 	text := wording.Cause(r.Cause)
 	if r.CauseNode == "" {

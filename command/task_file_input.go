@@ -13,8 +13,8 @@ import (
 	"cube/jobspec"
 )
 
-// readSource reads a task file, or standard input for "-". It also accepts pipes. It rejects files that are too large
-// or cannot be task files.
+// readSource reads the task file at path, or standard input if path is "-". The path may refer to a pipe. Files that
+// are too large or clearly not task files are rejected.
 func readSource(stdin io.Reader, path string) (name string, source []byte, err error) {
 	in, name := stdin, "<stdin>"
 	if path != "-" {
@@ -67,13 +67,13 @@ func howToConvert(path string) string {
 		out = "converted.hcl"
 	}
 	from := shellQuote(path)
-	if path == "-" { // only Nomad jobs are recognized without a file name
+	if path == "-" { // only Nomad jobs can be detected without a file name
 		out, from = "converted.hcl", "-from nomad -"
 	}
 	return fmt.Sprintf("To convert it to a task file, run: cube task convert -o %s %s", shellQuote(out), from)
 }
 
-// checkUTF8 rejects invalid UTF-8, which JSON would silently replace.
+// checkUTF8 rejects invalid UTF-8, which the JSON encoder would silently replace.
 func checkUTF8(name string, source []byte) error {
 	line, column := 1, 1
 	for rest := source; len(rest) > 0; {

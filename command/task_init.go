@@ -7,7 +7,7 @@ import (
 	"cube/jobspec"
 )
 
-// exampleFile is the default file name of `task init`.
+// exampleFile is the name of the file that `cube task init` creates by default.
 const exampleFile = "web.hcl"
 
 func newTaskInit(m *Meta) *command {

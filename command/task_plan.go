@@ -10,7 +10,7 @@ import (
 	"cube/api/wording"
 )
 
-// Exit codes of task plan. Scripts use them to decide whether to run the file.
+// Exit codes for 'cube task plan'. Scripts use them to decide whether to submit the file.
 const (
 	exitUnchanged = 0
 	exitChanges   = 1
@@ -68,8 +68,8 @@ Exit codes: 0 if there are no changes, 1 if there are, 255 on error.`,
 	}
 }
 
-// printForecast prints the planned changes. The what argument holds the arguments for the suggested `cube task run`
-// command, with a leading space.
+// printForecast prints the planned changes. The "what" string is appended to the suggested `cube task run` command and
+// includes a leading space.
 func printForecast(s *session, f *api.Forecast, what string) {
 	for i := range f.Jobs {
 		j := &f.Jobs[i]
@@ -100,7 +100,7 @@ func changeNote(j *api.JobForecast) string {
 	return fmt.Sprintf(" (version %d)", j.Version)
 }
 
-// printEffects prints what would happen to the instances of each task, and what would not fit.
+// printEffects prints the planned changes to each task's instances, along with any placement failures.
 func printEffects(s *session, j *api.JobForecast) {
 	s.section("Instances")
 	for i := range j.Tasks {
@@ -182,7 +182,7 @@ func nodeCounts(nodes []api.NodeCount) string {
 	return strings.Join(parts, ", ")
 }
 
-// shellQuote quotes a word for a shell if necessary.
+// shellQuote shell-quotes word if necessary.
 func shellQuote(word string) string {
 	plain := func(r rune) bool {
 		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' ||

@@ -59,7 +59,7 @@ $ cube task status web`,
 	}
 }
 
-// jobReport is the output of -json and -t for one job.
+// jobReport is the -json and -t output for a single job.
 type jobReport struct {
 	*api.JobStatus
 	Usage  *api.UsageReport `json:",omitempty"`

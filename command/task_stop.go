@@ -9,7 +9,7 @@ import (
 	"cube/api"
 )
 
-// stopFlags are the flags of commands that stop something and wait until it has stopped.
+// stopFlags holds the flags shared by commands that request a stop and wait for it to complete.
 type stopFlags struct {
 	purge           bool
 	detach, verbose bool
@@ -76,7 +76,7 @@ some instances did not stop in time.`,
 	}
 }
 
-// waitForStop waits until the condition is met, then deletes the job if that was requested.
+// waitForStop waits until the condition is met, then purges the job if requested.
 func waitForStop(ctx context.Context, s *session, cluster api.Cluster, o stopFlags, eval *api.EvaluationView,
 	job string, c *stopCondition) error {
 	ctx, stop := s.Interrupt(ctx)

@@ -67,7 +67,7 @@ $ cube task timeline -n 10 shop/web`,
 	}
 }
 
-// timelineLine formats an event of a timeline.
+// timelineLine formats a timeline event.
 func timelineLine(e *api.EventView, f format) string {
 	line := formatEventTime(e.At, f.now, f.verbose) + "  " + printable(e.Text)
 	if f.verbose {
@@ -76,7 +76,7 @@ func timelineLine(e *api.EventView, f format) string {
 	return line
 }
 
-// filterByTask returns the events of one task, or all events if task is empty.
+// filterByTask returns the events for the given task, or all events if task is empty.
 func filterByTask(events []*api.EventView, task string) []*api.EventView {
 	if task == "" {
 		return events

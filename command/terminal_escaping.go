@@ -38,8 +38,8 @@ func escape(s string, lines bool) string {
 	return b.String()
 }
 
-// unsafeRune reports whether r is a control or format character (which include those that change the text direction), a
-// line or paragraph separator, or invalid UTF-8.
+// unsafeRune reports whether r is a control character, a format character (including bidi controls), a line or
+// paragraph separator, or invalid UTF-8.
 func unsafeRune(r rune) bool {
 	return r == utf8.RuneError || unicode.In(r, unicode.Cc, unicode.Cf, unicode.Zl, unicode.Zp, unicode.Co)
 }

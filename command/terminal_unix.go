@@ -24,7 +24,7 @@ func resizeEvents(ctx context.Context) <-chan os.Signal {
 	return events
 }
 
-// screenOf returns the file that reports the window size of the terminal with the given input.
+// screenOf returns the file to query for the window size, given the terminal's input file.
 func screenOf(input *os.File) *os.File { return input }
 
 // enableEscapes prepares a terminal for ANSI escape sequences. Unix terminals need no setup.

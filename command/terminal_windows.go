@@ -15,10 +15,11 @@ func forwardedSignals() []os.Signal { return []os.Signal{syscall.SIGINT, syscall
 // resizeEvents returns a channel that tells the caller when to poll the window size. Windows has no resize signal.
 func resizeEvents(context.Context) <-chan time.Time { return time.Tick(250 * time.Millisecond) }
 
-// screenOf returns the file that reports the window size. On Windows, only the console's output has a size.
+// screenOf returns the file to query for the window size. On Windows, the size is only available from the console
+// output handle.
 func screenOf(*os.File) *os.File { return os.Stdout }
 
-// enableEscapes makes a console interpret ANSI escape sequences. It fails on legacy consoles.
+// enableEscapes enables ANSI escape sequence processing on the console. It fails on legacy consoles.
 func enableEscapes(console *os.File) error {
 	handle := windows.Handle(console.Fd())
 	var mode uint32

@@ -56,7 +56,7 @@ $ cube top -job web`,
 	}
 }
 
-// topOptions are the flags of cube top.
+// topOptions holds the flags for 'cube top'.
 type topOptions struct {
 	once      bool
 	order     string
@@ -146,7 +146,7 @@ func topOnce(ctx context.Context, s *session, cluster api.Cluster, o *topOptions
 	return nil
 }
 
-// instancesIn runs a blocking query for the instances of a node or job.
+// instancesIn runs a blocking query for the instances in the given scope (a node or a job).
 func instancesIn(ctx context.Context, cluster api.Cluster, p topScope, index uint64) ([]*api.Allocation,
 	uint64, error) {
 	read, id := cluster.NodeAllocations, p.node

@@ -55,7 +55,7 @@ func (r *readers) begin() bool {
 	return !r.closed
 }
 
-// close waits for all readers and prevents new ones.
+// close prevents new requests from starting and waits for in-flight requests to finish.
 func (r *readers) close() {
 	r.mu.Lock()
 	r.closed = true
@@ -102,7 +102,8 @@ func (m *topModel) Init() tea.Cmd {
 	return tea.Batch(m.readNodes(0, 0), m.readJobs(0, 0), m.readInstances(0, 0), m.later(minReadInterval, measureNow{}))
 }
 
-// inBackground returns a command that calls read after a delay. The program waits for it before exiting.
+// inBackground returns a command that calls read after the given delay. The program waits for the call to finish before
+// exiting.
 func (m *topModel) inBackground(after time.Duration, read func(ctx context.Context) tea.Msg) tea.Cmd {
 	return func() tea.Msg {
 		if !m.reading.begin() {
@@ -145,7 +146,7 @@ func (m *topModel) readInstances(after time.Duration, index uint64) tea.Cmd {
 	})
 }
 
-// measure reads the usage of everything on the screen.
+// measure fetches resource usage for everything currently on screen.
 func (m *topModel) measure(again bool) tea.Cmd {
 	var nodes []string
 	var q api.UsageQuery
@@ -276,7 +277,7 @@ func (m *topModel) tables() []*topTable {
 	return m.data.tables(format{now: m.Now()}, m.scope, m.order)
 }
 
-// instanceTableIndex is the index of the table of instances in topModel.selected.
+// instanceTableIndex is the instance table's index in topModel.selected.
 const instanceTableIndex = 2
 
 func (m *topModel) slot(table int) int {
@@ -286,7 +287,7 @@ func (m *topModel) slot(table int) int {
 	return instanceTableIndex
 }
 
-// index returns the index of the selected row of a table, or -1 if it is empty.
+// index returns the index of the selected row in t, or -1 if t is empty.
 func (m *topModel) index(t *topTable, table int) int {
 	for i, r := range t.rows {
 		if r.key == m.selected[m.slot(table)] {
@@ -296,7 +297,7 @@ func (m *topModel) index(t *topTable, table int) int {
 	return min(0, len(t.rows)-1)
 }
 
-// moveSelection selects another row.
+// moveSelection moves the selection by the given number of rows.
 func (m *topModel) moveSelection(by int) {
 	t := m.tables()[m.table]
 	if i := m.index(t, m.table); i >= 0 {
@@ -310,14 +311,14 @@ const topFrame = 3
 // span is the visible part of a table.
 type span struct{ first, rows int }
 
-// layout divides the screen among the tables. Each also needs a title, a header and an empty line.
+// layout divides the screen among the tables, leaving room for each table's title, header and blank line.
 func (m *topModel) layout(tables []*topTable) []span {
 	available := m.height - topFrame - 3*len(tables)
 	spans := make([]span, len(tables))
 	for i, t := range tables {
 		share := max(1, available/(len(tables)-i))
 		if i == 0 && len(tables) > 1 {
-			share = max(share, available-len(tables[1].rows)) // use what the other table does not need
+			share = max(share, available-len(tables[1].rows)) // take any space that the other table doesn't need
 		}
 		s := span{rows: min(len(t.rows), share)}
 		available -= s.rows
@@ -351,7 +352,7 @@ func (m *topModel) View() tea.View {
 	return v
 }
 
-// screen returns the lines on the screen.
+// screen renders the current view as a list of lines.
 func (m *topModel) screen() []string {
 	lines := []string{m.data.summary(), ""}
 	tables := m.tables()

@@ -10,12 +10,12 @@ import (
 	"cube/api"
 )
 
-// topData is everything that cube top shows. -json prints it.
+// topData holds all the data displayed by 'cube top'. It is also used as the -json output.
 type topData struct {
 	Nodes     []*api.NodeView
 	Jobs      []*api.JobSummary
 	Instances []*api.Allocation `json:",omitempty"` // instances of the selected node or job
-	Usage     *api.UsageReport  `json:",omitempty"` // usage of the jobs or instances on the screen
+	Usage     *api.UsageReport  `json:",omitempty"` // resource usage for the visible jobs or instances
 }
 
 // topScope selects the node or job that cube top displays. The zero value selects the whole cluster.
@@ -68,7 +68,7 @@ func (t *topTable) sort(order string) {
 	})
 }
 
-// lines formats the title, the header and the given rows, with a mark in front of the selected one.
+// lines renders the title, header and given rows, with a marker next to the selected row.
 func (t *topTable) lines(s style, width, first, rows int, selected string) []string {
 	plain := newTable(t.columns...)
 	plain.blank = unknownValue
@@ -92,7 +92,7 @@ func (t *topTable) lines(s style, width, first, rows int, selected string) []str
 	return out
 }
 
-// tables returns the tables to display for a scope.
+// tables returns the tables to display for the given scope.
 func (d *topData) tables(f format, p topScope, order string) []*topTable {
 	used := usage{}
 	if d.Usage != nil {

@@ -14,7 +14,7 @@ import (
 // none is the placeholder for empty values. It keeps tables easy to parse with tools such as awk.
 const none = "<none>"
 
-// shortID is the length of IDs without -verbose.
+// shortID is the length that IDs are truncated to unless -verbose is set.
 const shortID = 8
 
 func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }
@@ -66,7 +66,7 @@ type format struct {
 	verbose bool
 }
 
-// ago formats t as a relative time. Future times, which clock skew can cause, are shown as "0s ago".
+// ago formats t as a relative time. Times in the future, for example due to clock skew, are shown as "0s ago".
 func (f format) ago(t time.Time) string {
 	switch {
 	case t.IsZero():
@@ -87,7 +87,7 @@ func (f format) id(id string) string {
 // cpuShare formats used and total CPU in cores: "0.5/4".
 func cpuShare(used, total int64) string { return api.FormatCPU(used) + "/" + api.FormatCPU(total) }
 
-// mibShare formats used and total memory or disk in the unit of the total: "0.5/7.7 GiB".
+// mibShare formats used and total memory or disk space, such as "0.5/7.7 GiB". The unit is chosen based on total.
 func mibShare(used, total int64) string {
 	if total < 1024 {
 		return fmt.Sprintf("%d/%d MiB", used, total)

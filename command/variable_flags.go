@@ -29,7 +29,7 @@ func (v *variableFlags) declare(f *flag.FlagSet) {
 		"Read variables from a `file`, one name = value per line. Can be repeated. The last value wins.")
 }
 
-// submission reads the task file at path, or standard input for "-", and its variables.
+// submission reads the task file at path and collects its variables. If path is "-", it reads from standard input.
 func (v *variableFlags) submission(s *session, path string) (api.Submission, error) {
 	name, source, err := readTaskFile(s.Stdin, path)
 	if err != nil {
@@ -42,9 +42,8 @@ func (v *variableFlags) submission(s *session, path string) (api.Submission, err
 	return api.Submission{Source: string(source), FileName: name, Variables: values}, nil
 }
 
-// collect returns the variables for a task file. -var overrides -var-file, which overrides the environment. An
-// environment variable is ignored if the file does not declare the variable, because the environment is shared with
-// other files.
+// collect returns the variable values for a task file. -var overrides -var-file, which overrides the environment.
+// Environment variables that the file does not declare are ignored, since they may be intended for other files.
 func (v *variableFlags) collect(m *Meta, source []byte) (map[string]string, error) {
 	all := map[string]string{}
 	environment := map[string]string{}

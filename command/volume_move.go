@@ -14,10 +14,11 @@ import (
 	"cube/internal/signal"
 )
 
-// cleanupWait is how long to wait until a node has deleted the data that a move left behind. The node may be down.
+// cleanupWait is how long to wait for a node to delete leftover data after a move. The wait is bounded because the node
+// may be down.
 const cleanupWait = 5 * time.Second
 
-// volumeMoveFlags are the flags of volume move.
+// volumeMoveFlags holds the flags for 'cube volume move'.
 type volumeMoveFlags struct {
 	api.VolumeMoveRequest
 	read           readFlags
@@ -144,7 +145,7 @@ func checkMovedTogether(ctx context.Context, cluster api.Cluster, r api.VolumeMo
 	return leftBehind(all, moving, r.To, names)
 }
 
-// leftBehind returns an error if one of the moving allocations writes to a volume that does not move.
+// leftBehind returns an error if any allocation being moved writes to a volume that is not part of the move.
 func leftBehind(all []*api.VolumeView, moving map[string]bool, to string, names []string) error {
 	for _, v := range all {
 		stays := !slices.Contains(names, v.Name) && !v.Shared && v.Move == nil
@@ -159,14 +160,14 @@ func leftBehind(all []*api.VolumeView, moving map[string]bool, to string, names 
 	return nil
 }
 
-// followVolumeMove updates a move and shows its progress, until the result is known or ctx ends.
+// followVolumeMove displays progress until the outcome of the move is known or ctx is done. It updates move in place.
 func followVolumeMove(ctx context.Context, m *monitor, cluster api.Cluster, move *api.VolumeMove) error {
 	last, offline := "", false
 	for index := uint64(0); !move.Ended(); {
 		q := api.Query{Index: index, Wait: cleanupWait}
 		if move.Undecided() && index > 0 {
 			q.Wait = watchWait
-			// One line for every five percent is enough, however long the copy takes.
+			// Print one line per 5% of progress, regardless of how long the copy takes.
 			if step := fmt.Sprint(move.Stage, 20*move.Copied/max(move.Total, 1)); step != last {
 				m.screen.log(false, printable(move.Volume.Name+": "+volumeMoveText(move)))
 				last = step
@@ -219,7 +220,7 @@ func printMoveResult(ctx context.Context, m *monitor, cluster api.Cluster, move 
 	}
 }
 
-// volumeMoveText describes a move that has not ended.
+// volumeMoveText describes an in-progress move.
 func volumeMoveText(m *api.VolumeMove) string {
 	switch {
 	case m.Stage == api.MoveStopping:

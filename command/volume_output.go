@@ -7,7 +7,7 @@ import (
 	"cube/api"
 )
 
-// printNodeVolumes lists the volumes of a node.
+// printNodeVolumes lists the node's volumes.
 func printNodeVolumes(s *session, f format, n *api.NodeView) {
 	t := newTable("Name", "Access", "Used By", "Path")
 	t.noTruncate, t.optional = []string{"Name"}, []string{"Path"}
@@ -26,7 +26,7 @@ func printNodeVolumes(s *session, f format, n *api.NodeView) {
 	}
 }
 
-// printAllocVolumes lists the volumes of an instance.
+// printAllocVolumes lists the instance's volumes.
 func printAllocVolumes(s *session, f format, a *api.Allocation) {
 	if len(a.Volumes) == 0 {
 		return
@@ -39,7 +39,7 @@ func printAllocVolumes(s *session, f format, a *api.Allocation) {
 	s.printTable(f, t)
 }
 
-// accessText returns the access mode of a volume.
+// accessText formats the volume's access mode.
 func accessText(v *api.VolumeView) string {
 	if v.Gone && v.NodeStatus == "" {
 		return "node was removed"
@@ -65,7 +65,7 @@ func usedBy(v *api.VolumeView) string {
 	return someNames(names)
 }
 
-// boundTo lists the instances whose data is in a volume.
+// boundTo lists the instances whose data is stored in the volume.
 func boundTo(v *api.VolumeView) string {
 	var names []string
 	for _, b := range v.Bindings {
@@ -87,7 +87,7 @@ func someNames(names []string) string {
 	}
 }
 
-// volumeSource returns where a volume comes from.
+// volumeSource describes the volume's origin.
 func volumeSource(v *api.VolumeView) string {
 	switch {
 	case v.Gone:

@@ -54,7 +54,7 @@ No data is deleted. If the node is still available, use 'cube volume move' inste
 	}
 }
 
-// released says what follows from deleting the bindings to a volume.
+// released describes the effect of removing the volume's bindings.
 func released(v *api.VolumeView) string {
 	return boundTo(v) + " can now start on any node that has a volume named " + v.Name
 }

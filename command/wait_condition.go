@@ -15,7 +15,7 @@ type condition interface {
 	// lines returns the instances to show, in order.
 	lines() []instanceLine
 	check(now time.Time) outcome
-	// timedOut returns the outcome after a timeout.
+	// timedOut returns the outcome to report if the wait times out.
 	timedOut() outcome
 }
 

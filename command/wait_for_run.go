@@ -22,8 +22,8 @@ const (
 	maxCrashes = 5
 )
 
-// runCondition is met when all instances of one version of a job are healthy or, in a batch job, have completed. The
-// servers count the instances and decide which are healthy. runCondition only decides when to give up early.
+// runCondition is met when all instances of a given job version are healthy or, for batch jobs, complete. Instance
+// counts and health status come from the servers; runCondition only decides when to give up early.
 type runCondition struct {
 	name      string
 	version   uint64
@@ -102,7 +102,7 @@ func (c *runCondition) evaluated() bool {
 	return e == nil || e.JobVersion >= c.version && !e.Status.Open()
 }
 
-// checkInstances checks the instances regardless of the deployment.
+// checkInstances evaluates the instances' states, ignoring the deployment.
 func (c *runCondition) checkInstances(now time.Time) outcome {
 	ready, starting, failing := c.count()
 	desired := c.desired()
@@ -150,8 +150,8 @@ func (c *runCondition) desired() int {
 	return c.status.Summary.Desired - c.outdated()
 }
 
-// count counts the instances that are ready, those that may become ready on their own, and those that are failing or
-// cannot be placed. It does not count instances of older versions that are waiting to be updated.
+// count returns the number of instances that are ready, that may still become ready on their own, and that are failing
+// or cannot be placed. Outdated instances awaiting an update are excluded.
 func (c *runCondition) count() (ready, starting, failing int) {
 	for _, a := range c.instances() {
 		switch task := c.status.Job.Task(a.Task); {
@@ -185,8 +185,8 @@ func (c *runCondition) instances() []*api.Allocation {
 	})
 }
 
-// surplus returns the instances that the job no longer needs, but that have not stopped yet. They still use their ports
-// and volumes.
+// surplus returns instances that the job no longer needs but that have not stopped yet. These instances still hold
+// their ports and volumes.
 func (c *runCondition) surplus() []*api.Allocation {
 	job := c.status.Job
 	return slices.DeleteFunc(slices.Clone(c.status.Allocations), func(a *api.Allocation) bool {
@@ -246,7 +246,7 @@ func (c *runCondition) notPlaced() (n int) {
 	return n
 }
 
-// retry returns the next attempt to reschedule a failed instance of a task, or nil.
+// retry returns the next reschedule attempt for a failed instance in the given task, or nil if there is none.
 func (c *runCondition) retry(task string) *api.Retry {
 	if e := c.status.Evaluation; e != nil && e.JobVersion >= c.version && e.Status.Open() {
 		for i := range e.Explanations {
@@ -258,8 +258,8 @@ func (c *runCondition) retry(task string) *api.Retry {
 	return nil
 }
 
-// reasons explains why instances are not ready. known is a message that the caller already prints, and is used to avoid
-// repeating an error.
+// reasons explains why instances are not ready. Errors that appear in known are not repeated, since the caller already
+// prints that message.
 func (c *runCondition) reasons(known string) []string {
 	var out []string
 	if e := c.status.Evaluation; e != nil {

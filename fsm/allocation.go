@@ -7,9 +7,9 @@ import (
 	"cube/internal/wire"
 )
 
-// allocation is a row of the allocation table, the largest table in the state. It contains no pointers, so the garbage
-// collector does not scan millions of rows. job, task and node are name handles (see name_intern.go). Messages and
-// ports have their own tables.
+// allocation is a row in the allocation table, the largest table in the state. It contains no pointers so that the
+// garbage collector doesn't have to scan millions of rows. The job, task and node fields are handles to interned names
+// (see name_intern.go). Messages and ports are stored in separate tables.
 type allocation struct {
 	id         api.ID
 	replaces   api.ID
@@ -33,7 +33,7 @@ type allocation struct {
 	health  api.HealthStatus // HealthUnknown unless the phase is running
 }
 
-// position identifies the instance that an allocation belongs to, and its node. It never changes.
+// position identifies an allocation's job, task, slot and node. It is immutable.
 type position struct{ job, task, slot, node uint32 }
 
 func (a *allocation) live() bool { return !a.phase.Terminal() }
@@ -41,7 +41,7 @@ func (a *allocation) live() bool { return !a.phase.Terminal() }
 // wanted reports whether the instance should be running (see api.AllocationRow.Wanted).
 func (a *allocation) wanted() bool { return a.live() && a.desired == api.DesiredRun }
 
-// nodeKey orders a node's allocations by their latest change, so that a poll only reads what has changed.
+// nodeKey orders a node's allocations by modify index so that polls only read the rows that have changed.
 type nodeKey struct {
 	node   uint32
 	modify uint64
@@ -93,7 +93,7 @@ func (t *allocationTables) copy() allocationTables {
 
 func (t *allocationTables) get(id api.ID) (allocation, bool) { return t.rows.Get(allocation{id: id}) }
 
-// eachOfNode visits the node's allocations that have changed after the given index, ordered by latest change.
+// eachOfNode visits the node's allocations that were modified after the given index, in order of modification.
 func (t *tables) eachOfNode(node uint32, since uint64, visit func(allocation) bool) {
 	t.allocations.byNode.Ascend(nodeKey{node, since, ^api.ID(0)}, func(k nodeKey) bool {
 		if k.node != node {
@@ -121,8 +121,8 @@ func (s *state) insert(j *job, a allocation, ports []api.PortBinding, devices []
 	s.touchAllocation(a)
 }
 
-// change overwrites an allocation's row and updates indexes and counters. Only the desired state, the version and the
-// reported status may change. When an allocation ends, its resources, ports and devices are freed.
+// change overwrites an allocation's row and updates the indexes and counters. Only the desired state, version and
+// reported status may change. When an allocation becomes terminal, its resources, ports and devices are released.
 func (s *state) change(j *job, old, a allocation) {
 	a.modify, a.modifiedAt, a.health = s.index, s.now, api.HealthOf(a.phase, a.health)
 	before, after := old, a
@@ -169,7 +169,7 @@ func (s *state) change(j *job, old, a allocation) {
 	s.touchAllocation(a)
 }
 
-// deleteAllocation deletes an allocation that has ended.
+// deleteAllocation deletes a terminal allocation.
 func (s *state) deleteAllocation(a allocation) {
 	j := s.jobs.get(s.names[a.job])
 	t := s.counters(a.job)

@@ -67,7 +67,7 @@ func (s *Snapshot) JobRows(name string) iter.Seq[api.AllocationRow] {
 	}
 }
 
-// JobAllRows yields all allocations of the job, ordered by task, slot and ID.
+// JobAllRows yields all of the job's allocations, ordered by task, slot and ID.
 func (s *Snapshot) JobAllRows(name string) iter.Seq[api.AllocationRow] {
 	return func(yield func(api.AllocationRow) bool) {
 		s.eachByTask(name, func(a allocation) bool { return yield(s.row(&a)) })
@@ -80,7 +80,7 @@ func (t *tables) eachByTask(name string, visit func(allocation) bool) {
 	if j == nil {
 		return
 	}
-	var tasks []uint32 // the index is ordered by handle, so look up the tasks one after another
+	var tasks []uint32 // the index is ordered by handle, so look up each task separately
 	for next := (slotKey{job: j.handle}); ; {
 		found := false
 		t.allocations.bySlot.Ascend(next, func(k slotKey) bool {
@@ -112,7 +112,7 @@ func (t *tables) eachByTask(name string, visit func(allocation) bool) {
 	}
 }
 
-// AllocationStatusOf returns the latest accepted status of an allocation.
+// AllocationStatusOf returns the most recently accepted status for the given allocation.
 func (s *Snapshot) AllocationStatusOf(id api.ID) (api.AllocationStatus, bool) {
 	a, ok := s.allocations.get(id)
 	if !ok {
@@ -172,14 +172,14 @@ func milliseconds(ms int64) time.Time {
 	return time.UnixMilli(ms).UTC()
 }
 
-// StartedAt returns when the latest run of an allocation started, in Unix milliseconds by the node's clock. It returns
-// 0 if the allocation never started.
+// StartedAt returns the start time of the allocation's latest run in Unix milliseconds, according to the node's clock.
+// It returns 0 if the allocation never started.
 func (s *Snapshot) StartedAt(id api.ID) int64 {
 	a, _ := s.allocations.get(id)
 	return a.started
 }
 
-// FindAllocations returns the allocations whose ID starts with the prefix, in ascending order.
+// FindAllocations returns all allocation IDs with the given prefix, in ascending order.
 func (s *Snapshot) FindAllocations(prefix string) []api.ID {
 	return s.find(prefix, s.allocations.rows.Len(),
 		func(id api.ID) bool { _, ok := s.allocations.get(id); return ok },

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// completedSlots is a bitmap of 64 slots of a batch task, marking those that have completed and must not run again. It
-// is shared by all job versions in which the task is unchanged (a lineage).
+// completedSlots is a bitmap covering 64 slots in a batch task. A set bit means that the slot has completed and must
+// not run again. The bitmap is shared by all job versions in which the task is unchanged (a lineage).
 type completedSlots struct {
 	job, task uint32
 	lineage   uint64
@@ -43,7 +43,7 @@ func (t *tables) completed(j *job, number uint64, task uint32, slot uint32) bool
 	return ok && row.bits&(1<<(slot%64)) != 0
 }
 
-// dropCompleted deletes the completion records that no retained version refers to.
+// dropCompleted deletes completion records that are no longer referenced by any retained version.
 func (s *state) dropCompleted(j *job) {
 	var gone []completedSlots
 	s.jobs.completed.Ascend(completedSlots{job: j.handle}, func(c completedSlots) bool {

@@ -21,7 +21,7 @@ func (r *reader) resources() api.Resources {
 	return api.Resources{CPU: r.Varint(), Memory: r.Varint(), Disk: r.Varint()}
 }
 
-// json reads a JSON value with a length prefix.
+// json reads a length-prefixed JSON value.
 func (r *reader) json(v any) {
 	raw := r.Bytes()
 	if r.Err != nil {
@@ -32,7 +32,7 @@ func (r *reader) json(v any) {
 	}
 }
 
-// close returns the first error. Leftover bytes are also an error.
+// close returns the first error encountered. Trailing bytes are treated as an error.
 func (r *reader) close() error {
 	if r.Err == nil && len(r.B) > 0 {
 		r.Fail("%d extra bytes", len(r.B))

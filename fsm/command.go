@@ -6,8 +6,8 @@ import (
 	"cube/api"
 )
 
-// Kind is the type of a command. The numbers are stored in the Raft log, so add new ones at the end, and never change
-// the meaning of an existing one.
+// Kind identifies a command type. The values are persisted in the Raft log, so new kinds must be added at the end and
+// existing values must never change meaning.
 type Kind uint8
 
 const (
@@ -57,16 +57,16 @@ func (k Kind) String() string {
 type Command struct {
 	Kind      Kind   // set by Encode and Decode from Body
 	RequestID string // makes retries of API requests safe; "" for other commands
-	At        int64  // Unix nanoseconds, by the leader's clock
+	At        int64  // leader's clock, Unix nanoseconds
 	Who       string // a user or a leader loop
 	Why       string // free-form note for debugging
 	Body      Body
 }
 
-// Body is the content of a command. Each type that implements it has its own Kind.
+// Body is a command's payload. Each implementation has its own Kind.
 type Body interface{ kind() Kind }
 
-// newBody returns an empty body for the kind, or nil if this version does not know the kind.
+// newBody returns an empty body of kind k, or nil if k is unknown to this version of Cube.
 func newBody(k Kind) Body {
 	bodies := [...]func() Body{
 		kindInitCluster:        func() Body { return &InitCluster{} },

@@ -8,7 +8,7 @@ import (
 	"cube/fsm/deployment"
 )
 
-// beginDeployment starts a deployment for a new version of a service and cancels the previous one. before is the
+// beginDeployment starts a deployment for a new service job version and cancels the previous deployment. before is the
 // previous version, or nil.
 func (s *state) beginDeployment(j, before *api.Job, r registration) {
 	last := s.deployments.Newest(j.Name)
@@ -32,7 +32,7 @@ func (s *state) beginDeployment(j, before *api.Job, r registration) {
 	}
 }
 
-// cancelDeployment cancels the active deployment of a job, if there is one.
+// cancelDeployment cancels the job's active deployment, if any.
 func (s *state) cancelDeployment(job string, reason api.Reason, who string) {
 	if d := s.deployments.Newest(job); d != nil && d.Status.Active() {
 		next := *d
@@ -152,7 +152,7 @@ func promoted(d *api.Deployment) (n int) {
 	return n
 }
 
-// Deployment returns the deployment of a job's current version, or nil if it has none.
+// Deployment returns the deployment for the job's current version, or nil if there is none.
 func (s *Snapshot) Deployment(job string) *api.Deployment {
 	d, j := s.deployments.Newest(job), s.Job(job)
 	if d == nil || j == nil || d.Version != j.Version {
@@ -161,7 +161,7 @@ func (s *Snapshot) Deployment(job string) *api.Deployment {
 	return d
 }
 
-// Deployments returns the table of deployments. The caller must not change it.
+// Deployments returns the deployment table. The caller must not modify it.
 func (s *Snapshot) Deployments() *deployment.Table { return &s.deployments }
 
 func (t *tables) persistDeployments(k *snapshotWriter) {

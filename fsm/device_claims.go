@@ -10,8 +10,8 @@ import (
 	"cube/internal/wire"
 )
 
-// claim is an allocation's share of one device. index is its position in the placement. The claim is kept as long as
-// the allocation's row, but the share is freed when the allocation ends.
+// claim records an allocation's share of a single device. index is the claim's position in the placement. The share is
+// released when the allocation terminates, but the claim is kept until the allocation's row is deleted.
 type claim struct {
 	owner  api.ID
 	kind   uint32 // handle of the device type
@@ -42,9 +42,9 @@ type deviceUse struct {
 	held int16  // thousandths
 }
 
-// syncDevices updates the row's devices to those that the node reports, in the order of their groups and IDs. Devices
-// that the node no longer has are appended as long as they are in use. This way, a device that disappears and returns
-// keeps its usage, even if it returns in another group.
+// syncDevices updates the row to match the devices reported by the node, in group and ID order. Devices that are no
+// longer reported but still in use are kept at the end. This preserves a device's usage if it disappears and comes
+// back, even in a different group.
 func (s *state) syncDevices(n *nodeRow) {
 	before := n.devices
 	n.devices = nil
@@ -92,11 +92,11 @@ func (s *state) claimDevices(a allocation, claims []api.DeviceClaim) {
 	}
 }
 
-// freeDevices releases the devices of a terminal allocation.
+// freeDevices releases the devices held by a terminal allocation.
 func (s *state) freeDevices(a allocation) { s.adjustDevices(a, -1) }
 
-// adjustDevices adds an allocation's shares to the usage of its node's devices (sign = 1) or subtracts them (sign =
-// -1).
+// adjustDevices updates the node's device usage by adding (sign = 1) or subtracting (sign = -1) the allocation's
+// shares.
 func (s *state) adjustDevices(a allocation, sign int16) {
 	claims := s.claimsOf(a.id)
 	if len(claims) == 0 {
@@ -134,7 +134,7 @@ func (s *state) recountDevices() {
 	})
 }
 
-// deleteClaims deletes the claims of an allocation.
+// deleteClaims deletes all claims held by the given allocation.
 func (s *state) deleteClaims(owner api.ID) {
 	for _, c := range s.claimsOf(owner) {
 		s.claims.Delete(c)
@@ -151,7 +151,7 @@ func (s *state) checkDevices(n *api.Node, held []deviceUse, task *api.Task, p *a
 	})
 }
 
-// Claims returns the devices of an allocation, in the order of its placement.
+// Claims returns the devices assigned to the given allocation, in the order the placement listed them.
 func (s *Snapshot) Claims(id api.ID) []api.DeviceClaim {
 	var out []api.DeviceClaim
 	for _, c := range s.claimsOf(id) {
@@ -160,8 +160,8 @@ func (s *Snapshot) Claims(id api.ID) []api.DeviceClaim {
 	return out
 }
 
-// NodeDevices returns the usage of each device of a node, in the order of the groups and their IDs. Devices that are
-// still in use although the node no longer has them come last.
+// NodeDevices returns per-device usage for the given node, in group and ID order. Devices that are no longer reported
+// but still in use come last.
 func (s *Snapshot) NodeDevices(node string) []api.DeviceUse {
 	n, ok := s.nodes.get(node)
 	if !ok {
@@ -181,8 +181,8 @@ func (s *Snapshot) NodeDevices(node string) []api.DeviceUse {
 	return out
 }
 
-// kindOf returns the type of a device that its node no longer reports. It finds the type in the claims of the
-// allocations that use the device.
+// kindOf returns the type of a device that the node no longer reports. The type is recovered from existing claims on
+// the device.
 func (t *tables) kindOf(node, device uint32) (kind uint32) {
 	t.eachOfNode(node, 0, func(a allocation) bool {
 		for _, c := range t.claimsOf(a.id) {
@@ -195,8 +195,8 @@ func (t *tables) kindOf(node, device uint32) (kind uint32) {
 	return kind
 }
 
-// DevicesHeld yields the ordinal of each node with devices, and the usage of each of its devices in thousandths, in the
-// order of the groups and their IDs. The slice of usages is only valid until the next iteration.
+// DevicesHeld yields the ordinal and per-device usage of every node that has devices. Usage is measured in thousandths
+// of a device and listed in group and ID order. The slice is only valid until the next iteration.
 func (s *Snapshot) DevicesHeld() iter.Seq2[int, []int16] {
 	return func(yield func(int, []int16) bool) {
 		ordinal := 0
@@ -212,7 +212,7 @@ func (s *Snapshot) DevicesHeld() iter.Seq2[int, []int16] {
 	}
 }
 
-// persistClaims writes the claims of each allocation as one row.
+// persistClaims writes each allocation's claims as a single row.
 func (t *tables) persistClaims(k *snapshotWriter) {
 	var row []claim
 	write := func() {
@@ -239,7 +239,7 @@ func (t *tables) persistClaims(k *snapshotWriter) {
 	write()
 }
 
-// restoreClaims reads the claims of one allocation, which must already be restored.
+// restoreClaims reads the claims for a single allocation. The allocation must have been restored first.
 func (s *state) restoreClaims(r *reader) {
 	const claimSize = 4
 	owner := api.ID(r.Uvarint())

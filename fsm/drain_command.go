@@ -55,8 +55,8 @@ func (s *state) drainNode(b *DrainNode, who string) Result {
 	return s.done()
 }
 
-// beginDrain returns the node with a new drain, or with new settings for its current drain. If the node is empty, the
-// drain is complete immediately.
+// beginDrain starts a drain, or updates the settings of the drain in progress, and returns the updated node. If the
+// node is empty, the drain completes immediately.
 func (s *state) beginDrain(row nodeRow, r *api.DrainRequest, by string) (*api.Node, error) {
 	if err := r.Check(); err != nil {
 		return nil, err
@@ -88,8 +88,8 @@ func (s *state) beginDrain(row nodeRow, r *api.DrainRequest, by string) (*api.No
 	return changed, nil
 }
 
-// cancelDrain returns the node without its active drain. If the node stays ineligible, it keeps the user and the reason
-// of the drain.
+// cancelDrain cancels the active drain and returns the updated node. If the node stays ineligible, the user and reason
+// recorded by the drain are preserved.
 func (s *state) cancelDrain(n *api.Node, r *api.CancelDrainRequest) (*api.Node, error) {
 	switch {
 	case n.Drain == nil:

@@ -6,9 +6,9 @@ import (
 	"cube/api"
 )
 
-// nextDrainStage returns the node with its drain in the next stage, or nil if the stage stays the same. After the
-// deadline, all instances stop. System jobs are stopped once all other jobs have left the node. When no instances are
-// left, the drain is complete.
+// nextDrainStage advances the drain to its next stage and returns the updated node, or nil if the stage is unchanged.
+// Once the deadline passes, all instances are stopped. System jobs are stopped after all other jobs have left the node.
+// The drain completes when no instances remain.
 func nextDrainStage(n *api.Node, left remaining, now time.Time) *api.Node {
 	if !n.Drain.Active() {
 		return nil
@@ -29,7 +29,7 @@ func nextDrainStage(n *api.Node, left remaining, now time.Time) *api.Node {
 	return &changed
 }
 
-// remaining counts the live allocations of a node.
+// remaining counts the live allocations on a node.
 type remaining struct {
 	system int // allocations of system and sysbatch jobs
 	others int // allocations of service and batch jobs
@@ -46,7 +46,7 @@ func (t *tables) remainingOn(node uint32) (left remaining) {
 	return left
 }
 
-// toDrain returns how many of the allocations must leave the node.
+// toDrain returns the number of allocations that still need to be drained.
 func (r remaining) toDrain(d *api.Drain) int {
 	if d.IgnoreSystem {
 		return r.others

@@ -2,7 +2,7 @@ package fsm
 
 import "cube/api"
 
-// SetEligibility specifies whether the scheduler can place new instances on a node. Reason is the user's message.
+// SetEligibility controls whether the scheduler can place new instances on a node. Reason is a user-supplied message.
 type SetEligibility struct {
 	Node       string
 	Ineligible bool
@@ -11,8 +11,8 @@ type SetEligibility struct {
 
 func (*SetEligibility) kind() Kind { return kindSetEligibility }
 
-// setEligibility is a no-op if the node already has this eligibility and there is no new reason. A node cannot become
-// eligible during a drain. Making it eligible after the drain deletes the record of the drain.
+// setEligibility is a no-op if the eligibility is unchanged and no new reason is given. A node cannot be marked
+// eligible while it is draining. Marking a drained node eligible clears its drain record.
 func (s *state) setEligibility(b *SetEligibility) Result {
 	n, ok := s.nodes.get(b.Node)
 	if !ok {
@@ -44,8 +44,8 @@ func (s *state) setEligibility(b *SetEligibility) Result {
 	return s.done()
 }
 
-// withEligibility returns a copy of the node with the given eligibility. If this changes the node, the copy also
-// contains the time, the user and the reason.
+// withEligibility returns a copy of the node with the given eligibility. If the eligibility changes, the copy also
+// records when, by whom and why.
 func (s *state) withEligibility(n *api.Node, eligible bool, reason string) *api.Node {
 	changed := *n
 	if n.Ineligible == eligible {

@@ -22,15 +22,15 @@ type evaluationKey struct {
 	id  api.ID
 }
 
-// evaluationStatuses lists the statuses in the order of their numbers in the log and in snapshots. Only append to the
-// list.
+// evaluationStatuses lists the statuses in the order used to encode them in the log and in snapshots. The list is
+// append-only.
 func evaluationStatuses() []api.EvaluationStatus {
 	return []api.EvaluationStatus{api.EvalPending, api.EvalBlocked, api.EvalComplete, api.EvalSuperseded,
 		api.EvalFailed, api.EvalWaiting}
 }
 
-// evaluationTables contains all evaluations, and queues of the open ones (see evaluation_queue.go). The queues let the
-// scheduler find work without scanning the table.
+// evaluationTables holds all evaluations and the queues of open evaluations (see evaluation_queue.go). The queues let
+// the scheduler find work without scanning the table.
 type evaluationTables struct {
 	rows       *btree.BTreeG[evaluationRow]
 	byJob      *btree.BTreeG[evaluationKey]
@@ -138,8 +138,9 @@ func (t *tables) fullyStopped(j *job) bool {
 	return current == nil || current.Stopped && t.counters(j.handle).wanted == 0
 }
 
-// evaluateAfterEnd evaluates a job after one of its allocations has ended, unless the job already has an open
-// evaluation or nothing needs to be replaced. Completed batch instances and instances above the count are not replaced.
+// evaluateAfterEnd evaluates a job after one of its allocations terminates, unless the job already has an open
+// evaluation or nothing needs to be replaced. Completed batch instances and instances in excess of the task's count are
+// not replaced.
 func (s *state) evaluateAfterEnd(j *job, a allocation) {
 	done := a.desired == api.DesiredRun && a.phase == api.PhaseComplete && j.current().Type.Completes()
 	surplus := a.desired == api.DesiredStop && a.slot >= j.count(a.task)
@@ -173,7 +174,7 @@ func (s *state) deleteEvaluation(id api.ID) {
 	s.deleted[TableEvaluations] = s.index
 }
 
-// Evaluation returns an evaluation, or nil if there is no evaluation with this ID.
+// Evaluation returns the evaluation with the given ID, or nil if there is none.
 func (s *Snapshot) Evaluation(id api.ID) *api.Evaluation { return s.evaluations.get(id) }
 
 // Evaluations yields all evaluations, newest first.

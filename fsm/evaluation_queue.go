@@ -13,7 +13,7 @@ import (
 // queued is the position of an evaluation in a queue. Evaluations with the highest priority come first.
 type queued struct {
 	rank uint32 // MaxPriority minus the priority
-	seen uint64 // index of the snapshot that the scheduler last used; only for blocked evaluations
+	seen uint64 // snapshot index last seen by the scheduler; blocked evaluations only
 	id   api.ID
 }
 
@@ -35,7 +35,7 @@ type timer struct {
 	id api.ID
 }
 
-// timerOf returns the evaluation's timer. Its ID is 0 if the evaluation has none.
+// timerOf returns the evaluation's timer, or a timer with ID 0 if none is set.
 func timerOf(e *api.Evaluation) (a timer) {
 	if e.Status.Open() && !e.WakeAt.IsZero() {
 		a = timer{e.WakeAt.UnixNano(), e.ID}
@@ -43,7 +43,8 @@ func timerOf(e *api.Evaluation) (a timer) {
 	return a
 }
 
-// enqueue adds an open evaluation to its queues. progress is the index of its job's latest progress.
+// enqueue adds an open evaluation to the appropriate queues. progress is the log index at which the job last made
+// progress.
 func (s *state) enqueue(e *api.Evaluation, progress uint64) {
 	switch e.Status {
 	case api.EvalPending:
@@ -124,9 +125,9 @@ func (s *Snapshot) Runnable(limit int) []*api.Evaluation { return s.RunnableAt(m
 // If limit is 0 or less, it returns all of them. They are ordered by priority. Within a priority, pending evaluations
 // come first.
 //
-// A blocked evaluation is included if, since the scheduler last processed it, resources were freed, its own job has
-// progressed, or its timer has expired. The same applies to waiting evaluations, except that freed resources do not
-// wake them. The cost depends only on the size of the result.
+// A blocked evaluation is included if resources have been freed, its job has made progress or its timer has expired
+// since the scheduler last processed it. The same applies to waiting evaluations, except that freeing resources does
+// not wake them. The cost depends only on the size of the result.
 func (s *Snapshot) RunnableAt(now int64, limit int) []*api.Evaluation {
 	if limit <= 0 {
 		limit = s.evaluations.rows.Len()
@@ -176,8 +177,8 @@ func runnableKey(e *api.Evaluation) queued {
 	return l
 }
 
-// takeFreed appends the blocked evaluations that the scheduler has not processed since resources were last freed. It
-// skips the others without visiting them, one priority at a time.
+// takeFreed appends to out the blocked evaluations that have not been processed since resources were last freed. Within
+// each priority, it seeks past the remaining evaluations instead of scanning them.
 func (s *Snapshot) takeFreed(limit int, out *[]*api.Evaluation) {
 	n := 0
 	for next := (queued{}); n < limit; {
@@ -197,7 +198,7 @@ func (s *Snapshot) takeFreed(limit int, out *[]*api.Evaluation) {
 	}
 }
 
-// NextWake returns the earliest timer in Unix nanoseconds, or 0 if there are no timers.
+// NextWake returns the time at which the next timer fires, in Unix nanoseconds, or 0 if there are no timers.
 func (s *Snapshot) NextWake() int64 {
 	first, _ := s.evaluations.timers.Min()
 	return first.at

@@ -24,7 +24,7 @@ func userOf(who string) string {
 	return who
 }
 
-// eventOf returns an event for an allocation.
+// eventOf builds an event for the given allocation.
 func (s *state) eventOf(t api.EventType, a *allocation, detail api.Reason) api.Event {
 	return api.Event{Type: t, Job: s.names[a.job], Task: s.names[a.task], Slot: a.slot, Version: uint64(a.version),
 		Node: s.names[a.node], Allocation: a.id, Detail: detail}
@@ -46,8 +46,8 @@ func (s *state) emitPlaced(j *job, e *api.Evaluation, p *api.Placement) {
 	s.emit(event)
 }
 
-// causeOf infers the cause of a placement from the allocation that it replaces, which may have failed or be outdated.
-// It returns "" if there is nothing to infer.
+// causeOf infers the cause of a placement from the allocation being replaced, which may be failed or outdated. It
+// returns "" if no cause can be inferred.
 func (s *state) causeOf(e *api.Evaluation, p *api.Placement) (cause string, detail api.Reason) {
 	last, ok := s.allocations.get(p.Replaces)
 	if !ok {
@@ -93,7 +93,7 @@ func (s *state) emitStopping(e *api.Evaluation, stop api.Stop) {
 	s.emit(event)
 }
 
-// emitPreempted reports that an allocation is stopped to make room for a job with a higher priority.
+// emitPreempted emits an event for an allocation that is being preempted by a higher-priority job.
 func (s *state) emitPreempted(x api.Preemption) {
 	a, _ := s.allocations.get(x.Allocation)
 	event := s.eventOf(api.EventStopping, &a, x.Reason)
@@ -137,7 +137,8 @@ func (s *state) emitStatus(old, a *allocation, message api.Reason) {
 	}
 }
 
-// endReason returns how an instance ended. It prefers the client's message, which is more specific than the exit code.
+// endReason describes why an instance terminated. It prefers the client's message, which is more specific than the exit
+// code.
 func endReason(a *allocation, message api.Reason) api.Reason {
 	if message != "" {
 		return message
@@ -145,7 +146,7 @@ func endReason(a *allocation, message api.Reason) api.Reason {
 	return api.NewReason(api.ReasonExit, a.exit, a.signal)
 }
 
-// emitEvaluated reports that an evaluation was closed, or that some instances could not be placed.
+// emitEvaluated emits an event when an evaluation is closed or fails to place some instances.
 func (s *state) emitEvaluated(old, e *api.Evaluation) {
 	event := api.Event{Type: api.EventUnplaced, Job: e.Job, Version: e.JobVersion, Evaluation: e.ID, Detail: e.Message}
 	switch {
@@ -163,7 +164,7 @@ func (s *state) emitEvaluated(old, e *api.Evaluation) {
 	}
 }
 
-// emitDeployment reports that a deployment started or changed its status. before is nil for a new deployment.
+// emitDeployment emits an event when a deployment starts or changes status. before is nil for a new deployment.
 func (s *state) emitDeployment(before, d *api.Deployment) {
 	if before != nil && before.Status == d.Status && promoted(before) == promoted(d) {
 		return

@@ -8,8 +8,7 @@ import (
 	"cube/api"
 )
 
-// InitCluster sets the ID of the cluster. This is the first log entry of a new cluster. A second InitCluster is
-// rejected.
+// InitCluster sets the cluster ID. It is the first log entry in a new cluster. Any subsequent InitCluster is rejected.
 type InitCluster struct{ ClusterID string }
 
 func (*InitCluster) kind() Kind { return kindInitCluster }
@@ -25,14 +24,14 @@ func (s *state) initCluster(b *InitCluster) Result {
 	return s.done()
 }
 
-// RaiseEpoch is committed after an operator has restored a snapshot. It starts a new epoch, so that the cluster never
-// reuses an ID that it issued after the snapshot was taken, and nodes notice the restore. It also evaluates all jobs.
+// RaiseEpoch is committed after an operator restores a snapshot. It starts a new epoch, which lets nodes detect the
+// restore and prevents reuse of IDs issued after the snapshot was taken. It also evaluates all jobs.
 //
 // Above is the epoch before the restore. It ensures that restoring the same snapshot twice leads to two different
 // epochs.
 type RaiseEpoch struct {
 	Above    uint32              `json:",omitempty"`
-	Bindings []api.VolumeBinding `json:",omitempty"` // the bindings before the restore
+	Bindings []api.VolumeBinding `json:",omitempty"` // volume bindings from before the restore
 }
 
 func (*RaiseEpoch) kind() Kind { return kindRaiseEpoch }
@@ -62,8 +61,8 @@ func (s *state) newID() api.ID {
 	return api.MakeID(s.epoch, s.counter)
 }
 
-// find returns the IDs that start with the prefix when formatted. The table is not sorted by formatted ID, so find
-// either scans all rows or enumerates all possible matches, whichever is cheaper.
+// find returns the IDs whose string form starts with prefix. The table is not sorted by string form, so find either
+// scans all rows or enumerates all possible matches, whichever is cheaper.
 func (t *tables) find(prefix string, rows int, exists func(api.ID) bool, all func(func(api.ID))) []api.ID {
 	var out []api.ID
 	if id, ok := t.text.Parse(prefix); ok {
@@ -88,7 +87,7 @@ func (t *tables) find(prefix string, rows int, exists func(api.ID) bool, all fun
 	return out
 }
 
-// findPossible tries all counters that match the prefix, in all epochs so far.
+// findPossible looks up every counter value that matches prefix, in the current epoch and all earlier ones.
 func (t *tables) findPossible(prefix string, exists func(api.ID) bool) []api.ID {
 	var out []api.ID
 	open := max(0, 8-len(prefix))

@@ -10,7 +10,7 @@ import (
 	"cube/fsm/deployment"
 )
 
-// devices compares the counters of each device with the claims of live allocations.
+// devices checks each device's counters against the claims held by live allocations.
 func (c *checker) devices() {
 	c.s.nodes.rows.Scan(func(n nodeRow) bool {
 		var held map[uint32]int
@@ -97,12 +97,12 @@ type checker struct {
 	nodes map[uint32]*nodeSum // never iterated, to keep the result deterministic
 }
 
-// nodeSum contains the totals of a node's allocations.
+// nodeSum holds allocation totals for a single node.
 type nodeSum struct {
 	held          api.Resources
 	live, running int32
 	ports         int
-	devices       map[uint32]int // reserved thousandths by device handle; never iterated
+	devices       map[uint32]int // reserved share in thousandths, keyed by device handle; never iterated
 }
 
 func (c *checker) that(ok bool, format string, args ...any) {
@@ -111,7 +111,7 @@ func (c *checker) that(ok bool, format string, args ...any) {
 	}
 }
 
-// issued reports whether the state has issued this ID.
+// issued reports whether id has already been issued.
 func (c *checker) issued(id api.ID) bool {
 	return id != 0 && id <= api.MakeID(c.s.epoch, c.s.counter)
 }
@@ -190,12 +190,12 @@ func (c *checker) allocation(a *allocation) {
 	}
 }
 
-// slots checks that each slot has at most one live allocation and one live replacement of it.
+// slots checks that each slot has at most one live allocation, plus at most one live replacement.
 func (c *checker) slots() {
 	var slot slotKey
 	var holder allocation
 	ended, surplus, third := 0, 0, false
-	node := uint32(0) // for system jobs: the node of the current slot
+	node := uint32(0) // node that owns the current slot; system jobs only
 	// For system jobs, nodes maps (job, task, node) to a slot number. The key's slot field holds the node.
 	nodes := map[slotKey]uint32{}
 	leave := func() {
@@ -407,7 +407,7 @@ func (c *checker) evaluations() {
 	})
 }
 
-// deployments checks that an active deployment is the newest of its job and belongs to the current version.
+// deployments checks that every active deployment is its job's latest deployment and targets the current version.
 func (c *checker) deployments() {
 	of := map[string]int{}
 	c.s.deployments.Each(func(d *api.Deployment) bool {

@@ -10,12 +10,12 @@ import (
 	"cube/internal/wire"
 )
 
-// job is a row of the job table. It contains the retained versions of a job. Stored rows are immutable: to change a
-// row, store a new copy.
+// job is a row in the job table and holds the job's retained versions. Stored rows are immutable: to change a row,
+// store a new copy.
 type job struct {
 	name     string
 	handle   uint32
-	next     uint64    // number of the next version; it survives a purge
+	next     uint64    // next version number; preserved across purges
 	versions []version // newest first; empty if the job was purged
 }
 
@@ -50,7 +50,7 @@ func (t *jobTables) copy() jobTables {
 		launches: t.launches.Copy()}
 }
 
-// get returns the row of a job, or nil if the job never existed.
+// get returns the row for the named job, or nil if the job never existed.
 func (t *jobTables) get(name string) *job {
 	j, _ := t.rows.Get(&job{name: name})
 	return j
@@ -71,7 +71,7 @@ func (j *job) current() *api.Job {
 	return j.versions[0].job
 }
 
-// everyNode reports whether the job is a system or sysbatch job. Each of its slots belongs to a node.
+// everyNode reports whether j is a system or sysbatch job. In these jobs, each slot is tied to a node.
 func (j *job) everyNode() bool { return j.current() != nil && j.current().Type.EveryNode() }
 
 // count returns how many slots a task has in the current version, even if the job is stopped.
@@ -97,7 +97,7 @@ func (s *state) putJob(j *job) {
 	}
 }
 
-// Job returns the current version of a job, or nil if the job does not exist.
+// Job returns the current version of the named job, or nil if the job does not exist.
 func (s *Snapshot) Job(name string) *api.Job { return s.currentJob(name) }
 
 // Jobs yields the current version of each job, ordered by name.

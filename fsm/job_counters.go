@@ -2,11 +2,11 @@ package fsm
 
 import "cube/api"
 
-// counters caches per-job totals, so that readers do not have to scan allocations. They are stored apart from the job
-// because they change with every allocation update.
+// counters caches per-job totals so that readers do not have to scan allocations. The totals are stored separately from
+// the job because they change with every allocation update.
 type counters struct {
 	job            uint32
-	counts         [api.PhaseLost + 1]int32 // slots by the phase of their instance (see counted)
+	counts         [api.PhaseLost + 1]int32 // slot counts by instance phase (see counted)
 	healthy        int32                    // counted instances that are healthy
 	occupied       int32                    // slots that have an instance and are still needed by their task
 	live           int32                    // non-terminal allocations
@@ -15,7 +15,7 @@ type counters struct {
 	currentHealthy int32                    // current allocations that are healthy
 	kept           int32                    // number of evaluations in the table
 	open           api.ID                   // the open evaluation, or 0
-	progress       uint64                   // index of the latest progress (see jobProgressed)
+	progress       uint64                   // log index at which the job last made progress (see jobProgressed)
 	ended          uint64                   // index at which an allocation last ended
 	degraded       uint64                   // index of the latest change that can fail a deployment; see CurrentHealth
 	allocations    uint64                   // index of the latest change to an allocation
@@ -28,8 +28,8 @@ func (t *tables) counters(job uint32) counters {
 	return row
 }
 
-// counted reports whether a slot's representative counts as an instance, and whether its task still needs the slot.
-// Stopped instances do not count, and neither do ended instances in slots above the task's count.
+// counted reports whether a slot's representative allocation counts as an instance, and whether the task still needs
+// the slot. Stopped instances do not count, nor do terminal instances in slots beyond the task's count.
 func counted(j *job, a allocation) (counts, occupies bool) {
 	occupies = a.slot < j.count(a.task)
 	if a.live() {
@@ -60,7 +60,7 @@ func (t *counters) countSlot(j *job, a allocation, by int32) {
 	}
 }
 
-// countLive adds an allocation to the counters of live allocations (by = 1) or subtracts it (by = -1).
+// countLive increments (by = 1) or decrements (by = -1) the live counters for the given allocation.
 func (t *counters) countLive(j *job, a allocation, by int32) {
 	if !a.live() {
 		return
@@ -83,7 +83,7 @@ func (a allocation) countsHealthy() bool {
 	return a.live() && a.desired == api.DesiredRun && a.health == api.HealthHealthy
 }
 
-// recount updates the counters of a job after its current version has changed.
+// recount recomputes the job's counters after its current version changes.
 func (s *state) recount(j *job) {
 	row := s.counters(j.handle)
 	fresh := s.countOf(j)
@@ -142,7 +142,7 @@ func (t *tables) nodesUndecided(sum *counters, desired int) bool {
 	return desired == 0 || e != nil && e.Status == api.EvalPending
 }
 
-// Summary returns a job's entry in the list of jobs. Its Name is "" if the job does not exist.
+// Summary returns the named job's summary, as shown in the job list. The Name field is empty if the job does not exist.
 func (s *Snapshot) Summary(name string) api.JobSummary {
 	row := s.jobs.get(name)
 	j := row.current()
@@ -170,9 +170,9 @@ func (s *Snapshot) Summary(name string) api.JobSummary {
 	return sum
 }
 
-// CurrentHealth returns the number of placed and healthy instances of the job's current version. degraded is the last
-// index at which an instance exited, became unhealthy, was stopped or failed to pull its image. It only reads counters,
-// so it is cheap.
+// CurrentHealth returns the number of placed and healthy instances for the job's current version. degraded is the last
+// log index at which an instance exited, became unhealthy, was stopped or failed to pull its image. The call is cheap
+// because it only reads counters.
 func (s *Snapshot) CurrentHealth(job string) (placed, healthy int, degraded uint64) {
 	if j := s.jobs.get(job); j != nil {
 		t := s.counters(j.handle)

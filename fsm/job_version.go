@@ -8,14 +8,14 @@ import (
 	"cube/api"
 )
 
-// version is a version of a job, with additional data for each of its tasks.
+// version holds a job version along with per-task metadata.
 type version struct {
 	job      *api.Job
-	handles  []uint32 // handles of the task names, in the order of job.Tasks
+	handles  []uint32 // task name handles, in the same order as job.Tasks
 	lineages []uint64 // for each task, the version in which it last changed; see newVersion
 }
 
-// version returns the version with this number, or nil if it is no longer kept.
+// version returns the version with the given number, or nil if it is no longer retained.
 func (j *job) version(number uint64) *version {
 	if j != nil {
 		for i := range j.versions {
@@ -35,7 +35,7 @@ func (v *version) count(task uint32) uint32 {
 	return 0
 }
 
-// task returns the position of a task in job.Tasks, or -1 if there is no such task.
+// task returns the index of the given task in job.Tasks, or -1 if there is no such task.
 func (v *version) task(handle uint32) int {
 	for i, h := range v.handles {
 		if h == handle {
@@ -63,7 +63,7 @@ func (s *state) newVersion(j *api.Job, before *job) version {
 	return v
 }
 
-// replaceVersion replaces the version at a position, and returns the new row.
+// replaceVersion replaces the version at pos and returns the new row.
 func (s *state) replaceVersion(row *job, pos int, v *api.Job) *job {
 	next := *row
 	next.versions = slices.Clone(row.versions)
@@ -72,7 +72,7 @@ func (s *state) replaceVersion(row *job, pos int, v *api.Job) *job {
 	return &next
 }
 
-// find returns the position of a version. text is its number, one of its tags, api.VersionCurrent or
+// find returns the index of the version identified by text, which can be a version number, a tag, api.VersionCurrent or
 // api.VersionPrevious.
 func (j *job) find(text string) (int, error) {
 	if text == api.VersionPrevious {
@@ -92,8 +92,8 @@ func (j *job) find(text string) (int, error) {
 		j.versionNames())
 }
 
-// previous returns the position of the version before the current one. It skips versions that restarts created, because
-// their content is the same.
+// previous returns the index of the version before the current one. Versions created by a restart have identical
+// content and are skipped.
 func (j *job) previous() (int, error) {
 	current := j.current()
 	before := 1
@@ -125,7 +125,7 @@ func (j *job) versionNames() string {
 	return "versions " + strings.Join(names, ", ")
 }
 
-// NextVersion returns the number of the job's next version.
+// NextVersion returns the job's next version number.
 func (s *Snapshot) NextVersion(name string) uint64 {
 	if j := s.jobs.get(name); j != nil {
 		return j.next
@@ -146,7 +146,7 @@ func (s *Snapshot) FindVersion(name, text string) (*api.Job, error) {
 	return j.versions[pos].job, nil
 }
 
-// JobVersion returns a version of a job, or nil if the version is no longer kept.
+// JobVersion returns the given version of the named job, or nil if that version is no longer retained.
 func (s *Snapshot) JobVersion(name string, number uint64) *api.Job {
 	if v := s.jobs.get(name).version(number); v != nil {
 		return v.job
@@ -154,7 +154,7 @@ func (s *Snapshot) JobVersion(name string, number uint64) *api.Job {
 	return nil
 }
 
-// Versions returns the retained versions of a job, newest first.
+// Versions returns the job's retained versions, newest first.
 func (s *Snapshot) Versions(name string) []*api.Job {
 	var out []*api.Job
 	if j := s.jobs.get(name); j != nil {

@@ -10,7 +10,7 @@ type LaunchJob struct{ launch.Request }
 
 func (*LaunchJob) kind() Kind { return kindLaunchJob }
 
-// launchJob launches a child job. A scheduled time is recorded even if its launch is skipped.
+// launchJob launches a child job. The scheduled time is recorded even if the launch is skipped.
 func (s *state) launchJob(b *LaunchJob, who string) Result {
 	row := s.jobs.get(b.Name)
 	parent := row.current()
@@ -37,7 +37,8 @@ func (s *state) launchJob(b *LaunchJob, who string) Result {
 	return r
 }
 
-// dispatchJob launches a job on request. If the same request has already launched a job, it returns that job.
+// dispatchJob handles a dispatch request by launching a child job. If the request is a duplicate, the existing job is
+// returned.
 func (s *state) dispatchJob(b *LaunchJob, parent *api.Job, jobs launch.Jobs, who string) Result {
 	d, err := s.jobs.launches.Dispatch(parent, b.Dispatch, jobs, who,
 		func() string { return s.text.Format(s.newID())[:8] })
@@ -59,8 +60,8 @@ func (s *state) dispatchJob(b *LaunchJob, parent *api.Job, jobs launch.Jobs, who
 // Launches returns the table of launched jobs and their parents.
 func (s *Snapshot) Launches() *launch.Table { return &s.jobs.launches }
 
-// LaunchesKey returns the key for watching the launch schedule. It cannot be the name of a job, because it contains a
-// slash.
+// LaunchesKey returns the watch key for the launch schedule. The key contains a slash, so it cannot collide with a job
+// name.
 func LaunchesKey() WatchKey { return WatchKey{Table: TableJobs, Key: "/launches"} }
 
 // finished reports whether a job has no live allocations and nothing left to schedule.
@@ -75,7 +76,8 @@ func (t *tables) expiredChildren(parent string) []string {
 	return t.jobs.launches.Expired(parent, t.isJob(parent), t.finished)
 }
 
-// expiredAmong returns the set of expired children of the named jobs' parents. Each parent is scanned only once.
+// expiredAmong looks up the parent of each named job and returns the set of those parents' expired children. Each
+// parent is scanned only once.
 func (t *tables) expiredAmong(names []string) map[string]bool {
 	expired, visited := map[string]bool{}, map[string]bool{}
 	for _, name := range names {

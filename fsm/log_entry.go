@@ -14,16 +14,16 @@ import (
 // entryFormat is the newest format of log entries. Decode reads this format and all older ones.
 const entryFormat = 1
 
-// Errors returned by Decode. A server must stop if it cannot decode a committed entry. Otherwise, its state would
-// differ from that of the other servers.
+// Errors returned by Decode. A server that cannot decode a committed entry must stop, or its state would diverge from
+// that of its peers.
 var (
 	ErrDamaged     = errors.New("damaged")
 	ErrUnknownKind = errors.New("not supported by this version of Cube")
 	ErrNewer       = errors.New("written by a newer version of Cube")
 )
 
-// prefixSize is the size of the prefix of an encoded command: kind, format, CRC. The prefix is the same in all formats,
-// so that Decode can distinguish damaged entries from newer ones.
+// prefixSize is the size of an encoded command's prefix (kind, format and CRC). All formats share the same prefix so
+// that Decode can tell a corrupt entry from one in a newer format.
 const prefixSize = 1 + 1 + 4
 
 // crcOffset is the offset of the CRC in the prefix.
@@ -31,8 +31,9 @@ const crcOffset = 2
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Encode returns the command as a log entry: kind, format, CRC32C of everything else, request ID, time, user, reason
-// and body. Plans and statuses have compact formats (plan_codec.go, status_command.go). Other bodies are JSON.
+// Encode serializes the command as a log entry: kind, format, CRC32C of all other fields, request ID, time, user,
+// reason and body. Plans and statuses use compact encodings (plan_codec.go, status_command.go). All other bodies are
+// encoded as JSON.
 func (c *Command) Encode() ([]byte, error) { return c.EncodeFor(RulesVersion) }
 
 // EncodeFor is like Encode, but uses the format that all servers can read while this version of the rules is active.

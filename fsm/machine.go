@@ -1,10 +1,10 @@
-// Package fsm is the state machine of the cluster. Each server builds the same state from the same Raft log.
+// Package fsm implements the cluster's state machine. Each server builds the same state from the same Raft log.
 //
 // A Machine applies commands one by one. It never uses the clock, random numbers, files or the network, so the same log
 // produces the same state on every server, byte for byte. It does not depend on Raft. Readers use a Snapshot, which is
 // cheap and immutable, and never blocks the writer. DESIGN.md explains the reasons for this design and its drawbacks.
 //
-// Each file covers one kind of object: its table, commands and reads, and how it is written to a snapshot file.
+// Each file covers one kind of object: its table, commands, queries and snapshot encoding.
 package fsm
 
 import (
@@ -29,10 +29,11 @@ type Machine struct {
 	observer Observer // can be nil
 }
 
-// Observer receives the events of a Machine. Apply and Restore call its methods in log order. They must not block or
-// call the Machine.
+// Observer receives events from a Machine. Apply and Restore call the observer in log order. Its methods must not block
+// or call back into the Machine.
 type Observer interface {
-	// Applied receives the events of one log entry, in order. The slice is reused after the call.
+	// Applied is called with the events produced by a single log entry, in order. The slice is reused after the call
+	// returns.
 	Applied(index uint64, events []api.Event)
 	// Restored is called when a snapshot has replaced the state. The events that led to the new state are not known.
 	Restored(index uint64)
@@ -55,15 +56,15 @@ type Result struct {
 	Rejections []api.Rejection // set by CommitPlan
 	Accepted   int             // set by CommitPlan: number of accepted placements
 	Unknown    []api.ID        // set by UpdateStatuses: allocations that are not on the reporting node
-	Replayed   bool            // true if the request was already applied; this is its original result
+	Replayed   bool            // true if this is the saved result of a request that was already applied
 }
 
 // Apply applies a log entry. index is its Raft index, which must be greater than that of any earlier entry. If a
 // command cannot be applied, Result.Err contains the reason, and only the state's index and time change.
 //
-// Always pass a command that Decode returned, even on the server that created it: encoding can change values, for
-// example numbers in JSON, and all servers must apply the same values. Apply keeps parts of the command, so the caller
-// must not change it afterwards.
+// Always pass a command returned by Decode, even on the server that created it. Encoding can alter values such as JSON
+// numbers, and all servers must apply identical values. Apply retains references into the command, so the caller must
+// not modify it afterward.
 func (m *Machine) Apply(index uint64, c *Command) Result {
 	m.mu.Lock()
 	m.snapshot = nil
@@ -79,8 +80,7 @@ func (m *Machine) Apply(index uint64, c *Command) Result {
 	return result
 }
 
-// Snapshot returns the state after the latest Apply. The snapshot is immutable and consistent. Taking a snapshot takes
-// constant time.
+// Snapshot returns an immutable, consistent view of the state as of the last Apply. It runs in constant time.
 func (m *Machine) Snapshot() *Snapshot {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -93,8 +93,8 @@ func (m *Machine) Snapshot() *Snapshot {
 // Rules returns the active version of the rules. Unlike Snapshot, it doesn't wait for Apply.
 func (m *Machine) Rules() uint16 { return uint16(m.rules.Load()) }
 
-// Restore replaces the state with one that Persist wrote, and wakes all watchers. If it fails, nothing changes.
-// Afterwards, apply the log entries that follow the snapshot's index (see Inspect).
+// Restore replaces the state with a snapshot written by Persist and wakes all watchers. On error, the state is left
+// unchanged. After a restore, the caller should apply the log entries that follow the snapshot's index (see Inspect).
 func (m *Machine) Restore(r io.Reader) error {
 	restored, err := restore(r)
 	if err != nil {
@@ -118,7 +118,7 @@ type state struct {
 	replies    map[string]*request   // recent requests by ID, to detect retries
 	changes    []WatchKey            // rows that the current entry has changed
 	systemJobs *btree.BTreeG[string] // system jobs to evaluate when a node becomes available
-	events     []api.Event           // events of the current entry
+	events     []api.Event           // events emitted by the current entry
 	by         string                // user who requested the current entry; "" if a server created it
 }
 
@@ -154,7 +154,7 @@ func (s *state) apply(index uint64, c *Command) Result {
 	return result
 }
 
-// time returns the state machine's logical time, which only log entries advance.
+// time returns the state machine's logical time, which advances only when a log entry is applied.
 func (s *state) time() time.Time { return time.Unix(0, s.now).UTC() }
 
 func (s *state) done() Result { return Result{Index: s.index} }

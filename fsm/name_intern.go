@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// intern returns the handle of a name. Names are numbered in the order in which this process first saw them, so handles
-// differ between servers. Replicated data must not depend on handles or on their order.
+// intern returns the handle for name. Handles are assigned in the order this process first sees each name, so they
+// differ between servers. Replicated data must not depend on handle values or their order.
 func (s *state) intern(name string) uint32 {
 	if h, ok := s.handles[name]; ok {
 		return h

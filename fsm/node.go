@@ -11,7 +11,7 @@ import (
 	"cube/api"
 )
 
-// nodeRow is a row of the node table. It contains a node and its counters.
+// nodeRow is a row in the node table, holding a node and its counters.
 type nodeRow struct {
 	id      string
 	node    *api.Node // immutable; to change it, store a new copy
@@ -20,7 +20,7 @@ type nodeRow struct {
 	running int32     // running allocations
 	held    api.Resources
 	excess  api.Resources // amount by which the node is overcommitted after losing resources
-	touched uint64        // index of the latest change to one of its allocations
+	touched uint64        // index of the last allocation change on this node
 	devices []deviceUse   // see syncDevices; never changed in place
 }
 
@@ -42,8 +42,8 @@ func (t *nodeTables) copy() nodeTables {
 
 func (t *nodeTables) get(id string) (nodeRow, bool) { return t.rows.Get(nodeRow{id: id}) }
 
-// nodeOrder converts between handles and ordinals of nodes. It is computed on first use, and shared by all snapshots
-// with the same nodes.
+// nodeOrder maps between node handles and ordinals. It is computed lazily and shared by all snapshots with the same set
+// of nodes.
 type nodeOrder struct {
 	once     sync.Once
 	ordinals []int32  // by handle; -1 if the handle does not belong to a node
@@ -99,7 +99,7 @@ func (s *state) putNode(n nodeRow) {
 	}
 }
 
-// withStatus returns a copy of the row in which the node has the new status.
+// withStatus returns a copy of n with the node's status updated.
 func (s *state) withStatus(n nodeRow, to api.NodeStatus, reason string) nodeRow {
 	changed := *n.node
 	if changed.Status != to {
@@ -111,8 +111,8 @@ func (s *state) withStatus(n nodeRow, to api.NodeStatus, reason string) nodeRow 
 }
 
 // RegisterNode adds or updates a node. Ready indicates that the node has no leftover instances to clean up. JudgedOn is
-// the node's modify index when the server determined this, or 0 for a new node. Ready is ignored if the node has
-// changed since, because its allocations may have been marked lost.
+// the node's modify index at the time the server computed Ready, or 0 for a new node. Ready is ignored if the node has
+// changed since then, because its allocations may have been marked lost.
 type RegisterNode struct {
 	Node     *api.Node
 	Ready    bool
@@ -189,7 +189,7 @@ func (s *state) registerNode(b *RegisterNode) Result {
 }
 
 // NodeReady marks a node as ready after it has cleaned up its leftover instances. The command is rejected if the node
-// has registered with another incarnation in the meantime.
+// has since re-registered with a different incarnation.
 type NodeReady struct {
 	Node        string
 	Incarnation uint64
@@ -240,7 +240,7 @@ func (s *state) addToNode(a allocation) {
 	s.nodes.rows.Set(n)
 }
 
-// updateHeld updates the node's counters after an allocation has changed its phase.
+// updateHeld updates the node's counters when an allocation changes phase.
 func (s *state) updateHeld(old, a allocation) {
 	n, _ := s.nodes.get(s.names[a.node])
 	if old.phase == api.PhaseRunning {
@@ -258,7 +258,7 @@ func (s *state) updateHeld(old, a allocation) {
 	s.nodes.rows.Set(n)
 }
 
-// liveAllocations returns a node's non-terminal allocations, ordered by their latest change.
+// liveAllocations returns the node's non-terminal allocations in the order they were last modified.
 func (t *tables) liveAllocations(node uint32) []allocation {
 	var out []allocation
 	t.eachOfNode(node, 0, func(a allocation) bool {
@@ -270,21 +270,21 @@ func (t *tables) liveAllocations(node uint32) []allocation {
 	return out
 }
 
-// Nodes yields all nodes and the resources that their allocations use, ordered by node ID. The position of a node is
-// its ordinal. Later snapshots yield the same *api.Node until the node itself changes, even if its allocations change.
+// Nodes yields each node and its allocated resources, ordered by node ID. A node's ordinal is its position in this
+// sequence. Later snapshots yield the same *api.Node until the node itself changes, even if its allocations change.
 func (s *Snapshot) Nodes() iter.Seq2[*api.Node, api.Resources] {
 	return func(yield func(*api.Node, api.Resources) bool) {
 		s.nodes.rows.Scan(func(n nodeRow) bool { return yield(n.node, n.held) })
 	}
 }
 
-// Node returns a node, or nil if there is no node with this ID.
+// Node returns the node with the given ID, or nil if there is none.
 func (s *Snapshot) Node(id string) *api.Node {
 	n, _ := s.nodes.get(id)
 	return n.node
 }
 
-// NodeName returns the name of a node. If the node does not exist, it returns the ID.
+// NodeName returns the name of the node with the given ID, or the ID itself if the node does not exist.
 func (s *Snapshot) NodeName(id string) string {
 	if n, ok := s.nodes.get(id); ok {
 		return n.node.Name
@@ -292,7 +292,7 @@ func (s *Snapshot) NodeName(id string) string {
 	return id
 }
 
-// NodeHeld returns the resources that a node's allocations use, and how many of its allocations are live and running.
+// NodeHeld returns the resources allocated on the given node, along with its live and running allocation counts.
 func (s *Snapshot) NodeHeld(id string) (held api.Resources, live, running int) {
 	n, _ := s.nodes.get(id)
 	return n.held, int(n.live), int(n.running)

@@ -14,8 +14,9 @@ type NodesDown struct {
 
 func (*NodesDown) kind() Kind { return kindNodesDown }
 
-// nodesDown marks the nodes as down, ends their allocations and evaluates the affected jobs, all in one entry. This
-// way, readers never see running allocations on a node that is down. It skips nodes that are unknown or already down.
+// nodesDown marks the nodes as down, terminates their allocations and evaluates the affected jobs. Doing this in a
+// single log entry ensures that readers never see running allocations on a down node. Nodes that are unknown or already
+// down are skipped.
 func (s *state) nodesDown(b *NodesDown) Result {
 	affected := map[string]string{} // maps each affected job to the first of its nodes that went down
 	for _, id := range b.Nodes {
@@ -60,7 +61,7 @@ func (t *tables) keptWhileDisconnected(j *job, a *allocation) bool {
 	return i >= 0 && v.job.Tasks[i].Disconnect.Tolerated()
 }
 
-// markLost ends an allocation whose node is down.
+// markLost marks an allocation on a down node as lost.
 func (s *state) markLost(j *job, old allocation, reason api.Reason) {
 	lost := old
 	lost.phase = api.PhaseLost
@@ -71,8 +72,8 @@ func (s *state) markLost(j *job, old allocation, reason api.Reason) {
 	s.change(j, old, lost)
 }
 
-// updateDisconnection records when a node disconnected, if some of its allocations are kept. If a node disconnects
-// again before it has reported its allocations, the earlier time is kept.
+// updateDisconnection records the node's disconnect time if any of its allocations are being kept. If the node
+// disconnects again before reporting its allocations, the original time is preserved.
 func (s *state) updateDisconnection(id string, kept bool) {
 	n, _ := s.nodes.get(id)
 	if n.node.Disconnection == nil && !kept || n.node.Disconnected() && kept {
@@ -87,7 +88,7 @@ func (s *state) updateDisconnection(id string, kept bool) {
 	s.putNode(n)
 }
 
-// reconnected records the end of the disconnect when a node is ready again.
+// reconnected records that a disconnected node has become ready again.
 func (s *state) reconnected(n nodeRow) nodeRow {
 	if n.node.Disconnected() {
 		changed := *n.node
@@ -97,8 +98,8 @@ func (s *state) reconnected(n nodeRow) nodeRow {
 	return n
 }
 
-// resetReports clears the health and the sequence number of the allocations on a reconnected node, because the node
-// reports them again.
+// resetReports clears the health status and sequence number of each allocation on a reconnected node, since the node
+// will send fresh reports.
 func (s *state) resetReports(node uint32) {
 	for _, a := range s.liveAllocations(node) {
 		reset := a
@@ -135,8 +136,8 @@ func (t *nodeTables) updateDisconnected(node uint32, away bool) {
 	}
 }
 
-// isDisconnected reports whether the allocation's node is disconnected. The row of such an allocation contains the last
-// status that the node reported.
+// isDisconnected reports whether the allocation's node is disconnected. If so, the allocation's row holds the last
+// status reported by the node.
 func (t *tables) isDisconnected(a *allocation) bool {
 	if len(t.nodes.disconnected) == 0 || !a.live() {
 		return false

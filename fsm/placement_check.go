@@ -38,8 +38,8 @@ func (s *state) checkPlacement(j *job, p *api.Placement, stops map[api.ID]bool) 
 	return task, s.checkBindings(planned.job, p.Task, p.Slot, p.Node)
 }
 
-// checkSlot enforces that a slot has at most one live allocation and one live replacement of it. A placement with
-// Beside set runs next to the allocation that it replaces. Any other placement can only replace an allocation that is
+// checkSlot ensures that a slot has at most one live allocation, plus at most one live replacement. A placement with
+// Beside set runs alongside the allocation it replaces. Any other placement can only replace an allocation that is
 // stopping.
 func (s *state) checkSlot(j *job, task uint32, p *api.Placement, stops map[api.ID]bool) string {
 	var holder allocation

@@ -28,8 +28,8 @@ func (d *dictionary[T]) index(v T) uint64 {
 	return p
 }
 
-// planWriter encodes a plan: first dictionaries of its names and sizes, then columns of numbers. Similar values
-// compress well when they are next to each other.
+// planWriter encodes a plan as name and size dictionaries followed by numeric columns. Grouping similar values improves
+// compression.
 type planWriter struct {
 	writer
 	names dictionary[string]
@@ -170,7 +170,7 @@ type planReader struct {
 	sizes []api.Resources
 }
 
-// Minimum sizes in bytes. They limit how much memory is allocated for a damaged entry.
+// Minimum encoded sizes in bytes, used to bound memory allocation when decoding a corrupt entry.
 const (
 	jobPlanSize   = 12 // one byte for each field and length
 	placementSize = 12 // one byte for each field and length

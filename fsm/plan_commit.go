@@ -23,7 +23,7 @@ func (s *state) commitPlan(b *CommitPlan) Result {
 		s.commitJob(b.Plan.BaseIndex, &b.Plan.Jobs[i], &r)
 	}
 	if len(r.Rejections) > 0 {
-		s.resourcesFreed() // other jobs may now fit into the resources of the rejected placements
+		s.resourcesFreed() // rejected placements may leave room for other jobs
 	}
 	return r
 }
@@ -57,8 +57,8 @@ func (s *state) commitJob(base uint64, p *api.JobPlan, r *Result) {
 	}
 }
 
-// applyJobPlan applies placements, stops and in-place updates. If the replacement of an allocation is rejected, the
-// allocation is not stopped either.
+// applyJobPlan applies placements, stops and in-place updates. An allocation is not stopped if its replacement is
+// rejected.
 func (s *state) applyJobPlan(j *job, p *api.JobPlan, r *Result) jobResult {
 	var o jobResult
 	stops := make(map[api.ID]bool, len(p.Stops)) // never iterated, to stay deterministic
@@ -101,8 +101,8 @@ func (s *state) applyJobPlan(j *job, p *api.JobPlan, r *Result) jobResult {
 	return o
 }
 
-// preempt stops allocations of jobs with a lower priority than j and evaluates these jobs. It returns the number of
-// stopped allocations.
+// preempt stops allocations that have a lower priority than j and evaluates the affected jobs. It returns the number of
+// allocations stopped.
 func (s *state) preempt(j *job, list []api.Preemption) (stopped int) {
 	var affected []string
 	for _, x := range list {
@@ -141,8 +141,8 @@ func (s *state) updateInPlace(j *job, id api.ID) bool {
 	return true
 }
 
-// finishEvaluation stores the result of a plan in its evaluation. If anything relevant has happened since the plan's
-// snapshot, the evaluation stays pending. This way, no wake-up is lost, regardless of the order of log entries.
+// finishEvaluation records the plan's outcome in the evaluation. If anything relevant has happened since the plan's
+// snapshot was taken, the evaluation stays pending. This prevents lost wakeups regardless of the order of log entries.
 func (s *state) finishEvaluation(j *job, old *api.Evaluation, base uint64, p *api.JobPlan, o jobResult) {
 	e := *old
 	e.SeenIndex, e.WakeAt = base, time.Time{}

@@ -6,15 +6,15 @@ import (
 	"cube/api"
 )
 
-// heldPort is a host port that a live allocation uses.
+// heldPort is a host port in use by a live allocation.
 type heldPort struct {
 	node  uint32
 	port  uint16
 	owner api.ID
 }
 
-// binding is a port of an allocation. index is its position in the placement. The binding is kept for as long as the
-// allocation's row.
+// binding records a port assigned to an allocation. index is the port's position in the placement. The binding is kept
+// until the allocation's row is deleted.
 type binding struct {
 	owner api.ID
 	index uint8
@@ -75,28 +75,28 @@ func (s *state) bindPorts(a allocation, ports []api.PortBinding) {
 	}
 }
 
-// freePorts releases the ports of a terminal allocation.
+// freePorts releases the ports held by a terminal allocation.
 func (s *state) freePorts(a allocation) {
 	for _, b := range s.ports.of(a.id) {
 		s.ports.held.Delete(heldPort{node: a.node, port: b.host})
 	}
 }
 
-// unbindPorts deletes the ports of an allocation.
+// unbindPorts deletes the given allocation's port bindings.
 func (s *state) unbindPorts(owner api.ID) {
 	for _, b := range s.ports.of(owner) {
 		s.ports.bindings.Delete(b)
 	}
 }
 
-// PortHeld reports whether an allocation uses the host port on the node with this ordinal.
+// PortHeld reports whether the given host port is in use by an allocation. node is a node ordinal.
 func (s *Snapshot) PortHeld(node int, port int) bool {
 	return isPort(port) && s.ports.isHeld(s.nodes.order.handle(&s.nodes, node), uint16(port))
 }
 
 func isPort(port int) bool { return port > 0 && port <= 65535 }
 
-// Ports returns the ports of an allocation, in the order of its placement.
+// Ports returns the ports assigned to the given allocation, in the order the placement listed them.
 func (s *Snapshot) Ports(id api.ID) []api.PortBinding {
 	var out []api.PortBinding
 	for _, b := range s.ports.of(id) {

@@ -6,15 +6,16 @@ import (
 	"time"
 )
 
-// Port quarantines back off exponentially. The first is short, because most conflicts are temporary, for example while
-// a service is being moved to Cube. Doubling the duration limits failed starts if the port stays in use.
+// Port quarantines back off exponentially. The initial quarantine is short because most conflicts are temporary, such
+// as when a service is being migrated to Cube. Doubling the duration limits the number of failed starts if the port
+// stays in use.
 const (
 	minQuarantine = 5 * time.Second
 	maxQuarantine = 10 * time.Minute
 )
 
-// quarantine is a host port that a program outside Cube uses. The scheduler avoids it for a while. After that, the row
-// is kept for maxQuarantine, so that the next quarantine of the port can be longer.
+// quarantine records a host port that is in use by a program outside Cube. The scheduler avoids the port until the
+// quarantine expires. The row is then kept for maxQuarantine so that a repeat conflict results in a longer quarantine.
 type quarantine struct {
 	node    uint32
 	port    uint16
@@ -43,7 +44,7 @@ func (s *state) quarantinePort(node uint32, port uint16) {
 	s.ports.expiry.Set(q)
 }
 
-// expireQuarantines ends quarantines that have expired, and deletes those that ended long ago.
+// expireQuarantines lifts expired quarantines and deletes those that are past their retention period.
 func (s *state) expireQuarantines() {
 	for {
 		first, ok := s.ports.expiry.Min()

@@ -7,8 +7,8 @@ import (
 	"cube/fsm/balance"
 )
 
-// Rebalance starts or cancels a rebalance. If neither Begin nor Cancel is set, it continues the current rebalance,
-// depending on the time and the state of the instances.
+// Rebalance starts or cancels a rebalance. If neither Begin nor Cancel is set, it advances the active rebalance based
+// on the current time and instance state.
 type Rebalance struct {
 	Begin  *balance.Request `json:",omitempty"`
 	Cancel bool             `json:",omitempty"`
@@ -50,7 +50,7 @@ func (s *state) rebalance(b *Rebalance, who string) Result {
 	return s.done()
 }
 
-// moveState returns the current state of a move's instance.
+// moveState returns the current state of the instance being moved.
 func (t *tables) moveState(m *api.Move) (f balance.State) {
 	f.Target = m.To
 	f.Deadline = api.DefaultHealthyDeadline
@@ -84,7 +84,7 @@ func (t *tables) moveState(m *api.Move) (f balance.State) {
 	return f
 }
 
-// cannotMove returns a reason if an instance cannot be moved right now.
+// cannotMove returns the reason, if any, that the instance cannot be moved right now.
 func (t *tables) cannotMove(a *allocation, current *api.Job) api.Reason {
 	d := t.deployments.Newest(current.Name)
 	switch {
@@ -108,7 +108,7 @@ func (s *Snapshot) Rebalancing() *api.Rebalance {
 	return nil
 }
 
-// LatestRebalance returns the latest rebalance, which may still be active, or nil if there never was one.
+// LatestRebalance returns the most recent rebalance, whether active or finished, or nil if none has been started.
 func (s *Snapshot) LatestRebalance() *api.Rebalance { return s.nodes.rebalance }
 
 // RebalanceDue reports whether the active rebalance can advance at the given time, in Unix nanoseconds. If so, the

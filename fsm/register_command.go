@@ -11,14 +11,15 @@ import (
 // in which case it restarts with a new version.
 type RegisterJobs struct {
 	Jobs []*api.Job
-	// CheckIndex must be the highest modify index of these jobs, or 0 if none of them exist. If it is nil, there is no
-	// check.
+	// CheckIndex, if non-nil, must match the highest modify index among the submitted jobs, or be 0 if none of them
+	// exist yet.
 	CheckIndex *uint64 `json:",omitempty"`
 }
 
 func (*RegisterJobs) kind() Kind { return kindRegisterJobs }
 
-// RegisteredJob is the result of a command for one job. RegisterJobs returns the results in the order of its jobs.
+// RegisteredJob is a command's result for a single job. RegisterJobs returns results in the order the jobs were
+// submitted.
 type RegisteredJob struct {
 	Name       string
 	Version    uint64
@@ -74,8 +75,8 @@ func checkRegistered(j *api.Job) error {
 	return nil
 }
 
-// checkIndex returns an error if one of the jobs has changed since the user planned the change. Each change gets a
-// higher index than all earlier ones, so it is enough to compare the highest modify index.
+// checkIndex returns an error if any of the jobs has been modified since the user ran the plan. Modify indexes are
+// strictly increasing, so only the highest needs to be compared.
 func (s *state) checkIndex(check *uint64, jobs ...*api.Job) error {
 	if check == nil {
 		return nil
@@ -120,7 +121,7 @@ func (s *state) checkType(j *api.Job) error {
 	return nil
 }
 
-// registration describes why a new version is created.
+// registration describes why a new version is being created.
 type registration struct {
 	cause     string // cause of the new evaluation
 	who       string

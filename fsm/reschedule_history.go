@@ -8,8 +8,8 @@ import (
 	"cube/api"
 )
 
-// tracker counts how often an instance was rescheduled before this allocation was placed. Most allocations have no
-// tracker.
+// tracker records how many times an instance was rescheduled before this allocation was placed. Most allocations have
+// no tracker.
 type tracker struct {
 	id api.ID
 	api.RescheduleTracker

@@ -6,7 +6,7 @@ import (
 	"cube/api"
 )
 
-// RestartJob replaces instances with new ones. It deploys a new version with the same content.
+// RestartJob replaces a job's instances by deploying a new version with identical content.
 type RestartJob struct {
 	Name string
 	api.RestartRequest
@@ -14,7 +14,7 @@ type RestartJob struct {
 
 func (*RestartJob) kind() Kind { return kindRestartJob }
 
-// restartJob submits the current version again.
+// restartJob resubmits the current version.
 func (s *state) restartJob(b *RestartJob, who string) Result {
 	row := s.jobs.get(b.Name)
 	old := row.current()
@@ -39,8 +39,8 @@ func (s *state) restartJob(b *RestartJob, who string) Result {
 	return r
 }
 
-// restartable returns an error if the job cannot be restarted now. An empty task selects all tasks, and empty slots
-// select all slots.
+// restartable returns an error if the job cannot be restarted now. If task is empty, all tasks are selected. If slots
+// is empty, all slots are selected.
 func (s *state) restartable(row *job, task string, slots []int) error {
 	if d := s.deployments.Newest(row.name); d != nil && d.Status.Active() {
 		return api.Errorf(api.CodeConflict,
@@ -78,7 +78,8 @@ func (s *state) restartable(row *job, task string, slots []int) error {
 	return nil
 }
 
-// placedSlots returns the sorted slots of a task. For system jobs, it only returns slots that have allocations.
+// placedSlots returns the given task's slots in sorted order. For system jobs, only slots that have allocations are
+// included.
 func (s *state) placedSlots(row *job, task int) (slots []int) {
 	v := &row.versions[0]
 	if !v.job.Type.EveryNode() {
@@ -96,7 +97,7 @@ func (s *state) placedSlots(row *job, task int) (slots []int) {
 	return slots
 }
 
-// pendingRestarts returns the earlier restarts of the job that have not replaced all their instances yet, or nil.
+// pendingRestarts returns the job's earlier restarts that still have instances to replace, or nil if there are none.
 func (s *state) pendingRestarts(j *job) *api.Restarted {
 	current := j.current()
 	if current == nil || current.Restarted == nil {

@@ -18,8 +18,8 @@ const (
 // eligibility.
 const nodeRetention = 24 * time.Hour
 
-// Reap deletes the rows that Snapshot.Garbage returned. It skips rows that are no longer eligible for deletion. An
-// empty Reap only advances the state's time.
+// Reap deletes the rows returned by Snapshot.Garbage, skipping any that are no longer eligible for deletion. An empty
+// Reap only advances the logical clock.
 type Reap struct {
 	Allocations []api.ID `json:",omitempty"`
 	Evaluations []api.ID `json:",omitempty"`
@@ -29,7 +29,7 @@ type Reap struct {
 
 func (*Reap) kind() Kind { return kindReap }
 
-// reap deletes allocations first, because jobs and nodes can only be deleted once they have none.
+// reap deletes allocations first, because a job or node cannot be deleted while it still has allocations.
 func (s *state) reap(b *Reap) Result {
 	if n := len(b.Allocations) + len(b.Evaluations) + len(b.Jobs) + len(b.Nodes); n > maxReaped {
 		return refused(s.index, api.Errorf(api.CodeTooLarge, "a log entry can delete at most %d objects, got %d",
@@ -92,10 +92,10 @@ func (t *tables) confirmedGone(a *allocation) bool {
 	return n.node.Status == api.NodeReady || t.expired(&n)
 }
 
-// reapable reports whether an allocation can be deleted. Its container must be gone. In addition, one of these
-// conditions must be met: its slot has enough newer terminal allocations, its job is stopped, or its node has expired.
-// If only the node has expired, the latest failure of a slot is kept, because the scheduler needs it to reschedule the
-// instance. This does not apply to system jobs, which are not rescheduled.
+// reapable reports whether an allocation can be deleted. Its container must be gone, and one of the following must
+// hold: its slot has enough newer terminal allocations, its job is stopped, or its node has expired. If node expiry is
+// the only reason, the slot's most recent failure is kept because the scheduler needs it to reschedule the instance.
+// This exception does not apply to system jobs, which are never rescheduled.
 func (t *tables) reapable(a *allocation) bool {
 	if !t.confirmedGone(a) {
 		return false
@@ -119,7 +119,7 @@ func (t *tables) latestFailure(j *job, a *allocation) bool {
 		t.allocations.newest(a.job, a.task, a.slot) == a.id
 }
 
-// surplusEvaluation reports whether an evaluation is closed and its job has enough newer ones.
+// surplusEvaluation reports whether the given evaluation is closed and falls outside its job's retention limit.
 func (t *tables) surplusEvaluation(id api.ID) bool {
 	e := t.evaluations.get(id)
 	if e == nil || e.Status.Open() {
@@ -150,7 +150,7 @@ func (s *state) purgeJob(name string) {
 	s.deleteJob(j)
 }
 
-// deleteJob deletes a job's versions and everything that belongs to these versions. The job must have no allocations.
+// deleteJob deletes the job's versions and all associated data. The job must have no allocations.
 func (s *state) deleteJob(j *job) {
 	for _, id := range s.evaluationsOf(j.handle) {
 		s.deleteEvaluation(id)
@@ -178,8 +178,8 @@ func (s *state) deleteNode(n nodeRow) {
 	s.deleted[TableNodes], s.deleted[TableNodeAllocations] = s.index, s.index
 }
 
-// Garbage returns up to limit rows (at most 1,000) that can be deleted, or nil if there are none. It includes old
-// launched jobs. Other jobs are only deleted when a user purges them.
+// Garbage returns up to limit rows (at most 1,000) that can be deleted, or nil if there are none. Expired child jobs
+// are included. Other jobs are only deleted when a user purges them.
 func (s *Snapshot) Garbage(limit int) *Reap {
 	left := min(limit, maxReaped)
 	var r Reap
@@ -218,7 +218,7 @@ func (s *Snapshot) Garbage(limit int) *Reap {
 	return &r
 }
 
-// nodeGarbage adds the allocations of an expired node, or the node itself if it has none left.
+// nodeGarbage adds an expired node's allocations to r. If no allocations remain, it adds the node itself.
 func (s *Snapshot) nodeGarbage(n nodeRow, left *int, r *Reap) {
 	if *left <= 0 {
 		return

@@ -7,9 +7,9 @@ import (
 	"cube/api"
 )
 
-// RevertJob submits an older version again, as a new version. To is a number, a tag, api.VersionCurrent or
-// api.VersionPrevious, or empty for the latest stable version. It is resolved when the entry is applied, so a retried
-// request has the same content.
+// RevertJob resubmits an older version as a new version. To is a version number, a tag, api.VersionCurrent or
+// api.VersionPrevious. If empty, it defaults to the latest stable version. To is not resolved until the entry is
+// applied, so a retried request is identical to the original.
 type RevertJob struct {
 	Name       string
 	To         string
@@ -65,8 +65,8 @@ func (j *job) lastStable() int {
 	})
 }
 
-// revertFailed submits the last stable version again if the failed deployment's job has auto_revert. If the deployment
-// of a revert fails, it is not reverted again. Otherwise two versions could replace each other forever.
+// revertFailed resubmits the last stable version after a failed deployment if the job has auto_revert set. A failed
+// revert is never itself reverted, since the job could otherwise alternate between two versions forever.
 func (s *state) revertFailed(d *api.Deployment) {
 	row := s.jobs.get(d.Job)
 	current := row.current()

@@ -2,12 +2,12 @@ package fsm
 
 import "cube/api"
 
-// RulesVersion is the newest version of the state machine's behavior that this binary supports. Servers running
-// different releases must apply an entry in the same way. Therefore, new behavior only takes effect once the state's
-// version is raised. The leader does this (see RaiseRules) when all servers support the new version.
+// RulesVersion is the latest version of the state machine rules supported by this binary. Servers running different
+// releases must apply each entry identically, so new behavior is gated on the rules version stored in the state. The
+// leader raises that version (see RaiseRules) once all servers support the new rules.
 const RulesVersion uint16 = 1
 
-// RaiseRules raises the version of the rules in the state. A new state has version 0.
+// RaiseRules raises the rules version stored in the state. The initial version is 0.
 type RaiseRules struct{ Version uint16 }
 
 func (*RaiseRules) kind() Kind { return kindRaiseRules }

@@ -7,8 +7,8 @@ import (
 	"cube/api"
 )
 
-// ScaleJob changes the count of a task. Task can be empty if the job has only one task. Scaling does not create a new
-// version, because the instances stay the same, and because frequent scaling must not push older versions out of the
+// ScaleJob changes a task's instance count. Task may be empty if the job has only one task. Scaling does not create a
+// new version, because the instances themselves are unchanged and frequent scaling would push older versions out of the
 // history.
 type ScaleJob struct {
 	Name       string

@@ -27,7 +27,7 @@ func slotLess(a, b slotKey) bool {
 	return a.id < b.id
 }
 
-// newest returns the newest allocation of a slot, or 0 if there is none.
+// newest returns the ID of the newest allocation in the given slot, or 0 if there is none.
 func (t *allocationTables) newest(job, task, slot uint32) (id api.ID) {
 	t.bySlot.Descend(slotKey{job, task, slot, ^api.ID(0)}, func(k slotKey) bool {
 		if k.job == job && k.task == task && k.slot == slot {
@@ -52,7 +52,7 @@ func (t *allocationTables) ofSlot(job, task, slot uint32) []allocation {
 	return out
 }
 
-// eachOfJob visits a job's allocations by slot, oldest first. The order of the tasks is undefined.
+// eachOfJob visits the job's allocations slot by slot, oldest first. Tasks are visited in unspecified order.
 func (t *tables) eachOfJob(job uint32, visit func(allocation) bool) {
 	var hint btree.PathHint // speeds up lookups, because neighbors in the index usually have neighboring IDs
 	t.allocations.bySlot.Ascend(slotKey{job: job}, func(k slotKey) bool {
@@ -64,8 +64,8 @@ func (t *tables) eachOfJob(job uint32, visit func(allocation) bool) {
 	})
 }
 
-// representative returns the allocation that a slot is counted by. This is the newest allocation, unless the one that
-// it replaces has not been told to stop yet.
+// representative returns the allocation that represents a slot in the counters. This is the newest allocation, unless
+// its predecessor has not yet been told to stop.
 func (t *allocationTables) representative(newest allocation) allocation {
 	if newest.replaces != 0 {
 		if holder, ok := t.get(newest.replaces); ok && holder.wanted() {
@@ -75,8 +75,8 @@ func (t *allocationTables) representative(newest allocation) allocation {
 	return newest
 }
 
-// representativeOf returns the allocation that represents a slot in the counters. Its ID is 0 if the slot has no
-// allocations.
+// representativeOf returns the allocation that represents slot p in the counters, or an allocation with ID 0 if the
+// slot is empty.
 func (t *allocationTables) representativeOf(p position) (a allocation) {
 	if id := t.newest(p.job, p.task, p.slot); id != 0 {
 		a, _ = t.get(id)

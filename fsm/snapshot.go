@@ -8,13 +8,13 @@ import (
 	"cube/fsm/timeline"
 )
 
-// Snapshot is the state at one index. It is immutable and safe for concurrent use. The values that it returns are
-// shared, so copy them before you change them. A snapshot keeps old rows in memory, so do not hold on to it for longer
+// Snapshot is a point-in-time view of the state. It is immutable and safe for concurrent use. Returned values are
+// shared and must be copied before being modified. A snapshot keeps old rows in memory, so do not hold on to it longer
 // than necessary.
 type Snapshot struct{ tables }
 
-// tables contains the replicated data and its indexes. A copy takes constant time: the trees share their nodes, and a
-// writer copies the nodes that it changes.
+// tables holds the replicated data and its indexes. Copying takes constant time because tree nodes are shared and
+// copied on write.
 type tables struct {
 	index     uint64
 	now       int64 // highest timestamp of any command, in Unix nanoseconds
@@ -22,7 +22,7 @@ type tables struct {
 	text      api.IDText
 	rules     uint16
 	epoch     uint32
-	counter   uint32             // counter of the latest ID in this epoch
+	counter   uint32             // counter value of the last ID issued in this epoch
 	changed   [tableCount]uint64 // index of the latest change, by table
 	deleted   [tableCount]uint64 // index of the latest deletion, by table
 	freed     uint64             // index at which resources were last freed (see resourcesFreed)
@@ -62,9 +62,9 @@ func (t *tables) copy() tables {
 	return c
 }
 
-// newTree returns an empty tree without locks of its own: the machine's lock protects writes, and readers use copies.
-// Degree 32 was the best in benchmarks with rows of about 100 bytes. Inserts cost half as much as with degree 8, and
-// copies cost no more than with degree 64.
+// newTree returns an empty tree with internal locking disabled, since the machine's lock protects writes and readers
+// use copies. Degree 32 performed best in benchmarks with rows of about 100 bytes: inserts cost half as much as with
+// degree 8, and copies cost no more than with degree 64.
 func newTree[T any](less func(a, b T) bool) *btree.BTreeG[T] {
 	return btree.NewBTreeGOptions(less, btree.Options{NoLocks: true, Degree: 32})
 }
@@ -72,23 +72,25 @@ func newTree[T any](less func(a, b T) bool) *btree.BTreeG[T] {
 // Index returns the index of the latest log entry in the snapshot.
 func (s *Snapshot) Index() uint64 { return s.index }
 
-// ClusterID returns the ID of the cluster. It is empty before the first log entry.
+// ClusterID returns the cluster ID, which is empty until the first log entry is applied.
 func (s *Snapshot) ClusterID() string { return s.clusterID }
 
-// Epoch returns the upper half of new IDs. It increases each time an operator restores a snapshot.
+// Epoch returns the current epoch, which forms the upper half of every new ID. It increases each time an operator
+// restores a snapshot.
 func (s *Snapshot) Epoch() uint32 { return s.epoch }
 
-// Rules returns the active version of the rules (see RulesVersion).
+// Rules returns the active rules version (see RulesVersion).
 func (s *Snapshot) Rules() uint16 { return s.rules }
 
-// Text returns the converter between IDs and their text form.
+// Text returns the codec used to format and parse IDs.
 func (s *Snapshot) Text() api.IDText { return s.text }
 
 // Now returns the state machine's logical time in Unix nanoseconds: the highest timestamp of any applied command.
 func (s *Snapshot) Now() int64 { return s.now }
 
-// Due returns when the next port quarantine expires or is deleted, in Unix nanoseconds, or 0 if there is none. Only log
-// entries advance the state's time, so the leader commits an empty Reap at that time.
+// Due returns the next time a port quarantine is due to expire or be deleted, in Unix nanoseconds, or 0 if there are no
+// quarantines. The leader commits an empty Reap at that time, because the logical clock advances only when an entry is
+// applied.
 func (s *Snapshot) Due() int64 {
 	first, _ := s.ports.expiry.Min()
 	return first.until

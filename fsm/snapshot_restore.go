@@ -76,8 +76,8 @@ func (src *snapshotReader) ReadByte() (byte, error) {
 	return c, nil
 }
 
-// section reads the section with the given tag and calls row until all its blocks are consumed. If row is nil, the
-// blocks are only added to the digest.
+// section reads the section with the given tag, calling row repeatedly until every block is consumed. If row is nil,
+// the blocks are added to the digest without being decoded.
 func (src *snapshotReader) section(tag uint8, row func(*reader)) error {
 	if found, err := src.ReadByte(); err != nil {
 		return err
@@ -101,7 +101,7 @@ func (src *snapshotReader) section(tag uint8, row func(*reader)) error {
 	}
 }
 
-// end verifies the digest, and checks that nothing follows it.
+// end verifies the digest and checks that there is no trailing data.
 func (src *snapshotReader) end() error {
 	if tag, err := src.ReadByte(); err != nil {
 		return err
@@ -162,7 +162,7 @@ func snapshotError(err error) error {
 		ErrDamaged, err))
 }
 
-// restore reads a state that was written by Persist.
+// restore rebuilds the state from a snapshot written by Persist.
 func restore(r io.Reader) (*state, error) {
 	s := newState()
 	src, err := openSnapshot(r)
@@ -256,7 +256,7 @@ func load[T any](into *btree.BTreeG[T], rows []T, less func(a, b T) bool) {
 	}
 }
 
-// recountAll computes the data that is not persisted: the counters of nodes and jobs, and the slots with too many
+// recountAll rebuilds the data that is not persisted: node counters, job counters and the set of slots with too many
 // terminal allocations.
 func (s *state) recountAll() {
 	type sum struct {

@@ -18,17 +18,17 @@ type Header struct {
 	Rules     uint16
 }
 
-// A persisted snapshot starts with the magic string and the format, followed by sections. A section is a tag and blocks
-// of whole rows, each with a length prefix. A block of length 0 ends the section. The last section is followed by the
-// tag sectionEnd and the SHA-256 digest of everything before it.
+// A persisted snapshot consists of the magic string, the format version and a series of sections. Each section is a tag
+// followed by length-prefixed blocks. Rows never span blocks, and a zero-length block terminates the section. The file
+// ends with the sectionEnd tag and a SHA-256 digest of all preceding bytes.
 const (
 	snapshotMagic  = "CUBESNAP"
 	snapshotFormat = 1
 	blockSize      = 64 << 10 // a block is flushed once it reaches this size
-	maxBlock       = 1 << 30  // larger than any row; protects against damaged length prefixes
+	maxBlock       = 1 << 30  // larger than any row; guards against corrupt length prefixes
 )
 
-// Tags of the sections, in file order.
+// Section tags, in file order.
 const (
 	sectionEnd uint8 = iota
 	sectionState
@@ -54,7 +54,7 @@ const (
 // no-ops.
 type snapshotWriter struct {
 	writer              // the current block
-	to        io.Writer // destination of finished blocks
+	to        io.Writer // destination for completed blocks
 	sum       hash.Hash // digest of everything written
 	nameIndex []uint32  // position of each handle's name in the names section
 	err       error
@@ -109,7 +109,7 @@ func (s *Snapshot) Persist(w io.Writer) error {
 	return nil
 }
 
-// Fingerprint returns the digest of what Persist writes. Equal states have equal fingerprints.
+// Fingerprint returns the digest of Persist's output. Equal states have equal fingerprints.
 func (s *Snapshot) Fingerprint() [32]byte {
 	sum, err := s.persist(io.Discard)
 	if err != nil {

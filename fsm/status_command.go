@@ -5,7 +5,7 @@ import (
 	"cube/internal/wire"
 )
 
-// UpdateStatuses records the statuses that clients report. One entry contains the reports of many nodes.
+// UpdateStatuses records allocation statuses reported by clients. A single log entry batches reports from many nodes.
 type UpdateStatuses struct{ Reports []NodeReport }
 
 func (*UpdateStatuses) kind() Kind { return kindUpdateStatuses }
@@ -16,8 +16,8 @@ type NodeReport struct {
 	Statuses []api.AllocationStatus
 }
 
-// updateStatuses ignores outdated statuses. Reports can arrive twice, arrive late, or come from a node that is already
-// down.
+// updateStatuses ignores stale statuses, since reports can be duplicated, delayed or sent by a node that is already
+// marked down.
 func (s *state) updateStatuses(b *UpdateStatuses) Result {
 	r := s.done()
 	for _, report := range b.Reports {
@@ -76,7 +76,7 @@ func (s *state) applyStatus(old allocation, st *api.AllocationStatus) {
 	s.evaluateAfterEnd(j, a)
 }
 
-// encodeReports encodes the statuses in columns, because similar values next to each other compress well.
+// encodeReports encodes the statuses column by column, because grouping similar values improves compression.
 func encodeReports(reports []NodeReport) []byte {
 	var w writer
 	w.Uvarint(uint64(len(reports)))
@@ -113,8 +113,8 @@ func encodeReports(reports []NodeReport) []byte {
 	return w.B
 }
 
-// statusSize is the minimum size of a status in bytes: the ID, eight small fields, two times, and the length of the
-// message.
+// statusSize is the minimum size of an encoded status in bytes: the ID, eight small fields, two timestamps and the
+// message length.
 const statusSize = 1 + 8 + 2 + 1
 
 func decodeReports(raw []byte) ([]NodeReport, error) {

@@ -8,8 +8,8 @@ type desiredState struct {
 	skipShutdownDelay bool // stop without waiting for the task's shutdown delay
 }
 
-// StopAllocation asks the scheduler to stop an allocation. The scheduler replaces it if its job still needs it. With
-// NoShutdownDelay, the allocation skips its task's ShutdownDelay.
+// StopAllocation asks the scheduler to stop an allocation and, if the job still needs the instance, to place a
+// replacement. If NoShutdownDelay is set, the task's ShutdownDelay is skipped.
 type StopAllocation struct {
 	ID              api.ID
 	NoShutdownDelay bool `json:",omitempty"`
@@ -17,8 +17,7 @@ type StopAllocation struct {
 
 func (*StopAllocation) kind() Kind { return kindStopAllocation }
 
-// stopAllocation only creates an evaluation. The scheduler first decides how to replace the allocation, and then stops
-// it.
+// stopAllocation only creates an evaluation. The scheduler decides how to replace the allocation before stopping it.
 func (s *state) stopAllocation(b *StopAllocation) Result {
 	a, ok := s.allocations.get(b.ID)
 	if !ok {
@@ -68,8 +67,8 @@ func (s *state) stop(j *job, stop api.Stop) bool {
 	return true
 }
 
-// skipDelayOfStopping skips the shutdown delay of instances that are already stopping. The remaining instances skip it
-// when the scheduler stops them.
+// skipDelayOfStopping skips the shutdown delay for instances that are already stopping. For all other instances, the
+// delay is skipped when the scheduler stops them.
 func (s *state) skipDelayOfStopping(j *job) {
 	var leaving []allocation
 	s.eachOfJob(j.handle, func(a allocation) bool {
@@ -90,7 +89,7 @@ func (s *state) skipShutdownDelay(j *job, old allocation) {
 	s.change(j, old, a)
 }
 
-// StopJob stops all instances of a job. If NoShutdownDelay is set, they skip their tasks' ShutdownDelay, even if they
+// StopJob stops all instances of a job. If NoShutdownDelay is set, ShutdownDelay is skipped, even for instances that
 // are already stopping.
 type StopJob struct {
 	Name            string

@@ -6,8 +6,8 @@ import (
 	"cube/api"
 )
 
-// updateSystemJobs maintains the set of jobs that are evaluated when a node becomes available. The set does not contain
-// stopped jobs, or launched jobs, which only run on the nodes that existed when they were launched.
+// updateSystemJobs maintains the set of jobs to evaluate when a node becomes available. Stopped jobs are excluded. So
+// are child jobs, which only run on the nodes that existed at launch time.
 func (s *state) updateSystemJobs(j *job) {
 	if j.everyNode() && !j.current().Stopped && !j.current().Launches() && j.current().Parent == "" {
 		s.systemJobs.Set(j.name)
@@ -24,8 +24,8 @@ func (s *state) nodeAvailable(node string) {
 	})
 }
 
-// nodeUnavailable wakes the evaluations of system jobs after a node has become unavailable, because they no longer need
-// to wait for the node.
+// nodeUnavailable wakes system job evaluations when a node becomes unavailable, since they no longer need to wait for
+// that node.
 func (s *state) nodeUnavailable() {
 	s.systemJobs.Scan(func(name string) bool {
 		t := s.counters(s.jobs.get(name).handle)
@@ -36,8 +36,8 @@ func (s *state) nodeUnavailable() {
 	})
 }
 
-// checkNodeSlot enforces that each slot of a system job belongs to one node: all allocations of a slot are on the same
-// node, and no other slot of the task is on that node.
+// checkNodeSlot ensures that each slot in a system job is tied to a single node. All allocations in the slot must be on
+// the same node, and the task must have no other slot on that node.
 func (s *state) checkNodeSlot(j *job, task uint32, p *api.Placement) (reason string) {
 	node, _ := s.nodes.get(p.Node)
 	if id := s.allocations.newest(j.handle, task, p.Slot); id != 0 {
@@ -55,8 +55,8 @@ func (s *state) checkNodeSlot(j *job, task uint32, p *api.Placement) (reason str
 	return reason
 }
 
-// releaseSlot must be called after deleting an allocation of a system job. If the slot is now empty, it clears the
-// completion record so that another node can reuse the slot.
+// releaseSlot must be called after a system job's allocation is deleted. If the slot is now empty, releaseSlot clears
+// the completion record so that another node can reuse the slot.
 func (s *state) releaseSlot(j *job, a allocation) {
 	if s.allocations.newest(a.job, a.task, a.slot) != 0 {
 		return

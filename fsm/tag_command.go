@@ -6,7 +6,7 @@ import (
 	"cube/api"
 )
 
-// TagVersion adds a tag to a version or removes it. Version has the same format as RevertJob.To.
+// TagVersion adds or removes a tag on a job version. Version has the same format as RevertJob.To.
 type TagVersion struct {
 	Name    string
 	Version string `json:",omitempty"`

@@ -2,7 +2,7 @@ package fsm
 
 import "cube/api"
 
-// Timeline returns the timeline of a job, oldest row first. The caller must not change the rows.
+// Timeline returns the given job's timeline, oldest row first. The caller must not modify the rows.
 func (s *Snapshot) Timeline(job string) []*api.TimelineEntry { return s.timeline.Of(job) }
 
 // persistTimeline writes the rows, ordered by job.

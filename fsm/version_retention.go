@@ -5,8 +5,8 @@ import "cube/api"
 // keptVersions is the number of recent versions that are kept even if nothing uses them.
 const keptVersions = api.KeptVersions
 
-// dropVersions removes old versions from j, which is not stored yet. It keeps the most recent versions, the last stable
-// one, and all versions that are tagged or have live allocations.
+// dropVersions removes old versions from j, which must not have been stored yet. It keeps the most recent versions, the
+// last stable version, and any version that is tagged or has live allocations.
 func (s *state) dropVersions(j *job) {
 	if len(j.versions) <= keptVersions {
 		return

@@ -10,8 +10,8 @@ import (
 	"cube/api"
 )
 
-// volumeTables contains the bindings of slots to volumes, and the moves of volumes. Rows contain names instead of
-// handles, because they outlive their jobs and nodes.
+// volumeTables holds slot-to-volume bindings and volume moves. Rows outlive the jobs and nodes they refer to, so they
+// store names instead of handles.
 type volumeTables struct {
 	bySlot *btree.BTreeG[api.VolumeBinding]
 	byNode *btree.BTreeG[api.VolumeBinding]
@@ -47,7 +47,7 @@ func (t *volumeTables) copy() volumeTables {
 	return volumeTables{bySlot: t.bySlot.Copy(), byNode: t.byNode.Copy(), moves: t.moves}
 }
 
-// of returns the binding of a slot for one volume.
+// of returns the binding for the given slot and volume.
 func (t *volumeTables) of(job *api.Job, task string, slot uint32, volume string) (api.VolumeBinding, bool) {
 	var candidates []api.VolumeBinding
 	first := api.VolumeBinding{Volume: volume, Job: job.VolumeOwner(), Slot: slot}
@@ -61,7 +61,7 @@ func (t *volumeTables) of(job *api.Job, task string, slot uint32, volume string)
 	return job.BindingOf(task, candidates)
 }
 
-// on returns the bindings to a volume of a node.
+// on returns all bindings for the named volume on the given node.
 func (t *volumeTables) on(node, volume string) (out []api.VolumeBinding) {
 	t.byNode.Ascend(api.VolumeBinding{NodeID: node, Volume: volume}, func(b api.VolumeBinding) bool {
 		same := b.NodeID == node && b.Volume == volume
@@ -73,7 +73,8 @@ func (t *volumeTables) on(node, volume string) (out []api.VolumeBinding) {
 	return out
 }
 
-// checkBindings returns why a slot must not run on a node, or "" if the node has all data that the slot has written.
+// checkBindings returns the reason the slot cannot run on the given node, or "" if the node has all the data the slot
+// has written.
 func (t *tables) checkBindings(job *api.Job, task string, slot uint32, node string) api.Reason {
 	for _, volume := range job.BoundVolumes(job.Task(task)) {
 		n, _ := t.nodes.get(node)
@@ -84,8 +85,8 @@ func (t *tables) checkBindings(job *api.Job, task string, slot uint32, node stri
 	return ""
 }
 
-// bind binds the slot of a placement to the volumes that it writes to. It does not wait until the instance has started,
-// because the node could fail before it reports this.
+// bind binds the placement's slot to the volumes it writes to. Binding happens at placement time because the node could
+// fail before reporting that the instance has started.
 func (s *state) bind(job *api.Job, p *api.Placement) {
 	for _, volume := range job.BoundVolumes(job.Task(p.Task)) {
 		n, _ := s.nodes.get(p.Node)
@@ -95,8 +96,8 @@ func (s *state) bind(job *api.Job, p *api.Placement) {
 	}
 }
 
-// refreshBindings updates the bindings to a node that has registered. It may have been renamed, may have marked a
-// volume as shared, or may have replaced a volume since the snapshot that the state was restored from.
+// refreshBindings updates a node's bindings when it registers. The node may have been renamed or may have marked a
+// volume as shared. After a restore, it may also have replaced a volume since the snapshot was taken.
 func (s *state) refreshBindings(n *api.Node) {
 	replaced := false
 	for _, v := range n.Volumes {
@@ -116,8 +117,8 @@ func (s *state) refreshBindings(n *api.Node) {
 	}
 }
 
-// keepBindings replaces the bindings of a restored snapshot with more recent ones, because a restore does not move any
-// data back.
+// keepBindings replaces the bindings in a restored snapshot with more recent ones, because a restore does not move
+// volume data back to its old location.
 func (s *state) keepBindings(recent []api.VolumeBinding) {
 	for _, b := range recent {
 		s.volumes.put(b)
@@ -129,7 +130,7 @@ func (s *state) keepBindings(recent []api.VolumeBinding) {
 	}
 }
 
-// stopWithoutData stops the instances on a node that does not have their data.
+// stopWithoutData stops any instances on the given node whose volume data is not on that node.
 func (s *state) stopWithoutData(node string) {
 	for _, a := range s.liveAllocations(s.handles[node]) {
 		j := s.jobs.get(s.names[a.job])
@@ -141,7 +142,7 @@ func (s *state) stopWithoutData(node string) {
 	}
 }
 
-// ReleaseVolume deletes the bindings to a volume of a node.
+// ReleaseVolume deletes all bindings for the named volume on the given node.
 type ReleaseVolume struct{ Node, Volume string }
 
 func (*ReleaseVolume) kind() Kind { return kindReleaseVolume }
@@ -151,7 +152,7 @@ func (s *state) releaseVolume(c *ReleaseVolume) Result {
 		if slices.Contains(n.node.MovingVolumes, c.Volume) {
 			return refused(s.index, volumeMoving(n.node, c.Volume))
 		}
-		// A running writer without a binding could move to other data at any time.
+		// Without its binding, a running writer could be moved to a volume with different data at any time.
 		if hold := s.volumeUsers(n.handle)[c.Volume]; hold.Writers > 0 {
 			return refused(s.index, api.Errorf(api.CodeConflict,
 				"volume %s on node %s is in use by %s: stop the job first", c.Volume, n.node.Name, hold))
@@ -165,7 +166,8 @@ func (s *state) releaseVolume(c *ReleaseVolume) Result {
 	return s.done()
 }
 
-// VolumeBindings yields the bindings of a job for one volume, ordered by slot and task. owner is Job.VolumeOwner.
+// VolumeBindings yields a job's bindings for the given volume, ordered by slot and task. owner is the value of
+// Job.VolumeOwner.
 func (s *Snapshot) VolumeBindings(owner, volume string) iter.Seq[api.VolumeBinding] {
 	return func(yield func(api.VolumeBinding) bool) {
 		s.volumes.bySlot.Ascend(api.VolumeBinding{Volume: volume, Job: owner}, func(b api.VolumeBinding) bool {

@@ -4,8 +4,8 @@ import (
 	"cube/api"
 )
 
-// Claims do not have their own table, because an allocation's task specifies which volumes it uses. The job version of
-// a live allocation is always kept.
+// Volume claims have no table of their own because they can be derived from the allocation's task. A job version is
+// always retained while it has live allocations.
 
 // checkVolumes returns a rejection reason if the task cannot use the node's volumes.
 func (t *tables) checkVolumes(n *api.Node, node uint32, task *api.Task) string {
@@ -25,8 +25,8 @@ func (t *tables) checkVolumes(n *api.Node, node uint32, task *api.Task) string {
 	return ""
 }
 
-// volumeUsers returns the current use of each of a node's volumes, by name. It visits all live allocations on the node.
-// Do not range over the result, because map order is random.
+// volumeUsers returns the current users of each volume on the node, keyed by volume name. It scans all live allocations
+// on the node. Do not range over the result, because map order is random.
 func (t *tables) volumeUsers(node uint32) map[string]api.VolumeUsers {
 	held := map[string]api.VolumeUsers{}
 	t.eachOfNode(node, 0, func(a allocation) bool {
@@ -59,8 +59,8 @@ func (t *tables) volumesOf(a *allocation) []api.VolumeRequest {
 	return nil
 }
 
-// VolumesHeld returns the current use of each volume of the node with this ordinal, by name. It visits all live
-// allocations on the node, so only call it for tasks with volumes.
+// VolumesHeld returns the current users of each volume on a node, keyed by volume name. node is a node ordinal.
+// VolumesHeld scans all live allocations on the node, so only call it for tasks with volumes.
 func (s *Snapshot) VolumesHeld(node int) map[string]api.VolumeUsers {
 	return s.volumeUsers(s.nodes.order.handle(&s.nodes, node))
 }

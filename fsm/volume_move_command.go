@@ -6,10 +6,10 @@ import (
 	"cube/api"
 )
 
-// keptVolumeMoves is the number of moves above which the oldest one that has ended is deleted.
+// keptVolumeMoves is the number of volume moves to retain. Beyond this limit, the oldest finished move is deleted.
 const keptVolumeMoves = 50
 
-// MoveVolume starts to move a volume. It locks the volume on both nodes and stops the instances that use it.
+// MoveVolume starts a volume move. It locks the volume on both nodes and stops any instances using the volume.
 type MoveVolume struct{ Volume, From, To string }
 
 func (*MoveVolume) kind() Kind { return kindMoveVolume }
@@ -38,7 +38,7 @@ func (s *state) moveVolume(c *MoveVolume) Result {
 	return s.done()
 }
 
-// CheckMove returns why a move cannot start, or nil.
+// CheckMove returns an error if the move cannot be started.
 func (s *Snapshot) CheckMove(c *MoveVolume) error { return s.checkMove(c) }
 
 func (t *tables) checkMove(c *MoveVolume) error {
@@ -80,8 +80,8 @@ func volumeMoving(n *api.Node, volume string) error {
 		volume, n.Name)
 }
 
-// AdvanceVolumeMove records the progress of a move. It is rejected if the move cannot go to this stage, for example
-// because it was cancelled in the meantime.
+// AdvanceVolumeMove records a volume move's progress. The command is rejected if the move cannot advance to the
+// requested stage, for example because it has since been canceled.
 type AdvanceVolumeMove struct {
 	ID            string
 	Stage         api.VolumeMoveStage
@@ -121,7 +121,7 @@ func (s *state) advanceVolumeMove(c *AdvanceVolumeMove) Result {
 func (t *tables) mayAdvance(m *api.VolumeMove, to api.VolumeMoveStage) bool {
 	switch to {
 	case api.MoveCopying:
-		// The instances of a node that is down count as lost, but they may still be writing.
+		// Instances on a down node are considered lost, but they may still be writing.
 		n, ok := t.nodes.get(m.From)
 		return m.Undecided() && ok && n.node.Status == api.NodeReady &&
 			t.volumeUsers(n.handle)[m.Volume.Name] == api.VolumeUsers{}
@@ -136,8 +136,8 @@ func (t *tables) mayAdvance(m *api.VolumeMove, to api.VolumeMoveStage) bool {
 	return to == api.MoveFailed && m.Stage == api.MoveReverting
 }
 
-// abandonMoves ends the moves in a restored snapshot without any cleanup. They may have gone on after the snapshot was
-// taken, so a cleanup could delete the only copy of the data.
+// abandonMoves terminates the moves in a restored snapshot without cleaning up. A move may have progressed after the
+// snapshot was taken, so cleaning up could delete the only copy of the data.
 func (s *state) abandonMoves() {
 	for _, old := range s.volumes.moves {
 		if !old.Ended() {
@@ -169,7 +169,7 @@ func (s *state) putMove(m *api.VolumeMove) {
 			changed.MovingVolumes = locked
 			n.node = &changed
 			s.putNode(n)
-			s.resourcesFreed() // even if the node is not ready, the explanations of blocked jobs have changed
+			s.resourcesFreed() // affects blocked jobs' explanations even if the node is not ready
 		}
 	}
 }
@@ -181,7 +181,7 @@ func (t *volumeTables) move(id string) *api.VolumeMove {
 	return nil
 }
 
-// locked returns the value of Node.MovingVolumes.
+// locked returns the names of the node's volumes that are locked by a move (see Node.MovingVolumes).
 func (t *volumeTables) locked(node string) (names []string) {
 	for _, m := range t.moves {
 		if m.Locks(node) {
@@ -191,13 +191,13 @@ func (t *volumeTables) locked(node string) (names []string) {
 	return names
 }
 
-// VolumeMoves returns the current and the most recent moves, oldest first.
+// VolumeMoves returns active and recently finished moves, oldest first.
 func (s *Snapshot) VolumeMoves() []*api.VolumeMove { return s.volumes.moves }
 
-// VolumeMove returns a move, or nil if it does not exist.
+// VolumeMove returns the move with the given ID, or nil if there is none.
 func (s *Snapshot) VolumeMove(id string) *api.VolumeMove { return s.volumes.move(id) }
 
-// VolumeMoveMayAdvance reports whether a move can go to a stage now.
+// VolumeMoveMayAdvance reports whether m can currently advance to the given stage.
 func (s *Snapshot) VolumeMoveMayAdvance(m *api.VolumeMove, to api.VolumeMoveStage) bool {
 	return s.mayAdvance(m, to)
 }

@@ -6,7 +6,8 @@ import (
 	"cube/api"
 )
 
-// Table identifies a table that can be watched. The comments describe what Key and ID of a WatchKey select.
+// Table identifies a table that can be watched. The comments below describe how each table interprets WatchKey.Key and
+// WatchKey.ID.
 type Table uint8
 
 const (
@@ -15,13 +16,13 @@ const (
 	TableNodes                        // Key: node ID
 	TableAllocations                  // ID: allocation ID
 	TableEvaluations                  // ID: evaluation ID
-	TableNodeAllocations              // all allocations of a node; Key: node ID
-	TableJobAllocations               // all allocations of a job; Key: job name
-	TableJobEvaluations               // all evaluations of a job; Key: job name
+	TableNodeAllocations              // all allocations on a node; Key: node ID
+	TableJobAllocations               // all allocations for a job; Key: job name
+	TableJobEvaluations               // all evaluations for a job; Key: job name
 	TableRunnable                     // changes when the scheduler may have work
-	TableDeployments                  // all deployments of a job; Key: job name
+	TableDeployments                  // all deployments for a job; Key: job name
 	TableRebalance                    // the latest rebalance
-	TableVolumes                      // moves and releases of volumes
+	TableVolumes                      // volume moves and releases
 	tableCount
 )
 
@@ -36,12 +37,12 @@ type WatchKey struct {
 // possible. To avoid missing a change, call Watch before Snapshot. Restore closes all channels.
 func (m *Machine) Watch(k WatchKey) <-chan struct{} { return m.watches.channel(k) }
 
-// maxWatches limits the number of channels, because callers do not remove their channels when they stop waiting. When
-// the limit is reached, all channels are closed, and the remaining callers watch again.
+// maxWatches caps the number of watch channels, since callers do not unregister when they stop waiting. When the limit
+// is reached, all channels are closed, and any callers still waiting call Watch again.
 const maxWatches = 1 << 16
 
-// watches contains the channels that callers may be waiting on. A channel is created on request and removed when it is
-// closed, so a change that nobody is watching only costs one lookup.
+// watches holds the channels that callers may be waiting on. Channels are created on demand and removed when closed, so
+// an unwatched change costs only one lookup.
 type watches struct {
 	mu      sync.Mutex
 	waiting map[WatchKey]chan struct{}
@@ -61,7 +62,7 @@ func (w *watches) channel(k WatchKey) <-chan struct{} {
 	return c
 }
 
-// wake closes the channels of the changed rows and of their tables.
+// wake closes the watch channels for the changed rows and their tables.
 func (w *watches) wake(changed []WatchKey) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -93,7 +94,7 @@ func (w *watches) wakeAll() {
 }
 
 func (w *watches) closeAll() {
-	for k := range w.waiting { // the order does not matter, because all of them are closed
+	for k := range w.waiting { // order is irrelevant because every channel is closed
 		w.closeOne(k)
 	}
 }

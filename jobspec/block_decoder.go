@@ -22,7 +22,7 @@ import (
 type body struct {
 	p            *parser
 	block        *hclsyntax.Block
-	title        string            // name of the block in messages
+	title        string            // block name used in error messages
 	errorsAtOpen int               // number of errors in the file when this block was opened
 	attrs        []string          // attribute names looked up so far
 	blocks       []string          // block types looked up so far
@@ -54,7 +54,7 @@ func (p *parser) label(b *hclsyntax.Block) (string, bool) {
 	return b.Labels[0], true
 }
 
-// attr returns an attribute, or nil.
+// attr returns the named attribute, or nil if it is not set.
 func (b *body) attr(name string) *hclsyntax.Attribute {
 	if !slices.Contains(b.attrs, name) {
 		b.attrs = append(b.attrs, name)
@@ -62,7 +62,7 @@ func (b *body) attr(name string) *hclsyntax.Attribute {
 	return b.block.Body.Attributes[name]
 }
 
-// value evaluates an attribute. ok is false if it is missing or invalid.
+// value evaluates the named attribute. ok is false if the attribute is missing or invalid.
 func (b *body) value(name string, opts evalOptions) (v cty.Value, rng hcl.Range, ok bool) {
 	a := b.attr(name)
 	if a == nil {
@@ -76,7 +76,7 @@ func (b *body) value(name string, opts evalOptions) (v cty.Value, rng hcl.Range,
 	return v, rng, ok
 }
 
-// typed evaluates an attribute and checks its type, without any conversion.
+// typed evaluates the named attribute and checks its type. No type conversion is performed.
 func (b *body) typed(name string, kind cty.Type, opts evalOptions) (v cty.Value, rng hcl.Range, ok bool) {
 	if v, rng, ok = b.value(name, opts); ok && v.Type() != kind {
 		b.p.addf(rng, "%s must be %s, not %s", name, typeName(kind), typeName(v.Type()))
@@ -147,7 +147,7 @@ func (b *body) positiveDuration(name string, to *time.Duration, ifUnset string) 
 	}
 }
 
-// stringList reads a list of strings. It also accepts numbers and booleans, and converts them to strings.
+// stringList reads a list of strings. Numbers and booleans are accepted and converted to strings.
 func (b *body) stringList(name string, to *[]string, opts evalOptions) {
 	v, rng, ok := b.value(name, opts|wantString)
 	if !ok {
@@ -170,8 +170,8 @@ func (b *body) stringList(name string, to *[]string, opts evalOptions) {
 	*to = list
 }
 
-// stringMap reads a map of strings, written as an attribute or as a block. It returns the keys of sensitive values,
-// sorted.
+// stringMap reads a string map written as either an attribute or a block. It returns a sorted list of the keys whose
+// values are sensitive.
 func (b *body) stringMap(name string, to *map[string]string, opts evalOptions) (secret []string) {
 	out := map[string]string{}
 	opts |= wantString
@@ -329,7 +329,7 @@ func (b *body) reportUnknownKey(name string, rng hcl.Range, known []string) {
 	b.p.addf(rng, "unknown key %q%s", name, hint)
 }
 
-// isPlannedKey reports whether a key is planned, but not supported yet.
+// isPlannedKey reports whether key belongs to a planned feature that is not yet supported.
 func isPlannedKey(key string) bool {
 	return slices.Contains([]string{"artifact", "service", "template"}, key)
 }

@@ -15,7 +15,7 @@ func readCondition(r *body, attribute, operator, value *string) {
 	readOperand(r, operator, value)
 }
 
-// readOperand reads the operator and the value of a condition.
+// readOperand reads a condition's operator and value.
 func readOperand(r *body, operator, value *string) {
 	*operator = api.OpEqual
 	r.text("operator", operator)
@@ -45,7 +45,7 @@ func readAttribute(r *body, to *string) {
 	}
 }
 
-// checkOperand checks the value of a condition with the library that the scheduler uses.
+// checkOperand validates a condition's value using the same library as the scheduler.
 func (p *parser) checkOperand(operator, value string) error {
 	switch operator {
 	case api.OpRegexp:

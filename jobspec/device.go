@@ -10,7 +10,7 @@ import (
 	"cube/api"
 )
 
-// readDevices reads the devices that each instance requests, from the resources block b.
+// readDevices reads the per-instance device requests from the resources block b.
 func (p *parser) readDevices(b *body, t *api.Task) {
 	b.each("device", 1, func(r *body) {
 		d := api.DeviceRequest{Type: r.block.Labels[0], Count: 1, Share: api.WholeDevice}
@@ -40,8 +40,8 @@ func (p *parser) readDevices(b *body, t *api.Task) {
 	})
 }
 
-// parseShare converts a fraction of a device to thousandths. Finer fractions are rejected, because shares are stored as
-// integers.
+// parseShare converts a fractional device share to thousandths. Shares are stored as integers, so values with greater
+// precision are rejected.
 func parseShare(v cty.Value) (int, error) {
 	if v.Type() != cty.Number {
 		return 0, fmt.Errorf("must be a fraction of one device, such as 0.5, got %s", typeName(v.Type()))

@@ -14,14 +14,14 @@ import (
 )
 
 const (
-	maxProblems  = 10  // maximum number of errors that are shown
+	maxProblems  = 10  // maximum number of errors to show
 	maxShownLine = 160 // maximum length of a quoted source line
 	maxDetail    = 300 // maximum length of a message from the HCL library
 	maxText      = 800 // maximum length of a message
 	maxCounted   = 500 // number of errors after which parsing stops
 )
 
-// problem is an error in a file, with its position.
+// problem is an error at a specific source position.
 type problem struct {
 	rng  hcl.Range
 	text string
@@ -140,7 +140,7 @@ func padding(s []byte) string {
 	}, string(s))
 }
 
-// sanitize replaces control characters and bidirectional overrides, so that s is safe to print on a terminal.
+// sanitize replaces control characters and bidirectional overrides so that s is safe to print to a terminal.
 func sanitize(s string) string {
 	return strings.Map(func(r rune) rune {
 		switch {

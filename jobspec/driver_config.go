@@ -58,7 +58,7 @@ func plainMap(m map[string]string) map[string]any {
 	return out
 }
 
-// plainValue converts a value to strings, booleans, numbers, []any and map[string]any.
+// plainValue converts v to a native Go value: a string, bool, number, []any or map[string]any.
 func plainValue(v cty.Value) (any, error) {
 	t := v.Type()
 	switch {

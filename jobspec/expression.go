@@ -31,8 +31,8 @@ type expression struct {
 	refs        map[string]map[string]cty.Value // "var" or "local" -> name -> value
 	cost        int
 	values      int                    // number of values so far, including nested ones
-	unifyStarts []int                  // stack of value counts on entry to each node that unifies types
-	numbers     []hclsyntax.Expression // operands that must be numbers, outer ones first
+	unifyStarts []int                  // stack of value counts, pushed on entering a node that unifies types
+	numbers     []hclsyntax.Expression // operands that must be numbers, outermost first
 	keys        []hclsyntax.Expression // keys of index expressions
 	loops       int                    // nesting depth of for expressions
 	opaque      int                    // nesting depth of operations that can't use runtime names
@@ -195,7 +195,7 @@ func (p *parser) value(x hclsyntax.Expression, opts evalOptions) (v cty.Value, o
 	return v, ok
 }
 
-// evaluate is like value, and also reports whether the value contains runtime names.
+// evaluate is like value but also reports whether the result contains runtime names.
 func (p *parser) evaluate(x hclsyntax.Expression, opts evalOptions) (v cty.Value, runtime, ok bool) {
 	if p.full() || p.exhausted {
 		p.errorCount++
@@ -216,7 +216,7 @@ func (p *parser) evaluate(x hclsyntax.Expression, opts evalOptions) (v cty.Value
 	return v, e.runtime, true
 }
 
-// finalize converts a value to the form that its field needs, and rejects values that the field must not contain.
+// finalize converts v to the form the target field expects and rejects values that are not allowed in that field.
 func (p *parser) finalize(x hclsyntax.Expression, v cty.Value, opts evalOptions) (cty.Value, bool) {
 	if text, lost := lostDigits(v); lost {
 		p.addf(x.Range(),
@@ -235,7 +235,7 @@ func (p *parser) finalize(x hclsyntax.Expression, v cty.Value, opts evalOptions)
 	return v, true
 }
 
-// evalChecked evaluates an expression with the values that it refers to.
+// evalChecked evaluates x using the resolved references in e.
 func (p *parser) evalChecked(x hclsyntax.Expression, e *expression) (v cty.Value, ok bool) {
 	ctx := &hcl.EvalContext{Variables: map[string]cty.Value{}, Functions: p.functions}
 	for root, values := range e.refs {

@@ -9,11 +9,12 @@ import (
 	"github.com/zclconf/go-cty/cty/function/stdlib"
 )
 
-// maxResult limits the arguments and the result of a function, in bytes: calls can be nested, and some results are
-// larger than their arguments.
+// maxResult is the maximum size in bytes of a function's arguments and result. The limit is needed because calls can be
+// nested and a result can be larger than the arguments.
 const maxResult = 16 << 10
 
-// functions returns the functions available in task files. They are all pure, and their size is limited by maxResult.
+// functions returns the functions available in task files. All are pure, and their arguments and results are limited to
+// maxResult bytes.
 func functions() map[string]function.Function {
 	one := []function.Parameter{{Name: "text", Type: cty.String}}
 	list := []function.Parameter{{Name: "separator", Type: cty.String}, {Name: "list", Type: cty.DynamicPseudoType}}

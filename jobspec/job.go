@@ -49,7 +49,7 @@ func (p *parser) readBareTask(block *hclsyntax.Block) *api.Job {
 	return p.validateJob(b, j)
 }
 
-// jobName returns the name of a job, which must be valid and unique.
+// jobName returns the job's name after checking that it is valid and unique.
 func (p *parser) jobName(block *hclsyntax.Block) (string, bool) {
 	name, ok := p.label(block)
 	if !ok {

@@ -1,8 +1,8 @@
 // Package jobspec parses HCL task files into jobs. See website/docs/task-file.md for the language.
 //
-// The package does no I/O, so the same input always produces the same jobs. Servers use it on untrusted input, so it
-// guards against stack overflows and bounds its resource use: even a malicious file only takes a fraction of a second
-// and a few dozen megabytes.
+// The package does no I/O, so the same input always produces the same jobs. Because servers parse untrusted input, the
+// parser guards against stack overflows and bounds its resource use. Even a malicious file takes only a fraction of a
+// second and a few dozen megabytes to parse.
 package jobspec
 
 import (
@@ -17,7 +17,7 @@ import (
 
 const (
 	maxFileName     = 1024    // in bytes; limited because the name is stored with the job
-	maxStoredSource = 4 << 20 // total source stored by all jobs in a file, which share one Raft log entry
+	maxStoredSource = 4 << 20 // total stored source size for a file's jobs, which share one Raft log entry
 )
 
 // File is a parsed task file.
@@ -43,10 +43,10 @@ func Parse(src []byte, fileName string, vars map[string]string) (*File, error) {
 	return file, nil
 }
 
-// Diagnostic is an error in a task file, with its position.
+// Diagnostic describes an error at a specific position in a task file.
 type Diagnostic struct {
 	Line, Column int
-	Text         string // one line, without the position
+	Text         string // single-line message, excluding the position
 }
 
 // Diagnostics returns the errors that Parse would report, in source order. It is intended for programs that generate
@@ -100,8 +100,8 @@ func IsNomad(src []byte) bool {
 	})
 }
 
-// Format formats a task file without changing its meaning. It rejects text that is not valid HCL, and does not check
-// anything else.
+// Format formats a task file without changing its meaning. It returns an error if src is not valid HCL but performs no
+// other validation.
 func Format(src []byte, fileName string) ([]byte, error) {
 	p := newParser(src, fileName, nil)
 	if p.parse() == nil {

@@ -6,7 +6,7 @@ import (
 	"github.com/zclconf/go-cty/cty"
 )
 
-// local is a value in a locals block. It is evaluated when it is first used.
+// local is a value defined in a locals block. It is evaluated lazily.
 type local struct {
 	attr    *hclsyntax.Attribute
 	state   localState
@@ -39,7 +39,7 @@ func (p *parser) local(l *local, rng hcl.Range) (value cty.Value, runtime, ok bo
 	return l.value, l.runtime, l.state == localDone
 }
 
-// declareLocals records the names of a locals block.
+// declareLocals records the names defined in a locals block.
 func (p *parser) declareLocals(b *hclsyntax.Block) {
 	for _, l := range b.Body.Blocks {
 		p.addf(l.DefRange(), "a locals block can only contain name = value assignments")

@@ -20,7 +20,7 @@ func withSourceText(v cty.Value, text string) cty.Value {
 	return v.Mark(sourceText(text))
 }
 
-// numbersToText converts all numbers in a value to strings.
+// numbersToText converts all numbers in v to strings.
 func numbersToText(v cty.Value) cty.Value {
 	out, err := cty.Transform(v, func(_ cty.Path, v cty.Value) (cty.Value, error) {
 		if v.Type() != cty.Number || v.IsNull() || !v.IsKnown() {

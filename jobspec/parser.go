@@ -12,7 +12,7 @@ import (
 	"cube/api"
 )
 
-// parser parses one file. It can only be used once.
+// parser holds the state for parsing a single file. It cannot be reused.
 type parser struct {
 	problems
 	functions    map[string]function.Function
@@ -49,12 +49,12 @@ func (p *parser) parse() *hclsyntax.Body {
 	return f.Body.(*hclsyntax.Body)
 }
 
-// position formats a position for a message.
+// position formats the source position r for use in error messages.
 func (p *parser) position(r hcl.Range) string {
 	return fmt.Sprintf("%s:%d:%d", p.file, r.Start.Line, r.Start.Column)
 }
 
-// readFile reads the blocks of a file: first variables and locals, then the jobs that use them.
+// readFile reads the file's top-level blocks. Variables and locals are read before the jobs that use them.
 func (p *parser) readFile(root *hclsyntax.Body) []*api.Job {
 	file := &body{p: p, block: &hclsyntax.Block{Body: root}, title: "a task file"}
 	file.blocks = []string{"task", "job", "variable", "locals"}

@@ -10,7 +10,7 @@ import (
 	"cube/api"
 )
 
-// size is a key of a resources block that accepts MiB or a size such as "512MiB".
+// size describes a key in the resources block that accepts either a plain number in MiB or a string such as "512MiB".
 type size struct {
 	name string
 	to   *int64 // destination, in MiB
@@ -41,7 +41,7 @@ func readResources(b *body, r *api.Resources) {
 
 const cpuForms = `a number of cores such as 0.25, or thousandths of a core such as "250m"`
 
-// milliCores reads a number of cores, such as 0.25, or thousandths of a core, such as "250m".
+// milliCores parses a CPU value given in cores (0.25) or millicores ("250m").
 func milliCores(v cty.Value) (int64, error) {
 	number := v
 	factor := big.NewFloat(1000)
@@ -68,7 +68,8 @@ func milliCores(v cty.Value) (int64, error) {
 	return int64(milli), nil
 }
 
-// mebibytes reads a number of MiB, or a size such as "1.5GiB". It rounds up to whole MiB.
+// mebibytes parses a size given as a plain number in MiB or as a string such as "1.5GiB". The result is rounded up to
+// the nearest MiB.
 func mebibytes(v cty.Value) (int64, error) {
 	switch v.Type() {
 	case cty.Number:

@@ -6,10 +6,10 @@ import (
 	"cube/api"
 )
 
-// sensitive marks the value of a sensitive variable, and every value that is computed from it.
+// sensitive is the cty mark applied to sensitive variables and any values derived from them.
 type sensitive struct{}
 
-// markSensitive marks a value as sensitive. In a list or map it marks the elements: the keys of a map are not secret.
+// markSensitive marks v as sensitive. For lists and maps, only the elements are marked, since map keys are not secret.
 func markSensitive(v cty.Value) cty.Value {
 	if v.Type().IsPrimitiveType() || v.LengthInt() == 0 {
 		return v.Mark(sensitive{})
@@ -36,7 +36,7 @@ func errorDetail(err error, secret bool) string {
 	return ", " + err.Error()
 }
 
-// source returns the text and the variables that are stored with each job. It leaves out sensitive variables.
+// source returns the source text and variables to store with each job. Sensitive variables are omitted.
 func (p *parser) source() *api.Source {
 	s := &api.Source{FileName: p.file, HCL: string(p.src)}
 	for name, text := range p.inputs {

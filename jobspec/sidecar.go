@@ -6,7 +6,7 @@ import (
 	"cube/api"
 )
 
-// readParts reads the sidecars and hooks of a task. The task's driver and volumes must already have been read.
+// readParts reads the task's sidecars and hooks. It must be called after the driver and volumes have been read.
 func (p *parser) readParts(b *body, t *api.Task) {
 	taskValid := !b.hasErrors()
 	for _, kind := range api.PartKinds() {

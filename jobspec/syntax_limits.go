@@ -15,9 +15,9 @@ import (
 // and conditional, so 70 KB of "(" is enough to overflow the stack and crash the process. The limits keep the recursion
 // depth to a few thousand calls.
 const (
-	maxNesting = 64      // levels of brackets, blocks, strings and ${
+	maxNesting = 64      // nesting depth of brackets, blocks, strings and interpolations
 	maxChain   = 64      // chained operators, each of which adds a level of recursion
-	maxDigits  = 15      // digits per number; the most that a float64 represents exactly
+	maxDigits  = 15      // digits per number, limited by float64 precision
 	maxTokens  = 150_000 // each token takes about 100 bytes to lex and several times that to parse
 )
 
@@ -46,11 +46,11 @@ func (p *parser) checkLimits() bool {
 			n, maxTokens)
 		return false
 	}
-	tokens, _ := hclsyntax.LexConfig(p.src, p.file, hcl.InitialPos) // ignore errors: the parser reports them, too
+	tokens, _ := hclsyntax.LexConfig(p.src, p.file, hcl.InitialPos) // ignore errors; the parser will report them
 	return p.checkNesting(tokens)
 }
 
-// firstInvalidByte returns the position of the first byte that is NUL or not UTF-8, or -1.
+// firstInvalidByte returns the offset of the first NUL or invalid UTF-8 byte in src, or -1 if there is none.
 func firstInvalidByte(src []byte) int {
 	for i := 0; i < len(src); {
 		r, n := utf8.DecodeRune(src[i:])
@@ -62,8 +62,8 @@ func firstInvalidByte(src []byte) int {
 	return -1
 }
 
-// estimateTokens returns an upper bound for the number of tokens, without running the lexer. It counts words in strings
-// as well.
+// estimateTokens returns an upper bound on the number of tokens without running the lexer. Words inside strings are
+// included in the count.
 func estimateTokens(src []byte) int {
 	n := 0
 	inWord := false
@@ -85,8 +85,8 @@ type level struct {
 	chain int // operators since the start of the expression
 }
 
-// checkNesting limits how deeply the parser recurses. Brackets must match. Otherwise, the parser could recurse deeper
-// than this function expects.
+// checkNesting bounds the parser's recursion depth. It rejects mismatched brackets, which could cause the depth to be
+// underestimated.
 func (p *parser) checkNesting(tokens hclsyntax.Tokens) bool {
 	stack := make([]level, 1, maxNesting+1)
 	for _, t := range tokens {
@@ -138,7 +138,7 @@ func numberError(digits []byte) string {
 	switch {
 	case bytes.ContainsAny(digits, "eE"):
 		return "numbers with an exponent are not supported"
-	case len(digits) > maxDigits+1: // one of them can be a decimal point
+	case len(digits) > maxDigits+1: // allow one extra character for the decimal point
 		return fmt.Sprintf("the number has too many digits: the limit is %d", maxDigits)
 	}
 	return ""
@@ -180,7 +180,7 @@ func closes(t hclsyntax.TokenType) bool {
 	return false
 }
 
-// chained returns 1 for a token that adds a level of recursion without a bracket.
+// chained returns 1 if t is a non-bracket token that causes the parser to recurse, and 0 otherwise.
 func chained(t hclsyntax.TokenType) int {
 	switch t {
 	case hclsyntax.TokenMinus, hclsyntax.TokenBang, hclsyntax.TokenPlus, hclsyntax.TokenStar, hclsyntax.TokenSlash,

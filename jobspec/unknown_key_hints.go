@@ -13,10 +13,10 @@ import (
 	"cube/api"
 )
 
-// keyLocation is a block that accepts a key.
+// keyLocation identifies a block in which a given key is valid.
 type keyLocation struct {
 	block string // block header, such as port "name"
-	kind  string // type of the block, such as port
+	kind  string // block type, such as port
 	depth int    // number of enclosing blocks
 }
 
@@ -52,7 +52,7 @@ func (s *keyCollector) visit(outer *body, kind string, labels int, read func(*bo
 	s.depth--
 }
 
-// record stores the keys that a block accepts.
+// record stores the keys accepted by block.
 func (s *keyCollector) record(block *hclsyntax.Block, keys []string) {
 	title := strings.Join(append([]string{block.Type}, slices.Repeat([]string{`"name"`}, len(block.Labels))...), " ")
 	for _, key := range slices.Compact(slices.Sorted(slices.Values(keys))) {
@@ -82,7 +82,7 @@ func (p *parser) misplacedKeyHint(key string, here *body) string {
 	return fmt.Sprintf("; it belongs in %s or %s", strings.Join(kinds[:last], ", "), kinds[last])
 }
 
-// didYouMean suggests the word that is closest to a misspelled one. It returns "" if none is close.
+// didYouMean suggests the closest match for a misspelled word. It returns "" if there is no close match.
 func didYouMean(word string, words []string) string {
 	const maxDistance = 2 // maximum edit distance, as in Terraform
 	if len(word) > api.MaxNameLength {

@@ -2,7 +2,7 @@ package jobspec
 
 import "cube/api"
 
-// readUpdate reads the update block. Default deadlines are extended if min_healthy_time requires it.
+// readUpdate reads the update block. Default deadlines are extended as needed to accommodate min_healthy_time.
 func readUpdate(r *body, u *api.Update) {
 	r.integer("max_parallel", &u.MaxParallel, 1, api.MaxTaskInstances)
 	r.text("order", &u.Order)

@@ -37,7 +37,7 @@ func toString(v cty.Value) (string, error) {
 	return s.AsString(), nil
 }
 
-// checkValue checks the size of numbers and the depth of lists and maps.
+// checkValue checks that numbers are in range and that lists and maps are not nested too deeply.
 func (p *parser) checkValue(v cty.Value) error {
 	v, _ = v.UnmarkDeep()
 	return checkDeep(v, 0)

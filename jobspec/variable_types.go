@@ -35,8 +35,8 @@ func inferType(v cty.Value) (cty.Type, bool) {
 	return cty.Map(element), true
 }
 
-// convertTo converts a value to a declared type. Numbers and booleans are only converted to strings inside lists and
-// maps.
+// convertTo converts v to the declared type. Numbers and booleans are converted to strings only when they are list or
+// map elements.
 func convertTo(v cty.Value, kind cty.Type) (cty.Value, error) {
 	t := v.Type()
 	switch {
@@ -110,7 +110,7 @@ func primitive(name string) (cty.Type, bool) {
 	return cty.NilType, false
 }
 
-// typeName returns the name of a type for messages.
+// typeName returns the name of t for use in error messages.
 func typeName(t cty.Type) string {
 	switch {
 	case t == cty.String:

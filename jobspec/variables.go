@@ -15,7 +15,7 @@ import (
 	"cube/api"
 )
 
-const maxNames = 1000 // maximum number of variables, and of locals, in a file
+const maxNames = 1000 // per-file limit, applied separately to variables and locals
 
 // variable is a declared variable. Its value is filled in by setVariables.
 type variable struct {
@@ -93,7 +93,7 @@ func (p *parser) declareDefault(v *variable, name string, a *hclsyntax.Attribute
 	v.missing = true
 }
 
-// setVariables sets the value of each variable. It rejects values for variables that are not declared.
+// setVariables assigns each variable its value. Supplying a value for an undeclared variable is an error.
 func (p *parser) setVariables() {
 	for _, name := range slices.Sorted(maps.Keys(p.inputs)) {
 		if p.variables[name] == nil {
@@ -185,7 +185,7 @@ func (p *parser) parseInput(text string, kind cty.Type) (cty.Value, error) {
 	return convertTo(v, kind)
 }
 
-// literal reads an expression without references.
+// literal parses text as a constant expression. References are not allowed.
 func literal(text string) (cty.Value, bool) {
 	const name = "value"
 	p := newParser([]byte(name+" = (\n"+text+"\n)"), name, nil)
@@ -215,8 +215,8 @@ func numberFromText(text string) (cty.Value, error) {
 	return cty.NumberVal(f), nil
 }
 
-// ParseVariables reads a variables file, which has lines of the form name = value. It returns the values as text for
-// Parse.
+// ParseVariables parses a variables file consisting of name = value lines. It returns the values as strings suitable
+// for passing to Parse.
 func ParseVariables(src []byte, fileName string) (map[string]string, error) {
 	p := newParser(src, fileName, nil)
 	out := map[string]string{}

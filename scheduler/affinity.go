@@ -1,6 +1,6 @@
 package scheduler
 
-// withAffinities adds the task's affinities to a scoring function.
+// withAffinities extends the base scoring function with the task's affinities.
 func (r *request) withAffinities(base scoring) scoring {
 	type affinity struct {
 		nodes  bitmap

@@ -27,7 +27,7 @@ func (b bitmap) empty() bool {
 	return !slices.ContainsFunc(b, func(word uint64) bool { return word != 0 })
 }
 
-// each calls f with every member, in order.
+// each calls f for each member of the set, in order.
 func (b bitmap) each(f func(i int)) {
 	for w, word := range b {
 		for ; word != 0; word &= word - 1 {

@@ -5,8 +5,8 @@ package scheduler
 // to use. It is not safe for concurrent use.
 type Cache struct{ view *view }
 
-// acquire returns a view of the nodes in s. The cache stays empty until release is called, so a view that a panic left
-// inconsistent is never reused.
+// acquire returns a view of the nodes in s. The cache stays empty until release is called, so a view left in an
+// inconsistent state by a panic is never reused.
 func (m *Cache) acquire(s State, o Options) *view {
 	if m == nil || m.view == nil {
 		return newView(s, o)

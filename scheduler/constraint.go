@@ -13,8 +13,8 @@ import (
 	"cube/api"
 )
 
-// requireConstraint adds a filter for a constraint. If the constraint is invalid, no node passes, and the explanation
-// says why.
+// requireConstraint adds a filter for c. If c is invalid, all nodes are filtered out and the error is reported in the
+// explanation.
 func (r *request) requireConstraint(c api.Constraint) {
 	wanted := strings.TrimSuffix(c.Operator+" "+c.Value, " ")
 	f := filter{
@@ -38,7 +38,7 @@ func attributeTest(attribute string, match matcher) func(*api.Node) bool {
 	return func(n *api.Node) bool { return match(n.Attribute(attribute)) }
 }
 
-// conditionKey returns a key for a condition on an attribute. Different conditions always have different keys.
+// conditionKey returns a key that uniquely identifies an attribute condition.
 func conditionKey(attribute, operator, operand string) string {
 	key := make([]byte, 0, len(attribute)+len(operator)+len(operand)+8)
 	key = append(append(append(strconv.AppendQuote(key, attribute), ' '), operator...), ' ')
@@ -49,8 +49,8 @@ func conditionKey(attribute, operator, operand string) string {
 // false and only the != operator matches.
 type matcher func(value string, set bool) bool
 
-// newMatcher compiles a condition on one attribute. Constraints are validated when a job is registered, but newMatcher
-// can still fail if the job was registered by an older version of Cube with different rules.
+// newMatcher compiles a condition on a single attribute. Constraints are validated at job registration, but compilation
+// can still fail if the job was registered by an older Cube version with different rules.
 func newMatcher(operator, operand string) (matcher, error) {
 	switch operator {
 	case api.OpEqual:
@@ -104,7 +104,7 @@ func memoize(test func(value string) bool) matcher {
 	}
 }
 
-// compareValues compares two numbers numerically, and any other values as text.
+// compareValues compares a and b numerically if both are numbers, and lexically otherwise.
 func compareValues(a, b string) int {
 	x, errX := strconv.ParseFloat(a, 64)
 	y, errY := strconv.ParseFloat(b, 64)
@@ -153,7 +153,7 @@ func containsAll(have, wanted []string) bool {
 }
 
 // looseVersion parses a list of version constraints such as ">= 5.10, < 7". Version suffixes, as in "6.1.0-28-amd64",
-// are ignored unless the list itself contains one. On most machines, the suffix identifies the build, not a
+// are ignored unless one of the constraints has a suffix. On most machines, the suffix identifies a build rather than a
 // pre-release.
 func looseVersion(text string) (func(value string) bool, error) {
 	wanted, err := version.NewConstraint(text)
@@ -171,7 +171,7 @@ func looseVersion(text string) (func(value string) bool, error) {
 }
 
 // semverRange parses a list of version constraints such as ">= 1.2.0, < 2.0.0-rc.1". Unlike the version operator, it
-// follows Semantic Versioning 2.0.0, section 11: a pre-release is lower than its release.
+// follows Semantic Versioning 2.0.0, section 11, so a pre-release sorts before the corresponding release.
 func semverRange(text string) (func(value string) bool, error) {
 	type bound struct {
 		operator string

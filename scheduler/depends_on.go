@@ -14,8 +14,8 @@ type wait struct {
 	failed bool       // the wait has timed out, or the dependency can never be met
 }
 
-// explainWait adds the dependency that the task is waiting for to its explanation, and blocks the evaluation unless the
-// wait has failed.
+// explainWait records the unmet dependency in the task's explanation. It also blocks the evaluation unless the wait has
+// failed.
 func (c *reconciler) explainWait(t *api.Task, slots []slot, e *api.Explanation, waits wait) *api.Explanation {
 	if e == nil {
 		e = &api.Explanation{Task: t.Name, Wanted: len(slots), Placed: len(slots)}
@@ -92,8 +92,8 @@ func (c *reconciler) placedSince(t *api.Task, since time.Time) bool {
 	})
 }
 
-// isFirstStart reports whether a slot's next instance is a fresh start and must therefore wait for dependencies. That
-// is the case if there is no previous instance (last is nil), the task has changed, or the job was stopped in between.
+// isFirstStart reports whether a slot's next instance is a fresh start and must therefore wait for dependencies. This
+// is true if there is no previous instance (last is nil), the task has changed, or the job was stopped in the meantime.
 func (c *reconciler) isFirstStart(r *request, last *api.AllocationRow) bool {
 	if last == nil || last.Version == c.job.Version {
 		return last == nil
@@ -102,9 +102,9 @@ func (c *reconciler) isFirstStart(r *request, last *api.AllocationRow) bool {
 	return old != nil && old.Stopped || !c.unchanged(r, last)
 }
 
-// neverReady returns why a task can never meet a condition unless the job changes. Either one of its instances has
-// failed and will not be placed again, or the task depends on another task that will never be ready. neverReady returns
-// "" if the task may still meet the condition.
+// neverReady returns the reason t can never satisfy a dependency condition unless the job changes, or "" if it still
+// can. A task can never be ready if one of its instances has failed and will not be rescheduled, or if it depends on a
+// task that will never be ready.
 func (c *reconciler) neverReady(t *api.Task) (why api.Reason) {
 	if why, known := c.unsatisfiable[t.Name]; known {
 		return why
@@ -130,7 +130,7 @@ func (c *reconciler) neverReady(t *api.Task) (why api.Reason) {
 	return why
 }
 
-// countReady returns how many of the task's slots meet a dependency's condition in the current version.
+// countReady returns the number of slots in which the current version of t meets the given dependency condition.
 func (c *reconciler) countReady(t *api.Task, condition string) (n int) {
 	r := &request{task: t}
 	for _, rows := range c.bySlot(t) {

@@ -8,8 +8,8 @@ import (
 	"cube/api"
 )
 
-// devices stores the devices of all nodes in a columnar layout. The groups of a node are adjacent, and so are the
-// devices of a group, in the order of api.Node.Devices:
+// devices stores the devices on all nodes in a columnar layout. Each node's groups and each group's devices are stored
+// contiguously, in the same order as api.Node.Devices:
 //
 //	the groups of node i     groups[i] <= g < groups[i+1]
 //	the devices of group g   first[g] <= d < first[g+1]
@@ -19,15 +19,15 @@ type devices struct {
 	groups []int32      // index of each node's first group, followed by the total number of groups
 	first  []int32      // index of each group's first device, followed by the total number of devices
 	kind   []int32      // kind of each group, as an index into kinds
-	left   []int16      // free thousandths of each device, after the placements in this plan
-	kinds  []deviceKind // all distinct kinds of groups
-	types  []deviceType // in the order in which they occur on the nodes
+	left   []int16      // free capacity per device after this plan's placements, in thousandths
+	kinds  []deviceKind // distinct group kinds
+	types  []deviceType // in order of first appearance across nodes
 
-	matches  lru[deviceMatch] // keyed by the type and constraints of the request
+	matches  lru[deviceMatch] // keyed by the request's device type and constraints
 	nodeFits *nodeFits        // nil until binpack needs it
 }
 
-// deviceMatch records which kinds of groups match a device request. If a constraint is invalid, err is set and no kind
+// deviceMatch records which group kinds match a device request. If a constraint is invalid, err is set and nothing
 // matches.
 type deviceMatch struct {
 	kinds []bool
@@ -40,16 +40,17 @@ type deviceKind struct {
 	typ   int32            // index into types
 }
 
-// deviceType contains the number of devices of one type on each node, and their free capacity.
+// deviceType tracks per-node device counts and free capacity for a single device type.
 type deviceType struct {
 	name    string
 	total   []int16 // number of devices
 	whole   []int16 // number of completely free devices
-	maxFree []int16 // free thousandths of the least used device
-	free    []int32 // free thousandths of all devices
+	maxFree []int16 // most free capacity on any one device, in thousandths
+	free    []int32 // total free capacity, in thousandths
 }
 
-// newDevices reads the devices of all nodes. held yields the used shares, like State.DevicesHeld.
+// newDevices indexes the devices on the given nodes. held yields the shares in use, in the same format as
+// State.DevicesHeld.
 func newDevices(nodes []*api.Node, held iter.Seq2[int, []int16]) *devices {
 	d := &devices{groups: make([]int32, len(nodes)+1), first: make([]int32, 1),
 		matches: newLRU[deviceMatch](maxConditions)}
@@ -80,7 +81,7 @@ func newDevices(nodes []*api.Node, held iter.Seq2[int, []int16]) *devices {
 	return d
 }
 
-// setUsed updates the used shares of a node's devices, and reports whether they have changed.
+// setUsed records the device shares in use on the node and reports whether they changed.
 func (d *devices) setUsed(node int, shares []int16) (changed bool) {
 	left := d.of(node)
 	for i, share := range shares {
@@ -94,7 +95,7 @@ func (d *devices) setUsed(node int, shares []int16) (changed bool) {
 	return changed
 }
 
-// kindOf returns the kind of a group, and adds it if it is new.
+// kindOf returns the index of the group's kind, adding a new kind if necessary.
 func (d *devices) kindOf(group *api.DeviceGroup, byHash map[uint64][]int32) int32 {
 	hash := hashString(group.Type) ^ mix64(hashString(group.Model))
 	for k, v := range group.Attributes {
@@ -117,15 +118,15 @@ func (d *devices) kindOf(group *api.DeviceGroup, byHash map[uint64][]int32) int3
 	return k
 }
 
-// of returns the free thousandths of each device of a node.
+// of returns the free capacity of each device on the node, in thousandths.
 func (d *devices) of(node int) []int16 {
 	return d.left[d.first[d.groups[node]]:d.first[d.groups[node+1]]]
 }
 
-// group returns the free thousandths of each device of a group.
+// group returns the free capacity of each device in group g, in thousandths.
 func (d *devices) group(g int32) []int16 { return d.left[d.first[g]:d.first[g+1]] }
 
-// byType returns the columns of a device type, or nil if no node has such a device.
+// byType returns the columns for the named device type, or nil if no node has devices of that type.
 func (d *devices) byType(name string) *deviceType {
 	if d == nil {
 		return nil
@@ -161,7 +162,7 @@ func (d *devices) recompute(node int) {
 	}
 }
 
-// take subtracts claims from the free thousandths of a node's devices.
+// take subtracts the claimed shares from the node's free device capacity.
 func (d *devices) take(node int, groups []api.DeviceGroup, claims []api.DeviceClaim) {
 	for _, c := range claims {
 		at := d.first[d.groups[node]]

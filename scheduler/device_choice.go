@@ -16,7 +16,7 @@ type deviceAsk struct {
 }
 
 // requireDevice adds two filters for a device request. The first checks that the node has a matching group with enough
-// devices, which does not change within a batch. The second checks that enough of them are free.
+// devices; its result is fixed for the batch. The second checks that enough of those devices are free.
 func (r *request) requireDevice(request *api.DeviceRequest) {
 	d := r.view.devices
 	ask := deviceAsk{DeviceRequest: request, typ: d.byType(request.Type)}
@@ -46,7 +46,7 @@ func (r *request) requireDevice(request *api.DeviceRequest) {
 	r.devices = append(r.devices, ask)
 }
 
-// largeEnough returns the nodes that have a matching group with enough devices. The result is cached under the key.
+// largeEnough returns the nodes that have a matching group with enough devices. The result is cached by key.
 func (v *view) largeEnough(key string, a *deviceAsk) bitmap {
 	if c, ok := v.conditions.get(key); ok {
 		return c.nodes
@@ -59,7 +59,7 @@ func (v *view) largeEnough(key string, a *deviceAsk) bitmap {
 	return c.nodes
 }
 
-// deviceCondition returns a key for the type and constraints of a request; see conditionKey.
+// deviceCondition returns a key identifying the request's device type and constraints. See conditionKey.
 func deviceCondition(request *api.DeviceRequest) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%q", request.Type)
@@ -69,7 +69,7 @@ func deviceCondition(request *api.DeviceRequest) string {
 	return b.String()
 }
 
-// matching returns the kinds of groups that match a request. The result is cached under the condition.
+// matching returns the group kinds that match the request. The result is cached using condition as the key.
 func (d *devices) matching(condition string, request *api.DeviceRequest) deviceMatch {
 	if s, ok := d.matches.get(condition); ok {
 		return s
@@ -103,8 +103,8 @@ func (a *deviceAsk) largest(d *devices, node int) int {
 	return most
 }
 
-// fits reports whether a matching group has enough free devices. The node must have a matching group that is large
-// enough. For nodes with a single group, and for most full nodes, the deviceType columns are enough to decide.
+// fits reports whether the node has a matching group with enough free devices. It assumes the node has a sufficiently
+// large matching group. For single-group nodes and most full nodes, only the deviceType columns need to be checked.
 func (a *deviceAsk) fits(d *devices, node int) bool {
 	if a.Share < api.WholeDevice && int(a.typ.maxFree[node]) < a.Share ||
 		a.Share == api.WholeDevice && int(a.typ.whole[node]) < a.Count {
@@ -122,7 +122,7 @@ func (a *deviceAsk) fits(d *devices, node int) bool {
 	return false
 }
 
-// claim chooses the devices for an instance on a node, which must have enough free devices. See best and
+// claim selects devices for an instance on the given node. The node must have enough free devices. See best and
 // api.DeviceRequest.Choose.
 func (r *request) claim(node int) []api.DeviceClaim {
 	var claims []api.DeviceClaim
@@ -138,8 +138,8 @@ func (r *request) claim(node int) []api.DeviceClaim {
 	return claims
 }
 
-// best returns the group to take devices from: the one with the least spare capacity, or the first of them if there is
-// a tie. It returns -1 if no group has enough free devices.
+// best returns the group to allocate devices from, or -1 if no group has enough free devices. It picks the group with
+// the least spare capacity, with ties going to the earlier group.
 func (a *deviceAsk) best(d *devices, node int) int32 {
 	best, least := int32(-1), int32(0)
 	for g := d.groups[node]; g < d.groups[node+1]; g++ {
@@ -152,8 +152,8 @@ func (a *deviceAsk) best(d *devices, node int) int32 {
 	return best
 }
 
-// spare returns how much free capacity a group offers for the request. This is the free part of the device that the
-// instance would share, in thousandths, or the number of completely free devices.
+// spare returns a group's free capacity for this request. For a fractional request, this is the capacity left on the
+// device the instance would share, in thousandths. Otherwise, it is the number of unused devices.
 func (a *deviceAsk) spare(left []int16) (spare int32) {
 	if a.Share < api.WholeDevice {
 		least := int16(api.WholeDevice)
@@ -195,7 +195,7 @@ func (a *deviceAsk) seenKind(n *api.Node) api.Reason {
 	return api.JoinReasons(seen...)
 }
 
-// wantedRoom describes the capacity that must be free.
+// wantedRoom describes the required free capacity.
 func (a *deviceAsk) wantedRoom() api.Reason {
 	if a.Share < api.WholeDevice {
 		return api.NewReason(api.ReasonDeviceShare, a.Share)
@@ -203,8 +203,8 @@ func (a *deviceAsk) wantedRoom() api.Reason {
 	return api.NewReason(api.ReasonWholeDevices, a.Count)
 }
 
-// amount returns the requested capacity and the free capacity of the best matching group. Both are a number of devices,
-// or thousandths of one device.
+// amount returns the requested capacity and the capacity available in the best matching group. Both are measured in
+// devices, or in thousandths of a device for fractional requests.
 func (a *deviceAsk) amount(d *devices, node int) (ask, free int64) {
 	wanted, have := a.Count, 0
 	if a.Share < api.WholeDevice {
@@ -223,7 +223,7 @@ func (a *deviceAsk) amount(d *devices, node int) (ask, free int64) {
 	return int64(wanted), int64(have)
 }
 
-// seenRoom describes the free capacity of the matching groups that are large enough.
+// seenRoom describes the free capacity in the node's matching groups, ignoring groups that are too small.
 func (a *deviceAsk) seenRoom(d *devices, node int) api.Reason {
 	var seen []api.Reason
 	for g := d.groups[node]; g < d.groups[node+1]; g++ {

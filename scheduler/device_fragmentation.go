@@ -22,8 +22,8 @@ const (
 	// priorUse smooths the average CPU and memory per device while few devices are in use. The average is computed as
 	// if this additional fraction of the devices, CPU and memory were reserved.
 	priorUse = 0.05
-	// lossWeight is the weight of stranded devices relative to node utilization. It is so high that utilization only
-	// breaks ties.
+	// lossWeight is the weight of stranded devices relative to node utilization. It is high enough that utilization
+	// acts only as a tiebreaker.
 	lossWeight = 1000
 )
 
@@ -38,9 +38,9 @@ func quarters() [assumedAmounts]int64 { return [assumedAmounts]int64{1, 2, 3, 4,
 type fitEstimate struct {
 	devices *devices
 	typ     int32
-	cpu     int64 // average CPU per device, in thousandths of a core
+	cpu     int64 // average CPU per device, in millicores
 	memory  int64 // average memory per device, in MiB
-	counts  []int // device counts of the multi-device tasks: 2, 4, 8, ...
+	counts  []int // devices per multi-device task: 2, 4, 8, ...
 	price   []float64
 	usable  []int64 // reused buffer; see estimate
 }
@@ -187,8 +187,8 @@ func (p *fitEstimate) estimate(node int, cpu, memory int64, left []int16) {
 	}
 }
 
-// capUsable stores the usable device capacity for each task size: the free capacity (sum), capped at what CPU and
-// memory can support. It stores zero if they cannot support even one task.
+// capUsable stores the usable device capacity for each task size. This is the free capacity (sum) capped at what the
+// available CPU and memory can support, or zero if not even one task fits.
 func capUsable(into []int64, sum int64, most *[assumedAmounts]int64, need int64) {
 	if sum == 0 {
 		return
@@ -207,8 +207,8 @@ type nodeFits struct {
 	value       []float64 // cached value of each node's free devices; NaN if stale
 	left        []int16   // reused buffer
 
-	// losses caches the current task's loss by a hash of the node's free resources, since most clusters have many
-	// identical nodes. Incrementing round invalidates the cache, which happens for each task and placement.
+	// losses caches the current task's loss, keyed by a hash of the node's free resources, since most clusters have
+	// many identical nodes. The cache is invalidated for each task and placement by incrementing round.
 	losses [256]struct {
 		round int
 		node  int
@@ -223,7 +223,7 @@ func (o *nodeFits) changed(node int) {
 	o.round++
 }
 
-// nodeFits returns the estimates. They are computed once for each batch.
+// nodeFits returns the fit estimates, which are computed once per batch.
 func (v *view) nodeFits() *nodeFits {
 	if v.devices.nodeFits == nil {
 		o := &nodeFits{value: make([]float64, len(v.nodes))}
@@ -240,7 +240,7 @@ func (v *view) nodeFits() *nodeFits {
 	return v.devices.nodeFits
 }
 
-// valueOf returns the value of a node's devices of all types, given its free resources.
+// valueOf returns the total value of the node's devices across all types, given its free resources.
 func (o *nodeFits) valueOf(node int, cpu, memory int64, left []int16) float64 {
 	sum := 0.0
 	for _, p := range o.fitEstimate {
@@ -268,7 +268,7 @@ func (r *request) leastLoss() scoring {
 	}
 }
 
-// equivalent reports whether an instance would cause the same loss on two nodes.
+// equivalent reports whether placing an instance on node a or node b would incur the same loss.
 func (v *view) equivalent(a, b int) bool {
 	d := v.devices
 	groups := d.groups[a+1] - d.groups[a]

@@ -6,8 +6,8 @@ import (
 	"cube/api"
 )
 
-// disconnected reports whether an instance should be treated as disconnected. If its node is back but has not reported
-// yet, this only applies to instances that are up to date and not being drained.
+// disconnected reports whether the instance should be treated as disconnected. If the node has reconnected but not yet
+// reported its status, only up-to-date instances that are not being drained count as disconnected.
 func (c *reconciler) disconnected(row *api.AllocationRow) bool {
 	return row.Disconnected && (c.down(row) || row.Version == c.job.Version && c.evicting(row) == nil)
 }
@@ -28,12 +28,13 @@ func (c *reconciler) disconnectedSlot(r *request, number uint32, in occupants) s
 	return s
 }
 
-// down reports whether an instance's node is down. If such an instance is told to stop, it immediately counts as lost.
+// down reports whether the instance's node is down. Stopping an instance on a down node immediately marks the instance
+// as lost.
 func (c *reconciler) down(row *api.AllocationRow) bool {
 	return row.NodeOrdinal >= 0 && c.view.nodes[row.NodeOrdinal].Status == api.NodeDown
 }
 
-// describeDisconnected returns a reason that lists the task's disconnected instances and how long they are kept. It
+// describeDisconnected returns a reason listing the task's disconnected instances and how long they will be kept. It
 // returns "" if there are none.
 func (c *reconciler) describeDisconnected(t *api.Task, slots []slot) api.Reason {
 	var nodes []*api.Node

@@ -7,7 +7,7 @@ import (
 	"cube/api"
 )
 
-// drainProgress contains the slots of a task with instances on draining nodes, grouped by the progress of their moves.
+// drainProgress groups a task's slots by migration status while the task has instances on draining nodes.
 type drainProgress struct {
 	moving  []int // the replacement is starting
 	pending []int // the instance is missing, or was placed on another node but is not healthy yet
@@ -17,13 +17,13 @@ type drainProgress struct {
 
 	unhealthy []int // must move; unhealthy, so moving it causes no downtime
 	healthy   []int // must move; currently healthy
-	// last contains slots that are moved after all others, because either a successor was not healthy in time or a
-	// canary has to stop first.
+	// last holds the slots to migrate last, either because a replacement missed its health deadline or because a canary
+	// must be stopped first.
 	last []int
 }
 
-// next returns the slots to start migrating now. At most m.MaxParallel slots move at the same time. A slot is moving
-// until its new instance is healthy or has exceeded the time limit.
+// next returns the slots to start migrating now. At most m.MaxParallel slots migrate concurrently. A slot counts as
+// migrating until its new instance becomes healthy or misses its deadline.
 //
 // With stop-first, each migration causes downtime, so every slot without a healthy instance counts toward the limit.
 // With start-first, slots that are still starting count, because they were probably just migrated. Failed slots do not,
@@ -60,8 +60,8 @@ func (c *reconciler) leaving(r *request, s *slot) *api.AllocationRow {
 	return nil
 }
 
-// drain takes the next steps to move the task's instances off draining nodes. It respects the limits in the task's
-// migrate block, and reports what the remaining instances are waiting for.
+// drain advances the migration of the task's instances off draining nodes, subject to the limits in the migrate block.
+// It also reports what the remaining instances are waiting for.
 func (c *reconciler) drain(r *request, slots []slot) {
 	draining := c.view.set("drain", func(n *api.Node) bool { return n.Drain.Active() })
 	if c.full || c.job.Type.EveryNode() || draining.empty() {
@@ -106,7 +106,7 @@ func (c *reconciler) drain(r *request, slots []slot) {
 	}
 }
 
-// drainingNodeName returns the name of the node that an instance of the slot is leaving.
+// drainingNodeName returns the name of the node that the slot is being migrated from.
 func (c *reconciler) drainingNodeName(s *slot) string {
 	if n := c.evicting(s.last); n != nil {
 		return n.Name
@@ -114,7 +114,7 @@ func (c *reconciler) drainingNodeName(s *slot) string {
 	return c.evicting(s.beside).Name
 }
 
-// drainProgress groups the slots by the progress of their moves.
+// drainProgress groups the slots by migration status.
 func (c *reconciler) drainProgress(r *request, slots []slot) (p drainProgress) {
 	for i := range slots {
 		s := &slots[i]
@@ -170,7 +170,7 @@ func (p *drainProgress) listOfLeaving(s *slot, leaving *api.AllocationRow, order
 	case s.isUpdating():
 		return &p.unhealthy
 	case s.next == slotStopping && !unhealthy && s.beside.Replaces == s.last.ID:
-		return nil // its successor has just been stopped
+		return nil // the replacement was just stopped
 	case s.hasTwo():
 		return &p.moving
 	case s.next == slotFailed && s.beside.Version == s.last.Version:
@@ -216,14 +216,13 @@ func (c *reconciler) moveOut(r *request, s *slot, nodes *placer) bool {
 	return begun
 }
 
-// healthyBy returns the time by which a moved instance has to be healthy, in Unix nanoseconds.
+// healthyBy returns the health deadline for a migrated instance, in Unix nanoseconds.
 func (c *reconciler) healthyBy(t *api.Task, row *api.AllocationRow) int64 {
 	_, deadline := t.MigrateTimes()
 	return row.CreatedAt + int64(deadline)
 }
 
-// abandonLate stops successors that did not become healthy in time, so that other instances do not have to wait for
-// them.
+// abandonLate stops replacements that missed their health deadline so that they don't block other migrations.
 func (c *reconciler) abandonLate(r *request, slots []slot) {
 	for i := range slots {
 		s := &slots[i]
@@ -264,7 +263,7 @@ func (c *reconciler) movedAtOldVersion(r *request, holder, successor *api.Alloca
 }
 
 // reportHeldUpdate reports an instance that is stuck on a draining node because the deployment is on hold and there is
-// no working version to migrate it with.
+// no working version to use for its replacement.
 func (c *reconciler) reportHeldUpdate(r *request, slots []slot) {
 	if r.before != nil || !c.state.Deployment(c.job.Name).OnHold(r.task.Name) {
 		return
@@ -279,8 +278,8 @@ func (c *reconciler) reportHeldUpdate(r *request, slots []slot) {
 	}
 }
 
-// cannotLeave explains why an instance stays on its node for now. If filters is set, the explanation also says why
-// other nodes cannot run it.
+// cannotLeave records why an instance cannot be migrated yet. If filters is true, the explanation also includes why the
+// other nodes were filtered out.
 func (c *reconciler) cannotLeave(r *request, s *slot, row *api.AllocationRow, why api.Reason, filters bool) {
 	note := api.NewReason(api.ReasonCannotLeave, api.InstanceName(c.job.Name, r.task.Name, s.number),
 		c.view.nodes[row.NodeOrdinal].Name, why)

@@ -12,7 +12,7 @@ func (c *reconciler) stopSurplus(r *request) {
 		case h == nil:
 		case c.job.Type.Completes() && (h.Replaces != 0 || in.ended != nil && in.ended.Phase == api.PhaseComplete) &&
 			c.state.Completed(c.job.Name, r.task.Name, c.job.Version, number):
-			c.stop(h, api.NewReason(api.ReasonCompletedBefore)) // another instance of the slot has completed
+			c.stop(h, api.NewReason(api.ReasonCompletedBefore)) // another instance in this slot has completed
 		case c.disconnected(h):
 			c.stopDisconnected(r, h, successor)
 		case successor == nil:
@@ -26,8 +26,8 @@ func (c *reconciler) stopSurplus(r *request) {
 	}
 }
 
-// stopDisconnected stops a disconnected instance that is no longer kept. If both instances of a slot are disconnected,
-// it stops one of them.
+// stopDisconnected stops a disconnected instance once it should no longer be kept. If both instances in a slot are
+// disconnected, one of them is stopped.
 func (c *reconciler) stopDisconnected(r *request, h, successor *api.AllocationRow) {
 	node := c.view.nodes[h.NodeOrdinal]
 	due := lostAt(node.Disconnection, r.task.Disconnect)

@@ -6,9 +6,9 @@ import (
 	"cube/api"
 )
 
-// Diagnose reports for each node whether it could run another instance of a task now. The result for a node contains
-// either all filters that the node does not pass, or its score. Diagnose uses the same filters and scores as Schedule.
-// The job must exist in s and must not be stopped.
+// Diagnose reports whether each node could currently run another instance of the given task. Each node's result
+// contains either its score or every filter it failed. Diagnose uses the same filters and scoring as Schedule. The job
+// must exist in s and must not be stopped.
 func Diagnose(s State, job *api.Job, task string, o Options) api.TaskDiagnosis {
 	c := &reconciler{batch: &batch{state: s, options: o, view: newView(s, o)}, job: job}
 	for row := range s.JobRows(job.Name) {
@@ -48,8 +48,8 @@ func Diagnose(s State, job *api.Job, task string, o Options) api.TaskDiagnosis {
 	return d
 }
 
-// slotToDiagnose returns the first slot that needs a node, because it is vacant or its node is down or being drained.
-// If there is none, it returns slot 0. The choice only matters if slots are bound to volumes.
+// slotToDiagnose returns the first slot that is vacant or whose node is down or draining, falling back to slot 0. The
+// choice only matters if slots are bound to volumes.
 func (c *reconciler) slotToDiagnose(t *api.Task) uint32 {
 	for n, rows := range c.bySlot(t) {
 		if holder := c.occupants(rows).holder; holder == nil || c.down(holder) || c.evicting(holder) != nil {
@@ -65,7 +65,7 @@ func (r *request) nearest(nodes []api.NodeDiagnosis) int {
 	best, bestRank := -1, [3]float64{}
 	for node := range nodes {
 		if r.job.Type.EveryNode() && nodes[node].Instances > 0 {
-			continue // the node already has its instance
+			continue // the node is already running an instance
 		}
 		rank := [3]float64{}
 		for f := range r.failedFilters(node) {

@@ -7,9 +7,10 @@ import (
 	"cube/api"
 )
 
-// previous returns the request used to replace missing instances while the deployment is on hold. Of the older versions
-// that the task's instances run, it picks the newest stable one, falling back to the newest without failures. It
-// returns nil if there is none, and after an automatic revert, where the previous version is the one that failed.
+// previous returns the request used to replace missing instances while the deployment is on hold. Among the older
+// versions still in use, it picks the newest stable one, falling back to the newest with no failures. It returns nil if
+// no version qualifies. It also returns nil after an automatic revert, since the previous version is then the one that
+// failed.
 func (c *reconciler) previous(r *request) *request {
 	d := c.state.Deployment(c.job.Name)
 	if !d.OnHold(r.task.Name) || d.Automatic {
@@ -36,7 +37,7 @@ func (c *reconciler) previous(r *request) *request {
 }
 
 // fillInPrevious marks a vacant slot to be filled with the previous version. If that version has already failed in the
-// slot, the reschedule policy applies. Once its attempts are exhausted, the current version is used instead.
+// slot, the reschedule policy applies. Once the reschedule attempts are exhausted, the current version is used instead.
 func (c *reconciler) fillInPrevious(before *request, s *slot) {
 	if s.last != nil && c.endedState(s.last, before.job.Version) == slotFailed {
 		c.reschedule(before.task, s, slotPrevious)
@@ -45,7 +46,7 @@ func (c *reconciler) fillInPrevious(before *request, s *slot) {
 	s.state = slotPrevious
 }
 
-// outdated reports whether an instance has an older version that differs from the current one. row can be nil.
+// outdated reports whether the instance is from an older job version and its task has since changed. row may be nil.
 func (c *reconciler) outdated(r *request, row *api.AllocationRow) bool {
 	return row != nil && row.Version != c.job.Version && !c.unchanged(r, row)
 }

@@ -9,14 +9,14 @@ import (
 	"cube/api"
 )
 
-// filter is a condition that a node must meet to run an instance. It also explains why a node does not meet it.
+// filter is a condition that a node must meet to run an instance. It can also explain why a node was rejected.
 type filter struct {
 	api.Filter
 	wanted  api.Reason
 	applies func(node int) bool // whether the filter applies to the node; nil if it always does
 	passes  func(node int) bool
 	seen    func(node int) api.Reason        // the node's actual value
-	amount  func(node int) (ask, free int64) // requested and free amount; nil for non-numeric filters
+	amount  func(node int) (ask, free int64) // requested and available amounts; nil for non-numeric filters
 }
 
 // addFixed adds a filter whose result does not change within a batch. key identifies the condition across all jobs.
@@ -80,7 +80,7 @@ func (r *request) requireDistinctHosts() {
 	})
 }
 
-// value returns a reason that contains a value from a node or task file, shortened for explanations.
+// value wraps a value from a node or task file in a Reason, truncating it for use in explanations.
 func value(text string) api.Reason {
 	return api.NewReason(api.ReasonText, api.Shorten(text, maxFilterValue))
 }

@@ -1,7 +1,6 @@
 package scheduler
 
-// hashString returns the FNV-1a hash (Fowler, Noll, Vo) of s, finalized with mix64. It is the same on every machine and
-// in every version of Go.
+// hashString returns the FNV-1a hash of s, finalized with mix64. The result is stable across machines and Go versions.
 func hashString(s string) uint64 {
 	h := uint64(14695981039346656037)
 	for i := 0; i < len(s); i++ {

@@ -7,20 +7,21 @@ import (
 	"cube/api"
 )
 
-// Headroom proves that instances will fit without running the scheduler. It is only valid for the state that it was
-// created from. It is not safe for concurrent use.
+// Headroom checks whether instances are guaranteed to fit, without running the scheduler. It is valid only for the
+// state it was created from and is not safe for concurrent use.
 type Headroom struct {
 	view   *view
 	byFree []int32 // nodes, sorted by free resources in descending order
 	tasks  map[*api.Task]*taskRoom
-	// ports caches each node's number of free dynamic ports plus one, so that 0 means not counted yet.
+	// ports caches the number of free dynamic ports on each node. Counts are offset by one so that 0 means not yet
+	// counted.
 	ports []int16
 }
 
-// maxCountedPorts caps the search for free ports on a node. It is more than a node needs in practice.
+// maxCountedPorts is the maximum number of free ports to count per node. In practice, no node needs this many.
 const maxCountedPorts = 256
 
-// taskRoom contains the cached data of one task.
+// taskRoom holds cached data for a single task.
 type taskRoom struct {
 	request *request
 	nodes   bitmap // nodes that can run another instance, ignoring dynamic ports
@@ -28,15 +29,15 @@ type taskRoom struct {
 	static  bool // the task has static ports
 }
 
-// Demand is the number of instances of a task to place. Count instances are required, and up to Others more may compete
-// for the same capacity.
+// Demand specifies how many instances of a task to place. Count is the number that must fit, and Others is the maximum
+// number of additional instances competing for the same capacity.
 type Demand struct {
 	Job           *api.Job
 	Task          *api.Task // one of the job's tasks
 	Count, Others int
 }
 
-// NewHeadroom creates a Headroom for a state. It reads all nodes once.
+// NewHeadroom returns a Headroom for s. It makes a single pass over all nodes.
 func NewHeadroom(s State) *Headroom {
 	b := &batch{view: newView(s, Options{})}
 	for e := range s.WithReservations() { // reserved resources are not available to lower-priority jobs
@@ -59,8 +60,8 @@ func NewHeadroom(s State) *Headroom {
 // load needed to exhaust each node is known, and so is the total load. If the minimums add up to more than the total,
 // at least one node must still have room.
 //
-// An instance can also block a node through distinct_hosts, a static port or a device. It can only block one node, so
-// the sum excludes one node for each such instance, assuming the worst case.
+// An instance can also block a node through distinct_hosts, a static port or a device. Each such instance blocks at
+// most one node, so to cover the worst case, one node per instance is excluded from the sum.
 func (r *Headroom) Suffices(wants []Demand, without int) bool {
 	var load api.Resources
 	instances, withPorts, withDevices := 0, 0, 0

@@ -2,9 +2,8 @@ package scheduler
 
 import "cube/api"
 
-// updateInPlace updates instances of older versions to the current version without a restart. This is possible if the
-// instances themselves do not change and may stay on their nodes. All other instances of older versions have to be
-// replaced.
+// updateInPlace updates instances from older job versions to the current version without restarting them. An instance
+// qualifies if its configuration is unchanged and it can stay on its node. The rest must be replaced.
 func (c *reconciler) updateInPlace(r *request) {
 	for _, rows := range c.heldSlots(r.task) {
 		for i := range rows {
@@ -24,9 +23,9 @@ func (c *reconciler) updateInPlace(r *request) {
 	}
 }
 
-// unchanged reports whether an instance of an older version can be kept. This is the case if its program and settings
-// are the same in the current version, and no restart was requested. The comparison is expensive, so its result is
-// cached for each version.
+// unchanged reports whether an instance from an older job version can be kept, meaning that its program and settings
+// match the current version and no restart was requested. The comparison is expensive, so the result is cached per
+// version.
 func (c *reconciler) unchanged(r *request, row *api.AllocationRow) bool {
 	same, known := r.unchanged[row.Version]
 	if !known {

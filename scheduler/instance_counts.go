@@ -2,11 +2,11 @@ package scheduler
 
 import "cube/api"
 
-// counts contains the number of instances of a task and its job on each node.
+// counts holds per-node instance counts for a task and its job.
 type counts struct {
-	task    []int32 // live instances of the task that should keep running
-	job     []int32 // live instances of the job that should keep running
-	live    []int32 // live instances of the task, including those that are stopping
+	task    []int32 // the task's live instances, excluding those that are stopping
+	job     []int32 // the job's live instances, excluding those that are stopping
+	live    []int32 // the task's live instances, including those that are stopping
 	touched []int32 // nodes with at least one nonzero count; no duplicates
 }
 
@@ -26,7 +26,7 @@ func (c *counts) clear() {
 	c.touched = c.touched[:0]
 }
 
-// count fills the view's counts with the instances of the task and its job, including those placed by this plan.
+// count computes the view's per-node instance counts for the task and its job, including instances placed by this plan.
 func (r *request) count(rows []api.AllocationRow, placed []api.Placement) {
 	c := &r.view.counts
 	c.clear()

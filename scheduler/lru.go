@@ -2,7 +2,7 @@ package scheduler
 
 import "maps"
 
-// lru caches the most recently used values. It keeps at least size values, and at most twice as many.
+// lru caches the most recently used values. Once full, it holds between size and 2*size entries.
 type lru[V any] struct {
 	size       int
 	front, old map[string]V
@@ -27,7 +27,7 @@ func (s *lru[V]) put(key string, v V) {
 	s.front[key] = v
 }
 
-// each calls f for all values. The order is random, so f must not depend on it.
+// each calls f for each value, in unspecified order.
 func (s *lru[V]) each(f func(V)) {
 	for _, v := range s.front {
 		f(v)

@@ -9,11 +9,10 @@ import (
 // ranking is a heap of the nodes that can run an instance of a task, with the best node at the top. A placement only
 // changes the score of one node, so only the top of the heap has to be reordered.
 //
-// Spreads are different, because an instance on a node makes all nodes with the same attribute value worse. So nodes
-// are grouped by their values. A placement changes the score of all nodes in a group by the same amount, so their order
-// stays the same. Each group is a heap. The groups form another heap, ordered by the score of their best node minus the
-// cost of the group. With one spread, a placement changes the cost of one group. With several spreads, all groups are
-// sorted again.
+// Spreads complicate this, because a placement penalizes every node with the same attribute value. Nodes are therefore
+// grouped by attribute values. A placement shifts all scores in a group equally, which preserves the order within the
+// group. Each group is a heap, and the groups form a second heap ordered by best node score minus group cost. With a
+// single spread, a placement changes only one group's cost. With multiple spreads, all groups are re-sorted.
 //
 // Most evaluations only place a few instances. Where possible, these are placed using the cached scores in ratings, and
 // the heaps are built lazily.
@@ -30,7 +29,7 @@ type ranking struct {
 	before    func(a, b int32) bool
 }
 
-// group contains the nodes with the same values of the spread attributes.
+// group is a set of nodes that have the same value for every spread attribute.
 type group struct {
 	nodes  []candidate // best node first; a heap if heaped is set
 	heaped bool
@@ -38,8 +37,9 @@ type group struct {
 	cost   float64
 }
 
-// candidate is a scored node. Ties go to the lower tie value, which combines the job's instance count on the node with
-// a hash of the node and job. The hash keeps different jobs from favoring the same node.
+// candidate is a scored node. If scores are equal, the candidate with the lower tie field wins. That field combines the
+// job's instance count on the node with a hash of the node and job. The hash keeps different jobs from favoring the
+// same node.
 type candidate struct {
 	score float64
 	tie   uint64
@@ -56,14 +56,14 @@ func better(a, b candidate) bool {
 	return a.node < b.node
 }
 
-// newRanking ranks the nodes for a request. The request's counts must be up to date. rows are the job's rows.
+// newRanking ranks the nodes for r, whose counts must be up to date. rows holds the job's allocation rows.
 func newRanking(r *request, score scoring, rows []api.AllocationRow) *ranking {
 	k := &ranking{request: r, score: score, spreads: newSpreadTables(r, rows)}
 	k.before = k.betterGroup
 	return k
 }
 
-// build ranks all nodes in their current state.
+// build ranks all nodes based on their current state.
 func (k *ranking) build() {
 	r := k.request
 	k.built = true
@@ -71,7 +71,7 @@ func (k *ranking) build() {
 		// The buffer can be reused, because a batch only ranks nodes for one task at a time.
 		k.groups = []group{{nodes: r.view.scratch[:0]}}
 	}
-	places := map[string]int32{} // index of each group, by its values
+	places := map[string]int32{} // maps spread values to group index
 	var key []byte
 	r.feasible.each(func(node int) {
 		if !r.fits(node) {
@@ -146,8 +146,8 @@ func (k *ranking) betterGroup(a, b int32) bool {
 	return better(x, y)
 }
 
-// next places an instance on the best node. It returns the node with the instance's ports and devices. ok is false if
-// no node can run the instance.
+// next places an instance on the best node. It returns the node and the ports and devices assigned to the instance. ok
+// is false if no node can run the instance.
 func (k *ranking) next() (node int, given grant, ok bool) {
 	r := k.request
 	if k.scansLeft > 0 {
@@ -165,8 +165,8 @@ func (k *ranking) next() (node int, given grant, ok bool) {
 	return k.take(nil)
 }
 
-// nextAvoiding is like next, but avoids the given nodes, which are sorted with the worst first. It only uses one of
-// them if no other node fits, starting with the last.
+// nextAvoiding is like next but avoids the given nodes, which must be sorted worst first. If no other node fits, it
+// tries them in reverse order.
 func (k *ranking) nextAvoiding(from []int32) (node int, given grant, ok bool) {
 	if len(from) == 0 {
 		return k.next()
@@ -180,7 +180,7 @@ func (k *ranking) nextAvoiding(from []int32) (node int, given grant, ok bool) {
 	}
 }
 
-// take places an instance on the best node that is not in the list; see next.
+// take is like next but skips the nodes in exclude.
 func (k *ranking) take(exclude []int32) (node int, given grant, ok bool) {
 	if !k.built {
 		k.build()
@@ -258,7 +258,7 @@ func (g *group) drop() {
 	g.nodes = g.nodes[:last]
 }
 
-// fix restores the order of the first group after its first node has changed, and then reorders the groups.
+// fix restores heap order in the top group after its top node changes, then reorders the groups.
 func (k *ranking) fix() {
 	k.dirty = false
 	g := &k.groups[k.order[0]]

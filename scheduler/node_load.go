@@ -1,13 +1,13 @@
 package scheduler
 
-// measured contains the measured load of all nodes, as a fraction of each machine's total. Negative values mean that
-// the load is unknown.
+// measured holds each node's measured load as a fraction of the machine's total capacity. A negative value means the
+// load is unknown.
 type measured struct {
 	cpu, memory       []float64
 	perCPU, perMemory []float64
 }
 
-// load returns the measured load of all nodes. It is read once for each batch.
+// load returns the measured load for all nodes. The load is read once per batch.
 func (v *view) load() *measured {
 	if v.measured != nil {
 		return v.measured
@@ -34,8 +34,8 @@ func (v *view) load() *measured {
 	return m
 }
 
-// usedCPU returns the used fraction of a node's CPU, which is the measured load plus the placements in this plan. ok is
-// false if the load is unknown.
+// usedCPU returns the node's CPU utilization as a fraction, combining its measured load with this plan's placements. ok
+// is false if the load is unknown.
 func (m *measured) usedCPU(v *view, node int) (used float64, ok bool) {
 	return m.cpu[node] + float64(v.planned[node].CPU)*m.perCPU[node], m.cpu[node] >= 0
 }

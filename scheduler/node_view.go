@@ -8,28 +8,29 @@ import (
 	"cube/api"
 )
 
-// view contains the nodes as seen by one batch. Frequently used data is stored in columns, indexed by node ordinal, so
-// a pass over 5,000 nodes reads a few hundred kilobytes sequentially. Resources used by the plan are subtracted
-// immediately, so that later evaluations take them into account. A Cache keeps the view for the next batch, which then
-// only has to read the changes.
+// view holds the node state seen by a single batch. Frequently used data is stored in columns indexed by node ordinal,
+// so a pass over 5,000 nodes reads a few hundred kilobytes sequentially. Resources used by the plan are subtracted
+// immediately so that later evaluations account for them. A Cache retains the view between batches so that it can be
+// updated incrementally.
 type view struct {
 	nodeCache
 	state State
 	base  uint64
 
-	free        []api.Resources // free resources of each node, after the placements in this plan
+	free        []api.Resources // free resources per node after this plan's placements
 	planned     []api.Resources // resources that this plan uses on each node
 	cpu, memory []float64       // reserved fraction of each node's CPU and memory
-	changes     []int32         // changed nodes, in the order of the changes
+	changes     []int32         // nodes that have changed, oldest change first
 	ratings     lru[*ratings]
 
-	taken map[nodePort]api.ReasonCode // ports that this plan assigns or reserves, with the reason why they are taken
-	// portCursor is where the search for dynamic ports continues on each node. It is 0 if no search has started.
+	taken map[nodePort]api.ReasonCode // ports assigned or reserved by this plan, and why
+	// portCursor holds the position at which to resume the dynamic port search on each node, or 0 if no search has
+	// started.
 	portCursor  []int32
 	counts      counts                             // counts for the task that is being placed
 	devices     *devices                           // nil if no node has devices
 	held        map[int]map[string]api.VolumeUsers // volume users by node; loaded on demand
-	scratch     []candidate                        // reused buffer for a ranking
+	scratch     []candidate                        // scratch buffer shared by rankings
 	lastRotated int                                // last node used by round-robin in this batch; -1 if none
 
 	loadOf      func(nodeID string) (api.NodeLoad, bool)
@@ -65,7 +66,7 @@ func newView(s State, o Options) *view {
 	return v
 }
 
-// begin discards the data of the previous batch.
+// begin clears any state left over from the previous batch.
 func (v *view) begin(s State, o Options) {
 	v.state, v.base, v.loadOf = s, s.Index(), o.Load
 	v.lastRotated = -1
@@ -79,14 +80,14 @@ func (v *view) begin(s State, o Options) {
 		v.devices.nodeFits = nil
 	}
 	v.ratings.keep(func(r *ratings) bool { return r.reusable })
-	if len(v.changes) > len(v.nodes) { // after so many changes, it is cheaper to read all nodes
+	if len(v.changes) > len(v.nodes) { // with this many changes, a full scan is cheaper
 		v.changes = v.changes[:0]
 		v.ratings.keep(func(*ratings) bool { return false })
 	}
 }
 
-// refresh updates the view to another state for a new batch. It returns false if the view has to be rebuilt because
-// nodes were added or removed, or because too much has changed.
+// refresh brings the view up to date with s for a new batch. It returns false if the view must be rebuilt because nodes
+// were added or removed or too much has changed.
 func (v *view) refresh(s State, o Options) bool {
 	i := 0
 	for n, held := range s.Nodes() {
@@ -118,20 +119,20 @@ func (v *view) refresh(s State, o Options) bool {
 	return true
 }
 
-// recompute updates the columns that depend on the free resources of a node.
+// recompute updates the columns derived from the node's free resources.
 func (v *view) recompute(node int) {
 	total, free := &v.total[node], &v.free[node]
 	v.cpu[node] = float64(total.CPU-free.CPU) * v.perCPU[node]
 	v.memory[node] = float64(total.Memory-free.Memory) * v.perMemory[node]
 }
 
-// grant contains the ports and devices that an instance gets on a node.
+// grant holds the ports and devices assigned to an instance.
 type grant struct {
 	ports   []api.PortBinding
 	devices []api.DeviceClaim
 }
 
-// assign assigns a node's resources, ports and devices to an instance.
+// assign allocates resources, ports and devices on the node to an instance.
 func (v *view) assign(node int, held api.Resources, g grant) {
 	v.free[node] = v.free[node].Sub(held)
 	v.planned[node] = v.planned[node].Add(held)
@@ -151,7 +152,7 @@ func (v *view) assign(node int, held api.Resources, g grant) {
 	v.changes = append(v.changes, int32(node))
 }
 
-// reserve assigns the part of a reservation that is already free, and returns the rest.
+// reserve claims as much of a reservation as is currently free on the node and returns the remainder.
 func (v *view) reserve(node int, room api.Resources) (rest api.Resources) {
 	free := v.free[node]
 	there := api.Resources{CPU: min(room.CPU, max(free.CPU, 0)), Memory: min(room.Memory, max(free.Memory, 0)),
@@ -160,7 +161,7 @@ func (v *view) reserve(node int, room api.Resources) (rest api.Resources) {
 	return room.Sub(there)
 }
 
-// reserveClaims reserves the static ports and volumes of a task on a node.
+// reserveClaims reserves t's static ports and volumes on the given node.
 func (v *view) reserveClaims(node int, t *api.Task) {
 	for _, p := range t.Ports {
 		if p.Static != 0 {
@@ -195,7 +196,7 @@ func (v *view) everyNode() iter.Seq[int] {
 	}
 }
 
-// set adds an entry to a map, and creates the map if it is nil.
+// set stores value under key in *m, allocating the map if it is nil.
 func set[K comparable, V any](m *map[K]V, key K, value V) {
 	if *m == nil {
 		*m = map[K]V{}

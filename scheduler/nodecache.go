@@ -12,14 +12,14 @@ const (
 	maxColumns    = 16
 )
 
-// nodeCache contains data that only depends on the nodes, not on their instances. When a node changes, State.Nodes
-// contains a new *api.Node for it, so comparing pointers shows which nodes have to be read again.
+// nodeCache holds data that depends only on the nodes, not on their instances. State.Nodes returns a new *api.Node
+// whenever a node changes, so stale entries can be detected by comparing pointers.
 type nodeCache struct {
 	nodes []*api.Node
 	// hash is the hash of each node's ID. It breaks ties, so that different jobs do not all favor the same node.
 	hash      []uint64
-	total     []api.Resources // resources of each node
-	perCPU    []float64       // reciprocal of each node's CPU; 0 if it has none
+	total     []api.Resources // total resources per node
+	perCPU    []float64       // reciprocal of each node's CPU capacity; 0 if the capacity is 0
 	perMemory []float64
 
 	conditions lru[*condition] // by key
@@ -31,10 +31,10 @@ type nodeCache struct {
 type condition struct {
 	nodes bitmap
 	meets func(*api.Node) bool // nil if the set only depends on devices
-	err   error                // set if the condition is invalid, and no node meets it
+	err   error                // non-nil if the condition is invalid, in which case no node matches
 }
 
-// column contains the values of one attribute.
+// column holds the values of a single attribute across all nodes.
 type column struct {
 	attribute string
 	of        []int32 // index into values for each node; -1 if the node does not have the attribute
@@ -55,15 +55,15 @@ func newNodeCache(nodes []*api.Node) nodeCache {
 	return f
 }
 
-// measure reads the resources of a node.
+// measure caches the total resources for node i.
 func (f *nodeCache) measure(i int) {
 	f.total[i] = f.nodes[i].Resources
 	f.perCPU[i], f.perMemory[i] = inverse(f.total[i].CPU), inverse(f.total[i].Memory)
 }
 
-// replace puts a new version of a node into the cache. It returns false if the whole cache has to be rebuilt, because
-// the node at this position is a different one, its devices have changed, or so many nodes were replaced that most
-// cached values may be obsolete.
+// replace updates the cache with a new version of node i. It returns false if the whole cache must be rebuilt. This
+// happens when the node's ID or devices have changed, or when so many nodes have been replaced that most cached values
+// may be stale.
 func (f *nodeCache) replace(i int, n *api.Node) bool {
 	old := f.nodes[i]
 	f.replaced++
@@ -82,7 +82,7 @@ func (f *nodeCache) replace(i int, n *api.Node) bool {
 	return true
 }
 
-// set returns the nodes that meet a condition. The result is cached under the key.
+// set returns the nodes for which meets returns true. The result is cached by key.
 func (f *nodeCache) set(key string, meets func(*api.Node) bool) bitmap {
 	if c, ok := f.conditions.get(key); ok {
 		return c.nodes
@@ -95,8 +95,8 @@ func (f *nodeCache) set(key string, meets func(*api.Node) bool) bitmap {
 	return c.nodes
 }
 
-// setWhere returns the nodes with an attribute that meets a condition. If the condition is invalid, it returns an error
-// and an empty set.
+// setWhere returns the nodes that satisfy the given attribute condition. If the condition is invalid, it returns an
+// empty set and an error.
 func (f *nodeCache) setWhere(attribute, operator, operand string) (bitmap, error) {
 	key := conditionKey(attribute, operator, operand)
 	if c, ok := f.conditions.get(key); ok {
@@ -126,7 +126,7 @@ func (f *nodeCache) setWhere(attribute, operator, operand string) (bitmap, error
 	return c.nodes, nil
 }
 
-// column returns the values of an attribute. They are read on the first call.
+// column returns the column for the given attribute, building it on first use.
 func (f *nodeCache) column(attribute string) *column {
 	if c, ok := f.columns.get(attribute); ok {
 		return c
@@ -139,7 +139,7 @@ func (f *nodeCache) column(attribute string) *column {
 	return c
 }
 
-// value returns the index of a node's value, and adds the value if it is new.
+// value returns the index of n's attribute value, adding the value to the column if necessary.
 func (c *column) value(n *api.Node) int32 {
 	text, ok := n.Attribute(c.attribute)
 	if !ok {

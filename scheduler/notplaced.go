@@ -14,17 +14,17 @@ const (
 	maxFilters     = 8
 	maxFilterName  = 96
 	maxFilterValue = 112
-	maxValues      = 3 // number of different values to show
+	maxValues      = 3 // maximum number of distinct values to show
 )
 
-// refusal describes the first filter that a node does not pass. Amounts are stored as numbers, because they are added
-// up over many nodes.
+// refusal describes the first filter that rejected a node. Amounts are stored as numbers so that they can be aggregated
+// across nodes.
 type refusal struct {
 	rank int // number of filters passed before this one
 	api.Filter
 	wanted api.Reason // only set for non-numeric filters
 	seen   api.Reason // only set for non-numeric filters
-	// ask and free are the requested and the free amount. They are 1 and 0 for non-numeric filters.
+	// ask and free are the requested and available amounts. For non-numeric filters, ask is 1 and free is 0.
 	ask, free int64
 }
 
@@ -33,7 +33,7 @@ func (f *refusal) shortfall() float64 {
 	return float64(f.ask-f.free) / float64(f.ask)
 }
 
-// refusal returns the first filter that a node does not pass. ok is false if the node can run another instance now.
+// refusal returns the first filter that rejects the node. ok is false if the node can currently run another instance.
 func (r *request) refusal(node int) (f refusal, ok bool) {
 	for f := range r.failedFilters(node) {
 		return f, true
@@ -41,7 +41,7 @@ func (r *request) refusal(node int) (f refusal, ok bool) {
 	return refusal{}, false
 }
 
-// failedFilters yields all filters that the node does not pass, in order.
+// failedFilters yields each filter that rejects the node, in order.
 func (r *request) failedFilters(node int) iter.Seq[refusal] {
 	return func(yield func(refusal) bool) {
 		rank := 0
@@ -81,15 +81,14 @@ func (r *request) failedFilters(node int) iter.Seq[refusal] {
 }
 
 func amountRefusal(rank int, kind api.FilterKind, ask, free int64) refusal {
-	// The free amount is negative if the instances use more than the node has, for example after the machine was
-	// downsized.
+	// free can be negative if the node is overcommitted, for example after the machine was downsized.
 	return refusal{rank: rank, Filter: api.Filter{Kind: kind}, ask: ask, free: max(free, 0)}
 }
 
-// explain adds the reasons why no node can run another instance of the task.
+// explain records in e why no node can run another instance of the task.
 func (r *request) explain(e *api.Explanation) { r.explainAmong(e, r.view.everyNode()) }
 
-// explainAmong is like explain, but only considers some of the nodes.
+// explainAmong is like explain but considers only the given nodes.
 func (r *request) explainAmong(e *api.Explanation, nodes iter.Seq[int]) {
 	e.Nodes = len(r.view.nodes)
 	if e.Nodes == 0 {
@@ -131,7 +130,7 @@ func (r *request) explainAmong(e *api.Explanation, nodes iter.Seq[int]) {
 type refusals struct {
 	refusal
 	nodes     int
-	low, high int64              // lowest and highest free amount
+	low, high int64              // minimum and maximum free capacity
 	seen      map[api.Reason]int // number of nodes for each value
 }
 
@@ -148,7 +147,7 @@ func (s *refusals) add(f *refusal) {
 	s.low, s.high = min(s.low, f.free), max(s.high, f.free)
 }
 
-// result returns the range of the free amounts, or the most common values.
+// result summarizes the rejected nodes as either a range of free capacity or a list of the most common values.
 func (s *refusals) result() api.FilterResult {
 	if s.Kind.Numeric() {
 		return api.FilterResult{Filter: s.Filter, Need: s.ask, Least: s.low, Most: s.high}
@@ -165,8 +164,8 @@ func (s *refusals) count() api.FilterCount {
 	return api.FilterCount{FilterResult: s.result(), Nodes: s.nodes}
 }
 
-// filterCounts returns the filters that most nodes fail. All other filters are combined into one entry, so that the
-// counts include every node.
+// filterCounts returns the filters that rejected the most nodes. The remaining filters are merged into a single entry
+// so that every node is counted.
 func filterCounts(ordered []*refusals) []api.FilterCount {
 	var out []api.FilterCount
 	for i, s := range ordered {

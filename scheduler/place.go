@@ -7,8 +7,8 @@ import (
 	"cube/api"
 )
 
-// place fills the vacant slots, lowest number first. If instances are missing, it returns an explanation, otherwise
-// nil. The state of filled slots becomes slotStarting.
+// place fills vacant slots in ascending order and marks them slotStarting. It returns an explanation if any instances
+// are still missing, and nil otherwise.
 func (c *reconciler) place(r *request, slots []slot) *api.Explanation {
 	wanted, vacant, waiting, later, failed := len(slots), 0, 0, 0, []uint32(nil)
 	for _, s := range slots {
@@ -67,7 +67,8 @@ func vacantSlots(slots []slot) (numbers []uint32) {
 	return numbers
 }
 
-// placer finds nodes for one slot after another. It keeps its ranking for as long as the slots have the same request.
+// placer selects nodes for a sequence of slots. It reuses its ranking as long as consecutive slots share the same
+// request.
 type placer struct {
 	c       *reconciler
 	ranking *ranking
@@ -81,7 +82,7 @@ func (p *placer) next(r *request, slot uint32, avoid []int32) (node int, given g
 	return p.ranking.nextAvoiding(avoid)
 }
 
-// fill places instances in vacant slots of one kind until all such slots are filled, no node fits, or the plan is full.
+// fill places instances in slots with the given vacant state until all are filled, no node fits, or the plan is full.
 func (c *reconciler) fill(r *request, slots []slot, vacant slotState) (placed int) {
 	r.count(c.rows, c.result.Placements)
 	if r.task.Sticky() {
@@ -109,8 +110,8 @@ func (c *reconciler) fill(r *request, slots []slot, vacant slotState) (placed in
 	return placed
 }
 
-// fillSticky fills vacant slots whose last instance left data on a node. It uses the same node again if the new
-// instance fits there and the last one did not fail there.
+// fillSticky fills vacant slots whose previous instance left data on a node. That node is reused if the new instance
+// fits and the previous instance did not fail on it.
 func (c *reconciler) fillSticky(r *request, slots []slot, vacant slotState) (placed int) {
 	for i := range slots {
 		s := &slots[i]
@@ -129,7 +130,7 @@ func (c *reconciler) fillSticky(r *request, slots []slot, vacant slotState) (pla
 	return placed
 }
 
-// put adds a placement to the plan and returns it. The plan must have room for one more change.
+// put adds a placement to the plan and returns the placement. The plan must not be full.
 func (c *reconciler) put(r *request, s *slot, node int, given grant) *api.Placement {
 	c.takeBudget()
 	p := api.Placement{Task: r.task.Name, Slot: s.number, Version: r.job.Version, Node: c.view.nodes[node].ID,

@@ -8,7 +8,7 @@ import (
 	"cube/api"
 )
 
-// maxMessage is the maximum size of JobPlan.Message in bytes. This is a line or two in a terminal.
+// maxMessage is the maximum size of JobPlan.Message in bytes, enough for a line or two of terminal output.
 const maxMessage = 512
 
 // report adds a reason to the plan's message.

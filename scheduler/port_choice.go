@@ -25,17 +25,16 @@ func (r *request) requirePort(port int) {
 	})
 }
 
-// portFree reports whether a host port of the node can be assigned to an instance.
+// portFree reports whether the given host port is available on the node.
 func (v *view) portFree(node, port int) bool {
 	return !v.state.PortHeld(node, port) && v.state.Quarantine(node, port) == 0 && v.taken[nodePort{node, port}] == ""
 }
 
-// bind chooses a host port for each port of a task, without reserving it. Static ports must be free. ok is false if
-// there are too few free dynamic ports.
+// bind selects a host port for each of the task's ports but does not reserve them. Static ports must be free. ok is
+// false if there are not enough free dynamic ports.
 //
-// The search for dynamic ports continues after the last one that was used on the node. The first search starts at a
-// different port for each node and plan. This avoids reusing a port right away, which could send the old instance's
-// traffic to the new one.
+// The dynamic port search resumes after the last port assigned on the node, and its initial position varies by node and
+// plan. This avoids immediate port reuse, which could send an old instance's traffic to a new one.
 func (v *view) bind(node int, ports []api.Port) (bindings []api.PortBinding, ok bool) {
 	if len(ports) == 0 {
 		return nil, true
@@ -62,8 +61,8 @@ func (v *view) bind(node int, ports []api.Port) (bindings []api.PortBinding, ok 
 	return bindings, true
 }
 
-// search returns the first free dynamic port, starting at the cursor and wrapping around, and the next cursor. It skips
-// the instance's own ports. port is 0 if there is no free port.
+// search scans for a free dynamic port, starting at cursor, wrapping around and skipping the instance's own ports. It
+// returns the port, or 0 if none is free, and the updated cursor.
 func (v *view) search(node int, cursor int32, own []api.Port, bound []api.PortBinding) (port int, next int32) {
 	for range dynamicPorts {
 		port = api.MinDynamicPort - 1 + int(cursor)
@@ -89,7 +88,7 @@ func ownsPort(port int, own []api.Port, bound []api.PortBinding) bool {
 	return false
 }
 
-// freeDynamicPorts counts the free dynamic ports on a node. It stops counting at the limit.
+// freeDynamicPorts counts the node's free dynamic ports, up to limit.
 func (v *view) freeDynamicPorts(node int, own []api.Port, limit int) int {
 	n := 0
 	for port := api.MinDynamicPort; port <= api.MaxDynamicPort && n < limit; port++ {

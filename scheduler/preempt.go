@@ -9,8 +9,8 @@ import (
 )
 
 // preempt stops instances of lower-priority jobs to make room for instances that do not fit on any node. nodes returns
-// the candidate nodes for the i-th instance. Preemption can only free resources, so preempt skips nodes that fail other
-// filters, and tasks that request devices. It adds a note to e that says what the job is waiting for.
+// the candidate nodes for the i-th instance. Because preemption only frees resources, nodes that fail other filters are
+// skipped, as are tasks that request devices. A note describing what the job is waiting for is added to e.
 func (c *reconciler) preempt(r *request, vacant int, nodes func(i int) iter.Seq[int], e *api.Explanation) {
 	if !c.mayPreempt(r) {
 		return
@@ -51,8 +51,8 @@ func (c *reconciler) preempt(r *request, vacant int, nodes func(i int) iter.Seq[
 	c.messages = append(c.messages, note)
 }
 
-// Preempting returns the reason for preempting the named instances. It only lists some of them. room is the number of
-// instances that can then be placed, or 0 to omit this number.
+// Preempting returns the reason for preempting the named instances. Long lists of names are truncated. room is the
+// number of instances that the preemption makes room for; if 0, it is omitted.
 func Preempting(room int, names []string) api.Reason {
 	return listReason(api.ReasonPreempting, 5, names, room)
 }
@@ -61,7 +61,7 @@ func (c *reconciler) mayPreempt(r *request) bool {
 	return slices.Contains(c.options.Preempt, c.job.Type) && len(r.task.Devices) == 0
 }
 
-// preemptible yields only the nodes that pass all filters except those for resources.
+// preemptible yields the nodes that pass all non-resource filters.
 func (r *request) preemptible(nodes iter.Seq[int]) iter.Seq[int] {
 	return func(yield func(int) bool) {
 		for node := range nodes {

@@ -16,29 +16,29 @@ type Cluster interface {
 	Jobs() iter.Seq[*api.Job]
 }
 
-// Relocation is an instance that should move to another node.
+// Relocation is a proposed move of an instance to another node.
 type Relocation struct {
 	Row  api.AllocationRow
 	To   int        // ordinal of the new node
-	Gain float64    // gain in points, which are hundredths of a score
+	Gain float64    // score improvement in points (1 point = 0.01)
 	Why  api.Reason // breakdown of the gain
 }
 
 // Relocations is the result of Rebalance.
 type Relocations struct {
-	Moves    []Relocation // in the order in which they should be made
+	Moves    []Relocation // in execution order
 	More     bool         // there may be more moves after these
 	Examined int          // number of instances examined
 	Skipped  []Unmovable  // instances that cannot move, largest group first
 }
 
-// Unmovable counts the instances that cannot move for a certain reason.
+// Unmovable counts the instances that cannot be moved for a given reason.
 type Unmovable struct {
 	Instances int
 	Why       api.Reason
 }
 
-// maxPasses limits how often the search iterates over all tasks.
+// maxPasses is the maximum number of passes the search makes over the tasks.
 const maxPasses = 16
 
 // Rebalance returns up to limit moves, each of which improves an instance's score by at least minGain points. An
@@ -47,8 +47,8 @@ const maxPasses = 16
 // Every move must also improve a cluster-wide metric (see clusterGain), so repeated rebalances cannot oscillate. If
 // More is false, the cluster is balanced after these moves.
 //
-// Instances do not move if their job is being deployed or is not completely healthy, if two instances of their slot
-// must not run at the same time, or if they use volumes or devices. The result only depends on the arguments.
+// An instance is not moved if its job is being deployed or is not fully healthy, if it cannot run alongside its
+// replacement, or if it uses volumes or devices. The result depends only on the arguments.
 func Rebalance(s Cluster, limit int, minGain float64, o Options) *Relocations {
 	b := &batch{state: s, options: o, view: newView(s, o)}
 	for e := range s.WithReservations() {
@@ -86,11 +86,11 @@ func (s *vacated) PortHeld(node, port int) bool {
 type search struct {
 	*batch
 	out     *Relocations
-	minGain float64            // minimum gain, as a score
+	minGain float64            // minimum gain, in score units
 	skipped map[api.Reason]int // instances that cannot move, by reason
 	vacated *vacated
 	tasks   []*movableTask
-	queue   []*movableTask // heap of the tasks that may have a move, ordered by their last known gain
+	queue   []*movableTask // heap of tasks with potential moves, ordered by last known gain
 
 	// sign is 1 if full nodes are preferred and -1 if they are avoided.
 	sign                float64
@@ -101,7 +101,7 @@ type search struct {
 type movableTask struct {
 	job       *api.Job
 	task      *api.Task
-	movable   []int // indexes into instances of those that can move
+	movable   []int // indexes of the movable entries in instances
 	instances *[]location
 	best      option
 }
@@ -118,7 +118,7 @@ type option struct {
 	instance, to int // instance is -1 if there is no move
 	gain         float64
 	why          [3]float64
-	again        bool // an instance that this plan already moves would benefit from moving again
+	again        bool // an instance already moved by this plan would benefit from another move
 }
 
 // run plans moves greedily until none is worthwhile or the limit is reached. Each move can change the gain of the

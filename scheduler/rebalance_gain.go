@@ -40,7 +40,8 @@ func (h *search) findBest(t *movableTask) {
 	for _, i := range t.movable {
 		s := &(*t.instances)[i]
 		if seen[s.node] && !s.moved || !r.feasible.has(s.node) {
-			// The node was already checked for another instance, or it accepts no instances and therefore has no score.
+			// Skip nodes that were already checked for another instance, or that have no score because they aren't
+			// accepting instances.
 			continue
 		}
 		seen[s.node] = seen[s.node] || !s.moved
@@ -57,7 +58,7 @@ func (h *search) findBest(t *movableTask) {
 	}
 }
 
-// fronts returns the best nodes for another instance, one front for each combination of spread values.
+// fronts returns the best nodes for an additional instance, with one front per combination of spread values.
 func (h *search) fronts(k *ranking) (out []front) {
 	r := k.request
 	places := map[string]int{}
@@ -88,7 +89,7 @@ func (h *search) fronts(k *ranking) (out []front) {
 	return out
 }
 
-// scores contains the functions that score nodes for a task.
+// scores holds a task's node scoring functions.
 type scores struct {
 	*request
 	base, score scoring
@@ -141,7 +142,7 @@ func (h *search) bestFor(t *movableTask, a *scores, k *ranking, fronts []front, 
 	return o
 }
 
-// remove removes an instance of the task from a node in the view. If sign is -1, it adds the instance again.
+// remove takes one of the task's instances off the given node in the view. A sign of -1 undoes the removal.
 func (h *search) remove(a *scores, node int, sign int64) {
 	v, res := h.view, a.task.Reserved()
 	res = api.Resources{CPU: sign * res.CPU, Memory: sign * res.Memory, Disk: sign * res.Disk}
@@ -162,7 +163,7 @@ func (h *search) remove(a *scores, node int, sign int64) {
 	}
 }
 
-// initAverages computes the average size of a node and the sign for clusterGain.
+// initAverages computes the average node size and the sign used by clusterGain.
 func (h *search) initAverages() {
 	for i := range h.view.total {
 		h.meanCPU += float64(h.view.total[i].CPU) / float64(len(h.view.total))
@@ -202,8 +203,8 @@ func (h *search) clusterGain(t *movableTask, a *scores, from, to int, preference
 	return size*preference + h.sign*load/2 - rounding
 }
 
-// loaded returns the used fractions of a node's CPU and memory, with half of the instance added. This is the average of
-// the values before and after the move. The measured load is included if the cluster's algorithm uses it.
+// loaded returns the node's CPU and memory utilization with half of ask added, which is the average of its utilization
+// before and after the move. Measured load is included if the cluster's scheduling algorithm uses it.
 func (h *search) loaded(node int, ask api.Resources) (cpu, memory float64) {
 	v := h.view
 	cpu, memory = v.cpu[node], v.memory[node]

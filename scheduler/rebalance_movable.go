@@ -44,7 +44,8 @@ func (h *search) addJob(job *api.Job) {
 	}
 }
 
-// unsettled returns why none of a job's instances can move, or "". rows contains the instances that should be running.
+// unsettled returns the reason the job cannot be rebalanced, or "" if it can. rows holds the instances that should be
+// running.
 func (h *search) unsettled(job *api.Job, rows []api.AllocationRow) api.Reason {
 	switch {
 	case job.Type != api.JobService:
@@ -71,7 +72,7 @@ func (h *search) unsettled(job *api.Job, rows []api.AllocationRow) api.Reason {
 	return ""
 }
 
-// pinned returns why an instance cannot move, or "".
+// pinned returns the reason the instance cannot be moved, or "" if it can.
 func (h *search) pinned(t *api.Task, row *api.AllocationRow) api.Reason {
 	switch {
 	case t.Sticky():

@@ -2,9 +2,9 @@ package scheduler
 
 import "cube/api"
 
-// rebalance takes the next steps for the task's moves in the current rebalance. It places successors on the chosen
-// nodes, and reports what the moves are waiting for. If there is no room for a successor, it is not placed, and the
-// leader drops the move. If a successor was not healthy in time, rebalance stops it.
+// rebalance advances the task's moves in the current rebalance. It places replacements on the target nodes and reports
+// what each move is waiting for. If a replacement does not fit, it is skipped and the leader drops the move.
+// Replacements that miss their health deadline are stopped.
 func (c *reconciler) rebalance(r *request, slots []slot) {
 	current := c.state.Rebalancing()
 	if current == nil || c.full || c.job.Type.EveryNode() {
@@ -38,7 +38,7 @@ func (c *reconciler) rebalance(r *request, slots []slot) {
 	}
 }
 
-// moveOf returns the unfinished move of an instance in the current rebalance, or nil.
+// moveOf returns the given instance's unfinished move in the current rebalance, or nil if there is none.
 func (c *reconciler) moveOf(id api.ID) *api.Move {
 	if r := c.state.Rebalancing(); r != nil {
 		for i := range r.Moves {

@@ -18,7 +18,7 @@ type reconciler struct {
 	result        *api.JobPlan
 	messages      []api.Reason
 	unsatisfiable map[string]api.Reason // memoizes neverReady by task name; never iterated
-	full          bool                  // the plan is full, and the rest has to wait for the next plan
+	full          bool                  // the plan is full; remaining changes are deferred to the next plan
 }
 
 // takeBudget reserves space for another change in the plan. It returns false if the plan is full.
@@ -34,7 +34,7 @@ func (c *reconciler) takeBudget() bool {
 func (c *reconciler) stop(row *api.AllocationRow, reason api.Reason) {
 	if row.Wanted() && c.takeBudget() {
 		c.result.Stops = append(c.result.Stops, api.Stop{Allocation: row.ID, Reason: reason})
-		row.Desired = api.DesiredStop // only changes the local copy, so that it no longer counts as an instance
+		row.Desired = api.DesiredStop // update only our copy, so the row no longer counts as an instance
 	}
 }
 
@@ -46,7 +46,7 @@ func (c *reconciler) wake(at time.Time) {
 	}
 }
 
-// addNote adds a note to the task's explanation. fresh is true if this created the explanation.
+// addNote adds a note to the task's explanation. fresh reports whether the explanation was newly created.
 func (c *reconciler) addNote(t *api.Task, note api.Reason) (e *api.Explanation, fresh bool) {
 	c.messages = append(c.messages, note)
 	for i := range c.result.Explanations {
@@ -88,8 +88,8 @@ func (c *reconciler) stopUnwanted() {
 	}
 }
 
-// task processes one task of the job. It determines the state of its slots, fills the vacant ones, and takes the next
-// steps of updates, drains and moves.
+// task reconciles a single task. It determines the state of each slot, fills the vacant slots, and advances any
+// updates, drains and moves.
 func (c *reconciler) task(t *api.Task) {
 	r := newRequest(c.view, c.job, t)
 	c.updateInPlace(r)

@@ -6,8 +6,8 @@ import (
 	"cube/api"
 )
 
-// reconnected reports whether a slot has two instances because the original was replaced during a disconnect, so that
-// one of them must be stopped. It returns false if the original is due to be replaced anyway.
+// reconnected reports whether a slot has a duplicate instance to stop because the original was replaced while
+// disconnected. It returns false if the original is due to be replaced anyway.
 func (c *reconciler) reconnected(r *request, h, successor *api.AllocationRow) bool {
 	return h.NodeOrdinal >= 0 &&
 		placedForDisconnection(c.view.nodes[h.NodeOrdinal].Disconnection, successor.CreatedAt) &&
@@ -16,8 +16,8 @@ func (c *reconciler) reconnected(r *request, h, successor *api.AllocationRow) bo
 		c.moveOf(h.ID) == nil
 }
 
-// reconnect stops one of the two instances of a slot after the original has reconnected. It waits until one of them is
-// healthy or the time limit is reached.
+// reconnect stops either the original instance or its replacement after the original reconnects. The decision is
+// deferred until one of them is healthy or the deadline passes.
 func (c *reconciler) reconnect(r *request, h, successor *api.AllocationRow) {
 	node := c.view.nodes[h.NodeOrdinal]
 	due := node.Disconnection.Until.Add(r.task.Update.HealthyDeadline)
@@ -41,8 +41,8 @@ func (c *reconciler) reconnect(r *request, h, successor *api.AllocationRow) {
 type contender struct {
 	healthy  bool // the instance is healthy and its node is connected
 	draining bool // the instance's node is being drained
-	// started is when the current run of the instance started, in Unix milliseconds by its node's clock. It is 0 if the
-	// instance has not started.
+	// started is the start time of the instance's current run, in Unix milliseconds according to the node's clock. It
+	// is 0 if the instance has not started.
 	started int64
 }
 
@@ -50,14 +50,14 @@ type contender struct {
 type choice uint8
 
 const (
-	keepBoth choice = iota // neither instance is healthy, and there is time left
+	keepBoth choice = iota // neither instance is healthy and the deadline has not passed
 	keepOriginal
 	keepReplacement
 )
 
-// chooseOne decides which instance stays. A healthy instance wins over an unhealthy one. If neither is healthy, both
-// stay until the deadline. If both are equally healthy, an instance on a draining node loses. If there is still a tie,
-// the task's reconcile setting decides.
+// chooseOne decides which instance to keep. A healthy instance is preferred over an unhealthy one. If neither is
+// healthy, both are kept until the deadline. Ties are broken in favor of an instance whose node is not draining, then
+// by the task's reconcile setting.
 func chooseOne(reconcile string, original, replacement contender, late bool) choice {
 	switch {
 	case original.healthy != replacement.healthy:
@@ -70,8 +70,8 @@ func chooseOne(reconcile string, original, replacement contender, late bool) cho
 	return preferred(reconcile, original, replacement)
 }
 
-// preferred returns the instance that the task prefers if both are equally good. An instance that has not started has a
-// run time of zero. If both started at the same time, the original stays.
+// preferred breaks a tie using the task's reconcile setting. An instance that has not started is treated as having zero
+// uptime. If both started at the same time, the original is kept.
 func preferred(reconcile string, original, replacement contender) choice {
 	switch reconcile {
 	case api.ReconcileReplacement:
@@ -89,18 +89,19 @@ func keepIf(original bool) choice {
 	return keepReplacement
 }
 
-// placedForDisconnection reports whether a successor was placed because the node of the original was disconnected.
+// placedForDisconnection reports whether a replacement was placed because the original instance's node was
+// disconnected.
 func placedForDisconnection(disconnection *api.Disconnection, placed int64) bool {
 	return disconnection != nil && placed >= disconnection.Since.UnixNano() &&
 		(disconnection.Until.IsZero() || placed <= disconnection.Until.UnixNano())
 }
 
-// lostAt returns when the instances of a disconnected node are considered lost.
+// lostAt returns the time at which instances on a disconnected node are considered lost.
 func lostAt(disconnection *api.Disconnection, d api.Disconnect) time.Time {
 	return disconnection.Since.Add(d.LostAfter)
 }
 
-// contender returns the properties of an instance that chooseOne needs.
+// contender extracts the instance properties needed by chooseOne.
 func (c *reconciler) contender(row *api.AllocationRow) contender {
 	return contender{healthy: row.Health == api.HealthHealthy && !row.Disconnected, draining: c.evicting(row) != nil,
 		started: c.state.StartedAt(row.ID)}

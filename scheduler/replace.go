@@ -7,18 +7,17 @@ import "cube/api"
 // holder is stopped and the vacant slot is filled later. Callers only choose the slots, the parallelism and the
 // deadline. A slot never has more than two instances.
 
-// replacement describes how to replace the instance of a slot.
+// replacement describes how to replace the instance in a slot.
 type replacement struct {
 	slot   *slot
 	order  string     // api.OrderStartFirst or api.OrderStopFirst
 	as     *request   // requirements of the new instance
 	reason api.Reason // stop reason, used if the replacement begins with a stop
-	// place finds a node for the successor and reserves the resources there.
+	// place finds a node for the successor and reserves resources on it.
 	place func() (node int, given grant, ok bool)
 }
 
-// replace takes the first step of a replacement. It returns false if the successor cannot be placed or the plan is
-// full.
+// replace starts a replacement. It returns false if the successor cannot be placed or the plan is full.
 func (c *reconciler) replace(x replacement) bool {
 	s := x.slot
 	if c.budget == 0 {
@@ -48,8 +47,8 @@ func (c *reconciler) replace(x replacement) bool {
 	return true
 }
 
-// finish completes the replacements whose new instance is healthy, and aborts those of a failed deployment. While a
-// deployment is on hold, instances of the old version keep running.
+// finish completes replacements whose new instance is healthy and aborts any that belong to a failed deployment. While
+// a deployment is on hold, instances of the old version keep running.
 func (c *reconciler) finish(t *api.Task, slots []slot) {
 	d := c.state.Deployment(c.job.Name)
 	held := d.OnHold(t.Name)

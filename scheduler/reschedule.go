@@ -11,10 +11,10 @@ import (
 type retry struct {
 	tracker api.RescheduleTracker
 	due     int64    // earliest time for the placement, in Unix nanoseconds
-	failed  []string // IDs of nodes on which recent instances of the slot failed, latest first
+	failed  []string // IDs of the nodes where this slot recently failed, most recent first
 }
 
-// avoid returns the ordinals of the nodes to avoid, with the worst first.
+// avoid returns the ordinals of the nodes to avoid, worst first.
 func (r *retry) avoid(v *view) []int32 {
 	if r == nil {
 		return nil
@@ -28,7 +28,7 @@ func (r *retry) avoid(v *view) []int32 {
 	return out
 }
 
-// scheduleRetry schedules an evaluation for the earliest retry among the task's slots, and returns that retry.
+// scheduleRetry finds the earliest retry among the task's slots, schedules an evaluation for it, and returns the retry.
 func (c *reconciler) scheduleRetry(t *api.Task, slots []slot) *api.Retry {
 	var first *slot
 	more := -1
@@ -50,7 +50,7 @@ func (c *reconciler) scheduleRetry(t *api.Task, slots []slot) *api.Retry {
 	}
 }
 
-// exhaustedReason returns why a failed instance will not be rescheduled.
+// exhaustedReason returns the reason a failed instance will not be rescheduled.
 func (c *reconciler) exhaustedReason(t *api.Task) api.Reason {
 	if t.Rescheduling(c.job.Type).Attempts == 0 || t.MaxRunDuration > 0 && t.Reschedule == (api.Reschedule{}) {
 		return api.NewReason(api.ReasonReschedulingOff)
@@ -58,23 +58,23 @@ func (c *reconciler) exhaustedReason(t *api.Task) api.Reason {
 	return api.NewReason(api.ReasonRescheduleLimit)
 }
 
-// failedNote returns a reason that names the slots that have failed permanently. They stay vacant until the job
-// changes.
+// failedNote returns a reason listing the permanently failed slots. These slots stay vacant until the job changes.
 func (c *reconciler) failedNote(t *api.Task, failed []uint32) api.Reason {
 	return api.NewReason(api.ReasonNotPlacedAgain, api.InstanceName(c.job.Name, t.Name, failed[0]), len(failed)-1,
 		c.exhaustedReason(t))
 }
 
-// reportSameNode reports an instance that is placed on a node where it already failed, because no other node fits.
+// reportSameNode reports that an instance was rescheduled onto a node where it previously failed, because no other node
+// was suitable.
 func (c *reconciler) reportSameNode(t *api.Task, s *slot, node int) {
 	if n := c.view.nodes[node]; !c.job.Type.EveryNode() && slices.Contains(s.retry.failed, n.ID) {
 		c.report(api.ReasonPlacedAgainOn, api.InstanceName(c.job.Name, t.Name, s.number), n.Name)
 	}
 }
 
-// reschedule applies the task's reschedule policy to a slot whose last instance has failed. The slot's state becomes
-// the given state if the next attempt can start now, or slotRetry if it has to wait. If there are no attempts left, the
-// state does not change.
+// reschedule applies the task's reschedule policy to a slot whose last instance failed. It sets the slot's state to due
+// if the next attempt can start now, or to slotRetry if the attempt must wait. If no attempts remain, the state is left
+// unchanged.
 func (c *reconciler) reschedule(t *api.Task, s *slot, due slotState) {
 	history := c.state.RescheduleHistory(s.last.ID)
 	tracker, at, ok := t.Rescheduling(c.job.Type).Next(history)

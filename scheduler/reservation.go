@@ -30,7 +30,7 @@ func (b *batch) applyReservations(name string, reservations []api.Reservation) {
 		if b.capacity != nil {
 			b.capacity.Take(node, awaited)
 		}
-		// Reservations do not record their task, so match it by size.
+		// Reservations do not record their task, so identify the task by its resource requirements.
 		for i := 0; job != nil && i < len(job.Tasks); i++ {
 			if job.Tasks[i].Reserved() == p.Resources {
 				b.view.reserveClaims(node, job.Tasks[i])

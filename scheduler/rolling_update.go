@@ -7,21 +7,21 @@ import (
 	"cube/api"
 )
 
-// updateProgress contains the slots of a task, grouped by the progress of its update.
+// updateProgress groups a task's slots by update status.
 type updateProgress struct {
 	underWay  bool  // there are instances of an older version
 	current   int   // number of slots with an instance of the current version
 	unready   bool  // an instance of the current version is not healthy
 	busy      []int // slots in transition: their instance is starting, stopping, unhealthy or missing
 	healthy   []int // slots with a healthy instance of an older version and no successor
-	unhealthy []int // slots with an unhealthy instance of an older version, which can be replaced without interruption
+	unhealthy []int // slots with an outdated, unhealthy instance; replacing these causes no downtime
 }
 
 // update advances the task's rolling update. If the task has to wait for dependencies, no new instances are started.
 //
-// At most max_parallel slots are in transition at the same time. A slot is in transition if its new instance is
-// unhealthy, failed or missing, even if this instance was healthy before. This limits how many slots a broken version
-// can take down. Slots that never had an instance do not count, because updating them does not interrupt anything.
+// At most max_parallel slots are in transition at once. A slot is in transition if its new instance is unhealthy,
+// failed or missing, even if it was previously healthy. This limits how many slots a broken version can take down.
+// Slots that never had an instance are not counted, because updating them causes no downtime.
 func (c *reconciler) update(r *request, slots []slot, waits bool) {
 	p := c.updateProgress(slots)
 	if waits {
@@ -43,7 +43,7 @@ func (c *reconciler) update(r *request, slots []slot, waits bool) {
 	}
 }
 
-// updateProgress groups the slots by the progress of the update.
+// updateProgress groups the slots by update status.
 func (c *reconciler) updateProgress(slots []slot) (p updateProgress) {
 	for i := range slots {
 		s := &slots[i]
@@ -84,14 +84,14 @@ func (c *reconciler) successorFailed(s *slot) bool {
 	return d == nil || !time.Unix(0, s.beside.CreatedAt).Before(d.Since)
 }
 
-// oldIsStopping reports whether the slot has an instance of an older version that is stopping.
+// oldIsStopping reports whether an outdated instance in the slot is stopping.
 func (c *reconciler) oldIsStopping(s *slot) bool {
 	return s.state == slotStopping && s.last.Version != c.job.Version || s.next == slotStopping &&
 		s.beside.Version != c.job.Version
 }
 
-// startCanaries starts canaries next to instances of the previous version. Instances that have to leave their nodes do
-// not get a canary, because their slot cannot have both a canary and a successor on another node.
+// startCanaries starts canaries alongside instances of the previous version. Instances that must migrate off their
+// nodes are skipped, because a slot cannot have both a canary and a replacement on another node.
 func (c *reconciler) startCanaries(r *request, slots []slot, p *updateProgress, canaries int) {
 	stays := func(places []int) []int {
 		return slices.DeleteFunc(slices.Clone(places), func(i int) bool { return c.evicting(slots[i].last) != nil })
@@ -116,8 +116,8 @@ func (c *reconciler) startCanaries(r *request, slots []slot, p *updateProgress, 
 	}
 }
 
-// replaceOlder replaces as many instances of older versions as the limit permits. It starts with the unhealthy ones, so
-// that the update interrupts as few healthy instances as possible.
+// replaceOlder replaces as many outdated instances as the limit allows. Unhealthy instances are replaced first to
+// minimize disruption to healthy ones.
 func (c *reconciler) replaceOlder(r *request, slots []slot, p *updateProgress) {
 	next := firstFree(r.task.Update.MaxParallel, len(p.busy), p.unhealthy, p.healthy)
 	c.replaceInOrder(r, slots, next)
@@ -128,7 +128,7 @@ func (c *reconciler) replaceOlder(r *request, slots []slot, p *updateProgress) {
 	}
 }
 
-// waitInUpdate reports what the update is waiting for, and keeps the evaluation open.
+// waitInUpdate reports what the update is waiting for and keeps the evaluation open.
 func (c *reconciler) waitInUpdate(what api.Reason) {
 	c.result.Status = api.EvalBlocked
 	c.report(api.ReasonUpdating, c.job.Version, what)
@@ -211,9 +211,9 @@ func (c *reconciler) explainNoRoomForBoth(r *request, slots []slot, next, rest [
 	c.result.Explanations = append(c.result.Explanations, e)
 }
 
-// reportLeftovers keeps the evaluation open if other work is in progress. For example, a slot can still have two
-// instances of the same version after a drain was cancelled, or canaries may have to wait for instances that this plan
-// has placed in the previous version. Moves made by a rebalance are reported separately.
+// reportLeftovers keeps the evaluation open if other work is in progress. For example, a slot may still have two
+// instances of the same version after a canceled drain, or canaries may be waiting on previous-version instances placed
+// by this plan. Rebalance moves are reported separately.
 func (c *reconciler) reportLeftovers(t *api.Task, slots []slot) {
 	two := slices.IndexFunc(slots, func(s slot) bool {
 		return s.next == slotStarting && (s.state == slotHealthy || s.state == slotStarting) &&

@@ -1,8 +1,8 @@
-// Package scheduler decides what runs where. Schedule is a pure function that returns a plan for a state and a batch of
-// evaluations. The same arguments give the same plan on every machine. The package does not read the clock, use random
-// numbers or do any I/O. An optional Cache speeds up repeated calls without affecting the plans.
+// Package scheduler decides what runs where. Schedule is a pure function that computes a plan from the cluster state
+// and a batch of evaluations. The same arguments produce the same plan on every machine. The package does not read the
+// clock, use random numbers or do any I/O. An optional Cache speeds up repeated calls without affecting the plans.
 //
-// These are the steps for an evaluation:
+// Each evaluation goes through the following steps:
 //
 //	reconcile   compares a job with its allocations, slot by slot, and decides what to stop, keep, update or place
 //	request     contains a task's requirements: filters over a columnar view of the nodes, with explanations
@@ -33,30 +33,33 @@ type State interface {
 	Index() uint64
 	// Job returns the current version of a job, or nil if the job does not exist.
 	Job(name string) *api.Job
-	// JobVersion returns a stored version of a job, or nil if it no longer exists.
+	// JobVersion returns the given version of the named job, or nil if that version no longer exists.
 	JobVersion(name string, version uint64) *api.Job
-	// Nodes yields all nodes with their used resources, sorted by node ID. The position of a node is its ordinal. Nodes
-	// are never modified in place. When a node changes, Nodes yields a new *api.Node for it.
+	// Nodes yields each node and the resources in use on it, sorted by node ID. A node's position in this sequence is
+	// its ordinal. Nodes are never modified in place; a changed node is yielded as a new *api.Node.
 	Nodes() iter.Seq2[*api.Node, api.Resources]
-	// DevicesHeld yields the ordinal of each node with devices, and the used thousandths of each device. The devices
-	// are in the order of the node's groups and their IDs. The slice is only valid until the next iteration.
+	// DevicesHeld yields the ordinal and per-device usage, in thousandths, for each node that has devices. Devices
+	// appear in the order they are listed in the node's device groups. The slice is valid only until the next
+	// iteration.
 	DevicesHeld() iter.Seq2[int, []int16]
 	// VolumesHeld returns the current users of each volume on a node, keyed by volume name. It is only called for tasks
 	// that request volumes.
 	VolumesHeld(node int) map[string]api.VolumeUsers
-	// VolumeBindings yields the bindings of a job for one volume, sorted by slot and task. owner is Job.VolumeOwner.
+	// VolumeBindings yields a job's bindings for the given volume, sorted by slot and task. owner is the job's
+	// VolumeOwner.
 	VolumeBindings(owner, volume string) iter.Seq[api.VolumeBinding]
-	// JobRows yields all live allocations of a job, and the latest one of each slot. They are sorted by task, slot and
+	// JobRows yields the job's live allocations plus the most recent allocation in each slot, sorted by task, slot and
 	// ID.
 	JobRows(job string) iter.Seq[api.AllocationRow]
-	// RescheduleHistory returns the history of an ended instance.
+	// RescheduleHistory returns the reschedule history for an instance that has terminated.
 	RescheduleHistory(id api.ID) api.RescheduleHistory
-	// StartedAt returns when the last run of an instance started, in Unix milliseconds by its node's clock. It returns
-	// 0 if the instance has not started. It is rarely called.
+	// StartedAt returns the start time of the instance's most recent run, in Unix milliseconds according to the node's
+	// clock, or 0 if the instance has not started. This method is rarely called.
 	StartedAt(id api.ID) int64
-	// Completed reports whether a slot of a batch job has completed in this version. Completed slots never run again.
+	// Completed reports whether a batch job's slot has completed for the given version. Completed slots never run
+	// again.
 	Completed(job, task string, version uint64, slot uint32) bool
-	// Deployment returns the deployment of a job's current version, or nil if there is none.
+	// Deployment returns the deployment for the job's current version, or nil if there is none.
 	Deployment(job string) *api.Deployment
 	// PortHeld reports whether a host port is in use on the node with the given ordinal.
 	PortHeld(node int, port int) bool
@@ -67,8 +70,8 @@ type State interface {
 	Rebalancing() *api.Rebalance
 	// WithReservations yields all blocked evaluations with reserved resources, highest priority first.
 	WithReservations() iter.Seq[*api.Evaluation]
-	// Quarantine returns how long a host port is avoided after a program outside Cube was found to be using it. It
-	// returns 0 if the port is not avoided.
+	// Quarantine returns the quarantine period for a host port that was found to be in use by a process outside Cube.
+	// It returns 0 if the port is not quarantined.
 	Quarantine(node int, port int) time.Duration
 }
 
@@ -76,16 +79,15 @@ type State interface {
 type Options struct {
 	// Algorithm is used for jobs that do not specify one. The default is binpack.
 	Algorithm string
-	// Load returns the measured load of a node, or false if it is unknown. The load is only used to rank nodes, not to
-	// decide whether an instance fits. Load must return the same values during the whole call. If it is nil, the load
-	// of all nodes is unknown.
+	// Load returns a node's measured load, or false if it is unknown. Load is used only to rank nodes, not to decide
+	// whether an instance fits. Its results must not change during a call to Schedule. If Load is nil, every node's
+	// load is treated as unknown.
 	Load func(nodeID string) (api.NodeLoad, bool)
-	// Now is the current time in Unix nanoseconds. It is used for delays and deadlines, none of which expire if it is
-	// 0.
+	// Now is the current time in Unix nanoseconds, used for delays and deadlines. If Now is 0, they never expire.
 	Now int64
-	// MaxPlacements limits the number of changes in a plan, so that the plan fits into a log entry. Placements, stops
-	// and in-place updates all count. 0 means no limit. Evaluations that do not fit are left out of the plan. If only a
-	// part of an evaluation fits, it stays pending.
+	// MaxPlacements limits the number of changes in a plan so that it fits in a single log entry. Placements, stops and
+	// in-place updates all count. Zero means no limit. Evaluations that do not fit are left out of the plan, and a
+	// partially processed evaluation stays pending.
 	MaxPlacements int
 	// Preempt lists the job types that may preempt lower-priority jobs if there is no room.
 	Preempt []api.JobType
@@ -93,13 +95,12 @@ type Options struct {
 	Cache *Cache
 }
 
-// Schedule returns a plan for a batch of evaluations. It processes them by priority, then by age. The same arguments
-// always give the same plan. Earlier evaluations can take resources that later ones need. If a job has several
-// evaluations, only the first one is processed, because the second one would not see its changes. The others remain
-// open.
+// Schedule returns a plan for a batch of evaluations, which are processed in order of priority, then age. The result is
+// deterministic. Earlier evaluations may consume resources that later ones need. Only the first evaluation for each job
+// is processed, because subsequent ones would not see its changes. The rest remain open.
 //
-// If the scheduler panics on an evaluation, the evaluation fails with that reason. Other evaluations are not affected.
-// Schedule does not modify anything that s returns.
+// If the scheduler panics while processing an evaluation, that evaluation fails with the panic as its reason. Other
+// evaluations are not affected. Schedule does not modify any value returned by s.
 func Schedule(s State, evaluations []*api.Evaluation, o Options) *api.Plan {
 	b := &batch{state: s, options: o, plan: &api.Plan{BaseIndex: s.Index()}, budget: o.MaxPlacements}
 	if b.budget <= 0 {
@@ -129,13 +130,13 @@ type batch struct {
 	state    State
 	options  Options
 	plan     *api.Plan
-	view     *view             // nil until needed, and after a panic
+	view     *view             // created lazily; reset to nil after a panic
 	capacity *preempt.Capacity // nil until needed
 	reserved []*api.Evaluation // other evaluations with reservations, highest priority first
 	applied  int               // number of entries in reserved that have been applied to the view
-	// awaited contains the part of each node's reserved resources that stopping instances still use.
+	// awaited holds the reserved resources on each node that are still in use by stopping instances.
 	awaited map[int]api.Resources
-	budget  int // number of changes that still fit into the plan
+	budget  int // number of changes left before the plan is full
 }
 
 // attempt processes one evaluation. If it panics, only that evaluation fails. The inconsistent view is then discarded

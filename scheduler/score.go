@@ -21,15 +21,15 @@ const (
 // current state of the view.
 type scoring func(node int) float64
 
-// algorithm returns the scoring function of the job's algorithm, including affinities. The default is the batch's
-// algorithm.
+// algorithm returns the scoring function for the job's algorithm, including affinities. If the job does not specify an
+// algorithm, the batch default is used.
 func (c *reconciler) algorithm(r *request) scoring { return r.withAffinities(c.base(r)) }
 
 func (c *reconciler) algorithmName() string {
 	return cmp.Or(c.job.Scheduler, c.options.Algorithm, api.AlgorithmBinpack)
 }
 
-// base returns the scoring function of the job's algorithm without affinities.
+// base returns the scoring function for the job's algorithm, excluding affinities.
 func (c *reconciler) base(r *request) scoring {
 	switch c.algorithmName() {
 	case api.AlgorithmSpread:
@@ -47,12 +47,12 @@ func (c *reconciler) base(r *request) scoring {
 	return r.bestFit
 }
 
-// bestFit prefers the node that is the fullest after the placement. CPU and memory have the same weight. An
-// anti-affinity penalty spreads out small tasks: two instances only share a node if the alternative is 25% emptier. For
-// large tasks, the penalty is negligible.
+// bestFit prefers the node that would be fullest after the placement, weighting CPU and memory equally. An
+// anti-affinity penalty spreads out small tasks, so two instances share a node only if the alternative is 25% emptier.
+// For large tasks, the penalty is negligible.
 func (r *request) bestFit(node int) float64 { return r.fullAfter(node) - r.antiAffinity(node) }
 
-// fullAfter returns the fraction of the node that would be reserved after another instance was placed.
+// fullAfter returns the fraction of the node's capacity that would be reserved after placing another instance.
 func (r *request) fullAfter(node int) float64 {
 	v, ask := r.view, r.task.Reserved()
 	return (v.cpu[node] + float64(ask.CPU)*v.perCPU[node] + v.memory[node] + float64(ask.Memory)*v.perMemory[node]) / 2
@@ -63,8 +63,8 @@ func (r *request) antiAffinity(node int) float64 {
 	return antiAffinityWeight * float64(r.view.counts.task[node]) / float64(max(r.task.Count, 1))
 }
 
-// spreadOut prefers the node with the fewest instances of the task, then the one with the fewest instances of the job,
-// and then the emptiest one. It counts at most fifteen other instances of the job.
+// spreadOut prefers the node with the fewest instances of the task. Ties go to the node with the fewest instances of
+// the job's other tasks (capped at 15), then to the emptiest node.
 func (r *request) spreadOut(node int) float64 {
 	v := r.view
 	own := v.counts.task[node]
@@ -73,8 +73,8 @@ func (r *request) spreadOut(node int) float64 {
 	return -float64(own) - (float64(others)+full*0.999)/16
 }
 
-// leastLoaded prefers the node with the lowest CPU usage. This is the measured usage plus the placements in this plan,
-// or the reserved CPU if the usage is unknown.
+// leastLoaded prefers the node with the lowest CPU usage, computed as the measured usage plus this plan's placements.
+// If no measurement is available, reserved CPU is used instead.
 func (r *request) leastLoaded() scoring {
 	v := r.view
 	m := v.load()
@@ -86,9 +86,9 @@ func (r *request) leastLoaded() scoring {
 	}
 }
 
-// roundRobin cycles through the nodes in ID order. It starts after the last node used in this batch, or else after the
-// node of the job's latest allocation. If there is none, the starting point depends on the state's index. Each instance
-// that was already placed on a node in this way lowers its score by 1.
+// roundRobin cycles through the nodes in ID order. It starts after the last node used in this batch or, failing that,
+// the node that received the job's latest allocation. If neither exists, the starting point is derived from the state
+// index. Each round-robin placement lowers the chosen node's score by 1.
 func (r *request) roundRobin(rows []api.AllocationRow) scoring {
 	v := r.view
 	size := len(v.nodes)

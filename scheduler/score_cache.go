@@ -10,12 +10,12 @@ import (
 )
 
 const (
-	// maxRatings is the number of request shapes for which a view keeps ratings. Up to twice as many can be kept; see
-	// lru. The ratings for one shape need 8 bytes per node.
+	// maxRatings is the number of request shapes for which a view caches ratings. The cache may grow to twice this
+	// size; see lru. Each shape takes 8 bytes per node.
 	maxRatings = 16
-	// maxScans is the number of instances of a task that are placed by scanning all ratings. Each scan takes a few
-	// microseconds. For more instances, it is cheaper to score every node for the request and build a heap, which takes
-	// at least a hundred microseconds.
+	// maxScans is the maximum number of placements per task that use a linear scan of the ratings. Each scan takes a
+	// few microseconds. Beyond this limit, it is cheaper to score every node and build a heap, which takes at least 100
+	// microseconds.
 	maxScans = 16
 )
 
@@ -25,8 +25,8 @@ const (
 type ratings struct {
 	scores []float64 // score of each feasible node; NaN if the node cannot run an instance
 	seen   int       // number of entries in view.changes already applied; -1 before the first use
-	// reusable means that the ratings stay valid after the batch, because the algorithm only uses data that the view
-	// tracks.
+	// reusable is true if the ratings remain valid across batches, because the algorithm uses only data tracked by the
+	// view.
 	reusable bool
 }
 
@@ -35,8 +35,7 @@ func (c *reconciler) rank(r *request) *ranking {
 	k := newRanking(r, c.algorithm(r), c.rows)
 	algorithm := cmp.Or(c.job.Scheduler, c.options.Algorithm, api.AlgorithmBinpack)
 	if len(r.task.Spreads) > 0 || len(r.task.Ports) > r.dynamic || algorithm == api.AlgorithmRoundRobin || r.narrowed {
-		// The ratings cannot be used, because the score of a node depends on other nodes, on static ports or on the
-		// job.
+		// Cached ratings don't apply here, because node scores depend on other nodes, static ports or the job.
 		return k
 	}
 	ask := r.task.Reserved()

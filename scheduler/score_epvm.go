@@ -2,21 +2,21 @@ package scheduler
 
 import "math"
 
-// opportunity contains the current cost of each node's resources, which is n^u for n nodes and a used fraction u. It is
-// computed once for each batch, and updated for a node after each placement.
+// opportunity holds the current cost of each node's resources. The cost is n^u, where n is the number of nodes and u is
+// the utilization. Costs are computed once per batch and updated for the affected node after each placement.
 type opportunity struct {
 	log         float64 // natural logarithm of n
 	cpu, memory []float64
 }
 
 // marginalCost implements E-PVM, as described by Amir, Awerbuch, Barak, Borgstrom and Keren in "An Opportunity Cost
-// Approach for Job Assignment in a Scalable Computing Cluster" (IEEE TPDS 11(7), 2000). To make different resources
-// comparable, each of them costs n^u, where n is the number of nodes and u is the used fraction. An instance goes to
-// the node where it increases the total cost of CPU and memory the least. The used fraction is based on the reserved or
-// the measured usage, whichever is greater.
+// Approach for Job Assignment in a Scalable Computing Cluster" (IEEE TPDS 11(7), 2000). To make resources comparable,
+// each is assigned a cost of n^u, where n is the number of nodes and u is the resource's utilization. An instance is
+// placed on the node with the smallest increase in combined CPU and memory cost. Utilization is based on reserved or
+// measured usage, whichever is greater.
 //
-// An instance that requests the fraction a increases the cost by n^u (n^a - 1). The score is the negative of this
-// increase, divided by the maximum cost.
+// Placing an instance increases the cost by n^u (n^a - 1), where a is the fraction of the resource it requests. The
+// score is this increase, negated and divided by the maximum cost.
 func (r *request) marginalCost() scoring {
 	v, ask := r.view, r.task.Reserved()
 	o := v.costs()

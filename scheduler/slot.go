@@ -8,12 +8,12 @@ import (
 	"cube/api"
 )
 
-// slotState is the state of a slot relative to the job's current version. The states of vacant slots come first.
+// slotState is the state of a slot relative to the job's current version. The vacant states are listed first.
 type slotState uint8
 
 const (
 	slotVacant slotState = iota // needs an instance
-	// slotPrevious needs an instance of the previous version, because the deployment is on hold.
+	// slotPrevious means the slot needs an instance of the previous version because the deployment is on hold.
 	slotPrevious
 	slotWaiting  // needs an instance once the task's dependencies are ready
 	slotStarting // the instance is up to date but not healthy
@@ -22,9 +22,9 @@ const (
 	slotStopping // the instance is stopping
 	slotFailed   // the instance failed and will not be rescheduled
 	slotRetry    // the instance failed and will be rescheduled later
-	slotDone     // completed; only in batch jobs
-	// slotIgnored needs no action, because its node is unavailable or this plan has filled it with the previous
-	// version.
+	slotDone     // completed (batch jobs only)
+	// slotIgnored means no action is needed, either because the node is unavailable or because this plan filled the
+	// slot with the previous version.
 	slotIgnored
 	slotDisconnected // the instance is disconnected and has no replacement
 )
@@ -43,7 +43,7 @@ type slot struct {
 	next slotState
 	// absent is the slot's disconnected instance, if any. It may already have a temporary replacement.
 	absent *api.AllocationRow
-	// node is the ordinal of the slot's node. It is only set in jobs that run on every node.
+	// node is the ordinal of the slot's node. It is set only for jobs that run on every node.
 	node  int
 	retry *retry // set if the last instance failed and will be rescheduled
 }
@@ -53,7 +53,7 @@ func (s *slot) hasTwo() bool {
 	return s.next == slotStarting || s.next == slotHealthy || s.next == slotStopping
 }
 
-// missing reports whether a slot used to have an instance, but now has none or only one that is stopping.
+// missing reports whether the slot once had an instance but is now empty, not counting an instance that is stopping.
 func (s *slot) missing() bool {
 	return (s.state <= slotWaiting || s.state == slotStopping) && s.last != nil
 }
@@ -64,16 +64,16 @@ func (s *slot) broken() bool {
 		s.state == slotDisconnected && s.last.Health != api.HealthHealthy
 }
 
-// occupants contains the relevant instances of a slot. Each of them can be nil.
+// occupants holds a slot's instances by role. Any field may be nil.
 type occupants struct {
 	holder    *api.AllocationRow // current instance; the older one if two are running
 	successor *api.AllocationRow // replacement that runs alongside the holder
 	stopping  *api.AllocationRow // instance that was told to stop but has not exited yet
 	lost      *api.AllocationRow // stopping instance on a down node; marked lost when the plan is applied
-	ended     *api.AllocationRow // the last instance that ended
+	ended     *api.AllocationRow // most recently terminated instance
 }
 
-// occupants assigns the rows of a slot to their roles. The rows must be sorted by age, oldest first.
+// occupants classifies a slot's rows by role. rows must be sorted oldest first.
 func (c *reconciler) occupants(rows []api.AllocationRow) (in occupants) {
 	for i := range rows {
 		row := &rows[i]
@@ -101,7 +101,7 @@ func (in *occupants) last() *api.AllocationRow {
 	return cmp.Or(in.holder, in.stopping, in.lost, in.ended)
 }
 
-// slots returns all slots of the task with their states.
+// slots returns the task's slots and their states.
 func (c *reconciler) slots(r *request) []slot {
 	if c.job.Type.EveryNode() {
 		return c.slotsOfNodes(r)
@@ -177,8 +177,8 @@ func (c *reconciler) emptySlot(r *request, number uint32, in occupants) slot {
 	return s
 }
 
-// slotWithout returns the state that a slot would have if its instance were lost. If a replacement has already failed,
-// the state is that of the replacement.
+// slotWithout returns the state the slot would be in if its instance were lost. If a replacement has already failed,
+// the replacement determines the state.
 func (c *reconciler) slotWithout(r *request, number uint32, lost, ended *api.AllocationRow) slot {
 	if ended != nil && ended.Replaces == lost.ID {
 		s := c.endedSlot(r.task, number, ended)
@@ -217,7 +217,7 @@ func (c *reconciler) endedSlot(t *api.Task, number uint32, row *api.AllocationRo
 	return s
 }
 
-// rowsOf returns the job's rows, starting with the first row of the task.
+// rowsOf returns the job's rows starting at the first row for t.
 func (c *reconciler) rowsOf(t *api.Task) []api.AllocationRow {
 	first, _ := slices.BinarySearchFunc(c.rows, t.Name, func(row api.AllocationRow, name string) int {
 		return cmp.Compare(row.Task, name)
@@ -225,7 +225,7 @@ func (c *reconciler) rowsOf(t *api.Task) []api.AllocationRow {
 	return c.rows[first:]
 }
 
-// bySlot yields all slots of the task with their rows. The rows of a slot are sorted by age, oldest first.
+// bySlot yields each of the task's slots along with its rows, which are sorted oldest first.
 func (c *reconciler) bySlot(t *api.Task) iter.Seq2[int, []api.AllocationRow] {
 	return func(yield func(int, []api.AllocationRow) bool) {
 		rest := c.rowsOf(t)

@@ -4,17 +4,17 @@ import "cube/api"
 
 // spreadTable describes how a task's instances are spread over the values of one attribute.
 //
-// The cost of an attribute value is (instances + 1) / target share, so a value with twice the share gets expensive half
-// as fast. Always choosing the cheapest value is equivalent to the D'Hondt method of apportionment. A value's cost
-// depends only on its own instances, so a placement changes the cost of just one group in a ranking.
+// The cost of an attribute value is (instances + 1) / target share, so doubling the share halves the rate at which the
+// cost grows. Always choosing the cheapest value is equivalent to the D'Hondt method of apportionment. A value's cost
+// depends only on its own instance count, so a placement changes the cost of just one group in a ranking.
 type spreadTable struct {
 	of     []int32 // index of each feasible node's value
 	counts []int32 // number of instances for each value
 	unit   []float64
 }
 
-// minShare is substituted for a target share of zero, so that such values are used as a last resort but still filled
-// evenly.
+// minShare is used in place of a zero target share, so that attribute values with no share are a last resort but are
+// still filled evenly.
 const minShare = 1.0 / 1000
 
 func (t *spreadTable) cost(value int32) float64 { return float64(t.counts[value]+1) * t.unit[value] }
@@ -27,8 +27,8 @@ func newSpreadTables(r *request, rows []api.AllocationRow) []spreadTable {
 	return tables
 }
 
-// newSpreadTable counts the task's instances by value. It only includes the values of nodes that can run the task. All
-// nodes without the attribute share an additional value with a share of zero.
+// newSpreadTable counts the task's instances by attribute value, considering only values found on nodes that can run
+// the task. Nodes that lack the attribute are grouped under an extra value whose target share is zero.
 func newSpreadTable(r *request, s api.Spread, rows []api.AllocationRow) spreadTable {
 	v := r.view
 	t := spreadTable{of: make([]int32, len(v.nodes))}
@@ -69,8 +69,9 @@ func newSpreadTable(r *request, s api.Spread, rows []api.AllocationRow) spreadTa
 	return t
 }
 
-// spreadUnits returns the cost of one instance for each value. The cost is the spread's weight divided by the value's
-// share, relative to equal shares. Values without a target share the remaining percentage equally.
+// spreadUnits returns the per-instance cost for each attribute value. The cost is the spread's weight divided by the
+// value's share, normalized to an even split. Any remaining percentage is divided equally among values that have no
+// explicit target.
 func spreadUnits(s api.Spread, names []string, unset int32) []float64 {
 	targets := make(map[string]float64, len(s.Targets))
 	left := 1.0

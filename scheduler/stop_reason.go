@@ -2,8 +2,8 @@ package scheduler
 
 import "cube/api"
 
-// whyReplaced returns the reason for replacing an instance of an older version. It contains the current version and who
-// or what created it.
+// whyReplaced returns the reason for replacing an outdated instance. The reason identifies the current job version and
+// who or what created that version.
 func (c *reconciler) whyReplaced() api.Reason {
 	by, origin := c.job.SubmittedBy, c.job.Origin
 	if c.job.IsRestart() {
@@ -26,8 +26,7 @@ func (c *reconciler) whyScaledDown(t *api.Task) api.Reason {
 	return api.NewReason(api.ReasonCountReduced, by)
 }
 
-// listReason returns a reason whose arguments are args, the total number of names, and then the names themselves,
-// truncated to the limit.
+// listReason returns a reason whose arguments are args, followed by len(names) and at most limit entries from names.
 func listReason(code api.ReasonCode, limit int, names []string, args ...any) api.Reason {
 	args = append(args, len(names))
 	for _, name := range names[:min(limit, len(names))] {
@@ -36,7 +35,7 @@ func listReason(code api.ReasonCode, limit int, names []string, args ...any) api
 	return api.NewReason(code, args...)
 }
 
-// reasonArgs returns the arguments of a reason that starts with the given code, or nil.
+// reasonArgs returns r's arguments if r starts with the given code, and nil otherwise.
 func reasonArgs(r api.Reason, code api.ReasonCode) []string {
 	if parts := api.ReasonParts(r); len(parts) > 0 && parts[0].Code == code {
 		return parts[0].Args

@@ -7,11 +7,11 @@ import (
 	"cube/api"
 )
 
-// In jobs that run on every node, each slot belongs to one node. A new node gets the lowest free number, which is
-// either the number of a removed node or the next unused one. As a result, logger[3] stays on the same machine until
-// that machine is removed from the cluster.
+// For jobs that run on every node, each slot is tied to a single node. A new node gets the lowest available slot
+// number, which may have been freed by a removed node. As a result, logger[3] stays on the same machine until that
+// machine is removed from the cluster.
 
-// slotsOfNodes returns the slots of all nodes, sorted by number.
+// slotsOfNodes returns the per-node slots, sorted by slot number.
 func (c *reconciler) slotsOfNodes(r *request) []slot {
 	var out []slot
 	has := newBitmap(len(c.view.nodes))
@@ -46,9 +46,9 @@ func (c *reconciler) slotsOfNodes(r *request) []slot {
 	return out
 }
 
-// slotOfNode returns the slot of a node. A node that accepts no new instances, for example because it is down or
-// ineligible, keeps its instance, even if it has an older version. If the node no longer matches the task, its instance
-// stops.
+// slotOfNode classifies a node's slot. If the node is not accepting new instances (for example, because it is down or
+// ineligible), the existing instance is kept even if outdated. If the node no longer matches the task, the instance is
+// stopped.
 func (c *reconciler) slotOfNode(r *request, number uint32, rows []api.AllocationRow) slot {
 	s := c.slot(r, number, rows)
 	s.node = s.last.NodeOrdinal
@@ -66,7 +66,7 @@ func (c *reconciler) slotOfNode(r *request, number uint32, rows []api.Allocation
 	return s
 }
 
-// stopOnUnsuitableNodes stops the instances of older versions on nodes that no longer match the task.
+// stopOnUnsuitableNodes stops outdated instances on nodes that no longer match the task.
 func (c *reconciler) stopOnUnsuitableNodes(r *request) {
 	for _, rows := range c.heldSlots(r.task) {
 		for i := range rows {
@@ -78,8 +78,8 @@ func (c *reconciler) stopOnUnsuitableNodes(r *request) {
 	}
 }
 
-// placeOnNodes fills each vacant slot on its node. It returns an explanation if any instance cannot be placed or no
-// node matches the task.
+// placeOnNodes places an instance on each node that has a vacant slot. It returns an explanation if any instance cannot
+// be placed or no node matches the task.
 func (c *reconciler) placeOnNodes(r *request, slots []slot, wanted, later int, failed []uint32) *api.Explanation {
 	r.count(c.rows, c.result.Placements)
 	var missing []int // nodes without an instance, by ordinal
@@ -124,8 +124,8 @@ func (c *reconciler) placeOnNodes(r *request, slots []slot, wanted, later int, f
 	return e
 }
 
-// wantedOnNodes returns how many nodes should have an instance. It counts the nodes that accept an instance and those
-// that keep an existing one.
+// wantedOnNodes returns the number of nodes that should be running an instance. This includes nodes that can accept a
+// new instance and nodes that are keeping an existing one.
 func (c *reconciler) wantedOnNodes(r *request) (n int) {
 	for node := range c.view.nodes {
 		if r.feasible.has(node) || c.view.counts.task[node] > 0 {

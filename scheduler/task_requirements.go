@@ -12,10 +12,10 @@ type request struct {
 	job   *api.Job
 	task  *api.Task
 	seed  uint64 // breaks ties between nodes with equal scores
-	shape []byte // conditions of the fixed filters and the devices; part of the cache key for ratings
+	shape []byte // encodes the fixed filters and device conditions; part of the ratings cache key
 
-	// Nodes first have to pass the fixed filters, which do not change within a batch and are stored as bitmaps. Then
-	// the other filters and the resources are checked. Dynamic ports are only checked on the chosen node.
+	// Fixed filters are checked first. Their results do not change within a batch and are stored as bitmaps. The
+	// remaining filters and resources are checked next. Dynamic ports are checked only on the chosen node.
 	fixed    []filter
 	others   []filter
 	feasible bitmap // nodes that pass all fixed filters
@@ -23,17 +23,17 @@ type request struct {
 
 	dynamic  int    // number of dynamic ports
 	distinct bool   // at most one instance per node
-	hosts    []bool // nodes that keep an instance; only set if distinct is true
+	hosts    []bool // nodes with an instance that is being kept; only set if distinct is true
 	// unchanged memoizes reconciler.unchanged by job version.
 	unchanged map[uint64]bool
-	// before is the same task in the previous version. It is only set while the deployment is on hold.
+	// before is the request for the previous version of the task. It is set only while the deployment is on hold.
 	before  *request
 	waits   bool        // the task has to wait for its dependencies
-	devices []deviceAsk // one for each device request of the task
-	chosen  []int       // reused buffer for device indexes
+	devices []deviceAsk // one per device request
+	chosen  []int       // scratch buffer for device indexes
 
 	bound    bindings
-	narrowed bool // the request is only for some of the slots; see forSlot
+	narrowed bool // true if the request applies to a subset of slots; see forSlot
 
 	turns []int32 // number of instances that round-robin has placed on each node
 }
@@ -107,19 +107,19 @@ func (r *request) canReplace(old *api.AllocationRow) bool {
 	return false
 }
 
-// canStayOn reports whether an instance may stay on a node.
+// canStayOn reports whether an existing instance may remain on the given node.
 func (r *request) canStayOn(node int) bool {
 	return node >= 0 && r.allowed.has(node) && !(r.distinct && r.hosts[node])
 }
 
-// markKept records that an instance stays on a node.
+// markKept records that an instance is being kept on the given node.
 func (r *request) markKept(node int) {
 	if r.distinct && node >= 0 {
 		r.hosts[node] = true
 	}
 }
 
-// assign assigns a node's resources to an instance.
+// assign allocates resources for one instance on the given node.
 func (r *request) assign(node int, g grant) {
 	v := r.view
 	v.assign(node, r.task.Reserved(), g)

@@ -7,17 +7,18 @@ import (
 	"cube/api"
 )
 
-// A slot that has written to a volume is bound to the node with that data; see api.VolumeBinding. This is the only
-// requirement that differs between the slots of a task. Code that looks for a node for a slot must use forSlot.
+// Once a slot has written to a volume, it is bound to the node that holds the data; see api.VolumeBinding. This is the
+// only placement requirement that varies among a task's slots. Always use forSlot when selecting a node for a specific
+// slot.
 
-// bindings contains the volume bindings of a task.
+// bindings holds a task's volume bindings.
 type bindings struct {
 	bySlot   map[uint32][]api.VolumeBinding // never iterated
-	taken    map[string]string              // by node ID: a single-writer volume that one of the slots is bound to
-	requests map[string]*request            // results of forSlot; slots with the same nodes share a request
+	taken    map[string]string              // maps node ID to a single-writer volume already bound to a slot
+	requests map[string]*request            // caches forSlot; slots bound to the same nodes share a request
 }
 
-// loadBindings reads the bindings of the task.
+// loadBindings loads the task's volume bindings.
 func (r *request) loadBindings() {
 	for _, volume := range r.job.BoundVolumes(r.task) {
 		single := slices.ContainsFunc(r.task.Volumes, func(v api.VolumeRequest) bool {
@@ -39,8 +40,8 @@ func (r *request) loadBindings() {
 	}
 }
 
-// forSlot returns the request for one slot. A bound slot needs the node with its data. Any other slot must leave the
-// single-writer volumes of the bound slots alone, even while they are not in use.
+// forSlot returns the request for the given slot. A bound slot must run on the node that holds its data. Unbound slots
+// must not use a single-writer volume that is bound to another slot, even if the volume is idle.
 func (r *request) forSlot(slot uint32) *request {
 	own := r.bound.bySlot[slot]
 	if len(own) == 0 && len(r.bound.taken) == 0 {
@@ -58,7 +59,7 @@ func (r *request) forSlot(slot uint32) *request {
 	return r.bound.requests[key]
 }
 
-// narrow returns a copy of the request with an additional filter for the bindings of a slot.
+// narrow returns a copy of r with an additional filter that enforces the given bindings.
 func (r *request) narrow(own []api.VolumeBinding) *request {
 	nodes := r.view.nodes
 	allowed := newBitmap(len(nodes))
@@ -80,13 +81,13 @@ func (r *request) narrow(own []api.VolumeBinding) *request {
 	}}, r.fixed...)
 	for i := range q.fixed {
 		if q.fixed[i].Kind == api.FilterVolume {
-			q.fixed[i].applies = allowed.has // "volume is missing" would suggest creating an empty one
+			q.fixed[i].applies = allowed.has // reporting a missing volume would prompt users to create an empty one
 		}
 	}
 	return &q
 }
 
-// lacksData returns why a slot with these bindings must not use the volumes of a node, or "".
+// lacksData returns the reason a slot with the given bindings cannot use the volumes on n, or "" if it can.
 func (r *request) lacksData(own []api.VolumeBinding, n *api.Node) api.Reason {
 	if volume := r.bound.taken[n.ID]; len(own) == 0 && volume != "" {
 		return api.NewReason(api.ReasonVolumeOfOther, volume)
@@ -99,13 +100,14 @@ func (r *request) lacksData(own []api.VolumeBinding, n *api.Node) api.Reason {
 	return ""
 }
 
-// explainSlot adds the reasons why no node can run a slot, and what users can do about its volumes.
+// explainSlot records in e why the slot cannot be placed, along with advice on resolving any volume problems.
 func (r *request) explainSlot(e *api.Explanation, slot uint32) {
 	r.forSlot(slot).explain(e)
 	e.Note = api.JoinReasons(e.Note, r.volumeAdvice(slot))
 }
 
-// volumeAdvice returns the command that creates, moves or releases the volumes of a slot, or "" if none would help.
+// volumeAdvice suggests a command to create, move or release the slot's volumes. It returns "" if no command would
+// help.
 func (r *request) volumeAdvice(slot uint32) api.Reason {
 	own, name := r.bound.bySlot[slot], api.InstanceName(r.job.Name, r.task.Name, slot)
 	var home *api.Node
@@ -137,8 +139,8 @@ func (r *request) volumeAdvice(slot uint32) api.Reason {
 	return api.NewReason(api.ReasonBound, name, strings.Join(volumes, " "), home.Name)
 }
 
-// createAdvice returns the command that creates a volume of the task if no node has it, or "". candidates are the nodes
-// on which it could be created.
+// createAdvice suggests a command to create a required volume that does not exist on any node. candidates lists the
+// nodes where the volume could be created. It returns "" if there is nothing to suggest.
 func (r *request) createAdvice(candidates []*api.Node) api.Reason {
 	for _, v := range r.task.Volumes {
 		switch {

@@ -7,7 +7,7 @@ import (
 )
 
 // requireVolume adds two filters for a volume request. The first checks that the node has the volume. The second checks
-// that the current users of the volume allow another one.
+// that the request does not conflict with the volume's current users.
 func (r *request) requireVolume(wanted api.VolumeRequest) {
 	r.addFixed(
 		fmt.Sprintf("volume %s %s", wanted.Source, wanted.Access),
@@ -39,7 +39,7 @@ func (v *view) volumes(node int) map[string]api.VolumeUsers {
 	return held
 }
 
-// useVolumes records an instance as a user of the volumes.
+// useVolumes records that an instance is using the given volumes on the node.
 func (v *view) useVolumes(node int, wanted []api.VolumeRequest) {
 	for i := range wanted {
 		held := v.volumes(node)

@@ -6,11 +6,11 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// delegate receives callbacks from memberlist. memberlist calls most of them while it holds a lock, so they must not
-// block or call memberlist.
+// delegate receives callbacks from memberlist. Most are invoked with a memberlist lock held, so they must not block or
+// call back into memberlist.
 type delegate struct{ p *Pool }
 
-// NodeMeta returns the metadata of this agent.
+// NodeMeta returns this agent's metadata.
 func (d *delegate) NodeMeta(int) []byte {
 	d.p.mu.Lock()
 	defer d.p.mu.Unlock()
@@ -21,14 +21,14 @@ func (d *delegate) NodeMeta(int) []byte {
 	return b
 }
 
-// NotifyMsg handles a leave message, and forwards it if it is new.
+// NotifyMsg handles a leave message and rebroadcasts it if it hasn't been seen before.
 func (d *delegate) NotifyMsg(b []byte) {
 	if m, ok := decodeLeaveMessage(b); ok && d.p.table.markLeaving(m.name, m.incarnation) {
 		d.p.leaveMessages.QueueBroadcast(m)
 	}
 }
 
-// GetBroadcasts returns leave messages to forward.
+// GetBroadcasts returns the leave messages queued for broadcast.
 func (d *delegate) GetBroadcasts(overhead, limit int) [][]byte {
 	return d.p.leaveMessages.GetBroadcasts(overhead, limit)
 }
@@ -46,8 +46,8 @@ func (d *delegate) recordAlive(n *memberlist.Node) {
 	}
 }
 
-// NotifyAlive rejects members of other clusters. This includes members that were learned from a third agent that does
-// not know its cluster yet.
+// NotifyAlive rejects members of other clusters, including those discovered indirectly through an agent that has no
+// cluster ID yet.
 func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	m, _, err := decodeNode(n)
 	if err != nil {
@@ -59,7 +59,7 @@ func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	return nil
 }
 
-// NotifyMerge rejects a whole state exchange if it contains a member of another cluster.
+// NotifyMerge rejects the entire state exchange if it includes a member of another cluster.
 func (d *delegate) NotifyMerge(nodes []*memberlist.Node) error {
 	own := d.p.cluster()
 	for _, n := range nodes {

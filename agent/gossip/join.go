@@ -20,13 +20,13 @@ const (
 	// minRetryDelay and maxRetryDelay bound the exponential backoff between join attempts while the agent has no peers.
 	minRetryDelay = 500 * time.Millisecond
 	maxRetryDelay = 10 * time.Second
-	// rejoinInterval is the interval between attempts to reach failed servers. It is randomized, so that many clients
-	// do not retry at the same time.
+	// rejoinInterval is the interval between attempts to reach failed servers. Jitter is added so that clients don't
+	// all retry at once.
 	rejoinInterval = 30 * time.Second
 	// lostServerInterval is used instead of rejoinInterval on servers. It is shorter because there are only a few
 	// servers, and they need each other for quorum.
 	lostServerInterval = 5 * time.Second
-	// warnInterval is the minimum time between warnings that the agent cannot join.
+	// warnInterval is the minimum interval between warnings about failed joins.
 	warnInterval = 30 * time.Second
 )
 
@@ -129,8 +129,8 @@ func (p *Pool) hasFailedServer() bool {
 
 func (p *Pool) isAlone() bool { return p.list.NumMembers() <= 1 }
 
-// joinAll exchanges state with several agents at the same time and returns how many responded. It returns early if ctx
-// is done. Close waits for the remaining attempts, which time out after streamTimeout.
+// joinAll exchanges state with all targets concurrently and returns how many responded. It returns early if ctx is
+// done. Close waits for any outstanding attempts, which time out after streamTimeout.
 func (p *Pool) joinAll(ctx context.Context, targets []string) (reached int, failed []joinError) {
 	results := make(chan joinError, len(targets))
 	for _, t := range targets {
@@ -162,7 +162,7 @@ func (p *Pool) joinAll(ctx context.Context, targets []string) (reached int, fail
 	return reached, failed
 }
 
-// resolve converts configured addresses to IP addresses with ports.
+// resolve resolves the configured addresses to IP:port pairs.
 func resolve(ctx context.Context, addrs []string) (targets []string, failed []joinError) {
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
@@ -197,7 +197,7 @@ func splitPort(a string) (host, port string) {
 	return strings.Trim(a, "[]"), strconv.Itoa(DefaultPort)
 }
 
-// rootCause returns the last part of an error message. The parts before it come from memberlist and net, and only
+// rootCause returns the last segment of err's message, dropping the prefixes added by memberlist and net, which only
 // repeat the address.
 func rootCause(err error) string {
 	s := strings.TrimSpace(err.Error())

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Leave tells the other members that this agent is leaving gracefully. It waits until some of them have received the
-// message, for at most a second or until ctx is done. Further calls have no effect.
+// Leave tells the other members that this agent is leaving gracefully. It blocks until the message has reached some of
+// them, a one-second timeout expires, or ctx is done. Subsequent calls are no-ops.
 func (p *Pool) Leave(ctx context.Context) (err error) {
 	p.leave.Do(func() {
 		p.mu.Lock()
@@ -32,8 +32,8 @@ func (p *Pool) Leave(ctx context.Context) (err error) {
 	return err
 }
 
-// timeLeft returns the time until ctx is done, at most announceTimeout. It never returns 0, which memberlist treats as
-// no limit.
+// timeLeft returns the time remaining until ctx's deadline, capped at announceTimeout. It never returns 0, which
+// memberlist treats as no timeout.
 func timeLeft(ctx context.Context) time.Duration {
 	left := announceTimeout
 	if d, ok := ctx.Deadline(); ok {
@@ -45,8 +45,8 @@ func timeLeft(ctx context.Context) time.Duration {
 	return max(left, time.Millisecond)
 }
 
-// Close stops the pool. Unless Leave was called before, other members will see this agent as failed. Close waits for
-// joins in progress. Run calls Close.
+// Close shuts down the pool and waits for in-flight joins. Unless Leave is called first, other members will consider
+// this agent failed. Run calls Close automatically.
 func (p *Pool) Close() error {
 	err := p.list.Shutdown()
 	p.joins.Wait()

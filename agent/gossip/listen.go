@@ -46,7 +46,7 @@ func listen(bind string, logger *log.Logger) (*memberlist.NetTransport, error) {
 	}
 	tries := 1
 	if n == 0 {
-		tries = 10 // a port that is free for TCP can be in use for UDP
+		tries = 10 // a free TCP port may already be in use for UDP
 	}
 	var t *memberlist.NetTransport
 	for range tries {

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// limiter limits repeated log messages to one per interval.
+// limiter throttles repeated log messages to one per interval.
 type limiter struct {
 	interval time.Duration
 	mu       sync.Mutex

@@ -10,7 +10,7 @@ import (
 	"cube/api"
 )
 
-// Version 1 of a member's metadata is:
+// Version 1 of the member metadata has the following layout:
 //
 //	version, 1 byte | flags, 1 byte | incarnation, uvarint | expect, uvarint |
 //	datacenter, version, RPC address, HTTP address, cluster ID, node ID, name, state versions
@@ -24,14 +24,14 @@ const (
 	flagHasState = 1 << 0
 )
 
-// encodeMeta encodes the metadata of a member. It shortens the name if there is not enough space.
+// encodeMeta encodes m's metadata, truncating the name to fit if necessary.
 func encodeMeta(m api.Member, incarnation uint64) ([]byte, error) {
 	var flags byte
 	if m.HasState {
 		flags |= flagHasState
 	}
 	if m.NodeID == m.ID {
-		m.NodeID = "" // readers derive it from the member's name
+		m.NodeID = "" // derived from the member name when decoding
 	}
 	b := []byte{metaVersion, flags}
 	b = binary.AppendUvarint(b, incarnation)

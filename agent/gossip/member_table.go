@@ -9,15 +9,15 @@ import (
 	"cube/api"
 )
 
-// How long members are listed after they have failed or left. Failed members may come back, and users want to see them.
-// Members that left are only kept until all members know that they left.
+// Retention periods for members that have failed or left. Failed members stay listed because they may recover and are
+// of interest to users. Departed members are kept only long enough for their departure to propagate.
 const (
 	failedRetention = 24 * time.Hour
 	leftRetention   = 10 * time.Minute
 )
 
-// memberTable contains the latest state of each member, and a queue of members with undelivered changes. Its methods
-// never block or call other packages, so memberlist can call them while it holds locks.
+// memberTable holds the latest state of each member and a queue of members with undelivered changes. Its methods never
+// block or call into other packages, so they are safe to call with memberlist's locks held.
 type memberTable struct {
 	mu    sync.Mutex
 	known map[string]*entry // by memberlist name
@@ -82,7 +82,7 @@ func (t *memberTable) countAlive() (n int) {
 	return n
 }
 
-// markGone records that a member no longer responds.
+// markGone records that the named member has stopped responding.
 func (t *memberTable) markGone(name string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -133,7 +133,7 @@ func (t *memberTable) next() (api.Member, bool) {
 	return api.Member{}, false
 }
 
-// members returns all members, except those of other clusters.
+// members returns all members except those that belong to another cluster.
 func (t *memberTable) members(cluster string) []api.Member {
 	t.mu.Lock()
 	out := make([]api.Member, 0, len(t.known))

@@ -25,8 +25,8 @@ type filteredTransport struct {
 	done    sync.WaitGroup
 }
 
-// Message types of memberlist's protocol that this pool uses. Streams start with ping, ack, push-pull or error. Packets
-// can contain all types except push-pull and error. This pool never sends compressed, encrypted or labeled messages.
+// The memberlist message types used by this pool. Streams start with a ping, ack, push-pull or error message. Packets
+// may contain any type except push-pull and error. The pool never sends compressed, encrypted or labeled messages.
 const (
 	msgPing         = 0
 	msgIndirectPing = 1
@@ -124,7 +124,7 @@ func allowedPacket(packet []byte) bool {
 	return true
 }
 
-// allowedMessage reports whether a message has a type that is allowed in packets.
+// allowedMessage reports whether the message's type is allowed in a packet.
 func allowedMessage(message []byte) bool {
 	if len(message) == 0 {
 		return false
@@ -139,7 +139,7 @@ func allowedMessage(message []byte) bool {
 // StreamCh returns the filtered streams.
 func (g *filteredTransport) StreamCh() <-chan net.Conn { return g.streams }
 
-// DialTimeout connects to an address (see DialAddressTimeout).
+// DialTimeout connects to addr. See DialAddressTimeout.
 func (g *filteredTransport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
 	return g.DialAddressTimeout(memberlist.Address{Addr: addr}, timeout)
 }

@@ -1,14 +1,14 @@
-// Package gossip tracks the agents of the cluster with memberlist. Servers and clients are in the same pool.
+// Package gossip uses memberlist to track cluster membership. Servers and clients share a single pool.
 //
 // Gossip is used to discover servers and to detect unresponsive agents within seconds. Because it can produce false
 // positives, nothing is ever stopped or removed based on gossip alone.
 //
-// Members are named "role:ID", so that a server and a client on one machine have different names. Each member has up to
-// 512 bytes of metadata (see encodeMeta). Members of other clusters are ignored. Agents that do not know their cluster
-// yet accept members of any cluster.
+// Members are named "role:ID" so that a server and a client on the same machine have distinct names. Each member
+// carries up to 512 bytes of metadata (see encodeMeta). Members of other clusters are ignored, but an agent that has no
+// cluster ID yet accepts members of any cluster.
 //
-// Besides memberlist's own goroutines, Run starts three: deliver sends events, announceChanges sends changes to this
-// agent's metadata, and stayJoined joins other members.
+// Run starts three goroutines in addition to memberlist's own: deliver publishes events, announceChanges broadcasts
+// updates to this agent's metadata, and stayJoined keeps the agent connected to its peers.
 package gossip
 
 import (
@@ -30,14 +30,14 @@ const DefaultPort = 5557
 
 // Timings for a local network with up to a few thousand members.
 const (
-	// probeInterval is the time between two probes by a member. A suspected member has at least 4 intervals to respond,
-	// so small pools detect a failure within seconds.
+	// probeInterval is how often each member sends a probe. A suspect member has at least 4 intervals to respond, so
+	// small pools detect failures within seconds.
 	probeInterval = 500 * time.Millisecond
 	probeTimeout  = 250 * time.Millisecond
 	// suspicionMaxMult extends the suspicion timeout, up to 8s, when no other member confirms the failure.
 	suspicionMaxMult = 4
-	// streamTimeout is the timeout for dials and state exchanges. It and resolveTimeout add up to less than 5s, so a
-	// failed join is reported quickly.
+	// streamTimeout is the timeout for dials and state exchanges. The sum of streamTimeout and resolveTimeout is under
+	// 5s, so failed joins are reported quickly.
 	streamTimeout  = 3 * time.Second
 	resolveTimeout = 1500 * time.Millisecond
 	// exchangeInterval is the interval between full state syncs (push/pull), which compensate for lost broadcasts.
@@ -51,22 +51,22 @@ const (
 	announceTimeout = time.Second
 )
 
-// Config is the configuration of a Pool.
+// Config configures a Pool.
 type Config struct {
 	Self      api.Member // Role and ID are required; Status and GossipAddr are ignored
 	Bind      string     // host:port for TCP and UDP; port 0 picks a free port
 	Advertise string     // host:port advertised to other members; defaults to the bound address and port
-	// Transport replaces the network in tests. Bind is then ignored.
+	// Transport overrides the network transport in tests. If set, Bind is ignored.
 	Transport memberlist.NodeAwareTransport
 	// SaveServers, if set, is called with the sorted gossip addresses of the other live servers whenever they change,
 	// so that the agent can rejoin them after a restart. It is never called with an empty list.
 	SaveServers func(servers []string)
-	// Quiet reduces probes and gossip, for agents that expect no other members.
+	// Quiet reduces probe and gossip traffic. It is intended for agents that don't expect to have peers.
 	Quiet  bool
 	Logger hclog.Logger // nil disables logging
 }
 
-// Pool is an agent's view of the gossip members. All methods are safe for concurrent use.
+// Pool is an agent's view of the gossip membership. All methods are safe for concurrent use.
 type Pool struct {
 	log           hclog.Logger
 	list          *memberlist.Memberlist
@@ -79,8 +79,8 @@ type Pool struct {
 
 	saveServers func([]string) // can be nil
 
-	// mu guards the fields below. Never call memberlist while holding mu: it calls delegate, which locks mu, while it
-	// holds its own lock.
+	// mu guards the fields below. Never call into memberlist while holding mu: memberlist invokes the delegate with its
+	// own lock held, and the delegate acquires mu.
 	mu      sync.Mutex
 	self    api.Member
 	leaving bool
@@ -88,11 +88,11 @@ type Pool struct {
 
 	leave     sync.Once
 	joins     sync.WaitGroup // tracks in-flight join attempts
-	conflicts limiter        // limits warnings about conflicting members
+	conflicts limiter        // rate-limits warnings about conflicting members
 }
 
-// New creates a pool with this agent as its only member, and opens its port. If the port is in use, the error wraps
-// syscall.EADDRINUSE. The caller must call Run or Close.
+// New opens the gossip port and creates a pool with this agent as its only member. If the port is in use, the error
+// wraps syscall.EADDRINUSE. The caller must call Run or Close.
 func New(c Config) (*Pool, error) {
 	if c.Self.ID == "" || c.Self.Role != api.RoleServer && c.Self.Role != api.RoleClient {
 		return nil, api.Errorf(api.CodeInvalid, "gossip configuration requires a role and an ID")
@@ -147,7 +147,7 @@ func New(c Config) (*Pool, error) {
 	return p, nil
 }
 
-// memberlistConfig returns the configuration of memberlist, without the transport.
+// memberlistConfig returns the memberlist configuration with the transport left unset.
 func (p *Pool) memberlistConfig() *memberlist.Config {
 	cfg := memberlist.DefaultLANConfig()
 	cfg.Name = memberName(p.self)
@@ -159,7 +159,7 @@ func (p *Pool) memberlistConfig() *memberlist.Config {
 	cfg.TCPTimeout = streamTimeout
 	cfg.PushPullInterval = exchangeInterval
 	cfg.DeadNodeReclaimTime = reclaimAfter
-	cfg.EnableCompression = false // takes a third of gossip's CPU time, and local networks have enough bandwidth
+	cfg.EnableCompression = false // compression costs a third of gossip's CPU time, and LAN bandwidth is plentiful
 	cfg.Logger = p.log.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug})
 	d := &delegate{p}
 	cfg.Delegate = d
@@ -170,15 +170,16 @@ func (p *Pool) memberlistConfig() *memberlist.Config {
 	return cfg
 }
 
-// Addr returns the host:port that other members use.
+// Addr returns the host:port advertised to other members.
 func (p *Pool) Addr() string { return p.addr }
 
-// Members returns all known members: servers first, sorted by name and ID. A member is still included for a day after
-// it has failed, and for ten minutes after it has left.
+// Members returns all known members, sorted by name and ID with servers first. Failed members remain listed for a day,
+// and departed members for ten minutes.
 func (p *Pool) Members() []api.Member { return p.table.members(p.cluster()) }
 
-// Events returns an event when a member joins, changes, fails or leaves. This includes the agent itself. A slow reader
-// may miss intermediate states of a member, but not the latest one. The channel is closed when Run returns.
+// Events returns a channel that receives an event whenever a member, including this agent, joins, changes, fails or
+// leaves. A slow reader may miss a member's intermediate states but always sees the latest one. The channel is closed
+// when Run returns.
 func (p *Pool) Events() <-chan api.MemberEvent { return p.events }
 
 // Update modifies this agent's metadata, which Run then broadcasts asynchronously. f must not change ID or Role, or
@@ -215,9 +216,9 @@ func (p *Pool) cluster() string {
 	return p.self.ClusterID
 }
 
-// Run delivers events, sends updates, and keeps the agent connected. Until the agent has found a peer, it retries the
-// addresses in join and logs which of them cannot be reached. Later it tries to reach failed servers, so that both
-// sides of a network partition find each other again. When ctx is done, Run leaves the pool, closes it and returns nil.
+// Run delivers events, broadcasts updates, and keeps the agent connected. It retries the addresses in join until it
+// finds a peer, logging any that are unreachable. After that, it tries to reconnect to failed servers so that the pool
+// recovers from network partitions. When ctx is done, Run leaves the pool, closes it and returns nil.
 func (p *Pool) Run(ctx context.Context, join []string) error {
 	g, gctx := errgroup.WithContext(ctx)
 	g.Go(func() error { p.deliver(gctx); return nil })
@@ -234,7 +235,7 @@ func (p *Pool) Run(ctx context.Context, join []string) error {
 	return p.Close()
 }
 
-// deliver sends events to the Events channel, and saves the list of servers whenever it changes.
+// deliver sends events to the Events channel and saves the server list whenever it changes.
 func (p *Pool) deliver(ctx context.Context) {
 	var saved []string
 	for {
@@ -276,7 +277,7 @@ func (p *Pool) otherServers() []string {
 	return out
 }
 
-// announceChanges sends changes to this agent's metadata to the other members.
+// announceChanges broadcasts this agent's metadata whenever it changes.
 func (p *Pool) announceChanges(ctx context.Context) {
 	for {
 		select {

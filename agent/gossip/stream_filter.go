@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/go-msgpack/v2/codec"
 )
 
-// checkedConn is a stream that checks its first message before it returns any data.
+// checkedConn wraps a stream and validates the first message before returning any data.
 type checkedConn struct {
 	net.Conn
 	once sync.Once
@@ -28,7 +28,8 @@ func (v *checkedConn) Read(b []byte) (int, error) {
 	return v.r.Read(b)
 }
 
-// checkStream checks the first message of a stream and returns a reader for the whole stream, including that message.
+// checkStream validates the first message read from conn and returns a reader for the entire stream, including that
+// message.
 func checkStream(conn io.Reader) (io.Reader, error) {
 	r := bufio.NewReader(conn)
 	kind, err := r.Peek(1)

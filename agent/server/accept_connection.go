@@ -12,7 +12,7 @@ import (
 	"cube/internal/signal"
 )
 
-// accept accepts connections until ctx is done. It returns when all of them are closed.
+// accept accepts connections until ctx is done, then waits for all open connections to close.
 func (s *Server) accept(ctx context.Context, handler session.Handler) error {
 	stop := context.AfterFunc(ctx, func() { s.cfg.Listener.Close() })
 	defer stop()
@@ -27,8 +27,8 @@ func (s *Server) accept(ctx context.Context, handler session.Handler) error {
 			if errors.Is(err, net.ErrClosed) {
 				return api.Errorf(api.CodeUnavailable, "listener on %s was closed: %w", s.cfg.Advertise, err)
 			}
-			// The process has most likely run out of file descriptors. Keep accepting, because some connections will
-			// end soon.
+			// The process has most likely run out of file descriptors. Keep trying, since descriptors will be freed as
+			// connections close.
 			s.logger.Error("failed to accept connection", "error", err)
 			signal.Wait(ctx, nil, time.Now().Add(100*time.Millisecond))
 			continue
@@ -37,7 +37,7 @@ func (s *Server) accept(ctx context.Context, handler session.Handler) error {
 	}
 }
 
-// serve handles one connection until it ends.
+// serve handles conn until it is closed.
 func (s *Server) serve(ctx context.Context, conn net.Conn, handler session.Handler) {
 	in, err := session.Accept(ctx, conn, func(h session.Hello) error {
 		if err := s.checkClientCluster(h, conn.RemoteAddr()); err != nil {

@@ -35,7 +35,7 @@ func allocationsOfJob(snapshot *fsm.Snapshot, job string) []*api.Allocation {
 	return allocations(snapshot, slices.Values(rows))
 }
 
-// ListAllocations implements api.Allocations. The prefix applies to IDs.
+// ListAllocations implements api.Allocations. The query prefix is matched against allocation IDs.
 func (s *Server) ListAllocations(ctx context.Context, q api.Query) ([]*api.Allocation, api.ReadMeta, error) {
 	return read(ctx, s, q, lookup[[]*api.Allocation]{
 		keys: staticKeys(fsm.WatchKey{Table: fsm.TableAllocations}),

@@ -18,7 +18,7 @@ func allocationView(s *fsm.Snapshot, id api.ID) (*api.Allocation, bool) {
 	return a, ok
 }
 
-// partOf returns the name of the sidecar or hook that a reason refers to, or "" if it refers to the main instance.
+// partOf returns the name of the sidecar or hook that r refers to, or "" for the main instance.
 func partOf(r api.Reason) string {
 	if parts := api.ReasonParts(r); len(parts) > 0 && parts[0].Code == api.ReasonHook && len(parts[0].Args) > 1 {
 		return parts[0].Args[1]

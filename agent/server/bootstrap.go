@@ -13,8 +13,8 @@ import (
 	"cube/internal/signal"
 )
 
-// maybeBootstrap bootstraps a new cluster if this server is allowed to. It waits until the server has state or ctx is
-// done, and checks again after each change in gossip.
+// maybeBootstrap bootstraps a new cluster if this server is eligible to do so. It rechecks on every gossip change and
+// blocks until the server has Raft state or ctx is done.
 func (s *Server) maybeBootstrap(ctx context.Context) error {
 	last := ""
 	for !s.node.HadState && s.node.LastIndex() == 0 {

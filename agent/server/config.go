@@ -16,19 +16,20 @@ import (
 	"cube/internal/session"
 )
 
-// Config is the configuration of a server. All fields are required unless marked as optional.
+// Config configures a Server. All fields are required unless marked optional.
 type Config struct {
-	ID      string // Raft ID, which never changes for a data directory
+	ID      string // Raft ID; fixed for the lifetime of the data directory
 	Name    string // display name
 	Version string // Cube version
-	DataDir string // directory for raft.db, snapshots, marker and lock
+	DataDir string // holds raft.db, snapshots, and the marker and lock files
 
-	Listener  net.Listener                                             // for sessions and Raft; closed by Run
-	Dial      func(ctx context.Context, addr string) (net.Conn, error) // connects to other servers
-	Advertise string                                                   // host:port where other servers reach Listener
+	Listener net.Listener                                             // for sessions and Raft; closed by Run
+	Dial     func(ctx context.Context, addr string) (net.Conn, error) // connects to other servers
+	// host:port that other servers use to reach Listener.
+	Advertise string
 
 	Joining         bool // true if -join was given, which prevents bootstrapping a single-server cluster
-	BootstrapExpect int  // optional: number of new servers that bootstrap together
+	BootstrapExpect int  // optional: number of servers to wait for before bootstrapping
 	// Dev runs a single throwaway server. It uses relaxed Raft timers, skips fsync, and rejects other servers.
 	Dev bool
 
@@ -45,8 +46,8 @@ type Config struct {
 
 // Wire holds the protocol-specific functions that create RPC clients and encode jobs.
 type Wire struct {
-	// NewWorker returns the client for a node; the others return clients for a server. The transport or call function
-	// belongs to an open session.
+	// NewWorker creates a client for calling a node; the other constructors create clients for calling a server. Each
+	// takes an open session's transport or call function.
 	NewWorker   func(http.RoundTripper) api.Worker
 	NewPeer     func(session.CallFunc) api.Peer
 	NewCluster  func(http.RoundTripper) api.Cluster
@@ -54,10 +55,10 @@ type Wire struct {
 	EncodeJob   func(*api.Job) ([]byte, error) // see api.JobSpec
 }
 
-// Policy contains the scheduler settings of the server configuration.
+// Policy holds the server's scheduler settings.
 type Policy struct {
 	Algorithm string        // default algorithm for jobs; binpack if empty
-	Preempt   []api.JobType // types of jobs that can preempt instances of jobs with lower priority
+	Preempt   []api.JobType // job types that can preempt lower-priority instances
 	// Rebalance limits automatic rebalancing. If nil, automatic rebalancing is disabled.
 	Rebalance *api.RebalanceBudget
 }

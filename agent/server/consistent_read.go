@@ -9,16 +9,16 @@ import (
 
 // lookup describes a blocking query: what to watch and how to compute the result.
 type lookup[T any] struct {
-	// keys returns the watch keys that the result depends on, at most four. It returns an error if the requested object
-	// does not exist.
+	// keys returns up to four watch keys that the result depends on. It returns an error if the requested object does
+	// not exist.
 	keys func(*fsm.Snapshot) ([]fsm.WatchKey, error)
 	// get computes the result from a state snapshot.
 	get func(*fsm.Snapshot) (T, error)
 }
 
-// read handles a query. Unless q.Stale is set, reads are linearizable: the result includes every write that was
-// confirmed before the query arrived. To guarantee this, the leader first reads and then checks that it is still the
-// leader. In the opposite order, a new leader could confirm a write between the two steps.
+// read executes a query. Unless q.Stale is set, reads are linearizable: the result reflects every write acknowledged
+// before the query arrived. To guarantee this, the leader reads first and then verifies its leadership. If the order
+// were reversed, a new leader could acknowledge a write between the two steps.
 func read[T any](ctx context.Context, s *Server, q api.Query, l lookup[T]) (result T, meta api.ReadMeta, err error) {
 	var t *leadership
 	lost := (<-chan struct{})(nil)

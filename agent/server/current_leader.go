@@ -52,13 +52,13 @@ func (s *Server) LeaderInfo() (leader api.Leader, self, known bool) {
 	return api.Leader{ID: id, Name: s.serverName(id), Address: addr}, false, true
 }
 
-// LeaderChanged returns a channel that is closed when the result of LeaderInfo may have changed. Call it before
-// LeaderInfo.
+// LeaderChanged returns a channel that is closed when the result of LeaderInfo may have changed. To avoid missing a
+// change, get the channel before calling LeaderInfo.
 func (s *Server) LeaderChanged() <-chan struct{} { return s.leader.changed.Wait() }
 
 // watchLeader updates the leader view until ctx is done.
 func (s *Server) watchLeader(ctx context.Context) error {
-	// A capacity of one is enough, because after each observation we ask Raft for the current leader.
+	// A buffer of one is enough because we query Raft for the current leader after each observation.
 	seen := make(chan raft.Observation, 1)
 	observer := raft.NewObserver(seen, false, func(o *raft.Observation) bool {
 		_, ok := o.Data.(raft.LeaderObservation)
@@ -82,9 +82,9 @@ func (s *Server) watchLeader(ctx context.Context) error {
 	}
 }
 
-// removed reports whether this server is missing from its latest Raft configuration. A removed server receives the log
-// entry for its removal, but never learns that it is committed. An election can still undo the entry, so the server
-// keeps running.
+// removed reports whether this server is absent from its latest Raft configuration. A removed server receives the log
+// entry that removes it but never learns whether the entry was committed. An election could still roll the entry back,
+// so the server keeps running.
 func (s *Server) removed() bool {
 	return len(s.node.Servers()) > 0 && !s.inConfiguration(s.cfg.ID)
 }

@@ -16,8 +16,8 @@ import (
 // retains per slot.
 const maxPrevious = 3
 
-// assignPrevious adds information about the previous instances of a slot to an assignment: whether this instance
-// replaces a running one on another node, and where the node can fetch data from.
+// assignPrevious populates the assignment with details about the slot's previous instances: whether the new instance
+// replaces an instance still running on another node, and where its data can be fetched from.
 func assignPrevious(s *fsm.Snapshot, row *api.AllocationRow, a *api.Assignment) {
 	if row.Replaces == 0 || row.Desired != api.DesiredRun {
 		return
@@ -45,7 +45,7 @@ func assignPrevious(s *fsm.Snapshot, row *api.AllocationRow, a *api.Assignment) 
 	}
 }
 
-// taskOf returns the task of an allocation, or nil if its job version has been deleted.
+// taskOf returns the allocation's task, or nil if the job version has been deleted.
 func taskOf(s *fsm.Snapshot, row *api.AllocationRow) *api.Task {
 	if job := s.JobVersion(row.Job, row.Version); job != nil {
 		return job.Task(row.Task)
@@ -53,9 +53,9 @@ func taskOf(s *fsm.Snapshot, row *api.AllocationRow) *api.Task {
 	return nil
 }
 
-// checkFetch checks that a node may fetch the data of a previous allocation, and returns that allocation. The node must
-// run a later instance of the same slot, and the previous one must have ended. See api.DataMigrator for the error
-// codes.
+// checkFetch verifies that node is allowed to fetch a previous allocation's data and returns that allocation. The node
+// must be running a later instance in the same slot, and the previous allocation must be terminal. See api.DataMigrator
+// for the error codes.
 func checkFetch(s *fsm.Snapshot, node string, r api.FetchRequest) (previous api.AllocationRow, err error) {
 	current, ok := s.Row(r.Allocation)
 	if !ok { // this server's state may be stale

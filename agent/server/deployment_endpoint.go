@@ -46,7 +46,7 @@ func (s *Server) ListDeployments(ctx context.Context, q api.Query) ([]*api.Deplo
 	})
 }
 
-// findDeployment finds a deployment by its ID, a unique prefix of it, or the name of its job.
+// findDeployment looks up a deployment by ID, unique ID prefix or job name.
 func findDeployment(s *fsm.Snapshot, id string) (*api.Deployment, error) {
 	if d := s.Deployments().Newest(id); d != nil {
 		return d, nil

@@ -32,7 +32,7 @@ func evaluationViews(snapshot *fsm.Snapshot, all []*api.Evaluation) []*api.Evalu
 	return out
 }
 
-// ListEvaluations implements api.Evaluations. The prefix applies to IDs.
+// ListEvaluations implements api.Evaluations. The query prefix is matched against evaluation IDs.
 func (s *Server) ListEvaluations(ctx context.Context, q api.Query) ([]*api.EvaluationView, api.ReadMeta, error) {
 	return read(ctx, s, q, lookup[[]*api.EvaluationView]{
 		keys: staticKeys(fsm.WatchKey{Table: fsm.TableEvaluations}),

@@ -13,7 +13,7 @@ import (
 	"cube/internal/signal"
 )
 
-// journalLimits limits the size of a journal and the number of its readers.
+// journalLimits bounds a journal's size and reader count.
 type journalLimits struct{ events, bytes, readers int }
 
 func defaultJournalLimits() journalLimits {
@@ -108,8 +108,8 @@ func eventBytes(e *api.Event) int { return eventSize + len(e.Detail) + len(e.By)
 // at returns the i-th oldest event.
 func (j *journal) at(i int) *api.Event { return &j.ring[(j.first+i)%len(j.ring)] }
 
-// read returns the matching events after the given index, along with the last index it scanned. It never returns only
-// part of a log entry's events.
+// read returns the matching events after the given index, along with the last index it scanned. Events from the same
+// log entry are always returned together.
 func (j *journal) read(after uint64, match func(*api.Event) bool) (out []api.Event, upTo uint64, err error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -95,7 +95,7 @@ func instanceReasons(snapshot *fsm.Snapshot, job, task string) (out []api.Instan
 	return out, len(rows) - len(out)
 }
 
-// problemsFirst is a sort key that puts running instances last, because users look for problems first.
+// problemsFirst returns a sort key that puts running instances last, since users are most interested in problems.
 func problemsFirst(row api.AllocationRow) int {
 	if row.Phase == api.PhaseRunning && row.Desired == api.DesiredRun {
 		return 1

@@ -76,8 +76,7 @@ func (s *Server) ListJobs(ctx context.Context, q api.Query) ([]*api.JobSummary, 
 	})
 }
 
-// jobKeys returns a function that returns the watch keys for queries about one job, or an error if the job does not
-// exist.
+// jobKeys returns a lookup.keys function for queries about the named job. The function fails if the job does not exist.
 func jobKeys(name string, tables ...fsm.Table) func(*fsm.Snapshot) ([]fsm.WatchKey, error) {
 	return func(snapshot *fsm.Snapshot) ([]fsm.WatchKey, error) {
 		if snapshot.Job(name) == nil {

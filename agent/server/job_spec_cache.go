@@ -7,7 +7,7 @@ import (
 	"cube/fsm"
 )
 
-// specCache caches encoded job versions. All nodes that run a version get the same bytes.
+// specCache caches encoded job versions so that every node running a given version receives the same bytes.
 type specCache struct {
 	encode func(*api.Job) ([]byte, error)
 
@@ -22,7 +22,8 @@ type specKey struct {
 	created uint64 // create index: after a restore, a different job can have the same name and version
 }
 
-// maxSpecCacheBytes is the maximum size of the cache. A full cache is cleared, and versions in use are encoded again.
+// maxSpecCacheBytes is the maximum cache size. When the cache fills up, it is cleared and versions are re-encoded on
+// demand.
 const maxSpecCacheBytes = 64 << 20
 
 func newSpecCache(encode func(*api.Job) ([]byte, error)) *specCache {

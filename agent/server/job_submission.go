@@ -11,7 +11,8 @@ import (
 const (
 	// maxParses is the maximum number of submissions being parsed or queued. Additional submissions are rejected.
 	maxParses = 64
-	// maxFileName is the maximum length of a path on Linux. The name is stored with the job version.
+	// maxFileName limits the length of the file name stored with each job version. It matches the maximum path length
+	// on Linux.
 	maxFileName = 4 << 10
 )
 
@@ -44,7 +45,7 @@ func (g *parseLimiter) acquire(ctx context.Context) (release func(), err error) 
 	return func() { <-g.running; <-g.admitted }, nil
 }
 
-// parseSubmission parses and validates a submission. It returns canonical jobs.
+// parseSubmission parses and validates sub and returns its jobs in canonical form.
 func (s *Server) parseSubmission(ctx context.Context, sub api.Submission) ([]*api.Job, error) {
 	if (sub.Source == "") == (sub.Job == nil) {
 		return nil, api.Errorf(api.CodeInvalid, "the request must include either a non-empty source or a job")

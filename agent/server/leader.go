@@ -81,8 +81,8 @@ func (s *Server) leaderRetryLoop(ctx context.Context) {
 	}
 }
 
-// lead runs the leader's loops until ctx is done or a loop fails. First, it applies everything that earlier leaders
-// committed. Otherwise, its reads could miss acknowledged writes.
+// lead runs the leader loops until ctx is done or a loop fails. It first applies all entries committed by previous
+// leaders so that reads can't miss acknowledged writes.
 func (s *Server) lead(ctx context.Context) error {
 	if err := s.catchUp(); err != nil {
 		return err
@@ -134,7 +134,7 @@ func (s *Server) catchUp() error {
 	return nil
 }
 
-// newClusterID returns a random ID. Nothing else in the replicated state is random.
+// newClusterID generates a cluster ID, which is the only random value in the replicated state.
 func newClusterID() string {
 	b := make([]byte, 16)
 	rand.Read(b) // never fails

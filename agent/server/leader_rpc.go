@@ -10,7 +10,7 @@ import (
 	"cube/internal/signal"
 )
 
-// LeaderWait is how long a request waits for a leader to be elected. Elections are usually faster.
+// LeaderWait is how long a request waits for a leader to be elected. Most elections finish within this time.
 const LeaderWait = 5 * time.Second
 
 // notWritten reports whether a failed request is known to have had no effect and is therefore safe to retry.
@@ -60,11 +60,11 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return s.Transport().RoundTrip(r)
 }
 
-// Transport returns a transport for HTTP requests to another server. It keeps a session open and replaces it when it
-// breaks. The error wraps ErrNotSent if it is certain that the request did not reach the other server.
+// Transport returns an HTTP transport for the given server. The transport keeps a session open and reconnects if the
+// session fails. Its errors wrap ErrNotSent if the request definitely did not reach the server.
 func (s *Server) Transport(serverID string) http.RoundTripper { return transport{s.peers, serverID} }
 
-// relay sends requests to a node through the server it is connected to.
+// relay sends requests to a node via the server that holds the node's session.
 type relay struct {
 	via  http.RoundTripper
 	node string

@@ -10,7 +10,7 @@ import (
 	"cube/scheduler"
 )
 
-// loop is one of the leader's loops. It runs until ctx is done or an entry cannot be written.
+// loop is a background loop run by the leader. It runs until ctx is done or a Raft write fails.
 type loop interface {
 	Run(ctx context.Context) error
 }
@@ -61,7 +61,8 @@ func (s *Server) scheduling(l *leadership) *loops.Scheduling {
 	}
 }
 
-// schedulerOptions returns the scheduler's options: the server's configuration, and the load of the nodes.
+// schedulerOptions returns a function that builds the scheduler options from the server configuration and current node
+// load.
 func (s *Server) schedulerOptions(l *leadership) func(now time.Time) scheduler.Options {
 	return func(now time.Time) scheduler.Options {
 		return options(s.cfg.Policy, l.directory.Loads(time.Now()), now.UnixNano())

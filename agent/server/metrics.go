@@ -15,7 +15,7 @@ type Metrics struct {
 	Sessions    int // number of nodes connected to this server
 
 	Plans      uint64
-	PlanTime   time.Duration // total time to create and commit plans
+	PlanTime   time.Duration // total time spent creating and committing plans
 	Placements uint64
 	Rejections uint64
 
@@ -25,7 +25,7 @@ type Metrics struct {
 	ReportEntries uint64 // log entries that contained reports
 
 	Snapshots    uint64
-	SnapshotTime time.Duration // total time to write snapshots
+	SnapshotTime time.Duration // total time spent writing snapshots
 }
 
 // counters holds the server's cumulative metrics.

@@ -9,7 +9,7 @@ import (
 	"cube/internal/signal"
 )
 
-// NeededImages implements api.Dispatcher. Every server answers from its own state.
+// NeededImages implements api.Dispatcher. Any server can serve the request from its local state.
 func (s *Server) NeededImages(ctx context.Context, q *api.ImageQuery) (*api.ImageAnswer, error) {
 	snapshot := s.machine.Snapshot()
 	if _, _, known := s.LeaderInfo(); !known || snapshot.Epoch() != q.Epoch || snapshot.Index() < q.Index {
@@ -28,14 +28,14 @@ func (s *Server) NeededImages(ctx context.Context, q *api.ImageQuery) (*api.Imag
 	return answer, nil
 }
 
-// Building the index reads every kept version. Queries therefore wait for each other and share a build, which limits
-// the cost to about 1% of a core, whatever the number of nodes.
+// Building the index requires scanning every retained job version, so concurrent queries are coalesced into a single
+// build. This caps the cost at about 1% of a core regardless of the number of nodes.
 const (
 	imagePauseFactor = 100
-	maxImagePause    = 10 * time.Second // well below the time that nodes wait for an answer
+	maxImagePause    = 10 * time.Second // well below the nodes' request timeout
 )
 
-// imageIndex caches the images of all kept job versions.
+// imageIndex caches the set of images referenced by retained job versions.
 type imageIndex struct {
 	lock      chan struct{} // guards the fields below
 	images    map[string]bool
@@ -46,7 +46,8 @@ type imageIndex struct {
 
 func newImageIndex() *imageIndex { return &imageIndex{lock: make(chan struct{}, 1)} }
 
-// get returns the images of the current state or a later one. The caller must not modify the result.
+// get returns the set of referenced images, which is at least as recent as the state at the time of the call. The
+// caller must not modify the result.
 func (x *imageIndex) get(ctx context.Context, machine *fsm.Machine) (map[string]bool, error) {
 	snapshot := machine.Snapshot()
 	select {
@@ -69,7 +70,8 @@ func (x *imageIndex) get(ctx context.Context, machine *fsm.Machine) (map[string]
 	return x.images, nil
 }
 
-// keptImages includes stopped jobs, because they can be reverted too.
+// keptImages returns the images referenced by all retained job versions. Stopped jobs are included because they can
+// still be reverted.
 func keptImages(snapshot *fsm.Snapshot) map[string]bool {
 	images := map[string]bool{}
 	for job := range snapshot.Jobs() {

@@ -9,8 +9,8 @@ import (
 	"cube/internal/signal"
 )
 
-// checkIdentity rejects a node if another running agent uses the same ID. The most likely reason is a copied data
-// directory.
+// checkIdentity rejects a node whose ID is already in use by another running agent. This usually means that the data
+// directory was copied.
 func (s *Server) checkIdentity(ctx context.Context, l *leadership, known, claimed *api.Node) error {
 	if known == nil || known.Incarnation == claimed.Incarnation {
 		return nil
@@ -23,7 +23,7 @@ func (s *Server) checkIdentity(ctx context.Context, l *leadership, known, claime
 	}
 	worker, err := s.workerOf(known.ID)
 	if err != nil {
-		return nil // it disconnected in the meantime
+		return nil // the other agent has since disconnected
 	}
 	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
 	defer cancel()

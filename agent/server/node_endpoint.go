@@ -26,7 +26,8 @@ func (s *Server) ListNodes(ctx context.Context, q api.Query) ([]*api.NodeView, a
 	})
 }
 
-// nodeView returns the node with its usage and, on the leader, its load and last contact.
+// nodeView returns the API representation of n, including its resource usage. On the leader, it also includes the
+// node's load and last contact time.
 func (s *Server) nodeView(snapshot *fsm.Snapshot, n *api.Node) *api.NodeView {
 	v := &api.NodeView{Node: *n}
 	v.StatusReason = wording.Reason(n.StatusReason)
@@ -42,7 +43,7 @@ func (s *Server) nodeView(snapshot *fsm.Snapshot, n *api.Node) *api.NodeView {
 	return v
 }
 
-// nodeKeys returns a function that returns the watch keys for queries about one node.
+// nodeKeys returns a lookup.keys function for queries about the given node.
 func (s *Server) nodeKeys(id string, table fsm.Table) func(*fsm.Snapshot) ([]fsm.WatchKey, error) {
 	return func(snapshot *fsm.Snapshot) ([]fsm.WatchKey, error) {
 		n, err := s.findNode(snapshot, id)
@@ -108,7 +109,7 @@ func (s *Server) RemoveNode(_ context.Context, id string, r api.NodeRemoval, w a
 	return s.nodeView(snapshot, n), nil
 }
 
-// writeNode commits a user's change to a node and returns the changed node.
+// writeNode commits a user-requested node update and returns the updated node.
 func (s *Server) writeNode(id string, w api.WriteMeta, body func(node string) fsm.Body) (*api.NodeView, error) {
 	if err := s.checkWrite(w); err != nil {
 		return nil, err

@@ -5,8 +5,8 @@ import (
 	"cube/fsm"
 )
 
-// reconcileInventory decides what to do with each instance that exists on a node. clean is false if any of them must be
-// stopped first.
+// reconcileInventory decides what to do with each instance in a node's inventory. clean is false if any instance must
+// be stopped first.
 func reconcileInventory(snapshot *fsm.Snapshot, r *api.Registration) (directives []api.Directive, clean bool) {
 	directives = make([]api.Directive, len(r.Inventory))
 	clean = true

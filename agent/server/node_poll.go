@@ -17,10 +17,10 @@ const (
 	pollWait = time.Minute
 	// catchUpWait is how long a request waits if this server's state is older than what the node has already seen.
 	catchUpWait = 5 * time.Second
-	// unknownWait is how long a follower waits for the registration of an unknown node: the node may have just
-	// registered with the leader.
+	// unknownWait is how long a follower waits for an unknown node to appear in its state, since the node may have only
+	// just registered with the leader.
 	unknownWait = time.Second
-	// leaderlessWait is how long a poll waits for a leader before it tells the node that there is none.
+	// leaderlessWait is how long a poll waits for an election before telling the node that there is no leader.
 	leaderlessWait = 3 * time.Second
 	// In a large cluster, a new leader redirects its nodes to the followers. It first waits redirectAfter for the other
 	// servers to report their sessions, then spreads the redirects over redirectOver.
@@ -28,7 +28,7 @@ const (
 	redirectOver  = 10 * time.Second
 )
 
-// poll contains the deadlines of a poll.
+// poll holds the deadlines for a single poll request.
 type poll struct {
 	start    time.Time
 	end      time.Time // when the poll times out
@@ -57,7 +57,7 @@ func (p *poll) deadline(s *Server, unregistered bool, now time.Time) time.Time {
 	return p.end
 }
 
-// Poll implements api.Dispatcher. Every server answers from its own state.
+// Poll implements api.Dispatcher. Any server can serve the request from its local state.
 func (s *Server) Poll(ctx context.Context, r *api.PollRequest) (*api.PollAnswer, error) {
 	s.registry.SetLoad(r.Node, r.Incarnation, r.Load)
 	if r.Epoch >= s.machine.Snapshot().Epoch() { // the node's index is only comparable within an epoch
@@ -128,7 +128,7 @@ func mustRegister(snapshot *fsm.Snapshot, r *api.PollRequest) bool {
 		r.Epoch != snapshot.Epoch()
 }
 
-// awaitState waits until this server's state has reached an index.
+// awaitState blocks until the local state has caught up to the given index.
 func (s *Server) awaitState(ctx context.Context, index uint64) error {
 	deadline := time.Now().Add(catchUpWait)
 	for {

@@ -79,7 +79,7 @@ func (s *Server) admitNode(ctx context.Context, l *leadership,
 	c := &fsm.RegisterNode{Node: r.Node, Ready: clean}
 	if known != nil {
 		c.JudgedOn = known.ModifyIndex
-		// An agent that doesn't know its cluster yet may not have found all its containers.
+		// An agent that has no cluster ID yet may not have discovered all of its containers.
 		c.Ready = clean && r.ClusterID != ""
 	}
 	if _, err := s.proposer.apply(c, nodeOrigin(r.Node.ID)); err != nil {

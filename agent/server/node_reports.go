@@ -10,8 +10,8 @@ import (
 	"cube/fsm"
 )
 
-// deliverTimeout is how long the leader may take to accept the reports that this server forwards. This includes
-// committing them, which can be slow in a busy cluster.
+// deliverTimeout is the timeout for forwarding reports to the leader. It includes the time to commit them, which can be
+// significant in a busy cluster.
 const deliverTimeout = 10 * time.Second
 
 // Report implements api.Dispatcher. It returns after the leader has committed the statuses. A report that contains only
@@ -188,13 +188,13 @@ func (s *Server) commitReady(snapshot *fsm.Snapshot, reports []api.Report, resul
 	return nil
 }
 
-// commitResult is the result of committing the statuses of one request.
+// commitResult is the result of committing the status updates from a single request.
 type commitResult struct {
 	index   uint64
-	unknown []api.ID // allocations in the log entry that don't exist
+	unknown []api.ID // nonexistent allocations referenced by the log entry
 }
 
-// commitReports commits the statuses of several requests in one log entry.
+// commitReports commits status updates from multiple requests as a single log entry.
 func (s *Server) commitReports(_ context.Context, lists [][]fsm.NodeReport) ([]commitResult, error) {
 	s.metrics.reportEntries.Add(1)
 	result, err := s.proposer.apply(&fsm.UpdateStatuses{Reports: slices.Concat(lists...)}, loopOrigin("reports"))

@@ -7,8 +7,8 @@ import (
 	"cube/api"
 )
 
-// NodeTransport returns a transport for requests to a node, over its session with this server. ok is false if there is
-// no such session, or if the state does not know the node's current incarnation yet.
+// NodeTransport returns a transport that sends requests over the given node's session with this server. ok is false if
+// there is no such session or the node's current incarnation hasn't been recorded in the state yet.
 func (s *Server) NodeTransport(nodeID string) (rt http.RoundTripper, ok bool) {
 	n := s.machine.Snapshot().Node(nodeID)
 	if n == nil {

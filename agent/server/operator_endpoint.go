@@ -12,8 +12,8 @@ import (
 	"cube/fsm"
 )
 
-// Health implements api.Operator. Each server reports its own health. A server that does not know who the leader is
-// counts as unhealthy.
+// Health implements api.Operator. Each server reports its own health. A server with no known leader is considered
+// unhealthy.
 func (s *Server) Health(context.Context) (*api.Health, error) {
 	leader, self, known := s.LeaderInfo()
 	if !known {
@@ -79,7 +79,7 @@ func (s *Server) RaftPeers(context.Context) ([]api.RaftPeer, error) {
 	return out, nil
 }
 
-// serverName returns the display name of a server.
+// serverName returns the display name of the server with the given ID.
 func (s *Server) serverName(id string) string {
 	if id == s.cfg.ID {
 		return s.cfg.Name

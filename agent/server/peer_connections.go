@@ -13,8 +13,8 @@ import (
 	"cube/internal/session"
 )
 
-// dialTimeout is the maximum time to open a session with another server. A leader that takes longer counts as
-// unreachable.
+// dialTimeout is the timeout for opening a session with another server. A leader that doesn't respond in time is
+// considered unreachable.
 const dialTimeout = 3 * time.Second
 
 // ErrNotSent indicates that a request never reached the other server and is safe to retry.
@@ -85,12 +85,13 @@ func (p *peers) get(ctx context.Context, id string) (*session.Session, error) {
 	}
 	p.mu.Lock()
 	if err == nil && p.ctx.Err() != nil {
-		s.Close() // the only possible error is that it is already closed
+		s.Close() // only fails if the session is already closed
 		s, err = nil, notSent{errors.New("this server is shutting down")}
 	}
 	if err == nil {
 		p.sessions[id] = s
-		p.serving.Go(func() { _ = s.Serve(p.ctx, session.Handler{}) }) // the next request will notice an ended session
+		// The next request will detect the closed session.
+		p.serving.Go(func() { _ = s.Serve(p.ctx, session.Handler{}) })
 	}
 	delete(p.attempts, id)
 	p.mu.Unlock()
@@ -136,8 +137,8 @@ func (s *Server) dialServer(ctx context.Context, id string) (*session.Session, e
 	return link, nil
 }
 
-// dialRaft opens a Raft connection. It sends the ID of the server that it expects, in case another server is using the
-// address now.
+// dialRaft opens a Raft connection. The handshake includes the expected server ID in case the address now belongs to a
+// different server.
 func (s *Server) dialRaft(ctx context.Context, address, id string) (net.Conn, error) {
 	conn, err := s.cfg.Dial(ctx, address)
 	if err != nil {
@@ -153,7 +154,7 @@ func (s *Server) hello(target string) session.Hello {
 		Target: target, Name: s.cfg.Name, StateVersions: fsm.StateVersions(), Rules: s.requiredRules()}
 }
 
-// address returns the RPC address of a server, from the Raft configuration or else from gossip.
+// address looks up the given server's RPC address in the Raft configuration, falling back to gossip.
 func (s *Server) address(id string) string {
 	for _, peer := range s.node.Servers() {
 		if string(peer.ID) == id {

@@ -24,10 +24,10 @@ type proposer struct {
 	rules func() uint16 // returns the active version of the rules
 }
 
-// origin identifies who caused a log entry.
+// origin identifies who initiated a write.
 type origin struct {
 	RequestID string // idempotency key, so that a retried request is applied only once
-	Who       string // a user's name, leader/<loop> or node/<ID>
+	Who       string // user name, leader/<loop> or node/<ID>
 }
 
 func userOrigin(w api.WriteMeta) origin { return origin{w.RequestID, w.Who} }
@@ -40,12 +40,12 @@ type proposal struct {
 	err    error
 }
 
-// apply commits one entry and returns its result. If the state rejects the entry, the error is Result.Err. For any
-// other error, the code says whether nothing was written (CodeNotLeader, CodeBusy) or the outcome is unknown
-// (CodeUnknown).
+// apply commits a log entry and returns its result. If the state machine rejects the entry, the error is Result.Err.
+// For any other error, the error code indicates either that nothing was written (CodeNotLeader, CodeBusy) or that the
+// outcome is unknown (CodeUnknown).
 func (p *proposer) apply(body fsm.Body, o origin) (fsm.Result, error) { return p.begin(body, o).wait() }
 
-// begin enqueues an entry. Entries are committed in the order of these calls.
+// begin enqueues an entry. Entries are committed in call order.
 func (p *proposer) begin(body fsm.Body, o origin) proposal {
 	c := fsm.Command{At: p.clock.now(), RequestID: o.RequestID, Who: o.Who, Body: body}
 	b, err := c.EncodeFor(p.rules())
@@ -93,7 +93,7 @@ func notLeader() error {
 	return api.Errorf(api.CodeNotLeader, "this server is not the leader: nothing was written")
 }
 
-// lostLeadership reports whether a loop failed only because this server is losing its leadership.
+// lostLeadership reports whether a loop's error was caused solely by this server losing leadership.
 func lostLeadership(err error) bool {
 	switch api.CodeOf(err) {
 	case api.CodeNotLeader, api.CodeUnknown:

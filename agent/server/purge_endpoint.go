@@ -8,11 +8,11 @@ import (
 	"cube/fsm"
 )
 
-// purgeBatchSize is the maximum number of allocations that the state deletes per log entry.
+// purgeBatchSize is the maximum number of allocations deleted per log entry.
 const purgeBatchSize = 900
 
-// PurgeJob implements api.Jobs. It deletes the allocations first, with several log entries if there are many. An
-// interrupted purge is harmless and can be repeated.
+// PurgeJob implements api.Jobs. It deletes the job's allocations first, using multiple log entries if necessary. An
+// interrupted purge can safely be retried.
 func (s *Server) PurgeJob(_ context.Context, name string, w api.WriteMeta) error {
 	if err := s.checkWrite(w); err != nil {
 		return err
@@ -46,7 +46,7 @@ func (s *Server) PurgeJob(_ context.Context, name string, w api.WriteMeta) error
 		return api.Errorf(api.CodeConflict, "job %.80q may still have instances on nodes that are down. "+
 			"Try again once those nodes reconnect, or run 'cube node remove' first", name)
 	}
-	// The state only deletes the runs that have finished. The retention loop deletes the others later.
+	// The state machine only deletes finished runs. The retention loop cleans up the rest later.
 	for runs := range slices.Chunk(snapshot.Launches().Children(name), purgeBatchSize) {
 		if _, err := s.proposer.apply(&fsm.Reap{Jobs: runs}, origin{Who: w.Who}); err != nil {
 			return err

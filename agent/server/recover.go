@@ -7,9 +7,9 @@ import (
 	"cube/api"
 )
 
-// Recover makes the server in dataDir the only voter of its cluster. Use it when a majority of the servers is
-// permanently lost. The server must not be running. Log entries that only the lost servers had are lost. All other
-// servers must join again with empty data directories. Recover returns the remaining server.
+// Recover makes the server stored in dataDir the cluster's only voter and returns that server. Use it when a majority
+// of servers have been permanently lost. The server must not be running. Any log entries that were not replicated to it
+// are lost. All other servers must rejoin with empty data directories.
 func Recover(dataDir string, logger hclog.Logger) (api.RaftPeer, error) {
 	return raftnode.Recover(dataDir, logger)
 }

@@ -13,7 +13,7 @@ import (
 	"cube/internal/signal"
 )
 
-// RemovePeer implements api.Operator. id is an ID, a unique prefix of it, or an address.
+// RemovePeer implements api.Operator. id may be a server ID, a unique ID prefix or an address.
 func (s *Server) RemovePeer(_ context.Context, id string, _ api.WriteMeta) error {
 	if _, err := s.currentLeadership(); err != nil {
 		return err
@@ -41,7 +41,8 @@ func (s *Server) RemovePeer(_ context.Context, id string, _ api.WriteMeta) error
 	return nil
 }
 
-// Leave implements api.Operator. This server transfers leadership, the new leader removes it, and Run returns.
+// Leave implements api.Operator. The server transfers leadership and is removed from the cluster by the new leader,
+// after which Run returns.
 func (s *Server) Leave(ctx context.Context) error {
 	if s.otherVoters() == 0 {
 		return api.Errorf(api.CodeForbidden,

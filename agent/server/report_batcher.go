@@ -10,14 +10,15 @@ import (
 )
 
 const (
-	// batchStatuses and batchBytes limit one batch of statuses, which is either a log entry or a call to the leader.
+	// batchStatuses and batchBytes limit the size of a batch of status updates. Each batch becomes a single log entry
+	// or RPC to the leader.
 	batchStatuses = 4000
 	batchBytes    = 256 << 10
 	statusSize    = 64 // approximate encoded size of a status in bytes, excluding its message
 )
 
-// batcher processes requests in batches. Requests that arrive while a batch is being processed form the next one, so a
-// thousand reports need only a few log entries or calls.
+// batcher processes requests in batches. Requests that arrive while a batch is in flight are collected into the next
+// batch, so a thousand reports need only a few log entries or RPCs.
 type batcher[In, Out any] struct {
 	size    func(In) (statuses, bytes int)
 	fatal   func(error) bool // reports whether an error should stop the batcher; optional
@@ -35,7 +36,7 @@ type request[In, Out any] struct {
 	done chan struct{} // closed when out or err is set
 }
 
-// newForwarder returns the batcher for reports that this server forwards to the leader.
+// newForwarder returns a batcher for forwarding node reports to the leader.
 func newForwarder() *batcher[*api.Report, api.ReportOutcome] {
 	return &batcher[*api.Report, api.ReportOutcome]{size: func(r *api.Report) (statuses,
 		bytes int) {
@@ -43,7 +44,7 @@ func newForwarder() *batcher[*api.Report, api.ReportOutcome] {
 	}}
 }
 
-// newCommitter returns the batcher for statuses that the leader commits.
+// newCommitter returns a batcher for committing status updates on the leader.
 func newCommitter() *batcher[[]fsm.NodeReport, commitResult] {
 	return &batcher[[]fsm.NodeReport, commitResult]{fatal: lostLeadership,
 		size: func(list []fsm.NodeReport) (statuses, bytes int) {

@@ -1,9 +1,9 @@
 // Package server implements a Cube server. Servers replicate the cluster state with Raft. The leader schedules jobs,
 // detects failed nodes, and garbage collects old state.
 //
-// A Server implements three interfaces of package api: Cluster (for users), Dispatcher (for nodes) and Peer (for other
-// servers). It does not serve them over HTTP itself: Run handles requests on sessions with the handler it is given.
-// Methods that need the leader return CodeNotLeader on other servers, so that the handler can forward the request.
+// Server implements three interfaces from package api: Cluster (for users), Dispatcher (for nodes) and Peer (for other
+// servers). It does not expose them over HTTP itself; session requests are served by the handler passed to Run.
+// Leader-only methods return CodeNotLeader on followers so that the handler can forward the request.
 //
 // DESIGN.md explains the decisions behind this package and lists all long-lived goroutines.
 package server
@@ -32,8 +32,8 @@ const (
 	// shutdownTimeout is how long to wait for goroutines to exit during shutdown. After a disk failure, some of them
 	// may be blocked on I/O forever.
 	shutdownTimeout = 5 * time.Second
-	// transferTimeout limits the leadership transfer at shutdown. Without a transfer the other servers elect a leader
-	// themselves.
+	// transferTimeout is the timeout for transferring leadership during shutdown. If the transfer fails, the remaining
+	// servers hold a normal election.
 	transferTimeout = 2 * time.Second
 )
 
@@ -65,11 +65,11 @@ type Server struct {
 	upgrade      rulesUpgrade
 	incompatible incompatibleServers
 
-	leaving   chan struct{} // closed when Leave has succeeded
+	leaving   chan struct{} // closed once Leave succeeds
 	leaveOnce sync.Once
 }
 
-// nodeTraffic handles the polls and reports of the nodes that are connected to this server.
+// nodeTraffic handles polls and reports from the nodes connected to this server.
 type nodeTraffic struct {
 	forwarder  *batcher[*api.Report, api.ReportOutcome] // forwards node reports to the leader
 	cursors    *sessions.Cursors                        // tracks the assignments sent to each node
@@ -84,8 +84,8 @@ var (
 	_ api.DataMigrator = (*Server)(nil)
 )
 
-// New opens the data directory and starts Raft. It rejects a directory that has lost data or belongs to another server.
-// The caller must call Run once, which also releases all resources.
+// New opens the data directory and starts Raft. It fails if the directory has lost data or belongs to another server.
+// The caller must call Run exactly once; Run releases all resources when it returns.
 func New(cfg Config) (*Server, error) {
 	if err := cfg.complete(); err != nil {
 		return nil, err
@@ -182,7 +182,8 @@ func (s *Server) close(failed bool) error {
 	}
 }
 
-// transferLeadership transfers leadership to another voter, if this server is the leader and there is another voter.
+// transferLeadership hands off leadership to another voter. It is a no-op if this server isn't the leader or is the
+// only voter.
 func (s *Server) transferLeadership() {
 	if s.node.State() != raft.Leader || s.otherVoters() == 0 {
 		return

@@ -59,8 +59,8 @@ func (s *Server) PlanJobs(ctx context.Context, sub api.Submission) (*api.Forecas
 	})
 }
 
-// Simulate implements api.DryRuns. For a stale query, any server answers from its own state, but only the leader
-// considers the load of the nodes.
+// Simulate implements api.DryRuns. Any server can serve a stale query from its local state, but only the leader takes
+// node load into account.
 func (s *Server) Simulate(ctx context.Context, r api.SimulationRequest,
 	q api.Query) (out *api.Simulation, meta api.ReadMeta, err error) {
 	if err := r.Check(); err != nil {

@@ -18,7 +18,7 @@ const (
 	// maxSnapshot is the largest snapshot that RestoreSnapshot accepts. It is ten times what the largest supported
 	// cluster needs.
 	maxSnapshot = 4 << 30
-	// restoreTimeout is how long Raft can take to load a snapshot.
+	// restoreTimeout is the timeout for restoring a snapshot into Raft.
 	restoreTimeout = time.Minute
 	// leaveTimeout is the timeout for leaving the cluster, including the leadership transfer and the configuration
 	// change.
@@ -92,7 +92,7 @@ func (s *Server) RestoreSnapshot(ctx context.Context, r io.Reader, w api.WriteMe
 	if err := s.node.Restore(meta, f, restoreTimeout); err != nil {
 		return fmt.Errorf("failed to restore snapshot: %w", raftError(err))
 	}
-	t.restart() // the loops have cached data from the old state
+	t.restart() // discard anything the loops cached from the old state
 	s.logger.Warn("restored a snapshot", "cluster", header.ClusterID, "snapshot_index", header.Index,
 		"who", w.Who)
 	return nil
@@ -128,8 +128,8 @@ func rewind(f *os.File) error {
 	return err
 }
 
-// receive validates a snapshot while saving it to f, and returns the snapshot's header. It stops at the first error, so
-// that invalid data costs little time and disk space.
+// receive validates a snapshot while writing it to f and returns the snapshot header. It stops at the first error to
+// avoid wasting time and disk space on invalid data.
 func receive(f *os.File, r io.Reader) (fsm.Header, error) {
 	in := &snapshotReader{from: r, to: f}
 	header, err := fsm.Inspect(in)
@@ -154,7 +154,7 @@ type snapshotReader struct {
 	from io.Reader
 	to   io.Writer
 	size int64
-	err  error // error from reading or writing
+	err  error // read or write error
 }
 
 func (in *snapshotReader) Read(p []byte) (int, error) {

@@ -15,7 +15,7 @@ import (
 	"cube/scheduler"
 )
 
-// ClusterStatus implements api.Operator. It asks every server for its health.
+// ClusterStatus implements api.Operator. It queries the health of every server.
 func (s *Server) ClusterStatus(ctx context.Context, q api.Query) (*api.ClusterStatus, api.ReadMeta, error) {
 	var connected func(string) bool
 	if t := s.leadership.Load(); t != nil {
@@ -54,7 +54,7 @@ func (s *Server) ClusterStatus(ctx context.Context, q api.Query) (*api.ClusterSt
 	return out, api.ReadMeta{Index: max(1, out.Index), Stale: q.Stale}, nil
 }
 
-// serverStatuses asks all servers for their health at the same time.
+// serverStatuses queries the health of all servers concurrently.
 func (s *Server) serverStatuses(ctx context.Context, leader string) []api.ServerStatus {
 	peers := s.node.Servers()
 	out := make([]api.ServerStatus, len(peers))

@@ -52,7 +52,7 @@ func (s *Server) Usage(ctx context.Context, q api.UsageQuery) (*api.UsageReport,
 	}), nil
 }
 
-// usageRequest collects the instances to measure, by node.
+// usageRequest collects the instances to query for resource usage, grouped by node.
 type usageRequest struct {
 	text    api.IDText
 	nodes   map[string]*measuredNode

@@ -55,7 +55,7 @@ func (v *verifier) wait(ctx context.Context) error {
 	v.mu.Unlock()
 
 	if before != nil {
-		<-before.done // takes at most one leader lease, because a leader without followers steps down
+		<-before.done // blocks for at most one leader lease, since an isolated leader steps down
 	}
 	v.mu.Lock()
 	v.current = r

@@ -9,8 +9,8 @@ import (
 	"cube/fsm"
 )
 
-// registerWait is how long to wait until a node has registered a change to its volumes. A connected node registers
-// immediately. A node that has lost its connection finds another server within this time.
+// registerWait is how long to wait for a node to register a change to its volumes. Connected nodes do so immediately;
+// the timeout gives a disconnected node time to find another server.
 const registerWait = 10 * time.Second
 
 // create asks a node to create a volume and waits until the node has registered it. The caller must have validated the
@@ -140,12 +140,12 @@ func (c *volumes) connected(n *api.Node, action string) (api.Worker, error) {
 	return worker, err
 }
 
-// withNode adds the node's name to an error.
+// withNode annotates err with the node's name.
 func withNode(n *api.Node, err error) error {
 	return api.Errorf(api.CodeOf(err), "node %s: %w", n.Name, err)
 }
 
-// await waits until the condition is true. It checks the condition whenever the node has changed.
+// await blocks until condition returns true, rechecking it whenever the node changes.
 func (c *volumes) await(ctx context.Context, node string, condition func(*fsm.Snapshot) bool) error {
 	ctx, cancel := context.WithTimeout(ctx, registerWait)
 	defer cancel()

@@ -13,7 +13,7 @@ import (
 // register, so a new volume becomes usable once its node has registered it.
 type volumes struct {
 	snapshot func() *fsm.Snapshot
-	watch    func(fsm.WatchKey) <-chan struct{} // closed at the next change
+	watch    func(fsm.WatchKey) <-chan struct{} // returns a channel that is closed on the next change
 	worker   func(node string) (api.Worker, error)
 	// allocations returns a node's non-terminal allocations.
 	allocations func(s *fsm.Snapshot, node string) []*api.Allocation
@@ -61,7 +61,8 @@ func (s *Server) CreateVolume(ctx context.Context, o api.VolumeOrder, w api.Writ
 	return s.volumes().create(ctx, n, o, w)
 }
 
-// nodeForVolume finds the node for a new volume. Without a name, it returns the only node.
+// nodeForVolume returns the node on which to create a volume. If name is empty and the cluster has exactly one node, it
+// returns that node.
 func (s *Server) nodeForVolume(snapshot *fsm.Snapshot, name string) (*api.Node, error) {
 	if name != "" {
 		return s.findNode(snapshot, name)
@@ -111,7 +112,7 @@ func (s *Server) ReleaseVolume(_ context.Context, name string, on api.VolumeLoca
 	if err := s.checkWrite(w); err != nil {
 		return nil, err
 	}
-	// The node may have been removed, and a new one may have its name. So only nodes with bindings are candidates.
+	// Only consider nodes with bindings, since the node may have been removed and its name reused.
 	found := slices.DeleteFunc(s.volumes().list(s.machine.Snapshot(), name), func(v *api.VolumeView) bool {
 		return v.Name != name || len(v.Bindings) == 0 || !isNode(on.Node, v.NodeID, v.NodeName)
 	})
@@ -130,8 +131,8 @@ func (s *Server) ReleaseVolume(_ context.Context, name string, on api.VolumeLoca
 	return found[0], nil
 }
 
-// isNode reports whether text selects a node. An empty text selects all nodes. Short ID prefixes are not accepted,
-// because they could be the names of other nodes.
+// isNode reports whether text matches the node with the given ID and name. The empty string matches every node. Short
+// ID prefixes don't match, because they could collide with other nodes' names.
 func isNode(text, id, name string) bool {
 	const shortID = 8
 	return text == "" || text == name || len(text) >= shortID && strings.HasPrefix(id, text)

@@ -10,7 +10,7 @@ import (
 	"cube/fsm"
 )
 
-// list returns the volumes of all nodes whose names begin with prefix, sorted by name and node.
+// list returns all volumes in the cluster whose names start with prefix, sorted by name and node.
 func (c *volumes) list(s *fsm.Snapshot, prefix string) []*api.VolumeView {
 	out := []*api.VolumeView{}
 	for n := range s.Nodes() {
@@ -27,8 +27,8 @@ func (c *volumes) list(s *fsm.Snapshot, prefix string) []*api.VolumeView {
 	return out
 }
 
-// withBindings adds the bindings and moves to the volumes. It also adds the volumes that only exist in bindings, for
-// example because their node has been removed.
+// withBindings annotates views with their bindings and moves. It also appends volumes that are known only from a
+// binding, such as those on a removed node.
 func withBindings(s *fsm.Snapshot, views []*api.VolumeView, prefix string) []*api.VolumeView {
 	type key struct{ node, volume string }
 	byKey := map[key]*api.VolumeView{}
@@ -55,8 +55,8 @@ func withBindings(s *fsm.Snapshot, views []*api.VolumeView, prefix string) []*ap
 	return views
 }
 
-// ofNode yields the volumes of a node, each with the allocations that use it. This includes volumes that the node no
-// longer offers but that are still in use.
+// ofNode yields each volume on n along with the allocations that use it. This includes volumes that are still in use
+// but no longer advertised by the node.
 func (c *volumes) ofNode(s *fsm.Snapshot, n *api.Node) iter.Seq[*api.VolumeView] {
 	return func(yield func(*api.VolumeView) bool) {
 		views := make([]*api.VolumeView, 0, len(n.Volumes))
@@ -91,7 +91,7 @@ func (c *volumes) ofNode(s *fsm.Snapshot, n *api.Node) iter.Seq[*api.VolumeView]
 	}
 }
 
-// get returns the named volume on a node, or nil if it doesn't exist.
+// get returns the named volume on the given node, or nil if it doesn't exist.
 func (c *volumes) get(s *fsm.Snapshot, node, name string) *api.VolumeView {
 	if n := s.Node(node); n != nil {
 		for v := range c.ofNode(s, n) {
@@ -103,7 +103,7 @@ func (c *volumes) get(s *fsm.Snapshot, node, name string) *api.VolumeView {
 	return nil
 }
 
-// find returns the only volume with this name. If node is set, find only considers the volumes on that node.
+// find looks up a volume by name, which must be unambiguous. If node is non-nil, only that node is searched.
 func (c *volumes) find(s *fsm.Snapshot, name string, node *api.Node) (*api.VolumeView, error) {
 	found := slices.DeleteFunc(c.list(s, name), func(v *api.VolumeView) bool {
 		return v.Name != name || v.Gone || node != nil && v.NodeID != node.ID

@@ -10,7 +10,7 @@ import (
 	"cube/fsm"
 )
 
-// MoveVolume implements api.Volumes. loops.VolumeMoves does the rest.
+// MoveVolume implements api.Volumes. It only starts the move; loops.VolumeMoves carries it out.
 func (s *Server) MoveVolume(ctx context.Context, name string, r api.VolumeMoveRequest,
 	w api.WriteMeta) (*api.VolumeMove, error) {
 	if r.To == "" {
@@ -36,7 +36,7 @@ func (s *Server) MoveVolume(ctx context.Context, name string, r api.VolumeMoveRe
 	if err := snapshot.CheckMove(move); err != nil {
 		return nil, err
 	}
-	// Ask the new node first, so that no instance is stopped for a move that cannot succeed.
+	// Check with the destination node first to avoid stopping instances for a move that can't succeed.
 	worker, err := s.volumes().connected(to, "move volume "+name)
 	if err != nil {
 		return nil, err
@@ -55,7 +55,7 @@ func (s *Server) MoveVolume(ctx context.Context, name string, r api.VolumeMoveRe
 	return nil, api.Errorf(api.CodeConflict, "the request ID was already used for another request")
 }
 
-// moveSource returns the ID of the node to move a volume from.
+// moveSource returns the ID of the source node for a volume move.
 func (s *Server) moveSource(snapshot *fsm.Snapshot, name, from string, to *api.Node) (string, error) {
 	if from != "" {
 		n, err := s.findNode(snapshot, from)
@@ -119,7 +119,7 @@ func (s *Server) ListVolumeMoves(ctx context.Context, q api.Query) ([]*api.Volum
 	})
 }
 
-// lockingMove returns the move that keeps tasks from using a volume of a node, or nil.
+// lockingMove returns the move that is preventing tasks from using the given volume on node, or nil if there is none.
 func lockingMove(s *fsm.Snapshot, node, volume string) *api.VolumeMove {
 	for _, m := range s.VolumeMoves() {
 		if m.Volume.Name == volume && m.Locks(node) {

@@ -44,8 +44,8 @@ func (s *Server) writeJobs(body fsm.Body, w api.WriteMeta) (*api.Registered, err
 	return out, nil
 }
 
-// writeForEvaluation commits a user's change and returns the evaluation that it created. If the change did not create
-// one, the returned evaluation is complete and has no ID.
+// writeForEvaluation commits a user-requested change and returns the resulting evaluation. If no evaluation was
+// created, it returns a placeholder that is marked complete and has no ID.
 func (s *Server) writeForEvaluation(body fsm.Body, w api.WriteMeta) (*api.EvaluationView, error) {
 	if err := s.checkWrite(w); err != nil {
 		return nil, err

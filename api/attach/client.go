@@ -22,15 +22,15 @@ type Client struct {
 	Signals        <-chan syscall.Signal // can be nil
 }
 
-// Run forwards input and output until the command has exited. Then it closes conn and returns the command's exit code.
-// If Run returns an error, the exit code is only valid if it is 126 or 127, which mean that the command could not be
-// started. If ctx is canceled, Run stops the command, but does not wait for it to exit.
+// Run forwards input and output until the command exits, then closes conn and returns the exit code. If err is non-nil,
+// code is only meaningful if it is 126 or 127, indicating that the command could not be started. If ctx is canceled,
+// Run stops the command without waiting for it to exit.
 func (c *Client) Run(ctx context.Context, conn io.ReadWriteCloser) (code int, err error) {
 	ep := newEndpoint(ctx, conn)
 	stop := context.AfterFunc(ep.ctx, func() { conn.Close() })
 	defer stop()
 	credit, exited := newSendWindow(), make(chan struct{})
-	ep.start(func(error) {}) // ignore write errors: reading returns the exit status or a better error
+	ep.start(func(error) {}) // ignore write errors; the reader will get the exit status or a more useful error
 	ep.wg.Go(func() { ep.keepAlive(exited) })
 	ep.wg.Go(func() { c.control(ep, exited) })
 	if c.Stdin != nil {
@@ -104,7 +104,7 @@ func (c *Client) input(ep *endpoint, credit *sendWindow) error {
 			}
 		}
 		if err != nil {
-			return ep.send(kindEOF, nil) // even after a read error, because no more input will follow
+			return ep.send(kindEOF, nil) // send EOF on read errors too, since no more input will follow
 		}
 	}
 }

@@ -17,11 +17,11 @@ const (
 	keepaliveInterval = 15 * time.Second
 	// idleTimeout is how long to wait for data before closing the connection.
 	idleTimeout = time.Minute
-	// linger is the maximum time for sending the exit status and waiting for the client to close the connection.
+	// linger bounds the time spent sending the exit status and waiting for the client to close the connection.
 	linger = 5 * time.Second
 )
 
-// ErrConnectionLost is wrapped by all errors that are caused by a lost connection.
+// ErrConnectionLost indicates that the connection was lost. All errors caused by a lost connection wrap it.
 var ErrConnectionLost = errors.New("connection lost")
 
 // endpoint is one end of a connection.
@@ -89,7 +89,7 @@ func (ep *endpoint) keepAlive(done <-chan struct{}) {
 	}
 }
 
-// read passes every frame to the given function, until the connection ends or the function returns an error.
+// read calls handle for each incoming frame until the connection closes or handle returns an error.
 func (ep *endpoint) read(handle func(kind, []byte) error) error {
 	in := &frameReader{in: ep.conn}
 	for {
@@ -147,7 +147,7 @@ func connectionLost(err error) error {
 	return api.Errorf(api.CodeUnavailable, "lost the connection to the command (%w): %w", ErrConnectionLost, err)
 }
 
-// exitStatus is the payload of kindExit.
+// exitStatus is the payload of a kindExit frame.
 type exitStatus struct {
 	Code  int
 	Error *api.Error `json:",omitempty"`

@@ -7,27 +7,27 @@ import (
 	"io"
 )
 
-// kind is the type of a frame.
+// kind identifies a frame's type.
 type kind byte
 
 const (
 	kindStdin     kind = 'i' // standard input
-	kindEOF       kind = 'e' // end of the input
+	kindEOF       kind = 'e' // end of input
 	kindSize      kind = 's' // terminal size: rows and columns, two bytes each
-	kindSignal    kind = 'g' // signal for the command, by name, such as SIGTERM
+	kindSignal    kind = 'g' // name of a signal to send to the command, such as SIGTERM
 	kindStdout    kind = 'o' // standard output
 	kindStderr    kind = 'r' // standard error
 	kindWindow    kind = 'w' // window update: how many more bytes of input the client may send (four bytes)
 	kindExit      kind = 'x' // exit status as JSON; the node's last frame
-	kindKeepalive kind = 'h' // keepalive, without a payload
+	kindKeepalive kind = 'h' // keepalive; no payload
 )
 
 const (
 	headerBytes = 5
 	// maxPayload is the maximum size of a frame's payload in bytes.
 	maxPayload = 32 << 10
-	// window is how many bytes of input can be sent before the command reads them. The window is large enough to make
-	// full use of a fast connection.
+	// window is the maximum number of input bytes that can be sent but not yet read by the command. It is large enough
+	// to saturate a fast connection.
 	window = 256 << 10
 )
 

@@ -13,7 +13,7 @@ import (
 	"cube/api"
 )
 
-// Command contains the streams of a command that runs on this node.
+// Command holds the I/O streams for a command running on this node.
 type Command struct {
 	Stdin          io.ReadCloser // must not be read concurrently
 	Stdout, Stderr io.Writer
@@ -24,9 +24,9 @@ type Command struct {
 // maxSignals is the maximum number of signals that are queued for a command. Further signals are dropped.
 const maxSignals = 16
 
-// Serve runs a command for the client at the other end of conn, sends its exit status to the client, and closes conn.
-// The context of run is canceled when ctx is canceled or the client disconnects. After that, reads and writes on the
-// command's streams fail.
+// Serve runs a command on behalf of the client at the other end of conn, sends back the exit status, and closes conn.
+// The context passed to run is canceled when ctx is canceled or the client disconnects. After that, reads and writes on
+// the command's streams fail.
 func Serve(ctx context.Context, conn io.ReadWriteCloser,
 	run func(ctx context.Context, c *Command) (code int, err error)) {
 	ep := newEndpoint(ctx, conn)
@@ -50,8 +50,8 @@ func Serve(ctx context.Context, conn io.ReadWriteCloser,
 	in.Close()
 	close(exited)
 
-	// Send the exit status even if ctx is canceled. The client closes the connection once it has received the status.
-	// If it does not, the connection is closed after linger.
+	// Send the exit status even if ctx is canceled. The client should close the connection once it receives the status;
+	// otherwise we close it after the linger timeout.
 	timer := time.AfterFunc(linger, func() { conn.Close() })
 	defer timer.Stop()
 	ep.out <- exitFrame(code, err)

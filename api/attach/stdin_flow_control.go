@@ -7,8 +7,8 @@ import (
 	"sync"
 )
 
-// input buffers data for the command's standard input. Its size is limited to the window, so the goroutine that reads
-// the connection never has to wait for the command.
+// input buffers the command's standard input. Flow control bounds the buffer to the window size, so the connection's
+// read loop never blocks on the command.
 type input struct {
 	ctx context.Context
 	ack func(n int) error // tells the client that it may send n more bytes
@@ -105,7 +105,7 @@ func (i *input) Close() error {
 type sendWindow struct {
 	mu        sync.Mutex
 	remaining int
-	grown     chan struct{} // capacity 1; signals that left has increased
+	grown     chan struct{} // capacity 1; signals that remaining has increased
 }
 
 func newSendWindow() *sendWindow {
@@ -123,7 +123,7 @@ func (a *sendWindow) grow(n int) {
 	}
 }
 
-// wait blocks until input can be sent. It returns the number of bytes, which is at most limit.
+// wait blocks until the send window is open and returns the number of bytes that may be sent, up to limit.
 func (a *sendWindow) wait(ctx context.Context, limit int) (int, error) {
 	for {
 		a.mu.Lock()

@@ -4,8 +4,8 @@
 // gap, and a time that is repeated fires only on its first occurrence. A daily schedule therefore fires exactly once a
 // day.
 //
-// Popular libraries have different rules: robfig/cron skips times that do not exist, and does not accept 7 for Sunday.
-// hashicorp/cronexpr fires twice for repeated times.
+// Popular libraries behave differently: robfig/cron skips nonexistent times and doesn't accept 7 for Sunday, while
+// hashicorp/cronexpr fires twice when a time is repeated.
 package cron
 
 import (
@@ -51,9 +51,9 @@ func shorthand(text string) (string, bool) {
 	return "", false
 }
 
-// Parse parses a cron expression: minute, hour, day of month, month and day of week. Each is a list of values, ranges
-// and steps. The words @hourly, @daily, @weekly, @monthly and @yearly are allowed too. Parse fails if the schedule is
-// never due, for example on 30 February. Error messages are a single line.
+// Parse parses a cron expression with five fields: minute, hour, day of month, month and day of week. Each field is a
+// list of values, ranges and steps. The macros @hourly, @daily, @weekly, @monthly and @yearly are also accepted. Parse
+// rejects schedules that can never fire, such as February 30. Error messages fit on a single line.
 func Parse(text string) (*Schedule, error) {
 	line := strings.TrimSpace(strings.ToLower(text))
 	if strings.HasPrefix(line, "@") {
@@ -87,7 +87,7 @@ func Parse(text string) (*Schedule, error) {
 	return &s, nil
 }
 
-// parse parses one element of a list: *, 5, mon, 1-5, */15, 10-50/20, 5/10.
+// parse parses a single list element, such as *, 5, mon, 1-5, */15, 10-50/20 or 5/10.
 func (f field) parse(part string) (set uint64, err error) {
 	span, stepText, stepped := strings.Cut(part, "/")
 	step := 1
@@ -139,7 +139,7 @@ func (f field) value(text string) (int, error) {
 
 const everyDay, everyWeekday = 1<<32 - 2, 1<<7 - 1
 
-// hasDate reports whether the schedule matches any day of any year.
+// hasDate reports whether the schedule matches at least one calendar date.
 func (s *Schedule) hasDate() bool {
 	if s.weekdays != everyWeekday || s.days == everyDay {
 		return true
@@ -154,8 +154,8 @@ func (s *Schedule) hasDate() bool {
 	return false
 }
 
-// onDay reports whether the schedule is due on a day. As in cron, if both the day of month and the day of week are
-// restricted, only one of them has to match.
+// onDay reports whether the schedule fires on the given day. As in cron, if both the day of month and the day of week
+// are restricted, only one of them has to match.
 func (s *Schedule) onDay(day time.Time) bool {
 	if s.months>>day.Month()&1 == 0 {
 		return false
@@ -167,11 +167,11 @@ func (s *Schedule) onDay(day time.Time) bool {
 	return inMonth && inWeek
 }
 
-// maxSearchDays limits how far Next looks ahead. The longest possible gap between runs is 8 years: from 29 February
-// 2096 to 29 February 2104, because 2100 is not a leap year.
+// maxSearchDays limits how far ahead Next searches. The longest possible gap between runs is 8 years, from February 29,
+// 2096 to February 29, 2104, because 2100 is not a leap year.
 const maxSearchDays = 9 * 366
 
-// Next returns the next time after the given time at which the schedule fires in the given time zone.
+// Next returns the schedule's first occurrence after the given time. The schedule is evaluated in zone.
 func (s *Schedule) Next(after time.Time, zone *time.Location) time.Time {
 	// Iterate over wall-clock times as if they were UTC, so that none are skipped or repeated. Later wall-clock times
 	// never map to earlier instants, so the search can start at the current local time.
@@ -201,8 +201,8 @@ func (s *Schedule) Next(after time.Time, zone *time.Location) time.Time {
 	return time.Time{} // cannot happen, because Parse rejects schedules that are never due
 }
 
-// resolveLocal returns the first instant at which the zone has the given wall-clock time, which is expressed as Unix
-// seconds in UTC. If a transition skips that time, it returns the end of the gap.
+// resolveLocal converts a wall-clock time in zone to the earliest matching instant. wall is in Unix seconds, computed
+// as if the local time were UTC. If a transition skips that time, resolveLocal returns the end of the gap.
 func resolveLocal(wall int64, zone *time.Location) time.Time {
 	const maxOffset = 24 * 60 * 60 // larger than the offset of any zone
 	for at := time.Unix(wall-maxOffset, 0).In(zone); ; {

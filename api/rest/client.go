@@ -30,8 +30,8 @@ type Client struct {
 
 var _ api.Cluster = (*Client)(nil)
 
-// NewClient returns a client for the agent at an address: http://host:port, host:port, host (port 5555), or
-// unix:///path. An empty address means DefaultAddress. NewClient does not connect yet.
+// NewClient returns a client for the agent at the given address, which may be http://host:port, host:port, host (port
+// 5555 is assumed) or unix:///path. If address is empty, DefaultAddress is used. NewClient does not open a connection.
 func NewClient(address string) (*Client, error) {
 	if address == "" {
 		address = DefaultAddress
@@ -150,7 +150,7 @@ func setMeta(header http.Header, m api.WriteMeta) {
 	}
 }
 
-// send sends one request. If the status is not 2xx, it returns an *api.Error.
+// send performs a single HTTP request. Non-2xx responses are returned as an *api.Error.
 func (c *Client) send(ctx context.Context, method, path string, header http.Header,
 	body io.Reader) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, c.base+path, body)
@@ -171,7 +171,8 @@ func (c *Client) send(ctx context.Context, method, path string, header http.Head
 	return nil, responseError(resp, c.address)
 }
 
-// responseError returns the *api.Error in a response. If there is none, it returns an error that quotes the response.
+// responseError decodes an *api.Error from resp. If resp does not contain one, it returns an error that quotes the
+// response.
 func responseError(resp *http.Response, from string) error {
 	b, err := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
 	if err != nil {

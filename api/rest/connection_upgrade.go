@@ -11,8 +11,8 @@ import (
 	"cube/api"
 )
 
-// ForwardUpgrade forwards a response that upgrades the connection, followed by the data in both directions. It returns
-// when either side closes the connection or the request context ends.
+// ForwardUpgrade forwards an upgrade response and then proxies data in both directions. It returns when either side
+// closes the connection or the request context is done.
 func ForwardUpgrade(w http.ResponseWriter, r *http.Request, resp *http.Response) {
 	stream, ok := resp.Body.(io.ReadWriteCloser)
 	if !ok {
@@ -24,13 +24,13 @@ func ForwardUpgrade(w http.ResponseWriter, r *http.Request, resp *http.Response)
 	upgrade(w, r, resp.Header.Get("Upgrade"), stream)
 }
 
-// WantsUpgrade reports whether a request asks to upgrade its connection, and to which protocol.
+// WantsUpgrade reports whether r is an upgrade request and, if so, returns the requested protocol.
 func WantsUpgrade(r *http.Request) (protocol string, ok bool) {
 	protocol = r.Header.Get("Upgrade")
 	return protocol, protocol == protocolExec
 }
 
-// upgrade upgrades the connection of a request and connects it to stream.
+// upgrade switches r's connection to the given protocol and splices it to stream.
 func upgrade(w http.ResponseWriter, r *http.Request, protocol string, stream io.ReadWriteCloser) {
 	conn, buffered, err := http.NewResponseController(w).Hijack()
 	if err != nil {
@@ -47,7 +47,7 @@ func upgrade(w http.ResponseWriter, r *http.Request, protocol string, stream io.
 	splice(r.Context(), &hijacked{conn, buffered.Reader}, stream)
 }
 
-// hijacked is a connection taken over from the HTTP server, which may already have read some of its data.
+// hijacked wraps a connection hijacked from the HTTP server, along with any data the server has already buffered.
 type hijacked struct {
 	net.Conn
 	in *bufio.Reader
@@ -65,7 +65,7 @@ func splice(ctx context.Context, a, b io.ReadWriteCloser) {
 		copying.Go(func() {
 			defer closeBoth()
 			buffer := make([]byte, 32<<10)
-			// Ignore the error, because both sides notice when the connection ends.
+			// The error can be ignored because both sides will see the connection close.
 			_, _ = io.CopyBuffer(struct{ io.Writer }{pair[0]}, struct{ io.Reader }{pair[1]}, buffer)
 		})
 	}

@@ -16,7 +16,7 @@ import (
 	"cube/api"
 )
 
-// eventWriteTimeout is how long a client can take to read its events before it is disconnected.
+// eventWriteTimeout is how long to wait for a slow client to read events before disconnecting it.
 const eventWriteTimeout = 30 * time.Second
 
 func (h *handler) eventRoutes(r chi.Router) {
@@ -24,8 +24,8 @@ func (h *handler) eventRoutes(r chi.Router) {
 	r.Get("/jobs/{name}/timeline", list(h, "name", h.cluster.JobTimeline))
 }
 
-// eventLine is one line of the stream. It contains an event, an error that ends the stream early, or a marker. A marker
-// only has an index, and means that all events up to this index have been sent.
+// eventLine is a single line in the event stream. It holds an event, an error that terminates the stream, or a marker.
+// A marker carries only an index and indicates that all events up to that index have been sent.
 type eventLine struct {
 	*api.EventView
 	Error *api.Error `json:",omitempty"`
@@ -46,7 +46,8 @@ func (h *handler) events(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", "application/x-ndjson")
 			started = true
 		}
-		_ = control.SetWriteDeadline(time.Now().Add(eventWriteTimeout)) // fails only in tests without a connection
+		// Fails only in tests, where there is no real connection.
+		_ = control.SetWriteDeadline(time.Now().Add(eventWriteTimeout))
 		for _, e := range b.Events {
 			if err := lines.Encode(eventLine{EventView: e}); err != nil {
 				return err

@@ -12,11 +12,11 @@ import (
 	"cube/api"
 )
 
-// protocolExec is the protocol of the upgraded connection, which carries the frames of package attach.
+// protocolExec is the upgrade protocol for exec connections, which use the framing defined in package attach.
 const protocolExec = "cube-exec/1"
 
-// serveExec starts a command and upgrades the connection, which then carries the command's input and output. Errors
-// before the upgrade are normal HTTP responses.
+// serveExec starts a command and upgrades the connection to stream the command's input and output. Errors that occur
+// before the upgrade are returned as regular HTTP responses.
 func serveExec(w http.ResponseWriter, r *http.Request,
 	open func(context.Context, api.ExecRequest) (io.ReadWriteCloser, error)) {
 	var req api.ExecRequest

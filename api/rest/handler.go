@@ -14,11 +14,11 @@ import (
 
 // HTTP headers used by the API.
 const (
-	HeaderIndex     = "X-Cube-Index"      // index of a read; pass it as ?index to wait for the next change
-	HeaderStale     = "X-Cube-Stale"      // "true" if a read was not confirmed by the leader
+	HeaderIndex     = "X-Cube-Index"      // state index of the response; pass as ?index to wait for the next change
+	HeaderStale     = "X-Cube-Stale"      // "true" if the read was not confirmed by the leader
 	HeaderRequestID = "X-Cube-Request-ID" // idempotency key that makes it safe to retry a write
-	HeaderWho       = "X-Cube-Who"        // user who is making a write
-	HeaderCode      = "X-Cube-Code"       // api.Code of an error, used by agents that forward requests
+	HeaderWho       = "X-Cube-Who"        // user performing the write
+	HeaderCode      = "X-Cube-Code"       // the error's api.Code; used by agents that forward requests
 	HeaderNode      = "X-Cube-Node"       // the agent's node ID, if it runs a client; set by /v1/health
 )
 
@@ -29,7 +29,8 @@ type handler struct {
 	reads   sharedReads
 }
 
-// NewHandler returns the HTTP API of a cluster: all routes below /v1, except /v1/metrics, which the agent serves.
+// NewHandler returns a handler that serves the HTTP API for c. It covers all routes under /v1 except /v1/metrics, which
+// the agent serves itself.
 func NewHandler(c api.Cluster, logger hclog.Logger) http.Handler {
 	h := &handler{cluster: c, logger: logger}
 	r := chi.NewRouter()
@@ -54,7 +55,7 @@ func NewHandler(c api.Cluster, logger hclog.Logger) http.Handler {
 		h.deploymentRoutes(r)
 		h.operatorRoutes(r)
 	})
-	// Prevent other websites from sending writes through a user's browser.
+	// Protect write endpoints against cross-site request forgery.
 	protection := http.NewCrossOriginProtection()
 	protection.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		writeError(w, api.Errorf(api.CodeForbidden, "cross-origin requests are not allowed"))
@@ -73,7 +74,7 @@ func resetRouteContext(next http.Handler) http.Handler {
 	})
 }
 
-// recoverPanics turns a panic into an error response, and sets the common headers.
+// recoverPanics is middleware that sets the common headers and turns panics into error responses.
 func (h *handler) recoverPanics(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		defer func() {

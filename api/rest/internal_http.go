@@ -15,7 +15,7 @@ import (
 // maxInternalBody is the maximum size of a request or response between agents, in bytes.
 const maxInternalBody = 1 << 20
 
-// internalHandler returns a handler for requests between agents, with JSON bodies.
+// internalHandler wraps f in a handler for agent-to-agent JSON requests.
 func internalHandler[In, Out any](f func(ctx context.Context, in *In) (*Out, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		b, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxInternalBody))

@@ -14,12 +14,12 @@ import (
 // state.
 func jobHandle() *codec.MsgpackHandle {
 	h := &codec.MsgpackHandle{WriteExt: true}
-	h.MapType = reflect.TypeFor[map[string]any]() // decode the driver config like encoding/json does
+	h.MapType = reflect.TypeFor[map[string]any]() // decode the driver config the same way as encoding/json
 	h.RawToString = true
 	return h
 }
 
-// EncodeJob encodes a job for JobSpec.Body, without its source text.
+// EncodeJob encodes j for use as JobSpec.Body, omitting the source text.
 func EncodeJob(j *api.Job) ([]byte, error) {
 	stripped := *j
 	stripped.Source = nil

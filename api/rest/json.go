@@ -19,7 +19,7 @@ import (
 
 const maxJSONBody = 2 << 20 // large enough for 1 MiB of source text including escapes
 
-// readJSON decodes a request body, which must be a single JSON value without unknown or repeated fields.
+// readJSON decodes the request body into v. The body must be a single JSON value with no unknown or duplicate fields.
 func readJSON(w http.ResponseWriter, r *http.Request, v any) error {
 	if r.ContentLength > maxJSONBody {
 		return api.Errorf(api.CodeTooLarge, "the request body is %d bytes; the limit is %d", r.ContentLength,
@@ -49,7 +49,7 @@ func readJSON(w http.ResponseWriter, r *http.Request, v any) error {
 		"json: "))
 }
 
-// typeName describes the JSON values that a type accepts.
+// typeName describes the kind of JSON value that can be decoded into t.
 func typeName(t reflect.Type) string {
 	switch t.Kind() {
 	case reflect.String:
@@ -128,7 +128,7 @@ func writeJSON(w http.ResponseWriter, status int, v any) {
 	w.Write(b) // an error only means that the client has disconnected
 }
 
-// WriteError writes an error response in the same format as the routes of this package.
+// WriteError writes an error response in the format used by this package's handlers.
 func WriteError(w http.ResponseWriter, err error) { writeError(w, err) }
 
 func writeError(w http.ResponseWriter, err error) {

@@ -20,7 +20,7 @@ const (
 	pathLogs          = "/v1/worker/logs/"           // followed by the numeric ID of the allocation
 	pathExec          = "/v1/worker/exec/"           // followed by the numeric ID of the allocation
 	pathEphemeralDisk = "/v1/worker/ephemeral-disk/" // followed by the numeric ID of the allocation
-	// pathFetch is followed by the ID of the requesting node, the ID of its allocation, and the ID of the previous
+	// pathFetch is a path prefix. It is followed by the IDs of the requesting node, the new allocation and the previous
 	// allocation.
 	pathFetch = "/v1/dispatch/ephemeral-disk/"
 )

@@ -12,7 +12,8 @@ import (
 	"cube/api"
 )
 
-// maxSnapshotBody limits the size of an upload. The limit can be high, because snapshots are written to disk.
+// maxSnapshotBody is the maximum size of an uploaded snapshot. The limit can be generous because uploads are written to
+// disk.
 const maxSnapshotBody = 4 << 30
 
 func (h *handler) operatorRoutes(r chi.Router) {
@@ -44,7 +45,8 @@ func (h *handler) operatorRoutes(r chi.Router) {
 	r.Put("/operator/snapshot", h.restoreSnapshot)
 }
 
-// health responds with status 200, or with status 503 and the same body if the agent does not know who the leader is.
+// health responds with 200 if the agent has a known leader and 503 otherwise. The body has the same format in both
+// cases.
 func (h *handler) health(w http.ResponseWriter, r *http.Request) {
 	v, err := h.cluster.Health(r.Context())
 	if err != nil {
@@ -98,7 +100,7 @@ func (h *handler) restoreSnapshot(w http.ResponseWriter, r *http.Request) {
 	})(w, r)
 }
 
-// Health implements api.Operator. Leader is empty if the agent does not know who the leader is.
+// Health implements api.Operator. Leader is empty if the agent has no known leader.
 func (c *Client) Health(ctx context.Context) (*api.Health, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.base+path("health"), nil)
 	if err != nil {

@@ -43,7 +43,7 @@ func (c *Client) ExplainJob(ctx context.Context, name string) (*api.JobDiagnosis
 	return d, err
 }
 
-// simulate handles a POST request, but only reads the state. Any server can therefore answer it if ?stale is set.
+// simulate is read-only even though it uses POST, so any server can handle the request if ?stale is set.
 func (h *handler) simulate(w http.ResponseWriter, r *http.Request) {
 	write(func(ctx context.Context, r *http.Request, _ api.WriteMeta) (*api.Simulation, error) {
 		q, err := parseQuery(r.URL.Query())

@@ -16,7 +16,7 @@ import (
 // readFunc reads from the cluster. id is the path parameter.
 type readFunc[T any] func(ctx context.Context, id string, q api.Query) (T, api.ReadMeta, error)
 
-// read returns a handler for reads. key is the name of the path parameter, or "" if there is none.
+// read returns a handler for a read endpoint. key is the name of the path parameter, or "" if there is none.
 func read[T any](h *handler, key string, f readFunc[T]) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		q, err := parseQuery(r.URL.Query())
@@ -51,7 +51,7 @@ func readAll[T any](h *handler, f func(ctx context.Context, q api.Query) (T, api
 	return read(h, "", func(ctx context.Context, _ string, q api.Query) (T, api.ReadMeta, error) { return f(ctx, q) })
 }
 
-// list is like read, but for lists. An empty list is [], never null.
+// list is like read, but for lists. An empty list is encoded as [] rather than null.
 func list[T any](h *handler, key string, f readFunc[[]T]) http.HandlerFunc {
 	return read(h, key, func(ctx context.Context, id string, q api.Query) ([]T, api.ReadMeta, error) {
 		v, meta, err := f(ctx, id, q)
@@ -86,10 +86,11 @@ func parseQuery(v url.Values) (api.Query, error) {
 	return q, nil
 }
 
-// isSet parses a flag: ?stale and ?stale=true set it, but ?stale=false does not.
+// isSet reports whether a boolean query parameter is enabled. For example, it returns true for ?stale and ?stale=true,
+// and false for ?stale=false.
 func isSet(v url.Values, flag string) bool { return v.Has(flag) && v.Get(flag) != "false" }
 
-// param returns an unescaped path parameter, or "" if key is "".
+// param returns the unescaped value of the named path parameter, or "" if key is empty.
 func param(r *http.Request, key string) string {
 	v := chi.URLParam(r, key)
 	if u, err := url.PathUnescape(v); err == nil {

@@ -15,8 +15,8 @@ type CallFunc = func(ctx context.Context, method string, body []byte) ([]byte, e
 // senderFunc extracts the calling agent's role and ID from an RPC's context.
 type senderFunc = func(context.Context) (api.Role, string)
 
-// NewRPCHandler returns a server's handler for RPCs from other agents. Nodes can only make calls on their own behalf,
-// and some methods are restricted to servers.
+// NewRPCHandler returns the server-side handler for RPCs from other agents. Nodes can make calls only on their own
+// behalf, and some methods are restricted to servers.
 func NewRPCHandler(d api.Dispatcher, p api.Peer, sender senderFunc) CallFunc {
 	methods := make(map[string]CallFunc)
 	registering := func(in *api.Registration) string {
@@ -54,7 +54,7 @@ type coder[T any] struct {
 	decode func([]byte) (*T, error)
 }
 
-// jsonCoder returns a coder for JSON, which is used for infrequent calls.
+// jsonCoder returns a JSON coder, for use with infrequent calls.
 func jsonCoder[T any]() coder[T] {
 	return coder[T]{
 		func(v *T) ([]byte, error) { return json.Marshal(v) },
@@ -106,7 +106,7 @@ func deliverMethod() method[api.ReportBatch, api.ReportBatchAnswer] {
 // handlerFunc handles an RPC.
 type handlerFunc[In, Out any] = func(context.Context, *In) (*Out, error)
 
-// serve registers the handler for a method.
+// serve registers f as the handler for m.
 func serve[In, Out any](methods map[string]CallFunc, m method[In, Out], f handlerFunc[In, Out]) {
 	methods[m.name] = func(ctx context.Context, _ string, body []byte) ([]byte, error) {
 		in, err := m.in.decode(body)
@@ -191,7 +191,7 @@ func (d dispatcher) NeededImages(ctx context.Context, q *api.ImageQuery) (*api.I
 // peer implements api.Peer over a session.
 type peer struct{ call CallFunc }
 
-// NewPeer returns a client for the server at the other end of a session between servers.
+// NewPeer returns a client for the remote end of a server-to-server session.
 func NewPeer(call CallFunc) api.Peer { return peer{call} }
 
 func (p peer) Sessions(ctx context.Context, r *api.SessionReport) (*api.SessionAnswer, error) {

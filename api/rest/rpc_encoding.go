@@ -6,7 +6,7 @@ import (
 )
 
 // Polls and reports make up most of the traffic in a busy cluster, so they use a handwritten binary encoding. Each
-// message starts with a format version, and decoders reject unknown versions. Trailing data is ignored, so that newer
+// message starts with a format version, and decoders reject unknown versions. Trailing data is ignored so that newer
 // releases can append fields.
 
 // layout is the current format version.
@@ -40,8 +40,7 @@ func (r *layoutReader) done() error {
 	return r.Err
 }
 
-// name writes s, or a single zero byte if s is the same as the previous name. This saves space, because names often
-// repeat.
+// name writes s, or a single zero byte if s matches the previous name. Names often repeat, so this saves space.
 func (w *layoutWriter) name(last *string, s string) {
 	if s == *last {
 		w.Uint8(0)

@@ -12,7 +12,7 @@ import (
 	"cube/api"
 )
 
-// response is the result of a read, encoded for all clients that share it.
+// response is the encoded result of a read. It may be shared by multiple clients.
 type response struct {
 	body []byte
 	meta api.ReadMeta
@@ -30,7 +30,7 @@ func (a response) send(w http.ResponseWriter) {
 	w.Write(a.body) // an error only means that the client has disconnected
 }
 
-// encodedRead reads the cluster and encodes the result.
+// encodedRead queries the cluster and encodes the result.
 type encodedRead func(context.Context, api.Query) (response, error)
 
 // readKey identifies requests that can share a read. Their wait times may differ.
@@ -43,34 +43,35 @@ type readKey struct {
 // sharedReads coalesces identical requests into a single read. If ten thousand clients are waiting for the same change,
 // the server only has to watch, read and encode the result once.
 //
-// Requests can only join a read until it calls Awake (see api.Query), which guarantees that they never get data from
-// before they were made. A non-blocking request that arrives later is queued for the next read. The zero value is ready
-// to use.
+// A read stops accepting new requests when it calls Awake (see api.Query). This guarantees that a request never
+// receives data that was read before the request arrived. Non-blocking requests that arrive after that point are queued
+// for the next read. The zero value is ready to use.
 type sharedReads struct {
 	mu     sync.Mutex
 	latest map[readKey]*sharedRead // reads in progress
 }
 
-// groupSize is how many requests are woken at the same time. Waking ten thousand at the same time would delay
-// everything else in the process. For example, a leader could miss its heartbeats and lose its leadership.
+// groupSize is the number of requests to wake at a time. Waking ten thousand at once would starve the rest of the
+// process and could cause a leader to miss heartbeats and lose leadership.
 const groupSize = 64
 
 // sharedRead is a read whose result is shared by several requests. It runs in its own goroutine.
 type sharedRead struct {
 	cancel context.CancelFunc
-	after  <-chan struct{} // closed when the previous read has ended; nil if there was none
+	after  <-chan struct{} // closed when the previous read finishes; nil if there was none
 	done   chan struct{}   // closed once result and err are set
 	result response
 	err    error
 
 	// guarded by sharedReads.mu
 	open    bool            // true while requests can join
-	waiting int             // number of waiting requests; the read is cancelled when it reaches 0
+	waiting int             // number of waiting requests; the read is canceled when this drops to 0
 	joined  int             // total number of requests that have joined
-	groups  []chan struct{} // closed one after another once the read has ended
+	groups  []chan struct{} // closed one at a time after the read finishes
 }
 
-// join adds a request and returns the channel of its group. The caller must hold sharedReads.mu.
+// join adds a request to the read and returns the channel it should wait on, which is shared by its group. The caller
+// must hold sharedReads.mu.
 func (r *sharedRead) join() <-chan struct{} {
 	if r.joined%groupSize == 0 {
 		r.groups = append(r.groups, make(chan struct{}))
@@ -107,8 +108,8 @@ func (s *sharedReads) do(ctx context.Context, path string, q api.Query, read enc
 	}
 }
 
-// joinOrStart joins a read for the key, or starts one. The returned channel is closed when the request can use the
-// result.
+// joinOrStart joins an existing read for k or starts a new one. The returned channel is closed when the result is ready
+// for the caller.
 func (s *sharedReads) joinOrStart(k readKey, q api.Query, read encodedRead) (*sharedRead, <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -162,7 +163,7 @@ func (s *sharedReads) close(r *sharedRead) {
 	r.open = false
 }
 
-// end marks the read as ended and returns the groups to wake.
+// end marks the read as finished and returns the groups to wake.
 func (s *sharedReads) end(k readKey, r *sharedRead) []chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -174,8 +175,8 @@ func (s *sharedReads) end(k readKey, r *sharedRead) []chan struct{} {
 	return r.groups
 }
 
-// leave removes a request that is no longer waiting. The last request to leave cancels the read and waits until it has
-// ended.
+// leave removes a request that is no longer waiting. The last request to leave cancels the read and waits for it to
+// finish.
 func (s *sharedReads) leave(r *sharedRead) {
 	s.mu.Lock()
 	r.waiting--
@@ -187,7 +188,7 @@ func (s *sharedReads) leave(r *sharedRead) {
 	}
 }
 
-// panicError passes a panic on to the requests that shared the read.
+// panicError propagates a panic to all requests sharing the read.
 type panicError struct {
 	value any
 	stack []byte

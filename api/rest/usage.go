@@ -8,8 +8,8 @@ import (
 	"cube/api"
 )
 
-// usage returns the measured resource usage of instances. The parameters ?job=, ?node= and ?allocation= select the
-// instances. Each parameter can be repeated.
+// usage returns measured resource usage for the instances selected by the job, node and allocation query parameters,
+// each of which may be repeated.
 func (h *handler) usage(w http.ResponseWriter, r *http.Request) {
 	v := r.URL.Query()
 	q := api.UsageQuery{Jobs: v["job"], Nodes: v["node"], Allocations: v["allocation"], Stale: isSet(v, "stale")}

@@ -12,10 +12,10 @@ import (
 	"cube/api"
 )
 
-// pathVolumeData is followed by the name of a volume.
+// pathVolumeData is a path prefix. It is followed by the volume name.
 const pathVolumeData = "/v1/worker/volume-data/"
 
-// volumeDataRoutes adds the routes through which the leader copies a volume from one node to another.
+// volumeDataRoutes registers the routes that the leader uses to copy volumes between nodes.
 func volumeDataRoutes(r chi.Router, worker api.Worker) {
 	r.Get(pathVolumeData+"{name}", func(w http.ResponseWriter, r *http.Request) {
 		serveDirectory(w, r, func(ctx context.Context, _ bool) (io.ReadCloser, error) {

@@ -9,7 +9,7 @@ import (
 
 const maxRequestID = 64
 
-// write returns a handler for writes.
+// write returns a handler for a write endpoint.
 func write[T any](f func(ctx context.Context, r *http.Request, m api.WriteMeta) (T, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		m := api.WriteMeta{RequestID: r.Header.Get(HeaderRequestID), Who: r.Header.Get(HeaderWho)}
@@ -31,7 +31,8 @@ func write[T any](f func(ctx context.Context, r *http.Request, m api.WriteMeta) 
 // writeFunc performs a write, given the path parameter and the decoded request body.
 type writeFunc[In, Out any] func(ctx context.Context, id string, in In, m api.WriteMeta) (Out, error)
 
-// writeBody returns a handler for writes with a body. key is the name of the path parameter, or "" if there is none.
+// writeBody returns a handler for a write endpoint that takes a request body. key is the name of the path parameter, or
+// "" if there is none.
 func writeBody[In, Out any](key string, f writeFunc[In, Out]) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		write(func(ctx context.Context, r *http.Request, m api.WriteMeta) (out Out, err error) {
@@ -44,12 +45,12 @@ func writeBody[In, Out any](key string, f writeFunc[In, Out]) http.HandlerFunc {
 	}
 }
 
-// withoutID adapts f to paths without a parameter.
+// withoutID adapts f for routes that have no path parameter.
 func withoutID[In, Out any](f func(context.Context, In, api.WriteMeta) (Out, error)) writeFunc[In, Out] {
 	return func(ctx context.Context, _ string, in In, m api.WriteMeta) (Out, error) { return f(ctx, in, m) }
 }
 
-// writeOptions is like writeBody, but the body is optional. If it is missing, f gets the zero value of In.
+// writeOptions is like writeBody, but the body is optional. If the body is omitted, f receives the zero value of In.
 func writeOptions[In, Out any](key string, f writeFunc[In, Out]) http.HandlerFunc {
 	withBody := writeBody(key, f)
 	return func(w http.ResponseWriter, r *http.Request) {

@@ -140,7 +140,7 @@ func deployment(a arguments) string {
 	return "deployment of version " + a.text(1) + " " + verb
 }
 
-// timestamp formats argument n, an RFC 3339 time, for display.
+// timestamp formats the RFC 3339 time in argument n for display.
 func (a arguments) timestamp(n int) string {
 	t, err := time.Parse(time.RFC3339, a.text(n))
 	if err != nil {

@@ -115,7 +115,7 @@ func describeInstances(m *api.TimelineEntry, nodes []string, detail string) (wha
 	return who + " " + m.Type.String() + repeats(m), detail // restarted, completed, failed, lost
 }
 
-// subject returns the names of the instances or, if there are too many to list, their number.
+// subject returns the instance names, or a count if there are too many to list.
 func subject(m *api.TimelineEntry) string {
 	switch {
 	case m.Incomplete&api.GapSlots == 0:
@@ -185,8 +185,8 @@ func by(m *api.TimelineEntry) string {
 	return " by " + m.By
 }
 
-// causeText returns why an evaluation or placement happened. It prefers the event's detail to its cause, because the
-// detail is more specific.
+// causeText describes what triggered an evaluation or placement. The event's detail takes precedence over its cause
+// because it is more specific.
 func causeText(m *api.TimelineEntry) string {
 	if m.Detail != "" {
 		return Reason(m.Detail)
@@ -203,7 +203,7 @@ func causeText(m *api.TimelineEntry) string {
 	return Cause(m.Cause) + by(m)
 }
 
-// causes contains the text for each cause of an evaluation.
+// causes maps each evaluation cause to its description.
 var causes = map[string]string{
 	api.CauseRegister:   "new version submitted",
 	api.CauseStop:       "job stopped",
@@ -225,7 +225,7 @@ var causes = map[string]string{
 	api.CauseRestore:    "snapshot restored",
 }
 
-// Cause returns why a job was evaluated, such as "a node went down". It returns unknown causes unchanged.
+// Cause describes why a job was evaluated, such as "a node went down". Unknown causes are returned unchanged.
 func Cause(cause string) string {
 	if text, ok := causes[cause]; ok {
 		return text

@@ -8,8 +8,8 @@ import (
 	"cube/api"
 )
 
-// remedy returns what would have to change for a node to run an instance, such as "if the task requested 256 MiB less
-// memory". It returns "" if the node can already run one.
+// remedy describes the change that would let the node run an instance, such as "if the task requested 256 MiB less
+// memory". It returns "" if no change is needed.
 func remedy(d *api.NodeDiagnosis) string {
 	var less, without, conditions []string
 	for i := range d.Failures {
@@ -66,8 +66,8 @@ func volumeRemedy(f *api.FilterFailure) string {
 	return "volume " + f.Name + " allowed the requested access mode"
 }
 
-// volumeLimit returns which nodes have the volumes of a task, such as "Limited to n2 by volume data". It returns "" if
-// the task has no volumes, or if all nodes have them.
+// volumeLimit describes how the task's volumes restrict placement, such as "Limited to n2 by volume data". It returns
+// "" if the task has no volumes or they exist on every node.
 func volumeLimit(d *api.TaskDiagnosis) string {
 	var volumes []string
 	for _, f := range d.Filters {

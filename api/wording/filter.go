@@ -8,7 +8,7 @@ import (
 	"cube/api"
 )
 
-// resource returns the name of a resource.
+// resource returns the name of the resource that f checks.
 func resource(f api.Filter) string {
 	switch f.Kind {
 	case api.FilterCPU:
@@ -92,7 +92,7 @@ func formatAmount(kind api.FilterKind, n int64) string {
 	return fmt.Sprint(n)
 }
 
-// Failure returns why a node cannot run an instance, such as "not ready for 3s (down)".
+// Failure describes why a node cannot run an instance, such as "not ready for 3s (down)".
 func Failure(f *api.FilterFailure, now time.Time) string {
 	if f.Kind == api.FilterReady && !f.Since.IsZero() {
 		return "not ready for " + now.Sub(f.Since).Round(time.Second).String() + " (" + Seen(&f.FilterResult) + ")"

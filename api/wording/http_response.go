@@ -6,8 +6,8 @@ import (
 	"cube/api"
 )
 
-// PlainExplanations returns copies with English text instead of codes, for the HTTP API. The functions of this package
-// also accept these copies.
+// PlainExplanations copies the explanations for the HTTP API, replacing codes with English text. The copies can still
+// be passed to other functions in this package.
 func PlainExplanations(explanations []api.Explanation) []api.Explanation {
 	out := slices.Clone(explanations)
 	for i := range out {
@@ -35,8 +35,8 @@ func PlainExplanation(e *api.Explanation) *api.Explanation {
 	return &out
 }
 
-// PlainDiagnosis replaces the codes in a diagnosis with English text. It also adds what would have to change for each
-// node to run the task.
+// PlainDiagnosis replaces the codes in d with English text. For each node, it also adds a hint about what must change
+// for the task to run there.
 func PlainDiagnosis(d *api.TaskDiagnosis) {
 	d.Limit = volumeLimit(d)
 	d.Advice = Reason(d.Advice)

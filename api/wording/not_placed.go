@@ -8,8 +8,8 @@ import (
 	"cube/api"
 )
 
-// Explanation returns why instances are not placed, in one or two lines. It returns nil if all instances are placed.
-// This is an example of a first line, wrapped here:
+// Explanation returns one or two lines explaining why instances could not be placed, or nil if all were placed. The
+// first line looks like this (wrapped for readability):
 //
 //	web: 2 of 6 instances not placed: not enough memory on 3 of 5 nodes
 //	(512 MiB requested, 96 to 128 MiB free, most on n2); 2 nodes are not ready (down)
@@ -45,8 +45,8 @@ func Explanation(e *api.Explanation, now time.Time) []string {
 	return lines
 }
 
-// Retry returns when a failed instance is rescheduled, such as "web[2] failed: rescheduling in 28s (attempt 2 of 3)".
-// The time is absolute if now is the zero time.
+// Retry describes when a failed instance will be rescheduled, such as "web[2] failed: rescheduling in 28s (attempt 2 of
+// 3)". If now is zero, an absolute time is shown.
 func Retry(r *api.Retry, now time.Time) string {
 	when := "at " + r.At.UTC().Format(time.TimeOnly) + " UTC"
 	if left := r.At.Sub(now).Round(time.Second); !now.IsZero() {
@@ -66,7 +66,7 @@ func Retry(r *api.Retry, now time.Time) string {
 	return text
 }
 
-// filterCount returns how many nodes a filter excluded, and why. For the first filter, the text includes the total
+// filterCount describes how many nodes filter i excluded and why. For the first filter, the text includes the total
 // number of nodes.
 func filterCount(e *api.Explanation, i int) string {
 	f := &e.Filters[i]

@@ -1,5 +1,5 @@
-// Package wording turns codes into English: reasons, events, explanations and causes. Its output is for display only
-// and is never parsed. The state machine and the scheduler must not import it.
+// Package wording renders the codes in reasons, events, explanations and causes as English text. Its output is for
+// display only and is never parsed. The state machine and the scheduler must not import this package.
 package wording
 
 import (
@@ -9,11 +9,11 @@ import (
 	"cube/api"
 )
 
-// Reason returns a reason as one line of text, such as "exit code 3; restart 2 in 10s". It returns "" for an empty
-// reason. If it does not know a code, it returns the code and its arguments.
+// Reason formats r as a single line, such as "exit code 3; restart 2 in 10s". It returns "" if r is empty. Unknown
+// codes are printed as is, along with their arguments.
 func Reason(r api.Reason) string { return strings.Join(reasonTexts(r), "; ") }
 
-// reasonTexts returns the text of each part of a reason.
+// reasonTexts returns the text for each part of r.
 func reasonTexts(r api.Reason) []string {
 	parts := api.ReasonParts(r)
 	texts := make([]string, len(parts))
@@ -69,11 +69,11 @@ func fill(template string, args arguments) string {
 	}
 }
 
-// arguments are the arguments of a code, numbered from 1 as in the templates. Nested reasons have already been
+// arguments holds a reason code's arguments, numbered from 1 to match the templates. Nested reasons have already been
 // converted to text.
 type arguments []string
 
-// text returns an argument, or "" if it is missing.
+// text returns argument n, or "" if it is missing.
 func (a arguments) text(n int) string {
 	if n < 1 || n > len(a) {
 		return ""
@@ -81,13 +81,13 @@ func (a arguments) text(n int) string {
 	return a[n-1]
 }
 
-// number returns an argument as an integer, or 0 if it is missing.
+// number returns argument n as an integer, or 0 if it is missing.
 func (a arguments) number(n int) int {
 	v, _ := strconv.Atoi(a.text(n))
 	return v
 }
 
-// count returns an argument with a noun: "1 node", "3 nodes".
+// count formats argument n as a count followed by noun, such as "1 node" or "3 nodes".
 func (a arguments) count(n int, noun string) string {
 	return count(a.number(n), noun)
 }

@@ -243,7 +243,7 @@ func (a arguments) prefixed(words string, n int) string {
 	return ""
 }
 
-// notHealthyOn returns the node where an instance did not become healthy, and the deadline that it missed.
+// notHealthyOn formats the node name and the missed deadline for an instance that failed to become healthy.
 func (a arguments) notHealthyOn(node int) string {
 	return "not healthy" + a.prefixed(" on ", node) + " within " + a.text(node+1)
 }
@@ -257,7 +257,7 @@ func (a arguments) reconnect(kept string) string {
 	return "node " + a.text(1) + " reconnected and " + kept + " is kept: " + why
 }
 
-// dependency returns what a task is waiting for, such as "db to be healthy (1 of 2)".
+// dependency describes what a task is waiting for, such as "db to be healthy (1 of 2)".
 func (a arguments) dependency() string {
 	return fmt.Sprintf("%s to be %s (%s of %s)", a.text(1), a.text(2), a.text(3), a.text(4))
 }
@@ -273,13 +273,13 @@ func (a arguments) names(total int) string {
 	return text
 }
 
-// Disconnected returns when a node disconnected and when its instances will be lost, such as "n3 disconnected since
-// 12:04:05 UTC, lost at 12:14:05 UTC".
+// Disconnected describes when a node disconnected and when its instances will be marked lost, such as "n3 disconnected
+// since 12:04:05 UTC, lost at 12:14:05 UTC".
 func Disconnected(node string, a *api.DisconnectedInstance) string {
 	return node + " disconnected since " + clock(a.Since, a.Since) + ", lost at " + clock(a.LostAt, a.Since)
 }
 
-// clock returns the time of day. If the reference time is on another day, it adds the date.
+// clock formats t as a time of day. It includes the date if t and reference fall on different days.
 func clock(t, reference time.Time) string {
 	layout := time.TimeOnly
 	if t.UTC().Format(time.DateOnly) != reference.UTC().Format(time.DateOnly) {
@@ -297,7 +297,7 @@ func (a arguments) time(n int) time.Time {
 // because returns argument n prefixed with ": ", or "" if the argument is empty.
 func (a arguments) because(n int) string { return a.prefixed(": ", n) }
 
-// who returns the responsible user and their reason, such as " by alice: new disks".
+// who describes who made a change and why, such as " by alice: new disks".
 func (a arguments) who(by, message int) string {
 	text := ""
 	if who := a.text(by); who != "" {
@@ -309,7 +309,7 @@ func (a arguments) who(by, message int) string {
 	return text
 }
 
-// volumeUsers returns how many instances use a volume, such as "1 writer and 2 readers".
+// volumeUsers describes how many instances are using a volume, such as "1 writer and 2 readers".
 func (a arguments) volumeUsers(writers int) string {
 	var who []string
 	if a.number(writers) > 0 {

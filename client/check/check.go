@@ -19,18 +19,18 @@ import (
 
 // Target is the instance that a check probes.
 type Target struct {
-	Address string // host:port of the checked port; "" if the instance has no such port
+	Address string // host:port to probe; "" if the instance has no such port
 	Exec    Exec   // nil if the instance cannot run commands
 }
 
-// Exec runs a command in the instance, writes its output to out and returns its exit code. It stops the command when
-// ctx is done. It returns an error if the command could not be completed.
+// Exec runs a command in the instance, writes its output to out and returns its exit code. The command is terminated
+// when ctx is done. Exec returns an error if the command did not run to completion.
 type Exec func(ctx context.Context, command []string, out io.Writer) (code int, err error)
 
 // maxResultSize is the maximum length of a probe's result in bytes.
 const maxResultSize = 160
 
-// Prober runs probes. Each probe opens a new connection, as a new client of the instance would.
+// Prober runs probes. Each probe opens a fresh connection, just as a new client would.
 type Prober struct {
 	grpc *http.Transport
 }
@@ -45,10 +45,10 @@ func New() *Prober {
 	}
 }
 
-// Probe runs a check once. It returns "" if the check passes, or one line with the reason if it fails.
+// Probe runs the check once. It returns "" on success or a one-line message on failure.
 //
-// The same failure always returns the same text, without local ports or times, because each different text causes a new
-// status. Probe returns soon after ctx is done.
+// A given failure always produces the same message, with no local ports or times, because any change in the message
+// triggers a status update. Probe returns promptly once ctx is done.
 func (p *Prober) Probe(ctx context.Context, c *api.Check, t Target) string {
 	var err error
 	switch {
@@ -81,7 +81,7 @@ func reason(ctx context.Context, err error, c *api.Check) string {
 	case ctx.Err() != nil || errors.Is(err, os.ErrDeadlineExceeded):
 		return fmt.Sprintf("no response within %s", c.Timeout)
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET),
-		errors.Is(err, syscall.EPIPE): // timing decides which of these errors a closed connection causes
+		errors.Is(err, syscall.EPIPE): // a closed connection can cause any of these errors, depending on timing
 		return "the connection was closed without a response"
 	case errors.As(err, &errno):
 		return errno.Error()

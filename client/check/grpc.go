@@ -12,17 +12,18 @@ import (
 	"net/url"
 )
 
-// A gRPC health check sends an empty HealthCheckRequest over HTTP/2 without TLS. An empty request asks for the health
-// of the whole server. The HealthCheckResponse contains a single number. This is simple enough to do without a gRPC
+// A gRPC health check sends an empty HealthCheckRequest over cleartext HTTP/2, which queries the server's overall
+// health. The HealthCheckResponse contains a single number. The protocol is simple enough that we don't need a gRPC
 // library. See https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md and doc/health-checking.md.
 const (
 	grpcMethod  = "/grpc.health.v1.Health/Check"
-	grpcPrefix  = 5 // each message starts with a compression flag and its length
+	grpcPrefix  = 5 // each message is prefixed with a compression flag and a length
 	grpcServing = 1
 )
 
-// errNoGRPC replaces all errors between connecting and receiving the response header. A server that doesn't speak
-// HTTP/2 causes a different read, write or protocol error each time, and each new message would cause a status update.
+// errNoGRPC is returned for any error that occurs after connecting but before the response header arrives. A server
+// that doesn't speak HTTP/2 produces a different read, write or protocol error each time, and each new message would
+// trigger a status update.
 var errNoGRPC = errors.New("connected, but received no gRPC response: the port must serve gRPC without TLS")
 
 func servingNames() []string { return []string{"UNKNOWN", "SERVING", "NOT_SERVING", "SERVICE_UNKNOWN"} }

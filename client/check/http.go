@@ -13,7 +13,7 @@ import (
 	"cube/api"
 )
 
-// A probe reads at most this many bytes of a response.
+// Limits on how much of a response a probe reads, in bytes.
 const (
 	maxHeader = 64 << 10
 	maxBody   = 1 << 10

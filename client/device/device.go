@@ -1,5 +1,5 @@
-// Package device detects a machine's devices: those in the agent's configuration, and the GPUs that NVIDIA's driver
-// lists in /proc. It does not detect MIG partitions, but they can be added to the configuration.
+// Package device discovers devices from two sources: the agent's configuration and the NVIDIA driver's GPU list in
+// /proc. MIG partitions are not detected but can be configured manually.
 package device
 
 import (
@@ -16,15 +16,15 @@ import (
 	"cube/api"
 )
 
-// Finder detects the devices of one machine.
+// Finder detects the devices on a machine.
 type Finder struct {
 	Root   string            // root of the file system; "/" except in tests
 	Static []api.DeviceGroup // devices from the configuration, as returned by Static
 }
 
-// Find returns the current devices, sorted by api.SortDevices. Callers must not modify them. If some devices are
-// unavailable, Find returns the others together with a one-line error. If a detected device is also in the
-// configuration, the configuration takes precedence.
+// Find returns the current devices, sorted by api.SortDevices. Callers must not modify the result. If some devices are
+// unavailable, Find returns the rest along with a one-line error. If a device is both detected and configured, the
+// configuration takes precedence.
 func (f *Finder) Find() ([]api.DeviceGroup, error) {
 	configured, problems := f.configured()
 	found, unusable := nvidia(f.Root)
@@ -63,7 +63,7 @@ func override(configured api.DeviceGroup, found *api.DeviceGroup, ids []string) 
 	attributes := map[string]string{}
 	maps.Copy(attributes, found.Attributes)
 	if _, ok := configured.Attributes[attributePath]; ok {
-		delete(attributes, attributeVendor) // a device with a path is added by that path, not by its ID
+		delete(attributes, attributeVendor) // devices that have a path are attached by path rather than by ID
 	}
 	maps.Copy(attributes, configured.Attributes)
 	return api.DeviceGroup{Type: configured.Type, Model: cmp.Or(configured.Model, found.Model), IDs: ids,
@@ -107,7 +107,7 @@ func checkFile(file, name string) error {
 	return nil
 }
 
-// without returns a copy of the list without the strings for which drop returns true.
+// without returns a copy of list, omitting the elements for which drop returns true.
 func without(list []string, drop func(string) bool) []string {
 	var out []string
 	for _, s := range list {

@@ -9,16 +9,17 @@ import (
 	"cube/api"
 )
 
-// These attributes determine how a device is added to a container. All other attributes are only descriptive.
+// These attributes control how a device is exposed to a container. All other attributes are purely informational.
 const (
-	attributePath   = "path"   // device file that all devices of the group share
-	attributeVendor = "vendor" // with VendorNvidia, NVIDIA's toolkit adds the device by its ID
+	attributePath   = "path"   // device file shared by all devices in the group
+	attributeVendor = "vendor" // if VendorNvidia, the NVIDIA toolkit attaches the device by ID
 )
 
 // VendorNvidia marks devices that NVIDIA's container toolkit adds to containers.
 const VendorNvidia = "nvidia"
 
-// Block is a device block in a node's configuration. It describes devices of the same kind, with either IDs or a Count.
+// Block is a device block in a node's configuration. It describes a group of devices of the same kind and sets either
+// IDs or Count.
 type Block struct {
 	Type       string
 	Model      string
@@ -27,8 +28,8 @@ type Block struct {
 	Attributes map[string]string
 }
 
-// Static returns the devices from a configuration, sorted by api.SortDevices. If a block is invalid, the error names
-// it.
+// Static returns the devices defined by the given blocks, sorted by api.SortDevices. Errors identify the offending
+// block.
 func Static(blocks []Block) ([]api.DeviceGroup, error) {
 	var groups []api.DeviceGroup
 	numbered := map[string]int{}
@@ -84,8 +85,8 @@ func isFile(s string) bool {
 	return strings.HasPrefix(s, "/") && s != "/" && path.Clean(s) == s && !strings.Contains(s, ":")
 }
 
-// Path returns the path of a device's file. This is the device's ID if that is a path, otherwise the path attribute of
-// its group. Path returns "" if the device has no file.
+// Path returns the path to the device file, or "" if the device has none. It uses id if id is a path, and the group's
+// path attribute otherwise.
 func Path(g *api.DeviceGroup, id string) string {
 	if strings.HasPrefix(id, "/") {
 		return id

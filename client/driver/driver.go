@@ -1,5 +1,5 @@
-// Package driver defines how clients run instances. The implementations are docker, raw_exec and fake, each in its own
-// package. Package drivertest tests that all of them follow this contract.
+// Package driver defines the interface that clients use to run instances. It is implemented by the docker, raw_exec and
+// fake packages. Package drivertest verifies that each implementation follows this contract.
 package driver
 
 import (
@@ -10,8 +10,8 @@ import (
 	"cube/api"
 )
 
-// Owner identifies the client that owns an instance. Several clients can share an engine, so drivers only see the
-// instances of their own owner.
+// Owner identifies the client that owns an instance. Several clients can share an engine, so each driver sees only its
+// owner's instances.
 type Owner struct {
 	ClusterID string
 	NodeID    string
@@ -23,15 +23,14 @@ type Owner struct {
 type Key struct {
 	Allocation api.ID
 	Restarts   uint32
-	Of         uint32 `json:",omitempty"` // only set together with Part
+	Of         uint32 `json:",omitempty"` // set only if Part is set
 	Part       string `json:",omitempty"` // "" for the main instance
 }
 
 // Run returns a number that increases with each run of an allocation, or of one of its sidecars or hooks.
 func (k Key) Run() uint64 { return uint64(k.Of)<<32 | uint64(k.Restarts) }
 
-// Config contains everything that a driver needs to start an instance. All ${...} references have already been
-// replaced.
+// Config contains everything a driver needs to start an instance. All ${...} references have already been interpolated.
 type Config struct {
 	Owner   Owner
 	Key     Key
@@ -51,26 +50,26 @@ type Config struct {
 	Volumes   []Volume
 	Resources api.Resources
 	Options   map[string]any // the task's config block, already validated by CheckOptions
-	Dir       string         // the allocation's directory on the node, which already exists
-	// Images must be on the node before the instance starts. In addition to Image, a main instance lists the images of
-	// its sidecars and poststops, so that a missing one fails the deployment immediately.
+	Dir       string         // the allocation directory on the node; guaranteed to exist
+	// Images lists the images that must be present before the instance starts. For a main instance, this includes Image
+	// plus the sidecar and poststop images, so that a missing image fails the deployment immediately.
 	Images []ImageUse
 }
 
 // Network describes how an instance can be reached.
 type Network struct {
 	Address string // the node's address, on which the ports are published
-	Alias   string // second address for the ports, or ""; see api.Node.LoopbackAlias
+	Alias   string // secondary address to publish ports on, or ""; see api.Node.LoopbackAlias
 	Ports   []api.PortBinding
-	// NetworkOf makes a sidecar or hook share the network of a running instance. It is the Data field of that
-	// instance's handle. If it is "", the instance gets its own network.
+	// NetworkOf is the Handle.Data of the running instance whose network this sidecar or hook should join. If empty,
+	// the instance gets its own network.
 	NetworkOf string
 }
 
-// Device is one of the node's devices, assigned to the instance.
+// Device describes a host device assigned to the instance.
 type Device struct {
 	api.DeviceClaim
-	Vendor string // "nvidia" if NVIDIA's toolkit adds the device to containers by its ID
+	Vendor string // "nvidia" if the NVIDIA toolkit attaches the device by ID
 	Path   string // the device file on the node, such as /dev/kvm; "" if there is none
 }
 
@@ -99,10 +98,10 @@ type Instance struct {
 	Exit      *Exit // nil if the instance is running or if its result is unknown
 }
 
-// Exit describes how an instance ended.
+// Exit describes how an instance exited.
 type Exit struct {
 	Code       int
-	Signal     int // the signal that ended the instance, or 0
+	Signal     int // the signal that terminated the instance, or 0
 	OOM        bool
 	Message    string // optional one-line description
 	FinishedAt time.Time
@@ -113,8 +112,8 @@ type Exit struct {
 
 // Usage is the resource usage of an instance and its child processes.
 type Usage struct {
-	CPU    time.Duration // total CPU time since the start
-	Memory int64         // bytes currently in use, excluding file caches that the kernel can drop
+	CPU    time.Duration // cumulative CPU time since the instance started
+	Memory int64         // bytes in use, excluding reclaimable page cache
 	At     time.Time     // time of the measurement
 }
 
@@ -125,8 +124,8 @@ type Progress func(message string)
 type StartError struct {
 	Failure api.Failure // FailureStart, FailurePortTaken or FailureImage
 	Port    int         // the host port; only set with FailurePortTaken
-	// Permanent indicates that the start will keep failing until the task or the node changes. The client still
-	// retries, but waits for the restart policy's max_delay.
+	// Permanent indicates that Start will keep failing until the task or the node changes. The client still retries,
+	// but only after the restart policy's max_delay.
 	Permanent bool
 	Err       error
 }
@@ -134,28 +133,28 @@ type StartError struct {
 func (e *StartError) Error() string { return e.Err.Error() }
 func (e *StartError) Unwrap() error { return e.Err }
 
-// Driver runs instances. All methods are safe for concurrent use, and calls for different instances do not wait for
-// each other. Every method returns when its context is done. If the engine is unresponsive, the driver's own timeouts
-// ensure that no call blocks forever.
+// Driver runs instances. All methods are safe for concurrent use, and calls for different instances do not block each
+// other. Every method honors context cancellation. Drivers also apply their own timeouts so that no call hangs on an
+// unresponsive engine.
 type Driver interface {
-	// Name returns the driver's name in task files.
+	// Name returns the name used to select the driver in task files.
 	Name() string
-	// Fingerprint reports whether the driver works on this node and, if it does not, what is wrong.
+	// Fingerprint reports whether the driver is healthy on this node and, if not, why.
 	Fingerprint(ctx context.Context) api.DriverInfo
 	// CheckOptions validates a task's config block. It does no I/O.
 	CheckOptions(options map[string]any) error
-	// Start starts an instance and returns once it is running. Start is idempotent: if there already is an instance
-	// with the same key, it is adopted if its owner, job, task and version match, and replaced otherwise. A failed
-	// Start leaves nothing behind.
+	// Start starts an instance and returns once it is running. Start is idempotent: an existing instance with the same
+	// key is adopted if its owner, job, task and version match, and is replaced otherwise. A failed Start leaves
+	// nothing behind.
 	Start(ctx context.Context, c *Config, progress Progress) (Handle, time.Time, error)
-	// Stop sends the signal and kills the instance after the timeout. If signal is "", the driver uses the signal
-	// defined by the image, or SIGTERM. Stop returns nil once the instance has ended, or if the instance does not
+	// Stop signals the instance and kills it if it is still running after the timeout. An empty signal means the
+	// image's stop signal, or SIGTERM if there is none. Stop returns nil once the instance has exited or if it does not
 	// exist.
 	Stop(ctx context.Context, h Handle, signal string, timeout time.Duration) error
-	// Remove deletes an instance that has ended. The last part of its output is saved for Logs. Removing an instance
-	// that does not exist is not an error.
+	// Remove deletes an exited instance, saving the tail of its output for Logs. Removing an instance that does not
+	// exist is not an error.
 	Remove(ctx context.Context, h Handle) error
-	// List returns all instances of the owner, including those that have ended.
+	// List returns all of the owner's instances, including those that have exited.
 	List(ctx context.Context) ([]Instance, error)
 	// Watch invokes the callback whenever one of the owner's instances exits, including instances that had already
 	// exited. An instance may be reported more than once, and the callback must not block. Watch runs until ctx is done
@@ -171,10 +170,10 @@ type Driver interface {
 	// Exec runs a command in a running instance. It returns the exit code after the command has exited and all of its
 	// output has been written. If the command was terminated by a signal, the code is 128 plus the signal number.
 	//
-	// When ctx is done or the instance ends, the command and its child processes are killed. If ctx is done, Exec
-	// returns the context's error. If the command could not be started, Exec returns an error with the code
-	// ExecNotFound or ExecNotRunnable. With any other error, the code is -1. If the instance is not running, the error
-	// is CodeConflict.
+	// The command and its children are killed when ctx is done or the instance exits. If ctx is done, Exec returns the
+	// context's error. If the command fails to start, Exec returns an error along with exit code ExecNotFound or
+	// ExecNotRunnable. For all other errors, the exit code is -1. Exec fails with CodeConflict if the instance is not
+	// running.
 	Exec(ctx context.Context, h Handle, r *ExecRequest) (code int, err error)
 	// Close releases the driver's resources. Instances keep running.
 	Close() error

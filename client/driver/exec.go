@@ -21,7 +21,7 @@ const EndOfInput = 0x04
 //
 // Reads and writes on the streams must return when Exec's context is done.
 type ExecRequest struct {
-	Command []string          // the program, which is looked up in the instance's PATH, and its arguments
+	Command []string          // program and arguments; the program is looked up in the instance's PATH
 	Env     map[string]string // merged into the instance's environment, overriding existing values
 	WorkDir string            // "" for the instance's working directory
 	// TTY runs the command in a terminal. All output then goes to Stdout.

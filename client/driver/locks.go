@@ -6,8 +6,8 @@ import (
 	"sync"
 )
 
-// Locks provides a lock for each instance, so that drivers can handle different instances at the same time. The zero
-// value is ready to use.
+// Locks provides per-instance locking so that drivers can operate on different instances concurrently. The zero value
+// is ready to use.
 type Locks struct {
 	mu    sync.Mutex
 	locks map[Key]*lock
@@ -20,7 +20,8 @@ type lock struct {
 	users int
 }
 
-// Lock waits until the key's lock is free or ctx is done. The caller must call unlock exactly once.
+// Lock acquires the lock for k, blocking until it is available or ctx is done. The caller must call unlock exactly
+// once.
 func (l *Locks) Lock(ctx context.Context, k Key) (unlock func(), err error) {
 	l.mu.Lock()
 	if l.locks == nil {

@@ -10,9 +10,9 @@ import (
 // DataDir returns the path of an allocation's ephemeral disk, given the allocation's directory.
 func DataDir(allocation string) string { return filepath.Join(allocation, "data") }
 
-// EnsureDataDir creates an allocation's data directory if it does not exist. If a previous allocation on this node has
-// one, EnsureDataDir renames that directory. Otherwise, it creates an empty one. Both operations are atomic, so a crash
-// cannot leave an incomplete directory behind.
+// EnsureDataDir creates the allocation's data directory if it does not exist. If a previous allocation on this node has
+// a data directory, it is renamed into place. Otherwise, an empty directory is created. Both operations are atomic, so
+// a crash cannot leave an incomplete directory behind.
 func EnsureDataDir(allocation string, previous []Previous) error {
 	data := DataDir(allocation)
 	if _, err := os.Stat(data); err == nil {
@@ -26,7 +26,7 @@ func EnsureDataDir(allocation string, previous []Previous) error {
 			return err
 		}
 	}
-	// Create the directory under another name, so that it has the correct mode as soon as it appears.
+	// Create the directory under a temporary name so that it is never visible with the wrong mode.
 	fresh := data + ".new"
 	if err := os.Mkdir(fresh, 0o777); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err

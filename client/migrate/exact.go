@@ -20,15 +20,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The original of a moved volume is deleted, so its copy must be exact. In addition to what Pack writes, an exact
-// stream contains the directory itself, all mode bits, extended attributes (which include ACLs), named pipes and the
-// holes in sparse files. It is followed by a checksum. Only sockets are omitted. A device file is an error.
+// Moving a volume deletes the original, so the copy must be exact. An exact stream extends the Pack format with the
+// root directory itself, all mode bits, extended attributes (including ACLs), named pipes and holes in sparse files.
+// The stream is followed by a checksum. Only sockets are omitted. Device files cause an error.
 const (
-	recordError     = "CUBE.error"  // why the sender gave up
+	recordError     = "CUBE.error"  // error that caused the sender to abort
 	recordSparse    = "CUBE.sparse" // the file has holes
-	recordAttribute = "CUBE.xattr." // followed by the name; the value starts with "=", because it may be empty
+	recordAttribute = "CUBE.xattr." // attribute name prefix; values are prefixed with "=" because they may be empty
 
-	maxAttribute = 64 << 10 // Linux's limit for a value, and for the list of names
+	maxAttribute = 64 << 10 // Linux size limit for xattr values and name lists
 	bufferSize   = 128 << 10
 )
 
@@ -36,7 +36,7 @@ const (
 func PackExact(ctx context.Context, w io.Writer, dir string) error {
 	out, sum := bufio.NewWriterSize(w, bufferSize), crc32.NewIEEE()
 	p := &packer{ctx: ctx, tar: tar.NewWriter(io.MultiWriter(out, sum)), exact: true}
-	// If possible, tell the receiver about an error. Otherwise, it would look like a broken connection.
+	// Try to send the error to the receiver, which would otherwise only see a broken connection.
 	if err := p.pack(dir); err != nil && (ctx.Err() != nil || p.writeRecord(recordError, err.Error()) != nil) {
 		return err
 	}
@@ -47,8 +47,8 @@ func PackExact(ctx context.Context, w io.Writer, dir string) error {
 	return errors.Join(err, out.Flush())
 }
 
-// UnpackExact is like Unpack, but for a stream written by PackExact. It keeps all symbolic links, although it never
-// follows them. It fails if it cannot preserve something, such as an owner.
+// UnpackExact is like Unpack, but reads a stream written by PackExact. It preserves all symbolic links but never
+// follows them. It returns an error if anything, such as file ownership, cannot be preserved.
 func UnpackExact(r io.Reader, dir string, progress func(done, all int64)) error {
 	in, sum := bufio.NewReaderSize(r, bufferSize), crc32.NewIEEE()
 	u := &unpacker{tar: tar.NewReader(io.TeeReader(in, sum)), progress: progress, keepOwners: true, exact: true,
@@ -56,7 +56,7 @@ func UnpackExact(r io.Reader, dir string, progress func(done, all int64)) error 
 	if _, err := u.unpack(dir); err != nil {
 		return err
 	}
-	if _, err := u.tar.Next(); err != nil && err != io.EOF { // reads the end of the archive
+	if _, err := u.tar.Next(); err != nil && err != io.EOF { // consume the end-of-archive marker
 		return unexpectedEnd(err)
 	}
 	want := make([]byte, sum.Size())
@@ -69,7 +69,7 @@ func UnpackExact(r io.Reader, dir string, progress func(done, all int64)) error 
 	return nil
 }
 
-// addExact adds what only exact streams contain to a header.
+// addExact populates h with the extra metadata carried by exact streams.
 func (p *packer) addExact(h *tar.Header, info fs.FileInfo, stat *syscall.Stat_t) error {
 	if info.Mode()&fs.ModeDevice != 0 {
 		return fmt.Errorf("cannot copy device file %s", h.Name)
@@ -89,7 +89,7 @@ func (p *packer) addExact(h *tar.Header, info fs.FileInfo, stat *syscall.Stat_t)
 		return fmt.Errorf("failed to list extended attributes on %s: %w", h.Name, err)
 	}
 	for name := range strings.SplitSeq(string(buffer[:size]), "\x00") {
-		if name == "" || name == "security.selinux" { // labels depend on the policy of the machine
+		if name == "" || name == "security.selinux" { // SELinux labels depend on the host's policy
 			continue
 		}
 		if size, err = unix.Lgetxattr(file, name, buffer); err != nil {
@@ -133,7 +133,7 @@ func (u *unpacker) setAttributes(name string, h *tar.Header) error {
 	return nil
 }
 
-// copySparse writes a file, but leaves holes in place of blocks of zeros.
+// copySparse copies r to f, turning all-zero blocks into holes.
 func copySparse(f *os.File, r io.Reader, size int64) error {
 	var block, zeros [4096]byte
 	for at := int64(0); at < size; at += int64(len(block)) {

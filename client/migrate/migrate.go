@@ -1,5 +1,5 @@
-// Package migrate moves the data of a sticky ephemeral disk from the previous instance of a slot to the next one. On
-// the same node, it renames the directory. From another node, it copies the directory through the servers.
+// Package migrate moves sticky ephemeral disk data from a slot's previous instance to its replacement. If both are on
+// the same node, the directory is renamed. Otherwise, it is copied via the servers.
 package migrate
 
 import (
@@ -20,7 +20,7 @@ const (
 	// maxBytes is the maximum size of a directory that can be migrated. The data is streamed through the servers.
 	// Databases with more data can usually replicate it themselves.
 	maxBytes = 16 << 30
-	// maxEntries limits the number of files, and thereby the memory that a migration needs.
+	// maxEntries limits the number of files in a migration to bound memory usage.
 	maxEntries = 1_000_000
 	// maxTime limits the duration of the whole migration.
 	maxTime = time.Hour
@@ -33,7 +33,7 @@ const (
 	idleTimeout = 30 * time.Second
 )
 
-// Previous is an earlier allocation of the same slot. Either Dir or Remote is set.
+// Previous is an earlier allocation in the same slot. Either Dir or Remote is set.
 type Previous struct {
 	Dir    string                 // the allocation's directory, if it ran on this node
 	Remote api.PreviousAllocation // the allocation, if it ran on another node
@@ -51,8 +51,8 @@ type Migration struct {
 	Progress func(api.Reason)
 }
 
-// Run creates the allocation's data directory if it does not exist. It uses the data of the latest previous allocation
-// that has any. If there is none, the directory is empty.
+// Run creates the allocation's data directory if it does not exist, populating it from the most recent previous
+// allocation that has data. If there is no such allocation, the directory is left empty.
 //
 // The note says where the data came from or why it is missing. It is "" if there is nothing to report. If Run returns
 // an error or the agent crashes, no incomplete data directory is left behind.
@@ -102,8 +102,8 @@ func (m *Migration) Run(ctx context.Context) (note api.Reason, err error) {
 	return lost, EnsureDataDir(m.Dir, nil)
 }
 
-// fetch copies a previous allocation's data directory from another node. After temporary errors, it retries until no
-// new data has arrived for retryTimeout.
+// fetch copies a previous allocation's data directory from another node. It retries on temporary errors and gives up
+// after retryTimeout without receiving new data.
 func (m *Migration) fetch(ctx context.Context, f api.PreviousAllocation) (got Unpacked, err error) {
 	partial := DataDir(m.Dir) + ".part"
 	defer os.RemoveAll(partial)
@@ -161,7 +161,7 @@ func (m *Migration) stream(ctx context.Context, f api.PreviousAllocation, dir st
 	return got, source.failed.Load() || errors.Is(err, io.ErrUnexpectedEOF), withCause(ctx, err)
 }
 
-// withCause returns the reason why ctx was canceled, if there is one. Otherwise, it returns err.
+// withCause returns the context's cancellation cause, or err if there is none.
 func withCause(ctx context.Context, err error) error {
 	if cause := context.Cause(ctx); err != nil && cause != nil && !errors.Is(cause, ctx.Err()) {
 		return cause

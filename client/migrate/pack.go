@@ -12,19 +12,19 @@ import (
 	"syscall"
 )
 
-// A directory is sent as a tar stream in PAX format, between two global headers. The first header contains the total
-// size, so that the receiver can reject the data early and show the progress. The last header marks the end, because a
-// truncated tar stream may look complete. The stream contains regular files, directories, symbolic links and hard
-// links, with their modes, times and owners. It omits sockets, pipes and devices, which are useless without the program
-// that created them.
+// A directory is sent as a PAX tar stream enclosed by two global headers. The first holds the total size so that the
+// receiver can reject the transfer early and report progress. The second marks the end, because a truncated tar stream
+// may look complete. The stream contains regular files, directories, symbolic links and hard links, along with their
+// modes, timestamps and ownership. It omits sockets, pipes and devices, which are useless without the program that
+// created them.
 //
-// moby/go-archive is not suitable, because it only logs files that it cannot read and then omits them.
+// moby/go-archive is not used because it logs and skips unreadable files instead of returning an error.
 const (
 	recordBytes = "CUBE.bytes" // total size of all files
 	recordEnd   = "CUBE.end"
 )
 
-// Pack writes the contents of dir to w. dir must not change in the meantime.
+// Pack writes the contents of dir to w. dir must not be modified during the call.
 func Pack(ctx context.Context, w io.Writer, dir string) error {
 	return (&packer{ctx: ctx, tar: tar.NewWriter(w)}).pack(dir)
 }
@@ -61,7 +61,7 @@ type packer struct {
 	root  *os.Root
 	tar   *tar.Writer
 	bytes int64
-	links map[inode]string // the first name of each file that has several hard links
+	links map[inode]string // first path seen for each hard-linked file
 	exact bool             // see PackExact
 }
 

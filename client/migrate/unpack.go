@@ -23,7 +23,7 @@ type Limits struct {
 	Entries int
 }
 
-// Unpacked describes what Unpack has received.
+// Unpacked summarizes the data received by Unpack.
 type Unpacked struct {
 	Bytes        int64 // total size of all files
 	SkippedLinks int   // symbolic links that point outside the directory
@@ -73,7 +73,7 @@ type unpacker struct {
 	progress   func(done, all int64)
 	total      int64                  // total size in bytes, as announced in the stream's header
 	dirs       map[string]*tar.Header // directories created so far; their modes and times are set at the end
-	order      []string               // names of the directories in dirs, in the order of their creation
+	order      []string               // keys of dirs, in creation order
 	keepOwners bool
 	exact      bool // see UnpackExact
 }
@@ -110,7 +110,7 @@ func (u *unpacker) readAll() error {
 	}
 }
 
-// next returns the next header, or the error that the sender has reported in its place.
+// next returns the next header. If the sender sent an error instead, next returns that error.
 func (u *unpacker) next() (*tar.Header, error) {
 	h, err := u.tar.Next()
 	if err == nil && h.PAXRecords[recordError] != "" {
@@ -127,8 +127,8 @@ func unexpectedEnd(err error) error {
 	return err
 }
 
-// createEntry creates one entry. Its parent directory must have been created by Unpack, and its name must not be in use
-// yet. This ensures that nothing is written through a link.
+// createEntry extracts a single entry. The parent directory must have been created by Unpack, and the entry must not
+// already exist. This prevents writes through links.
 func (u *unpacker) createEntry(h *tar.Header) error {
 	name := path.Clean(h.Name)
 	if _, ok := u.dirs[path.Dir(name)]; !ok || !fs.ValidPath(name) || name == "." {
@@ -189,7 +189,7 @@ func (u *unpacker) createFile(name string, h *tar.Header) error {
 	return u.setModeAndTime(name, h)
 }
 
-// countingReader reads the current entry and reports the progress.
+// countingReader reports progress as it reads the current entry.
 type countingReader struct{ u *unpacker }
 
 func (r *countingReader) Read(p []byte) (int, error) {
@@ -222,9 +222,9 @@ func (u *unpacker) setModeAndTime(name string, h *tar.Header) error {
 	return u.root.Chtimes(name, time.Now(), h.ModTime)
 }
 
-// staysInside reports whether a symbolic link points into the directory, regardless of what else the directory
-// contains. It only accepts ".." at the beginning of a target. After any other element, ".." could lead out of the
-// directory if that element is a link.
+// staysInside reports whether a symbolic link is guaranteed to resolve inside the directory, regardless of the
+// directory's other contents. ".." is only allowed at the start of the target. Anywhere else, it could escape the
+// directory if the preceding path element is a link.
 func (u *unpacker) staysInside(name, target string) bool {
 	if path.IsAbs(target) {
 		return u.mountPath != "" && path.Clean(target) == target &&
@@ -248,7 +248,7 @@ func (u *unpacker) staysInside(name, target string) bool {
 	return true
 }
 
-// finish sets the owners, modes and times of the directories, children first, and syncs the file system.
+// finish applies directory ownership, modes and timestamps bottom-up, then syncs the file system.
 func (u *unpacker) finish(dir string) error {
 	for i := len(u.order) - 1; i >= 0; i-- {
 		name := u.order[i]

@@ -24,10 +24,11 @@ type transfer struct {
 	move          string
 	copied, total atomic.Int64
 	running       bool
-	failure       error // set if another attempt would not help
+	failure       error // non-retryable error, if any
 }
 
-// accept returns why the node cannot receive a volume, or nil. A move can replace an empty volume, but never any data.
+// accept returns an error if the node cannot receive the named volume. A move may replace an empty volume but never
+// overwrites data.
 func (s *Store) accept(name string) error {
 	if s.named(name) {
 		return api.Errorf(api.CodeConflict,
@@ -47,8 +48,8 @@ func (s *Store) accept(name string) error {
 	return api.CheckVolumes([]api.NodeVolume{{Name: name, Path: s.path(name)}})
 }
 
-// Receive creates a volume from a stream written by migrate.PackExact. c.Request is the ID of the move. Receive returns
-// CodeUnavailable if the stream was interrupted, and CodeConflict if another attempt would not help.
+// Receive creates a volume from a stream written by migrate.PackExact. c.Request is the move ID. Receive returns
+// CodeUnavailable if the stream is interrupted and CodeConflict if the failure is not retryable.
 func (s *Store) Receive(c api.VolumeChange, data io.Reader) error {
 	t, err := s.beginTransfer(c)
 	if err != nil {
@@ -78,7 +79,7 @@ func (s *Store) Receive(c api.VolumeChange, data io.Reader) error {
 	return t.failure
 }
 
-// connection turns all read errors into io.ErrUnexpectedEOF, to distinguish them from errors of the disk.
+// connection turns all read errors into io.ErrUnexpectedEOF to distinguish them from disk errors.
 type connection struct{ io.Reader }
 
 func (c connection) Read(p []byte) (int, error) {
@@ -104,12 +105,13 @@ func (s *Store) beginTransfer(c api.VolumeChange) (*transfer, error) {
 	return t, t.failure
 }
 
-// adopt turns a complete copy into the volume. The rename comes last: after a crash, a record without a directory means
-// that the copy has to be repeated.
+// adopt installs a completed copy as the volume. The directory is renamed last, so if a crash leaves a record with no
+// directory, the copy must be redone.
 func (s *Store) adopt(c api.VolumeChange, partial string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := os.Remove(s.path(c.Name)); err != nil && !errors.Is(err, fs.ErrNotExist) { // fails unless it is empty
+	if err := os.Remove(s.path(c.Name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		// Only succeeds on an empty directory.
 		return err
 	}
 	r := newRecord(c)
@@ -141,7 +143,7 @@ func (s *Store) progress(c api.VolumeChange) (*api.VolumeDone, error) {
 	return done, t.failure
 }
 
-// discard deletes what a failed move has created, and nothing else.
+// discard cleans up after a failed move. It only deletes files created by that move.
 func (s *Store) discard(c api.VolumeChange) (*api.VolumeDone, error) {
 	if t := s.incoming[c.Name]; t != nil && t.running {
 		return nil, api.Errorf(api.CodeBusy, "volume %s is still being received", c.Name)
@@ -157,8 +159,8 @@ func (s *Store) discard(c api.VolumeChange) (*api.VolumeDone, error) {
 	return &api.VolumeDone{Kept: made || s.named(c.Name)}, nil
 }
 
-// retire deletes the original of a moved volume. The files of a configured volume do not belong to Cube, so they stay,
-// but the node no longer offers them to tasks.
+// retire deletes the source copy of a moved volume. Cube does not own the files in a statically configured volume, so
+// they are left in place and the volume is just made unavailable to tasks.
 func (s *Store) retire(c api.VolumeChange) (*api.VolumeDone, error) {
 	r, made := s.made[c.Name]
 	switch {
@@ -171,7 +173,8 @@ func (s *Store) retire(c api.VolumeChange) (*api.VolumeDone, error) {
 	return &api.VolumeDone{Kept: made}, nil
 }
 
-// configured returns the configured volumes that have not moved. The error names the others.
+// configured returns the statically configured volumes, excluding any that have been moved. The moved volumes are
+// listed in the error.
 func (s *Store) configured() (volumes []api.NodeVolume, moved error) {
 	for _, v := range s.static {
 		if _, err := os.Stat(s.path(movedPrefix + v.Name)); err == nil {
@@ -184,7 +187,7 @@ func (s *Store) configured() (volumes []api.NodeVolume, moved error) {
 	return volumes, moved
 }
 
-// forgetMoved deletes the marks of volumes that are no longer configured, so that their names can be used again.
+// forgetMoved deletes the "moved" markers for volumes that are no longer configured, so that their names can be reused.
 func (s *Store) forgetMoved() error {
 	marks, err := filepath.Glob(s.path(movedPrefix + "*"))
 	for _, mark := range marks {

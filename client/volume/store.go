@@ -21,15 +21,15 @@ import (
 // confirmation never arrives, the volume becomes available to tasks again.
 const withdrawTime = 30 * time.Second
 
-// Store manages the volumes of a node. Volumes created through the API are stored in one directory:
+// Store manages a node's volumes. Volumes created through the API are stored under a single directory:
 //
 //	NAME/            the data
 //	NAME.json        who created the volume and how it may be used
 //	.incoming-NAME/  data that is being received from another node
 //	.moved-NAME      marks a configured volume whose data has moved to another node
 //
-// A volume exists if its JSON file exists. A directory without a JSON file contains the data of a removed volume. The
-// methods are safe for concurrent use. Create a Store with New.
+// A volume exists if its JSON file exists. A directory with no JSON file holds leftover data from a removed volume. A
+// Store must be created with New and is safe for concurrent use.
 type Store struct {
 	dir    string
 	static []api.NodeVolume
@@ -47,7 +47,7 @@ type record struct {
 	SingleWriter bool   `json:",omitempty"`
 	By           string `json:",omitempty"`
 	At           time.Time
-	// Request is the ID of the request or move that created the volume. It identifies retries of that request.
+	// Request is the ID of the request or move that created the volume. It is used to detect retries.
 	Request string `json:",omitempty"`
 }
 
@@ -63,8 +63,8 @@ func New(dir string, static []api.NodeVolume) *Store {
 		incoming: map[string]*transfer{}}
 }
 
-// Find returns the volumes that are available to tasks, sorted by name. If some volumes are unavailable, Find returns
-// the others together with an error that explains why.
+// Find returns the volumes available to tasks, sorted by name. If some volumes are unavailable, it returns a partial
+// list along with an error describing the problem.
 func (s *Store) Find() ([]api.NodeVolume, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -89,8 +89,8 @@ func (s *Store) Find() ([]api.NodeVolume, error) {
 	return found, err
 }
 
-// Change executes one step of creating, moving or removing a volume. If the request is invalid, it returns an
-// *api.Error and does not change anything. A failed VolumeMake does not change anything either.
+// Change performs one step of a volume create, move or remove operation. Invalid requests return an *api.Error and have
+// no side effects. A failed VolumeMake also has no side effects.
 func (s *Store) Change(c api.VolumeChange) (*api.VolumeDone, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -150,8 +150,8 @@ func (s *Store) named(name string) bool {
 	return slices.ContainsFunc(s.static, func(v api.NodeVolume) bool { return v.Name == name })
 }
 
-// exists reports whether a volume still has its directory. If someone has deleted the directory, the volume can be
-// created again.
+// exists reports whether the named volume's directory still exists. If the directory was deleted externally, the volume
+// can be recreated.
 func (s *Store) exists(name string) bool {
 	info, err := os.Stat(s.path(name))
 	return err == nil && info.IsDir()
@@ -167,8 +167,8 @@ func (s *Store) volume(name string) api.NodeVolume {
 	}
 }
 
-// load reads dir on its first call. If some files are unreadable, the error names them, and their volumes are
-// unavailable.
+// load reads dir the first time it is called. Unreadable files are listed in the error, and the corresponding volumes
+// are unavailable.
 func (s *Store) load() error {
 	if s.loaded {
 		return nil
@@ -223,7 +223,7 @@ func (s *Store) create(c api.VolumeChange) (*api.VolumeDone, error) {
 	err := os.Mkdir(path, 0o777)
 	done := &api.VolumeDone{Kept: errors.Is(err, fs.ErrExist)}
 	if err == nil {
-		err = os.Chmod(path, 0o777) // set explicitly because of the umask: a container's program can run as any user
+		err = os.Chmod(path, 0o777) // override the umask, since containers can run as any user
 	}
 	if err != nil && !done.Kept {
 		return nil, fmt.Errorf("failed to create volume %s: %w", c.Name, err)
@@ -264,8 +264,8 @@ func (s *Store) write(name string, r record) error {
 	return s.sync()
 }
 
-// remove removes a volume. If data is set, it also deletes the volume's directory and anything that was left behind by
-// an earlier removal.
+// remove removes the named volume. If data is set, it also deletes the volume's directory and any leftovers from an
+// earlier removal.
 func (s *Store) remove(name string, data bool) error {
 	if err := os.Remove(s.path(name) + ".json"); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("failed to delete volume %s: %w", name, err)

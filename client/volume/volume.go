@@ -1,4 +1,4 @@
-// Package volume manages a node's volumes: directories from its configuration, and volumes created through the API.
+// Package volume manages a node's volumes, whether statically configured or created through the API.
 package volume
 
 import (
@@ -20,8 +20,8 @@ type Block struct {
 	Shared   bool
 }
 
-// Static returns the volumes from a configuration. It does not check whether their directories exist, because Find does
-// that.
+// Static returns the volumes defined by the given configuration blocks. Checking that their directories exist is left
+// to Find.
 func Static(blocks []Block) ([]api.NodeVolume, error) {
 	var volumes []api.NodeVolume
 	for _, b := range blocks {

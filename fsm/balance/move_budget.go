@@ -1,5 +1,5 @@
-// Package balance controls the progress of a rebalance. Its functions are pure. The state machine calls them with the
-// current state of the instances, and stores the result.
+// Package balance implements the state transitions for a rebalance as pure functions. The state machine calls them with
+// the current instance states and stores the result.
 package balance
 
 import (
@@ -13,24 +13,24 @@ import (
 type State struct {
 	Running        bool          // the instance is live and not stopping
 	Blocked        api.Reason    // why the instance cannot move now; "" if it can move
-	Ended          bool          // the instance has ended
+	Ended          bool          // the instance is terminal
 	HasReplacement bool          // the instance has a live replacement
 	OnTarget       bool          // the replacement is on the target node
-	Failed         api.Reason    // how a replacement failed since the move began; "" if none has
+	Failed         api.Reason    // reason a replacement failed during this move; "" if none failed
 	Evaluated      bool          // the scheduler has evaluated the job since the move began
-	Deadline       time.Duration // how long the replacement can take to become healthy
+	Deadline       time.Duration // time allowed for the replacement to become healthy
 	Target         string        // name of the target node
 	TargetUnready  bool          // the target node does not accept new instances
 }
 
-// Request starts a rebalance. The Stage of its moves is ignored.
+// Request is a request to start a rebalance. Each move's Stage field is ignored.
 type Request struct {
 	Budget    api.RebalanceBudget
 	Automatic bool `json:",omitempty"` // started automatically rather than by a user
 	Moves     []api.Move
 }
 
-// Begin starts a rebalance with the given moves. last is the latest rebalance, which must have ended.
+// Begin starts a rebalance with the given moves. last is the previous rebalance, which must no longer be in progress.
 func Begin(last *api.Rebalance, o *Request, by string, now time.Time) (*api.Rebalance, error) {
 	if last.Active() {
 		return nil, api.Errorf(api.CodeConflict,
@@ -52,7 +52,7 @@ func Begin(last *api.Rebalance, o *Request, by string, now time.Time) (*api.Reba
 	return r, nil
 }
 
-// Cancel cancels the moves that have not begun. Moves in progress still finish.
+// Cancel cancels all pending moves. Moves already in progress are allowed to finish.
 func Cancel(r *api.Rebalance, now time.Time) (*api.Rebalance, error) {
 	if !r.Active() {
 		return nil, api.Errorf(api.CodeConflict, "no rebalance is in progress")
@@ -71,8 +71,8 @@ func Cancel(r *api.Rebalance, now time.Time) (*api.Rebalance, error) {
 // Step advances a rebalance: it updates the moves in progress and starts new ones as the budget allows. It returns the
 // updated rebalance and the indexes of the moves whose jobs need an evaluation, or nil if nothing changed.
 //
-// If other instances are moving away from a node, a move to that node waits for them, because it may need their
-// resources. After a move to a node has failed, no other instances move there.
+// A move waits for any instances that are leaving its target node, since it may need the resources they free up. Once a
+// move fails, no further instances are moved to the same target node.
 func Step(r *api.Rebalance, stateOf func(*api.Move) State, now time.Time) (next *api.Rebalance, evaluate []int) {
 	if !r.Active() {
 		return nil, nil
@@ -92,8 +92,8 @@ func Step(r *api.Rebalance, stateOf func(*api.Move) State, now time.Time) (next 
 	return &s.next, evaluate
 }
 
-// Next returns when Step must be called next, which is when a deadline expires or the budget allows another move. It
-// returns the zero time if no timer is needed.
+// Next returns the next time Step must be called, either because a deadline expires or because the budget allows
+// another move. It returns the zero time if no timer is needed.
 func Next(r *api.Rebalance, stateOf func(*api.Move) State) (at time.Time) {
 	if !r.Active() {
 		return at
@@ -124,12 +124,12 @@ func Next(r *api.Rebalance, stateOf func(*api.Move) State) (at time.Time) {
 	return at
 }
 
-// step contains the data for one call to Step or Cancel.
+// step holds the state for a single call to Step or Cancel.
 type step struct {
 	next    api.Rebalance
 	now     time.Time
 	state   func(*api.Move) State
-	failed  map[string]bool // nodes to which a move has failed
+	failed  map[string]bool // target nodes of failed moves
 	changed bool
 }
 
@@ -144,7 +144,7 @@ func (s *step) dropFor(m *api.Move, why api.Reason) {
 	s.changed = true
 }
 
-// advance updates a move that has begun. It returns true if the move's job needs an evaluation.
+// advance updates a move that has already started. It reports whether the move's job needs to be evaluated.
 func (s *step) advance(m *api.Move) (evaluate bool) {
 	if m.InProgress() {
 		evaluate = s.update(m)
@@ -230,7 +230,7 @@ func (s *step) begin() (begun []int) {
 	return begun
 }
 
-// finishIfDone ends the rebalance when all moves have ended.
+// finishIfDone marks the rebalance as finished once all of its moves are done.
 func (s *step) finishIfDone() {
 	if slices.ContainsFunc(s.next.Moves, func(m api.Move) bool { return !m.Stage.Terminal() }) {
 		return

@@ -7,8 +7,8 @@ import (
 	"cube/api"
 )
 
-// Table contains all deployments, with indexes by ID and by job. It is not safe for concurrent use. The deployments
-// that it returns must not be changed.
+// Table holds all deployments, indexed by ID and by job. It is not safe for concurrent use. Callers must not modify the
+// returned deployments.
 type Table struct {
 	rows   *btree.BTreeG[*api.Deployment]
 	byJob  *btree.BTreeG[key]
@@ -39,7 +39,7 @@ func (t *Table) Copy() Table {
 // Len returns the number of deployments.
 func (t *Table) Len() int { return t.rows.Len() }
 
-// Get returns a deployment, or nil if there is no deployment with this ID.
+// Get returns the deployment with the given ID, or nil if it does not exist.
 func (t *Table) Get(id api.ID) *api.Deployment {
 	d, _ := t.rows.Get(&api.Deployment{ID: id})
 	return d

@@ -8,15 +8,15 @@ import (
 	"cube/api"
 )
 
-// Statuses returns all statuses.
+// Statuses returns all possible deployment statuses.
 func Statuses() []api.DeploymentStatus {
 	return []api.DeploymentStatus{api.DeploymentRunning, api.DeploymentPaused, api.DeploymentSuccessful,
 		api.DeploymentFailed,
 		api.DeploymentReverted, api.DeploymentCancelled}
 }
 
-// Begin returns the deployment of a new version of job j. before is the previous version, or nil if the job is new or
-// was stopped. last is the previous deployment, or nil.
+// Begin creates a deployment for the new job version j. before is the previous version, or nil if the job is new or was
+// stopped. last is the previous deployment, if any.
 //
 // A task gets canaries only if its existing instances will be replaced. If the canaries of the previous deployment were
 // never promoted, the new version also starts with canaries, which replace the previous ones.
@@ -40,9 +40,9 @@ func Begin(id api.ID, j, before *api.Job, last *api.Deployment, who string, now 
 	return d
 }
 
-// Inputs is the outside state that a deployment transition depends on.
+// Inputs holds the external state that a deployment transition depends on.
 type Inputs struct {
-	Current bool                  // true if this is the deployment of the current version and the job is not stopped
+	Current bool                  // true if the deployment is for the current version and the job is not stopped
 	Healthy func(task string) int // returns the number of healthy instances of the deployed version
 	Who     string
 	Now     time.Time
@@ -97,7 +97,7 @@ func Steer(old *api.Deployment, o api.DeploymentAction, f Inputs) (*api.Deployme
 	return &d, nil
 }
 
-// promote marks the canaries of all tasks as promoted. All of them must be healthy.
+// promote marks every task's canaries as promoted. It fails unless all canaries are healthy.
 func promote(d *api.Deployment, f Inputs, conflict func(string, ...any) error) error {
 	some := false
 	tasks := append([]api.DeploymentTask(nil), d.Tasks...)
@@ -163,8 +163,8 @@ func Apply(old *api.Deployment, m *Step, f Inputs) *api.Deployment {
 	return &d
 }
 
-// Proven reports whether a successful deployment has shown that its version works. Some of its instances must have
-// become healthy, and no task may have been scaled to 0 before it had a healthy instance.
+// Proven reports whether a successful deployment showed that the deployed version works. This requires that at least
+// one instance became healthy and that no task was scaled to 0 before it had a healthy instance.
 func Proven(d *api.Deployment) bool {
 	return d.Healthy > 0 && !slices.ContainsFunc(d.Tasks, func(t api.DeploymentTask) bool { return t.Unproven })
 }

@@ -1,6 +1,6 @@
-// Package launch decides when periodic and parameterized jobs launch a run, which is a separate job. It also contains
-// an index of the launched jobs. Its functions are pure. The state machine stores the jobs and knows which of them have
-// finished.
+// Package launch decides when periodic and parameterized jobs launch a run. Each run is a separate child job, and the
+// package provides an index of these jobs. All functions are pure. The state machine is responsible for storing the
+// jobs and tracking which have finished.
 package launch
 
 import (
@@ -14,21 +14,21 @@ import (
 // KeptChildren is the number of finished child jobs retained per parent.
 const KeptChildren = 10
 
-// Table indexes parents and the jobs that they launched. It only contains names and can be rebuilt from the jobs. It is
-// not safe for concurrent use.
+// Table indexes parent jobs and their children. It stores only names and can be rebuilt from the jobs. It is not safe
+// for concurrent use.
 type Table struct {
 	periodic *btree.BTreeG[string] // periodic jobs that are not stopped
 	children *btree.BTreeG[child]
 	requests *btree.BTreeG[request]
 }
 
-// request maps the ID of a dispatch request to the job that it launched.
+// request maps a dispatch request ID to the resulting child job.
 type request struct{ parent, id, name string }
 
-// child orders the launched jobs of a parent, oldest first.
+// child is the sort key for a parent's child jobs, oldest first.
 type child struct {
 	parent string
-	create uint64 // index of the log entry that launched it; an entry launches at most one job
+	create uint64 // log index of the launch; each entry launches at most one job
 	name   string
 }
 
@@ -101,7 +101,7 @@ func (t *Table) Children(parent string) (names []string) {
 	return names
 }
 
-// Parents returns the sorted names of the parents whose number of children exceeds keep. It scans all children.
+// Parents returns the sorted names of all parent jobs whose child count exceeds keep. It scans all children.
 func (t *Table) Parents(keep int) (out []string) {
 	parent, n := "", 0
 	t.children.Scan(func(c child) bool {
@@ -116,8 +116,8 @@ func (t *Table) Parents(keep int) (out []string) {
 	return out
 }
 
-// Expired returns a parent's finished children beyond the newest KeptChildren, oldest first. If known is false, the
-// parent no longer exists and all finished children have expired.
+// Expired returns the parent's finished children, oldest first, excluding the most recent KeptChildren. If known is
+// false, the parent no longer exists and all finished children are returned.
 func (t *Table) Expired(parent string, known bool, finished func(name string) bool) (out []string) {
 	left := KeptChildren
 	if !known {

@@ -4,18 +4,18 @@ import (
 	"cube/api"
 )
 
-// Dispatch is the result of a dispatch request. Either Child is a new job to submit, or Existing is the job that an
-// earlier attempt of the same request launched.
+// Dispatch is the result of a dispatch request. It holds either a new job to submit (Child) or the job launched by an
+// earlier attempt at the same request (Existing).
 type Dispatch struct {
 	Child    *api.Job
 	Existing *api.Job
 }
 
-// Dispatch launches a job for a user's request. newDigits generates the 8-digit suffix of the job's name and must
+// Dispatch launches a job in response to a user request. newDigits generates the 8-digit job name suffix and must
 // return a new value on each call.
 //
-// A client can set an ID in its request to retry it safely. As long as the launched job exists, the same request
-// returns that job, even if its parent has changed in the meantime.
+// Clients can set a request ID to make retries safe. As long as the child job exists, repeating the request returns
+// that job, even if the parent has since changed.
 func (t *Table) Dispatch(parent *api.Job, r *api.DispatchRequest, jobs Jobs, who string,
 	newDigits func() string) (d Dispatch, err error) {
 	if d.Existing, err = t.findByRequest(parent.Name, r, jobs); err != nil || d.Existing != nil {
@@ -45,8 +45,8 @@ func (t *Table) Dispatch(parent *api.Job, r *api.DispatchRequest, jobs Jobs, who
 	return d, nil
 }
 
-// findByRequest returns the job that a request with this ID has already launched, or nil. If the ID was used for a
-// different request, it returns CodeConflict.
+// findByRequest returns the job already launched under r's request ID, or nil. It returns a CodeConflict error if the
+// ID was used for a different request.
 func (t *Table) findByRequest(parent string, r *api.DispatchRequest, jobs Jobs) (*api.Job, error) {
 	if r.ID == "" {
 		return nil, nil
@@ -63,7 +63,7 @@ func (t *Table) findByRequest(parent string, r *api.DispatchRequest, jobs Jobs) 
 	return child, nil
 }
 
-// unfinished returns a parent's unfinished child jobs, newest first, up to the limit.
+// unfinished returns up to limit unfinished children of parent, newest first.
 func (t *Table) unfinished(parent string, limit int, jobs Jobs) (names []string) {
 	t.Each(parent, func(name string) bool {
 		if !jobs.Finished(name) {

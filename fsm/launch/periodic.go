@@ -56,7 +56,7 @@ func (t *Table) Launch(o *Request, parent *api.Job, jobs Jobs, now time.Time) (u
 	return &after, childOf(parent, name, api.NewReason(api.ReasonLaunchedFor, due.Format(time.RFC3339))), nil
 }
 
-// blockedBy returns why a job cannot be launched now, or "" if it can be launched.
+// blockedBy returns the reason the launch is currently blocked, or "" if it can proceed.
 func (t *Table) blockedBy(parent *api.Job, name string, jobs Jobs) api.Reason {
 	if jobs.Exists(name) {
 		return api.NewReason(api.ReasonJobExists, name)
@@ -69,7 +69,7 @@ func (t *Table) blockedBy(parent *api.Job, name string, jobs Jobs) api.Reason {
 	return ""
 }
 
-// childOf returns the job to launch.
+// childOf builds a child job from parent.
 func childOf(parent *api.Job, name string, origin api.Reason) *api.Job {
 	spec := *parent
 	spec.Name = name
@@ -108,8 +108,8 @@ func SkippedEvent(parent *api.Job) (e api.Event, ok bool) {
 		Detail: api.NewReason(api.ReasonLaunchSkipped, at.Time.UTC().Format(time.RFC3339), at.Note)}, true
 }
 
-// FirstLaunch returns the initial value of Launched for a new version of a periodic job, or nil for other jobs. The
-// version is only launched for later times, because earlier ones belong to its predecessors.
+// FirstLaunch returns the initial value of Launched for a new version of a periodic job, or nil for other jobs. The new
+// version only handles launches scheduled after that time, because earlier launches belong to previous versions.
 func FirstLaunch(before, accepted *api.Job, now time.Time) *api.Launched {
 	switch {
 	case accepted.Periodic == nil:

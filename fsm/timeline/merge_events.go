@@ -8,17 +8,17 @@ import (
 )
 
 const (
-	// mergeWindow is the number of recent rows that an event can be merged into. Looking beyond the last row keeps
-	// interleaved events, such as a crash loop during a slow update, to one row each.
+	// mergeWindow is the number of recent rows that an event can be merged into. Searching more than just the last row
+	// lets interleaved event streams, such as a crash loop during a slow update, each collapse into a single row.
 	mergeWindow = 8
-	// maxGap is the longest time between two events that share a row. Later events start a new row.
+	// maxGap is the maximum interval between two events that share a row. A longer gap starts a new row.
 	maxGap = 10 * time.Minute
-	// maxListed is the maximum number of slot ranges, and of nodes, that a row can list.
+	// maxListed caps both the number of slot ranges and the number of nodes listed in a row.
 	maxListed = 8
 )
 
-// sameRow reports whether two events can share a row because the same thing happened for the same reason. Their slots
-// and nodes may differ.
+// sameRow reports whether two events can share a row, meaning that they describe the same change with the same cause.
+// Their slots and nodes may differ.
 func sameRow(a, b *api.Event) bool {
 	return a.Type == b.Type && a.Job == b.Job && a.Task == b.Task && a.Version == b.Version && a.Cause == b.Cause &&
 		a.By == b.By &&
@@ -42,7 +42,7 @@ func join(m *api.TimelineEntry, e *api.Event) {
 	}
 }
 
-// merge returns a stored entry combined with a newer one.
+// merge returns the result of merging next into the stored entry first.
 func merge(first, next *api.TimelineEntry) api.TimelineEntry {
 	sum := *next
 	sum.Since = first.Since

@@ -8,19 +8,19 @@ import (
 	"cube/api"
 )
 
-// Table contains the rows of all jobs. Stored rows are immutable: to change one, store a new copy. Create a Table with
-// New.
+// Table holds the timeline rows for all jobs. Stored rows are immutable: to change one, store a new copy. Use New to
+// create a Table.
 type Table struct {
 	rows    *btree.BTreeG[row]
 	counts  *btree.BTreeG[count]
 	scratch // only used by the writer
 }
 
-// scratch merges the events of a log entry before they are added to the table. This way, an entry with a thousand
-// statuses changes only a few rows.
+// scratch merges the events from a single log entry before they are added to the table, so that an entry with a
+// thousand statuses touches only a few rows.
 type scratch struct {
 	entries []api.TimelineEntry
-	latest  map[subject]int // position of the latest entry by subject
+	latest  map[subject]int // position of the latest entry for each subject
 }
 
 // subject contains the fields that must be equal for events to share a row.
@@ -29,14 +29,14 @@ type subject struct {
 	kind      api.EventType
 }
 
-// row is a row of the timeline of a job. Newer rows have higher numbers.
+// row is a single row in a job's timeline. Newer rows have higher numbers.
 type row struct {
 	job    string
 	number uint64
 	entry  *api.TimelineEntry
 }
 
-// count is the number of a job's rows.
+// count records the number of rows in a job's timeline.
 type count struct {
 	job  string
 	rows int
@@ -60,7 +60,7 @@ func (t *Table) Copy() Table { return Table{rows: t.rows.Copy(), counts: t.count
 // Len returns the number of rows.
 func (t *Table) Len() int { return t.rows.Len() }
 
-// Record adds the events of a log entry. It does not keep a reference to the slice.
+// Record adds the events from a single log entry. It does not retain the slice.
 func (t *Table) Record(events []api.Event) {
 	for i := range events {
 		if events[i].Type.InTimeline() {
@@ -70,12 +70,12 @@ func (t *Table) Record(events []api.Event) {
 	for i := range t.entries {
 		t.store(&t.entries[i])
 	}
-	clear(t.entries) // allows the garbage collector to free their strings
+	clear(t.entries) // let the GC reclaim the entries' strings
 	clear(t.latest)
 	t.entries = t.entries[:0]
 }
 
-// collect adds an event to the rows of the current log entry.
+// collect adds e to the pending rows for the current log entry.
 func (s *scratch) collect(e *api.Event) {
 	if last := len(s.entries) - 1; last >= 0 && sameRow(&s.entries[last].Event, e) {
 		join(&s.entries[last], e)
@@ -93,7 +93,7 @@ func (s *scratch) collect(e *api.Event) {
 	s.entries = append(s.entries, e.TimelineEntry())
 }
 
-// store adds an entry to its job's rows. If there is a recent matching row, it merges the two and moves the row to the
+// store appends m to the job's timeline. If a recent row matches, m is merged into that row, which then moves to the
 // end.
 func (t *Table) store(m *api.TimelineEntry) {
 	added := *m
@@ -122,7 +122,7 @@ func (t *Table) store(m *api.TimelineEntry) {
 	t.rows.Set(row{m.Job, last, &added})
 }
 
-// grow counts a new row, and deletes the oldest one if the job has too many.
+// grow increments the job's row count and deletes the oldest row if the limit is exceeded.
 func (t *Table) grow(job string) {
 	n, _ := t.counts.Get(count{job: job})
 	n.job = job
@@ -135,7 +135,7 @@ func (t *Table) grow(job string) {
 	t.counts.Set(n)
 }
 
-// Of returns the rows of a job, oldest first. The caller must not change them.
+// Of returns the given job's rows, oldest first. The caller must not modify them.
 func (t *Table) Of(job string) []*api.TimelineEntry {
 	var out []*api.TimelineEntry
 	t.rows.Ascend(row{job: job}, func(r row) bool {
@@ -147,7 +147,7 @@ func (t *Table) Of(job string) []*api.TimelineEntry {
 	return out
 }
 
-// Delete deletes the rows of a job.
+// Delete deletes all rows for the given job.
 func (t *Table) Delete(job string) {
 	var gone []row
 	t.rows.Ascend(row{job: job}, func(r row) bool {
@@ -167,7 +167,7 @@ func (t *Table) Scan(visit func(number uint64, m *api.TimelineEntry) bool) {
 	t.rows.Scan(func(r row) bool { return visit(r.number, r.entry) })
 }
 
-// Load adds a row from Scan during a restore. It returns false if the row is out of order.
+// Load restores a row previously produced by Scan. It returns false if the row is out of order.
 func (t *Table) Load(number uint64, m *api.TimelineEntry) bool {
 	last, some := t.rows.Max()
 	if number == 0 || !m.Type.InTimeline() || some && (m.Job < last.job || m.Job == last.job && number <= last.number) {

@@ -132,7 +132,7 @@ func startDev(ctx context.Context, cube string, env ...string) (*devAgent, error
 func (d *devAgent) stop() error {
 	defer os.Remove(d.log)
 	if err := d.cmd.Process.Signal(os.Interrupt); err != nil {
-		return nil // it has already exited
+		return nil // the process has already exited
 	}
 	if err := d.cmd.Wait(); err != nil {
 		return fmt.Errorf("the agent failed: %w", err)

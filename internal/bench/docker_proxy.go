@@ -27,7 +27,7 @@ type dockerProxy struct {
 
 // requestTimes records when the create and start calls for a container passed through the proxy.
 type requestTimes struct {
-	create, created time.Time // times of the create request and of its response
+	create, created time.Time // create request and response timestamps
 	start, started  time.Time
 }
 
@@ -55,13 +55,13 @@ func newDockerProxy(e *engine) (*dockerProxy, error) {
 		Transport:     e.http.Transport,
 		FlushInterval: -1, // forward events immediately
 	}}
-	go func() { t.served <- t.server.Serve(l) }() // close waits for it
+	go func() { t.served <- t.server.Serve(l) }() // close waits for this goroutine
 	return t, nil
 }
 
 func (t *dockerProxy) socket() string { return filepath.Join(t.dir, "docker.sock") }
 
-// record records the time if path belongs to a create or start request.
+// record saves the current time if path is a container create or start endpoint.
 func (t *dockerProxy) record(path string, of func(*requestTimes) (create, start *time.Time)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

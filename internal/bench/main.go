@@ -24,7 +24,7 @@ import (
 type scenario struct {
 	// description is empty for internal subcommands, which are hidden from the help text.
 	name, description string
-	run               func(ctx context.Context, args []string) error // args are the arguments after the name
+	run               func(ctx context.Context, args []string) error // args excludes the scenario name
 }
 
 // scenarios returns all scenarios in the order they appear in the help text.

@@ -56,7 +56,7 @@ func (e *engine) do(ctx context.Context, method, path string, body any) (*http.R
 	}
 	if resp.StatusCode >= 300 {
 		defer resp.Body.Close()
-		text, _ := io.ReadAll(io.LimitReader(resp.Body, 1000)) // if this fails, the status is enough for the error
+		text, _ := io.ReadAll(io.LimitReader(resp.Body, 1000)) // best effort; the status alone makes a useful error
 		return nil, fmt.Errorf("%s %s: %s %s", method, path, resp.Status, text)
 	}
 	return resp, nil
@@ -94,8 +94,8 @@ func (e *engine) events(ctx context.Context) (<-chan event, error) {
 	return out, nil
 }
 
-// startDirectly creates and starts a container as Cube would, and then removes it. It returns the time until the start
-// event.
+// startDirectly creates and starts a container the same way Cube would, then removes it. It returns how long the start
+// event took to arrive.
 func (e *engine) startDirectly(ctx context.Context, started <-chan event) (time.Duration, error) {
 	body := map[string]any{
 		"Image": helloimage.Tag, "Env": []string{"CUBE_PORT_http=8080"},
@@ -171,7 +171,7 @@ func startWithCube(ctx context.Context, d *devAgent, proxy *dockerProxy, n int,
 		return t, err
 	}
 	shown := make(chan error, 1)
-	go func() { // exits when the instance runs or ctx is done
+	go func() { // exits once the instance is running or ctx is done
 		err := awaitJob(ctx, d.api, name, func(s *api.JobStatus) bool { return s.Summary.Counts.Running == 1 })
 		t.toVisible = time.Since(begin)
 		shown <- err
@@ -193,7 +193,7 @@ func startWithCube(ctx context.Context, d *devAgent, proxy *dockerProxy, n int,
 
 const (
 	overheadTarget   = 15 * time.Millisecond // target for Cube's overhead on top of Docker
-	visibilityTarget = 20 * time.Millisecond // target for the time from the container's start until the API shows it
+	visibilityTarget = 20 * time.Millisecond // target delay between container start and visibility in the API
 	warmUps          = 2                     // initial runs that are discarded while caches warm up
 )
 
@@ -214,7 +214,8 @@ func measureOneshot(ctx context.Context, args []string) error {
 	return o.publish(r)
 }
 
-// oneshot alternates between starts with and without Cube, so that both run under the same conditions.
+// oneshot alternates between starting containers through Cube and starting them directly, so that both are measured
+// under the same conditions.
 func oneshot(ctx context.Context, cube string, runs int) (_ *result.Result, err error) {
 	dir, err := os.MkdirTemp("", "cube-bench-")
 	if err != nil {

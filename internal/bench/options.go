@@ -40,7 +40,7 @@ func progress() func(format string, args ...any) {
 	}
 }
 
-// publish prints the result and, with -json, saves it.
+// publish prints the result and also saves it if -json is set.
 func (o *options) publish(r *result.Result) error {
 	err := r.Table(os.Stdout)
 	if o.json != "" {

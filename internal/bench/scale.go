@@ -61,7 +61,7 @@ func measureBurst(b scale.Burst, nodes, classes int) func(context.Context, []str
 	}
 }
 
-// c1m starts a million instances. They are small, because 200 share a node.
+// c1m starts a million instances. The instances are small so that 200 fit on each node.
 func c1m() func(context.Context, []string) error {
 	return measureBurst(scale.Burst{Name: "c1m", Jobs: 1000, Count: 1000, CPU: 0.03, Memory: 100,
 		TimeTarget: time.Minute, LeaderGiB: 1.5}, 5000, 20)

@@ -16,9 +16,9 @@ import (
 	"cube/client/driver/fake"
 )
 
-// measureSubmitLatency measures the time from submitting a task file to the driver call, without Docker: parsing, one
-// log entry for the job, one for the plan, and the node's poll. The agents run in this process and talk over loopback.
-// Each log entry is synced to disk, except with -dev, which stores nothing.
+// measureSubmitLatency measures the latency from task file submission to the driver call, excluding Docker. This covers
+// parsing, one log entry for the job, one for the plan, and the node's poll. The agents run in-process and communicate
+// over loopback. Each log entry is synced to disk, except in -dev mode, which persists nothing.
 func measureSubmitLatency(ctx context.Context, runs int, row addRow) error {
 	for _, c := range []struct {
 		description string
@@ -97,8 +97,8 @@ func sampleSubmitLatency(ctx context.Context, servers, runs int) (took []time.Du
 	return took, nil
 }
 
-// submit runs a task and returns the time until the driver was called. It then stops the task and waits until it has
-// stopped, so that the runs do not affect each other.
+// submit runs a task and returns the latency from submission to the driver call. It then stops the task and waits for
+// it to exit so that runs do not interfere with each other.
 func submit(ctx context.Context, apiClient *rest.Client, n int, called <-chan time.Time) (time.Duration, error) {
 	name := fmt.Sprintf("bench-%d", n)
 	source := fmt.Sprintf("task %q {\n  driver = \"fake\"\n  image = \"none\"\n  port \"http\" {}\n}\n", name)
@@ -185,7 +185,7 @@ func (g *agents) start(ctx context.Context, c agent.Config) error {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan error, 1)
-	go func() { ended <- a.Run(ctx) }() // stop waits for it
+	go func() { ended <- a.Run(ctx) }() // stop waits for this goroutine
 	g.cancel, g.ended = append(g.cancel, cancel), append(g.ended, ended)
 	return nil
 }

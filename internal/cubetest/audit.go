@@ -11,7 +11,7 @@ import (
 // the same entries must have identical states.
 type audit struct {
 	mu         sync.Mutex
-	states     map[uint64][32]byte // guarded by mu; fingerprints of the state, by log index
+	states     map[uint64][32]byte // guarded by mu; state fingerprints, keyed by log index
 	violations []string            // guarded by mu
 	compared   int                 // guarded by mu; number of states that were compared
 }
@@ -39,7 +39,7 @@ func (a *audit) forServer(server string) func(*fsm.Snapshot) {
 	}
 }
 
-// report returns at most ten problems, and how many states were compared.
+// report returns up to ten violations and the number of states compared.
 func (a *audit) report() (violations []string, compared int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

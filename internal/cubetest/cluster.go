@@ -24,8 +24,8 @@ import (
 	"cube/internal/memnet"
 )
 
-// Cluster has servers at 10.0.0.1 and up, and clients at 10.0.1.1 and up. Its methods must be called from the test
-// goroutine.
+// Cluster is an in-process test cluster. Server addresses start at 10.0.0.1 and client addresses at 10.0.1.1. Its
+// methods must be called from the test goroutine.
 type Cluster struct {
 	Net     *memnet.Network
 	Servers []*Agent
@@ -49,8 +49,8 @@ type Agent struct {
 	ended  chan error
 }
 
-// New starts a cluster and stops it at the end of the test. It must be called in a bubble. It does not wait for a
-// leader.
+// New starts a cluster that is stopped automatically when the test ends. It must be called inside a synctest bubble and
+// does not wait for a leader.
 func New(t *testing.T, servers, clients int) *Cluster {
 	t.Helper()
 	c, dir := newCluster(t), t.TempDir()
@@ -115,7 +115,7 @@ func (c *Cluster) start() {
 	c.t.Cleanup(c.close)
 }
 
-// agents returns every agent once, servers first.
+// agents returns all agents without duplicates, servers first.
 func (c *Cluster) agents() []*Agent {
 	all := slices.Clone(c.Servers)
 	for _, a := range c.Clients {
@@ -151,7 +151,7 @@ func (a *Agent) drivers(owner driver.Owner) ([]driver.Driver, error) {
 	return []driver.Driver{a.Engine.Driver(owner)}, nil
 }
 
-// Instances returns how many instances run on a client's machine, even if its agent is stopped.
+// Instances returns the number of instances running on the client's machine. It works even while the agent is stopped.
 func (a *Agent) Instances() int {
 	_, running := a.Engine.Count()
 	return running
@@ -166,10 +166,10 @@ func (a *Agent) Start() {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	a.cancel, a.ended = cancel, make(chan error, 1)
-	go func() { a.ended <- running.Run(ctx) }() // Stop waits for it
+	go func() { a.ended <- running.Run(ctx) }() // Stop waits for this goroutine
 }
 
-// Stop stops the agent gracefully. It does nothing if the agent is stopped.
+// Stop stops the agent gracefully. It is a no-op if the agent is already stopped.
 func (a *Agent) Stop() error {
 	if a.cancel == nil {
 		return nil
@@ -196,7 +196,7 @@ func (a *Agent) Return() {
 // Running reports whether the agent is running.
 func (a *Agent) Running() bool { return a.cancel != nil }
 
-// ServerID returns the ID in a server's data directory.
+// ServerID returns the server ID stored in the agent's data directory.
 func (a *Agent) ServerID() string {
 	a.t.Helper()
 	b, err := os.ReadFile(filepath.Join(a.cfg.DataDir, "server", "server-id"))
@@ -206,7 +206,7 @@ func (a *Agent) ServerID() string {
 	return string(bytes.TrimSpace(b))
 }
 
-// Wipe deletes the data directory of a stopped agent.
+// Wipe deletes the agent's data directory. The agent must be stopped.
 func (a *Agent) Wipe() {
 	a.t.Helper()
 	if err := os.RemoveAll(a.cfg.DataDir); err != nil {
@@ -223,7 +223,7 @@ func (a *Agent) API() *rest.Client {
 	return rest.NewTransportClient(transport)
 }
 
-// Up returns the API of the first running server.
+// Up returns an API client for the first running server.
 func (c *Cluster) Up() *rest.Client {
 	c.t.Helper()
 	for _, s := range c.Servers {
@@ -235,7 +235,7 @@ func (c *Cluster) Up() *rest.Client {
 	return nil
 }
 
-// Leader waits until a running server is the leader, and returns it.
+// Leader waits for a running server to become the leader and returns that server.
 func (c *Cluster) Leader() *Agent {
 	c.t.Helper()
 	var found *Agent
@@ -269,7 +269,7 @@ func (c *Cluster) Submit(source string) *api.Registered {
 	return r
 }
 
-// Runs waits until the given number of a job's instances are running, according to both the servers and the engines.
+// Runs waits until both the servers and the engines report the given number of running instances for the job.
 func (c *Cluster) Runs(job string, want int, within time.Duration) []*api.Allocation {
 	c.t.Helper()
 	var running []*api.Allocation
@@ -318,7 +318,7 @@ func (c *Cluster) NodesReady(want int, within time.Duration) {
 	})
 }
 
-// Eventually calls check every 20 ms of virtual time until it returns nil, and returns how long that took.
+// Eventually polls check every 20 ms of virtual time until the check succeeds. It returns the elapsed time.
 func (c *Cluster) Eventually(what string, within time.Duration, check func(context.Context) error) time.Duration {
 	c.t.Helper()
 	start := time.Now()
@@ -346,7 +346,7 @@ func (h host) Gossip(addr string) (memberlist.NodeAwareTransport, error) {
 	return h.Host.Transport(addr)
 }
 
-// log collects the output of an agent.
+// log captures an agent's output.
 type log struct {
 	mu sync.Mutex
 	b  bytes.Buffer

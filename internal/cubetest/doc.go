@@ -1,6 +1,7 @@
-// Package cubetest runs whole clusters in one process. The agents are real, with real HTTP, sessions, Raft and gossip.
-// In a bubble with virtual time (see memnet.Bubble), a minute of cluster time takes a fraction of a second.
+// Package cubetest runs entire clusters in a single process. The agents are real and use real HTTP, sessions, Raft and
+// gossip. Inside a synctest bubble (see memnet.Bubble), time is virtual, so a minute of cluster time passes in a
+// fraction of a second.
 //
-// Only the network (memnet), the containers (driver/fake) and the time are simulated. Raft's log and the state files of
-// the clients are on disk. Tests with separate processes, Docker and kill -9 are in internal/e2e.
+// Only the network (memnet), containers (driver/fake) and clock are simulated. The Raft log and client state files are
+// stored on disk. See internal/e2e for tests that use separate processes, Docker and kill -9.
 package cubetest

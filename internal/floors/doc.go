@@ -1,3 +1,3 @@
-// Package floors tests the structure of the code: which packages a package can import, what pure packages must not do,
-// and how large functions, lines and packages can be. Each rule states its reason.
+// Package floors enforces structural rules for the codebase: allowed imports, restrictions on pure packages, and size
+// limits for functions, lines and packages. Each rule documents its rationale.
 package floors

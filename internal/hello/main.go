@@ -1,5 +1,5 @@
-// Command hello is the program that examples and tests run. It is a small HTTP server that can also print, hang, use
-// memory and exit on request. It is built as a static binary, so its image contains nothing else.
+// Command hello is the workload used by examples and tests. It is a small HTTP server that can also be told to print
+// output, hang, consume memory or exit. It is built as a static binary, so its image contains nothing else.
 package main
 
 import (
@@ -78,7 +78,7 @@ func run(args []string, stdin *os.File, stdout, stderr io.Writer) int {
 		return o.checkHealth(stderr)
 	}
 
-	// Subscribe before the first output, because a test may send a signal as soon as it sees the output.
+	// Register for signals before printing anything, because a test may send a signal as soon as it sees output.
 	signals := make(chan os.Signal, 1)
 	if !o.echo {
 		signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGUSR1)
@@ -120,7 +120,7 @@ func run(args []string, stdin *os.File, stdout, stderr io.Writer) int {
 	return o.serve(signals, stdout, stderr)
 }
 
-// printContent prints the requested file and URL.
+// printContent prints the contents of the requested file and URL.
 func (o *options) printContent(to io.Writer) error {
 	if o.print != "" {
 		content, err := os.ReadFile(o.print)
@@ -137,7 +137,7 @@ func (o *options) printContent(to io.Writer) error {
 	return fetch(o.get, to)
 }
 
-// fetch prints the response from a URL. It retries for ten seconds, because the server may not be up yet.
+// fetch prints the response from url. It retries for up to ten seconds in case the server is not up yet.
 func fetch(url string, to io.Writer) error {
 	for deadline := time.Now().Add(10 * time.Second); ; {
 		resp, err := http.Get(url)
@@ -170,7 +170,7 @@ func (o *options) checkHealth(stderr io.Writer) int {
 	return 0
 }
 
-// watchSize prints the size of the terminal and exits when stdin ends.
+// watchSize prints the terminal size and returns when stdin reaches EOF.
 func (o *options) watchSize(stdin *os.File, stdout, stderr io.Writer) int {
 	changes := make(chan os.Signal, 1)
 	signal.Notify(changes, syscall.SIGWINCH)
@@ -257,8 +257,8 @@ func (o *options) address() string {
 	return ":8080"
 }
 
-// handler serves / with the name of the instance, /healthz with the current status, /env with the environment as JSON,
-// and /exit?code=N, which stops the program.
+// handler serves the instance name at /, the current health status at /healthz and the environment as JSON at /env. A
+// request to /exit?code=N terminates the program.
 func handler(exit chan<- int, health int) http.Handler {
 	var status atomic.Int64
 	status.Store(int64(health))
@@ -321,7 +321,7 @@ func name() string {
 	return "hello"
 }
 
-// processInfo describes the environment of an instance.
+// processInfo describes an instance's runtime environment.
 type processInfo struct {
 	Args []string
 	Env  map[string]string

@@ -15,7 +15,7 @@ import (
 const (
 	firstEphemeral = 40000
 	acceptQueue    = 128
-	// connectTimeout limits dials without a deadline, as an operating system does.
+	// connectTimeout applies to dials that have no deadline, mimicking the operating system's connect timeout.
 	connectTimeout = 2 * time.Minute
 )
 
@@ -34,7 +34,7 @@ type Host struct {
 	nextPort  int
 }
 
-// IP returns the address of the host.
+// IP returns the host's IP address.
 func (h *Host) IP() string { return h.ip }
 
 // Listen listens on "ip:port". The IP must be the host's own address, unspecified or empty. Port 0 chooses a free port.
@@ -86,8 +86,8 @@ func (h *Host) ephemeral() int {
 	}
 }
 
-// Dial connects to "ip:port". If the link is cut or the machine is down, it waits until the connection succeeds or ctx
-// is done. If nothing listens on the port, it fails immediately.
+// Dial connects to "ip:port". If the link is cut or the machine is down, Dial blocks until the connection succeeds or
+// ctx is done. If nothing is listening on the port, Dial fails immediately.
 func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	to, err := netip.ParseAddrPort(addr)
 	if err != nil {
@@ -191,7 +191,7 @@ func (l *listener) Close() error {
 	l.host.net.mu.Unlock()
 	for {
 		select {
-		case c := <-l.queue: // will not be accepted
+		case c := <-l.queue: // this connection will never be accepted
 			c.Close()
 		default:
 			return nil

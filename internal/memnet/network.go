@@ -4,9 +4,9 @@
 // All delays use package time, so they run on the fake clock inside a testing/synctest bubble (see Bubble). A Network
 // must be created and used within a single bubble, or outside of all bubbles.
 //
-// From the application's point of view, connections behave like TCP. They are buffered and have deadlines. If a link is
-// cut, they stall, and the data arrives after the link is healed, as if TCP had retransmitted it. Cuts and new
-// connections use the same lock, so no connection can slip through a new cut.
+// From the application's point of view, connections behave like TCP: they are buffered and support deadlines. Cutting a
+// link stalls its connections, and pending data is delivered once the link is healed, as if TCP had retransmitted it.
+// Cutting and dialing take the same lock, so a new connection cannot race with a cut.
 package memnet
 
 import (
@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-// Network connects hosts. Its methods are safe for concurrent use.
+// Network is a simulated network of hosts. Its methods are safe for concurrent use.
 type Network struct {
 	mu      sync.Mutex
 	hosts   map[string]*Host
@@ -33,8 +33,8 @@ type Network struct {
 
 type link struct{ from, to string }
 
-// New returns a network without hosts or faults. The seed determines which packets are lost and how long the others
-// take. Tests should print the seed when they fail.
+// New returns a network with no hosts or faults. The seed determines packet loss and latency. Tests should print the
+// seed on failure.
 func New(seed uint64) *Network {
 	return &Network{
 		hosts:   map[string]*Host{},
@@ -46,8 +46,8 @@ func New(seed uint64) *Network {
 	}
 }
 
-// Host returns the host with the given address and creates it if necessary. It panics if ip is not an IP address, since
-// tests are expected to pass a literal.
+// Host returns the host with the given address, creating it if necessary. It panics if ip is not a valid IP address,
+// since tests are expected to pass a literal.
 func (n *Network) Host(ip string) *Host {
 	ip = netip.MustParseAddr(ip).String()
 	n.mu.Lock()
@@ -74,7 +74,7 @@ func (n *Network) SetLatency(base, jitter time.Duration) {
 	n.latency, n.jitter = base, jitter
 }
 
-// SetLoss drops the given fraction of packets, from 0 to 1. Connections do not lose data.
+// SetLoss sets the fraction of packets to drop, from 0 to 1. Stream connections never lose data.
 func (n *Network) SetLoss(share float64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -95,7 +95,8 @@ func (n *Network) Partition(groups ...[]string) {
 	n.applyFaults()
 }
 
-// Cut blocks the link from one host to another, but not the opposite direction. New connections need both directions.
+// Cut blocks traffic from one host to another, leaving the reverse direction intact. New connections can only be
+// established if both directions are open.
 func (n *Network) Cut(from, to string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -116,14 +117,14 @@ func (n *Network) Heal() {
 type Death int
 
 const (
-	// Reset simulates the crash of a process: connections to it are reset, and new ones are refused.
+	// Reset simulates a process crash: existing connections are reset and new ones are refused.
 	Reset Death = iota + 1
-	// Blackhole simulates the crash of a machine: its peers get no response, and dials to it time out.
+	// Blackhole simulates a machine crash: peers get no response and dials time out.
 	Blackhole
 )
 
-// Crash takes a host down. Its listeners, transports and connections fail immediately on its own side, and it cannot
-// listen or dial until Restart. The caller must stop any code running on the host.
+// Crash takes a host down. Local operations on its listeners, transports and connections fail immediately, and the host
+// cannot listen or dial until Restart is called. The caller must stop any code running on the host.
 func (n *Network) Crash(ip string, how Death) {
 	h := n.Host(ip)
 	n.mu.Lock()
@@ -145,8 +146,8 @@ func (n *Network) Crash(ip string, how Death) {
 	n.applyFaults()
 }
 
-// Restart brings a crashed host back without listeners or connections. Connections that its peers still have open are
-// reset.
+// Restart brings a crashed host back up with no listeners or connections. Any connections still held open by its peers
+// are reset.
 func (n *Network) Restart(ip string) {
 	h := n.Host(ip)
 	n.mu.Lock()
@@ -155,9 +156,9 @@ func (n *Network) Restart(ip string) {
 	n.applyFaults()
 }
 
-// Close crashes all hosts with Reset, so that no goroutine keeps waiting for the network. Some libraries leave
-// connections open when they shut down, for example raft's NetworkTransport, and a bubble only ends when all of its
-// goroutines have ended.
+// Close crashes all hosts with Reset so that no goroutine stays blocked on the network. This is needed because a bubble
+// cannot exit until all of its goroutines have, and some library code, such as raft's NetworkTransport, leaves
+// connections open on shutdown.
 func (n *Network) Close() {
 	n.mu.Lock()
 	var ips []string
@@ -170,7 +171,7 @@ func (n *Network) Close() {
 	}
 }
 
-// blocked reports whether data from one host to the other is held back. The caller must hold n.mu.
+// blocked reports whether traffic between the hosts is blocked in the given direction. The caller must hold n.mu.
 func (n *Network) blocked(from, to *Host) bool {
 	return from.down == Blackhole || to.down == Blackhole ||
 		n.groups[from.ip] != n.groups[to.ip] || n.cuts[link{from.ip, to.ip}]

@@ -29,8 +29,8 @@ type conn struct {
 	host          *Host
 	local, remote net.Addr
 	in, out       *half
-	gone          bool // closed or failed; guarded by net.mu, like crashed
-	crashed       bool // the host crashed while this end was open; the other end is reset as soon as the link allows it
+	gone          bool // closed or failed; net.mu guards gone and crashed
+	crashed       bool // the host crashed while this end was open; the peer is reset once reachable
 }
 
 func (c *conn) LocalAddr() net.Addr  { return c.local }
@@ -88,8 +88,8 @@ type half struct {
 	wake          sync.Cond // signals a change to the fields below or a deadline
 	queue         []segment
 	size          int       // bytes in queue
-	last          time.Time // data never arrives before this time, so that it stays in order
-	held          bool      // the link is cut and nothing arrives
+	last          time.Time // earliest arrival time for new data; preserves ordering
+	held          bool      // delivery is paused because the link is cut
 	writeClosed   bool      // the writer has closed its end; the reader sees EOF at endAt
 	endAt         time.Time
 	readClosed    bool // the reader has closed its end, so writes fail
@@ -117,8 +117,8 @@ func (h *half) broadcast() {
 	h.mu.Unlock()
 }
 
-// scheduleArrival returns the arrival time for data sent now, and wakes the reader at that time. The caller must hold
-// h.mu.
+// scheduleArrival returns the arrival time for data sent now and arranges to wake the reader at that time. The caller
+// must hold h.mu.
 func (h *half) scheduleArrival(delay time.Duration) time.Time {
 	at := time.Now().Add(delay)
 	if at.Before(h.last) {

@@ -14,13 +14,13 @@ import (
 // buffer.
 const packetQueue = 1024
 
-// Transport is the gossip endpoint of a host. Packets and connections share a port.
+// Transport is a host's gossip endpoint. Packets and connections share a port.
 type Transport struct {
 	host    *Host
 	addr    netip.AddrPort
 	streams *listener
 	packets chan *memberlist.Packet
-	ctx     context.Context // done after Shutdown, which also stops dials
+	ctx     context.Context // canceled by Shutdown, which aborts pending dials
 	cancel  context.CancelFunc
 }
 
@@ -58,7 +58,7 @@ func (t *Transport) enqueue(b []byte, from net.Addr) {
 	}
 }
 
-// FinalAdvertiseAddr returns the given address, or else the address of the endpoint.
+// FinalAdvertiseAddr returns the given address if set, or the transport's own address otherwise.
 func (t *Transport) FinalAdvertiseAddr(ip string, port int) (net.IP, int, error) {
 	if ip == "" {
 		return net.ParseIP(t.host.ip), int(t.addr.Port()), nil
@@ -73,7 +73,7 @@ func (t *Transport) FinalAdvertiseAddr(ip string, port int) (net.IP, int, error)
 	return a, port, nil
 }
 
-// WriteTo sends a packet. It does not report whether the packet arrives.
+// WriteTo sends a packet. Delivery failures are not reported.
 func (t *Transport) WriteTo(b []byte, addr string) (time.Time, error) {
 	to, err := netip.ParseAddrPort(addr)
 	if err != nil {
@@ -94,7 +94,7 @@ func (t *Transport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, e
 // PacketCh returns the channel of received packets.
 func (t *Transport) PacketCh() <-chan *memberlist.Packet { return t.packets }
 
-// StreamCh returns the channel of received connections.
+// StreamCh returns the channel of incoming connections.
 func (t *Transport) StreamCh() <-chan net.Conn { return t.streams.queue }
 
 // DialTimeout connects to another endpoint.

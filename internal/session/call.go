@@ -113,7 +113,7 @@ func safeCall(ctx context.Context, call CallFunc, method string, body []byte) (o
 	return call(ctx, method, body)
 }
 
-// errorFrame returns the frame for an error, or nil if there is none.
+// errorFrame encodes err as an error frame. It returns nil if err is nil.
 func errorFrame(number uint32, err error) []byte {
 	if err == nil {
 		return nil

@@ -20,7 +20,7 @@ func Dial(ctx context.Context, conn net.Conn, h Hello) (*Session, error) {
 		Target: h.Sender}, true), nil
 }
 
-// DialRaw is like Dial, but returns the connection itself, for Raft.
+// DialRaw is like Dial but returns the raw connection for use by Raft.
 func DialRaw(ctx context.Context, conn net.Conn, h Hello) (net.Conn, error) {
 	h.Protocol = Raft
 	if err := clientHandshake(ctx, conn, h); err != nil {
@@ -54,7 +54,7 @@ func open(conn net.Conn, peer Hello, dialled bool) *Session {
 	return s
 }
 
-// Incoming is an accepted connection. Conn is set for Raft, and Session for RPC.
+// Incoming is an accepted connection. Conn is set for Raft connections, and Session is set for RPC connections.
 type Incoming struct {
 	Hello   Hello
 	Conn    net.Conn

@@ -10,6 +10,6 @@
 //
 // A session ends when either side closes it, or when the peer doesn't respond to a ping within three seconds.
 //
-// Each incoming call runs in its own goroutine, and yamux and the HTTP server start their own. Serve waits for all of
-// them before it returns.
+// Each incoming call runs in its own goroutine. The HTTP server and yamux start additional goroutines. Serve waits for
+// all of them to exit before returning.
 package session

@@ -17,9 +17,9 @@ import (
 //
 //	kind, 1 byte | number of the call, 4 bytes big-endian | length of the body, 4 bytes big-endian | body
 //
-// An unknown kind ends the session.
+// An unknown frame kind terminates the session.
 const (
-	frameCall     = 1 // body: length of the method's name (1 byte), the name, the request
+	frameCall     = 1 // body: method name length (1 byte), method name, request
 	frameResponse = 2 // body: the response
 	frameError    = 3 // body: the error code, a newline, the message
 	frameCancel   = 4 // the caller is no longer waiting
@@ -35,7 +35,7 @@ const (
 	maxPrealloc = 64 << 10
 	// maxQueued is the size of the write queue, in bytes. Senders block when it is full.
 	maxQueued = 1 << 20
-	// readBuffer is just large enough for the frames of an idle session. Larger bodies bypass the buffer.
+	// readBuffer is just large enough for the frames exchanged on an idle session. Larger bodies bypass the buffer.
 	readBuffer = 1 << 10
 )
 
@@ -108,7 +108,8 @@ func newFrameWriter(conn net.Conn, onWrite func()) *frameWriter {
 	return w
 }
 
-// write sends a frame or queues it. The frame must not be changed afterwards. If sending fails later, the session ends.
+// write sends or queues f, which must not be modified afterward. If a queued frame later fails to send, the session is
+// closed.
 func (w *frameWriter) write(f []byte) error {
 	w.mu.Lock()
 	for w.err == nil && len(w.queue) > maxQueued {

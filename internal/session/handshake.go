@@ -14,8 +14,8 @@ import (
 	"cube/api"
 )
 
-// The handshake consists of a hello and a response. The first 8 bytes must never change, so that different versions can
-// at least refuse each other with a message:
+// The handshake consists of a hello and a response. The layout of the first 8 bytes must never change, so that
+// incompatible versions can still reject each other with an error message:
 //
 //	magic "CUBE" | version, 1 byte | protocol or verdict, 1 byte | length of the body, 2 bytes big-endian | body
 //
@@ -77,8 +77,8 @@ func writeFrame(w io.Writer, kind byte, body []byte) error {
 	return err
 }
 
-// readFrame reads exactly one frame. It fails at the first wrong byte of the magic, so that clients of other protocols
-// do not have to wait for a timeout.
+// readFrame reads exactly one frame. It fails as soon as a byte does not match the magic string, so that clients
+// speaking another protocol do not have to wait for a timeout.
 func readFrame(r io.Reader) (ver, kind byte, body []byte, err error) {
 	var h [headerSize]byte
 	for n := 0; n < len(magic); {
@@ -216,7 +216,7 @@ func reject(conn net.Conn, reason error) error {
 	return fmt.Errorf("connection refused: %w", reason)
 }
 
-// oneLine removes control characters, so that a message can be logged and printed.
+// oneLine strips control characters from s so that it is safe to log or print.
 func oneLine(s string) string {
 	return strings.Map(func(r rune) rune {
 		if r < ' ' || r == 0x7f {

@@ -6,7 +6,7 @@ import (
 	"cube/api"
 )
 
-// Protocol is the protocol that follows the handshake.
+// Protocol identifies the protocol spoken after the handshake.
 type Protocol byte
 
 const (
@@ -15,14 +15,14 @@ const (
 	Raft Protocol = 3
 )
 
-// Hello is what the dialing side sends in the handshake. Each string can be up to 255 bytes long.
+// Hello is the handshake message sent by the dialing side. Each string field is limited to 255 bytes.
 type Hello struct {
 	Protocol    Protocol
 	ClusterID   string // empty if not known yet, which matches any cluster
 	Role        api.Role
 	Sender      string // ID of the server or node
 	Incarnation uint64 // changes each time the sender starts
-	Target      string // ID of the server to reach; "" for any
+	Target      string // target server ID; "" matches any server
 	Name        string // name of the sender, for messages
 
 	// Only servers set these fields; see fsm.Compatible.
@@ -47,7 +47,7 @@ func (h Hello) Admit(clusterID, id string) error {
 
 type peerKey struct{}
 
-// From returns the identity of the peer from a request's context.
+// From returns the peer identity stored in a request context.
 func From(ctx context.Context) (Hello, bool) {
 	h, ok := ctx.Value(peerKey{}).(Hello)
 	return h, ok

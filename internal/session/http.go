@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// idleStreams is how many idle streams are kept for later requests.
+	// idleStreams is the number of idle streams kept open for reuse.
 	idleStreams = 2
 	// idleTimeout is how long the client keeps idle streams open. The server's timeout is longer, so that it never
 	// closes a stream that the client is about to reuse.
@@ -26,7 +26,7 @@ const (
 	maxMuxChunk = 32 << 10
 )
 
-// transport sends requests on the streams of a session.
+// transport sends HTTP requests over a session's streams.
 type transport struct {
 	s    *Session
 	pool *http.Transport
@@ -48,9 +48,9 @@ func newTransport(s *Session) http.RoundTripper {
 	}}
 }
 
-// Transport sends HTTP requests to the peer, where Serve must be running. The host in the URL does not matter. If
-// the session ends, requests fail immediately with CodeUnavailable. If a request is canceled, so is the context of its
-// handler.
+// Transport returns a RoundTripper that sends HTTP requests to the peer, which must be running Serve. The URL's host is
+// ignored. If the session ends, requests fail immediately with CodeUnavailable. Canceling a request also cancels the
+// remote handler's context.
 func (s *Session) Transport() http.RoundTripper {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -40,13 +40,14 @@ func (a *outgoingCalls) remove(number uint32) chan<- reply {
 	return replyCh
 }
 
-// incomingCalls tracks the calls from the peer that are being handled.
+// incomingCalls tracks in-flight calls received from the peer.
 type incomingCalls struct {
 	mu    sync.Mutex
 	calls map[uint32]context.CancelFunc
 }
 
-// start adds a call. It returns CodeBusy if there are too many, and errProtocol if the number is in use.
+// start registers a call. It returns a CodeBusy error if too many calls are in flight, or errProtocol if the sequence
+// number is already in use.
 func (a *incomingCalls) start(number uint32, cancel context.CancelFunc) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -15,8 +15,8 @@ import (
 	"cube/api"
 )
 
-// Session is an RPC connection between two agents. Both can make requests (see Call and Transport). All methods are
-// safe for concurrent use.
+// Session is an RPC connection between two agents. Either side can make requests (see Call and Transport). All methods
+// are safe for concurrent use.
 type Session struct {
 	peer    Hello
 	conn    net.Conn
@@ -33,7 +33,7 @@ type Session struct {
 	streams   streams
 
 	mu     sync.Mutex        // guards the fields below
-	http   http.RoundTripper // nil until the first use
+	http   http.RoundTripper // nil until first use
 	timer  *time.Timer       // runs checkKeepalive; nil until Serve is called
 	reason error             // why the session ended
 	closed bool              // true if Close was called
@@ -79,7 +79,8 @@ func (s *Session) Serve(ctx context.Context, h Handler) error {
 	return s.Err()
 }
 
-// read handles frames until the connection ends or a frame is invalid, and returns the reason.
+// read processes frames until the connection closes or an invalid frame arrives. It returns the error that ended the
+// loop.
 func (s *Session) read(base context.Context, h Handler) error {
 	in := newFrameReader(timedReader{s})
 	for {
@@ -113,7 +114,7 @@ func (s *Session) read(base context.Context, h Handler) error {
 	}
 }
 
-// timedReader reads the connection and records when data arrives.
+// timedReader reads from the connection and records when data arrives.
 type timedReader struct{ *Session }
 
 func (c timedReader) Read(b []byte) (int, error) {
@@ -179,7 +180,7 @@ func (s *Session) Probe() {
 	}
 }
 
-// Heard returns the time when data was last received, or the session's start time if there has been none.
+// Heard returns the time at which data was last received, or the session's start time if nothing has been received yet.
 func (s *Session) Heard() time.Time { return s.started.Add(time.Duration(s.lastRead.Load())) }
 
 // Peer returns the peer's identity. On the accepting side, this is the Hello that was received. On the dialing side,

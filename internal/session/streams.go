@@ -23,12 +23,12 @@ type streams struct {
 	mu      sync.Mutex
 	mux     *yamux.Session
 	pipe    *muxPipe
-	base    context.Context // parent context of requests; nil before Serve
+	base    context.Context // parent context for requests; nil before Serve
 	handler http.Handler
 	serving sync.WaitGroup
 }
 
-// open returns the yamux session. It starts one if there is none.
+// open returns the yamux session, starting it if necessary.
 func (t *streams) open() (*yamux.Session, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -72,7 +72,7 @@ func (t *streams) serve(base context.Context, h http.Handler) {
 	}
 }
 
-// start runs the HTTP server until the session ends. The caller holds t.mu.
+// start runs the HTTP server until the session ends. The caller must hold t.mu.
 func (t *streams) start() {
 	mux, base, handler := t.mux, t.base, t.handler
 	t.serving.Go(func() {
@@ -102,7 +102,7 @@ func (t *streams) start() {
 	})
 }
 
-// wait waits for the HTTP server, after the session has ended.
+// wait blocks until the HTTP server exits. Call it after the session has ended.
 func (t *streams) wait() {
 	t.mu.Lock()
 	mux := t.mux

@@ -61,8 +61,8 @@ func Pause(ctx context.Context, d time.Duration) bool { return Wait(ctx, nil, ti
 const retryDelay = 50 * time.Millisecond
 
 // Retry calls try until it reports done. It retries on every change notification, and also after retryDelay if try
-// attempted a request. It returns false if ctx is done or the timeout expires. An attempt that outlasts the timeout,
-// such as a long poll, resets it.
+// attempted a request. It returns false if ctx is done or the timeout expires. The timeout restarts if a single
+// attempt, such as a long poll, outlasts it.
 func Retry(ctx context.Context, timeout time.Duration, changed func() <-chan struct{},
 	try func() (done, attempted bool)) bool {
 	deadline := time.Now().Add(timeout)

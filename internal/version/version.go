@@ -1,4 +1,4 @@
-// Package version contains the version of Cube.
+// Package version defines Cube's version number.
 package version
 
 // Number is the version of this source tree. Release versions have no "-dev" suffix.

@@ -29,8 +29,8 @@ func (w *Writer) Bool(v bool) {
 	}
 }
 
-// Reader decodes values from the beginning of B. If a value is invalid or incomplete, it sets Err and empties B. All
-// later values are zero, so callers only need to check Err once, at the end.
+// Reader decodes values from the front of B. On invalid or truncated input, it sets Err and empties B. Subsequent reads
+// return zero values, so callers only need to check Err once at the end.
 type Reader struct {
 	B   []byte
 	Err error
@@ -121,8 +121,8 @@ func (r *Reader) atMost(limit uint64) uint64 {
 	return v
 }
 
-// Count reads the number of elements that follow, each of at least size bytes. It fails if B is too short for them, so
-// that invalid data cannot make the caller allocate too much memory.
+// Count reads an element count, where each element occupies at least size bytes. It fails if B is too short to hold
+// that many elements, which prevents corrupt data from causing huge allocations.
 func (r *Reader) Count(size int) int {
 	n := r.Uvarint()
 	if n > uint64(len(r.B)/size) {

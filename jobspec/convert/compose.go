@@ -15,7 +15,7 @@ type compose struct {
 	order       []*composeVariable // in source order
 	services    []*service
 	unlimited   []string       // tasks without a memory limit
-	mountCounts map[string]int // number of mounts of each volume
+	mountCounts map[string]int // number of mounts per volume
 }
 
 // service holds the state for converting a Compose service to a task.
@@ -140,7 +140,7 @@ func (c *compose) readServices(root, services *tree) {
 	}
 }
 
-// warn records a finding about a key of the service.
+// warn records a finding for the given service key.
 func (s *service) warn(line int, key, why, advice string) {
 	s.compose.warn(line, s.path+"."+key, why, advice)
 }
@@ -150,7 +150,7 @@ func (s *service) drop(line int, key, why, advice string) {
 	s.compose.drop(line, s.path+"."+key, why, advice)
 }
 
-// annotate records a finding that needs the user's attention, and also adds it to the task file as a comment.
+// annotate records a finding that needs the user's attention and adds it to the task file as a comment.
 func (s *service) annotate(n *node, line int, key, why, advice string) {
 	s.compose.annotate(n, line, s.path+"."+key, why, advice)
 }

@@ -63,8 +63,8 @@ func (s *service) readCommand(e entry) {
 	}
 }
 
-// words splits a command line like a shell, but does not expand anything. Quotes keep words together, a backslash
-// escapes the next character, and ${...} is one word. ok is false if unterminated quote.
+// words splits a command line using shell rules but performs no expansion. Quotes group words, a backslash escapes the
+// next character, and ${...} is never split. ok is false if a quote is unterminated.
 func words(s string) (list []string, ok bool) {
 	var b strings.Builder
 	var open rune

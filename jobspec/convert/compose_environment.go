@@ -2,8 +2,8 @@ package convert
 
 import "strings"
 
-// readEnvironment reads a map or a list of NAME=value entries. Compose takes entries without a value from the shell
-// environment, so these become variables.
+// readEnvironment reads a map or a list of NAME=value entries. Entries with no value become variables, because Compose
+// would look them up in the shell environment.
 func (s *service) readEnvironment(e entry) {
 	var entries []pair
 	add := func(key string, line int, value *tree) {

@@ -46,7 +46,8 @@ func (s *service) readHealth(e entry) {
 	s.task.children = append(s.task.children, check)
 }
 
-// healthCommand reads a test: a command line, or a list that starts with CMD, CMD-SHELL or NONE.
+// healthCommand reads a health check's test field, which is either a command line or a list starting with CMD,
+// CMD-SHELL or NONE.
 func (s *service) healthCommand(test *tree) (line []string, shell string, ok bool) {
 	if test.isScalar() {
 		return nil, test.text, true

@@ -39,7 +39,7 @@ func (s *service) findHostNames() {
 	}
 }
 
-// findHostName reports a string that contains a name of a service as a host. A service can also use its own name.
+// findHostName records a finding if text uses one of the other service's names as a hostname. other may be s itself.
 func (s *service) findHostName(line int, key, text string, other *service) {
 	for _, name := range other.hostNames() {
 		var advice string
@@ -56,8 +56,7 @@ func (s *service) findHostName(line int, key, text string, other *service) {
 	}
 }
 
-// converted returns the part of the task that a key such as environment.DB_HOST has become, or the nearest one around
-// it.
+// converted returns the task file node generated from a key such as environment.DB_HOST, or the closest enclosing node.
 func (s *service) converted(key string) *node {
 	section, name, _ := strings.Cut(key, ".")
 	n := s.task
@@ -70,8 +69,8 @@ func (s *service) converted(key string) *node {
 	return n
 }
 
-// offerAddress makes a port of the service static if possible, and returns advice on how to connect to it. to is 0 if
-// the port is unknown.
+// offerAddress assigns a static host port to the given service port, if possible, and returns advice on how to connect.
+// to is 0 if the port is unknown.
 func (s *service) offerAddress(to, line int) string {
 	where := " if both tasks run on the same node; otherwise, use the address of the node that runs " + s.task.label
 	i := slices.IndexFunc(s.ports, func(p port) bool { return p.to == to && p.static != "" })
@@ -88,7 +87,8 @@ func (s *service) offerAddress(to, line int) string {
 	return "use port " + s.ports[i].static + " at ${node.address}" + where
 }
 
-// freeStaticPort returns the preferred port, or another one if it is taken or reserved for dynamic ports.
+// freeStaticPort returns the preferred port if it is free and outside the dynamic port range. Otherwise, it picks a
+// different port.
 func (c *compose) freeStaticPort(preferred int) string {
 	taken := map[string]bool{}
 	for _, s := range c.services {
@@ -104,7 +104,7 @@ func (c *compose) freeStaticPort(preferred int) string {
 	return strconv.Itoa(n)
 }
 
-// portAfter returns the port that follows a host name in a string, or 0 if there is none.
+// portAfter returns the port number that follows the given hostname in text, or 0 if there is none.
 func portAfter(text, name string) int {
 	for _, m := range regexp.MustCompile(`([\w.-]+):(\d+)`).FindAllStringSubmatch(text, -1) {
 		if port, err := strconv.ParseUint(m[2], 10, 16); m[1] == name && err == nil {
@@ -114,7 +114,7 @@ func portAfter(text, name string) int {
 	return 0
 }
 
-// defaultPort returns the port that clients of a well-known image use by default, or 0 for other images.
+// defaultPort returns the default client port if the service uses a well-known image, or 0 otherwise.
 func (s *service) defaultPort() int {
 	name, _, _ := strings.Cut(path.Base(s.task.text("image")), ":")
 	return map[string]int{
@@ -123,7 +123,7 @@ func (s *service) defaultPort() int {
 	}[name]
 }
 
-// hostNames returns the names by which other containers can reach a service in Compose.
+// hostNames returns the hostnames at which other containers can reach the service under Compose.
 func (s *service) hostNames() []string {
 	out := []string{s.name}
 	if name := s.body.get("container_name").scalar(); name != "" {

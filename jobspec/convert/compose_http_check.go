@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// probe is an HTTP request, read from a curl or wget command line.
+// probe is an HTTP request parsed from a curl or wget command line.
 type probe struct {
 	port    int
 	path    string
@@ -16,7 +16,7 @@ type probe struct {
 	headers []pair
 }
 
-// write adds the request to a check.
+// write adds the request's settings to the given check block.
 func (p probe) write(check *node, line int) {
 	if p.path != "/" && p.path != "" {
 		check.attr("path", quote(p.path), line)
@@ -27,7 +27,8 @@ func (p probe) write(check *node, line int) {
 	check.pairs("headers", p.headers, line)
 }
 
-// readProbe reads a command that sends an HTTP request to the container itself. ok is false if it does anything else.
+// readProbe parses a command that sends an HTTP request to the container itself. It returns false if the command does
+// anything else.
 func readProbe(line []string) (probe, bool) {
 	line = withoutShell(line)
 	if len(line) < 2 {
@@ -70,14 +71,14 @@ func readProbe(line []string) (probe, bool) {
 		}
 	}
 	for _, h := range p.headers {
-		if strings.Contains(h.value, "$") { // a shell or Compose would expand it
+		if strings.Contains(h.value, "$") { // the shell or Compose would expand this value
 			return p, false
 		}
 	}
 	return p, p.setURL(target)
 }
 
-// withoutShell removes the parts of a command that do not change its result: || exit 1, > /dev/null.
+// withoutShell strips shell constructs that do not affect the command's result, such as "|| exit 1" and "> /dev/null".
 func withoutShell(line []string) []string {
 	for {
 		n := len(line)
@@ -97,7 +98,7 @@ func withoutShell(line []string) []string {
 	}
 }
 
-// flagOf reports whether the effect of a flag is known, and whether the flag takes a value.
+// flagOf reports whether the given flag takes a value and whether it is recognized.
 func flagOf(tool, word string) (takes, known bool) {
 	name, _, _ := strings.Cut(word, "=")
 	plain := map[string][]string{

@@ -2,7 +2,7 @@ package convert
 
 import "cube/api"
 
-// jobType returns the job type of a service.
+// jobType returns the job type to use for the given service.
 func jobType(t *tree, completes bool) api.JobType {
 	switch mode := t.get("deploy").get("mode").scalar(); {
 	case mode == "global-job", mode == "global" && completes:

@@ -65,7 +65,7 @@ func (s *service) readConstraint(t *tree, key string) {
 	}
 }
 
-// swarmAttribute returns Cube's name for an attribute of a Swarm node.
+// swarmAttribute returns the Cube equivalent of the given Swarm node attribute.
 func swarmAttribute(name string) (string, bool) {
 	for _, prefix := range []string{"node.labels.", "engine.labels."} {
 		if label, ok := strings.CutPrefix(name, prefix); ok && label != "" {

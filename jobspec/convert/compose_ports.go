@@ -20,10 +20,11 @@ type port struct {
 	what   string // path in the source
 	note   string
 
-	byDefault string // default value of static, if that is a variable
+	byDefault string // the variable's default, if static is a variable
 }
 
-// readPorts reads [address:][published:]target[/protocol] with ranges, or the long form.
+// readPorts parses ports in either the long form or the short form, [address:][published:]target[/protocol]. Port
+// ranges are supported.
 func (s *service) readPorts(e entry) {
 	for i, item := range e.value.items {
 		what := fmt.Sprintf("%s.ports[%d]", s.path, i)
@@ -55,7 +56,7 @@ func (s *service) readPorts(e entry) {
 	}
 }
 
-// fields splits a string at colons, except for those in ${} and [].
+// fields splits s on colons, ignoring any inside ${} or [].
 func fields(s string) []string {
 	var out []string
 	from, depth := 0, 0
@@ -84,7 +85,7 @@ func (s *service) isTCP(line int, what, protocol string) bool {
 	return true
 }
 
-// addPorts adds a port, or all ports of a range.
+// addPorts adds a single port or every port in a range.
 func (s *service) addPorts(target *tree, published, what, name, host string) {
 	p := port{label: name, line: target.line, what: what}
 	if host, _ := s.resolved(host, 0); host != "" && host != "0.0.0.0" && host != "::" {
@@ -133,7 +134,7 @@ func (s *service) addPorts(target *tree, published, what, name, host string) {
 	}
 }
 
-// portRange reads 80 or 80-85. It rejects a range with more ports than a task can have.
+// portRange parses a port or port range, such as 80 or 80-85. It rejects ranges that exceed the per-task port limit.
 func portRange(s string) (first, last int, ok bool) {
 	first, last, err := nat.ParsePortRangeToInt(strings.TrimSpace(s))
 	return first, last, err == nil && first > 0 && last-first < api.MaxNameLength
@@ -158,7 +159,7 @@ func (s *service) readExpose(e entry) {
 	}
 }
 
-// portIndex returns the index of a port, and adds it if necessary.
+// portIndex returns the index of the given container port in s.ports, adding the port if necessary.
 func (s *service) portIndex(to, line int) int {
 	if i := slices.IndexFunc(s.ports, func(p port) bool { return p.to == to }); i >= 0 {
 		return i

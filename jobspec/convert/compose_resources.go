@@ -9,8 +9,8 @@ import (
 	"github.com/docker/go-units"
 )
 
-// readResources converts Swarm's resource settings. Cube reserves cores and limits memory, so it uses the CPU
-// reservation and the memory limit. If one of them is missing, it uses the CPU limit or the memory reservation instead.
+// readResources converts Swarm's resource settings. Cube reserves cores and limits memory, so the CPU reservation and
+// memory limit are preferred. If unset, they fall back to the CPU limit and memory reservation, respectively.
 func (s *service) readResources(e entry) {
 	limits, reserved := e.value.get("limits"), e.value.get("reservations")
 	for _, key := range []string{"limits", "reservations"} {
@@ -58,7 +58,7 @@ func (s *service) writeMemory(e entry, key string) {
 	}
 }
 
-// readSwap converts memswap_limit, which limits memory and swap together.
+// readSwap converts memswap_limit, the combined limit for memory and swap.
 func (s *service) readSwap(e entry) {
 	total, ok := s.constant(e.value, s.path+".memswap_limit")
 	if !ok || total == "0" { // 0 means unset
@@ -83,8 +83,8 @@ func (s *service) readSwap(e entry) {
 	}
 }
 
-// swapSize returns the amount of swap, given the total limit for memory and swap that Docker and Podman use. It returns
-// "" if there is no swap. ok is false if total is less than memory, or if one of them is not a size.
+// swapSize derives the swap size from the combined memory and swap limit used by Docker and Podman. It returns "" if
+// there is no swap. ok is false if total is less than memory or either is not a valid size.
 func swapSize(total, memory string) (swap string, ok bool) {
 	both, err := units.RAMInBytes(total)
 	if err != nil {

@@ -93,7 +93,7 @@ func expected(shapes string) string {
 	return strings.Join(list, " or ")
 }
 
-// isDefault reports whether a value has the same effect as a missing value.
+// isDefault reports whether the value is equivalent to leaving the key unset.
 func (t *tree) isDefault() bool {
 	return t.text == "false" && t.isScalar() || !t.isScalar() && len(t.items)+len(t.entries) == 0
 }
@@ -203,7 +203,7 @@ func (s *service) readPull(e entry) {
 	}
 }
 
-// readHosts reads entries of the form host:address or host=address, in a list or a map.
+// readHosts parses a list or map of host:address or host=address entries.
 func (s *service) readHosts(e entry) {
 	add := func(host string) {
 		s.task.ensure("config", e.line).item("extra_hosts", host, e.line).named(s.path + ".extra_hosts")
@@ -235,7 +235,7 @@ func (s *service) readLabels(e entry) {
 	}
 }
 
-// labels reads a map, or a list of name=value.
+// labels parses either a map or a list of name=value pairs.
 func (s *service) labels(e entry) []pair {
 	var out []pair
 	for _, item := range e.value.items {
@@ -277,7 +277,8 @@ func (s *service) readLogging(e entry) {
 	}
 }
 
-// readNetworks only reports networks with options, such as aliases. The others need no conversion.
+// readNetworks records a finding if any network has options, such as aliases. Networks without options need no
+// conversion.
 func (s *service) readNetworks(e entry) {
 	if slices.ContainsFunc(e.value.entries, func(n entry) bool { return len(n.value.entries) > 0 }) {
 		s.drop(e.line, "networks", "Cube does not support container networks", "")

@@ -9,10 +9,10 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 )
 
-// composeVariable is a ${NAME} in a Compose file. It becomes a variable of the task file.
+// composeVariable is a variable referenced as ${NAME} in a Compose file. It is converted to a task file variable.
 type composeVariable struct {
 	name     string
-	line     int      // line of its first use
+	line     int      // line where the variable is first used
 	defaults []string // constant defaults, without duplicates
 	derived  bool     // true if used with :+ or with a non-constant default
 	message  string   // message in ${NAME:?message}
@@ -21,7 +21,7 @@ type composeVariable struct {
 	public   bool // true if used in a field that doesn't allow sensitive values
 }
 
-// defaultValue returns the default of the variable, if it has one.
+// defaultValue returns the variable's default value, if any.
 func (v *composeVariable) defaultValue() (string, bool) {
 	switch {
 	case len(v.defaults) == 1 && !v.derived:
@@ -32,7 +32,7 @@ func (v *composeVariable) defaultValue() (string, bool) {
 	return "", false
 }
 
-// reference is one ${...} in a Compose file.
+// reference is a single ${...} reference in a Compose file.
 type reference struct {
 	name     string
 	operator string // "", ":-", "-", ":?", "?", ":+" or "+"
@@ -199,7 +199,7 @@ func (c *compose) expand(s string, line int, secret bool, depth int) text {
 	return out
 }
 
-// expression converts one reference.
+// expression converts a variable reference to an HCL expression.
 func (c *compose) expression(ref reference, line int, secret bool, depth int) string {
 	v := c.variable(ref.name, line)
 	v.used, v.public = true, v.public || !secret
@@ -262,8 +262,8 @@ func (c *compose) resolved(s string, depth int) (string, bool) {
 	return b.String(), true
 }
 
-// constant returns a scalar in which all variables are replaced with their defaults, and records a finding if there
-// were any.
+// constant returns the scalar t with each variable replaced by its default. It records a finding if t contains any
+// variables.
 func (c *compose) constant(t *tree, what string) (string, bool) {
 	if !t.isScalar() {
 		c.drop(t.line, what, "must be a single value", "")
@@ -283,7 +283,7 @@ func (c *compose) constant(t *tree, what string) (string, bool) {
 	return s, ok
 }
 
-// number converts an integer, which can be a variable.
+// number converts an integer field, which may be a literal or a variable reference.
 func (c *compose) number(t *tree, what string) (string, bool) {
 	if t.isScalar() {
 		if parts, _ := scan(t.text); len(parts) == 1 {
@@ -312,8 +312,8 @@ func (c *compose) number(t *tree, what string) (string, bool) {
 	return strconv.Itoa(n), true
 }
 
-// declare writes the variables at the top of the file. It returns values for variables without a default, which are
-// needed to validate the file.
+// declare adds the variable declarations to the top of the file. It returns dummy values for variables that have no
+// default, so that the file can be validated.
 func (c *compose) declare() map[string]string {
 	given := map[string]string{}
 	var blocks []*node

@@ -5,13 +5,13 @@ import (
 	"strings"
 )
 
-// mount is a volume of a service, in the short or the long form.
+// mount is an entry in a service's volumes list, in either short or long form.
 type mount struct {
 	source, target, kind, options string
 	readOnly                      bool
 }
 
-// shortMount reads source:target:options, or only a target.
+// shortMount parses the short mount syntax: source:target:options or a bare target.
 func shortMount(text string) mount {
 	parts := fields(text)
 	if len(parts) == 1 {
@@ -21,7 +21,7 @@ func shortMount(text string) mount {
 	return mount{source: parts[0], target: parts[1], readOnly: slices.Contains(modes, "ro")}
 }
 
-// readMount reads a mount, and reports the options that Cube does not have.
+// readMount parses a mount and reports any options that Cube does not support.
 func (s *service) readMount(t *tree) mount {
 	if !t.isMap() {
 		return shortMount(t.text)
@@ -94,7 +94,7 @@ func (s *service) readVolumes(e entry) {
 	}
 }
 
-// readNamed adds a named volume to the task. In Compose, all services and instances can write to it.
+// readNamed adds a named volume to the task. In Compose, named volumes are writable by all services and instances.
 func (s *service) readNamed(line int, m mount, destination string) {
 	volume := s.addVolume(s.task, line, s.path+".volumes", m.source, destination)
 	if volume == nil {
@@ -109,7 +109,7 @@ func (s *service) readNamed(line int, m mount, destination string) {
 	}
 }
 
-// countMounts counts the mounts of each volume.
+// countMounts counts how many times each volume is mounted.
 func (c *compose) countMounts(services *tree) {
 	for _, e := range services.entries {
 		for _, v := range e.value.get("volumes").itemsOf() {

@@ -9,13 +9,13 @@ import "fmt"
 // Options configures a conversion.
 type Options struct {
 	FileName string // used in findings and in the header comment
-	// Name is the name of the job if a Compose file does not set one. Compose uses the directory name.
+	// Name is the job name to use if the Compose file does not set one. Compose itself defaults to the directory name.
 	Name string
 	// CoreMHz is the clock speed used to convert Nomad's MHz to cores. It defaults to DefaultCoreMHz.
 	CoreMHz int
 }
 
-// Result is a task file, with findings about what could not be converted.
+// Result holds the generated task file and findings for anything that could not be converted.
 type Result struct {
 	HCL      []byte    `json:"-"` // formatted like jobspec.Format
 	Findings []Finding // sorted by line
@@ -25,11 +25,11 @@ type Result struct {
 const (
 	maxRounds     = 200    // validation passes in renderValid
 	maxNodes      = 50_000 // values in a Compose file; an alias counts each time it is used
-	maxReferences = 200    // references to variables in one string
-	maxDepth      = 64     // levels of nested values
+	maxReferences = 200    // variable references per string
+	maxDepth      = 64     // nesting depth
 )
 
-// conversion is the state of converting one file.
+// conversion holds the state for converting a single file.
 type conversion struct {
 	Options
 	draft    *node

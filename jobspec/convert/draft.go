@@ -9,8 +9,8 @@ import (
 // node is a block or attribute in the generated task file.
 type node struct {
 	key       string
-	label     string // label of a block; can be empty
-	value     string // expression of an attribute
+	label     string // block label; may be empty
+	value     string // attribute expression
 	children  []*node
 	notes     []string // comments to print above the node
 	origin    int      // line in the source
@@ -58,7 +58,7 @@ func (n *node) find(key string) *node {
 	return nil
 }
 
-// text returns the value of an attribute without quotes, or "".
+// text returns the unquoted value of the named attribute, or "" if it is not set.
 func (n *node) text(key string) string {
 	if a := n.find(key); a != nil {
 		return strings.Trim(a.value, `"`)
@@ -88,7 +88,7 @@ func (n *node) note(text string) {
 	}
 }
 
-// clone returns a deep copy, for settings that several tasks inherit.
+// clone returns a deep copy of n. It is used for settings inherited by multiple tasks.
 func (n *node) clone() *node {
 	c := *n
 	c.children = nil
@@ -98,7 +98,7 @@ func (n *node) clone() *node {
 	return &c
 }
 
-// remove removes nodes, and blocks that become empty.
+// remove deletes the given nodes, along with any blocks left empty as a result.
 func (n *node) remove(removed map[*node]bool) {
 	n.children = slices.DeleteFunc(n.children, func(c *node) bool {
 		if removed[c] {
@@ -110,7 +110,7 @@ func (n *node) remove(removed map[*node]bool) {
 	})
 }
 
-// at returns the nodes that span a line of the most recent output, outermost first.
+// at returns the nodes that span the given line in the most recent output, outermost first.
 func (n *node) at(line int) []*node {
 	for _, c := range n.children {
 		if c.from <= line && line <= c.to {
@@ -136,7 +136,7 @@ func title(path []*node) string {
 	return strings.TrimPrefix(out, ".")
 }
 
-// render writes the task file, and records the lines of each node.
+// render generates the task file and records each node's line range.
 func (n *node) render() []byte {
 	w := &writer{line: 1}
 	for _, note := range n.notes {

@@ -54,8 +54,8 @@ func (c *conversion) annotate(n *node, line int, what, why, advice string) {
 	n.note(strings.TrimSuffix(why+"; "+advice, "; "))
 }
 
-// mergeFindings sorts findings, and combines identical findings for the same line. They occur because the content of a
-// YAML anchor is converted wherever it is used.
+// mergeFindings sorts findings and merges duplicates on the same line. Duplicates occur because a YAML anchor is
+// converted each time it is referenced.
 func mergeFindings(findings []Finding) []Finding {
 	slices.SortStableFunc(findings, func(a, b Finding) int { return cmp.Compare(a.Line, b.Line) })
 	var out []Finding
@@ -83,7 +83,7 @@ func (c *conversion) firstDropped(fallback string) string {
 	return fallback
 }
 
-// printable replaces control characters, which a terminal would interpret, with spaces.
+// printable replaces control characters with spaces so that s is safe to print to a terminal.
 func printable(s string) string {
 	return strings.Map(func(r rune) rune {
 		if r < 0x20 || r >= 0x7f && r < 0xa0 || r == 0x202e || r == 0xfffd || r == 0x2028 || r == 0x2029 {
@@ -93,7 +93,7 @@ func printable(s string) string {
 	}, s)
 }
 
-// short truncates text from the source for a message.
+// short truncates source text for use in a message.
 func short(s string) string {
 	const maxLength = 60
 	if len(s) <= maxLength {

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 )
 
-// text is a string in a task file that can contain expressions.
+// text is a task file string that may contain interpolated expressions.
 type text []part
 
 // part is a literal or an expression.
@@ -44,7 +44,7 @@ func (t text) String() string {
 	return b.String()
 }
 
-// quote returns literal text as an HCL expression.
+// quote returns s as an HCL string literal.
 func quote(s string) string { return `"` + escape(s) + `"` }
 
 func escape(s string) string {
@@ -85,14 +85,14 @@ func expressions(texts []text) []string {
 	return out
 }
 
-// pair is an entry of a map.
+// pair is a map entry.
 type pair struct {
 	key   string
 	value string // HCL expression
 	line  int
 }
 
-// pairs writes a map: as a block if all names are identifiers, otherwise as an attribute.
+// pairs writes entries as a block if all keys are valid identifiers, and as a map attribute otherwise.
 func (n *node) pairs(key string, entries []pair, line int) {
 	if len(entries) == 0 {
 		return

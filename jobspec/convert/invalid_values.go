@@ -65,7 +65,7 @@ func nodeToRemove(path []*node) *node {
 }
 
 // toggleQuotes adds or removes the quotes around a number or boolean, because Compose and Nomad convert types
-// implicitly and task files don't. It returns false for other values, and if it has already been tried.
+// implicitly and task files don't. It returns false if the value has any other type or has already been toggled.
 func (n *node) toggleQuotes(rejected string) bool {
 	inner := strings.Trim(n.value, `"`)
 	if n.isBlock || n.original != "" || !regexp.MustCompile(`^(-?\d+(\.\d+)?|true|false)$`).MatchString(inner) {

@@ -9,7 +9,7 @@ import (
 	"cube/api"
 )
 
-// dnsLabel converts a name to one that Cube accepts.
+// dnsLabel normalizes name to a DNS label that Cube accepts.
 func dnsLabel(name, fallback string) string {
 	var b strings.Builder
 	for _, r := range strings.ToLower(name) {
@@ -27,7 +27,7 @@ func dnsLabel(name, fallback string) string {
 	return cmp.Or(strings.Trim(s, "-"), fallback)
 }
 
-// nameSet tracks the names in use, in order to generate unique ones.
+// nameSet tracks which names are taken so that generated names are unique.
 type nameSet map[string]bool
 
 func (n nameSet) unique(wanted string) string {

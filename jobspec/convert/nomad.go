@@ -9,7 +9,7 @@ import (
 	"cube/jobspec"
 )
 
-// nomad converts one file with a Nomad job.
+// nomad holds the state for converting a Nomad job file.
 type nomad struct {
 	conversion
 	src          []byte
@@ -22,9 +22,9 @@ type nomad struct {
 	hasChildJobs bool              // true for periodic and parameterized jobs
 }
 
-// Nomad converts a Nomad job to a job with the same tasks. Cube has no groups, so each task gets the settings of its
-// group. Variables and locals are kept, unless they use functions that Cube does not have. If the file cannot be
-// converted, the error has CodeInvalid.
+// Nomad converts a Nomad job to a Cube job with the same tasks. Cube has no groups, so each task inherits its group's
+// settings. Variables and locals are preserved unless they call functions that Cube does not support. If the file
+// cannot be converted, an error with CodeInvalid is returned.
 func Nomad(src []byte, o Options) (*Result, error) {
 	body, err := jobspec.Syntax(src, o.FileName)
 	if err != nil {

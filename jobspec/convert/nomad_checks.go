@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 )
 
-// readServices converts the checks of the task's services, including group services that belong to this task.
+// readServices converts the checks defined in the task's services, including group services that belong to this task.
 func (t *nomadTask) readServices() {
 	taken := nameSet{}
 	for _, b := range t.blocks("service") {
@@ -115,7 +115,8 @@ func (t *nomadTask) readScript(r *reader, check *node) {
 	}
 }
 
-// headers reads the headers of a check. Nomad allows several values per header, which are joined.
+// headers reads the check's headers. Nomad allows a header to have multiple values; these are joined into a single
+// string.
 func (r *reader) headers() (out []pair) {
 	add := func(name string, x hclsyntax.Expression) {
 		if values, ok := plainTexts(x); ok && len(values) > 0 {

@@ -39,7 +39,7 @@ func (t *nomadTask) readDriver() bool {
 	return true
 }
 
-// readConfig converts the config of the driver.
+// readConfig converts the driver config.
 func (t *nomadTask) readConfig() {
 	for _, b := range t.config {
 		c := t.open(b, t.path+".config")
@@ -139,7 +139,7 @@ func (t *nomadTask) readLogs(r *reader) {
 	}
 }
 
-// podmanSwap returns the memory_swap of a podman task, which limits memory and swap together.
+// podmanSwap returns a podman task's memory_swap setting, the combined limit for memory and swap.
 func podmanSwap(configs []*hclsyntax.Block) (total string, line int) {
 	for _, b := range configs {
 		if v, ok := plainAttribute(b, "memory_swap"); ok {

@@ -11,7 +11,7 @@ import (
 	"github.com/zclconf/go-cty/cty"
 )
 
-// expression converts an expression. If it is not supported, it records a finding and returns false.
+// expression converts x. It records a finding and returns false if x is not supported.
 func (n *nomad) expression(x hclsyntax.Expression, what string) (string, bool) {
 	switch x := x.(type) {
 	case *hclsyntax.TemplateExpr:
@@ -44,7 +44,7 @@ func (n *nomad) expression(x hclsyntax.Expression, what string) (string, bool) {
 	return string(x.Range().SliceBytes(n.src)), true
 }
 
-// unsupportedReason returns why Cube does not support an expression, or "".
+// unsupportedReason returns the reason Cube does not support x, or "" if x is supported.
 func unsupportedReason(x hclsyntax.Expression) string {
 	w := &supportChecker{}
 	_ = hclsyntax.Walk(x, w) // the walker records the result itself
@@ -73,7 +73,7 @@ func (w *supportChecker) Enter(n hclsyntax.Node) hcl.Diagnostics {
 // Exit implements hclsyntax.Walker.
 func (w *supportChecker) Exit(hclsyntax.Node) hcl.Diagnostics { return nil }
 
-// template converts a string with expressions in it.
+// template converts an interpolated string.
 func (n *nomad) template(x *hclsyntax.TemplateExpr, what string) (string, bool) {
 	var out text
 	for _, p := range x.Parts {
@@ -154,7 +154,7 @@ func keyText(x hclsyntax.Expression) (string, bool) {
 	return plainText(x)
 }
 
-// plainText returns a constant as text.
+// plainText returns the value of a constant expression as a string.
 func plainText(x hclsyntax.Expression) (string, bool) {
 	switch x := x.(type) {
 	case *hclsyntax.TemplateExpr:

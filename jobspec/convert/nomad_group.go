@@ -4,7 +4,7 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 )
 
-// group is a group of a Nomad job. Cube has no groups, so the tasks of a group get its settings.
+// group represents a Nomad task group. Cube has no groups, so group settings are copied to each task.
 type group struct {
 	*reader
 	name       string

@@ -8,7 +8,7 @@ import (
 	"cube/api"
 )
 
-// inherited are the settings that tasks get from their group and job.
+// inherited holds the settings that a task inherits from its group and job.
 type inherited struct {
 	placement []*node // constraints, affinities and spreads, which accumulate
 	blocks    []*node // policies such as restart and update; the innermost one wins
@@ -23,7 +23,7 @@ func (in *inherited) override(n *node) {
 	in.blocks = append(slices.DeleteFunc(slices.Clone(in.blocks), func(o *node) bool { return o.key == n.key }), n)
 }
 
-// policies returns the keys to copy for each policy block, in the syntax of reader.copy.
+// policies returns the keys to copy for each policy block, in the format accepted by reader.copy.
 //
 // Nomad's restart delay is constant while Cube's doubles, so delay is also copied to max_delay.
 func policies() map[string]string {
@@ -37,7 +37,7 @@ func policies() map[string]string {
 	}
 }
 
-// inherit reads the settings of a job, group or task, and adds them to the inherited settings.
+// inherit reads the settings in a job, group or task block and merges them with the inherited settings.
 func (r *reader) inherit(from inherited) inherited {
 	out := inherited{slices.Clone(from.placement), from.blocks, slices.Clone(from.meta)}
 	r.each("constraint", func(c *reader) { out.addPlacement(c.readCondition("constraint", "")) })

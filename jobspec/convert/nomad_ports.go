@@ -17,7 +17,7 @@ type nomadPort struct {
 	used  bool // true once assigned to a task
 }
 
-// readNetwork reads the ports of a group, or of a single task in older files.
+// readNetwork reads the ports defined by a group or, in legacy job files, by a task.
 func (r *reader) readNetwork() []nomadPort {
 	if mode, ok := r.constant("mode"); ok && mode != "bridge" {
 		r.drop(r.line, r.path+".mode", bridgeOnly, "define each port")
@@ -57,8 +57,8 @@ func dynamicPort(port int) string {
 		port, api.MinDynamicPort, api.MaxDynamicPort)
 }
 
-// listeners guesses which task owns each port that is not listed in a driver config. Only the Docker driver has such a
-// list. It prefers a task with a service on the port, and falls back to the group's main task.
+// listeners guesses which task owns each port that is not listed in a driver config (only the Docker driver lists
+// ports). It prefers a task with a service on the port and falls back to the group's main task.
 func listeners(ports []nomadPort, tasks []*hclsyntax.Block) map[string]*hclsyntax.Block {
 	out := map[string]*hclsyntax.Block{}
 	for _, p := range ports {
@@ -110,7 +110,7 @@ func (t *nomadTask) writePorts() {
 	}
 }
 
-// port returns a port of the task, or nil.
+// port returns the task's port with the given label, or nil if there is none.
 func (t *nomadTask) port(label string) *node {
 	for _, c := range t.out.children {
 		if c.key == "port" && c.label == portName(label) {

@@ -8,13 +8,13 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 )
 
-// reader reads a block of a Nomad job. It tracks which keys have been read, so that the rest can be reported.
+// reader reads a single block in a Nomad job. It tracks which keys have been read so that unused keys can be reported.
 type reader struct {
 	*nomad
 	body                   *hclsyntax.Body
 	path                   string // source path, used in findings
 	line                   int
-	attributes, blockTypes []string // attributes and block types that were requested so far
+	attributes, blockTypes []string // attributes and block types requested so far
 }
 
 func line(b *hclsyntax.Block) int { return b.TypeRange.Start.Line }
@@ -23,13 +23,13 @@ func (n *nomad) open(b *hclsyntax.Block, path string) *reader {
 	return &reader{nomad: n, body: b.Body, path: path, line: line(b)}
 }
 
-// attr returns an attribute, or nil.
+// attr returns the named attribute, or nil if it is not set.
 func (r *reader) attr(name string) *hclsyntax.Attribute {
 	r.attributes = append(r.attributes, name)
 	return r.body.Attributes[name]
 }
 
-// blocks returns the blocks of a type.
+// blocks returns all blocks of the given type.
 func (r *reader) blocks(kind string) []*hclsyntax.Block {
 	r.blockTypes = append(r.blockTypes, kind)
 	var out []*hclsyntax.Block
@@ -41,7 +41,7 @@ func (r *reader) blocks(kind string) []*hclsyntax.Block {
 	return out
 }
 
-// each reads the blocks of a type.
+// each calls read for every block of the given type.
 func (r *reader) each(kind string, read func(*reader)) {
 	for _, b := range r.blocks(kind) {
 		path := r.path + "." + kind
@@ -54,7 +54,7 @@ func (r *reader) each(kind string, read func(*reader)) {
 	}
 }
 
-// skip ignores keys without a finding, because they have no effect in Cube.
+// skip silently ignores the given keys. It is used for keys that have no effect in Cube.
 func (r *reader) skip(keys ...string) {
 	r.attributes = append(r.attributes, keys...)
 	r.blockTypes = append(r.blockTypes, keys...)
@@ -75,8 +75,8 @@ func (r *reader) reportUnused() {
 	}
 }
 
-// copy copies attributes to a block of the task file. keys is a space-separated list, in which "old=new" renames a key
-// and "-key" ignores it.
+// copy copies attributes into the given task file block. keys is a space-separated list in which "old=new" renames a
+// key and "-key" ignores it.
 func (r *reader) copy(to *node, keys string) {
 	for key := range strings.FieldsSeq(keys) {
 		if ignored, ok := strings.CutPrefix(key, "-"); ok {
@@ -104,7 +104,7 @@ func (r *reader) copyAs(key string, to *node, as string) *node {
 	return to.attr(as, value, a.NameRange.Start.Line).named(r.path + "." + key)
 }
 
-// constant returns the value of an attribute as text. ok is false if it is missing, or not a constant.
+// constant returns the value of the named attribute as a string. ok is false if the attribute is unset or not constant.
 func (r *reader) constant(key string) (value string, ok bool) {
 	a := r.attr(key)
 	if a == nil {
@@ -117,7 +117,7 @@ func (r *reader) constant(key string) (value string, ok bool) {
 	return s, ok
 }
 
-// text returns the value of an attribute for a message.
+// text returns the source text of the named attribute's value, for use in messages.
 func (r *reader) text(key string) string {
 	if a := r.attr(key); a != nil {
 		return r.sourceText(a.Expr)
@@ -174,7 +174,7 @@ func sortedAttributes(body *hclsyntax.Body) []*hclsyntax.Attribute {
 	return list
 }
 
-// plainAttribute returns a constant attribute of a block as text.
+// plainAttribute returns the value of the named attribute in b as a string, if it is constant.
 func plainAttribute(b *hclsyntax.Block, name string) (string, bool) {
 	if a := b.Body.Attributes[name]; a != nil {
 		return plainText(a.Expr)

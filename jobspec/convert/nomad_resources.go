@@ -29,7 +29,7 @@ func (t *nomadTask) readResources(r *reader) {
 	r.reportUnused()
 }
 
-// readSwap converts the memory_swap of a podman task.
+// readSwap converts a podman task's memory_swap setting.
 func (t *nomadTask) readSwap(out *node) {
 	total, line := podmanSwap(t.blocks("config"))
 	if total == "" {
@@ -44,7 +44,7 @@ func (t *nomadTask) readSwap(out *node) {
 	}
 }
 
-// readDevice converts a device named vendor/type/model, type, or vendor/type.
+// readDevice converts a device block. name has the form type, vendor/type, or vendor/type/model.
 func (t *nomadTask) readDevice(r *reader, name string, out *node) {
 	parts := strings.Split(name, "/")
 	kind := parts[min(1, len(parts)-1)]

@@ -30,7 +30,7 @@ func runtimeName(t hcl.Traversal) (string, bool) {
 	return strings.Join(parts, "."), true
 }
 
-// runtime converts a runtime variable. If Cube has no equivalent, it is kept as literal text and reported.
+// runtime converts a runtime variable. Variables with no Cube equivalent are reported and kept as literal text.
 func (n *nomad) runtime(x hclsyntax.Expression, name, what string) text {
 	if cube, ok := n.cubeName(name); ok {
 		return text{{expression: cube, needsQuotes: true}}
@@ -73,7 +73,7 @@ func (n *nomad) cubeName(name string) (string, bool) {
 	return n.metaName(name)
 }
 
-// metaName converts a NOMAD_META_ variable of a parameterized job. Nomad also accepts the key in uppercase.
+// metaName converts a NOMAD_META_ variable in a parameterized job. Nomad also accepts the key in uppercase.
 func (n *nomad) metaName(name string) (string, bool) {
 	key, ok := strings.CutPrefix(name, "NOMAD_META_")
 	i := slices.IndexFunc(n.meta, func(meta string) bool { return meta == key || strings.ToUpper(meta) == key })

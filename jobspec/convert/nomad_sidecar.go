@@ -31,7 +31,7 @@ func partKind(b *hclsyntax.Block) string {
 	return ""
 }
 
-// usesContainers reports whether the driver of a task supports sidecars and hooks.
+// usesContainers reports whether the task's driver supports sidecars and hooks.
 func usesContainers(b *hclsyntax.Block) bool {
 	driver, _ := plainAttribute(b, "driver")
 	return driver == "docker" || driver == "podman"
@@ -53,7 +53,7 @@ func partsOf(tasks []*hclsyntax.Block) (mains, parts []*hclsyntax.Block) {
 	return mains, parts
 }
 
-// mainTask returns the only task without a lifecycle, or nil.
+// mainTask returns the task that has no lifecycle block, or nil if there isn't exactly one.
 func mainTask(tasks []*hclsyntax.Block) *hclsyntax.Block {
 	var main *hclsyntax.Block
 	for _, b := range tasks {
@@ -98,8 +98,8 @@ func (t *nomadTask) readLifecycle() bool {
 	return ok
 }
 
-// readPart converts a lifecycle task to a sidecar or hook of the main task. It converts it as a regular task first, and
-// then copies the supported settings.
+// readPart converts a lifecycle task to a sidecar or hook on the main task. It first converts b as a regular task, then
+// copies over the supported settings.
 func (n *nomad) readPart(b *hclsyntax.Block, g *group, main *nomadTask, taken nameSet) {
 	t := n.readTask(b, &group{name: g.name, ports: g.ports, claims: g.claims, part: true}, inherited{})
 	if t == nil {
@@ -134,7 +134,7 @@ func (n *nomad) readPart(b *hclsyntax.Block, g *group, main *nomadTask, taken na
 				t.drop(c.origin, t.path+".volume_mount",
 					"sidecars and hooks must mount volumes at the same path as the task", "")
 			}
-		case "port": // the task already has the ports of the group
+		case "port": // the task already has the group's ports
 			if main.port(c.label) == nil {
 				main.out.children = append(main.out.children, c)
 			}
@@ -146,7 +146,7 @@ func (n *nomad) readPart(b *hclsyntax.Block, g *group, main *nomadTask, taken na
 	}
 }
 
-// dropKeys removes keys that a sidecar or hook cannot have.
+// dropKeys removes keys that are not allowed in a sidecar or hook.
 func (t *nomadTask) dropKeys(n *node, keys ...string) {
 	n.children = slices.DeleteFunc(n.children, func(c *node) bool {
 		gone := slices.Contains(keys, c.key)
@@ -157,8 +157,8 @@ func (t *nomadTask) dropKeys(n *node, keys ...string) {
 	})
 }
 
-// shareVolume adds a sidecar's or hook's volume to the main task if necessary, and returns its name. It returns "" if
-// the volume conflicts with one of the task's own mounts.
+// shareVolume adds a volume used by a sidecar or hook to the main task, if necessary. It returns the volume name, or ""
+// if the volume conflicts with one of the task's own mounts.
 func (t *nomadTask) shareVolume(v *node) string {
 	for _, have := range t.out.children {
 		if have.key != "volume" {

@@ -21,7 +21,7 @@ type nomadTask struct {
 	portMap  []pair
 }
 
-// readTask converts a task. It returns nil if that is not possible.
+// readTask converts a task. It returns nil if the task cannot be converted.
 func (n *nomad) readTask(b *hclsyntax.Block, g *group, from inherited) *nomadTask {
 	if len(b.Labels) != 1 {
 		n.drop(line(b), "task", "no name is specified", "")

@@ -92,14 +92,14 @@ func (t *nomadTask) readClaims() {
 		switch {
 		case mounted == "true" || readOnly == "true" || strings.HasSuffix(mode, "reader-only"):
 			v.attr("read_only", "true", r.line)
-		// In Nomad, all instances can write to such a volume.
+		// In Nomad, these access modes let all instances write to the volume.
 		case !strings.HasSuffix(mode, "single-writer") && mode != "single-node-writer":
 			v.attr("access", `"multi-writer"`, r.line)
 		}
 	})
 }
 
-// readDisk reads the ephemeral disk of a group. If the disk is sticky, Nomad keeps the data in /alloc/data.
+// readDisk reads the group's ephemeral disk. If the disk is sticky, Nomad preserves the data in /alloc/data.
 func (r *reader) readDisk(g *group) {
 	r.copyAs("size", g.settings, "disk")
 	sticky, _ := r.constant("sticky")

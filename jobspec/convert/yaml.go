@@ -14,22 +14,22 @@ import (
 // tree is a YAML value with its aliases and merge keys resolved.
 type tree struct {
 	kind    yaml.Kind // ScalarNode, SequenceNode or MappingNode
-	text    string    // text of a scalar
-	tag     string    // tag of a scalar: !!str, !!int, !!bool, !!null ...
+	text    string    // scalar value
+	tag     string    // scalar tag, such as !!str, !!int, !!bool or !!null
 	items   []*tree
 	entries []entry
 	line    int
 }
 
-// entry is a key of a mapping with its value.
+// entry is a key-value pair in a mapping.
 type entry struct {
 	key   string
 	line  int
 	value *tree
 }
 
-// readYAML parses the first YAML document in a file. It also returns the line where a second document starts, or 0. The
-// number of values is limited to prevent "billion laughs" attacks with nested aliases.
+// readYAML parses the first YAML document in src. It also returns the line where the second document starts, or 0 if
+// there is none. The number of values is capped to prevent "billion laughs" attacks using nested aliases.
 func readYAML(src []byte, fileName string) (t *tree, second int, err error) {
 	if len(src) > api.MaxSourceBytes {
 		return nil, 0, api.Errorf(api.CodeInvalid, "%s: the file is too large: the limit is %d bytes", fileName,
@@ -56,13 +56,13 @@ func readYAML(src []byte, fileName string) (t *tree, second int, err error) {
 	return t, second, nil
 }
 
-// empty reports whether a document has no content, like the one after a final ---.
+// empty reports whether the document has no content, as happens after a trailing ---.
 func empty(document *yaml.Node) bool {
 	return len(document.Content) == 0 || document.Content[0].ShortTag() == "!!null"
 }
 
 type yamlReader struct {
-	left int // remaining budget of values
+	left int // number of values left before the limit is reached
 }
 
 func (r *yamlReader) read(n *yaml.Node, depth int) (*tree, error) {
@@ -135,7 +135,7 @@ func (r *yamlReader) readMapping(t *tree, n *yaml.Node, depth int) error {
 	return nil
 }
 
-// get returns the value of a key, or nil.
+// get returns the value for key, or nil if key is not present.
 func (t *tree) get(key string) *tree {
 	if t == nil {
 		return nil

@@ -1,5 +1,5 @@
-// Package preempt chooses which instances to stop to make room for a higher-priority job. The result only depends on
-// the instances on the nodes.
+// Package preempt chooses which instances to stop to make room for a higher-priority job. The result depends only on
+// the instances running on each node.
 package preempt
 
 import (
@@ -10,32 +10,30 @@ import (
 	"cube/api"
 )
 
-// Gap is the minimum difference in priority that preemption requires. Without it, jobs of nearly equal priority could
+// Gap is the minimum priority difference required for preemption. Without it, jobs of nearly equal priority could
 // preempt each other forever.
 const Gap = 10
 
-// Instance is an instance that runs on a node.
+// Instance describes an instance running on a node.
 type Instance struct {
 	ID       api.ID
 	Job      string
 	Name     string // shown to users
 	Priority int    // priority of the instance's job
 	Held     api.Resources
-	Stopping bool // already stopping, so its resources will become free in any case
+	Stopping bool // already stopping, so its resources will be freed anyway
 }
 
-// Capacity tracks the capacity of the nodes, including reservations, while a plan is created. It is not safe for
-// concurrent use.
+// Capacity tracks node capacity and reservations while a plan is being built. It is not safe for concurrent use.
 type Capacity struct {
 	load  func(node int) (free api.Resources, instances []Instance)
 	nodes map[int]*nodeCapacity
 }
 
-// nodeCapacity is the capacity that one node has once all stopping instances have stopped.
+// nodeCapacity is the capacity a node will have once its stopping instances have exited.
 type nodeCapacity struct {
 	free api.Resources // free resources that are not reserved
-	// instances contains the instances that can be preempted. They are sorted by priority, lowest first, and then by
-	// size, largest first.
+	// instances lists the preemptible instances, sorted by ascending priority, then by descending size.
 	instances []Instance
 }
 
@@ -65,10 +63,10 @@ func (r *Capacity) of(node int) *nodeCapacity {
 	return out
 }
 
-// Reserve finds the node where making room for an instance costs the least, and reserves the resources there. It
-// minimizes the highest priority among the preempted instances, and then their number. If there is a tie, it chooses
-// the first node. stops contains the instances to preempt. It is empty if stopping instances will free enough
-// resources. ok is false if no node can make room.
+// Reserve reserves resources for an instance on the node with the lowest preemption cost. Nodes are compared by the
+// highest priority preempted, then by the number of instances preempted, with ties going to the earlier node. stops
+// lists the instances to preempt and is empty if instances that are already stopping will free enough resources. ok is
+// false if no node can make room.
 func (r *Capacity) Reserve(ask api.Resources, priority int, nodes iter.Seq[int]) (node int, stops []Instance, ok bool) {
 	for n := range nodes {
 		chosen, fits := r.of(n).choose(ask, priority)
@@ -90,7 +88,7 @@ func (r *Capacity) Reserve(ask api.Resources, priority int, nodes iter.Seq[int])
 	return node, stops, true
 }
 
-// Take subtracts the resources of a placement on a node.
+// Take subtracts a placement's resources from the node's capacity.
 func (r *Capacity) Take(node int, held api.Resources) {
 	if known := r.nodes[node]; known != nil {
 		known.free = known.free.Sub(held)
@@ -105,8 +103,8 @@ func cheaper(a, b []Instance) bool {
 	return cmp.Or(cmp.Compare(a[0].Priority, b[0].Priority), cmp.Compare(len(a), len(b))) < 0
 }
 
-// choose selects the instances with the lowest priority until the request fits. Then it spares the instances that turn
-// out to be unnecessary, highest priority first. The result is sorted by priority, highest first.
+// choose selects instances in ascending priority order until the request fits. It then drops any that turn out not to
+// need preempting, highest priority first. The result is sorted by descending priority.
 func (r *nodeCapacity) choose(ask api.Resources, priority int) (chosen []Instance, ok bool) {
 	free := r.free
 	for _, i := range r.instances {

@@ -1,6 +1,6 @@
 // Package rollout decides whether a deployment continues, succeeds or fails. Assess is a pure function of the
-// deployment, the allocations of its job and the time. One of the leader's loops stores the results. The updates
-// themselves are made by the scheduler.
+// deployment, the job's allocations and the current time. A background loop on the leader stores the results, and the
+// scheduler performs the actual updates.
 package rollout
 
 import (
@@ -18,21 +18,22 @@ type Outcome struct {
 	Reason  api.Reason // reason for the change, or what the deployment is waiting for
 	Culprit api.ID     // instance that caused the failure, if any
 	Tasks   []api.DeploymentTask
-	Healthy int // number of healthy instances of the version
-	// Next is the latest time at which the deployment must be assessed again. It is set for every active deployment.
+	Healthy int // number of healthy instances running the target version
+	// Next is the time by which the deployment must be reassessed. It is always set for an active deployment.
 	Next     time.Time
 	Deadline time.Time // when the deployment fails if there is no progress
 }
 
-// Assess decides whether a deployment continues, succeeds or fails. job is the current version. rows are its live
-// allocations and the latest one of each slot, sorted by task and slot. now is the current time.
+// Assess decides whether a deployment continues, succeeds or fails. job is the current job version. rows yields the
+// job's live allocations plus the most recent allocation in each slot, sorted by task and slot. now is the current
+// time.
 //
-// A deployment fails if an instance of its version fails permanently, if its image does not exist, or if it does not
-// become healthy within its task's healthy_deadline. The deadline starts when the instance is placed, or when the
-// deployment is resumed. A deployment also fails if no other instance becomes healthy within the progress_deadline, if
-// a task has waited too long for a dependency (depends_on), or if nobody promotes or resumes the deployment within
-// api.MaxHold. It succeeds when each slot has one healthy instance of the version and no other instance that should
-// keep running.
+// A deployment fails if an instance of the target version fails permanently, uses an image that does not exist, or
+// misses its task's healthy_deadline. That deadline is measured from when the instance was placed or the deployment was
+// resumed. A deployment also fails if no additional instance becomes healthy within progress_deadline, if a task times
+// out waiting for a dependency (depends_on), or if the deployment is not promoted or resumed within api.MaxHold. It
+// succeeds once every slot has one healthy instance of the target version and no other instance that should keep
+// running.
 func Assess(d *api.Deployment, job *api.Job, rows iter.Seq[api.AllocationRow], now time.Time) Outcome {
 	j := assessment{d: d, job: job, now: now, tasks: map[string]*count{}}
 	for _, t := range job.Tasks {
@@ -67,20 +68,20 @@ type assessment struct {
 	job     *api.Job
 	now     time.Time
 	tasks   map[string]*count // by name; never iterated
-	cause   api.Reason        // why the deployment fails
+	cause   api.Reason        // why the deployment failed
 	culprit api.ID            // instance that caused the failure, if any
-	next    time.Time         // when the next healthy_deadline of an instance expires
+	next    time.Time         // earliest upcoming healthy_deadline across all instances
 }
 
-// count contains the results for one task.
+// count holds the assessment results for a single task.
 type count struct {
 	api.DeploymentTask
 	task    *api.Task
-	healthy []bool // slots with a healthy instance of the version
-	running []bool // slots with a running instance of the version
+	healthy []bool // slots with a healthy instance of the target version
+	running []bool // slots with a running instance of the target version
 	extra   []bool // slots with another instance that should keep running
-	kept    []bool // slots with a healthy but disconnected instance of the version
-	// newest is when the latest instance of the version was placed.
+	kept    []bool // slots with a healthy but disconnected instance of the target version
+	// newest is the time of the most recent placement for the target version.
 	newest time.Time
 	// surplus is set if an old instance is still running in a slot beyond the task's count. It is about to be stopped,
 	// but would still need updating if the task were scaled back up first.
@@ -124,7 +125,7 @@ func (j *assessment) count(c *count, row *api.AllocationRow) {
 	}
 }
 
-// addDisconnected counts disconnected instances without a replacement by their last known state.
+// addDisconnected counts disconnected instances that have not been replaced, using their last known state.
 func (c *count) addDisconnected() {
 	for slot, kept := range c.kept {
 		if kept && !c.healthy[slot] && !c.extra[slot] {
@@ -135,13 +136,13 @@ func (c *count) addDisconnected() {
 	}
 }
 
-// isNew reports whether an instance was placed after the deployment started or was last resumed. Earlier failures do
-// not count again, because the user may have fixed their cause before resuming the deployment.
+// isNew reports whether the instance was placed after the deployment started or was last resumed. Earlier failures are
+// ignored because the user may have fixed the problem before resuming.
 func (j *assessment) isNew(row *api.AllocationRow) bool {
 	return !time.Unix(0, row.CreatedAt).Before(j.d.Since)
 }
 
-// since returns when an instance's healthy_deadline starts.
+// since returns the time from which the instance's healthy_deadline is measured.
 func (j *assessment) since(row *api.AllocationRow) time.Time {
 	if j.isNew(row) {
 		return time.Unix(0, row.CreatedAt)
@@ -172,7 +173,8 @@ func (j *assessment) checkDependencies() {
 			}
 			switch {
 			case due.IsZero() || !slices.Contains(met, false):
-			case !c.newest.Before(due.Add(-d.Timeout)): // the task has started, so the condition was met before
+			case !c.newest.Before(due.Add(-d.Timeout)):
+				// The task has started, so the condition must already have been met.
 			case due.After(j.now):
 				j.next = api.Earliest(j.next, due)
 			case j.cause == "":
@@ -192,8 +194,8 @@ func countTrue(list []bool) (n int) {
 	return n
 }
 
-// resized reports whether a task's count differs from the stored one. The new count is stored immediately, because
-// promotions are checked against it, and because added instances get their own progress_deadline.
+// resized reports whether any task's count differs from the count stored in the deployment. The new count is stored
+// immediately because promotions are checked against it and added instances get their own progress_deadline.
 func (j *assessment) resized() bool {
 	return slices.ContainsFunc(j.job.Tasks, func(t *api.Task) bool {
 		was := j.d.Task(t.Name)
@@ -201,14 +203,14 @@ func (j *assessment) resized() bool {
 	})
 }
 
-// maxProgressWrites limits how often progress is committed within one progress_deadline. Without it, a deployment would
-// write a log entry for every instance.
+// maxProgressWrites limits the number of progress updates committed per progress_deadline. Without it, a deployment
+// would write a log entry for every instance.
 const maxProgressWrites = 20
 
 // sum aggregates the results of all tasks.
 type sum struct {
 	complete bool // all tasks are complete; see count.complete
-	// deadline is the shortest progress_deadline of the incomplete tasks.
+	// deadline is the shortest progress_deadline among the incomplete tasks.
 	deadline time.Duration
 	desired  int
 	healthy  int
@@ -242,8 +244,8 @@ func (j *assessment) sum() sum {
 	return s
 }
 
-// complete reports whether each slot of the task has one healthy instance of the version and no other instance that
-// should keep running.
+// complete reports whether every slot has one healthy instance of the target version and no other instance that should
+// keep running.
 func (c *count) complete() bool {
 	return !c.surplus && !slices.Contains(c.healthy, false) && !slices.Contains(c.extra, true)
 }

@@ -8,7 +8,7 @@ import (
 	"cube/api"
 )
 
-// bind binds the slot of a placement to the volumes that it writes to.
+// bind binds p's slot to the volumes that its task writes to.
 func (w *World) bind(job *api.Job, p *api.Placement) {
 	for _, volume := range job.BoundVolumes(job.Task(p.Task)) {
 		i, _ := w.ordinal(p.Node)

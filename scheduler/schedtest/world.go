@@ -19,14 +19,14 @@ type World struct {
 	index   uint64
 	lastID  api.ID
 	nodes   []*api.Node                    // sorted by ID
-	jobs    map[string][]*api.Job          // all versions by job name, the current one last
+	jobs    map[string][]*api.Job          // all versions by job name, with the current version last
 	rows    map[string][]api.AllocationRow // by job name; sorted by task, slot and ID
 	jobOf   map[api.ID]string
 	grants  map[api.ID]grant
 	held    map[string]api.Resources // by node ID
 	devices map[worldDevice]int16    // used share of each device
-	// shares caches the used shares for each node, in the order of the node's devices. Entries are deleted when a share
-	// changes.
+	// shares caches the device shares in use on each node, in device order. An entry is invalidated when any of its
+	// shares changes.
 	shares      map[string][]int16
 	ports       map[worldPort]bool
 	blocked     map[worldPort]bool
@@ -53,13 +53,13 @@ type worldSlot struct {
 	slot      uint32
 }
 
-// grant contains the ports and devices of an allocation.
+// grant holds the ports and devices assigned to an allocation.
 type grant struct {
 	ports   []api.PortBinding
 	devices []api.DeviceClaim
 }
 
-// set adds an entry to a map, and creates the map if it is nil.
+// set stores value under key in *m, allocating the map if it is nil.
 func set[K comparable, V any](m *map[K]V, key K, value V) {
 	if *m == nil {
 		*m = map[K]V{}
@@ -91,7 +91,7 @@ func (w *World) ordinal(id string) (int, bool) {
 	return slices.BinarySearchFunc(w.nodes, id, func(n *api.Node, id string) int { return cmp.Compare(n.ID, id) })
 }
 
-// PutJob adds a job version and makes it the current one. It replaces a version with the same number.
+// PutJob adds a job version and makes it current, replacing any existing version with the same number.
 func (w *World) PutJob(j *api.Job) {
 	w.index++
 	versions := slices.DeleteFunc(slices.Clone(w.jobs[j.Name]), func(o *api.Job) bool { return o.Version == j.Version })
@@ -104,8 +104,8 @@ func (w *World) RemoveJob(name string) {
 	delete(w.jobs, name)
 }
 
-// PutAllocation adds an allocation with its ports and devices, or replaces the one with the same ID. If the ID is zero,
-// the allocation gets the next free one. PutAllocation returns the ID.
+// PutAllocation adds or replaces an allocation, along with its ports and devices, and returns its ID. If row.ID is
+// zero, the next available ID is assigned.
 func (w *World) PutAllocation(row api.AllocationRow, ports []api.PortBinding, devices ...api.DeviceClaim) api.ID {
 	return w.put(row, grant{ports, devices})
 }
@@ -136,10 +136,10 @@ func (w *World) put(row api.AllocationRow, g grant) api.ID {
 	return row.ID
 }
 
-// Pass advances the time.
+// Pass advances the clock by d.
 func (w *World) Pass(d time.Duration) { w.now += int64(d) }
 
-// Now returns the current time in Unix nanoseconds. It starts at zero and only advances with Pass.
+// Now returns the current time in Unix nanoseconds. The clock starts at zero and advances only when Pass is called.
 func (w *World) Now() int64 { return w.now }
 
 // remember records when an allocation was placed, started and ended.
@@ -171,8 +171,8 @@ func (w *World) RescheduleHistory(id api.ID) api.RescheduleHistory {
 	return past
 }
 
-// hold adds the resources and devices of a live allocation to its node, or subtracts them if sign is -1. The ports flag
-// sets whether the allocation's ports are in use.
+// hold adds a live allocation's resources and devices to its node's usage, or subtracts them if sign is -1. ports
+// specifies whether to mark the allocation's ports as in use.
 func (w *World) hold(row *api.AllocationRow, sign int64, ports bool) {
 	if !row.Live() {
 		return
@@ -203,16 +203,16 @@ func (w *World) Allocation(id api.ID) (row api.AllocationRow, ports []api.PortBi
 	return api.AllocationRow{}, nil, false
 }
 
-// Claims returns the devices of an allocation.
+// Claims returns the devices assigned to the given allocation.
 func (w *World) Claims(id api.ID) []api.DeviceClaim { return w.grants[id].devices }
 
-// Allocations yields all allocations of a job, sorted by task, slot and ID.
+// Allocations yields all allocations for the given job, sorted by task, slot and ID.
 func (w *World) Allocations(job string) iter.Seq[api.AllocationRow] {
 	return slices.Values(w.rows[job])
 }
 
-// Report sets the phase that a node reports for an allocation. Running instances are healthy unless SetHealth says
-// otherwise. If a batch instance completes without having been told to stop, its slot counts as completed.
+// Report simulates a node reporting an allocation's phase. Running instances are healthy unless overridden with
+// SetHealth. If a batch instance completes without being told to stop, its slot is marked completed.
 func (w *World) Report(id api.ID, phase api.Phase, failure api.Failure) {
 	row, _, ok := w.Allocation(id)
 	if !ok || row.Phase.Terminal() {
@@ -239,7 +239,7 @@ func (w *World) stop(id api.ID) {
 	})
 }
 
-// SetHealth sets the health that a node reports for a running allocation.
+// SetHealth simulates a node reporting the health status of a running allocation.
 func (w *World) SetHealth(id api.ID, h api.HealthStatus) {
 	w.change(id, func(row *api.AllocationRow) { row.Health = api.HealthOf(row.Phase, h) })
 }
@@ -287,7 +287,7 @@ func (w *World) change(id api.ID, f func(*api.AllocationRow)) {
 	}
 }
 
-// Index implements State. It increases with every change.
+// Index implements State. The index increases with every change.
 func (w *World) Index() uint64 { return w.index }
 
 // Job implements State.
@@ -422,8 +422,8 @@ func (w *World) PutRebalance(r *api.Rebalance) {
 // Rebalancing implements State.
 func (w *World) Rebalancing() *api.Rebalance { return w.moves }
 
-// Completed implements State. A completed slot stays completed in versions that only restart instances. In any other
-// version, it runs again.
+// Completed implements State. A completed slot stays completed across restart-only job versions. Any other new version
+// causes the slot to run again.
 func (w *World) Completed(job, task string, version uint64, slot uint32) bool {
 	for ; !w.done[worldSlot{job, task, version, slot}]; version-- {
 		if j := w.JobVersion(job, version); j == nil || !j.IsRestart() {
@@ -433,7 +433,7 @@ func (w *World) Completed(job, task string, version uint64, slot uint32) bool {
 	return true
 }
 
-// PutDeployment sets the deployment of a job's current version.
+// PutDeployment sets the deployment for a job's current version.
 func (w *World) PutDeployment(d *api.Deployment) {
 	w.index++
 	set(&w.deployments, d.Job, d)

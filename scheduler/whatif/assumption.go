@@ -7,7 +7,7 @@ import (
 	"cube/api"
 )
 
-// lose takes a node out of service. Its instances need a new node, except those that were already stopping.
+// lose takes a node out of service. Its instances must be rescheduled unless they were already stopping.
 func (m *simulation) lose(id, how string, change func(*api.Node)) error {
 	node, ok := m.ordinal(id)
 	if !ok {
@@ -36,7 +36,7 @@ func (m *simulation) lose(id, how string, change func(*api.Node)) error {
 
 func goesDown(n *api.Node) { n.Status = api.NodeDown }
 
-// affectedJobs returns the names of the jobs that lose instances, sorted.
+// affectedJobs returns the sorted names of the jobs that would lose instances.
 func (m *simulation) affectedJobs() []string { return slices.Sorted(maps.Keys(m.fateByJob)) }
 
 func (m *simulation) scale(s *api.ScaleAssumption) error {

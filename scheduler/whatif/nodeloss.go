@@ -8,13 +8,13 @@ import (
 	"cube/scheduler"
 )
 
-// CheckNodeLoss reports whether the cluster could lose any single node and still run all current instances. The answer
-// is the same as if the loss of each node were simulated, but most nodes do not need a simulation, because their
-// instances provably fit on other nodes; see scheduler.Headroom. In large or half-empty clusters, this is true for all
-// nodes.
+// CheckNodeLoss reports whether the cluster could lose any single node and still run all current instances. The result
+// is equivalent to simulating the loss of each node, but most simulations are skipped because the node's instances
+// provably fit elsewhere; see scheduler.Headroom. Large or half-empty clusters need no simulations at all.
 //
-// The simulations argument limits how many nodes are simulated, fullest first. If unchecked nodes remain, the result is
-// unknown rather than yes. The search also stops after finding api.MaxCriticalNodes critical nodes.
+// The simulations argument limits how many nodes are simulated, starting with the fullest. If any nodes are left
+// unchecked, the result is "unknown" rather than "yes". The search also stops after finding api.MaxCriticalNodes
+// critical nodes.
 func CheckNodeLoss(s State, simulations int, o scheduler.Options) *api.NodeLossCheck {
 	base := newDraft(s)
 	c := newCensus(s, len(base.nodes))
@@ -66,7 +66,7 @@ func simulateLoss(d *draft, node int, o scheduler.Options) api.NodeLoss {
 	m := newSimulation(d)
 	out := api.NodeLoss{ID: d.nodes[node].ID, Name: d.nodes[node].Name}
 	if err := m.lose(out.ID, "down", goesDown); err != nil {
-		return out // cannot happen, because the node is from the draft
+		return out // unreachable: the node is known to exist in the draft
 	}
 	plan := scheduler.Schedule(d, m.evaluations(m.affectedJobs()), o)
 	for i := range plan.Jobs {
@@ -97,7 +97,7 @@ func (m *simulation) firstMissing(p *api.JobPlan, task string) string {
 	return api.InstanceName(p.Job, task, 0)
 }
 
-// nearestFilter returns the filter that the closest node did not pass.
+// nearestFilter returns the filter that rejected the closest-matching node.
 func nearestFilter(e *api.Explanation) api.Filter {
 	if e == nil || e.Nearest == nil {
 		return api.Filter{}

@@ -7,7 +7,7 @@ import (
 	"cube/scheduler"
 )
 
-// census counts the instances on each node and the vacant slots of their tasks.
+// census counts instances per node and vacant slots per task.
 type census struct {
 	tasks []taskCount
 	// on lists the instances on each node, as indexes into tasks.
@@ -17,7 +17,7 @@ type census struct {
 	byJob    map[string][]int32
 }
 
-// taskCount is a task with live instances.
+// taskCount holds the slot counts for a task with live instances.
 type taskCount struct {
 	job  *api.Job
 	task *api.Task
@@ -26,7 +26,7 @@ type taskCount struct {
 	done int      // number of completed slots
 }
 
-// markSlot records an instance in its slot, and reports whether the slot already had one.
+// markSlot marks the slot as occupied and reports whether it already was.
 func (m *taskCount) markSlot(slot uint32) bool {
 	word, bit := &m.held[slot/64], uint64(1)<<(slot%64)
 	if *word&bit != 0 {
@@ -95,8 +95,8 @@ func newCensus(s State, nodes int) *census {
 	return c
 }
 
-// provablyFits reports whether all instances on a node are guaranteed to fit on other nodes. Instances of the same jobs
-// that are already missing also need room.
+// provablyFits reports whether all instances on the node are guaranteed to fit elsewhere. It also accounts for any
+// instances that the affected jobs are already missing.
 func (c *census) provablyFits(room *scheduler.Headroom, node int) bool {
 	lost := map[int32]int{}
 	var jobs []string

@@ -10,7 +10,8 @@ import (
 	"cube/scheduler"
 )
 
-// Plan predicts the effects of registering the jobs, which must be canonical and valid. It does not modify them.
+// Plan predicts the effects of registering the given jobs, which must already be canonicalized and validated. The jobs
+// are not modified.
 //
 // It calls the scheduler twice. The first plan shows which instances are updated in place and which have to stop. The
 // second plan assumes that the latter have stopped. It shows where the new instances would be placed and which ones
@@ -113,7 +114,7 @@ func (p *planning) submit(j *api.Job) api.JobForecast {
 	return f
 }
 
-// withoutDependencies returns the job without dependencies between its tasks, as if all of them had already started.
+// withoutDependencies returns j with its task dependencies removed, as if every task had already started.
 func withoutDependencies(j *api.Job) *api.Job {
 	if !slices.ContainsFunc(j.Tasks, func(t *api.Task) bool { return len(t.DependsOn) > 0 }) {
 		return j
@@ -128,7 +129,8 @@ func withoutDependencies(j *api.Job) *api.Job {
 	return &next
 }
 
-// classify records how the update affects each live instance of a job, and ends the instances that have to stop.
+// classify records how the update affects each of the job's live instances. Instances that must be stopped are marked
+// as ended.
 func (p *planning) classify(plan *api.JobPlan) {
 	job := p.Job(plan.Job)
 	stops, inPlace := map[api.ID]bool{}, map[api.ID]bool{}
@@ -176,7 +178,7 @@ func (p *planning) classify(plan *api.JobPlan) {
 	}
 }
 
-// fates returns the fates of a job's instances. Callers may modify the map.
+// fates returns the predicted outcome for each of the job's instances. Callers may modify the map.
 func (p *planning) fates(job string) map[api.ID]fate {
 	if p.fateByJob[job] == nil {
 		p.fateByJob[job] = map[api.ID]fate{}
@@ -184,7 +186,7 @@ func (p *planning) fates(job string) map[api.ID]fate {
 	return p.fateByJob[job]
 }
 
-// hasSuccessor reports whether the slot of the first row also has a newer instance that should keep running.
+// hasSuccessor reports whether rows[0] shares its slot with a newer instance that should keep running.
 func hasSuccessor(rows []api.AllocationRow) bool {
 	for i := 1; i < len(rows) && rows[i].Task == rows[0].Task && rows[i].Slot == rows[0].Slot; i++ {
 		if rows[i].Wanted() {
@@ -194,7 +196,7 @@ func hasSuccessor(rows []api.AllocationRow) bool {
 	return false
 }
 
-// tasks returns the effect on the instances of each task, including removed tasks.
+// tasks returns a forecast for each task, including removed tasks.
 func (p *planning) tasks(plan *api.JobPlan) []api.TaskForecast {
 	old, job := p.State.Job(plan.Job), p.submitted[plan.Job]
 	byName := map[string]*api.TaskForecast{}
@@ -256,9 +258,9 @@ func (p *planning) tasks(plan *api.JobPlan) []api.TaskForecast {
 	return out
 }
 
-// outcome corrects the fate of an instance in a job that runs on every node. placed is true if the node gets a new
-// instance. If the node cannot run a new instance at the moment, the old version keeps running. If the node no longer
-// matches the task, the instance stops.
+// outcome adjusts an instance's predicted outcome for jobs that run on every node. placed is true if a new instance is
+// placed on the node. If the node cannot currently run a new instance, the old version keeps running. If the node no
+// longer matches the task, the instance is stopped.
 func outcome(what fate, placed bool) fate {
 	switch {
 	case what == isStopped && placed:
@@ -274,7 +276,7 @@ type slotOf struct {
 	slot uint32
 }
 
-// effect returns how a change to a task affects the task's running instances.
+// effect describes how the changes to t affect its running instances.
 func effect(old *api.Job, t *api.Task) string {
 	if old == nil || old.Stopped || old.Task(t.Name) == nil {
 		return api.EffectCreate

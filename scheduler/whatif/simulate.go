@@ -12,7 +12,7 @@ import (
 const (
 	// maxWaiting is the maximum number of waiting jobs in a simulation. It is the same as the leader's batch size.
 	maxWaiting = 1000
-	// maxListed is how many of the fullest nodes the result contains.
+	// maxListed is the maximum number of nodes to list in the result, starting with the fullest.
 	maxListed = 5
 	// maxPreemptRounds limits cascading preemptions. A preempted instance can preempt others in turn, but the priority
 	// drops by at least preempt.Gap in each round.
@@ -21,17 +21,17 @@ const (
 
 // Step is one hypothetical change in a simulation. Exactly one field must be set.
 type Step struct {
-	Down, Drain string     // ID of the node that goes down or is drained
-	Run         []*api.Job // jobs that are registered together; they must be canonical and valid, and are not modified
+	Down, Drain string     // ID of the node to take down or drain
+	Run         []*api.Job // jobs to register together; must be canonicalized and valid; not modified
 	Scale       *api.ScaleAssumption
 }
 
 // Simulate predicts the effect of the steps on the cluster. It returns an error if a step is impossible, such as
 // scaling a job that does not exist.
 //
-// Like Plan, it calls the scheduler twice. The first call only includes changed jobs. The second call assumes that all
-// instances that have to be replaced have stopped. It also includes jobs that lose instances, jobs with pending
-// evaluations and, if resources become free, jobs that are waiting for them.
+// Like Plan, Simulate runs the scheduler twice. The first pass includes only changed jobs. The second assumes that
+// every instance due for replacement has stopped. That pass also includes jobs that lose instances, jobs with pending
+// evaluations and, if any capacity is freed, jobs blocked on resources.
 func Simulate(s State, steps []Step, o scheduler.Options) (*api.Simulation, error) {
 	m := newSimulation(newDraft(s))
 	before := slices.Clone(m.held)
@@ -65,8 +65,8 @@ type simulation struct {
 	planning
 	gone      map[int]string        // how each node leaves the cluster, by ordinal
 	changed   []string              // names of changed jobs
-	leave     map[int]int           // number of instances that lose their node, by ordinal
-	preempted map[api.ID]api.Reason // why instances are preempted
+	leave     map[int]int           // number of displaced instances, by node ordinal
+	preempted map[api.ID]api.Reason // preemption reason for each instance
 }
 
 func newSimulation(d *draft) *simulation {
@@ -96,8 +96,8 @@ func (m *simulation) apply(s *Step) error {
 	return nil
 }
 
-// summarize calculates a task's result from its counts. The instances of a task are interchangeable, so it does not
-// matter which of them are placed.
+// summarize computes a task's result from its counts. A task's instances are interchangeable, so it does not matter
+// which ones are placed.
 func (m *simulation) summarize(t *taskTotals, p *api.JobPlan) {
 	unplaced := 0
 	if e := t.Explanation; e != nil {
@@ -114,7 +114,7 @@ func (m *simulation) summarize(t *taskTotals, p *api.JobPlan) {
 		t.Waiting = min(unplaced, m.alreadyMissing(t, p.Job))
 	}
 	t.Missing = unplaced - t.Waiting
-	t.Stopped += max(0, t.lost-t.Moved-t.Missing) // instances of system jobs stop together with their node
+	t.Stopped += max(0, t.lost-t.Moved-t.Missing) // system job instances stop when their node does
 	if t.Missing == 0 {
 		t.Explanation = nil
 	}
@@ -122,8 +122,8 @@ func (m *simulation) summarize(t *taskTotals, p *api.JobPlan) {
 	t.From, t.To = m.counted(t.from), m.spread(p.Placements, t.Task)
 }
 
-// applyPreemptions removes the instances that a plan preempts, and reports whether there were any. In the next call,
-// the scheduler uses the freed resources, and places the preempted instances on other nodes if they fit.
+// applyPreemptions removes the instances preempted by p and reports whether there were any. The next scheduler pass
+// uses the freed resources and reschedules the preempted instances on other nodes if they fit.
 func (m *simulation) applyPreemptions(p *api.Plan) (found bool) {
 	for i := range p.Jobs {
 		for _, x := range p.Jobs[i].Preemptions {
@@ -144,7 +144,7 @@ func (m *simulation) applyPreemptions(p *api.Plan) (found bool) {
 	return found
 }
 
-// fill adds the predicted resource usage of the nodes to the simulation.
+// fill records the predicted per-node resource usage in out.
 func (m *simulation) fill(p *api.Plan, before []api.Resources, out *api.Simulation) {
 	arrive := map[int]int{}
 	after := slices.Clone(m.held)

@@ -10,8 +10,8 @@ import (
 	"cube/scheduler"
 )
 
-// affectedEvaluations returns evaluations for all affected jobs, in the order in which the scheduler would process
-// them. left is the number of other waiting jobs that were not included.
+// affectedEvaluations returns evaluations for all affected jobs, in scheduling order. left is the number of waiting
+// jobs that were omitted.
 func (m *simulation) affectedEvaluations() (out []*api.Evaluation, left int) {
 	waiting := m.Waiting(api.EvalPending, math.MaxInt)
 	if m.freedCapacity {
@@ -44,7 +44,7 @@ func (m *simulation) affectedEvaluations() (out []*api.Evaluation, left int) {
 	return out, left
 }
 
-// outcomes adds the plan's effect on each job to the simulation.
+// outcomes records the plan's effect on each job in out.
 func (m *simulation) outcomes(p *api.Plan, out *api.Simulation) {
 	for i := range p.Jobs {
 		j := m.outcome(&p.Jobs[i])
@@ -147,8 +147,8 @@ func (m *simulation) alreadyMissing(t *taskTotals, job string) (n int) {
 	return n
 }
 
-// alreadyMissingOnNodes returns how many nodes should run an instance of a system task but cannot, even before the
-// simulated changes. Only the scheduler knows the slots of such tasks, so alreadyMissingOnNodes calls it.
+// alreadyMissingOnNodes returns the number of nodes that should be running a system task but were unable to even before
+// the simulated changes. It has to run the scheduler to determine the task's slots.
 func (m *simulation) alreadyMissingOnNodes(task, job string) (n int) {
 	for _, p := range scheduler.Schedule(m.State, []*api.Evaluation{{ID: 1, Job: job}}, scheduler.Options{}).Jobs {
 		for _, e := range p.Explanations {

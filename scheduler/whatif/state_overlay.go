@@ -1,6 +1,6 @@
-// Package whatif predicts the effects of changes. It applies assumptions to a copy of the cluster state, calls the real
-// scheduler, and summarizes its plans. The package is pure: it does not modify the state, and the same arguments always
-// give the same results.
+// Package whatif predicts the effects of changes to a cluster. It applies hypothetical changes to a copy of the cluster
+// state, runs the real scheduler, and summarizes the resulting plans. The package is deterministic and never modifies
+// the original state.
 package whatif
 
 import (
@@ -13,8 +13,8 @@ import (
 	"cube/scheduler"
 )
 
-// State is the state that a simulation needs. In addition to scheduler.State, it provides the resources of individual
-// allocations, so that they can be freed. It is implemented by *fsm.Snapshot.
+// State is the cluster state required by a simulation. It extends scheduler.State with per-allocation resources so that
+// the simulation can free them. It is implemented by *fsm.Snapshot.
 type State interface {
 	scheduler.State
 	Ports(allocation api.ID) []api.PortBinding
@@ -53,7 +53,7 @@ func newDraft(s State) *draft {
 	return d
 }
 
-// fork returns a new draft of the same state, without assumptions.
+// fork returns a new draft of the same underlying state with no hypothetical changes applied.
 func (d *draft) fork() *draft {
 	return &draft{State: d.State, nodes: slices.Clone(d.nodes), held: slices.Clone(d.held),
 		devices: slices.Clone(d.devices),
@@ -168,7 +168,7 @@ func (d *draft) JobRows(job string) iter.Seq[api.AllocationRow] {
 	return d.overlay(d.State.JobRows(job))
 }
 
-// NodeRows implements scheduler.State. Instances that ended in the draft are included as ended.
+// NodeRows implements scheduler.State. Instances terminated in the draft are still yielded, with their updated status.
 func (d *draft) NodeRows(node string, since uint64) iter.Seq[api.AllocationRow] {
 	return d.overlay(d.State.NodeRows(node, since))
 }
@@ -189,8 +189,8 @@ func (d *draft) overlay(under iter.Seq[api.AllocationRow]) iter.Seq[api.Allocati
 	}
 }
 
-// Completed implements scheduler.State. Completed slots stay completed in an assumed version if it does not change
-// their instances.
+// Completed implements scheduler.State. A completed slot stays completed in a hypothetical job version unless that
+// version changes the slot's instance.
 func (d *draft) Completed(job, task string, version uint64, slot uint32) bool {
 	assumed := d.jobs[job]
 	if assumed == nil || assumed.Version != version {
@@ -204,7 +204,7 @@ func (d *draft) Completed(job, task string, version uint64, slot uint32) bool {
 	return a != nil && b != nil && api.SameLineage(a, b) && d.State.Completed(job, task, old.Version, slot)
 }
 
-// Deployment implements scheduler.State. Assumed versions have no deployment.
+// Deployment implements scheduler.State. Hypothetical job versions have no deployment.
 func (d *draft) Deployment(job string) *api.Deployment {
 	if _, assumed := d.jobs[job]; assumed {
 		return nil
@@ -236,7 +236,7 @@ func (d *draft) evaluations(names []string) []*api.Evaluation {
 	return out
 }
 
-// spread returns the number of a task's placements on each node, highest first.
+// spread returns the task's placement count for each node, in descending order.
 func (d *draft) spread(placements []api.Placement, task string) []api.NodeCount {
 	counts := map[int]int{}
 	for i := range placements {
@@ -247,7 +247,7 @@ func (d *draft) spread(placements []api.Placement, task string) []api.NodeCount 
 	return d.counted(counts)
 }
 
-// counted returns the counts with the names of their nodes, highest first.
+// counted pairs each count with its node name and sorts the result by descending count.
 func (d *draft) counted(counts map[int]int) []api.NodeCount {
 	var out []api.NodeCount
 	for _, node := range slices.Sorted(maps.Keys(counts)) { // sorted by ordinal, because names are not unique

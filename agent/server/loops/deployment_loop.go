@@ -39,7 +39,8 @@ type Deployments struct {
 type deploymentCheck struct {
 	row uint64 // modify index of the deployment
 	job uint64 // modify index of the job
-	// worsened is the index of the latest change that can fail the deployment; see fsm.Snapshot.CurrentHealth.
+	// worsened is the index of the latest change that could cause the deployment to fail; see
+	// fsm.Snapshot.CurrentHealth.
 	worsened uint64
 	healthy  int
 	at       time.Time
@@ -93,8 +94,8 @@ func (d *Deployments) Evaluate(now time.Time) (active int, deadline time.Time, e
 	return table.NumActive(), deadline, nil
 }
 
-// due reports whether a deployment needs to be re-evaluated. The check doesn't depend on the number of instances, which
-// avoids scanning a large job unless the outcome may have changed.
+// due reports whether the deployment needs to be re-evaluated. The cost of this check is independent of the instance
+// count, so a large job is only scanned when the outcome may have changed.
 func (d *Deployments) due(s *fsm.Snapshot, row *api.Deployment, last deploymentCheck, now time.Time) bool {
 	job := s.Job(row.Job)
 	placed, healthy, worsened := s.CurrentHealth(row.Job)
@@ -120,7 +121,7 @@ func evaluateDeployment(s *fsm.Snapshot, row *api.Deployment, now time.Time) (de
 	j := deploymentCheck{row: row.ModifyIndex, job: job.ModifyIndex, worsened: worsened, healthy: healthy, at: now,
 		next: v.Next}
 	if v.Step == "" {
-		// Instances that are placed later cannot miss their deadline before this time.
+		// This is the earliest that an instance placed from now on could miss its deadline.
 		if row.Status == api.DeploymentRunning {
 			j.next = api.Earliest(j.next, now.Add(shortestDeadline(job)))
 		}
@@ -161,7 +162,7 @@ func DeploymentRows(s *fsm.Snapshot, job string) iter.Seq[api.AllocationRow] {
 	}
 }
 
-// shortestDeadline returns the shortest healthy_deadline of the job's tasks.
+// shortestDeadline returns the shortest healthy_deadline among the job's tasks.
 func shortestDeadline(job *api.Job) time.Duration {
 	shortest := job.Tasks[0].Update.HealthyDeadline
 	for _, t := range job.Tasks {

@@ -9,8 +9,8 @@ import (
 	"cube/fsm"
 )
 
-// migrationInterval limits how often drains and rebalances react to changed allocations. If a thousand instances end at
-// the same time, the loops make ten passes per second instead of a thousand.
+// migrationInterval limits how often drains and rebalances react to allocation changes. If a thousand instances exit at
+// once, the loops run ten passes per second rather than a thousand.
 const migrationInterval = 100 * time.Millisecond
 
 // Drains advances each drain to its next stage once its instances have left the node or its deadline has passed.
@@ -37,8 +37,8 @@ func (d *Drains) pass(now time.Time) (wakeup, error) {
 	return wakeup{changes: [4]<-chan struct{}{nodes, allocations}, at: deadline, pause: migrationInterval}, nil
 }
 
-// DueDrains returns the IDs of the nodes whose drain can move to its next stage. It also returns the earliest deadline
-// of the other drains, or zero if there are none.
+// DueDrains returns the IDs of the nodes whose drains are ready to advance to the next stage. It also returns the
+// earliest deadline among the remaining drains, or zero if there are none.
 func DueDrains(s *fsm.Snapshot, now time.Time) (due []string, deadline time.Time) {
 	for n := range s.Nodes() {
 		if !n.Drain.Active() {
@@ -52,7 +52,7 @@ func DueDrains(s *fsm.Snapshot, now time.Time) (due []string, deadline time.Time
 		}
 		at := n.Drain.Deadline
 		if n.Drain.Stage == api.DrainForced {
-			at = now.Add(time.Hour) // the remaining instances are stopping, and the loop wakes up when they end
+			at = now.Add(time.Hour) // the remaining instances are stopping; the loop wakes up when they exit
 		}
 		if deadline.IsZero() || at.Before(deadline) {
 			deadline = at
@@ -61,8 +61,8 @@ func DueDrains(s *fsm.Snapshot, now time.Time) (due []string, deadline time.Time
 	return due, deadline
 }
 
-// pendingDataMigrations returns instances that have left a node, but whose replacements have not fetched their data
-// yet. The drain waits for them, because a drained machine is likely to be shut down.
+// pendingDataMigrations returns the instances that have moved off n but whose data hasn't been fetched by their
+// replacements yet. The drain waits for these migrations because a drained machine is likely to be shut down.
 func pendingDataMigrations(s *fsm.Snapshot, n *api.Node) (out []api.DrainingInstance) {
 	const ended = 1 // passing 0 would make NodeRows skip terminal allocations
 	for row := range s.NodeRows(n.ID, ended) {
@@ -92,7 +92,7 @@ func pendingDataMigrations(s *fsm.Snapshot, n *api.Node) (out []api.DrainingInst
 	return out
 }
 
-// leavingVolumes returns the volumes that are being copied from a node. The drain waits for them as well.
+// leavingVolumes returns the volumes that are being copied off n. The drain also waits for these copies to finish.
 func leavingVolumes(s *fsm.Snapshot, n *api.Node) (out []*api.VolumeMove) {
 	for _, m := range s.VolumeMoves() {
 		if m.From == n.ID && m.Undecided() {
@@ -102,7 +102,7 @@ func leavingVolumes(s *fsm.Snapshot, n *api.Node) (out []*api.VolumeMove) {
 	return out
 }
 
-// isReplaced reports whether the slot of an allocation has a newer allocation.
+// isReplaced reports whether there is a newer allocation in the same slot as row.
 func isReplaced(s *fsm.Snapshot, row *api.AllocationRow) bool {
 	for other := range s.JobAllRows(row.Job) {
 		if other.Task == row.Task && other.Slot == row.Slot && other.ID > row.ID {

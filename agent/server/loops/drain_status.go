@@ -65,7 +65,7 @@ func drainProgress(s *fsm.Snapshot, job *api.Job, row *api.AllocationRow) api.Dr
 	return i
 }
 
-// localVolumes returns the names of the volumes that bind a live instance to its node, separated by spaces.
+// localVolumes returns a space-separated list of the volumes that pin a live instance to its node.
 func localVolumes(s *fsm.Snapshot, n *api.Node, row *api.AllocationRow) string {
 	job := s.JobVersion(row.Job, row.Version)
 	return strings.Join(slices.DeleteFunc(job.BoundVolumes(job.Task(row.Task)), func(name string) bool {

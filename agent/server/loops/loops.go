@@ -20,7 +20,7 @@ import (
 type State struct {
 	Machine *fsm.Machine     // read-only; use Apply to make changes
 	Now     func() time.Time // clock for log entries, which never goes backward while this server is the leader
-	// Apply commits an entry. It returns an error if the state rejects the entry, or if the entry could not be written.
+	// Apply commits a log entry. It returns an error if the write fails or the state machine rejects the entry.
 	Apply  func(fsm.Body) error
 	Logger hclog.Logger
 }
@@ -35,7 +35,7 @@ type wakeup struct {
 	pause   time.Duration      // how long to wait after a change, so that one pass handles a burst of changes
 }
 
-// run calls pass until ctx is done, or until a pass fails.
+// run calls pass repeatedly until ctx is done or pass returns an error.
 func run(ctx context.Context, clock func() time.Time, pass func(now time.Time) (wakeup, error)) error {
 	for ctx.Err() == nil {
 		next, err := pass(clock())

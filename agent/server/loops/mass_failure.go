@@ -3,10 +3,10 @@ package loops
 import "time"
 
 const (
-	// If more than half of the nodes fail within massFailureWindow, they probably have a common cause, possibly in the
-	// leader's own network. The leader then waits massFailureDelay before marking any node as down. This gives a failed
-	// switch time to recover, rather than rescheduling everything onto the few remaining nodes. Clusters with fewer
-	// than massFailureMinNodes nodes are exempt.
+	// If more than half of the nodes fail within massFailureWindow, the failures probably have a common cause, such as
+	// a problem with the leader's own network. The leader then waits massFailureDelay before marking any node as down.
+	// This gives a failed switch time to recover and avoids rescheduling everything onto the few remaining nodes.
+	// Clusters with fewer than massFailureMinNodes nodes are exempt.
 	massFailureWindow   = 30 * time.Second
 	massFailureDelay    = 2 * time.Minute
 	massFailureMinNodes = 4
@@ -24,9 +24,9 @@ type downEvent struct {
 	nodes int
 }
 
-// check returns the time until which nodes must not be marked as down, or zero if there is no need to wait. The
-// arguments are node counts: those not yet marked as down (up), those past their deadline (due), and those that will be
-// past it within massFailureWindow (soon, which includes due).
+// check returns the earliest time at which nodes may be marked as down, or zero if there is no need to wait. up is the
+// number of nodes not yet marked as down, due is the number past their deadline, and soon is the number that are due
+// now or will be within massFailureWindow.
 func (h *massFailureDetector) check(now time.Time, up, due, soon int) (until time.Time) {
 	recent := 0
 	kept := h.recent[:0]
@@ -50,7 +50,7 @@ func (h *massFailureDetector) check(now time.Time, up, due, soon int) (until tim
 	return time.Time{}
 }
 
-// recordDown records that nodes were marked as down.
+// recordDown records that the given number of nodes were marked as down.
 func (h *massFailureDetector) recordDown(now time.Time, nodes int) {
 	h.recent = append(h.recent, downEvent{now, nodes})
 }

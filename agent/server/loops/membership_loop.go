@@ -17,8 +17,8 @@ import (
 	"cube/internal/signal"
 )
 
-// configurationRetry is the delay after a failed change to the Raft configuration. Most likely, an earlier change has
-// not been committed yet.
+// configurationRetry is how long to wait before retrying a failed Raft configuration change. The usual cause of failure
+// is an earlier change that hasn't been committed yet.
 const configurationRetry = time.Second
 
 // Membership adds new servers to the Raft configuration and promotes them to voters once they are stable.
@@ -41,7 +41,7 @@ type unresponsiveServers struct {
 	ids     map[string]bool
 }
 
-// observe is called by Raft for each of its observations. It must not block.
+// observe is called by Raft for every observation. It must not block.
 func (s *unresponsiveServers) observe(o *raft.Observation) bool {
 	var id raft.ServerID
 	failing := false
@@ -95,7 +95,7 @@ func (m *Membership) pass(now time.Time) (wakeup, error) {
 		m.Logger.Warn("failed to change Raft configuration, retrying", "server", change.Server.ID, "error", err)
 		wake.at = time.Now().Add(configurationRetry)
 	default:
-		wake.at = now // there may be another change
+		wake.at = now // more changes may be pending
 	}
 	return wake, nil
 }

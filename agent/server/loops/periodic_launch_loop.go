@@ -10,8 +10,8 @@ import (
 	order "cube/fsm/launch"
 )
 
-// launchGrace is how late a launch may be before it counts as missed. This is long enough for an election and a
-// restart, and cron times are at least this far apart.
+// launchGrace is how late a launch can be before it counts as missed. It is long enough to cover an election and a
+// restart, and no longer than the shortest cron interval.
 const launchGrace = time.Minute
 
 // Launches launches periodic jobs when they are due. The state records each job's last launch, so a new leader picks up
@@ -43,8 +43,8 @@ func (l *Launches) pass(now time.Time) (wakeup, error) {
 	return wake, nil
 }
 
-// atLaunchLimit reports whether a job has reached its limit of unfinished child jobs. For a dispatch, the state machine
-// enforces this limit. For a periodic launch, the leader checks it once, when the launch is due.
+// atLaunchLimit reports whether parent has reached its limit on unfinished child jobs. For dispatched jobs, the state
+// machine enforces the limit. For periodic jobs, the leader checks it once, when the launch is due.
 func atLaunchLimit(snapshot *fsm.Snapshot, parent string) bool {
 	left := api.MaxUnfinished
 	snapshot.Launches().Each(parent, func(name string) bool {
@@ -67,8 +67,8 @@ func isRejected(err error) bool {
 	return false
 }
 
-// DueLaunch returns the entry for the latest due launch of a periodic job, or nil if none is due. It also returns the
-// time of the next launch. If several launches are due, the earlier ones are skipped.
+// DueLaunch returns the log entry that launches periodic job j, or nil if no launch is due, along with the next launch
+// time. If several launches are due, all but the most recent are skipped.
 func DueLaunch(j *api.Job, now time.Time) (entry *fsm.LaunchJob, next time.Time, err error) {
 	since := now
 	if j.Launched != nil {

@@ -18,7 +18,7 @@ type splitter struct {
 	base          uint64
 	changes, size int
 	parts         []*api.Plan
-	// Number of changes and bytes that still fit into the last part.
+	// Remaining capacity of the last chunk, in changes and bytes.
 	freeChanges int
 	freeBytes   int
 }
@@ -42,7 +42,7 @@ func (s *splitter) fit(changes, bytes int) (begun bool) {
 
 func (s *splitter) job(j *api.JobPlan) {
 	head := api.JobPlan{Evaluation: j.Evaluation, Job: j.Job, JobModifyIndex: j.JobModifyIndex, Status: api.EvalPending}
-	s.fit(1, headSize(j)) // explanations go into the last part, but it is simpler to count them here
+	s.fit(1, headSize(j)) // explanations go in the last chunk, but it is simpler to count them here
 	s.freeBytes -= headSize(j)
 	s.last().Jobs = append(s.last().Jobs, head)
 	current := func() *api.JobPlan { return &s.last().Jobs[len(s.last().Jobs)-1] }
@@ -92,7 +92,8 @@ func (s *splitter) job(j *api.JobPlan) {
 	final.Reservations = j.Reservations
 }
 
-// These sizes are upper bounds: the encoding writes each name once per entry, and numbers in only a few bytes.
+// These sizes are upper bounds, since the encoder writes each name only once per entry and packs numbers into a few
+// bytes.
 func placementSize(p *api.Placement) int {
 	n := 80 + 24*len(p.Ports)
 	for i := range p.Devices {

@@ -19,7 +19,7 @@ const rebalanceCooldown = time.Hour
 // where the previous one left off.
 type Rebalances struct {
 	State
-	Auto    *api.RebalanceBudget // budget of automatic rebalances; nil disables them
+	Auto    *api.RebalanceBudget // limits for automatic rebalancing; nil disables it
 	Options func(now time.Time) scheduler.Options
 
 	lastSearch time.Time // when the loop last considered an automatic rebalance
@@ -37,7 +37,8 @@ func (r *Rebalances) pass(now time.Time) (wakeup, error) {
 	s := r.Machine.Snapshot()
 	entry, at := r.due(s, now)
 	if entry != nil {
-		// A conflict means that a user has started or canceled a rebalance in the meantime. Continue with that one.
+		// A conflict means that a user started or canceled a rebalance concurrently. The user's change takes
+		// precedence.
 		if err := r.Apply(entry); err != nil && api.CodeOf(err) != api.CodeConflict {
 			return wakeup{}, fmt.Errorf("failed to rebalance: %w", err)
 		}

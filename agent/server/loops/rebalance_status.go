@@ -27,7 +27,7 @@ func findMoves(s *fsm.Snapshot, b api.RebalanceBudget, limit int,
 	return found, moves, nodes
 }
 
-// PlanRebalance reports what a rebalance would change, and returns its first moves.
+// PlanRebalance reports what a rebalance would change and returns the initial set of moves.
 func PlanRebalance(s *fsm.Snapshot, b api.RebalanceBudget, o scheduler.Options) (*api.RebalancePlan, []api.Move) {
 	found, moves, nodes := findMoves(s, b, api.MaxRebalanceMoves, o)
 	p := &api.RebalancePlan{Algorithm: cmp.Or(o.Algorithm, api.AlgorithmBinpack), Moves: []api.PlannedMove{},

@@ -7,14 +7,13 @@ import (
 	"cube/fsm"
 )
 
-// pacer keeps the scheduler from retrying a job too often while nothing about the job changes. It is not safe for
-// concurrent use.
+// pacer throttles scheduling retries for jobs that haven't changed. It is not safe for concurrent use.
 type pacer struct{ jobs map[string]attempt }
 
 // attempt records the last scheduling attempt that made no progress on a job.
 type attempt struct {
 	at    time.Time
-	index uint64 // index of the state after the plan
+	index uint64 // state index after the plan was applied
 }
 
 // admit returns the evaluations that can be processed now, and the time at which the earliest deferred evaluation is
@@ -49,7 +48,7 @@ func (p *pacer) planned(plan *api.Plan, after *fsm.Snapshot, now time.Time) {
 	}
 }
 
-// backoff returns the minimum time between two attempts to schedule a job whose last n plans were rejected.
+// backoff returns the minimum delay between scheduling attempts for a job whose last n plans were rejected.
 func backoff(n int) time.Duration {
 	d := retryInterval
 	for ; n > rejectionsBeforeBackoff && d < maxBackoff; n-- {

@@ -12,15 +12,16 @@ import (
 )
 
 const (
-	// batchEvaluations and batchChanges limit one plan. Each plan reads all nodes once, so a batch must be large enough
-	// to make that cheap, and small enough that a small job does not wait long behind a large one.
+	// batchEvaluations and batchChanges limit the size of a single plan. Every plan scans all nodes, so batches must be
+	// large enough to amortize that cost but small enough that small jobs don't get stuck behind large ones.
 	batchEvaluations = 1000
 	batchChanges     = 16_000
-	// entryChanges and entryBytes limit one log entry. Larger entries are no faster, and delay the entries behind them.
+	// entryChanges and entryBytes limit the size of a single log entry. Larger entries don't improve throughput, and
+	// they delay subsequent writes.
 	entryChanges = 1000
 	entryBytes   = 256 << 10
 
-	// retryInterval is how soon the scheduler retries a job that has not changed since its last plan.
+	// retryInterval is how long the scheduler waits before retrying a job that hasn't changed since its last plan.
 	retryInterval = time.Second
 	// rejectionsBeforeBackoff is the number of consecutive rejected plans after which the scheduler backs off, up to
 	// maxBackoff. Repeated rejections mean that the scheduler and the state machine disagree, so retrying quickly won't
@@ -32,15 +33,15 @@ const (
 // Scheduling turns pending evaluations into committed plans, one plan at a time.
 type Scheduling struct {
 	State
-	// Begin adds a plan to the log. Entries are committed in the order of these calls; wait returns when the entry is
-	// applied.
+	// Begin appends a plan to the log. Entries are committed in call order. The returned function blocks until the
+	// entry is applied.
 	Begin func(*api.Plan) (wait func() (fsm.Result, error))
-	// Options returns the cluster's configuration and the nodes' measured load.
+	// Options returns the scheduler options, which include the cluster configuration and measured node load.
 	Options       func(now time.Time) scheduler.Options
 	RecordMetrics func(took time.Duration, placed, rejected int) // called after each plan
 
 	pacer  pacer
-	memory scheduler.Cache // caches lookups for the next plan
+	memory scheduler.Cache // caches lookups across plans
 }
 
 // Run runs the loop until ctx is canceled or a plan can't be committed.
@@ -92,7 +93,7 @@ func (s *Scheduling) plan(snapshot *fsm.Snapshot, evaluations []*api.Evaluation,
 	return nil
 }
 
-// warn logs jobs whose plans are repeatedly rejected, and records that in their evaluations.
+// warn logs a warning for each job whose plans keep being rejected and notes the rejections in the job's evaluation.
 func (s *Scheduling) warn(plan *api.Plan, snapshot *fsm.Snapshot) {
 	for i := range plan.Jobs {
 		j := &plan.Jobs[i]

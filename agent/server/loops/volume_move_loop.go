@@ -11,22 +11,23 @@ import (
 )
 
 const (
-	// copyInterval is the time between two attempts to reach a node, and between two updates of a copy's progress.
+	// copyInterval is how often an unreachable node is retried and how often copy progress is updated.
 	copyInterval = time.Second
-	// copyAttempts limits how often a copy is tried. It gives an agent or a server about a minute to restart.
+	// copyAttempts is the maximum number of attempts to copy a volume. It allows about a minute for an agent or server
+	// to restart.
 	copyAttempts = 60
-	// copyCallTimeout limits how long a node may take to report its progress.
+	// copyCallTimeout is the timeout for querying a node's copy progress.
 	copyCallTimeout = 10 * time.Second
 )
 
-// VolumeMoves carries out the moves of volumes. The data is streamed from the old node through the leader to the new
-// node. Each step can be repeated, so a new leader continues a move by starting its current stage again.
+// VolumeMoves moves volumes between nodes, streaming the data from source to destination through the leader. Every step
+// is idempotent, so a new leader resumes a move by restarting the current stage.
 type VolumeMoves struct {
 	State
 	Worker func(node string) (api.Worker, error)
 }
 
-// Run starts a goroutine for each move. It returns when ctx ends and these goroutines have returned.
+// Run starts a goroutine for each move. It blocks until ctx is done and all of the goroutines have exited.
 func (v *VolumeMoves) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -43,7 +44,7 @@ func (v *VolumeMoves) Run(ctx context.Context) error {
 	})
 }
 
-// drive takes one step after another until the move has ended.
+// drive advances the move step by step until it completes or fails.
 func (v *VolumeMoves) drive(ctx context.Context, id string) {
 	for failures, pause := 0, time.Duration(0); signal.Pause(ctx, pause); {
 		s := v.Machine.Snapshot()
@@ -94,7 +95,8 @@ func (v *VolumeMoves) step(ctx context.Context, s *fsm.Snapshot, m *api.VolumeMo
 	return nil
 }
 
-// advance commits the next stage if the move is ready for it. Otherwise, the next step tries again.
+// advance commits the transition to the next stage. If the move isn't ready yet, the transition is retried on the next
+// step.
 func (v *VolumeMoves) advance(m *api.VolumeMove, c fsm.AdvanceVolumeMove) {
 	if !v.Machine.Snapshot().VolumeMoveMayAdvance(m, c.Stage) {
 		return
@@ -105,7 +107,7 @@ func (v *VolumeMoves) advance(m *api.VolumeMove, c fsm.AdvanceVolumeMove) {
 	}
 }
 
-// lostNode returns a reason if one of the move's nodes is down or has been removed.
+// lostNode returns a failure reason if the source or destination node is down or has been removed.
 func lostNode(s *fsm.Snapshot, m *api.VolumeMove) api.Reason {
 	if n := s.Node(m.From); n == nil || n.Status == api.NodeDown {
 		return api.NewReason(api.ReasonVolumeNodeLost, m.FromName)
@@ -134,8 +136,8 @@ func (v *VolumeMoves) progress(ctx context.Context, m *api.VolumeMove) (*api.Vol
 	return to.Volume(ctx, changeFor(m, api.VolumeProgress))
 }
 
-// copy makes one attempt to copy the data, and records its progress. It stops if the move is cancelled or a node is
-// lost.
+// copy makes a single attempt to copy the data, recording progress as it goes. It aborts if the move is canceled or
+// either node is lost.
 func (v *VolumeMoves) copy(ctx context.Context, m *api.VolumeMove) error {
 	var watching sync.WaitGroup
 	defer watching.Wait()
@@ -170,8 +172,8 @@ func (v *VolumeMoves) copy(ctx context.Context, m *api.VolumeMove) error {
 	return to.ReceiveVolume(ctx, changeFor(m, api.VolumeMake), data)
 }
 
-// cleanUp deletes the data that tasks do not use, and ends the move. If the node is down, the volume stays locked there
-// until the node is back or has been removed.
+// cleanUp deletes the unused copy of the data from n and finishes the move. If n is down, its copy stays locked until
+// the node reconnects or is removed.
 func (v *VolumeMoves) cleanUp(ctx context.Context, m *api.VolumeMove, n *api.Node, step api.VolumeStep,
 	end api.VolumeMoveStage) error {
 	if n != nil {
@@ -187,7 +189,7 @@ func (v *VolumeMoves) cleanUp(ctx context.Context, m *api.VolumeMove, n *api.Nod
 			return err
 		}
 		if !done.Kept && n.Volume(m.Volume.Name) != nil {
-			return nil // keep the lock until the node has registered without the volume
+			return nil // hold the lock until the node re-registers without the volume
 		}
 	}
 	v.advance(m, fsm.AdvanceVolumeMove{Stage: end})

@@ -8,13 +8,13 @@ import (
 	"cube/api"
 )
 
-// BootstrapPeers decides whether a server without Raft state can bootstrap a cluster, and with which servers. If it has
-// to wait, it returns nil and the reason.
+// BootstrapPeers decides whether a server with no Raft state can bootstrap a cluster and, if so, returns the initial
+// peers. If the server must wait, it returns nil and the reason.
 //
-// A server without -join bootstraps alone. With -bootstrap-expect n, it waits until gossip shows exactly n new servers
-// with the same setting and no server that already has state. Then the server with the lowest ID bootstraps the cluster
-// for all of them. A server with -join but without -bootstrap-expect never bootstraps. Otherwise, it would create a
-// second cluster if it cannot reach the others.
+// A server started without -join bootstraps on its own. With -bootstrap-expect n, it waits until gossip shows exactly n
+// new servers with the same setting and none with existing state. The server with the lowest ID then bootstraps the
+// cluster. A server started with -join but not -bootstrap-expect never bootstraps, since it could form a second cluster
+// if its peers were unreachable.
 func BootstrapPeers(self api.Member, joining bool, servers []MemberState) (peers []api.Member, reason string) {
 	if !joining && self.Expect <= 1 {
 		return []api.Member{self}, ""

@@ -20,13 +20,13 @@ const ChangeTimeout = 10 * time.Second
 
 // Change is a change to the Raft configuration. Changes are applied one at a time.
 type Change struct {
-	Server raft.Server // new state of the server, as Voter or Nonvoter
+	Server raft.Server // desired server entry, either a Voter or a Nonvoter
 	Remove bool
 	Reason string
 }
 
-// Voters decides how the leader changes the Raft configuration. Its only state is how long each new server has been
-// healthy. It is not safe for concurrent use.
+// Voters decides which Raft configuration changes the leader should make. The only state it keeps is how long each new
+// server has been healthy. It is not safe for concurrent use.
 type Voters struct {
 	Self    string
 	healthy map[string]time.Time

@@ -8,8 +8,8 @@ import (
 	"cube/api"
 )
 
-// admit adds a new server to the configuration. If the new server uses the address of a failed one, it replaces the
-// failed server in two steps, and admit returns the next step.
+// admit returns the next change needed to add s to the configuration. If s reuses a failed server's address, it
+// replaces that server, which takes two changes.
 func (v *Voters) admit(s MemberState, config []raft.Server, seen map[string]MemberState) *Change {
 	if s.HasState {
 		return nil // an operator removed this server, so don't add it back with its old state
@@ -19,7 +19,7 @@ func (v *Voters) admit(s MemberState, config []raft.Server, seen map[string]Memb
 			continue
 		}
 		if old, ok := seen[string(c.ID)]; string(c.ID) == v.Self || ok && old.Status == api.MemberAlive {
-			return nil // gossip has not noticed yet that the old server has failed
+			return nil // gossip hasn't detected the old server's failure yet
 		}
 		return &Change{Server: c, Remove: true, Reason: fmt.Sprintf("address reused by server %s", s.ID)}
 	}

@@ -99,7 +99,7 @@ func (r *Roster) Servers() []MemberState {
 	return out
 }
 
-// Node returns the gossip status of the agent that runs a node, or "" if gossip has never seen it.
+// Node returns the gossip status of the given node's agent, or "" if the agent has never been seen in gossip.
 func (r *Roster) Node(id string) api.MemberStatus {
 	r.mu.Lock()
 	defer r.mu.Unlock()

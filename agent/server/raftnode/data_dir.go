@@ -25,7 +25,7 @@ const (
 	writeTimeout = 5 * time.Second
 )
 
-// serverKey stores the server's ID in raft.db, to detect a file that was copied from another server.
+// serverKey is the raft.db key that holds the server ID. It is used to detect a database copied from another server.
 var serverKey = []byte("cube.server")
 
 // store is an open data directory.
@@ -38,8 +38,9 @@ type store struct {
 	hadState bool // whether the directory contained Raft state when it was opened
 }
 
-// openStore locks and opens the data directory of a server. It rejects a directory that has lost data or belongs to
-// another server. If id is "", it accepts any server's directory that contains state. See Config.NoSync.
+// openStore locks and opens the server's data directory. It fails if the directory has lost data or belongs to another
+// server. If id is empty, any directory with existing state is accepted, regardless of its owner. For noSync, see
+// Config.NoSync.
 func openStore(dir, id string, noSync bool, logger hclog.Logger) (*store, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("failed to create data directory: %w", err)
@@ -128,7 +129,7 @@ func (s *store) verifyOwner(id string, m *marker) error {
 	return nil
 }
 
-// lastIndex returns the last index in the log and the snapshots.
+// lastIndex returns the highest index found in either the log or a snapshot.
 func (s *store) lastIndex() (uint64, error) {
 	last, err := s.bolt.LastIndex()
 	if err != nil {

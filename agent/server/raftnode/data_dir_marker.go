@@ -27,7 +27,7 @@ type marker struct {
 	Format    int
 	ServerID  string
 	ClusterID string // "" until the first entry is applied
-	Index     uint64 // raft.db or a snapshot must reach at least this index
+	Index     uint64 // lower bound on the last index in raft.db or a snapshot
 	Rules     uint16 `json:",omitempty"` // highest version of the rules that this server has applied
 	Recovered bool   `json:",omitempty"` // see Node.Recovered
 }
@@ -86,7 +86,7 @@ func writeDurably(path string, b []byte) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// syncDir syncs a directory, so that a rename survives a power failure.
+// syncDir fsyncs dir so that renames survive a power failure.
 func syncDir(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {

@@ -72,8 +72,8 @@ func checkBolt(path string, have int64) (size int64, err error) {
 	return size, err
 }
 
-// openBolt opens raft.db. With NoFreelistSync, a commit does not write the list of free pages, which grows with the
-// log. Instead, bbolt scans the file when it opens it. If noSync is set, writes are not synced to disk.
+// openBolt opens raft.db. NoFreelistSync avoids writing the freelist, which grows with the log, on every commit; bbolt
+// rebuilds it by scanning the file on open. If noSync is set, writes are not synced to disk.
 func openBolt(path string, noSync bool) (b *raftboltdb.BoltStore, err error) {
 	defer func() {
 		if err != nil {
@@ -95,15 +95,15 @@ func openBolt(path string, noSync bool) (b *raftboltdb.BoltStore, err error) {
 	})
 }
 
-// recoverFault converts panics into an error. bbolt panics on corrupt pages and on faults in its memory map.
+// recoverFault recovers from a panic and stores it in *err. bbolt panics on corrupt pages and mmap faults.
 func recoverFault(err *error) {
 	if p := recover(); p != nil {
 		*err = fmt.Errorf("%v", p)
 	}
 }
 
-// guardFaults makes faults in a memory map cause a panic, which recoverFault can catch, instead of killing the process.
-// It applies to the current goroutine until restore is called.
+// guardFaults turns mmap faults, which would otherwise crash the process, into panics that recoverFault can catch. It
+// applies to the current goroutine until restore is called.
 func guardFaults() (restore func()) {
 	old := debug.SetPanicOnFault(true)
 	return func() { debug.SetPanicOnFault(old) }

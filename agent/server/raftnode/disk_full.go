@@ -14,17 +14,18 @@ import (
 )
 
 const (
-	// minFree is how much space must be free before a full disk is no longer considered full. This is enough for dozens
-	// of the largest entries, so that the server does not repeatedly become leader and fail.
+	// minFree is the free space required to clear the disk-full condition. It leaves room for dozens of maximum-size
+	// entries so that the server doesn't keep winning elections only to fail again.
 	minFree = 16 << 20
-	// minFreeShare is the fraction of free space that is sufficient on disks too small for minFree.
+	// minFreeShare is the fraction of the disk that must be free if the disk is too small for minFree.
 	minFreeShare = 0.05
 	// freeCheckInterval is how often to check for free space.
 	freeCheckInterval = time.Second
 )
 
-// diskSpace tracks whether the disk with raft.db is full. A server with a full disk cannot store entries, so it must
-// not become leader. It can still vote as long as its votes can be written. The methods are safe for concurrent use.
+// diskSpace tracks whether the disk holding raft.db is full. A server with a full disk cannot store entries, so it must
+// not become leader, but it can still vote as long as it can persist its votes. All methods are safe for concurrent
+// use.
 type diskSpace struct {
 	free    func() (free, total uint64, err error)
 	logger  hclog.Logger
@@ -51,8 +52,8 @@ func (d *diskSpace) await() {
 	}
 }
 
-// isFull reports whether a write failed because of a full disk or quota. It also compares text, because bbolt does not
-// always wrap the error.
+// isFull reports whether err indicates a full disk or an exceeded quota. It falls back to string matching because bbolt
+// doesn't always wrap errors.
 func isFull(err error) bool {
 	return err != nil && (errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) ||
 		strings.Contains(err.Error(), syscall.ENOSPC.Error()))
@@ -66,11 +67,11 @@ func (d *diskSpace) recordWrite(err error) {
 			"the disk is full: this server cannot store log entries or become leader until space is freed. "+
 				"No committed data has been lost", "error", err)
 	case err == nil:
-		d.full() // logs a message if there is free space again
+		d.full() // logs a message if space has been freed
 	}
 }
 
-// full reports whether the disk is full. If it was, full checks again.
+// full reports whether the disk is full, rechecking free space if the disk was previously marked full.
 func (d *diskSpace) full() bool {
 	if !d.wasFull.Load() {
 		return false
@@ -85,8 +86,8 @@ func (d *diskSpace) full() bool {
 	return false
 }
 
-// DiskFull reports whether an entry was not written because the leader's disk is full. Such an entry can't have reached
-// any follower, because the leader writes entries locally before replicating them.
+// DiskFull reports whether err means that an entry couldn't be written because the leader's disk is full. Such an entry
+// can't have reached any follower, since the leader writes entries locally before replicating them.
 func DiskFull(err error) bool { return isFull(err) }
 
 // RequestPreVote implements raft.WithPreVote. It fails if the disk is full, so that this server does not start an

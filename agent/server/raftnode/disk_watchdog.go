@@ -20,12 +20,12 @@ type watchedStore struct {
 	isOnlyVoter func() bool // reports whether this server is the only voter
 }
 
-// watchdogChecks is how many times the watchdog must fire before it reports a write. With a single timer, a suspended
-// process or machine would look like a stalled disk.
+// watchdogChecks is how many times the watchdog must fire before it reports a write as stalled. With a single timer, a
+// suspended process or machine would look like a stalled disk.
 const watchdogChecks = 5
 
-// mustWrite handles errors from writing votes and terms, which would make Raft panic. If the disk is full, mustWrite
-// stops the server cleanly instead and does not return.
+// mustWrite intercepts errors from persisting a vote or term, since Raft panics on such errors. If the disk is full,
+// mustWrite shuts the server down cleanly and never returns.
 func (w *watchedStore) mustWrite(err error) error {
 	if !isFull(err) {
 		return err
@@ -72,8 +72,8 @@ func (w *watchedStore) StoreLogs(logs []*raft.Log) error {
 	return err
 }
 
-// DeleteRange deletes old entries in steps, so that new entries can be appended in between. Entries at the end of the
-// log are deleted in one step, because otherwise the log could have a gap.
+// DeleteRange deletes old entries in batches so that appends can proceed in between. A range at the tail of the log is
+// deleted atomically to avoid leaving a gap.
 func (w *watchedStore) DeleteRange(first, last uint64) error {
 	end, err := w.LastIndex()
 	if err != nil {
@@ -89,8 +89,8 @@ func (w *watchedStore) DeleteRange(first, last uint64) error {
 }
 
 func (w *watchedStore) delete(first, last uint64) error {
-	// Deleting up to 64 MiB at the end of the log can take seconds, so the limit is higher. There still has to be one,
-	// because no entries can be appended in the meantime.
+	// Use a longer timeout, since deleting up to 64 MiB from the tail of the log can take seconds. A timeout is still
+	// needed because the deletion blocks appends.
 	defer (&watchedStore{limit: 6 * w.limit, fail: w.fail}).watch("a deletion from the Raft log")()
 	return w.BoltStore.DeleteRange(first, last)
 }
@@ -110,6 +110,6 @@ func (w *watchedStore) SetUint64(key []byte, value uint64) error {
 	return w.mustWrite(w.BoltStore.SetUint64(key, value))
 }
 
-// deleteBatchSize is how many entries are deleted per transaction. This takes a few milliseconds, during which no
-// entries can be appended.
+// deleteBatchSize is the number of entries deleted per transaction. Each transaction blocks appends for a few
+// milliseconds.
 const deleteBatchSize = 1000

@@ -1,5 +1,5 @@
-// Package raftnode runs Raft for a server. It contains the data directory with the log and snapshots, the transport,
-// and the adapter that applies committed entries to the state machine. It does not know about jobs or nodes.
+// Package raftnode runs a server's Raft node. It manages the data directory (log and snapshots), the transport, and the
+// adapter that applies committed entries to the state machine. It knows nothing about jobs or client nodes.
 //
 // A data directory is permanently tied to one server. A marker file next to raft.db records the server's ID and applied
 // index, which makes it possible to detect that raft.db was emptied, truncated or replaced. A server that has lost its

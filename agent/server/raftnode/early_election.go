@@ -71,8 +71,8 @@ func (n *Node) takeOver(ctx context.Context) (term uint64) {
 	return term
 }
 
-// electionRank returns this server's position in the order in which followers campaign, or -1 if its disk is full.
-// Servers that are catching up go last.
+// electionRank returns this server's position in the campaign order, or -1 if its disk is full. Servers that are
+// catching up go last.
 func (n *Node) electionRank(leader raft.ServerID) int {
 	if n.disk.full() {
 		return -1
@@ -109,7 +109,7 @@ func (n *Node) refusesConnections(ctx context.Context, address raft.ServerAddres
 		cancel()
 		switch {
 		case err == nil:
-			conn.Close() // the connection is not needed
+			conn.Close() // the dial was only a probe
 			return false
 		case errors.Is(err, syscall.ECONNREFUSED):
 			return true

@@ -21,7 +21,7 @@ type reconnects struct {
 	closed  bool
 }
 
-// next returns a channel that is closed after the next successful heartbeat to a server, or by close.
+// next returns a channel that is closed when the next heartbeat to the given server succeeds or when r is closed.
 func (r *reconnects) next(id raft.ServerID) <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()

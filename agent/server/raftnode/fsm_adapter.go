@@ -11,8 +11,8 @@ import (
 	"cube/fsm"
 )
 
-// adapter applies committed log entries to the state machine. If an entry cannot be decoded, the adapter stops: it does
-// not apply further entries or take snapshots, and returns an error for each call.
+// adapter applies committed log entries to the state machine. A decoding failure is fatal: the adapter stops applying
+// entries and taking snapshots, and all subsequent calls return an error.
 type adapter struct {
 	machine *fsm.Machine
 	fail    func(error)         // called once
@@ -74,7 +74,7 @@ func (a *adapter) ApplyBatch(logs []*raft.Log) []any {
 	return out
 }
 
-// Snapshot implements raft.FSM. It is cheap, because the state is copied on write.
+// Snapshot implements raft.FSM. It is cheap because the state is copy-on-write.
 func (a *adapter) Snapshot() (raft.FSMSnapshot, error) {
 	if a.fatalErr != nil {
 		return nil, a.fatalErr

@@ -6,8 +6,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// quietLogger lowers Raft's info messages to debug level. The server itself logs leader changes. Warnings and errors
-// keep their level.
+// quietLogger demotes Raft's info messages to debug level, since the server logs leader changes itself. Warnings and
+// errors are unaffected.
 type quietLogger struct{ hclog.Logger }
 
 func quiet(l hclog.Logger) hclog.Logger { return quietLogger{l.Named("raft")} }

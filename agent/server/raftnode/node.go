@@ -19,19 +19,19 @@ const (
 	// not need the whole snapshot. This is Raft's default. With a much lower number, a slow follower can get stuck in a
 	// loop of installing snapshots (hashicorp/raft #697).
 	trailingLogs = 10240
-	// noSnapshotThreshold disables Raft's own snapshots, which depend on the number of entries. See takeSnapshots.
+	// noSnapshotThreshold disables Raft's automatic snapshots, which are triggered by entry count. See takeSnapshots.
 	noSnapshotThreshold = 1 << 62
 	// markerInterval is how often the marker is updated. The marker only has to detect major data loss, so it is
 	// allowed to lag behind.
 	markerInterval = 30 * time.Second
-	// snapshotRetry is the delay after a failed snapshot. The usual reasons are a full disk and an uncommitted
-	// configuration change.
+	// snapshotRetry is how long to wait before retrying a failed snapshot. Failures are usually caused by a full disk
+	// or an uncommitted configuration change.
 	snapshotRetry = time.Minute
-	// leadershipChanges is the capacity of the channel that reports leadership changes. Raft blocks when it is full.
+	// leadershipChanges is the buffer size of the leadership notification channel. Raft blocks if the buffer fills up.
 	leadershipChanges = 64
 )
 
-// Config is the configuration of a Node. All fields except Volatile and Audit are required.
+// Config configures a Node. All fields except NoSync and Audit are required.
 type Config struct {
 	Dir     string
 	ID      string
@@ -40,7 +40,7 @@ type Config struct {
 	Timing  Timing
 	// NoSync disables fsync. It is only safe for throwaway data.
 	NoSync bool
-	Audit  func(*fsm.Snapshot) // receives the state after each entry; can be nil
+	Audit  func(*fsm.Snapshot) // optional; called with the state after each entry is applied
 	Logger hclog.Logger
 }
 
@@ -99,8 +99,8 @@ func Open(c Config) (*Node, error) {
 	return n, nil
 }
 
-// campaign starts an election immediately if this server is the only voter. Otherwise, Raft would first wait for a
-// leader's heartbeats. There cannot be another leader, because adding voters requires this server's vote.
+// campaign starts an election immediately if this server is the only voter, rather than waiting for the heartbeat
+// timeout. There cannot be another leader, because adding voters requires this server's vote.
 func (n *Node) campaign() {
 	if n.isOnlyVoter() {
 		n.startElection()
@@ -143,7 +143,7 @@ func raftConfig(c Config, lead chan<- bool) *raft.Config {
 	rc.LeaderLeaseTimeout = c.Timing.Lease
 	rc.CommitTimeout = c.Timing.Commit
 	rc.BatchApplyCh = true
-	rc.ShutdownOnRemove = false // calls to Apply would never return after Raft shut itself down
+	rc.ShutdownOnRemove = false // Apply would block forever if Raft shut itself down
 	rc.TrailingLogs = trailingLogs
 	rc.SnapshotThreshold = noSnapshotThreshold
 	rc.SnapshotInterval = 24 * time.Hour
@@ -153,12 +153,12 @@ func raftConfig(c Config, lead chan<- bool) *raft.Config {
 	return rc
 }
 
-// RestoredAt returns the index at which a snapshot last replaced the whole state, or 0. Results of earlier reads may be
-// outdated, even if the modify index of a row has not changed.
+// RestoredAt returns the index of the most recent snapshot restore, or 0 if there hasn't been one. A restore replaces
+// the entire state, so rows read earlier may be stale even if their modify index is unchanged.
 func (n *Node) RestoredAt() uint64 { return n.adapter.restored.Load() }
 
-// Recovered reports whether this server was made the only voter by Recover and has not started a new epoch since. The
-// new epoch prevents reuse of IDs that only the lost servers knew about. Call ClearRecovered once it has started.
+// Recovered reports whether this server was made the only voter by Recover and has yet to start a new epoch. A new
+// epoch prevents reuse of IDs that only the lost servers knew about. Call ClearRecovered after starting the epoch.
 func (n *Node) Recovered() bool { return n.recovered.Load() }
 
 // ClearRecovered records that a new epoch has started. If the server crashes before this is persisted, it starts
@@ -173,11 +173,10 @@ func (n *Node) fail(err error) {
 	}
 }
 
-// Leadership returns a channel that receives true each time this server becomes leader, and false when it stops being
-// leader.
+// Leadership returns a channel that receives true when this server gains leadership and false when it steps down.
 func (n *Node) Leadership() <-chan bool { return n.lead }
 
-// Bootstrap starts a new cluster with these voters. It fails if this server already has state.
+// Bootstrap starts a new cluster with the given voters. It fails if this server already has Raft state.
 func (n *Node) Bootstrap(servers []raft.Server) error {
 	if err := n.BootstrapCluster(raft.Configuration{Servers: servers}).Error(); err != nil {
 		return fmt.Errorf("failed to bootstrap cluster: %w", err)
@@ -237,7 +236,7 @@ func (n *Node) markerLoop(ctx context.Context) error {
 func (n *Node) writeMarker() error {
 	s := n.machine.Snapshot()
 	if s.ClusterID() == "" {
-		return nil // nothing is committed yet
+		return nil // nothing has been committed yet
 	}
 	next := n.store.marker
 	next.ClusterID = s.ClusterID()
@@ -249,7 +248,7 @@ func (n *Node) writeMarker() error {
 
 // Close stops Raft, writes the marker and releases the data directory.
 func (n *Node) Close() error {
-	n.transport.reconnects.close() // otherwise, Raft would wait for the blocked requests
+	n.transport.reconnects.close() // unblock pending requests so that Raft can shut down
 	close(n.disk.closing)
 	err := n.Raft.Shutdown().Error()
 	return errors.Join(err, n.transport.Close(), n.writeMarker(), n.store.close())

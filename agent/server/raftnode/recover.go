@@ -11,9 +11,9 @@ import (
 	"cube/fsm"
 )
 
-// Recover makes the server in dir the only voter of its cluster, with all entries in its log. Use it when a majority of
-// the servers is permanently lost. The server must not be running. Entries that only the lost servers had are lost.
-// Recover returns the remaining server.
+// Recover makes the server stored in dir the cluster's only voter, preserving its entire log, and returns that server.
+// Use it when a majority of servers have been permanently lost. The server must not be running. Any entries that were
+// not replicated to it are lost.
 func Recover(dir string, logger hclog.Logger) (api.RaftPeer, error) {
 	s, err := openStore(dir, "", false, quiet(logger))
 	if err != nil {
@@ -32,7 +32,7 @@ func (s *store) recover(logger hclog.Logger) (api.RaftPeer, error) {
 	config := func() *raft.Config {
 		return raftConfig(Config{ID: s.marker.ServerID, Timing: LANTiming(1), Logger: logger}, nil)
 	}
-	discard := func(error) {} // the adapter returns the error in the calls below
+	discard := func(error) {} // adapter errors surface through the calls below
 	old, err := raft.GetConfiguration(config(), newAdapter(fsm.New(), discard, nil), s.bolt, s.bolt, s.snaps, transport)
 	if err != nil {
 		return api.RaftPeer{}, fmt.Errorf("failed to read Raft configuration from %s: %w", s.dir, err)

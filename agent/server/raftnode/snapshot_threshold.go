@@ -18,7 +18,7 @@ const (
 	maxPause = 10 * throttleInterval
 )
 
-// setLimit sets the limit for the next snapshot from the size of the last one.
+// setLimit sets the snapshot threshold based on the size of the previous snapshot.
 func (a *adapter) setLimit(bytes int64) {
 	limit := min(max(bytes, minSnapshotBytes), maxSnapshotBytes)
 	a.limit.Store(limit + a.jitter(limit))

@@ -33,7 +33,7 @@ func (p *persister) Persist(sink raft.SnapshotSink) error {
 // Release implements raft.FSMSnapshot.
 func (p *persister) Release() {}
 
-// counter counts the bytes that are read or written.
+// counter counts bytes read or written.
 type counter struct {
 	r     io.Reader
 	w     io.Writer

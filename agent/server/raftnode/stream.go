@@ -16,14 +16,14 @@ import (
 // errIncompatible replaces errors of Dial with CodeIncompatible. Dial logs the details.
 var errIncompatible = errors.New("the server is incompatible")
 
-// Stream is Raft's network layer. Raft shares its port with other protocols, so the owner of the port passes Raft's
-// connections to Deliver.
+// Stream is Raft's network layer. Raft shares a port with other protocols, so the code that owns the listener hands off
+// Raft connections by calling Deliver.
 type Stream struct {
 	address string
 	dial    Dial
 	servers atomic.Pointer[func() []raft.Server] // current configuration; nil until Raft is running
 	conns   chan net.Conn
-	lost    chan struct{} // signaled when a connection from another server has ended
+	lost    chan struct{} // signaled when an inbound connection closes
 	closed  chan struct{}
 
 	mu   sync.Mutex
@@ -71,11 +71,11 @@ func (s *Stream) track(conn net.Conn, accepted bool) (net.Conn, error) {
 
 var _ raft.StreamLayer = (*Stream)(nil)
 
-// Dial connects to another server, which passes the connection to its own Stream. id is the expected server, or "" if
-// no server in the configuration has this address.
+// Dial connects to another server's Stream. id is the expected server ID, or "" if the address isn't in the Raft
+// configuration.
 type Dial func(ctx context.Context, address, id string) (net.Conn, error)
 
-// NewStream returns a Stream. address is where other servers reach this one.
+// NewStream returns a Stream that advertises the given address to other servers.
 func NewStream(address string, dial Dial) *Stream {
 	return &Stream{address: address, dial: dial, conns: make(chan net.Conn), lost: make(chan struct{}, 1),
 		closed: make(chan struct{}), open: make(map[*streamConn]struct{})}
@@ -100,7 +100,7 @@ func (s *Stream) Accept() (net.Conn, error) {
 	}
 }
 
-// Close implements net.Listener. It closes all connections as well.
+// Close implements net.Listener. It also closes all open connections.
 func (s *Stream) Close() error {
 	s.mu.Lock()
 	open := s.open
@@ -111,7 +111,7 @@ func (s *Stream) Close() error {
 	}
 	close(s.closed)
 	for c := range open {
-		c.Conn.Close() // the connection's user will notice the error
+		c.Conn.Close() // the connection's next read or write will fail
 	}
 	return nil
 }

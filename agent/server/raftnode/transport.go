@@ -23,14 +23,14 @@ const (
 //   - Entries are resent as soon as a follower is back (see reconnects).
 //   - Only heartbeats from the current term bypass raft's main loop.
 //
-// The last point fixes hashicorp/raft #695. Raft handles heartbeats on the connection's goroutine, so that disk writes
-// do not delay them. But a heartbeat from a newer term then changes the term while the main loop may be acting as
-// leader, and two servers could commit different entries at the same index.
+// The last item works around hashicorp/raft #695. Raft handles heartbeats on the connection's goroutine so that disk
+// writes don't delay them. As a result, a heartbeat from a newer term can change the term while the main loop is still
+// acting as leader, allowing two servers to commit different entries at the same index.
 type guardedTransport struct {
 	*raft.NetworkTransport
 	rpcs       chan raft.RPC
 	term       atomic.Pointer[func() uint64] // returns the current term; nil until Raft has started
-	full       atomic.Pointer[func() bool]   // whether the disk is full; can be nil
+	full       atomic.Pointer[func() bool]   // reports whether the disk is full; may be nil
 	commits    commitNotifier
 	reconnects reconnects
 	closed     chan struct{}
@@ -85,7 +85,7 @@ func isHeartbeat(r *raft.AppendEntriesRequest) bool {
 	return len(r.Entries) == 0 && r.PrevLogEntry == 0 && r.PrevLogTerm == 0 && r.LeaderCommitIndex == 0
 }
 
-// forward passes requests to the channel that Raft reads.
+// forward relays incoming requests to Raft's consumer channel.
 func (t *guardedTransport) forward() {
 	in := t.NetworkTransport.Consumer()
 	for {
@@ -138,12 +138,12 @@ func (t *guardedTransport) campaign(header raft.RPCHeader) {
 // setTerm sets the function that returns the current term.
 func (t *guardedTransport) setTerm(current func() uint64) { t.term.Store(&current) }
 
-// Close implements raft.WithClose. It waits for the goroutines of the transport.
+// Close implements raft.WithClose. It waits for the transport's goroutines to exit.
 func (t *guardedTransport) Close() error {
 	t.once.Do(func() { close(t.closed) })
 	t.reconnects.close()
 	t.commits.close()
-	err := t.NetworkTransport.Close() // also closes its connections, so that the waits below are short
+	err := t.NetworkTransport.Close() // also closes open connections, so we won't block for long below
 	t.commits.sending.Wait()
 	t.done.Wait()
 	return err

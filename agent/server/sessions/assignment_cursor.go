@@ -9,9 +9,9 @@ import (
 	"cube/fsm"
 )
 
-// Cursors contains an assignment cursor for each node that polls this server. A cursor knows which assignments its node
-// has received, so the cost of a poll only depends on the number of changes, and a row that changed only because the
-// node reported its status is not sent back to the node.
+// Cursors holds an assignment cursor for each node that polls this server. A cursor tracks which assignments its node
+// has received, so the cost of a poll depends only on the number of changes. It also prevents a node's own status
+// updates from being echoed back to it.
 type Cursors struct {
 	mu    sync.Mutex
 	nodes map[string]*Cursor
@@ -23,12 +23,12 @@ type Cursor struct {
 
 	incarnation uint64
 	epoch       uint32
-	index       uint64              // index that the node's next poll is expected to send
+	index       uint64              // index expected in the node's next poll
 	scanned     uint64              // all changes up to this index have been sent or are irrelevant
 	received    map[api.ID]received // nil until loaded
 }
 
-// received holds the allocation fields whose changes must be sent to the node.
+// received holds the allocation fields that trigger an update to the node when they change.
 type received struct {
 	version           uint64
 	desired           api.Desired
@@ -64,7 +64,7 @@ func (c *Cursors) Put(r *api.PollRequest, n *Cursor) {
 	c.nodes[r.Node] = n
 }
 
-// Remove drops the cursor of an incarnation whose session has ended.
+// Remove drops the cursor for the given node incarnation after its session ends.
 func (c *Cursors) Remove(node string, incarnation uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -73,8 +73,8 @@ func (c *Cursors) Remove(node string, incarnation uint64) {
 	}
 }
 
-// load determines what the node has already received: its allocations that have not changed since the index in its
-// poll.
+// load initializes the cursor with the allocations that the node has already received, meaning those unchanged since
+// the poll's index.
 func (n *Cursor) load(snapshot *fsm.Snapshot, r *api.PollRequest) {
 	if n.received != nil {
 		return

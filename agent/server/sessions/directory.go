@@ -9,7 +9,7 @@ import (
 )
 
 // serverTimeout is how long a server can go without reporting before the status of its sessions is considered unknown.
-// It allows for reconnecting to the leader and two attempts.
+// It leaves enough time to reconnect to the leader and make two attempts to report.
 const serverTimeout = 10 * time.Second
 
 // InitialReportTimeout is how long a new leader waits for the other servers to report their sessions. This normally
@@ -35,7 +35,7 @@ type Directory struct {
 	servers  map[string]*serverReports
 	nodes    map[string]*nodeContact
 	sessions int                     // total number of sessions
-	loads    map[string]api.NodeLoad // cache for Loads, created at loadsAt
+	loads    map[string]api.NodeLoad // cached result of Loads, computed at loadsAt
 	loadsAt  time.Time
 }
 
@@ -60,8 +60,8 @@ type heldSession struct {
 // Contact is the connection status of a node.
 type Contact struct {
 	Connected bool
-	Since     time.Time // when the node disconnected; not set while it is connected
-	Observed  bool      // a running server reported when the node disconnected
+	Since     time.Time // when the node disconnected; zero while connected
+	Observed  bool      // a live server reported the disconnect
 	LastSeen  time.Time // last contact; zero if there has been none since the election
 	Server    string    // server that the node is connected to
 }
@@ -214,7 +214,7 @@ func (d *Directory) Contact(node string, now time.Time) Contact {
 		case now.Sub(lastReport) < serverTimeout:
 			out.Connected, out.Server = true, h.server
 		case lastReport.After(out.Since):
-			// The server has stopped reporting, so nothing is known since its last report.
+			// The server has stopped reporting, so the node's status has been unknown since the last report.
 			out.Since, out.Observed = lastReport, false
 		}
 	}
@@ -240,7 +240,7 @@ func (d *Directory) ServerOf(node string, incarnation uint64, now time.Time) str
 	return ""
 }
 
-// SetLoad stores the load of a node.
+// SetLoad records the given node's load.
 func (d *Directory) SetLoad(node string, load *api.NodeLoad) {
 	if load == nil {
 		return
@@ -252,7 +252,7 @@ func (d *Directory) SetLoad(node string, load *api.NodeLoad) {
 	}
 }
 
-// Load returns the latest load of a node, or nil.
+// Load returns the node's most recently reported load, or nil if there is none.
 func (d *Directory) Load(node string) *api.NodeLoad {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -266,7 +266,7 @@ func (d *Directory) Load(node string) *api.NodeLoad {
 // slightly stale values are fine.
 const loadCacheTTL = time.Second
 
-// Loads returns the loads of all nodes. They can be up to loadCacheTTL old. The caller must not change the map.
+// Loads returns the load on every node. The result is cached for up to loadCacheTTL and must not be modified.
 func (d *Directory) Loads(now time.Time) map[string]api.NodeLoad {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -12,18 +12,19 @@ const (
 	maxRate = 2500
 	// quietRate is the number of requests per second below which batching would save too little to justify a delay.
 	quietRate = maxRate / 10
-	// batchSpacing is long enough to batch a few changes into one request.
+	// batchSpacing is the delay between requests under moderate load. It is long enough to batch a few changes into one
+	// request.
 	batchSpacing = 50 * time.Millisecond
 	// MaxSpacing is the longest delay that a busy server imposes on a node.
 	MaxSpacing = time.Second
-	// rateWindow is the time over which requests are counted.
+	// rateWindow is the window over which the request rate is measured.
 	rateWindow = 500 * time.Millisecond
 )
 
-// Rate tells nodes how often they may send requests of one kind, depending on how many of these requests arrive. Below
-// quietRate, requests are not delayed. Under moderate load, each node may send one every batchSpacing. Under heavy
-// load, the spacing keeps the total at maxRate. It changes gradually between these levels to avoid oscillation. The
-// zero value is ready to use. It is safe for concurrent use.
+// Rate is an adaptive rate limit for one kind of node request. Below quietRate, requests are not delayed. Under
+// moderate load, each node may send one request per batchSpacing. Under heavy load, requests are spaced out to hold the
+// total rate at maxRate. The spacing ramps gradually between these levels to avoid oscillation. The zero value is ready
+// to use, and all methods are safe for concurrent use.
 type Rate struct {
 	mu        sync.Mutex
 	perSecond float64 // exponential moving average
@@ -39,13 +40,14 @@ func (r *Rate) Count(now time.Time) {
 	r.count++
 }
 
-// Spacing returns the minimum time between two requests from the same node.
+// Spacing returns the minimum interval between requests from a single node.
 func (r *Rate) Spacing(nodes int, now time.Time) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.update(now)
 	longest := min(max(time.Duration(nodes)*time.Second/maxRate, batchSpacing), MaxSpacing)
-	// Include the requests that are not in the average yet, so that a burst is batched from its start.
+	// Include requests that haven't been folded into the average yet, so that batching kicks in as soon as a burst
+	// begins.
 	recent := r.perSecond + float64(r.count)/rateWindow.Seconds()
 	return ramp(recent, quietRate, batchSpacing) + ramp(r.perSecond, maxRate/2, longest-batchSpacing)
 }
@@ -55,7 +57,7 @@ func ramp(rate, threshold float64, limit time.Duration) time.Duration {
 	return time.Duration(min(max(rate/threshold-1, 0), 1) * float64(limit))
 }
 
-// update adds the counted requests to the average, at most ten times per window. The caller holds r.mu.
+// update folds the pending count into the average, at most ten times per window. The caller must hold r.mu.
 func (r *Rate) update(now time.Time) {
 	if r.at.IsZero() {
 		r.at = now

@@ -18,15 +18,15 @@ type Link interface {
 	Close() error
 }
 
-// Registry contains the node sessions of one server. It is safe for concurrent use.
+// Registry tracks the node sessions on a single server. It is safe for concurrent use.
 type Registry struct {
 	changed signal.Broadcast // notified when a session is added or removed
 
 	mu           sync.Mutex
 	links        map[nodeIncarnation]*entry
-	incarnations map[string][]nodeIncarnation // incarnations in links, by node ID
+	incarnations map[string][]nodeIncarnation // keys of links, grouped by node ID
 	sessions     map[nodeIncarnation]bool     // changes since the last report: true if connected, false if disconnected
-	loads        map[nodeIncarnation]bool     // sessions with a load that was not reported yet
+	loads        map[nodeIncarnation]bool     // sessions with unreported load data
 	share        float64                      // latest api.SessionAnswer.Share
 	redirectAll  bool                         // latest api.SessionAnswer.None
 }
@@ -49,8 +49,8 @@ func NewRegistry() *Registry {
 		sessions: make(map[nodeIncarnation]bool), loads: make(map[nodeIncarnation]bool)}
 }
 
-// Add registers a session, closing any existing session for the same incarnation. It returns a function that
-// unregisters it.
+// Add registers a session, closing any existing session for the same incarnation. Call the returned function to
+// unregister the new session.
 func (r *Registry) Add(node string, incarnation uint64, link Link) (remove func()) {
 	key := nodeIncarnation{node, incarnation}
 	e := &entry{link: link}
@@ -85,7 +85,7 @@ func (r *Registry) Add(node string, incarnation uint64, link Link) (remove func(
 	}
 }
 
-// Transport returns the transport to one incarnation of a node, if it has a session with this server.
+// Transport returns the transport for the given node incarnation if it has a session with this server.
 func (r *Registry) Transport(node string, incarnation uint64) (http.RoundTripper, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -95,7 +95,7 @@ func (r *Registry) Transport(node string, incarnation uint64) (http.RoundTripper
 	return nil, false
 }
 
-// SetLoad stores the load of a node.
+// SetLoad records the given node's load.
 func (r *Registry) SetLoad(node string, incarnation uint64, load *api.NodeLoad) {
 	if load == nil {
 		return
@@ -113,8 +113,8 @@ func (r *Registry) SetLoad(node string, incarnation uint64, load *api.NodeLoad) 
 // nodes pick servers at random, and reconnecting isn't free.
 const tolerance = 1.25
 
-// Excess returns the fraction of this server's sessions that should move to other servers. It returns 0 if moving is
-// not worthwhile.
+// Excess returns the fraction of this server's sessions that should move to other servers, or 0 if the imbalance isn't
+// worth correcting.
 func (r *Registry) Excess() float64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -125,7 +125,7 @@ func (r *Registry) Excess() float64 {
 	return (n - r.share) / n
 }
 
-// ShouldRedirect reports whether all nodes should move to other servers because this one is the leader.
+// ShouldRedirect reports whether this server, as the leader, should redirect all of its nodes to other servers.
 func (r *Registry) ShouldRedirect() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -151,11 +151,12 @@ func (r *Registry) Probe(node string) {
 	}
 }
 
-// pingsPerSecond is the maximum number of pings per second to all idle sessions of a server. This costs less than one
-// percent of a core. Nodes that gossip sees as failed are pinged immediately.
+// pingsPerSecond caps the total ping rate across a server's idle sessions, keeping the cost under 1% of a core. Nodes
+// that gossip reports as failed are pinged immediately.
 const pingsPerSecond = 200
 
-// PingInterval returns how long a session can be idle before it is pinged. It grows with the number of sessions.
+// PingInterval returns how long a session can be idle before it is pinged. The interval grows with the number of
+// sessions.
 func (r *Registry) PingInterval() time.Duration {
 	return time.Duration(r.Len()) * time.Second / pingsPerSecond
 }
@@ -164,7 +165,7 @@ func (r *Registry) PingInterval() time.Duration {
 // for ranking nodes.
 const loadsPerSecond = 100
 
-// LoadInterval returns how often each node should report its load. It grows with the number of sessions.
+// LoadInterval returns how often each node should report its load. The interval grows with the number of sessions.
 func (r *Registry) LoadInterval() time.Duration {
 	return time.Duration(r.Len()) * time.Second / loadsPerSecond
 }

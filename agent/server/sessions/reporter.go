@@ -13,9 +13,9 @@ import (
 const (
 	// reportInterval is how often a server reports when nothing has changed. These reports act as heartbeats.
 	reportInterval = 2 * time.Second
-	// reportTimeout is how long the leader can take to respond. It needs only microseconds to process a report.
+	// reportTimeout is how long to wait for the leader to respond. Processing a report takes only microseconds.
 	reportTimeout = 3 * time.Second
-	// reportRetry is the delay after a failed report.
+	// reportRetry is how long to wait before retrying a failed report.
 	reportRetry = 250 * time.Millisecond
 )
 
@@ -25,8 +25,8 @@ type Reporter struct {
 	Server   string
 	Boot     uint64 // changes each time the server starts
 	Registry *Registry
-	// Leader returns the ID of the leader, or "". LeaderChanged returns a channel that is closed when the result may
-	// have changed.
+	// Leader returns the leader's ID, or "" if there is none. LeaderChanged returns a channel that is closed when the
+	// leader may have changed.
 	Leader        func() string
 	LeaderChanged func() <-chan struct{}
 	Send          func(ctx context.Context, leader string, r *api.SessionReport) (*api.SessionAnswer, error)
@@ -36,7 +36,7 @@ type Reporter struct {
 // Run sends reports until ctx is done.
 func (r *Reporter) Run(ctx context.Context) error {
 	var (
-		last string // leader that accepted the last report; "" if the next report must be full
+		last string // leader that accepted the last report; "" forces a full report
 		seq  uint64
 	)
 	for ctx.Err() == nil {

@@ -15,15 +15,15 @@ import (
 // Root is where cgroups are mounted.
 const Root = "/sys/fs/cgroup"
 
-// Group contains the directories of a cgroup. In version 2, both fields are the same directory. Version 1 has one
-// directory for each controller.
+// Group holds the paths to a cgroup's directories. Cgroup v1 has a separate directory per controller; in v2, both
+// fields are the same.
 type Group struct {
-	Memory string // directory of the memory controller
-	CPU    string // directory of the CPU accounting controller
+	Memory string // memory controller directory
+	CPU    string // CPU accounting controller directory
 }
 
-// Of returns the cgroup of a process. file is the process's cgroup file, such as /proc/1/cgroup, and root is where
-// cgroups are mounted. ok is false if the group is unknown.
+// Of returns the cgroup that a process belongs to. file is the process's cgroup file, such as /proc/1/cgroup, and root
+// is the cgroup mount point. ok is false if the cgroup cannot be determined.
 func Of(file, root string) (g Group, ok bool) {
 	f, err := os.Open(file)
 	if err != nil {
@@ -48,14 +48,14 @@ func Of(file, root string) (g Group, ok bool) {
 			}
 		}
 	}
-	if g == (Group{}) && unified != "" { // if both versions are mounted, version 1 has the controllers
+	if g == (Group{}) && unified != "" { // in hybrid mode, the controllers are attached to v1
 		g = Group{Memory: unified, CPU: unified}
 	}
 	return g, g.Memory != "" && g.CPU != ""
 }
 
-// Usage reads the group's counters. The memory usage excludes file caches that were not used recently, because the
-// kernel can reclaim them. ok is false if there are no counters, for example because the group no longer exists.
+// Usage reads the group's counters. Memory usage excludes inactive page cache, which the kernel can reclaim. ok is
+// false if the counters are unavailable, for example because the group no longer exists.
 func (g Group) Usage() (u driver.Usage, ok bool) {
 	u.At = time.Now()
 	if g.Memory == "" || g.CPU == "" {

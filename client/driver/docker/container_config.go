@@ -25,7 +25,7 @@ const (
 	labelVersion  = "cube.version"
 	labelRestarts = "cube.restarts"
 	labelPart     = "cube.part" // only for sidecars and hooks
-	labelRun      = "cube.run"  // only for sidecars and hooks: run of the main container that they belong to
+	labelRun      = "cube.run"  // sidecars and hooks only: the main container's run number
 )
 
 // identityLabels are the labels that must match for a container to be adopted.
@@ -43,8 +43,9 @@ const (
 	pidsLimit = 4096
 )
 
-// droppedCaps are capabilities that Docker grants by default but Cube does not. With raw sockets, a container could
-// forge packets from other containers on the same bridge (see CVE-2020-14386). Device nodes are never needed by tasks.
+// droppedCaps lists capabilities that Docker grants by default but Cube does not. Raw sockets would let a container
+// spoof packets from other containers on the same bridge (see CVE-2020-14386), and tasks never need to create device
+// nodes.
 var droppedCaps = [...]string{"NET_RAW", "MKNOD"}
 
 func (d *Driver) name(k driver.Key) string {
@@ -135,8 +136,8 @@ func hostConfig(c *driver.Config, o *options, init bool) *container.HostConfig {
 	}
 }
 
-// mounts returns the volumes as bind mounts. Later mounts inside these directories do not propagate in either
-// direction. If a directory is missing, the start fails, because the engine must not create it.
+// mounts converts the volumes to bind mounts, with mount propagation disabled in both directions. The engine must not
+// create a missing source directory, so the container fails to start instead.
 func mounts(c *driver.Config) []mount.Mount {
 	var out []mount.Mount
 	for _, v := range c.Volumes {

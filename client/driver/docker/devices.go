@@ -17,8 +17,8 @@ const vendorNvidia = "nvidia"
 // visibleNvidia is the environment variable that tells NVIDIA's runtime which devices are visible to the container.
 const visibleNvidia = "NVIDIA_VISIBLE_DEVICES"
 
-// fileAccess lets a container read and write a device file, but not create others. MKNOD is dropped for the same
-// reason.
+// fileAccess allows a container to read and write a device file but not to create device nodes. Dropping the MKNOD
+// capability serves the same purpose.
 const fileAccess = "rw"
 
 func deviceRequests(c *driver.Config) []container.DeviceRequest {
@@ -52,8 +52,8 @@ func environment(c *driver.Config) map[string]string {
 	return env
 }
 
-// deviceFiles maps device files to the same paths in the container. An instance can hold several shares of one file,
-// which is only mapped once.
+// deviceFiles maps device files into the container at their host paths. Each file is mapped only once, even if the
+// instance holds several shares of the device.
 func deviceFiles(c *driver.Config) []container.DeviceMapping {
 	var files []container.DeviceMapping
 	for _, d := range c.Devices {

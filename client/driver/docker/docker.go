@@ -1,4 +1,4 @@
-// Package docker runs instances as containers of a Docker engine. It is the only package that uses the Docker SDK.
+// Package docker runs instances as Docker containers. It is the only package that uses the Docker SDK.
 //
 // The engine is the source of truth. Labels tie a container to its instance, so the driver only has to remember which
 // images it has pulled.
@@ -32,14 +32,14 @@ const (
 	// fingerprintTimeout is the timeout for fingerprinting. An engine that is this slow to report its version can't
 	// start containers either.
 	fingerprintTimeout = 5 * time.Second
-	// pullTimeout is how long a pull may take without making progress.
+	// pullTimeout is how long a pull may go without making progress.
 	pullTimeout = 60 * time.Second
 )
 
 // Config configures New.
 type Config struct {
 	Owner   driver.Owner
-	DataDir string // for links to saved output and the list of pulled images; must not be shared with another driver
+	DataDir string // holds links to saved output and the list of pulled images; must not be shared with another driver
 	Logger  hclog.Logger
 }
 
@@ -56,20 +56,20 @@ type Driver struct {
 
 	negotiating chan struct{} // held while negotiating the API version
 	negotiated  atomic.Bool
-	noInit      atomic.Bool // the engine does not have an init process
+	noInit      atomic.Bool // the engine has no init binary
 
 	// These default to callTimeout, pullTimeout and syncInterval. Tests override them.
 	call time.Duration
 	pull time.Duration
 	sync time.Duration
 
-	work sync.WaitGroup // tracks starts that may outlive their caller
+	work sync.WaitGroup // tracks start operations, which may outlive their callers
 }
 
 var _ driver.Driver = (*Driver)(nil)
 
-// New returns a driver for the engine in DOCKER_HOST, which defaults to /var/run/docker.sock. It also succeeds if the
-// engine is down. In that case, Fingerprint reports the problem.
+// New returns a driver for the engine at DOCKER_HOST, which defaults to /var/run/docker.sock. It succeeds even if the
+// engine is down, in which case Fingerprint reports the problem.
 func New(c Config) (*Driver, error) {
 	e, err := dial()
 	if err != nil {
@@ -102,8 +102,8 @@ func (d *Driver) CheckOptions(options map[string]any) error {
 	return err
 }
 
-// Close waits until abandoned starts have been cleaned up, then closes the connections to the engine. Containers keep
-// running.
+// Close waits for canceled Start calls to finish cleaning up, then closes the connections to the engine. Containers
+// keep running.
 func (d *Driver) Close() error {
 	d.work.Wait()
 	d.releaseAlias()
@@ -113,7 +113,7 @@ func (d *Driver) Close() error {
 	return nil
 }
 
-// Fingerprint reports whether the engine works. The attributes are version, api_version, os, cgroup_version and
+// Fingerprint reports the engine's health along with the attributes version, api_version, os, cgroup_version and
 // storage.
 func (d *Driver) Fingerprint(ctx context.Context) api.DriverInfo {
 	ctx, cancel := context.WithTimeout(ctx, fingerprintTimeout)
@@ -146,9 +146,9 @@ func (d *Driver) Fingerprint(ctx context.Context) api.DriverInfo {
 	return found
 }
 
-// negotiate agrees on an API version with the engine. It only does this once. Every public method that talks to the
-// engine must call it first. Otherwise, some SDK methods would read the version before they negotiate it themselves,
-// which is a data race.
+// negotiate performs a one-time API version negotiation with the engine. Every exported method that talks to the engine
+// must call it first. The SDK's own negotiation has a data race, because some of its methods read the version before
+// negotiating.
 func (d *Driver) negotiate(ctx context.Context) error {
 	if d.negotiated.Load() {
 		return nil

@@ -22,7 +22,7 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 )
 
-// engine is the part of the Docker SDK that the driver uses. Tests replace it to inject faults.
+// engine is the subset of the Docker SDK that the driver uses. Tests replace it to inject faults.
 type engine interface {
 	Ping(ctx context.Context) (types.Ping, error)
 	Info(ctx context.Context) (system.Info, error)
@@ -59,7 +59,7 @@ type engine interface {
 
 var _ engine = (*client.Client)(nil)
 
-// dial returns a client for the engine in DOCKER_HOST. It does not connect yet.
+// dial creates a client for the engine at DOCKER_HOST without connecting to it.
 func dial() (engine, error) {
 	e, err := client.NewClientWithOpts(client.FromEnv, client.WithAPIVersionNegotiation())
 	if err != nil {
@@ -69,8 +69,7 @@ func dial() (engine, error) {
 	return e, nil
 }
 
-// minAPIVersion is the oldest version of the engine's API that the driver supports. It was introduced with Docker
-// Engine 19.03.
+// minAPIVersion is the oldest Docker API version that the driver supports. It corresponds to Docker Engine 19.03.
 const minAPIVersion = "1.40"
 
 // unreachable turns a connection error into a message that tells the user how to fix it.
@@ -109,7 +108,7 @@ func (d *Driver) reason(err error) string {
 func reason(err error) string {
 	var request *url.Error
 	if errors.As(err, &request) {
-		err = request.Err // users don't need the URL of the engine's API
+		err = request.Err // the API URL is of no use to users
 	}
 	text := strings.ReplaceAll(strings.TrimSpace(err.Error()), "\n", " ")
 	text = strings.TrimPrefix(text, "Error response from daemon: ")

@@ -30,16 +30,16 @@ import (
 const (
 	// execKillTimeout is how long to wait for a command to exit after SIGKILL.
 	execKillTimeout = 5 * time.Second
-	// detachKeys replaces Docker's default, Ctrl-P Ctrl-Q, which would prevent shells from receiving Ctrl-P. Nobody is
-	// likely to type this sequence by accident.
+	// detachKeys is a key sequence that is unlikely to be typed by accident. It overrides Docker's default, Ctrl-P
+	// Ctrl-Q, which would keep shells from receiving Ctrl-P.
 	detachKeys = "ctrl-@,ctrl-^,ctrl-@,ctrl-_"
 )
 
 // Exec runs a command in the container; see driver.Driver.
 //
-// The engine has no API to signal or stop such a command, so Exec signals its process directly. That only works if the
-// engine runs on this machine and the agent is allowed to signal its processes. Otherwise, signals are dropped, and if
-// ctx is done, the error says that the command may still be running.
+// The engine has no API for signaling or stopping an exec process, so Exec signals the process directly. This requires
+// a local engine and permission to signal its processes. Otherwise, signals are dropped, and the error returned when
+// ctx is done warns that the command may still be running.
 func (d *Driver) Exec(ctx context.Context, h driver.Handle, r *driver.ExecRequest) (int, error) {
 	if r.Stdin != nil {
 		defer r.Stdin.Close()
@@ -85,9 +85,9 @@ func (d *Driver) execError(ctx context.Context, h driver.Handle, err error) erro
 	return fmt.Errorf("failed to run command in container %.12s: %s", h.Data, d.reason(err))
 }
 
-// startExec starts the command and takes over the connection for its input and output. It replaces the SDK's
-// ContainerExecAttach (v28.5), which ignores its context while it waits for the engine's response, and drops the
-// engine's error message.
+// startExec starts the command and hijacks the connection for its input and output. We avoid the SDK's
+// ContainerExecAttach (v28.5) because it ignores the context while waiting for a response and discards the engine's
+// error message.
 func (d *Driver) startExec(ctx context.Context, id string, r *driver.ExecRequest) (net.Conn, *bufio.Reader, error) {
 	callCtx, cancel := d.withTimeout(ctx)
 	defer cancel()
@@ -156,7 +156,7 @@ type execution struct {
 	stdout    errorFilter
 }
 
-// run copies input and output until the command has exited, and returns its exit code.
+// run copies input and output until the command exits, then returns its exit code.
 func (x *execution) run(ctx context.Context) (int, error) {
 	var input sync.WaitGroup
 	if x.r.Stdin != nil {
@@ -207,7 +207,8 @@ func (x *execution) run(ctx context.Context) (int, error) {
 	return x.code(ctx)
 }
 
-// copyInput ignores errors, because a command does not have to read all of its input.
+// copyInput forwards input to the command. Errors are ignored because the command is not required to read all of its
+// input.
 func (x *execution) copyInput() {
 	_, _ = io.Copy(x.conn, x.r.Stdin)
 	if x.r.TTY {
@@ -235,8 +236,7 @@ func (x *execution) copyOutput() error {
 	return err
 }
 
-// resize sets the size of the terminal. The engine delays the call until the command has started. If the command has
-// already exited, the call fails.
+// resize sets the terminal size. The API call blocks until the command has started and fails if it has already exited.
 func (x *execution) resize(ctx context.Context, size api.WindowSize) {
 	if !x.r.TTY || size == (api.WindowSize{}) {
 		return
@@ -268,7 +268,7 @@ func (x *execution) kill(output <-chan error) error {
 	return killErr
 }
 
-// code returns the command's exit code. It must be called after the output has ended.
+// code returns the command's exit code. It must not be called until the output stream has closed.
 func (x *execution) code(ctx context.Context) (int, error) {
 	i, err := x.inspect(ctx)
 	if err == nil && i.Running {
@@ -292,8 +292,7 @@ func (x *execution) code(ctx context.Context) (int, error) {
 	return i.ExitCode, nil
 }
 
-// notStarted returns the exit code and the error for a command that could not be started, based on the engine's
-// message.
+// notStarted converts the engine's message into an exit code and error for a command that failed to start.
 func (x *execution) notStarted(text string) (int, error) {
 	code := driver.ExecNotRunnable
 	for _, s := range []string{"executable file not found", "no such file or directory"} {
@@ -332,15 +331,15 @@ func (x *execution) awaitEnd(ctx context.Context) (container.ExecInspect, error)
 	}
 }
 
-// execErrorPrefix is the start of the engine's message when a command could not be started. The engine sends this
-// message as the command's output.
+// execErrorPrefix is the prefix of the message that the engine sends when a command fails to start. The message arrives
+// on the command's output stream.
 const execErrorPrefix = "OCI runtime exec failed"
 
-// maxExecError is the maximum number of bytes that are held back as a possible error message.
+// maxExecError is the maximum number of bytes to buffer while checking for an error message.
 const maxExecError = 8 << 10
 
-// errorFilter forwards a command's output. It holds back text that may be the engine's error message for a command that
-// could not be started.
+// errorFilter forwards a command's output, buffering any text that might be an error from the engine about the command
+// failing to start.
 type errorFilter struct {
 	to   io.Writer
 	held []byte
@@ -359,10 +358,10 @@ func (r *errorFilter) Write(p []byte) (int, error) {
 	return len(p), r.release()
 }
 
-// text returns the text that is being held back.
+// text returns the buffered text.
 func (r *errorFilter) text() string { return strings.TrimSpace(string(r.held)) }
 
-// release forwards the text that was held back, and stops filtering.
+// release flushes the buffered text and stops filtering.
 func (r *errorFilter) release() error {
 	r.open = true
 	_, err := r.to.Write(r.held)

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// startPause is how long to wait before asking the engine again for the PID of a command. The engine reports a command
-// as running before its process exists, and sends no event once the process has started.
+// startPause is the interval at which the engine is polled for a command's PID. The engine reports the command as
+// running before its process exists and sends no event when the process starts.
 const startPause = 10 * time.Millisecond
 
 // signal sends a signal to the command and its child processes. It does nothing if the command has exited.
@@ -43,7 +43,7 @@ func (x *execution) signal(n syscall.Signal) error {
 	}
 }
 
-// signalGroup sends a signal to the process group that pid leads. It first checks that the process belongs to the
+// signalGroup sends a signal to the process group led by pid. It first checks that the process belongs to the
 // container, because a PID reported by a remote engine could match an unrelated local process.
 func signalGroup(pid int, container string, n syscall.Signal) error {
 	fd, err := unix.PidfdOpen(pid, 0)
@@ -65,7 +65,7 @@ func signalGroup(pid int, container string, n syscall.Signal) error {
 	if err := unix.Kill(-pid, n); err == nil {
 		return nil
 	}
-	return signalError(unix.PidfdSendSignal(fd, n, nil, 0)) // the process does not lead a process group
+	return signalError(unix.PidfdSendSignal(fd, n, nil, 0)) // not a process group leader
 }
 
 func signalError(err error) error {

@@ -6,7 +6,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 )
 
-// An image can contain settings for its containers. Cube uses some of them and disables the others:
+// Images can define default container settings. Cube honors some of these and disables the rest:
 //
 //   - ENTRYPOINT, CMD, ENV, USER and WORKDIR apply unless the task overrides them.
 //   - STOPSIGNAL applies unless the task sets kill_signal.
@@ -21,7 +21,7 @@ func noHealthCheck() *container.HealthConfig { return &container.HealthConfig{Te
 // defaultStopSignal is Docker's default for images without STOPSIGNAL.
 const defaultStopSignal = "SIGTERM"
 
-// stopSignal returns the signal that a container's image defines for stopping it.
+// stopSignal returns the stop signal defined by the container's image.
 func (d *Driver) stopSignal(ctx context.Context, id string) (string, error) {
 	i, err := d.inspect(ctx, id)
 	if err != nil {

@@ -33,7 +33,7 @@ func (d *Driver) needsInit(ctx context.Context, c *driver.Config, o *options) (b
 	return !isInit(firstProgram(i.Config, c, o)), nil
 }
 
-// firstProgram returns the program that a container starts, or "" if it has none.
+// firstProgram returns the program that the container runs at startup, or "" if there is none.
 func firstProgram(image *dockerspec.DockerOCIImageConfig, c *driver.Config, o *options) string {
 	var entrypoint, command []string
 	if image != nil {
@@ -51,7 +51,7 @@ func firstProgram(image *dockerspec.DockerOCIImageConfig, c *driver.Config, o *o
 	return ""
 }
 
-// isInit reports whether a program is an init process.
+// isInit reports whether program is a known init system.
 func isInit(program string) bool {
 	return slices.Contains([]string{"init", "s6-svscan", "tini", "tini-static", "dumb-init", "catatonit", "docker-init",
 		"systemd", "runit", "runsvdir", "my_init"}, path.Base(program))

@@ -12,25 +12,25 @@ import (
 	"cube/client/driver/transcript"
 )
 
-// The engine's follow mode silently skips log files if the reader falls behind. The driver therefore polls the end of
-// the log. Each response is contiguous, so nothing is missing if it contains the last line of the previous one.
+// The engine's follow mode silently skips log files if the reader falls behind, so the driver polls the tail of the log
+// instead. Each response is contiguous, so if it includes the last line of the previous response, no output was missed.
 const (
-	minLogPoll = 25 * time.Millisecond  // while the container is writing
-	maxLogPoll = 250 * time.Millisecond // while it is quiet
-	// minLogWindow is the number of records to ask for, in addition to those that are expected.
+	minLogPoll = 25 * time.Millisecond  // while the container is producing output
+	maxLogPoll = 250 * time.Millisecond // while there is no new output
+	// minLogWindow is how many extra records to request beyond the expected number.
 	minLogWindow = 4
-	// logEndWait is how long to wait after a failed read for the engine to report that the container has ended.
+	// logEndWait is how long to wait for the engine to report the container's exit after a read fails.
 	logEndWait = 5 * time.Second
 )
 
-// follow forwards a container's output after the cursor, until the container ends.
+// follow streams the container's output, starting at the cursor, until the container exits.
 func (d *Driver) follow(
 	ctx context.Context, h driver.Handle, cursor *logCursor, fn func(transcript.Record) error,
 ) error {
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
 	defer func() { cancel(); <-ended }()
-	// The container is removed soon after its end. Open its log before that, in case the reader is still behind.
+	// The container is removed shortly after it exits. Open its log first in case the reader has not caught up.
 	var final logSource
 	var waitErr error
 	go func() {
@@ -53,7 +53,7 @@ func (d *Driver) follow(
 		err := d.pollLog(ctx, h.Data, cursor, expected, fn)
 		if err != nil {
 			select {
-			case <-ended: // the removal of a container can make a read fail in several ways
+			case <-ended: // reads can fail in various ways while the container is being removed
 				if waitErr == nil {
 					return cursor.resume(final, true, fn)
 				}
@@ -72,7 +72,7 @@ func (d *Driver) follow(
 	}
 }
 
-// pollLog forwards the records after the cursor. expected is an estimate of their number.
+// pollLog forwards the records that follow the cursor. expected is an estimate of how many there are.
 func (d *Driver) pollLog(
 	ctx context.Context, id string, cursor *logCursor, expected int, fn func(transcript.Record) error,
 ) error {
@@ -90,12 +90,12 @@ func (d *Driver) pollLog(
 	}
 }
 
-// logCursor is a position in a container's log. A time would not be enough: all records of a long line have the same
-// time, and the two streams can be out of order.
+// logCursor is a position in a container's log. A timestamp alone is not enough, because the records that make up a
+// long line share a timestamp, and stdout and stderr can be interleaved out of order.
 type logCursor struct {
 	line    transcript.Record // the latest record that ended a line; zero if there was none
-	after   int               // number of records after it
-	latest  time.Time         // no record before the cursor is newer
+	after   int               // number of records since line
+	latest  time.Time         // upper bound on the timestamps of records before the cursor
 	records int               // number of records before the cursor
 }
 
@@ -119,8 +119,9 @@ func (c *logCursor) advance(r transcript.Record) {
 
 var errPastCursor = errors.New("first log record is past the cursor")
 
-// resume forwards the records of source that come after the cursor. complete means that source has all records that
-// still exist. If it starts after the cursor, resume then forwards a gap. Otherwise, it returns errPastCursor.
+// resume forwards the records in source that follow the cursor. complete indicates that source contains every record
+// still available. If source starts past the cursor, resume emits a gap record when complete is true and returns
+// errPastCursor when it is false.
 func (c *logCursor) resume(source logSource, complete bool, fn func(transcript.Record) error) error {
 	found := !c.line.Whole()
 	skip := c.after

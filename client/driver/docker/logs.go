@@ -26,11 +26,12 @@ import (
 // lines, but not by bytes.
 const keepLines = 10000
 
-// allRecords is the number of records from which the whole log is read. A log of the default size has fewer.
+// allRecords is the record count at or above which the entire log is requested. A log of the default size never holds
+// this many records.
 const allRecords = 1 << 19
 
-// Logs streams an allocation's output; see driver.Driver. With Follow, it follows the latest container until that
-// container exits. Later containers are not included.
+// Logs streams an allocation's output; see driver.Driver. If r.Follow is set, it follows the newest container until
+// that container exits. Containers started afterward are not included.
 func (d *Driver) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) (io.ReadCloser, error) {
 	if err := d.negotiate(ctx); err != nil {
 		return nil, err
@@ -51,7 +52,7 @@ func (d *Driver) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) 
 	}), nil
 }
 
-// runs returns the containers of an allocation's main task, or of the named sidecar or hook, oldest first.
+// runs returns the containers for an allocation's main task, or for the named sidecar or hook, oldest first.
 func (d *Driver) runs(ctx context.Context, allocation api.ID, part string) ([]container.Summary, error) {
 	all, err := d.list(ctx, filters.Arg("label", labelAlloc+"="+d.text.Format(allocation)))
 	if err != nil {
@@ -108,11 +109,12 @@ func (d *Driver) writeLogs(
 	return resp.EndHistory()
 }
 
-// isRemoved reports whether a container's log is unavailable because of its removal. By then, the end of its output has
-// been saved.
+// isRemoved reports whether err means that the log is unavailable due to container removal. In that case, the tail of
+// the output has already been saved.
 func isRemoved(err error) bool { return isNotFound(err) || errdefs.IsConflict(err) }
 
-// lastRecords formats a number of records for the engine, which splits long lines into records of 16 KiB.
+// lastRecords formats n as the engine's tail option. n counts records rather than lines, since the engine splits long
+// lines into 16 KiB records.
 func lastRecords(n int) string {
 	if n >= allRecords {
 		return "all"
@@ -128,8 +130,8 @@ func since(at time.Time) string {
 	return fmt.Sprintf("%d.%09d", at.Unix(), at.Nanosecond())
 }
 
-// history reads the output that a container has written so far. With r.Tail, it forwards that many lines. It returns
-// the position at which follow continues.
+// history reads the container's output so far, limited to the last r.Tail lines if r.Tail is set. It returns the
+// position from which follow should resume.
 func (d *Driver) history(
 	ctx context.Context, id string, r api.LogRequest, fn func(transcript.Record) error,
 ) (*logCursor, error) {
@@ -141,8 +143,8 @@ func (d *Driver) history(
 				return fn(record)
 			})
 	}
-	// The engine counts the records of both streams, not lines, so ask for more until there are enough lines. The first
-	// line of each stream doesn't count, because its beginning may be missing.
+	// The engine counts records across both streams rather than lines, so keep requesting more until we have enough
+	// lines. The first line of each stream doesn't count because it may be truncated.
 	need := min(r.Tail, allRecords) + 2
 	for window := 2 * need; ; window *= 8 {
 		*cursor = logCursor{}
@@ -173,7 +175,7 @@ func (d *Driver) history(
 	}
 }
 
-// keepOutput saves the last part of a container's output for Logs, before the container is removed.
+// keepOutput saves the tail of a container's output so that Logs can serve it after the container is removed.
 func (d *Driver) keepOutput(ctx context.Context, h driver.Handle) error {
 	ctx, cancel := d.withTimeout(ctx)
 	defer cancel()
@@ -194,7 +196,7 @@ func (d *Driver) keepOutput(ctx context.Context, h driver.Handle) error {
 	return d.archive.Keep(h.Key, tail)
 }
 
-// read calls fn for every record of a container's output. The text is only valid during the call.
+// read calls fn for each record in the container's output. A record's text is valid only until fn returns.
 func (d *Driver) read(
 	ctx context.Context, id string, o container.LogsOptions, fn func(transcript.Record) error,
 ) error {
@@ -207,10 +209,11 @@ func (d *Driver) read(
 	return read(fn)
 }
 
-// logSource calls a function for each of its records.
+// logSource iterates over log records, calling the given function for each one.
 type logSource func(func(transcript.Record) error) error
 
-// openLog makes the engine open a container's log files. They can be read once, and stay open until ctx is done.
+// openLog asks the engine to open the container's log files, which stay open until ctx is done. The returned source can
+// be read only once.
 func (d *Driver) openLog(ctx context.Context, id string, o container.LogsOptions) (logSource, error) {
 	o.ShowStdout = true
 	o.ShowStderr = true
@@ -229,7 +232,8 @@ func (d *Driver) openLog(ctx context.Context, id string, o container.LogsOptions
 	}, nil
 }
 
-// frames parses one stream of the engine's log. Each Write gets a timestamp, a space, and a complete or partial line.
+// frames parses a single log stream from the engine. Each call to Write receives a timestamp, a space, and a complete
+// or partial line.
 type frames struct {
 	stream transcript.Stream
 	each   func(transcript.Record) error

@@ -13,9 +13,9 @@ import (
 	"cube/client/driver"
 )
 
-// loopbackAlias is the state of the node's second address; see api.Node.LoopbackAlias. The driver adds the address to
-// the machine by creating a network that has it as its gateway, which doesn't require root. No container joins this
-// network. They stay on the default bridge, and connect to the alias as they would to the address of any other node.
+// loopbackAlias tracks the node's secondary address; see api.Node.LoopbackAlias. To add the address to the host without
+// root, the driver creates a network with that address as the gateway. Containers never join this network. They stay on
+// the default bridge and connect to the alias as they would to any other node's address.
 type loopbackAlias struct {
 	creating singleflight.Group
 	address  atomic.Pointer[string] // nil until a container needs the alias
@@ -23,7 +23,7 @@ type loopbackAlias struct {
 
 func aliasNetwork(alias string) string { return "cube-" + alias }
 
-// ensureAlias adds the alias to the machine if it is missing. It does nothing if alias is "".
+// ensureAlias adds the alias to the host unless it is already present. It does nothing if alias is "".
 func (d *Driver) ensureAlias(ctx context.Context, alias string) error {
 	if alias == "" {
 		return nil
@@ -34,7 +34,7 @@ func (d *Driver) ensureAlias(ctx context.Context, alias string) error {
 	}
 	d.alias.address.Store(&alias)
 	_, err, _ = d.alias.creating.Do(alias, func() (any, error) {
-		ctx, cancel := d.withTimeout(context.WithoutCancel(ctx)) // other starts may be waiting for the result
+		ctx, cancel := d.withTimeout(context.WithoutCancel(ctx)) // other Start calls may be waiting for the result
 		defer cancel()
 		if _, err := d.engine.NetworkInspect(ctx, aliasNetwork(alias), network.InspectOptions{}); !isNotFound(err) {
 			return nil, err
@@ -50,8 +50,8 @@ func (d *Driver) ensureAlias(ctx context.Context, alias string) error {
 	return err
 }
 
-// withoutAlias returns a configuration for engines that can't publish ports on their own networks, such as rootless
-// ones. Most tasks work without the alias.
+// withoutAlias returns a copy of c with the alias cleared. It is a fallback for engines, such as rootless Docker, that
+// can't publish ports on their own networks. Most tasks work without the alias.
 func (d *Driver) withoutAlias(c *driver.Config, cause error) *driver.Config {
 	d.log.Warn("containers cannot reach ports on this node: set -bind to a non-loopback address",
 		"container", d.name(c.Key), "error", d.reason(cause))
@@ -60,8 +60,8 @@ func (d *Driver) withoutAlias(c *driver.Config, cause error) *driver.Config {
 	return &plain
 }
 
-// restoreAlias ensures the alias if containers publish ports on it, because "docker network prune" considers its
-// network unused.
+// restoreAlias recreates a missing alias if any container publishes ports on it. The alias can disappear because
+// "docker network prune" treats its network as unused.
 func (d *Driver) restoreAlias(ctx context.Context, containers []container.Summary) {
 	for _, c := range containers {
 		for _, p := range c.Ports {

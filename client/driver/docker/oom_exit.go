@@ -35,13 +35,13 @@ func (d *Driver) checkOOM(ctx context.Context, id string, s *container.State) {
 	select {
 	case <-messages:
 		s.OOMKilled = true
-	case <-errs: // there was no such event, or the engine did not answer
+	case <-errs: // no OOM event, or the engine did not respond
 	}
 }
 
-// exitOf returns the container's exit status. Docker reports a process that was killed by a signal with the exit code
-// 128 plus the signal number. This cannot be distinguished from a program that exits with such a code. If a container
-// runs out of memory while it starts, the engine only reports that it was killed.
+// exitOf returns the container's exit status. When a process is killed by a signal, Docker reports exit code 128 plus
+// the signal number, which is indistinguishable from a normal exit with that code. If a container runs out of memory
+// during startup, the engine reports only that it was killed.
 func exitOf(s *container.State) driver.Exit {
 	x := driver.Exit{Code: s.ExitCode, OOM: s.OOMKilled, Message: s.Error, FinishedAt: parseTime(s.FinishedAt)}
 	if n := s.ExitCode - 128; n > 0 && n < 65 {

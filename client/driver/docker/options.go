@@ -11,7 +11,7 @@ import (
 
 // Default limits for a container's log.
 const (
-	logFileSize = 10 * mib // together with logFiles, this limits how much disk space a service can fill with its output
+	logFileSize = 10 * mib // together with logFiles, caps the disk space used by a service's logs
 	logFiles    = 2        // keep the previous file on rotation so that there is always some history
 )
 
@@ -45,7 +45,7 @@ func parseOptions(values map[string]any) (*options, error) {
 	return o, nil
 }
 
-// set stores a value whose type has been checked.
+// set stores an option value that has already been type-checked.
 func (o *options) set(key string, value any) (err error) {
 	switch key {
 	case "entrypoint":

@@ -19,7 +19,7 @@ func startError(c *driver.Config, text string) error {
 	if problem := deviceError(c, text); problem != "" {
 		return startFailed(true, errors.New(problem)).err // retrying won't help until the machine is fixed
 	}
-	// These errors are permanent, because the command, user or address is wrong.
+	// These errors indicate an invalid command, user or address, so they are permanent.
 	permanent := false
 	for _, s := range []string{"executable file not found", "no such file or directory", "permission denied",
 		"unable to find user", "cannot assign requested address"} {

@@ -26,7 +26,7 @@ var errStalled = errors.New("no progress")
 func (d *Driver) ensureImages(ctx context.Context, images []driver.ImageUse, progress driver.Progress) error {
 	for _, use := range images {
 		if use.Part == "" && use.Name == use.Written {
-			continue // saves a request in the common case: create pulls the image if necessary
+			continue // create pulls the image on demand, which usually saves a request
 		}
 		i, err := d.inspectImage(ctx, use.Name)
 		if isNotFound(err) || errdefs.IsInvalidArgument(err) {
@@ -50,8 +50,8 @@ func (d *Driver) inspectImage(ctx context.Context, name string) (image.InspectRe
 	return d.engine.ImageInspect(ctx, name)
 }
 
-// pullImage pulls an image. It fails if there is no progress for pullTimeout. A pull that is slow but makes progress
-// can take as long as it needs.
+// pullImage pulls the named image. It fails if the pull stalls for pullTimeout. There is no overall time limit as long
+// as the pull keeps making progress.
 func (d *Driver) pullImage(ctx context.Context, name string, progress driver.Progress) error {
 	named, err := reference.ParseNormalizedNamed(name)
 	if err != nil {
@@ -120,10 +120,11 @@ func (d *Driver) receive(ctx context.Context, name, auth string, onProgress func
 	}
 }
 
-// layers contains the progress of an image's layers, by layer ID.
+// layers tracks pull progress for each image layer, keyed by layer ID.
 type layers map[string]*jsonmessage.JSONProgress
 
-// add updates one layer and describes the progress of the whole image. It returns "" while no sizes are known.
+// add records progress for one layer and returns a progress message for the whole image. It returns "" if no layer
+// sizes are known yet.
 func (l layers) add(name string, m *jsonmessage.JSONMessage) string {
 	if m.Status == "Downloading" && m.Progress != nil && m.Progress.Total > 0 {
 		l[m.ID] = m.Progress

@@ -17,19 +17,21 @@ import (
 	"cube/client/driver"
 )
 
-// pulledImages records which images the driver has added to the engine. It needs a file, because an existing image
-// can't be labeled. If the file is lost, the images stay on the machine. Its methods are safe for concurrent use.
+// pulledImages tracks the images that the driver has added to the engine. The list is stored in a file because existing
+// images can't be labeled. If the file is lost, those images are never cleaned up. All methods are safe for concurrent
+// use.
 type pulledImages struct {
 	path string
 	log  hclog.Logger
 
 	mu     sync.Mutex
-	images map[string]pulledImage // by ID; the slices are only appended to
+	images map[string]pulledImage // keyed by ID; the slices are append-only
 }
 
 type pulledImage struct {
 	Names []string // canonical names that the driver has added
-	// Templates are uses with runtime variables. The servers only know these images by their written names.
+	// Templates lists the image references that contain runtime variables. The servers know these images only by their
+	// uninterpolated names.
 	Templates []driver.ImageUse `json:",omitempty"`
 }
 
@@ -49,8 +51,8 @@ func loadPulledImages(dir string, log hclog.Logger) *pulledImages {
 	return p
 }
 
-// recordPull records a successful pull. before contains the engine's images from before the pull. Images and names that
-// were already there still belong to whoever added them.
+// recordPull records a successful pull. before lists the images that existed prior to the pull. The driver does not
+// take ownership of preexisting images or names.
 func (d *Driver) recordPull(ctx context.Context, name string, before map[string]imageNames) {
 	i, err := d.inspectImage(ctx, name)
 	if err != nil {
@@ -76,7 +78,7 @@ func (d *Driver) recordPull(ctx context.Context, name string, before map[string]
 	p.save()
 }
 
-// addTemplate records that a name with runtime variables has selected an image.
+// addTemplate records that an image name containing runtime variables resolved to the given image ID.
 func (p *pulledImages) addTemplate(id string, use driver.ImageUse) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -100,7 +102,8 @@ func (p *pulledImages) all() map[string]pulledImage {
 	return maps.Clone(p.images)
 }
 
-// save requires p.mu. Errors are only logged, because images must still be removed when the disk is full.
+// save writes the list to disk. The caller must hold p.mu. Errors are logged rather than returned, so that images can
+// still be removed when the disk is full.
 func (p *pulledImages) save() {
 	text, err := json.Marshal(p.images)
 	if err == nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/docker/docker/api/types/registry"
 )
 
-// hubKey is the key under which `docker login` stores the credentials of Docker Hub.
+// hubKey is the key under which `docker login` stores Docker Hub credentials.
 const hubKey = "https://index.docker.io/v1/"
 
 // registryAuth returns the credentials for the image's registry, encoded for the engine. It looks for them in the same
@@ -27,7 +27,8 @@ func registryAuth(ctx context.Context, named reference.Named) (string, error) {
 		err  error
 	}
 	found := make(chan result, 1)
-	// The library doesn't accept a context, and a credential helper may wait forever, for example for a passphrase.
+	// The library doesn't accept a context, and a credential helper can block indefinitely, such as on a passphrase
+	// prompt.
 	go func() {
 		auth, err := findCredentials(host)
 		found <- result{auth, err}

@@ -13,11 +13,11 @@ import (
 	"cube/client/driver"
 )
 
-// startResult is the outcome of a start.
+// startResult is the result of starting a container.
 type startResult struct {
 	id    string
 	at    time.Time
-	fresh bool // the container was created by this start, not adopted
+	fresh bool // the container was newly created rather than adopted
 	err   error
 }
 
@@ -120,10 +120,10 @@ func (d *Driver) run(ctx context.Context, c *driver.Config, r *startResult) erro
 	return nil
 }
 
-// maxCreateAttempts limits the attempts to create a container when its name is already taken.
+// maxCreateAttempts limits how many times to try creating a container whose name is already in use.
 const maxCreateAttempts = 3
 
-// create creates the container, or finds an existing one.
+// create creates the container or adopts an existing one.
 func (d *Driver) create(ctx context.Context, c *driver.Config, o *options, progress driver.Progress) startResult {
 	name := d.name(c.Key)
 	pulled := o.forcePull
@@ -203,7 +203,7 @@ func (d *Driver) discard(id string) {
 	}
 }
 
-// removeContainer removes a container with its anonymous volumes and waits until it is gone.
+// removeContainer removes a container and its anonymous volumes, then waits for the removal to complete.
 func (d *Driver) removeContainer(ctx context.Context, id string, force bool) error {
 	callCtx, cancel := d.withTimeout(ctx)
 	defer cancel()

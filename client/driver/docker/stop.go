@@ -15,8 +15,8 @@ import (
 // killTimeout is how long to wait for a container to exit after SIGKILL. Its processes can be stuck in the kernel.
 const killTimeout = 15 * time.Second
 
-// Stop signals the container and kills it after the timeout; see driver.Driver. It does not lock the instance, so
-// that a second Stop with a shorter timeout takes effect.
+// Stop signals the container and kills it after the timeout; see driver.Driver. It does not lock the instance, which
+// allows a concurrent Stop with a shorter timeout to take effect.
 func (d *Driver) Stop(ctx context.Context, h driver.Handle, signal string, timeout time.Duration) error {
 	if err := d.negotiate(ctx); err != nil {
 		return err
@@ -72,7 +72,7 @@ func ignoreEnded(err error) error {
 	return err
 }
 
-// await returns nil when the container has reached the condition or no longer exists.
+// await blocks until the container meets the given condition or no longer exists. It returns nil in either case.
 func (d *Driver) await(ctx context.Context, id string, condition container.WaitCondition) error {
 	stream, opened, cancel := d.withStartTimeout(ctx)
 	defer cancel()
@@ -102,7 +102,7 @@ func (d *Driver) await(ctx context.Context, id string, condition container.WaitC
 	}
 }
 
-// Remove saves the last part of the container's output and removes the container; see driver.Driver.
+// Remove saves the tail of the container's output, then removes the container; see driver.Driver.
 func (d *Driver) Remove(ctx context.Context, h driver.Handle) error {
 	unlock, err := d.locks.Lock(ctx, h.Key)
 	if err != nil {
@@ -113,7 +113,7 @@ func (d *Driver) Remove(ctx context.Context, h driver.Handle) error {
 		return err
 	}
 	if err := d.keepOutput(ctx, h); err != nil && !isNotFound(err) {
-		// A container must be removed even if its output is unreadable.
+		// Remove the container even if its output is unreadable.
 		d.log.Warn("failed to save container logs", "container", d.name(h.Key), "error", err)
 	}
 	return d.removeContainer(ctx, h.Data, false)

@@ -18,7 +18,7 @@ var _ driver.ImageStore = (*Driver)(nil)
 // imageNames contains the canonical names that currently refer to an image.
 type imageNames struct{ tags, digests []string }
 
-// listImages returns the engine's images by ID.
+// listImages returns the engine's images, keyed by ID.
 func (d *Driver) listImages(ctx context.Context) (map[string]imageNames, error) {
 	ctx, cancel := d.withTimeout(ctx)
 	defer cancel()
@@ -45,8 +45,8 @@ func canonical(names []string) (out []string) {
 // UnusedImages implements driver.ImageStore. An image is in use if any container on the engine was created from it, or
 // if it has a tag that the driver didn't add.
 //
-// The driver gives up an image for good when it sees that another cluster uses it, because it can't know how long that
-// cluster needs the image for reverts.
+// If the driver sees another cluster using an image, it permanently stops managing that image, since it can't know how
+// long the other cluster will need it for reverts.
 func (d *Driver) UnusedImages(ctx context.Context) ([]driver.Image, error) {
 	pulled := d.pulled.all()
 	if len(pulled) == 0 {
@@ -85,8 +85,8 @@ func (d *Driver) UnusedImages(ctx context.Context) ([]driver.Image, error) {
 	return unused, nil
 }
 
-// namesInJobs returns the names by which jobs can refer to the image. A tag that has moved to a newer image is not
-// among them, because a revert would get the newer image too.
+// namesInJobs returns the names that jobs can use to refer to the image. Tags that now point to a newer image are
+// excluded, because a reverted job would also get the newer image.
 func (p pulledImage) namesInJobs(id string, current imageNames) []string {
 	names := slices.Concat(current.tags, current.digests, []string{id})
 	for _, use := range p.Templates {
@@ -97,8 +97,8 @@ func (p pulledImage) namesInJobs(id string, current imageNames) []string {
 	return names
 }
 
-// RemoveImage implements driver.ImageStore. It never uses force, so the engine refuses if a container has just been
-// created from the image.
+// RemoveImage implements driver.ImageStore. It never forces removal, so the engine rejects the request if a container
+// has just been created from the image.
 func (d *Driver) RemoveImage(ctx context.Context, id string) error {
 	unused, err := d.UnusedImages(ctx)
 	if err != nil || !slices.ContainsFunc(unused, func(i driver.Image) bool { return i.ID == id }) {
@@ -109,7 +109,8 @@ func (d *Driver) RemoveImage(ctx context.Context, id string) error {
 		return fmt.Errorf("failed to inspect image: %s", d.reason(err))
 	}
 	var names []string
-	if len(i.RepoTags) > 1 || len(i.RepoDigests) > 1 { // the engine only removes such an image name by name
+	if len(i.RepoTags) > 1 || len(i.RepoDigests) > 1 {
+		// An image with multiple names must be removed one name at a time.
 		names = slices.Concat(i.RepoTags, i.RepoDigests)
 	}
 	ctx, cancel := d.withTimeout(ctx)
@@ -117,7 +118,7 @@ func (d *Driver) RemoveImage(ctx context.Context, id string) error {
 	for _, name := range append(names, id) {
 		_, err := d.engine.ImageRemove(ctx, name, image.RemoveOptions{})
 		if err != nil && hasText(err, "dependent child images") {
-			return nil // an image was built from this one, so it is still in use
+			return nil // still in use as the parent of another image
 		} else if err != nil && !isNotFound(err) {
 			return fmt.Errorf("failed to remove %s: %s", name, d.reason(err))
 		}

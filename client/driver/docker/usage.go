@@ -18,9 +18,9 @@ func (d *Driver) notRunning(h driver.Handle) error {
 	return api.Errorf(api.CodeConflict, "instance %s is not running", d.text.Format(h.Key.Allocation))
 }
 
-// Usage returns a container's current resource usage; see driver.Driver. It reads the container's cgroup, because the
-// engine only collects statistics once a second and makes callers wait for them. If the engine is on another machine,
-// Usage asks the engine.
+// Usage returns a container's current resource usage; see driver.Driver. It reads the container's cgroup directly,
+// because the engine samples only once a second and blocks callers until the next sample. For a remote engine, Usage
+// falls back to the API.
 func (d *Driver) Usage(ctx context.Context, h driver.Handle) (driver.Usage, error) {
 	if err := d.negotiate(ctx); err != nil {
 		return driver.Usage{}, err

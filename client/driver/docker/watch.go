@@ -24,8 +24,8 @@ const (
 	maxInspections = 8
 )
 
-// List returns the owner's containers; see driver.Driver. A container that was created but never started is not running
-// and has no Exit. If the engine does not provide a container's details in time, List only uses the container's labels.
+// List returns the owner's containers; see driver.Driver. A container that was created but never started is reported as
+// not running, with no Exit. If inspecting a container times out, List falls back to its labels.
 func (d *Driver) List(ctx context.Context) ([]driver.Instance, error) {
 	if err := d.negotiate(ctx); err != nil {
 		return nil, err
@@ -54,7 +54,7 @@ func (d *Driver) List(ctx context.Context) ([]driver.Instance, error) {
 	return list, ctx.Err()
 }
 
-// describe returns a container's instance, or nil if the container no longer exists or has invalid labels.
+// describe returns the driver.Instance for a container, or nil if the container no longer exists or has invalid labels.
 func (d *Driver) describe(ctx context.Context, s container.Summary) *driver.Instance {
 	h, ok := d.handle(s.ID, s.Labels)
 	if !ok {
@@ -108,8 +108,8 @@ func hasEnded(s *container.State) bool {
 		parseTime(s.StartedAt) != time.Time{}
 }
 
-// watcher is the state of one Watch call. It is only used by the goroutine of that call. Requests run in separate
-// goroutines and report back on the results channel.
+// watcher holds the state for a single Watch call and is accessed only from that call's goroutine. Requests run in
+// separate goroutines and report back on the results channel.
 type watcher struct {
 	d         *Driver
 	ended     func(driver.Handle, driver.Exit)
@@ -119,12 +119,12 @@ type watcher struct {
 	pending   map[string]bool // containers that are queued for inspection or being inspected
 	waiting   []candidate
 	running   int  // number of inspections in progress
-	listing   bool // the containers are being listed
+	listing   bool // a list request is in flight
 	syncTimer *time.Timer
 	warned    bool // the last request failed, and a warning was already logged
 }
 
-// candidate is a container that may have ended.
+// candidate is a container that may have exited.
 type candidate struct {
 	id     string
 	handle driver.Handle
@@ -141,8 +141,8 @@ type watchResult struct {
 	err         error
 }
 
-// Watch reports when the owner's containers exit; see driver.Driver. It lists the containers every syncInterval, and
-// inspects a container after each event about it.
+// Watch reports when the owner's containers exit; see driver.Driver. It inspects a container whenever an event arrives
+// for it and also lists all containers every syncInterval.
 func (d *Driver) Watch(ctx context.Context, ended func(driver.Handle, driver.Exit)) error {
 	ctx, cancel := context.WithCancel(ctx)
 	w := &watcher{

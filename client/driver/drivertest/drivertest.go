@@ -19,7 +19,7 @@ import (
 // runs until it receives a signal, and then exits with ExitCode.
 type Program struct {
 	Lines      int           // prints "out 1" ... to stdout and "err 1" ... to stderr when it starts
-	Serve      bool          // answers GET / with 200 on the port "http"
+	Serve      bool          // responds to GET / with 200 on the "http" port
 	Show       bool          // first prints one line of JSON: {"Args": [], "Env": {}, "Dir": "", "UID": 0}
 	Args       []string      // additional arguments, printed by Show
 	Ends       bool          // exits on its own once After has elapsed
@@ -30,8 +30,8 @@ type Program struct {
 	Get        string // polls this URL and prints the first response
 
 	// Only for commands that run inside an instance:
-	Echo bool // copies stdin to stdout after Lines, until stdin ends or a signal arrives
-	Size bool // prints the terminal's size as 24x80, again after each change, until stdin ends
+	Echo bool // after printing Lines, copies stdin to stdout until EOF or a signal
+	Size bool // prints the terminal size (e.g. 24x80) at startup and on each resize until stdin is closed
 }
 
 // Flags converts the program to arguments for the hello test binary. For programs that serve HTTP, the caller must add
@@ -54,30 +54,30 @@ func (p Program) Flags() []string {
 	return append(flags, p.Args...)
 }
 
-// Open opens a driver for one owner. All drivers opened by the same Open share an engine. A second driver for the same
-// owner simulates a restarted agent.
+// Open opens a driver for the given owner. All drivers returned by the same Open function share an engine. Opening a
+// second driver for the same owner simulates an agent restart.
 type Open func(t *testing.T, owner driver.Owner) driver.Driver
 
 // Harness connects the tests to a driver.
 type Harness struct {
 	// Engine prepares an engine for one test. Each test calls it once.
 	Engine func(t *testing.T) Open
-	// Configure makes c run the program. All other fields are already set.
+	// Configure sets up c to run p. The fields that don't depend on p are already populated.
 	Configure func(c *driver.Config, p Program)
-	// Command returns the program as a command for Exec.
+	// Command returns the command line for running p with Exec.
 	Command func(p Program) []string
 	// Break points c at an image or command that doesn't exist.
 	Break func(c *driver.Config)
 	// These fields declare the driver's capabilities. Tests for unsupported features are skipped.
 	Ports       bool // instances listen on real ports
 	Surrounding bool // instances can print their arguments, environment and directory; see Program.Show
-	OOM         bool // instances are killed at their memory limit, and the driver reports that
+	OOM         bool // the driver enforces memory limits and reports OOM kills
 	Counts      bool // resource usage can be measured
 	Parts       bool // sidecars and hooks are supported
-	Networks    bool // sidecars share the network of the main instance; see Program.Serve and Program.Get
+	Networks    bool // sidecars share the main instance's network; see Program.Serve and Program.Get
 }
 
-// testTimeout limits each test. It is long because test machines are slow and busy.
+// testTimeout is the timeout for each test. It is generous because test machines can be slow and heavily loaded.
 const testTimeout = 40 * time.Second
 
 // Run runs all tests.
@@ -142,7 +142,7 @@ func Run(t *testing.T, h Harness) {
 	}
 }
 
-// bench contains the state of one test.
+// bench holds per-test state.
 type bench struct {
 	*testing.T
 	h     Harness
@@ -157,7 +157,7 @@ type bench struct {
 func newBench(t *testing.T, h Harness) *bench {
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	t.Cleanup(cancel)
-	// Every test has its own owner, because tests of several packages share the machine's engine.
+	// Use a unique owner for each test, since tests in different packages share the same engine.
 	owner := driver.Owner{ClusterID: "test-" + rand.Text(), NodeID: rand.Text()}
 	return &bench{T: t, h: h, open: h.Engine(t), owner: owner, text: api.NewIDText(owner.ClusterID), dir: t.TempDir(),
 		ctx: ctx}
@@ -191,7 +191,7 @@ func (b *bench) driverOf(owner driver.Owner) driver.Driver {
 	return d
 }
 
-// config returns the config of a new allocation that runs the program.
+// config returns a config for a new allocation that runs p.
 func (b *bench) config(p Program) *driver.Config {
 	b.Helper()
 	id := api.MakeID(0, b.ids.Add(1))
@@ -215,7 +215,7 @@ func (b *bench) config(p Program) *driver.Config {
 	return c
 }
 
-// next returns the config for the allocation's next run, with another program.
+// next returns a config that runs p as the allocation's next run.
 func (b *bench) next(c *driver.Config, p Program) *driver.Config {
 	n := *c
 	n.Key.Restarts++

@@ -17,7 +17,7 @@ import (
 	"cube/client/driver"
 )
 
-// exec runs a command until it ends and returns its output.
+// exec runs a command to completion and returns its output.
 func (b *bench) exec(d driver.Driver, h driver.Handle, r driver.ExecRequest) (code int, stdout, stderr string) {
 	b.Helper()
 	var out, errs bytes.Buffer
@@ -55,7 +55,7 @@ func execTellsCodeAndOutput(b *bench) {
 func execReadsStdin(b *bench) {
 	d := b.driver()
 	h, _ := b.start(d, b.config(Program{}))
-	// This is more than fits into all pipes between the test and the command.
+	// Send enough data to exceed the combined pipe buffers between the test and the command.
 	sent := make([]byte, 1<<20)
 	_, _ = rand.Read(sent) // never fails
 	for _, in := range [][]byte{sent, nil} {
@@ -196,7 +196,7 @@ func execEndsWithItsContext(b *bench) {
 	}
 }
 
-// processWith returns the PID of the process on this machine that has mark among its arguments, or "".
+// processWith returns the PID of the local process whose arguments include mark, or "" if there is none.
 func processWith(mark string) (pid string) {
 	found, err := filepath.Glob("/proc/[0-9]*/cmdline")
 	if err != nil {
@@ -280,12 +280,12 @@ func execTerminal(b *bench) {
 		write.Close()
 		done <- code
 	}()
-	b.await(read, "40x100\r\n") // a terminal turns a line break into two characters
+	b.await(read, "40x100\r\n") // the terminal translates \n to \r\n
 	sizes <- api.WindowSize{Rows: 50, Columns: 120}
 	b.await(read, "50x120\r\n")
 	var rest sync.WaitGroup
 	rest.Go(func() { _, _ = io.Copy(io.Discard, read) })
-	typing.Close() // a terminal's input ends with a special character, not with the stream
+	typing.Close() // on a terminal, EOF is sent as a control character rather than by closing the stream
 	if code := <-done; code != 9 {
 		b.Errorf("exit code = %d, want 9", code)
 	}

@@ -15,7 +15,7 @@ import (
 	"cube/client/driver"
 )
 
-// output returns everything that Logs returns for a request.
+// output calls Logs with r and returns the complete output.
 func (b *bench) output(d driver.Driver, id api.ID, r api.LogRequest) string {
 	b.Helper()
 	l, err := d.Logs(b.ctx, id, r)
@@ -30,7 +30,7 @@ func (b *bench) output(d driver.Driver, id api.ID, r api.LogRequest) string {
 	return string(out)
 }
 
-// awaitOutput follows stdout until it contains the text.
+// awaitOutput waits for text to appear on stdout.
 func (b *bench) awaitOutput(d driver.Driver, id api.ID, text string) {
 	b.Helper()
 	l, err := d.Logs(b.ctx, id, api.LogRequest{Stream: "stdout", Tail: -1, Follow: true})
@@ -78,7 +78,7 @@ func logs(b *bench) {
 		{api.LogRequest{Stream: "stderr", Tail: 1}, lines("err", 20, 20)},
 		{api.LogRequest{Stream: "stdout", Tail: 0}, ""},
 		{api.LogRequest{Stream: "stdout", Tail: 1000}, lines("out", 1, 20)},
-		// The instance has ended, so a request that follows its logs ends as well.
+		// The instance has exited, so following its logs does not block.
 		{api.LogRequest{Stream: "stdout", Tail: -1, Follow: true}, lines("out", 1, 20)},
 	} {
 		if got := b.output(d, id, c.request); got != c.want {
@@ -142,7 +142,7 @@ func logsOfFormerRuns(b *bench) {
 	}
 }
 
-// logTimestamps reads the output of two runs with a pause between them. The first run has been removed.
+// logTimestamps reads the output of two runs separated by a pause, after the first run has been removed.
 func logTimestamps(b *bench) {
 	d := b.driver()
 	e := b.watch(d)
@@ -154,7 +154,7 @@ func logTimestamps(b *bench) {
 	id := h.Key.Allocation
 	between := time.Now().Truncate(time.Millisecond).Add(time.Millisecond)
 	for !time.Now().After(between) {
-		runtime.Gosched() // wait at least a millisecond, because some drivers only store milliseconds
+		runtime.Gosched() // wait at least 1ms, since some drivers have only millisecond precision
 	}
 	second, _ := b.start(d, b.next(first, Program{Lines: 2, Ends: true}))
 	e.of(second)
@@ -260,7 +260,7 @@ func outOfMemory(b *bench) {
 	c := b.config(Program{Memory: 256, Lines: 1})
 	c.Resources.Memory = 32
 	h, _ := b.start(d, c)
-	// If a container exits while it is starting, Docker does not find out why it was killed.
+	// Docker can't tell why a container was killed if it exits during startup.
 	b.awaitOutput(d, h.Key.Allocation, "out 1\n")
 	b.stop(d, h, "SIGUSR1", testTimeout)
 	if x := e.of(h); !x.OOM {

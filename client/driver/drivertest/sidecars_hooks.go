@@ -8,8 +8,8 @@ import (
 	"cube/client/driver"
 )
 
-// part returns the config for a sidecar of the run that c describes. beside is the running instance whose network the
-// sidecar joins.
+// part returns a sidecar config for the run described by c. beside is the running instance whose network the sidecar
+// joins.
 func (b *bench) part(c *driver.Config, name string, beside driver.Handle, p Program) *driver.Config {
 	b.Helper()
 	n := b.next(c, p)
@@ -18,8 +18,8 @@ func (b *bench) part(c *driver.Config, name string, beside driver.Handle, p Prog
 	return n
 }
 
-// sidecarsAreInstances checks that a sidecar or hook has its own key, exit and output, and does not affect the main
-// instance.
+// sidecarsAreInstances checks that a sidecar or hook has its own key, exit status and output, and that it does not
+// affect the main instance.
 func sidecarsAreInstances(b *bench) {
 	d, c := b.driver(), b.config(Program{Lines: 1})
 	ends := b.watch(d)
@@ -58,7 +58,7 @@ func sidecarsAreInstances(b *bench) {
 	}
 }
 
-// awaitPart follows the stdout of a sidecar or hook until it contains the text.
+// awaitPart waits for text to appear on a sidecar's or hook's stdout.
 func (b *bench) awaitPart(d driver.Driver, h driver.Handle, text string) {
 	b.Helper()
 	l, err := d.Logs(b.ctx, h.Key.Allocation, api.LogRequest{Stream: "stdout", Tail: -1, Follow: true,
@@ -70,7 +70,7 @@ func (b *bench) awaitPart(d driver.Driver, h driver.Handle, text string) {
 	b.await(l, text)
 }
 
-// sidecarNeedsRunningMain checks that a sidecar does not start if the main instance has ended.
+// sidecarNeedsRunningMain checks that a sidecar cannot start after the main instance has exited.
 func sidecarNeedsRunningMain(b *bench) {
 	d, c := b.driver(), b.config(Program{})
 	main, _ := b.start(d, c)

@@ -38,7 +38,7 @@ func startRuns(b *bench) {
 	if h.Key != c.Key || h.Data == "" {
 		b.Errorf("handle = %+v, want key %v and non-empty data", h, c.Key)
 	}
-	// Engines round times and have their own clocks.
+	// Allow for timestamp rounding and clock skew in the engine.
 	if at.Before(before.Add(-time.Second)) || at.After(time.Now().Add(time.Second)) {
 		b.Errorf("start time = %v, want between %v and now", at, before)
 	}
@@ -147,7 +147,7 @@ func oneThatHangs(b *bench) {
 }
 
 func idleInstancesOwnNoGoroutine(b *bench) {
-	const n = 8 // use several instances, because HTTP connections also start and end goroutines
+	const n = 8 // use several instances, since HTTP connections add noise to the goroutine count
 	d := b.driver()
 	b.watch(d)
 	b.start(d, b.config(Program{}))

@@ -48,7 +48,7 @@ func (e *ends) ended(h driver.Handle, x driver.Exit) {
 	e.changed = make(chan struct{})
 }
 
-// of waits until an instance has ended and returns its exit.
+// of waits for the given instance to exit and returns its exit status.
 func (e *ends) of(h driver.Handle) driver.Exit {
 	e.b.Helper()
 	for {
@@ -77,7 +77,7 @@ func stopAsks(b *bench) {
 	d := b.driver()
 	e := b.watch(d)
 	h, at := b.start(d, b.config(Program{Lines: 1, ExitCode: 7}))
-	b.awaitOutput(d, h.Key.Allocation, "out 1\n") // from now on, the program handles signals
+	b.awaitOutput(d, h.Key.Allocation, "out 1\n") // the program has now installed its signal handlers
 	b.stop(d, h, "SIGTERM", 10*testTimeout)
 	x := e.of(h)
 	if x.Code != 7 || x.Signal != 0 || x.OOM {

@@ -13,8 +13,8 @@ import (
 	"cube/client/driver/cgroup"
 )
 
-// SwapLimit returns how many bytes the cgroup of a process can swap out. It skips the test if this machine does not
-// track swap usage.
+// SwapLimit returns the swap limit, in bytes, of the cgroup containing pid. It skips the test if swap accounting is
+// unavailable.
 func SwapLimit(t testing.TB, pid int) int64 {
 	t.Helper()
 	g, ok := cgroup.Of(fmt.Sprintf("/proc/%d/cgroup", pid), cgroup.Root)

@@ -18,7 +18,7 @@ import (
 // Name is the name of this driver in task files.
 const Name = "fake"
 
-// Driver gives one owner access to an Engine.
+// Driver is a view of an Engine scoped to a single owner.
 type Driver struct {
 	engine *Engine
 	owner  driver.Owner
@@ -86,7 +86,7 @@ func (d *Driver) Start(
 	return d.engine.start(d.owner, c, s)
 }
 
-// start creates an instance or adopts the existing one with its key.
+// start creates an instance or adopts an existing one with the same key.
 func (e *Engine) start(name driver.Owner, c *driver.Config, s script) (driver.Handle, time.Time, error) {
 	var notify func()
 	defer func() {
@@ -181,7 +181,7 @@ func (d *Driver) Stop(ctx context.Context, h driver.Handle, signal string, timeo
 	}
 }
 
-// Remove deletes an ended instance and keeps its output.
+// Remove deletes an exited instance but retains its output.
 func (d *Driver) Remove(ctx context.Context, h driver.Handle) error {
 	if err := d.injectFaults(ctx, "remove", h.Key); err != nil {
 		return err
@@ -283,11 +283,11 @@ func (d *Driver) Usage(ctx context.Context, h driver.Handle) (driver.Usage, erro
 // Close does nothing.
 func (d *Driver) Close() error { return nil }
 
-// stream is the output of an allocation's instances. It ends when the last instance ends.
+// stream reads the output of an allocation's instances. It reaches EOF when the last instance exits.
 type stream struct {
 	ctx   context.Context
 	text  *strings.Reader
-	until <-chan struct{} // closed when the instance ends; nil if there is nothing to wait for
+	until <-chan struct{} // closed when the instance exits; nil if there is nothing to wait for
 
 	once   sync.Once
 	closed chan struct{}

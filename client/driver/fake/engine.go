@@ -18,7 +18,7 @@ import (
 	"cube/client/driver"
 )
 
-// Engine contains the instances of all its drivers. Its methods are safe for concurrent use.
+// Engine holds the instances started by all drivers that share it. Its methods are safe for concurrent use.
 type Engine struct {
 	mu      sync.Mutex // guards the fields below
 	owners  map[driver.Owner]*owner
@@ -31,7 +31,7 @@ type Engine struct {
 	waiting func(op string, key driver.Key) <-chan struct{}
 }
 
-// owner contains the instances of one client.
+// owner holds a single client's instances.
 type owner struct {
 	name      driver.Owner
 	instances map[driver.Key]*instance
@@ -45,7 +45,7 @@ type source struct {
 	part       string
 }
 
-// isRunning reports whether the instance with this handle data is running.
+// isRunning reports whether the instance with the given Handle.Data is running.
 func (o *owner) isRunning(data string) bool {
 	for _, i := range o.instances {
 		if i.handle().Data == data {
@@ -70,8 +70,8 @@ type instance struct {
 	version uint64
 	script  *script
 	started time.Time
-	exit    *driver.Exit  // nil while it is running
-	gone    chan struct{} // closed when the instance ends; nil until a caller waits
+	exit    *driver.Exit  // nil while running
+	gone    chan struct{} // closed on exit; created lazily by the first waiter
 	next    *deadline     // nil if the instance runs until it is stopped
 }
 
@@ -79,7 +79,7 @@ func (i *instance) written() instanceOutput {
 	return instanceOutput{i.script.lines, i.started, i.key.Run()}
 }
 
-// deadline is a scheduled exit of an instance.
+// deadline records when an instance is scheduled to exit.
 type deadline struct {
 	at   time.Time
 	i    *instance
@@ -118,8 +118,8 @@ func (e *Engine) KillPart(allocation api.ID, part string, x driver.Exit) (ok boo
 	return len(ended) > 0
 }
 
-// Erase deletes all instances of an allocation without reporting their exit, as if a user had removed the containers by
-// hand.
+// Erase deletes all of an allocation's instances without reporting any exits, as if a user had removed the containers
+// manually.
 func (e *Engine) Erase(allocation api.ID) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -148,7 +148,7 @@ func (e *Engine) Instances(o driver.Owner) []driver.Instance {
 	return e.list(o)
 }
 
-// Count returns the total number of instances of all owners, and how many of them are running.
+// Count returns the total and running instance counts across all owners.
 func (e *Engine) Count() (all, running int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -170,8 +170,8 @@ func (e *Engine) TakePort(port int, taken bool) {
 	e.ports[port] = taken
 }
 
-// Break makes all calls fail with this reason, as if the engine were down. Break("") makes them work again. Instances
-// keep running.
+// Break makes all calls fail with the given reason, as if the engine were down. Running instances are unaffected. Call
+// Break("") to restore normal operation.
 func (e *Engine) Break(reason string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -186,7 +186,7 @@ func (e *Engine) Hang(wait func(op string, key driver.Key) <-chan struct{}) {
 	e.waiting = wait
 }
 
-// ownerState returns an owner's instances, and adds the owner if it is new. The caller must hold mu.
+// ownerState returns the state for the given owner, creating it if necessary. The caller must hold mu.
 func (e *Engine) ownerState(name driver.Owner) *owner {
 	o := e.owners[name]
 	if o == nil {
@@ -257,7 +257,7 @@ func (e *Engine) forget(i *instance) {
 	delete(i.owner.instances, i.key)
 }
 
-// wait returns a channel that is closed when a running instance ends. The caller must hold mu.
+// wait returns a channel that is closed when the running instance exits. The caller must hold mu.
 func (i *instance) wait() <-chan struct{} {
 	if i.gone == nil {
 		i.gone = make(chan struct{})
@@ -287,7 +287,7 @@ func (e *Engine) cancel(i *instance) {
 	}
 }
 
-// arm sets the timer to the first deadline. The caller must hold mu.
+// arm sets the timer to fire at the earliest deadline. The caller must hold mu.
 func (e *Engine) arm() {
 	if len(e.due) == 0 {
 		return
@@ -300,7 +300,7 @@ func (e *Engine) arm() {
 	e.timer.Reset(wait)
 }
 
-// fire ends the instances whose deadline has passed.
+// fire terminates all instances whose deadlines have passed.
 func (e *Engine) fire() {
 	e.mu.Lock()
 	var ended []func()

@@ -14,7 +14,7 @@ import (
 	"cube/client/driver"
 )
 
-// Exec interprets a command in memory. It supports these commands, and sequences of them separated by ";":
+// Exec interprets a command in memory. It supports the following commands, which can be chained with ";":
 //
 //	echo WORD...   writes the words to stdout
 //	warn WORD...   writes the words to stderr
@@ -59,10 +59,10 @@ func (d *Driver) Exec(ctx context.Context, h driver.Handle, r *driver.ExecReques
 	return p.code, p.err
 }
 
-// program is a command that is running.
+// program is a running command.
 type program struct {
 	r     *driver.ExecRequest
-	ended chan struct{} // closed to end the command
+	ended chan struct{} // closed to terminate the command
 
 	code int // results of the run method
 	err  error
@@ -162,7 +162,7 @@ func (p *program) cat() error {
 	return err
 }
 
-// size prints the size of the terminal at the start and after each change, until the input ends.
+// size prints the terminal size at startup and on each resize until stdin is closed.
 func (p *program) size() error {
 	input := make(chan struct{})
 	if p.r.Stdin == nil {
@@ -170,7 +170,7 @@ func (p *program) size() error {
 	} else {
 		go func() {
 			defer close(input)
-			_, _ = io.Copy(io.Discard, p.r.Stdin) // an error also ends the input
+			_, _ = io.Copy(io.Discard, p.r.Stdin) // treat errors as EOF
 		}()
 		defer func() { p.r.Stdin.Close(); <-input }()
 	}

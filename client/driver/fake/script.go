@@ -11,15 +11,15 @@ import (
 	"cube/client/driver/transcript"
 )
 
-// script is a task's parsed config block. Instances with identical scripts share one.
+// script is a task's parsed config block. Identical scripts are shared between instances.
 type script struct {
 	runFor       time.Duration // how long the instance runs; negative if it runs until it is stopped
-	exitCode     int           // exit code if the instance ends by itself or is stopped
+	exitCode     int           // code returned when the instance exits on its own or is stopped
 	startError   string        // if set, every start fails with this error
-	startDelay   time.Duration // how long a start takes
-	ignoreSignal bool          // only SIGKILL stops it
-	oom          bool          // after runFor, the instance ends as if it had run out of memory
-	lines        int           // number of lines printed to both stdout and stderr at the start
+	startDelay   time.Duration // how long Start takes
+	ignoreSignal bool          // ignore all signals except SIGKILL
+	oom          bool          // simulate an OOM kill after runFor
+	lines        int           // number of lines printed to both stdout and stderr at startup
 	uses         api.Resources // constant CPU and memory usage
 }
 
@@ -72,7 +72,7 @@ type instanceOutput struct {
 	run   uint64
 }
 
-// output returns the part of the instances' output that a request selects.
+// output returns the instances' output, filtered according to r.
 func output(all []instanceOutput, r api.LogRequest) (string, error) {
 	var b strings.Builder
 	resp := transcript.NewResponse(&b, r)

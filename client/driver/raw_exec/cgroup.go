@@ -48,15 +48,15 @@ func cgroupVersion(root string) string {
 	return "v1"
 }
 
-// newGroup creates a cgroup with limits. The error says which limits could not be set. If the group could not be
-// created at all, newGroup returns the zero value.
+// newGroup creates a cgroup with the given limits. The returned error lists any limits that could not be set. If the
+// group could not be created at all, newGroup returns the zero value.
 func newGroup(root, name string, limits api.Resources) (group, error) {
 	var g group
 	switch cgroupVersion(root) {
 	case "v2":
 		g = group{root: root, unified: true, dirs: []string{filepath.Join(root, "cube", name)}}
-		// Every level must enable the controllers for the level below. If that fails, setting the limits fails too, so
-		// errors are ignored here.
+		// Each level of the hierarchy must enable the controllers for its children. Ignore errors here, since they will
+		// surface when the limits are set.
 		for _, d := range []string{root, filepath.Join(root, "cube")} {
 			if err := os.MkdirAll(d, 0o755); err != nil {
 				return group{}, fmt.Errorf("failed to create cgroup: %w", err)
@@ -82,7 +82,8 @@ func newGroup(root, name string, limits api.Resources) (group, error) {
 	return g, g.limit(limits)
 }
 
-// limit sets hard limits for memory and swap, and a weight for CPU. It tries all of them and returns the errors.
+// limit sets the hard memory and swap limits and the CPU weight. It continues past failures and returns the combined
+// errors.
 func (g group) limit(limits api.Resources) error {
 	set := func(dir int, file string, value int64) error {
 		err := os.WriteFile(filepath.Join(g.dirs[dir], file), []byte(strconv.FormatInt(value, 10)), 0)
@@ -179,7 +180,7 @@ func currentGroups(root string) (map[string]string, error) {
 	return current, nil
 }
 
-// outOfMemory reports whether the kernel killed a process in the group because of its memory limit.
+// outOfMemory reports whether a process was OOM-killed because the group hit its memory limit.
 func (g group) outOfMemory() bool {
 	if len(g.dirs) == 0 {
 		return false

@@ -54,7 +54,7 @@ func (d *Driver) Exec(ctx context.Context, h driver.Handle, r *driver.ExecReques
 	return s.run(ctx, command, program)
 }
 
-// execFailed converts the error of a command that failed to start into the result of Exec.
+// execFailed converts a command's startup error into Exec's return values.
 func (d *Driver) execFailed(h driver.Handle, run *runState, err error) (int, error) {
 	var refused *execError
 	if !errors.As(err, &refused) {
@@ -73,7 +73,7 @@ func (d *Driver) notRunning(h driver.Handle) error {
 	return api.Errorf(api.CodeConflict, "instance %s is not running", d.text.Format(h.Key.Allocation))
 }
 
-// Usage reads the counters of the instance's cgroup; see driver.Driver.
+// Usage reads the instance's cgroup counters; see driver.Driver.
 func (d *Driver) Usage(_ context.Context, h driver.Handle) (driver.Usage, error) {
 	run, program, err := d.running(h)
 	if err != nil {
@@ -118,8 +118,8 @@ func (d *Driver) running(h driver.Handle) (*runState, *process, error) {
 	return run, program, nil
 }
 
-// environmentOf returns the environment with which a process was started. The environment is not saved anywhere,
-// because it can contain secrets.
+// environmentOf returns the initial environment of the given process. The environment is never persisted because it may
+// contain secrets.
 func environmentOf(pid int) (map[string]string, error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
 	if err != nil {
@@ -176,11 +176,11 @@ func (d *Driver) enter(ctx context.Context, target *execSpec, ends *childEnds) (
 		}
 	}
 	_ = command.Process.Kill()
-	_ = command.Wait() // the exit status does not add anything to err
+	_ = command.Wait() // err already describes the failure
 	return nil, err
 }
 
-// run copies input and output until the command has exited, and returns its exit code.
+// run copies input and output until the command exits, then returns its exit code.
 func (s *streams) run(ctx context.Context, command *exec.Cmd, program *process) (int, error) {
 	defer s.close()
 	callCtx, cancel := context.WithCancelCause(ctx)
@@ -239,11 +239,10 @@ func (s *streams) run(ctx context.Context, command *exec.Cmd, program *process) 
 	return status.ExitStatus(), nil
 }
 
-// errInstanceEnded is the cancellation cause if a command was killed because its instance ended.
+// errInstanceEnded is the cancellation cause used when a command is killed because its instance exited.
 var errInstanceEnded = errors.New("the instance has exited")
 
-// awaitChild returns when a child process has exited. It does not reap the child process, so the PID cannot be reused
-// yet.
+// awaitChild blocks until the given child process exits. It does not reap the child, so the PID cannot be reused yet.
 func awaitChild(pid int) error {
 	child, err := openProcess(pid)
 	if err != nil {
@@ -278,7 +277,7 @@ type execSpec struct {
 // enterFlag makes `cube supervise` run a command in an instance.
 const enterFlag = "-enter"
 
-// execCommand replaces this process with the command. It only returns if that fails.
+// execCommand replaces the current process with the command. It returns only on failure.
 func execCommand(in io.Reader) *execError {
 	var e execSpec
 	if err := json.NewDecoder(in).Decode(&e); err != nil {
@@ -318,7 +317,7 @@ func execCommand(in io.Reader) *execError {
 	return fail(driver.ExecNotRunnable, fmt.Errorf("failed to run %s: %w", e.Command[0], err))
 }
 
-// joinGroup moves this process, with all its threads, into a cgroup.
+// joinGroup moves the current process and all of its threads into the cgroup at dir.
 func joinGroup(dir string) error {
 	f, err := os.OpenFile(dir+"/cgroup.procs", os.O_WRONLY, 0)
 	if err != nil {

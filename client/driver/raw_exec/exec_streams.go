@@ -21,16 +21,16 @@ const (
 	// drainQuiet is how long to wait for more output after a command has exited. If the command started background
 	// processes, they can keep its pipes open forever.
 	drainQuiet = 500 * time.Millisecond
-	// drainBytes limits how much output is read after a command has exited. It is more than a pipe can hold, so none of
-	// the command's own output is lost.
+	// drainBytes limits how much output is read after a command exits. The limit exceeds the pipe's capacity, so none
+	// of the command's own output is lost.
 	drainBytes = 1 << 20
 )
 
-// streams contains the agent's ends of the pipes or terminal for a command's input and output.
+// streams holds the agent's side of the pipes or terminal connected to a command.
 type streams struct {
 	r      *driver.ExecRequest
 	stdin  *os.File
-	stdout *os.File // with a terminal, this is the same file as stdin
+	stdout *os.File // same file as stdin in TTY mode
 	stderr *os.File
 
 	all   sync.WaitGroup
@@ -46,7 +46,7 @@ func (c *childEnds) close() { closeAll(c.stdin, c.stdout, c.stderr) }
 func closeAll(files ...*os.File) {
 	for _, f := range files {
 		if f != nil {
-			f.Close() // with a terminal, this closes the same file more than once, which is harmless
+			f.Close() // in TTY mode, the same file is closed more than once, which is harmless
 		}
 	}
 }
@@ -152,7 +152,7 @@ func (s *streams) begin(failed context.CancelCauseFunc) {
 		return
 	}
 	s.input.Go(func() {
-		_, _ = io.Copy(s.stdin, s.r.Stdin) // a command does not have to read all of its input
+		_, _ = io.Copy(s.stdin, s.r.Stdin) // the command may not read all of its input
 		if s.r.TTY {
 			_, _ = s.stdin.Write([]byte{driver.EndOfInput})
 			return
@@ -179,7 +179,7 @@ func (s *streams) copyOutput(from *os.File, to io.Writer) error {
 			left -= n
 		}
 		if err != nil && (!errors.Is(err, os.ErrDeadlineExceeded) || s.ended.Load()) {
-			return nil // at the end of a terminal's output, reading fails with EIO
+			return nil // a terminal returns EIO instead of EOF
 		}
 	}
 	return nil
@@ -190,7 +190,7 @@ func (s *streams) finish() {
 	s.ended.Store(true)
 	for _, f := range []*os.File{s.stdout, s.stderr} {
 		if f != nil {
-			_ = f.SetReadDeadline(time.Now().Add(drainQuiet)) // also interrupts a read that is already waiting
+			_ = f.SetReadDeadline(time.Now().Add(drainQuiet)) // also applies to a read that is already blocked
 		}
 	}
 	if s.r.Stdin != nil {

@@ -15,8 +15,8 @@ import (
 	"cube/client/driver/transcript"
 )
 
-// Logs streams an allocation's output; see driver.Driver. With Follow, it follows the latest run until that run ends.
-// Later runs are not included.
+// Logs streams an allocation's output; see driver.Driver. If r.Follow is set, it follows the newest run until that run
+// exits. Runs started afterward are not included.
 func (d *Driver) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) (io.ReadCloser, error) {
 	home, ok := d.archive.Dir(allocation)
 	if !ok {
@@ -60,7 +60,7 @@ func (d *Driver) writeLogs(
 	return resp.EndHistory()
 }
 
-// writeRun adds the output of one run to a response.
+// writeRun adds a single run's output to the response.
 func (d *Driver) writeRun(
 	ctx context.Context, resp *transcript.Response, home string, k driver.Key, follow bool,
 ) error {
@@ -88,7 +88,7 @@ func (d *Driver) writeRun(
 	if !output.Incomplete() {
 		return nil
 	}
-	// The run was removed before the reader got to its end, which is now in the archive.
+	// The run was removed before the reader caught up. The tail of its output is now in the archive.
 	if !last.IsZero() {
 		if err := resp.Add(transcript.Record{Stream: transcript.Gap}); err != nil {
 			return err
@@ -102,7 +102,7 @@ func (d *Driver) writeRun(
 	})
 }
 
-// follow forwards new output until the run has ended.
+// follow streams new output until the run exits.
 func (d *Driver) follow(
 	ctx context.Context, dir string, output *transcript.Output, each func(transcript.Record) error,
 ) error {

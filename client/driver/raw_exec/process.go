@@ -13,14 +13,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// identity identifies a process. The kernel reuses PIDs, but the combination of PID and start time is unique until the
-// machine reboots, which the boot ID detects.
+// identity uniquely identifies a process. The kernel reuses PIDs, but the combination of PID and start time is unique
+// within a boot. The boot ID is used to detect reboots.
 type identity struct {
 	PID   int
 	Start uint64 // clock ticks since boot, field 22 of /proc/PID/stat
 }
 
-// bootID returns an ID that changes with every boot of the machine.
+// bootID returns an ID that changes each time the machine boots.
 func bootID() (string, error) {
 	b, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {
@@ -29,8 +29,8 @@ func bootID() (string, error) {
 	return strings.TrimSpace(string(b)), nil
 }
 
-// readStat returns a process's identity and whether the process is a zombie, which means that it has ended but has not
-// been reaped. ok is false if there is no such process.
+// readStat returns a process's identity and whether it is a zombie (exited but not yet reaped). ok is false if there is
+// no such process.
 func readStat(pid int) (i identity, zombie, ok bool) {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
@@ -45,7 +45,7 @@ func readStat(pid int) (i identity, zombie, ok bool) {
 	return identity{PID: pid, Start: start}, fields[0] == "Z" || fields[0] == "X", err == nil
 }
 
-// identify returns the identity of a live process. ok is false if it has ended.
+// identify returns the identity of a live process. ok is false if the process has exited.
 func identify(pid int) (i identity, ok bool) {
 	i, zombie, ok := readStat(pid)
 	return i, ok && !zombie
@@ -73,7 +73,7 @@ func (i identity) open() (*process, error) {
 	return p, nil
 }
 
-// openProcess opens the process that currently has this PID, even if it is a zombie.
+// openProcess opens the process that currently has the given PID, even if it is a zombie.
 func openProcess(pid int) (*process, error) {
 	fd, err := unix.PidfdOpen(pid, 0)
 	if err == nil {
@@ -116,7 +116,7 @@ func (p *process) await(ctx context.Context) error {
 	})
 }
 
-// reap reaps an ended process if it is our child.
+// reap reaps the exited process if it is our child.
 func (p *process) reap() {
 	if fd, err := fdOf(p.fd); err == nil {
 		// This fails if the process is not our child. In that case, its parent reaps it.
@@ -124,7 +124,7 @@ func (p *process) reap() {
 	}
 }
 
-// reapZombie reaps the process if it has ended and is our child.
+// reapZombie reaps the process if it is our child and has exited.
 func (i identity) reapZombie() {
 	fd, err := unix.PidfdOpen(i.PID, 0)
 	if err != nil {

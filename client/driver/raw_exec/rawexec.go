@@ -1,8 +1,7 @@
 // Package rawexec runs instances as plain processes on the node, without isolation.
 //
-// Each program has a supervisor process as its parent. The supervisor saves the program's output and records how it
-// ended, so instances survive an agent restart. The state of a run is in files in its allocation's directory, and in
-// /proc.
+// Each program runs as the child of a supervisor process, which saves its output and records its exit status. This
+// allows instances to survive an agent restart. A run's state lives in the allocation directory and in /proc.
 package rawexec
 
 import (
@@ -25,7 +24,7 @@ const Name = "raw_exec"
 
 const (
 	logFileBytes = 10 << 20 // maximum size of each log file
-	logFiles     = 5        // number of log files; together with logFileBytes, this limits the disk usage
+	logFiles     = 5        // number of log files; together with logFileBytes, caps disk usage
 )
 
 // Config configures New.
@@ -33,8 +32,8 @@ type Config struct {
 	Owner driver.Owner
 	// Dir contains links to the allocations' directories. It must not be shared with another driver.
 	Dir string
-	// Executable is run as `EXECUTABLE supervise DIRECTORY` and must then call Supervise. The default is this
-	// program.
+	// Executable is the supervisor binary. It must call Supervise when invoked as `EXECUTABLE supervise DIRECTORY`. It
+	// defaults to the current executable.
 	Executable string
 	Logger     hclog.Logger
 }
@@ -83,7 +82,7 @@ func (d *Driver) Name() string { return Name }
 func (d *Driver) CheckOptions(options map[string]any) error { return api.CheckOptions(Name, options) }
 
 // Fingerprint reports whether the machine can run instances. The cgroup attribute is v1, v2 or none. Without cgroups,
-// instances have no CPU and memory limits.
+// CPU and memory limits are not enforced.
 func (d *Driver) Fingerprint(context.Context) api.DriverInfo {
 	cgroup := cgroupVersion(cgroup.Root)
 	if cgroup == "" {

@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// startTimeout is how long to wait for a supervisor to start its program. On an idle machine, a start takes
-	// milliseconds.
+	// startTimeout is how long to wait for a supervisor to start its program. This takes only milliseconds on an idle
+	// machine.
 	startTimeout = 30 * time.Second
 	// abortTimeout is how long to wait for a supervisor to exit after the abort signal.
 	abortTimeout = 10 * time.Second
@@ -53,7 +53,7 @@ func (d *Driver) Start(ctx context.Context, c *driver.Config, _ driver.Progress)
 }
 
 func (d *Driver) start(ctx context.Context, c *driver.Config) (*runState, error) {
-	if c.Key.Part != "" { // the api package rejects such task files
+	if c.Key.Part != "" { // already rejected by task validation in package api
 		return nil, startError(true,
 			fmt.Errorf("the %s driver does not support sidecars or hooks, got %q", Name, c.Key.Part))
 	}
@@ -87,7 +87,7 @@ func (d *Driver) start(ctx context.Context, c *driver.Config) (*runState, error)
 	return made, nil
 }
 
-// specOf returns the specification for the supervisor.
+// specOf builds the supervisor spec from c.
 func (d *Driver) specOf(c *driver.Config) (*spec, error) {
 	env := map[string]string{"PATH": defaultPath}
 	for _, k := range inheritedEnv {
@@ -132,7 +132,7 @@ func (d *Driver) specOf(c *driver.Config) (*spec, error) {
 	}, nil
 }
 
-// isDir reports whether path is a directory. It assumes so if the agent lacks permission to check.
+// isDir reports whether path is a directory. It returns true if the agent lacks permission to check.
 func isDir(path string) bool {
 	i, err := os.Stat(path)
 	if err != nil {
@@ -141,7 +141,7 @@ func isDir(path string) bool {
 	return i.IsDir()
 }
 
-// startSupervisor starts a supervisor and waits for its report. If it returns an error, the supervisor has exited.
+// startSupervisor starts a supervisor and waits for its report. On error, the supervisor is guaranteed to have exited.
 func (d *Driver) startSupervisor(ctx context.Context, dir string, c *driver.Config) (*runState, error) {
 	target, err := d.specOf(c)
 	if err != nil {
@@ -189,9 +189,8 @@ func (d *Driver) startSupervisor(ctx context.Context, dir string, c *driver.Conf
 	return nil, startError(false, err)
 }
 
-// superviseCommand returns a command that runs this executable as `EXECUTABLE supervise MODE` in a session of its own.
-// The process therefore survives the end of the agent's session, and all processes in its session can be signaled
-// together.
+// superviseCommand returns a command that runs the current executable as `EXECUTABLE supervise MODE` in a new session.
+// This lets the process outlive the agent's session and allows everything in the new session to be signaled at once.
 func (d *Driver) superviseCommand(path, mode string) *exec.Cmd {
 	return &exec.Cmd{
 		Path: d.executable, Args: []string{d.executable, "supervise", mode}, Env: []string{"PATH=" + path}, Dir: "/",
@@ -235,7 +234,7 @@ func exchange(
 	return text, writeErr, err
 }
 
-// endSupervisor terminates a supervisor along with its program, if it has started one.
+// endSupervisor terminates a supervisor and any program it has started.
 func (d *Driver) endSupervisor(p *os.Process) {
 	_ = p.Signal(abortSignal)
 	killTimer := time.AfterFunc(abortTimeout, func() { _ = p.Kill() })

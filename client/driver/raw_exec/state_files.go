@@ -39,7 +39,7 @@ func labelsOf(c *driver.Config) labels {
 // that must not be written to disk.
 type spec struct {
 	Labels    labels
-	Name      string // unique on the machine; used as the name of the cgroup
+	Name      string // unique per host; used as the cgroup name
 	Command   string
 	Args      []string
 	Env       map[string]string
@@ -62,7 +62,8 @@ type runState struct {
 	StartedAt  time.Time
 }
 
-// data returns the driver-specific part of a handle. It identifies the run's processes without reading any files.
+// data returns the driver-specific part of a handle, which is enough to identify the run's processes without reading
+// any files.
 func (s *runState) data() string {
 	return fmt.Sprintf("%s/%d/%d/%d/%d", s.Boot, s.Supervisor.PID, s.Supervisor.Start, s.Program.PID, s.Program.Start)
 }
@@ -85,7 +86,7 @@ func parseData(data string) (s runState, err error) {
 	return s, nil
 }
 
-// startReport is the result of a start, as sent by the supervisor.
+// startReport is the message that the supervisor sends after trying to start the program.
 type startReport struct {
 	Error     string
 	Permanent bool

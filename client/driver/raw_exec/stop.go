@@ -18,8 +18,8 @@ import (
 // killTimeout is how long to wait for an instance to exit after SIGKILL. Its processes can be stuck in the kernel.
 const killTimeout = 15 * time.Second
 
-// Stop signals the program. After the timeout, it kills the program and all its descendants; see driver.Driver. It does
-// not lock the instance, so that a second Stop with a shorter timeout takes effect.
+// Stop signals the program, then kills it and all its descendants after the timeout; see driver.Driver. Stop does not
+// lock the instance, which allows a concurrent call with a shorter timeout to take effect.
 func (d *Driver) Stop(ctx context.Context, h driver.Handle, signal string, timeout time.Duration) error {
 	number := unix.SignalNum(cmp.Or(signal, "SIGTERM"))
 	if number == 0 {
@@ -54,10 +54,10 @@ func (d *Driver) Stop(ctx context.Context, h driver.Handle, signal string, timeo
 	return d.awaitEnd(ctx, supervisor, killTimeout)
 }
 
-// errStillRunning means that the instance did not end before the timeout.
+// errStillRunning indicates that the instance did not exit within the timeout.
 var errStillRunning = errors.New("the instance is still running")
 
-// awaitEnd waits for the supervisor to exit. The supervisor exits after all processes of the instance have ended.
+// awaitEnd waits for the supervisor to exit, which it does once all of the instance's processes have exited.
 func (d *Driver) awaitEnd(ctx context.Context, supervisor *process, timeout time.Duration) error {
 	callCtx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -89,7 +89,7 @@ func (d *Driver) supervisorOf(s *runState) (*process, error) {
 	return p, err
 }
 
-// Remove saves the last part of the instance's output and deletes the instance's files; see driver.Driver.
+// Remove saves the tail of the instance's output, then deletes its files; see driver.Driver.
 func (d *Driver) Remove(ctx context.Context, h driver.Handle) error {
 	unlock, err := d.locks.Lock(ctx, h.Key)
 	if err != nil {
@@ -121,7 +121,7 @@ func (d *Driver) Remove(ctx context.Context, h driver.Handle) error {
 		err = d.archive.Keep(h.Key, tail)
 	}
 	if err != nil {
-		// An instance must be removed even if its output is unreadable.
+		// Remove the instance even if its output is unreadable.
 		d.log.Warn("failed to save instance logs", "dir", dir, "error", err)
 	}
 	if err := os.RemoveAll(dir); err != nil {
@@ -130,8 +130,8 @@ func (d *Driver) Remove(ctx context.Context, h driver.Handle) error {
 	return nil
 }
 
-// exitOf returns a run's exit status, or nil if it is running. If the supervisor was killed before it could record the
-// result, exitOf records it.
+// exitOf returns a run's exit status, or nil if the run is still active. If the supervisor was killed before recording
+// an exit status, exitOf records one on its behalf.
 func (d *Driver) exitOf(dir string, s *runState) (*driver.Exit, error) {
 	x, err := readExit(dir)
 	if x != nil || err != nil {
@@ -155,7 +155,7 @@ func (d *Driver) exitOf(dir string, s *runState) (*driver.Exit, error) {
 	x = &driver.Exit{Code: 128 + int(syscall.SIGKILL), Signal: int(syscall.SIGKILL),
 		Message: "the supervisor was killed", FinishedAt: time.Now().Round(0)}
 	if boot == s.Boot {
-		// The kernel has killed the program together with its supervisor, but not the program's child processes.
+		// The kernel killed the program when its supervisor died, but the program's children may still be running.
 		left := group{dirs: s.Cgroups}
 		left.kill()
 		left.remove() // if processes are still exiting, Remove deletes the group later

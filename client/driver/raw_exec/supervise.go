@@ -25,21 +25,21 @@ import (
 )
 
 const (
-	// reportFD is the file descriptor on which a supervisor reports the result of the start.
+	// reportFD is the file descriptor on which the supervisor reports whether the program started.
 	reportFD = 3
 	// drainTimeout is how long to read output after the program and its descendants have exited. It only matters if a
 	// descendant has escaped and is keeping the pipe open.
 	drainTimeout = time.Second
-	// abortSignal is the signal that tells a supervisor to kill its program. Supervisors ignore the signals that stop
-	// agents, because they have to outlive their agent.
+	// abortSignal tells a supervisor to kill its program. A supervisor must outlive the agent, so it ignores the
+	// agent's usual shutdown signals.
 	abortSignal = syscall.SIGUSR1
 )
 
-// Supervise implements the hidden command `cube supervise DIRECTORY`, which the driver starts. It runs one program
-// until the program exits, records the result, and returns the exit code for this process. It takes over the process's
-// signals and children, so the process must not do anything else.
+// Supervise implements the hidden `cube supervise DIRECTORY` command used by the driver. It runs a single program to
+// completion, records the result, and returns the supervisor's own exit code. Supervise takes over signal handling and
+// child reaping, so it must run in a dedicated process.
 //
-// `cube supervise -enter` runs a command in the environment of a running program. It is started by Exec.
+// Exec uses `cube supervise -enter` to run a command in a running program's environment.
 func Supervise(args []string) int {
 	if len(args) == 1 && args[0] == enterFlag {
 		return enterInstance()
@@ -48,8 +48,8 @@ func Supervise(args []string) int {
 		fmt.Fprintln(os.Stderr, "usage: cube supervise DIRECTORY (for internal use)")
 		return 2
 	}
-	// Lock the goroutine to its thread. The kernel kills the program when the thread that started it ends, and the
-	// program starts in that thread's cgroup.
+	// Pin this goroutine to its OS thread. The program inherits the cgroup of the thread that starts it and is killed
+	// by the kernel when that thread exits.
 	runtime.LockOSThread()
 	// Catch these signals rather than ignoring them, because the program would inherit SIG_IGN. Everything except
 	// abortSignal is discarded.
@@ -92,13 +92,13 @@ type supervisor struct {
 	group   group
 	output  *transcript.Writer
 	state   runState
-	pipes   [2]*os.File // the read ends of the program's output
+	pipes   [2]*os.File // read ends of the program's stdout and stderr pipes
 	readers sync.WaitGroup
 }
 
 func newSupervisor(dir string, in io.Reader) (*supervisor, error) {
-	// Orphaned descendants become children of this process, so that it can find and kill all of them even without
-	// cgroups.
+	// Become a subreaper so that orphaned descendants are reparented to us. This lets us find and kill them all even
+	// without cgroups.
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
 		return nil, fmt.Errorf("failed to become a subreaper: %w", err)
 	}
@@ -154,7 +154,7 @@ func (s *supervisor) start(signals <-chan os.Signal) error {
 	return nil
 }
 
-// handleAbort kills the program when it receives an abort signal. It runs until this process exits.
+// handleAbort kills the program when abortSignal arrives. It runs for the lifetime of the supervisor.
 func handleAbort(signals <-chan os.Signal, program *process) {
 	for got := range signals {
 		if got != abortSignal {
@@ -195,8 +195,8 @@ func (s *supervisor) launch() (pid int, err error) {
 		fmt.Fprintln(os.Stderr, "supervise:", left)
 	}
 	if err != nil {
-		// The path was checked before, so these errors are caused by the file, the directory or the user. Retrying
-		// won't help.
+		// The path has already been checked, so these errors point to a problem with the file, directory or user
+		// account. Retrying won't help.
 		permanent := errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) ||
 			errors.Is(err, syscall.ENOEXEC)
 		err = fmt.Errorf("failed to start %s: %w", s.spec.Command, err)
@@ -228,7 +228,7 @@ func (s *supervisor) command() (*exec.Cmd, error) {
 	}, nil
 }
 
-// lookPath finds the program in the same way as a shell, with the task's PATH and working directory.
+// lookPath resolves command the way a shell would, using the task's PATH and working directory.
 func lookPath(command, path, dir string) (string, error) {
 	if command == "" {
 		return "", errors.New("no command given")
@@ -278,7 +278,7 @@ func (s *supervisor) finish() error {
 	x := driver.Exit{Code: status.ExitStatus(), FinishedAt: time.Now().Round(0)}
 	if status.Signaled() {
 		x.Signal = int(status.Signal())
-		x.Code = 128 + x.Signal // same as in shells and Docker
+		x.Code = 128 + x.Signal // same convention as shells and Docker
 	}
 	x.OOM = x.Signal == int(syscall.SIGKILL) && s.group.outOfMemory()
 	s.group.remove()

@@ -53,7 +53,7 @@ func (d *Driver) eachRun(fn func(dir string, s *runState) error) error {
 			dir := runDir(home, n)
 			s, err := readState(dir)
 			if err != nil {
-				// One corrupt file must not hide all other instances.
+				// Don't let one corrupt file hide the other instances.
 				d.log.Warn("ignoring run with corrupt state files", "dir", dir, "error", err)
 				continue
 			}
@@ -68,7 +68,7 @@ func (d *Driver) eachRun(fn func(dir string, s *runState) error) error {
 	return nil
 }
 
-// runs returns the numbers of an allocation's runs in ascending order. These are the values of Key.Restarts.
+// runs returns an allocation's run numbers (Key.Restarts) in ascending order.
 func (d *Driver) runs(id api.ID) ([]uint32, error) {
 	home, ok := d.archive.Dir(id)
 	if !ok {
@@ -145,7 +145,7 @@ func (w *watcher) close() {
 	w.poll.Close()
 }
 
-// notifyWatchers adds a started instance to all watchers.
+// notifyWatchers tells all watchers about a newly started instance.
 func (d *Driver) notifyWatchers(h driver.Handle) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -157,9 +157,9 @@ func (d *Driver) notifyWatchers(h driver.Handle) {
 	}
 }
 
-// step waits for new or ended instances and handles them.
+// step waits for instances to start or exit and handles those events.
 func (w *watcher) step(ctx context.Context) error {
-	// Reset the deadline before reading started, because a new instance sets the deadline again.
+	// Starting an instance sets the deadline to wake us, so clear the deadline before reading w.started.
 	if err := w.poll.SetReadDeadline(time.Time{}); err != nil {
 		return fmt.Errorf("failed to watch instances: %w", err)
 	}
@@ -198,7 +198,7 @@ func (w *watcher) step(ctx context.Context) error {
 	return nil
 }
 
-// take adds an instance that has just been started.
+// take starts watching a newly started instance.
 func (w *watcher) take(h driver.Handle) error {
 	home, ok := w.d.archive.Dir(h.Key.Allocation)
 	if !ok {
@@ -212,7 +212,7 @@ func (w *watcher) take(h driver.Handle) error {
 	return w.add(h, dir, s)
 }
 
-// add starts watching an instance. If the instance has already ended, add reports it.
+// add starts watching an instance. If the instance has already exited, the exit is reported immediately.
 func (w *watcher) add(h driver.Handle, dir string, s *runState) error {
 	if w.seen[h] {
 		return nil
@@ -267,7 +267,7 @@ func (w *watcher) done(fd int32) error {
 func (w *watcher) report(h driver.Handle, dir string, s *runState) error {
 	x, err := w.d.exitOf(dir, s)
 	if err != nil {
-		// One unreadable run must not stop the watch for all others. The agent tries again after it restarts.
+		// Keep watching the other runs even if this one is unreadable. The agent will retry after its next restart.
 		w.d.log.Warn("failed to read instance exit status", "dir", filepath.Base(dir), "error", err)
 		x = &driver.Exit{Code: -1, Message: "failed to read the exit status: " + err.Error(), FinishedAt: time.Now()}
 	}

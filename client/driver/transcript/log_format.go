@@ -1,12 +1,12 @@
-// Package transcript stores the output of instances on disk. Both streams go into one file, in the order in which they
-// arrived, as readable text.
+// Package transcript stores instance output on disk. Stdout and stderr are interleaved in arrival order in a single
+// human-readable file.
 //
-// Each line begins with the stream, 1 for stdout or 2 for stderr. A space follows if the rest is a complete line of
-// output, or a + if it is part of a longer line.
+// Each line begins with a stream number: 1 for stdout or 2 for stderr. The next character is a space for a complete
+// line of output, or + for a fragment of a longer line.
 //
-// A line such as @2026-11-23T10:05:01.123Z gives the time of the output after it. It is only written when the
-// time has changed. The line ! stands for deleted output, and the line > means that the output continues in the next
-// file. Readers skip all other lines.
+// A line such as @2026-11-23T10:05:01.123Z sets the timestamp for the output that follows and is written only when the
+// timestamp changes. A "!" line marks deleted output, and a ">" line means that the output continues in the next file.
+// Readers ignore all other lines.
 package transcript
 
 import (
@@ -24,18 +24,17 @@ type Stream byte
 const (
 	Stdout Stream = '1'
 	Stderr Stream = '2'
-	// Gap marks a record without text, which stands for deleted output of either stream.
+	// Gap marks an empty record that stands in for deleted output from either stream.
 	Gap Stream = '!'
 )
 
-// maxText is the maximum number of bytes in a record. Longer lines are split, which limits the memory that a reader
-// needs.
+// maxText is the maximum record size in bytes. Longer lines are split to bound the reader's memory usage.
 const maxText = 16 << 10
 
 // Record is either a complete line of output, including the newline, or a fragment of a longer line.
 type Record struct {
 	Stream Stream
-	At     time.Time // time of the output; zero if unknown
+	At     time.Time // when the output was written; zero if unknown
 	Text   []byte
 }
 
@@ -49,7 +48,7 @@ const (
 	continuedLine = ">\n"
 )
 
-// encoder writes records in the file format. Each file needs its own.
+// encoder encodes records in the on-disk format. Each file needs its own encoder.
 type encoder struct{ at time.Time } // time of the previous record
 
 // append appends the encoded record to b.
@@ -80,20 +79,20 @@ func Split(s Stream, at time.Time, p []byte, fn func(Record) error) error {
 	return nil
 }
 
-// Reader reads records from a file that may still grow.
+// Reader reads records from a file that may still be growing.
 type Reader struct {
 	r    *bufio.Reader
-	part []byte // the beginning of a line that is not complete yet
+	part []byte // partial line read so far
 	at   time.Time
 
-	continued bool // the file is complete, and there is a next one
+	continued bool // this file is complete; output continues in the next file
 }
 
 func NewReader(r io.Reader) *Reader { return &Reader{r: bufio.NewReaderSize(r, 2*maxText)} }
 
-// Next returns the next record. Its text is only valid until the next call. At the end of the file, Next returns
-// io.EOF, and can be called again when the file has grown. It skips invalid lines, which can be left behind by a power
-// failure.
+// Next returns the next record, whose text is valid only until the next call. At the end of the file, Next returns
+// io.EOF; it can be called again once more data is written. Invalid lines, such as those left by a power failure, are
+// skipped.
 func (r *Reader) Next() (Record, error) {
 	for {
 		line, err := r.r.ReadSlice('\n')

@@ -16,9 +16,9 @@ type Response struct {
 	lines   map[Stream]*line
 
 	following bool // the reader expects all output from here on
-	inRun     bool // records of the current run were added
+	inRun     bool // records have been added for the current run
 	inGap     bool // api.LogGap was the last thing written
-	inLine    bool // the last thing written did not end with a line break
+	inLine    bool // the last write did not end with a newline
 }
 
 // line is the state of a stream's current line.
@@ -27,7 +27,7 @@ type line struct {
 	skipped bool // the line began before request.Since
 	at      time.Time
 	held    []byte // buffered text of an incomplete line
-	broken  bool   // the line was too long, so its first part was written as a line
+	broken  bool   // the line was too long and has been partially flushed as a separate line
 }
 
 func NewResponse(to io.Writer, r api.LogRequest) *Response {
@@ -39,7 +39,7 @@ func NewResponse(to io.Writer, r api.LogRequest) *Response {
 	return a
 }
 
-// Add adds the next record. It copies the text if it has to keep it.
+// Add adds the next record. It does not retain r.Text.
 func (a *Response) Add(r Record) error {
 	if r.Stream == Gap {
 		return a.gap()
@@ -63,8 +63,8 @@ func (a *Response) Add(r Record) error {
 	return a.write(r)
 }
 
-// gap tells the reader that output is missing. It is normal for a log to start in the middle of a run, so only
-// followers are told about that.
+// gap tells the reader that output is missing. Logs often start partway through a run, so a gap at the start is
+// reported only in follow mode.
 func (a *Response) gap() error {
 	if a.history != nil || a.inGap || !a.inRun && !a.following {
 		return nil
@@ -122,7 +122,7 @@ func (a *Response) write(r Record) error {
 	}
 	l := a.lines[r.Stream]
 	if len(l.held) == 0 {
-		if l.broken && len(r.Text) == 1 && r.Whole() { // only the line break is left
+		if l.broken && len(r.Text) == 1 && r.Whole() { // only the newline remains
 			l.broken = false
 			return nil
 		}

@@ -16,26 +16,26 @@ import (
 	"cube/client/driver"
 )
 
-// Limits for the saved output of removed instances.
+// Limits on how much output is retained for removed instances.
 const (
-	// KeepBytes is the limit for each stream. This is enough for a stack trace that explains a crash.
+	// KeepBytes is the number of bytes retained per stream. It is enough to hold the stack trace from a crash.
 	KeepBytes = 256 << 10
-	// keepRuns prevents an instance that keeps crashing from filling the disk.
+	// keepRuns limits the number of runs retained so that a crash-looping instance can't fill the disk.
 	keepRuns = 3
 )
 
-// Archive finds the directories of allocations by ID, and saves the last output of removed instances there. It keeps
-// one symbolic link per allocation on disk, so it survives agent restarts. Links to deleted directories are cleaned up
-// later. Its methods are safe for concurrent use.
+// Archive maps allocation IDs to directories, where it saves the tail of each removed instance's output. The mapping is
+// stored as one symlink per allocation, so it survives agent restarts. Dangling links are cleaned up lazily. All
+// methods are safe for concurrent use.
 type Archive struct {
 	dir        string
 	registered atomic.Uint32 // number of links that Register has created
 }
 
-// pruneInterval is the number of new allocations after which stale links are deleted.
+// pruneInterval is the number of allocations to register between sweeps for stale links.
 const pruneInterval = 256
 
-// OpenArchive opens the archive in dir, and creates the directory if necessary. It deletes stale links.
+// OpenArchive opens the archive in dir, creating the directory if necessary. It also deletes stale links.
 func OpenArchive(dir string) (*Archive, error) {
 	full, err := filepath.Abs(dir)
 	if err != nil {
@@ -129,8 +129,8 @@ func (a *Archive) Allocations() ([]api.ID, error) {
 
 const keptPrefix, keptSuffix = "kept-", ".log"
 
-// prefixOf returns the file name prefix for the saved logs of the main task, or of the named sidecar or hook. These
-// names can't contain dots, so the prefixes are unambiguous.
+// prefixOf returns the file name prefix for logs saved from the main task or the named sidecar or hook. Sidecar and
+// hook names can't contain dots, so the prefixes are unambiguous.
 func prefixOf(part string) string {
 	if part == "" {
 		return keptPrefix
@@ -138,7 +138,7 @@ func prefixOf(part string) string {
 	return "part." + part + "." + keptPrefix
 }
 
-// fileOf returns the file name for the saved output of one run. The names sort in chronological order.
+// fileOf returns the file name for a run's saved output. File names sort in chronological order.
 func fileOf(k driver.Key) string {
 	if k.Part == "" {
 		return fmt.Sprintf("%s%010d%s", keptPrefix, k.Restarts, keptSuffix)
@@ -146,7 +146,7 @@ func fileOf(k driver.Key) string {
 	return fmt.Sprintf("%s%010d-%010d%s", prefixOf(k.Part), k.Of, k.Restarts, keptSuffix)
 }
 
-// runOf returns the number of the run whose output is saved in a file; see driver.Key.Run.
+// runOf extracts the run number from the path of a saved log file; see driver.Key.Run.
 func runOf(path, part string) (run uint64) {
 	numbers := strings.TrimSuffix(strings.TrimPrefix(filepath.Base(path), prefixOf(part)), keptSuffix)
 	for number := range strings.SplitSeq(numbers, "-") {
@@ -156,7 +156,7 @@ func runOf(path, part string) (run uint64) {
 	return run
 }
 
-// Keep saves the last output of an instance before the instance is removed. It does nothing if the allocation's
+// Keep saves the tail of an instance's output before the instance is removed. It does nothing if the allocation
 // directory no longer exists.
 func (a *Archive) Keep(k driver.Key, t *Tail) error {
 	dir, ok := a.Dir(k.Allocation)
@@ -193,7 +193,7 @@ func (a *Archive) Keep(k driver.Key, t *Tail) error {
 	return nil
 }
 
-// savedFiles returns the saved log files of the main task, or of the named sidecar or hook, oldest first.
+// savedFiles returns the saved log files for the main task or the named sidecar or hook, oldest first.
 func savedFiles(dir, part string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -241,7 +241,7 @@ func (a *Archive) WriteKept(id api.ID, part string, resp *Response, existing ...
 	return nil
 }
 
-// ReadRun calls fn for the saved output of one run.
+// ReadRun calls fn for each record in the given run's saved output.
 func (a *Archive) ReadRun(k driver.Key, fn func(Record) error) error {
 	dir, ok := a.Dir(k.Allocation)
 	if !ok {
@@ -253,7 +253,7 @@ func (a *Archive) ReadRun(k driver.Key, fn func(Record) error) error {
 func readFile(path string, fn func(Record) error) error {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return fn(Record{Stream: Gap}) // the run is old and was deleted in the meantime
+		return fn(Record{Stream: Gap}) // this old run has since been pruned
 	}
 	if err != nil {
 		return fmt.Errorf("failed to open saved output: %w", err)

@@ -18,7 +18,7 @@ const outputPrefix, outputSuffix = "output-", ".log"
 
 func outputName(n int) string { return fmt.Sprintf("%s%06d%s", outputPrefix, n, outputSuffix) }
 
-// Writer writes the output of one instance to a rotating set of files. It is safe for concurrent use.
+// Writer writes an instance's output to a set of rotating log files. It is safe for concurrent use.
 type Writer struct {
 	dir   *os.Root
 	size  int // maximum size of a file in bytes
@@ -62,8 +62,8 @@ func (w *Writer) next() error {
 	return nil
 }
 
-// Write appends output from a stream, together with the current time. It can be called again after an error, such as a
-// full disk.
+// Write appends p to the log, tagged with the stream and the current time. The Writer remains usable after an error
+// such as a full disk.
 func (w *Writer) Write(s Stream, p []byte) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -73,7 +73,7 @@ func (w *Writer) Write(s Stream, p []byte) error {
 		}
 	}
 	w.buffer = w.buffer[:0]
-	now := time.Now().Truncate(time.Millisecond) // saves a line with the time for most writes of a busy program
+	now := time.Now().Truncate(time.Millisecond) // lets most writes from a busy program skip the timestamp line
 	err := Split(s, now, p, func(r Record) error {
 		w.buffer = w.encoder.append(w.buffer, r)
 		return nil
@@ -92,7 +92,7 @@ func (w *Writer) Write(s Stream, p []byte) error {
 
 func (w *Writer) Close() error { return w.file.Close() }
 
-// Output reads the files of a Writer. It can be used while they are being written.
+// Output reads the files produced by a Writer, even while they are still being written.
 type Output struct {
 	dir    string
 	number int // number of the open file
@@ -103,8 +103,7 @@ type Output struct {
 // OpenOutput returns an Output that starts with the oldest file in dir.
 func OpenOutput(dir string) *Output { return &Output{dir: dir} }
 
-// Each calls fn for every record that was written since the previous call. It passes a Gap in place of files that
-// were rotated away.
+// Each calls fn for every record written since the previous call. Files lost to rotation are reported as a Gap record.
 func (o *Output) Each(fn func(Record) error) error {
 	for {
 		if o.reader != nil {
@@ -116,7 +115,8 @@ func (o *Output) Each(fn func(Record) error) error {
 		if err != nil || next == 0 {
 			return err
 		}
-		// The open file may have grown before the next file was created. It is complete now, so read the rest of it.
+		// More data may have been appended to the open file before it was rotated. The file is complete now, so read
+		// the remainder.
 		if o.reader != nil {
 			if err := o.drain(fn); err != nil {
 				return err
@@ -141,7 +141,7 @@ func (o *Output) Each(fn func(Record) error) error {
 	}
 }
 
-// Incomplete reports whether Each has stopped early because the directory was deleted.
+// Incomplete reports whether Each stopped early because the directory was deleted.
 func (o *Output) Incomplete() bool { return o.reader == nil || o.reader.continued }
 
 func (o *Output) drain(fn func(Record) error) error {

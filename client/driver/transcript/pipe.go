@@ -5,8 +5,9 @@ import (
 	"io"
 )
 
-// Pipe runs write in a goroutine and returns a reader for what it writes. At the end, the reader returns write's error.
-// The caller must call Close, which cancels write's context and waits until write has returned.
+// Pipe runs write in a goroutine and returns a reader for its output. Once the output is consumed, the reader returns
+// any error from write. The caller must call Close, which cancels the context passed to write and waits for write to
+// return.
 func Pipe(ctx context.Context, write func(context.Context, io.Writer) error) io.ReadCloser {
 	ctx, cancel := context.WithCancel(ctx)
 	reader, writer := io.Pipe()

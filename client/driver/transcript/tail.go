@@ -8,16 +8,16 @@ import (
 	"cube/api"
 )
 
-// Tail keeps only the last lines of the added records. It never keeps the end of a line without its beginning.
+// Tail retains the most recent lines from the records added to it. It never retains a line whose beginning is missing.
 type Tail struct {
 	lines   int // maximum number of lines
-	size    int // number of bytes to keep of each stream
+	size    int // bytes to keep per stream
 	streams map[Stream]*streamTail
 	added   int  // number of lines so far
 	cut     bool // earlier output is missing
 }
 
-// streamTail contains the last lines of one stream.
+// streamTail holds the most recent lines from a single stream.
 type streamTail struct {
 	lines []tailLine
 	bytes int
@@ -25,10 +25,10 @@ type streamTail struct {
 
 type tailLine struct {
 	Record
-	number int // position among the lines of both streams
+	number int // line number across both streams
 }
 
-// maxTail limits the memory that is used if a request asks for a very large number of lines.
+// maxTail caps memory usage when a request asks for a very large number of lines.
 const maxTail = 16 << 20
 
 func newTail(lines, size int) *Tail {
@@ -38,7 +38,7 @@ func newTail(lines, size int) *Tail {
 // LastLines returns a Tail that keeps the last n lines, up to about 16 MiB per stream.
 func LastLines(n int) *Tail { return newTail(n, maxTail) }
 
-// LastBytes returns a Tail that keeps the lines that contain the last n bytes of each stream.
+// LastBytes returns a Tail that keeps the last n bytes of each stream, rounded up to whole lines.
 func LastBytes(n int) *Tail { return newTail(math.MaxInt, n) }
 
 // Add adds a copy of the record.

@@ -1,5 +1,5 @@
-// Package ci runs small benchmarks for continuous integration. They take less than a minute, and fail only if a ratio
-// exceeds its limit. Wall-clock time is too noisy for this, so they track counts (allocations, bytes, reads) and CPU
+// Package ci runs small benchmarks for continuous integration. They take less than a minute and fail only if a ratio
+// exceeds its limit. Wall-clock time is too noisy, so the benchmarks track counts (allocations, bytes, reads) and CPU
 // time relative to a fixed reference workload.
 package ci
 
@@ -36,7 +36,7 @@ type Limit struct {
 	Reason   string
 }
 
-// Limits returns the limits of all metrics.
+// Limits returns the limit for each metric.
 func Limits() ([]Limit, error) {
 	var all []Limit
 	if err := json.Unmarshal(limitsFile, &all); err != nil {

@@ -23,7 +23,7 @@ const (
 	messageSize = 200 // bytes
 )
 
-// runReference runs the workload once and returns the CPU time that it took.
+// runReference runs the workload once and returns the CPU time used.
 func runReference() (time.Duration, error) {
 	before, err := cpuTime()
 	if err != nil {

@@ -28,7 +28,7 @@ const (
 // Config configures a cluster.
 type Config struct {
 	Servers int
-	Cube    string // path of the binary; if empty, it is built from this checkout
+	Cube    string // path to the binary; if empty, it is built from this checkout
 	Dir     string // directory for data and logs; defaults to a temporary directory that Stop deletes
 	Debug   bool   // enable profiling
 	Extra   string // additional server configuration, in HCL
@@ -162,16 +162,16 @@ func (c *Cluster) launch(i int) error {
 	return err
 }
 
-// Log returns the path of a server's log file.
+// Log returns the path to the log file for server i.
 func (c *Cluster) Log(i int) string { return filepath.Join(c.dir, c.servers[i].name+".log") }
 
-// Dir returns the directory of the servers' data and logs.
+// Dir returns the directory containing the servers' data and logs.
 func (c *Cluster) Dir() string { return c.dir }
 
 // Size returns the number of servers, running or not.
 func (c *Cluster) Size() int { return len(c.servers) }
 
-// API returns a client for a server's HTTP API.
+// API returns an HTTP API client for server i.
 func (c *Cluster) API(i int) *rest.Client { return c.servers[i].api }
 
 // RPC returns the addresses that nodes connect to.
@@ -242,7 +242,7 @@ func (c *Cluster) agreesOnLeader(ctx context.Context) bool {
 	return leaders == 1
 }
 
-// Kill sends SIGKILL to a server. Its data is kept for Restart.
+// Kill sends SIGKILL to server i. The server's data is kept for Restart.
 func (c *Cluster) Kill(i int) error {
 	p := c.servers[i].process
 	c.servers[i].process = nil
@@ -265,7 +265,7 @@ func (c *Cluster) Usage(i int) (process.Usage, error) {
 	return process.ReadUsage(c.servers[i].process.PID())
 }
 
-// DiskUsage returns the size of a server's log and snapshots in bytes.
+// DiskUsage returns the sizes of the Raft log and snapshots on server i, in bytes.
 func (c *Cluster) DiskUsage(i int) (log, snapshots int64, err error) {
 	root := filepath.Join(c.dir, c.servers[i].name, "server")
 	err = filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {

@@ -44,8 +44,8 @@ func parseMetrics(r io.Reader) (map[string]float64, error) {
 	return m, lines.Err()
 }
 
-// Profile records a server's CPU profile for the duration d in DIR/NAME.cpu, and then its heap profile in
-// DIR/NAME.heap. The cluster must have been started with Debug.
+// Profile captures a CPU profile from server i for duration d, followed by a heap profile. They are written to
+// DIR/NAME.cpu and DIR/NAME.heap. The cluster must have been started with Debug set.
 func (c *Cluster) Profile(ctx context.Context, i int, d time.Duration, dir, name string) error {
 	for _, p := range []struct{ path, file string }{
 		{fmt.Sprintf("/debug/pprof/profile?seconds=%d", max(1, int(d.Seconds()))), name + ".cpu"},

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Snapshots returns how many completed snapshots a server has on disk.
+// Snapshots returns the number of completed snapshots that server i has on disk.
 func (c *Cluster) Snapshots(i int) (int, error) {
 	found, err := filepath.Glob(filepath.Join(c.dir, c.servers[i].name, "server", "snapshots", "*", "meta.json"))
 	if err != nil {

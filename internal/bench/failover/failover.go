@@ -1,4 +1,4 @@
-// Package failover repeatedly kills the leader under load. It measures how long writes are unavailable, and checks that
+// Package failover repeatedly kills the leader under load. It measures how long writes are unavailable and checks that
 // no acknowledged write is lost.
 package failover
 
@@ -85,7 +85,7 @@ func report(cfg Config, servers *cluster.Cluster, gaps []time.Duration, w *write
 	return r
 }
 
-// failOver kills the leader once and returns the time until a write was accepted.
+// failOver kills the leader once and returns how long it took for the cluster to accept a write again.
 func failOver(ctx context.Context, cfg Config, servers *cluster.Cluster, w *writers) (time.Duration, error) {
 	if err := sleep(ctx, warmUp); err != nil {
 		return 0, err

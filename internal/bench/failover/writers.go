@@ -34,7 +34,7 @@ type writers struct {
 	acknowledged int
 	failed       map[api.Code]int // failed attempts by error code
 	lost         int
-	since        time.Time // the first write sent after this time is reported to accepted
+	since        time.Time // the first write sent after this time signals the accepted channel
 	accepted     chan time.Time
 }
 
@@ -60,7 +60,7 @@ func newWriters(servers *cluster.Cluster, rate int) *writers {
 	return w
 }
 
-// start registers all jobs and then lets the workers write until stop is called.
+// start registers all jobs and starts the workers, which keep writing until stop is called.
 func (w *writers) start(ctx context.Context) error {
 	for _, wr := range w.writers {
 		if _, err := w.servers.API(0).RegisterJobs(ctx, wr.submission(0), api.WriteMeta{}); err != nil {
@@ -133,7 +133,7 @@ func (w *writers) write(ctx context.Context, wr *writer, server int) int {
 	return server
 }
 
-// fail counts an attempt that was not acknowledged.
+// fail records an unacknowledged write attempt.
 func (w *writers) fail(err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -162,7 +162,7 @@ func (w *writers) nextAccepted(since time.Time) <-chan time.Time {
 	return ch
 }
 
-// verifyWrites checks all writes that were acknowledged since its last call. It sends them again with the same request
+// verifyWrites checks all writes acknowledged since the previous call. It resends each write with its original request
 // ID and expects the same result.
 func (w *writers) verifyWrites(ctx context.Context) error {
 	var wg sync.WaitGroup
@@ -193,8 +193,8 @@ func (w *writers) verifyWriter(ctx context.Context, wr *writer, pending []write)
 	return nil
 }
 
-// resend repeats a write and returns the index of its result. It retries while the servers are busy or have no leader,
-// which happens on an overloaded machine.
+// resend repeats a write and returns the index from the response. It retries while the servers are busy or have no
+// leader, which can happen on an overloaded machine.
 func (w *writers) resend(ctx context.Context, wr *writer, number int) (uint64, error) {
 	for deadline := time.Now().Add(recoveryTimeout); ; {
 		registered, err := w.servers.API(number%w.servers.Size()).RegisterJobs(ctx, wr.submission(number),

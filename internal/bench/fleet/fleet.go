@@ -24,7 +24,7 @@ const Command = "fleet"
 // Fleet is a handle to a fleet process. All methods except Kill are safe for concurrent use.
 type Fleet struct {
 	process *process.Process
-	mu      sync.Mutex // one request at a time
+	mu      sync.Mutex // serializes requests
 	in      io.WriteCloser
 	out     *bufio.Reader
 }
@@ -60,7 +60,7 @@ func Start(cfg Config, logPath string) (*Fleet, error) {
 // Exited returns a channel that is closed when the process exits. Err then returns the reason.
 func (f *Fleet) Exited() <-chan struct{} { return f.process.Exited() }
 
-// Err returns why the process exited.
+// Err returns the reason the process exited.
 func (f *Fleet) Err() error { return f.process.Err() }
 
 // Usage returns the resource usage of the process.

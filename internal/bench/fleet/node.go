@@ -42,7 +42,7 @@ type nodes struct {
 	jobs    jobCache
 	engines []*fake.Engine
 	running errgroup.Group // the clients
-	served  errgroup.Group // the handlers of the clients' sessions
+	served  errgroup.Group // client session handlers
 	left    atomic.Int64   // clients that have stopped
 }
 
@@ -128,7 +128,7 @@ func (s *jobCache) decode(body []byte) (*api.Job, error) {
 	return j, nil
 }
 
-// evict drops a version that no node uses, unless it was decoded again in the meantime.
+// evict drops an unreferenced job version unless it has since been decoded again.
 func (s *jobCache) evict(key [sha256.Size]byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -22,9 +22,9 @@ import (
 type Config struct {
 	Servers []string      // RPC addresses; each node chooses one as real clients do
 	Nodes   int           // number of nodes
-	First   int           // number of the first node; several fleets can share a cluster
+	First   int           // index of the first node, so that several fleets can share a cluster
 	Classes int           // number of distinct meta.class values
-	Node    api.Resources // resources of each node
+	Node    api.Resources // resources per node
 }
 
 // Stats describes the state of a fleet.
@@ -32,14 +32,14 @@ type Stats struct {
 	Nodes      int   // running nodes
 	Goroutines int   // goroutines in the fleet process
 	Bytes      int64 // heap and stack in use after a garbage collection
-	Instances  int   // instances on all nodes
+	Instances  int   // total instances across all nodes
 	Running    int   // running instances
 }
 
 // Commands accepted by a fleet process, one per line. Each gets a single line of JSON in response.
 const (
 	cmdStats        = "stats"     // returns Stats
-	cmdLiveHeap     = "live"      // returns a number of bytes
+	cmdLiveHeap     = "live"      // returns the live heap size in bytes
 	cmdStartProfile = "profile "  // followed by a path; starts a CPU profile and returns {}
 	cmdStopProfile  = "profiled " // followed by a path; stops the CPU profile, writes a heap profile and returns {}
 	reservedFiles   = 256         // file descriptors set aside for the runtime, logs and pipes

@@ -28,7 +28,7 @@ type Churn struct {
 // Round records the timing of one job submission.
 type Round struct {
 	Due     time.Time // when the job was due to be submitted
-	Running time.Time // when all its instances were running
+	Running time.Time // when all of the job's instances were running
 }
 
 // maxInFlight limits the number of outstanding requests. If the cluster falls that far behind, the run fails.
@@ -49,8 +49,8 @@ func (c Churn) Prepare(ctx context.Context) error {
 	return nil
 }
 
-// Run replaces jobs for the duration d. It then waits until all started jobs are running and all stopped jobs have
-// ended. The rounds are ordered by Due. Call Prepare first.
+// Run churns jobs for duration d, then waits until all started jobs are running and all stopped jobs have terminated.
+// The returned rounds are sorted by Due. Prepare must be called first.
 func (c Churn) Run(ctx context.Context, d time.Duration) ([]Round, error) {
 	g, groupCtx := errgroup.WithContext(ctx)
 	g.SetLimit(maxInFlight)
@@ -83,7 +83,7 @@ func (c Churn) Run(ctx context.Context, d time.Duration) ([]Round, error) {
 	if err := g.Wait(); err != nil {
 		return nil, err
 	}
-	for i := range min(c.Stopped, ticks) { // the other jobs were started again
+	for i := range min(c.Stopped, ticks) { // jobs stopped earlier have already been resubmitted
 		if err := c.awaitStopped(ctx, c.Jobs[(ticks-1-i+c.Stopped)%len(c.Jobs)]); err != nil {
 			return nil, err
 		}
@@ -104,14 +104,14 @@ func sleepUntil(ctx context.Context, at time.Time) bool {
 	}
 }
 
-// resubmit submits a stopped job again and returns when all its instances are running.
+// resubmit resubmits a stopped job and returns the time at which all of its instances were running.
 func (c Churn) resubmit(ctx context.Context, j Job) (time.Time, error) {
 	registered, err := c.Writer.RegisterJobs(ctx,
 		api.Submission{Source: j.Source(), FileName: j.Name + ".hcl"}, api.WriteMeta{})
 	if err != nil {
 		return time.Time{}, fmt.Errorf("failed to register %s: %w", j.Name, err)
 	}
-	// Before this index, the other server may still show the old job as running.
+	// Until it reaches this index, the server we read from may still show the old job as running.
 	q := api.Query{Index: registered.Index - 1, Wait: time.Minute, Stale: true}
 	for {
 		status, meta, err := c.Reader.Job(ctx, j.Name, q)
@@ -125,7 +125,7 @@ func (c Churn) resubmit(ctx context.Context, j Job) (time.Time, error) {
 	}
 }
 
-// awaitStopped waits until all instances of a stopped job have ended.
+// awaitStopped waits until all of the stopped job's instances have terminated.
 func (c Churn) awaitStopped(ctx context.Context, j Job) error {
 	q := api.Query{Wait: time.Minute}
 	for began := time.Now(); ; {

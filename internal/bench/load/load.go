@@ -1,4 +1,5 @@
-// Package load submits jobs to a cluster through its HTTP API, as users do, and watches them with blocking queries.
+// Package load submits jobs through the cluster's HTTP API, just as a user would, and watches the jobs with blocking
+// queries.
 package load
 
 import (
@@ -19,8 +20,8 @@ type Job struct {
 	Count     int
 	CPU       float64 // cores per instance
 	Memory    int64   // MiB per instance
-	Class     string  // required meta.class of the nodes; empty for any
-	Scheduler string  // empty for the servers' default
+	Class     string  // required node meta.class; empty matches any node
+	Scheduler string  // if empty, the server default is used
 }
 
 // Source returns the job's task file. For realism, it includes a constraint on a node attribute and, if Class is set,

@@ -53,8 +53,8 @@ func (t *Tracker) withLock(f func()) {
 	f()
 }
 
-// AwaitRunning waits until all instances of all jobs have been seen running. If ctx is done first, the error includes
-// the progress so far.
+// AwaitRunning blocks until every instance has been observed running. If ctx is done first, the error includes the
+// progress so far.
 func (t *Tracker) AwaitRunning(ctx context.Context, from *rest.Client) error {
 	return t.poll(ctx, from, t.observe)
 }
@@ -101,7 +101,7 @@ func (t *Tracker) poll(ctx context.Context, from *rest.Client, done func([]*api.
 	}
 }
 
-// observe records a list of jobs and reports whether all instances of all tracked jobs are running.
+// observe records the result of a job list query and reports whether every tracked instance is running.
 func (t *Tracker) observe(jobs []*api.JobSummary, at time.Time) (done bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

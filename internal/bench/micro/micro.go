@@ -18,10 +18,10 @@ import (
 	"strings"
 )
 
-// Benchmark is one benchmark.
+// Benchmark describes a single microbenchmark.
 type Benchmark struct {
-	Step    string // the step that it measures
-	Package string // path inside the module
+	Step    string // lifecycle step being measured
+	Package string // package path relative to the module root
 	Name    string // value passed to go test -bench
 	// Few and Many are the iteration counts for two runs. Subtracting one run's instruction count from the other's
 	// cancels out startup and setup costs. Both are 0 if the benchmark stops its timer inside the loop, because
@@ -46,7 +46,7 @@ func Benchmarks() []Benchmark {
 
 // Config configures a benchmark run.
 type Config struct {
-	Count        int    // runs of each benchmark; benchstat needs 10
+	Count        int    // runs per benchmark; benchstat needs 10
 	Time         string // value passed to go test -benchtime
 	Only         *regexp.Regexp
 	Instructions bool // count instructions instead of measuring time
@@ -58,7 +58,7 @@ func Run(ctx context.Context, cfg Config, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("failed to create a directory: %w", err)
 	}
-	defer os.RemoveAll(dir) // it only holds test binaries
+	defer os.RemoveAll(dir) // dir only holds test binaries
 	if cfg.Instructions {
 		if _, err := exec.LookPath("valgrind"); err != nil {
 			return fmt.Errorf("counting instructions requires valgrind (apt-get install valgrind): %w", err)
@@ -84,7 +84,7 @@ func Run(ctx context.Context, cfg Config, out io.Writer) error {
 	return nil
 }
 
-// compile builds the test binary of a package if it has not been built yet.
+// compile builds the test binary for pkg if it has not been built yet.
 func compile(ctx context.Context, pkg, binary string) error {
 	if _, err := os.Stat(binary); err == nil {
 		return nil
@@ -128,7 +128,7 @@ func (s Benchmark) count(ctx context.Context, binary string, runs int, out io.Wr
 	return nil
 }
 
-// ErrUnknownInstruction means that this machine cannot count instructions.
+// ErrUnknownInstruction indicates that instruction counting is not supported on this machine.
 var ErrUnknownInstruction = errors.New("valgrind encountered an unsupported CPU instruction")
 
 // instructions runs the benchmark n times under cachegrind. If it has several variants, only the first one is counted.
@@ -138,7 +138,7 @@ func (s Benchmark) instructions(ctx context.Context, binary string, n int) (coun
 		"--tool=cachegrind", "--cache-sim=no", "--cachegrind-out-file=/dev/null", binary,
 		"-test.run", "^$", "-test.bench", first, "-test.benchtime", strconv.Itoa(n)+"x", "-test.cpu", "1")
 	cmd.Env = append(os.Environ(),
-		// The garbage collector runs at random times and would change the count.
+		// Garbage collection is nondeterministic and would skew the count.
 		"GOGC=off",
 		// Valgrind always advertises rdtscp but cannot execute it if the host CPU lacks it, and the Go runtime uses it
 		// on lock contention. The resulting unknown-option warning from x/sys/cpu is harmless.

@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// builder creates an algorithm for a cluster. The seed is for algorithms that make random choices.
+// builder creates an algorithm for the given cluster. seed is used by randomized algorithms.
 type builder func(c *cluster, t *Trace, seed uint64) algorithm
 
-// contender is an algorithm in the comparison.
+// contender is one of the algorithms being compared.
 type contender struct {
 	name, description string
 	build             builder

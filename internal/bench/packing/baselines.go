@@ -8,7 +8,7 @@ import (
 
 // algorithm decides where tasks go. The caller updates the cluster after each placement and removal.
 type algorithm interface {
-	// place chooses a placement for the given arrival. ok is false if it refuses the task.
+	// place chooses a placement for the given arrival. ok is false if the task is rejected.
 	place(arrival int, t *Task) (s placement, ok bool)
 	// remove is called when a previously placed task finishes.
 	remove(arrival int)
@@ -66,8 +66,8 @@ func ratio(used, of int64) float64 {
 	return float64(used) / float64(of)
 }
 
-// gpuWeight is the weight of GPUs in Kubernetes' NodeResourcesFit; CPU and memory have a weight of 1. Its documentation
-// recommends a weight of 3 for bin packing.
+// gpuWeight is the weight given to GPUs in Kubernetes' NodeResourcesFit, where CPU and memory each have a weight of 1.
+// The Kubernetes documentation recommends 3 for bin packing.
 const gpuWeight = 3
 
 // mostAllocated is Kubernetes' NodeResourcesFit with MostAllocated: it prefers the fullest machine. GPUs are left out
@@ -83,8 +83,8 @@ func (c *cluster) mostAllocated(machine int, t *Task) float64 {
 // leastAllocated is Kubernetes' default, LeastAllocated: it prefers the emptiest machine.
 func (c *cluster) leastAllocated(machine int, t *Task) float64 { return -c.mostAllocated(machine, t) }
 
-// dotProduct is Tetris as used in the FGD paper. It prefers the machine with the smallest dot product of free capacity
-// and required resources, both normalized to the machine's size.
+// dotProduct implements the Tetris heuristic as used in the FGD paper. It prefers the machine with the smallest dot
+// product of free capacity and requested resources, both normalized to the machine's size.
 func (c *cluster) dotProduct(machine int, t *Task) float64 {
 	m, r := &c.machines[machine], &c.capacities[machine]
 	all := int64(m.GPUs) * wholeGPU
@@ -120,9 +120,10 @@ func (s *swarm) remove(arrival int) {
 	delete(s.on, arrival)
 }
 
-// nomad shuffles the machines for each task and takes the best of the first few with enough room: log2 of the number of
-// machines, but at least two. It skips up to three machines with a score of 0, and uses them only if there are not
-// enough others. The score is Google's best fit v3 over CPU and memory. GPUs affect feasibility but not the score.
+// nomad shuffles the machines for each task and picks the best of the first log2(n) feasible candidates (at least two),
+// where n is the number of machines. Up to three machines with a score of 0 are skipped and used only if there are too
+// few other candidates. Scoring uses Google's best fit v3 over CPU and memory. GPUs affect feasibility but not the
+// score.
 type nomad struct {
 	cluster *cluster
 	rng     *rand.Rand

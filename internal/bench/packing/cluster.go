@@ -2,8 +2,8 @@ package packing
 
 import "math/bits"
 
-// cluster records the free resources of all machines: CPU, memory and each GPU. It is the input to the competing
-// algorithms, and is also used to validate every placement, including Cube's.
+// cluster tracks the free CPU, memory and per-GPU capacity on every machine. It serves as input to the competing
+// algorithms and is used to validate every placement, including Cube's.
 type cluster struct {
 	machines   []Machine
 	capacities []capacity
@@ -20,7 +20,7 @@ type capacity struct {
 	changes     int32   // incremented on every change to invalidate cached results
 }
 
-// usage is an amount of resources.
+// usage holds CPU, memory and GPU quantities.
 type usage struct{ CPU, Memory, GPU int64 }
 
 func (u *usage) add(t *Task, sign int64) {
@@ -29,7 +29,7 @@ func (u *usage) add(t *Task, sign int64) {
 	u.GPU += sign * t.gpu()
 }
 
-// placement is where a task runs: a machine and a set of its GPUs.
+// placement identifies the machine and GPUs assigned to a task.
 type placement struct {
 	machine int
 	gpus    uint64 // one bit per GPU
@@ -52,7 +52,7 @@ func newCluster(machines []Machine) *cluster {
 	return c
 }
 
-// fits reports whether a machine has room for one more task.
+// fits reports whether the given machine has room for t.
 func (c *cluster) fits(machine int, t *Task) bool {
 	r := &c.capacities[machine]
 	if t.CPU > r.cpu || t.Memory > r.memory || t.gpu() > r.sum {
@@ -96,7 +96,7 @@ func (r *capacity) bestFitGPUs(t *Task) uint64 {
 	return chosen
 }
 
-// valid reports whether a placement refers to an existing machine and GPUs with room for the task.
+// valid reports whether the machine and GPUs in s exist and have room for t.
 func (c *cluster) valid(s placement, t *Task) bool {
 	if s.machine < 0 || s.machine >= len(c.capacities) || !c.fits(s.machine, t) || bits.OnesCount64(s.gpus) != t.GPUs ||
 		bits.Len64(s.gpus) > len(c.capacities[s.machine].gpus) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// maxCopies is the maximum cluster size that compaction tries, as a multiple of the node list.
+// maxCopies is the largest cluster size that compaction tries, as a multiple of the original node count.
 const maxCopies = 4
 
 // cell returns several shuffled copies of the node list, concatenated, so that any prefix can serve as a cluster. The
@@ -26,11 +26,11 @@ func cell(machines []Machine, seed uint64) []Machine {
 	return all
 }
 
-// compact returns the smallest number of nodes on which an algorithm can place all tasks of a trace, in order of
-// creation and without departures. It returns 0 if the tasks never fit. The search starts at guess.
+// compact returns the minimum number of nodes the algorithm needs to place every task in the trace, in creation order
+// and with no departures. It returns 0 if the tasks never fit. The search starts at guess.
 //
 // Success is not monotonic in cluster size, because one extra node can change every later decision. After the binary
-// search, compact also tries a few smaller sizes, and continues from there if one of them works.
+// search, compact therefore probes a few smaller sizes and resumes the search if any of them succeeds.
 func compact(ctx context.Context, t *Trace, build builder, seed uint64, guess int) (int, error) {
 	nodes := cell(t.Machines, seed)
 	fits := func(n int) (bool, error) {
@@ -83,7 +83,8 @@ func compact(ctx context.Context, t *Trace, build builder, seed uint64, guess in
 	}
 }
 
-// probeSmaller tries sizes that are 0.5, 1 and 2 percent smaller. It returns one that works, or 0.
+// probeSmaller tries reducing size by 0.5, 1 and 2 percent. It returns a size at which the tasks fit, or 0 if there is
+// none.
 func probeSmaller(size int, fits func(int) (bool, error)) (int, error) {
 	for _, part := range []int{200, 100, 50} {
 		n := size - 1 - max(size/part, 1)
@@ -94,7 +95,7 @@ func probeSmaller(size int, fits func(int) (bool, error)) (int, error) {
 	return 0, nil
 }
 
-// fitsAll reports whether an algorithm places all tasks.
+// fitsAll reports whether the algorithm can place every task on the given nodes.
 func fitsAll(ctx context.Context, t *Trace, nodes []Machine, build builder, seed uint64) (bool, error) {
 	c := newCluster(nodes)
 	a := build(c, t, seed)

@@ -14,8 +14,8 @@ import (
 // gpuType is the device type of the nodes' GPUs.
 const gpuType = "gpu"
 
-// cube is the real scheduler. Each task is a job with one instance, and each arrival is one evaluation. The scheduler
-// sees only the tasks that are currently running.
+// cube wraps the real Cube scheduler. Each task becomes a single-instance job, and each arrival triggers one
+// evaluation. The scheduler sees only the tasks that are currently running.
 type cube struct {
 	testCluster schedtest.World
 	options     scheduler.Options
@@ -75,7 +75,7 @@ func (b *cube) place(arrival int, t *Task) (placement, bool) {
 	return s, true
 }
 
-// job returns the job for a task.
+// job converts t to a Cube job.
 func (b *cube) job(name string, t *Task) *api.Job {
 	task := api.DefaultTask("task")
 	task.Resources = api.Resources{CPU: t.CPU, Memory: t.Memory}

@@ -1,7 +1,8 @@
-// Package packing replays the trace of a cluster with Cube's scheduler and with the algorithms of other orchestrators.
-// It reports how much of the requested resources each can place, and the minimum number of nodes each needs.
+// Package packing replays a cluster trace against Cube's scheduler and the algorithms used by other orchestrators. For
+// each algorithm, it reports the fraction of requested resources that was placed and the minimum number of nodes
+// required.
 //
-// For Cube, it calls the real scheduler with one evaluation per arrival on a schedtest.World. The other algorithms are
-// re-implemented on a simple model of the nodes (CPU, memory and the free part of each GPU). Every decision is
+// Cube is measured by running the real scheduler on a schedtest.World, with one evaluation per arrival. The other
+// algorithms are reimplemented on a simple node model (CPU, memory and free capacity per GPU). Every decision is
 // validated against that model, and the run fails if an algorithm rejects a task that would have fit.
 package packing

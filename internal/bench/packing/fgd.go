@@ -6,12 +6,13 @@ import (
 	"slices"
 )
 
-// fgd is fragmentation gradient descent (Weng et al., "Beware of Fragmentation: Scheduling GPU-Sharing Workloads with
-// Fragmentation Gradient Descent", USENIX ATC 2023). It places a task where the expected fragmentation grows least.
+// fgd implements fragmentation gradient descent (Weng et al., "Beware of Fragmentation: Scheduling GPU-Sharing
+// Workloads with Fragmentation Gradient Descent", USENIX ATC 2023). It places each task so as to minimize the increase
+// in expected fragmentation.
 //
-// The fragmentation of a machine is the free part of its GPUs that an average task of the workload cannot use. If the
-// task does not fit on the machine or needs no GPU, that is the entire free part. Otherwise it is the sum of the GPUs
-// that have less room than the task needs.
+// A machine's fragmentation is the free GPU capacity that an average task in the workload cannot use. If the task does
+// not fit on the machine or needs no GPU, all free GPU capacity counts as fragmented. Otherwise, only the free capacity
+// on GPUs with too little room for the task counts.
 //
 // As in the paper, the algorithm knows the whole workload in advance. Unlike the reference implementation, it does not
 // quantize scores to 100 steps, and it considers memory as well as CPU. Ties go to the fullest machine or, if rng is
@@ -33,10 +34,10 @@ type demand struct {
 
 type taskShape struct {
 	cpu, memory int64
-	part        float64 // share of all tasks
+	part        float64 // fraction of all tasks
 }
 
-// gradient is the effect of placing a kind of task on a machine. It is valid until the machine changes.
+// gradient is the effect of placing a task of a given kind on a machine. It is valid until the machine changes.
 type gradient struct {
 	version int32 // capacity.changes at the time of calculation, plus one
 	fits    bool
@@ -50,8 +51,8 @@ func newFGD(c *cluster, t *Trace, ties *rand.Rand) *fgd {
 		before: make([]gradient, len(c.capacities))}
 }
 
-// demands returns the distribution of the tasks. Tasks without GPUs are left out, because all free GPUs count as
-// fragmented for them anyway.
+// demands returns the distribution of task requirements. Tasks that need no GPU are omitted because they see all free
+// GPU capacity as fragmented anyway.
 func demands(tasks []Task) []demand {
 	type gpus struct {
 		count, share int
@@ -84,7 +85,7 @@ func demands(tasks []Task) []demand {
 	return all
 }
 
-// fragmentation returns the free GPU capacity of a machine, minus the part that an average task can use.
+// fragmentation returns the machine's free GPU capacity minus the amount an average task can use.
 func (f *fgd) fragmentation(model uint64, r *capacity) float64 {
 	left := float64(r.sum)
 	if r.sum == 0 {

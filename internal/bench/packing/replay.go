@@ -11,17 +11,17 @@ import (
 // outcome is the result of a replay.
 type outcome struct {
 	requested, placed usage
-	mean              usage // average use during the second half of the arrivals
-	total             usage // capacity of the cluster
+	mean              usage // mean usage over the second half of the arrivals
+	total             usage // total cluster capacity
 	arrivals          int
 	refused           int
 	stranded          int // rejected even though the cluster had enough room in total
 	missed            int // rejected even though a machine had enough room
-	untouched         int // machines that never had a task
+	untouched         int // machines that never ran a task
 	cpu               time.Duration
 }
 
-// replay asks an algorithm to place each arrival, in order. Refused tasks are dropped.
+// replay asks the algorithm to place each arrival in order. Rejected tasks are dropped.
 func replay(ctx context.Context, c *cluster, t *Trace, a algorithm, order []arrival) (outcome, error) {
 	o := outcome{total: c.total, arrivals: len(order)}
 	var ends departures
@@ -72,7 +72,7 @@ func (o *outcome) refuse(c *cluster, t *Task) {
 	}
 }
 
-// cpuTime returns the CPU time of this process. On a shared machine it varies less than elapsed time.
+// cpuTime returns the CPU time used by this process, which is less noisy than wall-clock time on a shared machine.
 func cpuTime() time.Duration {
 	var u syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {

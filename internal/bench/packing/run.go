@@ -22,14 +22,14 @@ type config struct {
 	seeds, replays                                   int
 }
 
-// The parts of a run, in order.
+// Benchmark phases, in execution order.
 const (
 	withoutDepartures = "without"
 	withDepartures    = "with"
 	compaction        = "compaction"
 )
 
-// Run reads a trace, replays it with every algorithm and writes the results to out. args are the flags.
+// Run reads a trace, replays it with every algorithm and writes the results to out. args holds the command-line flags.
 func Run(ctx context.Context, args []string, out io.Writer) error {
 	f := flag.NewFlagSet(Command, flag.ContinueOnError)
 	var o config
@@ -131,7 +131,7 @@ func (r *report) describe() {
 
 func percent(of, all int64) float64 { return 100 * ratio(of, all) }
 
-// replays replays the arrivals with every algorithm and prints the averages.
+// replays runs the arrivals through every algorithm and prints the averages.
 func (r *report) replays(ctx context.Context, name string, order func(seed uint64) []arrival) error {
 	heading := "\nwithout departures, until the tasks have requested %.0f %% of the GPUs\n"
 	if name == withDepartures {
@@ -208,7 +208,7 @@ func (r *report) row(part, name string, o *outcome) {
 	fmt.Fprintln(r.out)
 }
 
-// compaction finds the number of nodes that each algorithm needs for all tasks.
+// compaction finds the number of nodes each algorithm needs to place all tasks.
 func (r *report) compaction(ctx context.Context) error {
 	limit := maxCopies * len(r.trace.Machines)
 	fmt.Fprintf(r.out, "\ncompaction: the fewest nodes that hold all tasks, over %d random node orders (the trace "+

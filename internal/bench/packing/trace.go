@@ -16,23 +16,23 @@ import (
 
 const (
 	wholeGPU  = 1000 // thousandths of a GPU
-	maxGPUs   = 64   // maximum per machine; a placement stores them in a bitmask
+	maxGPUs   = 64   // per machine, because placements store GPUs in a bitmask
 	maxModels = 64   // maximum per trace; a task stores its allowed models in a bitmask
 	anyModel  = ^uint64(0)
 )
 
-// Machine is a row of the node list.
+// Machine is a row in the node list.
 type Machine struct {
 	Name   string
 	CPU    int64 // thousandths of a core
 	Memory int64 // MiB
 	GPUs   int
-	Model  string // model of its GPUs; may be empty
+	Model  string // GPU model; may be empty
 
-	model uint64 // bit of Model in Trace.models
+	model uint64 // Model as a bitmask; see Trace.models
 }
 
-// Task is a row of the pod list. It represents one instance.
+// Task is a row in the pod list and represents a single instance.
 type Task struct {
 	Name             string
 	CPU, Memory      int64
@@ -48,17 +48,17 @@ type Task struct {
 // gpu returns the task's total GPU request in thousandths of a GPU.
 func (t *Task) gpu() int64 { return int64(t.GPUs) * int64(t.Share) }
 
-// Trace is a cluster and its tasks, in order of creation.
+// Trace holds a cluster's machines and tasks. Tasks are sorted by creation time.
 type Trace struct {
 	Machines []Machine
 	Tasks    []Task
 	models   []string // indexed by bit position in Machine.model and Task.models
-	kinds    int      // number of different Task.kind values
+	kinds    int      // number of distinct Task.kind values
 }
 
-// ReadTrace reads the node list and the pod list from a directory. Both are CSV files with a header, and their names
-// contain "node_list" and "pod_list". If several files match, the nodes and tasks arguments select which to read.
-// Columns are found by name, and optional ones may be missing. Errors name the file and the line.
+// ReadTrace reads the node list and pod list from dir. Both are CSV files with a header row, identified by "node_list"
+// and "pod_list" in the file name. If several files match, the nodes and tasks arguments select which to read. Columns
+// are looked up by name, and optional columns may be omitted. Errors include the file name and line number.
 func ReadTrace(dir, nodes, tasks string) (*Trace, error) {
 	t := &Trace{}
 	for _, part := range []struct {
@@ -172,7 +172,7 @@ func (t *Trace) readTask(r row) error {
 	return nil
 }
 
-// row is a line of a CSV file, with access by column name.
+// row is a CSV record whose fields can be accessed by column name.
 type row struct {
 	columns map[string]int
 	fields  []string
@@ -215,7 +215,8 @@ func (r row) seconds(column string, into *float64) error {
 	return nil
 }
 
-// readTable calls read for every row after the header, and adds file and line to its errors.
+// readTable calls read for every row after the header. Errors from read are annotated with the file name and line
+// number.
 func readTable(path string, read func(row) error) error {
 	f, err := os.Open(path)
 	if err != nil {

@@ -54,7 +54,7 @@ func Vary(t *Trace, names string, seed uint64) (*Trace, error) {
 	return t, nil
 }
 
-// shuffle changes the order of the tasks, but not how long they run.
+// shuffle randomly reorders the tasks while preserving their durations.
 func shuffle(tasks []Task, r *rand.Rand) {
 	r.Shuffle(len(tasks), func(i, j int) { tasks[i], tasks[j] = tasks[j], tasks[i] })
 	for i := range tasks {
@@ -114,8 +114,8 @@ func repeat(from []Task, r *rand.Rand, times float64, chosen func(*Task) bool) [
 	return tasks
 }
 
-// requireModels makes the given fraction of GPU tasks require a specific GPU model. A third of these tasks accept one
-// of two models.
+// requireModels makes the given fraction of GPU tasks require a specific GPU model. A third of these tasks accept
+// either of two models.
 func requireModels(t *Trace, r *rand.Rand, part float64) {
 	var models []string
 	for i := range t.Machines {

@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 )
 
-// newRand returns a random number generator. The same seed and purpose always give the same numbers.
+// newRand returns a random number generator. The same seed and purpose always produce the same sequence.
 func newRand(seed uint64, purpose string) *rand.Rand {
 	h := uint64(14695981039346656037)
 	for i := range len(purpose) {
@@ -17,7 +17,7 @@ func newRand(seed uint64, purpose string) *rand.Rand {
 // arrival is a task that has to be placed.
 type arrival struct {
 	task    int     // index in Trace.tasks
-	at, end float64 // in seconds; end is +Inf without departures
+	at, end float64 // in seconds; end is +Inf if the task never departs
 }
 
 const (
@@ -28,8 +28,8 @@ const (
 	turnover = 4
 )
 
-// arrivals returns the tasks of the trace in order of creation. It pads the list with randomly sampled tasks until
-// demand reaches the given multiple of the cluster's GPU capacity, or CPU capacity if there are no GPUs.
+// arrivals returns the trace's tasks in creation order. It pads the list with randomly sampled tasks until demand
+// reaches the given multiple of the cluster's GPU capacity, or CPU capacity if there are no GPUs.
 func arrivals(t *Trace, multiple float64, seed uint64) []arrival {
 	total, request := t.bottleneck()
 	all := int64(0)

@@ -1,4 +1,4 @@
-// Package process starts the processes of a scenario and reads their resource usage. Child processes never outlive the
+// Package process starts a scenario's child processes and reads their resource usage. Child processes never outlive the
 // benchmark, even if it crashes.
 package process
 
@@ -81,7 +81,7 @@ func (p *Process) Kill() error {
 	return errors.Join(err, p.log.Close())
 }
 
-// Stop interrupts the process and returns its exit error. If ctx is done first, Stop kills it.
+// Stop interrupts the process and returns its exit error. If ctx is done first, the process is killed.
 func (p *Process) Stop(ctx context.Context) error {
 	err := p.cmd.Process.Signal(os.Interrupt)
 	if err != nil && !errors.Is(err, os.ErrProcessDone) {

@@ -15,10 +15,10 @@ type Usage struct {
 	PeakRSS  int64         // peak resident memory in bytes
 	Threads  int
 	OpenFDs  int
-	Switches int64 // context switches of the main thread, voluntary or not
+	Switches int64 // voluntary and involuntary context switches on the main thread
 }
 
-// ReadUsage returns the usage of a running process.
+// ReadUsage returns the resource usage of the running process with the given PID.
 func ReadUsage(pid int) (Usage, error) {
 	dir := fmt.Sprintf("/proc/%d/", pid)
 	stat, err := os.ReadFile(dir + "stat")

@@ -15,7 +15,8 @@ type Machine struct {
 	Memory int64  `json:"memory_bytes"`
 	Kernel string `json:"kernel"`
 	Go     string `json:"go"`
-	// Commit of the checkout, with a + if there are uncommitted changes. It is "unknown" outside a checkout.
+	// Commit is the checked-out commit, marked with a + if there are uncommitted changes. It is "unknown" outside a
+	// checkout.
 	Commit string `json:"commit"`
 }
 

@@ -1,4 +1,4 @@
-// Package result holds the metrics of a scenario and writes them as a table or as JSON.
+// Package result collects a scenario's metrics and writes them as a table or as JSON.
 package result
 
 import (

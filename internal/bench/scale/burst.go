@@ -22,10 +22,10 @@ type Burst struct {
 	Memory     int64   // MiB per instance
 	Scheduler  string
 	TimeTarget time.Duration // target time for all instances to be running; 0 for none
-	LeaderGiB  float64       // target for the leader's memory; 0 for none
+	LeaderGiB  float64       // leader memory usage target; 0 for none
 }
 
-// jobs returns the jobs. They are spread evenly over the node classes.
+// jobs returns the jobs to submit, spread evenly across the node classes.
 func (b Burst) jobs(classes int) []load.Job {
 	jobs := make([]load.Job, b.Jobs)
 	for i := range jobs {

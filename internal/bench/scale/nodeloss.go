@@ -11,7 +11,7 @@ import (
 	"cube/internal/bench/result"
 )
 
-// NodeLoss kills some of the nodes at once.
+// NodeLoss kills a subset of the nodes simultaneously.
 type NodeLoss struct {
 	Steady
 	Lost int // number of nodes to kill
@@ -39,7 +39,7 @@ func (l NodeLoss) Run(ctx context.Context, cfg Config) (_ *result.Result, err er
 	if err != nil {
 		return nil, err
 	}
-	s.fleets = s.fleets[:1] // count the usage of the remaining nodes only
+	s.fleets = s.fleets[:1] // measure only the surviving nodes
 	before, err := s.takeSample(ctx)
 	if err != nil {
 		return nil, errors.Join(err, victims.Kill())
@@ -82,8 +82,8 @@ func (l NodeLoss) Run(ctx context.Context, cfg Config) (_ *result.Result, err er
 	return r, s.reportUsage(ctx, r, before, after, l.Instances)
 }
 
-// awaitDown waits until the given number of nodes are marked down, and returns when the first and last of them were
-// observed.
+// awaitDown waits until the given number of nodes are marked down. It returns the times at which the first and last
+// down nodes were observed.
 func (s *testbed) awaitDown(ctx context.Context, want int) (first, last time.Time, err error) {
 	q := api.Query{Wait: time.Minute}
 	tick := time.NewTicker(load.PollInterval)

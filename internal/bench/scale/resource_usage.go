@@ -17,7 +17,7 @@ type sample struct {
 	at      time.Time
 	servers []process.Usage
 	metrics []map[string]float64
-	fleet   process.Usage // sum of all fleets
+	fleet   process.Usage // total across all fleets
 	live    uint64        // bytes in use by the fleets after their last garbage collection
 	self    process.Usage
 }
@@ -100,7 +100,7 @@ func (s *testbed) reportUsage(ctx context.Context, r *result.Result, before, aft
 	return nil
 }
 
-// leaderMemory returns the peak memory of the leader in GiB.
+// leaderMemory returns the leader's peak memory usage in GiB.
 func (s *testbed) leaderMemory(after sample) float64 {
 	return float64(after.servers[s.leader].PeakRSS) / gib
 }
@@ -158,7 +158,7 @@ func (s *testbed) verifyRunning(running int) (fleetStats, error) {
 	return w, err
 }
 
-// percentile returns a percentile of d in the given unit, or 0 if d is empty.
+// percentile returns percentile p of d in the given unit, or 0 if d is empty.
 func percentile(d []time.Duration, p float64, unit time.Duration) float64 {
 	if len(d) == 0 {
 		return 0

@@ -98,7 +98,7 @@ func (b Restart) phase(ctx context.Context, s *testbed, server int, r *result.Re
 	return nil
 }
 
-// forceSnapshot writes to the log until a server has taken a snapshot of the full state. It submits a job file padded
+// forceSnapshot writes to the log until the given server has snapshotted the full state. It submits a job file padded
 // with comments, which grows the log but barely changes the state.
 func (s *testbed) forceSnapshot(ctx context.Context, server int) error {
 	had, err := s.c.Snapshots(server)
@@ -107,7 +107,7 @@ func (s *testbed) forceSnapshot(ctx context.Context, server int) error {
 	}
 	comment := strings.Repeat("# "+strings.Repeat("x", 998)+"\n", 900)
 	filler := load.Job{Name: "restart-filler", CPU: 0.1, Memory: 32}.Source()
-	tick := time.NewTicker(pollInterval) // a new snapshot can only be seen on disk
+	tick := time.NewTicker(pollInterval) // poll the disk, the only way to detect a new snapshot
 	defer tick.Stop()
 	for written := 0; ; {
 		has, err := s.c.Snapshots(server)
@@ -129,7 +129,7 @@ func (s *testbed) forceSnapshot(ctx context.Context, server int) error {
 	}
 }
 
-// restartOnce kills a server, restarts it and waits until it has caught up with the leader.
+// restartOnce kills and restarts the given server, then waits for it to catch up with the leader.
 func (b Restart) restartOnce(ctx context.Context, s *testbed, server int) (c restartStats, err error) {
 	if err := s.c.Kill(server); err != nil {
 		return c, err
@@ -169,8 +169,8 @@ func (b Restart) restartOnce(ctx context.Context, s *testbed, server int) (c res
 	})
 }
 
-// awaitServer polls a server with stale reads until it returns the last submitted job and its health satisfies the
-// predicate.
+// awaitServer polls the given server with stale reads until the last submitted job is visible and the server's health
+// status satisfies the predicate.
 func (b Restart) awaitServer(ctx context.Context, s *testbed, server int,
 	wanted func(*api.Health) bool) (*api.Health, error) {
 	job := b.jobs(1)[b.Jobs-1].Name
@@ -192,7 +192,7 @@ func (b Restart) awaitServer(ctx context.Context, s *testbed, server int,
 	}
 }
 
-// verifyState checks that a server knows about all running instances.
+// verifyState checks that the given server knows about all running instances.
 func (s *testbed) verifyState(ctx context.Context, server, instances int) error {
 	jobs, _, err := s.c.API(server).ListJobs(ctx, api.Query{Stale: true})
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 
 // Steady is the load that is already running when a scenario begins: jobs of equal size, spread evenly over the nodes.
 type Steady struct {
-	Instances int // in jobs of perJob instances; the last one may be smaller
+	Instances int // split into jobs of perJob instances each; the last job may be smaller
 }
 
 // perJob is the number of instances per job.
@@ -50,7 +50,7 @@ func (st Steady) start(ctx context.Context, cfg Config, split ...int) (*testbed,
 	return s, nil
 }
 
-// recordParameters records the parameters that all these scenarios share.
+// recordParameters records the parameters common to all scenarios built on Steady.
 func (st Steady) recordParameters(r *result.Result, cfg Config) {
 	for name, v := range map[string]any{"instances": st.Instances, "nodes": cfg.Nodes, "servers": cfg.Cluster.Servers,
 		"classes": cfg.Classes, "scheduler": algorithm} {

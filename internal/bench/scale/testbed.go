@@ -1,5 +1,5 @@
-// Package scale contains the scenarios with many simulated nodes. Each scenario starts real servers and a fleet of
-// nodes, generates load through the HTTP API, and reports resource usage.
+// Package scale implements the scenarios that use large numbers of simulated nodes. Each scenario starts real servers
+// and a fleet of nodes, generates load through the HTTP API, and reports resource usage.
 package scale
 
 import (
@@ -19,13 +19,13 @@ import (
 	"cube/internal/bench/result"
 )
 
-// Config is the common configuration of all scenarios in this package.
+// Config holds the configuration shared by all scenarios in this package.
 type Config struct {
 	Cluster     cluster.Config
 	Nodes       int
 	Classes     int           // number of distinct meta.class values
 	Node        api.Resources // resources per node
-	Concurrency int           // concurrent submissions; servers accept 64
+	Concurrency int           // concurrent submissions; servers allow up to 64
 	Profile     string        // output directory for profiles; empty disables profiling
 	Timeout     time.Duration // maximum duration of each phase
 	Progress    func(format string, args ...any)
@@ -36,7 +36,7 @@ type testbed struct {
 	cfg       Config
 	c         *cluster.Cluster
 	fleets    []*fleet.Fleet
-	leader    int          // the leader when the nodes became ready
+	leader    int          // index of the leader at the time the nodes became ready
 	apiClient *rest.Client // API client for the leader
 }
 
@@ -101,7 +101,7 @@ func (s *testbed) awaitNodes(ctx context.Context, want int) error {
 	defer cancel()
 	ended := s.cancelOnFleetExit(cancel)
 	defer ended()
-	tick := time.NewTicker(250 * time.Millisecond) // the list is too long to fetch for every new node
+	tick := time.NewTicker(250 * time.Millisecond) // the node list is too large to refetch each time a node joins
 	defer tick.Stop()
 	q, ready := api.Query{Wait: time.Second}, 0
 	for {
@@ -142,11 +142,11 @@ func (s *testbed) cancelOnFleetExit(cancel func()) (end func()) {
 	}
 	return func() {
 		stop()
-		_ = g.Wait() // it never returns an error
+		_ = g.Wait() // the goroutines never return an error
 	}
 }
 
-// fleetsErr returns why a fleet exited, or nil if all are running.
+// fleetsErr returns the exit error if any fleet has exited, or nil if all are still running.
 func (s *testbed) fleetsErr() error {
 	for _, f := range s.fleets {
 		select {
@@ -170,8 +170,8 @@ func (s *testbed) withTimeout(ctx context.Context, f func(context.Context) error
 	return nil
 }
 
-// withProfiling runs f and takes profiles of the leader, a follower and the first fleet, if requested. The profiles of
-// the servers cover the given number of seconds.
+// withProfiling runs f. If profiling is enabled, it also profiles the leader, one follower and the first fleet. The
+// servers are profiled for the given number of seconds.
 func (s *testbed) withProfiling(ctx context.Context, r *result.Result, seconds int, f func() error) error {
 	if s.cfg.Profile == "" {
 		return f()

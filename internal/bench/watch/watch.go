@@ -26,7 +26,7 @@ import (
 type Config struct {
 	Cluster  cluster.Config
 	Queries  int  // number of open queries
-	Changes  int  // number of changes, one at a time
+	Changes  int  // number of sequential changes to make
 	Follower bool // send stale queries to a follower instead of the leader
 	// Watch is the subcommand that makes the current binary call Watchers. The arguments for Watchers are appended to
 	// it.
@@ -51,7 +51,8 @@ func Run(ctx context.Context, cfg Config) (_ *result.Result, err error) {
 	if !ok {
 		return nil, errors.New("no leader")
 	}
-	// Watch the job's versions, which change once per submission. Its status would change a second time on scheduling.
+	// Watch the job's versions, which change once per submission. The job's status would change again when the job is
+	// scheduled.
 	target, query := leader, "/v1/jobs/"+jobName+"/versions?"
 	if cfg.Follower {
 		if servers.Size() < 2 {
@@ -173,13 +174,13 @@ func percentile(values []float64, p float64) float64 {
 	return sorted[min(len(sorted)-1, int(p*float64(len(sorted))))]
 }
 
-// change returns a submission that updates the job in place. No node can run its instances.
+// change returns a submission that updates the job in place. The job cannot be placed on any node.
 func change(n int) api.Submission {
 	source := fmt.Sprintf("task %q {\n  driver = \"fake\"\n  image = \"none\"\n  count = %d\n}\n", jobName, 1+n%2)
 	return api.Submission{Source: source, FileName: "watch.hcl"}
 }
 
-// awaitIdle waits until a server's CPU usage drops to near zero, and returns its resource usage.
+// awaitIdle waits for CPU usage on server i to drop to near zero and returns the server's resource usage.
 func awaitIdle(ctx context.Context, servers *cluster.Cluster, i int) (process.Usage, error) {
 	const interval, busy = 500 * time.Millisecond, 30 * time.Millisecond
 	tick := time.NewTicker(interval)
@@ -227,7 +228,7 @@ func start(cfg Config, address, query string, index uint64, dir string) (*watche
 	inRead.Close() // the child has its own copies
 	outWrite.Close()
 	if err != nil {
-		inWrite.Close() // nobody reads from it
+		inWrite.Close() // the child never started
 		outRead.Close()
 		return nil, err
 	}

@@ -1,5 +1,5 @@
-// Package helloimage builds the hello program and imports it into the Docker engine as an image. This does not require
-// a registry. Tests, examples and the quickstart use it.
+// Package helloimage builds the hello program and imports it into the Docker engine as an image, without requiring a
+// registry. The image is used by tests, examples and the quickstart.
 //
 // It calls the engine's HTTP API directly, because only the docker driver may import the Docker SDK.
 package helloimage
@@ -26,17 +26,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Tag is the name of the image. It is not in any registry.
+// Tag is the image name. The image is not published to any registry.
 const Tag = "cube/hello:1"
 
-// digestLabel is an image label with the SHA-256 of the program. It shows whether the image is up to date.
+// digestLabel is the image label that holds the binary's SHA-256 digest. It is used to check whether the image is up to
+// date.
 const digestLabel = "cube.hello.sha256"
 
 // program is the import path of the hello program.
 const program = "cube/internal/hello"
 
-// Ensure makes sure that the engine has an image of the current program, and returns its name, Tag. It must run inside
-// the module. Several processes may call it at the same time.
+// Ensure makes sure that the engine has an up-to-date hello image and returns the image name, Tag. It must be called
+// from within the module directory tree and is safe to call from multiple processes concurrently.
 func Ensure(ctx context.Context) (string, error) { return Tag, EnsureTag(ctx, Tag) }
 
 // EnsureTag is like Ensure, but uses the given image tag.
@@ -54,8 +55,8 @@ func EnsureTag(ctx context.Context, tag string) error {
 	if err != nil {
 		return fmt.Errorf("failed to read the built binary: %w", err)
 	}
-	// Test packages run in parallel. Without the lock, each of them would import a separate image, and only the last
-	// one would keep the name.
+	// Test packages run in parallel. Without the lock, each would import its own image, and only the last image would
+	// keep the tag.
 	unlock, err := lock(filepath.Join(os.TempDir(), "cube-hello-image.lock"))
 	if err != nil {
 		return err
@@ -114,7 +115,7 @@ func importImage(ctx context.Context, tag string, content []byte) error {
 	if err != nil {
 		return fmt.Errorf("failed to import the image %s: %w", tag, err)
 	}
-	// The engine sends status 200 before it imports the image. Errors follow in the body.
+	// The engine responds with 200 before importing the image, so errors are reported in the response body.
 	for d := json.NewDecoder(bytes.NewReader(data)); ; {
 		var line struct{ Error string }
 		if err := d.Decode(&line); errors.Is(err, io.EOF) {
@@ -128,7 +129,7 @@ func importImage(ctx context.Context, tag string, content []byte) error {
 	}
 }
 
-// layer returns the file system of the image: the program and /tmp.
+// layer returns the image's file system, which contains only the binary and /tmp.
 func layer(content []byte) ([]byte, error) {
 	var b bytes.Buffer
 	w := tar.NewWriter(&b)
@@ -145,13 +146,13 @@ func layer(content []byte) ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// engine is a client for the Docker engine's HTTP API. It uses the engine's default version of the API.
+// engine is a client for the Docker engine's HTTP API. It uses the engine's default API version.
 type engine struct {
 	client *http.Client
 	host   string
 }
 
-// dial connects to the engine in DOCKER_HOST, like the docker command, but without TLS.
+// dial connects to the engine specified by DOCKER_HOST, as the docker CLI does. TLS is not supported.
 func dial() (*engine, error) {
 	host := os.Getenv("DOCKER_HOST")
 	if host == "" {
@@ -193,7 +194,7 @@ func (e *engine) do(ctx context.Context, method, path string, body []byte) ([]by
 	return data, nil
 }
 
-// label returns the digest of the program in an image, or "" if there is no such image.
+// label returns the binary digest recorded in the given image, or "" if the image does not exist.
 func (e *engine) label(ctx context.Context, tag string) (string, error) {
 	data, err := e.do(ctx, http.MethodGet, "/images/"+tag+"/json", nil)
 	if errors.Is(err, errNotFound) {
