@@ -3,7 +3,7 @@ package main
 
 import (
 	"os"
-	_ "time/tzdata" // fallback for systems without a time zone database
+	_ "time/tzdata" // Embed the time zone database for systems that don't have one.
 
 	"cube/command"
 )

@@ -61,7 +61,8 @@ func New(cfg Config, w io.Writer) (_ *Agent, err error) {
 	}
 	defer func() {
 		if err != nil && cfg.Dev {
-			err = errors.Join(err, os.RemoveAll(cfg.DataDir)) // temporary directory created for -dev
+			// Remove the temporary directory that was created for -dev.
+			err = errors.Join(err, os.RemoveAll(cfg.DataDir))
 		}
 	}()
 	level := hclog.LevelFromString(cfg.LogLevel)
@@ -177,9 +178,9 @@ func (a *Agent) servers() []string {
 	return addrs
 }
 
-// Run runs the agent until ctx is done or one of its components fails. It shuts down in this order: the HTTP API, so
-// that the agent accepts no new requests; the client, which stops its instances if -dev is set; the server, which
-// transfers leadership; and gossip, because the others need the member list until the end.
+// Run runs the agent until ctx is done or one of its components fails. On shutdown, the HTTP API stops first so that
+// the agent accepts no new requests. The client is next; with -dev, it also stops its instances. The server then
+// transfers leadership and stops. Gossip stops last because the other components depend on the member list.
 func (a *Agent) Run(ctx context.Context) error {
 	httpAPI := stage{func(ctx context.Context) error {
 		return serveHTTP(ctx, a.http, a.apiHandler(), a.logger.Named("http"))

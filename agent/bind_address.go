@@ -9,7 +9,7 @@ import (
 
 // defaultRoute returns the source address of the default route. Connecting a UDP socket does not send any packets.
 func defaultRoute() net.IP {
-	c, err := net.Dial("udp4", "192.0.2.1:9") // reserved for documentation, so no real host has this address
+	c, err := net.Dial("udp4", "192.0.2.1:9") // This address is reserved for documentation, so no real host uses it.
 	if err != nil {
 		return nil
 	}

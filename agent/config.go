@@ -16,7 +16,7 @@ import (
 
 // Default ports.
 const (
-	DefaultHTTPPort   = 5555 // HTTP API, on loopback
+	DefaultHTTPPort   = 5555 // The HTTP API listens on loopback by default.
 	DefaultRPCPort    = 5556 // sessions and Raft
 	DefaultGossipPort = 5557 // TCP and UDP
 )

@@ -83,7 +83,8 @@ func (c *Config) merge(path string, f *configFile) error {
 		for _, d := range s.Devices {
 			c.Client.Devices = append(c.Client.Devices, device.Block(d))
 		}
-		if _, err := device.Static(c.Client.Devices); err != nil { // also finds duplicate IDs across files
+		if _, err := device.Static(c.Client.Devices); err != nil {
+			// Validate the merged list so that duplicate IDs are detected across files.
 			return fmt.Errorf("%s: client: %w", path, err)
 		}
 		for _, v := range s.Volumes {

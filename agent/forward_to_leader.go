@@ -47,7 +47,7 @@ func (f *forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		f.next.ServeHTTP(w, r)
 		return
 	}
-	hops, _ := strconv.Atoi(r.Header.Get(headerHops)) // 0 if the header is missing or invalid
+	hops, _ := strconv.Atoi(r.Header.Get(headerHops)) // A missing or invalid header counts as zero hops.
 	timeout := server.LeaderWait
 	if rest.AllowedWithoutLeader(r) {
 		timeout = electionWait

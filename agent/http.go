@@ -44,7 +44,7 @@ func serveHTTP(ctx context.Context, l net.Listener, h http.Handler, logger hclog
 	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
 	if err := s.Shutdown(grace); err != nil {
-		s.Close() // closes the remaining connections
+		s.Close() // Graceful shutdown failed, so forcibly close the remaining connections.
 	}
 	if err := <-ended; !errors.Is(err, http.ErrServerClosed) {
 		return fmt.Errorf("failed to serve HTTP on %s: %w", l.Addr(), err)
@@ -88,12 +88,14 @@ func serverHandlers(s serverAPI, metrics http.Handler,
 	internal.Handle("/v1/relay/{node}/*", relay(s))
 	internal.Handle("/v1/dispatch/ephemeral-disk/*", rest.NewMigrationHandler(s, sender))
 	internal.Mount("/", routes)
-	internal.MethodNotAllowed(routes.ServeHTTP) // leave it to routes to reject methods that chi doesn't recognize
+	// If chi doesn't recognize the HTTP method, let the main handler reject the request.
+	internal.MethodNotAllowed(routes.ServeHTTP)
 	return routes, session.Handler{HTTP: internal, Call: rest.NewRPCHandler(s, s, sender)}
 }
 
-// withMetrics serves /v1/metrics locally rather than forwarding it to the leader, and passes all other requests
-// through. It avoids using a router, which would intercept some requests with a redirect or an empty response.
+// withMetrics serves /v1/metrics locally rather than forwarding it to the leader. All other requests are passed to
+// next. It doesn't use a router, because a router would answer some of those requests itself with a redirect or an
+// empty response.
 func withMetrics(metrics, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/v1/metrics" {

@@ -38,8 +38,8 @@ func restrictAccess(next http.Handler, addr net.Addr, name string) http.Handler 
 	})
 }
 
-// isInternalRoute reports whether path is an internal route reserved for sessions between agents. Requests for these
-// routes must not be forwarded from the HTTP API over a session, because they would appear to come from this agent.
+// isInternalRoute reports whether path is reserved for requests between agents. The public HTTP API must not forward
+// requests for such paths, because the receiver would assume that they came from this agent.
 func isInternalRoute(path string) bool {
 	for _, p := range []string{"/v1/dispatch/", "/v1/peer/", "/v1/relay/", "/v1/worker/"} {
 		if strings.HasPrefix(path, p) {

@@ -53,7 +53,7 @@ func (a *Agent) listen() (err error) {
 func (a *Agent) closeListeners() {
 	for _, l := range []net.Listener{a.http, a.rpc} {
 		if l != nil {
-			l.Close() // no connections have been accepted yet
+			l.Close() // The error can be ignored because no connections have been accepted yet.
 		}
 	}
 }
@@ -62,7 +62,7 @@ func (a *Agent) closeListeners() {
 func (a *Agent) advertised(l net.Listener) string {
 	_, port, err := net.SplitHostPort(l.Addr().String())
 	if err != nil {
-		return l.Addr().String() // an in-memory address in tests
+		return l.Addr().String() // The in-memory addresses used in tests have no port.
 	}
 	return net.JoinHostPort(a.cfg.Advertise, port)
 }
@@ -109,8 +109,8 @@ func gossipPort(n Network, host string, allowFallback bool) (port int, moved boo
 	if !errors.Is(err, syscall.EADDRINUSE) || !allowFallback {
 		return 0, false, fmt.Errorf("failed to listen for gossip on %s port %d: %w", host, port, err)
 	}
-	for range 1000 { // far more than the number of agents on one machine
-		port += 10 // avoids ports that other agents on this machine use
+	for range 1000 { // The limit is far higher than the number of agents that would run on one machine.
+		port += 10 // Step by 10 to skip the ports used by other agents on this machine.
 		if err = n.CheckGossipPort(net.JoinHostPort(host, strconv.Itoa(port))); err == nil {
 			return port, true, nil
 		}

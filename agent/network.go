@@ -53,7 +53,7 @@ func (hostNetwork) DefaultAddress() (advertise string, public bool) {
 	advertise = "127.0.0.1"
 	all, err := net.InterfaceAddrs()
 	if err != nil {
-		return advertise, false // no private IPv4 address found
+		return advertise, false // The machine has no private IPv4 address.
 	}
 	route := defaultRoute()
 	var first net.IP

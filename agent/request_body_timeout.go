@@ -31,7 +31,8 @@ func (b *timedBody) Read(p []byte) (int, error) {
 	}
 	n, err := b.ReadCloser.Read(p)
 	if errors.Is(err, io.EOF) {
-		b.setDeadline(time.Time{}) // otherwise the deadline could abort the request during a long response
+		// Clear the deadline so that it can't abort the request while a long response is being written.
+		b.setDeadline(time.Time{})
 	}
 	return n, err
 }

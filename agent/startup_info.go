@@ -44,7 +44,7 @@ func (a *Agent) Notes() []string {
 	return notes
 }
 
-// commandAddress returns the URL at which commands on this machine reach an HTTP API that listens on host:port.
+// commandAddress returns the URL that local CLI commands should use to reach the HTTP API, given its listen address.
 func commandAddress(listening string) string {
 	if host, port, err := net.SplitHostPort(listening); err == nil && net.ParseIP(host).IsUnspecified() {
 		listening = net.JoinHostPort("127.0.0.1", port)

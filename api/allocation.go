@@ -14,7 +14,7 @@ const (
 )
 
 // Phase is the lifecycle phase of an allocation. Clients report all phases except PhaseLost, which is set by the
-// servers. The restart count and the phase together form the allocation's progress, which is monotonic (see
+// servers. An allocation's progress is defined by its restart count and its phase, and never moves backward (see
 // ProgressLess).
 type Phase uint8
 
@@ -22,8 +22,8 @@ const (
 	PhasePending   Phase = iota // placed, but not yet picked up by the client
 	PhasePreparing              // the client is pulling the image, or creating or starting the container
 	PhaseRunning
-	PhaseComplete // exited as intended: exit code 0 in a batch job, or stopped on request
-	PhaseFailed   // exited unexpectedly and has no restarts left
+	PhaseComplete // The instance was stopped on request, or it belongs to a batch job and exited with code 0.
+	PhaseFailed   // the instance exited unexpectedly and has no restarts left
 	PhaseLost     // the allocation's node went down
 )
 
@@ -71,15 +71,16 @@ func enumParse[E ~uint8](v *E, b []byte, names []string, what string) error {
 type Failure uint8
 
 const (
-	FailureNone       Failure = iota
-	FailureExit               // the instance exited on its own
-	FailureStart              // the instance could not be started: image, command or engine error
-	FailureOOM                // out of memory
-	FailurePortTaken          // a host port was already in use; the replacement gets different ports
-	FailureCheck              // restarted by a check with restart_after
-	FailureTimeout            // ran longer than MaxRunDuration
-	FailureDisconnect         // stopped by its client after being disconnected for StopOnClientAfter
-	FailureImage              // image not found or access denied by the registry; the client keeps retrying
+	FailureNone Failure = iota
+	FailureExit         // the instance exited on its own
+	// The instance could not be started because of a problem with its image, its command or the container engine.
+	FailureStart
+	FailureOOM        // out of memory
+	FailurePortTaken  // a host port was already in use; the replacement gets different ports
+	FailureCheck      // a failing health check reached its restart_after limit
+	FailureTimeout    // the instance ran longer than MaxRunDuration
+	FailureDisconnect // The client stopped the instance after being disconnected for StopOnClientAfter.
+	FailureImage      // The image was not found or the registry denied access. The client keeps retrying.
 )
 
 // External reports whether the failure was caused by the environment rather than the instance. In that case, the

@@ -33,7 +33,7 @@ type ServerStatus struct {
 	Healthy  bool   // the server is reachable and has a known leader
 	Trouble  string `json:",omitempty"` // why the server is not healthy
 	Index    uint64 // last applied Raft index
-	Behind   uint64 // log entries behind the server that handled the request
+	Behind   uint64 // number of log entries by which this server lags the responding server
 }
 
 // NodeCounts counts nodes by state.

@@ -14,9 +14,10 @@ type PreviousAllocation struct {
 
 // FetchRequest is used to fetch the sticky directory from an earlier allocation in the same slot.
 type FetchRequest struct {
-	Allocation ID   // the allocation that takes over the directory
-	Previous   ID   // the allocation that owns the directory
-	Copied     bool // the directory has been copied, so the old node can delete it; no data is sent
+	Allocation ID // the allocation that takes over the directory
+	Previous   ID // the allocation that owns the directory
+	// Copied tells the old node that the directory has been copied and can be deleted. No data is sent in response.
+	Copied bool
 }
 
 // DataMigrator moves sticky directories between nodes.

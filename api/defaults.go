@@ -11,9 +11,9 @@ const (
 // Task defaults.
 const (
 	DefaultDriver      = "docker"
-	DefaultCPU         = 100             // a tenth of a core: enough for a small service, and available on any node
+	DefaultCPU         = 100             // A tenth of a core is enough for a small service and fits on any node.
 	DefaultMemory      = 128             // MiB
-	DefaultKillTimeout = 5 * time.Second // as in Nomad; Docker waits 10 seconds
+	DefaultKillTimeout = 5 * time.Second // This matches Nomad's default. Docker waits 10 seconds.
 )
 
 // DefaultTask returns a task with all defaults set.
@@ -53,9 +53,10 @@ func DefaultReschedule(t JobType) Reschedule {
 
 // Health check defaults.
 const (
-	DefaultCheckInterval          = 10 * time.Second // the usual interval in other orchestrators
-	DefaultCheckTimeout           = 2 * time.Second  // responses take milliseconds; leaves room for a GC pause
-	DefaultCheckStartPeriod       = 10 * time.Second // long enough for most programs to start
+	DefaultCheckInterval = 10 * time.Second // Most other orchestrators use the same interval.
+	// Checks normally respond within milliseconds, but the timeout must allow for a GC pause.
+	DefaultCheckTimeout           = 2 * time.Second
+	DefaultCheckStartPeriod       = 10 * time.Second // Most programs start within this time.
 	DefaultSuccessBeforePassing   = 1
 	DefaultFailuresBeforeCritical = 3 // one lost packet or slow response should not make an instance unhealthy
 )
@@ -75,8 +76,8 @@ const (
 	DefaultMinHealthyTime = 5 * time.Second
 	// DefaultHealthyDeadline leaves time to pull a large image.
 	DefaultHealthyDeadline = 5 * time.Minute
-	// DefaultProgressDeadline is twice as long as DefaultHealthyDeadline, so that one instance can be replaced before
-	// the deployment fails.
+	// DefaultProgressDeadline is twice DefaultHealthyDeadline. If an instance doesn't become healthy, this leaves time
+	// to try a replacement before the deployment fails.
 	DefaultProgressDeadline = 10 * time.Minute
 )
 

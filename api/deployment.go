@@ -11,10 +11,12 @@ type DeploymentStatus string
 const (
 	DeploymentRunning    DeploymentStatus = "running"    // in progress
 	DeploymentPaused     DeploymentStatus = "paused"     // paused by a user, for at most MaxHold
-	DeploymentSuccessful DeploymentStatus = "successful" // all instances run the new version and have become healthy
-	DeploymentFailed     DeploymentStatus = "failed"     // missed a deadline, or was failed manually
-	DeploymentReverted   DeploymentStatus = "reverted"   // failed, and the job was reverted to its last stable version
-	DeploymentCancelled  DeploymentStatus = "cancelled"  // the job was stopped or updated again
+	DeploymentSuccessful DeploymentStatus = "successful" // all instances have been updated and have become healthy
+	// The deployment missed a deadline, or a user marked it as failed.
+	DeploymentFailed DeploymentStatus = "failed"
+	// The deployment failed, and the job was reverted to its last stable version.
+	DeploymentReverted  DeploymentStatus = "reverted"
+	DeploymentCancelled DeploymentStatus = "cancelled" // the job was stopped or updated again
 )
 
 // Active reports whether the deployment is running or paused. A job has at most one active deployment, which is always
@@ -30,20 +32,23 @@ const KeptDeployments = 10
 
 // Deployment rolls out one version of a service job. Stored deployments are immutable: to change one, store a new copy.
 type Deployment struct {
-	ID         ID
-	Job        string
-	Version    uint64
-	Before     uint64 `json:",omitempty"` // the version being replaced; 0 if the job is new or was stopped
-	Automatic  bool   `json:",omitempty"` // this is an automatic revert; if it fails, the job is not reverted again
+	ID      ID
+	Job     string
+	Version uint64
+	Before  uint64 `json:",omitempty"` // the version being replaced; 0 if the job is new or was stopped
+	// Automatic is true if the deployment is an automatic revert. If such a deployment fails, the job is not reverted
+	// again.
+	Automatic  bool `json:",omitempty"`
 	Status     DeploymentStatus
 	Reason     Reason           `json:",omitempty"` // reason for the current status
 	By         string           // user or leader loop that made the last change
 	RevertedTo uint64           `json:",omitempty"` // version that the job was reverted to after the deployment failed
 	Healthy    int              `json:",omitempty"` // highest number of healthy instances so far
 	Tasks      []DeploymentTask // sorted by name
-	Since      time.Time        // time started or last resumed; deadlines never count from before this
-	ProgressAt time.Time        // when the deployment last made progress
-	CreatedAt  time.Time        // all timestamps use the leader's clock
+	// Since is when the deployment was started or last resumed. Time before that doesn't count toward any deadline.
+	Since      time.Time
+	ProgressAt time.Time // when the deployment last made progress
+	CreatedAt  time.Time // all timestamps use the leader's clock
 	ModifiedAt time.Time
 	CreateIndex,
 	ModifyIndex uint64
@@ -142,8 +147,9 @@ func (d *Deployment) View(text IDText) *DeploymentView {
 
 // Actions that users can perform on a deployment.
 const (
-	DeploymentPause   = "pause"   // pause a running deployment
-	DeploymentResume  = "resume"  // resume if paused, or retry if failed and the job version is still current
+	DeploymentPause = "pause" // pause a running deployment
+	// Resume a paused deployment, or retry a failed one if its job version is still current.
+	DeploymentResume  = "resume"
 	DeploymentPromote = "promote" // accept the canaries and update the other instances
 	DeploymentFail    = "fail"    // fail the deployment; with auto_revert, also revert to the last stable version
 )

@@ -12,9 +12,10 @@ const WholeDevice = 1000
 
 // DeviceGroup is a group of identical devices on a node.
 type DeviceGroup struct {
-	Type       string            // e.g. "gpu"; tasks request devices by type
-	Model      string            `json:",omitempty"` // e.g. "A100-SXM4-40GB"
-	IDs        []string          // unique on the node and passed to the driver, for example GPU-5d3c...
+	Type  string // e.g. "gpu"; tasks request devices by type
+	Model string `json:",omitempty"` // e.g. "A100-SXM4-40GB"
+	// IDs identify the devices to the driver, for example "GPU-5d3c...". They are unique within a node.
+	IDs        []string
 	Attributes map[string]string `json:",omitempty"` // properties of each device, such as memory
 }
 
@@ -43,10 +44,13 @@ func (g *DeviceGroup) Attribute(name string) (value string, ok bool) {
 // DeviceRequest specifies the devices of a given type that each task instance needs. A request is always satisfied from
 // a single group, so the devices are identical.
 type DeviceRequest struct {
-	Type        string
-	Count       int          // number of devices, at least 1
-	Share       int          // thousandths of each device: WholeDevice, or less to share a single device
-	Constraints []Constraint `json:",omitempty"` // evaluated against the group's attributes (see DeviceGroup.Attribute)
+	Type  string
+	Count int // number of devices, at least 1
+	// Share is how much of each device is needed, in thousandths. A value below WholeDevice requests part of a single
+	// device.
+	Share int
+	// Constraints are evaluated against the device group's attributes. See DeviceGroup.Attribute.
+	Constraints []Constraint `json:",omitempty"`
 }
 
 // DeviceClaim records a device reserved for an allocation. The claim is held until the allocation is terminal.
@@ -61,7 +65,7 @@ type DeviceUse struct {
 	Type  string
 	Model string `json:",omitempty"`
 	ID    string
-	Held  int  // reserved by non-terminal allocations, in thousandths
+	Held  int  // share reserved by non-terminal allocations, in thousandths of a device
 	Gone  bool `json:",omitempty"` // the node no longer reports the device, so new instances cannot use it
 }
 
@@ -97,10 +101,10 @@ func (d *DeviceRequest) Choose(left []int16, chosen []int) []int {
 	return chosen
 }
 
-// CheckDeviceClaims verifies that claims satisfy requests and returns a description of the problem if not. Each request
-// must be matched by the requested number of distinct devices, all from a single group of the requested type and each
-// with enough capacity for the requested share. left returns a device's remaining capacity in thousandths. Constraints
-// are not checked.
+// CheckDeviceClaims verifies that claims satisfy requests and returns a description of the problem if they don't. Each
+// request needs the requested number of distinct devices from a single group of the requested type. Each of those
+// devices must have enough capacity for the requested share. left returns a device's remaining capacity in thousandths.
+// Constraints are not checked.
 func (n *Node) CheckDeviceClaims(requests []DeviceRequest, claims []DeviceClaim, left func(id string) int) string {
 	wanted := 0
 	for i := range requests {

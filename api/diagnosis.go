@@ -25,10 +25,10 @@ type TaskDiagnosis struct {
 	Task      string
 	Wanted    int
 	Algorithm string          // scheduling algorithm; "" if the task runs on every node
-	Filters   []Filter        // in the order in which they are applied
+	Filters   []Filter        // filters in evaluation order
 	Nodes     []NodeDiagnosis // sorted by ID
-	// Nearest is the index in Nodes of the node that comes closest to fitting an instance. It is -1 if a node fits, or
-	// if there are no nodes.
+	// Nearest is the index in Nodes of the node that comes closest to meeting the task's requirements. It is -1 if some
+	// node already meets them or there are no nodes.
 	Nearest   int
 	Limit     string           `json:",omitempty"` // describes which nodes have the task's volumes
 	Advice    Reason           `json:",omitempty"` // how to create, move or release these volumes

@@ -262,7 +262,8 @@ func blockOf(fallback string, v reflect.Value) string {
 	return fallback
 }
 
-// isHeaderField reports whether field appears in the block header in a task file, as a label does.
+// isHeaderField reports whether a task file specifies the field in the block's header (as a label, for example) rather
+// than in its body.
 func isHeaderField(t reflect.Type, field string) bool {
 	return labelField(t) == field && field != "" || t == reflect.TypeFor[TaskPart]() && field == "Kind"
 }
@@ -300,7 +301,7 @@ func indexByKey(list reflect.Value, whole bool) map[string]reflect.Value {
 			v = v.Elem()
 		}
 		if !v.IsValid() {
-			continue // null in the JSON, which Validate rejects
+			continue // Skip elements that were null in the JSON input. Validate rejects them.
 		}
 		key := keyOf(v)
 		if whole {

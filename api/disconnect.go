@@ -33,8 +33,9 @@ type Disconnect struct {
 	StopOnClientAfter time.Duration `json:",omitempty"`
 }
 
-// MinStopOnClientAfter exceeds the typical time needed to elect a leader and fail over to another server. If it were
-// lower, losing a single server could stop all instances.
+// MinStopOnClientAfter is the lower limit for StopOnClientAfter. It gives the cluster time to elect a leader and
+// clients time to switch servers. With a shorter timeout, the loss of a single server could cause clients to stop all
+// of their instances.
 const MinStopOnClientAfter = 5 * time.Second
 
 // MaxLostAfter is the upper limit for LostAfter and StopOnClientAfter.
@@ -99,7 +100,8 @@ func (d Disconnect) validateFor(kind JobType) error {
 	return nil
 }
 
-// Disconnection records a node's most recent disconnect. It is only recorded if some instances tolerate disconnects.
+// Disconnection describes the last time a node was disconnected. It is only recorded if some of the node's instances
+// have a grace period (see Disconnect.LostAfter).
 type Disconnection struct {
 	Since time.Time // when the node was declared down, according to the leader's clock
 	Until time.Time `json:",omitzero"` // when the node became ready again; zero if it is still disconnected

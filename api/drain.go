@@ -62,7 +62,8 @@ func (d *Drain) Drains(t JobType) bool {
 
 // Limits on a drain's deadline.
 const (
-	DefaultDrainDeadline = time.Hour // long enough to migrate slow services and notice stuck instances
+	// An hour is long enough for slow services to migrate and for an operator to notice stuck instances.
+	DefaultDrainDeadline = time.Hour
 	MaxDrainDeadline     = 365 * 24 * time.Hour
 )
 

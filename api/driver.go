@@ -18,8 +18,9 @@ type DriverTraits struct {
 
 // driverType is the static description of a driver.
 type driverType struct {
-	name    string
-	hidden  bool // for tests and benchmarks only; omitted from messages and documentation
+	name string
+	// Hidden drivers are only used in tests and benchmarks. They are omitted from messages and documentation.
+	hidden  bool
 	traits  DriverTraits
 	options []DriverOption // sorted by name
 }

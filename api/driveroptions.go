@@ -27,7 +27,7 @@ type DriverOption struct {
 	Doc  string // one-sentence description
 }
 
-// CheckOptions checks a task's config block against the options of its driver.
+// CheckOptions validates a task's config block against the options that the driver supports.
 func CheckOptions(driver string, options map[string]any) error {
 	known, ok := DriverOptions(driver)
 	if !ok {

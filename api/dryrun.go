@@ -66,15 +66,15 @@ type TaskForecast struct {
 	Replace     int          // instances that are replaced
 	Stop        int          // instances that are stopped and not replaced
 	RollOut     string       `json:",omitempty"` // human-readable description of the update strategy
-	Gap         *Gap         `json:",omitempty"` // nil if the update interrupts no instance
+	Gap         *Gap         `json:",omitempty"` // nil if the update causes no instance downtime
 	Stuck       bool         `json:",omitempty"` // the update would not finish; Explanation says why
 	Nodes       []NodeCount  `json:",omitempty"` // where new instances and replacements would run
 	Explanation *Explanation `json:",omitempty"` // why some instances would not fit
 }
 
-// Gap predicts that an update stops instances before their replacements are running.
+// Gap describes the downtime expected when an update stops instances before their replacements are running.
 type Gap struct {
-	Instances int // highest number of instances that are down at the same time
+	Instances int // maximum number of instances down at once
 	Reason    Reason
 }
 

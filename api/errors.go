@@ -19,8 +19,8 @@ const (
 	CodeNotLeader    Code = "not_leader"    // this server is not the leader; nothing was written
 	CodeUnknown      Code = "unknown"       // leadership was lost mid-write; the write may or may not have been applied
 	CodeUnavailable  Code = "unavailable"   // a required node or server cannot be reached
-	CodeForbidden    Code = "forbidden"     // disallowed by the configuration
-	CodeNotSupported Code = "not_supported" // valid, but this version of Cube does not support it
+	CodeForbidden    Code = "forbidden"     // the configuration does not allow the request
+	CodeNotSupported Code = "not_supported" // the request is valid but not supported by this version of Cube
 	CodeInternal     Code = "internal"      // a bug or an I/O error
 	CodeTooOld       Code = "too_old"       // the requested data has already been deleted
 	CodeIncompatible Code = "incompatible"  // the format or protocol is too new for this binary
@@ -64,7 +64,8 @@ type Error struct {
 func Errorf(code Code, format string, args ...any) *Error {
 	err := fmt.Errorf(format, args...)
 	e := &Error{Code: code, Message: err.Error(), cause: errors.Unwrap(err)}
-	if _, several := err.(interface{ Unwrap() []error }); several { // errors.Unwrap does not handle multiple %w verbs
+	if _, several := err.(interface{ Unwrap() []error }); several {
+		// If the format has multiple %w verbs, errors.Unwrap returns nil, so use err itself as the cause.
 		e.cause = err
 	}
 	return e

@@ -6,9 +6,11 @@ import "time"
 type EvaluationStatus string
 
 const (
-	EvalPending    EvaluationStatus = "pending"    // waiting for the scheduler
-	EvalBlocked    EvaluationStatus = "blocked"    // some instances could not be placed; retried when capacity is freed
-	EvalWaiting    EvaluationStatus = "waiting"    // retried at WakeAt, for example to reschedule a failed instance
+	EvalPending EvaluationStatus = "pending" // waiting for the scheduler
+	// Some instances could not be placed. The evaluation is retried when capacity becomes available.
+	EvalBlocked EvaluationStatus = "blocked"
+	// The evaluation will be retried at WakeAt, for example to reschedule a failed instance.
+	EvalWaiting    EvaluationStatus = "waiting"
 	EvalComplete   EvaluationStatus = "complete"   // all instances are placed
 	EvalSuperseded EvaluationStatus = "superseded" // replaced by a newer evaluation of the job
 	EvalFailed     EvaluationStatus = "failed"     // the scheduler failed; Message says why
@@ -61,8 +63,8 @@ type Evaluation struct {
 	SeenIndex    uint64        // state index that the latest plan was based on
 	Rejections   int           // number of consecutive fully rejected plans
 	WakeAt       time.Time     `json:",omitzero"` // when to evaluate the job again even if nothing has changed
-	// RejectedIndex is the index of the most recent plan rejection for this evaluation, including partial rejections.
-	// Plans created before this index cannot close the evaluation.
+	// RejectedIndex is the log index at which a plan for this evaluation was last rejected, in whole or in part. A plan
+	// based on older state cannot close the evaluation.
 	RejectedIndex uint64    `json:",omitempty"`
 	At            time.Time // creation time, according to the leader's clock
 	ModifiedAt    time.Time
@@ -79,9 +81,9 @@ func (e *Evaluation) NumReserved() int {
 	return len(e.Reservations)
 }
 
-// UnrelatedTo reports whether the evaluation was triggered for a reason unrelated to the given allocation's
-// replacement. This happens when an event on another node triggers an evaluation while the allocation is being updated
-// to the given version.
+// UnrelatedTo reports whether the evaluation's trigger has nothing to do with why the allocation last is being
+// replaced. For example, an event on another node can trigger an evaluation during a rolling update. The allocation is
+// then replaced because it is older than the given version, not because of that event.
 func (e *Evaluation) UnrelatedTo(last *AllocationRow, version uint64) bool {
 	switch e.Cause {
 	case CauseNodeDown, CauseNodeUp, CauseReconnect, CauseDrain, CauseRebalance:

@@ -70,7 +70,7 @@ type eventType struct {
 
 // eventTypes is indexed by EventType. When adding a type, also add a message for it to the wording package.
 var eventTypes = [eventTypeCount]eventType{
-	EventSubmitted:     {"submitted", TopicJob, true}, // a new version was created, from a task file or by a revert
+	EventSubmitted:     {"submitted", TopicJob, true}, // a submission or revert created a new version
 	EventScaled:        {"scaled", TopicJob, true},
 	EventStopped:       {"stopped", TopicJob, true},
 	EventTagged:        {"tagged", TopicJob, true},
@@ -80,28 +80,29 @@ var eventTypes = [eventTypeCount]eventType{
 	EventEvaluated:     {"evaluated", TopicEvaluation, false},     // the evaluation was closed
 	EventStopRequested: {"stop-requested", TopicAllocation, true}, // a user asked to replace an instance
 	EventPlaced:        {"placed", TopicAllocation, true},
-	EventUpdated:       {"updated", TopicAllocation, true},  // updated in place to another version
+	EventUpdated:       {"updated", TopicAllocation, true},  // the instance was updated in place
 	EventStopping:      {"stopping", TopicAllocation, true}, // the scheduler decided to stop the instance
 	EventStarted:       {"started", TopicAllocation, true},
 	EventHealthy:       {"healthy", TopicAllocation, true},
 	EventUnhealthy:     {"unhealthy", TopicAllocation, true},
-	EventRestarted:     {"restarted", TopicAllocation, true},  // restarted on its node by the client
-	EventCompleted:     {"completed", TopicAllocation, true},  // exited successfully on its own
-	EventTerminated:    {"terminated", TopicAllocation, true}, // exited after being told to stop
+	EventRestarted:     {"restarted", TopicAllocation, true},  // the client restarted the instance
+	EventCompleted:     {"completed", TopicAllocation, true},  // the instance ran to completion
+	EventTerminated:    {"terminated", TopicAllocation, true}, // the instance was stopped on request
 	EventFailed:        {"failed", TopicAllocation, true},     // failed permanently
-	EventLost:          {"lost", TopicAllocation, true},       // lost because its node went down
+	EventLost:          {"lost", TopicAllocation, true},       // the instance's node went down
 	EventRegistered:    {"registered", TopicNode, false},
 	EventReady:         {"ready", TopicNode, false},
 	EventDown:          {"down", TopicNode, false},
 	EventEligible:      {"eligible", TopicNode, false},
 	EventIneligible:    {"ineligible", TopicNode, false},
 	EventDeregistered:  {"deregistered", TopicNode, false},
-	EventDeployment:    {"deployment", TopicDeployment, true}, // started, ended, or changed by a user
+	EventDeployment:    {"deployment", TopicDeployment, true}, // A deployment started or ended, or a user changed it.
 	EventDraining:      {"draining", TopicNode, false},        // a drain started, changed or reached its deadline
 	EventDrained:       {"drained", TopicNode, false},         // the drain is complete
 	EventChanged:       {"changed", TopicNode, false},         // the node's properties changed without a restart
-	EventLaunched:      {"launched", TopicJob, false},         // shown in the launched job's timeline instead
-	EventSkipped:       {"skipped", TopicJob, false},          // a scheduled launch was skipped
+	// Launches aren't stored in the parent's timeline. They are derived from the child jobs instead.
+	EventLaunched: {"launched", TopicJob, false},
+	EventSkipped:  {"skipped", TopicJob, false}, // a scheduled launch was skipped
 }
 
 // EventTypes returns all event types.
@@ -181,7 +182,7 @@ type TimelineEntry struct {
 	Event                  // the latest event
 	Since      int64       // time of the first event
 	Count      uint32      // number of events
-	Slots      []Span      `json:",omitempty"` // instances of Task, sorted
+	Slots      []Span      `json:",omitempty"` // affected instance numbers within Task, sorted
 	Nodes      []string    `json:",omitempty"` // node IDs, sorted
 	Incomplete TimelineGap `json:",omitempty"`
 }

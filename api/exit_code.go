@@ -33,7 +33,7 @@ func ExitText(code, signal int) string {
 	if name := SignalName(signal); name != "" {
 		return fmt.Sprintf("exit code %d (%s)", code, name)
 	}
-	switch code { // shells and init processes use these codes
+	switch code { // Shells and init processes use these exit codes when they can't run a command.
 	case 126:
 		return "exit code 126 (command is not executable)"
 	case 127:

@@ -11,7 +11,8 @@ type Explanation struct {
 	Nodes   int           // number of nodes considered
 	Filters []FilterCount `json:",omitempty"` // sorted by the number of rejected nodes, highest first
 	Nearest *NearestMiss  `json:",omitempty"`
-	// Waiting is the number of missing instances that are only waiting for another task (depends_on).
+	// Waiting is the number of instances that are unplaced only because they are waiting for another task (see
+	// depends_on).
 	Waiting int `json:",omitempty"`
 	// GaveUp is true if the task stopped waiting for a dependency, either because the wait timed out or because the
 	// dependency failed.

@@ -12,9 +12,10 @@ import (
 type HealthStatus uint8
 
 const (
-	HealthUnknown   HealthStatus = iota // not running, or no check results yet
-	HealthHealthy                       // running for min_healthy_time, and all checks pass
-	HealthUnhealthy                     // a check is critical, so the instance must not receive requests
+	HealthUnknown HealthStatus = iota // the instance is not running or has no check results yet
+	// The instance has been running for min_healthy_time and is passing all of its checks.
+	HealthHealthy
+	HealthUnhealthy // a check is critical, so the instance must not receive requests
 )
 
 var healthNames = [...]string{"unknown", "healthy", "unhealthy"}
@@ -43,7 +44,8 @@ type CheckType string
 const (
 	CheckHTTP CheckType = "http" // sends a request; passes if the status is between 200 and 399
 	CheckTCP  CheckType = "tcp"  // opens a connection; passes if it is accepted
-	CheckGRPC CheckType = "grpc" // calls grpc.health.v1.Health/Check for the whole server; passes if it is SERVING
+	// The check calls grpc.health.v1.Health/Check and passes if the server's overall status is SERVING.
+	CheckGRPC CheckType = "grpc"
 	CheckExec CheckType = "exec" // runs a command in the instance; passes if the exit code is 0
 )
 

@@ -16,9 +16,10 @@ func MakeID(epoch, counter uint32) ID { return ID(epoch)<<32 | ID(counter) }
 
 func (id ID) Epoch() uint32 { return uint32(id >> 32) }
 
-// IDText converts IDs to and from their user-facing form of 16 hex digits. The first eight digits are a permutation of
-// the counter, keyed by the cluster ID, so consecutive IDs differ in their leading digits and a short prefix is usually
-// unique. The last eight digits are the epoch. The zero value is used until the cluster has an ID.
+// IDText converts IDs to and from their user-facing form of 16 hex digits. The first eight digits are the counter,
+// scrambled with a key derived from the cluster ID. Scrambling gives consecutive IDs different leading digits, so a
+// short prefix is usually unique. The last eight digits are the epoch. The zero value is used until the cluster has an
+// ID.
 type IDText struct{ key [4]uint32 }
 
 // NewIDText returns the IDText for the given cluster. The encoding depends only on clusterID, so IDs are formatted

@@ -4,9 +4,10 @@ import "strings"
 
 // ImageQuery asks which images on a node are still referenced by a stored job version.
 type ImageQuery struct {
-	Node   string
-	Epoch  uint32
-	Index  uint64   // latest index seen by the node; the response is at least this recent
+	Node  string
+	Epoch uint32
+	// Index is the latest index that the node has seen. The response is based on state at least that recent.
+	Index  uint64
 	Images []string // normalized with CanonicalImage
 }
 

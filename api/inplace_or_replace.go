@@ -18,13 +18,14 @@ func (j *Job) spec() *Job {
 	}
 }
 
-// SameInstance reports whether a running instance of task a also satisfies task b. Some settings can be updated in
-// place, including those for counts, placement, dependencies, checks, restarts, updates, drains and meta. Other changes
-// require a new instance. See Task.instance for the full list.
+// SameInstance reports whether an instance of task a can be updated to task b without being replaced. Settings that can
+// be updated in place include those for counts, placement, dependencies, checks, restarts, updates, drains and meta.
+// See Task.instance for the full list.
 func SameInstance(a, b *Task) bool { return sameJSON(a.instance(), b.instance()) }
 
-// SameLineage reports whether completed batch instances of task a also count as complete for task b. It runs when log
-// entries are applied, so its result must never change for the same input. Unlike SameInstance, it compares meta.
+// SameLineage reports whether batch instances that completed under task a still count as complete under task b. Unlike
+// SameInstance, it also compares meta. The state machine calls it when applying log entries, so its behavior must not
+// change between releases.
 func SameLineage(a, b *Task) bool { return SameInstance(a, b) && sameJSON(a.Meta, b.Meta) }
 
 // instance returns a copy of the task without the settings that can change while an instance is running.

@@ -34,7 +34,9 @@ func Interpolate(s string, lookup func(name string) (string, bool)) (out string,
 		}
 		name := strings.TrimSpace(s[i+2 : i+end])
 		b.WriteString(s[:i])
-		if !IsRuntimeName(name) { // not a runtime variable, but it can contain one, as in ${HOST:-${node.name}}
+		if !IsRuntimeName(name) {
+			// Leave this expression unexpanded, but keep scanning inside it. It may contain a runtime variable, as in
+			// ${HOST:-${node.name}}.
 			b.WriteString("${")
 			s = s[i+2:]
 			continue

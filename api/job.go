@@ -6,7 +6,8 @@ import "time"
 type JobType string
 
 const (
-	JobService  JobType = "service"  // runs until it is stopped; any exit is a failure, even with exit code 0
+	// Service instances run until they are stopped. Any other exit is a failure, even if the exit code is 0.
+	JobService  JobType = "service"
 	JobBatch    JobType = "batch"    // runs to completion; an instance is complete when it exits with code 0
 	JobSystem   JobType = "system"   // like service, with one instance on every suitable node
 	JobSysbatch JobType = "sysbatch" // like batch, with one instance on every suitable node
@@ -45,7 +46,7 @@ const (
 	MinDynamicPort     = 20000 // first dynamic host port
 	MaxDynamicPort     = 32000 // last dynamic host port
 	MaxExplanationSize = 4 << 10
-	MinMemory          = 6 // in MiB; the minimum that Docker allows
+	MinMemory          = 6 // Docker requires at least 6 MiB.
 )
 
 // Job is one version of a job. Stored jobs are immutable. Users set the first group of fields. The servers fill in the
@@ -62,10 +63,10 @@ type Job struct {
 
 	Parameterized *Parameterized `json:",omitempty"` // nil unless the job runs on dispatch
 
-	Version           uint64      // incremented on every change; not reset by a purge
+	Version           uint64      // Version is incremented on every change. Purging the job does not reset it.
 	Stopped           bool        // all instances must stop
 	SkipShutdownDelay bool        `json:",omitempty"` // stop instances without waiting for ShutdownDelay
-	SubmittedAt       time.Time   // according to the leader's clock
+	SubmittedAt       time.Time   // submission time, according to the leader's clock
 	SubmittedBy       string      `json:",omitempty"` // the user who submitted this version; "" if unknown
 	Origin            Reason      `json:",omitempty"` // how this version was created, if not by a submission
 	StoppedBy         string      `json:",omitempty"` // the user who stopped the job; "" if unknown
@@ -74,12 +75,12 @@ type Job struct {
 	Launched          *Launched   `json:",omitempty"` // most recent periodic launch for this version
 	Scaled            *Scaling    `json:",omitempty"` // most recent scaling operation for this version
 	Restarted         *Restarted  `json:",omitempty"` // instances to replace even though their task has not changed
-	// This version deployed successfully, so auto_revert can roll back to it.
+	// Stable is true if this version was deployed successfully, which allows auto_revert to roll back to it.
 	Stable      bool     `json:",omitempty"`
-	Tags        []string `json:",omitempty"` // sorted; tagged versions are always retained
+	Tags        []string `json:",omitempty"` // Tags is sorted. Tagged versions are never garbage collected.
 	Source      *Source  `json:",omitempty"` // nil if the job was submitted as JSON
 	CreateIndex uint64
-	ModifyIndex uint64 // only updated when the job is changed, scaled or stopped
+	ModifyIndex uint64 // ModifyIndex only advances when the job is changed, scaled or stopped.
 }
 
 // Task returns the task with the given name, or nil if there is none.

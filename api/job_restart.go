@@ -8,7 +8,8 @@ import (
 
 // RestartRequest is a request to replace a job's instances without changing their specification.
 type RestartRequest struct {
-	// Empty selects all tasks; required if Instances is set and the job has multiple tasks.
+	// Task is the task to restart. If it is empty, all tasks are restarted. It is required if Instances is set and the
+	// job has multiple tasks.
 	Task      string `json:",omitempty"`
 	Instances []int  `json:",omitempty"` // instance numbers; empty selects all
 	// CheckIndex, if set, must match the job's modify index. Otherwise, the request fails with CodeConflict and nothing
@@ -71,7 +72,7 @@ func (j *Job) Restart(task string, slots []int, version uint64) (*Restarted, Rea
 		if task != "" && t.Name != task {
 			continue
 		}
-		if len(slots) == 0 { // a full restart supersedes earlier ones
+		if len(slots) == 0 { // Restarting all of a task's instances supersedes any earlier restarts of that task.
 			next.Renewals = slices.DeleteFunc(next.Renewals, func(r Renewal) bool { return r.Task == t.Name })
 		}
 		next.Renewals = append(next.Renewals, Renewal{Task: t.Name, Slots: slots, Before: version})
@@ -116,8 +117,9 @@ func (r *Restarted) Pending(needed func(Renewal) bool) *Restarted {
 	return &Restarted{Renewals: left}
 }
 
-// CheckRestart validates r and returns the instance numbers to restart, sorted and deduplicated. It does not check
-// whether system job instances exist or which instances have completed, since that requires access to the state store.
+// CheckRestart validates r and returns the instance numbers to restart, sorted and deduplicated. It has no access to
+// the state store, so it can't tell which instances have completed. For system jobs, it also can't tell whether the
+// instances exist.
 func (j *Job) CheckRestart(r RestartRequest) ([]int, error) {
 	var names []string
 	for _, t := range j.Tasks {

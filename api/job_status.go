@@ -8,7 +8,7 @@ const (
 	JobFailed   = "failed"   // a batch job with failed instances, none of which will be retried
 	JobComplete = "complete" // a batch job whose instances are all complete
 	JobWaiting  = "waiting"  // a periodic or parameterized job
-	JobDead     = "stopped"  // stopped, and no instances are left
+	JobDead     = "stopped"  // the job is stopped and has no instances left
 
 	JobUpdating     = "updating"      // a new version is replacing an older one
 	JobUpdateStuck  = "update-stuck"  // the update cannot continue, because new instances cannot be placed
@@ -24,13 +24,15 @@ func (s *JobSummary) DeriveStatus(j *Job, live int, open bool) string {
 	case j.Stopped && live == 0:
 		return JobDead
 	case j.Stopped:
-		return JobRunning // until the last instance has stopped
+		return JobRunning // A stopped job counts as running until its last instance has exited.
 	case j.Launches():
 		return JobWaiting
 	case j.Type.Completes() && c.Complete == s.Desired &&
 		(s.Desired > 0 || live == 0 && !open): // a job with a count of 0 is also complete
 		return JobComplete
-	case c.Failed > 0 && j.Type.Completes() && live == 0 && !open: // otherwise, failed instances may be rescheduled
+	case c.Failed > 0 && j.Type.Completes() && live == 0 && !open:
+		// The job has only failed once it has no live instances and no open evaluation. Until then, failed instances
+		// may still be rescheduled.
 		return JobFailed
 	case c.Failed > 0:
 		return JobDegraded

@@ -24,14 +24,14 @@ const (
 // Scaling records a change to a task's count. Scaling does not create a new job version because the instance
 // specification is unchanged.
 type Scaling struct {
-	At   time.Time // according to the leader's clock
+	At   time.Time // when the task was scaled, according to the leader's clock
 	By   string
 	What Reason // the task, its old count and its new count
 }
 
 // Revision is one version in a job's history.
 type Revision struct {
-	Job  *Job  // with sensitive values redacted
+	Job  *Job  // sensitive values are redacted
 	Diff *Diff `json:",omitempty"` // changes since the previous retained version; nil if there is none
 }
 

@@ -2,10 +2,10 @@ package api
 
 import "net/netip"
 
-// Inside a container, a loopback address refers to the container itself, so a node that uses a loopback address gets a
-// second address for containers to use, called its loopback alias. Aliases come from the reserved range 244.0.0.0/6
-// (RFC 1112) to avoid colliding with a LAN or VPN. Each loopback address maps to its own subnet so that multiple nodes
-// on one machine can use the same port.
+// Containers can't reach a node at a loopback address, because inside a container that address refers to the container
+// itself. Such nodes get a second address for containers to use, called the loopback alias. Aliases come from the
+// reserved range 244.0.0.0/6 (RFC 1112) to avoid colliding with a LAN or VPN. Each loopback address maps to its own
+// subnet so that multiple nodes on one machine can use the same port.
 const (
 	firstAliasByte = 244
 	// LoopbackAliasBits is the prefix length of each loopback alias subnet.

@@ -33,9 +33,10 @@ type Member struct {
 	ClusterID  string // "" if not known yet
 	HasState   bool   // whether the server has Raft state; servers only
 	Expect     int    // value of -bootstrap-expect; servers only
-	// StateVersions lists the rules and formats that a server supports, separated by commas.
+	// StateVersions is a comma-separated list of the state machine versions (rules and formats) that the server
+	// supports.
 	StateVersions string `json:",omitempty"`
-	Incompatible  string `json:",omitempty"` // why the server that answers cannot work with this one
+	Incompatible  string `json:",omitempty"` // why this member is incompatible with the responding server
 	Leader        bool   `json:",omitempty"` // filled in by the responding server
 	Voter         bool   `json:",omitempty"` // filled in by the responding server
 }
@@ -72,11 +73,11 @@ type Health struct {
 	Node    string `json:",omitempty"` // ID of this agent's node; "" if it has none
 }
 
-// RefusedClient is a client that cannot join because it belongs to another cluster. Except for the address, these are
-// the client's own claims.
+// RefusedClient describes a client that cannot join because it belongs to another cluster. Apart from the address, the
+// details are reported by the client and are not verified.
 type RefusedClient struct {
 	NodeID    string
 	Name      string
-	Address   string // IP address that it connected from
+	Address   string // source IP address of the connection
 	ClusterID string
 }

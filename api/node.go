@@ -12,9 +12,11 @@ import (
 type NodeStatus string
 
 const (
-	NodeInitializing NodeStatus = "initializing" // registered; not schedulable until it has stopped leftover instances
+	// The node has registered, but can't accept new instances until it has stopped any leftover ones.
+	NodeInitializing NodeStatus = "initializing"
 	NodeReady        NodeStatus = "ready"
-	NodeDown         NodeStatus = "down" // allocations are marked lost, either immediately or once lost_after expires
+	// The node is unreachable. Its allocations are marked lost, either immediately or once lost_after expires.
+	NodeDown NodeStatus = "down"
 )
 
 // Node is a machine that runs a client. The client sets the first group of fields when it registers, and the servers
@@ -44,7 +46,8 @@ type Node struct {
 	EligibilityBy     string    `json:",omitempty"` // user who last changed the eligibility, if known
 	EligibilityReason string    `json:",omitempty"` // user-supplied reason for the eligibility change or drain
 	Drain             *Drain    `json:",omitempty"` // current or latest drain; nil if the node is eligible
-	// MovingVolumes contains the names of volumes that tasks cannot use on this node; see VolumeMove.Locks.
+	// MovingVolumes lists the volumes that tasks cannot use on this node because they are being moved. See
+	// VolumeMove.Locks.
 	MovingVolumes []string `json:",omitempty"`
 	// Disconnection describes the most recent disconnect in which the node's instances were not immediately marked
 	// lost.
@@ -153,8 +156,8 @@ func deviceCount(groups []DeviceGroup) (n int) {
 
 // DriverInfo is the status of a driver on a node.
 type DriverInfo struct {
-	Detected   bool              // installed on the machine
-	Healthy    bool              // able to start instances
+	Detected   bool              // the driver is installed on the machine
+	Healthy    bool              // the driver can start instances
 	Reason     string            `json:",omitempty"` // why the driver is unhealthy and how to fix it
 	Attributes map[string]string `json:",omitempty"`
 }
@@ -218,6 +221,6 @@ type NodeView struct {
 
 // NodeRemoval contains the options for removing a node.
 type NodeRemoval struct {
-	// Force removes the node even if it has volumes, or if instances start on other nodes as a result.
+	// Force removes the node even if it has volumes or its removal would cause instances to start on other nodes.
 	Force bool `json:",omitempty"`
 }

@@ -27,7 +27,8 @@ type NodeLoss struct {
 	ID, Name string
 	Missing  int
 	Instance string // first instance that could not be placed, such as web[3]
-	Lacks    Filter `json:",omitzero"` // filter that rejects Instance on the node that comes closest to fitting it
+	// Lacks is the requirement that the best candidate node for Instance fails to meet.
+	Lacks Filter `json:",omitzero"`
 }
 
 // WorstLoss is the node whose loss would leave the remaining nodes with the least free capacity.

@@ -26,7 +26,7 @@ const (
 
 	maxDispatchID   = 128 // in bytes
 	maxDispatchKeys = 64  // number of meta keys
-	maxFileName     = 255 // the limit on most file systems
+	maxFileName     = 255 // Most file systems limit names to 255 bytes.
 )
 
 // PayloadDirectory is the directory that holds the payload inside the container.
@@ -74,8 +74,9 @@ type Dispatches interface {
 	DispatchJob(ctx context.Context, name string, r DispatchRequest, w WriteMeta) (*Registered, error)
 }
 
-// DispatchEnv returns the job's dispatch metadata as environment variables, or nil if the job was not dispatched. Keys
-// omitted from the dispatch request fall back to the job's own metadata and are otherwise empty.
+// DispatchEnv returns the job's dispatch metadata as environment variables, or nil if the job was not dispatched. If
+// the dispatch request omitted a key, the value comes from the job's own metadata. If the key isn't set there either,
+// the variable is empty.
 func (j *Job) DispatchEnv() map[string]string {
 	if j.Dispatched == nil {
 		return nil

@@ -18,9 +18,11 @@ const (
 // Periodic configures a job to run on a schedule. Each launch creates a child job with the same specification. The
 // periodic job itself has no instances.
 type Periodic struct {
-	Crons           []string // see package cron; schedules that coincide trigger a single launch
-	TimeZone        string   `json:",omitempty"` // IANA name; defaults to UTC
-	ProhibitOverlap bool     `json:",omitempty"` // skip a launch if the previous one is still running
+	// Crons holds the cron expressions (see package cron). If several are due at the same time, the job is launched
+	// only once.
+	Crons           []string
+	TimeZone        string `json:",omitempty"` // IANA name; defaults to UTC
+	ProhibitOverlap bool   `json:",omitempty"` // skip a launch if the previous one is still running
 	OnMissed        string
 }
 
@@ -64,7 +66,7 @@ func (s *LaunchStatus) Total() (n int) {
 }
 
 func (p *Periodic) zone() (*time.Location, error) {
-	if p.TimeZone == "Local" { // the local time zone could differ between servers
+	if p.TimeZone == "Local" { // Reject "Local" because the servers may be in different time zones.
 		return nil, fmt.Errorf("invalid time_zone \"Local\": use a name such as Europe/Berlin")
 	}
 	z, err := time.LoadLocation(p.TimeZone)

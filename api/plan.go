@@ -20,9 +20,11 @@ func (p *Plan) Empty() bool {
 
 // JobPlan is the part of a plan that corresponds to a single evaluation.
 type JobPlan struct {
-	Evaluation     ID
-	Job            string
-	JobModifyIndex uint64           // placements are rejected if this has changed; 0 if the job was deleted
+	Evaluation ID
+	Job        string
+	// JobModifyIndex is the job's modify index when the plan was created, or 0 if the job had been deleted. Placements
+	// are rejected if the job has changed since then.
+	JobModifyIndex uint64
 	Status         EvaluationStatus // status of the evaluation if nothing is rejected
 	Message        string
 	Explanations   []Explanation
@@ -60,7 +62,7 @@ type Placement struct {
 	// Replaces is the allocation being replaced, or 0 if there is none. If that allocation is live, the same JobPlan
 	// contains a Stop for it, and the stop and placement are committed atomically.
 	Replaces ID
-	Beside   bool              // the old instance keeps running until a later plan stops it
+	Beside   bool              // If Beside is set, the old instance keeps running until a later plan stops it.
 	Tracker  RescheduleTracker // previous attempts in this slot
 	Held     Resources
 	Ports    []PortBinding

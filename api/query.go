@@ -10,12 +10,12 @@ type Query struct {
 	// Index turns the request into a blocking query, which returns once the data changes after this index or Wait
 	// elapses. If Index is 0, the request returns immediately.
 	Index uint64
-	Wait  time.Duration // defaults to DefaultWait and is capped at MaxWait
+	Wait  time.Duration // Wait is the maximum time to block. It defaults to DefaultWait and is capped at MaxWait.
 	// Stale allows any server to answer, not just the leader. The data may then be out of date.
 	Stale  bool
 	Prefix string // filters list results by ID or name prefix
-	// Awake is an optional callback invoked when the query stops blocking, just before the data is read. Requests that
-	// arrive before that point can share the result. Awake is not sent over the network.
+	// Awake is an optional callback that is invoked when the query stops blocking, just before the data is read. Until
+	// then, identical requests can join the query and share its result. Awake is not sent over the network.
 	Awake func()
 }
 
@@ -26,7 +26,7 @@ const (
 
 // ReadMeta is the metadata returned by read requests.
 type ReadMeta struct {
-	Index uint64 // pass as Query.Index to wait for the next change; never 0
+	Index uint64 // Index can be passed as Query.Index to wait for the next change. It is never 0.
 	Stale bool   // the server did not verify that its data was up to date
 }
 
@@ -59,7 +59,8 @@ type LogRequest struct {
 // LogRuns selects a range of an allocation's runs by run number. See driver.Key.Run.
 type LogRuns struct {
 	From, Before uint64
-	Resumed      bool // the reader was following earlier runs and expects these runs from the beginning
+	// Resumed is set if the reader has been following earlier runs and therefore expects the full output of these runs.
+	Resumed bool
 }
 
 // Contains reports whether r includes the given run.
@@ -72,8 +73,8 @@ const MaxLogLine = 16 << 20
 // LogGap is the placeholder for log lines that were deleted before they could be read. It never has a timestamp.
 const LogGap = "[cube: log lines are missing here]\n"
 
-// logTime is the layout for log timestamps. It is fixed-width, so timestamps are unlikely to be confused with instance
-// output.
+// logTime is the layout for log timestamps. Its fixed width makes it unlikely that an instance's own output is mistaken
+// for a timestamp.
 const logTime = "2006-01-02T15:04:05.000000000Z"
 
 // noLogTime marks a line whose time is unknown.

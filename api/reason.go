@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// Reason explains why something happened or what it is waiting for. It is a list of codes with arguments. The state
-// store and servers deal only in codes, which package api/wording renders as English for users. Rewording a message
-// therefore never changes the state.
+// Reason explains why an event occurred or why an operation is blocked. It is a list of codes, each with its own
+// arguments. The state store and servers work only with these codes, and package api/wording renders them as English
+// for users. This allows messages to be reworded without changing the stored state.
 //
 // The zero Reason is empty. Reasons are comparable with ==.
 type Reason = string
@@ -119,7 +119,7 @@ func LimitReason(r Reason, size int) Reason {
 	part := ReasonParts(r)[0]
 	for room := size; len(r) > size; room /= 2 {
 		if room == 0 {
-			return "" // the code alone is too long
+			return "" // The code exceeds the limit even without its arguments.
 		}
 		args := make([]any, len(part.Args))
 		for i, arg := range part.Args {

@@ -5,7 +5,7 @@ const (
 	// ReasonText is text from outside Cube, quoted verbatim: a user's message, a driver's error or a file name.
 	ReasonText ReasonCode = "said"
 
-	// How a job version was created, if not by a submission (see Job.Origin).
+	// Reason codes for job versions that were not submitted directly (see Job.Origin).
 	ReasonReverted        ReasonCode = "reverted"          // args: version, tag (if selected by tag)
 	ReasonRolledBack      ReasonCode = "rolled-back"       // args: version, failed version, why it failed
 	ReasonRestartOf       ReasonCode = "restart-of"        // args: version, task or instances (empty for all)
@@ -14,7 +14,7 @@ const (
 	ReasonLaunched        ReasonCode = "launched"          // args: name of the launched job
 	ReasonMetadata        ReasonCode = "metadata"          // args: keys that the dispatch set
 	ReasonLaunchSkipped   ReasonCode = "launch-skipped"    // args: scheduled time (RFC 3339), why it was skipped
-	ReasonNoLeader        ReasonCode = "no-leader"         // the cluster had no leader at that time
+	ReasonNoLeader        ReasonCode = "no-leader"         // The cluster had no leader when the launch was due.
 	ReasonTooManyLaunches ReasonCode = "too-many-launches" // args: number of launched jobs that are not finished
 	ReasonJobExists       ReasonCode = "job-exists"        // args: job that already uses the name
 	ReasonJobStillRuns    ReasonCode = "job-still-runs"    // args: launched job that is still running
@@ -31,8 +31,10 @@ const (
 	// Changes to a deployment.
 	ReasonDeployment      ReasonCode = "deployment"        // args: version, DeploymentChange
 	ReasonFailedOnRequest ReasonCode = "failed-on-request" // a user marked the deployment as failed
-	ReasonRevertedOnce    ReasonCode = "reverted-once"     // a failed revert is not reverted again
-	ReasonSameAsBefore    ReasonCode = "same-as-before"    // reverting a restart would change nothing
+	// The job was not reverted because the failed deployment was itself a revert.
+	ReasonRevertedOnce ReasonCode = "reverted-once"
+	// The job was not reverted because the deployment was a restart, so the previous version is identical.
+	ReasonSameAsBefore    ReasonCode = "same-as-before"
 	ReasonNoStableVersion ReasonCode = "no-stable-version" // there is no stable version to revert to
 	ReasonSuperseded      ReasonCode = "superseded"        // args: new version
 	ReasonJobStopped      ReasonCode = "job-stopped"       // the job was stopped

@@ -10,33 +10,35 @@ const (
 	ReasonOutOfMemory    ReasonCode = "out-of-memory"   // args: memory limit in MiB (0 if unknown)
 	ReasonChildMemory    ReasonCode = "child-memory"    // args: memory limit in MiB (a child process was killed)
 	ReasonServiceExit    ReasonCode = "service-exit"    // a service exited with code 0, which counts as a failure
-	ReasonInterrupted    ReasonCode = "interrupted"     // stopped outside of Cube
-	ReasonExitUnseen     ReasonCode = "exit-unseen"     // exited while the agent was down
-	ReasonInstanceGone   ReasonCode = "instance-gone"   // removed outside of Cube
+	ReasonInterrupted    ReasonCode = "interrupted"     // The instance was stopped outside of Cube.
+	ReasonExitUnseen     ReasonCode = "exit-unseen"     // The instance exited while the agent was down.
+	ReasonInstanceGone   ReasonCode = "instance-gone"   // The instance was removed outside of Cube.
 	ReasonStartFailed    ReasonCode = "start-failed"    // args: error
 	ReasonMaxRun         ReasonCode = "max-run"         // args: max_run_duration
 	ReasonHookTimeout    ReasonCode = "hook-timeout"    // args: timeout of the hook
 	ReasonCheckRestart   ReasonCode = "check-restart"   // args: check, number of failures in a row, output
 	ReasonDisconnected   ReasonCode = "disconnected"    // args: time disconnected, stop_on_client_after
 	ReasonDriverDisabled ReasonCode = "driver-disabled" // args: driver
-	ReasonLaterRun       ReasonCode = "later-run"       // the servers already know about a later restart
-	ReasonRestart        ReasonCode = "restart"         // args: number of this restart, delay
-	ReasonRestartLimit   ReasonCode = "restart-limit"   // args: attempts, interval
-	ReasonAwaitingJob    ReasonCode = "awaiting-job"    // waiting for the job specification
-	ReasonCheck          ReasonCode = "check"           // args: check, output
-	ReasonHook           ReasonCode = "hook"            // args: kind, name, reason
-	ReasonRunning        ReasonCode = "running"         // the hook is running
+	// The servers have recorded a higher restart count than the node has.
+	ReasonLaterRun     ReasonCode = "later-run"
+	ReasonRestart      ReasonCode = "restart"       // args: number of this restart, delay
+	ReasonRestartLimit ReasonCode = "restart-limit" // args: attempts, interval
+	ReasonAwaitingJob  ReasonCode = "awaiting-job"  // waiting for the job specification
+	ReasonCheck        ReasonCode = "check"         // args: check, output
+	ReasonHook         ReasonCode = "hook"          // args: kind, name, reason
+	ReasonRunning      ReasonCode = "running"       // the hook is running
 
 	// Why an instance is stopping or has stopped.
 	ReasonStopped        ReasonCode = "stopped"         // stopped on request
-	ReasonNeverStarted   ReasonCode = "never-started"   // stopped before it ever started
+	ReasonNeverStarted   ReasonCode = "never-started"   // The instance was stopped before it could start.
 	ReasonShutdownDelay  ReasonCode = "shutdown-delay"  // args: delay
 	ReasonStopFailed     ReasonCode = "stop-failed"     // args: error, delay until the next attempt
 	ReasonHookStopped    ReasonCode = "hook-stopped"    // the hook was stopped along with its instance
 	ReasonEndedElsewhere ReasonCode = "ended-elsewhere" // args: phase according to the servers
-	ReasonUnknown        ReasonCode = "unknown"         // unknown to the servers
-	ReasonOrphan         ReasonCode = "orphan"          // unknown to the servers after a snapshot restore
-	ReasonAgentStopped   ReasonCode = "agent-stopped"   // the agent was running in -dev mode and shut down
+	ReasonUnknown        ReasonCode = "unknown"         // The servers have no record of the instance.
+	// The instance is missing from the snapshot that the servers restored.
+	ReasonOrphan       ReasonCode = "orphan"
+	ReasonAgentStopped ReasonCode = "agent-stopped" // the agent was running in -dev mode and shut down
 
 	// What happened to the previous instance's data, for jobs with a sticky disk.
 	ReasonDataFetched    ReasonCode = "data-fetched"     // args: node, bytes, duration

@@ -56,7 +56,7 @@ const (
 	ReasonReplacementRequested ReasonCode = "replacement-requested" // args: user who requested the replacement
 	ReasonRestartRequested     ReasonCode = "restart-requested"     // args: user who requested the restart
 	ReasonReplaced             ReasonCode = "replaced"              // args: new version, user, Job.Origin
-	ReasonReplacementHealthy   ReasonCode = "replacement-healthy"   // the new instance takes over
+	ReasonReplacementHealthy   ReasonCode = "replacement-healthy"   // The instance's replacement is healthy.
 	ReasonOvertaken            ReasonCode = "overtaken"             // args: version that superseded the replacement
 	ReasonCompletedBefore      ReasonCode = "completed-before"      // another instance with the same name has completed
 	// The node no longer matches the task's constraints or datacenters.
@@ -67,15 +67,16 @@ const (
 	// arguments are the node ("" if it no longer exists) and the healthy_deadline.
 	ReasonNotHealthyOn ReasonCode = "not-healthy-on"
 
-	// The instance's node is disconnected or has reconnected. If two instances have the same name, only one of them is
-	// kept.
+	// Reason codes for instances whose node has disconnected or reconnected. If both an instance and its replacement
+	// exist, only one of them is kept.
 	ReasonOriginalKept     ReasonCode = "original-kept"     // args: node, reconcile mode (empty if health decided)
 	ReasonReplacementKept  ReasonCode = "replacement-kept"  // args: node, reconcile mode (empty if health decided)
 	ReasonLostAfter        ReasonCode = "lost-after"        // args: node, lost_after
 	ReasonNodeDisconnected ReasonCode = "node-disconnected" // args: node
 	ReasonBothDisconnected ReasonCode = "both-disconnected" // both instances are disconnected; the other one is kept
 	ReasonNeverTookOver    ReasonCode = "never-took-over"   // the new instance disconnected before becoming healthy
-	ReasonReplacementMoves ReasonCode = "replacement-moves" // the old instance disconnected, and the new one must move
+	// The old instance is disconnected, and its replacement has to move to another node.
+	ReasonReplacementMoves ReasonCode = "replacement-moves"
 )
 
 // Why instances were not placed or were placed on an unexpected node. Node-specific reasons are reported in an
@@ -89,8 +90,9 @@ const (
 
 	// ReasonNotPlacedAgain means that an instance has failed permanently. Its arguments are the instance, the number of
 	// other permanently failed instances, and an optional reason.
-	ReasonNotPlacedAgain  ReasonCode = "not-placed-again"
-	ReasonReschedulingOff ReasonCode = "rescheduling-off" // restart limit reached and rescheduling is disabled
+	ReasonNotPlacedAgain ReasonCode = "not-placed-again"
+	// The restart limit has been reached, and rescheduling is disabled.
+	ReasonReschedulingOff ReasonCode = "rescheduling-off"
 	ReasonRescheduleLimit ReasonCode = "reschedule-limit" // both the restart and reschedule limits have been reached
 
 	ReasonPreempted     ReasonCode = "preempted"        // args: preempting job, its priority, priority of this job
@@ -193,7 +195,8 @@ const (
 
 // Why a node is marked as down.
 const (
-	ReasonAgentFailed    ReasonCode = "agent-failed"    // connection lost, and other agents cannot reach the node
+	// The connection to the node was lost, and other agents cannot reach it either.
+	ReasonAgentFailed    ReasonCode = "agent-failed"
 	ReasonConnectionLost ReasonCode = "connection-lost" // args: time since the connection was lost
 	ReasonNoConnection   ReasonCode = "no-connection"   // args: time without a reported connection
 )

@@ -124,13 +124,14 @@ func (r *RebalanceRequest) Check() error {
 type RebalancePlan struct {
 	Algorithm string        // default scheduling algorithm
 	Moves     []PlannedMove // sorted by gain, highest first
-	More      bool          `json:",omitempty"` // another rebalance could find further moves
-	Nodes     []NodeOutcome // source and destination nodes, highest utilization first
-	Before    Levels
-	After     Levels
-	Looked    int         // number of instances that were considered
-	Left      []SkipCount `json:",omitempty"` // instances that were not considered, by reason
-	Index     uint64      // Raft index of the state that the plan is based on
+	// More is set if running another rebalance might move additional instances.
+	More   bool          `json:",omitempty"`
+	Nodes  []NodeOutcome // source and destination nodes, highest utilization first
+	Before Levels
+	After  Levels
+	Looked int         // number of instances that were considered
+	Left   []SkipCount `json:",omitempty"` // instances that were not considered, by reason
+	Index  uint64      // Raft index of the state that the plan is based on
 }
 
 // PlannedMove is a move that a rebalance would make.

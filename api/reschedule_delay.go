@@ -39,7 +39,7 @@ func (t *Task) Rescheduling(kind JobType) Reschedule {
 type RescheduleTracker struct {
 	Since  int64  // start of the current interval, in Unix nanoseconds
 	Used   uint32 // replacements in the current interval
-	Streak uint32 // consecutive short-lived replacements, which drive the backoff
+	Streak uint32 // Streak counts consecutive replacements that failed quickly. It determines the backoff delay.
 }
 
 // RescheduleHistory holds the information needed to decide how to reschedule a failed instance.
@@ -87,8 +87,8 @@ func (r Reschedule) delay(n uint32) time.Duration {
 	return min(d, ceiling)
 }
 
-// validate checks a policy from a task file. A reschedule policy only has an effect if the restart policy has a limit,
-// or if runs can time out.
+// validate checks a reschedule policy from a task file. Instances are only rescheduled after they fail, so enabling
+// rescheduling requires a restart policy in fail mode or a maximum run duration.
 func (r Reschedule) validate(t *Task) error {
 	switch {
 	case r == (Reschedule{}):

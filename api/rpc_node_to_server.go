@@ -31,7 +31,7 @@ type Registration struct {
 	Node      *Node
 	ClusterID string // "" if the node has never joined a cluster
 	Epoch     uint32 // last cluster epoch seen by the node
-	Index     uint64 // highest index seen by the node; the response is at least this recent
+	Index     uint64 // Index is the highest index that the node has seen. The response will be at least this recent.
 	Inventory []InventoryItem
 }
 
@@ -60,9 +60,11 @@ type RegistrationAnswer struct {
 	Index     uint64
 	Verdicts  []Directive // in the same order as the inventory
 	Ready     bool        // if false, the node must stop leftover instances and then report Ready
-	Anew      bool        // after a disconnect, the node must report all running instances before reporting Ready
-	Servers   []string    // server RPC addresses for the node to persist
-	Elsewhere bool        // see PollAnswer.Elsewhere
+	// Anew is set after a disconnect. It tells the node to resend the status of all running instances before reporting
+	// Ready.
+	Anew      bool
+	Servers   []string // server RPC addresses for the node to persist
+	Elsewhere bool     // see PollAnswer.Elsewhere
 }
 
 // PollRequest requests all changes since a given index.
@@ -70,7 +72,7 @@ type PollRequest struct {
 	Node        string
 	Incarnation uint64
 	Epoch       uint32
-	Index       uint64 // 0 requests all of the node's non-terminal allocations
+	Index       uint64 // If Index is 0, all of the node's non-terminal allocations are returned.
 	Seen        uint64 // latest index seen by the node, if greater than Index
 	Load        *NodeLoad
 }
@@ -87,7 +89,7 @@ type PollAnswer struct {
 	Servers     []string  // RPC addresses of the servers
 	NoLeader    bool      // this server has no known leader; the node may try another server
 	Excess      float64   // fraction of this server's sessions that should move to other servers
-	Elsewhere   bool      // the node should switch servers now if it knows of another
+	Elsewhere   bool      // Elsewhere asks the node to switch to another server now, if it knows of one.
 }
 
 // Assignment is an allocation as sent to its node.
@@ -99,7 +101,8 @@ type Assignment struct {
 	Slot              uint32
 	Desired           Desired
 	SkipShutdownDelay bool // skip the task's ShutdownDelay; applies only to DesiredStop
-	Moved             bool // replaces an instance that is migrating from another node (see Task.MigrateTimes)
+	// Moved is set if the allocation replaces an instance that is migrating from another node (see Task.MigrateTimes).
+	Moved bool
 	// Previous lists earlier terminal allocations in the same slot, newest first. A task with a sticky disk can inherit
 	// their data.
 	Previous []PreviousAllocation

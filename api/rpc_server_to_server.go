@@ -33,7 +33,7 @@ type SessionReport struct {
 	Server string // Raft ID
 	Boot   uint64 // changes each time the server starts
 	Seq    uint64 // incremented with each report; reset when Boot changes
-	Full   bool   // Up is a complete list rather than a delta
+	Full   bool   // Full is set if Up lists all sessions rather than just the changes.
 	Up     []NodeSession
 	Down   []NodeSession
 }

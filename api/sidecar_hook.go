@@ -86,11 +86,11 @@ func (p *TaskPart) AsTask(t *Task) *Task {
 	return &c
 }
 
-// Reserved returns the resources that an instance reserves on its node. Hooks never run concurrently with other
-// containers, so each resource is the greater of two values: the largest hook request, and the total for the main
-// container and its sidecars.
+// Reserved returns the resources that an instance reserves on its node. The main container and its sidecars run
+// together, so their requests are summed. Hooks run on their own, so a hook only increases the reservation for a
+// resource if it needs more than that sum.
 func (t *Task) Reserved() Resources {
-	held := Resources{}.Add(t.Resources) // Add ignores Swap, which is not reserved
+	held := Resources{}.Add(t.Resources) // Swap is never reserved, so use Add to copy everything else.
 	for i := range t.Parts {
 		if p := &t.Parts[i]; p.Kind == KindSidecar {
 			held = held.Add(p.Resources)

@@ -49,8 +49,9 @@ func (r *SimulationRequest) Check() error {
 	return nil
 }
 
-// Simulation predicts the state of the cluster after all replacements are placed and all deployments have finished.
-// Instances that cannot be placed even without the change count as Waiting, not as Missing.
+// Simulation predicts the state of the cluster once all replacements have been placed and all deployments have
+// finished. Instances that were already unplaceable before the simulated change are counted as Waiting rather than
+// Missing.
 type Simulation struct {
 	Totals
 	// Jobs lists the affected jobs. Jobs with missing instances come first, and ties are broken by name.
@@ -65,13 +66,13 @@ type Simulation struct {
 
 // Totals counts instances by outcome.
 type Totals struct {
-	Moved    int // rescheduled after losing their node
-	Placed   int // newly added or previously blocked
-	InPlace  int // updated without a restart
-	Replaced int // replaced by new instances
-	Stopped  int // stopped and not replaced
-	Missing  int // cannot be placed as a result of the change
-	Waiting  int // unplaced both before and after the change
+	Moved    int // instances rescheduled because their node is gone
+	Placed   int // new or previously blocked instances that are placed
+	InPlace  int // instances updated without a restart
+	Replaced int // instances replaced by new ones
+	Stopped  int // instances stopped without a replacement
+	Missing  int // instances that cannot be placed because of the change
+	Waiting  int // instances that cannot be placed with or without the change
 	// GiveWay is the number of instances preempted by higher-priority jobs. These instances are also counted in Moved,
 	// Missing or Stopped.
 	GiveWay int `json:",omitempty"`
@@ -88,7 +89,7 @@ func (t *Totals) Add(o *Totals) {
 	t.GiveWay += o.GiveWay
 }
 
-// Empty reports whether nothing changes and no instances are missing.
+// Empty reports whether there are no changes and no missing instances.
 func (t *Totals) Empty() bool {
 	return t.Moved+t.Placed+t.InPlace+t.Replaced+t.Stopped+t.Missing == 0
 }

@@ -12,8 +12,9 @@ type Update struct {
 	// MaxParallel is the number of slots to update at a time. It must be at least 1. A slot's update is complete once
 	// its new instance is healthy.
 	MaxParallel int
-	// Order defines when the old instance stops: before the new one starts (OrderStopFirst), or once the new one is
-	// healthy (OrderStartFirst), which requires resources for both. With OrderAuto, the scheduler decides.
+	// Order controls when the old instance is stopped. OrderStopFirst stops it before the new instance starts.
+	// OrderStartFirst waits until the new instance is healthy, which requires enough resources to run both. OrderAuto
+	// lets the scheduler decide.
 	Order string
 	// MinHealthyTime is how long an instance must run before it can be considered healthy. An instance without health
 	// checks becomes healthy as soon as this time has elapsed.
@@ -23,7 +24,8 @@ type Update struct {
 	HealthyDeadline time.Duration
 	// ProgressDeadline is how long the deployment can go without a new healthy instance before it fails.
 	ProgressDeadline time.Duration
-	// Canary is how many new instances run alongside the old ones until the deployment is promoted. 0 means none.
+	// Canary is the number of new instances to run alongside the old ones until the deployment is promoted. Zero
+	// disables canaries.
 	Canary int
 	// AutoPromote promotes the deployment once all of the job's canaries are healthy.
 	AutoPromote bool
@@ -35,7 +37,8 @@ type Update struct {
 const (
 	OrderStopFirst  = "stop-first"  // the new instance starts once the old one has stopped
 	OrderStartFirst = "start-first" // the old instance stops once the new one is healthy
-	OrderAuto       = "auto"        // start-first where possible; only for updates (see Task.StopsFirst)
+	// OrderAuto uses start-first whenever possible (see Task.StopsFirst). It is only valid for updates.
+	OrderAuto = "auto"
 )
 
 // IsZero reports whether all settings have their default values. If so, the block is omitted from JSON, so a task
@@ -70,8 +73,8 @@ func (u Update) MarshalJSON() ([]byte, error) {
 	return json.Marshal(out)
 }
 
-// RollOut describes how the given number of instances would be replaced in a job of this type. order is the order that
-// the scheduler would use.
+// RollOut returns a human-readable description of how an update would replace the given number of instances. order is
+// the update order that the scheduler would choose.
 func (t *Task) RollOut(kind JobType, replaced int, order string) string {
 	u := t.Update
 	u.Order = order
@@ -93,14 +96,15 @@ func (t *Task) RollOut(kind JobType, replaced int, order string) string {
 	}
 	switch {
 	case kind != JobService:
-		return text // deadlines require a deployment, which only services have
+		return text // Only services have deployments, so deadlines don't apply to other job types.
 	case u.AutoRevert:
 		return text + ". If an instance is not healthy within " + Brief(u.HealthyDeadline) + ", the job is rolled back"
 	}
 	return text + ". If an instance is not healthy within " + Brief(u.HealthyDeadline) + ", the update stops"
 }
 
-// maxDeadline is long enough for two instances in a row to wait out the maximum min_healthy_time.
+// maxDeadline is the upper limit for update deadlines. It leaves enough time for two instances to become healthy one
+// after the other, even with the largest allowed min_healthy_time.
 const maxDeadline = 4 * maxTimeout
 
 func (u Update) validate() error {
@@ -131,7 +135,7 @@ func (u Update) validate() error {
 	return nil
 }
 
-// validateFor rejects settings that need a deployment, which only services have.
+// validateFor rejects deployment settings for any job type other than service, since only services have deployments.
 func (u Update) validateFor(kind JobType) error {
 	switch {
 	case kind == JobService:

@@ -1,7 +1,7 @@
 package api
 
-// StopsFirst returns why an update must stop an instance of the task before it starts the new one. It returns "" if
-// both may run at the same time. With OrderAuto, the scheduler still stops the old instance first if both don't fit.
+// StopsFirst returns the reason that an update must stop the old instance before starting the new one, or "" if the two
+// can run side by side. Even then, OrderAuto falls back to stop-first if there is not enough capacity for both.
 func (t *Task) StopsFirst(kind JobType) Reason {
 	switch {
 	case kind != JobService:
@@ -11,13 +11,15 @@ func (t *Task) StopsFirst(kind JobType) Reason {
 	case t.Update.Order == OrderStopFirst:
 		return NewReason(ReasonOrderSet, "update")
 	}
-	// Even a multi-writer volume counts, because the new instance could start on another node, with other data.
+	// Any writable volume requires stop-first, even in multi-writer mode. Otherwise, the new instance could start on
+	// another node, where the volume holds different data.
 	for i := range t.Volumes {
 		if v := &t.Volumes[i]; !v.Reads() {
 			return NewReason(ReasonOrderVolume, v.Source)
 		}
 	}
-	// The port may be free on another node, but then every update would change the task's address.
+	// A static port requires stop-first. The new instance could use the same port on another node, but the task's
+	// address would then change with every update.
 	for _, p := range t.Ports {
 		if p.Static != 0 {
 			return NewReason(ReasonOrderStaticPort, p.Static)

@@ -9,7 +9,7 @@ import (
 type Usage struct {
 	CPU    int64     // thousandths of a core, averaged over 0.2 s or since the previous request
 	Memory int64     // MiB, rounded up, excluding reclaimable page cache
-	At     time.Time // according to the node's clock
+	At     time.Time // time of the measurement, according to the node's clock
 }
 
 // CheckStatus is the current status of a check.
@@ -47,7 +47,7 @@ const MaxUsage = 1000
 type UsageReport struct {
 	Instances []InstanceUsage // sorted by allocation ID
 	Silent    []SilentNode    `json:",omitempty"` // nodes that did not respond, sorted by name
-	Omitted   int             `json:",omitempty"` // number of instances beyond MaxUsage
+	Omitted   int             `json:",omitempty"` // number of instances omitted because of the MaxUsage limit
 }
 
 // InstanceUsage holds an instance's resource usage and reserved resources.
@@ -60,7 +60,8 @@ type InstanceUsage struct {
 	Usage
 	Reserved Resources
 	Checks   []CheckStatus `json:",omitempty"` // in task file order
-	Parts    []PartStatus  `json:",omitempty"` // sidecars and hooks; their usage is included
+	// Parts lists the sidecars and hooks, which count toward the instance's usage.
+	Parts []PartStatus `json:",omitempty"`
 }
 
 // SilentNode is a node that did not report the usage of its instances.

@@ -5,9 +5,10 @@ import (
 	"io"
 )
 
-// Cluster is the user-facing API. The server implements it in process, and rest.Client over HTTP. Both return the same
-// errors (*Error). Job names must be exact. For nodes, allocations and evaluations, any unique prefix of the ID is
-// enough. An ambiguous prefix returns CodeAmbiguous. All methods are safe for concurrent use.
+// Cluster is the user-facing API. The server implements it directly, and rest.Client implements it over HTTP. Both
+// implementations return the same *Error values. Job names must match exactly, but nodes, allocations and evaluations
+// can be identified by a unique ID prefix. An ambiguous prefix results in CodeAmbiguous. All methods are safe for
+// concurrent use.
 type Cluster interface {
 	Jobs
 	History
@@ -84,10 +85,12 @@ type Nodes interface {
 	Node(ctx context.Context, id string, q Query) (*NodeView, ReadMeta, error)
 	NodeAllocations(ctx context.Context, id string, q Query) ([]*Allocation, ReadMeta, error)
 	SetNodeEligibility(ctx context.Context, id string, r EligibilityRequest, w WriteMeta) (*NodeView, error)
-	// RemoveNode deletes a node that is down, and returns its last state. If a node was replaced by one with the same
-	// name, the name refers to the old node here, and to the new node everywhere else.
+	// RemoveNode deletes a node that is down and returns its last known state. If the node has been replaced by a new
+	// one with the same name, RemoveNode resolves the name to the old node. All other methods resolve it to the new
+	// one.
 	RemoveNode(ctx context.Context, id string, r NodeRemoval, w WriteMeta) (*NodeView, error)
-	// RefusedClients lists the clients of other clusters that tried to connect in the last minute. It never blocks.
+	// RefusedClients lists clients that tried to connect within the last minute but belong to a different cluster. It
+	// never blocks.
 	RefusedClients(ctx context.Context, q Query) ([]RefusedClient, ReadMeta, error)
 }
 

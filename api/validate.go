@@ -39,8 +39,8 @@ func (j *Job) Validate() error {
 	return nil
 }
 
-// ValidateTasks is like Validate but skips variable names, which can only be checked against the whole job. Use it for
-// tasks that are parsed before the rest of their job.
+// ValidateTasks is like Validate but does not check variable references, since that requires the complete job. Use it
+// to validate tasks before the rest of the job has been parsed.
 func (j *Job) ValidateTasks() error {
 	if err := checkName("job name", j.Name); err != nil {
 		return err
@@ -175,7 +175,7 @@ func (t *Task) validateKind(kind JobType) error {
 		return nil
 	}
 	switch {
-	case t.Count != 1: // 1 is the default
+	case t.Count != 1: // Count defaults to 1, so any other value was set explicitly.
 		return errorAt("count", "count is not allowed in a %s job, which runs one instance on every node", kind)
 	case len(t.Affinities) > 0:
 		return errorAt("affinity",

@@ -131,7 +131,7 @@ func (g *DeviceGroup) check() error {
 		return fmt.Errorf("IDs must be sorted")
 	}
 	for _, id := range g.IDs {
-		// Programs receive the IDs as a comma-separated list.
+		// IDs must not contain separators because they are passed to programs as a comma-separated list.
 		if id == "" || len(id) > maxDeviceText || strings.ContainsAny(id, ", \t") || !printable(id) {
 			return fmt.Errorf(
 				"IDs must be 1 to %d bytes long and must not contain commas or spaces, got %.80q", maxDeviceText, id)

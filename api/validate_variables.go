@@ -111,7 +111,8 @@ func checkStrings(key string, value any, check func(key, text string) error) err
 	return nil
 }
 
-// suggestVariables lists the known variables of the same kind, such as those for the task's ports.
+// suggestVariables suggests known variables that are similar in kind to name. For example, it lists the task's port
+// variables if name refers to an unknown port.
 func suggestVariables(name string, known []string) string {
 	kind := name
 	if parts := strings.SplitN(name, "_", 3); len(parts) == 3 {

@@ -15,7 +15,7 @@ type VolumeBinding struct {
 	Slot     uint32
 	Volume   string
 	NodeID   string
-	NodeName string // kept for display in case the node is removed
+	NodeName string // NodeName is stored so that it can still be displayed after the node is removed.
 	Shared   bool   `json:",omitempty"` // see NodeVolume.Shared
 	// Created distinguishes the volume from a later one with the same name on the same node.
 	Created time.Time `json:",omitzero"`
@@ -51,8 +51,8 @@ func (b *VolumeBinding) Lacks(n *Node) Reason {
 // share the same bindings, so each run sees the previous run's data.
 func (j *Job) VolumeOwner() string { return cmp.Or(j.Parent, j.Name) }
 
-// BoundVolumes returns the names of the volumes that t writes to, which bind its slots to a node. Jobs that run on
-// every node do not need bindings because their instances never move.
+// BoundVolumes returns the names of the volumes that t writes to. Writing to a volume pins a slot to the node that
+// holds the data. Jobs that run on every node don't need bindings because their instances never move.
 func (j *Job) BoundVolumes(t *Task) (names []string) {
 	for i := range t.Volumes {
 		if v := &t.Volumes[i]; !v.Reads() && !j.Type.EveryNode() {
@@ -62,8 +62,9 @@ func (j *Job) BoundVolumes(t *Task) (names []string) {
 	return names
 }
 
-// BindingOf selects the task's binding from candidates, the job's bindings for a single volume and slot number. A task
-// without a binding inherits one from a task that no longer writes to the volume, so a renamed task keeps its data.
+// BindingOf returns the named task's binding. candidates must contain the job's bindings for a single volume and slot
+// number. If the task has no binding of its own, it inherits one from a task that no longer writes to the volume. This
+// lets a task keep its data when it is renamed.
 func (j *Job) BindingOf(task string, candidates []VolumeBinding) (b VolumeBinding, ok bool) {
 	i := slices.IndexFunc(candidates, func(b VolumeBinding) bool { return b.Task == task })
 	if i < 0 {

@@ -4,7 +4,8 @@ import "time"
 
 // VolumeMoveRequest is a request to move a volume and its data to another node.
 type VolumeMoveRequest struct {
-	From string `json:",omitempty"` // see VolumeOrder.Node; optional if only one node besides To has the volume
+	// From is the source node (see VolumeOrder.Node). It can be omitted if only one node other than To has the volume.
+	From string `json:",omitempty"`
 	To   string
 }
 
@@ -41,8 +42,8 @@ func (m *VolumeMove) Undecided() bool { return m.Stage == MoveStopping || m.Stag
 // Ended reports whether the move has reached a terminal stage.
 func (m *VolumeMove) Ended() bool { return m.Stage == MoveComplete || m.Stage == MoveFailed }
 
-// Locks reports whether the move prevents tasks from using the volume on the given node. As long as both nodes may hold
-// the data, at least one of them is locked.
+// Locks reports whether the move prevents tasks from using the volume on the given node. A move always locks at least
+// one of its two nodes until it ends, so the original and the copy are never in use at the same time.
 func (m *VolumeMove) Locks(node string) bool {
 	return node == m.From && (m.Undecided() || m.Stage == MoveSwitched) ||
 		node == m.To && (m.Undecided() || m.Stage == MoveReverting)

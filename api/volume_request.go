@@ -30,7 +30,8 @@ type Volumes interface {
 
 // VolumeLocation disambiguates between volumes that share a name.
 type VolumeLocation struct {
-	Node string `json:",omitempty"` // see VolumeOrder; optional if unambiguous
+	// Node has the same format as VolumeOrder.Node. It can be omitted if the volume name is unambiguous.
+	Node string `json:",omitempty"`
 }
 
 // VolumeOrder is a request to create a volume.
@@ -54,7 +55,8 @@ func (o *VolumeOrder) Check() error {
 
 // VolumeRemoval is a request to delete a volume.
 type VolumeRemoval struct {
-	Node string `json:",omitempty"` // see VolumeOrder; optional if only one node has a volume with this name
+	// Node has the same format as VolumeOrder.Node. It can be omitted if only one node has a volume with this name.
+	Node string `json:",omitempty"`
 	// Data specifies whether to delete the volume's files as well. If false, the files remain on the node and reappear
 	// if a volume with the same name is created.
 	Data bool `json:",omitempty"`
@@ -67,10 +69,11 @@ type VolumeView struct {
 	NodeName   string
 	NodeStatus NodeStatus // "" if the node has been removed
 	Hold       VolumeUsers
-	Claims     []VolumeClaim   `json:",omitempty"` // non-terminal instances, sorted by name
-	Gone       bool            `json:",omitempty"` // no longer reported by the node, but still in use or bound
-	Bindings   []VolumeBinding `json:",omitempty"` // slots whose data is in the volume
-	Move       *VolumeMove     `json:",omitempty"` // set while a move keeps tasks from using the volume
+	Claims     []VolumeClaim `json:",omitempty"` // non-terminal instances, sorted by name
+	// Gone is set if the volume is still in use or bound even though the node no longer reports it.
+	Gone     bool            `json:",omitempty"`
+	Bindings []VolumeBinding `json:",omitempty"` // slots whose data is in the volume
+	Move     *VolumeMove     `json:",omitempty"` // set while a move keeps tasks from using the volume
 	// Kept indicates that existing files were preserved. For CreateVolume, the new volume contains files left by an
 	// earlier volume. For DeleteVolume, the files remain on the node.
 	Kept bool `json:",omitempty"`
@@ -125,7 +128,9 @@ type VolumeChange struct {
 // VolumeDone is a node's response to a VolumeChange.
 type VolumeDone struct {
 	Volume NodeVolume
-	Kept   bool // see VolumeView.Kept; for cleanup steps, set if an unrelated volume has the same name
+	// Kept normally has the same meaning as VolumeView.Kept. For VolumeDiscard and VolumeRetire, it means that the node
+	// has an unrelated volume with the same name, which was left untouched.
+	Kept bool
 
 	Copied, Total int64 // VolumeProgress only: bytes
 	Received      bool  // VolumeProgress only: the copy is complete and on disk

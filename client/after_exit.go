@@ -7,7 +7,8 @@ import (
 	"cube/client/driver"
 )
 
-// shortRun is how soon after startup a crash must occur to be attributed to a failed fetch of sticky data.
+// shortRun is the uptime below which a crash may be due to missing sticky data. If the data could not be fetched and
+// the instance exits within this time, the exit reason mentions the failed fetch.
 const shortRun = time.Minute
 
 // afterExit completes, restarts or fails the allocation after its current instance has exited.

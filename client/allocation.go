@@ -16,11 +16,13 @@ const (
 	stagePending  stage = iota // no instance is running; the next one starts at Due
 	stageStarting              // the driver is starting an instance
 	stageRunning               // an instance is running, as far as the client knows
-	stageExited                // the instance has exited; the restart decision is waiting on the job spec
-	stageStopping              // the instance is stopping or needs to be stopped
-	stageTerminal              // finished, although old instances may still need to be removed
-	stageUnknown               // restored after an agent restart, but not yet confirmed by the driver
-	stageCleanup               // the main instance has exited; waiting for sidecars and poststop hooks
+	// The instance has exited, but the client needs the job spec to decide whether to restart it.
+	stageExited
+	stageStopping // the instance is stopping or needs to be stopped
+	stageTerminal // The allocation has finished, although old instances may still need to be removed.
+	// The allocation was restored after an agent restart, and the driver has not confirmed its state yet.
+	stageUnknown
+	stageCleanup // The main instance has exited, but its sidecars and poststop hooks have not finished.
 )
 
 // op is a call to a driver. An allocation has at most one call in flight, and so does each of its hooks.
@@ -39,12 +41,14 @@ type allocation struct {
 	ID api.ID
 	assigned
 
-	Stage          stage
-	Status         api.AllocationStatus // the latest status, which may not have been reported yet
-	Instance       driver.Handle        // the current instance, which may have exited unnoticed; zero if there is none
-	StartedVersion uint64               // the job version of the current or latest instance
-	Old            []driver.Handle      // previous instances that have not been removed yet
-	Exit           *driver.Exit         // set if the instance exited before the driver's Start returned
+	Stage  stage
+	Status api.AllocationStatus // the latest status, which may not have been reported yet
+	// Instance is the current instance, or the zero value if there is none. It may have exited without the client
+	// noticing yet.
+	Instance       driver.Handle
+	StartedVersion uint64          // the job version of the current or latest instance
+	Old            []driver.Handle // previous instances that have not been removed yet
+	Exit           *driver.Exit    // set if the instance exited before the driver's Start returned
 
 	Tracker    restartTracker
 	StopReason api.Reason // why the allocation is being stopped; "" if it should keep running
@@ -53,11 +57,13 @@ type allocation struct {
 	// Replacing is set if a running instance is being restarted. The next instance then waits until Old is empty.
 	Replacing bool
 
-	Due            time.Time // when to start (stagePending) or stop (stageStopping)
-	StopAt         time.Time `json:",omitzero"` // end of the shutdown delay; zero if there is none
-	RemoveAt       time.Time // when to retry removing Old[0]
-	OrphanDeadline time.Time // when to stop the instance if the servers have no record of it; otherwise zero
-	Failures       int       // number of consecutive failed stop or remove calls
+	Due      time.Time // when to start (stagePending) or stop (stageStopping)
+	StopAt   time.Time `json:",omitzero"` // end of the shutdown delay; zero if there is none
+	RemoveAt time.Time // when to retry removing Old[0]
+	// OrphanDeadline is when the instance will be stopped. It is only set if the servers have no record of the
+	// allocation.
+	OrphanDeadline time.Time
+	Failures       int // number of consecutive failed stop or remove calls
 
 	Acked uint64       // the latest Status.Seq that the servers have acknowledged
 	Hooks []allocation `json:",omitempty"` // sidecars, prestarts and poststops; see sidecars_hooks.go
@@ -74,14 +80,15 @@ type assigned struct {
 	Driver  string // "" until the job specification arrives
 	Ports   []api.PortBinding
 	Devices []api.DeviceClaim `json:",omitempty"`
-	Moved   bool              `json:",omitempty"` // replaces an instance that is migrating off another node
+	// Moved is set if the allocation replaces an instance that is migrating off another node.
+	Moved bool `json:",omitempty"`
 
 	// Previous lists the slot's previous allocations on other nodes, from which sticky data is fetched.
 	Previous  []api.PreviousAllocation `json:",omitempty"`
 	DataNote  api.Reason               `json:",omitempty"` // result of the data migration, shown in the status
 	DataTaken bool                     `json:",omitempty"` // another node has fetched this allocation's data
 
-	HasHooks bool   `json:",omitempty"` // the task has hooks, as far as the client knows
+	HasHooks bool   `json:",omitempty"` // set once the task is known to have hooks
 	Part     string `json:",omitempty"` // name of the hook; "" for the allocation itself
 	// Of identifies which run of the main instance (Status.Restarts) this hook belongs to. It is set only for hooks.
 	Of   uint32       `json:",omitempty"`
@@ -98,7 +105,7 @@ type outcome struct {
 // transient contains the fields that are not preserved when the agent restarts.
 type transient struct {
 	busy   op   // the driver call in flight
-	queued bool // waiting in a gate's queue
+	queued bool // set while a driver call is waiting on the concurrency limit
 	// health tracks the current instance's health checks. It is nil if there are none. A healthTracker is never
 	// modified in place.
 	health       *healthTracker

@@ -135,7 +135,7 @@ func (a *allocation) exited(e evExited, p *policy, now time.Time) {
 		a.afterExit(e.Exit, p, now)
 	case stageStopping:
 		a.recordExit(e.Exit)
-		a.Due = time.Time{} // retry Stop now; it will succeed immediately since the instance has exited
+		a.Due = time.Time{} // Retry Stop without waiting. It will succeed now that the instance has exited.
 	}
 }
 

@@ -11,7 +11,7 @@ type action uint8
 
 const (
 	actionCreate  action = iota // create and run a new allocation
-	actionRefuse                // report a new allocation as terminal; it was stopped before it could start
+	actionRefuse                // The allocation was stopped before it could start, so report it as terminal.
 	actionStop                  // stop the allocation
 	actionUpdate                // update the running instance's job version in place
 	actionRestart               // start a new run, because the servers have a higher restart count
@@ -25,8 +25,8 @@ type change struct {
 	Reason     api.Reason // reason for the final status; only set with actionStop
 }
 
-// diff compares assignments with the client's allocations. It ignores allocations without an assignment, so a missing
-// assignment never stops an instance.
+// diff compares the servers' assignments with the client's allocations. Allocations that are not listed in assigned are
+// ignored, so an instance is never stopped just because its assignment is missing.
 func diff(assigned []api.Assignment, known func(api.ID) *allocation) []change {
 	var changes []change
 	for i := range assigned {
@@ -47,7 +47,8 @@ func diff(assigned []api.Assignment, known func(api.ID) *allocation) []change {
 		case w.Phase.Terminal():
 			add(actionStop, api.NewReason(api.ReasonEndedElsewhere, w.Phase))
 		case w.Desired == api.DesiredStop:
-			// Report first, so that later statuses get a higher sequence number than the servers' copy.
+			// Resend the status before stopping. This advances our sequence number past the one that the servers have,
+			// so they will accept the updates that follow.
 			if serversMissStatus(w, a) {
 				add(actionReport, "")
 			}
@@ -66,9 +67,9 @@ func diff(assigned []api.Assignment, known func(api.ID) *allocation) []change {
 	return changes
 }
 
-// serversMissStatus reports whether the servers' copy of the status is out of sync and must be resent. This happens
-// after a snapshot restore, or when the agent crashed before persisting a reported status and then reused its sequence
-// number.
+// serversMissStatus reports whether the servers' copy of the status is out of sync, in which case the status must be
+// resent. This can happen after a snapshot restore. It can also happen if the agent crashes between reporting a status
+// and persisting it, because the agent then reuses the sequence number.
 func serversMissStatus(w *api.Assignment, a *allocation) bool {
 	if w.Seq == a.Status.Seq {
 		return w.Restarts != a.Status.Restarts || w.Phase != a.Status.Phase
@@ -89,7 +90,8 @@ func newAllocation(w *api.Assignment) allocation {
 	}
 }
 
-// newerRun retires the current instance and schedules a new one with a restart count higher than the servers'.
+// newerRun retires the current instance and schedules a new one. The new restart count is higher than the count
+// recorded by the servers.
 func newerRun(a allocation, w *api.Assignment) allocation {
 	a.retire()
 	a.Stage = stagePending
@@ -113,7 +115,8 @@ func update(a allocation, w *api.Assignment) allocation {
 	return a
 }
 
-// renumber bumps the status's sequence number past the servers' copy so that they will accept it.
+// renumber advances the status's sequence number past seq, the last one that the servers have seen, so that they will
+// accept the status.
 func renumber(a allocation, seq uint64) allocation {
 	if a.Status.Seq <= seq {
 		a.Status.Seq = seq + 1

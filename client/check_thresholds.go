@@ -128,8 +128,8 @@ func (a *allocation) probed(e evProbed, p *policy, now time.Time) {
 	}
 }
 
-// nextProbe returns the time at which the check should run next. This may be sooner than the check's interval if one
-// more result is all the instance needs to become healthy.
+// nextProbe returns the time at which the check should run next. If the instance needs only one more passing result to
+// become healthy, the probe may be scheduled before the check's interval has elapsed.
 func (a *allocation) nextProbe(
 	p *policy, check *api.Check, c *checkState, start time.Time, starting bool, now time.Time,
 ) time.Time {

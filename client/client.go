@@ -20,23 +20,25 @@ import (
 type Client struct {
 	cfg         Config
 	log         hclog.Logger
-	id          string             // node ID
-	incarnation uint64             // random value that changes on every agent start
-	dir         *dataDir           // nil if Config.Ephemeral is set
-	saved       *savedState        // state from before the restart; nil after Run has restored it
-	save        *saver             // nil if Config.Ephemeral is set
-	previous    []previousIdentity // never changes after New
-	runner      *runner
-	link        *link
-	probe       func(context.Context, *api.Check, check.Target) (failure string) // see check.Prober
-	meter       meter
-	streams     streams
+	id          string   // node ID
+	incarnation uint64   // random value that changes on every agent start
+	dir         *dataDir // nil if Config.Ephemeral is set
+	// Saved is the state loaded from disk at startup. It is set to nil once Run has restored it.
+	saved    *savedState
+	save     *saver             // nil if Config.Ephemeral is set
+	previous []previousIdentity // previous is read-only after New returns.
+	runner   *runner
+	link     *link
+	probe    func(context.Context, *api.Check, check.Target) (failure string) // see check.Prober
+	meter    meter
+	streams  streams
 
-	attributes     map[string]string // machine attributes
-	total          api.Resources
-	node           atomic.Pointer[api.Node] // the current node description; replaced, never modified
-	findingVolumes sync.Mutex               // serializes volume fingerprinting
-	updatingNode   sync.Mutex               // held while building a new node description
+	attributes map[string]string // machine attributes
+	total      api.Resources
+	// Node holds the current node description, which is replaced rather than modified in place.
+	node           atomic.Pointer[api.Node]
+	findingVolumes sync.Mutex // serializes volume fingerprinting
+	updatingNode   sync.Mutex // held while building a new node description
 
 	mu               sync.Mutex // guards the fields below
 	driverOwner      driver.Owner
@@ -99,8 +101,8 @@ func (c *Client) open() error {
 // Run runs the client until ctx is done, then returns nil. It returns an error if fingerprinting or driver creation
 // fails. Unless Config.Dev is set, instances keep running after Run returns.
 func (c *Client) Run(ctx context.Context) (err error) {
-	// Shut down in reverse order of use: the link, the runner, exec sessions and transfers, the drivers, the saver, and
-	// finally the lock.
+	// Shut down each component before the ones it depends on. The order is the server connection, the runner, exec
+	// sessions and transfers, the drivers, the saver, and finally the data directory lock.
 	var saving, running sync.WaitGroup
 	stopSaver, stopRunner := func() {}, func() {}
 	defer func() {

@@ -25,7 +25,7 @@ type Config struct {
 	DataDir string
 
 	Meta     map[string]string
-	Reserved api.Resources // subtracted from the machine's resources
+	Reserved api.Resources // Reserved is subtracted from the machine's total resources.
 	Finders
 
 	// NewIdentity gives the node a new ID and lets it join any cluster; see previousIdentity.
@@ -38,9 +38,9 @@ type Config struct {
 	// KeepImages disables garbage collection of unused images.
 	KeepImages bool
 
-	// NewDrivers creates the drivers. On a new node, it is called twice: first with an empty ClusterID, only to
-	// fingerprint the drivers, and again once registration has provided the cluster ID. After NewIdentity, it is also
-	// called for the old owner.
+	// NewDrivers creates the drivers. On a new node, it is called twice. The first call has an empty ClusterID and is
+	// only used for fingerprinting. The second happens once registration has provided the cluster ID. If the node has
+	// been given a new identity (see NewIdentity), NewDrivers is also called with the previous one.
 	NewDrivers func(driver.Owner) ([]driver.Driver, error)
 	// Connect opens a session with the server at addr. It must return when ctx is done.
 	Connect func(ctx context.Context, addr string, h Hello) (Conn, error)

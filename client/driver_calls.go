@@ -53,8 +53,9 @@ func (r *runner) advance(a *allocation) {
 	}
 }
 
-// call starts the next driver call for m, which is either the allocation itself or one of its hooks. A true result
-// means that the allocation may have changed: it has been marked dirty, and any pointers to its hooks are invalid.
+// call starts the next driver call for m, which is either the allocation itself or one of its hooks. It returns true if
+// the allocation may have changed. In that case, the allocation has been marked dirty, and any pointers to its hooks
+// are no longer valid.
 func (r *runner) call(a, m *allocation, now time.Time, mayStart, mayRemove bool) (changed bool) {
 	do, wake := m.next(now, mayStart, mayRemove)
 	if do == opNone {
@@ -132,7 +133,7 @@ func (r *runner) start(a *allocation, d *managedDriver) {
 	r.send(ref, evStarting{})
 	ctx, cancel := context.WithCancel(r.calls)
 	r.cancels[ref] = cancel
-	// Copy both, because the runner may change the allocation during the call.
+	// Pass copies to the background call, because the runner may modify the originals while the call is in progress.
 	main := *r.allocs[ref.ID]
 	instance := *r.find(ref)
 	request := startRequest{

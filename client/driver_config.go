@@ -112,7 +112,8 @@ func configure(
 		}
 		return n.Attribute(name)
 	}}
-	images := imagesOf(t, a.Part == "", &i) // images are pulled on the host, so use the host address
+	// Images are pulled by the host, so interpolate their names before switching to the address that the instance sees.
+	images := imagesOf(t, a.Part == "", &i)
 	address = nodeAddress(n, t.Driver)
 	devices, err := driverDevices(a, n)
 	if err != nil {
@@ -152,7 +153,8 @@ func configure(
 func imagesOf(t *api.Task, main bool, i *interpolator) []driver.ImageUse {
 	images := []driver.ImageUse{{Name: i.text(t.Image), Written: t.Image}}
 	for n := range t.Parts {
-		if p := &t.Parts[n]; main && p.Kind != api.KindPrestart { // prestart hooks have already run
+		if p := &t.Parts[n]; main && p.Kind != api.KindPrestart {
+			// Prestart hooks have already run, so only sidecar and poststop images are needed.
 			images = append(images,
 				driver.ImageUse{Name: i.text(p.Image), Written: p.Image, Part: string(p.Kind) + " " + p.Name})
 		}

@@ -21,7 +21,7 @@ type managedDriver struct {
 	driver.Driver
 	listed bool // the driver has listed its instances, and the client has adopted them
 	starts gate
-	stops  gate // also used for removals
+	stops  gate // stops limits concurrent Stop and Remove calls.
 }
 
 // adoptTimeout limits how long the first registration waits for the drivers to list their instances. On timeout, the

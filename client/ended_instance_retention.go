@@ -10,7 +10,7 @@ import (
 
 // Terminal allocations are kept for their logs and sticky data.
 const (
-	keepPerSlot = 3 // same limit as on the servers
+	keepPerSlot = 3 // keepPerSlot matches the retention limit on the servers.
 	keepTotal   = 32
 	// stickyDataRetention is how long sticky data remains available to other nodes, even if keepTotal is exceeded. It
 	// matches the default drain deadline.

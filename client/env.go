@@ -61,8 +61,8 @@ func environment(a *allocation, t *api.Task, n *api.Node, id string) map[string]
 		}
 		env["CUBE_VOLUME_"+api.VolumeKey(t.Volumes[i].Name)] = path
 	}
-	// Set the device IDs last so that they win a name collision: CUBE_DEVICE_X_SHARE could be either the share of
-	// device type "x" or the IDs of type "x-share".
+	// Set the device IDs last so that they take precedence if variable names collide. For example, CUBE_DEVICE_X_SHARE
+	// could refer to the share for device type "x" or to the IDs for type "x-share".
 	maps.Copy(env, devices)
 	return env
 }

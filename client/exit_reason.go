@@ -19,7 +19,8 @@ func exitReason(x driver.Exit, memory int64) api.Reason {
 	} else if x.OOM { // the kernel killed a child process, but the program exited by itself
 		exit = api.JoinReasons(exit, api.NewReason(api.ReasonChildMemory, memory))
 	}
-	if x.Interrupted { // stopped externally; this function isn't called for stops that Cube initiates
+	if x.Interrupted {
+		// The instance must have been stopped externally, since exitReason is not called when Cube stops an instance.
 		exit = api.JoinReasons(exit, api.NewReason(api.ReasonInterrupted))
 	}
 	if x.Message != "" {

@@ -80,7 +80,8 @@ func (c *Client) fingerprintDrivers(ctx context.Context, due func(latest api.Dri
 	}
 	checks.Wait()
 	c.mu.Lock()
-	if c.driverGeneration == generation { // false if the drivers were replaced in the meantime
+	if c.driverGeneration == generation {
+		// Store the results only if the drivers were not replaced during fingerprinting.
 		c.driverInfos = infos
 	}
 	c.mu.Unlock()

@@ -37,7 +37,7 @@ func (c *Client) collectImages(ctx context.Context) {
 			unused, err = c.withoutNeeded(ctx, unused)
 			unneeded = c.removeImages(ctx, store, unused, unneeded)
 		}
-		if err != nil { // the client already warns about unreachable servers and engines
+		if err != nil { // Log at debug level, since the client warns about unreachable servers and engines elsewhere.
 			c.log.Debug("failed to check for unused images", "error", err)
 		}
 	}

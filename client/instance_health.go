@@ -6,9 +6,9 @@ import (
 	"cube/api"
 )
 
-// healthTracker tracks the health of an allocation's current instance if the task has checks. It is not persisted.
-// After an agent restart, the checks are initialized from Status.Health, so the restart does not affect instance
-// health.
+// healthTracker tracks the health of an allocation's current instance. It is only used for tasks that have checks and
+// is not persisted. When the agent restarts, the checks are initialized from Status.Health so that the instance keeps
+// its health status.
 type healthTracker struct {
 	version       uint64 // job version that defines the checks
 	restarts      uint32 // restart count of the instance being checked
@@ -23,9 +23,9 @@ const (
 	// outputInterval throttles status updates in which only a check's output has changed, because each update is a Raft
 	// write.
 	outputInterval = 10 * time.Second
-	// Each time an instance becomes unhealthy again, it has to pass its checks for longer before it counts as healthy.
-	// The required time grows from flapDelay to flapMaxDelay, so a flapping check causes at most two status updates a
-	// minute. It is reset after flapReset without a failure.
+	// These constants dampen flapping. Each time an instance becomes unhealthy again, its checks must pass for longer
+	// before it is considered healthy. This delay grows from flapDelay to flapMaxDelay, which limits a flapping check
+	// to two status updates per minute. The delay is reset once the instance has gone flapReset without a failure.
 	flapDelay    = 5 * time.Second
 	flapMaxDelay = time.Minute
 	flapReset    = 10 * time.Minute
@@ -110,8 +110,9 @@ func (a *allocation) updateHealth(event any, p *policy, now time.Time) {
 	}
 }
 
-// findFailure reports whether a sidecar is down or a check is critical and, if so, why. If neither is the case, failure
-// is the output of the first check that has not passed yet.
+// findFailure reports whether the instance has a critical failure, meaning a crashed sidecar or an unhealthy check, and
+// returns the reason. If there is no critical failure, it returns the output of the first check that has not passed
+// yet.
 func (a *allocation) findFailure(p *policy) (critical bool, failure api.Reason) {
 	if failure := a.sidecarFailure(); failure != "" {
 		return true, failure

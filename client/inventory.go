@@ -42,7 +42,9 @@ func (r *runner) applyDirectives(items []api.InventoryItem, directives []api.Dir
 		seq := a.Status.Seq
 		*a = applyDirective(*a, directives[i], r.policy(a), restored, time.Now(), r.c.cfg.Tuning.OrphanAfter)
 		if a.StopReason != "" && a.Stage != stageTerminal {
-			if directives[i] != api.DirectiveShutdown { // resources stay reserved during a graceful shutdown
+			if directives[i] != api.DirectiveShutdown {
+				// The node is not ready until this instance has stopped. Graceful shutdowns are exempt because their
+				// resources are still reserved.
 				r.pending.allocs[a.ID] = struct{}{}
 			}
 			r.log.Info("stopping instance", "instance", api.InstanceName(a.Job, a.Task, a.Slot), "allocation",
@@ -52,7 +54,7 @@ func (r *runner) applyDirectives(items []api.InventoryItem, directives []api.Dir
 	}
 	if first {
 		for _, a := range r.allocs {
-			r.markDirty(a) // starts were blocked until the node registered
+			r.markDirty(a) // Instances can't start until the node has registered, so revisit each allocation now.
 		}
 	}
 	r.reportReady()

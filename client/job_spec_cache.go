@@ -14,7 +14,9 @@ type spec struct {
 	err   error    // decoding error
 	saved bool     // persisted in state.db
 
-	policies []*policy // two per task, created on demand by spec.policy
+	// Policies caches the results of spec.policy. Each task has one entry for regular instances and one for migrated
+	// instances.
+	policies []*policy
 }
 
 // task returns the named task, or nil if it does not exist.

@@ -15,8 +15,8 @@ func (a *allocation) maxRunDeadline(p *policy) time.Time {
 	return time.UnixMilli(a.Status.StartedAt).Add(p.MaxRun)
 }
 
-// stopOverdue stops an instance that has run for too long. It only restarts the instance if the restart policy limits
-// the number of attempts, because the next run would probably take too long as well.
+// stopOverdue stops an instance that has exceeded its maximum run time. The next run is likely to time out as well, so
+// the instance is restarted only if its restart policy limits the number of attempts.
 func (a *allocation) stopOverdue(p *policy, now time.Time) {
 	reason := api.NewReason(api.ReasonMaxRun, formatDuration(p.MaxRun))
 	if p.RunsOnce {

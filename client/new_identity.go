@@ -17,18 +17,18 @@ import (
 
 const (
 	previousFile = "previous"
-	// previousKillTimeout is how long the instances of a previous identity get to shut down. It is generous, because
-	// the settings of their tasks are no longer known.
+	// previousKillTimeout is the kill timeout for instances that were started under a previous node identity. It is
+	// generous because their configured timeouts are no longer known.
 	previousKillTimeout = 30 * time.Second
 )
 
-// previousIdentity is the identity that a node had before Config.NewIdentity. No server manages its instances anymore,
-// but they still use ports and write to volumes. The client therefore removes them once it has joined a cluster, and
-// before their driver starts anything new. Until then, the identity is kept on disk.
+// previousIdentity is a node identity that was replaced using Config.NewIdentity. Instances started under that identity
+// are no longer managed by any server, but they still use ports and write to volumes. The client removes them after it
+// joins a cluster and before their driver starts any new instances. The identity is kept on disk until they are gone.
 type previousIdentity struct {
 	driver.Owner
-	// Copied is true if the data directory had another path. The original directory may still be in use by an agent on
-	// this machine, so the instances are only reported, not removed.
+	// Copied is true if the data directory's path has changed, which suggests that it is a copy. Another agent on this
+	// machine may still be using the original, so the client reports the instances instead of removing them.
 	Copied bool
 }
 
@@ -48,7 +48,7 @@ func (d *dataDir) replaceIdentity() (string, error) {
 func (d *dataDir) recordIdentity() error {
 	st, saved, err := openStore(d.statePath())
 	if errors.Is(err, errCorrupt) {
-		return nil // the old cluster's ID is lost
+		return nil // The old cluster ID can't be read, so there is nothing to record.
 	}
 	if err != nil {
 		return err

@@ -78,7 +78,7 @@ func (s *session) pollOnce(ctx context.Context) (changed bool, err error) {
 // in the request.
 func (s *session) applyPoll(resp *api.PollAnswer, from uint64) {
 	s.mu.Lock()
-	if s.pollIndex == from { // otherwise, the index was reset in the meantime
+	if s.pollIndex == from { // Don't overwrite the index if it was reset while the request was in flight.
 		s.pollIndex = resp.Index
 	}
 	servers := s.cluster.Servers

@@ -61,7 +61,8 @@ func (s *session) reportOnce(ctx context.Context) (*api.ReportAnswer, error) {
 		s.out.putBack(c)
 		return nil, err
 	}
-	if len(c.statuses) > 0 || c.ready { // only the leader accepts status updates, so a leader must exist
+	if len(c.statuses) > 0 || c.ready {
+		// Only the leader accepts status updates, so success proves that the cluster has a leader.
 		s.reconnected()
 		s.runner.post(func() { s.runner.acknowledged(c.statuses, resp.Unknown) })
 	}

@@ -23,10 +23,11 @@ type outbox struct {
 
 	mu      sync.Mutex // guards the fields below
 	pending map[api.ID]api.AllocationStatus
-	urgent  bool      // a pending status must be sent immediately
+	urgent  bool      // true if a pending status must be sent immediately
 	lazyAt  time.Time // when to send pending statuses that are not urgent
-	ready   bool      // the servers must be told that the node is ready
-	// registration is a generation counter that keeps a stale ready flag from applying to a later registration.
+	ready   bool      // true if the node still needs to report that it is ready
+	// registration is a generation counter. It ensures that a ready flag set for one registration is not sent after the
+	// next registration has begun.
 	registration uint64
 }
 

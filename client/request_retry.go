@@ -40,8 +40,8 @@ func (r *retrier) wait(ctx context.Context, s *session, err error) error {
 			return err
 		}
 		if api.CodeOf(err) == api.CodeUnavailable {
-			// If the servers' state was restored, this server may never reach the index that the node has already seen.
-			// Registering again resets the index.
+			// Restoring a snapshot can move the servers' index backward, so this server may never catch up to the index
+			// that the node last saw. Register again to reset the node's index.
 			r.since = now
 			s.registerAgain()
 		}

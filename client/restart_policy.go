@@ -18,13 +18,13 @@ type restartTracker struct {
 type restartRequest struct {
 	reason      api.Reason
 	uptime      time.Duration // how long the instance ran
-	useMaxDelay bool          // set for permanent errors, where a quick retry wouldn't help
+	useMaxDelay bool          // Permanent errors use the maximum delay because a quick retry wouldn't help.
 }
 
 // scheduleRestart schedules the next instance. If the restart policy allows no more restarts, it returns the final
 // failure reason and false.
 func (a *allocation) scheduleRestart(p *policy, r restartRequest, now time.Time) (reason api.Reason, ok bool) {
-	// There is no policy if the job specification could not be decoded.
+	// Fall back to the default restart policy if the job specification could not be decoded.
 	restart := api.DefaultRestart()
 	if p != nil {
 		restart = p.Restart
@@ -90,7 +90,7 @@ func nextRestart(
 		if p.Mode == api.RestartFail {
 			return t, 0, false
 		}
-		interval := t.Since.Add(p.Interval) // wait for the next interval
+		interval := t.Since.Add(p.Interval) // No attempts are left in this interval, so wait for the next one.
 		delay = max(delay, interval.Sub(now))
 		t.Since, t.Used = interval, 0
 	}

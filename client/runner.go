@@ -40,7 +40,7 @@ type runner struct {
 	cancels map[instanceRef]context.CancelFunc // cancels in-flight starts and data migrations
 	// registered is set once the node has registered since agent startup. No instances are started until then.
 	registered bool
-	closing    bool // shutting down; don't start new instances
+	closing    bool // Once closing is set, no new instances are started.
 	pending    pendingStops
 	ended      []api.ID                 // terminal allocations that are kept for their logs and data, oldest first
 	unsaved    stateChanges             // changes not yet handed to the saver
@@ -117,12 +117,12 @@ func (r *runner) close() time.Duration {
 	if !r.c.cfg.Dev {
 		return 0
 	}
-	const margin = 15 * time.Second // time for the drivers to kill and remove instances on a busy machine
+	const margin = 15 * time.Second // Give the drivers extra time to kill and remove instances on a busy machine.
 	longest := time.Duration(0)
 	for _, a := range r.allocs {
 		_, timeout := r.killSettings(a)
 		if len(a.Hooks) > 0 {
-			timeout *= 2 // sidecars stop after the main instance
+			timeout *= 2 // Sidecars only begin stopping after the main instance has exited, so allow twice as long.
 		}
 		longest = max(longest, timeout)
 		r.handle(a, evStop{Reason: api.NewReason(api.ReasonAgentStopped)})

@@ -15,9 +15,10 @@ import (
 
 const (
 	connectTimeout  = 5 * time.Second
-	registerTimeout = 15 * time.Second // enough for an election and a commit
-	reportTimeout   = 30 * time.Second // enough for a commit on a busy cluster
-	pollTimeout     = 3 * time.Minute  // servers respond after about a minute even if nothing has changed
+	registerTimeout = 15 * time.Second // registerTimeout allows time for a leader election followed by a Raft commit.
+	reportTimeout   = 30 * time.Second // reportTimeout allows time for a Raft commit on a busy cluster.
+	// pollTimeout must outlast a long poll, which takes about a minute if nothing changes.
+	pollTimeout = 3 * time.Minute
 
 	// Retries use exponential backoff with full jitter, from retryBase up to retryCeiling.
 	retryBase    = 100 * time.Millisecond
@@ -58,7 +59,7 @@ type link struct {
 	// cancelPoll cancels the in-flight poll when pollIndex changes. It is nil if no poll is in flight.
 	cancelPoll        func()
 	conn              Conn      // nil if there is no session
-	disconnectedSince time.Time // see stop_on_client_after.go; zero while connected
+	disconnectedSince time.Time // disconnectedSince is zero while the node is connected. See stop_on_client_after.go.
 	connChanged       signal.Broadcast
 	loggedErrors      map[string]string // last error logged for each server, to suppress repeats
 }

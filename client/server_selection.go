@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Each node picks a server at random. A server that has more than its share of nodes, or is a busy leader, asks some of
-// its nodes to switch servers.
+// Each node picks a server at random. If a server ends up with more than its share of nodes, it asks some of them to
+// switch to another server. The leader does the same when it is busy.
 var (
 	errRebalance  = errors.New("the server has more connected nodes than its peers")
 	errLeaderBusy = errors.New("the leader is offloading its nodes to other servers")
@@ -54,8 +54,8 @@ func (s *session) shouldRebalance(excess float64) bool {
 	return rand.Float64() < excess && !s.isOnlyServer(s.addr)
 }
 
-// shouldLeaveLeader decides whether to follow the leader's request to switch servers. A node does so at most once per
-// minSession: if it ends up back on the leader, the other servers are probably unreachable.
+// shouldLeaveLeader decides whether to follow the leader's request to switch servers. A node that ends up back on the
+// leader probably can't reach the other servers, so it switches at most once per minSession.
 func (s *session) shouldLeaveLeader(asked bool) bool {
 	if !asked || s.c.streams.active() || s.isOnlyServer(s.addr) {
 		return false

@@ -16,7 +16,7 @@ import (
 type instanceRef struct {
 	ID   api.ID
 	Part string // "" for the allocation itself
-	Of   uint32 // run of the main instance that the hook belongs to
+	Of   uint32 // Of identifies which run of the main instance the hook belongs to.
 }
 
 func (a *allocation) ref() instanceRef { return instanceRef{a.ID, a.Part, a.Of} }
@@ -74,9 +74,8 @@ func (a *allocation) isCleanedUp() bool {
 		!slices.ContainsFunc(a.Hooks, func(h allocation) bool { return !h.isRemoved() })
 }
 
-// syncHooks determines which hooks to start or stop and propagates hook failures to the allocation. It is a pure
-// function that the runner calls after every change to the allocation. New poststop hooks are only started if mayStart
-// is true.
+// syncHooks determines which hooks to start or stop and propagates hook failures to the allocation. It performs no I/O.
+// The runner calls it after every change to the allocation. New poststop hooks are only started if mayStart is true.
 func (a *allocation) syncHooks(p *policy, now time.Time, mayStart bool) {
 	if a.Part != "" || !a.HasHooks && len(a.Hooks) == 0 && !p.hasHooks() {
 		return

@@ -24,7 +24,8 @@ func (a *allocation) startFailed(err error, p *policy, now time.Time) {
 	}
 	a.setStatus(func(s *api.AllocationStatus) { s.Failure, s.FinishedAt = failure, now.UnixMilli() })
 	if failure == api.FailurePortTaken {
-		// A restart would not help. The scheduler has to choose another port or node.
+		// The port is in use, so restarting would fail again. Fail the allocation and let the scheduler choose another
+		// port or node.
 		a.setStatus(func(s *api.AllocationStatus) { s.Port = uint16(start.Port) })
 		a.finish(api.PhaseFailed, api.NewReason(api.ReasonStartFailed, err))
 		return

@@ -38,8 +38,8 @@ func (g *gate) enter(a *allocation) bool {
 func (g *gate) leave() { g.inFlight-- }
 
 // wakeQueued dequeues one allocation from each gate that has spare capacity and marks it dirty. It reports whether any
-// allocations were dequeued. If so, the caller must process them and call wakeQueued again, because they may not end up
-// using the free slot.
+// allocations were dequeued. A dequeued allocation may no longer need the gate, which leaves room for the next one. The
+// caller must therefore process the dirty allocations and call wakeQueued again until it returns false.
 func (r *runner) wakeQueued() bool {
 	gates := []*gate{&r.migrations}
 	for _, d := range r.drivers {

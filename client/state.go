@@ -14,7 +14,9 @@ type clusterState struct {
 	Epoch   uint32
 	Index   uint64 // the latest index that the node has seen
 	Servers []string
-	DataDir string // path of the data directory at the last registration, to detect copies
+	// DataDir is the data directory's path as of the last registration. It is used to detect that the directory has
+	// been copied.
+	DataDir string
 	// DisconnectedSince is zero while the node is connected; see stop_on_client_after.go.
 	DisconnectedSince time.Time `json:",omitzero"`
 }
@@ -24,7 +26,7 @@ type savedState struct {
 	Node        string // node ID; "" if the file is new
 	Cluster     clusterState
 	Allocations []allocation
-	Specs       map[specKey][]byte // encoded as received from the servers
+	Specs       map[specKey][]byte // Specs holds the encoded job specifications, exactly as the servers sent them.
 }
 
 // stateChanges is a batch of updates to state.db. A nil value deletes the entry.

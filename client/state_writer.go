@@ -46,7 +46,8 @@ func (s *saver) put(changes *stateChanges) {
 	}
 }
 
-// Backoff for failed writes. The usual cause is a full disk, so there is no point in retrying quickly.
+// These constants control the backoff after a failed write. The usual cause is a full disk, so there is no point in
+// retrying quickly.
 const (
 	saveRetryDelay    = time.Second
 	saveMaxRetryDelay = 30 * time.Second

@@ -43,7 +43,8 @@ func (a *allocation) stopFailed(reason api.Reason) {
 	a.setStatus(func(s *api.AllocationStatus) { s.Health, s.Message = api.HealthUnhealthy, reason })
 }
 
-// Backoff for stopping or removing an instance. Retrying more often would not help if the engine is unresponsive.
+// These constants control the backoff after a failed attempt to stop or remove an instance. Retrying more often would
+// not help if the engine is unresponsive.
 const (
 	stopRetryDelay    = time.Second
 	stopMaxRetryDelay = time.Minute

@@ -54,8 +54,8 @@ func (r *runner) disconnected(since time.Time) {
 	}
 }
 
-// reconnected tells all allocations that the node is connected again. It first stops any instances that are past their
-// deadline, since their timers won't have fired if the machine was suspended.
+// reconnected tells all allocations that the node is connected again. Timers don't fire while the machine is suspended,
+// so some instances may still be running past their disconnect deadline. Those are stopped first.
 func (r *runner) reconnected() {
 	for _, a := range r.allocs {
 		if at := a.disconnectDeadline(r.policy(a)); !at.IsZero() && !time.Now().Before(at) {

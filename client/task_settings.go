@@ -10,15 +10,15 @@ import (
 // arrived. Policies are shared and must not be modified.
 type policy struct {
 	Restart          api.Restart
-	Batch            bool // the instance is complete when it exits with code 0
-	RunsOnce         bool // prestart or poststop hook; never restarted
+	Batch            bool // If Batch is set, an instance that exits with code 0 is complete.
+	RunsOnce         bool // RunsOnce is set for prestart and poststop hooks, which are never restarted.
 	Checks           []api.Check
 	MinHealthy       time.Duration // see api.Update and api.Task.Move
 	Memory           int64         // memory limit in MiB
 	ShutdownDelay    time.Duration
 	MaxRun           time.Duration  // 0 means no limit
 	StopDisconnected time.Duration  // how long an instance may keep running on a disconnected node; 0 means forever
-	Hooks            []api.TaskPart // in the order they appear in the task file
+	Hooks            []api.TaskPart // Hooks are listed in the order they appear in the task file.
 }
 
 // shutdownDelay returns how long an instance keeps running after a stop was requested.

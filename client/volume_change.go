@@ -21,7 +21,7 @@ func (c *Client) Volume(ctx context.Context, change api.VolumeChange) (*api.Volu
 			return nil, err
 		}
 	}
-	defer c.registerVolumes() // even after an error, because the change may have been partly applied
+	defer c.registerVolumes() // Re-register even on error, because the change may have been partly applied.
 	return c.cfg.Volumes.Change(change)
 }
 

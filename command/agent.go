@@ -127,7 +127,7 @@ $ cube agent -client -join 10.0.0.1`,
 			defer stop()
 			silence := context.AfterFunc(ctx, func() {
 				fmt.Fprintln(s.Stdout, "==> "+stopMessage(cfg))
-				stop() // a second Ctrl-C kills the process
+				stop() // Restore default signal handling so that a second Ctrl-C kills the process.
 			})
 			defer silence()
 			if err := a.Run(ctx); err != nil {

@@ -194,8 +194,9 @@ func optionalID(f format, id string) string {
 	return f.id(id)
 }
 
-// lastExit describes the instance's last exit, such as "exit code 139 (SIGSEGV)". The memory limit is omitted because
-// the reserved memory shown in this table includes sidecars.
+// lastExit describes the instance's last exit, such as "exit code 139 (SIGSEGV)". It does not mention the memory limit
+// after an OOM kill. The allocation's reserved memory includes its sidecars, so it may differ from the limit that was
+// exceeded.
 func lastExit(a *api.Allocation) string {
 	text := api.ExitText(*a.ExitCode, a.Signal)
 	if a.OOM {

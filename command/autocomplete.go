@@ -89,7 +89,7 @@ func predictNodes(m *Meta) complete.Predictor {
 		if a.Last == "" {
 			return names.Predict(a)
 		}
-		return append(names.Predict(a), ids.Predict(a)...) // the shell filters by prefix
+		return append(names.Predict(a), ids.Predict(a)...) // Return both lists and let the shell filter them by prefix.
 	})
 }
 

@@ -16,11 +16,11 @@ type command struct {
 	meta        *Meta
 	name        string // full name, such as "task run"
 	args        string // argument placeholders for the usage line, such as "<file>"
-	min, max    int    // number of arguments; max is -1 if there is no limit
+	min, max    int    // min and max bound the number of arguments. A max of -1 means no limit.
 	synopsis    string
 	description string // long help text, wrapped when printed
 	example     string // usage example, printed verbatim in the help text
-	offline     bool   // true if the command doesn't need an agent; omits the -address flag
+	offline     bool   // Offline commands don't contact an agent, so they have no -address flag.
 	// readsInput is set for commands that read files or standard input. A blocked read can't be canceled, so these
 	// commands keep the default Ctrl-C behavior until they call Meta.Interrupt.
 	readsInput bool

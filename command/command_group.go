@@ -34,8 +34,8 @@ func (n *commandGroup) Help() string {
 	return b.String()
 }
 
-// Run implements cli.Command. It is only called with an unknown subcommand, because `cube task` alone means `cube task
-// -help`.
+// Run implements cli.Command. It reports an unknown subcommand. Valid subcommands are dispatched directly, and a bare
+// `cube task` is treated as `cube task -help`.
 func (n *commandGroup) Run(args []string) int {
 	if len(args) == 0 {
 		return cli.RunResultHelp

@@ -46,7 +46,8 @@ func (s *session) report(err error) int {
 		return int(code)
 	case errors.Is(err, context.Canceled):
 		fmt.Fprintln(s.Stderr, "Interrupted")
-	case errors.As(err, &f) && api.CodeOf(f.err) == api.CodeNotFound: // the message needs no context
+	case errors.As(err, &f) && api.CodeOf(f.err) == api.CodeNotFound:
+		// Not-found errors are self-explanatory, so omit the action.
 		fmt.Fprintf(s.Stderr, "Error: %s\n", printableLines(f.err.Error()))
 	case errors.As(err, &f):
 		fmt.Fprintf(s.Stderr, "Error %s: %s\n", printable(f.action),

@@ -139,7 +139,7 @@ const (
 	failingAfterRestart = time.Minute
 )
 
-// isFailing reports whether an instance is failing: it failed, is unhealthy, or keeps restarting.
+// isFailing reports whether the instance has failed, is unhealthy or keeps restarting.
 func isFailing(a *api.Allocation, now time.Time) bool {
 	switch {
 	case a.Phase == api.PhaseFailed:

@@ -85,7 +85,8 @@ func saveFile(path string, body io.Reader) (int64, error) {
 	case err == nil && !info.Mode().IsRegular():
 		return 0, errors.New("not a regular file. Use - for standard output")
 	}
-	tmp, err := os.CreateTemp(filepath.Dir(path), ".cube-snapshot-*") // mode 0600: snapshots contain secrets
+	// Snapshots contain secrets, so rely on CreateTemp to set mode 0600.
+	tmp, err := os.CreateTemp(filepath.Dir(path), ".cube-snapshot-*")
 	if err != nil {
 		return 0, plainPathError(err)
 	}

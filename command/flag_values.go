@@ -96,7 +96,9 @@ func (i *indexFlag) declareCheck(f *flag.FlagSet) {
 // timeoutFlag is the value of the -timeout flag.
 type timeoutFlag struct {
 	time.Duration
-	explicit bool // true if set by the user; an explicit timeout also applies during deployments
+	// Explicit is true if the user passed -timeout. Unlike the default, an explicit timeout also applies during
+	// deployments.
+	explicit bool
 }
 
 // Set implements flag.Value.

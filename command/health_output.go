@@ -7,8 +7,8 @@ import (
 	"cube/api"
 )
 
-// awaitsHealth reports whether instances of the task take a noticeable time to become healthy, because the task has
-// checks or a min_healthy_time above the default.
+// awaitsHealth reports whether the task's instances take a noticeable time to become healthy. This is the case if the
+// task has checks or sets min_healthy_time above the default.
 func awaitsHealth(t *api.Task) bool {
 	return len(t.Checks) > 0 || t.Update.MinHealthyTime > api.DefaultMinHealthyTime
 }

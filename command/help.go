@@ -38,7 +38,7 @@ func writeGroup(b *strings.Builder, title string, names []string, commands map[s
 	for _, name := range names {
 		factory, ok := commands[name]
 		if !ok {
-			continue // when called for a command group, the map only contains its subcommands
+			continue // When printing help for a command group, the map only contains that group's subcommands.
 		}
 		if c, err := factory(); err == nil {
 			fmt.Fprintf(b, "    %-12s %s\n", name, c.Synopsis())

@@ -22,8 +22,8 @@ func copyLog(to io.Writer, from io.Reader, gap func()) (int64, error) {
 type gapFilter struct {
 	to     io.Writer
 	gap    func()
-	held   []byte // partial line that is a prefix of api.LogGap
-	inLine bool   // part of the current line has already been written
+	held   []byte // held buffers a partial line that may turn out to be an api.LogGap notice.
+	inLine bool   // true if part of the current line has already been written
 }
 
 func (f *gapFilter) Write(b []byte) (int, error) {

@@ -22,9 +22,9 @@ const (
 	mergeBuffer = 64 << 10
 )
 
-// logMerger merges the logs of several instances in timestamp order. A line is written once all other streams have a
-// later line or have ended, or after maxDelay. Late lines can appear out of order, but the order within each instance
-// is always preserved.
+// logMerger merges the logs from several instances in timestamp order. It holds each line back until every other stream
+// has either produced a later line or ended, but no longer than maxDelay. Lines that arrive late can appear out of
+// order, but the order within each instance is always preserved.
 type logMerger struct {
 	out        io.Writer
 	escape     bool // escape control characters, except color codes
@@ -46,9 +46,9 @@ func newLogMerger(out io.Writer, hold time.Duration, now func() time.Time) *logM
 type logStream struct {
 	lineSplitter
 	merger  *logMerger
-	ctx     context.Context // unblocks enqueue when canceled
+	ctx     context.Context // Canceling ctx unblocks enqueue.
 	prefix  string
-	gap     func()        // called if lines were deleted while disconnected
+	gap     func()        // gap is called if the node deleted log lines while the stream was disconnected.
 	notFull chan struct{} // signaled when a line is removed from the queue
 
 	// Only the writing goroutine uses these fields.
@@ -60,7 +60,7 @@ type logStream struct {
 
 	queue []logLine // guarded by merge.mu
 	bytes int       // queue size in bytes
-	order time.Time // sort key of the last queued line; never decreases
+	order time.Time // order is the sort key of the last queued line. It never decreases.
 	ended bool
 }
 
@@ -174,7 +174,9 @@ func (s *logStream) enqueue(line []byte) error {
 		s.skip--
 		return nil
 	}
-	if s.skip > 0 && s.skip == s.repeated && at.After(s.last) { // the resume point is no longer in the node's log
+	if s.skip > 0 && s.skip == s.repeated && at.After(s.last) {
+		// After a reconnect, the node should resend the last lines we received. It didn't, so they have been deleted
+		// and later lines may be missing too.
 		s.gap()
 	}
 	s.seen, s.skip, s.untimed = true, 0, s.untimed || at.IsZero()

@@ -112,7 +112,8 @@ func (l *logReader) followAll(ctx context.Context, status *api.JobStatus, index 
 
 // showOnce shows the logs without following them.
 func (l *logReader) showOnce(ctx context.Context, status *api.JobStatus, streams *sync.WaitGroup) {
-	// During an update, and after a failed one, the instance that serves is not the newest one of its slot.
+	// Include all non-terminal instances. During an update or after a failed one, an older instance in the slot may
+	// still be serving traffic.
 	live := slices.DeleteFunc(slices.Clone(status.Allocations), func(a *api.Allocation) bool {
 		return a.Phase.Terminal()
 	})
@@ -145,7 +146,8 @@ func (l *logReader) attach(ctx context.Context, allocs []*api.Allocation, stream
 		l.attached[a.ID] = true
 		name := printable(a.Name)
 		prefix := l.style.instance(a.Slot, name+strings.Repeat(" ", max(0, l.padding-ansi.StringWidth(name)))+" | ")
-		to := l.merger.open(ctx, prefix) // open synchronously, so the merger waits for this stream
+		// Open the stream before starting the goroutine so that the merger knows to wait for it.
+		to := l.merger.open(ctx, prefix)
 		out := &logFollower{session: l.session, cluster: l.cluster, id: a.ID, name: a.Name, request: l.request, to: to,
 			resume: to.resume}
 		to.gap = out.warnOfGap
@@ -169,7 +171,7 @@ func (l *logReader) next(ctx context.Context, index uint64) (*api.JobStatus, uin
 		if !signal.Pause(ctx, retryPause) {
 			return nil, 0, ctx.Err()
 		}
-		index = 0 // don't block on the retry
+		index = 0 // Reset the index so that the retry returns immediately.
 	}
 }
 

@@ -52,7 +52,8 @@ func (w *checkedWriter) Write(p []byte) (int, error) {
 func (m *Meta) main(args []string) int {
 	commands := m.commands()
 	if len(args) > 0 && args[0] == "help" {
-		args = append(slices.Clone(args[1:]), "-help") // `cube help run`, as with go, git and docker
+		// Treat `cube help run` as `cube run -help`, like go, git and docker do.
+		args = append(slices.Clone(args[1:]), "-help")
 	}
 	if len(args) == 0 {
 		args = []string{"-help"}

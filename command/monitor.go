@@ -47,7 +47,7 @@ func newMonitor(s *session, cluster api.Cluster, timeout timeoutFlag, verbose bo
 type result struct {
 	detached bool // the user pressed Ctrl-C
 	timedOut bool
-	outcomes map[string]outcome // final outcome per job; nil if detached
+	outcomes map[string]outcome // outcomes holds each job's final outcome. It is nil if the user detached.
 }
 
 // observation is the result of a job query.
@@ -75,7 +75,7 @@ func (m *monitor) wait(ctx context.Context, conditions map[string]condition,
 		cancel()
 		_ = watchers.Wait() // the watchers never return errors
 	}()
-	var refresh <-chan time.Time // nil if the screen needs no periodic refresh
+	var refresh <-chan time.Time // The channel stays nil if the screen doesn't need periodic redraws.
 	if every := m.screen.refreshEvery(); every > 0 {
 		t := time.NewTicker(every)
 		defer t.Stop()
@@ -131,7 +131,7 @@ func (m *monitor) watch(ctx context.Context, job string, observations chan<- obs
 	var index uint64
 	for ctx.Err() == nil {
 		status, meta, err := m.cluster.Job(ctx, job, api.Query{Index: index, Wait: watchWait})
-		index = meta.Index // 0 after an error, so that the next read returns immediately
+		index = meta.Index // After an error the index is 0, so the next query returns immediately.
 		select {
 		case observations <- observation{job, status, err}:
 		case <-ctx.Done():

@@ -140,7 +140,7 @@ func followDrain(ctx context.Context, s *session, cluster api.Cluster, node *api
 	printed, offline := map[string]string{}, false
 	for index := uint64(0); ; {
 		status, meta, err := cluster.NodeDrain(ctx, node.ID, api.Query{Index: index, Wait: watchWait})
-		index = meta.Index // 0 after an error, so that the next read returns immediately
+		index = meta.Index // After an error the index is 0, so the next query returns immediately.
 		switch {
 		case ctx.Err() != nil:
 			m.screen.finish()
@@ -183,7 +183,8 @@ func showDrain(out screen, status *api.DrainStatus, now time.Time, printed map[s
 		if left.Stuck {
 			text += ". If it has not moved by " + deadlineText(status.Drain, now) + ", it will be stopped"
 		}
-		if left.Stuck || !redraws { // the live table would truncate the hint
+		if left.Stuck || !redraws {
+			// Always log stuck instances on their own line, because the live table would truncate the explanation.
 			log(left.Allocation, text)
 		}
 	}

@@ -6,8 +6,8 @@ import (
 	"cube/api"
 )
 
-// resolveNode returns the ID of the node with this name or ID prefix. Commands that send several requests use the ID,
-// because the name can move to another node in the meantime.
+// resolveNode returns the ID of the node with the given name or ID prefix. Commands that send several requests should
+// use the ID, since another node could take over the name between requests.
 func resolveNode(ctx context.Context, cluster api.Cluster, nameOrID string) (string, error) {
 	node, _, err := cluster.Node(ctx, nameOrID, api.Query{})
 	if err != nil {

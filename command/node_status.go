@@ -178,7 +178,7 @@ func eligibilityText(f format, n *api.NodeView) string {
 	}
 	text += " since " + f.ago(n.EligibilityAt)
 	if n.Drain != nil {
-		return text // the user and reason are shown with the drain
+		return text // The drain summary already shows the user and reason.
 	}
 	if n.EligibilityBy != "" {
 		text += " by " + n.EligibilityBy

@@ -14,8 +14,8 @@ import (
 const (
 	// nodeEventsRead is the number of events to fetch for a node.
 	nodeEventsRead = 200
-	// nodeEvents is the number of events to show per topic. With a single limit, instance events would crowd out node
-	// events.
+	// nodeEvents is the number of events to show per topic. Each topic has its own limit so that frequent instance
+	// events don't crowd out node events.
 	nodeEvents = 5
 	// nodeEventsTimeout is the timeout for fetching a node's events.
 	nodeEventsTimeout = 3 * time.Second

@@ -74,8 +74,8 @@ a running server, use 'cube server leave'.`,
 	}
 }
 
-// resolvePeer finds the server to remove by its ID, name or ID prefix. A name never refers to a running server, because
-// it may be the replacement of the dead server that the user has in mind.
+// resolvePeer looks up the server to remove by ID, name or ID prefix. Running servers are never matched by name. A dead
+// server's replacement may have the same name and must not be removed by accident.
 func resolvePeer(peers []api.RaftPeer, nameOrID string) (string, error) {
 	var found, running, prefixed []string
 	for _, p := range peers {

@@ -17,7 +17,7 @@ type terminalScreen struct {
 	style   style
 	verbose bool
 	started time.Time
-	drawn   int // number of lines in the last frame; the cursor is below them
+	drawn   int // drawn is the number of lines in the last frame. The cursor sits just below the frame.
 	lines   []instanceLine
 }
 
@@ -55,10 +55,12 @@ func (t *terminalScreen) draw(permanent string, lines []instanceLine) {
 	}
 	frame := t.frame(lines, columns, rows)
 	for _, line := range frame {
-		b.WriteString(ansi.Truncate(line, columns-1, "…") + "\n") // some terminals wrap after the last column
+		// Leave the last column empty, because some terminals wrap as soon as it is filled.
+		b.WriteString(ansi.Truncate(line, columns-1, "…") + "\n")
 	}
 	t.drawn = len(frame)
-	_, _ = io.WriteString(t.out, b.String()) // nothing to do if the terminal is gone
+	// Ignore write errors, since there is nothing we can do if the terminal is gone.
+	_, _ = io.WriteString(t.out, b.String())
 }
 
 // frame renders the instance list and a summary line. If the list doesn't fit the terminal, unfinished instances take

@@ -53,7 +53,7 @@ func followRebalance(ctx context.Context, s *session, cluster api.Cluster, start
 	last, offline := "", false
 	for index := uint64(0); ; {
 		status, meta, err := cluster.Rebalance(ctx, api.Query{Index: index, Wait: watchWait})
-		index = meta.Index // 0 after an error, so that the next read returns immediately
+		index = meta.Index // After an error the index is 0, so the next query returns immediately.
 		switch {
 		case ctx.Err() != nil:
 			m.screen.finish()

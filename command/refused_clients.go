@@ -17,7 +17,8 @@ const (
 	refusedTimeout = 2 * time.Second
 )
 
-// refusedClients returns the clients that the servers refuse. They only add to other output, so errors are ignored.
+// refusedClients returns the clients that the servers have refused. The list is only supplementary information, so
+// errors are ignored.
 func refusedClients(ctx context.Context, cluster api.Cluster, q api.Query) []api.RefusedClient {
 	ctx, cancel := context.WithTimeout(ctx, refusedTimeout)
 	defer cancel()

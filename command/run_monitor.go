@@ -195,7 +195,7 @@ func (m *runMonitor) driverProblems(ctx context.Context) []string {
 	}
 	nodes, _, err := m.cluster.ListNodes(ctx, api.Query{})
 	if err != nil {
-		return nil // the explanation was already printed
+		return nil // These details are optional, and the placement failure has already been printed.
 	}
 	var out []string
 	for _, n := range nodes {

@@ -48,7 +48,8 @@ $ cube task dispatch -detach -id nightly-7 backup`,
 			f.BoolVar(&o.follow.detach, "detach", false, "Print the job name and return immediately.")
 			f.BoolVar(&o.follow.json, "json", false, "Print the API response as JSON and return immediately.")
 			f.BoolVar(&o.follow.verbose, "verbose", false, "Show full IDs and exact times.")
-			o.follow.timeout.Duration = math.MaxInt64 // the job may take days
+			// There is no default timeout because a dispatched job may run for days.
+			o.follow.timeout.Duration = math.MaxInt64
 			f.Var(&o.follow.timeout, "timeout",
 				"Stop waiting after this `duration`, such as 90s or 10m. Default: no limit.")
 		},

@@ -174,7 +174,8 @@ func (s *session) exec(ctx context.Context, cluster api.Cluster, a *api.Allocati
 			conn.Close()
 			return -1, fmt.Errorf("failed to configure the terminal: %w", err)
 		}
-		defer func() { _ = term.Restore(int(stdin.Fd()), before) }() // fails only if the terminal no longer exists
+		// Restore can only fail if the terminal no longer exists.
+		defer func() { _ = term.Restore(int(stdin.Fd()), before) }()
 	}
 	signals.started.Store(true)
 	return p.Run(ctx, conn)
@@ -244,5 +245,5 @@ func (p *signalRelay) resize(size api.WindowSize) {
 	case <-p.sizes:
 	default:
 	}
-	p.sizes <- size // does not block: there is only one sender
+	p.sizes <- size // The send can't block because we just drained the channel and there are no other senders.
 }

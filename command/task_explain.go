@@ -95,7 +95,7 @@ func selectTaskAndNode(d *api.JobDiagnosis, task, node string) error {
 	return nil
 }
 
-// statusPhrase returns a job's status as the predicate of a sentence about its current version.
+// statusPhrase converts a job status to a phrase such as "is rolling out", for use after "Job X version N".
 func statusPhrase(status string) string {
 	switch status {
 	case api.JobUpdating:
@@ -168,7 +168,8 @@ func deploymentText(d *api.DeploymentView) string {
 
 // createdBy describes the author and origin of the current version.
 func createdBy(d *api.JobDiagnosis) (text string) {
-	if d.MadeBy != "" && !strings.HasPrefix(d.MadeBy, "leader/") { // Provenance explains versions created by servers
+	if d.MadeBy != "" && !strings.HasPrefix(d.MadeBy, "leader/") {
+		// Omit the author if the leader created the version, since MadeFrom already explains it.
 		text = ", by " + d.MadeBy
 	}
 	if d.MadeFrom != "" {
@@ -376,7 +377,8 @@ func causeOf(r *api.InstanceReason) string {
 	if r.CauseNode == "" {
 		return text
 	}
-	if r.Cause == api.CauseDrain { // a drain only causes placements while it is in progress
+	if r.Cause == api.CauseDrain {
+		// Drains only trigger placements while in progress, so describe the node as draining.
 		return "node " + r.CauseNode + " is draining"
 	}
 	return strings.Replace(text, "a node", "node "+r.CauseNode, 1)

@@ -67,7 +67,7 @@ func howToConvert(path string) string {
 		out = "converted.hcl"
 	}
 	from := shellQuote(path)
-	if path == "-" { // only Nomad jobs can be detected without a file name
+	if path == "-" { // Compose files are detected by file name, so standard input must be a Nomad job.
 		out, from = "converted.hcl", "-from nomad -"
 	}
 	return fmt.Sprintf("To convert it to a task file, run: cube task convert -o %s %s", shellQuote(out), from)

@@ -57,7 +57,7 @@ type formatter struct {
 func (o *formatter) path(path string) error {
 	info, err := os.Stat(path)
 	if path == "-" || err != nil || !info.IsDir() {
-		return o.file(path) // reports the error, if any
+		return o.file(path) // If Stat failed, o.file will hit the same error and report it.
 	}
 	found, err := filepath.Glob(filepath.Join(path, "*.hcl"))
 	if err != nil {

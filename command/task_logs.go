@@ -34,7 +34,7 @@ $ cube task logs web -part proxy`,
 			if err != nil {
 				return err
 			}
-			request.Timestamps = true // needed to sort the lines
+			request.Timestamps = true // Always request timestamps, because they are needed to sort the lines.
 			cluster, err := s.cluster()
 			if err != nil {
 				return err

@@ -123,7 +123,7 @@ func printEffects(s *session, j *api.JobForecast) {
 	}
 }
 
-// gapNote returns how an update would interrupt a task, and why.
+// gapNote returns a warning that describes the downtime an update would cause and the reason for it.
 func gapNote(t *api.TaskForecast) string {
 	why := wording.Reason(t.Gap.Reason)
 	if t.Gap.Instances >= t.Wanted {

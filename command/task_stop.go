@@ -82,7 +82,7 @@ func waitForStop(ctx context.Context, s *session, cluster api.Cluster, o stopFla
 	ctx, stop := s.Interrupt(ctx)
 	defer stop()
 	m := newMonitor(s, cluster, o.timeout, o.verbose)
-	if eval.ID != "" { // empty if the job was already stopped
+	if eval.ID != "" { // There is no evaluation if the job was already stopped.
 		m.screen.log(true, fmt.Sprintf("Stopping %s (evaluation %s)", c.name, format{verbose: o.verbose}.id(eval.ID)))
 	}
 	r := m.wait(ctx, map[string]condition{job: c}, nil)

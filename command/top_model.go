@@ -30,7 +30,7 @@ type topModel struct {
 
 	data          topData
 	scope         topScope
-	generation    int // incremented when the scope changes, to discard stale results
+	generation    int // generation is incremented whenever the scope changes so that stale results can be discarded.
 	order         string
 	table         int       // index of the active table
 	selected      [3]string // key of the selected row in the node, job and instance tables

@@ -44,7 +44,7 @@ const (
 
 type topRow struct {
 	cells       []string
-	key         string   // stable identifier, so the selection survives sorting
+	key         string   // key identifies the row so that it stays selected when the table is re-sorted.
 	target      topScope // scope to open on Enter; zero if there is none
 	cpu, memory int64    // current usage, for sorting
 }
@@ -166,7 +166,8 @@ func (d *topData) instanceTable(f format, used usage, p topScope) *topTable {
 	if p.job == "" {
 		t.title = "Instances on " + p.name
 	}
-	seen := map[slotKey]bool{} // a job's instances are sorted by slot, then newest first
+	// A job's instances are sorted newest first within each slot, so the first one seen is the latest.
+	seen := map[slotKey]bool{}
 	for _, a := range d.Instances {
 		if a.Phase.Terminal() && (p.job == "" || seen[slotOf(a)]) {
 			continue

@@ -81,7 +81,8 @@ func (v *variableFlags) repeatFlags(source string) string {
 		out.WriteString(" -var-file " + shellQuote(path))
 	}
 	sensitive := map[string]bool{}
-	if body, err := jobspec.Syntax([]byte(source), ""); err == nil { // already validated by the server
+	if body, err := jobspec.Syntax([]byte(source), ""); err == nil {
+		// Parse errors can be ignored because the server has already validated the file.
 		for _, b := range body.Blocks {
 			if b.Type == "variable" && len(b.Labels) == 1 {
 				sensitive[b.Labels[0]] = b.Body.Attributes["sensitive"] != nil

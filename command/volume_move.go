@@ -180,7 +180,7 @@ func followVolumeMove(ctx context.Context, m *monitor, cluster api.Cluster, move
 		case err != nil && !isTransient(err):
 			return err
 		}
-		index = meta.Index // 0 after an error, so that the next read returns immediately
+		index = meta.Index // After an error the index is 0, so the next query returns immediately.
 		if offline = m.reportConnection(offline, err); err != nil {
 			signal.Pause(ctx, retryPause) // the loop checks ctx
 			continue

@@ -22,7 +22,7 @@ type condition interface {
 // outcome is the result of checking a condition.
 type outcome struct {
 	state       conditionState
-	summary     string    // starts with a lowercase letter; empty while waiting
+	summary     string    // summary starts with a lowercase letter. It is empty until the condition is resolved.
 	reasons     []string  // printable reasons why the condition is not met
 	recheckAt   time.Time // when to check again if nothing changes; zero means never
 	hasDeadline bool      // true if the wait is bounded by a deployment's deadline

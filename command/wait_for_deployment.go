@@ -6,8 +6,8 @@ import (
 	"cube/api"
 )
 
-// checkDeployment returns the outcome of the version's deployment. If the outcome depends on how the deployment ends,
-// hasDeadline is set.
+// checkDeployment checks the deployment for the version being monitored. It sets hasDeadline if the caller should wait
+// for the deployment to finish before reporting a failure.
 func (c *runCondition) checkDeployment() outcome {
 	d := c.status.Deployment
 	switch {
@@ -39,8 +39,9 @@ func (c *runCondition) deploying() bool {
 	return d != nil && d.Version == c.version && d.Status == api.DeploymentRunning
 }
 
-// checkCanaries checks whether the deployment is only waiting for the user to promote its canaries. If canaries are
-// promoted automatically, or a failure reverts the job, the outcome depends on how the deployment ends.
+// checkCanaries reports success once all canaries are healthy and awaiting manual promotion. Otherwise, it sets
+// hasDeadline if there are unpromoted canaries or the job uses auto_revert. In both cases, the caller should wait for
+// the deployment's result instead of giving up early.
 func (c *runCondition) checkCanaries(d *api.DeploymentView) outcome {
 	canaries, ready := 0, true
 	for _, t := range d.Tasks {

@@ -77,7 +77,7 @@ func (c *runCondition) check(now time.Time) outcome {
 	case job.Stopped:
 		return unmetOutcome(fmt.Sprintf("job %q was stopped", c.name))
 	case job.Version < c.version:
-		return outcome{} // stale response from a lagging server
+		return outcome{} // Ignore stale responses from a lagging server.
 	case job.Launches():
 		return metOutcome("job %q version %d is registered. %s", c.name, c.version, firstRun(c.status, now))
 	case c.status.Summary.Status == api.JobComplete && c.evaluated() && !c.untilDone:
@@ -88,7 +88,8 @@ func (c *runCondition) check(now time.Time) outcome {
 		return unmetOutcome(fmt.Sprintf("the scheduler failed to evaluate job %q", c.name), printable(e.Message))
 	}
 	instances := c.checkInstances(now)
-	stuck := c.status.Summary.Status == api.JobUpdateStuck // waiting for the deadline would tell the user nothing new
+	// If the update is already known to be stuck, there is no need to wait for the deployment's deadline.
+	stuck := c.status.Summary.Status == api.JobUpdateStuck
 	if instances.state == met && c.deploying() || instances.state == unmet && deployment.hasDeadline && !stuck {
 		return outcome{hasDeadline: true} // wait for the deployment's result
 	}
@@ -142,7 +143,8 @@ func (c *runCondition) checkInstances(now time.Time) outcome {
 	return result
 }
 
-// desired returns how many instances should run this version. In a system job, ineligible nodes keep the older version.
+// desired returns how many instances should run this version. For system jobs, it excludes instances on ineligible
+// nodes, which keep running the older version.
 func (c *runCondition) desired() int {
 	if !c.status.Job.Type.EveryNode() || !c.evaluated() {
 		return c.status.Summary.Desired
@@ -168,7 +170,8 @@ func (c *runCondition) count() (ready, starting, failing int) {
 		}
 	}
 	missing := c.notPlaced()
-	// Any other instances that are counted as queued have completed and been garbage collected.
+	// Completed instances show up as queued once they have been garbage collected. Count queued instances as ready
+	// unless the scheduler failed to place them.
 	if c.status.Job.Type.Completes() && c.evaluated() {
 		ready += c.status.Summary.Counts.Queued - missing
 	}
@@ -211,7 +214,7 @@ func (c *runCondition) isFailing(a *api.Allocation, task *api.Task) bool {
 	return a.Restarts >= maxCrashes
 }
 
-// retiring returns the old instances that are still stopping although their successors are already in place.
+// retiring returns the old instances that have been replaced but are still stopping.
 func (c *runCondition) retiring() (out []*api.Allocation) {
 	for _, a := range c.status.Allocations {
 		if a.JobVersion < c.version && a.ReplacedBy != "" && a.Desired == api.DesiredStop && !a.Phase.Terminal() {
@@ -229,9 +232,9 @@ func (c *runCondition) abandoned() []*api.Allocation {
 	})
 }
 
-// notPlaced returns how many instances the scheduler cannot place. If the command waits for the job to complete, it
-// also waits for free capacity, so blocked instances do not count.
-// Neither do instances that wait for another task: the outcome depends on that task.
+// notPlaced returns the number of instances that the scheduler cannot place. If untilDone is set, blocked instances are
+// excluded because the command waits for capacity to free up. Instances that are waiting on another task are also
+// excluded, since that task determines the outcome.
 func (c *runCondition) notPlaced() (n int) {
 	e := c.status.Evaluation
 	if e == nil || e.JobVersion < c.version {

@@ -63,7 +63,7 @@ func nodeLess(a, b nodeKey) bool {
 // messages contains an allocation's messages. Most allocations have none.
 type messages struct {
 	id      api.ID
-	message string // from the latest status
+	message string // message from the latest status update
 	reason  string // why the allocation was told to stop
 }
 
@@ -73,7 +73,8 @@ type allocationTables struct {
 	byNode   *btree.BTreeG[nodeKey]
 	messages *btree.BTreeG[messages]
 	trackers *btree.BTreeG[tracker] // see reschedule_history.go
-	surplus  *btree.BTreeG[slotKey] // slots with too many terminal allocations; the id is 0
+	// Surplus lists the slots that have too many terminal allocations. The id field in each key is 0.
+	surplus *btree.BTreeG[slotKey]
 }
 
 func newAllocationTables() allocationTables {
@@ -126,7 +127,8 @@ func (s *state) insert(j *job, a allocation, ports []api.PortBinding, devices []
 func (s *state) change(j *job, old, a allocation) {
 	a.modify, a.modifiedAt, a.health = s.index, s.now, api.HealthOf(a.phase, a.health)
 	before, after := old, a
-	// Fast path: the newest allocation is always its slot's representative unless it is a replacement.
+	// The job's counters track one allocation per slot. If a is the newest in its slot and is not a replacement, it
+	// must be that allocation, so we can skip the lookup.
 	alone := a.replaces == 0 && s.allocations.newest(a.job, a.task, a.slot) == a.id
 	if !alone {
 		before = s.allocations.representativeOf(a.position)

@@ -80,7 +80,8 @@ func (t *tables) eachByTask(name string, visit func(allocation) bool) {
 	if j == nil {
 		return
 	}
-	var tasks []uint32 // the index is ordered by handle, so look up each task separately
+	// The index is sorted by task handle rather than by name, so collect the tasks first and then visit each one.
+	var tasks []uint32
 	for next := (slotKey{job: j.handle}); ; {
 		found := false
 		t.allocations.bySlot.Ascend(next, func(k slotKey) bool {

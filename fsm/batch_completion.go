@@ -6,7 +6,8 @@ import (
 )
 
 // completedSlots is a bitmap covering 64 slots in a batch task. A set bit means that the slot has completed and must
-// not run again. The bitmap is shared by all job versions in which the task is unchanged (a lineage).
+// not run again. There is one set of bitmaps per lineage, which is a series of job versions in which the task did not
+// change.
 type completedSlots struct {
 	job, task uint32
 	lineage   uint64
@@ -79,7 +80,8 @@ func (s *Snapshot) Completed(name, task string, number uint64, slot uint32) bool
 	return false
 }
 
-// persistCompleted sorts the rows by name, because handles differ between servers.
+// persistCompleted writes the completed batch slots to the snapshot. Rows are sorted by name rather than by handle,
+// because handles differ between servers.
 func (t *jobTables) persistCompleted(k *snapshotWriter) {
 	rows := make([]completedSlots, 0, t.completed.Len())
 	t.completed.Scan(func(c completedSlots) bool { rows = append(rows, c); return true })

@@ -55,10 +55,10 @@ func (k Kind) String() string {
 
 // Command is a Raft log entry: a state change together with its author, time and reason.
 type Command struct {
-	Kind      Kind   // set by Encode and Decode from Body
-	RequestID string // makes retries of API requests safe; "" for other commands
+	Kind      Kind   // Kind is derived from Body. It is set by Encode and Decode.
+	RequestID string // RequestID is used to deduplicate retried API requests. It is empty for all other commands.
 	At        int64  // leader's clock, Unix nanoseconds
-	Who       string // a user or a leader loop
+	Who       string // Who identifies the user or leader loop that issued the command.
 	Why       string // free-form note for debugging
 	Body      Body
 }

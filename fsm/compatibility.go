@@ -8,24 +8,27 @@ import (
 	"strings"
 )
 
-// rulesSum has a checksum for each declaration that can affect the formats or the state. TestRulesSum keeps it current.
+// rulesSum contains a checksum for every declaration that can affect the state or its encoding. TestRulesSum keeps the
+// file up to date.
 //
 //go:embed rules.sum
 var rulesSum []byte
 
-// formats describes what a cluster writes while a version of the rules is active.
+// formats describes the log entry and snapshot formats used by a given rules version.
 type formats struct {
 	entry    uint8
 	snapshot uint16
-	// hash tells apart builds that use the same numbers for different things. "" stands for the hash of rules.sum.
+	// hash distinguishes builds that have the same version numbers but behave differently. If empty, it defaults to the
+	// hash of rules.sum.
 	hash string
 }
 
-// formatsOf returns the formats of a version of the rules. A new state has version 0, which behaves like version 1.
+// formatsOf returns the formats for the given rules version. Version 0, which a new state starts with, is treated as
+// version 1.
 func formatsOf(rules uint16) formats {
-	// Add a version here when it is released, or before you increase RulesVersion. Use the values that 'cube server
-	// members -json' shows for the old build. This promises that the code still behaves like that build while the
-	// version is active, however rules.sum changes.
+	// Freeze a rules version by adding it here when it is released, or before incrementing RulesVersion. Use the values
+	// that 'cube server members -json' shows for the old build. A frozen hash no longer follows rules.sum, so you must
+	// make sure that the code still behaves like the old build while that version is active.
 	frozen := map[uint16]formats{}
 	if f, ok := frozen[max(rules, 1)]; ok {
 		return f
@@ -33,8 +36,9 @@ func formatsOf(rules uint16) formats {
 	return formats{entry: entryFormat, snapshot: snapshotFormat}
 }
 
-// StateVersion identifies the rules and formats that this build uses while a version of the rules is active, as in
-// "2.1.1-5e7e850c01ab": rules, entry format, snapshot format and hash. Servers that share a log must agree on it.
+// StateVersion returns this build's state version for the given rules version, such as "2.1.1-5e7e850c01ab". Its
+// components are the rules version, entry format, snapshot format and hash. Servers that share a log must have the same
+// state version.
 func StateVersion(rules uint16) string {
 	f := formatsOf(rules)
 	if f.hash == "" {
@@ -52,8 +56,8 @@ func StateVersions() string {
 	return strings.Join(all, ",")
 }
 
-// Compatible reports whether this build can share a log with another one while a version of the rules is active. theirs
-// is the other build's result of StateVersions.
+// Compatible reports whether this build can share a log with another build under the given rules version. theirs is the
+// string returned by the other build's StateVersions.
 func Compatible(theirs string, rules uint16) bool {
 	return rules <= RulesVersion && slices.Contains(strings.Split(theirs, ","), StateVersion(rules))
 }

@@ -20,7 +20,7 @@ func (s *state) beginDeployment(j, before *api.Job, r registration) {
 		d = deployment.Begin(s.newID(), j, before, last, r.who, time.Unix(0, s.now).UTC())
 		d.CreateIndex, d.Automatic = s.index, r.automatic
 		for i := range d.Tasks {
-			if r.automatic { // a stable version does not need canaries
+			if r.automatic { // An automatic revert restores a stable version, so it doesn't need canaries.
 				d.Tasks[i].Canaries = 0
 			}
 		}

@@ -12,8 +12,8 @@ import (
 
 // queued is the position of an evaluation in a queue. Evaluations with the highest priority come first.
 type queued struct {
-	rank uint32 // MaxPriority minus the priority
-	seen uint64 // snapshot index last seen by the scheduler; blocked evaluations only
+	rank uint32 // rank is MaxPriority minus the priority, so higher priorities sort first.
+	seen uint64 // seen is the index of the snapshot in which the scheduler last processed a blocked evaluation.
 	id   api.ID
 }
 
@@ -165,14 +165,14 @@ func (s *Snapshot) RunnableAt(now int64, limit int) []*api.Evaluation {
 		}
 		return 0
 	})
-	out = slices.Compact(out) // an evaluation can be in several queues
+	out = slices.Compact(out) // Remove duplicates, since an evaluation can be in several queues.
 	return out[:min(limit, len(out))]
 }
 
 func runnableKey(e *api.Evaluation) queued {
 	l := queued{rank: rank(e), id: e.ID}
 	if e.Status != api.EvalPending {
-		l.seen = 1 // sort these after the pending ones
+		l.seen = 1 // Sort blocked and waiting evaluations after pending ones.
 	}
 	return l
 }

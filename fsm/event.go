@@ -38,7 +38,9 @@ func (s *state) emitPlaced(j *job, e *api.Evaluation, p *api.Placement) {
 	if e != nil {
 		event.Evaluation, event.Cause, event.By, event.Detail = e.ID, e.Cause, e.By, s.causeDetail(e)
 	}
-	if cause, detail := s.causeOf(e, p); cause != "" { // more specific than the cause of the evaluation
+	if cause, detail := s.causeOf(e, p); cause != "" {
+		// Prefer the cause inferred from the replaced allocation, since it is more specific than the evaluation's
+		// cause.
 		event.Cause = cause
 		event.By = ""
 		event.Detail = detail

@@ -27,8 +27,8 @@ func (s *state) initCluster(b *InitCluster) Result {
 // RaiseEpoch is committed after an operator restores a snapshot. It starts a new epoch, which lets nodes detect the
 // restore and prevents reuse of IDs issued after the snapshot was taken. It also evaluates all jobs.
 //
-// Above is the epoch before the restore. It ensures that restoring the same snapshot twice leads to two different
-// epochs.
+// Above is the epoch that was current before the restore. The new epoch is always higher, so restoring the same
+// snapshot twice yields two different epochs.
 type RaiseEpoch struct {
 	Above    uint32              `json:",omitempty"`
 	Bindings []api.VolumeBinding `json:",omitempty"` // volume bindings from before the restore
@@ -36,7 +36,8 @@ type RaiseEpoch struct {
 
 func (*RaiseEpoch) kind() Kind { return kindRaiseEpoch }
 
-// raiseEpoch starts a new epoch. It keeps the counter, so that the 8-digit short IDs shown to users remain unique.
+// raiseEpoch starts a new epoch. It does not reset the ID counter, because the 8-digit short IDs shown to users omit
+// the epoch and would otherwise repeat.
 func (s *state) raiseEpoch(b *RaiseEpoch) Result {
 	s.epoch = max(s.epoch, b.Above) + 1
 	s.abandonMoves()
@@ -71,7 +72,7 @@ func (t *tables) find(prefix string, rows int, exists func(api.ID) bool, all fun
 		}
 		return out
 	}
-	const counterDigits = 8 // the other 8 digits are the epoch
+	const counterDigits = 8 // The first 8 digits of an ID encode the counter, and the other 8 encode the epoch.
 	possible := uint64(t.epoch) + 1
 	for range counterDigits - len(prefix) {
 		possible *= 16

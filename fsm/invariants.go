@@ -94,7 +94,7 @@ func Check(s *Snapshot) []error {
 type checker struct {
 	s     *Snapshot
 	errs  []error
-	nodes map[uint32]*nodeSum // never iterated, to keep the result deterministic
+	nodes map[uint32]*nodeSum // Don't iterate over this map, or the result would be nondeterministic.
 }
 
 // nodeSum holds allocation totals for a single node.
@@ -102,7 +102,8 @@ type nodeSum struct {
 	held          api.Resources
 	live, running int32
 	ports         int
-	devices       map[uint32]int // reserved share in thousandths, keyed by device handle; never iterated
+	// Devices maps each device handle to its reserved share, in thousandths. It is only used for lookups.
+	devices map[uint32]int
 }
 
 func (c *checker) that(ok bool, format string, args ...any) {

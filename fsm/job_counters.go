@@ -5,21 +5,23 @@ import "cube/api"
 // counters caches per-job totals so that readers do not have to scan allocations. The totals are stored separately from
 // the job because they change with every allocation update.
 type counters struct {
-	job            uint32
-	counts         [api.PhaseLost + 1]int32 // slot counts by instance phase (see counted)
-	healthy        int32                    // counted instances that are healthy
-	occupied       int32                    // slots that have an instance and are still needed by their task
-	live           int32                    // non-terminal allocations
-	wanted         int32                    // live allocations that are not stopping
-	current        int32                    // wanted allocations that run the current version
-	currentHealthy int32                    // current allocations that are healthy
-	kept           int32                    // number of evaluations in the table
-	open           api.ID                   // the open evaluation, or 0
-	progress       uint64                   // log index at which the job last made progress (see jobProgressed)
-	ended          uint64                   // index at which an allocation last ended
-	degraded       uint64                   // index of the latest change that can fail a deployment; see CurrentHealth
-	allocations    uint64                   // index of the latest change to an allocation
-	evaluations    uint64                   // index of the latest change to an evaluation
+	job      uint32
+	counts   [api.PhaseLost + 1]int32 // slot counts by instance phase (see counted)
+	healthy  int32                    // number of healthy instances among those in counts
+	occupied int32                    // slots that have an instance and are still needed by their task
+	live     int32                    // non-terminal allocations
+	wanted   int32                    // live allocations that are not stopping
+	// Current counts the live allocations that run the current version and are not stopping.
+	current        int32
+	currentHealthy int32  // currentHealthy counts how many of the allocations in current are healthy.
+	kept           int32  // number of evaluations in the table
+	open           api.ID // the open evaluation, or 0
+	progress       uint64 // log index at which the job last made progress (see jobProgressed)
+	ended          uint64 // index at which an allocation last ended
+	// Degraded is the log index of the latest change that could cause a deployment to fail. See CurrentHealth.
+	degraded    uint64
+	allocations uint64 // index of the latest change to an allocation
+	evaluations uint64 // index of the latest change to an evaluation
 }
 
 func (t *tables) counters(job uint32) counters {

@@ -45,9 +45,9 @@ func (v *version) task(handle uint32) int {
 	return -1
 }
 
-// newVersion prepares a new version. Tasks that have not changed keep their lineage, so their completed batch instances
-// stay complete. If the job was stopped, all lineages start over, because users resubmit a stopped batch job to run it
-// again.
+// newVersion prepares a new job version. Unchanged tasks keep their lineage, so batch instances that have already
+// completed do not run again. If the job was stopped, every task starts a new lineage, since a user who resubmits a
+// stopped batch job expects it to run from scratch.
 func (s *state) newVersion(j *api.Job, before *job) version {
 	v := version{job: j, handles: make([]uint32, len(j.Tasks)), lineages: make([]uint64, len(j.Tasks))}
 	old := before.current()

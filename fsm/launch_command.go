@@ -51,7 +51,7 @@ func (s *state) dispatchJob(b *LaunchJob, parent *api.Job, jobs launch.Jobs, who
 			Evaluation: s.counters(s.jobs.get(d.Existing.Name).handle).open}}
 		return r
 	}
-	s.touch(WatchKey{Table: TableJobs, Key: b.Name}) // wakes watchers of the parent
+	s.touch(WatchKey{Table: TableJobs, Key: b.Name}) // Wake anyone who is watching the parent job.
 	s.emit(launch.LaunchedEvent(d.Child))
 	r.Registered = []RegisteredJob{s.registerJob(d.Child, registration{cause: api.CauseLaunch, who: who})}
 	return r
@@ -111,7 +111,7 @@ func (s *state) removeChild(name string) {
 	}
 	if len(ended) <= maxReaped {
 		s.deleteJob(j)
-		s.timeline.Delete(name) // also deletes the purge event
+		s.timeline.Delete(name) // A deleted child job leaves no timeline behind.
 		s.jobs.rows.Delete(j)
 	}
 }

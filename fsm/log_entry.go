@@ -36,7 +36,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // encoded as JSON.
 func (c *Command) Encode() ([]byte, error) { return c.EncodeFor(RulesVersion) }
 
-// EncodeFor is like Encode, but uses the format that all servers can read while this version of the rules is active.
+// EncodeFor is like Encode, but uses the entry format for the given rules version so that all servers can read the
+// entry.
 func (c *Command) EncodeFor(rules uint16) ([]byte, error) {
 	if c.Body == nil {
 		return nil, api.Errorf(api.CodeInternal, "cannot encode a command with no body")

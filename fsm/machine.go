@@ -49,14 +49,17 @@ func New() *Machine {
 
 // Result is the result of a command.
 type Result struct {
-	Index      uint64
-	Err        error           // an *api.Error if the command was rejected without changing the state
+	Index uint64
+	// Err is an *api.Error if the command was rejected. A rejected command does not change the state.
+	Err        error
 	Registered []RegisteredJob // set by commands that can create or change a job version
-	Evaluation api.ID          // set by StopJob and StopAllocation: the job's open evaluation, or 0
+	// Evaluation is the job's open evaluation, or 0 if it has none. It is set by StopJob and StopAllocation.
+	Evaluation api.ID
 	Rejections []api.Rejection // set by CommitPlan
 	Accepted   int             // set by CommitPlan: number of accepted placements
-	Unknown    []api.ID        // set by UpdateStatuses: allocations that are not on the reporting node
-	Replayed   bool            // true if this is the saved result of a request that was already applied
+	// Unknown lists the reported allocations that don't belong to the reporting node. It is set by UpdateStatuses.
+	Unknown  []api.ID
+	Replayed bool // true if this is the saved result of a request that was already applied
 }
 
 // Apply applies a log entry. index is its Raft index, which must be greater than that of any earlier entry. If a
@@ -75,7 +78,7 @@ func (m *Machine) Apply(index uint64, c *Command) Result {
 	if m.observer != nil {
 		m.observer.Applied(index, events)
 	}
-	m.watches.wake(changed) // under the lock, because the next Apply reuses the slices
+	m.watches.wake(changed) // Wake the watchers while still holding the lock, because the next Apply reuses the slice.
 	m.mu.Unlock()
 	return result
 }

@@ -12,7 +12,8 @@ func (s *state) intern(name string) uint32 {
 		return h
 	}
 	h := uint32(len(s.names))
-	s.names = append(s.names, name) // safe for snapshots, which share the array but never read beyond their own length
+	// Appending is safe even though snapshots share the backing array, because they never read past their own length.
+	s.names = append(s.names, name)
 	s.handles[name] = h
 	return h
 }

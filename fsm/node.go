@@ -14,20 +14,22 @@ import (
 // nodeRow is a row in the node table, holding a node and its counters.
 type nodeRow struct {
 	id      string
-	node    *api.Node // immutable; to change it, store a new copy
+	node    *api.Node // node is immutable. To change it, store a new copy.
 	handle  uint32    // handle of the node ID
 	live    int32     // non-terminal allocations
 	running int32     // running allocations
 	held    api.Resources
 	excess  api.Resources // amount by which the node is overcommitted after losing resources
 	touched uint64        // index of the last allocation change on this node
-	devices []deviceUse   // see syncDevices; never changed in place
+	devices []deviceUse   // devices is copy-on-write. See syncDevices for its order.
 }
 
 type nodeTables struct {
-	rows         *btree.BTreeG[nodeRow] // by ID
-	order        *nodeOrder             // replaced when a node is added or deleted
-	disconnected []uint32               // handles of disconnected nodes with live allocations; sorted, copy-on-write
+	rows  *btree.BTreeG[nodeRow] // by ID
+	order *nodeOrder             // order is replaced whenever a node is added or deleted.
+	// Disconnected holds the sorted handles of disconnected nodes that still have live allocations. It is
+	// copy-on-write.
+	disconnected []uint32
 
 	rebalance *api.Rebalance // most recent rebalance, if any; immutable
 }
@@ -46,7 +48,7 @@ func (t *nodeTables) get(id string) (nodeRow, bool) { return t.rows.Get(nodeRow{
 // of nodes.
 type nodeOrder struct {
 	once     sync.Once
-	ordinals []int32  // by handle; -1 if the handle does not belong to a node
+	ordinals []int32  // ordinals is indexed by handle. Handles that don't belong to a node map to -1.
 	handles  []uint32 // by ordinal
 }
 
@@ -111,8 +113,8 @@ func (s *state) withStatus(n nodeRow, to api.NodeStatus, reason string) nodeRow 
 }
 
 // RegisterNode adds or updates a node. Ready indicates that the node has no leftover instances to clean up. JudgedOn is
-// the node's modify index at the time the server computed Ready, or 0 for a new node. Ready is ignored if the node has
-// changed since then, because its allocations may have been marked lost.
+// the node's modify index at the time the server computed Ready, or 0 for a new node. If the node has changed since
+// then, its allocations may have been marked lost and now need to be cleaned up, so Ready is ignored.
 type RegisterNode struct {
 	Node     *api.Node
 	Ready    bool
@@ -159,7 +161,8 @@ func (s *state) registerNode(b *RegisterNode) Result {
 		node.StatusAt = old.StatusAt
 		node.Disconnection = old.Disconnection
 		if old.Status == api.NodeReady && old.Incarnation == node.Incarnation {
-			status = api.NodeReady // the same process is reporting a change, so there is nothing to clean up
+			// The agent has not restarted and is only reporting a change, so it has no leftover instances to clean up.
+			status = api.NodeReady
 			event.Type, event.Detail = api.EventChanged, node.Changes(old)
 		}
 	} else {

@@ -41,7 +41,8 @@ func (s *state) nodesDown(b *NodesDown) Result {
 		}
 		s.updateDisconnection(id, kept)
 	}
-	s.jobs.rows.Scan(func(j *job) bool { // in name order, because map order differs between servers
+	s.jobs.rows.Scan(func(j *job) bool {
+		// Visit the jobs in name order, because map iteration order would differ between servers.
 		if node := affected[j.name]; node != "" && !s.fullyStopped(j) {
 			s.evaluate(j, api.CauseNodeDown, node, nil)
 		}

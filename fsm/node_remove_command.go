@@ -44,7 +44,8 @@ func (s *state) removeNode(b *RemoveNode) Result {
 	return s.done()
 }
 
-// checkUnneeded returns an error if removing a node would have effects that the user may not expect.
+// checkUnneeded returns an error if removing the node is unsafe. This is the case if the node may still be running
+// instances, has a failed instance that would be started again elsewhere, or has volumes.
 func (t *tables) checkUnneeded(n nodeRow) error {
 	for _, a := range t.allocationsOn(n.handle) {
 		j := t.jobs.get(t.names[a.job])
@@ -64,7 +65,7 @@ func (t *tables) checkUnneeded(n nodeRow) error {
 	return nil
 }
 
-// allocationsOn returns all allocations of a node, including those that have ended.
+// allocationsOn returns all allocations on the node, including terminal ones.
 func (t *tables) allocationsOn(node uint32) []allocation {
 	var all []allocation
 	t.eachOfNode(node, 0, func(a allocation) bool {

@@ -23,7 +23,8 @@ func (s *state) commitPlan(b *CommitPlan) Result {
 		s.commitJob(b.Plan.BaseIndex, &b.Plan.Jobs[i], &r)
 	}
 	if len(r.Rejections) > 0 {
-		s.resourcesFreed() // rejected placements may leave room for other jobs
+		// The resources that the scheduler set aside for the rejected placements may now be available to other jobs.
+		s.resourcesFreed()
 	}
 	return r
 }
@@ -61,7 +62,8 @@ func (s *state) commitJob(base uint64, p *api.JobPlan, r *Result) {
 // rejected.
 func (s *state) applyJobPlan(j *job, p *api.JobPlan, r *Result) jobResult {
 	var o jobResult
-	stops := make(map[api.ID]bool, len(p.Stops)) // never iterated, to stay deterministic
+	// Only use this map for lookups. Iterating over it would be nondeterministic.
+	stops := make(map[api.ID]bool, len(p.Stops))
 	for _, stop := range p.Stops {
 		stops[stop.Allocation] = true
 	}
@@ -153,7 +155,7 @@ func (s *state) finishEvaluation(j *job, old *api.Evaluation, base uint64, p *ap
 	if current := j.current(); current != nil {
 		e.JobVersion = current.Version
 	}
-	e.Reservations = p.Reservations // only used while the evaluation is blocked
+	e.Reservations = p.Reservations // Reservations only take effect while the evaluation is blocked.
 	switch {
 	case o.stale || o.rejected > 0:
 		e.Status, e.RejectedIndex = api.EvalPending, s.index
@@ -172,9 +174,10 @@ func (s *state) finishEvaluation(j *job, old *api.Evaluation, base uint64, p *ap
 	s.emitEvaluated(old, &e)
 }
 
-// mayClose reports whether the plan's result is still valid for its evaluation. The result is outdated if a later entry
-// rejected another part of the plan, ended one of the job's allocations, or freed resources that the evaluation would
-// have waited for.
+// mayClose reports whether the evaluation can be given the status that the plan proposes. It returns false if something
+// happened after the plan's snapshot that could change the result. For example, another part of the plan may have been
+// rejected, one of the job's allocations may have terminated, or resources may have been freed for a blocked
+// evaluation.
 func (s *state) mayClose(j *job, e *api.Evaluation, base uint64, p *api.JobPlan) bool {
 	t := s.counters(j.handle)
 	switch p.Status {
@@ -215,7 +218,7 @@ func shortenAll(explanations []api.Explanation) []api.Explanation {
 
 // explanationSize estimates the size of an explanation in bytes.
 func explanationSize(x *api.Explanation) int {
-	const perPart = 32 // for numbers and punctuation
+	const perPart = 32 // Allow a fixed overhead per part for numbers and punctuation.
 	n := perPart + len(x.Task) + len(x.Note)
 	for i := range x.Filters {
 		f := &x.Filters[i]

@@ -21,7 +21,7 @@ type quarantine struct {
 	port    uint16
 	expired bool          // the port can be used again
 	wait    time.Duration // duration of the quarantine
-	until   int64         // when the quarantine ends or, once expired, when the row is deleted
+	until   int64         // until is when the quarantine ends. Once expired is set, it is when the row will be deleted.
 }
 
 func quarantineLess(a, b quarantine) bool {
@@ -90,7 +90,8 @@ func (s *Snapshot) Quarantine(node int, port int) time.Duration {
 	return q.wait
 }
 
-// persistQuarantines sorts the rows by node name and port, because handles differ between servers.
+// persistQuarantines writes the port quarantines to the snapshot. Rows are sorted by node name and port rather than by
+// handle, because handles differ between servers.
 func (t *portTables) persistQuarantines(k *snapshotWriter) {
 	rows := make([]quarantine, 0, t.quarantine.Len())
 	t.quarantine.Scan(func(q quarantine) bool { rows = append(rows, q); return true })

@@ -11,7 +11,7 @@ import (
 
 // request records an applied API request, so that retries can be deduplicated.
 type request struct {
-	index      uint64 // unique, because a log entry contains at most one request
+	index      uint64 // index uniquely identifies the request, because a log entry contains at most one.
 	id         string
 	body       [sha256.Size]byte
 	registered []RegisteredJob

@@ -112,8 +112,8 @@ func (t *tables) reapable(a *allocation) bool {
 	return t.expired(&n) && !t.latestFailure(j, a)
 }
 
-// latestFailure reports whether an allocation has failed and was not replaced. Without it, the scheduler would see an
-// empty slot, and fill it regardless of the reschedule policy.
+// latestFailure reports whether the allocation has failed and has not been replaced. Such an allocation must be kept.
+// Otherwise, the scheduler would see an empty slot and fill it regardless of the reschedule policy.
 func (t *tables) latestFailure(j *job, a *allocation) bool {
 	return !j.everyNode() && a.phase == api.PhaseFailed && a.slot < j.count(a.task) &&
 		t.allocations.newest(a.job, a.task, a.slot) == a.id

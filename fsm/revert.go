@@ -90,6 +90,7 @@ func (s *state) revertFailed(d *api.Deployment) {
 	spec := *row.versions[pos].job
 	d.Status, d.RevertedTo = api.DeploymentReverted, row.next
 	spec.SubmittedBy, spec.Origin = d.By, api.NewReason(api.ReasonRolledBack, spec.Version, d.Version, d.Reason)
-	s.putDeployment(d) // must happen first, because the new version cancels active deployments
+	// Store the deployment first. If it were still active, registering the new version would cancel it.
+	s.putDeployment(d)
 	s.registerJob(&spec, registration{cause: api.CauseRevert, who: d.By, automatic: true})
 }

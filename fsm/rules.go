@@ -17,7 +17,8 @@ func (s *state) raiseRules(b *RaiseRules) Result {
 		return refused(s.index, api.Errorf(api.CodeInvalid, "cannot downgrade rules version from %d to %d",
 			s.rules, b.Version))
 	}
-	if b.Version > RulesVersion { // Decode already rejects such log entries; this protects direct callers
+	if b.Version > RulesVersion {
+		// Decode already rejects such log entries, but check again in case the caller bypassed it.
 		return refused(s.index, api.Errorf(api.CodeIncompatible,
 			"rules version %d is not supported: this version of Cube supports up to %d",
 			b.Version, RulesVersion))

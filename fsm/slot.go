@@ -6,8 +6,8 @@ import (
 	"cube/api"
 )
 
-// slotKey orders allocations by slot, oldest first. Jobs and tasks are ordered by handle, which differs between
-// servers, so only iterate over one task at a time.
+// slotKey orders allocations by slot, oldest first. Jobs and tasks are sorted by handle, and handles differ between
+// servers. Iteration order is therefore only deterministic within a single task.
 type slotKey struct {
 	job, task, slot uint32
 	id              api.ID
@@ -54,7 +54,7 @@ func (t *allocationTables) ofSlot(job, task, slot uint32) []allocation {
 
 // eachOfJob visits the job's allocations slot by slot, oldest first. Tasks are visited in unspecified order.
 func (t *tables) eachOfJob(job uint32, visit func(allocation) bool) {
-	var hint btree.PathHint // speeds up lookups, because neighbors in the index usually have neighboring IDs
+	var hint btree.PathHint // The hint speeds up lookups because adjacent index entries usually have adjacent IDs.
 	t.allocations.bySlot.Ascend(slotKey{job: job}, func(k slotKey) bool {
 		if k.job != job {
 			return false

@@ -26,7 +26,7 @@ type tables struct {
 	changed   [tableCount]uint64 // index of the latest change, by table
 	deleted   [tableCount]uint64 // index of the latest deletion, by table
 	freed     uint64             // index at which resources were last freed (see resourcesFreed)
-	names     []string           // by handle; handle 0 is unused
+	names     []string           // names is indexed by handle. Handle 0 is unused.
 
 	jobs        jobTables
 	nodes       nodeTables
@@ -89,8 +89,8 @@ func (s *Snapshot) Text() api.IDText { return s.text }
 func (s *Snapshot) Now() int64 { return s.now }
 
 // Due returns the next time a port quarantine is due to expire or be deleted, in Unix nanoseconds, or 0 if there are no
-// quarantines. The leader commits an empty Reap at that time, because the logical clock advances only when an entry is
-// applied.
+// quarantines. The logical clock only advances when an entry is applied, so nothing would expire on an idle cluster.
+// The leader therefore commits an empty Reap at the returned time.
 func (s *Snapshot) Due() int64 {
 	first, _ := s.ports.expiry.Min()
 	return first.until

@@ -54,7 +54,7 @@ func openSnapshot(r io.Reader) (*snapshotReader, error) {
 	return src, nil
 }
 
-// take reads n bytes. It allocates memory only as data arrives, because n may be corrupt.
+// take reads n bytes. It grows the buffer as data arrives so that a corrupt length can't cause a huge allocation.
 func (src *snapshotReader) take(n uint64) ([]byte, error) {
 	if n > maxBlock {
 		return nil, fmt.Errorf("invalid block size %d", n)
@@ -308,7 +308,8 @@ func (s *state) recountSurplus() {
 		if k.job != slot.job || k.task != slot.task || k.slot != slot.slot {
 			slot, rows = slotKey{job: k.job, task: k.task, slot: k.slot}, 0
 		}
-		if rows++; rows == keptEnded+1 { // most slots have fewer rows and do not need a check
+		if rows++; rows == keptEnded+1 {
+			// Only slots with more than keptEnded rows can exceed the retention limit, so skip the rest.
 			s.updateSurplus(allocation{position: position{job: k.job, task: k.task, slot: k.slot}})
 		}
 		return true

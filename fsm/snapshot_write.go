@@ -25,7 +25,7 @@ const (
 	snapshotMagic  = "CUBESNAP"
 	snapshotFormat = 1
 	blockSize      = 64 << 10 // a block is flushed once it reaches this size
-	maxBlock       = 1 << 30  // larger than any row; guards against corrupt length prefixes
+	maxBlock       = 1 << 30  // maxBlock guards against corrupt length prefixes. It is larger than any valid row.
 )
 
 // Section tags, in file order.
@@ -113,7 +113,7 @@ func (s *Snapshot) Persist(w io.Writer) error {
 func (s *Snapshot) Fingerprint() [32]byte {
 	sum, err := s.persist(io.Discard)
 	if err != nil {
-		// This cannot happen, because the state was decoded from the log and can therefore be encoded.
+		// Encoding should never fail, because every value in the state was decoded from the log.
 		panic(fmt.Sprintf("fsm: failed to fingerprint state at index %d: %v", s.index, err))
 	}
 	return sum

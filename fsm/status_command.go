@@ -16,8 +16,8 @@ type NodeReport struct {
 	Statuses []api.AllocationStatus
 }
 
-// updateStatuses ignores stale statuses, since reports can be duplicated, delayed or sent by a node that is already
-// marked down.
+// updateStatuses applies the reported statuses. It ignores stale ones, since a report may be a duplicate, arrive late
+// or come from a node that is already marked down.
 func (s *state) updateStatuses(b *UpdateStatuses) Result {
 	r := s.done()
 	for _, report := range b.Reports {

@@ -17,7 +17,8 @@ type StopAllocation struct {
 
 func (*StopAllocation) kind() Kind { return kindStopAllocation }
 
-// stopAllocation only creates an evaluation. The scheduler decides how to replace the allocation before stopping it.
+// stopAllocation creates an evaluation instead of stopping the allocation directly. This lets the scheduler plan a
+// replacement first.
 func (s *state) stopAllocation(b *StopAllocation) Result {
 	a, ok := s.allocations.get(b.ID)
 	if !ok {

@@ -15,7 +15,8 @@ func (s *Snapshot) updateStatus(j *api.Job, t *counters) string {
 	d, e := s.Deployment(j.Name), s.evaluations.get(t.open)
 	switch {
 	case d == nil:
-		// A system job has no deployment, and its instances on ineligible nodes stay outdated.
+		// System jobs have no deployment. Outdated instances don't imply an update either, because instances on
+		// ineligible nodes are never updated. Check the evaluation instead.
 		if e == nil || !api.HasReason(e.Message, api.ReasonUpdating) {
 			return ""
 		}
@@ -26,7 +27,7 @@ func (s *Snapshot) updateStatus(j *api.Job, t *counters) string {
 	case d.Status == api.DeploymentPaused:
 		return api.JobUpdatePaused
 	}
-	// Instances that are starting or stopping can still make room.
+	// The update is not stuck while instances are starting or stopping, since resources may still be freed.
 	idle := t.live == t.wanted && t.current == t.currentHealthy
 	if idle && e != nil && slices.ContainsFunc(e.Explanations, api.Explanation.NoNodeFits) {
 		return api.JobUpdateStuck

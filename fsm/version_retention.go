@@ -24,7 +24,8 @@ func (s *state) dropVersions(j *job) {
 		lastStable := v.job.Stable && !stable
 		stable = stable || v.job.Stable
 		fresh := i < keptVersions
-		if !v.job.IsRestart() { // restarts must not push other versions out of the history
+		if !v.job.IsRestart() {
+			// Don't count versions created by restarts, or they would push other versions out of the history.
 			fresh = submitted < keptVersions
 			submitted++
 		}

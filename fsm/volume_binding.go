@@ -15,7 +15,7 @@ import (
 type volumeTables struct {
 	bySlot *btree.BTreeG[api.VolumeBinding]
 	byNode *btree.BTreeG[api.VolumeBinding]
-	moves  []*api.VolumeMove // oldest first; never changed in place
+	moves  []*api.VolumeMove // moves is ordered oldest first and is copy-on-write.
 }
 
 func newVolumeTables() volumeTables {
@@ -85,8 +85,8 @@ func (t *tables) checkBindings(job *api.Job, task string, slot uint32, node stri
 	return ""
 }
 
-// bind binds the placement's slot to the volumes it writes to. Binding happens at placement time because the node could
-// fail before reporting that the instance has started.
+// bind binds the placement's slot to the volumes it writes to. It runs at placement time because an instance could
+// write data and then lose its node before the start is ever reported.
 func (s *state) bind(job *api.Job, p *api.Placement) {
 	for _, volume := range job.BoundVolumes(job.Task(p.Task)) {
 		n, _ := s.nodes.get(p.Node)
@@ -117,8 +117,8 @@ func (s *state) refreshBindings(n *api.Node) {
 	}
 }
 
-// keepBindings replaces the bindings in a restored snapshot with more recent ones, because a restore does not move
-// volume data back to its old location.
+// keepBindings replaces the bindings in a restored snapshot with more recent ones. Restoring a snapshot does not move
+// any volume data, so the snapshot's bindings may point to the wrong node.
 func (s *state) keepBindings(recent []api.VolumeBinding) {
 	for _, b := range recent {
 		s.volumes.put(b)
@@ -152,7 +152,8 @@ func (s *state) releaseVolume(c *ReleaseVolume) Result {
 		if slices.Contains(n.node.MovingVolumes, c.Volume) {
 			return refused(s.index, volumeMoving(n.node, c.Volume))
 		}
-		// Without its binding, a running writer could be moved to a volume with different data at any time.
+		// Refuse to release a volume while an instance is writing to it. Without the binding, the scheduler could move
+		// that instance to a node whose volume holds different data.
 		if hold := s.volumeUsers(n.handle)[c.Volume]; hold.Writers > 0 {
 			return refused(s.index, api.Errorf(api.CodeConflict,
 				"volume %s on node %s is in use by %s: stop the job first", c.Volume, n.node.Name, hold))

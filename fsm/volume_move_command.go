@@ -121,7 +121,8 @@ func (s *state) advanceVolumeMove(c *AdvanceVolumeMove) Result {
 func (t *tables) mayAdvance(m *api.VolumeMove, to api.VolumeMoveStage) bool {
 	switch to {
 	case api.MoveCopying:
-		// Instances on a down node are considered lost, but they may still be writing.
+		// The source node must be ready. If it is down, its instances may still be writing to the volume even though
+		// they are marked lost.
 		n, ok := t.nodes.get(m.From)
 		return m.Undecided() && ok && n.node.Status == api.NodeReady &&
 			t.volumeUsers(n.handle)[m.Volume.Name] == api.VolumeUsers{}
@@ -169,7 +170,9 @@ func (s *state) putMove(m *api.VolumeMove) {
 			changed.MovingVolumes = locked
 			n.node = &changed
 			s.putNode(n)
-			s.resourcesFreed() // affects blocked jobs' explanations even if the node is not ready
+			// Wake blocked evaluations even if the node is not ready, because their explanations depend on which
+			// volumes are locked.
+			s.resourcesFreed()
 		}
 	}
 }

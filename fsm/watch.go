@@ -37,8 +37,9 @@ type WatchKey struct {
 // possible. To avoid missing a change, call Watch before Snapshot. Restore closes all channels.
 func (m *Machine) Watch(k WatchKey) <-chan struct{} { return m.watches.channel(k) }
 
-// maxWatches caps the number of watch channels, since callers do not unregister when they stop waiting. When the limit
-// is reached, all channels are closed, and any callers still waiting call Watch again.
+// maxWatches caps the number of watch channels. Callers do not unregister when they stop waiting, so unused channels
+// would otherwise pile up. When the limit is reached, all channels are closed, and any callers still waiting call Watch
+// again.
 const maxWatches = 1 << 16
 
 // watches holds the channels that callers may be waiting on. Channels are created on demand and removed when closed, so

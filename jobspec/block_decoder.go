@@ -353,8 +353,8 @@ func (b *body) locate(path []string) (rng hcl.Range, left []string) {
 	return here.DefRange(), nil
 }
 
-// reportError records a validation error from package api at the position of the invalid value. outer is the number of
-// leading path elements to skip to reach this block.
+// reportError records a validation error from package api at the position of the invalid value. The first outer
+// elements of the error's field path lead to this block, so only the rest are used to locate the value.
 func (b *body) reportError(err error, outer int) {
 	code := api.CodeInvalid
 	if api.CodeOf(err) == api.CodeNotSupported {

@@ -93,8 +93,8 @@ func (p *parser) validCondition(r *body, apply func(*api.Task)) bool {
 	return p.validConditionAt(r, "node.name", 2, apply)
 }
 
-// validConditionAt validates a condition by adding it to a stub task, so that any error can be attributed to the
-// condition's block. See reportError for outer.
+// validConditionAt validates a condition by adding it to an otherwise valid stub task, so any error must come from the
+// condition itself. outer is passed to reportError.
 func (p *parser) validConditionAt(r *body, example string, outer int, apply func(*api.Task)) bool {
 	if r.finish(); r.hasErrors() {
 		return false

@@ -111,7 +111,7 @@ func (p *problems) write(b *strings.Builder, one problem) {
 	fmt.Fprintf(b, "%s:%d:%d: %s\n", p.file, one.rng.Start.Line, one.rng.Start.Column,
 		sanitize(api.Shorten(one.text, maxText)))
 	if start > len(p.src) || end <= start {
-		return // the error applies to the whole file
+		return // The error applies to the whole file, so there is no source line to show.
 	}
 	from := bytes.LastIndexByte(p.src[:start], '\n') + 1
 	to := len(p.src)

@@ -14,7 +14,7 @@ import (
 func readConfig(b *body, t *api.Task) {
 	options, known := api.DriverOptions(t.Driver)
 	if !known {
-		b.allowAnyKey() // package api reports the invalid driver name
+		b.allowAnyKey() // Skip the options. The unknown driver is reported later by package api.
 		return
 	}
 	b.title = fmt.Sprintf("the %s driver", t.Driver)

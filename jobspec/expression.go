@@ -27,11 +27,13 @@ const (
 // expression is an AST walker that prepares an expression for evaluation. It preserves runtime names for the client to
 // interpolate, resolves references, estimates the cost, and rejects constructs with unbounded cost.
 type expression struct {
-	p           *parser
-	refs        map[string]map[string]cty.Value // "var" or "local" -> name -> value
-	cost        int
-	values      int                    // number of values so far, including nested ones
-	unifyStarts []int                  // stack of value counts, pushed on entering a node that unifies types
+	p      *parser
+	refs   map[string]map[string]cty.Value // "var" or "local" -> name -> value
+	cost   int
+	values int // number of values so far, including nested ones
+	// unifyStarts is a stack with one entry for each enclosing node that unifies types. Each entry is the value count
+	// at the time that node was entered.
+	unifyStarts []int
 	numbers     []hclsyntax.Expression // operands that must be numbers, outermost first
 	keys        []hclsyntax.Expression // keys of index expressions
 	loops       int                    // nesting depth of for expressions
@@ -123,7 +125,7 @@ func (e *expression) resolve(t *hclsyntax.ScopeTraversalExpr) {
 	switch {
 	case e.loops > 0:
 		return
-	case e.p.full(): // further errors would not be shown
+	case e.p.full(): // The error limit has been reached, so there is no point in continuing.
 		e.failed = true
 		return
 	case runtimeRoot(root):

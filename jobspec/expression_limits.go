@@ -9,9 +9,10 @@ import (
 )
 
 const (
-	maxWork      = 8 << 20 // total bytes processed per file; a value counts each time it is referenced
+	// maxWork limits the total number of bytes processed per file. A value is counted each time it is referenced.
+	maxWork      = 8 << 20
 	maxOperands  = 64      // arithmetic, comparison and index operands per expression
-	maxExponent  = 128     // largest binary exponent; keeps numbers cheap to format
+	maxExponent  = 128     // maxExponent limits a number's binary exponent, because huge numbers are slow to format.
 	maxIndex     = 256     // length of an index key, in bytes
 	costPerValue = 16      // fixed overhead per value, in bytes
 	costPerCall  = 4 << 10 // fixed overhead per function call, in bytes
@@ -20,7 +21,8 @@ const (
 // withinLimits reports whether the expression is within the evaluation limits.
 func (e *expression) withinLimits(x hclsyntax.Expression, opts evalOptions) bool {
 	operands := len(e.numbers) + len(e.keys)
-	e.p.work += e.cost * (1 + operands) // each operand is also evaluated separately
+	// checkOperands evaluates each operand separately, so charge for those evaluations too.
+	e.p.work += e.cost * (1 + operands)
 	switch {
 	case e.failed:
 	case operands > maxOperands:

@@ -9,8 +9,8 @@ import (
 	"github.com/zclconf/go-cty/cty/function/stdlib"
 )
 
-// maxResult is the maximum size in bytes of a function's arguments and result. The limit is needed because calls can be
-// nested and a result can be larger than the arguments.
+// maxResult is the maximum size in bytes of a function's arguments and result. A function can return more data than it
+// was given, so without a limit, nested calls could build huge values.
 const maxResult = 16 << 10
 
 // functions returns the functions available in task files. All are pure, and their arguments and results are limited to

@@ -16,13 +16,15 @@ import (
 )
 
 const (
-	maxFileName     = 1024    // in bytes; limited because the name is stored with the job
-	maxStoredSource = 4 << 20 // total stored source size for a file's jobs, which share one Raft log entry
+	maxFileName = 1024 // The file name is stored with the job, so its length in bytes is limited.
+	// maxStoredSource limits the combined size of the source stored with a file's jobs, because they must all fit in
+	// one Raft log entry.
+	maxStoredSource = 4 << 20
 )
 
 // File is a parsed task file.
 type File struct {
-	Jobs []*api.Job // canonicalized and validated, in source order
+	Jobs []*api.Job // Jobs holds the canonicalized and validated jobs, in source order.
 }
 
 // Parse parses a task file. vars holds variable values as strings, which are converted to their declared types.

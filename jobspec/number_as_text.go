@@ -124,7 +124,8 @@ func setOperands(n hclsyntax.Node) {
 	case *hclsyntax.BinaryOpExpr:
 		_, left := n.LHS.(*hclsyntax.TemplateExpr)
 		_, right := n.RHS.(*hclsyntax.TemplateExpr)
-		if (left || right) && !takesNumbers(n.Op) { // for example, var.release == "1.20"
+		if (left || right) && !takesNumbers(n.Op) {
+			// If either side is a string, as in var.release == "1.20", compare both sides as strings.
 			text(&n.LHS)
 			text(&n.RHS)
 			return

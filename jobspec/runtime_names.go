@@ -17,7 +17,7 @@ func (e *expression) deferRuntimeName(part hclsyntax.Expression) hclsyntax.Expre
 		return part
 	}
 	name, ok := dotted(t.Traversal)
-	// Replace invalid names too, so that they are only reported once.
+	// Return a literal even if the name is invalid. Otherwise, evaluating the reference would cause a second error.
 	kept := &hclsyntax.LiteralValueExpr{Val: cty.StringVal("${" + name + "}"), SrcRange: t.SrcRange}
 	if !ok {
 		e.addf(t.SrcRange, "index syntax is not supported for runtime variables; use ${%s.KEY}", t.Traversal.RootName())

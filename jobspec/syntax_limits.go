@@ -15,10 +15,11 @@ import (
 // and conditional, so 70 KB of "(" is enough to overflow the stack and crash the process. The limits keep the recursion
 // depth to a few thousand calls.
 const (
-	maxNesting = 64      // nesting depth of brackets, blocks, strings and interpolations
-	maxChain   = 64      // chained operators, each of which adds a level of recursion
-	maxDigits  = 15      // digits per number, limited by float64 precision
-	maxTokens  = 150_000 // each token takes about 100 bytes to lex and several times that to parse
+	maxNesting = 64 // nesting depth of brackets, blocks, strings and interpolations
+	maxChain   = 64 // maxChain limits the number of chained operators, since each one adds a level of recursion.
+	maxDigits  = 15 // digits per number, limited by float64 precision
+	// maxTokens bounds memory usage. The lexer needs about 100 bytes per token, and the parser several times that.
+	maxTokens = 150_000
 )
 
 // checkLimits reports whether the text is safe to parse.

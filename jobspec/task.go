@@ -73,7 +73,7 @@ func checkTask(t *api.Task, kind api.JobType) error {
 		slices.Clone(t.Spreads)
 	c.DependsOn, c.DispatchPayload = nil, nil
 	if !kind.Completes() && !kind.EveryNode() {
-		j.Type = api.JobService // validateJob reports invalid job types
+		j.Type = api.JobService // Treat an invalid job type as a service for now. validateJob reports the error later.
 	}
 	j.Canonicalize()
 	return j.ValidateTasks()

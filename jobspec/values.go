@@ -27,7 +27,8 @@ func toString(v cty.Value) (string, error) {
 	}
 	if v.Type() == cty.Number {
 		if n, exact := v.AsBigFloat().Int64(); exact == big.Exact {
-			return strconv.FormatInt(n, 10), nil // 100 times faster than formatting a 512-bit number
+			// This is about 100 times faster than formatting the value as a 512-bit float.
+			return strconv.FormatInt(n, 10), nil
 		}
 	}
 	s, err := convert.Convert(v, cty.String)

@@ -15,7 +15,8 @@ import (
 	"cube/api"
 )
 
-const maxNames = 1000 // per-file limit, applied separately to variables and locals
+// maxNames is the maximum number of variables in a file. The same limit applies separately to locals.
+const maxNames = 1000
 
 // variable is a declared variable. Its value is filled in by setVariables.
 type variable struct {

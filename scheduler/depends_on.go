@@ -112,7 +112,7 @@ func (c *reconciler) neverReady(t *api.Task) (why api.Reason) {
 	if c.unsatisfiable == nil {
 		c.unsatisfiable = map[string]api.Reason{}
 	}
-	c.unsatisfiable[t.Name] = "" // placeholder that stops the recursion
+	c.unsatisfiable[t.Name] = "" // Store a provisional result first, to prevent infinite recursion.
 	r := &request{task: t, waits: c.unmet(t).failed}
 	for n, rows := range c.bySlot(t) {
 		switch s := c.slot(r, uint32(n), rows); {
@@ -138,7 +138,7 @@ func (c *reconciler) countReady(t *api.Task, condition string) (n int) {
 			continue
 		}
 		if c.job.Type.Completes() && c.state.Completed(c.job.Name, t.Name, c.job.Version, rows[0].Slot) {
-			n++ // counts even if a later attempt failed
+			n++ // A completed slot counts as ready, even if a later attempt failed.
 		} else if slices.ContainsFunc(rows, func(row api.AllocationRow) bool {
 			return (row.Version == c.job.Version || c.unchanged(r, &row)) && !row.Disconnected &&
 				row.Phase == api.PhaseRunning &&

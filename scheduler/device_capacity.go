@@ -99,7 +99,8 @@ func (d *devices) setUsed(node int, shares []int16) (changed bool) {
 func (d *devices) kindOf(group *api.DeviceGroup, byHash map[uint64][]int32) int32 {
 	hash := hashString(group.Type) ^ mix64(hashString(group.Model))
 	for k, v := range group.Attributes {
-		hash += mix64(hashString(k) ^ hashString(v)<<1) // addition is independent of map order
+		// Addition is commutative, so the hash doesn't depend on map iteration order.
+		hash += mix64(hashString(k) ^ hashString(v)<<1)
 	}
 	for _, k := range byHash[hash] {
 		if other := d.kinds[k].group; other.Type == group.Type && other.Model == group.Model &&

@@ -103,8 +103,9 @@ func (a *deviceAsk) largest(d *devices, node int) int {
 	return most
 }
 
-// fits reports whether the node has a matching group with enough free devices. It assumes the node has a sufficiently
-// large matching group. For single-group nodes and most full nodes, only the deviceType columns need to be checked.
+// fits reports whether the node has a matching group with enough free devices. The caller must already have checked
+// that the node has a large enough matching group. The per-node totals in deviceType are checked first. They rule out
+// most full nodes, and they are conclusive if the node has only one group.
 func (a *deviceAsk) fits(d *devices, node int) bool {
 	if a.Share < api.WholeDevice && int(a.typ.maxFree[node]) < a.Share ||
 		a.Share == api.WholeDevice && int(a.typ.whole[node]) < a.Count {

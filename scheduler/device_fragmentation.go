@@ -19,8 +19,9 @@ const (
 	// multiDeviceWeight is the weight of a multi-device task relative to a single-device task. It gives multi-device
 	// tasks about 5% of the total weight, which is enough to keep some nodes empty for them.
 	multiDeviceWeight = 0.2
-	// priorUse smooths the average CPU and memory per device while few devices are in use. The average is computed as
-	// if this additional fraction of the devices, CPU and memory were reserved.
+	// priorUse stabilizes the average CPU and memory per device in a nearly empty cluster, where a few instances could
+	// otherwise skew it. The average is computed as if this fraction of all devices, CPU and memory were in use on top
+	// of the actual usage.
 	priorUse = 0.05
 	// lossWeight is the weight of stranded devices relative to node utilization. It is high enough that utilization
 	// acts only as a tiebreaker.
@@ -33,8 +34,9 @@ func quarters() [assumedAmounts]int64 { return [assumedAmounts]int64{1, 2, 3, 4,
 // fitEstimate measures the fragmentation of one device type. For each task in the synthetic workload, it computes how
 // much of a node's free device capacity is usable, given the node's free CPU and memory.
 //
-// Capacity is priced by scarcity. For example, if only a few nodes can still run an eight-device task, fragmenting one
-// of them is expensive. Prices are fixed for a batch, so a placement only changes the score of its own node.
+// Usable capacity is weighted by a price, which is higher the scarcer that capacity is in the cluster. For example, if
+// only a few nodes can still run an eight-device task, fragmenting one of them is expensive. Prices stay fixed during a
+// batch, so placing an instance doesn't affect the scores of other nodes.
 type fitEstimate struct {
 	devices *devices
 	typ     int32
@@ -118,7 +120,7 @@ func (p *fitEstimate) measureUsage(v *view) (largest int, left int64) {
 
 func (p *fitEstimate) has(node int) bool { return p.devices.types[p.typ].total[node] > 0 }
 
-// value returns the total price of a node's usable device capacity.
+// value returns the node's usable device capacity, weighted by price and summed over all synthetic tasks.
 func (p *fitEstimate) value(node int, cpu, memory int64, left []int16) float64 {
 	if !p.has(node) {
 		return 0
@@ -137,10 +139,12 @@ func (p *fitEstimate) value(node int, cpu, memory int64, left []int16) float64 {
 // devices, regardless of type.
 func (p *fitEstimate) estimate(node int, cpu, memory int64, left []int16) {
 	d := p.devices
-	var shares [assumedShares]int64 // for each share size, the free capacity of the devices that can fit it
+	// shares[s] is the total free capacity of the devices that have room for share size s.
+	var shares [assumedShares]int64
 	clear(p.usable)
 	at := d.first[d.groups[node]]
-	// For each device count, the first entry accumulates the free capacity of the groups that are large enough.
+	// whole is the part of p.usable for multi-device tasks, with one row per device count. The loop uses the first
+	// entry in each row to total the unused devices in groups that have at least that many.
 	whole := p.usable[assumedShares*assumedAmounts:]
 	for g := d.groups[node]; g < d.groups[node+1]; g++ {
 		if d.kinds[d.kind[g]].typ != p.typ {
@@ -166,8 +170,8 @@ func (p *fitEstimate) estimate(node int, cpu, memory int64, left []int16) {
 			}
 		}
 	}
-	// affordable is the device capacity, in thousandths, that the free CPU and memory can support at the smallest task
-	// size.
+	// Devices are only usable if there is enough CPU and memory to go with them. affordable is the device capacity, in
+	// thousandths, that the smallest tasks could use before either runs out.
 	affordable := int64(math.MaxInt64)
 	if p.cpu > 0 {
 		affordable = min(affordable, max(cpu, 0)*4*api.WholeDevice/p.cpu)
@@ -175,7 +179,7 @@ func (p *fitEstimate) estimate(node int, cpu, memory int64, left []int16) {
 	if p.memory > 0 {
 		affordable = min(affordable, max(memory, 0)*4*api.WholeDevice/p.memory)
 	}
-	var most [assumedAmounts]int64 // supported device capacity for each task size
+	var most [assumedAmounts]int64 // most holds the same limit for each task size.
 	for i, q := range quarters() {
 		most[i] = affordable / q
 	}
@@ -207,8 +211,9 @@ type nodeFits struct {
 	value       []float64 // cached value of each node's free devices; NaN if stale
 	left        []int16   // reused buffer
 
-	// losses caches the current task's loss, keyed by a hash of the node's free resources, since most clusters have
-	// many identical nodes. The cache is invalidated for each task and placement by incrementing round.
+	// losses caches how much usable device capacity a node would lose by running an instance of the current task. Most
+	// clusters have many identical nodes, so entries are keyed by a hash of the node's free resources. Incrementing
+	// round invalidates the cache, which happens for each new task and placement.
 	losses [256]struct {
 		round int
 		node  int
@@ -268,7 +273,8 @@ func (r *request) leastLoss() scoring {
 	}
 }
 
-// equivalent reports whether placing an instance on node a or node b would incur the same loss.
+// equivalent reports whether nodes a and b would lose the same amount of usable device capacity if an instance were
+// placed on them.
 func (v *view) equivalent(a, b int) bool {
 	d := v.devices
 	groups := d.groups[a+1] - d.groups[a]

@@ -6,8 +6,9 @@ import (
 	"cube/api"
 )
 
-// disconnected reports whether the instance should be treated as disconnected. If the node has reconnected but not yet
-// reported its status, only up-to-date instances that are not being drained count as disconnected.
+// disconnected reports whether the instance should be treated as disconnected. An instance stays marked as disconnected
+// until its node has reconnected and reported its status. Once the node is back up, the mark is ignored if the instance
+// is outdated or being drained.
 func (c *reconciler) disconnected(row *api.AllocationRow) bool {
 	return row.Disconnected && (c.down(row) || row.Version == c.job.Version && c.evicting(row) == nil)
 }
@@ -19,7 +20,7 @@ func (c *reconciler) disconnectedSlot(r *request, number uint32, in occupants) s
 	switch {
 	case in.successor != nil:
 		s.state, s.last = c.holderState(in.successor), in.successor
-	case in.outgoing() != nil: // a slot cannot have a third instance
+	case in.outgoing() != nil: // The slot already has two instances, so a replacement has to wait.
 		s.beside, s.next = in.outgoing(), slotStopping
 	case r.task.Disconnect.Replace && !c.job.Type.EveryNode():
 		s = c.slotWithout(r, number, h, in.ended)

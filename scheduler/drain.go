@@ -15,8 +15,8 @@ type drainProgress struct {
 	stuck   []int // the instance must move, but its replacement failed
 	serving []int // the canary must move, but it is the slot's only healthy instance
 
-	unhealthy []int // must move; unhealthy, so moving it causes no downtime
-	healthy   []int // must move; currently healthy
+	unhealthy []int // The instance must move and is unhealthy, so moving it causes no downtime.
+	healthy   []int // The instance must move and is healthy.
 	// last holds the slots to migrate last, either because a replacement missed its health deadline or because a canary
 	// must be stopped first.
 	last []int
@@ -26,8 +26,8 @@ type drainProgress struct {
 // migrating until its new instance becomes healthy or misses its deadline.
 //
 // With stop-first, each migration causes downtime, so every slot without a healthy instance counts toward the limit.
-// With start-first, slots that are still starting count, because they were probably just migrated. Failed slots do not,
-// or a single broken instance would block the drain until its deadline.
+// With start-first, a slot whose instance is still starting also counts, since it was probably just migrated. However,
+// start-first ignores failed slots. Otherwise, one broken instance could block the drain until its deadline.
 func (p *drainProgress) next(m api.Migrate) []int {
 	busy := len(p.moving) + len(p.pending)
 	if m.Order == api.OrderStopFirst {
@@ -255,8 +255,9 @@ func (c *reconciler) wakeForLate(t *api.Task, slots []slot, p *drainProgress) {
 	}
 }
 
-// movedAtOldVersion reports whether a drain placed the replacement at the same outdated version as the original. Drains
-// do this while a deployment is on hold, because the update would otherwise never move the instance.
+// movedAtOldVersion reports whether a drain placed the replacement using the same outdated version as the original.
+// Normally, the rolling update moves outdated instances off draining nodes. While the deployment is on hold, the update
+// makes no progress, so the drain moves them itself.
 func (c *reconciler) movedAtOldVersion(r *request, holder, successor *api.AllocationRow) bool {
 	return successor.Version == holder.Version && holder.Version != c.job.Version && c.evicting(holder) != nil &&
 		c.evicting(successor) == nil && !c.job.Type.EveryNode() && c.state.Deployment(c.job.Name).OnHold(r.task.Name)

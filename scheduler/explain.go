@@ -115,7 +115,7 @@ func (f *refusal) failure(n *api.Node) api.FilterFailure {
 	case f.Kind == api.FilterReady:
 		out.Since = n.UnreadySince()
 		if n.Status == api.NodeReady {
-			out.Seen = n.IneligibleReason() // includes who made the node ineligible, and why
+			out.Seen = n.IneligibleReason() // The reason says who marked the node ineligible and why.
 		}
 	}
 	return out

@@ -51,7 +51,8 @@ func (r *request) requireDatacenter() {
 		return
 	}
 	f := filter{Filter: api.Filter{Kind: api.FilterDatacenter}, wanted: value(strings.Join(r.job.Datacenters, ", "))}
-	datacenters := r.job.Datacenters // copied because the filter outlives the batch and must not keep the job in memory
+	// The closure is cached beyond this batch. Capture only the slice, so that the job can be garbage collected.
+	datacenters := r.job.Datacenters
 	r.allowed.intersect(r.addFixed(fmt.Sprintf("datacenter %q", datacenters), f,
 		func(n *api.Node) bool { return slices.Contains(datacenters, n.Datacenter) },
 		func(n *api.Node) api.Reason { return value(n.Datacenter) }))

@@ -56,12 +56,12 @@ func NewHeadroom(s State) *Headroom {
 // Suffices reports whether all instances are guaranteed to fit, in any placement order, when the node with the given
 // ordinal is excluded. The check is conservative: false does not mean that they cannot fit.
 //
-// For an instance not to fit, the other instances must have exhausted some resource on every feasible node. The minimum
-// load needed to exhaust each node is known, and so is the total load. If the minimums add up to more than the total,
-// at least one node must still have room.
+// An instance can only fail to fit if the other instances exhaust some resource on every feasible node. Suffices
+// computes the smallest load that would exhaust each node and adds these up. If the sum exceeds the total load being
+// placed, the other instances cannot fill all the nodes, so at least one must have room.
 //
-// An instance can also block a node through distinct_hosts, a static port or a device. Each such instance blocks at
-// most one node, so to cover the worst case, one node per instance is excluded from the sum.
+// An instance can also make a node unusable without filling it, through distinct_hosts, a static port or a device. Each
+// such instance blocks at most one node. Suffices assumes the worst case and discounts one node for each of them.
 func (r *Headroom) Suffices(wants []Demand, without int) bool {
 	var load api.Resources
 	instances, withPorts, withDevices := 0, 0, 0
@@ -86,10 +86,12 @@ func (r *Headroom) Suffices(wants []Demand, without int) bool {
 			continue
 		}
 		if len(w.Job.BoundVolumes(w.Task)) > 0 {
-			return false // the proof assumes that all instances of a task can use the same nodes
+			// Volumes tie instances to specific nodes, but this check assumes that all of a task's instances can use
+			// the same nodes.
+			return false
 		}
 		t := r.task(w)
-		others := 0 // instances that may block a node in other ways
+		others := 0 // Count the instances that could block a node through distinct_hosts, a static port or a device.
 		if t.request.distinct {
 			others += w.Count + w.Others - 1
 		}
@@ -117,7 +119,8 @@ func (r *Headroom) cannotFill(t *taskRoom, load api.Resources, others, ports, wi
 			kinds++
 		}
 	}
-	// Capping each node's contribution bounds how much a blocked node can reduce the sum.
+	// We don't know which nodes will be blocked. Cap each node's contribution to the sum, so that we can allow for a
+	// blocked node by raising the threshold by that cap.
 	ceiling := kinds + 1
 	enough := kinds + float64(others)*ceiling
 	sum := 0.0
@@ -139,7 +142,7 @@ func (r *Headroom) cannotFill(t *taskRoom, load api.Resources, others, ports, wi
 func fillable(spare, load api.Resources, ceiling float64) float64 {
 	part := ceiling
 	for _, of := range [3][2]int64{{spare.CPU, load.CPU}, {spare.Memory, load.Memory}, {spare.Disk, load.Disk}} {
-		if of[1] > 0 && of[0] < of[1] { // otherwise, the load is too small to use up this resource
+		if of[1] > 0 && of[0] < of[1] { // Only consider resources that the load is large enough to exhaust.
 			part = min(part, float64(of[0]+1)/float64(of[1]))
 		}
 	}

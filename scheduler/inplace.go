@@ -16,7 +16,7 @@ func (c *reconciler) updateInPlace(r *request) {
 					continue
 				}
 				c.result.InPlace = append(c.result.InPlace, row.ID)
-				row.Version = c.job.Version // only changes our copy of the row
+				row.Version = c.job.Version // This only modifies our copy of the row.
 			}
 			r.markKept(row.NodeOrdinal)
 		}

@@ -33,7 +33,8 @@ func (r *request) count(rows []api.AllocationRow, placed []api.Placement) {
 	for i := range rows {
 		row := &rows[i]
 		if row.Disconnected && !r.job.Type.EveryNode() {
-			continue // spreads and distinct hosts ignore disconnected instances, which may no longer exist
+			// Disconnected instances may no longer exist, so they don't count toward spreads or distinct_hosts.
+			continue
 		}
 		if !row.Live() || row.NodeOrdinal < 0 || row.Task != r.task.Name && row.Desired != api.DesiredRun {
 			continue

@@ -31,7 +31,7 @@ type ranking struct {
 
 // group is a set of nodes that have the same value for every spread attribute.
 type group struct {
-	nodes  []candidate // best node first; a heap if heaped is set
+	nodes  []candidate // nodes always starts with the best node. It is in heap order only if heaped is set.
 	heaped bool
 	values []int32 // value of each spread, as an index into its table
 	cost   float64
@@ -160,7 +160,8 @@ func (k *ranking) next() (node int, given grant, ok bool) {
 			r.assign(node, given)
 			return node, given, true
 		}
-		k.scansLeft = 0 // cached scores ignore ports, so fall back to the heap
+		// The best node is out of dynamic ports. The cached scores don't account for ports, so fall back to the heap.
+		k.scansLeft = 0
 	}
 	return k.take(nil)
 }

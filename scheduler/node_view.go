@@ -23,7 +23,8 @@ type view struct {
 	changes     []int32         // nodes that have changed, oldest change first
 	ratings     lru[*ratings]
 
-	taken map[nodePort]api.ReasonCode // ports assigned or reserved by this plan, and why
+	// Taken maps each port that this plan has assigned or reserved to the reason it is unavailable.
+	taken map[nodePort]api.ReasonCode
 	// portCursor holds the position at which to resume the dynamic port search on each node, or 0 if no search has
 	// started.
 	portCursor  []int32
@@ -80,7 +81,8 @@ func (v *view) begin(s State, o Options) {
 		v.devices.nodeFits = nil
 	}
 	v.ratings.keep(func(r *ratings) bool { return r.reusable })
-	if len(v.changes) > len(v.nodes) { // with this many changes, a full scan is cheaper
+	if len(v.changes) > len(v.nodes) {
+		// Drop the cached scores, since rescoring every node is cheaper than replaying this many changes.
 		v.changes = v.changes[:0]
 		v.ratings.keep(func(*ratings) bool { return false })
 	}

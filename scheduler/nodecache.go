@@ -16,7 +16,8 @@ const (
 // whenever a node changes, so stale entries can be detected by comparing pointers.
 type nodeCache struct {
 	nodes []*api.Node
-	// hash is the hash of each node's ID. It breaks ties, so that different jobs do not all favor the same node.
+	// hash holds a hash of each node's ID. It is combined with a per-job seed to break ties, so that different jobs
+	// don't all favor the same node.
 	hash      []uint64
 	total     []api.Resources // total resources per node
 	perCPU    []float64       // reciprocal of each node's CPU capacity; 0 if the capacity is 0

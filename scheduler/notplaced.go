@@ -101,7 +101,9 @@ func (r *request) explainAmong(e *api.Explanation, nodes iter.Seq[int]) {
 	for node := range nodes {
 		f, ok := r.refusal(node)
 		if !ok {
-			continue // only possible if the filters contradict each other, which the tests rule out
+			// No filter rejects this node. This should never happen, because the tests verify that the filters are
+			// consistent.
+			continue
 		}
 		if nearest < 0 || f.rank > miss.rank || f.rank == miss.rank && f.shortfall() < miss.shortfall() {
 			nearest, miss = node, f

@@ -9,8 +9,9 @@ import (
 )
 
 // preempt stops instances of lower-priority jobs to make room for instances that do not fit on any node. nodes returns
-// the candidate nodes for the i-th instance. Because preemption only frees resources, nodes that fail other filters are
-// skipped, as are tasks that request devices. A note describing what the job is waiting for is added to e.
+// the candidate nodes for the i-th instance. Preemption can only make up for a lack of resources, so nodes that were
+// rejected for other reasons are skipped. Tasks that request devices never preempt. preempt also adds a note to e
+// saying what the job is waiting for.
 func (c *reconciler) preempt(r *request, vacant int, nodes func(i int) iter.Seq[int], e *api.Explanation) {
 	if !c.mayPreempt(r) {
 		return
@@ -27,7 +28,8 @@ func (c *reconciler) preempt(r *request, vacant int, nodes func(i int) iter.Seq[
 		reserved++
 		c.result.Reservations = append(c.result.Reservations,
 			api.Reservation{Node: c.view.nodes[node].ID, Resources: r.task.Reserved()})
-		c.view.reserve(node, r.task.Reserved()) // c.capacity tracks resources that will become free
+		// The view only reserves what is free right now. Resources that will be freed later are tracked by c.capacity.
+		c.view.reserve(node, r.task.Reserved())
 		c.view.reserveClaims(node, r.task)
 		c.view.counts.touch(node)
 		c.view.counts.live[node]++

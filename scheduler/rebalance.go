@@ -71,7 +71,7 @@ func Rebalance(s Cluster, limit int, minGain float64, o Options) *Relocations {
 	return h.out
 }
 
-// vacated is a state in which the moved instances have released their ports.
+// vacated wraps a state so that ports held by moved instances appear to be free.
 type vacated struct {
 	State
 	ports map[nodePort]bool
@@ -118,7 +118,7 @@ type option struct {
 	instance, to int // instance is -1 if there is no move
 	gain         float64
 	why          [3]float64
-	again        bool // an instance already moved by this plan would benefit from another move
+	again        bool // again is set if an instance that this plan has already moved would benefit from moving again.
 }
 
 // run plans moves greedily until none is worthwhile or the limit is reached. Each move can change the gain of the

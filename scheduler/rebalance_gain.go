@@ -23,8 +23,8 @@ type front struct {
 	values        []int32 // value of each spread
 }
 
-// findBest finds the best move for a task. Removing an instance from its node does not change the scores of other
-// nodes, so all instances can choose from the same few nodes.
+// findBest finds the best move for a task. It computes the best destination nodes once and reuses them for every
+// instance. This works because removing an instance only changes the score of the node it was on.
 func (h *search) findBest(t *movableTask) {
 	t.best = option{instance: -1}
 	rows := t.rows()
@@ -175,10 +175,11 @@ func (h *search) initAverages() {
 	}
 }
 
-// clusterGain returns how much a move improves the cluster as a whole. Scores only reflect the preferences of one
-// instance, so two instances could displace each other forever, for example if one prefers full nodes and a larger one
-// avoids them. Every move must therefore improve a shared metric: the sum of squared node loads, which binpack
-// maximizes and the other algorithms minimize, plus the spread and affinity scores weighted by instance size.
+// clusterGain returns how much a move improves the cluster as a whole. A score only reflects the preferences of one
+// instance. Going by scores alone, an instance that prefers full nodes could chase a larger one that avoids them
+// forever. To prevent this, every move must also improve a cluster-wide metric with two parts. The first is the sum of
+// squared node loads, which binpack maximizes and the other algorithms minimize. The second is the sum of the spread
+// and affinity scores, weighted by instance size.
 func (h *search) clusterGain(t *movableTask, a *scores, from, to int, preference float64) float64 {
 	v, ask := h.view, t.task.Reserved()
 	cpu, memory := 0.0, 0.0 // requested resources, relative to an average node
@@ -203,8 +204,8 @@ func (h *search) clusterGain(t *movableTask, a *scores, from, to int, preference
 	return size*preference + h.sign*load/2 - rounding
 }
 
-// loaded returns the node's CPU and memory utilization with half of ask added, which is the average of its utilization
-// before and after the move. Measured load is included if the cluster's scheduling algorithm uses it.
+// loaded returns the node's CPU and memory utilization, averaged between before and after the move. It computes this by
+// adding half of ask. Measured load is included if the cluster's scheduling algorithm uses it.
 func (h *search) loaded(node int, ask api.Resources) (cpu, memory float64) {
 	v := h.view
 	cpu, memory = v.cpu[node], v.memory[node]

@@ -25,7 +25,8 @@ func (c *reconciler) rebalance(r *request, slots []slot) {
 				c.abandon(s, m.Reason)
 			}
 			continue
-		case s.next == slotVacant, s.next == slotFailed && s.beside.CreateIndex < m.Begun: // failed before this move
+		case s.next == slotVacant, s.next == slotFailed && s.beside.CreateIndex < m.Begun:
+			// A failed replacement is ignored if it was created before this move began.
 			if s.absent != nil || s.state != slotHealthy ||
 				!c.replace(replacement{slot: s, order: api.OrderStartFirst, as: r, place: c.placeOn(r, m.To)}) {
 				continue

@@ -34,7 +34,8 @@ func (c *reconciler) takeBudget() bool {
 func (c *reconciler) stop(row *api.AllocationRow, reason api.Reason) {
 	if row.Wanted() && c.takeBudget() {
 		c.result.Stops = append(c.result.Stops, api.Stop{Allocation: row.ID, Reason: reason})
-		row.Desired = api.DesiredStop // update only our copy, so the row no longer counts as an instance
+		// Mark our copy of the row as stopping, so that later steps don't count the instance.
+		row.Desired = api.DesiredStop
 	}
 }
 

@@ -6,8 +6,8 @@ import (
 	"cube/api"
 )
 
-// reconnected reports whether a slot has a duplicate instance to stop because the original was replaced while
-// disconnected. It returns false if the original is due to be replaced anyway.
+// reconnected reports whether successor was placed to stand in for h while h was disconnected, in which case one of the
+// two is now redundant. It returns false if h is due to be replaced anyway.
 func (c *reconciler) reconnected(r *request, h, successor *api.AllocationRow) bool {
 	return h.NodeOrdinal >= 0 &&
 		placedForDisconnection(c.view.nodes[h.NodeOrdinal].Disconnection, successor.CreatedAt) &&

@@ -12,7 +12,7 @@ type replacement struct {
 	slot   *slot
 	order  string     // api.OrderStartFirst or api.OrderStopFirst
 	as     *request   // requirements of the new instance
-	reason api.Reason // stop reason, used if the replacement begins with a stop
+	reason api.Reason // reason is the stop reason to use if an instance has to be stopped first.
 	// place finds a node for the successor and reserves resources on it.
 	place func() (node int, given grant, ok bool)
 }
@@ -40,7 +40,7 @@ func (c *reconciler) replace(x replacement) bool {
 		c.stop(s.last, x.reason)
 		s.state = slotStopping
 	default:
-		successor := *s // work on a copy, because the old instance keeps the slot
+		successor := *s // Pass put a copy of the slot, because the old instance still occupies the real one.
 		c.put(x.as, &successor, node, given).Beside = true
 		s.beside, s.next = nil, slotStarting
 	}

@@ -21,7 +21,8 @@ func (r *retry) avoid(v *view) []int32 {
 	}
 	var out []int32
 	for _, id := range r.failed {
-		if node := v.ordinal(id); node < len(v.nodes) && v.nodes[node].ID == id { // false if the node was removed
+		if node := v.ordinal(id); node < len(v.nodes) && v.nodes[node].ID == id {
+			// Skip nodes that have since been removed.
 			out = append(out, int32(node))
 		}
 	}
@@ -72,9 +73,9 @@ func (c *reconciler) reportSameNode(t *api.Task, s *slot, node int) {
 	}
 }
 
-// reschedule applies the task's reschedule policy to a slot whose last instance failed. It sets the slot's state to due
-// if the next attempt can start now, or to slotRetry if the attempt must wait. If no attempts remain, the state is left
-// unchanged.
+// reschedule applies the task's reschedule policy to a slot whose last instance failed. If the next attempt can start
+// now, the slot moves to the state given by the due argument. If the attempt must wait, the slot moves to slotRetry. If
+// no attempts remain, the slot is left unchanged.
 func (c *reconciler) reschedule(t *api.Task, s *slot, due slotState) {
 	history := c.state.RescheduleHistory(s.last.ID)
 	tracker, at, ok := t.Rescheduling(c.job.Type).Next(history)

@@ -6,8 +6,8 @@ import (
 	"cube/api"
 )
 
-// reserved returns the evaluations that reserve resources for jobs outside this batch. Jobs in the batch get new
-// reservations.
+// reserved returns the evaluations that hold reservations for jobs outside this batch. Jobs in the batch are excluded
+// because their reservations are about to be recomputed.
 func reserved(s State, batch []*api.Evaluation) (out []*api.Evaluation) {
 	for e := range s.WithReservations() {
 		if !slices.ContainsFunc(batch, func(o *api.Evaluation) bool { return o.Job == e.Job }) {

@@ -50,7 +50,8 @@ func (c *reconciler) updateProgress(slots []slot) (p updateProgress) {
 		older := s.state == slotOutdated
 		p.underWay = p.underWay || older || c.oldIsStopping(s)
 		switch {
-		case older && s.hasTwo() && !s.isUpdating(): // one instance is stopping or being migrated by a drain
+		case older && s.hasTwo() && !s.isUpdating():
+			// The slot has two instances because one is still stopping or a drain is migrating it.
 			p.busy = append(p.busy, i)
 		case older && s.next == slotHealthy:
 			p.current++
@@ -74,8 +75,8 @@ func (c *reconciler) updateProgress(slots []slot) (p updateProgress) {
 	return p
 }
 
-// successorFailed reports whether the slot's successor has failed in the new version. Resuming the deployment gives
-// the slot another attempt.
+// successorFailed reports whether the slot's replacement instance, which runs the new version, has failed. Resuming the
+// deployment gives the slot another attempt.
 func (c *reconciler) successorFailed(s *slot) bool {
 	if s.next != slotFailed || s.beside.Version == s.last.Version {
 		return false
@@ -138,7 +139,7 @@ func (c *reconciler) waitInUpdate(what api.Reason) {
 // running and an explanation is added to the plan.
 func (c *reconciler) stopOlder(r *request, slots []slot, next []int, reason api.Reason) {
 	stays := api.Explanation{Task: r.task.Name, Wanted: len(next)}
-	first := uint32(0) // the first slot whose holder keeps running
+	first := uint32(0) // first is the first slot whose outdated instance had to be left running.
 	r.count(c.rows, c.result.Placements)
 	for _, i := range next {
 		s := &slots[i]
@@ -182,8 +183,9 @@ func (c *reconciler) startSuccessors(r *request, slots []slot, next []int) (rest
 	return nil
 }
 
-// discountHolders makes the instances that are being replaced count as stopping until restore is called. Otherwise,
-// they would push their replacements to other nodes, and an update would undo an even spread.
+// discountHolders temporarily marks the instances being replaced as stopping. Call restore to undo this. If the old
+// instances were still counted, scoring would steer the replacements away from their nodes, and an evenly spread task
+// could end up unbalanced.
 func discountHolders(slots []slot, next []int) (restore func()) {
 	leaving := slices.Clone(next)
 	for i := range slots {
@@ -200,7 +202,8 @@ func discountHolders(slots []slot, next []int) (restore func()) {
 	return func() { mark(api.DesiredRun) }
 }
 
-// explainNoRoomForBoth explains why the slots in rest got no replacement. key is the setting that requires one.
+// explainNoRoomForBoth records that the slots in rest could not be updated because there is no room to run the old and
+// new instances side by side. key names the task file setting that requires them to overlap.
 func (c *reconciler) explainNoRoomForBoth(r *request, slots []slot, next, rest []int, key string) {
 	if len(rest) == 0 || c.full {
 		return
@@ -211,9 +214,10 @@ func (c *reconciler) explainNoRoomForBoth(r *request, slots []slot, next, rest [
 	c.result.Explanations = append(c.result.Explanations, e)
 }
 
-// reportLeftovers keeps the evaluation open if other work is in progress. For example, a slot may still have two
-// instances of the same version after a canceled drain, or canaries may be waiting on previous-version instances placed
-// by this plan. Rebalance moves are reported separately.
+// reportLeftovers keeps the evaluation open if the task has no outdated instances but still has unfinished work. This
+// happens when a replacement is still starting, for example after a canceled drain. It also happens when this plan has
+// just placed instances of the previous version and the canaries have to wait for them. Rebalance moves are reported
+// separately.
 func (c *reconciler) reportLeftovers(t *api.Task, slots []slot) {
 	two := slices.IndexFunc(slots, func(s slot) bool {
 		return s.next == slotStarting && (s.state == slotHealthy || s.state == slotStarting) &&

@@ -47,9 +47,9 @@ func (c *reconciler) base(r *request) scoring {
 	return r.bestFit
 }
 
-// bestFit prefers the node that would be fullest after the placement, weighting CPU and memory equally. An
-// anti-affinity penalty spreads out small tasks, so two instances share a node only if the alternative is 25% emptier.
-// For large tasks, the penalty is negligible.
+// bestFit prefers the node that would be fullest after the placement, weighting CPU and memory equally. It subtracts an
+// anti-affinity penalty to spread out tasks that have few instances. For example, a task with two instances puts both
+// on one node only if the alternative is 25% emptier. For tasks with many instances, the penalty is negligible.
 func (r *request) bestFit(node int) float64 { return r.fullAfter(node) - r.antiAffinity(node) }
 
 // fullAfter returns the fraction of the node's capacity that would be reserved after placing another instance.

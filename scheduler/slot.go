@@ -121,7 +121,8 @@ func (c *reconciler) slot(r *request, number uint32, rows []api.AllocationRow) s
 		return c.emptySlot(r, number, in)
 	case c.disconnected(in.holder):
 		return c.disconnectedSlot(r, number, in)
-	case in.successor != nil && c.reconnected(r, in.holder, in.successor): // neither is healthy, so both stay for now
+	case in.successor != nil && c.reconnected(r, in.holder, in.successor):
+		// Neither instance is healthy yet, so keep both for now.
 		return slot{number: number, state: c.holderState(in.successor), last: in.successor, absent: in.holder}
 	}
 	s := slot{number: number, state: c.holderState(in.holder), last: in.holder}
@@ -131,7 +132,7 @@ func (c *reconciler) slot(r *request, number uint32, rows []api.AllocationRow) s
 		if in.successor.Health == api.HealthHealthy {
 			s.next = slotHealthy
 		}
-	case in.outgoing() != nil: // a slot cannot have a third instance
+	case in.outgoing() != nil: // The slot already has two instances, which is the maximum.
 		s.beside, s.next = in.outgoing(), slotStopping
 	case in.ended != nil && in.ended.Replaces == in.holder.ID:
 		if c.endedState(in.ended, c.job.Version) == slotFailed ||

@@ -8,12 +8,12 @@ import (
 	"cube/api"
 )
 
-// stopMargin is the time that a client gets to receive a stop and to report its result.
+// stopMargin is the time allowed for a client to receive a stop request and report the result.
 const stopMargin = 30 * time.Second
 
-// stopInOrder stops the instances of the tasks for which ends returns true, in the reverse order of depends_on. A task
-// keeps running until the tasks that depend on it have ended, or should have ended according to their timeouts. Nothing
-// waits for a node that is down.
+// stopInOrder stops the instances of every task for which ends returns true, in reverse depends_on order. A task keeps
+// running until its dependents have exited or their shutdown timeouts have passed. Instances on down nodes are stopped
+// immediately and never delay other tasks.
 func (c *reconciler) stopInOrder(ends func(task string) bool, reason api.Reason) {
 	var rows []*api.AllocationRow
 	o := stopOrder{live: map[string]bool{}, waits: map[*api.Task]stopWait{}}
@@ -46,7 +46,8 @@ func (c *reconciler) stopInOrder(ends func(task string) bool, reason api.Reason)
 	}
 }
 
-// stopsNow reports whether an instance cannot wait, because of a user's request or the deadline of a drain.
+// stopsNow reports whether the instance must be stopped without waiting for its dependents, either because a user
+// requested it or because a drain has reached its deadline.
 func (c *reconciler) stopsNow(row *api.AllocationRow) bool {
 	if c.job == nil || slices.Contains(c.toReplace, row.ID) {
 		return true
@@ -55,19 +56,20 @@ func (c *reconciler) stopsNow(row *api.AllocationRow) bool {
 	return n != nil && n.Drain.Stage != api.DrainMoving
 }
 
-// stopOrder determines what the tasks of a job wait for before they stop.
+// stopOrder works out which dependents each task must wait for before it can be stopped.
 type stopOrder struct {
 	live  map[string]bool // tasks that must stop and still have instances
 	waits map[*api.Task]stopWait
 }
 
-// stopWait is what a task waits for before it stops.
+// stopWait describes the dependents that must exit before a task is stopped.
 type stopWait struct {
-	dependent string        // a live task that depends on it, directly or not; "" if there is none
-	limit     time.Duration // how long all its dependents may take to stop, one after another
+	// Dependent names a live task that directly or indirectly depends on this one. It is empty if there is none.
+	dependent string
+	limit     time.Duration // limit is the maximum time needed to stop all dependents in order.
 }
 
-// waitOf returns what a task of a job version waits for. job can be nil.
+// waitOf returns the stopWait for the named task in the given job version. job may be nil.
 func (o *stopOrder) waitOf(job *api.Job, task string) stopWait {
 	if job == nil {
 		return stopWait{}
@@ -91,7 +93,7 @@ func (o *stopOrder) waitOf(job *api.Job, task string) stopWait {
 	return w
 }
 
-// timeToStop returns the longest time that a working node needs to stop an instance.
+// timeToStop returns the maximum time it should take a healthy node to stop an instance of t.
 func timeToStop(t *api.Task) time.Duration {
 	total := stopMargin + t.ShutdownDelay + t.KillTimeout
 	for i := range t.Parts {

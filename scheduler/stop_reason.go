@@ -10,7 +10,8 @@ func (c *reconciler) whyReplaced() api.Reason {
 		return api.NewReason(api.ReasonRestartRequested, by)
 	}
 	if args := reasonArgs(origin, api.ReasonRolledBack); len(args) > 1 {
-		by, origin = "", api.NewReason(api.ReasonRolledBack, args[0], args[1]) // the deployment contains the details
+		// Omit the details of the rollback, since they are recorded in the deployment.
+		by, origin = "", api.NewReason(api.ReasonRolledBack, args[0], args[1])
 	}
 	return api.NewReason(api.ReasonReplaced, c.job.Version, by, origin)
 }

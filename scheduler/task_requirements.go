@@ -12,7 +12,7 @@ type request struct {
 	job   *api.Job
 	task  *api.Task
 	seed  uint64 // breaks ties between nodes with equal scores
-	shape []byte // encodes the fixed filters and device conditions; part of the ratings cache key
+	shape []byte // shape encodes the fixed filters and device conditions. It is part of the key for cached node scores.
 
 	// Fixed filters are checked first. Their results do not change within a batch and are stored as bitmaps. The
 	// remaining filters and resources are checked next. Dynamic ports are checked only on the chosen node.

@@ -6,8 +6,8 @@ import (
 	"cube/api"
 )
 
-// replaceInOrder starts to update the given slots, either start-first or stop-first. With the default order, a lack of
-// room for both instances never blocks the update.
+// replaceInOrder begins updating the given slots using the task's update order. The default order falls back to
+// stop-first if there is no room to run the old and new instances side by side.
 func (c *reconciler) replaceInOrder(r *request, slots []slot, next []int) {
 	if r.task.StopsFirst(c.job.Type) != "" {
 		c.stopOlder(r, slots, next, c.whyReplaced())
@@ -15,7 +15,8 @@ func (c *reconciler) replaceInOrder(r *request, slots []slot, next []int) {
 	}
 	switch rest := c.startSuccessors(r, slots, next); {
 	case len(rest) == 0, c.full:
-	case slices.ContainsFunc(c.job.Tasks, c.freesRoomSoon): // the end of that instance triggers another evaluation
+	case slices.ContainsFunc(c.job.Tasks, c.freesRoomSoon):
+		// An instance is about to stop and free its resources. Wait for the evaluation that its exit will trigger.
 	case r.task.Update.Order == api.OrderStartFirst:
 		c.explainNoRoomForBoth(r, slots, next, rest, `order = "start-first"`)
 	default:
@@ -36,8 +37,9 @@ func (c *reconciler) freesRoomSoon(t *api.Task) bool {
 	return false
 }
 
-// reclaimRoom switches replacements of other tasks to stop-first if that makes room for a missing instance of r. Their
-// successors may need that instance to become healthy, so waiting for them could take forever.
+// reclaimRoom makes room for a missing instance of r's task by stopping outdated instances of the job's other tasks
+// early. Normally, these keep running until their replacements are healthy. But the replacements may depend on the
+// missing instance, in which case the update would deadlock.
 func (c *reconciler) reclaimRoom(r *request) {
 	holders := c.optionalHolders(r)
 	if len(holders) == 0 || slices.ContainsFunc(c.job.Tasks, c.freesRoomSoon) {
@@ -57,8 +59,8 @@ func (c *reconciler) reclaimRoom(r *request) {
 	}
 }
 
-// optionalHolders returns the old instances of other tasks that stop-first would have stopped by now, by node ordinal.
-// It only considers tasks that leave the order to the scheduler.
+// optionalHolders returns the outdated instances that reclaimRoom may stop early, keyed by node ordinal. These belong
+// to the job's other tasks and already have a replacement. Tasks with an explicit update order are excluded.
 func (c *reconciler) optionalHolders(r *request) (holders map[int][]*api.AllocationRow) {
 	d := c.state.Deployment(c.job.Name)
 	for _, t := range c.job.Tasks {

@@ -81,7 +81,9 @@ func (r *request) narrow(own []api.VolumeBinding) *request {
 	}}, r.fixed...)
 	for i := range q.fixed {
 		if q.fixed[i].Kind == api.FilterVolume {
-			q.fixed[i].applies = allowed.has // reporting a missing volume would prompt users to create an empty one
+			// Don't report the volume as missing on nodes that the slot can't use anyway. That could mislead users into
+			// creating an empty volume there.
+			q.fixed[i].applies = allowed.has
 		}
 	}
 	return &q

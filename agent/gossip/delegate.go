@@ -46,7 +46,7 @@ func (d *delegate) recordAlive(n *memberlist.Node) {
 	}
 }
 
-// NotifyAlive rejects members of other clusters, including those discovered indirectly through an agent that has no
+// NotifyAlive rejects members of other clusters. This includes members that we hear about from an agent that has no
 // cluster ID yet.
 func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	m, _, err := decodeNode(n)

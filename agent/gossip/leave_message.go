@@ -6,9 +6,10 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// leaveMessage announces that an agent is leaving gracefully. memberlist tells its delegates only that a member is
-// gone, not why. The leave message can arrive before or after that notification (see memberTable.markLeaving). The
-// message contains the agent's incarnation, so that a delayed message does not affect an agent that has restarted.
+// leaveMessage announces that an agent is leaving gracefully. It is needed because memberlist reports that a member is
+// gone without saying why. The message can arrive before or after memberlist's notification (see
+// memberTable.markLeaving). It includes the agent's incarnation so that a delayed message is ignored if the agent has
+// since restarted.
 type leaveMessage struct {
 	name        string
 	incarnation uint64

@@ -46,7 +46,7 @@ func listen(bind string, logger *log.Logger) (*memberlist.NetTransport, error) {
 	}
 	tries := 1
 	if n == 0 {
-		tries = 10 // a free TCP port may already be in use for UDP
+		tries = 10 // The kernel picks a free TCP port, but that port may be in use for UDP. Allow several attempts.
 	}
 	var t *memberlist.NetTransport
 	for range tries {
@@ -56,7 +56,8 @@ func listen(bind string, logger *log.Logger) (*memberlist.NetTransport, error) {
 			return t, nil
 		}
 	}
-	if strings.Contains(err.Error(), syscall.EADDRINUSE.Error()) { // memberlist does not wrap the error
+	if strings.Contains(err.Error(), syscall.EADDRINUSE.Error()) {
+		// Match on the message because memberlist doesn't wrap the underlying error.
 		return nil, fmt.Errorf("failed to listen for gossip on %s: %w", bind, syscall.EADDRINUSE)
 	}
 	return nil, fmt.Errorf("failed to listen for gossip on %s: %w", bind, err)

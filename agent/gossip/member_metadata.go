@@ -15,9 +15,9 @@ import (
 //	version, 1 byte | flags, 1 byte | incarnation, uvarint | expect, uvarint |
 //	datacenter, version, RPC address, HTTP address, cluster ID, node ID, name, state versions
 //
-// The incarnation changes each time an agent starts. Strings start with one byte for their length. New fields must be
-// added at the end, because readers ignore any extra data. The role and ID are part of the member's name, and
-// memberlist knows its address.
+// The incarnation changes each time an agent starts. Strings have a one-byte length prefix. Decoders ignore trailing
+// data, so new fields must be appended at the end. The role and ID are omitted because they are part of the member's
+// name, and the gossip address is omitted because memberlist already tracks it.
 const (
 	metaVersion = 1
 
@@ -31,7 +31,7 @@ func encodeMeta(m api.Member, incarnation uint64) ([]byte, error) {
 		flags |= flagHasState
 	}
 	if m.NodeID == m.ID {
-		m.NodeID = "" // derived from the member name when decoding
+		m.NodeID = "" // Omit the node ID, since the decoder can derive it from the member name.
 	}
 	b := []byte{metaVersion, flags}
 	b = binary.AppendUvarint(b, incarnation)

@@ -10,10 +10,11 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// filteredTransport validates incoming data before it reaches memberlist, which as of v0.6 trusts its input too much: a
-// state exchange with a truncated version list causes a panic, a user message can trigger an unbounded allocation, and
-// a 64 KB packet of compressed zeros expands to 80 MB. The filter inspects every packet and the first message of every
-// stream, and only accepts message types that Cube uses. It also cancels pending dials when the pool is closed.
+// filteredTransport validates incoming data before it reaches memberlist. As of v0.6, memberlist is vulnerable to
+// malformed input. A state exchange with a truncated version list causes a panic, a user message can trigger an
+// unbounded allocation, and a 64 KB packet of compressed zeros expands to 80 MB. The filter inspects every packet and
+// the first message on every stream, and rejects message types that Cube doesn't use. It also cancels pending dials
+// when the pool is closed.
 type filteredTransport struct {
 	memberlist.NodeAwareTransport
 	streams chan net.Conn

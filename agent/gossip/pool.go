@@ -159,7 +159,8 @@ func (p *Pool) memberlistConfig() *memberlist.Config {
 	cfg.TCPTimeout = streamTimeout
 	cfg.PushPullInterval = exchangeInterval
 	cfg.DeadNodeReclaimTime = reclaimAfter
-	cfg.EnableCompression = false // compression costs a third of gossip's CPU time, and LAN bandwidth is plentiful
+	// Compression would account for a third of the CPU time spent on gossip, which isn't worth it on a LAN.
+	cfg.EnableCompression = false
 	cfg.Logger = p.log.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug})
 	d := &delegate{p}
 	cfg.Delegate = d

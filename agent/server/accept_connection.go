@@ -66,7 +66,9 @@ func (s *Server) serve(ctx context.Context, conn net.Conn, handler session.Handl
 // admit decides whether to accept a connection, based on its handshake.
 func (s *Server) admit(h session.Hello) error {
 	if h.Role == api.RoleServer && s.inConfiguration(h.Sender) {
-		h.ClusterID = "" // restoring another cluster's snapshot changes the cluster ID, but not on all servers at once
+		// Skip the cluster ID check for Raft peers. Restoring a snapshot from another cluster changes the ID, and the
+		// servers disagree about it until all of them have the snapshot.
+		h.ClusterID = ""
 	}
 	if err := h.Admit(s.machine.Snapshot().ClusterID(), s.cfg.ID); err != nil {
 		return err

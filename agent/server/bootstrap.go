@@ -72,7 +72,9 @@ func (s *Server) advertiseClusterID(ctx context.Context) error {
 		}
 		changed := entries
 		if id != "" {
-			changed = jobs // only a snapshot restore can change the ID now, and a restore fires every watch
+			// Once the ID is set, only a snapshot restore can change it. A restore fires every watch, so switch to one
+			// that fires less often.
+			changed = jobs
 		}
 		if !signal.Wait(ctx, changed, time.Time{}) {
 			return nil

@@ -23,9 +23,10 @@ type Config struct {
 	Version string // Cube version
 	DataDir string // holds raft.db, snapshots, and the marker and lock files
 
-	Listener net.Listener                                             // for sessions and Raft; closed by Run
+	// Accepts sessions and Raft connections; closed by Run.
+	Listener net.Listener
 	Dial     func(ctx context.Context, addr string) (net.Conn, error) // connects to other servers
-	// host:port that other servers use to reach Listener.
+	// Advertise is the host:port that other servers use to reach Listener.
 	Advertise string
 
 	Joining         bool // true if -join was given, which prevents bootstrapping a single-server cluster

@@ -36,8 +36,8 @@ func read[T any](ctx context.Context, s *Server, q api.Query, l lookup[T]) (resu
 		q.Awake()
 	}
 	s.metrics.reads.Add(1)
-	// The result can be newer than meta.Index. In this case, the next blocking query returns immediately, so no change
-	// is missed.
+	// The result may be newer than meta.Index. This is harmless: the caller's next blocking query will return
+	// immediately, so it can't miss a change.
 	if result, err = l.get(s.machine.Snapshot()); err != nil {
 		return result, meta, err
 	}

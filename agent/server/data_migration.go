@@ -16,8 +16,8 @@ import (
 // retains per slot.
 const maxPrevious = 3
 
-// assignPrevious populates the assignment with details about the slot's previous instances: whether the new instance
-// replaces an instance still running on another node, and where its data can be fetched from.
+// assignPrevious adds details about the slot's previous instances to the assignment. These tell the node where to fetch
+// the data and whether the instance being replaced is still running on another node.
 func assignPrevious(s *fsm.Snapshot, row *api.AllocationRow, a *api.Assignment) {
 	if row.Replaces == 0 || row.Desired != api.DesiredRun {
 		return
@@ -40,7 +40,7 @@ func assignPrevious(s *fsm.Snapshot, row *api.AllocationRow, a *api.Assignment) 
 		}
 		previous, ok = s.Row(previous.Replaces)
 	}
-	if !elsewhere { // the node already knows what is on its own disk
+	if !elsewhere { // If all previous instances ran on this node, there is nothing to fetch.
 		a.Previous = nil
 	}
 }
@@ -58,7 +58,7 @@ func taskOf(s *fsm.Snapshot, row *api.AllocationRow) *api.Task {
 // for the error codes.
 func checkFetch(s *fsm.Snapshot, node string, r api.FetchRequest) (previous api.AllocationRow, err error) {
 	current, ok := s.Row(r.Allocation)
-	if !ok { // this server's state may be stale
+	if !ok { // Return a retryable error, since this server's state may be stale.
 		return previous, api.Errorf(api.CodeUnavailable, "allocation %s not found", s.Text().Format(r.Allocation))
 	}
 	t := taskOf(s, &current)

@@ -18,9 +18,11 @@ type journalLimits struct{ events, bytes, readers int }
 
 func defaultJournalLimits() journalLimits {
 	return journalLimits{
-		events:  32 << 10, // 5 MiB; covers an hour in a busy cluster, or a second while placing a million instances
-		bytes:   8 << 20,  // includes the events' text
-		readers: 64,       // kept low because every log entry wakes every reader
+		// This many events take up 5 MiB. That is about an hour's worth in a busy cluster, but only a second's worth
+		// while a million instances are being placed.
+		events:  32 << 10,
+		bytes:   8 << 20, // This limit includes the event text.
+		readers: 64,      // Keep this limit low, because every log entry wakes every reader.
 	}
 }
 

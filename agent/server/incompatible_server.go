@@ -11,14 +11,15 @@ import (
 	"cube/fsm"
 )
 
-// maxIncompatible limits incompatibleServers, because anyone who can reach the server can add to it.
+// maxIncompatible caps the number of entries in incompatibleServers. Without a cap, anyone who can connect to this
+// server could make the map grow indefinitely.
 const maxIncompatible = 100
 
-// StateVersions returns the value of api.Member.StateVersions for a server of this build.
+// StateVersions returns the state versions that this build supports, in the format used by api.Member.StateVersions.
 func StateVersions() string { return fsm.StateVersions() }
 
-// checkCompatible returns an error if another server would not apply the log in the same way as this one. Each
-// connection between servers is checked, so such a server gets no entries, snapshots or votes.
+// checkCompatible returns an error if the given server would apply log entries differently than this server does. The
+// check runs on every connection between servers, so an incompatible server never receives entries, snapshots or votes.
 func (s *Server) checkCompatible(id, name, versions string, rules uint16) (err error) {
 	rules = max(rules, s.requiredRules())
 	if !fsm.Compatible(versions, rules) {
@@ -30,15 +31,17 @@ func (s *Server) checkCompatible(id, name, versions string, rules uint16) (err e
 	return err
 }
 
-// compatibleMember is like checkCompatible for a server that is known from gossip.
+// compatibleMember reports whether a server is compatible according to its gossip metadata. See checkCompatible.
 func (s *Server) compatibleMember(m members.MemberState) bool {
-	// Gossip can be out of date, so it must not clear a refusal that was recorded for a connection.
+	// Skip checkCompatible if the member looks compatible. It would clear any error recorded during a handshake, and
+	// gossip may be too stale to justify that.
 	return fsm.Compatible(m.StateVersions, s.requiredRules()) ||
 		s.checkCompatible(m.ID, m.Name, m.StateVersions, 0) == nil
 }
 
-// refusedByAny reports whether a new server is incompatible with any running server. It has to ask them, because it
-// doesn't know which rules are active, and because the leader never contacts a server that it refuses.
+// refusedByAny reports whether this server is incompatible with any live server. A new server has to connect to the
+// others to find out, because it doesn't know which rules version is active. It can't wait to be told, since the leader
+// never contacts incompatible servers.
 func (s *Server) refusedByAny(ctx context.Context) bool {
 	return slices.ContainsFunc(s.roster.Servers(), func(m members.MemberState) bool {
 		if m.Status != api.MemberAlive || m.StateVersions == fsm.StateVersions() {
@@ -48,7 +51,7 @@ func (s *Server) refusedByAny(ctx context.Context) bool {
 	})
 }
 
-// greet checks whether a server accepts a new connection from this one.
+// greet opens and closes a connection to the given server to check that the handshake succeeds.
 func (s *Server) greet(ctx context.Context, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
@@ -59,7 +62,8 @@ func (s *Server) greet(ctx context.Context, id string) error {
 	return link.Close()
 }
 
-// noteCompatibility records the result of a handshake. Servers keep retrying, so it only logs the first refusal.
+// noteCompatibility records the result of a handshake. Rejected servers keep retrying, so only the first rejection is
+// logged.
 func (s *Server) noteCompatibility(id string, err error) {
 	switch {
 	case err == nil:
@@ -69,7 +73,7 @@ func (s *Server) noteCompatibility(id string, err error) {
 	}
 }
 
-// incompatibleServers records why this server cannot work with other servers. It is safe for concurrent use.
+// incompatibleServers tracks which servers are incompatible with this one and why. It is safe for concurrent use.
 type incompatibleServers struct {
 	mu      sync.Mutex
 	reasons map[string]string // by server ID

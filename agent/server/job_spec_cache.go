@@ -19,7 +19,9 @@ type specCache struct {
 type specKey struct {
 	job     string
 	version uint64
-	created uint64 // create index: after a restore, a different job can have the same name and version
+	// The create index is part of the key because a snapshot restore can bring in a different job with the same name
+	// and version.
+	created uint64
 }
 
 // maxSpecCacheBytes is the maximum cache size. When the cache fills up, it is cleared and versions are re-encoded on

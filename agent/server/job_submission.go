@@ -59,7 +59,7 @@ func (s *Server) parseSubmission(ctx context.Context, sub api.Submission) ([]*ap
 			len(sub.FileName))
 	}
 	if sub.FileName == "" {
-		sub.FileName = "<source>" // error messages start with the file name
+		sub.FileName = "<source>" // Use a placeholder, since error messages are prefixed with the file name.
 	}
 	release, err := s.parseLimiter.acquire(ctx)
 	if err != nil {

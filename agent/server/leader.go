@@ -120,7 +120,8 @@ func (s *Server) catchUp() error {
 			return fmt.Errorf("failed to set cluster ID: %w", err)
 		}
 	}
-	if s.machine.Rules() == 0 { // a new cluster should not apply any entries under old rules
+	if s.machine.Rules() == 0 {
+		// Set the rules version right away so that a new cluster never applies entries using outdated rules.
 		if err := s.tryRaiseRules(context.Background()); err != nil {
 			return fmt.Errorf("failed to upgrade rules version: %w", err)
 		}

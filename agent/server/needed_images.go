@@ -28,11 +28,12 @@ func (s *Server) NeededImages(ctx context.Context, q *api.ImageQuery) (*api.Imag
 	return answer, nil
 }
 
-// Building the index requires scanning every retained job version, so concurrent queries are coalesced into a single
-// build. This caps the cost at about 1% of a core regardless of the number of nodes.
+// Building the index requires scanning every retained job version. After each build, we wait imagePauseFactor times as
+// long as it took, and queries that arrive in the meantime share the next build. This limits the cost to about 1% of a
+// core regardless of the number of nodes.
 const (
 	imagePauseFactor = 100
-	maxImagePause    = 10 * time.Second // well below the nodes' request timeout
+	maxImagePause    = 10 * time.Second // This must stay well below the timeout for node requests.
 )
 
 // imageIndex caches the set of images referenced by retained job versions.

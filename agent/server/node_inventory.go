@@ -18,7 +18,8 @@ func reconcileInventory(snapshot *fsm.Snapshot, r *api.Registration) (directives
 		case row.Node != r.Node.ID || row.Phase.Terminal() || row.SkipShutdownDelay && row.Desired == api.DesiredStop:
 			directives[i] = api.DirectiveStop
 		case row.Desired == api.DesiredStop:
-			directives[i] = api.DirectiveShutdown // stopping can take a long time, so do not wait for it
+			// A graceful shutdown can take a long time, so the node may become ready before it finishes.
+			directives[i] = api.DirectiveShutdown
 			continue
 		default:
 			directives[i] = api.DirectiveRun

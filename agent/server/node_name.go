@@ -9,13 +9,13 @@ import (
 	"cube/fsm"
 )
 
-// findNode finds a node by its ID, its name or a prefix of its ID. A machine that is reinstalled joins as a new node
-// with the same name. The name then refers to the new node.
+// findNode looks up a node by ID, name or ID prefix. A reinstalled machine joins as a new node under its old name, in
+// which case the name resolves to the new node.
 func (s *Server) findNode(snapshot *fsm.Snapshot, text string) (*api.Node, error) {
 	return matchNode(snapshot, text, s.currentNodes)
 }
 
-// findNodeToRemove is like findNode, but a name that several nodes share refers to the node that was replaced.
+// findNodeToRemove is like findNode, except that if several nodes share a name, it picks the node that was replaced.
 func (s *Server) findNodeToRemove(snapshot *fsm.Snapshot, text string) (*api.Node, error) {
 	return matchNode(snapshot, text, func(named []*api.Node) []*api.Node {
 		current := s.currentNodes(named)
@@ -26,8 +26,8 @@ func (s *Server) findNodeToRemove(snapshot *fsm.Snapshot, text string) (*api.Nod
 	})
 }
 
-// matchNode returns the node that text refers to. If several nodes have this name, choose narrows them down. Names take
-// precedence over ID prefixes, because a name such as "db" or "a1" can be both.
+// matchNode returns the node identified by text. If several nodes share that name, it calls choose to narrow down the
+// candidates. A string such as "db" or "a1" could be either a name or an ID prefix; names take precedence.
 func matchNode(snapshot *fsm.Snapshot, text string, choose func([]*api.Node) []*api.Node) (*api.Node, error) {
 	if n := snapshot.Node(text); n != nil {
 		return n, nil
@@ -50,8 +50,8 @@ func matchNode(snapshot *fsm.Snapshot, text string, choose func([]*api.Node) []*
 	return resolve("node", text, found, func(n *api.Node) string { return n.ID })
 }
 
-// currentNodes takes nodes with the same name and returns those that are alive. If all of them are down, it returns the
-// newest one.
+// currentNodes filters a list of nodes that share a name, keeping the live ones. If all of the nodes are down, it
+// returns the newest.
 func (s *Server) currentNodes(named []*api.Node) []*api.Node {
 	byCreation := func(a, b *api.Node) int { return cmp.Compare(a.CreateIndex, b.CreateIndex) }
 	alive := slices.DeleteFunc(slices.Clone(named), func(n *api.Node) bool { return n.Status == api.NodeDown })
@@ -62,7 +62,7 @@ func (s *Server) currentNodes(named []*api.Node) []*api.Node {
 	if l == nil {
 		return alive
 	}
-	// The new node can join before the old one is marked as down.
+	// Check the connection status too, since a new node can join before the node it replaces is marked as down.
 	disconnected := func(n *api.Node) bool { return !l.directory.Contact(n.ID, time.Now()).Connected }
 	if disconnected(slices.MaxFunc(alive, byCreation)) {
 		return alive

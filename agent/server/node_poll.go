@@ -47,7 +47,7 @@ func (p *poll) deadline(s *Server, unregistered bool, now time.Time) time.Time {
 		p.redirect = now.Add(redirectAfter + rand.N(redirectOver))
 	}
 	switch {
-	case unregistered: // this server is the leader, so the node really is not registered
+	case unregistered: // The leader's state is current, so there is no point in waiting for the node to appear.
 		return now
 	case now.Before(p.redirect):
 		return api.Earliest(p.end, p.redirect)
@@ -60,7 +60,8 @@ func (p *poll) deadline(s *Server, unregistered bool, now time.Time) time.Time {
 // Poll implements api.Dispatcher. Any server can serve the request from its local state.
 func (s *Server) Poll(ctx context.Context, r *api.PollRequest) (*api.PollAnswer, error) {
 	s.registry.SetLoad(r.Node, r.Incarnation, r.Load)
-	if r.Epoch >= s.machine.Snapshot().Epoch() { // the node's index is only comparable within an epoch
+	if r.Epoch >= s.machine.Snapshot().Epoch() {
+		// Don't wait for an index from an older epoch, since indexes can't be compared across epochs.
 		if err := s.awaitState(ctx, max(r.Index, r.Seen)); err != nil {
 			return nil, err
 		}
@@ -93,7 +94,9 @@ func (s *Server) Poll(ctx context.Context, r *api.PollRequest) (*api.PollAnswer,
 			return s.buildPollResponse(snapshot, r, cursor, resp)
 		}
 		if changes {
-			allocations = nil // batch further changes until the rate limit allows a response
+			// Changes are already waiting for the rate limit. Stop watching for more, since they will go out in the
+			// same response.
+			allocations = nil
 		}
 		if err := awaitPoll(ctx, deadline, allocations, node, elected); err != nil {
 			return nil, err

@@ -42,7 +42,8 @@ func (s *Server) Enroll(ctx context.Context, r *api.Registration) (*api.Registra
 			"Join the other cluster, or start the client with -new-identity", r.Node.ID, r.ClusterID,
 			snapshot.ClusterID())
 	}
-	if r.Epoch == snapshot.Epoch() { // the node's index is only comparable within an epoch
+	if r.Epoch == snapshot.Epoch() {
+		// Indexes can't be compared across epochs, so only wait if the node is in the same epoch.
 		if err := s.awaitState(ctx, r.Index); err != nil {
 			return nil, err
 		}
@@ -54,7 +55,9 @@ func (s *Server) Enroll(ctx context.Context, r *api.Registration) (*api.Registra
 	if err != nil {
 		return nil, err
 	}
-	s.refused.remove(r.Node.Name, r.Node.Address) // it may have connected to another server
+	// Remove the client from the refused list. The handshake normally does this, but the client may have connected
+	// through another server.
+	s.refused.remove(r.Node.Name, r.Node.Address)
 	resp := &api.RegistrationAnswer{
 		ClusterID: snapshot.ClusterID(), Epoch: snapshot.Epoch(), Index: snapshot.Index(), Verdicts: directives,
 		Servers: s.serverAddresses(),
@@ -66,8 +69,9 @@ func (s *Server) Enroll(ctx context.Context, r *api.Registration) (*api.Registra
 	return resp, nil
 }
 
-// admitNode commits any changes to the node and decides which of its instances may keep running. It fails unless this
-// server is still the leader, because a deposed leader with stale state would stop instances it doesn't know about.
+// admitNode commits any changes to the node and decides which of its instances may keep running. It fails if this
+// server is no longer the leader. A deposed leader may not know about recently placed instances and would wrongly tell
+// the node to stop them.
 func (s *Server) admitNode(ctx context.Context, l *leadership,
 	r *api.Registration) (*fsm.Snapshot, []api.Directive, error) {
 	snapshot := s.machine.Snapshot()

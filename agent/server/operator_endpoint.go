@@ -42,14 +42,15 @@ func (s *Server) Members(context.Context) ([]api.Member, error) {
 		voters[string(peer.ID)] = peer.Suffrage == raft.Voter
 	}
 	snapshot := s.machine.Snapshot()
-	// Gossip still remembers dead agents after they were removed from the cluster.
+	// Hide failed agents that have been removed from the cluster but are still listed in gossip.
 	out := slices.DeleteFunc(s.cfg.Membership.Members(), func(m api.Member) bool {
 		_, isPeer := voters[m.ID]
 		return leader.ID != "" && m.Status == api.MemberFailed && !isPeer && snapshot.Node(m.NodeID) == nil
 	})
 	for i := range out {
 		if m := &out[i]; m.Role == api.RoleServer {
-			// Followers don't connect to each other, so a refusal can outlast its cause.
+			// The recorded error may be stale, because followers don't connect to each other and so never clear it.
+			// Report it only if there is no leader or gossip confirms the incompatibility.
 			if leader.ID == "" || !fsm.Compatible(m.StateVersions, s.requiredRules()) {
 				m.Incompatible = s.incompatible.reason(m.ID)
 			}

@@ -85,7 +85,7 @@ func (p *peers) get(ctx context.Context, id string) (*session.Session, error) {
 	}
 	p.mu.Lock()
 	if err == nil && p.ctx.Err() != nil {
-		s.Close() // only fails if the session is already closed
+		s.Close() // Close only fails if the session is already closed.
 		s, err = nil, notSent{errors.New("this server is shutting down")}
 	}
 	if err == nil {

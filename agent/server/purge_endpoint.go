@@ -46,7 +46,7 @@ func (s *Server) PurgeJob(_ context.Context, name string, w api.WriteMeta) error
 		return api.Errorf(api.CodeConflict, "job %.80q may still have instances on nodes that are down. "+
 			"Try again once those nodes reconnect, or run 'cube node remove' first", name)
 	}
-	// The state machine only deletes finished runs. The retention loop cleans up the rest later.
+	// The state machine skips child jobs that haven't finished. The retention loop deletes those later.
 	for runs := range slices.Chunk(snapshot.Launches().Children(name), purgeBatchSize) {
 		if _, err := s.proposer.apply(&fsm.Reap{Jobs: runs}, origin{Who: w.Who}); err != nil {
 			return err

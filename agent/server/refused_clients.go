@@ -15,17 +15,20 @@ import (
 )
 
 const (
-	// refusedRetention is how long a client is listed after its last attempt. Clients retry every few seconds.
+	// refusedRetention is how long a refused client stays on the list after its last connection attempt. Clients retry
+	// every few seconds.
 	refusedRetention = time.Minute
-	// maxRefused limits the list, because anyone who can reach the server can add to it.
+	// maxRefused caps the number of refused clients that are tracked. Without a cap, anyone who can connect to this
+	// server could make the list grow indefinitely.
 	maxRefused = 5000
 
 	howToJoin = "restore a snapshot of that cluster, or restart the client once with -new-identity, which stops its " +
 		"old instances"
 )
 
-// refusedClients records the clients of other clusters that try to connect. This happens when all servers were lost and
-// replaced. The list is not replicated, because these clients try every server. It is safe for concurrent use.
+// refusedClients tracks clients that were rejected because they belong to another cluster. This happens after all
+// servers have been lost and replaced. The clients try every server, so the list doesn't need to be replicated. All
+// methods are safe for concurrent use.
 type refusedClients struct {
 	mu      sync.Mutex
 	clients map[clientKey]refusal
@@ -40,7 +43,7 @@ type refusal struct {
 	at     time.Time
 }
 
-// add records an attempt. It returns true if the client was not on the list before.
+// add records a refused connection attempt and reports whether the client is new to the list.
 func (r *refusedClients) add(c api.RefusedClient, now time.Time) (added bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -66,7 +69,8 @@ func (r *refusedClients) remove(name, address string) {
 	delete(r.clients, clientKey{name, address})
 }
 
-// list returns the clients, sorted by name. It omits those of ownCluster, which changes when a snapshot is restored.
+// list returns the refused clients, sorted by name. Clients that belong to ownCluster are omitted. They can be on the
+// list if a snapshot restore changed the cluster ID after they were refused.
 func (r *refusedClients) list(ownCluster string, now time.Time) []api.RefusedClient {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -82,7 +86,8 @@ func (r *refusedClients) list(ownCluster string, now time.Time) []api.RefusedCli
 	return out
 }
 
-// checkClientCluster refuses and records a client that belongs to another cluster.
+// checkClientCluster returns an error if the client belongs to another cluster. In that case, it also adds the client
+// to the refused list.
 func (s *Server) checkClientCluster(h session.Hello, from net.Addr) error {
 	if h.Role != api.RoleClient {
 		return nil

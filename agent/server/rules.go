@@ -14,21 +14,23 @@ import (
 	"cube/internal/signal"
 )
 
-// raiseRetry is the pause after a server has failed to confirm that it supports new rules.
+// raiseRetry is how long to wait before retrying a rules upgrade if a server didn't confirm that it supports the new
+// version.
 const raiseRetry = 5 * time.Second
 
-// rulesUpgrade is a switch to newer rules that may not have been applied yet.
+// rulesUpgrade tracks an upgrade to a newer rules version. The upgrade may not have been applied yet.
 type rulesUpgrade struct {
 	confirming sync.Mutex
 	to         atomic.Uint32
 }
 
-// requiredRules returns the version of the rules that other servers must support to connect to this one.
+// requiredRules returns the rules version that other servers must support in order to connect to this server.
 func (s *Server) requiredRules() uint16 {
 	return max(s.machine.Rules(), uint16(s.upgrade.to.Load()), 1)
 }
 
-// raiseRules switches to newer rules whenever all servers support them. It returns once the newest ones are active.
+// raiseRules upgrades the cluster's rules version whenever all servers support a newer one. It returns once the cluster
+// has reached the latest version that this build supports.
 func (s *Server) raiseRules(ctx context.Context) error {
 	for {
 		gossip := s.roster.Changed.Wait()
@@ -59,8 +61,8 @@ func (s *Server) tryRaiseRules(ctx context.Context) error {
 	return nil
 }
 
-// commonRules returns the newest version of the rules that all servers support according to gossip. Non-voters count,
-// too, because they apply the same log.
+// commonRules returns the highest rules version that every server advertises through gossip. Non-voters are included
+// because they also apply the log.
 func (s *Server) commonRules() uint16 {
 	rules := fsm.RulesVersion
 	lacks := func(peer raft.Server) bool {
@@ -73,9 +75,9 @@ func (s *Server) commonRules() uint16 {
 	return rules
 }
 
-// requireRules makes sure that no server that lacks a version of the rules receives any more entries from this one.
-// Gossip is not enough, because a server may just have been downgraded. So requireRules first makes the version a
-// condition for new connections, and then connects to every server. If that fails, it drops the condition.
+// requireRules ensures that this server only sends further log entries to servers that support the given rules version.
+// It can't rely on gossip, which may not reflect a recent downgrade. Instead, it starts requiring the version on new
+// connections and then dials every server. If any dial fails, it restores the previous requirement.
 func (s *Server) requireRules(ctx context.Context, rules uint16) error {
 	if rules <= max(s.machine.Rules(), 1) {
 		return nil

@@ -178,7 +178,7 @@ func (s *Server) close(failed bool) error {
 	case err := <-closed:
 		return err
 	case <-timeout:
-		return nil // the caller reports the original error
+		return nil // Return nil so that the caller reports the original error.
 	}
 }
 

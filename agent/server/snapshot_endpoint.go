@@ -98,9 +98,9 @@ func (s *Server) RestoreSnapshot(ctx context.Context, r io.Reader, w api.WriteMe
 	return nil
 }
 
-// raiseEpoch rewrites the snapshot in f with a new epoch. Doing this before handing it to Raft makes the restore
-// atomic, so a leader crash can't lead to IDs being reused. It also validates the snapshot, since Raft panics if a
-// restore fails.
+// raiseEpoch rewrites the snapshot in f with a new epoch. This happens before the snapshot is passed to Raft so that
+// the state and the epoch change atomically. Otherwise, a leader crash between the two steps could cause IDs to be
+// reused. raiseEpoch also validates the snapshot, because Raft panics if a restore fails.
 func (s *Server) raiseEpoch(f *os.File, who string) (*raft.SnapshotMeta, error) {
 	m := fsm.New()
 	if err := m.Restore(f); err != nil {

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// usageTimeout is the timeout for querying a node's resource usage. It is short because the request is interactive,
-	// but leaves time for two samples from engines that collect stats once per second.
+	// usageTimeout is the timeout for querying a node's resource usage. It is short because a user is waiting for the
+	// result. However, some container engines only collect stats once per second, and the node needs two samples.
 	usageTimeout = 2500 * time.Millisecond
 	// maxConcurrentUsage limits the number of nodes queried concurrently.
 	maxConcurrentUsage = 64

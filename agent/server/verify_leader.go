@@ -36,8 +36,8 @@ type round struct {
 
 func newVerifier(verify func() error) *verifier { return &verifier{verify: verify} }
 
-// wait returns the result of a round that began after the call. The first caller to join a round performs the check on
-// behalf of the rest.
+// wait blocks until a new round of heartbeats has completed and returns its result. A round that was already in flight
+// doesn't count. The first caller to join a round performs the check on behalf of the others.
 func (v *verifier) wait(ctx context.Context) error {
 	v.mu.Lock()
 	if r := v.next; r != nil {
@@ -55,7 +55,8 @@ func (v *verifier) wait(ctx context.Context) error {
 	v.mu.Unlock()
 
 	if before != nil {
-		<-before.done // blocks for at most one leader lease, since an isolated leader steps down
+		// This blocks for at most one leader lease, because a leader that can't reach a quorum steps down.
+		<-before.done
 	}
 	v.mu.Lock()
 	v.current = r

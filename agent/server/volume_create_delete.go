@@ -47,8 +47,9 @@ func (c *volumes) create(ctx context.Context, n *api.Node, o api.VolumeOrder,
 	return v, nil
 }
 
-// delete deletes a volume in two phases. The node first stops advertising the volume so that no new instances can claim
-// it. It then deletes the volume if it is unused, or advertises it again if it isn't.
+// delete deletes a volume in two phases. First, the node stops advertising the volume so that no new instances can
+// claim it. Then the node deletes the volume. If the volume turns out to be in use, the node resumes advertising it
+// instead.
 func (c *volumes) delete(ctx context.Context, v *api.VolumeView, data bool) (*api.VolumeView, error) {
 	n := c.snapshot().Node(v.NodeID)
 	switch {

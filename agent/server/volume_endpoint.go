@@ -9,8 +9,8 @@ import (
 	"cube/fsm"
 )
 
-// volumes lists, creates and deletes volumes. Nodes are the source of truth and the state only mirrors what they
-// register, so a new volume becomes usable once its node has registered it.
+// volumes lists, creates and deletes volumes. Each node is the source of truth for its own volumes, and the replicated
+// state only mirrors what the nodes report. A new volume therefore can't be used until its node has registered it.
 type volumes struct {
 	snapshot func() *fsm.Snapshot
 	watch    func(fsm.WatchKey) <-chan struct{} // returns a channel that is closed on the next change
@@ -112,7 +112,8 @@ func (s *Server) ReleaseVolume(_ context.Context, name string, on api.VolumeLoca
 	if err := s.checkWrite(w); err != nil {
 		return nil, err
 	}
-	// Only consider nodes with bindings, since the node may have been removed and its name reused.
+	// Match the node against the volume's bindings rather than looking it up by name. The node may have been removed,
+	// and another node may now have its name.
 	found := slices.DeleteFunc(s.volumes().list(s.machine.Snapshot(), name), func(v *api.VolumeView) bool {
 		return v.Name != name || len(v.Bindings) == 0 || !isNode(on.Node, v.NodeID, v.NodeName)
 	})

@@ -30,7 +30,8 @@ func (c *Client) Run(ctx context.Context, conn io.ReadWriteCloser) (code int, er
 	stop := context.AfterFunc(ep.ctx, func() { conn.Close() })
 	defer stop()
 	credit, exited := newSendWindow(), make(chan struct{})
-	ep.start(func(error) {}) // ignore write errors; the reader will get the exit status or a more useful error
+	// Write errors can be ignored because the read loop will get either the exit status or a more useful error.
+	ep.start(func(error) {})
 	ep.wg.Go(func() { ep.keepAlive(exited) })
 	ep.wg.Go(func() { c.control(ep, exited) })
 	if c.Stdin != nil {

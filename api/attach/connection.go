@@ -79,7 +79,7 @@ func (ep *endpoint) keepAlive(done <-chan struct{}) {
 			}
 			select {
 			case ep.out <- frame(kindKeepalive, nil):
-			default: // another frame is being sent, which also keeps the connection alive
+			default: // Skip the keepalive, since another frame is already being sent.
 			}
 		case <-done:
 			return

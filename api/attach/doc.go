@@ -6,6 +6,7 @@
 // window updates, and finally the exit status. Each side sends a keepalive every 15 seconds and disconnects if it
 // receives nothing for a minute.
 //
-// The client only sends as much input as the node can buffer. This way, signals still reach a command that does not
-// read its input. Output needs no flow control, because nothing urgent can be stuck behind it.
+// The client only sends as much input as the node can buffer. Otherwise, a command that doesn't read its input would
+// stall the connection, and signals couldn't get through. Output needs no flow control because the node has no urgent
+// frames to send.
 package attach

@@ -96,7 +96,7 @@ func handleClientFrame(k kind, payload []byte, in *input, sizes chan api.WindowS
 		case <-sizes: // drop the previous size
 		default:
 		}
-		sizes <- size // cannot block, because this is the only sender
+		sizes <- size // The send can't block because this goroutine is the only sender.
 	case kindSignal:
 		n := signalNumber(string(payload))
 		if n == 0 {

@@ -173,8 +173,9 @@ const maxSearchDays = 9 * 366
 
 // Next returns the schedule's first occurrence after the given time. The schedule is evaluated in zone.
 func (s *Schedule) Next(after time.Time, zone *time.Location) time.Time {
-	// Iterate over wall-clock times as if they were UTC, so that none are skipped or repeated. Later wall-clock times
-	// never map to earlier instants, so the search can start at the current local time.
+	// Iterate over wall-clock times as if they were UTC so that daylight saving transitions don't skip or repeat any.
+	// Converting them to real instants preserves their order, so it is safe to start the search at the current local
+	// time.
 	local := after.In(zone)
 	year, month, day := local.Date()
 	now := local.Hour()*60 + local.Minute()
@@ -198,19 +199,19 @@ func (s *Schedule) Next(after time.Time, zone *time.Location) time.Time {
 			}
 		}
 	}
-	return time.Time{} // cannot happen, because Parse rejects schedules that are never due
+	return time.Time{} // This is unreachable because Parse rejects schedules that never fire.
 }
 
 // resolveLocal converts a wall-clock time in zone to the earliest matching instant. wall is in Unix seconds, computed
 // as if the local time were UTC. If a transition skips that time, resolveLocal returns the end of the gap.
 func resolveLocal(wall int64, zone *time.Location) time.Time {
-	const maxOffset = 24 * 60 * 60 // larger than the offset of any zone
+	const maxOffset = 24 * 60 * 60 // No time zone is this far from UTC.
 	for at := time.Unix(wall-maxOffset, 0).In(zone); ; {
 		_, offset := at.Zone()
 		begin, end := at.ZoneBounds()
 		t := wall - int64(offset)
 		if !begin.IsZero() && t < begin.Unix() {
-			return begin // skipped by a transition
+			return begin // A transition skipped this wall-clock time, so use the end of the gap.
 		}
 		if end.IsZero() || t < end.Unix() {
 			return time.Unix(t, 0).In(zone)

@@ -67,7 +67,8 @@ func NewClient(address string) (*Client, error) {
 		return nil, api.Errorf(api.CodeInvalid, "address %q: port must be between 1 and 65535, got %s", c.address,
 			u.Port())
 	}
-	c.base = (&url.URL{Scheme: u.Scheme, Host: u.Host}).String() // escapes an IPv6 zone
+	// Use url.URL so that the zone in an IPv6 address is escaped.
+	c.base = (&url.URL{Scheme: u.Scheme, Host: u.Host}).String()
 	c.address = c.base
 	return c, nil
 }

@@ -54,7 +54,7 @@ func serveDirectory(w http.ResponseWriter, r *http.Request,
 	}
 	defer in.Close()
 	if _, err := io.CopyBuffer(struct{ io.Writer }{w}, in, make([]byte, 128<<10)); err != nil {
-		panic(http.ErrAbortHandler) // tells the client that the directory is incomplete
+		panic(http.ErrAbortHandler) // Abort the response so that the client knows the archive is incomplete.
 	}
 }
 

@@ -46,7 +46,7 @@ func (h *handler) events(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", "application/x-ndjson")
 			started = true
 		}
-		// Fails only in tests, where there is no real connection.
+		// Setting the deadline can only fail in tests, where there is no real connection.
 		_ = control.SetWriteDeadline(time.Now().Add(eventWriteTimeout))
 		for _, e := range b.Events {
 			if err := lines.Encode(eventLine{EventView: e}); err != nil {

@@ -44,7 +44,7 @@ func internalHandler[In, Out any](f func(ctx context.Context, in *In) (*Out, err
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")
-		w.Write(body) // an error only means that the client has disconnected
+		w.Write(body) // Ignore the error, which can only mean that the client has disconnected.
 	}
 }
 

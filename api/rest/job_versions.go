@@ -17,7 +17,8 @@ func (h *handler) historyRoutes(r chi.Router) {
 	r.Post("/jobs/{name}/dispatch", writeBody("name", h.cluster.DispatchJob))
 }
 
-// scaleBody is the body of POST /v1/jobs/NAME/scale: an api.ScaleRequest that distinguishes a missing count from 0.
+// scaleBody is the request body for POST /v1/jobs/NAME/scale. Unlike api.ScaleRequest, it can distinguish an omitted
+// count from a count of 0.
 type scaleBody struct {
 	Task       string `json:",omitempty"`
 	Count      *int

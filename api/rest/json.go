@@ -17,7 +17,7 @@ import (
 	"cube/api"
 )
 
-const maxJSONBody = 2 << 20 // large enough for 1 MiB of source text including escapes
+const maxJSONBody = 2 << 20 // maxJSONBody is large enough to hold 1 MiB of source text after JSON escaping.
 
 // readJSON decodes the request body into v. The body must be a single JSON value with no unknown or duplicate fields.
 func readJSON(w http.ResponseWriter, r *http.Request, v any) error {
@@ -70,7 +70,8 @@ func typeName(t reflect.Type) string {
 
 func decodeJSON(b []byte, v any) error {
 	if !utf8.Valid(b) {
-		return errors.New("the text is not valid UTF-8") // the decoder would silently replace invalid bytes
+		// Reject invalid UTF-8 here because the decoder would silently replace it.
+		return errors.New("the text is not valid UTF-8")
 	}
 	if err := api.DecodeJSON(b, v); err != nil {
 		return err

@@ -29,7 +29,7 @@ func serveLogs(w http.ResponseWriter, r *http.Request,
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.WriteHeader(http.StatusOK)
 	control := http.NewResponseController(w)
-	control.Flush() // tells the client that it is connected, even if there is no output yet
+	control.Flush() // Send the headers now so that the client knows it is connected, even if there is no output yet.
 	buf := make([]byte, 32<<10)
 	for {
 		n, err := body.Read(buf)
@@ -43,7 +43,7 @@ func serveLogs(w http.ResponseWriter, r *http.Request,
 			return
 		}
 		if err != nil {
-			panic(http.ErrAbortHandler) // tells the client that the logs are incomplete
+			panic(http.ErrAbortHandler) // Abort the response so that the client knows the logs are incomplete.
 		}
 	}
 }

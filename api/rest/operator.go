@@ -86,7 +86,7 @@ func (h *handler) saveSnapshot(w http.ResponseWriter, r *http.Request) {
 	defer body.Close()
 	w.Header().Set("Content-Type", "application/octet-stream")
 	if _, err := io.Copy(w, body); err != nil {
-		panic(http.ErrAbortHandler) // tells the client that the snapshot is incomplete
+		panic(http.ErrAbortHandler) // Abort the response so that the client knows the snapshot is incomplete.
 	}
 }
 

@@ -58,8 +58,8 @@ func decodePollAnswer(b []byte) (*api.PollAnswer, error) {
 	return p, r.done()
 }
 
-// assignments encodes a list of assignments. IDs are delta-encoded, which is compact because the list is ordered by
-// modification time.
+// assignments encodes a list of assignments. The list is ordered by modification time, so adjacent IDs tend to be close
+// together. They are delta-encoded to save space.
 func (w *layoutWriter) assignments(list []api.Assignment) {
 	w.Uvarint(uint64(len(list)))
 	var job, task, label, kind, node, nodeName string

@@ -17,7 +17,7 @@ func (w *layoutWriter) report(p *api.Report) {
 	for i := range p.Statuses {
 		s := &p.Statuses[i]
 		w.Varint(int64(s.ID - last))
-		w.Varint(s.StartedAt - started) // delta-encoded, since start times tend to be close together
+		w.Varint(s.StartedAt - started) // Start times tend to be close together, so encode them as deltas.
 		last, started = s.ID, s.StartedAt
 		w.Uvarint(s.Seq)
 		w.Uvarint(uint64(s.Restarts))

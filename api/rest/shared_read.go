@@ -27,7 +27,7 @@ func (a response) send(w http.ResponseWriter) {
 	h.Set("Content-Type", "application/json")
 	h.Set("Content-Length", strconv.Itoa(len(a.body)))
 	w.WriteHeader(http.StatusOK)
-	w.Write(a.body) // an error only means that the client has disconnected
+	w.Write(a.body) // Ignore the error, which can only mean that the client has disconnected.
 }
 
 // encodedRead queries the cluster and encodes the result.
@@ -64,10 +64,11 @@ type sharedRead struct {
 	err    error
 
 	// guarded by sharedReads.mu
-	open    bool            // true while requests can join
-	waiting int             // number of waiting requests; the read is canceled when this drops to 0
-	joined  int             // total number of requests that have joined
-	groups  []chan struct{} // closed one at a time after the read finishes
+	open    bool // true while requests can join
+	waiting int  // number of waiting requests; the read is canceled when this drops to 0
+	joined  int  // total number of requests that have joined
+	// Groups has one channel per group of requests. The channels are closed one at a time after the read finishes.
+	groups []chan struct{}
 }
 
 // join adds a request to the read and returns the channel it should wait on, which is shared by its group. The caller
@@ -100,7 +101,7 @@ func (s *sharedReads) do(ctx context.Context, path string, q api.Query, read enc
 		return r.result, r.err
 	case <-timeout:
 		s.leave(r)
-		q.Index = 0 // return the current data instead
+		q.Index = 0 // The wait timed out, so fetch the current data with a non-blocking read.
 		return s.do(ctx, path, q, read)
 	case <-ctx.Done():
 		s.leave(r)

@@ -65,7 +65,8 @@ func describe(m *api.TimelineEntry, nodes []string) (what, why string) {
 	case api.EventEvaluated:
 		return "evaluation " + detail, ""
 	}
-	// The first part of the detail describes what happened to a deployment or tag, or what could not be placed.
+	// For deployment, tag and placement failure events, the first part of the detail says what happened and the
+	// remaining parts say why.
 	parts := reasonTexts(m.Detail)
 	if len(parts) == 0 {
 		return m.Type.String() + by(m), ""
@@ -112,7 +113,8 @@ func describeInstances(m *api.TimelineEntry, nodes []string, detail string) (wha
 	case api.EventUnhealthy:
 		return verb("is unhealthy", "are unhealthy"), detail
 	}
-	return who + " " + m.Type.String() + repeats(m), detail // restarted, completed, failed, lost
+	// This covers restarted, completed, failed and lost instances.
+	return who + " " + m.Type.String() + repeats(m), detail
 }
 
 // subject returns the instance names, or a count if there are too many to list.

@@ -95,7 +95,8 @@ func volumeLimit(d *api.TaskDiagnosis) string {
 	slices.Sort(left)
 	switch {
 	case len(left) == 0 && d.Filters[0].Kind == api.FilterVolumeData:
-		return "" // other nodes may have a volume with this name
+		// Don't claim that no node has the volume. Other nodes may have one with the same name but different data.
+		return ""
 	case len(left) == 0:
 		return "No node has " + by
 	case len(left) > named:

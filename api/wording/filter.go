@@ -68,7 +68,7 @@ func seen(kind api.FilterKind, values string, least, most int64) string {
 	}
 	low, high := formatAmount(kind, least), formatAmount(kind, most)
 	if number, unit, _ := strings.Cut(low, " "); strings.HasSuffix(high, " "+unit) {
-		low = number // "96 to 128 MiB", not "96 MiB to 128 MiB"
+		low = number // Print the unit only once, as in "96 to 128 MiB".
 	}
 	return low + " to " + high + " free"
 }

@@ -47,8 +47,8 @@ func New() *Prober {
 
 // Probe runs the check once. It returns "" on success or a one-line message on failure.
 //
-// A given failure always produces the same message, with no local ports or times, because any change in the message
-// triggers a status update. Probe returns promptly once ctx is done.
+// The same failure always produces the same message, because any change in the message triggers a status update.
+// Messages therefore omit details such as local ports and times. Probe returns promptly once ctx is done.
 func (p *Prober) Probe(ctx context.Context, c *api.Check, t Target) string {
 	var err error
 	switch {

@@ -21,9 +21,9 @@ const (
 	grpcServing = 1
 )
 
-// errNoGRPC is returned for any error that occurs after connecting but before the response header arrives. A server
-// that doesn't speak HTTP/2 produces a different read, write or protocol error each time, and each new message would
-// trigger a status update.
+// errNoGRPC replaces any error that occurs after connecting but before the response header arrives. If the server
+// doesn't speak HTTP/2, the underlying error varies from probe to probe. Using a fixed message avoids triggering a
+// status update each time.
 var errNoGRPC = errors.New("connected, but received no gRPC response: the port must serve gRPC without TLS")
 
 func servingNames() []string { return []string{"UNKNOWN", "SERVING", "NOT_SERVING", "SERVICE_UNKNOWN"} }

@@ -46,7 +46,8 @@ func probeHTTP(ctx context.Context, c *api.Check, address string) error {
 		return nil
 	}
 	status := strings.TrimSpace(fmt.Sprintf("%d %s", resp.StatusCode, http.StatusText(resp.StatusCode)))
-	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxBody)) // a partial body is sufficient
+	// Ignore read errors, since the body is only used in the error message.
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxBody))
 	if text := oneLine(string(body)); text != "" && !strings.HasPrefix(text, "<") {
 		status += ": " + text
 	}

@@ -69,7 +69,8 @@ func readCard(file string) (c card, err error) {
 		key, value, _ := strings.Cut(line, ":")
 		switch value = strings.TrimSpace(value); strings.TrimSpace(key) {
 		case "Model":
-			c.model = strings.TrimPrefix(value, "NVIDIA ") // the vendor has its own attribute
+			// Strip the vendor name, which is reported as a separate attribute.
+			c.model = strings.TrimPrefix(value, "NVIDIA ")
 		case "GPU UUID":
 			c.id = value
 		case "Device Minor":

@@ -17,9 +17,9 @@ type Owner struct {
 	NodeID    string
 }
 
-// Key identifies one run of an allocation. Each restart creates a new instance with Restarts incremented by one. A
-// sidecar or hook is a separate instance: Part is its name, Of is the Restarts value of its main instance, and Restarts
-// counts its own restarts.
+// Key identifies a single run of an allocation. Each restart creates a new instance and increments Restarts. Sidecars
+// and hooks are separate instances with their own restart counts. In their keys, Part is the name of the sidecar or
+// hook, and Of is the main instance's restart count.
 type Key struct {
 	Allocation api.ID
 	Restarts   uint32

@@ -31,7 +31,8 @@ func EnsureDataDir(allocation string, previous []Previous) error {
 	if err := os.Mkdir(fresh, 0o777); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	if err := os.Chmod(fresh, 0o777); err != nil { // the umask may have removed permissions
+	if err := os.Chmod(fresh, 0o777); err != nil {
+		// Set the mode explicitly, since the umask may have cleared some permission bits.
 		return err
 	}
 	return os.Rename(fresh, data)

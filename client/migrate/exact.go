@@ -24,9 +24,11 @@ import (
 // root directory itself, all mode bits, extended attributes (including ACLs), named pipes and holes in sparse files.
 // The stream is followed by a checksum. Only sockets are omitted. Device files cause an error.
 const (
-	recordError     = "CUBE.error"  // error that caused the sender to abort
-	recordSparse    = "CUBE.sparse" // the file has holes
-	recordAttribute = "CUBE.xattr." // attribute name prefix; values are prefixed with "=" because they may be empty
+	recordError  = "CUBE.error"  // error that caused the sender to abort
+	recordSparse = "CUBE.sparse" // the file has holes
+	// recordAttribute is the key prefix for extended attributes. Their values are stored with a leading "=" so that
+	// empty values are preserved.
+	recordAttribute = "CUBE.xattr."
 
 	maxAttribute = 64 << 10 // Linux size limit for xattr values and name lists
 	bufferSize   = 128 << 10
@@ -89,7 +91,8 @@ func (p *packer) addExact(h *tar.Header, info fs.FileInfo, stat *syscall.Stat_t)
 		return fmt.Errorf("failed to list extended attributes on %s: %w", h.Name, err)
 	}
 	for name := range strings.SplitSeq(string(buffer[:size]), "\x00") {
-		if name == "" || name == "security.selinux" { // SELinux labels depend on the host's policy
+		if name == "" || name == "security.selinux" {
+			// Don't copy SELinux labels, since they depend on the host's policy.
 			continue
 		}
 		if size, err = unix.Lgetxattr(file, name, buffer); err != nil {

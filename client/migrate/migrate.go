@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// maxBytes is the maximum size of a directory that can be migrated. The data is streamed through the servers.
-	// Databases with more data can usually replicate it themselves.
+	// maxBytes is the maximum size of a directory that can be migrated. The limit exists because the data is streamed
+	// through the servers. Larger databases can usually rely on their own replication instead.
 	maxBytes = 16 << 30
 	// maxEntries limits the number of files in a migration to bound memory usage.
 	maxEntries = 1_000_000
@@ -173,7 +173,7 @@ func withCause(ctx context.Context, err error) error {
 type idleReader struct {
 	in     io.Reader
 	idle   *time.Timer
-	failed atomic.Bool // the stream itself has failed
+	failed atomic.Bool // set if a read from the underlying stream has failed
 }
 
 func (r *idleReader) Read(p []byte) (int, error) {

@@ -127,8 +127,8 @@ func unexpectedEnd(err error) error {
 	return err
 }
 
-// createEntry extracts a single entry. The parent directory must have been created by Unpack, and the entry must not
-// already exist. This prevents writes through links.
+// createEntry extracts a single entry. To avoid writing through a link, it fails if the entry already exists or if its
+// parent directory was not created by Unpack.
 func (u *unpacker) createEntry(h *tar.Header) error {
 	name := path.Clean(h.Name)
 	if _, ok := u.dirs[path.Dir(name)]; !ok || !fs.ValidPath(name) || name == "." {

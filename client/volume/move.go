@@ -65,7 +65,7 @@ func (s *Store) Receive(c api.VolumeChange, data io.Reader) error {
 	if err == nil {
 		err = s.adopt(c, partial)
 	}
-	_ = os.RemoveAll(partial) // if this fails, the next attempt or VolumeDiscard reports it
+	_ = os.RemoveAll(partial) // If this cleanup fails, the next attempt or VolumeDiscard will report the error.
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -105,13 +105,14 @@ func (s *Store) beginTransfer(c api.VolumeChange) (*transfer, error) {
 	return t, t.failure
 }
 
-// adopt installs a completed copy as the volume. The directory is renamed last, so if a crash leaves a record with no
-// directory, the copy must be redone.
+// adopt installs a completed copy as the volume. It writes the volume's record first and then renames the directory
+// into place. A crash between the two steps leaves a record with no directory, in which case the data must be copied
+// again.
 func (s *Store) adopt(c api.VolumeChange, partial string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := os.Remove(s.path(c.Name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		// Only succeeds on an empty directory.
+		// os.Remove fails on a non-empty directory, so existing data is never overwritten.
 		return err
 	}
 	r := newRecord(c)

@@ -34,11 +34,12 @@ type Store struct {
 	dir    string
 	static []api.NodeVolume
 
-	mu        sync.Mutex // guards the fields below and the files in dir
-	made      map[string]record
-	withdrawn map[string]time.Time // when each withdrawal expires
+	mu   sync.Mutex // guards the fields below and the files in dir
+	made map[string]record
+	// Withdrawn records when each volume that is pending deletion becomes available again.
+	withdrawn map[string]time.Time
 	incoming  map[string]*transfer // the latest attempt to receive each volume
-	loaded    bool                 // all files in dir have been read
+	loaded    bool                 // true once all files in dir have been read
 }
 
 // record is the metadata stored in NAME.json.
@@ -95,7 +96,7 @@ func (s *Store) Change(c api.VolumeChange) (*api.VolumeDone, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	problem := s.load()
-	if err := api.CheckName(c.Name); err != nil { // the name becomes part of a path
+	if err := api.CheckName(c.Name); err != nil { // Validate the name because it is used in file paths.
 		return nil, api.Errorf(api.CodeInvalid, "volume name %.80q %w", c.Name, err)
 	}
 	if _, ok := s.made[c.Name]; !ok && problem != nil {

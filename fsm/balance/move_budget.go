@@ -115,7 +115,8 @@ func Next(r *api.Rebalance, stateOf func(*api.Move) State) (at time.Time) {
 		}
 	}
 	if waits && r.Budget.Per > 0 {
-		// The oldest of the last MaxMoves moves is the first to leave the window.
+		// The budget allows MaxMoves moves per time window. Find the oldest of the last MaxMoves moves, since another
+		// move can start once that one drops out of the window.
 		slices.SortFunc(begun, func(a, b time.Time) int { return b.Compare(a) })
 		if n := len(begun); n > 0 {
 			earlier(begun[min(n, r.Budget.MaxMoves)-1].Add(r.Budget.Per))

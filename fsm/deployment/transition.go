@@ -136,7 +136,8 @@ func Apply(old *api.Deployment, m *Step, f Inputs) *api.Deployment {
 	d := *old
 	d.By = f.Who
 	d.Tasks = append([]api.DeploymentTask(nil), m.Tasks...)
-	for i := range d.Tasks { // the leader must not change canaries or promotions
+	for i := range d.Tasks {
+		// Keep the stored canary counts and promotion flags, ignoring the values proposed by the leader.
 		if was := old.Task(d.Tasks[i].Task); was != nil {
 			d.Tasks[i].Canaries, d.Tasks[i].Promoted = was.Canaries, was.Promoted
 			scaledToZero := was.Desired > 0 && d.Tasks[i].Desired == 0 && was.Healthy == 0
@@ -163,8 +164,8 @@ func Apply(old *api.Deployment, m *Step, f Inputs) *api.Deployment {
 	return &d
 }
 
-// Proven reports whether a successful deployment showed that the deployed version works. This requires that at least
-// one instance became healthy and that no task was scaled to 0 before it had a healthy instance.
+// Proven reports whether a successful deployment showed that the deployed version works. At least one instance must
+// have become healthy. The version is not proven if any task was scaled to 0 before it had a healthy instance.
 func Proven(d *api.Deployment) bool {
 	return d.Healthy > 0 && !slices.ContainsFunc(d.Tasks, func(t api.DeploymentTask) bool { return t.Unproven })
 }

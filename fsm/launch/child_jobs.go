@@ -28,7 +28,7 @@ type request struct{ parent, id, name string }
 // child is the sort key for a parent's child jobs, oldest first.
 type child struct {
 	parent string
-	create uint64 // log index of the launch; each entry launches at most one job
+	create uint64 // create is the log index of the launch. It is unique because each entry launches at most one job.
 	name   string
 }
 

@@ -89,7 +89,9 @@ func LaunchedEvent(child *api.Job) api.Event {
 		Job: child.Parent}
 	e.Detail = api.JoinReasons(api.NewReason(api.ReasonLaunched, child.Name), child.Origin)
 	if d := child.Dispatched; d != nil {
-		e.By = child.SubmittedBy // for periodic runs, SubmittedBy is the user who submitted the parent
+		// Only dispatches are attributed to a user. For a periodic run, SubmittedBy is just whoever submitted the
+		// parent job.
+		e.By = child.SubmittedBy
 		if len(d.Meta) > 0 {
 			keys := strings.Join(slices.Sorted(maps.Keys(d.Meta)), ", ")
 			e.Detail = api.JoinReasons(e.Detail, api.NewReason(api.ReasonMetadata, keys))

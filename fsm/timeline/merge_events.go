@@ -8,8 +8,9 @@ import (
 )
 
 const (
-	// mergeWindow is the number of recent rows that an event can be merged into. Searching more than just the last row
-	// lets interleaved event streams, such as a crash loop during a slow update, each collapse into a single row.
+	// mergeWindow is the number of recent rows that an event can be merged into. Unrelated events are often
+	// interleaved, for example when an instance crash-loops during a slow update. If only the last row were checked,
+	// each of those events would start a new row.
 	mergeWindow = 8
 	// maxGap is the maximum interval between two events that share a row. A longer gap starts a new row.
 	maxGap = 10 * time.Minute

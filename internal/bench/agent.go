@@ -120,7 +120,8 @@ func startDev(ctx context.Context, cube string, env ...string) (*devAgent, error
 			return d, nil
 		}
 		if time.Since(start) > 10*time.Second || ctx.Err() != nil {
-			text, _ := os.ReadFile(log.Name()) // the error is still useful without the log
+			// Reading the log is best effort, since it only adds detail to the error.
+			text, _ := os.ReadFile(log.Name())
 			d.stop()
 			return nil, fmt.Errorf("agent did not become leader within %s. Log output:\n%s",
 				time.Since(start).Round(time.Millisecond), text)

@@ -56,7 +56,8 @@ func (e *engine) do(ctx context.Context, method, path string, body any) (*http.R
 	}
 	if resp.StatusCode >= 300 {
 		defer resp.Body.Close()
-		text, _ := io.ReadAll(io.LimitReader(resp.Body, 1000)) // best effort; the status alone makes a useful error
+		// Ignore read errors, since the status code alone makes a useful error message.
+		text, _ := io.ReadAll(io.LimitReader(resp.Body, 1000))
 		return nil, fmt.Errorf("%s %s: %s %s", method, path, resp.Status, text)
 	}
 	return resp, nil
@@ -76,7 +77,7 @@ func (e *engine) events(ctx context.Context) (<-chan event, error) {
 		return nil, err
 	}
 	out := make(chan event, 64)
-	go func() { // exits when ctx is done, which closes the body
+	go func() { // This goroutine exits when ctx is done, because cancellation closes the response body.
 		defer close(out)
 		defer resp.Body.Close()
 		for lines := bufio.NewScanner(resp.Body); lines.Scan(); {
@@ -155,9 +156,9 @@ func awaitEvent(ctx context.Context, events <-chan event, match func(event) bool
 
 // timing breaks down the latency of one container start.
 type timing struct {
-	toStart   time.Duration // from submitting the task to the container's start event
+	toStart   time.Duration // time from task submission to the container's start event
 	overhead  time.Duration // time spent in Cube before the create request and between create and start
-	toVisible time.Duration // from submitting the task until the API shows it as running
+	toVisible time.Duration // time from task submission until the API shows it as running
 }
 
 // startWithCube submits a task over the HTTP API, times its startup and then stops it.
@@ -171,7 +172,7 @@ func startWithCube(ctx context.Context, d *devAgent, proxy *dockerProxy, n int,
 		return t, err
 	}
 	shown := make(chan error, 1)
-	go func() { // exits once the instance is running or ctx is done
+	go func() { // This goroutine exits once the instance is running or ctx is done.
 		err := awaitJob(ctx, d.api, name, func(s *api.JobStatus) bool { return s.Summary.Counts.Running == 1 })
 		t.toVisible = time.Since(begin)
 		shown <- err

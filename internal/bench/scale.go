@@ -55,7 +55,7 @@ func measureBurst(b scale.Burst, nodes, classes int) func(context.Context, []str
 		f.StringVar(&b.Scheduler, "scheduler", "",
 			"scheduling algorithm to use; defaults to the servers' setting")
 		f.DurationVar(&b.TimeTarget, "within", b.TimeTarget, "target time for all instances to be running (0 for none)")
-		// measure parses the flags before it calls this function.
+		// Use a closure so that b is read only after measure has parsed the flags.
 		return f.measure(ctx, args,
 			func(ctx context.Context, cfg scale.Config) (*result.Result, error) { return b.Run(ctx, cfg) })
 	}

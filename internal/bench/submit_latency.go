@@ -16,9 +16,10 @@ import (
 	"cube/client/driver/fake"
 )
 
-// measureSubmitLatency measures the latency from task file submission to the driver call, excluding Docker. This covers
-// parsing, one log entry for the job, one for the plan, and the node's poll. The agents run in-process and communicate
-// over loopback. Each log entry is synced to disk, except in -dev mode, which persists nothing.
+// measureSubmitLatency measures the time from submitting a task file until the driver is called, so Docker is not
+// involved. This includes parsing the file, committing one log entry each for the job and the plan, and answering the
+// node's poll. The agents run in-process and communicate over loopback. Each log entry is synced to disk, except in
+// -dev mode.
 func measureSubmitLatency(ctx context.Context, runs int, row addRow) error {
 	for _, c := range []struct {
 		description string

@@ -39,7 +39,7 @@ type Cluster struct {
 type Agent struct {
 	Name   string
 	IP     string
-	Engine *fake.Engine // runs the client's instances; like Docker, it outlives the agent
+	Engine *fake.Engine // Engine runs the client's instances. Like Docker, it keeps running when the agent stops.
 
 	t      *testing.T
 	net    *memnet.Network

@@ -1,6 +1,6 @@
-// Package lifecycle contains a property test for the entire task lifecycle. It uses the real state, scheduler,
-// deployments and drains. The log, the leader and the nodes are simulated in a single goroutine, without I/O or
-// waiting. A simulated day takes milliseconds, so the test can simulate thousands of days. When it finds a bug, add a
+// Package lifecycle contains a property test for the entire task lifecycle. The test runs the real state, scheduler,
+// deployment and drain code. The log, the leader and the nodes are simulated in a single goroutine that never sleeps or
+// does I/O. A simulated day takes milliseconds, so one run can cover thousands of days. If the test finds a bug, add a
 // regression test to the affected package.
 //
 //	go test -tags hashicorpmetrics ./internal/lifecycle -seeds 10000 -seed 2

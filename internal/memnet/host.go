@@ -123,7 +123,7 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 
 func dialError(ctx context.Context) error {
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return os.ErrDeadlineExceeded // prints "i/o timeout", as a real dial does
+		return os.ErrDeadlineExceeded // This error reads "i/o timeout", just like a real dial timeout.
 	}
 	return ctx.Err()
 }
@@ -149,7 +149,7 @@ func (h *Host) connect(to netip.AddrPort) (net.Conn, <-chan struct{}, error) {
 	}
 	s := newStream(h, &net.TCPAddr{IP: net.ParseIP(h.ip), Port: h.ephemeral()}, target, l.addr)
 	n.streams[s] = struct{}{}
-	l.queue <- s.ends[1] // never blocks: only connect sends, and it holds n.mu
+	l.queue <- s.ends[1] // This send cannot block, because connect is the only sender and it holds n.mu.
 	return s.ends[0], nil, nil
 }
 
@@ -191,7 +191,7 @@ func (l *listener) Close() error {
 	l.host.net.mu.Unlock()
 	for {
 		select {
-		case c := <-l.queue: // this connection will never be accepted
+		case c := <-l.queue: // Close any connections that are still waiting to be accepted.
 			c.Close()
 		default:
 			return nil

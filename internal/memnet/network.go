@@ -185,7 +185,7 @@ func (n *Network) applyFaults() {
 			other := s.ends[1-i]
 			held := n.blocked(other.host, c.host)
 			if other.crashed && !held && !c.gone {
-				c.gone = true // the crashed or restarted host answers with a reset
+				c.gone = true // The peer lost this connection when it crashed, so it responds with a reset.
 				c.fail(errReset)
 			}
 			c.in.hold(held)

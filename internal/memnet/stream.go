@@ -29,8 +29,11 @@ type conn struct {
 	host          *Host
 	local, remote net.Addr
 	in, out       *half
-	gone          bool // closed or failed; net.mu guards gone and crashed
-	crashed       bool // the host crashed while this end was open; the peer is reset once reachable
+	// Gone is set once this end is closed or has failed. Both gone and crashed are guarded by net.mu.
+	gone bool
+	// Crashed is set if the host crashed while this end was open. The other end gets a reset as soon as traffic can
+	// reach it.
+	crashed bool
 }
 
 func (c *conn) LocalAddr() net.Addr  { return c.local }
@@ -84,13 +87,14 @@ func (c *conn) fail(err error) {
 
 // half is one direction of a connection. It holds the data that has not been read yet.
 type half struct {
-	mu            sync.Mutex
-	wake          sync.Cond // signals a change to the fields below or a deadline
-	queue         []segment
-	size          int       // bytes in queue
-	last          time.Time // earliest arrival time for new data; preserves ordering
-	held          bool      // delivery is paused because the link is cut
-	writeClosed   bool      // the writer has closed its end; the reader sees EOF at endAt
+	mu    sync.Mutex
+	wake  sync.Cond // wake is signaled when a field below changes or a deadline expires.
+	queue []segment
+	size  int // bytes in queue
+	// Last is the arrival time of the latest write. To keep the data in order, later writes never arrive before it.
+	last          time.Time
+	held          bool // delivery is paused because the link is cut
+	writeClosed   bool // the writer has closed its end; the reader sees EOF at endAt
 	endAt         time.Time
 	readClosed    bool // the reader has closed its end, so writes fail
 	readErr       error

@@ -47,7 +47,8 @@ func open(conn net.Conn, peer Hello, dialled bool) *Session {
 	s := &Session{peer: peer, conn: conn, started: time.Now(), done: make(chan struct{})}
 	s.keepalive.isServer, s.keepalive.interval = !dialled, minPingInterval
 	if dialled {
-		s.keepalive.interval = maxPingInterval // the first ping provides the actual interval
+		// Assume the longest interval until the peer's first ping tells us the actual one.
+		s.keepalive.interval = maxPingInterval
 	}
 	s.out = newFrameWriter(conn, func() { s.lastWrite.Store(int64(s.now())) })
 	s.streams.session, s.streams.dialled = s, dialled

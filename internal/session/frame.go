@@ -31,7 +31,7 @@ const (
 	// maxFrame is the maximum size of a frame body. The largest messages are the registration and first poll response
 	// of a fully loaded node.
 	maxFrame = 64 << 20
-	// maxPrealloc is the largest buffer that is allocated before the body arrives.
+	// maxPrealloc limits how much memory is allocated for a frame body before any of it has been received.
 	maxPrealloc = 64 << 10
 	// maxQueued is the size of the write queue, in bytes. Senders block when it is full.
 	maxQueued = 1 << 20
@@ -96,7 +96,7 @@ type frameWriter struct {
 	onWrite func() // called after each write
 
 	mu    sync.Mutex
-	space sync.Cond // signals that the queue was emptied, or that err is set
+	space sync.Cond // space is signaled when the queue is drained or err is set.
 	busy  bool      // true while a goroutine is writing
 	queue []byte
 	err   error // the first write error

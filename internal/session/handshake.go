@@ -19,14 +19,14 @@ import (
 //
 //	magic "CUBE" | version, 1 byte | protocol or verdict, 1 byte | length of the body, 2 bytes big-endian | body
 //
-// The body of a hello is the incarnation (8 bytes, big-endian), then the strings of Hello, each with its length (1
-// byte), then the rules version (2 bytes). The fields after the target are optional. The body of a refusal is the error
-// code, a newline and the message. Acceptance has no body.
+// A hello body contains the incarnation (8 bytes, big-endian), the string fields of Hello (each with a 1-byte length
+// prefix) and the rules version (2 bytes). The fields after Target are optional. If the connection is rejected, the
+// response body contains the error code and message, separated by a newline. Otherwise, it is empty.
 const (
 	magic      = "CUBE"
 	version    = 1
 	headerSize = len(magic) + 4
-	maxBody    = 2048 // more than the longest hello
+	maxBody    = 2048 // Any valid hello fits within this limit.
 
 	requiredStrings = 4
 
@@ -54,7 +54,9 @@ func handshake(ctx context.Context, conn net.Conn, f func() error) error {
 	stop := context.AfterFunc(ctx, func() { conn.SetDeadline(time.Unix(1, 0)) })
 	err := f()
 	if !stop() && err == nil {
-		err = context.Cause(ctx) // AfterFunc may set its deadline after we clear it, so the connection is unusable
+		// Ctx was canceled just as the handshake finished. The callback could still set its deadline after we clear
+		// ours, so the connection is not safe to use.
+		err = context.Cause(ctx)
 	}
 	if err == nil {
 		err = conn.SetDeadline(time.Time{})

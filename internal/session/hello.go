@@ -11,14 +11,15 @@ type Protocol byte
 
 const (
 	RPC Protocol = 2 // calls and HTTP, see Session
-	// Raft is Raft's own protocol. Builds that don't check Hello.StateVersions use number 1, and so refuse this one.
+	// Raft is the Raft transport protocol. Older builds, which don't check Hello.StateVersions, identify it as protocol
+	// 1. Using a different number makes them reject the connection.
 	Raft Protocol = 3
 )
 
 // Hello is the handshake message sent by the dialing side. Each string field is limited to 255 bytes.
 type Hello struct {
 	Protocol    Protocol
-	ClusterID   string // empty if not known yet, which matches any cluster
+	ClusterID   string // ClusterID is empty if the sender doesn't know it yet. An empty ID matches any cluster.
 	Role        api.Role
 	Sender      string // ID of the server or node
 	Incarnation uint64 // changes each time the sender starts
@@ -27,7 +28,7 @@ type Hello struct {
 
 	// Only servers set these fields; see fsm.Compatible.
 	StateVersions string
-	Rules         uint16 // the version that the sender's log requires
+	Rules         uint16 // Rules is the rules version required to apply the sender's log.
 }
 
 // Admit checks that the hello is addressed to the given cluster and server. It returns CodeForbidden if the cluster

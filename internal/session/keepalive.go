@@ -12,8 +12,8 @@ const (
 	// minPingInterval and maxPingInterval are the bounds for Handler.PingInterval.
 	minPingInterval = time.Second
 	maxPingInterval = 15 * time.Second
-	// gracePeriod is an extra wait after pingTimeout expires. If this process was suspended, the peer's response may
-	// already be in the socket buffer.
+	// gracePeriod is how much longer to wait after pingTimeout expires. If this process was suspended, the peer's
+	// response may be sitting unread in the socket buffer. The extra time gives the read loop a chance to see it.
 	gracePeriod = 250 * time.Millisecond
 	// writeTimeout is the deadline for each write. It is much longer than pingTimeout, because writes can be slow even
 	// though the peer is alive.

@@ -24,7 +24,8 @@ func (a *outgoingCalls) add(replyCh chan<- reply) uint32 {
 	}
 	for {
 		a.last++
-		if _, taken := a.pending[a.last]; !taken { // the counter wraps around after four billion calls
+		if _, taken := a.pending[a.last]; !taken {
+			// The counter wraps around after four billion calls, so skip numbers that are still in use.
 			a.pending[a.last] = replyCh
 			return a.last
 		}

@@ -146,7 +146,8 @@ func (s *Session) startKeepalive(interval func() time.Duration) {
 		return
 	}
 	s.timer = time.AfterFunc(s.keepalive.setInterval(interval()), func() { s.checkKeepalive(interval) })
-	s.calls.Go(func() { _ = s.write(s.keepalive.ping()) }) // write closes the session on error
+	// The error can be ignored, because a failed write closes the session.
+	s.calls.Go(func() { _ = s.write(s.keepalive.ping()) })
 }
 
 // checkKeepalive runs when the timer fires.
@@ -172,7 +173,7 @@ func (s *Session) scheduleCheck(at time.Duration) {
 }
 
 // Probe sends a ping and closes the session if there is no response within three seconds. Call it when you suspect that
-// the peer is dead. This allows regular pings to be infrequent.
+// the peer is dead. Probing on demand detects failures quickly without the need for frequent regular pings.
 func (s *Session) Probe() {
 	if at, ok := s.keepalive.probe(s.now(), time.Duration(s.lastRead.Load())); ok && !s.ended() {
 		s.scheduleCheck(at)
@@ -243,7 +244,7 @@ func (s *Session) finish(why error, closed bool) {
 		s.timer.Stop()
 	}
 	close(s.done)
-	s.conn.Close() // only fails if already closed
+	s.conn.Close() // Close only fails if the connection is already closed.
 }
 
 // Close closes the session. Requests in flight fail on both sides. It is safe to call Close more than once.

@@ -79,7 +79,9 @@ func (t *streams) start() {
 		var open sync.WaitGroup
 		server := &http.Server{
 			Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				open.Add(1) // count requests as well as streams, because a handler may hijack its stream
+				// A handler that hijacks its stream is no longer tracked by the server, so wait for handlers as well as
+				// streams.
+				open.Add(1)
 				defer open.Done()
 				handler.ServeHTTP(w, r)
 			}),
@@ -96,7 +98,8 @@ func (t *streams) start() {
 				}
 			},
 		}
-		_ = server.Serve(&listener{mux}) // returns when the session ends; Session.Err has the reason
+		// Serve returns when the session ends. The cause is available from Session.Err.
+		_ = server.Serve(&listener{mux})
 		server.Close()
 		open.Wait()
 	})
@@ -108,7 +111,7 @@ func (t *streams) wait() {
 	mux := t.mux
 	t.mu.Unlock()
 	if mux != nil {
-		mux.Close() // only fails if already closed
+		mux.Close() // Close only fails if mux is already closed.
 	}
 	t.serving.Wait()
 }
@@ -172,7 +175,8 @@ type listener struct{ mux *yamux.Session }
 func (l *listener) Accept() (net.Conn, error) {
 	stream, err := l.mux.AcceptStream()
 	if err != nil {
-		// Don't return err itself: after a timeout, http.Server would retry forever.
+		// Return net.ErrClosed instead of err. If err were a timeout, http.Server would treat it as temporary and keep
+		// calling Accept forever.
 		return nil, net.ErrClosed
 	}
 	return &serverStream{stream}, nil

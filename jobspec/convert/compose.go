@@ -129,7 +129,7 @@ func (c *compose) readServices(root, services *tree) {
 		s.read()
 	}
 	for _, s := range c.services {
-		s.findHostNames() // adds ports to other services
+		s.findHostNames() // This can add ports to other services, so it must run before writePorts.
 	}
 	for _, s := range c.services {
 		s.writePorts()

@@ -30,7 +30,7 @@ func (s *service) readHealth(e entry) {
 	}
 	if p, clear := readProbe(command); clear {
 		check.attr("type", `"http"`, e.line)
-		// writePorts later replaces the index with the port's label.
+		// Ports don't have labels yet, so store the index for now. writePorts replaces it with the label.
 		check.attr("port", strconv.Itoa(s.portIndex(p.port, e.line)), e.line)
 		p.write(check, e.line)
 	} else {
@@ -72,7 +72,7 @@ func (s *service) readHealthTiming(check *node, e entry) {
 	for _, h := range e.value.entries {
 		key := "healthcheck." + short(h.key)
 		switch h.key {
-		case "test", "disable", "timeout": // the timeout depends on the interval, see below
+		case "test", "disable", "timeout": // The timeout is converted after the loop, once the interval is known.
 		case "interval", "start_period":
 			if d, ok := s.duration(h.value, key); ok {
 				check.attr(h.key, d, h.line).named(s.path + "." + key)

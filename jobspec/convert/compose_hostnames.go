@@ -69,13 +69,14 @@ func (s *service) converted(key string) *node {
 	return n
 }
 
-// offerAddress assigns a static host port to the given service port, if possible, and returns advice on how to connect.
-// to is 0 if the port is unknown.
+// offerAddress returns advice on how other tasks can connect to the service. If possible, it first publishes the
+// container port on a static host port. The to argument is the container port, or 0 if unknown.
 func (s *service) offerAddress(to, line int) string {
 	where := " if both tasks run on the same node; otherwise, use the address of the node that runs " + s.task.label
 	i := slices.IndexFunc(s.ports, func(p port) bool { return p.to == to && p.static != "" })
 	if i < 0 {
-		if to == 0 || s.task.find("count") != nil { // with a static port, each instance would need its own node
+		if to == 0 || s.task.find("count") != nil {
+			// Don't add a static port to a replicated task, because each instance would then need its own node.
 			return "give " + s.task.label + " a static port and use ${node.address}" + where
 		}
 		i = s.portIndex(to, line)

@@ -71,7 +71,7 @@ func readProbe(line []string) (probe, bool) {
 		}
 	}
 	for _, h := range p.headers {
-		if strings.Contains(h.value, "$") { // the shell or Compose would expand this value
+		if strings.Contains(h.value, "$") { // The header contains a variable, which an HTTP check would not expand.
 			return p, false
 		}
 	}

@@ -20,7 +20,7 @@ type port struct {
 	what   string // path in the source
 	note   string
 
-	byDefault string // the variable's default, if static is a variable
+	byDefault string // If static refers to a variable, byDefault holds that variable's default value.
 }
 
 // readPorts parses ports in either the long form or the short form, [address:][published:]target[/protocol]. Port
@@ -45,7 +45,8 @@ func (s *service) readPorts(e entry) {
 				published = parts[last-1]
 				host = strings.Trim(strings.Join(parts[:last-1], ":"), "[]")
 			}
-			if strings.HasPrefix(published, "[") { // an IPv6 address without a published port
+			if strings.HasPrefix(published, "[") {
+				// This field is actually an IPv6 address, so no published port was given.
 				published, host = "", strings.Trim(published, "[]")
 			}
 			if s.isTCP(item.line, what, protocol) {
@@ -101,7 +102,8 @@ func (s *service) addPorts(target *tree, published, what, name, host string) {
 		s.compose.drop(target.line, what, "invalid port "+short(text), "")
 		return
 	}
-	if last == first && strings.Contains(published, "$") { // a single port can be a variable
+	if last == first && strings.Contains(published, "$") {
+		// The published port may be a variable, unless the target is a range.
 		if n, ok := s.number(&tree{kind: target.kind, tag: "!!str", text: published, line: target.line}, what); ok {
 			p.static, p.to = n, first
 			p.byDefault, _ = s.resolved(published, 0)

@@ -9,8 +9,9 @@ import (
 	"github.com/docker/go-units"
 )
 
-// readResources converts Swarm's resource settings. Cube reserves cores and limits memory, so the CPU reservation and
-// memory limit are preferred. If unset, they fall back to the CPU limit and memory reservation, respectively.
+// readResources converts Swarm's resource settings. In Cube, CPU is a reservation and memory is a limit. CPU is
+// therefore taken from Swarm's reservation, falling back to the limit. Memory is taken from Swarm's limit, falling back
+// to the reservation.
 func (s *service) readResources(e entry) {
 	limits, reserved := e.value.get("limits"), e.value.get("reservations")
 	for _, key := range []string{"limits", "reservations"} {

@@ -41,7 +41,8 @@ type reference struct {
 
 // scan splits a string into literals and variable references. A stray $ is kept as a literal and sets ok to false.
 func scan(s string) (parts []any, ok bool) {
-	if strings.Count(s, "${") > maxReferences { // scanning is quadratic in the number of references
+	if strings.Count(s, "${") > maxReferences {
+		// Limit the number of references, because scanning them takes quadratic time.
 		return []any{s}, false
 	}
 	ok = true
@@ -204,7 +205,7 @@ func (c *compose) expression(ref reference, line int, secret bool, depth int) st
 	v := c.variable(ref.name, line)
 	v.used, v.public = true, v.public || !secret
 	name := "var." + identifier(ref.name)
-	if depth > 8 { // task files have a similar limit
+	if depth > 8 { // Stop expanding here, since task files don't allow deeply nested expressions either.
 		return name
 	}
 	empty := name + ` == ""`
@@ -331,7 +332,7 @@ func (c *compose) declare() map[string]string {
 		}
 		switch {
 		case ok && v.number:
-			n, _ := strconv.Atoi(d) // already validated by compose.number
+			n, _ := strconv.Atoi(d) // compose.number has already validated the default.
 			b.attr("default", strconv.Itoa(n), v.line)
 		case ok:
 			b.attr("default", quote(d), v.line)
@@ -341,7 +342,8 @@ func (c *compose) declare() map[string]string {
 			}
 			given[b.label] = "1"
 			if v.number {
-				given[b.label] = strconv.Itoa(1 + len(given)) // use distinct values, in case they are ports
+				// Give each variable a different number, to avoid conflicts if they are used as ports.
+				given[b.label] = strconv.Itoa(1 + len(given))
 			}
 		}
 		blocks = append(blocks, b)

@@ -36,7 +36,7 @@ func (s *service) readMount(t *tree) mount {
 			var options []string
 			for _, option := range o.value.entries {
 				value := option.value.text
-				if option.key == "size" { // the kernel accepts 64m, but not 64mb
+				if option.key == "size" { // Shorten the unit, because the kernel accepts "64m" but not "64mb".
 					value = strings.TrimRight(strings.ToLower(value), "bi")
 				}
 				options = append(options, option.key+"="+value)
@@ -46,7 +46,8 @@ func (s *service) readMount(t *tree) mount {
 			s.drop(o.line, "volumes."+short(o.key), "", "")
 		default:
 			for _, option := range o.value.entries {
-				if option.key != "nocopy" { // Cube never copies image contents into a volume
+				if option.key != "nocopy" {
+					// Nocopy can be ignored, because Cube never copies image contents into a volume.
 					s.drop(option.line, "volumes."+short(o.key+"."+option.key), "", "")
 				}
 			}

@@ -24,7 +24,7 @@ type Result struct {
 // These limits apply in addition to the task file limits in package jobspec.
 const (
 	maxRounds     = 200    // validation passes in renderValid
-	maxNodes      = 50_000 // values in a Compose file; an alias counts each time it is used
+	maxNodes      = 50_000 // maxNodes limits the number of values in a Compose file, after expanding aliases.
 	maxReferences = 200    // variable references per string
 	maxDepth      = 64     // nesting depth
 )

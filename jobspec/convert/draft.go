@@ -120,7 +120,8 @@ func (n *node) at(line int) []*node {
 	return nil
 }
 
-// title returns the name to use in findings for the last node in path. It starts from the innermost known source path.
+// title returns the name that identifies the last node of path in findings. It takes the innermost node that has a
+// source path and appends the keys and labels of the nodes below it.
 func title(path []*node) string {
 	var out string
 	for _, n := range path {

@@ -34,7 +34,9 @@ func (t text) String() string {
 		}
 		s := p.literal
 		dollars := 0
-		if i+1 < len(t) { // HCL would read a $ followed by ${ as an escape sequence
+		if i+1 < len(t) {
+			// Escape trailing dollar signs. Otherwise, they would combine with the next "${" to form HCL's "$${" escape
+			// sequence.
 			dollars = len(s) - len(strings.TrimRight(s, "$"))
 			s = s[:len(s)-dollars]
 		}

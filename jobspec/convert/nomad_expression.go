@@ -47,7 +47,7 @@ func (n *nomad) expression(x hclsyntax.Expression, what string) (string, bool) {
 // unsupportedReason returns the reason Cube does not support x, or "" if x is supported.
 func unsupportedReason(x hclsyntax.Expression) string {
 	w := &supportChecker{}
-	_ = hclsyntax.Walk(x, w) // the walker records the result itself
+	_ = hclsyntax.Walk(x, w) // Walk's return value is not needed, because the result is stored in w.
 	return w.why
 }
 
@@ -103,7 +103,8 @@ func (n *nomad) template(x *hclsyntax.TemplateExpr, what string) (string, bool) 
 	if len(out) == 0 {
 		return `""`, true
 	}
-	if len(out) == 1 && out[0].expression != "" { // "${var.x}" stays a string
+	if len(out) == 1 && out[0].expression != "" {
+		// Keep the quotes around a lone interpolation such as "${var.x}", so that it remains a string.
 		out[0].needsQuotes = true
 	}
 	return out.String(), true

@@ -14,7 +14,7 @@ type group struct {
 	ports      []nomadPort
 	services   []*hclsyntax.Block
 
-	// listeners maps port labels to tasks, for ports that are not listed in any driver config.
+	// listeners maps each port label that no driver config mentions to the task assumed to listen on that port.
 	listeners map[string]*hclsyntax.Block
 	disk      *node                       // the ephemeral_disk block, if any
 	claims    map[string]*hclsyntax.Block // volumes, by name

@@ -25,7 +25,8 @@ func (in *inherited) override(n *node) {
 
 // policies returns the keys to copy for each policy block, in the format accepted by reader.copy.
 //
-// Nomad's restart delay is constant while Cube's doubles, so delay is also copied to max_delay.
+// Nomad uses a constant restart delay, while Cube doubles the delay each time. Setting max_delay to the same value as
+// delay keeps it constant.
 func policies() map[string]string {
 	return map[string]string{
 		"restart": "attempts interval delay delay=max_delay mode -render_templates",
@@ -100,7 +101,8 @@ func (r *reader) finishPolicy(out *node) {
 	}
 }
 
-// disableReplace converts a setting that prevents disconnected instances from being replaced until they are lost.
+// disableReplace sets replace = false if noReplace is true, so that disconnected instances are not replaced until they
+// are marked lost. This requires lost_after. Without it, the setting is dropped.
 func (r *reader) disableReplace(out *node, noReplace bool, key string) {
 	switch {
 	case !noReplace || r.everyNode:

@@ -35,7 +35,8 @@ func (r *reader) readNetwork() []nomadPort {
 			out.remove(map[*node]bool{out.find("static"): true})
 			p.warn(p.line, p.path+".static", dynamicPort(static), fixedPort)
 		}
-		if strings.HasPrefix(out.text("to"), "-") { // -1 means the same as the host port, which is Cube's default
+		if strings.HasPrefix(out.text("to"), "-") {
+			// In Nomad, to = -1 makes the container port match the host port. Cube does that by default.
 			out.remove(map[*node]bool{out.find("to"): true})
 		}
 		p.reportUnused()

@@ -87,7 +87,7 @@ func (t *nomadTask) readLifecycle() bool {
 		switch {
 		case sidecarAttr == "true" && hook != "poststop":
 			r.warn(r.line, r.path, "converted to an independent task", "")
-		case t.everyNode: // system jobs can't set count = 0
+		case t.everyNode: // System jobs have no count, so the task can't be disabled and must be dropped.
 			ok = false
 			r.drop(r.line, t.path, why, "run it manually")
 		default:
@@ -134,7 +134,7 @@ func (n *nomad) readPart(b *hclsyntax.Block, g *group, main *nomadTask, taken na
 				t.drop(c.origin, t.path+".volume_mount",
 					"sidecars and hooks must mount volumes at the same path as the task", "")
 			}
-		case "port": // the task already has the group's ports
+		case "port": // Move the port to the main task, unless that task already got it from the group.
 			if main.port(c.label) == nil {
 				main.out.children = append(main.out.children, c)
 			}

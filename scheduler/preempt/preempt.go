@@ -103,8 +103,9 @@ func cheaper(a, b []Instance) bool {
 	return cmp.Or(cmp.Compare(a[0].Priority, b[0].Priority), cmp.Compare(len(a), len(b))) < 0
 }
 
-// choose selects instances in ascending priority order until the request fits. It then drops any that turn out not to
-// need preempting, highest priority first. The result is sorted by descending priority.
+// choose returns the instances to preempt, highest priority first. It adds instances, starting with the lowest
+// priority, until the request fits. This can free more than necessary, so it then goes back over them in reverse and
+// spares any that aren't needed.
 func (r *nodeCapacity) choose(ask api.Resources, priority int) (chosen []Instance, ok bool) {
 	free := r.free
 	for _, i := range r.instances {

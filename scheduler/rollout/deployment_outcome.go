@@ -83,8 +83,9 @@ type count struct {
 	kept    []bool // slots with a healthy but disconnected instance of the target version
 	// newest is the time of the most recent placement for the target version.
 	newest time.Time
-	// surplus is set if an old instance is still running in a slot beyond the task's count. It is about to be stopped,
-	// but would still need updating if the task were scaled back up first.
+	// surplus is set if an old instance is still running in a slot beyond the task's count. Such an instance is about
+	// to be stopped, but it can't be ignored yet. If the task is scaled back up in the meantime, the instance will need
+	// to be updated.
 	surplus bool
 }
 
@@ -94,7 +95,8 @@ func (j *assessment) count(c *count, row *api.AllocationRow) {
 		c.newest = placed
 	}
 	switch {
-	case wanted && row.Disconnected: // only counts if it has no replacement; see addDisconnected
+	case wanted && row.Disconnected:
+		// A disconnected instance only counts if it has not been replaced. See addDisconnected.
 		c.kept[row.Slot] = ours && row.Health == api.HealthHealthy
 	case !ours:
 		c.extra[row.Slot] = c.extra[row.Slot] || wanted
@@ -194,8 +196,9 @@ func countTrue(list []bool) (n int) {
 	return n
 }
 
-// resized reports whether any task's count differs from the count stored in the deployment. The new count is stored
-// immediately because promotions are checked against it and added instances get their own progress_deadline.
+// resized reports whether any task's count differs from the count stored in the deployment. If so, the deployment must
+// be updated right away, because promotions are validated against the stored count. The update also gives any added
+// instances a fresh progress_deadline.
 func (j *assessment) resized() bool {
 	return slices.ContainsFunc(j.job.Tasks, func(t *api.Task) bool {
 		was := j.d.Task(t.Name)
@@ -215,7 +218,8 @@ type sum struct {
 	desired  int
 	healthy  int
 
-	unpromoted  bool // there are canaries to promote; the next three fields refer to them
+	// Unpromoted is set if any canaries are awaiting promotion. The next three fields describe those canaries.
+	unpromoted  bool
 	ready       bool // all canaries are healthy
 	wereReady   bool // all canaries were healthy according to the stored deployment
 	autoPromote bool
@@ -280,7 +284,9 @@ func (j *assessment) outcome() Outcome {
 		v.Step = api.StepProgress
 	case s.unpromoted && (s.ready || s.wereReady):
 		meanwhile := api.NewReason(api.ReasonAwaitPromotion, j.d.Version)
-		if !s.ready { // a canary was moved or lost, and its successor has its own deadline
+		if !s.ready {
+			// A previously healthy canary was moved or lost. Keep waiting, since its replacement has its own health
+			// deadline.
 			meanwhile = api.JoinReasons(api.NewReason(api.ReasonCanaryReplaced), progress)
 		}
 		wait(j.d.ProgressAt.Add(api.MaxHold), api.NewReason(api.ReasonNotPromoted, api.MaxHold),

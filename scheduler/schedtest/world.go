@@ -34,7 +34,7 @@ type World struct {
 	reserving   map[string]*api.Evaluation       // by job name
 	deployments map[string]*api.Deployment       // by job name
 	now         int64                            // Unix nanoseconds
-	histories   map[api.ID]api.RescheduleHistory // does not include the nodes on which instances failed
+	histories   map[api.ID]api.RescheduleHistory // The stored histories omit the nodes on which instances failed.
 	moves       *api.Rebalance
 	bindings    []api.VolumeBinding // sorted by slot and task
 	started     map[api.ID]int64    // Unix milliseconds

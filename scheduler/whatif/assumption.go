@@ -13,7 +13,7 @@ func (m *simulation) lose(id, how string, change func(*api.Node)) error {
 	if !ok {
 		return api.Errorf(api.CodeNotFound, "node %.80s not found", id)
 	}
-	assumed := *m.nodes[node] // a copy, because the view detects changes by comparing pointers
+	assumed := *m.nodes[node] // Modify a copy of the node, because the view detects changes by comparing pointers.
 	change(&assumed)
 	m.nodes[node], m.gone[node] = &assumed, how
 	for row := range m.NodeRows(id, 0) {

@@ -66,7 +66,8 @@ func newCensus(s State, nodes int) *census {
 		if at < 0 || row.Desired != api.DesiredRun {
 			continue
 		}
-		surplus := int64(row.Slot) >= int64(c.tasks[at].task.Count) // the scheduler has not stopped it yet
+		// After a scale-down, extra instances remain until the scheduler stops them.
+		surplus := int64(row.Slot) >= int64(c.tasks[at].task.Count)
 		if surplus || c.tasks[at].markSlot(row.Slot) || row.Version != c.tasks[at].job.Version {
 			c.updating[row.Job] = true // an update may be in progress
 		}

@@ -13,9 +13,9 @@ import (
 // Plan predicts the effects of registering the given jobs, which must already be canonicalized and validated. The jobs
 // are not modified.
 //
-// It calls the scheduler twice. The first plan shows which instances are updated in place and which have to stop. The
-// second plan assumes that the latter have stopped. It shows where the new instances would be placed and which ones
-// would not fit, regardless of the order of the update. Updates are then simulated step by step (see rollingUpdate).
+// Plan runs the scheduler twice. The first pass determines which instances can be updated in place and which must be
+// stopped. The second pass treats those stops as complete. It determines where the new instances would be placed and
+// which would not fit under any update order. Finally, the update itself is simulated step by step (see rollingUpdate).
 func Plan(s State, jobs []*api.Job, o scheduler.Options) *api.Forecast {
 	p := newPlanning(newDraft(s))
 	f := &api.Forecast{Index: s.Index()}
@@ -165,7 +165,9 @@ func (p *planning) classify(plan *api.JobPlan) {
 			continue
 		case task == nil || int64(row.Slot) >= int64(job.Slots(task)) || hasSuccessor(rows[i:]):
 			fates[row.ID] = isStopped
-		case stops[row.ID] && job.Type.EveryNode(): // the node may no longer match; see outcome
+		case stops[row.ID] && job.Type.EveryNode():
+			// The node may no longer match the task, so assume that there is no replacement. outcome corrects this if
+			// one is placed.
 			fates[row.ID] = isStopped
 		case stops[row.ID] || row.Version != job.Version:
 			fates[row.ID] = isReplaced

@@ -9,8 +9,9 @@ import (
 	"cube/scheduler"
 )
 
-// maxUpdateWork limits the simulation of an update to a fraction of a second. Each step costs one unit for each node
-// and each instance of the jobs. The limit is enough to replace about 500 instances one at a time.
+// maxUpdateWork keeps an update simulation from taking more than a fraction of a second. The cost of each step is the
+// number of nodes plus the number of instances in the updated jobs. The limit is enough to replace about 500 instances
+// one at a time.
 const maxUpdateWork = 1_000_000
 
 // rollingUpdate simulates updates step by step, because the final state doesn't show whether old and new instances fit
@@ -18,13 +19,15 @@ const maxUpdateWork = 1_000_000
 type rollingUpdate struct {
 	*future
 	placed map[string][]api.Placement // by job
-	gaps   map[taskOf]*api.Gap        // caused by a lack of room
-	final  *api.Plan                  // the plan that had nothing left to do; nil if the simulation was cut short
+	// Gaps records the downtime that each task incurs because of insufficient capacity.
+	gaps map[taskOf]*api.Gap
+	// Final is the last plan, computed once no more progress was possible. It is nil if the simulation was cut short.
+	final *api.Plan
 }
 
 type taskOf struct{ job, task string }
 
-// predictUpdates adds to the forecast how instances would be replaced. names are the jobs that change.
+// predictUpdates simulates the rolling updates and adds the results to f. names lists the changed jobs.
 func (p *planning) predictUpdates(f *api.Forecast, names []string, o scheduler.Options) {
 	var u *rollingUpdate
 	for i := range f.Jobs {
@@ -47,7 +50,7 @@ func (p *planning) newRollingUpdate(names []string, now time.Time) *rollingUpdat
 		gaps: map[taskOf]*api.Gap{}}
 	for _, name := range names {
 		job := *p.Job(name)
-		job.Tasks = p.submitted[name].Tasks // with their dependencies, which determine the order of the steps
+		job.Tasks = p.submitted[name].Tasks // Restore the task dependencies, since they affect the order of the update.
 		job.SubmittedAt = now
 		u.submit(&job)
 	}
@@ -72,7 +75,7 @@ func (u *rollingUpdate) run(names []string, o scheduler.Options) {
 	}
 }
 
-// noteGaps records the instances that a plan stops early for lack of room.
+// noteGaps records the instances that p stops early because there is no room to start their replacements first.
 func (u *rollingUpdate) noteGaps(p *api.JobPlan) {
 	down := map[taskOf]int{}
 	for _, stop := range p.Stops {
@@ -90,7 +93,7 @@ func (u *rollingUpdate) noteGaps(p *api.JobPlan) {
 	}
 }
 
-// describe adds the result of the simulation to the forecast of a task.
+// describe adds the simulation results to the task's forecast.
 func (u *rollingUpdate) describe(job *api.Job, f *api.TaskForecast) {
 	t := job.Task(f.Task)
 	if u.final != nil && job.Type == api.JobService {
@@ -102,7 +105,7 @@ func (u *rollingUpdate) describe(job *api.Job, f *api.TaskForecast) {
 		}
 	}
 	gap := u.gaps[taskOf{job.Name, t.Name}]
-	// Canaries run next to the old instances, regardless of the order.
+	// Canaries cause no downtime, because they run alongside the old instances even with stop-first.
 	if why, n := t.StopsFirst(job.Type), f.Replace-t.Update.Canary; why != "" && n > 0 {
 		gap = &api.Gap{Instances: min(t.Update.MaxParallel, n), Reason: why}
 	}
@@ -116,7 +119,8 @@ func (u *rollingUpdate) describe(job *api.Job, f *api.TaskForecast) {
 	}
 }
 
-// obstacle returns why a task still has old instances at the end, or nil.
+// obstacle explains why the task still has outdated instances when the simulation ends. It returns nil if there are
+// none or the scheduler gave no explanation.
 func (u *rollingUpdate) obstacle(job *api.Job, task string) *api.Explanation {
 	if !slices.ContainsFunc(u.instances[job.Name], func(i *instance) bool {
 		return i.Task == task && i.Wanted() && i.Version != job.Version

@@ -21,9 +21,10 @@ const (
 
 // Step is one hypothetical change in a simulation. Exactly one field must be set.
 type Step struct {
-	Down, Drain string     // ID of the node to take down or drain
-	Run         []*api.Job // jobs to register together; must be canonicalized and valid; not modified
-	Scale       *api.ScaleAssumption
+	Down, Drain string // ID of the node to take down or drain
+	// Run lists jobs to register together. They must be canonicalized and valid. Simulate does not modify them.
+	Run   []*api.Job
+	Scale *api.ScaleAssumption
 }
 
 // Simulate predicts the effect of the steps on the cluster. It returns an error if a step is impossible, such as
@@ -88,7 +89,7 @@ func (m *simulation) apply(s *Step) error {
 		return m.scale(s.Scale)
 	}
 	for _, j := range s.Run {
-		delete(m.jobs, j.Name) // the new job version replaces earlier assumptions about this job
+		delete(m.jobs, j.Name) // The submitted job overrides any changes that earlier steps made to it.
 		if m.submit(j).Changed {
 			m.change(j.Name)
 		}

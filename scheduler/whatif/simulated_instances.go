@@ -9,11 +9,12 @@ import (
 	"cube/api"
 )
 
-// future is a draft that plans can be applied to. The instances of the submitted jobs start and stop without failures.
+// future extends draft with the ability to apply plans. It assumes that the submitted jobs' instances always start and
+// stop successfully.
 type future struct {
 	*draft
 	now         time.Time
-	instances   map[string][]*instance // of the submitted jobs, in the order of JobRows
+	instances   map[string][]*instance // instances holds each submitted job's instances, in JobRows order.
 	byID        map[api.ID]*instance
 	added       map[int][]*instance // new instances, by node ordinal
 	lastID      api.ID
@@ -30,10 +31,10 @@ type instance struct {
 func newFuture(s State, now time.Time) *future {
 	return &future{draft: newDraft(s), now: now, instances: map[string][]*instance{}, byID: map[api.ID]*instance{},
 		added: map[int][]*instance{}, deployments: map[string]*api.Deployment{},
-		lastID: 1 << 63} // higher than any real ID
+		lastID: 1 << 63} // Start above all real IDs to avoid collisions.
 }
 
-// submit makes a version the current one and starts its deployment.
+// submit makes job the current version and starts its deployment.
 func (f *future) submit(job *api.Job) {
 	f.jobs[job.Name] = job
 	for row := range f.State.JobRows(job.Name) {
@@ -93,8 +94,8 @@ func (f *future) place(job string, p *api.Placement) {
 	f.claim(node, p.Ports, p.Devices, 1)
 }
 
-// advance moves the instances of the jobs one step further, and reports whether anything changed. It assumes that
-// stopping takes less time than becoming healthy.
+// advance moves the given jobs' instances to their next state and reports whether anything changed. It assumes that old
+// instances stop before new ones become healthy.
 func (f *future) advance(jobs []string) (changed bool) {
 	for _, step := range []func(job string) bool{f.startAndStop, f.becomeHealthy, f.promote} {
 		for _, job := range jobs {

@@ -34,7 +34,7 @@ type draft struct {
 	devices       [][]int16 // indexed by node ordinal; nil if the node has no devices
 	jobs          map[string]*api.Job
 	rows          map[api.ID]api.AllocationRow // rows that differ from the underlying state
-	ports         map[nodePort]bool            // whether a port is in use, where that has changed
+	ports         map[nodePort]bool            // ports overrides whether a port is in use in the underlying state.
 	freedCapacity bool                         // a ready node has more free resources than before
 }
 
@@ -71,7 +71,7 @@ func (d *draft) end(row api.AllocationRow, phase api.Phase) {
 	d.release(row, d.State.Ports(row.ID), d.State.Claims(row.ID))
 }
 
-// release stores the row of an ended instance and frees its resources, ports and devices.
+// release records a terminated instance and frees its resources, ports and devices.
 func (d *draft) release(row api.AllocationRow, ports []api.PortBinding, claims []api.DeviceClaim) {
 	d.rows[row.ID] = row
 	node := row.NodeOrdinal
@@ -83,7 +83,7 @@ func (d *draft) release(row api.AllocationRow, ports []api.PortBinding, claims [
 	d.claim(node, ports, claims, -1)
 }
 
-// claim takes (by = 1) or frees (by = -1) ports and devices of a node.
+// claim marks the given ports and devices on the node as used if by is 1, or as free if by is -1.
 func (d *draft) claim(node int, ports []api.PortBinding, claims []api.DeviceClaim, by int16) {
 	for _, p := range ports {
 		d.ports[nodePort{node, p.Host}] = by > 0
@@ -250,7 +250,8 @@ func (d *draft) spread(placements []api.Placement, task string) []api.NodeCount 
 // counted pairs each count with its node name and sorts the result by descending count.
 func (d *draft) counted(counts map[int]int) []api.NodeCount {
 	var out []api.NodeCount
-	for _, node := range slices.Sorted(maps.Keys(counts)) { // sorted by ordinal, because names are not unique
+	for _, node := range slices.Sorted(maps.Keys(counts)) {
+		// Node names are not unique, so iterate in ordinal order to keep the result deterministic.
 		out = append(out, api.NodeCount{Node: d.nodes[node].Name, Count: counts[node]})
 	}
 	slices.SortStableFunc(out, func(a, b api.NodeCount) int {

@@ -19,8 +19,9 @@ const (
 	minDeploymentPause = 50 * time.Millisecond
 	pausePerDeployment = time.Millisecond
 	maxDeploymentPause = time.Second
-	// recountInterval throttles recounting a job's instances when the only change is that more of them have become
-	// healthy. It is well below the default progress_deadline, but keeps the cost low for jobs with 100,000 instances.
+	// recountInterval is the minimum time between recounts of a job's instances when the only change is that more of
+	// them are healthy. It is long enough to keep the cost low for a job with 100,000 instances, yet well below the
+	// default progress_deadline.
 	recountInterval = 15 * time.Second
 	// maxTransitionsPerEntry is the maximum number of deployment status changes in one log entry.
 	maxTransitionsPerEntry = 256
@@ -121,7 +122,8 @@ func evaluateDeployment(s *fsm.Snapshot, row *api.Deployment, now time.Time) (de
 	j := deploymentCheck{row: row.ModifyIndex, job: job.ModifyIndex, worsened: worsened, healthy: healthy, at: now,
 		next: v.Next}
 	if v.Step == "" {
-		// This is the earliest that an instance placed from now on could miss its deadline.
+		// Instances that haven't been placed yet will have deadlines too. Check again by the time the first of those
+		// could expire.
 		if row.Status == api.DeploymentRunning {
 			j.next = api.Earliest(j.next, now.Add(shortestDeadline(job)))
 		}
@@ -147,7 +149,7 @@ func transitionReason(s *fsm.Snapshot, v *rollout.Outcome) api.Reason {
 // was unknown during the outage and they may have to restart.
 func DeploymentRows(s *fsm.Snapshot, job string) iter.Seq[api.AllocationRow] {
 	return func(yield func(api.AllocationRow) bool) {
-		var node *api.Node // cached, because consecutive rows are often on the same node
+		var node *api.Node // Remember the last node, since consecutive rows are often on the same one.
 		for row := range s.JobRows(job) {
 			if node == nil || node.ID != row.Node {
 				node = s.Node(row.Node)

@@ -31,7 +31,7 @@ func (d *Drains) pass(now time.Time) (wakeup, error) {
 	switch {
 	case len(due) > 0:
 		return wakeup{at: now}, nil
-	case deadline.IsZero(): // no drain in progress
+	case deadline.IsZero(): // No drain is in progress.
 		return wakeup{changes: [4]<-chan struct{}{nodes}}, nil
 	}
 	return wakeup{changes: [4]<-chan struct{}{nodes, allocations}, at: deadline, pause: migrationInterval}, nil
@@ -52,7 +52,9 @@ func DueDrains(s *fsm.Snapshot, now time.Time) (due []string, deadline time.Time
 		}
 		at := n.Drain.Deadline
 		if n.Drain.Stage == api.DrainForced {
-			at = now.Add(time.Hour) // the remaining instances are stopping; the loop wakes up when they exit
+			// The deadline has passed and the remaining instances are stopping. The loop wakes up when they exit, so
+			// this timer is only a fallback.
+			at = now.Add(time.Hour)
 		}
 		if deadline.IsZero() || at.Before(deadline) {
 			deadline = at

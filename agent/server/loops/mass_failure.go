@@ -25,8 +25,8 @@ type downEvent struct {
 }
 
 // check returns the earliest time at which nodes may be marked as down, or zero if there is no need to wait. up is the
-// number of nodes not yet marked as down, due is the number past their deadline, and soon is the number that are due
-// now or will be within massFailureWindow.
+// number of nodes not yet marked as down. due is the number of nodes past their deadline. soon is like due, but also
+// counts nodes whose deadline falls within massFailureWindow.
 func (h *massFailureDetector) check(now time.Time, up, due, soon int) (until time.Time) {
 	recent := 0
 	kept := h.recent[:0]

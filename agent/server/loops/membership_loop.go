@@ -95,7 +95,7 @@ func (m *Membership) pass(now time.Time) (wakeup, error) {
 		m.Logger.Warn("failed to change Raft configuration, retrying", "server", change.Server.ID, "error", err)
 		wake.at = time.Now().Add(configurationRetry)
 	default:
-		wake.at = now // more changes may be pending
+		wake.at = now // Run again immediately, since more changes may be pending.
 	}
 	return wake, nil
 }

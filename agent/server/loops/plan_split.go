@@ -2,9 +2,9 @@ package loops
 
 import "cube/api"
 
-// split divides a plan into chunks that respect the given limits on the number of changes and (approximately) on bytes.
-// The stop and placement that make up a replacement are kept together. If a job spans several chunks, its evaluation
-// stays pending until the last one.
+// split divides a plan into chunks, limiting the number of changes and the approximate size in bytes of each chunk.
+// When an instance is replaced, the stop and the new placement go in the same chunk. If a job spans several chunks, its
+// evaluation stays pending until the last chunk is applied.
 func split(p *api.Plan, changes, size int) []*api.Plan {
 	s := splitter{base: p.BaseIndex, changes: changes, size: size}
 	s.begin()
@@ -42,7 +42,9 @@ func (s *splitter) fit(changes, bytes int) (begun bool) {
 
 func (s *splitter) job(j *api.JobPlan) {
 	head := api.JobPlan{Evaluation: j.Evaluation, Job: j.Job, JobModifyIndex: j.JobModifyIndex, Status: api.EvalPending}
-	s.fit(1, headSize(j)) // explanations go in the last chunk, but it is simpler to count them here
+	// headSize includes the job's explanations. They are only written to its last chunk, but it is simpler to account
+	// for them up front.
+	s.fit(1, headSize(j))
 	s.freeBytes -= headSize(j)
 	s.last().Jobs = append(s.last().Jobs, head)
 	current := func() *api.JobPlan { return &s.last().Jobs[len(s.last().Jobs)-1] }

@@ -27,7 +27,7 @@ type Rebalances struct {
 
 // Run runs the loop until ctx is canceled or a Raft write fails.
 func (r *Rebalances) Run(ctx context.Context) error {
-	r.lastSearch = r.Now() // a new leader has not heard from all nodes yet
+	r.lastSearch = r.Now() // Delay the first automatic rebalance, because a new leader hasn't heard from all nodes yet.
 	return run(ctx, r.Now, r.pass)
 }
 

@@ -10,7 +10,7 @@ import (
 
 const (
 	reapBatchSize = 1000             // maximum number of rows in a log entry
-	reapInterval  = 10 * time.Second // garbage collection isn't urgent, so delete rows in batches
+	reapInterval  = 10 * time.Second // Garbage collection isn't urgent, so let expired rows accumulate between passes.
 )
 
 // Retention garbage collects old objects. It also writes a log entry when something is due to expire, because the state
@@ -37,7 +37,7 @@ func (r *Retention) pass(now time.Time) (wakeup, error) {
 	if err := r.Apply(garbage); err != nil {
 		return wake, fmt.Errorf("failed to garbage collect old objects: %w", err)
 	}
-	return wakeup{at: now}, nil // there may be more rows to delete
+	return wakeup{at: now}, nil // Run again immediately, since there may be more rows to delete.
 }
 
 func empty(r *fsm.Reap) bool {

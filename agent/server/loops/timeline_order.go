@@ -6,10 +6,11 @@ import (
 	"cube/api"
 )
 
-// causesFirst returns a timeline in which no entry is above its cause.
+// causesFirst reorders a timeline so that every entry comes after the entry that caused it.
 //
-// A merged entry has the position of its latest event. In a rolling update, "stopping web[0..1]" would therefore
-// overtake "web[0] stopped". Such an entry moves below its cause, and gets the time of the cause.
+// Merged entries are ordered by their latest event. During a rolling update, this could put "web[0] stopped" before
+// "stopping web[0..1]". In that case, the "stopped" entry is moved after the "stopping" entry and given the same
+// timestamp.
 func causesFirst(entries []*api.TimelineEntry) (out []*api.TimelineEntry) {
 	for _, cause := range entries {
 		var effects []*api.TimelineEntry
@@ -27,7 +28,7 @@ func causesFirst(entries []*api.TimelineEntry) (out []*api.TimelineEntry) {
 	return out
 }
 
-// resultsFrom reports whether e is a later step of some of the instances in cause.
+// resultsFrom reports whether e describes a later lifecycle stage for any of the instances in cause.
 func resultsFrom(e, cause *api.TimelineEntry) bool {
 	later := false
 	switch cause.Type {

@@ -89,7 +89,7 @@ func (v *VolumeMoves) step(ctx context.Context, s *fsm.Snapshot, m *api.VolumeMo
 		return v.copy(ctx, m)
 	}
 	if known := s.Node(m.To).Volume(m.Volume.Name); known == nil || !known.Same(done.Volume) {
-		return nil // the node has not registered the copy yet
+		return nil // Wait for the destination node to register the copied volume.
 	}
 	v.advance(m, fsm.AdvanceVolumeMove{Stage: api.MoveSwitched, Copied: done.Total, Total: done.Total})
 	return nil

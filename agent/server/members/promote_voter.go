@@ -67,7 +67,7 @@ func (v *Voters) Next(now time.Time, clusterID string, config []raft.Server, ser
 			continue
 		}
 		if s.ClusterID == "" || failing[s.ID] {
-			delete(v.healthy, s.ID) // the server isn't replicating the log yet
+			delete(v.healthy, s.ID) // The server isn't replicating the log, so reset its stabilization timer.
 			continue
 		}
 		since, ok := v.healthy[s.ID]

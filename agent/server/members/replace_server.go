@@ -19,7 +19,9 @@ func (v *Voters) admit(s MemberState, config []raft.Server, seen map[string]Memb
 			continue
 		}
 		if old, ok := seen[string(c.ID)]; string(c.ID) == v.Self || ok && old.Status == api.MemberAlive {
-			return nil // gossip hasn't detected the old server's failure yet
+			// The address belongs to a server that still appears to be alive. Don't replace it until gossip reports it
+			// as failed.
+			return nil
 		}
 		return &Change{Server: c, Remove: true, Reason: fmt.Sprintf("address reused by server %s", s.ID)}
 	}

@@ -9,11 +9,11 @@ import (
 // commitNotifier sends the commit index to followers as soon as it advances. On its own, Raft only sends it with the
 // next batch of entries or after Timing.Commit, which would delay assignments for nodes connected to a follower.
 //
-// A notification is an empty AppendEntries request with both PrevLogEntry and LeaderCommitIndex set to N. This is
-// always safe: entry N has been applied locally, so it is committed, and a follower with a matching entry also has all
-// preceding ones (the log matching property, section 5.3 of the Raft paper). A notification therefore remains correct
-// even if it is delayed or the leader changes. If it is lost, normal replication catches up. Each follower has at most
-// one notification in flight.
+// A notification for entry N is an empty AppendEntries request with PrevLogEntry and LeaderCommitIndex both set to N.
+// Entry N has been applied locally, so it is known to be committed. A follower only accepts the request if it has the
+// same entry, in which case all preceding entries match too (the log matching property, section 5.3 of the Raft paper).
+// A notification is therefore safe even if it is delayed or the leader changes. If it is lost, normal replication
+// delivers the commit index instead. Each follower has at most one notification in flight.
 type commitNotifier struct {
 	send    func(raft.ServerID, raft.ServerAddress, *raft.AppendEntriesRequest, *raft.AppendEntriesResponse) error
 	sending sync.WaitGroup // tracks in-flight notifications
@@ -99,7 +99,7 @@ func (a *commitNotifier) notify(id raft.ServerID, f *follower) {
 		f.inFlight = false
 		if err == nil && resp.Success {
 			f.commitIndex = max(f.commitIndex, c.index)
-			a.notify(id, f) // there may be newer entries
+			a.notify(id, f) // More entries may have been committed while the request was in flight.
 		}
 	})
 }

@@ -28,7 +28,7 @@ type marker struct {
 	ServerID  string
 	ClusterID string // "" until the first entry is applied
 	Index     uint64 // lower bound on the last index in raft.db or a snapshot
-	Rules     uint16 `json:",omitempty"` // highest version of the rules that this server has applied
+	Rules     uint16 `json:",omitempty"` // highest rules version that this server has applied
 	Recovered bool   `json:",omitempty"` // see Node.Recovered
 }
 

@@ -67,7 +67,7 @@ func (d *diskSpace) recordWrite(err error) {
 			"the disk is full: this server cannot store log entries or become leader until space is freed. "+
 				"No committed data has been lost", "error", err)
 	case err == nil:
-		d.full() // logs a message if space has been freed
+		d.full() // Recheck the free space so that a message is logged if the disk is no longer full.
 	}
 }
 

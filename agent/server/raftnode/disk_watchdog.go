@@ -100,8 +100,9 @@ func (w *watchedStore) Set(key, value []byte) error {
 	return w.mustWrite(w.BoltStore.Set(key, value))
 }
 
-// SetUint64 implements raft.StableStore. A single-voter cluster waits for free space before it starts a new term.
-// Otherwise, it would repeatedly elect itself and fail.
+// SetUint64 implements raft.StableStore. If the disk is full and this server is the only voter, it blocks until space
+// is freed, which keeps Raft from starting a new term. Otherwise, the server would keep electing itself and then
+// failing to write to the log.
 func (w *watchedStore) SetUint64(key []byte, value uint64) error {
 	if w.disk.wasFull.Load() && w.isOnlyVoter() {
 		w.disk.await()

@@ -61,8 +61,8 @@ func (n *Node) takeOver(ctx context.Context) (term uint64) {
 	if !signal.Pause(ctx, time.Duration(rank)*n.config.HeartbeatTimeout/2) {
 		return 0
 	}
-	// An empty leader ID means that an earlier candidate has started a new term but hasn't won, so go ahead in that
-	// case too.
+	// Give up if another leader has been elected. An empty leader ID doesn't count: it means that an earlier candidate
+	// started a new term but hasn't won.
 	if _, now := n.LeaderWithID(); now != leader && now != "" || n.State() != raft.Follower {
 		return 0
 	}

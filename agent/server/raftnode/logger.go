@@ -17,7 +17,8 @@ func (q quietLogger) Debug(msg string, args ...any) { q.Logger.Trace(msg, args..
 
 func (q quietLogger) With(args ...any) hclog.Logger { return quietLogger{q.Logger.With(args...)} }
 
-// Error lowers errors about a full disk or an incompatible server to debug level. They are logged once elsewhere.
+// Error demotes errors about a full disk or an incompatible server to debug level, since those conditions are already
+// logged elsewhere.
 func (q quietLogger) Error(msg string, args ...any) {
 	for _, arg := range args {
 		if err, ok := arg.(error); ok && (isFull(err) || errors.Is(err, errIncompatible)) {

@@ -143,7 +143,8 @@ func raftConfig(c Config, lead chan<- bool) *raft.Config {
 	rc.LeaderLeaseTimeout = c.Timing.Lease
 	rc.CommitTimeout = c.Timing.Commit
 	rc.BatchApplyCh = true
-	rc.ShutdownOnRemove = false // Apply would block forever if Raft shut itself down
+	// Keep Raft running if this server is removed from the cluster. Otherwise, Apply could block forever.
+	rc.ShutdownOnRemove = false
 	rc.TrailingLogs = trailingLogs
 	rc.SnapshotThreshold = noSnapshotThreshold
 	rc.SnapshotInterval = 24 * time.Hour
@@ -216,7 +217,7 @@ func (n *Node) markerLoop(ctx context.Context) error {
 			changed = n.machine.Watch(fsm.WatchKey{Table: fsm.TableAny})
 		}
 		if err := n.writeMarker(); isFull(err) {
-			n.disk.recordWrite(err) // not fatal: the marker is allowed to lag behind
+			n.disk.recordWrite(err) // The error isn't fatal because the marker is allowed to lag behind.
 		} else if err != nil {
 			return err
 		}

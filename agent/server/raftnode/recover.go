@@ -32,7 +32,7 @@ func (s *store) recover(logger hclog.Logger) (api.RaftPeer, error) {
 	config := func() *raft.Config {
 		return raftConfig(Config{ID: s.marker.ServerID, Timing: LANTiming(1), Logger: logger}, nil)
 	}
-	discard := func(error) {} // adapter errors surface through the calls below
+	discard := func(error) {} // The callback can ignore adapter errors because the calls below also return them.
 	old, err := raft.GetConfiguration(config(), newAdapter(fsm.New(), discard, nil), s.bolt, s.bolt, s.snaps, transport)
 	if err != nil {
 		return api.RaftPeer{}, fmt.Errorf("failed to read Raft configuration from %s: %w", s.dir, err)

@@ -6,8 +6,8 @@ import (
 )
 
 // A snapshot is triggered once the log has grown by the size of the previous snapshot, clamped to these bounds. We
-// count bytes rather than entries because entry sizes vary by a factor of 1000. Small states are cheap to snapshot, and
-// a short log speeds up restarts, during which a server can't vote.
+// count bytes rather than entries because entry sizes vary by a factor of 1000. A small state is snapshotted more
+// often, which is cheap and keeps the log short. That speeds up restarts, during which a server can't vote.
 const (
 	minSnapshotBytes = 16 << 20
 	maxSnapshotBytes = 64 << 20

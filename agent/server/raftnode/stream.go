@@ -13,7 +13,8 @@ import (
 	"cube/api"
 )
 
-// errIncompatible replaces errors of Dial with CodeIncompatible. Dial logs the details.
+// errIncompatible is returned to Raft when a dial fails with CodeIncompatible. It omits the details because the dial
+// function has already logged them.
 var errIncompatible = errors.New("the server is incompatible")
 
 // Stream is Raft's network layer. Raft shares a port with other protocols, so the code that owns the listener hands off
@@ -26,8 +27,10 @@ type Stream struct {
 	lost    chan struct{} // signaled when an inbound connection closes
 	closed  chan struct{}
 
-	mu   sync.Mutex
-	open map[*streamConn]struct{} // nil when closed; Raft does not close its connections itself
+	mu sync.Mutex
+	// Open connections are tracked here because Raft doesn't close them itself. The map is nil once the stream is
+	// closed.
+	open map[*streamConn]struct{}
 }
 
 // streamConn is a tracked connection that is closed along with its Stream.
@@ -111,7 +114,7 @@ func (s *Stream) Close() error {
 	}
 	close(s.closed)
 	for c := range open {
-		c.Conn.Close() // the connection's next read or write will fail
+		c.Conn.Close() // The goroutine using the connection will get an error on its next read or write.
 	}
 	return nil
 }

@@ -44,8 +44,8 @@ func newTransport(stream raft.StreamLayer, logger hclog.Logger) *guardedTranspor
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 			Stream:  stream,
 			MaxPool: transportPool,
-			// No pipelining: we send a small number of large entries, and a pipeline can get stuck (hashicorp/raft
-			// #612).
+			// Disable pipelining. It gains little because we send a few large entries, and a pipeline can get stuck
+			// (hashicorp/raft #612).
 			MaxRPCsInFlight:         1,
 			Timeout:                 transportTimeout,
 			Logger:                  logger,
@@ -143,7 +143,7 @@ func (t *guardedTransport) Close() error {
 	t.once.Do(func() { close(t.closed) })
 	t.reconnects.close()
 	t.commits.close()
-	err := t.NetworkTransport.Close() // also closes open connections, so we won't block for long below
+	err := t.NetworkTransport.Close() // This also closes all open connections, so the wait below won't block for long.
 	t.commits.sending.Wait()
 	t.done.Wait()
 	return err

@@ -38,8 +38,8 @@ type received struct {
 // NewCursors returns an empty set of cursors.
 func NewCursors() *Cursors { return &Cursors{nodes: make(map[string]*Cursor)} }
 
-// Take checks out a node's cursor for the duration of a poll. If the node's index doesn't match the last response, the
-// node missed that response or restarted, and the cursor is reset to the node's index.
+// Take checks out a node's cursor for the duration of a poll. If the poll's index doesn't match the last response, the
+// node has either missed that response or restarted. In that case, Take resets the cursor to the poll's index.
 func (c *Cursors) Take(r *api.PollRequest) *Cursor {
 	c.mu.Lock()
 	n := c.nodes[r.Node]
@@ -123,7 +123,9 @@ func (n *Cursor) Advance(snapshot *fsm.Snapshot, r *api.PollRequest) iter.Seq[*a
 			}
 			n.received[row.ID] = received{row.Version, row.Desired, row.SkipShutdownDelay}
 			if !yield(&row) {
-				n.received = nil // the node did not receive everything
+				// The caller stopped early, so the node won't receive all changes. Force the cursor to be reloaded on
+				// the next poll.
+				n.received = nil
 				return
 			}
 		}

@@ -46,7 +46,8 @@ type serverReports struct {
 }
 
 type nodeContact struct {
-	sessions []heldSession // usually one; more during a reconnect, or if two machines use the same ID
+	// A node usually has one session. It can have more while it is reconnecting, or if two machines use the same ID.
+	sessions []heldSession
 	load     *api.NodeLoad
 	lostAt   time.Time // when the latest session ended; zero if none has ended
 	observed bool      // a live server reported the disconnect
@@ -106,8 +107,8 @@ func (d *Directory) Report(r *api.SessionReport, now time.Time) *api.SessionAnsw
 	return resp
 }
 
-// fairShare returns the target number of sessions per live server, and whether the cluster is large enough that the
-// leader should have none. The caller must hold d.mu.
+// fairShare returns the target number of sessions per live server. offloadLeader is true if the cluster is so large
+// that the leader shouldn't hold any sessions. The caller must hold d.mu.
 func (d *Directory) fairShare(now time.Time) (share float64, offloadLeader bool) {
 	live, others := 0, 0
 	for id, s := range d.servers {

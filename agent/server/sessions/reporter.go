@@ -64,7 +64,8 @@ func (r *Reporter) Run(ctx context.Context) error {
 		case resp.Full:
 			last = ""
 			if report.Full {
-				signal.Pause(ctx, reportRetry) // shouldn't happen: we just sent a full report
+				// The leader shouldn't ask for a full report right after receiving one. Pause to avoid a busy loop.
+				signal.Pause(ctx, reportRetry)
 			}
 			continue
 		}

@@ -48,7 +48,9 @@ func Of(file, root string) (g Group, ok bool) {
 			}
 		}
 	}
-	if g == (Group{}) && unified != "" { // in hybrid mode, the controllers are attached to v1
+	if g == (Group{}) && unified != "" {
+		// Use the unified hierarchy only if no v1 controllers were found. Hybrid hosts mount both, but attach the
+		// controllers to v1.
 		g = Group{Memory: unified, CPU: unified}
 	}
 	return g, g.Memory != "" && g.CPU != ""

@@ -107,7 +107,7 @@ func (d *Driver) containerConfig(c *driver.Config, o *options) *container.Config
 // only access their own volumes and devices.
 func hostConfig(c *driver.Config, o *options, init bool) *container.HostConfig {
 	memory, pids := c.Resources.Memory*mib, int64(pidsLimit)
-	network := container.NetworkMode("") // the engine's default bridge
+	network := container.NetworkMode("") // An empty mode selects Docker's default bridge network.
 	if c.NetworkOf != "" {
 		network = container.NetworkMode("container:" + c.NetworkOf)
 	}
@@ -136,8 +136,8 @@ func hostConfig(c *driver.Config, o *options, init bool) *container.HostConfig {
 	}
 }
 
-// mounts converts the volumes to bind mounts, with mount propagation disabled in both directions. The engine must not
-// create a missing source directory, so the container fails to start instead.
+// mounts converts the volumes to bind mounts, with mount propagation disabled in both directions. If a source directory
+// is missing, Docker does not create it and the container fails to start.
 func mounts(c *driver.Config) []mount.Mount {
 	var out []mount.Mount
 	for _, v := range c.Volumes {
@@ -150,7 +150,7 @@ func mounts(c *driver.Config) []mount.Mount {
 func portBindings(c *driver.Config) nat.PortMap {
 	host := c.Address
 	if a, err := netip.ParseAddr(host); err == nil && a.IsUnspecified() {
-		host = "" // all IPv4 and IPv6 addresses
+		host = "" // An empty host makes Docker bind to all IPv4 and IPv6 addresses.
 	}
 	m := nat.PortMap{}
 	for _, p := range c.Ports {

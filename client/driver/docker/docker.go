@@ -38,8 +38,9 @@ const (
 
 // Config configures New.
 type Config struct {
-	Owner   driver.Owner
-	DataDir string // holds links to saved output and the list of pulled images; must not be shared with another driver
+	Owner driver.Owner
+	// DataDir holds the list of pulled images and links to saved output. It must not be shared with another driver.
+	DataDir string
 	Logger  hclog.Logger
 }
 

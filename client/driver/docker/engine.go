@@ -86,7 +86,8 @@ func unreachable(host string, err error) string {
 			"cannot connect to Docker at %s: connection refused. Start the engine (systemctl start docker)", where)
 	case errors.Is(err, context.DeadlineExceeded):
 		return fmt.Sprintf("Docker at %s did not respond in time. Check the engine's log (journalctl -u docker)", where)
-	case hasText(err, "permission denied"): // the SDK returns some errors only as text
+	case hasText(err, "permission denied"):
+		// Match on the message because the SDK does not always wrap the underlying error.
 		return unreachable(host, fs.ErrPermission)
 	case hasText(err, "no such file or directory"), hasText(err, "Is the docker daemon running"):
 		return unreachable(host, fs.ErrNotExist)

@@ -338,8 +338,8 @@ const execErrorPrefix = "OCI runtime exec failed"
 // maxExecError is the maximum number of bytes to buffer while checking for an error message.
 const maxExecError = 8 << 10
 
-// errorFilter forwards a command's output, buffering any text that might be an error from the engine about the command
-// failing to start.
+// errorFilter forwards a command's output. Docker reports startup failures on the same stream, so errorFilter holds
+// back any text that might be such an error.
 type errorFilter struct {
 	to   io.Writer
 	held []byte

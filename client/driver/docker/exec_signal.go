@@ -54,7 +54,8 @@ func signalGroup(pid int, container string, n syscall.Signal) error {
 		return fmt.Errorf("failed to open process: %w", err)
 	}
 	defer unix.Close(fd)
-	// To guard against PID reuse, read the file first and then check that the process is still alive.
+	// Read the cgroup file first, then use the pidfd to check that the process is still alive. If it is, the PID cannot
+	// have been reused, so we read the right file.
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
 	if err != nil || !strings.Contains(string(text), container) {
 		return errors.New("the process is not visible to the agent")
@@ -65,7 +66,7 @@ func signalGroup(pid int, container string, n syscall.Signal) error {
 	if err := unix.Kill(-pid, n); err == nil {
 		return nil
 	}
-	return signalError(unix.PidfdSendSignal(fd, n, nil, 0)) // not a process group leader
+	return signalError(unix.PidfdSendSignal(fd, n, nil, 0)) // The process is not a group leader, so signal it directly.
 }
 
 func signalError(err error) error {

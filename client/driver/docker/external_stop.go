@@ -20,11 +20,12 @@ import (
 // eventHistorySize is the number of past events that Docker retains. The history is lost when the daemon restarts.
 const eventHistorySize = 256
 
-// wasInterrupted reports whether a container that exited with code 0 was told to stop, by "docker stop" or because the
-// engine shut down. Many programs exit with code 0 in that case even though their work is incomplete.
+// wasInterrupted reports whether a container that exited with code 0 was stopped by "docker stop" or an engine
+// shutdown. The exit code alone is not enough, because many programs exit cleanly when asked to stop even if their work
+// is incomplete.
 //
-// Docker's event history shows whether the container was signaled. If there are no events for the container, the daemon
-// has restarted since it exited, and the restart is the likely cause.
+// Docker's event history shows whether the container was signaled. The history is cleared when the daemon restarts, so
+// if it has no events for the container, a daemon restart most likely caused the exit.
 func (d *Driver) wasInterrupted(ctx context.Context, c container.InspectResponse) (bool, error) {
 	s := c.State
 	if !hasEnded(s) || s.ExitCode != 0 || s.OOMKilled {
@@ -41,7 +42,9 @@ func (d *Driver) wasInterrupted(ctx context.Context, c container.InspectResponse
 	}
 	all := 0
 	err = d.pastEvents(ctx, s.StartedAt, filters.NewArgs(), func(events.Message) { all++ })
-	return all < eventHistorySize, err // if the history is full, the container's events may simply have been evicted
+	// Assume that the daemon restarted unless the history is full, in which case the container's events may simply have
+	// been evicted.
+	return all < eventHistorySize, err
 }
 
 // pastEvents calls visit for each matching event in Docker's event history.

@@ -12,11 +12,12 @@ import (
 	"cube/client/driver/transcript"
 )
 
-// The engine's follow mode silently skips log files if the reader falls behind, so the driver polls the tail of the log
-// instead. Each response is contiguous, so if it includes the last line of the previous response, no output was missed.
+// Docker's follow mode silently skips log files if the reader falls behind, so the driver polls the tail of the log
+// instead. A single response never has gaps. As long as each response overlaps the previous one, we know that no output
+// was missed.
 const (
-	minLogPoll = 25 * time.Millisecond  // while the container is producing output
-	maxLogPoll = 250 * time.Millisecond // while there is no new output
+	minLogPoll = 25 * time.Millisecond  // poll interval while the container is producing output
+	maxLogPoll = 250 * time.Millisecond // poll interval while there is no new output
 	// minLogWindow is how many extra records to request beyond the expected number.
 	minLogWindow = 4
 	// logEndWait is how long to wait for the engine to report the container's exit after a read fails.
@@ -30,7 +31,8 @@ func (d *Driver) follow(
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
 	defer func() { cancel(); <-ended }()
-	// The container is removed shortly after it exits. Open its log first in case the reader has not caught up.
+	// The container is removed shortly after it exits. Open its log as soon as it stops so that a slow reader can still
+	// get the remaining output.
 	var final logSource
 	var waitErr error
 	go func() {
@@ -94,7 +96,7 @@ func (d *Driver) pollLog(
 // long line share a timestamp, and stdout and stderr can be interleaved out of order.
 type logCursor struct {
 	line    transcript.Record // the latest record that ended a line; zero if there was none
-	after   int               // number of records since line
+	after   int               // number of records read since the last complete line
 	latest  time.Time         // upper bound on the timestamps of records before the cursor
 	records int               // number of records before the cursor
 }
@@ -119,9 +121,9 @@ func (c *logCursor) advance(r transcript.Record) {
 
 var errPastCursor = errors.New("first log record is past the cursor")
 
-// resume forwards the records in source that follow the cursor. complete indicates that source contains every record
-// still available. If source starts past the cursor, resume emits a gap record when complete is true and returns
-// errPastCursor when it is false.
+// resume calls fn for each record in source that comes after the cursor. If source starts past the cursor, resume
+// normally returns errPastCursor. If complete is true, source already contains the entire remaining log, so the missing
+// records are lost and resume emits a gap record instead.
 func (c *logCursor) resume(source logSource, complete bool, fn func(transcript.Record) error) error {
 	found := !c.line.Whole()
 	skip := c.after

@@ -143,8 +143,8 @@ func (d *Driver) history(
 				return fn(record)
 			})
 	}
-	// The engine counts records across both streams rather than lines, so keep requesting more until we have enough
-	// lines. The first line of each stream doesn't count because it may be truncated.
+	// Docker's tail option counts records from both streams, and a line can span several records. Keep widening the
+	// window until we have enough lines. Read two extra lines because the first one in each stream may be truncated.
 	need := min(r.Tail, allRecords) + 2
 	for window := 2 * need; ; window *= 8 {
 		*cursor = logCursor{}

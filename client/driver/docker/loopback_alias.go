@@ -34,7 +34,8 @@ func (d *Driver) ensureAlias(ctx context.Context, alias string) error {
 	}
 	d.alias.address.Store(&alias)
 	_, err, _ = d.alias.creating.Do(alias, func() (any, error) {
-		ctx, cancel := d.withTimeout(context.WithoutCancel(ctx)) // other Start calls may be waiting for the result
+		// Ignore the caller's cancellation because other Start calls may be waiting for the result.
+		ctx, cancel := d.withTimeout(context.WithoutCancel(ctx))
 		defer cancel()
 		if _, err := d.engine.NetworkInspect(ctx, aliasNetwork(alias), network.InspectOptions{}); !isNotFound(err) {
 			return nil, err

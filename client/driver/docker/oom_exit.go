@@ -35,7 +35,7 @@ func (d *Driver) checkOOM(ctx context.Context, id string, s *container.State) {
 	select {
 	case <-messages:
 		s.OOMKilled = true
-	case <-errs: // no OOM event, or the engine did not respond
+	case <-errs: // Either there was no OOM event or the engine did not respond.
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 
 // Default limits for a container's log.
 const (
-	logFileSize = 10 * mib // together with logFiles, caps the disk space used by a service's logs
+	logFileSize = 10 * mib // logFileSize and logFiles together limit the disk space used by a service's logs.
 	logFiles    = 2        // keep the previous file on rotation so that there is always some history
 )
 

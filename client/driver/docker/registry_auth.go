@@ -49,7 +49,8 @@ func findCredentials(host string) (registry.AuthConfig, error) {
 	if dir == "" {
 		home, err := os.UserHomeDir()
 		if err != nil {
-			return registry.AuthConfig{}, nil // a service account without a home directory has no credentials either
+			// Service accounts may not have a home directory, in which case there are no credentials to load.
+			return registry.AuthConfig{}, nil
 		}
 		dir = filepath.Join(home, ".docker")
 	}

@@ -35,7 +35,9 @@ func (d *Driver) Start(
 	if progress == nil {
 		progress = func(string) {}
 	}
-	results := make(chan startResult) // unbuffered, so that each result is either received or discarded
+	// The channel must be unbuffered so that the goroutine can tell whether the caller received the result. If not, the
+	// goroutine removes the new container.
+	results := make(chan startResult)
 	d.work.Go(func() {
 		defer unlock()
 		r := d.start(ctx, c, progress)
@@ -55,7 +57,7 @@ func (d *Driver) Start(
 		err = r.err
 	case <-ctx.Done():
 	}
-	if ctx.Err() != nil { // any other error is probably a result of the cancellation
+	if ctx.Err() != nil { // Report the cancellation, since it is the likely cause of any other error.
 		err = fmt.Errorf("failed to start container %s: %w", d.name(c.Key), ctx.Err())
 	}
 	return driver.Handle{}, time.Time{}, err

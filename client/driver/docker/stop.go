@@ -94,7 +94,7 @@ func (d *Driver) await(ctx context.Context, id string, condition container.WaitC
 		return fmt.Errorf("failed to wait for container %.12s: %w", id, err)
 	case <-ctx.Done():
 		cancel()
-		select { // drain one result, or the SDK's goroutine leaks
+		select { // Receive the pending result to avoid leaking the SDK's goroutine.
 		case <-results:
 		case <-errs:
 		}

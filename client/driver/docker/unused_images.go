@@ -45,8 +45,8 @@ func canonical(names []string) (out []string) {
 // UnusedImages implements driver.ImageStore. An image is in use if any container on the engine was created from it, or
 // if it has a tag that the driver didn't add.
 //
-// If the driver sees another cluster using an image, it permanently stops managing that image, since it can't know how
-// long the other cluster will need it for reverts.
+// If another cluster is seen using an image, the driver never removes that image. The other cluster may need it to
+// revert a job, and there is no way to know for how long.
 func (d *Driver) UnusedImages(ctx context.Context) ([]driver.Image, error) {
 	pulled := d.pulled.all()
 	if len(pulled) == 0 {
@@ -118,7 +118,7 @@ func (d *Driver) RemoveImage(ctx context.Context, id string) error {
 	for _, name := range append(names, id) {
 		_, err := d.engine.ImageRemove(ctx, name, image.RemoveOptions{})
 		if err != nil && hasText(err, "dependent child images") {
-			return nil // still in use as the parent of another image
+			return nil // Keep the image because another image is built on top of it.
 		} else if err != nil && !isNotFound(err) {
 			return fmt.Errorf("failed to remove %s: %s", name, d.reason(err))
 		}

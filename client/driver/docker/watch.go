@@ -61,7 +61,8 @@ func (d *Driver) describe(ctx context.Context, s container.Summary) *driver.Inst
 		d.log.Warn("ignoring container with invalid labels", "container", s.ID)
 		return nil
 	}
-	version, _ := strconv.ParseUint(s.Labels[labelVersion], 10, 64) // handle has already checked this label
+	// This cannot fail because d.handle has already validated the label.
+	version, _ := strconv.ParseUint(s.Labels[labelVersion], 10, 64)
 	i := &driver.Instance{
 		Handle: h, Job: s.Labels[labelJob], Task: s.Labels[labelTask], Version: version,
 		Running:   s.State == container.StateRunning || s.State == container.StatePaused,
@@ -291,7 +292,7 @@ func (w *watcher) handleResult(ctx context.Context, a watchResult) {
 		x := exitOf(a.state)
 		x.Interrupted = a.interrupted
 		w.ended(a.container.handle, x)
-	default: // the event arrived before the container's state changed
+	default: // The event arrived before Docker updated the container's state, so check again shortly.
 		w.syncTimer.Reset(retryAfter)
 	}
 	w.next(ctx)

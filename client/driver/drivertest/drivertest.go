@@ -18,20 +18,23 @@ import (
 // Program describes what a test instance does. Each driver translates it into an image or a command. The zero value
 // runs until it receives a signal, and then exits with ExitCode.
 type Program struct {
-	Lines      int           // prints "out 1" ... to stdout and "err 1" ... to stderr when it starts
-	Serve      bool          // responds to GET / with 200 on the "http" port
-	Show       bool          // first prints one line of JSON: {"Args": [], "Env": {}, "Dir": "", "UID": 0}
+	// Lines is the number of lines to print at startup to stdout ("out 1", ...) and stderr ("err 1", ...).
+	Lines int
+	Serve bool // Serve makes the program listen on the "http" port and respond to GET / with status 200.
+	// Show makes the program start by printing a line of JSON: {"Args": [], "Env": {}, "Dir": "", "UID": 0}.
+	Show       bool
 	Args       []string      // additional arguments, printed by Show
-	Ends       bool          // exits on its own once After has elapsed
+	Ends       bool          // Ends makes the program exit on its own after the duration in After.
 	After      time.Duration // only used if Ends is set
 	ExitCode   int
 	IgnoreTerm bool   // ignores SIGTERM
 	Memory     int    // MiB to allocate on SIGUSR1
-	Get        string // polls this URL and prints the first response
+	Get        string // Get is a URL for the program to poll. It prints the first response.
 
-	// Only for commands that run inside an instance:
-	Echo bool // after printing Lines, copies stdin to stdout until EOF or a signal
-	Size bool // prints the terminal size (e.g. 24x80) at startup and on each resize until stdin is closed
+	// The following fields apply only to commands run with Exec.
+	Echo bool // Echo makes the program copy stdin to stdout after printing its lines. It stops on EOF or a signal.
+	// Size makes the program print the terminal size (e.g. 24x80) at startup and on each resize, until stdin is closed.
+	Size bool
 }
 
 // Flags converts the program to arguments for the hello test binary. For programs that serve HTTP, the caller must add
@@ -87,7 +90,7 @@ func Run(t *testing.T, h Harness) {
 		need bool
 		test func(b *bench)
 	}{
-		// Must run first and alone, because it counts goroutines.
+		// This test counts goroutines, so it must run first and cannot run in parallel with the others.
 		{"idle instances use no goroutines", true, idleInstancesOwnNoGoroutine},
 		{"fingerprint", true, fingerprint},
 		{"options", true, options},
@@ -215,7 +218,7 @@ func (b *bench) config(p Program) *driver.Config {
 	return c
 }
 
-// next returns a config that runs p as the allocation's next run.
+// next returns the config for the allocation's next restart, using p as the program.
 func (b *bench) next(c *driver.Config, p Program) *driver.Config {
 	n := *c
 	n.Key.Restarts++

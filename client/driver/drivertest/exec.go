@@ -285,7 +285,7 @@ func execTerminal(b *bench) {
 	b.await(read, "50x120\r\n")
 	var rest sync.WaitGroup
 	rest.Go(func() { _, _ = io.Copy(io.Discard, read) })
-	typing.Close() // on a terminal, EOF is sent as a control character rather than by closing the stream
+	typing.Close() // Close stdin. In TTY mode, the driver must translate this into an EOF control character.
 	if code := <-done; code != 9 {
 		b.Errorf("exit code = %d, want 9", code)
 	}

@@ -142,7 +142,8 @@ func logsOfFormerRuns(b *bench) {
 	}
 }
 
-// logTimestamps reads the output of two runs separated by a pause, after the first run has been removed.
+// logTimestamps tests log timestamps across two runs with a pause in between. The first run is removed before the logs
+// are read.
 func logTimestamps(b *bench) {
 	d := b.driver()
 	e := b.watch(d)
@@ -154,7 +155,8 @@ func logTimestamps(b *bench) {
 	id := h.Key.Allocation
 	between := time.Now().Truncate(time.Millisecond).Add(time.Millisecond)
 	for !time.Now().After(between) {
-		runtime.Gosched() // wait at least 1ms, since some drivers have only millisecond precision
+		// Wait for the next millisecond, since some drivers' timestamps have only millisecond precision.
+		runtime.Gosched()
 	}
 	second, _ := b.start(d, b.next(first, Program{Lines: 2, Ends: true}))
 	e.of(second)
@@ -260,7 +262,7 @@ func outOfMemory(b *bench) {
 	c := b.config(Program{Memory: 256, Lines: 1})
 	c.Resources.Memory = 32
 	h, _ := b.start(d, c)
-	// Docker can't tell why a container was killed if it exits during startup.
+	// Wait until the program is running, because Docker can't detect an OOM kill during container startup.
 	b.awaitOutput(d, h.Key.Allocation, "out 1\n")
 	b.stop(d, h, "SIGUSR1", testTimeout)
 	if x := e.of(h); !x.OOM {

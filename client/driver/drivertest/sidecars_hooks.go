@@ -84,7 +84,7 @@ func sidecarNeedsRunningMain(b *bench) {
 	if i := b.only(d); i.Handle != main {
 		b.Errorf("unexpected instances: %+v", i)
 	}
-	hook := b.part(c, "migrate", driver.Handle{}, Program{}) // with its own network
+	hook := b.part(c, "migrate", driver.Handle{}, Program{}) // A hook that has its own network can still start.
 	b.start(d, hook)
 }
 

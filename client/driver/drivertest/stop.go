@@ -77,7 +77,8 @@ func stopAsks(b *bench) {
 	d := b.driver()
 	e := b.watch(d)
 	h, at := b.start(d, b.config(Program{Lines: 1, ExitCode: 7}))
-	b.awaitOutput(d, h.Key.Allocation, "out 1\n") // the program has now installed its signal handlers
+	// Wait for output to be sure that the program has installed its signal handlers.
+	b.awaitOutput(d, h.Key.Allocation, "out 1\n")
 	b.stop(d, h, "SIGTERM", 10*testTimeout)
 	x := e.of(h)
 	if x.Code != 7 || x.Signal != 0 || x.OOM {
@@ -202,7 +203,7 @@ func reattach(b *bench) {
 	b.awaitOutput(d, c.Key.Allocation, "out 1\nout 2\n")
 	e := b.watch(d)
 
-	// The client's state file stores handles as JSON.
+	// Handles must survive a JSON round trip, because that is how the client persists them.
 	text, err := json.Marshal(h)
 	if err != nil {
 		b.Fatal(err)

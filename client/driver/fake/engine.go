@@ -71,7 +71,7 @@ type instance struct {
 	script  *script
 	started time.Time
 	exit    *driver.Exit  // nil while running
-	gone    chan struct{} // closed on exit; created lazily by the first waiter
+	gone    chan struct{} // gone is closed when the instance exits. It is created lazily by the first waiter.
 	next    *deadline     // nil if the instance runs until it is stopped
 }
 

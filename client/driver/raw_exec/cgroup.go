@@ -17,8 +17,9 @@ import (
 	"cube/client/driver/cgroup"
 )
 
-// group is an instance's cgroup: a single directory on cgroup v2, or one per controller on v1. The zero value means no
-// cgroup, in which case there are no limits and the instance's processes are tracked as descendants of the supervisor.
+// group is an instance's cgroup. It consists of a single directory on cgroup v2 and one directory per controller on v1.
+// The zero value means that the instance has no cgroup. In that case, no limits are enforced, and the instance's
+// processes are tracked as descendants of the supervisor.
 type group struct {
 	root    string
 	unified bool     // cgroup v2

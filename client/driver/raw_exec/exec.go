@@ -176,7 +176,7 @@ func (d *Driver) enter(ctx context.Context, target *execSpec, ends *childEnds) (
 		}
 	}
 	_ = command.Process.Kill()
-	_ = command.Wait() // err already describes the failure
+	_ = command.Wait() // Reap the process. Its exit status can be ignored because err already describes the failure.
 	return nil, err
 }
 
@@ -202,7 +202,7 @@ func (s *streams) run(ctx context.Context, command *exec.Cmd, program *process) 
 			running = false
 		case <-over:
 			over = nil
-			_ = unix.Kill(-pid, unix.SIGKILL) // the PID cannot be reused until we have reaped this child process
+			_ = unix.Kill(-pid, unix.SIGKILL) // This is safe because the PID cannot be reused until we reap the child.
 		case n, ok := <-signals:
 			if !ok {
 				signals = nil
@@ -358,7 +358,8 @@ func becomeUser(c *syscall.Credential, tty bool) error {
 func enterInstance() int {
 	const requestFD, reportFD = 3, 4
 	unix.CloseOnExec(requestFD)
-	unix.CloseOnExec(reportFD) // closing this file tells the driver that the command is running
+	// A successful exec closes this descriptor, which tells the driver that the command is running.
+	unix.CloseOnExec(reportFD)
 	reports := os.NewFile(reportFD, "report")
 	failed := execCommand(os.NewFile(requestFD, "entry"))
 	var text bytes.Buffer

@@ -152,7 +152,7 @@ func (s *streams) begin(failed context.CancelCauseFunc) {
 		return
 	}
 	s.input.Go(func() {
-		_, _ = io.Copy(s.stdin, s.r.Stdin) // the command may not read all of its input
+		_, _ = io.Copy(s.stdin, s.r.Stdin) // Ignore errors, since the command is not required to read all of its input.
 		if s.r.TTY {
 			_, _ = s.stdin.Write([]byte{driver.EndOfInput})
 			return
@@ -190,7 +190,8 @@ func (s *streams) finish() {
 	s.ended.Store(true)
 	for _, f := range []*os.File{s.stdout, s.stderr} {
 		if f != nil {
-			_ = f.SetReadDeadline(time.Now().Add(drainQuiet)) // also applies to a read that is already blocked
+			// The deadline also applies to any read that is already blocked.
+			_ = f.SetReadDeadline(time.Now().Add(drainQuiet))
 		}
 	}
 	if s.r.Stdin != nil {

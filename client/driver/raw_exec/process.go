@@ -77,7 +77,8 @@ func (i identity) open() (*process, error) {
 func openProcess(pid int) (*process, error) {
 	fd, err := unix.PidfdOpen(pid, 0)
 	if err == nil {
-		if err = unix.SetNonblock(fd, true); err != nil { // allows waiting without blocking a thread
+		if err = unix.SetNonblock(fd, true); err != nil {
+			// Non-blocking mode lets us wait for the process without tying up an OS thread.
 			unix.Close(fd)
 		}
 	}

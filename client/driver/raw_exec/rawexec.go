@@ -24,7 +24,8 @@ const Name = "raw_exec"
 
 const (
 	logFileBytes = 10 << 20 // maximum size of each log file
-	logFiles     = 5        // number of log files; together with logFileBytes, caps disk usage
+	// logFiles is the number of log files to keep. Together with logFileBytes, it limits disk usage.
+	logFiles = 5
 )
 
 // Config configures New.

@@ -53,7 +53,8 @@ func (d *Driver) Start(ctx context.Context, c *driver.Config, _ driver.Progress)
 }
 
 func (d *Driver) start(ctx context.Context, c *driver.Config) (*runState, error) {
-	if c.Key.Part != "" { // already rejected by task validation in package api
+	if c.Key.Part != "" {
+		// This should never happen, because task validation rejects sidecars and hooks for this driver.
 		return nil, startError(true,
 			fmt.Errorf("the %s driver does not support sidecars or hooks, got %q", Name, c.Key.Part))
 	}
@@ -107,13 +108,16 @@ func (d *Driver) specOf(c *driver.Config) (*spec, error) {
 		}
 		home := u.HomeDir
 		if !isDir(home) {
-			home = "/" // as in a login shell; service users such as nobody often have no home directory
+			// Fall back to the root directory, as a login shell does. Service accounts such as "nobody" often have no
+			// home directory.
+			home = "/"
 		}
 		env["HOME"] = home
 		env["USER"] = u.Username
 		env["LOGNAME"] = u.Username
 		if dir == "" {
-			dir = home // other users do not have access to the allocation's directory
+			// Default to the home directory because only the agent's user can access the allocation directory.
+			dir = home
 		}
 	}
 	for k, v := range c.Env {
@@ -173,7 +177,8 @@ func (d *Driver) startSupervisor(ctx context.Context, dir string, c *driver.Conf
 		err = json.Unmarshal(text, &resp)
 	}
 	if err == nil && resp.Error == "" {
-		return &resp.State, command.Process.Release() // the process is reaped when its exit is noticed
+		// Don't wait for the supervisor. The driver reaps it later, after it has exited.
+		return &resp.State, command.Process.Release()
 	}
 	if err == nil {
 		_, _ = command.Process.Wait() // the supervisor exits after reporting an error
@@ -189,8 +194,9 @@ func (d *Driver) startSupervisor(ctx context.Context, dir string, c *driver.Conf
 	return nil, startError(false, err)
 }
 
-// superviseCommand returns a command that runs the current executable as `EXECUTABLE supervise MODE` in a new session.
-// This lets the process outlive the agent's session and allows everything in the new session to be signaled at once.
+// superviseCommand returns a command that runs the current executable as `EXECUTABLE supervise MODE`. The process gets
+// its own session so that it can outlive the agent's. This also makes it possible to signal the process and its
+// children together.
 func (d *Driver) superviseCommand(path, mode string) *exec.Cmd {
 	return &exec.Cmd{
 		Path: d.executable, Args: []string{d.executable, "supervise", mode}, Env: []string{"PATH=" + path}, Dir: "/",
@@ -213,7 +219,9 @@ func exchange(
 	if err != nil {
 		return nil, nil, fmt.Errorf("failed to create pipe: %w", err)
 	}
-	defer closeAll(reader, reports) // a supervisor that can't send its report kills its program
+	// If we give up early, closing the pipe prevents the supervisor from sending its report, which makes it kill the
+	// program.
+	defer closeAll(reader, reports)
 	attach(input, reports)
 	if err := command.Start(); err != nil {
 		return nil, nil, fmt.Errorf("failed to start %s: %w", command.Path, err)

@@ -145,7 +145,8 @@ func (d *Driver) exitOf(dir string, s *runState) (*driver.Exit, error) {
 		supervisor.close()
 		return nil, nil
 	}
-	if x, err = readExit(dir); x != nil || err != nil { // the result may have been written since the first check
+	if x, err = readExit(dir); x != nil || err != nil {
+		// Check again, since the supervisor may have written the exit status just before it exited.
 		return x, err
 	}
 	boot, err := bootID()
@@ -158,7 +159,7 @@ func (d *Driver) exitOf(dir string, s *runState) (*driver.Exit, error) {
 		// The kernel killed the program when its supervisor died, but the program's children may still be running.
 		left := group{dirs: s.Cgroups}
 		left.kill()
-		left.remove() // if processes are still exiting, Remove deletes the group later
+		left.remove() // This fails if processes are still exiting, in which case Driver.Remove deletes the group later.
 	} else {
 		x.Message = "the node rebooted"
 	}

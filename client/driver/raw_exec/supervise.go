@@ -87,7 +87,7 @@ func Supervise(args []string) int {
 
 // supervisor runs one program. All of its methods must be called on the same thread.
 type supervisor struct {
-	dir     *os.Root // remains valid even if the run's directory is renamed
+	dir     *os.Root // dir remains valid even if the run's directory is renamed.
 	spec    spec
 	group   group
 	output  *transcript.Writer
@@ -206,7 +206,8 @@ func (s *supervisor) launch() (pid int, err error) {
 		s.readers.Go(func() { s.copy(stream, s.pipes[i]) })
 	}
 	pid = command.Process.Pid
-	return pid, command.Process.Release() // s.reap reaps the program together with all other child processes
+	// Release the handle, since s.reap waits for all child processes, including this one.
+	return pid, command.Process.Release()
 }
 
 func (s *supervisor) command() (*exec.Cmd, error) {
@@ -278,7 +279,7 @@ func (s *supervisor) finish() error {
 	x := driver.Exit{Code: status.ExitStatus(), FinishedAt: time.Now().Round(0)}
 	if status.Signaled() {
 		x.Signal = int(status.Signal())
-		x.Code = 128 + x.Signal // same convention as shells and Docker
+		x.Code = 128 + x.Signal // Use the same exit code convention as shells and Docker.
 	}
 	x.OOM = x.Signal == int(syscall.SIGKILL) && s.group.outOfMemory()
 	s.group.remove()

@@ -117,7 +117,8 @@ func (d *Driver) Watch(ctx context.Context, ended func(driver.Handle, driver.Exi
 	if err != nil {
 		return fmt.Errorf("failed to watch instances: %w", err)
 	}
-	if err := unix.SetNonblock(fd, true); err != nil { // allows waiting without blocking a thread
+	if err := unix.SetNonblock(fd, true); err != nil {
+		// Non-blocking mode lets us wait for events without tying up an OS thread.
 		return errors.Join(fmt.Errorf("failed to watch instances: %w", err), unix.Close(fd))
 	}
 	w := &watcher{d: d, ended: ended, poll: os.NewFile(uintptr(fd), "epoll"), seen: map[driver.Handle]bool{},
@@ -159,7 +160,8 @@ func (d *Driver) notifyWatchers(h driver.Handle) {
 
 // step waits for instances to start or exit and handles those events.
 func (w *watcher) step(ctx context.Context) error {
-	// Starting an instance sets the deadline to wake us, so clear the deadline before reading w.started.
+	// notifyWatchers wakes us by setting the read deadline. Clear the deadline before reading w.started, since doing so
+	// afterward could lose a wakeup.
 	if err := w.poll.SetReadDeadline(time.Time{}); err != nil {
 		return fmt.Errorf("failed to watch instances: %w", err)
 	}
@@ -244,8 +246,9 @@ func (w *watcher) done(fd int32) error {
 	if !ok {
 		return nil
 	}
-	// Closing the pidfd isn't enough to unregister it while a concurrently forked child still holds a copy. Its stale
-	// event would be attributed to the next instance that reuses the number, and that instance's exit would be lost.
+	// Remove the pidfd from the epoll set explicitly. Closing it is not enough, because a child forked at the same time
+	// may still hold a copy. The stale event would then be attributed to the next instance that gets the same
+	// descriptor number, and we would miss that instance's real exit.
 	poll, err := fdOf(w.poll)
 	if err == nil {
 		err = unix.EpollCtl(poll, unix.EPOLL_CTL_DEL, int(fd), nil)

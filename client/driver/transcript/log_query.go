@@ -15,7 +15,7 @@ type Response struct {
 	history *Tail // nil if records are written immediately
 	lines   map[Stream]*line
 
-	following bool // the reader expects all output from here on
+	following bool // following is set if the reader expects to receive all subsequent output.
 	inRun     bool // records have been added for the current run
 	inGap     bool // api.LogGap was the last thing written
 	inLine    bool // the last write did not end with a newline
@@ -27,7 +27,7 @@ type line struct {
 	skipped bool // the line began before request.Since
 	at      time.Time
 	held    []byte // buffered text of an incomplete line
-	broken  bool   // the line was too long and has been partially flushed as a separate line
+	broken  bool   // broken is set if the line was too long and part of it has already been flushed.
 }
 
 func NewResponse(to io.Writer, r api.LogRequest) *Response {
@@ -63,13 +63,14 @@ func (a *Response) Add(r Record) error {
 	return a.write(r)
 }
 
-// gap tells the reader that output is missing. Logs often start partway through a run, so a gap at the start is
-// reported only in follow mode.
+// gap tells the reader that output is missing. It is normal for a run's oldest output to have been deleted, so a gap at
+// the start of a run is reported only in follow mode.
 func (a *Response) gap() error {
 	if a.history != nil || a.inGap || !a.inRun && !a.following {
 		return nil
 	}
-	if err := a.EndRun(); err != nil { // unfinished lines must not be joined with the output after the gap
+	if err := a.EndRun(); err != nil {
+		// Flush incomplete lines so that they are not joined to the output after the gap.
 		return err
 	}
 	text := api.LogGap
@@ -122,7 +123,8 @@ func (a *Response) write(r Record) error {
 	}
 	l := a.lines[r.Stream]
 	if len(l.held) == 0 {
-		if l.broken && len(r.Text) == 1 && r.Whole() { // only the newline remains
+		if l.broken && len(r.Text) == 1 && r.Whole() {
+			// Everything but the newline has already been flushed, so don't emit an empty line.
 			l.broken = false
 			return nil
 		}

@@ -47,7 +47,8 @@ func (w *Writer) next() error {
 		return fmt.Errorf("failed to create log file: %w", err)
 	}
 	if w.file != nil {
-		_, _ = w.file.WriteString(continuedLine) // if the disk is full, the next Write reports it
+		// Ignore the error. If the disk is full, the next Write will report it.
+		_, _ = w.file.WriteString(continuedLine)
 		w.file.Close()
 	}
 	w.file = f
@@ -73,7 +74,9 @@ func (w *Writer) Write(s Stream, p []byte) error {
 		}
 	}
 	w.buffer = w.buffer[:0]
-	now := time.Now().Truncate(time.Millisecond) // lets most writes from a busy program skip the timestamp line
+	// A timestamp line is only written when the time changes. Truncate to milliseconds so that writes in quick
+	// succession share a timestamp.
+	now := time.Now().Truncate(time.Millisecond)
 	err := Split(s, now, p, func(r Record) error {
 		w.buffer = w.encoder.append(w.buffer, r)
 		return nil

@@ -8,7 +8,7 @@ import (
 	"cube/api"
 )
 
-// Tail retains the most recent lines from the records added to it. It never retains a line whose beginning is missing.
+// Tail keeps the most recent lines of a log. It discards any line whose beginning is missing.
 type Tail struct {
 	lines   int // maximum number of lines
 	size    int // bytes to keep per stream

@@ -47,8 +47,8 @@ func Limits() ([]Limit, error) {
 
 // Config configures a benchmark run.
 type Config struct {
-	Cluster  cluster.Config // three-server cluster, started afresh for each benchmark
-	Scale    scale.Config   // used by the burst benchmark; its Cluster field is ignored
+	Cluster  cluster.Config // Cluster configures the three-server cluster that is started for each benchmark.
+	Scale    scale.Config   // Scale configures the burst benchmark. Its Cluster field is ignored.
 	Watch    []string       // see watch.Config
 	Progress func(format string, args ...any)
 }

@@ -81,7 +81,7 @@ func exchange() (err error) {
 	}
 	defer l.Close()
 	served := make(chan error, 1)
-	go func() { // exits when the connection is closed; the caller waits for it
+	go func() { // This goroutine exits when the connection is closed. We wait for it below.
 		c, err := l.Accept()
 		if err == nil {
 			_, err = io.Copy(c, c)

@@ -20,8 +20,10 @@ import (
 )
 
 const (
-	readyTimeout = 30 * time.Second      // a cluster bootstraps in about a second
-	stopTimeout  = 30 * time.Second      // allows time to transfer leadership and flush state to disk
+	// readyTimeout is generous, since a cluster normally bootstraps in about a second.
+	readyTimeout = 30 * time.Second
+	// stopTimeout gives a server time to transfer leadership and flush its state to disk.
+	stopTimeout  = 30 * time.Second
 	pollInterval = 10 * time.Millisecond // there is no readiness notification, so we have to poll
 )
 
@@ -212,7 +214,7 @@ func (c *Cluster) AwaitLeader(ctx context.Context) error {
 			}
 			select {
 			case <-s.process.Exited():
-				// Stop will return the reason.
+				// The server's exit error is reported later by Stop.
 				return fmt.Errorf("server %s exited before a leader was elected", s.name)
 			default:
 			}

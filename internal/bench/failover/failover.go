@@ -111,7 +111,7 @@ func failOver(ctx context.Context, cfg Config, servers *cluster.Cluster, w *writ
 	if err := sleep(ctx, coolDown); err != nil {
 		return 0, err
 	}
-	if cfg.Freeze { // a server that lost power restarts instead of resuming
+	if cfg.Freeze { // Freezing simulates a power failure, so kill and restart the server instead of resuming it.
 		if err := servers.Kill(leader); err != nil {
 			return 0, err
 		}

@@ -34,7 +34,7 @@ type writers struct {
 	acknowledged int
 	failed       map[api.Code]int // failed attempts by error code
 	lost         int
-	since        time.Time // the first write sent after this time signals the accepted channel
+	since        time.Time // accepted is signaled as soon as a write that was sent after this time succeeds.
 	accepted     chan time.Time
 }
 
@@ -148,7 +148,7 @@ func (w *writers) acknowledge(wr *writer, number int, index uint64, began time.T
 	wr.last = number
 	wr.pending = append(wr.pending, write{number, index})
 	if w.accepted != nil && began.After(w.since) {
-		w.accepted <- now // buffered, so this never blocks
+		w.accepted <- now // The channel is buffered, so this send never blocks.
 		w.accepted = nil
 	}
 }

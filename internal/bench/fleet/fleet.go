@@ -39,7 +39,9 @@ func Start(cfg Config, logPath string) (*Fleet, error) {
 	f := &Fleet{}
 	var out io.ReadCloser
 	f.process, err = process.Start(self, []string{Command}, logPath, func(c *exec.Cmd) {
-		c.Stdout = nil // replaced by a pipe; creating the pipes cannot fail before the process starts
+		// StdoutPipe requires Stdout to be nil. Errors from creating the pipes are ignored because the process has not
+		// started yet.
+		c.Stdout = nil
 		f.in, _ = c.StdinPipe()
 		out, _ = c.StdoutPipe()
 	})

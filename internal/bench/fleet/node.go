@@ -73,7 +73,8 @@ func (n *nodes) node(i int) (*client.Client, *fake.Engine, error) {
 	engine := fake.NewEngine()
 	logger := hclog.NewNullLogger()
 	if i == n.cfg.First {
-		logger = hclog.Default().Named(name(i)) // only one node logs; otherwise a common error would fill the disk
+		// Only one node writes logs. Otherwise, an error that affects every node would fill the disk.
+		logger = hclog.Default().Named(name(i))
 	}
 	var c *client.Client
 	c, err := client.New(client.Config{

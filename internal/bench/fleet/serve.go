@@ -20,9 +20,11 @@ import (
 
 // Config configures a fleet process.
 type Config struct {
-	Servers []string      // RPC addresses; each node chooses one as real clients do
-	Nodes   int           // number of nodes
-	First   int           // index of the first node, so that several fleets can share a cluster
+	// Servers lists the servers' RPC addresses. Each node picks one the same way a real client does.
+	Servers []string
+	Nodes   int // number of nodes
+	// First is the index of the first node. Fleets that share a cluster use different index ranges.
+	First   int
 	Classes int           // number of distinct meta.class values
 	Node    api.Resources // resources per node
 }
@@ -38,11 +40,12 @@ type Stats struct {
 
 // Commands accepted by a fleet process, one per line. Each gets a single line of JSON in response.
 const (
-	cmdStats        = "stats"     // returns Stats
-	cmdLiveHeap     = "live"      // returns the live heap size in bytes
-	cmdStartProfile = "profile "  // followed by a path; starts a CPU profile and returns {}
-	cmdStopProfile  = "profiled " // followed by a path; stops the CPU profile, writes a heap profile and returns {}
-	reservedFiles   = 256         // file descriptors set aside for the runtime, logs and pipes
+	cmdStats        = "stats"    // returns Stats
+	cmdLiveHeap     = "live"     // returns the live heap size in bytes
+	cmdStartProfile = "profile " // cmdStartProfile takes a path. It starts a CPU profile and returns {}.
+	// cmdStopProfile takes a path. It stops the CPU profile, writes a heap profile and returns {}.
+	cmdStopProfile = "profiled "
+	reservedFiles  = 256 // file descriptors set aside for the runtime, logs and pipes
 )
 
 // Serve is the main function of a fleet process. It reads a Config from the first line of input, starts the nodes, and
@@ -73,7 +76,7 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer) error {
 		return errors.Join(err, n.wait())
 	}
 	requests := make(chan string)
-	go func() { // exits on EOF or when ctx is done
+	go func() { // This goroutine exits on EOF or when ctx is done.
 		defer close(requests)
 		for lines.Scan() {
 			select {

@@ -22,7 +22,7 @@ type Churn struct {
 	Stopped  int           // number of stopped jobs; must be positive
 	Interval time.Duration // time between ticks
 	Writer   *rest.Client  // receives the writes
-	Reader   *rest.Client  // serves blocking queries; any server will do
+	Reader   *rest.Client  // Reader is used for blocking queries and can point to any server.
 }
 
 // Round records the timing of one job submission.
@@ -83,7 +83,8 @@ func (c Churn) Run(ctx context.Context, d time.Duration) ([]Round, error) {
 	if err := g.Wait(); err != nil {
 		return nil, err
 	}
-	for i := range min(c.Stopped, ticks) { // jobs stopped earlier have already been resubmitted
+	for i := range min(c.Stopped, ticks) {
+		// Only wait for the most recently stopped jobs. The others have already been resubmitted.
 		if err := c.awaitStopped(ctx, c.Jobs[(ticks-1-i+c.Stopped)%len(c.Jobs)]); err != nil {
 			return nil, err
 		}
@@ -111,7 +112,8 @@ func (c Churn) resubmit(ctx context.Context, j Job) (time.Time, error) {
 	if err != nil {
 		return time.Time{}, fmt.Errorf("failed to register %s: %w", j.Name, err)
 	}
-	// Until it reaches this index, the server we read from may still show the old job as running.
+	// Wait for the server to apply the registration. A lagging server could still show the previous job version as
+	// running.
 	q := api.Query{Index: registered.Index - 1, Wait: time.Minute, Stale: true}
 	for {
 		status, meta, err := c.Reader.Job(ctx, j.Name, q)

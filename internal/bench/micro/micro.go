@@ -23,9 +23,9 @@ type Benchmark struct {
 	Step    string // lifecycle step being measured
 	Package string // package path relative to the module root
 	Name    string // value passed to go test -bench
-	// Few and Many are the iteration counts for two runs. Subtracting one run's instruction count from the other's
-	// cancels out startup and setup costs. Both are 0 if the benchmark stops its timer inside the loop, because
-	// cachegrind would count that part too.
+	// Few and Many are the iteration counts for a short run and a long run. Taking the difference between their
+	// instruction counts cancels out startup and setup costs. Benchmarks that stop the timer inside their loop can't be
+	// measured this way, because cachegrind would also count the untimed work. For those, both fields are 0.
 	Few, Many int
 }
 
@@ -140,8 +140,9 @@ func (s Benchmark) instructions(ctx context.Context, binary string, n int) (coun
 	cmd.Env = append(os.Environ(),
 		// Garbage collection is nondeterministic and would skew the count.
 		"GOGC=off",
-		// Valgrind always advertises rdtscp but cannot execute it if the host CPU lacks it, and the Go runtime uses it
-		// on lock contention. The resulting unknown-option warning from x/sys/cpu is harmless.
+		// Stop the Go runtime from using rdtscp, which it otherwise executes on lock contention. Valgrind always
+		// advertises this instruction but can only run it if the host CPU supports it. The setting makes x/sys/cpu
+		// print a harmless warning about an unknown option.
 		"GODEBUG=cpu.rdtscp=off")
 	text, err := cmd.CombinedOutput()
 	if err != nil {

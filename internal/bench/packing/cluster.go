@@ -17,7 +17,7 @@ type capacity struct {
 	cpu, memory int64
 	gpus        []int16 // free capacity of each GPU, in thousandths
 	sum         int64   // sum of gpus
-	changes     int32   // incremented on every change to invalidate cached results
+	changes     int32   // changes is incremented on every update to invalidate cached results.
 }
 
 // usage holds CPU, memory and GPU quantities.

@@ -29,8 +29,9 @@ func cell(machines []Machine, seed uint64) []Machine {
 // compact returns the minimum number of nodes the algorithm needs to place every task in the trace, in creation order
 // and with no departures. It returns 0 if the tasks never fit. The search starts at guess.
 //
-// Success is not monotonic in cluster size, because one extra node can change every later decision. After the binary
-// search, compact therefore probes a few smaller sizes and resumes the search if any of them succeeds.
+// Adding a node can change every later placement, so the tasks may fit on a smaller cluster but not on a larger one. A
+// binary search alone could miss such sizes. compact therefore tries a few smaller sizes afterward and resumes the
+// search if any of them succeeds.
 func compact(ctx context.Context, t *Trace, build builder, seed uint64, guess int) (int, error) {
 	nodes := cell(t.Machines, seed)
 	fits := func(n int) (bool, error) {
@@ -39,7 +40,7 @@ func compact(ctx context.Context, t *Trace, build builder, seed uint64, guess in
 		}
 		return fitsAll(ctx, t, nodes[:n], build, seed)
 	}
-	low, high := 0, 0 // largest size that failed, smallest size that worked
+	low, high := 0, 0 // low is the largest size known to fail, and high is the smallest known to work.
 	for step, n := max(guess/50, 1), guess; ; step *= 2 {
 		ok, err := fits(n)
 		switch {

@@ -65,7 +65,8 @@ func (b *cube) place(arrival int, t *Task) (placement, bool) {
 	for _, c := range p.Devices {
 		device, err := strconv.Atoi(c.ID)
 		if err != nil {
-			return placement{machine: -1}, true // an unknown device; cluster.valid will reject it
+			// The device ID is unknown, so return a placement that cluster.valid will reject.
+			return placement{machine: -1}, true
 		}
 		s.gpus |= 1 << device
 	}

@@ -39,7 +39,8 @@ type taskShape struct {
 
 // gradient is the effect of placing a task of a given kind on a machine. It is valid until the machine changes.
 type gradient struct {
-	version int32 // capacity.changes at the time of calculation, plus one
+	// Version is capacity.changes+1 as of when the gradient was computed, so the zero value is always stale.
+	version int32
 	fits    bool
 	score   float64
 	full    float64
@@ -51,8 +52,8 @@ func newFGD(c *cluster, t *Trace, ties *rand.Rand) *fgd {
 		before: make([]gradient, len(c.capacities))}
 }
 
-// demands returns the distribution of task requirements. Tasks that need no GPU are omitted because they see all free
-// GPU capacity as fragmented anyway.
+// demands returns the distribution of task requirements. Tasks that need no GPU are omitted because they add nothing to
+// the amount of usable GPU capacity.
 func demands(tasks []Task) []demand {
 	type gpus struct {
 		count, share int

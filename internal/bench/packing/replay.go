@@ -15,10 +15,11 @@ type outcome struct {
 	total             usage // total cluster capacity
 	arrivals          int
 	refused           int
-	stranded          int // rejected even though the cluster had enough room in total
-	missed            int // rejected even though a machine had enough room
-	untouched         int // machines that never ran a task
-	cpu               time.Duration
+	// Stranded counts the tasks that were rejected even though the cluster as a whole had enough room.
+	stranded  int
+	missed    int // missed counts the tasks that were rejected even though a machine had enough room.
+	untouched int // machines that never ran a task
+	cpu       time.Duration
 }
 
 // replay asks the algorithm to place each arrival in order. Rejected tasks are dropped.

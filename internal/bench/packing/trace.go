@@ -16,8 +16,8 @@ import (
 
 const (
 	wholeGPU  = 1000 // thousandths of a GPU
-	maxGPUs   = 64   // per machine, because placements store GPUs in a bitmask
-	maxModels = 64   // maximum per trace; a task stores its allowed models in a bitmask
+	maxGPUs   = 64   // A machine can have at most 64 GPUs because placements store them in a bitmask.
+	maxModels = 64   // A trace can have at most 64 GPU models because tasks store their allowed models in a bitmask.
 	anyModel  = ^uint64(0)
 )
 
@@ -39,7 +39,7 @@ type Task struct {
 	GPUs             int
 	Share            int      // requested share of each GPU, in thousandths
 	Models           []string // allowed GPU models; empty for any
-	Created, Deleted float64  // in seconds; Deleted is +Inf if unknown
+	Created, Deleted float64  // Created and Deleted are in seconds. Deleted is +Inf if the deletion time is unknown.
 
 	models uint64 // Models as a bitmask
 	kind   int    // tasks with the same requirements have the same kind
@@ -52,8 +52,9 @@ func (t *Task) gpu() int64 { return int64(t.GPUs) * int64(t.Share) }
 type Trace struct {
 	Machines []Machine
 	Tasks    []Task
-	models   []string // indexed by bit position in Machine.model and Task.models
-	kinds    int      // number of distinct Task.kind values
+	// Models lists the GPU model names. Entry i corresponds to bit i in Machine.model and Task.models.
+	models []string
+	kinds  int // number of distinct Task.kind values
 }
 
 // ReadTrace reads the node list and pod list from dir. Both are CSV files with a header row, identified by "node_list"

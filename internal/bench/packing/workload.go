@@ -17,12 +17,12 @@ func newRand(seed uint64, purpose string) *rand.Rand {
 // arrival is a task that has to be placed.
 type arrival struct {
 	task    int     // index in Trace.tasks
-	at, end float64 // in seconds; end is +Inf if the task never departs
+	at, end float64 // at and end are in seconds. end is +Inf if the task never finishes.
 }
 
 const (
-	// pressure is total demand relative to cluster capacity. The FGD paper also stops at 130%, where every algorithm
-	// has to reject tasks.
+	// pressure is the ratio of total demand to cluster capacity. The value matches the FGD paper and is high enough to
+	// force every algorithm to reject some tasks.
 	pressure = 1.3
 	// turnover is the cumulative demand in a run with departures, as a multiple of cluster capacity.
 	turnover = 4
@@ -64,8 +64,9 @@ func (t *Trace) bottleneck() (total int64, request func(*Task) int64) {
 	return c.total.CPU, func(t *Task) int64 { return t.CPU }
 }
 
-// withLifetimes returns arrivals that run for as long as they did in the trace. The trace's own arrival rate is too low
-// to fill the cluster, so arrivals are evenly spaced at a rate that brings the final demand to pressure * capacity.
+// withLifetimes returns a workload in which each task runs for as long as it did in the trace. The trace's own arrival
+// rate is too low to fill the cluster, so tasks arrive at a fixed interval instead. The interval is chosen so that the
+// tasks still running at the end request pressure times the cluster's capacity.
 func withLifetimes(t *Trace, seed uint64) []arrival {
 	order := arrivals(t, turnover, seed)
 	total, request := t.bottleneck()

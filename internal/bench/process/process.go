@@ -29,9 +29,10 @@ func Start(program string, args []string, logPath string, prepare func(*exec.Cmd
 	}
 	p := &Process{cmd: exec.Command(program, args...), log: log, exited: make(chan struct{})}
 	p.cmd.Stdout, p.cmd.Stderr = log, log
-	// Linux sends the signal when the thread that started the child exits. Go only terminates a thread when a goroutine
-	// locked to it exits. We never call LockOSThread, so the thread lives as long as this process. The process group is
-	// separate because Ctrl-C would otherwise stop the child before we have read its usage.
+	// Linux sends Pdeathsig when the thread that started the child exits, even if the process keeps running. This is
+	// safe here, because Go only terminates threads that are locked to a goroutine, and we never call LockOSThread.
+	// Setpgid puts the child in its own process group, so that Ctrl-C doesn't stop it before we have read its resource
+	// usage.
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	if prepare != nil {
 		prepare(p.cmd)
@@ -39,7 +40,7 @@ func Start(program string, args []string, logPath string, prepare func(*exec.Cmd
 	if err := p.cmd.Start(); err != nil {
 		return nil, errors.Join(fmt.Errorf("failed to start %s: %w", program, err), log.Close())
 	}
-	go func() { // exits when the child does
+	go func() { // This goroutine runs until the child exits.
 		p.err = p.cmd.Wait()
 		close(p.exited)
 	}()
@@ -77,7 +78,7 @@ func (p *Process) Kill() error {
 	if errors.Is(err, os.ErrProcessDone) {
 		err = nil
 	}
-	<-p.exited // a process cannot ignore SIGKILL
+	<-p.exited // No timeout is needed, because a process cannot ignore SIGKILL.
 	return errors.Join(err, p.log.Close())
 }
 

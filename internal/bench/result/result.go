@@ -119,7 +119,7 @@ func (r *Result) Save(path string) error {
 		return fmt.Errorf("failed to save the result: %w", err)
 	}
 	e := json.NewEncoder(f)
-	e.SetEscapeHTML(false) // so that targets are written as "<= 60"
+	e.SetEscapeHTML(false) // Don't escape the "<" in targets such as "<= 60".
 	e.SetIndent("", "  ")
 	if err := errors.Join(e.Encode(r), f.Close()); err != nil {
 		return fmt.Errorf("failed to save the result: %w", err)

@@ -91,7 +91,7 @@ func (s *testbed) fill(ctx context.Context, jobs []load.Job, t *load.Tracker) er
 		g.Go(func() error { return load.Submit(ctx, s.apiClient, jobs, s.cfg.Concurrency, t.Submitted, t.Accepted) })
 		g.Go(func() error { return t.AwaitRunning(ctx, s.apiClient) })
 		done := make(chan struct{})
-		go s.logProgress(t, done) // exits when done is closed
+		go s.logProgress(t, done) // The goroutine exits when done is closed.
 		defer close(done)
 		return g.Wait()
 	})

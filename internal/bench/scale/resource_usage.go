@@ -119,8 +119,8 @@ func (s *testbed) snapshotBytes(ctx context.Context) (int64, error) {
 	return n, nil
 }
 
-// reportFleetMemory reports the memory used per simulated node and instance. The targets apply to the simulator, which
-// has to fit a million instances on the same machine as the servers.
+// reportFleetMemory reports the memory used per simulated node and instance. The targets are for the simulator itself.
+// It shares a machine with the servers, so it must be able to hold a million instances without crowding them out.
 func (s *testbed) reportFleetMemory(r *result.Result, empty, full fleetStats) {
 	perNode := float64(empty.Bytes) / float64(empty.Nodes)
 	r.AtMost("memory per simulated node", perNode/1024, "KiB", 100)

@@ -29,7 +29,8 @@ type Restart struct {
 
 // restartStats holds the measurements from one server restart.
 type restartStats struct {
-	// Time from process start until the server serves all jobs (stale) and until it has replayed the log (caughtUp).
+	// stale is the time until a stale read sees all jobs, and caughtUp is the time until the log has been replayed.
+	// Both are measured from process start.
 	stale, caughtUp time.Duration
 	entries         uint64 // log entries after the snapshot
 	peak            int64  // peak memory in bytes
@@ -85,7 +86,7 @@ func (b Restart) phase(ctx context.Context, s *testbed, server int, r *result.Re
 		stale, tail = append(stale, last.stale), append(tail, last.caughtUp)
 	}
 	within := staleReadTarget
-	if snapshots == 0 { // the whole log is replayed
+	if snapshots == 0 { // Without a snapshot, the server has to replay the whole log first.
 		within = replayTarget
 	}
 	r.AtMost(name+": first stale read with all jobs, p50", percentile(stale, 50, time.Second), "s", within.Seconds())
@@ -107,14 +108,14 @@ func (s *testbed) forceSnapshot(ctx context.Context, server int) error {
 	}
 	comment := strings.Repeat("# "+strings.Repeat("x", 998)+"\n", 900)
 	filler := load.Job{Name: "restart-filler", CPU: 0.1, Memory: 32}.Source()
-	tick := time.NewTicker(pollInterval) // poll the disk, the only way to detect a new snapshot
+	tick := time.NewTicker(pollInterval) // The only way to detect a new snapshot is to poll the disk.
 	defer tick.Stop()
 	for written := 0; ; {
 		has, err := s.c.Snapshots(server)
 		if err != nil || has > had {
 			return err
 		}
-		if written < maxFillerWrites { // past the limit, just wait for the snapshot
+		if written < maxFillerWrites { // Once the limit is reached, stop writing and just wait for the snapshot.
 			if _, err := s.apiClient.RegisterJobs(ctx, api.Submission{Source: comment + filler, FileName: "filler.hcl"},
 				api.WriteMeta{}); err != nil {
 				return fmt.Errorf("failed to write to the log: %w", err)

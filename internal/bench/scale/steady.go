@@ -13,13 +13,15 @@ import (
 
 // Steady is the load that is already running when a scenario begins: jobs of equal size, spread evenly over the nodes.
 type Steady struct {
-	Instances int // split into jobs of perJob instances each; the last job may be smaller
+	// Instances is the total instance count. Each job gets perJob instances, except that the last may get fewer.
+	Instances int
 }
 
 // perJob is the number of instances per job.
 const perJob = 1000
 
-// algorithm spreads the instances evenly, so that it does not matter which nodes are lost.
+// algorithm is the scheduling algorithm to use. Spreading the instances evenly keeps the results independent of which
+// nodes are killed.
 const algorithm = "spread"
 
 func (st Steady) jobs(classes int) []load.Job {

@@ -101,7 +101,8 @@ func (s *testbed) awaitNodes(ctx context.Context, want int) error {
 	defer cancel()
 	ended := s.cancelOnFleetExit(cancel)
 	defer ended()
-	tick := time.NewTicker(250 * time.Millisecond) // the node list is too large to refetch each time a node joins
+	// Poll on a timer, because the node list is too large to refetch each time a node joins.
+	tick := time.NewTicker(250 * time.Millisecond)
 	defer tick.Stop()
 	q, ready := api.Query{Wait: time.Second}, 0
 	for {

@@ -28,8 +28,8 @@ type Config struct {
 	Queries  int  // number of open queries
 	Changes  int  // number of sequential changes to make
 	Follower bool // send stale queries to a follower instead of the leader
-	// Watch is the subcommand that makes the current binary call Watchers. The arguments for Watchers are appended to
-	// it.
+	// Watch holds the command-line arguments that run this binary as the watcher process. The arguments for Watchers
+	// are appended to them.
 	Watch    []string
 	Progress func(format string, args ...any)
 }
@@ -51,8 +51,8 @@ func Run(ctx context.Context, cfg Config) (_ *result.Result, err error) {
 	if !ok {
 		return nil, errors.New("no leader")
 	}
-	// Watch the job's versions, which change once per submission. The job's status would change again when the job is
-	// scheduled.
+	// Watch the job's version list, because it changes exactly once per submission. The job's status is unsuitable,
+	// since it changes a second time when the job is scheduled.
 	target, query := leader, "/v1/jobs/"+jobName+"/versions?"
 	if cfg.Follower {
 		if servers.Size() < 2 {
@@ -154,7 +154,7 @@ func measureChanges(ctx context.Context, cfg Config, apiClient api.Jobs, w *watc
 	return nil
 }
 
-// readCount returns how many times a server has read its state and encoded the result for HTTP clients.
+// readCount returns the number of state reads that server i has performed and encoded for HTTP clients.
 func readCount(ctx context.Context, servers *cluster.Cluster, i int) (float64, error) {
 	m, err := servers.Metrics(ctx, i)
 	if err != nil {
@@ -225,15 +225,15 @@ func start(cfg Config, address, query string, index uint64, dir string) (*watche
 	args := append(slices.Clone(cfg.Watch), address, query, strconv.FormatUint(index, 10), strconv.Itoa(cfg.Queries))
 	p, err := process.Start(self, args, filepath.Join(dir, "watchers.log"),
 		func(cmd *exec.Cmd) { cmd.Stdin, cmd.Stdout = inRead, outWrite })
-	inRead.Close() // the child has its own copies
+	inRead.Close() // The child has its own copies of these descriptors.
 	outWrite.Close()
 	if err != nil {
-		inWrite.Close() // the child never started
+		inWrite.Close() // The child failed to start, so close our ends of the pipes too.
 		outRead.Close()
 		return nil, err
 	}
 	w := &watchers{process: p, in: inWrite, lines: make(chan string)}
-	go func() { // exits when the process closes its output
+	go func() { // This goroutine exits when the child closes its stdout.
 		defer close(w.lines)
 		defer outRead.Close()
 		s := bufio.NewScanner(outRead)

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	maxConcurrentDials = 128     // avoids overflowing the server's listen backlog
-	maxResponse        = 1 << 20 // well above any response size in this benchmark
+	maxConcurrentDials = 128     // Dials are limited to avoid overflowing the server's listen backlog.
+	maxResponse        = 1 << 20 // Responses in this benchmark are far smaller than this limit.
 )
 
 // round records when the clients observed one change. It is sent to the parent process as a line of JSON. Times are
@@ -38,7 +38,7 @@ type round struct {
 func Watchers(ctx context.Context, address, query string, index uint64, n int, in io.Reader, out io.Writer) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	go func() { // exits when the parent closes the pipe
+	go func() { // This goroutine exits when the parent closes the pipe.
 		io.Copy(io.Discard, in)
 		stop()
 	}()
@@ -93,7 +93,8 @@ func (s *connGroup) close() {
 	}
 }
 
-// watch runs rounds until ctx is done. All connections send the same index, like real clients that are all up to date.
+// watch repeats the blocking query on every connection until ctx is done. All connections wait on the same index, as
+// up-to-date clients would.
 func (s *connGroup) watch(ctx context.Context, index uint64, out io.Writer) error {
 	defer context.AfterFunc(ctx, s.close)()
 	for first := true; ; first = false {
