@@ -82,7 +82,7 @@ func listAllocations(ctx context.Context, s *session, cluster api.Cluster, read 
 type allocationReport struct {
 	*api.Allocation
 	Usage  *api.InstanceUsage `json:",omitempty"`
-	Others []*api.Allocation  `json:",omitempty"` // other allocations in the same slot, newest first
+	Others []*api.Allocation  `json:",omitempty"` // other allocations in the same slot, current first
 }
 
 // otherAllocations returns the other allocations in the same slot as a. It is best effort and returns nil on error.

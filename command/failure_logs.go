@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -32,7 +33,7 @@ type lastOutput struct {
 }
 
 // newestFailing returns the newest failing instance of each task and the number of other failing instances. One per
-// task is enough, because they usually fail for the same reason. allocs must be sorted by task, then slot, then newest
+// task is enough, because they usually fail for the same reason. allocs must be sorted by task, then slot, then current
 // first.
 func newestFailing(allocs []*api.Allocation, now time.Time) (shown []*api.Allocation, more int) {
 	newest := map[string]*api.Allocation{} // keyed by task name
@@ -56,8 +57,12 @@ func newestFailing(allocs []*api.Allocation, now time.Time) (shown []*api.Alloca
 }
 
 // failingInSlot returns the slot's failing instance, or nil if no failing instance has logs. A failed instance counts
-// as failing until its replacement is healthy. The instances must be sorted newest first.
+// as failing until its replacement is healthy. The instances must be sorted current first.
 func failingInSlot(slot []*api.Allocation, now time.Time) *api.Allocation {
+	// After a failed update, the failure matters more than the healthy instance of the older version.
+	slot = slices.SortedStableFunc(slices.Values(slot), func(a, b *api.Allocation) int {
+		return cmp.Compare(b.JobVersion, a.JobVersion)
+	})
 	for i, a := range slot {
 		switch {
 		case (i == 0 || a.Phase == api.PhaseFailed) && isFailing(a, now) && mayHaveLogs(a, a.Part):
@@ -155,7 +160,7 @@ func isFailing(a *api.Allocation, now time.Time) bool {
 // failingInstances returns the failing instances that have written logs.
 func failingInstances(allocs []*api.Allocation, now time.Time) []*api.Allocation {
 	var out []*api.Allocation
-	for _, a := range newestPerSlot(allocs) {
+	for _, a := range allocs {
 		if isFailing(a, now) && mayHaveLogs(a, a.Part) {
 			out = append(out, a)
 		}

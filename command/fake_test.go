@@ -570,7 +570,7 @@ func (c *fakeCluster) status(name string) *api.JobStatus {
 			cmp.Compare(b.CreateIndex, a.CreateIndex))
 	})
 	occupied := 0
-	for _, a := range newestPerSlot(s.Allocations) {
+	for _, a := range onePerSlot(s.Allocations, j.Version) {
 		if !a.Phase.Terminal() || a.Desired == api.DesiredRun {
 			occupied++
 		}

@@ -12,8 +12,8 @@ import (
 // healthColumn is the position of the Health column, which is only shown for tasks with checks.
 const healthColumn = 6
 
-// printInstances prints a table of a task's instances, followed by their status messages. Replaced instances are
-// indented below their replacements.
+// printInstances prints a table of a task's instances, followed by their status messages. A slot's other
+// allocations are indented below its current instance.
 func printInstances(s *session, f format, allocs []*api.Allocation, withHealth bool, used usage) {
 	headings := []string{"Instance", "ID", "Node", "Version", "Desired", "Status", "CPU", "Memory", "Restarts", "Age",
 		"Address"}
@@ -31,13 +31,14 @@ func printInstances(s *session, f format, allocs []*api.Allocation, withHealth b
 	}
 	t.noTruncate, t.optional = []string{"Address"}, []string{"Desired", "Version"}
 	var notes []string
-	last := slotKey{slot: -1}
+	var current *api.Allocation
 	for _, a := range allocs {
-		name, head := a.Name, slotOf(a) != last
-		if !head {
+		name, head := a.Name, current == nil || slotOf(a) != slotOf(current)
+		if head {
+			current = a
+		} else {
 			name = ` \_ ` + name
 		}
-		last = slotOf(a)
 		row := []string{name, f.id(a.ID), a.NodeName, strconv.FormatUint(a.JobVersion, 10), a.Desired.String(),
 			a.Phase.String(), used.cpu(a), used.memory(a), strconv.Itoa(a.Restarts), f.ago(a.CreatedAt), addresses(a)}
 		if withHealth {
@@ -47,7 +48,7 @@ func printInstances(s *session, f format, allocs []*api.Allocation, withHealth b
 			row = append(row, devices(f, a))
 		}
 		t.add(row...)
-		if note := instanceNote(a); head && note != "" {
+		if note := instanceNote(a); note != "" && (head || a.JobVersion > current.JobVersion) {
 			notes = append(notes, printable(a.Name+": "+note))
 		}
 	}

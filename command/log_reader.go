@@ -117,7 +117,8 @@ func (l *logReader) showOnce(ctx context.Context, status *api.JobStatus, streams
 	live := slices.DeleteFunc(slices.Clone(status.Allocations), func(a *api.Allocation) bool {
 		return a.Phase.Terminal()
 	})
-	l.attach(ctx, slices.Concat(newestPerSlot(l.selectAllocs(status)), live, l.replaced(status)), streams,
+	latest := onePerSlot(l.selectAllocs(status), status.Job.Version)
+	l.attach(ctx, slices.Concat(latest, live, l.replaced(status)), streams,
 		func(a *api.Allocation, out *logFollower) {
 			streamErr, err := out.copy(ctx)
 			l.reportMissing(ctx, a, errors.Join(streamErr, err))

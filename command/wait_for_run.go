@@ -181,7 +181,7 @@ func (c *runCondition) count() (ready, starting, failing int) {
 // instances returns the job's current allocations, one per slot. It must match how the servers count instances.
 func (c *runCondition) instances() []*api.Allocation {
 	job := c.status.Job
-	return slices.DeleteFunc(newestPerSlot(c.status.Allocations), func(a *api.Allocation) bool {
+	return slices.DeleteFunc(onePerSlot(c.status.Allocations, c.version), func(a *api.Allocation) bool {
 		task := job.Task(a.Task)
 		return task == nil || a.Slot >= job.Slots(task) ||
 			a.Phase.Terminal() && (a.Desired == api.DesiredStop || a.Phase == api.PhaseLost && job.Type.EveryNode())
@@ -226,7 +226,7 @@ func (c *runCondition) retiring() (out []*api.Allocation) {
 
 // abandoned returns the new instances that crashed and were then stopped, because their deployment failed.
 func (c *runCondition) abandoned() []*api.Allocation {
-	return slices.DeleteFunc(newestPerSlot(c.status.Allocations), func(a *api.Allocation) bool {
+	return slices.DeleteFunc(onePerSlot(c.status.Allocations, c.version), func(a *api.Allocation) bool {
 		return a.JobVersion != c.version || a.Desired != api.DesiredStop || a.Phase == api.PhaseFailed ||
 			a.Replaces == "" || a.Restarts == 0 || !mayHaveLogs(a, a.Part)
 	})

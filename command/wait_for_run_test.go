@@ -54,3 +54,17 @@ func TestRunWaitsForOldInstanceToStop(t *testing.T) {
 		t.Errorf("after the old instance stopped: %+v", got)
 	}
 }
+
+func TestRunWithAbandonedReplacement(t *testing.T) {
+	survivor := healthyInstance("web", 1)
+	failed := &api.Allocation{Task: "web", JobVersion: 2, Phase: api.PhaseFailed}
+	c, now := observedRun(&api.JobStatus{Job: webJob(1), Summary: api.JobSummary{Desired: 1},
+		Allocations: []*api.Allocation{survivor, failed}})
+	if got := c.check(now); got.state != unmet {
+		t.Errorf("the old instance hides the failed replacement: %+v", got)
+	}
+	c.version, c.status.Job.Version, survivor.JobVersion = 3, 3, 3
+	if got := c.check(now); got.state != met {
+		t.Errorf("after the old instance was updated in place: %+v", got)
+	}
+}

@@ -158,7 +158,7 @@ func (s *Snapshot) Allocation(id api.ID) (*api.Allocation, bool) {
 		out.Replaces = s.text.Format(a.replaces)
 	}
 	for _, other := range s.allocations.ofSlot(a.job, a.task, a.slot) {
-		if other.replaces == id {
+		if other.replaces == id && (other.wanted() || !a.wanted()) { // an abandoned replacement replaced nothing
 			out.ReplacedBy = s.text.Format(other.id)
 		}
 	}

@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"cmp"
+
 	"github.com/tidwall/btree"
 
 	"cube/api"
@@ -94,4 +96,16 @@ func (s *Snapshot) Successor(of api.ID) (row api.AllocationRow, ok bool) {
 		}
 	}
 	return row, false
+}
+
+// CurrentFirst orders the allocations of a slot so that its current instance comes first. That is not always the
+// newest one: an instance outlives a replacement that fails, and may then be updated in place.
+func CurrentFirst(a, b api.AllocationRow) int {
+	switch {
+	case a.Wanted() == b.Wanted():
+		return cmp.Or(cmp.Compare(b.Version, a.Version), cmp.Compare(b.ID, a.ID))
+	case a.Wanted():
+		return -1
+	}
+	return 1
 }

@@ -148,3 +148,15 @@ func TestReplacementStartsFirst(t *testing.T) {
 		counts(t, c, 1, 1, 0)
 	})
 }
+
+func TestCurrentFirst(t *testing.T) {
+	abandoned := api.AllocationRow{ID: 2, Version: 2, Desired: api.DesiredStop, Phase: api.PhaseComplete}
+	for name, current := range map[string]api.AllocationRow{
+		"survivor":                      {ID: 1, Version: 1, Phase: api.PhaseRunning},
+		"updated in place, then failed": {ID: 1, Version: 3, Phase: api.PhaseFailed},
+		"later attempt":                 {ID: 3, Version: 2, Phase: api.PhaseFailed},
+	} {
+		equal(t, name, CurrentFirst(current, abandoned), -1)
+		equal(t, name+", reversed", CurrentFirst(abandoned, current), 1)
+	}
+}

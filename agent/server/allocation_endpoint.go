@@ -21,7 +21,7 @@ func allocations(snapshot *fsm.Snapshot, rows iter.Seq[api.AllocationRow]) []*ap
 	return out
 }
 
-// allocationsOfJob returns a job's allocations, sorted by task and instance number, newest first.
+// allocationsOfJob returns a job's allocations, sorted by task and instance number, current first.
 func allocationsOfJob(snapshot *fsm.Snapshot, job string) []*api.Allocation {
 	rows := slices.SortedFunc(snapshot.JobAllRows(job), func(a, b api.AllocationRow) int {
 		if c := strings.Compare(a.Task, b.Task); c != 0 {
@@ -30,7 +30,7 @@ func allocationsOfJob(snapshot *fsm.Snapshot, job string) []*api.Allocation {
 		if a.Slot != b.Slot {
 			return compareIDs(api.ID(a.Slot), api.ID(b.Slot))
 		}
-		return compareIDs(b.ID, a.ID)
+		return fsm.CurrentFirst(a, b)
 	})
 	return allocations(snapshot, slices.Values(rows))
 }

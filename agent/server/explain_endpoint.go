@@ -43,7 +43,7 @@ func (s *Server) ExplainJob(ctx context.Context, name string) (*api.JobDiagnosis
 // haven't been replaced. The list is truncated to api.MaxExplained entries; the second result is the number omitted.
 func instanceReasons(snapshot *fsm.Snapshot, job, task string) (out []api.InstanceReason, more int) {
 	var rows []api.AllocationRow
-	newest := map[uint32]api.AllocationRow{}
+	latest := map[uint32]api.AllocationRow{}
 	for row := range snapshot.JobRows(job) {
 		if row.Task != task {
 			continue
@@ -51,12 +51,13 @@ func instanceReasons(snapshot *fsm.Snapshot, job, task string) (out []api.Instan
 		if row.Live() {
 			rows = append(rows, row)
 		}
-		if row.ID > newest[row.Slot].ID {
-			newest[row.Slot] = row
+		// A failed replacement is of interest until the instance that outlived it moves on to a later version.
+		if last := latest[row.Slot]; cmp.Or(cmp.Compare(row.Version, last.Version), cmp.Compare(row.ID, last.ID)) > 0 {
+			latest[row.Slot] = row
 		}
 	}
-	for _, slot := range slices.Sorted(maps.Keys(newest)) {
-		if row := newest[slot]; row.Phase == api.PhaseFailed && row.Desired == api.DesiredRun {
+	for _, slot := range slices.Sorted(maps.Keys(latest)) {
+		if row := latest[slot]; row.Phase == api.PhaseFailed && row.Desired == api.DesiredRun {
 			rows = append(rows, row)
 		}
 	}

@@ -74,3 +74,22 @@ func TestFailedUpdateKeepsOldInstance(t *testing.T) {
 		f.says(0, line, "task", "logs", "web")
 	}
 }
+
+// TestRecoverFromFailedUpdate checks that an instance that outlived its replacement is still the current one.
+func TestRecoverFromFailedUpdate(t *testing.T) {
+	f := newAlone(t, "127.0.131.2")
+	good := write(t, "web.hcl", fmt.Sprintf(crashingUpdate, helloimage.Tag, ""))
+	bad := write(t, "bad.hcl", fmt.Sprintf(crashingUpdate, helloimage.Tag, `"-exit-after", "0s", "-exit-code", "3"`))
+	const first = "{{with index .Allocations 0}}{{.ID}} version {{.JobVersion}} replaced by [{{.ReplacedBy}}]{{end}}"
+	f.does("task", "run", good)
+	id := strings.Fields(f.does("task", "status", "-t", first, "web"))[0]
+	for i, repair := range [][]string{{"task", "revert", "web"}, {"task", "run", good}} {
+		f.does("task", "run", "-detach", bad)
+		f.comesToSay(time.Minute, fmt.Sprintf("version %d", 2*i+2), "task", "status", "-t", first, "web")
+		f.does("deployment", "fail", "web")
+		f.comesToSay(time.Minute, id, "task", "status", "-t", first, "web")
+		f.does(repair...)
+		f.does("task", "run", good)
+		f.says(0, fmt.Sprintf("%s version %d replaced by []", id, 2*i+3), "task", "status", "-t", first, "web")
+	}
+}

@@ -104,10 +104,10 @@ func leavingVolumes(s *fsm.Snapshot, n *api.Node) (out []*api.VolumeMove) {
 	return out
 }
 
-// isReplaced reports whether there is a newer allocation in the same slot as row.
+// isReplaced reports whether another allocation is the current instance of row's slot.
 func isReplaced(s *fsm.Snapshot, row *api.AllocationRow) bool {
 	for other := range s.JobAllRows(row.Job) {
-		if other.Task == row.Task && other.Slot == row.Slot && other.ID > row.ID {
+		if other.Task == row.Task && other.Slot == row.Slot && fsm.CurrentFirst(other, *row) < 0 {
 			return true
 		}
 	}
