@@ -46,6 +46,10 @@ func (s *service) findHostName(line int, key, text string, other *service) {
 		switch {
 		case other != s && containsHost(key, text, name):
 			advice = other.offerAddress(cmp.Or(portAfter(text, name), other.defaultPort()), line)
+			// System jobs run on every node, so pinning is either unnecessary or doesn't help.
+			if !s.kind.EveryNode() && !other.kind.EveryNode() {
+				s.task.preamble, other.task.preamble = sameNodeConstraint, sameNodeConstraint
+			}
 		case other == s && containsHost("", text, name):
 			advice = "use localhost, or ${node.address} if other tasks need to connect"
 		default:
@@ -55,6 +59,16 @@ func (s *service) findHostName(line int, key, text string, other *service) {
 		return
 	}
 }
+
+// sameNodeConstraint is commented out because only the user knows the name of the node.
+const sameNodeConstraint = `# ${node.address} only reaches tasks on the same node. If you have several nodes,
+# uncomment this constraint in every task that has it, and enter the same node name.
+# constraint {
+#   attribute = "node.name"
+#   value     = "NODE"
+# }
+
+`
 
 // converted returns the task file node generated from a key such as environment.DB_HOST, or the closest enclosing node.
 func (s *service) converted(key string) *node {

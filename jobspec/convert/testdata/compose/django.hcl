@@ -19,6 +19,13 @@ variable "WORKER_COUNT" {
 
 job "django-shop" {
   task "web" {
+    # ${node.address} only reaches tasks on the same node. If you have several nodes,
+    # uncomment this constraint in every task that has it, and enter the same node name.
+    # constraint {
+    #   attribute = "node.name"
+    #   value     = "NODE"
+    # }
+
     image   = "registry.example.org/shop/web:${var.TAG}"
     count   = 2
     command = "gunicorn"
@@ -60,6 +67,13 @@ job "django-shop" {
   }
 
   task "worker" {
+    # ${node.address} only reaches tasks on the same node. If you have several nodes,
+    # uncomment this constraint in every task that has it, and enter the same node name.
+    # constraint {
+    #   attribute = "node.name"
+    #   value     = "NODE"
+    # }
+
     image        = "registry.example.org/shop/web:${var.TAG}"
     count        = var.WORKER_COUNT
     command      = "celery"
@@ -86,6 +100,13 @@ job "django-shop" {
   }
 
   task "db" {
+    # ${node.address} only reaches tasks on the same node. If you have several nodes,
+    # uncomment this constraint in every task that has it, and enter the same node name.
+    # constraint {
+    #   attribute = "node.name"
+    #   value     = "NODE"
+    # }
+
     image = "postgres:17"
 
     # port 5432 is published on the node so that other tasks can connect to it
@@ -117,6 +138,13 @@ job "django-shop" {
   }
 
   task "cache" {
+    # ${node.address} only reaches tasks on the same node. If you have several nodes,
+    # uncomment this constraint in every task that has it, and enter the same node name.
+    # constraint {
+    #   attribute = "node.name"
+    #   value     = "NODE"
+    # }
+
     image   = "redis:8"
     command = "redis-server"
     args    = ["--save", "", "--appendonly", "no"]
@@ -137,6 +165,13 @@ job "django-shop-migrate" {
   type = "batch"
 
   task "migrate" {
+    # ${node.address} only reaches tasks on the same node. If you have several nodes,
+    # uncomment this constraint in every task that has it, and enter the same node name.
+    # constraint {
+    #   attribute = "node.name"
+    #   value     = "NODE"
+    # }
+
     image   = "registry.example.org/shop/web:${var.TAG}"
     command = "python"
     args    = ["manage.py", "migrate", "--noinput"]

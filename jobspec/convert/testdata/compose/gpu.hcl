@@ -7,6 +7,13 @@ variable "UI_PORT" {
 
 job "shop" {
   task "llm" {
+    # ${node.address} only reaches tasks on the same node. If you have several nodes,
+    # uncomment this constraint in every task that has it, and enter the same node name.
+    # constraint {
+    #   attribute = "node.name"
+    #   value     = "NODE"
+    # }
+
     image = "ollama/ollama:0.11.0"
 
     port "port-11434" {
@@ -29,6 +36,13 @@ job "shop" {
   }
 
   task "webui" {
+    # ${node.address} only reaches tasks on the same node. If you have several nodes,
+    # uncomment this constraint in every task that has it, and enter the same node name.
+    # constraint {
+    #   attribute = "node.name"
+    #   value     = "NODE"
+    # }
+
     image = "open-webui:0.6"
     # services with profiles are not started by default; set count, or use 'cube task scale'
     count = 0

@@ -10,6 +10,13 @@ variable "TRACE" {
 
 job "shop" {
   task "ledger" {
+    # ${node.address} only reaches tasks on the same node. If you have several nodes,
+    # uncomment this constraint in every task that has it, and enter the same node name.
+    # constraint {
+    #   attribute = "node.name"
+    #   value     = "NODE"
+    # }
+
     image = "postgres:17"
 
     # port 5432 is published on the node so that other tasks can connect to it
@@ -44,6 +51,13 @@ job "shop" {
   }
 
   task "report" {
+    # ${node.address} only reaches tasks on the same node. If you have several nodes,
+    # uncomment this constraint in every task that has it, and enter the same node name.
+    # constraint {
+    #   attribute = "node.name"
+    #   value     = "NODE"
+    # }
+
     image = "example/report:5"
 
     env {
@@ -74,6 +88,13 @@ job "shop" {
   }
 
   task "cache" {
+    # ${node.address} only reaches tasks on the same node. If you have several nodes,
+    # uncomment this constraint in every task that has it, and enter the same node name.
+    # constraint {
+    #   attribute = "node.name"
+    #   value     = "NODE"
+    # }
+
     image = "example/cache:1"
 
     # memory: the default limit is 128 MiB
@@ -81,6 +102,13 @@ job "shop" {
   }
 
   task "search" {
+    # ${node.address} only reaches tasks on the same node. If you have several nodes,
+    # uncomment this constraint in every task that has it, and enter the same node name.
+    # constraint {
+    #   attribute = "node.name"
+    #   value     = "NODE"
+    # }
+
     image = "example/search:1"
 
     # port 15432 is published on the node so that other tasks can connect to it
@@ -94,6 +122,13 @@ job "shop" {
   }
 
   task "workers" {
+    # ${node.address} only reaches tasks on the same node. If you have several nodes,
+    # uncomment this constraint in every task that has it, and enter the same node name.
+    # constraint {
+    #   attribute = "node.name"
+    #   value     = "NODE"
+    # }
+
     image = "example/worker:1"
     count = 3
 

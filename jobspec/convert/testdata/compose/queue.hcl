@@ -2,6 +2,13 @@
 
 job "shop" {
   task "rabbitmq" {
+    # ${node.address} only reaches tasks on the same node. If you have several nodes,
+    # uncomment this constraint in every task that has it, and enter the same node name.
+    # constraint {
+    #   attribute = "node.name"
+    #   value     = "NODE"
+    # }
+
     image = "rabbitmq:4-management"
 
     port "amqp" {
@@ -33,6 +40,13 @@ job "shop" {
   # ./data at /data is not mounted; add the files to the image, or add the directory to the node's configuration
   # and use a volume block
   task "consumer" {
+    # ${node.address} only reaches tasks on the same node. If you have several nodes,
+    # uncomment this constraint in every task that has it, and enter the same node name.
+    # constraint {
+    #   attribute = "node.name"
+    #   value     = "NODE"
+    # }
+
     image = "shop/consumer:9"
 
     env {

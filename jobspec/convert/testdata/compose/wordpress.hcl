@@ -10,6 +10,13 @@ variable "WP_TAG" {
 
 job "shop" {
   task "db" {
+    # ${node.address} only reaches tasks on the same node. If you have several nodes,
+    # uncomment this constraint in every task that has it, and enter the same node name.
+    # constraint {
+    #   attribute = "node.name"
+    #   value     = "NODE"
+    # }
+
     image = "mysql:8.4"
 
     # port 3306 is published on the node so that other tasks can connect to it
@@ -34,6 +41,13 @@ job "shop" {
   }
 
   task "wordpress" {
+    # ${node.address} only reaches tasks on the same node. If you have several nodes,
+    # uncomment this constraint in every task that has it, and enter the same node name.
+    # constraint {
+    #   attribute = "node.name"
+    #   value     = "NODE"
+    # }
+
     image = "wordpress:${var.WP_TAG}-apache"
 
     port "http" {
