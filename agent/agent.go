@@ -137,7 +137,7 @@ func (a *Agent) newClient() error {
 	dir := filepath.Join(a.cfg.DataDir, "client")
 	drivers := a.cfg.Client.Drivers
 	if drivers == nil {
-		drivers = hostDrivers(dir, a.cfg.Client.RawExec, a.logger)
+		drivers = hostDrivers(dir, agentLabel(a.cfg.Name, a.cfg.Advertise, dir), a.cfg.Client.RawExec, a.logger)
 	}
 	static, err := device.Static(a.cfg.Client.Devices)
 	if err != nil {

@@ -1,8 +1,11 @@
 package agent
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -16,9 +19,9 @@ type DriverFactory func(driver.Owner) ([]driver.Driver, error)
 
 // hostDrivers returns a factory for the production drivers: docker, plus raw_exec if it is enabled. The docker driver
 // is always included so that a node can report that Docker isn't running.
-func hostDrivers(dataDir string, rawExec bool, logger hclog.Logger) DriverFactory {
+func hostDrivers(dataDir, label string, rawExec bool, logger hclog.Logger) DriverFactory {
 	return func(owner driver.Owner) ([]driver.Driver, error) {
-		d, err := docker.New(docker.Config{Owner: owner, DataDir: filepath.Join(dataDir, "docker"),
+		d, err := docker.New(docker.Config{Owner: owner, Agent: label, DataDir: filepath.Join(dataDir, "docker"),
 			Logger: logger.Named("docker")})
 		if err != nil {
 			return nil, err
@@ -42,3 +45,15 @@ func hostDrivers(dataDir string, rawExec bool, logger hclog.Logger) DriverFactor
 
 // Supervise is a hidden command that supervises one raw_exec instance; see package rawexec.
 func Supervise(args []string) int { return rawexec.Supervise(args) }
+
+// agentLabel identifies an agent by the settings that survive the loss of its data directory. The directory is locked,
+// so its path is unique among the running agents of a host. The other values distinguish agents that share a Docker
+// engine but not a file system.
+func agentLabel(name, address, dataDir string) string {
+	host, _ := os.Hostname() // the name and address suffice if this fails
+	if abs, err := filepath.Abs(dataDir); err == nil {
+		dataDir = abs
+	}
+	sum := sha256.Sum256([]byte(strings.Join([]string{host, name, address, dataDir}, "\x00")))
+	return hex.EncodeToString(sum[:16])
+}

@@ -19,6 +19,8 @@ const (
 	ReasonPortHeld     ReasonCode = "port-held"     // the port is in use by another instance
 	ReasonPortReserved ReasonCode = "port-reserved" // the port is reserved for a higher-priority job
 	ReasonPortForeign  ReasonCode = "port-foreign"  // args: maximum retry delay (the port is used outside Cube)
+	ReasonPortRetry    ReasonCode = "port-retry"    // args: a ReasonPortHolder, maximum retry delay
+	ReasonPortHolder   ReasonCode = "port-holder"   // args: container, job
 
 	ReasonVolumeMissing   ReasonCode = "volume-missing"    // args: volume
 	ReasonVolumeReadOnly  ReasonCode = "volume-read-only"  // args: volume

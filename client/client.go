@@ -47,6 +47,7 @@ type Client struct {
 	driverInfos      map[string]api.DriverInfo
 	devices          foundDevices
 	volumes          foundVolumes
+	orphans          foundOrphans
 }
 
 var _ api.Worker = (*Client)(nil)

@@ -32,6 +32,7 @@ func (c *Client) watchNode(ctx context.Context) {
 		all := n%unhealthyFactor == 0
 		c.fingerprintDevices(all)
 		c.fingerprintVolumes()
+		c.fingerprintOrphans(ctx)
 		c.fingerprintDrivers(ctx, func(i api.DriverInfo) bool { return all || !i.Healthy })
 		if ctx.Err() == nil {
 			c.link.registerIfChanged(c.describe())
@@ -122,7 +123,7 @@ func (c *Client) updateNode() {
 	c.updatingNode.Lock()
 	defer c.updatingNode.Unlock()
 	c.mu.Lock()
-	infos, devices, volumes := c.driverInfos, c.devices, c.volumes
+	infos, devices, volumes, orphans := c.driverInfos, c.devices, c.volumes, c.orphans
 	c.mu.Unlock()
 	attributes := maps.Clone(c.attributes)
 	if attributes == nil {
@@ -150,6 +151,9 @@ func (c *Client) updateNode() {
 	}
 	if volumes.problem != "" {
 		attributes["volume.trouble"] = volumes.problem
+	}
+	if orphans.problem != "" {
+		attributes["container.trouble"] = orphans.problem
 	}
 	node := &api.Node{
 		ID: c.id, Name: c.cfg.Name, Datacenter: c.cfg.Datacenter, Address: c.cfg.Address, HTTPAddr: c.cfg.HTTPAddr,

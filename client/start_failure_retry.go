@@ -27,7 +27,7 @@ func (a *allocation) startFailed(err error, p *policy, now time.Time) {
 		// The port is in use, so restarting would fail again. Fail the allocation and let the scheduler choose another
 		// port or node.
 		a.setStatus(func(s *api.AllocationStatus) { s.Port = uint16(start.Port) })
-		a.finish(api.PhaseFailed, api.NewReason(api.ReasonStartFailed, err))
+		a.finish(api.PhaseFailed, api.JoinReasons(api.NewReason(api.ReasonStartFailed, err), start.Holder))
 		return
 	}
 	a.restartOrFail(p, restartRequest{reason: api.NewReason(api.ReasonStartFailed, err), useMaxDelay: permanent}, now)

@@ -210,6 +210,9 @@ func nodeProblems(n *api.NodeView) []string {
 	if reason := n.Attributes["client.trouble"]; reason != "" {
 		out = append(out, reason)
 	}
+	if reason := n.Attributes["container.trouble"]; reason != "" {
+		out = append(out, reason)
+	}
 	if reason := n.Attributes["device.trouble"]; reason != "" {
 		out = append(out, "device not available: "+reason)
 	}

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"cube/api"
 )
 
 // Port quarantines back off exponentially. The initial quarantine is short because most conflicts are temporary, such
@@ -14,14 +16,15 @@ const (
 	maxQuarantine = 10 * time.Minute
 )
 
-// quarantine records a host port that is in use by a program outside Cube. The scheduler avoids the port until the
-// quarantine expires. The row is then kept for maxQuarantine so that a repeat conflict results in a longer quarantine.
+// quarantine records a host port that is in use but not reserved by an allocation. The scheduler avoids the port
+// until the quarantine expires. The row is then kept for maxQuarantine so that a repeat conflict doubles the duration.
 type quarantine struct {
 	node    uint32
 	port    uint16
 	expired bool          // the port can be used again
 	wait    time.Duration // duration of the quarantine
 	until   int64         // until is when the quarantine ends. Once expired is set, it is when the row will be deleted.
+	holder  api.Reason    // the Cube container that has the port, or "" for any other program
 }
 
 func quarantineLess(a, b quarantine) bool {
@@ -33,8 +36,10 @@ func (t *portTables) isQuarantined(node uint32, port uint16) bool {
 	return ok && !q.expired
 }
 
-func (s *state) quarantinePort(node uint32, port uint16) {
+// quarantinePort starts a quarantine. message is the status message of the allocation that failed to start.
+func (s *state) quarantinePort(node uint32, port uint16, message api.Reason) {
 	q := quarantine{node: node, port: port, wait: minQuarantine}
+	q.holder = api.PickReason(message, func(c api.ReasonCode) bool { return c == api.ReasonPortHolder })
 	if old, ok := s.ports.quarantine.Get(q); ok {
 		s.ports.expiry.Delete(old)
 		q.wait = min(2*old.wait, maxQuarantine)
@@ -77,8 +82,14 @@ func (s *state) dropQuarantines(node uint32) {
 	}
 }
 
+// PortHolder names the Cube container that caused a port's quarantine. It returns "" if another program did.
+func (s *Snapshot) PortHolder(node int, port int) api.Reason {
+	q, _ := s.ports.quarantine.Get(quarantine{node: s.nodes.order.handle(&s.nodes, node), port: uint16(port)})
+	return q.holder
+}
+
 // Quarantine returns the total duration of a host port's current quarantine, or 0 if it is not quarantined. Ports are
-// quarantined when a program outside Cube is found using them. node is a node ordinal.
+// quarantined when an instance finds them already in use. node is a node ordinal.
 func (s *Snapshot) Quarantine(node int, port int) time.Duration {
 	if !isPort(port) {
 		return 0
@@ -104,13 +115,14 @@ func (t *portTables) persistQuarantines(k *snapshotWriter) {
 		k.Bool(q.expired)
 		k.Varint(int64(q.wait))
 		k.Varint(q.until)
+		k.String(q.holder)
 		k.row()
 	}
 }
 
 func (s *state) restoreQuarantine(r *reader) {
 	q := quarantine{node: s.handle(r), port: r.Uint16(), expired: r.Bool(), wait: time.Duration(r.Varint()),
-		until: r.Varint()}
+		until: r.Varint(), holder: r.String()}
 	if r.Err == nil {
 		s.ports.quarantine.Set(q)
 		s.ports.expiry.Set(q)

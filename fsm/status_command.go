@@ -62,7 +62,7 @@ func (s *state) applyStatus(old allocation, st *api.AllocationStatus) {
 		s.setMessages(text)
 	}
 	if st.Failure == api.FailurePortTaken && st.Port != 0 {
-		s.quarantinePort(a.node, st.Port)
+		s.quarantinePort(a.node, st.Port, text.message)
 	}
 	j := s.jobs.get(s.names[a.job])
 	s.emitStatus(&old, &a, text.message)

@@ -18,6 +18,9 @@ func (r *request) requirePort(port int) {
 		passes: func(node int) bool { return r.view.portFree(node, port) },
 		seen: func(node int) api.Reason {
 			if wait := r.view.state.Quarantine(node, port); wait > 0 {
+				if holder := r.view.state.PortHolder(node, port); holder != "" {
+					return api.NewReason(api.ReasonPortRetry, holder, api.Brief(wait))
+				}
 				return api.NewReason(api.ReasonPortForeign, api.Brief(wait))
 			}
 			return api.NewReason(cmp.Or(r.view.taken[nodePort{node, port}], api.ReasonPortHeld))

@@ -70,9 +70,11 @@ type State interface {
 	Rebalancing() *api.Rebalance
 	// WithReservations yields all blocked evaluations with reserved resources, highest priority first.
 	WithReservations() iter.Seq[*api.Evaluation]
-	// Quarantine returns the quarantine period for a host port that was found to be in use by a process outside Cube.
+	// Quarantine returns the quarantine period for a host port that was unexpectedly found to be in use.
 	// It returns 0 if the port is not quarantined.
 	Quarantine(node int, port int) time.Duration
+	// PortHolder names the Cube container that caused a port's quarantine. It returns "" if another program did.
+	PortHolder(node int, port int) api.Reason
 }
 
 // Options contains the settings for Schedule.

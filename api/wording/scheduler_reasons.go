@@ -19,6 +19,8 @@ var schedulerTexts = map[api.ReasonCode]string{
 	api.ReasonPortHeld:        "used by another instance",
 	api.ReasonPortReserved:    "reserved for a higher-priority job",
 	api.ReasonPortForeign:     "used by a program outside Cube, retrying within {1}",
+	api.ReasonPortRetry:       "{1}, retrying within {2}",
+	api.ReasonPortHolder:      "held by container {1} of job {2}",
 	api.ReasonVolumeMissing:   "volume {1} is missing",
 	api.ReasonVolumeReadOnly:  "volume {1} is read-only",
 	api.ReasonVolumeOneWriter: "volume {1} allows only one writer",

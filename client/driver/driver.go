@@ -124,6 +124,7 @@ type Progress func(message string)
 type StartError struct {
 	Failure api.Failure // FailureStart, FailurePortTaken or FailureImage
 	Port    int         // the host port; only set with FailurePortTaken
+	Holder  api.Reason  // a ReasonPortHolder if one of Cube's containers has the port
 	// Permanent indicates that Start will keep failing until the task or the node changes. The client still retries,
 	// but only after the restart policy's max_delay.
 	Permanent bool

@@ -457,3 +457,6 @@ func (w *World) Quarantine(node int, port int) time.Duration {
 	}
 	return 0
 }
+
+// PortHolder returns "", because TakePort stands for a program outside Cube.
+func (w *World) PortHolder(int, int) api.Reason { return "" }

@@ -18,6 +18,7 @@ import (
 const (
 	labelCluster  = "cube.cluster"
 	labelNode     = "cube.node"
+	labelAgent    = "cube.agent" // see Config.Agent
 	labelJob      = "cube.job"
 	labelTask     = "cube.task"
 	labelAlloc    = "cube.alloc"
@@ -62,6 +63,7 @@ func (d *Driver) labels(c *driver.Config, o *options) map[string]string {
 	}
 	l[labelCluster] = d.owner.ClusterID
 	l[labelNode] = d.owner.NodeID
+	l[labelAgent] = d.agent
 	l[labelJob] = c.Job
 	l[labelTask] = c.Task
 	l[labelAlloc] = d.text.Format(c.Key.Allocation)

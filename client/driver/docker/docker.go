@@ -39,6 +39,7 @@ const (
 // Config configures New.
 type Config struct {
 	Owner driver.Owner
+	Agent string // identifies the agent even if its node ID changes; if empty, no orphans are reported
 	// DataDir holds the list of pulled images and links to saved output. It must not be shared with another driver.
 	DataDir string
 	Logger  hclog.Logger
@@ -47,6 +48,7 @@ type Config struct {
 // Driver is the docker driver. Create it with New.
 type Driver struct {
 	owner   driver.Owner
+	agent   string
 	text    api.IDText
 	engine  engine
 	archive *transcript.Archive
@@ -89,7 +91,7 @@ func newDriver(c Config, e engine) (*Driver, error) {
 		log = hclog.NewNullLogger()
 	}
 	return &Driver{
-		owner: c.Owner, text: api.NewIDText(c.Owner.ClusterID), engine: e, archive: archive, log: log,
+		owner: c.Owner, agent: c.Agent, text: api.NewIDText(c.Owner.ClusterID), engine: e, archive: archive, log: log,
 		pulled:      loadPulledImages(c.DataDir, log),
 		negotiating: make(chan struct{}, 1), call: callTimeout, pull: pullTimeout, sync: syncInterval,
 	}, nil

@@ -112,7 +112,7 @@ func (d *Driver) run(ctx context.Context, c *driver.Config, r *startResult) erro
 	ctx, cancel := d.withTimeout(context.WithoutCancel(ctx))
 	defer cancel()
 	if err := d.engine.ContainerStart(ctx, r.id, container.StartOptions{}); err != nil {
-		return startError(c, d.reason(err))
+		return d.withPortHolder(ctx, c, startError(c, d.reason(err)))
 	}
 	i, err := d.engine.ContainerInspect(ctx, r.id)
 	if err != nil {

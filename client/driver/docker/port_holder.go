@@ -1,0 +1,38 @@
+package docker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/filters"
+
+	"cube/api"
+	"cube/client/driver"
+)
+
+// withPortHolder adds the name of the container that has the port to a port conflict, if Cube started that container.
+// The servers don't know about it if it is an orphan, is newer than a restored snapshot, or belongs to another cluster.
+func (d *Driver) withPortHolder(ctx context.Context, c *driver.Config, err error) error {
+	var conflict *driver.StartError
+	if !errors.As(err, &conflict) || conflict.Failure != api.FailurePortTaken {
+		return err
+	}
+	running, listErr := d.engine.ContainerList(ctx,
+		container.ListOptions{Filters: filters.NewArgs(filters.Arg("label", labelCluster))})
+	if listErr != nil {
+		d.log.Warn("failed to check which container uses a port", "port", conflict.Port, "error", listErr)
+		return err
+	}
+	for _, s := range running {
+		for _, p := range s.Ports {
+			if int(p.PublicPort) == conflict.Port && p.IP == c.Address {
+				conflict.Holder = api.NewReason(api.ReasonPortHolder, containerName(s), s.Labels[labelJob])
+				conflict.Err = fmt.Errorf("port %d on %s is in use", conflict.Port, c.Address)
+				return conflict
+			}
+		}
+	}
+	return err
+}

@@ -1,0 +1,63 @@
+package e2e
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"cube/internal/hello/helloimage"
+)
+
+// runPinned runs the job web with a static port on the given node, and returns the name of its container.
+func (f *fleet) runPinned(node string) string {
+	f.t.Helper()
+	f.does("task", "run", pinnedPortTask(f.t, "web", node))
+	id := f.agree("web", 1, 2*time.Minute)[0].ID
+	return strings.Trim(docker(f.t, "inspect", "-f", "{{.Name}}", id), "/\n")
+}
+
+func pinnedPortTask(t *testing.T, name, node string) string {
+	head := fmt.Sprintf("task %q {\nconstraint {\nattribute = \"node.name\"\nvalue = %q\n}", name, node)
+	return write(t, name+".hcl", strings.Replace(fmt.Sprintf(survivorTask, helloimage.Tag), `task "web" {`, head, 1))
+}
+
+// TestOrphanedContainers empties the data directory of a client that shares its engine with another one.
+func TestOrphanedContainers(t *testing.T) {
+	f := newAlone(t, "127.0.121.1")
+	n2 := f.join("n2", "127.0.121.2")
+	orphan := f.runPinned("n2")
+	neighbor := f.servers[0]
+	f.does("task", "run", pinnedPortTask(t, "other", neighbor.name))
+
+	n2.reinstall(t)
+	advice := "docker rm -f " + orphan + "\n"
+	f.agentLogs(n2, advice)
+	f.comesToSay(5*time.Minute, advice, "node", "status", "n2")
+	f.comesToSay(5*time.Minute, "held by container "+orphan+" of job web, retrying", "task", "status", "web")
+	t.Log(f.does("node", "status", "n2"), f.does("task", "status", "web"))
+	if out := f.does("node", "status", neighbor.name); strings.Contains(out, "docker rm") {
+		t.Errorf("the other client reports orphans:\n%s", out)
+	}
+
+	docker(t, "rm", "-f", orphan)
+	f.eventually("the warning is gone and both jobs run", 3*time.Minute, func() error {
+		if out := f.does("node", "status"); strings.Contains(out, "docker rm") || len(f.running()) != 2 {
+			return errors.New(out)
+		}
+		return nil
+	})
+}
+
+// TestPortHolderAfterRestore restores a snapshot that is older than the container that has a port.
+func TestPortHolderAfterRestore(t *testing.T) {
+	f := newAlone(t, "127.0.121.3")
+	node, snapshot := f.servers[0].name, filepath.Join(t.TempDir(), "snapshot")
+	f.does("operator", "snapshot", "save", snapshot)
+	holder := f.runPinned(node)
+	f.does("operator", "snapshot", "restore", "-yes", snapshot)
+	f.comesToSay(time.Minute, "", "task", "run", "-detach", pinnedPortTask(t, "other", node))
+	f.comesToSay(2*time.Minute, "held by container "+holder+" of job web, retrying", "task", "status", "other")
+}
