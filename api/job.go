@@ -35,20 +35,6 @@ func Algorithms() []string {
 	return []string{AlgorithmBinpack, AlgorithmSpread, AlgorithmEPVM, AlgorithmGreedy, AlgorithmRoundRobin}
 }
 
-// Job limits. They are high enough for real workloads but low enough to protect the servers.
-const (
-	MaxSourceBytes     = 1 << 20 // maximum size of a submission's HCL source or JSON body
-	MaxTaskInstances   = 100_000 // maximum number of instances per task
-	MaxJobTasks        = 256     // maximum number of tasks in a job
-	MaxNameLength      = 63      // job, task and port names must be DNS labels
-	MinPriority        = 1
-	MaxPriority        = 100
-	MinDynamicPort     = 20000 // first dynamic host port
-	MaxDynamicPort     = 32000 // last dynamic host port
-	MaxExplanationSize = 4 << 10
-	MinMemory          = 6 // Docker requires at least 6 MiB.
-)
-
 // Job is one version of a job. Stored jobs are immutable. Users set the first group of fields. The servers fill in the
 // rest when the job is registered.
 type Job struct {
@@ -119,36 +105,4 @@ type Source struct {
 	FileName  string
 	HCL       string
 	Variables map[string]string `json:",omitempty"`
-}
-
-// JobSummary is an entry in a list of jobs.
-type JobSummary struct {
-	Name        string
-	Parent      string `json:",omitempty"` // the job that launched this one
-	Type        JobType
-	Priority    int
-	Version     uint64
-	Status      string // one of the statuses below
-	Stopped     bool
-	Desired     int // desired number of instances across all tasks
-	Counts      PhaseCounts
-	Healthy     int // healthy running instances
-	SubmittedAt time.Time
-	CreateIndex uint64
-	ModifyIndex uint64
-}
-
-// PhaseCounts counts a job's instances by phase. Queued is the number of instances that have not been placed yet.
-type PhaseCounts struct {
-	Queued, Pending, Preparing, Running, Complete, Failed, Lost int
-}
-
-// JobStatus contains everything that `task status NAME` shows.
-type JobStatus struct {
-	Job         *Job
-	Summary     JobSummary
-	Allocations []*Allocation   // sorted by task and instance number, newest first
-	Evaluation  *Evaluation     // most recent evaluation
-	Deployment  *DeploymentView `json:",omitempty"` // deployment of the current version
-	Launches    *LaunchStatus   `json:",omitempty"` // only set for periodic and parameterized jobs
 }

@@ -1,5 +1,7 @@
 package api
 
+import "time"
+
 // Job statuses. They are computed from the instances and never stored.
 const (
 	JobPending  = "pending"  // some instances have yet to be placed or started
@@ -40,4 +42,36 @@ func (s *JobSummary) DeriveStatus(j *Job, live int, open bool) string {
 		return JobPending
 	}
 	return JobRunning
+}
+
+// JobSummary is an entry in a list of jobs.
+type JobSummary struct {
+	Name        string
+	Parent      string `json:",omitempty"` // the job that launched this one
+	Type        JobType
+	Priority    int
+	Version     uint64
+	Status      string // one of the statuses above
+	Stopped     bool
+	Desired     int // desired number of instances across all tasks
+	Counts      PhaseCounts
+	Healthy     int // healthy running instances
+	SubmittedAt time.Time
+	CreateIndex uint64
+	ModifyIndex uint64
+}
+
+// PhaseCounts counts a job's instances by phase. Queued is the number of instances that have not been placed yet.
+type PhaseCounts struct {
+	Queued, Pending, Preparing, Running, Complete, Failed, Lost int
+}
+
+// JobStatus contains everything that `task status NAME` shows.
+type JobStatus struct {
+	Job         *Job
+	Summary     JobSummary
+	Allocations []*Allocation   // sorted by task and instance number, newest first
+	Evaluation  *Evaluation     // most recent evaluation
+	Deployment  *DeploymentView `json:",omitempty"` // deployment of the current version
+	Launches    *LaunchStatus   `json:",omitempty"` // only set for periodic and parameterized jobs
 }

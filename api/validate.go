@@ -10,20 +10,6 @@ import (
 	"github.com/distribution/reference"
 )
 
-// Limits for individual values. They are far higher than any real job needs.
-const (
-	maxText       = 4 << 10  // length of a command, argument or path
-	maxValue      = 64 << 10 // length of an environment variable's value
-	maxKey        = 256
-	maxEntries    = 1024 // number of entries in a map or list
-	maxImageName  = 512
-	maxResource   = 1 << 31 // in thousandths of a core or MiB
-	maxTimeout    = 24 * time.Hour
-	maxRun        = year
-	minInterval   = time.Second
-	maxPercentage = 100
-)
-
 // Validate checks a canonicalized job. It returns a single-line error that identifies the field, such as task "web":
 // port "http": static must be between 1 and 65535, got 65536. The error code is CodeInvalid, or CodeNotSupported for
 // features that are not yet implemented.
@@ -107,33 +93,6 @@ func (j *Job) validateSettings() error {
 		return tooMany("", "tasks", MaxJobTasks, len(j.Tasks))
 	}
 	return cmp.Or(checkPairs("meta", j.Meta), j.validateLaunches(), j.validateParameterized())
-}
-
-// checkName checks that name is a valid DNS label (RFC 1123), since it is used in container names and DNS names.
-func checkName(what, name string) error {
-	if err := CheckName(name); err != nil {
-		return Errorf(CodeInvalid, "%s %.80q %w", what, name, err)
-	}
-	return nil
-}
-
-// CheckName validates the name of a job, task or port. Callers should prefix the error with the name.
-func CheckName(name string) error {
-	switch {
-	case name == "":
-		return fmt.Errorf("must not be empty")
-	case len(name) > MaxNameLength:
-		return fmt.Errorf("must be at most %d characters, got %d", MaxNameLength, len(name))
-	}
-	for i := range len(name) {
-		c := name[i]
-		alphanumeric := c >= 'a' && c <= 'z' || c >= '0' && c <= '9'
-		if !alphanumeric && (c != '-' || i == 0 || i == len(name)-1) {
-			return fmt.Errorf(
-				"must contain only lowercase letters, digits and hyphens, and must not start or end with a hyphen")
-		}
-	}
-	return nil
 }
 
 func (t *Task) validate() error {
@@ -267,44 +226,6 @@ func checkPairs(what string, m map[string]string) error {
 	return nil
 }
 
-func (t *Task) validatePorts() error {
-	if len(t.Ports) > MaxNameLength {
-		return tooMany("", "ports", MaxNameLength, len(t.Ports))
-	}
-	taken := map[int]string{}
-	for i, p := range t.Ports {
-		if err := CheckName(strings.ReplaceAll(strings.ToLower(p.Label), "_", "-")); err != nil {
-			return errorAt(fmt.Sprintf("port %q", p.Label), "port label %.80q %w", p.Label, err)
-		}
-		if i > 0 && t.Ports[i-1].Label == p.Label {
-			return errorAt(fmt.Sprintf("port %q", p.Label), "port %q is defined twice", p.Label)
-		}
-		if err := p.validate(); err != nil {
-			return in(fmt.Sprintf("port %q", p.Label), err)
-		}
-		if other, ok := taken[p.Static]; ok && p.Static != 0 {
-			return in(fmt.Sprintf("port %q", p.Label),
-				errorAt("static", "static port %d is already used by port %q", p.Static, other))
-		}
-		taken[p.Static] = p.Label
-	}
-	return nil
-}
-
-func (p Port) validate() error {
-	switch {
-	case p.Static < 0 || p.Static > 65535:
-		return outOfRange("static", 1, 65535, p.Static)
-	case p.To < 0 || p.To > 65535:
-		return outOfRange("to", 1, 65535, p.To)
-	case p.Static >= MinDynamicPort && p.Static <= MaxDynamicPort:
-		return errorAt("static",
-			"static port %d is in the dynamic port range (%d to %d): choose another port, or remove static",
-			p.Static, MinDynamicPort, MaxDynamicPort)
-	}
-	return nil
-}
-
 func (r Restart) validate() error {
 	switch {
 	case r.Attempts < -1 || r.Attempts > MaxTaskInstances:
@@ -324,25 +245,6 @@ func (r Restart) validate() error {
 			"attempts = 0 requires mode = \"fail\": with mode \"delay\", the task would never restart")
 	case r.Attempts < 0 && r.Mode == RestartFail:
 		return errorAt("mode", "mode = \"fail\" requires attempts, the number of restarts allowed within interval")
-	}
-	return nil
-}
-
-// KillSignals lists the signals that kill_signal accepts.
-func KillSignals() []string {
-	return []string{"SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP", "SIGUSR1", "SIGUSR2", "SIGABRT", "SIGALRM", "SIGWINCH",
-		"SIGKILL"}
-}
-
-func (t *Task) validateShutdown() error {
-	if t.KillTimeout < 0 || t.KillTimeout > maxTimeout {
-		return outOfRange("kill_timeout", 0, maxTimeout, t.KillTimeout)
-	}
-	if t.ShutdownDelay < 0 || t.ShutdownDelay > maxTimeout {
-		return outOfRange("shutdown_delay", 0, maxTimeout, t.ShutdownDelay)
-	}
-	if t.KillSignal != "" && !slices.Contains(KillSignals(), t.KillSignal) {
-		return notOneOf("kill_signal", t.KillSignal, KillSignals()...)
 	}
 	return nil
 }

@@ -1,14 +1,11 @@
 package client
 
 import (
-	"crypto/rand"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -70,26 +67,6 @@ func (d *dataDir) realPath() string {
 // allocation returns the path of an allocation's directory. id is the user-facing allocation ID.
 func (d *dataDir) allocation(id string) string { return filepath.Join(d.path, "alloc", id) }
 
-// nodeID reads the node's ID. It returns "" if the file does not exist yet.
-func (d *dataDir) nodeID() (string, error) {
-	name := filepath.Join(d.path, "node-id")
-	b, err := os.ReadFile(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return "", nil
-	}
-	if err != nil {
-		return "", fmt.Errorf("failed to read node ID: %w", err)
-	}
-	id := strings.TrimSpace(string(b))
-	if _, err := hex.DecodeString(id); err != nil || len(id) != 32 {
-		return "", api.Errorf(api.CodeInvalid,
-			"%s must contain 32 hexadecimal digits, got %.40q. Restore the file, or start with -new-identity", name, id)
-	}
-	return id, nil
-}
-
-func (d *dataDir) setNodeID(id string) error { return d.writeFile("node-id", id+"\n") }
-
 // writeFile writes a file atomically, so that a crash cannot leave it incomplete.
 func (d *dataDir) writeFile(file, content string) error {
 	name := filepath.Join(d.path, file)
@@ -112,12 +89,6 @@ func (d *dataDir) writeFile(file, content string) error {
 		return fmt.Errorf("failed to write %s: %w", name, err)
 	}
 	return syncDir(d.path)
-}
-
-func newNodeID() string {
-	var b [16]byte
-	_, _ = rand.Read(b[:]) // crypto/rand.Read never fails
-	return hex.EncodeToString(b[:])
 }
 
 // setStateAside renames state.db to state.db.<reason> for later inspection, overwriting any existing file with that

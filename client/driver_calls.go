@@ -186,14 +186,6 @@ func (r *runner) progress(ref instanceRef) driver.Progress {
 	}
 }
 
-// killSettings returns the task's kill signal and kill timeout. An empty signal selects the driver's default.
-func (r *runner) killSettings(a *allocation) (signal string, timeout time.Duration) {
-	if t := r.spec(a).task(a.Task); t != nil {
-		return t.KillSignal, t.KillTimeout
-	}
-	return "", api.DefaultKillTimeout
-}
-
 func (r *runner) stop(a *allocation, d *managedDriver) {
 	h := a.Instance
 	signal, timeout := r.killSettings(a)

@@ -1,11 +1,8 @@
 package client
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
-	"os"
-	"path"
 	"slices"
 	"strings"
 
@@ -76,24 +73,6 @@ func (r *startRequest) task() (*api.Task, *api.TaskPart, error) {
 	return t, hook, nil
 }
 
-// prepareDir creates the allocation directory, including the ephemeral disk and payload. It returns "" if the client
-// has no data directory.
-func (c *Client) prepareDir(r *startRequest, t *api.Task) (string, error) {
-	if c.dir == nil {
-		return "", nil
-	}
-	dir := c.dir.allocation(r.id)
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return "", fmt.Errorf("failed to create allocation directory: %w", err)
-	}
-	if t.EphemeralDisk != nil {
-		if err := migrate.EnsureDataDir(dir, r.previous); err != nil {
-			return "", fmt.Errorf("failed to create ephemeral disk: %w", err)
-		}
-	}
-	return dir, writePayload(dir, r.spec.job, t)
-}
-
 // configure returns the driver configuration for the next instance of an allocation. id is the user-facing allocation
 // ID, and dir is its directory. configure returns an error if the task uses an unknown ${name}, or if a device or
 // volume no longer exists.
@@ -160,28 +139,6 @@ func imagesOf(t *api.Task, main bool, i *interpolator) []driver.ImageUse {
 		}
 	}
 	return images
-}
-
-// mountAllocationDir returns the mounts for the ephemeral disk and the payload. It also adds environment variables that
-// contain their paths.
-func mountAllocationDir(j *api.Job, t *api.Task, dir string, env map[string]string) (volumes []driver.Volume) {
-	if d := t.EphemeralDisk; d != nil {
-		data := migrate.DataDir(dir)
-		env["CUBE_ALLOC_DIR"] = cmp.Or(d.Destination, data)
-		if d.Destination != "" {
-			volumes = append(volumes, driver.Volume{Name: "ephemeral_disk", Path: data, Destination: d.Destination})
-		}
-	}
-	if p := t.DispatchPayload; p != nil && j.Dispatched != nil {
-		where := payloadDir(dir)
-		if !api.TraitsOf(t.Driver).HostFiles {
-			volumes = append(volumes, driver.Volume{Name: "dispatch", Path: where, Destination: api.PayloadDirectory,
-				ReadOnly: true})
-			where = api.PayloadDirectory
-		}
-		env[payloadVariable] = path.Join(where, p.File)
-	}
-	return volumes
 }
 
 // configureHook returns the driver configuration for hook h in allocation a. The main instance's ports are passed to

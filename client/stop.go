@@ -117,3 +117,11 @@ func (a *allocation) finish(phase api.Phase, message api.Reason) {
 	a.Stage = stageTerminal
 	a.setStatus(func(s *api.AllocationStatus) { s.Phase, s.Message = phase, message })
 }
+
+// killSettings returns the task's kill signal and kill timeout. An empty signal selects the driver's default.
+func (r *runner) killSettings(a *allocation) (signal string, timeout time.Duration) {
+	if t := r.spec(a).task(a.Task); t != nil {
+		return t.KillSignal, t.KillTimeout
+	}
+	return "", api.DefaultKillTimeout
+}

@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"slices"
-	"time"
 
 	"cube/api"
 )
@@ -13,10 +12,6 @@ const (
 	keptEvaluations = 10 // evaluations to keep for each job
 	maxReaped       = 1000
 )
-
-// nodeRetention is how long a down node is retained. If the machine is repaired within this time, the node keeps its
-// eligibility.
-const nodeRetention = 24 * time.Hour
 
 // Reap deletes the rows returned by Snapshot.Garbage, skipping any that are no longer eligible for deletion. An empty
 // Reap only advances the logical clock.
@@ -76,12 +71,6 @@ func (t *tables) endedOf(job, task, slot uint32) []allocation {
 	return slices.DeleteFunc(t.allocations.ofSlot(job, task, slot), func(a allocation) bool { return a.live() })
 }
 
-// expired reports whether a node has been down long enough to be deleted.
-func (t *tables) expired(n *nodeRow) bool {
-	return n.node != nil && n.node.Status == api.NodeDown && n.live == 0 &&
-		t.now-n.node.StatusAt.UnixNano() >= int64(nodeRetention)
-}
-
 // confirmedGone reports whether a terminal allocation's container is known to be gone. A lost allocation may still be
 // running until its node has reconnected and cleaned up, or until the node is deleted.
 func (t *tables) confirmedGone(a *allocation) bool {
@@ -129,12 +118,6 @@ func (t *tables) surplusEvaluation(id api.ID) bool {
 	return slices.Index(ids, id) < len(ids)-keptEvaluations
 }
 
-func (t *tables) empty(node uint32) bool {
-	empty := true
-	t.eachOfNode(node, 0, func(allocation) bool { empty = false; return false })
-	return empty
-}
-
 // purgeJob purges a stopped job that has no allocations left. It keeps the job's row, which contains the next version
 // number.
 func (s *state) purgeJob(name string) {
@@ -166,16 +149,6 @@ func (s *state) deleteJob(j *job) {
 	for _, table := range []Table{TableJobs, TableJobAllocations, TableJobEvaluations} {
 		s.deleted[table] = s.index
 	}
-}
-
-func (s *state) deleteNode(n nodeRow) {
-	s.dropQuarantines(n.handle)
-	s.nodes.rows.Delete(n)
-	s.nodes.updateDisconnected(n.handle, false)
-	s.nodes.order = &nodeOrder{}
-	s.touch(WatchKey{Table: TableNodes, Key: n.id})
-	s.emit(api.Event{Type: api.EventDeregistered, Node: n.id, By: s.by, Detail: api.TextReason(n.node.Name)})
-	s.deleted[TableNodes], s.deleted[TableNodeAllocations] = s.index, s.index
 }
 
 // Garbage returns up to limit rows (at most 1,000) that can be deleted, or nil if there are none. Expired child jobs
@@ -216,23 +189,4 @@ func (s *Snapshot) Garbage(limit int) *Reap {
 		return nil
 	}
 	return &r
-}
-
-// nodeGarbage adds an expired node's allocations to r. If no allocations remain, it adds the node itself.
-func (s *Snapshot) nodeGarbage(n nodeRow, left *int, r *Reap) {
-	if *left <= 0 {
-		return
-	}
-	if s.empty(n.handle) {
-		r.Nodes = append(r.Nodes, n.id)
-		*left--
-		return
-	}
-	s.eachOfNode(n.handle, 0, func(a allocation) bool {
-		if s.reapable(&a) {
-			r.Allocations = append(r.Allocations, a.id)
-			*left--
-		}
-		return *left > 0
-	})
 }

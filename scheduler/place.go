@@ -2,7 +2,6 @@ package scheduler
 
 import (
 	"iter"
-	"slices"
 
 	"cube/api"
 )
@@ -105,26 +104,6 @@ func (c *reconciler) fill(r *request, slots []slot, vacant slotState) (placed in
 			placed++
 		} else if !r.forSlot(s.number).narrowed {
 			break // the remaining slots do not fit either
-		}
-	}
-	return placed
-}
-
-// fillSticky fills vacant slots whose previous instance left data on a node. That node is reused if the new instance
-// fits and the previous instance did not fail on it.
-func (c *reconciler) fillSticky(r *request, slots []slot, vacant slotState) (placed int) {
-	for i := range slots {
-		s := &slots[i]
-		if s.state != vacant || s.last == nil || c.budget == 0 {
-			continue
-		}
-		node := s.last.NodeOrdinal
-		if node < 0 || !r.forSlot(s.number).feasible.has(node) || slices.Contains(s.retry.avoid(c.view), int32(node)) {
-			continue
-		}
-		if given, ok := r.grantOn(node); ok {
-			c.put(r, s, node, given)
-			placed++
 		}
 	}
 	return placed

@@ -107,24 +107,6 @@ func (d *Directory) Report(r *api.SessionReport, now time.Time) *api.SessionAnsw
 	return resp
 }
 
-// fairShare returns the target number of sessions per live server. offloadLeader is true if the cluster is so large
-// that the leader shouldn't hold any sessions. The caller must hold d.mu.
-func (d *Directory) fairShare(now time.Time) (share float64, offloadLeader bool) {
-	live, others := 0, 0
-	for id, s := range d.servers {
-		if now.Sub(s.lastReport) >= serverTimeout {
-			continue
-		}
-		if live++; id != d.leader {
-			others++
-		}
-	}
-	if others > 0 && d.sessions >= offloadThreshold && now.Sub(d.start) >= OffloadDelay {
-		return float64(d.sessions) / float64(others), true
-	}
-	return float64(d.sessions) / float64(max(1, live)), false
-}
-
 // AllReported reports whether the given servers have all reported their sessions or InitialReportTimeout has expired.
 // Until then, the directory may be incomplete.
 func (d *Directory) AllReported(servers []string, now time.Time) bool {

@@ -4,7 +4,6 @@ import (
 	"net/http"
 	"slices"
 	"sync"
-	"time"
 
 	"cube/api"
 	"cube/internal/signal"
@@ -109,35 +108,6 @@ func (r *Registry) SetLoad(node string, incarnation uint64, load *api.NodeLoad) 
 	}
 }
 
-// tolerance is the factor by which a server may exceed its fair share of sessions. Some imbalance is expected because
-// nodes pick servers at random, and reconnecting isn't free.
-const tolerance = 1.25
-
-// Excess returns the fraction of this server's sessions that should move to other servers, or 0 if the imbalance isn't
-// worth correcting.
-func (r *Registry) Excess() float64 {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	n := float64(len(r.links))
-	if r.share == 0 || n <= r.share*tolerance || n < r.share+1 {
-		return 0
-	}
-	return (n - r.share) / n
-}
-
-// ShouldRedirect reports whether this server, as the leader, should redirect all of its nodes to other servers.
-func (r *Registry) ShouldRedirect() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.redirectAll
-}
-
-func (r *Registry) setShare(share float64, redirectAll bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.share, r.redirectAll = share, redirectAll
-}
-
 // Probe pings all of a node's sessions.
 func (r *Registry) Probe(node string) {
 	var links []Link
@@ -149,25 +119,6 @@ func (r *Registry) Probe(node string) {
 	for _, l := range links {
 		l.Probe()
 	}
-}
-
-// pingsPerSecond caps the total ping rate across a server's idle sessions, keeping the cost under 1% of a core. Nodes
-// that gossip reports as failed are pinged immediately.
-const pingsPerSecond = 200
-
-// PingInterval returns how long a session can be idle before it is pinged. The interval grows with the number of
-// sessions.
-func (r *Registry) PingInterval() time.Duration {
-	return time.Duration(r.Len()) * time.Second / pingsPerSecond
-}
-
-// loadsPerSecond limits the rate of load-only reports. Load data isn't urgent, since it is only used for display and
-// for ranking nodes.
-const loadsPerSecond = 100
-
-// LoadInterval returns how often each node should report its load. The interval grows with the number of sessions.
-func (r *Registry) LoadInterval() time.Duration {
-	return time.Duration(r.Len()) * time.Second / loadsPerSecond
 }
 
 // Len returns the number of sessions.

@@ -229,32 +229,6 @@ func (s *supervisor) command() (*exec.Cmd, error) {
 	}, nil
 }
 
-// lookPath resolves command the way a shell would, using the task's PATH and working directory.
-func lookPath(command, path, dir string) (string, error) {
-	if command == "" {
-		return "", errors.New("no command given")
-	}
-	if strings.Contains(command, "/") {
-		if !filepath.IsAbs(command) {
-			command = filepath.Join(dir, command)
-		}
-		if _, err := os.Stat(command); err != nil {
-			return "", fmt.Errorf("command not found: %w", err)
-		}
-		return command, nil
-	}
-	for d := range strings.SplitSeq(path, ":") {
-		if d == "" {
-			continue
-		}
-		candidate := filepath.Join(d, command)
-		if i, err := os.Stat(candidate); err == nil && !i.IsDir() && i.Mode()&0o111 != 0 {
-			return candidate, nil
-		}
-	}
-	return "", fmt.Errorf("command not found: %s is not in PATH %s", command, path)
-}
-
 // copy saves the program's output. If that fails, for example because the disk is full, the output is lost and the
 // program keeps running.
 func (s *supervisor) copy(stream transcript.Stream, from *os.File) {

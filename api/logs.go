@@ -5,39 +5,6 @@ import (
 	"time"
 )
 
-// Query holds the options for a read request.
-type Query struct {
-	// Index turns the request into a blocking query, which returns once the data changes after this index or Wait
-	// elapses. If Index is 0, the request returns immediately.
-	Index uint64
-	Wait  time.Duration // Wait is the maximum time to block. It defaults to DefaultWait and is capped at MaxWait.
-	// Stale allows any server to answer, not just the leader. The data may then be out of date.
-	Stale  bool
-	Prefix string // filters list results by ID or name prefix
-	// Awake is an optional callback that is invoked when the query stops blocking, just before the data is read. Until
-	// then, identical requests can join the query and share its result. Awake is not sent over the network.
-	Awake func()
-}
-
-const (
-	DefaultWait = 5 * time.Minute
-	MaxWait     = 10 * time.Minute
-)
-
-// ReadMeta is the metadata returned by read requests.
-type ReadMeta struct {
-	Index uint64 // Index can be passed as Query.Index to wait for the next change. It is never 0.
-	Stale bool   // the server did not verify that its data was up to date
-}
-
-// WriteMeta is the metadata sent with every write request from a user.
-type WriteMeta struct {
-	// RequestID makes a write idempotent. A repeated request with the same ID and body returns the first result without
-	// writing again. Reusing an ID with a different body is a conflict. The ID is optional and limited to 64 bytes.
-	RequestID string
-	Who       string // user name, recorded with the change
-}
-
 // LogRequest specifies which of an allocation's logs to read.
 type LogRequest struct {
 	Stream string // "stdout", "stderr", or "" for both in the order they were written

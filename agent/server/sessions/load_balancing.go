@@ -1,0 +1,50 @@
+package sessions
+
+import "time"
+
+// fairShare returns the target number of sessions per live server. offloadLeader is true if the cluster is so large
+// that the leader shouldn't hold any sessions. The caller must hold d.mu.
+func (d *Directory) fairShare(now time.Time) (share float64, offloadLeader bool) {
+	live, others := 0, 0
+	for id, s := range d.servers {
+		if now.Sub(s.lastReport) >= serverTimeout {
+			continue
+		}
+		if live++; id != d.leader {
+			others++
+		}
+	}
+	if others > 0 && d.sessions >= offloadThreshold && now.Sub(d.start) >= OffloadDelay {
+		return float64(d.sessions) / float64(others), true
+	}
+	return float64(d.sessions) / float64(max(1, live)), false
+}
+
+// tolerance is the factor by which a server may exceed its fair share of sessions. Some imbalance is expected because
+// nodes pick servers at random, and reconnecting isn't free.
+const tolerance = 1.25
+
+// Excess returns the fraction of this server's sessions that should move to other servers, or 0 if the imbalance isn't
+// worth correcting.
+func (r *Registry) Excess() float64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	n := float64(len(r.links))
+	if r.share == 0 || n <= r.share*tolerance || n < r.share+1 {
+		return 0
+	}
+	return (n - r.share) / n
+}
+
+// ShouldRedirect reports whether this server, as the leader, should redirect all of its nodes to other servers.
+func (r *Registry) ShouldRedirect() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.redirectAll
+}
+
+func (r *Registry) setShare(share float64, redirectAll bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.share, r.redirectAll = share, redirectAll
+}

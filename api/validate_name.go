@@ -1,0 +1,30 @@
+package api
+
+import "fmt"
+
+// checkName checks that name is a valid DNS label (RFC 1123), since it is used in container names and DNS names.
+func checkName(what, name string) error {
+	if err := CheckName(name); err != nil {
+		return Errorf(CodeInvalid, "%s %.80q %w", what, name, err)
+	}
+	return nil
+}
+
+// CheckName validates the name of a job, task or port. Callers should prefix the error with the name.
+func CheckName(name string) error {
+	switch {
+	case name == "":
+		return fmt.Errorf("must not be empty")
+	case len(name) > MaxNameLength:
+		return fmt.Errorf("must be at most %d characters, got %d", MaxNameLength, len(name))
+	}
+	for i := range len(name) {
+		c := name[i]
+		alphanumeric := c >= 'a' && c <= 'z' || c >= '0' && c <= '9'
+		if !alphanumeric && (c != '-' || i == 0 || i == len(name)-1) {
+			return fmt.Errorf(
+				"must contain only lowercase letters, digits and hyphens, and must not start or end with a hyphen")
+		}
+	}
+	return nil
+}

@@ -1,0 +1,65 @@
+package fsm
+
+// finished reports whether a job has no live allocations and nothing left to schedule.
+func (t *tables) finished(name string) bool {
+	j := t.jobs.get(name)
+	sum := t.counters(j.handle)
+	return sum.live == 0 && (sum.open == 0 || j.current().Stopped)
+}
+
+// expiredChildren returns a parent's finished children that exceed the retention limit, oldest first.
+func (t *tables) expiredChildren(parent string) []string {
+	return t.jobs.launches.Expired(parent, t.isJob(parent), t.finished)
+}
+
+// expiredAmong looks up the parent of each named job and returns the set of those parents' expired children. Each
+// parent is scanned only once.
+func (t *tables) expiredAmong(names []string) map[string]bool {
+	expired, visited := map[string]bool{}, map[string]bool{}
+	for _, name := range names {
+		current := t.jobs.get(name).current()
+		if current == nil || current.Parent == "" || visited[current.Parent] {
+			continue
+		}
+		visited[current.Parent] = true
+		for _, child := range t.expiredChildren(current.Parent) {
+			expired[child] = true
+		}
+	}
+	return expired
+}
+
+// removable reports whether all instances of a finished job are confirmed to have stopped.
+func (t *tables) removable(name string) bool {
+	yes := true
+	t.eachOfJob(t.jobs.get(name).handle, func(a allocation) bool { yes = t.confirmedGone(&a); return yes })
+	return yes
+}
+
+// removeChild deletes a launched job completely. Unlike a purge, it leaves no row behind, because the name is never
+// reused. If the job has more than maxReaped allocations, this takes several log entries.
+func (s *state) removeChild(name string) {
+	j := s.jobs.get(name)
+	var ended []allocation
+	s.eachOfJob(j.handle, func(a allocation) bool { ended = append(ended, a); return len(ended) <= maxReaped })
+	for _, a := range ended[:min(len(ended), maxReaped)] {
+		s.deleteAllocation(a)
+	}
+	if len(ended) <= maxReaped {
+		s.deleteJob(j)
+		s.timeline.Delete(name) // A deleted child job leaves no timeline behind.
+		s.jobs.rows.Delete(j)
+	}
+}
+
+// childGarbage adds expired child jobs to r.
+func (s *Snapshot) childGarbage(left *int, r *Reap) {
+	for _, parent := range s.jobs.launches.Parents(0) {
+		for _, name := range s.expiredChildren(parent) {
+			if *left > 0 && s.removable(name) {
+				r.Jobs = append(r.Jobs, name)
+				*left--
+			}
+		}
+	}
+}

@@ -1,0 +1,117 @@
+package fsm
+
+import (
+	"time"
+
+	"cube/api"
+)
+
+// RegisterNode adds or updates a node. Ready indicates that the node has no leftover instances to clean up. JudgedOn is
+// the node's modify index at the time the server computed Ready, or 0 for a new node. If the node has changed since
+// then, its allocations may have been marked lost and now need to be cleaned up, so Ready is ignored.
+type RegisterNode struct {
+	Node     *api.Node
+	Ready    bool
+	JudgedOn uint64 `json:",omitempty"`
+}
+
+func (*RegisterNode) kind() Kind { return kindRegisterNode }
+
+func (s *state) registerNode(b *RegisterNode) Result {
+	if b.Node == nil || b.Node.ID == "" {
+		return refused(s.index, api.Errorf(api.CodeInvalid, "node ID must not be empty"))
+	}
+	if r := b.Node.Resources; r.CPU < 0 || r.Memory < 0 || r.Disk < 0 {
+		return refused(s.index, api.Errorf(api.CodeInvalid, "node %s must not have negative resources",
+			b.Node.ID))
+	}
+	if err := api.CheckDevices(b.Node.Devices); err != nil {
+		return refused(s.index, api.Errorf(api.CodeInvalid, "failed to register node %s: %w", b.Node.ID, err))
+	}
+	if err := api.CheckVolumes(b.Node.Volumes); err != nil {
+		return refused(s.index, api.Errorf(api.CodeInvalid, "failed to register node %s: %w", b.Node.ID, err))
+	}
+	node := *b.Node
+	node.CreateIndex = s.index
+	node.Status = ""
+	node.StatusReason = ""
+	node.StatusAt = time.Time{}
+	node.Ineligible = false
+	node.EligibilityAt = time.Time{}
+	node.EligibilityBy = ""
+	node.EligibilityReason = ""
+	node.Drain, node.Disconnection = nil, nil
+	node.MovingVolumes = s.volumes.locked(node.ID)
+	status, event := api.NodeInitializing, api.Event{Type: api.EventRegistered, Node: node.ID}
+	row, known := s.nodes.get(node.ID)
+	if known {
+		old := row.node
+		node.CreateIndex = old.CreateIndex
+		node.Ineligible = old.Ineligible
+		node.EligibilityAt = old.EligibilityAt
+		node.Drain = old.Drain
+		node.EligibilityBy, node.EligibilityReason = old.EligibilityBy, old.EligibilityReason
+		node.Status = old.Status
+		node.StatusAt = old.StatusAt
+		node.Disconnection = old.Disconnection
+		if old.Status == api.NodeReady && old.Incarnation == node.Incarnation {
+			// The agent has not restarted and is only reporting a change, so it has no leftover instances to clean up.
+			status = api.NodeReady
+			event.Type, event.Detail = api.EventChanged, node.Changes(old)
+		}
+	} else {
+		row.id, row.handle = node.ID, s.intern(node.ID)
+		s.nodes.order = &nodeOrder{}
+	}
+	if b.Ready && (!known || b.JudgedOn == 0 || b.JudgedOn == row.node.ModifyIndex) {
+		status = api.NodeReady
+	}
+	if node.Disconnected() { // the node must report its allocations before it can be ready
+		status = api.NodeInitializing
+		s.resetReports(row.handle)
+		row, _ = s.nodes.get(node.ID)
+	}
+	row.node = &node
+	row.excess = excessOf(&row)
+	s.syncDevices(&row)
+	s.putNode(s.withStatus(row, status, ""))
+	s.refreshBindings(&node)
+	if event.Type == api.EventRegistered || event.Detail != "" {
+		s.emit(event)
+	}
+	if status == api.NodeReady && node.Status != status {
+		s.emit(api.Event{Type: api.EventReady, Node: node.ID})
+	}
+	return s.done()
+}
+
+// NodeReady marks a node as ready after it has cleaned up its leftover instances. The command is rejected if the node
+// has since re-registered with a different incarnation.
+type NodeReady struct {
+	Node        string
+	Incarnation uint64
+}
+
+func (*NodeReady) kind() Kind { return kindNodeReady }
+
+func (s *state) nodeReady(b *NodeReady) Result {
+	n, ok := s.nodes.get(b.Node)
+	switch {
+	case !ok:
+		return refused(s.index, noNode(b.Node))
+	case n.node.Incarnation != b.Incarnation:
+		return refused(s.index, api.Errorf(api.CodeConflict,
+			"node %s has re-registered (current incarnation is %d, got %d)",
+			b.Node, n.node.Incarnation, b.Incarnation))
+	case n.node.Status == api.NodeDown:
+		return refused(s.index, api.Errorf(api.CodeConflict, "node %s is down and must register first", b.Node))
+	case n.node.Status == api.NodeInitializing:
+		ready := s.withStatus(n, api.NodeReady, "")
+		s.putNode(s.reconnected(ready))
+		s.emit(api.Event{Type: api.EventReady, Node: b.Node})
+		if n.node.Disconnected() {
+			s.evaluateKept(ready)
+		}
+	}
+	return s.done()
+}
