@@ -48,8 +48,8 @@ func (f *agentFlags) declare(s *flag.FlagSet) {
 	s.StringVar(&f.cfg.DataDir, "data-dir", "",
 		"`Directory` for persistent data. Default: /var/lib/cube for root, ~/.local/share/cube for other users.")
 	s.IntVar(&f.cfg.Server.BootstrapExpect, "bootstrap-expect", 0,
-		"Number of `servers` to wait for before bootstrapping a new cluster. Without this flag, a server without "+
-			"-join starts a new cluster on its own.")
+		"Number of `servers` to wait for before bootstrapping a new cluster. If neither this flag nor -join "+
+			"is set, the server starts a new cluster on its own.")
 	s.Var(&f.files, "config",
 		"HCL configuration `file` or directory. Can be repeated. Flags take precedence over configuration files.")
 	s.StringVar(&f.cfg.LogLevel, "log-level", "", "Log `level`: trace, debug, info, warn or error. Default: info.")
@@ -57,7 +57,7 @@ func (f *agentFlags) declare(s *flag.FlagSet) {
 	s.BoolVar(&f.cfg.InsecureBind, "insecure-bind", false,
 		"Allow the agent to use a public address. Traffic is not encrypted yet.")
 	s.BoolVar(&f.cfg.Client.NewIdentity, "new-identity", false,
-		"Register this client as a new node. Use it once, after cloning a machine or to join another cluster. "+
+		"Register this client as a new node. Use this flag once after cloning a machine or when switching clusters. "+
 			"The old node's instances on this machine are stopped, and its volumes are kept.")
 }
 

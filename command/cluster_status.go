@@ -14,7 +14,7 @@ func newClusterStatus(m *Meta) *command {
 	var read readFlags
 	return &command{
 		meta: m, name: "cluster status",
-		synopsis: "Show the health of the cluster",
+		synopsis: "Show cluster health",
 		description: `
 Shows the servers, nodes, jobs, reserved resources and blocked jobs. Also shows how many servers the cluster can lose,
 and whether it can lose any one node and still run everything.

@@ -119,7 +119,7 @@ in the node's agent configuration or created with these commands.`,
 			example: `
 $ cube volume create -node n1 db-data
 $ cube volume list`},
-		{meta: m, name: "cluster", synopsis: "Show the health of the cluster",
+		{meta: m, name: "cluster", synopsis: "Show cluster health",
 			description: "Shows the state of all servers, nodes and jobs.",
 			example:     "$ cube cluster status"},
 		{meta: m, name: "server", synopsis: "List cluster members or remove a server",

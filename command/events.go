@@ -25,7 +25,7 @@ type eventFlags struct {
 func (o *eventFlags) declare(f *flag.FlagSet) {
 	f.BoolVar(&o.follow, "f", false, "Stream new events until interrupted.")
 	f.StringVar(&o.topics, "topic", "",
-		"Show only these `topics`, separated by commas: job, deployment, evaluation, allocation, node.")
+		"Comma-separated list of `topics` to show: job, deployment, evaluation, allocation, node.")
 	f.StringVar(&o.job, "job", "", "Show only events for this `job`.")
 	f.StringVar(&o.node, "node", "", "Show only events for this `node` (name or ID).")
 	f.Uint64Var(&o.since, "since", 0,
@@ -33,7 +33,7 @@ func (o *eventFlags) declare(f *flag.FlagSet) {
 	f.IntVar(&o.last, "n", 50, "Number of past `events` to show, or -1 for all.")
 	f.BoolVar(&o.json, "json", false,
 		"Print one JSON object per line. "+
-			"A line with only an index means that all events up to that index have been sent.")
+			"A line containing only an index indicates that all events up to that index have been sent.")
 	f.BoolVar(&o.verbose, "verbose", false, "Show exact times, indexes and evaluation IDs.")
 }
 

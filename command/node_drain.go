@@ -26,7 +26,7 @@ func (o *drainFlags) declare(f *flag.FlagSet) {
 		"Stop all remaining instances after this `duration`, such as 90m.")
 	f.BoolVar(&o.force, "force", false, "Stop all instances immediately, without waiting for replacements.")
 	f.BoolVar(&o.ignoreSystem, "ignore-system", false, "Do not stop instances of system jobs.")
-	f.StringVar(&o.message, "message", "", "Record a `message` that explains why the node is being drained.")
+	f.StringVar(&o.message, "message", "", "Record a `message` explaining why the node is being drained.")
 	f.BoolVar(&o.cancel, "cancel", false, "Cancel the drain. Instances that have already moved do not move back.")
 	f.BoolVar(&o.keepIneligible, "keep-ineligible", false,
 		"Keep the node ineligible after canceling the drain. Requires -cancel.")
@@ -145,7 +145,7 @@ func followDrain(ctx context.Context, s *session, cluster api.Cluster, node *api
 		case ctx.Err() != nil:
 			m.screen.finish()
 			m.screen.log(true,
-				fmt.Sprintf("Detached. To check the drain, run 'cube node status %s'. "+
+				fmt.Sprintf("Detached. To check drain progress, run 'cube node status %s'. "+
 					"To cancel it, run 'cube node drain -cancel %s'", printable(node.Name), printable(node.Name)))
 			return nil
 		case err != nil && !isTransient(err):

@@ -26,8 +26,8 @@ $ cube node remove n2
 $ cube node remove -force 5e7e850c`,
 		flags: func(f *flag.FlagSet) {
 			read.declareData(f)
-			f.BoolVar(&removal.Force, "force", false, "Remove the node even if it has volumes, or if this causes "+
-				"disconnected or failed instances to start on other nodes.")
+			f.BoolVar(&removal.Force, "force", false, "Remove the node even if it has volumes, or if doing so "+
+				"would cause disconnected or failed instances to start on other nodes.")
 		},
 		run: readAndShow(&read, "removing node %q",
 			func(ctx context.Context, s *session, c api.Cluster, args []string) (*api.NodeView, error) {

@@ -29,7 +29,7 @@ $ cube node status 5e7e850c
 $ cube node status -self`,
 		flags: func(f *flag.FlagSet) {
 			read.declare(f)
-			f.BoolVar(&self, "self", false, "Show the status of the agent's own node.")
+			f.BoolVar(&self, "self", false, "Show the status of the local node.")
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
 			if err := read.check(); err != nil {

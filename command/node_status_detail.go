@@ -210,7 +210,7 @@ func printNodeInstances(s *session, f format, allocs []*api.Allocation, used usa
 		s.print(note + "\n")
 	}
 	if over > 0 {
-		s.print(s.style.paint(faint, countOf(over, "ended instance")+" not shown. To see all, use -verbose") + "\n")
+		s.print(s.style.paint(faint, countOf(over, "ended instance")+" not shown. Use -verbose to list all") + "\n")
 	}
 }
 
@@ -240,7 +240,7 @@ func printAttributes(s *session, f format, n *api.NodeView) {
 	}
 	printPairs(s, "Attributes", shown)
 	if more := len(n.Attributes) - len(shown); more > 0 {
-		s.print(s.style.paint(faint, countOf(more, "more attribute")+" not shown. To see all, use -verbose") + "\n")
+		s.print(s.style.paint(faint, countOf(more, "more attribute")+" not shown. Use -verbose to list all") + "\n")
 	}
 }
 

@@ -60,7 +60,7 @@ func TestNodeStatusLeavesOutEndedInstances(t *testing.T) {
 			c.place(job, "web", slot, n, change)
 		}
 		p.cube(0, "node", "status", "n1")
-		p.shows("web[0]", "web[1]", "3 ended instances not shown. To see all, use -verbose")
+		p.shows("web[0]", "web[1]", "3 ended instances not shown. Use -verbose to list all")
 		if text := p.stdout.String(); strings.Contains(text, "web[2]") || strings.Contains(text, "web[3]") ||
 			strings.Contains(text, "web[4]") {
 			t.Errorf("what is over is shown:\n%s", text)

@@ -91,7 +91,7 @@ func resolvePeer(peers []api.RaftPeer, nameOrID string) (string, error) {
 		}
 	}
 	if len(found) == 0 && len(running) > 0 {
-		return "", api.Errorf(api.CodeConflict, "the server with this name is running. Run 'cube server leave' on it, "+
+		return "", api.Errorf(api.CodeConflict, "that server is still running. Run 'cube server leave' on it, "+
 			"or remove it by its ID, %s", format{}.id(running[0]))
 	}
 	if len(found) == 0 {
@@ -114,7 +114,7 @@ func newRaftRecover(m *Meta) *command {
 	var yes bool
 	return &command{
 		meta: m, name: "operator raft recover", offline: true, readsInput: true,
-		synopsis: "Make a stopped server the only voter",
+		synopsis: "Recover a cluster that has lost quorum",
 		description: `
 Recovers a cluster that has permanently lost a majority of its servers. Stop the surviving server, run this command on
 its machine, restart it, and then join new servers to it. Changes that were not replicated to this server are lost.
@@ -123,7 +123,7 @@ This command modifies the stopped agent's data directory.`,
 		example: "$ cube operator raft recover -data-dir /var/lib/cube",
 		flags: func(f *flag.FlagSet) {
 			f.StringVar(&dataDir, "data-dir", "",
-				"Data `directory` of the agent. Default: the same as for 'cube agent'.")
+				"The agent's data `directory`. Uses the same default as 'cube agent'.")
 			f.BoolVar(&yes, "yes", false, "Do not ask for confirmation.")
 		},
 		run: func(_ context.Context, s *session, _ []string) error {

@@ -15,7 +15,7 @@ func newSnapshotSave(m *Meta) *command {
 		synopsis: "Save the cluster's state to a file",
 		description: `
 Saves the state of the cluster to a file. Use - for standard output. The file is created only when the snapshot is
-complete. It contains the variables and environment of all jobs, so keep it secret.`,
+complete. It contains the variables and environment of all jobs, so store it securely.`,
 		example: "$ cube operator snapshot save cube.snap",
 		run: func(ctx context.Context, s *session, args []string) error {
 			cluster, err := s.cluster()
@@ -68,7 +68,7 @@ lost. If the snapshot is corrupt or uses a newer format, nothing is changed.`,
 				return failed(err, "reading snapshot %q", args[0])
 			}
 			defer body.Close()
-			if err := s.confirm(yes, "Replace the state of the cluster with this snapshot?"); err != nil {
+			if err := s.confirm(yes, "Replace the cluster state with this snapshot?"); err != nil {
 				return failed(err, "restoring %q", args[0])
 			}
 			// Don't retry automatically. The restore may have succeeded despite the error, so let the user decide.

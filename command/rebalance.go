@@ -27,7 +27,7 @@ func (o *rebalanceFlags) declare(f *flag.FlagSet) {
 		"Maximum `number` of concurrent moves. If -per is set, this is the maximum number of moves per interval.")
 	f.DurationVar(&o.budget.Per, "per", defaults.Per,
 		"Start at most -max-moves moves per `duration`, such as 10m. By default, a move starts as soon as another "+
-			"one has finished.")
+			"finishes.")
 	f.Float64Var(&o.budget.MinGain, "min-gain", defaults.MinGain,
 		"Only move an instance if its placement score improves by at least this many `points`. One point equals a "+
 			"score of 0.01.")
@@ -72,11 +72,11 @@ func newRebalance(m *Meta) *command {
 	var read readFlags
 	return &command{
 		meta: m, name: "rebalance", readsInput: true, errorCode: exitPlanError,
-		synopsis: "Move instances to better nodes",
+		synopsis: "Rebalance instances across nodes",
 		description: `
 Moves instances to nodes where the scheduler would place them now, for example after a node has joined. A new instance
 starts first, and the old one stops when the new one is healthy, so the number of healthy instances does not drop.
-Which node is better depends on the scheduling algorithm: binpack fills up nodes, while the others distribute load
+The choice of node depends on the scheduling algorithm: binpack fills up nodes, while the others distribute load
 evenly. Affinities and spreads are also taken into account.
 
 Rebalancing skips batch and system jobs, and jobs that are being deployed or have unhealthy instances. It also skips
@@ -95,7 +95,7 @@ $ cube rebalance -cancel`,
 		flags: func(f *flag.FlagSet) {
 			o.declare(f)
 			read.declareData(f)
-			f.BoolVar(&read.verbose, "verbose", false, "Show all moves in the output of -plan.")
+			f.BoolVar(&read.verbose, "verbose", false, "List every move when used with -plan.")
 		},
 		run: func(ctx context.Context, s *session, _ []string) error {
 			if err := read.check(); err != nil {

@@ -45,7 +45,7 @@ func printRebalancePlan(s *session, all bool, p *api.RebalancePlan) {
 		}
 		s.printTable(format{}, t)
 		if left := len(p.Moves) - shown; left > 0 {
-			s.print(fmt.Sprintf("and %s. To see all, use -verbose\n", countOf(left, "more move")))
+			s.print(fmt.Sprintf("and %s. Use -verbose to list all\n", countOf(left, "more move")))
 		}
 		s.section("Nodes")
 		t = newTable("Node", "CPU", "Memory", "Disk", "Leaving", "Arriving")

@@ -58,7 +58,7 @@ func followRebalance(ctx context.Context, s *session, cluster api.Cluster, start
 		case ctx.Err() != nil:
 			m.screen.finish()
 			m.screen.log(true,
-				"Detached. To check the rebalance, run 'cube rebalance -status'. "+
+				"Detached. To check rebalance progress, run 'cube rebalance -status'. "+
 					"To cancel it, run 'cube rebalance -cancel'")
 			return nil
 		case err != nil && !isTransient(err):

@@ -32,7 +32,7 @@ func refusedText(f format, refused []api.RefusedClient) string {
 		return ""
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "\nRefused %s of another cluster:\n", countOf(len(refused), "client"))
+	fmt.Fprintf(&b, "\nRefused %s from another cluster:\n", countOf(len(refused), "client"))
 	for i, c := range refused {
 		if i == shownRefused && !f.verbose {
 			fmt.Fprintf(&b, "    and %d more. To see them all, run 'cube node status -verbose'\n", len(refused)-i)

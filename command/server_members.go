@@ -14,7 +14,7 @@ func newServerMembers(m *Meta) *command {
 		meta: m, name: "server members",
 		synopsis: "List cluster members",
 		description: `
-Lists all servers and clients in the gossip pool, with the addresses to use for -join. Works without a leader.`,
+Lists all servers and clients in the gossip pool, with the addresses you can pass to -join. Works without a leader.`,
 		example: "$ cube server members",
 		flags:   read.declare,
 		run: readAndShow(&read, "listing members", func(ctx context.Context, _ *session, c api.Cluster,

@@ -197,7 +197,7 @@ func printOutcomes(s *session, all bool, sim *api.Simulation) {
 	}
 	s.printTable(format{}, t)
 	if left > 0 {
-		s.print(fmt.Sprintf("and %s. To see all, use -verbose\n", countOf(left, "more job")))
+		s.print(fmt.Sprintf("and %s. Use -verbose to list all\n", countOf(left, "more job")))
 	}
 	if len(why) > 0 {
 		s.print("\n")

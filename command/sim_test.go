@@ -95,7 +95,7 @@ func TestSim(t *testing.T) {
 	p = newTerminal(t, c)
 	p.cube(0, "sim", "scale", "web=0")
 	p.shows("Everything would fit: 2 instances stopped\n",
-		"and 5 more jobs. To see all, use -verbose", "j: the scheduler panicked")
+		"and 5 more jobs. Use -verbose to list all", "j: the scheduler panicked")
 	p = newTerminal(t, c)
 	p.cube(0, "sim", "-verbose", "scale", "web=0")
 	if strings.Contains(p.stdout.String(), "more jobs") {

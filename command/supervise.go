@@ -17,5 +17,5 @@ func newSuperviseCommand(*Meta) cli.Command { return superviseCommand{} }
 func (superviseCommand) Help() string {
 	return "Supervises a raw_exec instance. This command is used internally by the agent."
 }
-func (superviseCommand) Synopsis() string      { return "Supervise one raw_exec instance" }
+func (superviseCommand) Synopsis() string      { return "Supervise a raw_exec instance" }
 func (superviseCommand) Run(args []string) int { return agent.Supervise(args) }

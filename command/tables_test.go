@@ -278,7 +278,7 @@ func TestStatusLeavesOutOldHistory(t *testing.T) {
 		running := c.place(job, "web", 0, node, nil)
 		leftover := c.place(job, "web", 2, node, nil) // still stopping
 		p.cube(0, "status", "web")
-		p.shows(running[:8], second[:8], leftover[:8], "2 earlier instances not shown. To see all, use -verbose")
+		p.shows(running[:8], second[:8], leftover[:8], "2 earlier instances not shown. Use -verbose to list all")
 		for _, id := range []string{first, beyond} {
 			if strings.Contains(p.stdout.String(), id[:8]) {
 				t.Errorf("%s is shown:\n%s", id, p.stdout.String())

@@ -53,7 +53,7 @@ $ cube task convert -core-mhz 3200 web.nomad.hcl > web.hcl`,
 				"Write the result to this `file`. Fails if the file exists, unless -force is set.")
 			f.BoolVar(&o.force, "force", false, "Overwrite the file specified by -o.")
 			f.StringVar(&o.from, "from", "",
-				"Format of the file: `compose or nomad`. Default: detected from the file extension.")
+				"Input format: `compose or nomad`. Default: detected from the file extension.")
 			f.StringVar(&o.name, "name", "",
 				"`Name` of the job, if the Compose file does not set one. Default: the directory name.")
 			f.IntVar(&o.coreMHz, "core-mhz", convert.DefaultCoreMHz,
@@ -98,7 +98,7 @@ func (o *converter) convert(path string) error {
 		fmt.Fprintln(o.Stderr, printable(f.String()))
 	}
 	if o.out != "" {
-		fmt.Fprintf(o.Stdout, "Created %s with %s to review. To see what it would do, run: cube task plan %s\n",
+		fmt.Fprintf(o.Stdout, "Created %s with %s to review. To preview the changes, run: cube task plan %s\n",
 			printable(o.out), countOf(len(result.Findings), "finding"), printable(o.out))
 	}
 	return nil

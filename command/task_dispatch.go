@@ -44,7 +44,7 @@ $ cube task dispatch -detach -id nightly-7 backup`,
 			f.Var(o.meta, "meta", "Metadata for the job, as `key=value`. Can be repeated.")
 			f.StringVar(&o.payload, "payload", "",
 				"`File` containing the payload, up to 16 KiB. Use - for standard input.")
-			f.StringVar(&o.id, "id", "", "Unique request `ID`, which prevents the job from being dispatched twice.")
+			f.StringVar(&o.id, "id", "", "Unique request `ID` used to prevent duplicate dispatches.")
 			f.BoolVar(&o.follow.detach, "detach", false, "Print the job name and return immediately.")
 			f.BoolVar(&o.follow.json, "json", false, "Print the API response as JSON and return immediately.")
 			f.BoolVar(&o.follow.verbose, "verbose", false, "Show full IDs and exact times.")

@@ -84,7 +84,7 @@ func selectTaskAndNode(d *api.JobDiagnosis, task, node string) error {
 		t := &d.Tasks[i]
 		found := slices.DeleteFunc(slices.Clone(t.Nodes), func(n api.NodeDiagnosis) bool { return n.ID != node })
 		if len(found) == 0 {
-			return fmt.Errorf("node %s has only just joined. Try again", node)
+			return fmt.Errorf("node %s just joined the cluster. Try again shortly", node)
 		}
 		t.Nodes, t.Nearest = found, -1
 		if len(found[0].Failures) > 0 {

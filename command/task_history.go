@@ -23,14 +23,14 @@ func newTaskHistory(m *Meta) *command {
 Lists the versions of a job, newest first, with their tags, when and by whom they were submitted, and where they came
 from. Cube keeps the last 10 versions, all versions that are still running, and all tagged versions.
 
-With -diff or -version, shows what a version changed. Sensitive values are never shown.`,
+With -diff or -version, also shows the changes. Sensitive values are never shown.`,
 		example: `
 $ cube task history web
 $ cube task history -diff web
 $ cube task history -version stable web`,
 		flags: func(f *flag.FlagSet) {
 			read.declare(f)
-			f.BoolVar(&diff, "diff", false, "Show what each version changed.")
+			f.BoolVar(&diff, "diff", false, "Show the changes in each version.")
 			f.StringVar(&version, "version", "", "Show only this `version`: a number, a tag, 'previous' or 'current'.")
 		},
 		run: readAndShow(&read, "reading the history of %q",

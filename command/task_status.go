@@ -16,7 +16,7 @@ func newTaskStatus(m *Meta) *command {
 		meta: m, name: "task status", args: "[name]", max: 1, predict: predictJobs,
 		synopsis: "List jobs, or show one job and its instances",
 		description: `
-Lists all jobs. Given a job name (or job/task), shows the job's instances, the reasons any are not running, recent
+Lists all jobs. Given a job name (or job/task), shows the job's instances, why any of them are not running, recent
 events, and the last log lines of failing instances. Each instance is followed by the one it replaced. With -verbose,
 all earlier instances are listed.
 
@@ -156,7 +156,7 @@ func printJob(s *session, f format, status *api.JobStatus, used usage) {
 	}
 	if hidden > 0 {
 		s.print("\n" +
-			s.style.paint(faint, countOf(hidden, "earlier instance")+" not shown. To see all, use -verbose") + "\n")
+			s.style.paint(faint, countOf(hidden, "earlier instance")+" not shown. Use -verbose to list all") + "\n")
 	}
 }
 

@@ -16,7 +16,7 @@ func newTaskTimeline(m *Meta) *command {
 		meta: m, name: "task timeline", args: "<name>", min: 1, max: 1, predict: predictJobs,
 		synopsis: "Show what happened to a job, and why",
 		description: `
-Shows the history of a job, newest last: new versions and who submitted them, where and why instances were placed,
+Shows a job's history, oldest first: new versions and who submitted them, where and why instances were placed,
 restarts, failures, lost nodes and stops. Repeated events are combined into one line that shows when they last
 occurred. For a periodic or parameterized job, shows its runs. With job/task, shows only the instances of that task.
 

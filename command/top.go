@@ -19,7 +19,7 @@ func newTop(m *Meta) *command {
 	var o topOptions
 	return &command{
 		meta: m, name: "top",
-		synopsis: "Show live resource usage of nodes and jobs",
+		synopsis: "Show live resource usage for nodes and jobs",
 		description: `
 Shows the CPU and memory usage of all nodes and jobs, updated every two seconds.
 
@@ -68,7 +68,7 @@ func (o *topOptions) declare(f *flag.FlagSet) {
 	f.BoolVar(&o.once, "once", false, "Print the current state as plain text and exit.")
 	f.StringVar(&o.order, "sort", byName, "Sort by this `column`: name, cpu or memory.")
 	f.StringVar(&o.node, "node", "", "Show the instances on this `node`.")
-	f.StringVar(&o.job, "job", "", "Show the instances of this `job`.")
+	f.StringVar(&o.job, "job", "", "Show instances for this `job`.")
 	o.read.declareData(f)
 }
 

@@ -25,7 +25,7 @@ $ cube volume create -node n1 db-data
 $ cube volume create -node n1 -access single-writer queue`,
 		flags: func(f *flag.FlagSet) {
 			f.StringVar(&node, "node", "",
-				"`Node` to create the volume on (name or ID prefix). Default: the only node.")
+				"`Node` to create the volume on (name or ID prefix). Optional in a single-node cluster.")
 			f.StringVar(&access, "access", "", "`Access` mode that tasks may request: "+strings.Join(api.AccessModes(),
 				", ")+". Default: "+api.AccessMultiWriter+".")
 			read.declareData(f)

@@ -24,7 +24,7 @@ $ cube volume delete db-data
 $ cube volume delete -data -yes -node n1 queue`,
 		flags: func(f *flag.FlagSet) {
 			f.StringVar(&node, "node", "",
-				"`Node` that the volume is on. Required if multiple nodes have a volume with this name.")
+				"`Node` that hosts the volume. Required if multiple nodes have a volume with this name.")
 			f.BoolVar(&data, "data", false, "Also delete the data in the volume. This cannot be undone.")
 			f.BoolVar(&yes, "yes", false, "Skip the confirmation prompt for -data.")
 		},

@@ -202,7 +202,7 @@ func printMoveResult(ctx context.Context, m *monitor, cluster api.Cluster, move 
 	name := move.Volume.Name
 	switch {
 	case move.Undecided():
-		log(true, "Detached. To check the move, run 'cube volume status %s'", name)
+		log(true, "Detached. To check progress, run 'cube volume status %s'", name)
 	case move.Failure != "":
 		log(true, "Failed to move volume %s: %s. The data is still on %s", name, move.Failure, move.FromName)
 		if n, _, err := cluster.Node(ctx, move.From, api.Query{}); err == nil && n.Ineligible {

@@ -91,7 +91,7 @@ func TestReinstalledServer(t *testing.T) {
 	f.does("volume", "create", "-node", "n1", "data")
 
 	server.reinstall(t)
-	const refused = "Refused 1 client of another cluster:\n    n1 ("
+	const refused = "Refused 1 client from another cluster:\n    n1 ("
 	f.comesToSay(time.Minute, refused, "node", "status")
 	f.learnID()
 	f.says(0, refused, "cluster", "status")

@@ -41,7 +41,7 @@ func (s *service) readEntrypoint(e entry) {
 	case !ok || e.value.isNull():
 	case len(line) == 0:
 		s.drop(e.line, "entrypoint", "Cube cannot clear an image's entrypoint",
-			"set the program with config { entrypoint = [...] }")
+			"specify the executable with config { entrypoint = [...] }")
 	default:
 		config := s.task.ensure("config", e.line)
 		config.attr("entrypoint", list(expressions(line)), e.line).named(s.path + ".entrypoint")

@@ -45,7 +45,7 @@ func (s *service) readUpdate(e entry) {
 				set("min_healthy_time", d)
 			}
 		case u.key == "parallelism" && v == "0":
-			s.drop(u.line, key, "Cube has no special value for updating all instances at once",
+			s.drop(u.line, key, "Cube does not support unlimited parallelism",
 				"set max_parallel to the same value as count")
 		case u.key == "parallelism" && v != "1":
 			if n, ok := s.number(u.value, s.path+"."+key); ok {

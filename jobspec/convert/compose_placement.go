@@ -28,7 +28,7 @@ func (s *service) readPlacement(e entry) {
 			if v, _ := s.constant(p.value, s.path+"."+key); v == "1" {
 				s.task.block("constraint", "", p.line).attr("distinct_hosts", "true", p.line)
 			} else {
-				s.drop(p.line, key, "only a limit of one instance per node is supported", "")
+				s.drop(p.line, key, "per-node limits other than 1 are not supported", "")
 			}
 		default:
 			s.drop(p.line, key, "unknown key", "")

@@ -28,7 +28,7 @@ func (s *service) readResources(e entry) {
 			case r.key == "pids":
 				s.drop(r.line, path, "", unsupported()["pids_limit"])
 			default:
-				s.drop(r.line, path, "Cube has no such resource", "use cpus, memory or devices")
+				s.drop(r.line, path, "unsupported resource type", "use cpus, memory or devices")
 			}
 		}
 	}
@@ -151,7 +151,7 @@ func (s *service) writeGPU(line int, count, ids *tree) {
 			device.attr("count", strconv.Itoa(len(ids.items)), line)
 		}
 	default:
-		s.annotate(device, line, key+".count", "Cube cannot request all devices", "set count")
+		s.annotate(device, line, key+".count", "requesting all devices is not supported", "set count")
 	}
 }
 

@@ -52,7 +52,7 @@ func (c *conversion) finish(values map[string]string) (*Result, error) {
 	c.findings = mergeFindings(c.findings)
 	if c.unlisted > 0 {
 		c.findings = append(c.findings, Finding{File: c.FileName, Line: 1, What: "file",
-			Why: fmt.Sprintf("%d more findings are not listed", c.unlisted)})
+			Why: fmt.Sprintf("%d more findings omitted", c.unlisted)})
 	}
 	return &Result{HCL: hcl, Findings: c.findings}, nil
 }

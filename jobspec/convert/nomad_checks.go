@@ -72,7 +72,7 @@ func (t *nomadTask) readCheck(r *reader, service, port string, taken nameSet) *n
 	switch kind {
 	case "http", "tcp", "grpc":
 		if protocol, _ := r.constant("protocol"); protocol == "https" {
-			r.drop(r.line, r.path, "Cube's checks do not support TLS", `use type = "tcp"`)
+			r.drop(r.line, r.path, "health checks do not support TLS", `use type = "tcp"`)
 			r.skip(strings.Fields("path method header body interval timeout tls_skip_verify tls_server_name")...)
 			return nil
 		}

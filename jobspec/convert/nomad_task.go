@@ -94,7 +94,7 @@ func (t *nomadTask) readPayload() {
 		}
 		out := t.out.ensure("dispatch_payload", r.line).named(r.path)
 		out.attr("file", quote(path.Base(file)), r.line)
-		t.annotate(out, r.line, r.path, "the payload is at the path in CUBE_PAYLOAD_FILE, not in local/",
+		t.annotate(out, r.line, r.path, "the payload is not written to local/; CUBE_PAYLOAD_FILE contains its path",
 			"use ${CUBE_PAYLOAD_FILE} in args and env")
 	})
 }

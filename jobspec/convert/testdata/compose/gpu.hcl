@@ -71,7 +71,7 @@ job "shop" {
 
     # memory: the default limit is 128 MiB
     resources {
-      # Cube cannot request all devices; set count
+      # requesting all devices is not supported; set count
       device "gpu" {}
     }
   }

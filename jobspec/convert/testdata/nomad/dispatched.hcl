@@ -17,7 +17,8 @@ job "report" {
       memory = 300
     }
 
-    # the payload is at the path in CUBE_PAYLOAD_FILE, not in local/; use ${CUBE_PAYLOAD_FILE} in args and env
+    # the payload is not written to local/; CUBE_PAYLOAD_FILE contains its path; use ${CUBE_PAYLOAD_FILE} in args
+    # and env
     dispatch_payload {
       file = "in.json"
     }
