@@ -22,6 +22,9 @@ type Outcome struct {
 	// Next is the time by which the deployment must be reassessed. It is always set for an active deployment.
 	Next     time.Time
 	Deadline time.Time // when the deployment fails if there is no progress
+	// AwaitsDependent is set if a task hasn't been placed even though its dependency is ready. Its depends_on timeout
+	// still applies, so any change to the dependency's instances can fail the deployment.
+	AwaitsDependent bool
 }
 
 // Assess decides whether a deployment continues, succeeds or fails. job is the current job version. rows yields the
@@ -71,6 +74,8 @@ type assessment struct {
 	cause   api.Reason        // why the deployment failed
 	culprit api.ID            // instance that caused the failure, if any
 	next    time.Time         // earliest upcoming healthy_deadline across all instances
+
+	awaitsDependent bool // see Outcome
 }
 
 // count holds the assessment results for a single task.
@@ -174,11 +179,13 @@ func (j *assessment) checkDependencies() {
 				met = on.healthy
 			}
 			switch {
-			case due.IsZero() || !slices.Contains(met, false):
+			case due.IsZero():
 			case !c.newest.Before(due.Add(-d.Timeout)):
 				// The task has started, so the condition must already have been met.
-			case due.After(j.now):
+			case due.After(j.now) && slices.Contains(met, false):
 				j.next = api.Earliest(j.next, due)
+			case !slices.Contains(met, false):
+				j.awaitsDependent = true
 			case j.cause == "":
 				j.cause = api.NewReason(api.ReasonAbout, t.Name, api.NewReason(api.ReasonDependencyTimeout, d.Task,
 					d.Condition, countTrue(met), len(met), d.Timeout))
@@ -218,7 +225,7 @@ type sum struct {
 	desired  int
 	healthy  int
 
-	// Unpromoted is set if any canaries are awaiting promotion. The next three fields describe those canaries.
+	// unpromoted is set if any canaries are awaiting promotion. The next three fields describe those canaries.
 	unpromoted  bool
 	ready       bool // all canaries are healthy
 	wereReady   bool // all canaries were healthy according to the stored deployment
@@ -256,7 +263,7 @@ func (c *count) complete() bool {
 
 func (j *assessment) outcome() Outcome {
 	s := j.sum()
-	v := Outcome{Healthy: s.healthy}
+	v := Outcome{Healthy: s.healthy, AwaitsDependent: j.awaitsDependent}
 	for _, t := range j.job.Tasks {
 		v.Tasks = append(v.Tasks, j.tasks[t.Name].DeploymentTask)
 	}

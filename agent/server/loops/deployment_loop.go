@@ -46,6 +46,8 @@ type deploymentCheck struct {
 	healthy  int
 	at       time.Time
 	next     time.Time
+	// awaitsDependent disables caching, because the counters above don't reflect disconnected instances.
+	awaitsDependent bool
 }
 
 // Run runs the loop until ctx is canceled or a Raft write fails.
@@ -108,6 +110,8 @@ func (d *Deployments) due(s *fsm.Snapshot, row *api.Deployment, last deploymentC
 	switch {
 	case last.row != row.ModifyIndex, last.job != job.ModifyIndex, last.worsened != worsened, !now.Before(last.next):
 		return true
+	case last.awaitsDependent:
+		return true
 	case healthy >= desired && placed >= desired: // the deployment may be complete
 		return true
 	}
@@ -120,7 +124,7 @@ func evaluateDeployment(s *fsm.Snapshot, row *api.Deployment, now time.Time) (de
 	_, healthy, worsened := s.CurrentHealth(row.Job)
 	v := rollout.Assess(row, job, DeploymentRows(s, row.Job), now)
 	j := deploymentCheck{row: row.ModifyIndex, job: job.ModifyIndex, worsened: worsened, healthy: healthy, at: now,
-		next: v.Next}
+		next: v.Next, awaitsDependent: v.AwaitsDependent}
 	if v.Step == "" {
 		// Instances that haven't been placed yet will have deadlines too. Check again by the time the first of those
 		// could expire.
