@@ -23,7 +23,7 @@ type Client struct {
 	id          string   // node ID
 	incarnation uint64   // random value that changes on every agent start
 	dir         *dataDir // nil if Config.Ephemeral is set
-	// Saved is the state loaded from disk at startup. It is set to nil once Run has restored it.
+	// saved is the state loaded from disk at startup. It is set to nil once Run has restored it.
 	saved    *savedState
 	save     *saver             // nil if Config.Ephemeral is set
 	previous []previousIdentity // previous is read-only after New returns.
@@ -35,7 +35,7 @@ type Client struct {
 
 	attributes map[string]string // machine attributes
 	total      api.Resources
-	// Node holds the current node description, which is replaced rather than modified in place.
+	// node holds the current node description, which is replaced rather than modified in place.
 	node           atomic.Pointer[api.Node]
 	findingVolumes sync.Mutex // serializes volume fingerprinting
 	updatingNode   sync.Mutex // held while building a new node description

@@ -91,7 +91,7 @@ func configure(
 		}
 		return n.Attribute(name)
 	}}
-	// Images are pulled by the host, so interpolate their names before switching to the address that the instance sees.
+	// images are pulled by the host, so interpolate their names before switching to the address that the instance sees.
 	images := imagesOf(t, a.Part == "", &i)
 	address = nodeAddress(n, t.Driver)
 	devices, err := driverDevices(a, n)

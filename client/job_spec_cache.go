@@ -14,7 +14,7 @@ type spec struct {
 	err   error    // decoding error
 	saved bool     // persisted in state.db
 
-	// Policies caches the results of spec.policy. Each task has one entry for regular instances and one for migrated
+	// policies caches the results of spec.policy. Each task has one entry for regular instances and one for migrated
 	// instances.
 	policies []*policy
 }

@@ -96,7 +96,7 @@ func (i *indexFlag) declareCheck(f *flag.FlagSet) {
 // timeoutFlag is the value of the -timeout flag.
 type timeoutFlag struct {
 	time.Duration
-	// Explicit is true if the user passed -timeout. Unlike the default, an explicit timeout also applies during
+	// explicit is true if the user passed -timeout. Unlike the default, an explicit timeout also applies during
 	// deployments.
 	explicit bool
 }

@@ -73,7 +73,7 @@ type allocationTables struct {
 	byNode   *btree.BTreeG[nodeKey]
 	messages *btree.BTreeG[messages]
 	trackers *btree.BTreeG[tracker] // see reschedule_history.go
-	// Surplus lists the slots that have too many terminal allocations. The id field in each key is 0.
+	// surplus lists the slots that have too many terminal allocations. The id field in each key is 0.
 	surplus *btree.BTreeG[slotKey]
 }
 

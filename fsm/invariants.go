@@ -102,7 +102,7 @@ type nodeSum struct {
 	held          api.Resources
 	live, running int32
 	ports         int
-	// Devices maps each device handle to its reserved share, in thousandths. It is only used for lookups.
+	// devices maps each device handle to its reserved share, in thousandths. It is only used for lookups.
 	devices map[uint32]int
 }
 

@@ -11,14 +11,14 @@ type counters struct {
 	occupied int32                    // slots that have an instance and are still needed by their task
 	live     int32                    // non-terminal allocations
 	wanted   int32                    // live allocations that are not stopping
-	// Current counts the live allocations that run the current version and are not stopping.
+	// current counts the live allocations that run the current version and are not stopping.
 	current        int32
 	currentHealthy int32  // currentHealthy counts how many of the allocations in current are healthy.
 	kept           int32  // number of evaluations in the table
 	open           api.ID // the open evaluation, or 0
 	progress       uint64 // log index at which the job last made progress (see jobProgressed)
 	ended          uint64 // index at which an allocation last ended
-	// Degraded is the log index of the latest change that could cause a deployment to fail. See CurrentHealth.
+	// degraded is the log index of the latest change that could cause a deployment to fail. See CurrentHealth.
 	degraded    uint64
 	allocations uint64 // index of the latest change to an allocation
 	evaluations uint64 // index of the latest change to an evaluation

@@ -27,7 +27,7 @@ type nodeRow struct {
 type nodeTables struct {
 	rows  *btree.BTreeG[nodeRow] // by ID
 	order *nodeOrder             // order is replaced whenever a node is added or deleted.
-	// Disconnected holds the sorted handles of disconnected nodes that still have live allocations. It is
+	// disconnected holds the sorted handles of disconnected nodes that still have live allocations. It is
 	// copy-on-write.
 	disconnected []uint32
 

@@ -23,7 +23,7 @@ type view struct {
 	changes     []int32         // nodes that have changed, oldest change first
 	ratings     lru[*ratings]
 
-	// Taken maps each port that this plan has assigned or reserved to the reason it is unavailable.
+	// taken maps each port that this plan has assigned or reserved to the reason it is unavailable.
 	taken map[nodePort]api.ReasonCode
 	// portCursor holds the position at which to resume the dynamic port search on each node, or 0 if no search has
 	// started.

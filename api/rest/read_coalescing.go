@@ -67,7 +67,7 @@ type sharedRead struct {
 	open    bool // true while requests can join
 	waiting int  // number of waiting requests; the read is canceled when this drops to 0
 	joined  int  // total number of requests that have joined
-	// Groups has one channel per group of requests. The channels are closed one at a time after the read finishes.
+	// groups has one channel per group of requests. The channels are closed one at a time after the read finishes.
 	groups []chan struct{}
 }
 

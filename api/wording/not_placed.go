@@ -12,7 +12,7 @@ import (
 // first line looks like this (wrapped for readability):
 //
 //	web: 2 of 6 instances not placed: not enough memory on 3 of 5 nodes
-//	(512 MiB requested, 96 to 128 MiB free, most on n2); 2 nodes are not ready (down)
+//	(512 MiB requested, 96 to 128 MiB free, most available on n2); 2 nodes are not ready (down)
 //
 // The second line contains reasons that do not depend on nodes. Future times are relative to now, or absolute if now is
 // the zero time.

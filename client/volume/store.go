@@ -36,7 +36,7 @@ type Store struct {
 
 	mu   sync.Mutex // guards the fields below and the files in dir
 	made map[string]record
-	// Withdrawn records when each volume that is pending deletion becomes available again.
+	// withdrawn records when each volume that is pending deletion becomes available again.
 	withdrawn map[string]time.Time
 	incoming  map[string]*transfer // the latest attempt to receive each volume
 	loaded    bool                 // true once all files in dir have been read

@@ -29,9 +29,9 @@ type conn struct {
 	host          *Host
 	local, remote net.Addr
 	in, out       *half
-	// Gone is set once this end is closed or has failed. Both gone and crashed are guarded by net.mu.
+	// gone is set once this end is closed or has failed. Both gone and crashed are guarded by net.mu.
 	gone bool
-	// Crashed is set if the host crashed while this end was open. The other end gets a reset as soon as traffic can
+	// crashed is set if the host crashed while this end was open. The other end gets a reset as soon as traffic can
 	// reach it.
 	crashed bool
 }
@@ -91,7 +91,7 @@ type half struct {
 	wake  sync.Cond // wake is signaled when a field below changes or a deadline expires.
 	queue []segment
 	size  int // bytes in queue
-	// Last is the arrival time of the latest write. To keep the data in order, later writes never arrive before it.
+	// last is the arrival time of the latest write. To keep the data in order, later writes never arrive before it.
 	last          time.Time
 	held          bool // delivery is paused because the link is cut
 	writeClosed   bool // the writer has closed its end; the reader sees EOF at endAt

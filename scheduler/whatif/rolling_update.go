@@ -19,9 +19,9 @@ const maxUpdateWork = 1_000_000
 type rollingUpdate struct {
 	*future
 	placed map[string][]api.Placement // by job
-	// Gaps records the downtime that each task incurs because of insufficient capacity.
+	// gaps records the downtime that each task incurs because of insufficient capacity.
 	gaps map[taskOf]*api.Gap
-	// Final is the last plan, computed once no more progress was possible. It is nil if the simulation was cut short.
+	// final is the last plan, computed once no more progress was possible. It is nil if the simulation was cut short.
 	final *api.Plan
 }
 

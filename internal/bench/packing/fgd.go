@@ -39,7 +39,7 @@ type taskShape struct {
 
 // gradient is the effect of placing a task of a given kind on a machine. It is valid until the machine changes.
 type gradient struct {
-	// Version is capacity.changes+1 as of when the gradient was computed, so the zero value is always stale.
+	// version is capacity.changes+1 as of when the gradient was computed, so the zero value is always stale.
 	version int32
 	fits    bool
 	score   float64

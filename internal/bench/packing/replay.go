@@ -15,7 +15,7 @@ type outcome struct {
 	total             usage // total cluster capacity
 	arrivals          int
 	refused           int
-	// Stranded counts the tasks that were rejected even though the cluster as a whole had enough room.
+	// stranded counts the tasks that were rejected even though the cluster as a whole had enough room.
 	stranded  int
 	missed    int // missed counts the tasks that were rejected even though a machine had enough room.
 	untouched int // machines that never ran a task

@@ -52,7 +52,7 @@ func (t *Task) gpu() int64 { return int64(t.GPUs) * int64(t.Share) }
 type Trace struct {
 	Machines []Machine
 	Tasks    []Task
-	// Models lists the GPU model names. Entry i corresponds to bit i in Machine.model and Task.models.
+	// models lists the GPU model names. Entry i corresponds to bit i in Machine.model and Task.models.
 	models []string
 	kinds  int // number of distinct Task.kind values
 }
