@@ -75,8 +75,10 @@ func TestHealth(t *testing.T) {
 	}
 
 	f.oneSlotFalls("a version that answers 503", file(`"-health", "503"`, ""), "check up: 503", 2)
-	f.oneSlotFalls("a version that dies after it has started",
-		file(`"-exit-after", "500ms", "-exit-code", "3"`, ""), "exit code 3", 2)
+	// A busy engine reports exits late, so the crash must happen well before min_healthy_time.
+	crashing := fmt.Sprintf(checkedTask, helloimage.Tag, `"-exit-after", "500ms", "-exit-code", "3"`, "")
+	crashing = strings.Replace(crashing, `min_healthy_time = "1s"`, `min_healthy_time = "5s"`, 1)
+	f.oneSlotFalls("a version that dies after it has started", write(t, "web.hcl", crashing), "exit code 3", 2)
 
 	f.says(0, "3 of 3 instances healthy", "task", "run", file(`"-lines", "1"`, ""))
 }
