@@ -54,6 +54,9 @@ func Plan(s State, jobs []*api.Job, o scheduler.Options) *api.Forecast {
 		}
 	}
 	p.predictUpdates(f, names, o)
+	for i := range f.Jobs {
+		holdDependents(p.submitted[f.Jobs[i].Name], f.Jobs[i].Tasks)
+	}
 	return f
 }
 

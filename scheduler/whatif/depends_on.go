@@ -1,0 +1,36 @@
+package whatif
+
+import (
+	"slices"
+
+	"cube/api"
+)
+
+// holdDependents takes back the new instances of tasks that depend, directly or not, on a task that cannot be placed.
+// The forecast is made as if all dependencies were met.
+func holdDependents(job *api.Job, tasks []api.TaskForecast) {
+	for i := range tasks {
+		f := &tasks[i]
+		if f.Place == 0 || f.Replace > 0 || f.Explanation != nil {
+			continue
+		}
+		if why := unplacedDependency(job.Task(f.Task), tasks); why != "" {
+			f.Explanation = &api.Explanation{Task: f.Task, Wanted: f.Wanted, Placed: f.Wanted - f.Place,
+				Waiting: f.Place, Note: why}
+			f.Place, f.Nodes = 0, nil
+			holdDependents(job, tasks) // an earlier task may depend on this one
+			return
+		}
+	}
+}
+
+// unplacedDependency returns what t would wait for, or "" if all of its dependencies can be placed.
+func unplacedDependency(t *api.Task, tasks []api.TaskForecast) api.Reason {
+	for _, d := range t.DependsOn {
+		on := tasks[slices.IndexFunc(tasks, func(f api.TaskForecast) bool { return f.Task == d.Task })]
+		if x := on.Explanation; x != nil && x.Placed < x.Wanted {
+			return api.NewReason(api.ReasonDependency, d.Task, d.Condition, on.Wanted-(x.Wanted-x.Placed), on.Wanted)
+		}
+	}
+	return ""
+}
