@@ -70,6 +70,7 @@ func listAllocations(ctx context.Context, s *session, cluster api.Cluster, read 
 	f := read.format(s)
 	t := newTable("ID", "Instance", "Node", "Version", "Desired", "Status", "Restarts", "Age")
 	t.colorColumn(5, s.style.state)
+	t.noTruncate, t.optional = []string{"Instance"}, []string{"Desired", "Version", "Age", "Restarts"}
 	for _, a := range allocs {
 		t.add(f.id(a.ID), a.Name, a.NodeName, strconv.FormatUint(a.JobVersion, 10), a.Desired.String(),
 			a.Phase.String(), strconv.Itoa(a.Restarts), f.ago(a.CreatedAt))

@@ -29,7 +29,7 @@ func printInstances(s *session, f format, allocs []*api.Allocation, withHealth b
 	if withHealth {
 		t.colorColumn(healthColumn, s.style.state)
 	}
-	t.noTruncate, t.optional = []string{"Address"}, []string{"Desired", "Version"}
+	prioritizeInstanceColumns(t)
 	var notes []string
 	var current *api.Allocation
 	for _, a := range allocs {
@@ -59,6 +59,12 @@ func printInstances(s *session, f format, allocs []*api.Allocation, withHealth b
 	for _, note := range notes {
 		s.print(note + "\n")
 	}
+}
+
+// prioritizeInstanceColumns makes a table of instances fit narrow terminals by dropping columns.
+func prioritizeInstanceColumns(t *table) {
+	t.noTruncate = []string{"Instance", "Status", "Address"}
+	t.optional = []string{"Desired", "Version", "CPU", "Memory", "Age", "Devices", "Restarts", "ID", "Node", "Health"}
 }
 
 // instanceNote explains why an instance is stopping or not running.

@@ -196,7 +196,7 @@ func printNodeInstances(s *session, f format, allocs []*api.Allocation, used usa
 			"Address")
 		t.colorColumn(4, s.style.state)
 		t.colorColumn(5, s.style.state)
-		t.noTruncate, t.optional = []string{"Address"}, []string{"Desired", "Version"}
+		prioritizeInstanceColumns(t)
 		for _, a := range shown {
 			t.add(a.Name, f.id(a.ID), strconv.FormatUint(a.JobVersion, 10), a.Desired.String(), a.Phase.String(),
 				healthOf(a), used.cpu(a), used.memory(a), strconv.Itoa(a.Restarts), f.ago(a.CreatedAt), addresses(a))

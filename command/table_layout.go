@@ -92,6 +92,9 @@ func (t *table) fit(width int) (columns, widths []int) {
 			break
 		}
 		i := slices.Index(t.header, name)
+		if i < 0 {
+			continue
+		}
 		columns = slices.DeleteFunc(columns, func(c int) bool { return c == i })
 		total -= widths[i] + 2
 	}

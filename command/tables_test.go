@@ -514,3 +514,18 @@ func TestServerLeaveAndRaftPeers(t *testing.T) {
 		p.shows("recovered /d")
 	})
 }
+
+func TestInstanceTableDropsColumns(t *testing.T) {
+	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
+		populated(c)
+		p.columns, p.rows = 80, 24
+		p.cube(0, "status", "web")
+		p.shows("10.0.0.1:23411")
+		for line := range strings.Lines(p.stdout.String()) {
+			line = strings.TrimSuffix(line, "\n")
+			if strings.Contains(line, "10.0.0.") && (ansi.StringWidth(line) > 80 || strings.Contains(line, "…")) {
+				t.Errorf("the row is truncated or too wide: %q", line)
+			}
+		}
+	})
+}
