@@ -214,7 +214,7 @@ func TestTimeline(t *testing.T) {
 		web[0..2] started on host-n1, host-n2
 		web[0] is unhealthy: check up: 503
 		web[1] restarted 7 times in 2m: exit code 1
-		web[0..1] are healthy 8 times in 2m20s
+		web[0..1] became healthy 8 times in 2m20s
 		web[1] failed: exit code 1; restart limit reached (7 in 5m)
 		web[1] failed and its restart policy is used up
 		scaled web from 3 to 2 by bob

@@ -166,7 +166,7 @@ func (s *Snapshot) Summary(name string) api.JobSummary {
 	if j.Type.EveryNode() && !j.Stopped && !j.Launches() && s.nodesUndecided(&t, sum.Desired) {
 		sum.Status = api.JobPending
 	}
-	if status := s.updateStatus(j, &t); status != "" && sum.Status != api.JobDegraded {
+	if status := s.updateStatus(j, &t, sum.Desired); status != "" && sum.Status != api.JobDegraded {
 		sum.Status = status
 	}
 	return sum

@@ -177,12 +177,13 @@ func (s *Snapshot) Node(id string) *api.Node {
 	return n.node
 }
 
-// NodeName returns the name of the node with the given ID, or the ID itself if the node does not exist.
+// NodeName returns the name of the node with the given ID, or its short ID if the node does not exist.
 func (s *Snapshot) NodeName(id string) string {
 	if n, ok := s.nodes.get(id); ok {
 		return n.node.Name
 	}
-	return id
+	const shortID = 8
+	return id[:min(len(id), shortID)]
 }
 
 // NodeHeld returns the resources allocated on the given node, along with its live and running allocation counts.

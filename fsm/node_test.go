@@ -118,3 +118,7 @@ func TestSnapshotsShareUnchangedNodes(t *testing.T) {
 		}
 	}
 }
+
+func TestNameOfRemovedNode(t *testing.T) {
+	equal(t, "name", newCluster(t).m.Snapshot().NodeName("0123456789abcdef0123456789abcdef"), "01234567")
+}

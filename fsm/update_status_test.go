@@ -37,3 +37,28 @@ func TestStatusDuringUpdate(t *testing.T) {
 	c.ok(&SteerDeployment{id, api.DeploymentAction{Action: api.DeploymentFail}})
 	equal(t, "failed", status(), api.JobUpdateFailed)
 }
+
+func TestStatusWithoutOldInstances(t *testing.T) {
+	wants := map[api.JobType]string{api.JobService: api.JobUpdateFailed, api.JobSystem: api.JobUpdating}
+	for kind, want := range wants {
+		c := newCluster(t)
+		c.nodes("n1")
+		c.register(testJob("web", kind, 1))
+		old := c.run("web", 1, "n1")[0]
+		equal(t, "first start", c.m.Snapshot().Summary("web").Status, api.JobPending)
+		c.report(old, api.PhaseRunning)
+
+		next := testJob("web", kind, 1)
+		next.Tasks[0].Image = "hello:2"
+		c.register(next)
+		p := c.plan("web", api.EvalBlocked)
+		p.Jobs[0].Stops = []api.Stop{{Allocation: old}}
+		c.ok(&CommitPlan{Plan: p})
+		c.report(old, api.PhaseComplete)
+		c.run("web", 1, "n1")
+		if d := c.m.Snapshot().Deployment("web"); d != nil {
+			c.ok(&SteerDeployment{d.ID, api.DeploymentAction{Action: api.DeploymentFail}})
+		}
+		equal(t, "the new instance has not started", c.m.Snapshot().Summary("web").Status, want)
+	}
+}

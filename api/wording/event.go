@@ -89,11 +89,14 @@ var nodeVerbs = map[api.EventType]string{
 // describeInstances is like describe, but for instance events.
 func describeInstances(m *api.TimelineEntry, nodes []string, detail string) (what, why string) {
 	who := subject(m)
-	verb := func(one, several string) string {
-		if m.Incomplete&api.GapSlots == 0 && distinct(m) == 1 {
-			return who + " " + one + repeats(m)
+	is := func(health string) string {
+		if times := repeats(m); times != "" {
+			return who + " became " + health + times
 		}
-		return who + " " + several + repeats(m)
+		if m.Incomplete&api.GapSlots == 0 && distinct(m) == 1 {
+			return who + " is " + health
+		}
+		return who + " are " + health
 	}
 	switch m.Type {
 	case api.EventStopRequested:
@@ -109,9 +112,9 @@ func describeInstances(m *api.TimelineEntry, nodes []string, detail string) (wha
 	case api.EventTerminated:
 		return who + " stopped" + repeats(m), detail
 	case api.EventHealthy:
-		return verb("is healthy", "are healthy"), detail
+		return is("healthy"), detail
 	case api.EventUnhealthy:
-		return verb("is unhealthy", "are unhealthy"), detail
+		return is("unhealthy"), detail
 	}
 	// This covers restarted, completed, failed and lost instances.
 	return who + " " + m.Type.String() + repeats(m), detail
