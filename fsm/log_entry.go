@@ -32,8 +32,7 @@ const crcOffset = 2
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Encode serializes the command as a log entry: kind, format, CRC32C of all other fields, request ID, time, user,
-// reason and body. Plans and statuses use compact encodings (plan_codec.go, status_command.go). All other bodies are
-// encoded as JSON.
+// reason and body. Plans and statuses use compact encodings. All other bodies are encoded as JSON.
 func (c *Command) Encode() ([]byte, error) { return c.EncodeFor(RulesVersion) }
 
 // EncodeFor is like Encode, but uses the entry format for the given rules version so that all servers can read the

@@ -230,11 +230,7 @@ func (p *parser) finalize(x hclsyntax.Expression, v cty.Value, opts evalOptions)
 		v = numbersToText(v)
 	}
 	v = withoutSourceText(v)
-	if opts&sensitiveValues == 0 && v.ContainsMarked() {
-		p.addf(x.Range(), "sensitive variables are only allowed in env")
-		return v, false
-	}
-	return v, true
+	return v, p.checkSensitiveAllowed(x.Range(), v, opts)
 }
 
 // evalChecked evaluates x using the resolved references in e.

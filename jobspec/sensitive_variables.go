@@ -1,6 +1,7 @@
 package jobspec
 
 import (
+	"github.com/hashicorp/hcl/v2"
 	"github.com/zclconf/go-cty/cty"
 
 	"cube/api"
@@ -26,6 +27,15 @@ func markSensitive(v cty.Value) cty.Value {
 		elements[k] = elements[k].Mark(sensitive{})
 	}
 	return cty.MapVal(elements)
+}
+
+// checkSensitiveAllowed rejects a sensitive value in a field that the API doesn't redact.
+func (p *parser) checkSensitiveAllowed(at hcl.Range, v cty.Value, opts evalOptions) bool {
+	if opts&sensitiveValues == 0 && v.ContainsMarked() {
+		p.addf(at, "sensitive variables are only allowed in env")
+		return false
+	}
+	return true
 }
 
 // errorDetail formats err as a message suffix. It returns "" for sensitive variables, to avoid leaking their values.
