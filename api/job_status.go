@@ -70,7 +70,7 @@ type PhaseCounts struct {
 type JobStatus struct {
 	Job         *Job
 	Summary     JobSummary
-	Allocations []*Allocation   // sorted by task and instance number, newest first
+	Allocations []*Allocation   // sorted by task and instance number, current instance first
 	Evaluation  *Evaluation     // most recent evaluation
 	Deployment  *DeploymentView `json:",omitempty"` // deployment of the current version
 	Launches    *LaunchStatus   `json:",omitempty"` // only set for periodic and parameterized jobs

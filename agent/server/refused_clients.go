@@ -100,7 +100,7 @@ func (s *Server) checkClientCluster(h session.Hello, from net.Addr) error {
 	}
 	client := api.RefusedClient{NodeID: h.Sender, Name: h.Name, Address: address, ClusterID: h.ClusterID}
 	if s.refused.add(client, time.Now()) {
-		s.logger.Warn("refused a client of another cluster: "+howToJoin, "name", h.Name, "address", address,
+		s.logger.Warn("refused a client from another cluster: "+howToJoin, "name", h.Name, "address", address,
 			"cluster", h.ClusterID)
 	}
 	return api.Errorf(api.CodeForbidden, "%w. If -join is correct, %s", err, howToJoin)
