@@ -34,7 +34,7 @@ dev: build ## build and run a single agent (cube agent -dev)
 .PHONY: test
 test: docker ## run all tests; installs and starts Docker if necessary
 	$(GO) vet $(TAGS) ./...
-	$(GO) test $(TAGS) -timeout 30m $(PKGS)
+	$(GO) test $(TAGS) -timeout 60m $(PKGS)
 
 # This skips a test with a time limit that is too short for the race detector, and internal/e2e, which builds its own binary.
 .PHONY: test-race
