@@ -39,6 +39,7 @@ const (
 	CauseDeployment = "deployment"  // a deployment was promoted, paused, resumed or failed
 	CausePreempted  = "preempted"   // instances were preempted by a higher-priority job
 	CauseVolumeMove = "volume-move" // instances were stopped because their volume is moving to another node
+	CauseRelease    = "release"     // a volume that instances were bound to was released or deleted
 	CauseLaunch     = "launch"      // the job was launched by a periodic or parameterized parent
 	CauseRestore    = "restore"     // a snapshot was restored
 )

@@ -42,6 +42,13 @@ const (
 	ReasonVolumeRestored  ReasonCode = "volume-restored"
 	ReasonVolumeNodeLost  ReasonCode = "volume-node-lost" // node
 
+	ReasonVolumeEmpty     ReasonCode = "volume-empty"       // args: volume, node with data
+	ReasonVolumeOfJob     ReasonCode = "volume-of-job"      // args: volume, job
+	ReasonUnboundData     ReasonCode = "unbound-data"       // args: volume, node
+	ReasonStoppedJobData  ReasonCode = "stopped-job-data"   // args: volume, node, job
+	ReasonVolumeOnOldNode ReasonCode = "volume-on-old-node" // args: volume, node, node ID, node status
+	ReasonBoundToOldNode  ReasonCode = "bound-to-old-node"  // args: instance, volume, node, node ID, node status
+
 	ReasonDevices         ReasonCode = "devices"           // args: count, model (optional), constraints (optional)
 	ReasonNoDevices       ReasonCode = "no-devices"        // the node has no devices of this type
 	ReasonDevicesFree     ReasonCode = "devices-free"      // args: number of free devices, total number, model

@@ -20,6 +20,8 @@ type NodeVolume struct {
 	// SingleWriter allows only one instance to write at a time, regardless of what the tasks request.
 	SingleWriter bool          `json:",omitempty"`
 	Made         *VolumeOrigin `json:",omitempty"` // nil if the volume is defined in the node's configuration
+	// Empty means that the node has seen no files in the volume recently. It is never set for a shared volume.
+	Empty bool `json:",omitempty"`
 }
 
 // VolumeOrigin records who created a volume, and when.
@@ -28,7 +30,7 @@ type VolumeOrigin struct {
 	At time.Time
 }
 
-// Same reports whether two volumes are equal.
+// Same reports whether two volumes are equal, ignoring whether they are empty.
 func (v NodeVolume) Same(o NodeVolume) bool {
 	equal := v.Name == o.Name && v.Path == o.Path && v.ReadOnly == o.ReadOnly && v.SingleWriter == o.SingleWriter &&
 		v.Shared == o.Shared

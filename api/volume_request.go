@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -34,10 +35,17 @@ type VolumeLocation struct {
 	Node string `json:",omitempty"`
 }
 
+// Matches reports whether l selects the node with the given ID and name. An empty location matches every node. Short ID
+// prefixes don't match, because they could collide with other nodes' names.
+func (l VolumeLocation) Matches(id, name string) bool {
+	const shortID = 8
+	return l.Node == "" || l.Node == name || len(l.Node) >= shortID && strings.HasPrefix(id, l.Node)
+}
+
 // VolumeOrder is a request to create a volume.
 type VolumeOrder struct {
 	Name string
-	Node string // name, ID or unique ID prefix; optional if the cluster has only one node
+	Node string // name, ID or unique ID prefix; optional if only one node is up
 	// Access is the most permissive access mode that tasks can request. It defaults to AccessMultiWriter.
 	Access string `json:",omitempty"`
 }

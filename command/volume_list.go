@@ -27,10 +27,10 @@ func printVolumes(s *session, f format, all []*api.VolumeView) {
 		s.print("No volumes. To create one: cube volume create -node <node> <name>\n")
 		return
 	}
-	t := newTable("Name", "Node", "Access", "Used By", "Source", "Path")
-	t.noTruncate, t.optional = []string{"Name"}, []string{"Path"}
+	t := newTable("Name", "Node", "Access", "Empty", "Used By", "Source", "Path")
+	t.noTruncate, t.optional = []string{"Name", "Node"}, []string{"Path"}
 	for _, v := range all {
-		t.add(v.Name, v.NodeName, accessText(v), usedBy(v), volumeSource(v), v.Path)
+		t.add(v.Name, volumeNode(v), accessText(v), emptyText(v), usedBy(v), volumeSource(v), v.Path)
 	}
 	s.printTable(f, t)
 }

@@ -50,6 +50,25 @@ func accessText(v *api.VolumeView) string {
 	return v.Access()
 }
 
+// volumeNode names the volume's node. A node that is down or removed is marked, because its name may have been reused.
+func volumeNode(v *api.VolumeView) string {
+	if v.NodeStatus == "" || v.NodeStatus == api.NodeDown {
+		return fmt.Sprintf("%s (%.8s, %s)", v.NodeName, v.NodeID, cmp.Or(v.NodeStatus, "removed"))
+	}
+	return v.NodeName
+}
+
+// emptyText says whether the volume is empty. It returns "" if that is unknown.
+func emptyText(v *api.VolumeView) string {
+	switch {
+	case v.Gone || v.Shared || v.NodeStatus == api.NodeDown:
+		return ""
+	case v.Empty:
+		return "yes"
+	}
+	return "no"
+}
+
 // usedBy summarizes the instances that use a volume, such as "db[0] and 2 others".
 func usedBy(v *api.VolumeView) string {
 	var names []string

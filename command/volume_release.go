@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"slices"
 
 	"cube/api"
 )
@@ -17,8 +18,9 @@ func newVolumeRelease(m *Meta) *command {
 		synopsis: "Allow instances to start without their data",
 		description: `
 An instance that has written to a volume can only run on the node that stores the data. If the node or its disk is
-permanently lost, release the volume. The instance then starts on any node that has a volume with this name,
-regardless of its contents, so create the new volume and restore your backup first.
+permanently lost, release the volume. The instance then starts on a node that has a volume with this name,
+so create the new volume and restore your backup first. Unbound volumes that contain data are used first. The command
+lists the candidates before it asks for confirmation.
 
 No data is deleted. If the node is still available, use 'cube volume move' instead.`,
 		example: "$ cube volume release -node n1 db-data",
@@ -35,6 +37,15 @@ No data is deleted. If the node is still available, use 'cube volume move' inste
 			if err != nil {
 				return err
 			}
+			if !yes {
+				all, err := query(ctx, s, &read, cluster.ListVolumes)
+				if err != nil {
+					return failed(err, "releasing volume %q", args[0])
+				}
+				printReleasePreview(s, slices.DeleteFunc(all, func(v *api.VolumeView) bool {
+					return v.Name != args[0]
+				}), on)
+			}
 			question := fmt.Sprintf("Allow instances that use volume %q to start without their data?", args[0])
 			if err := s.confirm(yes, question); err != nil {
 				return failed(err, "releasing volume %q", args[0])
@@ -48,10 +59,39 @@ No data is deleted. If the node is still available, use 'cube volume move' inste
 			if done, err := read.emit(s, v); done {
 				return err
 			}
-			s.print(printable("Released volume "+v.Name+" on node "+v.NodeName+": "+released(v)) + "\n")
+			s.print(printable("Released volume "+v.Name+" on node "+volumeNode(v)+": "+released(v)) + "\n")
 			return nil
 		},
 	}
+}
+
+// printReleasePreview shows which of the volumes would be released, and which ones its instances could use afterwards.
+func printReleasePreview(s *session, volumes []*api.VolumeView, on api.VolumeLocation) {
+	candidates := ""
+	for _, v := range volumes {
+		selected := len(v.Bindings) > 0 && on.Matches(v.NodeID, v.NodeName)
+		if selected {
+			s.print(printable("Volume "+v.Name+" on "+volumeNode(v)+" holds the data of "+boundTo(v)) + ".\n")
+		}
+		if v.Gone || v.ReadOnly || v.NodeStatus == api.NodeDown {
+			continue
+		}
+		state := "has data"
+		if v.Shared {
+			state = "shared"
+		} else if v.Empty {
+			state = "empty"
+		}
+		if len(v.Bindings) > 0 && !selected {
+			state += ", bound to " + boundTo(v)
+		}
+		candidates += "  " + printable(v.NodeName+": "+state) + "\n"
+	}
+	if candidates == "" {
+		s.print("No available node has a writable volume with this name.\n")
+		return
+	}
+	s.print("Candidates after the release (unbound volumes with data are used first):\n" + candidates)
 }
 
 // released describes the effect of removing the volume's bindings.

@@ -99,6 +99,9 @@ func (s *state) putNode(n nodeRow) {
 	case known && old.node.Ready():
 		s.nodeUnavailable()
 	}
+	if len(n.node.Volumes) > 0 || known && len(old.node.Volumes) > 0 {
+		s.resourcesFreed() // this node's volumes may have ruled out those on other nodes
+	}
 }
 
 // withStatus returns a copy of n with the node's status updated.

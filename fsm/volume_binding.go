@@ -73,6 +73,16 @@ func (t *volumeTables) on(node, volume string) (out []api.VolumeBinding) {
 	return out
 }
 
+// unbound reports whether no slot is bound to the named volume on the given node.
+func (t *volumeTables) unbound(node, volume string) bool {
+	found := false
+	t.byNode.Ascend(api.VolumeBinding{NodeID: node, Volume: volume}, func(b api.VolumeBinding) bool {
+		found = b.NodeID == node && b.Volume == volume
+		return false
+	})
+	return !found
+}
+
 // checkBindings returns the reason the slot cannot run on the given node, or "" if the node has all the data the slot
 // has written.
 func (t *tables) checkBindings(job *api.Job, task string, slot uint32, node string) api.Reason {
@@ -88,6 +98,11 @@ func (t *tables) checkBindings(job *api.Job, task string, slot uint32, node stri
 // bind binds the placement's slot to the volumes it writes to. It runs at placement time because an instance could
 // write data and then lose its node before the start is ever reported.
 func (s *state) bind(job *api.Job, p *api.Placement) {
+	for _, v := range job.Task(p.Task).Volumes {
+		if !v.Reads() && s.volumes.unbound(p.Node, v.Source) {
+			s.resourcesFreed() // jobs that were waiting for this volume may now use other ones
+		}
+	}
 	for _, volume := range job.BoundVolumes(job.Task(p.Task)) {
 		n, _ := s.nodes.get(p.Node)
 		v := n.node.Volume(volume)
@@ -159,8 +174,16 @@ func (s *state) releaseVolume(c *ReleaseVolume) Result {
 				"volume %s on node %s is in use by %s: stop the job first", c.Volume, n.node.Name, hold))
 		}
 	}
+	var jobs []string
 	for _, b := range s.volumes.on(c.Node, c.Volume) {
 		s.volumes.remove(b)
+		jobs = append(jobs, b.Job)
+	}
+	// A blocked evaluation would be retried anyway, but its placements would be attributed to its original cause.
+	for _, name := range slices.Compact(jobs) {
+		if j := s.jobs.get(name); j != nil && !s.fullyStopped(j) && s.counters(j.handle).open != 0 {
+			s.evaluate(j, api.CauseRelease, "", nil)
+		}
 	}
 	s.touch(WatchKey{Table: TableVolumes})
 	s.resourcesFreed()
@@ -175,6 +198,11 @@ func (s *Snapshot) VolumeBindings(owner, volume string) iter.Seq[api.VolumeBindi
 			return b.Volume == volume && b.Job == owner && yield(b)
 		})
 	}
+}
+
+// VolumeBindingsOn returns the bindings of all jobs for the named volume on the given node.
+func (s *Snapshot) VolumeBindingsOn(node, volume string) []api.VolumeBinding {
+	return s.volumes.on(node, volume)
 }
 
 // AllVolumeBindings returns all bindings, ordered by volume, job and slot.

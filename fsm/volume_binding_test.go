@@ -82,3 +82,10 @@ func TestRestoreAbandonsVolumeMoves(t *testing.T) {
 	c.ok(&RaiseEpoch{})
 	equal(t, "stage", c.m.Snapshot().VolumeMoves()[0].Stage, api.MoveFailed)
 }
+
+func TestReleaseIsTheCauseOfTheNextPlacement(t *testing.T) {
+	c := boundCluster(t)
+	c.ok(&NodesDown{Nodes: []string{"n1"}})
+	c.ok(&ReleaseVolume{Node: "n1", Volume: "data"})
+	equal(t, "cause", c.m.Snapshot().Open("db").Cause, api.CauseRelease)
+}

@@ -48,6 +48,8 @@ type State interface {
 	// VolumeBindings yields a job's bindings for the given volume, sorted by slot and task. owner is the job's
 	// VolumeOwner.
 	VolumeBindings(owner, volume string) iter.Seq[api.VolumeBinding]
+	// VolumeBindingsOn returns the bindings of all jobs for a volume on the node with the given ID.
+	VolumeBindingsOn(node, volume string) []api.VolumeBinding
 	// JobRows yields the job's live allocations plus the most recent allocation in each slot, sorted by task, slot and
 	// ID.
 	JobRows(job string) iter.Seq[api.AllocationRow]

@@ -173,7 +173,7 @@ func (s *story) node(words []string) error {
 			addDevices(n, sub, value)
 		case "volume":
 			n.Volumes = append(n.Volumes, api.NodeVolume{Name: sub, Path: "/srv/" + sub, ReadOnly: value == "ro",
-				SingleWriter: value == "one", Shared: value == "shared"})
+				SingleWriter: value == "one", Shared: value == "shared", Empty: value == "empty"})
 		case "driver":
 			info := api.DriverInfo{Detected: true, Healthy: value == "ok"}
 			if value != "ok" {

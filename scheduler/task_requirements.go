@@ -124,6 +124,7 @@ func (r *request) assign(node int, g grant) {
 	v := r.view
 	v.assign(node, r.task.Reserved(), g)
 	v.useVolumes(node, r.task.Volumes)
+	r.claimVolumes(node)
 	v.counts.touch(node)
 	v.counts.task[node]++
 	v.counts.job[node]++

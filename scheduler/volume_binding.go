@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -16,6 +17,7 @@ type bindings struct {
 	bySlot   map[uint32][]api.VolumeBinding // never iterated
 	taken    map[string]string              // maps node ID to a single-writer volume already bound to a slot
 	requests map[string]*request            // caches forSlot; slots bound to the same nodes share a request
+	choices  []*volumeChoice                // restrict the slots that are not bound to a node yet
 }
 
 // loadBindings loads the task's volume bindings.
@@ -37,6 +39,10 @@ func (r *request) loadBindings() {
 			}
 			rest = rest[end:]
 		}
+		if choice := r.newVolumeChoice(volume); choice != nil {
+			r.bound.choices = append(r.bound.choices, choice)
+			r.bound.requests = map[string]*request{} // shared with narrowed requests; see claimVolumes
+		}
 	}
 }
 
@@ -44,7 +50,7 @@ func (r *request) loadBindings() {
 // must not use a single-writer volume that is bound to another slot, even if the volume is idle.
 func (r *request) forSlot(slot uint32) *request {
 	own := r.bound.bySlot[slot]
-	if len(own) == 0 && len(r.bound.taken) == 0 {
+	if len(own) == 0 && len(r.bound.taken) == 0 && len(r.bound.choices) == 0 {
 		return r
 	}
 	key := ""
@@ -70,6 +76,13 @@ func (r *request) narrow(own []api.VolumeBinding) *request {
 	} else if node := r.view.ordinal(own[i].NodeID); node < len(nodes) {
 		allowed.put(node, r.lacksData(own, nodes[node]) == "")
 	}
+	seen := func(node int) api.Reason { return r.lacksData(own, nodes[node]) }
+	for _, b := range own {
+		if id, status := r.replacedNode(b); id != "" {
+			why := api.NewReason(api.ReasonVolumeOnOldNode, b.Volume, b.NodeName, id, status)
+			seen = func(int) api.Reason { return why }
+		}
+	}
 	q := *r
 	q.narrowed = true
 	q.feasible = slices.Clone(r.feasible)
@@ -77,7 +90,7 @@ func (r *request) narrow(own []api.VolumeBinding) *request {
 	q.fixed = append([]filter{{
 		Filter: api.Filter{Kind: api.FilterVolumeData},
 		passes: allowed.has,
-		seen:   func(node int) api.Reason { return r.lacksData(own, nodes[node]) },
+		seen:   seen,
 	}}, r.fixed...)
 	for i := range q.fixed {
 		if q.fixed[i].Kind == api.FilterVolume {
@@ -99,7 +112,31 @@ func (r *request) lacksData(own []api.VolumeBinding, n *api.Node) api.Reason {
 			return why
 		}
 	}
+	if slices.ContainsFunc(own, func(b api.VolumeBinding) bool { return !b.Shared }) {
+		return ""
+	}
+	for _, choice := range r.bound.choices {
+		if why := choice.rulesOut(n); why != "" {
+			return why
+		}
+	}
 	return ""
+}
+
+// replacedNode returns the short ID and the status of the binding's node if it is down or removed and another node has
+// the same name. Otherwise, id is "".
+func (r *request) replacedNode(b api.VolumeBinding) (id string, status api.NodeStatus) {
+	old := r.view.node(b.NodeID)
+	if b.Shared || old != nil && old.Status != api.NodeDown ||
+		!slices.ContainsFunc(r.view.nodes, func(n *api.Node) bool { return n != old && n.Name == b.NodeName }) {
+		return "", ""
+	}
+	const shortID = 8
+	id = b.NodeID[:min(len(b.NodeID), shortID)]
+	if old == nil {
+		return id, "removed"
+	}
+	return id, old.Status
 }
 
 // explainSlot records in e why the slot cannot be placed, along with advice on resolving any volume problems.
@@ -118,6 +155,9 @@ func (r *request) volumeAdvice(slot uint32) api.Reason {
 		switch n := r.view.node(b.NodeID); {
 		case b.Shared:
 		case n == nil || n.Status == api.NodeDown || n.Volume(b.Volume) == nil || !b.Allows(n):
+			if id, status := r.replacedNode(b); id != "" {
+				return api.NewReason(api.ReasonBoundToOldNode, name, b.Volume, b.NodeName, id, status)
+			}
 			return api.NewReason(api.ReasonBoundToLost, name, b.Volume, b.NodeName)
 		case slices.Contains(n.MovingVolumes, b.Volume):
 			return api.NewReason(api.ReasonBoundMoving, name, b.Volume)
@@ -128,9 +168,9 @@ func (r *request) volumeAdvice(slot uint32) api.Reason {
 	}
 	if home == nil {
 		if len(own) > 0 {
-			return ""
+			return r.choiceAdvice()
 		}
-		return r.createAdvice(r.view.nodes)
+		return cmp.Or(r.createAdvice(r.view.nodes), r.choiceAdvice())
 	}
 	if create := r.createAdvice([]*api.Node{home}); len(own) < len(r.task.Volumes) && create != "" {
 		return create

@@ -15,8 +15,10 @@ func sameNode(known, claimed *api.Node) bool {
 		known.Resources == claimed.Resources && maps.Equal(known.Attributes, claimed.Attributes) &&
 		maps.Equal(known.Meta, claimed.Meta) && sameDrivers(known.Drivers, claimed.Drivers) &&
 		slices.EqualFunc(known.Devices, claimed.Devices, api.DeviceGroup.Equal) &&
-		slices.EqualFunc(known.Volumes, claimed.Volumes, api.NodeVolume.Same)
+		slices.EqualFunc(known.Volumes, claimed.Volumes, sameVolume)
 }
+
+func sameVolume(a, b api.NodeVolume) bool { return a.Same(b) && a.Empty == b.Empty }
 
 func sameDrivers(a, b map[string]api.DriverInfo) bool {
 	return maps.EqualFunc(a, b, func(v, w api.DriverInfo) bool {

@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"cube/api"
 	"cube/fsm"
@@ -61,19 +60,20 @@ func (s *Server) CreateVolume(ctx context.Context, o api.VolumeOrder, w api.Writ
 	return s.volumes().create(ctx, n, o, w)
 }
 
-// nodeForVolume returns the node on which to create a volume. If name is empty and the cluster has exactly one node, it
+// nodeForVolume returns the node on which to create a volume. If name is empty and exactly one node is up, it
 // returns that node.
 func (s *Server) nodeForVolume(snapshot *fsm.Snapshot, name string) (*api.Node, error) {
 	if name != "" {
 		return s.findNode(snapshot, name)
 	}
-	switch all := snapshot.FindNodes(""); len(all) {
+	all := slices.DeleteFunc(snapshot.FindNodes(""), func(n *api.Node) bool { return n.Status == api.NodeDown })
+	switch len(all) {
 	case 0:
-		return nil, api.Errorf(api.CodeConflict, "the cluster has no nodes")
+		return nil, api.Errorf(api.CodeConflict, "the cluster has no nodes that are up")
 	case 1:
 		return all[0], nil
 	default:
-		return nil, api.Errorf(api.CodeInvalid, "the cluster has %d nodes: specify a node, for example -node %s",
+		return nil, api.Errorf(api.CodeInvalid, "%d nodes are up: specify a node, for example -node %s",
 			len(all), all[0].Name)
 	}
 }
@@ -115,7 +115,7 @@ func (s *Server) ReleaseVolume(_ context.Context, name string, on api.VolumeLoca
 	// Match the node against the volume's bindings rather than looking it up by name. The node may have been removed,
 	// and another node may now have its name.
 	found := slices.DeleteFunc(s.volumes().list(s.machine.Snapshot(), name), func(v *api.VolumeView) bool {
-		return v.Name != name || len(v.Bindings) == 0 || !isNode(on.Node, v.NodeID, v.NodeName)
+		return v.Name != name || len(v.Bindings) == 0 || !on.Matches(v.NodeID, v.NodeName)
 	})
 	switch {
 	case len(found) == 0 && on.Node != "":
@@ -130,11 +130,4 @@ func (s *Server) ReleaseVolume(_ context.Context, name string, on api.VolumeLoca
 		return nil, err
 	}
 	return found[0], nil
-}
-
-// isNode reports whether text matches the node with the given ID and name. The empty string matches every node. Short
-// ID prefixes don't match, because they could collide with other nodes' names.
-func isNode(text, id, name string) bool {
-	const shortID = 8
-	return text == "" || text == name || len(text) >= shortID && strings.HasPrefix(id, text)
 }

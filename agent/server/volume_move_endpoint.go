@@ -25,7 +25,7 @@ func (s *Server) MoveVolume(ctx context.Context, name string, r api.VolumeMoveRe
 		return nil, err
 	}
 	if m := lockingMove(snapshot, to.ID, name); m != nil && m.To == to.ID && m.Undecided() &&
-		isNode(r.From, m.From, m.FromName) {
+		(api.VolumeLocation{Node: r.From}).Matches(m.From, m.FromName) {
 		return m, nil
 	}
 	from, err := s.moveSource(snapshot, name, r.From, to)
@@ -88,7 +88,7 @@ func (s *Server) CancelVolumeMove(_ context.Context, name string, from api.Volum
 		return nil, err
 	}
 	found := slices.DeleteFunc(slices.Clone(s.machine.Snapshot().VolumeMoves()), func(m *api.VolumeMove) bool {
-		return m.Volume.Name != name || !m.Undecided() || !isNode(from.Node, m.From, m.FromName)
+		return m.Volume.Name != name || !m.Undecided() || !from.Matches(m.From, m.FromName)
 	})
 	switch {
 	case len(found) == 0:

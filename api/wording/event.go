@@ -226,6 +226,7 @@ var causes = map[string]string{
 	api.CauseRestart:    "restart requested",
 	api.CauseDeployment: "deployment status changed",
 	api.CauseVolumeMove: "volume move",
+	api.CauseRelease:    "volume released",
 	api.CausePreempted:  "preempted by a higher-priority job",
 	api.CauseRestore:    "snapshot restored",
 }

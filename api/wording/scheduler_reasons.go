@@ -41,6 +41,16 @@ var schedulerTexts = map[api.ReasonCode]string{
 	api.ReasonVolumeRestored:  "a snapshot was restored",
 	api.ReasonVolumeNodeLost:  "node {1} is down",
 
+	api.ReasonVolumeEmpty: "volume {1} is empty, but the one on {2} has data",
+	api.ReasonVolumeOfJob: "volume {1} is bound to job {2}",
+	api.ReasonUnboundData: "volume {1} on {2} has data. To use it on another node, run 'cube volume move -from {2} " +
+		"-to <node> {1}'. To start without it, add a constraint that excludes {2}",
+	api.ReasonStoppedJobData: "volume {1} on {2} has data from job {3}. To use it, run 'cube volume release -node " +
+		"{2} {1}'. To start without it, add a constraint that excludes {2}",
+	api.ReasonVolumeOnOldNode: "the data for volume {1} is on the old {2} ({3}, {4})",
+	api.ReasonBoundToOldNode: "{1} is waiting for its data, which is in volume {2} on the old {3} ({4}, {5}). If the " +
+		"data is permanently lost, run 'cube volume release -node {4} {2}'",
+
 	api.ReasonNoDevices:    "none",
 	api.ReasonWholeDevices: "{1}",
 

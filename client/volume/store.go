@@ -38,8 +38,9 @@ type Store struct {
 	made map[string]record
 	// withdrawn records when each volume that is pending deletion becomes available again.
 	withdrawn map[string]time.Time
-	incoming  map[string]*transfer // the latest attempt to receive each volume
-	loaded    bool                 // true once all files in dir have been read
+	incoming  map[string]*transfer   // the latest attempt to receive each volume
+	loaded    bool                   // true once all files in dir have been read
+	hadData   map[volumeID]time.Time // when files were last seen in each volume
 }
 
 // record is the metadata stored in NAME.json.
@@ -84,6 +85,7 @@ func (s *Store) Find() ([]api.NodeVolume, error) {
 	}
 	slices.SortFunc(all, func(a, b api.NodeVolume) int { return cmp.Compare(a.Name, b.Name) })
 	found, problem := Find(all)
+	s.markEmpty(found)
 	if err = errors.Join(err, problem); err != nil {
 		err = errors.New(strings.ReplaceAll(err.Error(), "\n", "; "))
 	}

@@ -96,7 +96,17 @@ func TestVolumeMove(t *testing.T) {
 	f.says(1, "stop the job first", "volume", "release", "-yes", "dbdata")
 	n2.end(t, syscall.SIGKILL)
 	f.comesToSay(patience, "cube volume release -node n2 dbdata", "task", "status", "db")
+	f.says(0, ", down)", "volume", "list")
+	f.says(0, "on node n1", "volume", "create", "other") // n1 is the only node that is up
+	f.says(1, "n1: empty", "volume", "release", "dbdata")
 	fill(n1)
+	f.comesToSay(patience, "n1 false", "volume", "status", "-t", "{{range .}}{{.NodeName}} {{.Empty}};{{end}}",
+		"dbdata")
+	f.says(1, "n1: has data", "volume", "release", "dbdata")
+	n2.dir = filepath.Join(t.TempDir(), "reinstalled")
+	n2.start(t)
+	f.comesToSay(patience, "is on the old n2 (", "task", "status", "db")
+	f.says(0, "on the old n2 (", "task", "explain", "db")
 	f.says(0, "db[0] can now start", "volume", "release", "-yes", "-node", "n2", "dbdata")
 	runsOn("n1")
 }

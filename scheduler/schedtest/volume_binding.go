@@ -31,3 +31,10 @@ func (w *World) VolumeBindings(owner, volume string) iter.Seq[api.VolumeBinding]
 		return b.Job != owner || b.Volume != volume
 	}))
 }
+
+// VolumeBindingsOn implements State.
+func (w *World) VolumeBindingsOn(node, volume string) []api.VolumeBinding {
+	return slices.DeleteFunc(slices.Clone(w.bindings), func(b api.VolumeBinding) bool {
+		return b.NodeID != node || b.Volume != volume
+	})
+}
