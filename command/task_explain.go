@@ -23,8 +23,8 @@ func newTaskExplain(m *Meta) *command {
 		meta: m, name: "task explain", args: "<name>", min: 1, max: 1, predict: predictJobs,
 		synopsis: "Explain where instances can and cannot run",
 		description: `
-Shows which nodes could run another instance of each task now, with their scores, and what rules out the other nodes.
-If no node fits, shows what would have to change for the closest match. Also shows why each existing instance was
+Lists and scores the nodes that can run another instance of each task, and explains why the rest were filtered out.
+If no node qualifies, shows what the closest match is missing. Also shows what caused each existing instance to be
 placed. If there are many nodes, they are grouped by reason. To check one node in detail, use -node.
 
 Scores reflect the current state of the cluster, not its state at placement time.`,

@@ -16,8 +16,8 @@ func newTaskRun(m *Meta) *command {
 Submits a task file: starts new jobs and updates existing ones. Use - to read from standard input. If any job in the
 file is invalid, nothing is submitted. Submitting an unchanged file does nothing.
 
-Waits until all instances are healthy, as defined by their checks and min_healthy_time, or until they have completed,
-for batch jobs. If you press Ctrl-C, the command detaches and the job keeps running.
+Waits until all instances are healthy, as defined by their checks and min_healthy_time. For batch jobs, waits until
+all instances complete. If you press Ctrl-C, the command detaches and the job keeps running.
 
 Exit codes: 0 if everything is running, 1 if the file was rejected, 2 if some instances could not be placed or started
 in time. In that case, the command prints the reasons and the last log lines of failing instances.`,
