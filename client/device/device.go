@@ -6,10 +6,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -68,43 +65,6 @@ func override(configured api.DeviceGroup, found *api.DeviceGroup, ids []string) 
 	maps.Copy(attributes, configured.Attributes)
 	return api.DeviceGroup{Type: configured.Type, Model: cmp.Or(configured.Model, found.Model), IDs: ids,
 		Attributes: attributes}
-}
-
-// configured returns the devices from the configuration. It omits devices whose file does not exist.
-func (f *Finder) configured() (groups []api.DeviceGroup, problems []string) {
-	for _, g := range f.Static {
-		missing := ""
-		g.IDs = without(g.IDs, func(id string) bool {
-			p := Path(&g, id)
-			if p == "" {
-				return false
-			}
-			err := checkFile(filepath.Join(f.Root, p), p)
-			if err != nil && p != missing {
-				missing = p
-				problems = append(problems, fmt.Sprintf("device %s: %s", g.Type, err))
-			}
-			return err != nil
-		})
-		if len(g.IDs) > 0 {
-			groups = append(groups, g)
-		}
-	}
-	return groups, problems
-}
-
-// checkFile returns an error unless the file is a device, or a directory of devices such as /dev/dri.
-func checkFile(file, name string) error {
-	info, err := os.Stat(file)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("%s does not exist", name)
-	case err != nil:
-		return fmt.Errorf("failed to check %s: %w", name, err)
-	case info.Mode()&fs.ModeDevice == 0 && !info.IsDir():
-		return fmt.Errorf("%s is not a device", name)
-	}
-	return nil
 }
 
 // without returns a copy of list, omitting the elements for which drop returns true.

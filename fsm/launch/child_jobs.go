@@ -4,15 +4,10 @@
 package launch
 
 import (
-	"slices"
-
 	"github.com/tidwall/btree"
 
 	"cube/api"
 )
-
-// KeptChildren is the number of finished child jobs retained per parent.
-const KeptChildren = 10
 
 // Table indexes parent jobs and their children. It stores only names and can be rebuilt from the jobs. It is not safe
 // for concurrent use.
@@ -113,24 +108,5 @@ func (t *Table) Parents(keep int) (out []string) {
 		}
 		return true
 	})
-	return out
-}
-
-// Expired returns the parent's finished children, oldest first, excluding the most recent KeptChildren. If known is
-// false, the parent no longer exists and all finished children are returned.
-func (t *Table) Expired(parent string, known bool, finished func(name string) bool) (out []string) {
-	left := KeptChildren
-	if !known {
-		left = 0
-	}
-	t.Each(parent, func(name string) bool {
-		if finished(name) {
-			if left--; left < 0 {
-				out = append(out, name)
-			}
-		}
-		return true
-	})
-	slices.Reverse(out)
 	return out
 }

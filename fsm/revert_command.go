@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"slices"
 	"strconv"
 
 	"cube/api"
@@ -56,41 +55,4 @@ func (j *job) revertTarget(to string) (int, error) {
 			j.name, j.versionNames())
 	}
 	return pos, nil
-}
-
-// lastStable returns the position of the latest stable version whose content differs from the current version, or -1.
-func (j *job) lastStable() int {
-	return slices.IndexFunc(j.versions, func(v version) bool {
-		return j.current().CanRevertTo(v.job)
-	})
-}
-
-// revertFailed resubmits the last stable version after a failed deployment if the job has auto_revert set. A failed
-// revert is never itself reverted, since the job could otherwise alternate between two versions forever.
-func (s *state) revertFailed(d *api.Deployment) {
-	row := s.jobs.get(d.Job)
-	current := row.current()
-	if current.Stopped || current.Version != d.Version ||
-		!slices.ContainsFunc(current.Tasks, func(t *api.Task) bool { return t.Update.AutoRevert }) {
-		return
-	}
-	if d.Automatic {
-		d.Reason = api.JoinReasons(d.Reason, api.NewReason(api.ReasonRevertedOnce))
-		return
-	}
-	if current.IsRestart() {
-		d.Reason = api.JoinReasons(d.Reason, api.NewReason(api.ReasonSameAsBefore))
-		return
-	}
-	pos := row.lastStable()
-	if pos < 0 {
-		d.Reason = api.JoinReasons(d.Reason, api.NewReason(api.ReasonNoStableVersion))
-		return
-	}
-	spec := *row.versions[pos].job
-	d.Status, d.RevertedTo = api.DeploymentReverted, row.next
-	spec.SubmittedBy, spec.Origin = d.By, api.NewReason(api.ReasonRolledBack, spec.Version, d.Version, d.Reason)
-	// Store the deployment first. If it were still active, registering the new version would cancel it.
-	s.putDeployment(d)
-	s.registerJob(&spec, registration{cause: api.CauseRevert, who: d.By, automatic: true})
 }
