@@ -26,9 +26,9 @@ func (c *clientConn) Close() error          { return c.session.Close() }
 func (c *clientConn) Probe()                { c.session.Probe() }
 func (c *clientConn) Heard() time.Time      { return c.session.Heard() }
 
-// Connector returns a function that opens client sessions over n, or over the host network if n is nil. worker supplies
-// the handler for requests from the server. Each session is served by its own goroutine in group until the session
-// closes.
+// Connector returns a function that opens client sessions over n, or over the host network if n is nil. The worker
+// callback returns the handler for requests from the server. Each session is served by its own goroutine, which runs in
+// the given errgroup until the session closes.
 func Connector(n Network, group *errgroup.Group, worker func() http.Handler) func(context.Context, string,
 	client.Hello) (client.Conn, error) {
 	if n == nil {
@@ -47,8 +47,8 @@ func Connector(n Network, group *errgroup.Group, worker func() http.Handler) fun
 			return nil, err
 		}
 		group.Go(func() error {
-			// The error is ignored so that the agent keeps running. The client uses Done to detect that the session has
-			// ended.
+			// The error is ignored so that the agent keeps running. The client watches the Done channel to detect that
+			// the session has ended.
 			_ = s.Serve(context.WithoutCancel(ctx), session.Handler{HTTP: worker()})
 			return nil
 		})

@@ -53,7 +53,7 @@ type ServerConfig struct {
 	Scheduler       string               // scheduling algorithm for jobs that do not set one
 	Preempt         []api.JobType        // job types that can preempt lower-priority instances
 	Rebalance       *api.RebalanceBudget // limits for automatic rebalancing; nil disables it
-	RaftMultiplier  int                  // scales Raft's timeouts; 1 is suitable for a LAN
+	RaftMultiplier  int                  // multiplier for Raft's timeouts; 1 is suitable for a LAN
 	GracePeriods    server.GracePeriods  // how long a disconnected node has before it is marked as down
 	Audit           server.Audit         // test hook, called with the state after every log entry
 }

@@ -43,12 +43,12 @@ func hostDrivers(dataDir, label string, rawExec bool, logger hclog.Logger) Drive
 	}
 }
 
-// Supervise is a hidden command that supervises one raw_exec instance; see package rawexec.
+// Supervise implements the hidden command that supervises a single raw_exec instance. See package rawexec.
 func Supervise(args []string) int { return rawexec.Supervise(args) }
 
-// agentLabel identifies an agent by the settings that survive the loss of its data directory. The directory is locked,
-// so its path is unique among the running agents of a host. The other values distinguish agents that share a Docker
-// engine but not a file system.
+// agentLabel returns an identifier for the agent that stays the same even if its data directory is wiped. Each agent
+// locks its data directory, so the path is enough to tell apart agents on the same host. The other inputs distinguish
+// agents that share a Docker engine but have separate file systems.
 func agentLabel(name, address, dataDir string) string {
 	host, _ := os.Hostname() // the name and address suffice if this fails
 	if abs, err := filepath.Abs(dataDir); err == nil {

@@ -89,8 +89,8 @@ func (f *forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// serve handles the request locally. If this server is no longer the leader, serve returns false without writing to w
-// so that the caller can forward the request to the new leader.
+// serve handles the request locally. If this server is no longer the leader, it returns false and leaves w untouched so
+// that the caller can forward the request to the new leader.
 func (f *forwarder) serve(w http.ResponseWriter, r *http.Request, body *replayBody) bool {
 	r.Body = body.reader()
 	if !body.replayable {

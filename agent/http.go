@@ -93,9 +93,9 @@ func serverHandlers(s serverAPI, metrics http.Handler,
 	return routes, session.Handler{HTTP: internal, Call: rest.NewRPCHandler(s, s, sender)}
 }
 
-// withMetrics serves /v1/metrics locally rather than forwarding it to the leader. All other requests are passed to
-// next. It doesn't use a router, because a router would answer some of those requests itself with a redirect or an
-// empty response.
+// withMetrics serves /v1/metrics locally rather than forwarding it to the leader. All other requests are passed to the
+// next handler. We avoid using a router here because it would answer some of those requests itself with a redirect or
+// an empty response.
 func withMetrics(metrics, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/v1/metrics" {

@@ -75,8 +75,8 @@ func (a *Agent) gossipBind() string {
 	return net.JoinHostPort(a.cfg.Bind, port)
 }
 
-// listen listens on host:port. If the port is in use and allowFallback is set, it falls back to a free port and sets
-// moved.
+// listen opens a listener on host:port. If the port is in use and allowFallback is set, it picks a free port instead.
+// The boolean result reports whether that happened.
 func listen(n Network, host string, port int, allowFallback bool) (l net.Listener, moved bool, err error) {
 	addr := net.JoinHostPort(host, strconv.Itoa(port))
 	l, err = n.Listen(addr)

@@ -87,7 +87,7 @@ const (
 // instance is replaced immediately without using up a reschedule attempt.
 func (f Failure) External() bool { return f == FailurePortTaken || f == FailureDisconnect }
 
-// Reason returns the reason for replacing an instance that failed with f on the named node.
+// Reason returns the reason to record when an instance on the named node is replaced because of this failure.
 func (f Failure) Reason(node string) Reason {
 	switch f {
 	case FailurePortTaken:

@@ -30,7 +30,7 @@ type ServerStatus struct {
 	Version  string `json:",omitempty"`
 	Voter    bool
 	Leader   bool
-	Healthy  bool   // the server is reachable and has a known leader
+	Healthy  bool   // whether the server is reachable and knows who the leader is
 	Trouble  string `json:",omitempty"` // why the server is not healthy
 	Index    uint64 // last applied Raft index
 	Behind   uint64 // number of log entries by which this server lags the responding server

@@ -45,7 +45,8 @@ type Deployment struct {
 	RevertedTo uint64           `json:",omitempty"` // version that the job was reverted to after the deployment failed
 	Healthy    int              `json:",omitempty"` // highest number of healthy instances so far
 	Tasks      []DeploymentTask // sorted by name
-	// Since is when the deployment was started or last resumed. Time before that doesn't count toward any deadline.
+	// Since holds the time at which the deployment was started or last resumed. Any time that elapsed earlier doesn't
+	// count toward its deadlines.
 	Since      time.Time
 	ProgressAt time.Time // when the deployment last made progress
 	CreatedAt  time.Time // all timestamps use the leader's clock
@@ -165,7 +166,7 @@ const (
 // DeploymentAction is a user's request to change a deployment.
 type DeploymentAction struct {
 	Action string // DeploymentPause, DeploymentResume, DeploymentPromote or DeploymentFail
-	Reason string `json:",omitempty"` // stored with the deployment; at most MaxStatusMessage bytes
+	Reason string `json:",omitempty"` // Reason is stored with the deployment. It is limited to MaxStatusMessage bytes.
 }
 
 // Deployments is the API for querying and managing deployments. A deployment can be specified by ID, unique ID prefix,

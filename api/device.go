@@ -69,8 +69,8 @@ type DeviceUse struct {
 	Gone  bool `json:",omitempty"` // the node no longer reports the device, so new instances cannot use it
 }
 
-// Fits reports whether a device group has enough capacity for the request. left holds each device's remaining capacity,
-// in thousandths. Fits does not check the device type or constraints.
+// Fits reports whether a device group has enough capacity for the request, given each device's remaining capacity in
+// thousandths. It does not check the device type or constraints.
 func (d *DeviceRequest) Fits(left []int16) bool {
 	enough := 0
 	for _, l := range left {
@@ -81,9 +81,9 @@ func (d *DeviceRequest) Fits(left []int16) bool {
 	return enough >= d.Count
 }
 
-// Choose selects the devices to reserve and appends their indexes to chosen. It prefers the most heavily used devices
-// that still have enough capacity, to keep whole devices free. Ties go to the lowest index. The group must have enough
-// capacity for the request.
+// Choose selects the devices to reserve and appends their indexes to the second argument. To keep whole devices free,
+// it prefers the most heavily used devices that still have enough capacity. Ties go to the lowest index. The group must
+// have enough capacity for the request.
 func (d *DeviceRequest) Choose(left []int16, chosen []int) []int {
 	from := len(chosen)
 	for range d.Count {
@@ -101,10 +101,10 @@ func (d *DeviceRequest) Choose(left []int16, chosen []int) []int {
 	return chosen
 }
 
-// CheckDeviceClaims verifies that claims satisfy requests and returns a description of the problem if they don't. Each
-// request needs the requested number of distinct devices from a single group of the requested type. Each of those
-// devices must have enough capacity for the requested share. left returns a device's remaining capacity in thousandths.
-// Constraints are not checked.
+// CheckDeviceClaims verifies that the claims satisfy the requests and returns a description of the problem if they
+// don't. Each request needs the specified number of distinct devices, all from a single group of the right type. Each
+// of those devices must have enough capacity for the requested share. The callback returns a device's remaining
+// capacity in thousandths. Constraints are not checked.
 func (n *Node) CheckDeviceClaims(requests []DeviceRequest, claims []DeviceClaim, left func(id string) int) string {
 	wanted := 0
 	for i := range requests {

@@ -93,7 +93,7 @@ func (d differ) block(block, name string, a, b reflect.Value) *Diff {
 	return out
 }
 
-// field compares field i of a and b and adds any changes to out.
+// field compares the i-th field of two structs and adds any changes to the diff.
 func (d differ) field(out *Diff, f reflect.StructField, i int, a, b reflect.Value) {
 	x, y := fieldAt(a, i), fieldAt(b, i)
 	if out.Kind != DiffEdited && isDefault(firstValid(a, b), i) {
@@ -130,8 +130,8 @@ func (d differ) add(out *Diff, inner *Diff) {
 	}
 }
 
-// value adds a field to the diff if a and b differ or if differs is true. The flag is needed for redacted values, which
-// always compare equal.
+// value adds a field to the diff if its old and new values differ. The boolean argument forces the field to be added.
+// This is needed for redacted values, which always compare equal.
 func (d differ) value(out *Diff, name, a, b string, differs bool) {
 	if a == b && !differs {
 		return
@@ -221,7 +221,7 @@ func secretsOf(a, b reflect.Value) map[string]bool {
 	return out
 }
 
-// forcesReplace reports whether changing field i of a task from a to b replaces running instances.
+// forcesReplace reports whether the change to a task's i-th field requires running instances to be replaced.
 func forcesReplace(a, b reflect.Value, i int) bool {
 	if !a.IsValid() || !b.IsValid() || a.Type() != reflect.TypeFor[Task]() {
 		return false
@@ -253,8 +253,8 @@ func isDefault(v reflect.Value, i int) bool {
 	return reflect.DeepEqual(v.Field(i).Interface(), defaults.Field(i).Interface())
 }
 
-// blockOf returns the task file block name for v. Sidecar and hook blocks are named after their kind; all other blocks
-// use fallback.
+// blockOf returns the name that v's block has in a task file. Sidecar and hook blocks are named after their kind. For
+// all other blocks, it returns the fallback name.
 func blockOf(fallback string, v reflect.Value) string {
 	if p, ok := v.Interface().(TaskPart); ok {
 		return string(p.Kind)
@@ -288,8 +288,8 @@ func label(v reflect.Value) string {
 	return ""
 }
 
-// indexByKey converts a list of structs to a map, or returns nil if keys collide. If whole is set, each struct is keyed
-// by its entire content.
+// indexByKey converts a list of structs to a map, or returns nil if keys collide. If the boolean argument is true, each
+// struct is keyed by its entire content.
 func indexByKey(list reflect.Value, whole bool) map[string]reflect.Value {
 	out := map[string]reflect.Value{}
 	if !list.IsValid() {

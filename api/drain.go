@@ -27,7 +27,7 @@ type Drain struct {
 	Deadline     time.Time // when any remaining instances will be stopped
 	EndedAt      time.Time // zero while the drain is in progress
 	IgnoreSystem bool      `json:",omitempty"` // leave instances of system jobs on the node
-	Instances    int       // number of instances to migrate when the drain started
+	Instances    int       // number of instances that needed to be migrated when the drain started
 }
 
 // Active reports whether the drain is in progress. It returns false for a nil drain.
@@ -70,7 +70,8 @@ const (
 // DrainRequest starts a drain. If the node is already draining, the request replaces the drain settings and resets the
 // deadline.
 type DrainRequest struct {
-	Deadline     time.Duration `json:",omitempty"` // relative to now; defaults to DefaultDrainDeadline
+	// Deadline is relative to the current time. It defaults to DefaultDrainDeadline.
+	Deadline     time.Duration `json:",omitempty"`
 	Force        bool          `json:",omitempty"` // stop all instances immediately
 	IgnoreSystem bool          `json:",omitempty"` // leave instances of system jobs on the node
 	// Message is the reason for the drain and is recorded on each evicted instance. It is limited to MaxReason bytes.
@@ -115,7 +116,7 @@ type DrainingInstance struct {
 	Successor  string       `json:",omitempty"` // ID of the replacement allocation
 	Node       string       `json:",omitempty"` // name of the replacement's node
 	Health     HealthStatus // health of the replacement
-	Waits      string       // describes what the instance is waiting for
+	Waits      string       // description of what the instance is waiting for
 	Stuck      bool         `json:",omitempty"` // the instance cannot migrate before the deadline without intervention
 }
 

@@ -85,8 +85,8 @@ func TraitsOf(driver string) DriverTraits {
 	return DriverTraits{}
 }
 
-// DriverOptions returns the options that a driver accepts in a task's config block, sorted by name. known is false if
-// the driver does not exist. The caller must not change the slice.
+// DriverOptions returns the options that a driver accepts in a task's config block, sorted by name. The boolean result
+// is false if the driver does not exist. The caller must not modify the slice.
 func DriverOptions(driver string) (options []DriverOption, known bool) {
 	d := driverNamed(driver)
 	if d == nil {

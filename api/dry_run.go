@@ -2,8 +2,8 @@ package api
 
 import "context"
 
-// DryRuns predicts and explains scheduling decisions. It runs the real scheduler on a copy of the current state and
-// writes nothing.
+// DryRuns is the API for predicting and explaining scheduling decisions. Its methods run the real scheduler on a copy
+// of the current state and don't write anything.
 type DryRuns interface {
 	// PlanJobs returns what would change if the submission were registered.
 	PlanJobs(ctx context.Context, s Submission) (*Forecast, error)
@@ -42,7 +42,7 @@ type JobForecast struct {
 	Changed     bool   // false if the submitted job equals the current version
 	Starts      bool   `json:",omitempty"` // the job is stopped and would be restarted
 	Diff        *Diff
-	Tasks       []TaskForecast `json:",omitempty"` // sorted by name, including removed tasks
+	Tasks       []TaskForecast `json:",omitempty"` // Tasks is sorted by name and includes tasks that would be removed.
 	Message     Reason         `json:",omitempty"` // other notes from the scheduler
 }
 
@@ -50,7 +50,7 @@ type JobForecast struct {
 const (
 	EffectNone        = "none"        // not affected
 	EffectCreate      = "create"      // the task is new
-	EffectInPlace     = "in-place"    // updated without a restart
+	EffectInPlace     = "in-place"    // instances are updated without a restart
 	EffectDestructive = "destructive" // replaced
 	EffectRemove      = "remove"      // stopped
 )

@@ -56,7 +56,7 @@ type Error struct {
 	Code    Code
 	Message string
 
-	cause error // for errors.Is and errors.As; not sent over the network
+	cause error // The cause is kept for errors.Is and errors.As. It is not sent over the network.
 }
 
 // Errorf returns an Error with the given code and a formatted message. Like fmt.Errorf, it supports wrapping errors

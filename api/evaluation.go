@@ -82,9 +82,9 @@ func (e *Evaluation) NumReserved() int {
 	return len(e.Reservations)
 }
 
-// UnrelatedTo reports whether the evaluation's trigger has nothing to do with why the allocation last is being
-// replaced. For example, an event on another node can trigger an evaluation during a rolling update. The allocation is
-// then replaced because it is older than the given version, not because of that event.
+// UnrelatedTo reports whether the given allocation is being replaced for a reason other than the event that triggered
+// the evaluation. For example, an event on another node can trigger an evaluation during a rolling update. The
+// allocation is then replaced because it is older than the given version, not because of that event.
 func (e *Evaluation) UnrelatedTo(last *AllocationRow, version uint64) bool {
 	switch e.Cause {
 	case CauseNodeDown, CauseNodeUp, CauseReconnect, CauseDrain, CauseRebalance:

@@ -226,10 +226,11 @@ type EventRequest struct {
 	Topics []Topic // nil selects all topics
 	Job    string  // empty selects all jobs
 	Node   string  // name or ID prefix; empty selects all nodes
-	// After, if set, selects all events after this index. The request fails with CodeTooOld if any of those events have
-	// already been discarded.
-	After  *uint64
-	Tail   int  // number of past events to send first, or -1 for all; ignored if After is set
+	// After, if set, limits the results to events with a higher index. The request fails with CodeTooOld if any of
+	// those events have already been discarded.
+	After *uint64
+	// Tail is the number of past events to send first, or -1 for all. It is ignored if the After field is set.
+	Tail   int
 	Follow bool // keep streaming new events
 }
 
@@ -242,9 +243,9 @@ type EventBatch struct {
 
 // Events is the API for reading cluster events.
 type Events interface {
-	// Events streams the selected events by calling take with each batch. It returns nil after the last event, or an
-	// error if take fails or ctx is done. Any server can serve the request from its local state. If the consumer falls
-	// too far behind, Events returns CodeTooOld.
+	// Events streams the selected events, passing each batch to the callback. It returns nil after the last event, or
+	// an error if the callback fails or ctx is done. Any server can serve the request from its local state. If the
+	// consumer falls too far behind, Events returns CodeTooOld.
 	Events(ctx context.Context, r EventRequest, take func(EventBatch) error) error
 	// JobTimeline returns the job's most recent events, oldest first, up to a limit of MaxTimelineEntries. For a
 	// periodic or parameterized job, the timeline also covers any child jobs that still exist. If the most recent

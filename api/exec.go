@@ -5,7 +5,7 @@ import "strings"
 // ExecRequest is a request to run a command in an instance.
 type ExecRequest struct {
 	Command []string          // program and arguments; not interpreted by a shell
-	Env     map[string]string `json:",omitempty"` // added to the instance's environment
+	Env     map[string]string `json:",omitempty"` // extra variables to add to the instance's environment
 	WorkDir string            `json:",omitempty"` // default: the instance's working directory
 	Stdin   bool              `json:",omitempty"` // connect stdin
 	TTY     bool              `json:",omitempty"` // allocate a terminal, which merges stdout and stderr

@@ -30,7 +30,7 @@ type TaskDiagnosis struct {
 	// Nearest is the index in Nodes of the node that comes closest to meeting the task's requirements. It is -1 if some
 	// node already meets them or there are no nodes.
 	Nearest   int
-	Limit     string           `json:",omitempty"` // describes which nodes have the task's volumes
+	Limit     string           `json:",omitempty"` // description of which nodes have the task's volumes
 	Advice    Reason           `json:",omitempty"` // how to create, move or release these volumes
 	Instances []InstanceReason `json:",omitempty"`
 	More      int              `json:",omitempty"` // number of instances that are not listed
@@ -54,8 +54,8 @@ type Score struct {
 	Spread    float64 `json:",omitempty"` // penalty from the task's spreads; never positive
 }
 
-// InstanceReason explains an instance's placement by recording what triggered the evaluation that placed it. It is also
-// reported for failed instances that have not been replaced.
+// InstanceReason explains why an instance was placed, including what triggered its evaluation. Reasons are reported
+// both for live instances and for failed instances that have not been replaced.
 type InstanceReason struct {
 	Name       string
 	Allocation string

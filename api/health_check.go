@@ -42,11 +42,12 @@ func HealthOf(p Phase, h HealthStatus) HealthStatus {
 type CheckType string
 
 const (
-	CheckHTTP CheckType = "http" // sends a request; passes if the status is between 200 and 399
-	CheckTCP  CheckType = "tcp"  // opens a connection; passes if it is accepted
+	// The check sends an HTTP request and passes if the status code is between 200 and 399.
+	CheckHTTP CheckType = "http"
+	CheckTCP  CheckType = "tcp" // The check passes if it can open a TCP connection.
 	// The check calls grpc.health.v1.Health/Check and passes if the server's overall status is SERVING.
 	CheckGRPC CheckType = "grpc"
-	CheckExec CheckType = "exec" // runs a command in the instance; passes if the exit code is 0
+	CheckExec CheckType = "exec" // The check runs a command in the instance and passes if the exit code is 0.
 )
 
 // CheckTypes returns all supported check types.

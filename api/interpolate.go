@@ -16,8 +16,9 @@ func IsRuntimeName(name string) bool {
 	return false
 }
 
-// Interpolate expands runtime variables of the form ${name} in s using lookup. Names that cannot be resolved are
-// returned in order of appearance. Any other ${...} expression is left for the instance's shell to expand.
+// Interpolate expands runtime variables of the form ${name} in s, resolving them with the lookup function. Names that
+// cannot be resolved are returned in order of appearance. Any other ${...} expression is left for the instance's shell
+// to expand.
 func Interpolate(s string, lookup func(name string) (string, bool)) (out string, unknown []string) {
 	if !strings.Contains(s, "${") {
 		return s, nil

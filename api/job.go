@@ -7,10 +7,11 @@ type JobType string
 
 const (
 	// Service instances run until they are stopped. Any other exit is a failure, even if the exit code is 0.
-	JobService  JobType = "service"
-	JobBatch    JobType = "batch"    // runs to completion; an instance is complete when it exits with code 0
-	JobSystem   JobType = "system"   // like service, with one instance on every suitable node
-	JobSysbatch JobType = "sysbatch" // like batch, with one instance on every suitable node
+	JobService JobType = "service"
+	// Batch instances run to completion. An instance is complete when it exits with code 0.
+	JobBatch    JobType = "batch"
+	JobSystem   JobType = "system"   // System jobs are like services, but run one instance on every suitable node.
+	JobSysbatch JobType = "sysbatch" // Sysbatch jobs are like batch jobs, but run one instance on every suitable node.
 )
 
 // Completes reports whether instances run to completion. An instance that exits with code 0 has completed and is not
@@ -50,7 +51,7 @@ type Job struct {
 	Parameterized *Parameterized `json:",omitempty"` // nil unless the job runs on dispatch
 
 	Version           uint64      // Version is incremented on every change. Purging the job does not reset it.
-	Stopped           bool        // all instances must stop
+	Stopped           bool        // whether the job has been stopped, in which case all of its instances must stop
 	SkipShutdownDelay bool        `json:",omitempty"` // stop instances without waiting for ShutdownDelay
 	SubmittedAt       time.Time   // submission time, according to the leader's clock
 	SubmittedBy       string      `json:",omitempty"` // the user who submitted this version; "" if unknown

@@ -19,15 +19,15 @@ type RestartRequest struct {
 
 // Restarted describes the restarts that apply to a job version.
 type Restarted struct {
-	// Of is the version that was restarted, or 0 if this version was not created by a restart. After consecutive
-	// restarts, Of still refers to the originally submitted version.
+	// Of holds the version that was restarted, or 0 if this version was not created by a restart. After consecutive
+	// restarts, this field still refers to the originally submitted version.
 	Of uint64 `json:",omitempty"`
 	// Renewals lists all restarts that may still be in progress, including those carried over from earlier versions.
 	Renewals []Renewal `json:",omitempty"`
 }
 
-// Renewal forces instances of a task to be replaced even though the task has not changed. It applies to instances whose
-// version is lower than Before.
+// Renewal forces a task's instances to be replaced even though the task has not changed. It applies to instances that
+// are older than the version in the Before field.
 type Renewal struct {
 	Task   string
 	Slots  []int `json:",omitempty"` // sorted; empty selects all slots
@@ -58,8 +58,8 @@ func (r Renewal) Covers(task string, slot uint32, version uint64) bool {
 // previous version.
 func (j *Job) IsRestart() bool { return j.Restarted != nil && j.Restarted.Of > 0 }
 
-// Restart returns the Restarted and Origin values for the new version created by restarting j. slots must be sorted; an
-// empty slice restarts all instances.
+// Restart returns the values of the Restarted and Origin fields for the new version created by restarting j. The slots
+// must be sorted. If none are given, all instances are restarted.
 func (j *Job) Restart(task string, slots []int, version uint64) (*Restarted, Reason) {
 	next := &Restarted{Of: j.Version}
 	if j.Restarted != nil {
@@ -99,8 +99,8 @@ func (j *Job) instances(task string, slots []int) string {
 	return FirstOf(names, 3)
 }
 
-// Pending returns the unfinished restarts to carry over to the job's next version. The needed callback reports whether
-// a renewal still has instances to replace.
+// Pending returns the unfinished restarts to carry over to the job's next version. The callback reports whether a
+// restart still has instances to replace.
 func (r *Restarted) Pending(needed func(Renewal) bool) *Restarted {
 	if r == nil {
 		return nil

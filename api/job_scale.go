@@ -21,8 +21,8 @@ type ScaleRequest struct {
 	CheckIndex *uint64 `json:",omitempty"` // see RevertRequest.CheckIndex
 }
 
-// CheckScale returns the index of the task to scale, or an error if it cannot be scaled. task can be "" if the job has
-// only one task.
+// CheckScale returns the index of the task to scale, or an error if it cannot be scaled. The task name may be empty if
+// the job has only one task.
 func (j *Job) CheckScale(task string, count int) (int, error) {
 	var names []string
 	for _, t := range j.Tasks {

@@ -18,8 +18,8 @@ const (
 	JobUpdateFailed = "update-failed" // the update failed and was not reverted
 )
 
-// DeriveStatus computes the job's status from the other fields of s. live is the number of non-terminal allocations,
-// and open indicates whether the job has an open evaluation.
+// DeriveStatus computes the job's status from the summary's other fields. The caller passes in the number of
+// non-terminal allocations and whether the job has an open evaluation.
 func (s *JobSummary) DeriveStatus(j *Job, live int, open bool) string {
 	c := &s.Counts
 	switch {

@@ -10,8 +10,8 @@ type LogRequest struct {
 	Stream string // "stdout", "stderr", or "" for both in the order they were written
 	Tail   int    // number of past lines to start with, or -1 for all
 	Follow bool   // stream new lines until the allocation is terminal or the context is done
-	// Since omits lines that started before this time, according to the node's clock. Lines with no timestamp are
-	// always included. The zero value disables the filter.
+	// Since, if non-zero, filters out lines that started before this time, according to the node's clock. Lines with no
+	// timestamp are always included.
 	Since time.Time
 	// Timestamps prefixes each line with a timestamp (see CutLogTime). If set, a partial line is held back until it is
 	// complete, it exceeds MaxLogLine, or the instance exits.
@@ -57,7 +57,7 @@ func AppendLogTime(b []byte, at time.Time) []byte {
 }
 
 // CutLogTime splits a log line requested with LogRequest.Timestamps into its timestamp and text. An unknown timestamp
-// is returned as the zero time. If the agent is too old to send timestamps, text is the entire line.
+// is returned as the zero time. If the agent is too old to send timestamps, the entire line is returned as the text.
 func CutLogTime(line string) (at time.Time, text string) {
 	if text, ok := strings.CutPrefix(line, noLogTime); ok {
 		return time.Time{}, text

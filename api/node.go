@@ -41,7 +41,7 @@ type Node struct {
 	StatusReason string `json:",omitempty"`
 	Ineligible   bool   // a user marked the node as ineligible
 	StatusAt     time.Time
-	// EligibilityAt is the time Ineligible last changed, or zero if it has never changed.
+	// EligibilityAt is the time at which the node's eligibility last changed, or zero if it has never changed.
 	EligibilityAt     time.Time `json:",omitzero"`
 	EligibilityBy     string    `json:",omitempty"` // user who last changed the eligibility, if known
 	EligibilityReason string    `json:",omitempty"` // user-supplied reason for the eligibility change or drain
@@ -59,7 +59,7 @@ type Node struct {
 // EligibilityRequest specifies whether new instances can be placed on a node.
 type EligibilityRequest struct {
 	Eligible bool
-	Reason   string `json:",omitempty"` // stored with the node; at most MaxReason bytes
+	Reason   string `json:",omitempty"` // Reason is stored with the node. It is limited to MaxReason bytes.
 }
 
 // MaxReason is the maximum length, in bytes, of the reason given for a drain or eligibility change.
@@ -106,8 +106,8 @@ func (n *Node) UnreadySince() (t time.Time) {
 	return t
 }
 
-// Changes describes how the node's fingerprint differs from old. It covers volumes, devices, drivers, resources and
-// newly reported problems.
+// Changes describes how the node's fingerprint differs from the previous one. It covers volumes, devices, drivers,
+// resources and newly reported problems.
 func (n *Node) Changes(old *Node) Reason {
 	var changes []Reason
 	add := func(code ReasonCode, args ...any) { changes = append(changes, NewReason(code, args...)) }

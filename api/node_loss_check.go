@@ -27,7 +27,7 @@ type NodeLoss struct {
 	ID, Name string
 	Missing  int
 	Instance string // first instance that could not be placed, such as web[3]
-	// Lacks is the requirement that the best candidate node for Instance fails to meet.
+	// Lacks identifies the filter that rejected the best candidate node for that instance.
 	Lacks Filter `json:",omitzero"`
 }
 

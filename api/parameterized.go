@@ -67,10 +67,10 @@ type Dispatched struct {
 
 // Dispatches is the API for launching parameterized and periodic jobs on demand.
 type Dispatches interface {
-	// DispatchJob immediately launches a parameterized or periodic job and returns the child job. Changed is false if
-	// the request ID has already been used. DispatchJob returns CodeConflict if the job is stopped, has too many
-	// unfinished children, or prohibits overlap and is already running. It returns CodeInvalid if the request is not
-	// valid for the job.
+	// DispatchJob immediately launches a parameterized or periodic job and returns the child job. If the request ID has
+	// already been used, the Changed field in the result is false. DispatchJob returns CodeConflict if the job is
+	// stopped, has too many unfinished children, or prohibits overlap and is already running. It returns CodeInvalid if
+	// the request is not valid for the job.
 	DispatchJob(ctx context.Context, name string, r DispatchRequest, w WriteMeta) (*Registered, error)
 }
 
@@ -97,7 +97,7 @@ func (r *DispatchRequest) Same(other *DispatchRequest) bool {
 	return bytes.Equal(r.Payload, other.Payload) && maps.Equal(r.Meta, other.Meta)
 }
 
-// Dispatch returns the Dispatched value for the job launched by r, which must be a valid request.
+// Dispatch returns the dispatch record to store with the child job that r launches. The request must be valid.
 func (j *Job) Dispatch(r *DispatchRequest) *Dispatched {
 	d := &Dispatched{DispatchRequest: *r}
 	if j.Parameterized != nil {

@@ -3,7 +3,7 @@ package api
 import "time"
 
 // Explanation describes why some of a task's instances could not be placed. Each node is counted only against the first
-// filter that rejects it, so the counts add up to Nodes.
+// filter that rejects it, so the counts add up to the number of nodes considered.
 type Explanation struct {
 	Task    string
 	Wanted  int           // desired number of instances, excluding completed ones
@@ -72,8 +72,8 @@ type Filter struct {
 	Name string `json:",omitempty"`
 }
 
-// FilterResult holds the required and actual values for a filter. Numeric filters set Need, Least and Most, whose unit
-// depends on the filter kind. All other filters set Wanted and Seen.
+// FilterResult holds the required and actual values for a filter. Numeric filters use the Need, Least and Most fields,
+// whose unit depends on the kind of filter. All other filters use the Wanted and Seen fields.
 type FilterResult struct {
 	Filter
 	Wanted Reason `json:",omitempty"`

@@ -119,7 +119,7 @@ func LimitReason(r Reason, size int) Reason {
 	part := ReasonParts(r)[0]
 	for room := size; len(r) > size; room /= 2 {
 		if room == 0 {
-			return "" // The code exceeds the limit even without its arguments.
+			return "" // The reason code alone exceeds the size limit.
 		}
 		args := make([]any, len(part.Args))
 		for i, arg := range part.Args {
@@ -132,7 +132,7 @@ func LimitReason(r Reason, size int) Reason {
 	return r
 }
 
-// PickReason filters r, retaining only the parts whose code satisfies keep.
+// PickReason returns the parts of r whose codes are accepted by the keep function.
 func PickReason(r Reason, keep func(ReasonCode) bool) Reason {
 	var kept strings.Builder
 	for part := range strings.SplitAfterSeq(r, string(partEnd)) {

@@ -33,7 +33,8 @@ const (
 	ReasonFailedOnRequest ReasonCode = "failed-on-request" // a user marked the deployment as failed
 	// The job was not reverted because the failed deployment was itself a revert.
 	ReasonRevertedOnce ReasonCode = "reverted-once"
-	// The job was not reverted because the deployment was a restart, so the previous version is identical.
+	// The job was not reverted because the deployment only restarted its instances. The previous version is identical
+	// to the current one.
 	ReasonSameAsBefore    ReasonCode = "same-as-before"
 	ReasonNoStableVersion ReasonCode = "no-stable-version" // there is no stable version to revert to
 	ReasonSuperseded      ReasonCode = "superseded"        // args: new version

@@ -82,8 +82,9 @@ const (
 	ReasonReplacementKept  ReasonCode = "replacement-kept"  // args: node, reconcile mode (empty if health decided)
 	ReasonLostAfter        ReasonCode = "lost-after"        // args: node, lost_after
 	ReasonNodeDisconnected ReasonCode = "node-disconnected" // args: node
-	ReasonBothDisconnected ReasonCode = "both-disconnected" // both instances are disconnected; the other one is kept
-	ReasonNeverTookOver    ReasonCode = "never-took-over"   // the new instance disconnected before becoming healthy
+	// The instance and its replacement are both disconnected, and only one of them is kept.
+	ReasonBothDisconnected ReasonCode = "both-disconnected"
+	ReasonNeverTookOver    ReasonCode = "never-took-over" // the new instance disconnected before becoming healthy
 	// The old instance is disconnected, and its replacement has to move to another node.
 	ReasonReplacementMoves ReasonCode = "replacement-moves"
 )
@@ -116,7 +117,8 @@ const (
 	ReasonDependency        ReasonCode = "dependency"
 	ReasonDependencyTimeout ReasonCode = "dependency-timeout"
 	ReasonDependencyFailed  ReasonCode = "dependency-failed" // args: task, condition, why it will never be met
-	ReasonTaskNotStarted    ReasonCode = "task-not-started"  // the other task's own dependencies cannot be met
+	// The dependency cannot start because its own dependencies cannot be met.
+	ReasonTaskNotStarted ReasonCode = "task-not-started"
 )
 
 // What a job's evaluation is waiting for.

@@ -8,9 +8,11 @@ import (
 
 // RebalanceBudget limits the moves in a rebalance.
 type RebalanceBudget struct {
-	// MaxMoves limits both the number of concurrent moves and the number of moves started in each Per interval.
+	// MaxMoves limits the number of concurrent moves. It also limits how many moves can start within the interval set
+	// by the Per field.
 	MaxMoves int
-	// Per is the rate limit interval for MaxMoves. If it is 0, the next move starts as soon as another one finishes.
+	// Per is the length of the rate-limiting window for MaxMoves. If it is 0, the next move starts as soon as another
+	// one finishes.
 	Per time.Duration
 	// MinGain is the minimum score improvement, in points, needed to justify a move. One point corresponds to a
 	// scheduler score difference of 0.01.
@@ -63,7 +65,7 @@ const (
 type Rebalance struct {
 	Stage     RebalanceStage
 	By        string    `json:",omitempty"` // user who started the rebalance; "" if unknown
-	Automatic bool      `json:",omitempty"` // started automatically rather than by a user
+	Automatic bool      `json:",omitempty"` // Automatic is true if the rebalance was not started by a user.
 	StartedAt time.Time // all timestamps use the leader's clock
 	EndedAt   time.Time // zero while moves are waiting or in progress
 	Budget    RebalanceBudget
@@ -83,7 +85,7 @@ type MoveStage string
 
 const (
 	MoveWaiting MoveStage = "waiting" // not started
-	MoveActive  MoveStage = "moving"  // waiting for the replacement to be placed and become healthy
+	MoveActive  MoveStage = "moving"  // The move is waiting for the replacement to be placed and become healthy.
 	MoveUndone  MoveStage = "undone"  // the replacement did not become healthy in time and is being stopped
 	MoveDone    MoveStage = "done"    // the instance has moved
 	MoveDropped MoveStage = "dropped" // the instance stays on its node
@@ -124,7 +126,7 @@ func (r *RebalanceRequest) Check() error {
 type RebalancePlan struct {
 	Algorithm string        // default scheduling algorithm
 	Moves     []PlannedMove // sorted by gain, highest first
-	// More is set if running another rebalance might move additional instances.
+	// More indicates that running another rebalance might move additional instances.
 	More   bool          `json:",omitempty"`
 	Nodes  []NodeOutcome // source and destination nodes, highest utilization first
 	Before Levels
@@ -197,7 +199,7 @@ type MoveView struct {
 	Successor  string       `json:",omitempty"` // ID of the replacement allocation; "" until it is placed
 	Phase      Phase        // phase of the replacement
 	Health     HealthStatus // health of the replacement
-	Text       string       // describes what the move is waiting for or how it ended
+	Text       string       // Text describes what the move is waiting for or how it ended.
 }
 
 // Active reports whether moves are waiting or in progress.

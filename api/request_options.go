@@ -4,13 +4,13 @@ import "time"
 
 // Query holds the options for a read request.
 type Query struct {
-	// Index turns the request into a blocking query, which returns once the data changes after this index or Wait
-	// elapses. If Index is 0, the request returns immediately.
+	// Index turns the request into a blocking query. The query returns when the data changes after this index or when
+	// the wait time expires. If Index is 0, the request returns immediately.
 	Index uint64
 	Wait  time.Duration // Wait is the maximum time to block. It defaults to DefaultWait and is capped at MaxWait.
 	// Stale allows any server to answer, not just the leader. The data may then be out of date.
 	Stale  bool
-	Prefix string // filters list results by ID or name prefix
+	Prefix string // Prefix limits a list to the items whose ID or name starts with this string.
 	// Awake is an optional callback that is invoked when the query stops blocking, just before the data is read. Until
 	// then, identical requests can join the query and share its result. Awake is not sent over the network.
 	Awake func()

@@ -38,8 +38,8 @@ func (r Resources) Fits(free Resources) bool {
 	return r.CPU <= free.CPU && r.Memory <= free.Memory && r.Disk <= free.Disk
 }
 
-// Shortfall returns the first resource for which r exceeds free, with the requested and available amounts. The name is
-// empty if r fits.
+// Shortfall returns the name of the first resource for which r requests more than is available, along with the
+// requested and available amounts. The name is empty if r fits.
 func (r Resources) Shortfall(free Resources) (name, wanted, seen string) {
 	switch {
 	case r.CPU > free.CPU:

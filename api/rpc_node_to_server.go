@@ -59,9 +59,10 @@ type RegistrationAnswer struct {
 	Epoch     uint32
 	Index     uint64
 	Verdicts  []Directive // in the same order as the inventory
-	Ready     bool        // if false, the node must stop leftover instances and then report Ready
-	// Anew is set after a disconnect. It tells the node to resend the status of all running instances before reporting
-	// Ready.
+	// Ready is false if the node must stop its leftover instances before reporting that it is ready.
+	Ready bool
+	// Anew tells a node that was disconnected to resend the status of all running instances before reporting that it is
+	// ready.
 	Anew      bool
 	Servers   []string // server RPC addresses for the node to persist
 	Elsewhere bool     // see PollAnswer.Elsewhere
@@ -89,18 +90,20 @@ type PollAnswer struct {
 	Servers     []string  // RPC addresses of the servers
 	NoLeader    bool      // this server has no known leader; the node may try another server
 	Excess      float64   // fraction of this server's sessions that should move to other servers
-	Elsewhere   bool      // Elsewhere asks the node to switch to another server now, if it knows of one.
+	// Elsewhere, if true, asks the node to switch servers immediately, provided that it knows of another server.
+	Elsewhere bool
 }
 
 // Assignment is an allocation as sent to its node.
 type Assignment struct {
-	ID                ID
-	Job               string
-	Version           uint64
-	Task              string
-	Slot              uint32
-	Desired           Desired
-	SkipShutdownDelay bool // skip the task's ShutdownDelay; applies only to DesiredStop
+	ID      ID
+	Job     string
+	Version uint64
+	Task    string
+	Slot    uint32
+	Desired Desired
+	// SkipShutdownDelay tells the node to ignore the task's ShutdownDelay. It applies only to DesiredStop.
+	SkipShutdownDelay bool
 	// Moved is set if the allocation replaces an instance that is migrating from another node (see Task.MigrateTimes).
 	Moved bool
 	// Previous lists earlier terminal allocations in the same slot, newest first. A task with a sticky disk can inherit

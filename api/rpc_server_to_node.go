@@ -17,8 +17,8 @@ type Worker interface {
 	// Usage returns resource usage and health check status for the given allocations. Those that are not running or
 	// have nothing to report are omitted.
 	Usage(ctx context.Context, allocations []ID) ([]AllocationUsage, error)
-	// EphemeralDisk streams the sticky directory of a terminal allocation. If taken is set, it deletes the directory
-	// instead and returns nil. See DataMigrator.
+	// EphemeralDisk streams a terminal allocation's sticky directory. If the taken argument is true, it deletes the
+	// directory instead and returns nil. See DataMigrator.
 	EphemeralDisk(ctx context.Context, allocation ID, taken bool) (io.ReadCloser, error)
 	// Volume performs one step of creating, moving or deleting a volume.
 	Volume(ctx context.Context, c VolumeChange) (*VolumeDone, error)

@@ -31,9 +31,9 @@ type ReportOutcome struct {
 // reports contain only changes and are ordered by Seq.
 type SessionReport struct {
 	Server string // Raft ID
-	Boot   uint64 // changes each time the server starts
-	Seq    uint64 // incremented with each report; reset when Boot changes
-	Full   bool   // Full is set if Up lists all sessions rather than just the changes.
+	Boot   uint64 // Boot is a value that changes each time the server starts.
+	Seq    uint64 // Seq is incremented with each report and is reset when the server restarts.
+	Full   bool   // Full indicates that the Up field lists all sessions rather than just the changes.
 	Up     []NodeSession
 	Down   []NodeSession
 }
@@ -49,6 +49,6 @@ type SessionAnswer struct {
 	Full bool // a report was missed, so the next one must be a full report
 	// Share is the number of sessions each server would have under an even distribution, or 0 if not yet known.
 	Share float64
-	// None tells the server to shed all its sessions. It is set for the leader, to keep its load low.
+	// None, if true, tells the server to shed all its sessions. It is used to keep the leader's load low.
 	None bool
 }

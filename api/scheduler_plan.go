@@ -59,14 +59,15 @@ type Placement struct {
 	Slot    uint32
 	Version uint64
 	Node    string
-	// Replaces is the allocation being replaced, or 0 if there is none. If that allocation is live, the same JobPlan
-	// contains a Stop for it, and the stop and placement are committed atomically.
+	// Replaces holds the ID of the allocation being replaced, or 0 if there is none. If that allocation is live, the
+	// same JobPlan also stops it. The stop and the placement are committed atomically.
 	Replaces ID
-	Beside   bool              // If Beside is set, the old instance keeps running until a later plan stops it.
-	Tracker  RescheduleTracker // previous attempts in this slot
-	Held     Resources
-	Ports    []PortBinding
-	Devices  []DeviceClaim // reserved devices, in the order of the task's requests
+	// If the Beside field is true, the old instance keeps running until a later plan stops it.
+	Beside  bool
+	Tracker RescheduleTracker // previous attempts in this slot
+	Held    Resources
+	Ports   []PortBinding
+	Devices []DeviceClaim // reserved devices, in the order of the task's requests
 }
 
 // Stop is an instruction to stop an allocation. The allocation's resources are freed once the client reports that it

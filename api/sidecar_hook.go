@@ -11,9 +11,9 @@ import (
 type PartKind string
 
 const (
-	KindPrestart PartKind = "prestart" // runs to completion every time the main container is about to start
-	KindSidecar  PartKind = "sidecar"  // runs alongside the main container and shares its network
-	KindPoststop PartKind = "poststop" // runs once, after the main container exits for the last time
+	KindPrestart PartKind = "prestart" // A prestart hook runs to completion before each start of the main container.
+	KindSidecar  PartKind = "sidecar"  // A sidecar runs alongside the main container and shares its network.
+	KindPoststop PartKind = "poststop" // A poststop hook runs once, after the main container exits for the last time.
 )
 
 // PartKinds returns all sidecar and hook kinds in execution order.
@@ -90,7 +90,8 @@ func (p *TaskPart) AsTask(t *Task) *Task {
 // together, so their requests are summed. Hooks run on their own, so a hook only increases the reservation for a
 // resource if it needs more than that sum.
 func (t *Task) Reserved() Resources {
-	held := Resources{}.Add(t.Resources) // Swap is never reserved, so use Add to copy everything else.
+	// Swap is never reserved. Adding to a zero value copies every field except Swap.
+	held := Resources{}.Add(t.Resources)
 	for i := range t.Parts {
 		if p := &t.Parts[i]; p.Kind == KindSidecar {
 			held = held.Add(p.Resources)

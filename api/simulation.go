@@ -11,7 +11,8 @@ const MaxAssumptions = 100
 
 // Assumption is a hypothetical change to the cluster. Exactly one field is set.
 type Assumption struct {
-	NodeDown string           `json:",omitempty"` // name or ID of a node to fail, along with all its instances
+	// NodeDown is the name or ID of a node that is assumed to fail, along with all its instances.
+	NodeDown string           `json:",omitempty"`
 	Drain    string           `json:",omitempty"` // name or ID of a node to drain completely
 	Scale    *ScaleAssumption `json:",omitempty"`
 	Run      *Submission      `json:",omitempty"`
@@ -20,7 +21,7 @@ type Assumption struct {
 // ScaleAssumption is a hypothetical change to a task's count.
 type ScaleAssumption struct {
 	Job   string
-	Task  string `json:",omitempty"` // optional if the job has only one task
+	Task  string `json:",omitempty"` // Task may be omitted if the job has only one task.
 	Count int
 }
 
@@ -73,8 +74,8 @@ type Totals struct {
 	Stopped  int // instances stopped without a replacement
 	Missing  int // instances that cannot be placed because of the change
 	Waiting  int // instances that cannot be placed with or without the change
-	// GiveWay is the number of instances preempted by higher-priority jobs. These instances are also counted in Moved,
-	// Missing or Stopped.
+	// GiveWay is the number of instances preempted by higher-priority jobs. Each of these instances is also included in
+	// the Moved, Missing or Stopped count.
 	GiveWay int `json:",omitempty"`
 }
 
@@ -124,8 +125,8 @@ type NodeOutcome struct {
 // Fill holds reserved resources and total capacity.
 type Fill struct{ Held, Total Resources }
 
-// Fullest returns the reserved percentage and name of the most heavily used resource. The percentage is 0 if there are
-// no resources.
+// Fullest finds the most heavily used resource. It returns the percentage that is reserved and the resource's name. The
+// percentage is 0 if there are no resources.
 func (f *Fill) Fullest() (percent float64, resource string) {
 	for _, r := range []struct {
 		name        string

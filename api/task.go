@@ -34,8 +34,8 @@ type Task struct {
 	// ShutdownDelay is the time between taking an instance out of rotation and sending it KillSignal.
 	ShutdownDelay time.Duration `json:",omitempty"`
 	// MaxRunDuration limits how long a batch instance may run. Zero means no limit. An instance that times out is
-	// stopped and marked as failed. It is restarted only if Restart specifies a finite number of attempts and some
-	// remain.
+	// stopped and marked as failed. It is restarted only if the restart policy limits the number of attempts and that
+	// limit has not been reached.
 	MaxRunDuration time.Duration `json:",omitempty"`
 
 	Migrate    Migrate    `json:",omitzero"` // omitted if it is the default
@@ -47,7 +47,8 @@ type Task struct {
 	// Parts lists each instance's sidecars and hooks, ordered as in PartKinds.
 	Parts []TaskPart `json:",omitempty"`
 
-	// Sensitive lists the env keys whose values come from sensitive variables. Redacted hides these values.
+	// Sensitive lists the env keys whose values come from sensitive variables. The Job.Redacted method hides these
+	// values.
 	Sensitive []string `json:",omitempty"`
 }
 

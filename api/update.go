@@ -73,8 +73,8 @@ func (u Update) MarshalJSON() ([]byte, error) {
 	return json.Marshal(out)
 }
 
-// RollOut returns a human-readable description of how an update would replace the given number of instances. order is
-// the update order that the scheduler would choose.
+// RollOut returns a human-readable description of how an update would replace the given number of instances. The caller
+// passes in the update order that the scheduler would choose.
 func (t *Task) RollOut(kind JobType, replaced int, order string) string {
 	u := t.Update
 	u.Order = order

@@ -1,7 +1,8 @@
 package api
 
 // StopsFirst returns the reason that an update must stop the old instance before starting the new one, or "" if the two
-// can run side by side. Even then, OrderAuto falls back to stop-first if there is not enough capacity for both.
+// can run side by side. An empty result does not guarantee start-first: OrderAuto still uses stop-first if there is not
+// enough capacity for both instances.
 func (t *Task) StopsFirst(kind JobType) Reason {
 	switch {
 	case kind != JobService:

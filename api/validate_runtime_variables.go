@@ -90,7 +90,7 @@ func (j *Job) checkVariables(t *Task) error {
 	return in("config", checkStrings("config", t.Config, check))
 }
 
-// checkStrings calls check on each string in the driver options.
+// checkStrings applies the given check function to each string in the driver options.
 func checkStrings(key string, value any, check func(key, text string) error) error {
 	switch value := value.(type) {
 	case string:
@@ -111,8 +111,8 @@ func checkStrings(key string, value any, check func(key, text string) error) err
 	return nil
 }
 
-// suggestVariables suggests known variables that are similar in kind to name. For example, it lists the task's port
-// variables if name refers to an unknown port.
+// suggestVariables suggests known variables of the same kind as the given one. For example, if a variable refers to an
+// unknown port, it lists the task's port variables.
 func suggestVariables(name string, known []string) string {
 	kind := name
 	if parts := strings.SplitN(name, "_", 3); len(parts) == 3 {

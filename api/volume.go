@@ -14,7 +14,7 @@ import (
 type NodeVolume struct {
 	Name     string
 	Path     string
-	ReadOnly bool `json:",omitempty"` // no instance can write to it
+	ReadOnly bool `json:",omitempty"` // ReadOnly prevents all instances from writing to the volume.
 	// Shared means that the data is the same on all nodes that mark the volume as shared, as with an NFS mount.
 	Shared bool `json:",omitempty"`
 	// SingleWriter allows only one instance to write at a time, regardless of what the tasks request.

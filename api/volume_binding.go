@@ -17,7 +17,8 @@ type VolumeBinding struct {
 	NodeID   string
 	NodeName string // NodeName is stored so that it can still be displayed after the node is removed.
 	Shared   bool   `json:",omitempty"` // see NodeVolume.Shared
-	// Created distinguishes the volume from a later one with the same name on the same node.
+	// Created is the volume's creation time. It distinguishes the volume from a later one with the same name on the
+	// same node.
 	Created time.Time `json:",omitzero"`
 }
 
@@ -62,9 +63,9 @@ func (j *Job) BoundVolumes(t *Task) (names []string) {
 	return names
 }
 
-// BindingOf returns the named task's binding. candidates must contain the job's bindings for a single volume and slot
-// number. If the task has no binding of its own, it inherits one from a task that no longer writes to the volume. This
-// lets a task keep its data when it is renamed.
+// BindingOf selects the named task's binding from the given candidates, which must be the job's bindings for a single
+// volume and slot number. If the task has no binding of its own, it inherits one from a task that no longer writes to
+// the volume. This lets a task keep its data when it is renamed.
 func (j *Job) BindingOf(task string, candidates []VolumeBinding) (b VolumeBinding, ok bool) {
 	i := slices.IndexFunc(candidates, func(b VolumeBinding) bool { return b.Task == task })
 	if i < 0 {

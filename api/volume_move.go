@@ -4,7 +4,8 @@ import "time"
 
 // VolumeMoveRequest is a request to move a volume and its data to another node.
 type VolumeMoveRequest struct {
-	// From is the source node (see VolumeOrder.Node). It can be omitted if only one node other than To has the volume.
+	// From is the source node (see VolumeOrder.Node). It can be omitted if only one node other than the destination has
+	// the volume.
 	From string `json:",omitempty"`
 	To   string
 }

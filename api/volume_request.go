@@ -81,7 +81,8 @@ type VolumeView struct {
 	// Gone is set if the volume is still in use or bound even though the node no longer reports it.
 	Gone     bool            `json:",omitempty"`
 	Bindings []VolumeBinding `json:",omitempty"` // slots whose data is in the volume
-	Move     *VolumeMove     `json:",omitempty"` // set while a move keeps tasks from using the volume
+	// Move is set while the volume is unavailable to tasks because it is being moved.
+	Move *VolumeMove `json:",omitempty"`
 	// Kept indicates that existing files were preserved. For CreateVolume, the new volume contains files left by an
 	// earlier volume. For DeleteVolume, the files remain on the node.
 	Kept bool `json:",omitempty"`
@@ -127,7 +128,7 @@ type VolumeChange struct {
 	Access  string `json:",omitempty"` // access mode for the new volume
 	By      string `json:",omitempty"` // user who requested the new volume
 	Request string `json:",omitempty"` // ID of the request or move, which makes the step idempotent
-	Data    bool   `json:",omitempty"` // VolumeRemove only: also delete the files
+	Data    bool   `json:",omitempty"` // Data tells the VolumeRemove step to delete the volume's files as well.
 	// Created is the creation time of the volume being retired. It prevents a delayed request from deleting a newer
 	// volume.
 	Created time.Time `json:",omitzero"`
@@ -141,5 +142,5 @@ type VolumeDone struct {
 	Kept bool
 
 	Copied, Total int64 // VolumeProgress only: bytes
-	Received      bool  // VolumeProgress only: the copy is complete and on disk
+	Received      bool  // Received indicates that the copy is complete and on disk. It is set only for VolumeProgress.
 }

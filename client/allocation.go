@@ -13,7 +13,7 @@ import (
 type stage uint8
 
 const (
-	stagePending  stage = iota // no instance is running; the next one starts at Due
+	stagePending  stage = iota // No instance is running. The next one starts at the time in allocation.Due.
 	stageStarting              // the driver is starting an instance
 	stageRunning               // an instance is running, as far as the client knows
 	// The instance has exited, but the client needs the job spec to decide whether to restart it.
@@ -35,8 +35,8 @@ const (
 	opRemove    // remove Old[0], stopping it first if necessary
 )
 
-// allocation is the client-side state of an allocation. It has value semantics: step takes the current state and
-// returns an updated copy. The current state is owned by the runner goroutine.
+// allocation is the client-side state of an allocation. It has value semantics: the step function takes the current
+// state and returns an updated copy. The current state is owned by the runner goroutine.
 type allocation struct {
 	ID api.ID
 	assigned
@@ -54,7 +54,8 @@ type allocation struct {
 	StopReason api.Reason // why the allocation is being stopped; "" if it should keep running
 	// Outcome holds the failure that triggered the stop (in stageStopping) or the final result (in stageCleanup).
 	Outcome *outcome
-	// Replacing is set if a running instance is being restarted. The next instance then waits until Old is empty.
+	// Replacing is true while a running instance is being restarted. The new instance does not start until all old
+	// instances have been removed.
 	Replacing bool
 
 	Due      time.Time // when to start (stagePending) or stop (stageStopping)
@@ -90,7 +91,8 @@ type assigned struct {
 
 	HasHooks bool   `json:",omitempty"` // set once the task is known to have hooks
 	Part     string `json:",omitempty"` // name of the hook; "" for the allocation itself
-	// Of identifies which run of the main instance (Status.Restarts) this hook belongs to. It is set only for hooks.
+	// Of is the restart count (Status.Restarts) of the main instance that this hook belongs to. It is set only for
+	// hooks.
 	Of   uint32       `json:",omitempty"`
 	Kind api.PartKind `json:",omitempty"` // only set for hooks; "" if unknown
 }
@@ -105,7 +107,7 @@ type outcome struct {
 // transient contains the fields that are not preserved when the agent restarts.
 type transient struct {
 	busy   op   // the driver call in flight
-	queued bool // set while a driver call is waiting on the concurrency limit
+	queued bool // queued is true while a driver call is held back by the concurrency limit.
 	// health tracks the current instance's health checks. It is nil if there are none. A healthTracker is never
 	// modified in place.
 	health       *healthTracker
@@ -114,8 +116,9 @@ type transient struct {
 	data         dataState
 }
 
-// next returns the next driver call to make for the allocation. If no call is due, wake is the time to check again, or
-// zero if the caller should wait for an event. mayStart and mayRemove restrict which calls can be returned.
+// next returns the next driver call to make for the allocation. If no call is due, it returns the time at which to
+// check again. A zero time means that the caller should wait for an event. The mayStart and mayRemove flags restrict
+// which calls can be returned.
 func (a *allocation) next(now time.Time, mayStart, mayRemove bool) (do op, wake time.Time) {
 	if a.busy != opNone || a.Stage == stageUnknown {
 		return opNone, a.OrphanDeadline
@@ -153,7 +156,7 @@ func (a *allocation) key() driver.Key {
 	return driver.Key{Allocation: a.ID, Restarts: a.Status.Restarts, Part: a.Part, Of: a.Of}
 }
 
-// retire moves the current instance, if any, to Old.
+// retire moves the current instance, if any, to the list of old instances.
 func (a *allocation) retire() {
 	if a.hasInstance() {
 		a.Old = append(slices.Clip(a.Old), a.Instance)

@@ -34,8 +34,9 @@ type (
 	evTick       struct{} // a timer has fired
 )
 
-// step is a pure function that applies an event and returns the allocation's new state. Only step and syncHooks change
-// the stage. p is nil until the job spec arrives. Call allocation.next afterward to get the next driver call.
+// step is a pure function that applies an event and returns the allocation's new state. The stage is changed only here
+// and in syncHooks. The policy p is nil until the job spec arrives. Call allocation.next afterward to get the next
+// driver call.
 func step(a allocation, event any, p *policy, now time.Time) allocation {
 	switch e := event.(type) {
 	case evStop:
@@ -135,7 +136,8 @@ func (a *allocation) exited(e evExited, p *policy, now time.Time) {
 		a.afterExit(e.Exit, p, now)
 	case stageStopping:
 		a.recordExit(e.Exit)
-		a.Due = time.Time{} // Retry Stop without waiting. It will succeed now that the instance has exited.
+		// The instance has exited, so the driver's Stop call will now succeed. Retry it immediately.
+		a.Due = time.Time{}
 	}
 }
 

@@ -13,7 +13,7 @@ type view struct {
 	id       string        // user-facing allocation ID
 	driver   driver.Driver // nil if the driver is not enabled
 	instance driver.Handle // zero if no instance is running
-	nextRun  uint64        // number of the next run to start; see driver.Key.Run
+	nextRun  uint64        // nextRun identifies the next run to start; see driver.Key.Run.
 	terminal bool
 	changed  chan struct{} // closed when the allocation changes
 }
@@ -61,8 +61,8 @@ func (r *runner) view(ctx context.Context, id api.ID, hook string) (v view, err 
 	return v, err
 }
 
-// latestHook returns the latest run of the named hook, or an empty allocation if it has not run yet. known is false if
-// the task has no such hook.
+// latestHook returns the latest run of the named hook, or an empty allocation if the hook has not run yet. The second
+// result is false if the task has no such hook.
 func (r *runner) latestHook(a *allocation, name string) (latest *allocation, known bool) {
 	latest, known = &allocation{}, r.policy(a).hookKind(name) != ""
 	latest.Of = a.Status.Restarts

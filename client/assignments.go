@@ -25,8 +25,8 @@ type change struct {
 	Reason     api.Reason // reason for the final status; only set with actionStop
 }
 
-// diff compares the servers' assignments with the client's allocations. Allocations that are not listed in assigned are
-// ignored, so an instance is never stopped just because its assignment is missing.
+// diff compares the servers' assignments with the client's allocations. It ignores allocations that have no matching
+// assignment, so an instance is never stopped just because its assignment is missing.
 func diff(assigned []api.Assignment, known func(api.ID) *allocation) []change {
 	var changes []change
 	for i := range assigned {
@@ -115,8 +115,8 @@ func update(a allocation, w *api.Assignment) allocation {
 	return a
 }
 
-// renumber advances the status's sequence number past seq, the last one that the servers have seen, so that they will
-// accept the status.
+// renumber makes the status's sequence number greater than seq, which is the last number that the servers have seen.
+// Otherwise, the servers would not accept the status.
 func renumber(a allocation, seq uint64) allocation {
 	if a.Status.Seq <= seq {
 		a.Status.Seq = seq + 1

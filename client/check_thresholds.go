@@ -35,8 +35,8 @@ type evProbed struct {
 	Failure string // "" if the check passed
 }
 
-// dueChecks returns the checks that are due and marks them as in flight. wake is the time to call dueChecks again, or
-// zero if nothing can become due until the next event.
+// dueChecks returns the checks that are due and marks them as in flight. It also returns the time at which it should be
+// called again, or zero if nothing can become due until the next event.
 func (a *allocation) dueChecks(p *policy, now time.Time) (due []int, wake time.Time) {
 	if a.Stage != stageRunning || p == nil {
 		a.health = nil
@@ -91,8 +91,8 @@ func (a *allocation) trackHealth(p *policy, now time.Time) {
 	a.health = t
 }
 
-// probeJitter returns a delay between 0 and limit, used to stagger the initial probes when many instances start at
-// once. The delay depends only on the arguments, which keeps step deterministic.
+// probeJitter returns a delay between 0 and the given limit, used to stagger the initial probes when many instances
+// start at once. The delay depends only on the arguments, which keeps the state machine deterministic.
 func probeJitter(id api.ID, check int, limit time.Duration) time.Duration {
 	// Fibonacci hashing gives consecutive IDs very different delays.
 	x := (uint64(id)<<4 + uint64(check) + 1) * 0x9e3779b97f4a7c15

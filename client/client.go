@@ -23,10 +23,10 @@ type Client struct {
 	id          string   // node ID
 	incarnation uint64   // random value that changes on every agent start
 	dir         *dataDir // nil if Config.Ephemeral is set
-	// saved is the state loaded from disk at startup. It is set to nil once Run has restored it.
+	// saved is the state loaded from disk at startup. Client.Run restores this state and then sets the field to nil.
 	saved    *savedState
 	save     *saver             // nil if Config.Ephemeral is set
-	previous []previousIdentity // previous is read-only after New returns.
+	previous []previousIdentity // The list of previous identities is never modified after the client is created.
 	runner   *runner
 	link     *link
 	probe    func(context.Context, *api.Check, check.Target) (failure string) // see check.Prober
@@ -38,7 +38,7 @@ type Client struct {
 	// node holds the current node description, which is replaced rather than modified in place.
 	node           atomic.Pointer[api.Node]
 	findingVolumes sync.Mutex // serializes volume fingerprinting
-	updatingNode   sync.Mutex // held while building a new node description
+	updatingNode   sync.Mutex // updatingNode is held while a new node description is being built.
 
 	mu               sync.Mutex // guards the fields below
 	driverOwner      driver.Owner
@@ -168,5 +168,5 @@ func (c *Client) Current() (Conn, bool) {
 	return c.link.conn, c.link.conn != nil
 }
 
-// CurrentChanged returns a channel that is closed when the result of Current changes.
+// CurrentChanged returns a channel that is closed when the current session changes; see Client.Current.
 func (c *Client) CurrentChanged() <-chan struct{} { return c.link.connChanged.Wait() }

@@ -30,8 +30,8 @@ type Config struct {
 
 	// NewIdentity gives the node a new ID and lets it join any cluster; see previousIdentity.
 	NewIdentity bool
-	// Dev stops and removes all instances before Run returns. If false, instances keep running and are adopted by the
-	// next Run.
+	// Dev makes the client stop and remove all instances when it shuts down. If Dev is false, instances keep running
+	// and are adopted the next time the client starts.
 	Dev bool
 	// Ephemeral keeps all state in memory. Simulations use it to run many nodes in one process.
 	Ephemeral bool
@@ -47,8 +47,8 @@ type Config struct {
 	// Servers returns the RPC addresses of servers discovered through gossip. If there are none, the client falls back
 	// to previously used servers.
 	Servers func() []string
-	// ServersChanged returns a channel that is closed when the result of Servers changes. It may be nil, in which case
-	// the client takes longer to notice new servers.
+	// ServersChanged returns a channel that is closed when the list of discovered servers changes. The function is
+	// optional. Without it, the client takes longer to notice new servers.
 	ServersChanged func() <-chan struct{}
 	// DecodeJob decodes api.JobSpec.Body.
 	DecodeJob func([]byte) (*api.Job, error)
@@ -68,8 +68,8 @@ type Tuning struct {
 	// seconds, which is enough because load is only used to rank nodes. If negative, the load is sent only along with
 	// other reports.
 	LoadInterval time.Duration
-	// Starts limits the number of concurrent instance starts per driver. The default is 64. A higher limit would only
-	// make each start slower.
+	// Starts is the maximum number of instances that each driver may start concurrently. The default is 64. A higher
+	// limit would only make each instance take longer to start.
 	Starts int
 	// Fingerprint is how often healthy drivers are checked. The default is 30 seconds. Unhealthy drivers are checked
 	// six times as often.

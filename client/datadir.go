@@ -101,8 +101,8 @@ func (d *dataDir) setStateAside(reason string) error {
 	return nil
 }
 
-// sweep removes allocation directories that are not listed in keep and returns the number removed. It skips directories
-// less than a minute old, which may belong to new allocations that are not yet in keep.
+// sweep removes allocation directories that are not in the keep set and returns the number removed. It skips
+// directories less than a minute old, because they may belong to allocations created after the set was built.
 func (d *dataDir) sweep(keep map[string]bool, now time.Time) (removed int, err error) {
 	entries, err := os.ReadDir(filepath.Join(d.path, "alloc"))
 	if err != nil {

@@ -194,7 +194,7 @@ func (r *runner) stop(a *allocation, d *managedDriver) {
 	})
 }
 
-// remove stops and removes the oldest instance in Old.
+// remove stops and removes the oldest of the allocation's previous instances.
 func (r *runner) remove(a *allocation, d *managedDriver) {
 	h := a.Old[0]
 	signal, timeout := r.killSettings(a)

@@ -91,7 +91,8 @@ func configure(
 		}
 		return n.Attribute(name)
 	}}
-	// images are pulled by the host, so interpolate their names before switching to the address that the instance sees.
+	// Images are pulled by the host, so their names must be interpolated with the host's address. Do this before
+	// switching to the address that the instance sees.
 	images := imagesOf(t, a.Part == "", &i)
 	address = nodeAddress(n, t.Driver)
 	devices, err := driverDevices(a, n)

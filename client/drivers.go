@@ -21,7 +21,7 @@ type managedDriver struct {
 	driver.Driver
 	listed bool // the driver has listed its instances, and the client has adopted them
 	starts gate
-	stops  gate // stops limits concurrent Stop and Remove calls.
+	stops  gate // This gate limits the number of concurrent Stop and Remove calls.
 }
 
 // adoptTimeout limits how long the first registration waits for the drivers to list their instances. On timeout, the
@@ -106,9 +106,9 @@ func (c *Client) waitForDrivers(ctx context.Context, listed <-chan struct{}) {
 	}
 }
 
-// useDrivers starts adopting and watching the drivers' instances. The listed callback is invoked once per driver, after
-// the first attempt to list its instances. Allocations fail if their driver is no longer enabled, because the client
-// can neither watch nor stop them.
+// useDrivers starts adopting and watching the drivers' instances. The callback is invoked once per driver, after the
+// first attempt to list its instances. Allocations fail if their driver is no longer enabled, because the client can
+// neither watch nor stop them.
 func (r *runner) useDrivers(list []driver.Driver, clusterID string, listed func()) {
 	r.text = api.NewIDText(clusterID)
 	for _, d := range list {
@@ -145,7 +145,7 @@ const (
 )
 
 // watchDriver starts a goroutine that adopts a driver's instances and then watches for exits until the runner stops.
-// The listed callback is invoked once, after the first attempt to list the instances.
+// The callback is invoked once, after the first attempt to list the instances.
 func (r *runner) watchDriver(d *managedDriver, listed func()) {
 	ctx, name := r.calls, d.Name()
 	listed = sync.OnceFunc(listed)

@@ -8,7 +8,8 @@ import (
 	"cube/client/driver"
 )
 
-// exitReason describes why an instance exited. memory is the instance's memory limit in MiB, or 0 if unknown.
+// exitReason describes why an instance exited. The memory argument is the instance's memory limit in MiB, or 0 if
+// unknown.
 func exitReason(x driver.Exit, memory int64) api.Reason {
 	if x.Code < 0 && x.Message != "" { // the exit code is unknown
 		return textReason(api.ReasonDriver, x.Message)

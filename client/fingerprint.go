@@ -52,7 +52,7 @@ func (c *Client) fingerprintMachine() error {
 	return nil
 }
 
-// fingerprintDrivers concurrently fingerprints the drivers for which due returns true, then updates the node's
+// fingerprintDrivers concurrently fingerprints the drivers selected by the given predicate, then updates the node's
 // description.
 func (c *Client) fingerprintDrivers(ctx context.Context, due func(latest api.DriverInfo) bool) {
 	c.mu.Lock()
@@ -95,8 +95,8 @@ type foundDevices struct {
 	problem string // which devices are unavailable, and why
 }
 
-// fingerprintDevices detects the node's devices. The result is published by the next call to updateNode. If all is
-// false, detection only runs if the previous attempt reported a problem.
+// fingerprintDevices detects the node's devices. The result is published by the next call to updateNode. If the
+// argument is false, detection only runs if the previous attempt reported a problem.
 func (c *Client) fingerprintDevices(all bool) {
 	c.mu.Lock()
 	before := c.devices.problem

@@ -25,7 +25,7 @@ const (
 	outputInterval = 10 * time.Second
 	// These constants dampen flapping. Each time an instance becomes unhealthy again, its checks must pass for longer
 	// before it is considered healthy. This delay grows from flapDelay to flapMaxDelay, which limits a flapping check
-	// to two status updates per minute. The delay is reset once the instance has gone flapReset without a failure.
+	// to two status updates per minute. The delay is reset if no failure occurs during the flapReset period.
 	flapDelay    = 5 * time.Second
 	flapMaxDelay = time.Minute
 	flapReset    = 10 * time.Minute

@@ -8,9 +8,9 @@ import (
 	"cube/api"
 )
 
-// Logs streams the output of an allocation on this node, whether it is running or has finished. With Follow, the stream
-// continues with the next instance after a restart, until the allocation is terminal. The caller must close the stream.
-// Logs returns CodeNotFound if the allocation is not on this node.
+// Logs streams the output of an allocation on this node, whether it is running or has finished. If r.Follow is set, the
+// stream continues across restarts until the allocation is terminal. The caller must close the stream. Logs returns
+// CodeNotFound if the allocation is not on this node.
 func (c *Client) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) (io.ReadCloser, error) {
 	v, err := c.runner.view(ctx, allocation, r.Part)
 	if err != nil {
@@ -37,7 +37,7 @@ func (c *Client) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) 
 // which point the follower opens a new stream for any subsequent runs.
 type logFollower struct {
 	c       *Client
-	ctx     context.Context // canceled by Close or when the caller's context is done
+	ctx     context.Context // ctx is canceled when the follower is closed or the caller's context is done.
 	cancel  context.CancelFunc
 	id      api.ID
 	request api.LogRequest // request for the current stream; only used by Read

@@ -34,8 +34,8 @@ type procMachine struct {
 
 func (m *procMachine) path(p string) string { return filepath.Join(m.root, p) }
 
-// read calls one of goprocinfo's parsers. The parsers panic on lines that are too short, and read turns these panics
-// into errors.
+// read calls one of goprocinfo's parsers and turns any panic into an error. The parsers panic on lines that are too
+// short.
 func read[T any](parse func(string) (*T, error), path string) (out *T, err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -190,8 +190,8 @@ func (m *procMachine) measure(diskPath string) (*api.NodeLoad, *linux.CPUStat, e
 	return load, &stat.CPUStatAll, nil
 }
 
-// cpuUsage returns the average CPU usage between two samples, in the same unit as total. Guest time is not added,
-// because /proc/stat already includes it in user time.
+// cpuUsage returns the average CPU usage between two samples, in the same unit as the given total capacity. Guest time
+// is not added, because /proc/stat already includes it in user time.
 func cpuUsage(before, after linux.CPUStat, total int64) int64 {
 	busy := func(s linux.CPUStat) uint64 { return s.User + s.Nice + s.System + s.IRQ + s.SoftIRQ + s.Steal }
 	b := int64(busy(after)) - int64(busy(before))

@@ -89,11 +89,12 @@ func (d *dataDir) forgetPreviousIdentities() error {
 	return os.RemoveAll(filepath.Join(d.path, previousFile))
 }
 
-// removePreviousInstances stops and removes the instances that a driver runs for the node's previous identities.
+// removePreviousInstances stops and removes any of the driver's instances that were started under a previous node
+// identity.
 func (c *Client) removePreviousInstances(ctx context.Context, driverName string) error {
 	for _, old := range c.previous {
 		if old.Owner == c.owner() {
-			continue // the agent crashed before it had replaced the identity
+			continue // This identity is still current because the agent crashed before replacing it.
 		}
 		drivers, err := c.cfg.NewDrivers(old.Owner)
 		for _, d := range drivers {

@@ -9,13 +9,14 @@ import (
 	"cube/client/driver"
 )
 
-// maxNamedOrphans limits the size of the node's description. Further orphans are named once these have been removed.
+// maxNamedOrphans caps the number of orphans listed by name, to keep the node's description small. The rest are listed
+// after the first ones have been removed.
 const maxNamedOrphans = 20
 
 // fingerprintOrphans looks for containers that the agent started before it lost its data directory. It never stops
 // them, because they may have the only copy of their data. The result is published by the next call to updateNode.
 //
-// No orphans can appear while the agent is running, so the search ends for good once it finds none.
+// New orphans cannot appear while the agent is running. Once a search comes up empty, all later searches are skipped.
 func (c *Client) fingerprintOrphans(ctx context.Context) {
 	c.mu.Lock()
 	drivers, before := c.drivers, c.orphans

@@ -30,7 +30,7 @@ func (s *session) poll(ctx context.Context) error {
 	}
 }
 
-// pollOnce makes one request and applies the response. changed reports whether the response contained any changes.
+// pollOnce makes one request and applies the response. It reports whether the response contained any changes.
 func (s *session) pollOnce(ctx context.Context) (changed bool, err error) {
 	call, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()

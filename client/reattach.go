@@ -13,8 +13,8 @@ import (
 // state.db only adds data that is not in the container labels: counters, and statuses that the servers have not
 // acknowledged yet. The client can therefore recover even if state.db is lost or outdated.
 
-// restore loads the allocations from state.db. It must be called before run. No instance counts as running until its
-// driver has listed it.
+// restore loads the allocations from state.db. It must be called before runner.run. An instance is not considered
+// running until its driver has listed it.
 func (r *runner) restore(s *savedState, decode func([]byte) (*api.Job, error)) {
 	for key, body := range s.Specs {
 		job, err := decode(body)
@@ -160,8 +160,8 @@ func (r *runner) driverListed(a *allocation) bool {
 	return d == nil || d.listed
 }
 
-// adopt returns a copy of the allocation, reconciled with the instances listed by its driver. known is nil if the
-// allocation is not in state.db. The latest instance is adopted if its labels match. All others will be removed.
+// adopt returns a copy of the allocation, reconciled with the instances listed by its driver. The first argument is nil
+// if the allocation is not in state.db. The latest instance is adopted if its labels match. All others will be removed.
 func adopt(known *allocation, id api.ID, found []driver.Instance, p *policy, now time.Time) allocation {
 	a := allocation{ID: id, Stage: stageUnknown, Status: api.AllocationStatus{ID: id}}
 	if known != nil {

@@ -28,8 +28,8 @@ func (r *runner) inventory() []api.InventoryItem {
 	return out
 }
 
-// applyDirectives applies the servers' response to the node's inventory. restored is true if a snapshot has been
-// restored since the last registration. ready is true if the servers already consider the node ready.
+// applyDirectives applies the servers' response to the node's inventory. The "restored" flag means that a snapshot has
+// been restored since the last registration. The "ready" flag means that the servers already consider the node ready.
 func (r *runner) applyDirectives(items []api.InventoryItem, directives []api.Directive, restored, ready bool) {
 	first := !r.registered
 	r.registered, r.pending.unready = true, !ready

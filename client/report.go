@@ -9,8 +9,8 @@ import (
 	"cube/internal/signal"
 )
 
-// report sends status updates as they occur and load reports in between. The server sets the minimum interval between
-// reports.
+// report sends status updates as they occur. Between updates, it reports the node's load. The server sets the minimum
+// interval between reports.
 func (s *session) report(ctx context.Context) error {
 	var r retrier
 	var notBefore time.Time

@@ -14,14 +14,14 @@ import (
 // issues driver calls. Each call runs in its own goroutine and posts the result back, so a hung call only blocks its
 // own allocation.
 //
-// Other goroutines access the runner through post and postAndWait. run never blocks on I/O.
+// Other goroutines access the runner by calling post or postAndWait. The runner goroutine never blocks on I/O.
 type runner struct {
 	c    *Client
 	log  hclog.Logger
 	out  *outbox
 	save *saver // nil if the client has no data directory
 	mail mailbox
-	done chan struct{}  // closed when run has returned
+	done chan struct{}  // done is closed when the runner goroutine exits.
 	ops  sync.WaitGroup // tracks in-flight driver calls and file operations
 
 	// The fields below are only accessed from the runner goroutine.
@@ -32,7 +32,7 @@ type runner struct {
 	text       api.IDText
 	dirty      []api.ID  // allocations that may need a driver call; see advanceAll
 	timers     timerHeap // when to check allocations again
-	migrations gate      // limits data migrations from other nodes
+	migrations gate      // This gate limits the number of concurrent data migrations from other nodes.
 	probing    int       // number of probes in flight
 	probeQueue []probeRequest
 
@@ -40,7 +40,7 @@ type runner struct {
 	cancels map[instanceRef]context.CancelFunc // cancels in-flight starts and data migrations
 	// registered is set once the node has registered since agent startup. No instances are started until then.
 	registered bool
-	closing    bool // Once closing is set, no new instances are started.
+	closing    bool // The closing flag prevents new instances from starting.
 	pending    pendingStops
 	ended      []api.ID                 // terminal allocations that are kept for their logs and data, oldest first
 	unsaved    stateChanges             // changes not yet handed to the saver

@@ -2,7 +2,7 @@ package client
 
 import "sync"
 
-// mailbox is an unbounded queue of functions for the runner. put never blocks.
+// mailbox is an unbounded queue of functions for the runner to call. Adding a function never blocks.
 type mailbox struct {
 	wake chan struct{} // signals that the queue may be non-empty
 

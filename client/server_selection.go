@@ -15,7 +15,7 @@ var (
 )
 
 // candidates returns a shuffled list of servers to try. Servers discovered through gossip come first, followed by those
-// from earlier sessions. The avoid address is placed last.
+// from earlier sessions. The address passed as an argument is placed last.
 func (l *link) candidates(avoid string) []string {
 	out := slices.Clone(l.c.cfg.Servers())
 	rand.Shuffle(len(out), func(i, j int) { out[i], out[j] = out[j], out[i] })

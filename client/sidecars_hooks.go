@@ -16,7 +16,7 @@ import (
 type instanceRef struct {
 	ID   api.ID
 	Part string // "" for the allocation itself
-	Of   uint32 // Of identifies which run of the main instance the hook belongs to.
+	Of   uint32 // The Of field identifies the run of the main instance that this hook belongs to.
 }
 
 func (a *allocation) ref() instanceRef { return instanceRef{a.ID, a.Part, a.Of} }

@@ -21,8 +21,8 @@ func (d *managedDriver) gate(do op) *gate {
 	return &d.stops
 }
 
-// enter reports whether the allocation may begin its operation. If not, the allocation is queued. If enter returns
-// true, the caller must call leave after the operation.
+// enter reports whether the allocation may begin its operation. If so, the caller must call g.leave when the operation
+// is done. Otherwise, the allocation is queued.
 func (g *gate) enter(a *allocation) bool {
 	if g.inFlight < g.limit {
 		g.inFlight++

@@ -54,7 +54,7 @@ func (s *stateChanges) setSpec(key specKey, v []byte) {
 	s.Specs[key] = v
 }
 
-// merge merges newer into s, overwriting existing entries.
+// merge applies a newer set of changes to s, overwriting existing entries.
 func (s *stateChanges) merge(newer *stateChanges) {
 	if newer.Cluster != nil {
 		s.Cluster = newer.Cluster
@@ -142,7 +142,7 @@ func (c *Client) createStore(dir *dataDir, damaged bool) (store, error) {
 
 func (c *Client) ownStore(st *boltStore) *boltStore {
 	st.node = c.id
-	st.db.NoSync = c.cfg.Dev // -dev state doesn't need to survive a crash
+	st.db.NoSync = c.cfg.Dev // In dev mode, the state doesn't need to survive a crash.
 	return st
 }
 

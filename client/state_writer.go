@@ -16,7 +16,7 @@ type saver struct {
 	log hclog.Logger
 	// st is nil until the store has been created. It is only accessed from the saver goroutine.
 	st store
-	// create opens a new store. If damaged is set, it renames the current file first.
+	// create opens a new store. If its argument is true, it first moves the damaged file aside.
 	create func(damaged bool) (store, error)
 	// rewrite requests a full rewrite of the state after a corrupt store has been replaced.
 	rewrite func()

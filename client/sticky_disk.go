@@ -138,8 +138,8 @@ func (l *link) fetch(ctx context.Context, r api.FetchRequest) (io.ReadCloser, er
 	return conn.Fetch(ctx, l.c.id, r)
 }
 
-// EphemeralDisk streams the sticky data left by a terminal allocation on this node. If taken is set, another node
-// already has a copy, and the data is deleted instead. See api.Worker.
+// EphemeralDisk streams the sticky data left by a terminal allocation on this node. The "taken" flag means that another
+// node already has a copy, in which case the data is deleted instead. See api.Worker.
 func (c *Client) EphemeralDisk(ctx context.Context, allocation api.ID, taken bool) (io.ReadCloser, error) {
 	data, id, err := c.runner.endedData(ctx, allocation, taken)
 	if err != nil {
@@ -170,8 +170,8 @@ func (c *Client) EphemeralDisk(ctx context.Context, allocation api.ID, taken boo
 	return in, nil
 }
 
-// endedData returns the path to a terminal allocation's sticky data. If taken is set, it also marks the data as
-// migrated so that it can be garbage collected.
+// endedData returns the path to a terminal allocation's sticky data. If the "taken" flag is set, it also marks the data
+// as migrated so that it can be garbage collected.
 func (r *runner) endedData(ctx context.Context, allocation api.ID, taken bool) (path, id string, err error) {
 	var failure error
 	err = r.postAndWait(ctx, func() {

@@ -61,8 +61,8 @@ func (p *policy) hook(name string) *policy {
 	return &policy{RunsOnce: true, Batch: true} // the hook is from an older job version and just needs to be stopped
 }
 
-// policy returns the policy for the named task, or nil if the task is unknown. moved is true if the instance is
-// replacing one on another node. Only the runner may call this method.
+// policy returns the policy for the named task, or nil if the task is unknown. The "moved" flag means that the instance
+// is replacing one on another node. Only the runner may call this method.
 func (s *spec) policy(task string, moved bool) *policy {
 	if s == nil || s.job == nil {
 		return nil

@@ -41,7 +41,7 @@ $ cube alloc logs -part proxy 3afe8858`,
 			out := &logFollower{session: s, cluster: cluster, id: args[0], name: args[0], request: request, to: to,
 				resume: resumeFromEnd}
 			if request.Follow {
-				// Check that the allocation exists first. Otherwise, follow would retry forever.
+				// Check that the allocation exists first. Otherwise, the log follower would retry forever.
 				if _, _, err = cluster.Allocation(ctx, args[0], api.Query{}); err == nil {
 					err = out.follow(ctx)
 				}

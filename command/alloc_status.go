@@ -82,11 +82,13 @@ func listAllocations(ctx context.Context, s *session, cluster api.Cluster, read 
 // allocationReport is the -json and -t output for a single allocation.
 type allocationReport struct {
 	*api.Allocation
-	Usage  *api.InstanceUsage `json:",omitempty"`
-	Others []*api.Allocation  `json:",omitempty"` // other allocations in the same slot, current first
+	Usage *api.InstanceUsage `json:",omitempty"`
+	// Others lists the slot's other allocations, starting with the current one.
+	Others []*api.Allocation `json:",omitempty"`
 }
 
-// otherAllocations returns the other allocations in the same slot as a. It is best effort and returns nil on error.
+// otherAllocations returns the other allocations in the given allocation's slot. It is best effort and returns nil on
+// error.
 func otherAllocations(ctx context.Context, cluster api.Cluster, read *readFlags, a *api.Allocation) []*api.Allocation {
 	all, _, err := cluster.JobAllocations(ctx, a.Job, api.Query{Stale: read.stale})
 	if err != nil {

@@ -10,8 +10,9 @@ type slotKey struct {
 
 func slotOf(a *api.Allocation) slotKey { return slotKey{a.Task, a.Slot} }
 
-// onePerSlot returns each slot's allocation for the given job version, even if it failed, or else the slot's current
-// instance. allocs must be in the servers' order: by task, then slot, then current first.
+// onePerSlot returns one allocation per slot. It prefers an allocation with the given job version, even a failed one,
+// and falls back to the slot's current allocation. The input must be in the order the servers return it: sorted by task
+// and slot, with each slot's current allocation first.
 func onePerSlot(allocs []*api.Allocation, version uint64) []*api.Allocation {
 	index := map[slotKey]int{}
 	var out []*api.Allocation

@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/cli"
 )
 
-// unknownCommand reports args[0] as an unknown command and suggests an alternative. parent is the parent command with a
-// trailing space, or empty at the top level. known lists the valid subcommands.
+// unknownCommand reports args[0] as an unknown command and suggests an alternative from the known subcommands. The
+// parent argument is the parent command's name with a trailing space, or "" at the top level.
 func unknownCommand(m *Meta, parent string, args, known []string) {
 	fmt.Fprintf(m.Stderr, "Error: unknown command 'cube %s%s'", parent, printable(args[0]))
 	if near := suggest(m.commands(), parent, args, known); near != "" {
@@ -74,7 +74,7 @@ func foreignCommand(parent, verb string) string {
 	return foreignCommands[parent+verb]
 }
 
-// nearest returns the candidate closest to word, or "" if there is no close match.
+// nearest returns the candidate most similar to the given word, or "" if there is no close match.
 func nearest(word string, candidates []string) string {
 	best, bestDistance := "", len(word)/3+2
 	for _, c := range candidates {

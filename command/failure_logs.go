@@ -32,9 +32,9 @@ type lastOutput struct {
 	Missing    string   `json:",omitempty"` // why the output could not be read
 }
 
-// newestFailing returns the newest failing instance of each task and the number of other failing instances. One per
-// task is enough, because they usually fail for the same reason. allocs must be sorted by task, then slot, then current
-// first.
+// newestFailing returns each task's newest failing instance, along with the number of other failing instances. Showing
+// one per task is enough, because a task's instances usually fail for the same reason. The input must be sorted by task
+// and slot, with each slot's current allocation first.
 func newestFailing(allocs []*api.Allocation, now time.Time) (shown []*api.Allocation, more int) {
 	newest := map[string]*api.Allocation{} // keyed by task name
 	for len(allocs) > 0 {
@@ -57,9 +57,10 @@ func newestFailing(allocs []*api.Allocation, now time.Time) (shown []*api.Alloca
 }
 
 // failingInSlot returns the slot's failing instance, or nil if no failing instance has logs. A failed instance counts
-// as failing until its replacement is healthy. The instances must be sorted current first.
+// as failing until its replacement is healthy. The slot's current instance must be listed first.
 func failingInSlot(slot []*api.Allocation, now time.Time) *api.Allocation {
-	// After a failed update, the failure matters more than the healthy instance of the older version.
+	// Check the newest version first. After a failed update, the old instance may still be healthy, but the user needs
+	// to see the one that failed.
 	slot = slices.SortedStableFunc(slices.Values(slot), func(a, b *api.Allocation) int {
 		return cmp.Compare(b.JobVersion, a.JobVersion)
 	})

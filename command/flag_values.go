@@ -111,7 +111,7 @@ func (p *timeoutFlag) Set(s string) error {
 	return nil
 }
 
-// timeoutVar defines the -timeout flag. note is shown after the default value in the help text.
+// timeoutVar defines the -timeout flag. The given note appears after the default value in the help text.
 func timeoutVar(f *flag.FlagSet, p *timeoutFlag, note string) {
 	p.Duration = defaultTimeout
 	f.Var(p, "timeout", "Stop waiting after this `duration`, such as 90s or 10m. Default: 5m"+note+".")

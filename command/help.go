@@ -116,8 +116,8 @@ func writeParagraphs(b *strings.Builder, text string) {
 	}
 }
 
-// wrap breaks text at spaces into lines of at most width columns. (ansi.Wordwrap would also break flags at their
-// hyphens.)
+// wrap word-wraps text to the given width, breaking only at spaces. We can't use ansi.Wordwrap because it also splits
+// flag names at hyphens.
 func wrap(text string, width int) []string {
 	var lines []string
 	line := ""

@@ -13,7 +13,8 @@ func splitName(name string) (job, task string) {
 	return job, task
 }
 
-// onlyTask filters status down to the given task's instances. If task is empty, it returns status unchanged.
+// onlyTask filters the job status down to the given task's instances. If no task is specified, the status is returned
+// unchanged.
 func onlyTask(status *api.JobStatus, task string) (*api.JobStatus, error) {
 	if task == "" {
 		return status, nil

@@ -17,7 +17,8 @@ type logFollower struct {
 	name    string // instance name, such as web[0]
 	request api.LogRequest
 	to      io.Writer
-	// resume returns the request to use after reconnecting. lossless is false if lines may be skipped.
+	// resume returns the request to send after reconnecting and reports whether the stream can continue without losing
+	// any lines.
 	resume       func(r api.LogRequest) (next api.LogRequest, lossless bool)
 	endReported  bool // true once the instance's exit has been reported
 	receivedData bool // true if the last connection received any data
@@ -91,7 +92,7 @@ func (o *logFollower) warnOfGap() {
 	o.warn("%s: some lines are missing: the log was rotated before they could be read")
 }
 
-// sourceReader records read errors so that copy can distinguish them from write errors.
+// sourceReader records read errors so that logFollower.copy can distinguish them from write errors.
 type sourceReader struct {
 	io.Reader
 	err error

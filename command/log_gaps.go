@@ -7,9 +7,9 @@ import (
 	"cube/api"
 )
 
-// copyLog is like io.Copy, but strips api.LogGap lines and calls gap for each one. This keeps the gap notice from
-// reaching programs that parse the piped log. Partial lines are copied immediately unless they could be the start of a
-// gap notice.
+// copyLog is like io.Copy, but strips api.LogGap lines and invokes the callback for each one. This keeps gap notices
+// from reaching programs that parse the output. Partial lines are copied immediately unless they could be the start of
+// a gap notice.
 func copyLog(to io.Writer, from io.Reader, gap func()) (int64, error) {
 	f := &gapFilter{to: to, gap: gap}
 	n, err := io.Copy(f, from)

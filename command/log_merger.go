@@ -35,7 +35,7 @@ type logMerger struct {
 	mu      sync.Mutex // guards the fields below and each stream's queue
 	streams []*logStream
 	closed  bool
-	changed chan struct{} // wakes up run when a stream changes
+	changed chan struct{} // This channel wakes the merge loop when a stream changes.
 }
 
 func newLogMerger(out io.Writer, hold time.Duration, now func() time.Time) *logMerger {
@@ -46,7 +46,7 @@ func newLogMerger(out io.Writer, hold time.Duration, now func() time.Time) *logM
 type logStream struct {
 	lineSplitter
 	merger  *logMerger
-	ctx     context.Context // Canceling ctx unblocks enqueue.
+	ctx     context.Context // Canceling ctx unblocks a writer that is waiting for space in the queue.
 	prefix  string
 	gap     func()        // gap is called if the node deleted log lines while the stream was disconnected.
 	notFull chan struct{} // signaled when a line is removed from the queue
@@ -89,7 +89,7 @@ func (m *logMerger) signal() {
 	}
 }
 
-// finish signals to run that no more streams will be opened.
+// finish tells the merger that no more streams will be opened.
 func (m *logMerger) finish() {
 	m.mu.Lock()
 	m.closed = true
@@ -97,8 +97,8 @@ func (m *logMerger) finish() {
 	m.signal()
 }
 
-// run writes the merged lines. It returns once finish has been called and all streams are drained, or when ctx is
-// canceled or a write fails.
+// run writes the merged lines. It returns once m.finish has been called and all streams are drained. It returns early
+// if ctx is canceled or a write fails.
 func (m *logMerger) run(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -130,8 +130,8 @@ func (m *logMerger) run(ctx context.Context) error {
 	}
 }
 
-// next dequeues the next line to write. If no line is ready, wait is how long to wait before trying again; 0 means wait
-// until a stream changes.
+// next dequeues the next line to write. If no line is ready, it returns the delay before the next attempt. A zero delay
+// means that the caller should block until a stream changes.
 func (m *logMerger) next(now time.Time) (line *logLine, prefix string, wait time.Duration, done bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -209,8 +209,8 @@ func (s *logStream) enqueue(line []byte) error {
 	}
 }
 
-// resume returns a request that picks up after the last line received. If the lines have no timestamps, some may be
-// skipped and lossless is false.
+// resume returns a request that picks up after the last line received. The second result is false if the lines have no
+// timestamps, in which case some may be skipped.
 func (s *logStream) resume(r api.LogRequest) (next api.LogRequest, lossless bool) {
 	s.partial = nil // the partial line will be sent again
 	switch {

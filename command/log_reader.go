@@ -27,7 +27,7 @@ type logReader struct {
 	instance  int // instance number, or -1 for all
 	merger    *logMerger
 
-	// The fields below are only accessed by run.
+	// The fields below are only accessed by the run method.
 	attached    map[string]bool // allocations whose logs are being shown
 	limitWarned bool            // true once the maxLogStreams warning has been printed
 	padding     int             // length of the longest name so far
@@ -159,7 +159,7 @@ func (l *logReader) attach(ctx context.Context, allocs []*api.Allocation, stream
 	}
 }
 
-// next is like status, but retries while the servers are unreachable.
+// next is like the status method, but retries while the servers are unreachable.
 func (l *logReader) next(ctx context.Context, index uint64) (*api.JobStatus, uint64, error) {
 	for warned := false; ; warned = true {
 		status, now, err := l.status(ctx, index)

@@ -57,7 +57,8 @@ type observation struct {
 	err    error
 }
 
-// wait watches the jobs until all conditions are resolved. The optional observed callback runs after each job query.
+// wait watches the jobs until all conditions are resolved. If a callback is provided, it is called after each job
+// query.
 func (m *monitor) wait(ctx context.Context, conditions map[string]condition,
 	observed func(ctx context.Context, job string)) result {
 	ctx, cancel := context.WithCancel(ctx)
@@ -191,8 +192,8 @@ func linesOf(conditions map[string]condition) []instanceLine {
 	return lines
 }
 
-// checkAll evaluates all conditions. decided is true if every condition is resolved. next is the earliest time at which
-// any condition needs to be rechecked.
+// checkAll evaluates all conditions and returns their outcomes. It also returns the earliest time at which a condition
+// must be rechecked and reports whether all of them are resolved.
 func checkAll(conditions map[string]condition, now time.Time) (outcomes map[string]outcome, next time.Time,
 	decided bool) {
 	outcomes, decided = map[string]outcome{}, true

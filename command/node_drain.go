@@ -163,7 +163,7 @@ func followDrain(ctx context.Context, s *session, cluster api.Cluster, node *api
 	}
 }
 
-// showDrain prints drain progress since the last call. printed maps each subject to the last line printed for it.
+// showDrain prints drain progress since the last call. The map records the last line printed for each subject.
 func showDrain(out screen, status *api.DrainStatus, now time.Time, printed map[string]string) {
 	log := func(subject, text string) {
 		if printed[subject] != text {

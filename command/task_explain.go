@@ -378,7 +378,7 @@ func causeOf(r *api.InstanceReason) string {
 		return text
 	}
 	if r.Cause == api.CauseDrain {
-		// Drains only trigger placements while in progress, so describe the node as draining.
+		// A drain only triggers placements while it is in progress, so describe the node as draining.
 		return "node " + r.CauseNode + " is draining"
 	}
 	return strings.Replace(text, "a node", "node "+r.CauseNode, 1)

@@ -102,7 +102,7 @@ func purgeJob(ctx context.Context, s *session, cluster api.Cluster, name string)
 	_, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (struct{}, error) {
 		return struct{}{}, cluster.PurgeJob(ctx, name, w)
 	})
-	// Not found means that an earlier attempt succeeded but its response was lost.
+	// If the job is not found, an earlier attempt must have succeeded and its response was lost.
 	if err != nil && api.CodeOf(err) != api.CodeNotFound {
 		return failed(err, "purging %q", name)
 	}

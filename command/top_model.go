@@ -102,8 +102,8 @@ func (m *topModel) Init() tea.Cmd {
 	return tea.Batch(m.readNodes(0, 0), m.readJobs(0, 0), m.readInstances(0, 0), m.later(minReadInterval, measureNow{}))
 }
 
-// inBackground returns a command that calls read after the given delay. The program waits for the call to finish before
-// exiting.
+// inBackground returns a command that calls the given function after a delay. The program waits for the call to finish
+// before exiting.
 func (m *topModel) inBackground(after time.Duration, read func(ctx context.Context) tea.Msg) tea.Cmd {
 	return func() tea.Msg {
 		if !m.reading.begin() {
@@ -305,7 +305,7 @@ func (m *topModel) moveSelection(by int) {
 	}
 }
 
-// topFrame is the number of lines taken by the summary, a blank line and the key help.
+// topFrame is the number of lines reserved for the summary, a blank line and the list of keyboard shortcuts.
 const topFrame = 3
 
 // span is the visible part of a table.

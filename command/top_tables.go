@@ -166,7 +166,7 @@ func (d *topData) instanceTable(f format, used usage, p topScope) *topTable {
 	if p.job == "" {
 		t.title = "Instances on " + p.name
 	}
-	// A job's instances are sorted current first within each slot, so the first one seen is the latest.
+	// When listing a job's instances, the servers return each slot's current instance first.
 	seen := map[slotKey]bool{}
 	for _, a := range d.Instances {
 		if a.Phase.Terminal() && (p.job == "" || seen[slotOf(a)]) {

@@ -87,7 +87,7 @@ func (f format) id(id string) string {
 // cpuShare formats used and total CPU in cores: "0.5/4".
 func cpuShare(used, total int64) string { return api.FormatCPU(used) + "/" + api.FormatCPU(total) }
 
-// mibShare formats used and total memory or disk space, such as "0.5/7.7 GiB". The unit is chosen based on total.
+// mibShare formats used and total memory or disk space, such as "0.5/7.7 GiB". The total determines the unit.
 func mibShare(used, total int64) string {
 	if total < 1024 {
 		return fmt.Sprintf("%d/%d MiB", used, total)

@@ -182,7 +182,7 @@ func followVolumeMove(ctx context.Context, m *monitor, cluster api.Cluster, move
 		}
 		index = meta.Index // After an error the index is 0, so the next query returns immediately.
 		if offline = m.reportConnection(offline, err); err != nil {
-			signal.Pause(ctx, retryPause) // the loop checks ctx
+			signal.Pause(ctx, retryPause) // Cancellation is handled by the enclosing loop.
 			continue
 		}
 		i := slices.IndexFunc(all, func(other *api.VolumeMove) bool { return other.ID == move.ID })

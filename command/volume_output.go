@@ -50,7 +50,8 @@ func accessText(v *api.VolumeView) string {
 	return v.Access()
 }
 
-// volumeNode names the volume's node. A node that is down or removed is marked, because its name may have been reused.
+// volumeNode returns the name of the volume's node. If the node is down or has been removed, its ID and status are
+// included, because another node may now have the same name.
 func volumeNode(v *api.VolumeView) string {
 	if v.NodeStatus == "" || v.NodeStatus == api.NodeDown {
 		return fmt.Sprintf("%s (%.8s, %s)", v.NodeName, v.NodeID, cmp.Or(v.NodeStatus, "removed"))
@@ -58,7 +59,7 @@ func volumeNode(v *api.VolumeView) string {
 	return v.NodeName
 }
 
-// emptyText says whether the volume is empty. It returns "" if that is unknown.
+// emptyText returns "yes" if the volume is empty, "no" if it has data, or "" if its contents are unknown.
 func emptyText(v *api.VolumeView) string {
 	switch {
 	case v.Gone || v.Shared || v.NodeStatus == api.NodeDown:

@@ -65,7 +65,8 @@ No data is deleted. If the node is still available, use 'cube volume move' inste
 	}
 }
 
-// printReleasePreview shows which of the volumes would be released, and which ones its instances could use afterwards.
+// printReleasePreview lists the volumes that would be released, followed by the volumes that the affected instances
+// could use afterward.
 func printReleasePreview(s *session, volumes []*api.VolumeView, on api.VolumeLocation) {
 	candidates := ""
 	for _, v := range volumes {

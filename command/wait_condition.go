@@ -23,7 +23,7 @@ type condition interface {
 type outcome struct {
 	state       conditionState
 	summary     string    // summary starts with a lowercase letter. It is empty until the condition is resolved.
-	reasons     []string  // printable reasons why the condition is not met
+	reasons     []string  // reasons explains why the condition is not met. The strings are safe to print.
 	recheckAt   time.Time // when to check again if nothing changes; zero means never
 	hasDeadline bool      // true if the wait is bounded by a deployment's deadline
 }

@@ -40,8 +40,8 @@ func (c *runCondition) deploying() bool {
 }
 
 // checkCanaries reports success once all canaries are healthy and awaiting manual promotion. Otherwise, it sets
-// hasDeadline if there are unpromoted canaries or the job uses auto_revert. In both cases, the caller should wait for
-// the deployment's result instead of giving up early.
+// hasDeadline if there are unpromoted canaries or the job uses auto_revert. That flag tells the caller to wait for the
+// deployment's result instead of giving up early.
 func (c *runCondition) checkCanaries(d *api.DeploymentView) outcome {
 	canaries, ready := 0, true
 	for _, t := range d.Tasks {

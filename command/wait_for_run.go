@@ -152,8 +152,8 @@ func (c *runCondition) desired() int {
 	return c.status.Summary.Desired - c.outdated()
 }
 
-// count returns the number of instances that are ready, that may still become ready on their own, and that are failing
-// or cannot be placed. Outdated instances awaiting an update are excluded.
+// count tallies the instances by state. An instance counts as starting if it may still become ready on its own.
+// Instances that cannot be placed count as failing. Outdated instances awaiting an update are excluded.
 func (c *runCondition) count() (ready, starting, failing int) {
 	for _, a := range c.instances() {
 		switch task := c.status.Job.Task(a.Task); {
@@ -224,7 +224,7 @@ func (c *runCondition) retiring() (out []*api.Allocation) {
 	return out
 }
 
-// abandoned returns the new instances that crashed and were then stopped, because their deployment failed.
+// abandoned returns the new instances that crashed and were later stopped when their deployment failed.
 func (c *runCondition) abandoned() []*api.Allocation {
 	return slices.DeleteFunc(onePerSlot(c.status.Allocations, c.version), func(a *api.Allocation) bool {
 		return a.JobVersion != c.version || a.Desired != api.DesiredStop || a.Phase == api.PhaseFailed ||
@@ -261,8 +261,8 @@ func (c *runCondition) retry(task string) *api.Retry {
 	return nil
 }
 
-// reasons explains why instances are not ready. Errors that appear in known are not repeated, since the caller already
-// prints that message.
+// reasons explains why instances are not ready. The argument is a message that the caller will print anyway, so any
+// error it already mentions is omitted.
 func (c *runCondition) reasons(known string) []string {
 	var out []string
 	if e := c.status.Evaluation; e != nil {

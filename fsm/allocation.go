@@ -30,7 +30,7 @@ type allocation struct {
 	phase   api.Phase
 	failure api.Failure
 	signal  uint8
-	health  api.HealthStatus // HealthUnknown unless the phase is running
+	health  api.HealthStatus // health is HealthUnknown unless the allocation is running.
 }
 
 // position identifies an allocation's job, task, slot and node. It is immutable.
@@ -127,8 +127,8 @@ func (s *state) insert(j *job, a allocation, ports []api.PortBinding, devices []
 func (s *state) change(j *job, old, a allocation) {
 	a.modify, a.modifiedAt, a.health = s.index, s.now, api.HealthOf(a.phase, a.health)
 	before, after := old, a
-	// The job's counters track one allocation per slot. If a is the newest in its slot and is not a replacement, it
-	// must be that allocation, so we can skip the lookup.
+	// The job's counters track one representative allocation per slot. If this allocation is the newest in its slot and
+	// is not a replacement, it must be the representative, so we can skip the lookup.
 	alone := a.replaces == 0 && s.allocations.newest(a.job, a.task, a.slot) == a.id
 	if !alone {
 		before = s.allocations.representativeOf(a.position)

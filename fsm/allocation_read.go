@@ -158,7 +158,8 @@ func (s *Snapshot) Allocation(id api.ID) (*api.Allocation, bool) {
 		out.Replaces = s.text.Format(a.replaces)
 	}
 	for _, other := range s.allocations.ofSlot(a.job, a.task, a.slot) {
-		if other.replaces == id && (other.wanted() || !a.wanted()) { // an abandoned replacement replaced nothing
+		if other.replaces == id && (other.wanted() || !a.wanted()) {
+			// Ignore a replacement that was abandoned while the original allocation kept running.
 			out.ReplacedBy = s.text.Format(other.id)
 		}
 	}

@@ -27,8 +27,9 @@ type formats struct {
 // version 1.
 func formatsOf(rules uint16) formats {
 	// Freeze a rules version by adding it here when it is released, or before incrementing RulesVersion. Use the values
-	// that 'cube server members -json' shows for the old build. A frozen hash no longer follows rules.sum, so you must
-	// make sure that the code still behaves like the old build while that version is active.
+	// that 'cube server members -json' shows for the old build. Once frozen, the hash is no longer derived from
+	// rules.sum, so it won't reflect changes in behavior. You must make sure that the code still behaves like the old
+	// build while that version is active.
 	frozen := map[uint16]formats{}
 	if f, ok := frozen[max(rules, 1)]; ok {
 		return f
@@ -56,8 +57,8 @@ func StateVersions() string {
 	return strings.Join(all, ",")
 }
 
-// Compatible reports whether this build can share a log with another build under the given rules version. theirs is the
-// string returned by the other build's StateVersions.
+// Compatible reports whether this build can share a log with another build under the given rules version. The first
+// argument is the result of calling StateVersions in the other build.
 func Compatible(theirs string, rules uint16) bool {
 	return rules <= RulesVersion && slices.Contains(strings.Split(theirs, ","), StateVersion(rules))
 }

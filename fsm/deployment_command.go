@@ -8,8 +8,8 @@ import (
 	"cube/fsm/deployment"
 )
 
-// beginDeployment starts a deployment for a new service job version and cancels the previous deployment. before is the
-// previous version, or nil.
+// beginDeployment starts a deployment for a new version of a service job and cancels the previous deployment. The
+// second argument is the previous version, or nil.
 func (s *state) beginDeployment(j, before *api.Job, r registration) {
 	last := s.deployments.Newest(j.Name)
 	if before != nil && before.Stopped {
@@ -50,7 +50,7 @@ func (s *state) putDeployment(d *api.Deployment) {
 	s.touch(WatchKey{Table: TableDeployments, Key: d.Job})
 }
 
-// pruneDeployments deletes a job's oldest deployments until at most keep remain.
+// pruneDeployments deletes a job's oldest deployments, keeping at most the given number.
 func (s *state) pruneDeployments(job string, keep int) {
 	all := s.deployments.OfJob(job)
 	for _, d := range all[min(keep, len(all)):] {

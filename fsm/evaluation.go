@@ -98,7 +98,8 @@ func (s *state) evaluate(j *job, cause, node string, stop []api.ID) api.ID {
 	return e.ID
 }
 
-// putEvaluation stores e in place of old, which is nil for a new evaluation, and updates the queues and counters.
+// putEvaluation replaces the old evaluation with e and updates the queues and counters. If e is new, the old evaluation
+// is nil.
 func (s *state) putEvaluation(j *job, old, e *api.Evaluation) {
 	e.ModifyIndex, e.ModifiedAt = s.index, time.Unix(0, s.now).UTC()
 	t := s.counters(j.handle)

@@ -13,7 +13,8 @@ import (
 // queued is the position of an evaluation in a queue. Evaluations with the highest priority come first.
 type queued struct {
 	rank uint32 // rank is MaxPriority minus the priority, so higher priorities sort first.
-	seen uint64 // seen is the index of the snapshot in which the scheduler last processed a blocked evaluation.
+	// For a blocked evaluation, this is the index of the snapshot that the scheduler last used to process it.
+	seen uint64
 	id   api.ID
 }
 
@@ -177,8 +178,8 @@ func runnableKey(e *api.Evaluation) queued {
 	return l
 }
 
-// takeFreed appends to out the blocked evaluations that have not been processed since resources were last freed. Within
-// each priority, it seeks past the remaining evaluations instead of scanning them.
+// takeFreed collects the blocked evaluations that have not been processed since resources were last freed and appends
+// them to *out. Within each priority, it seeks past the remaining evaluations instead of scanning them.
 func (s *Snapshot) takeFreed(limit int, out *[]*api.Evaluation) {
 	n := 0
 	for next := (queued{}); n < limit; {

@@ -166,7 +166,8 @@ func (s *state) emitEvaluated(old, e *api.Evaluation) {
 	}
 }
 
-// emitDeployment emits an event when a deployment starts or changes status. before is nil for a new deployment.
+// emitDeployment emits an event when a deployment starts or changes status. The first argument is the deployment's
+// previous state, or nil if it is new.
 func (s *state) emitDeployment(before, d *api.Deployment) {
 	if before != nil && before.Status == d.Status && promoted(before) == promoted(d) {
 		return

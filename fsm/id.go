@@ -27,8 +27,8 @@ func (s *state) initCluster(b *InitCluster) Result {
 // RaiseEpoch is committed after an operator restores a snapshot. It starts a new epoch, which lets nodes detect the
 // restore and prevents reuse of IDs issued after the snapshot was taken. It also evaluates all jobs.
 //
-// Above is the epoch that was current before the restore. The new epoch is always higher, so restoring the same
-// snapshot twice yields two different epochs.
+// The Above field holds the epoch that was current before the restore. The new epoch is always higher, so restoring the
+// same snapshot twice yields two different epochs.
 type RaiseEpoch struct {
 	Above    uint32              `json:",omitempty"`
 	Bindings []api.VolumeBinding `json:",omitempty"` // volume bindings from before the restore

@@ -197,7 +197,8 @@ func (c *checker) slots() {
 	var holder allocation
 	ended, surplus, third := 0, 0, false
 	node := uint32(0) // node that owns the current slot; system jobs only
-	// For system jobs, nodes maps (job, task, node) to a slot number. The key's slot field holds the node.
+	// For system jobs, track which slot each task uses on each node. The map reuses slotKey, storing the node handle in
+	// the slot field.
 	nodes := map[slotKey]uint32{}
 	leave := func() {
 		if ended > keptEnded {

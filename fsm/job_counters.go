@@ -7,13 +7,13 @@ import "cube/api"
 type counters struct {
 	job      uint32
 	counts   [api.PhaseLost + 1]int32 // slot counts by instance phase (see counted)
-	healthy  int32                    // number of healthy instances among those in counts
+	healthy  int32                    // healthy is the number of counted instances that are healthy.
 	occupied int32                    // slots that have an instance and are still needed by their task
 	live     int32                    // non-terminal allocations
 	wanted   int32                    // live allocations that are not stopping
 	// current counts the live allocations that run the current version and are not stopping.
 	current        int32
-	currentHealthy int32  // currentHealthy counts how many of the allocations in current are healthy.
+	currentHealthy int32  // currentHealthy is like the "current" counter, but only includes healthy allocations.
 	kept           int32  // number of evaluations in the table
 	open           api.ID // the open evaluation, or 0
 	progress       uint64 // log index at which the job last made progress (see jobProgressed)
@@ -44,8 +44,8 @@ func counted(j *job, a allocation) (counts, occupies bool) {
 	return counts, counts
 }
 
-// countSlot adds a slot's representative allocation to the counters, or subtracts it if by is -1. The zero allocation
-// is ignored.
+// countSlot increments (by = 1) or decrements (by = -1) the counters for a slot's representative allocation. It is a
+// no-op if the allocation is the zero value.
 func (t *counters) countSlot(j *job, a allocation, by int32) {
 	if a.id == 0 {
 		return
@@ -172,9 +172,9 @@ func (s *Snapshot) Summary(name string) api.JobSummary {
 	return sum
 }
 
-// CurrentHealth returns the number of placed and healthy instances for the job's current version. degraded is the last
-// log index at which an instance exited, became unhealthy, was stopped or failed to pull its image. The call is cheap
-// because it only reads counters.
+// CurrentHealth returns the number of placed and healthy instances for the job's current version. It also returns the
+// last log index at which an instance exited, became unhealthy, was stopped or failed to pull its image. The call is
+// cheap because it only reads counters.
 func (s *Snapshot) CurrentHealth(job string) (placed, healthy int, degraded uint64) {
 	if j := s.jobs.get(job); j != nil {
 		t := s.counters(j.handle)

@@ -72,7 +72,7 @@ func (s *state) replaceVersion(row *job, pos int, v *api.Job) *job {
 	return &next
 }
 
-// find returns the index of the version identified by text, which can be a version number, a tag, api.VersionCurrent or
+// find returns the index of the given version, which can be specified as a version number, a tag, api.VersionCurrent or
 // api.VersionPrevious.
 func (j *job) find(text string) (int, error) {
 	if text == api.VersionPrevious {

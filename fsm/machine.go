@@ -56,7 +56,7 @@ type Result struct {
 	// Evaluation is the job's open evaluation, or 0 if it has none. It is set by StopJob and StopAllocation.
 	Evaluation api.ID
 	Rejections []api.Rejection // set by CommitPlan
-	Accepted   int             // set by CommitPlan: number of accepted placements
+	Accepted   int             // Accepted is the number of accepted placements. It is set by CommitPlan.
 	// Unknown lists the reported allocations that don't belong to the reporting node. It is set by UpdateStatuses.
 	Unknown  []api.ID
 	Replayed bool // true if this is the saved result of a request that was already applied
@@ -117,7 +117,7 @@ func (m *Machine) Restore(r io.Reader) error {
 // state is the writer's mutable state: the tables plus bookkeeping that snapshots do not need.
 type state struct {
 	tables
-	handles    map[string]uint32     // name to handle; the reverse of tables.names
+	handles    map[string]uint32     // This map looks up a handle by name. It is the inverse of tables.names.
 	replies    map[string]*request   // recent requests by ID, to detect retries
 	changes    []WatchKey            // rows that the current entry has changed
 	systemJobs *btree.BTreeG[string] // system jobs to evaluate when a node becomes available

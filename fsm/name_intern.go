@@ -65,7 +65,8 @@ func (s *state) restoreName(r *reader) {
 	s.intern(name)
 }
 
-// handle reads a reference to a name. restoreName interned the names in order, so the handle is the position plus 1.
+// handle decodes a name reference and returns the name's handle. A reference is a position in the snapshot's name list.
+// Names are restored in list order and handles start at 1, so the handle is the position plus 1.
 func (s *state) handle(r *reader) uint32 {
 	pos := r.Uvarint()
 	if pos+1 >= uint64(len(s.names)) {

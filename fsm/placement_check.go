@@ -38,8 +38,8 @@ func (s *state) checkPlacement(j *job, p *api.Placement, stops map[api.ID]bool) 
 	return task, s.checkBindings(planned.job, p.Task, p.Slot, p.Node)
 }
 
-// checkSlot ensures that a slot has at most one live allocation, plus at most one live replacement. A placement with
-// Beside set runs alongside the allocation it replaces. Any other placement can only replace an allocation that is
+// checkSlot ensures that a slot has at most one live allocation, plus at most one live replacement. If p.Beside is
+// true, the new allocation runs alongside the one it replaces. Otherwise, it can only replace an allocation that is
 // stopping.
 func (s *state) checkSlot(j *job, task uint32, p *api.Placement, stops map[api.ID]bool) string {
 	var holder allocation

@@ -23,8 +23,11 @@ type quarantine struct {
 	port    uint16
 	expired bool          // the port can be used again
 	wait    time.Duration // duration of the quarantine
-	until   int64         // until is when the quarantine ends. Once expired is set, it is when the row will be deleted.
-	holder  api.Reason    // the Cube container that has the port, or "" for any other program
+	// This is the time at which the quarantine ends or, if it has already expired, the time at which the row will be
+	// deleted.
+	until int64
+	// Holder identifies the Cube container that is using the port. It is empty if some other program is using it.
+	holder api.Reason
 }
 
 func quarantineLess(a, b quarantine) bool {
@@ -82,7 +85,8 @@ func (s *state) dropQuarantines(node uint32) {
 	}
 }
 
-// PortHolder names the Cube container that caused a port's quarantine. It returns "" if another program did.
+// PortHolder identifies the Cube container that caused the port to be quarantined. It returns "" if the port was in use
+// by some other program.
 func (s *Snapshot) PortHolder(node int, port int) api.Reason {
 	q, _ := s.ports.quarantine.Get(quarantine{node: s.nodes.order.handle(&s.nodes, node), port: uint16(port)})
 	return q.holder

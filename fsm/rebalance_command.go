@@ -112,7 +112,8 @@ func (s *Snapshot) Rebalancing() *api.Rebalance {
 func (s *Snapshot) LatestRebalance() *api.Rebalance { return s.nodes.rebalance }
 
 // RebalanceDue reports whether the active rebalance can advance at the given time, in Unix nanoseconds. If so, the
-// leader commits a Rebalance command. Otherwise, next is when to check again, or 0 if no timer is needed.
+// leader commits a Rebalance command. Otherwise, the second result is the time to check again, or 0 if no timer is
+// needed.
 func (s *Snapshot) RebalanceDue(now int64) (due bool, next int64) {
 	if step, _ := balance.Step(s.nodes.rebalance, s.moveState, time.Unix(0, now)); step != nil {
 		return true, 0

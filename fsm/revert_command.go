@@ -6,8 +6,8 @@ import (
 	"cube/api"
 )
 
-// RevertJob resubmits an older version as a new version. To is a version number, a tag, api.VersionCurrent or
-// api.VersionPrevious. If empty, it defaults to the latest stable version. To is not resolved until the entry is
+// RevertJob resubmits an older version as a new version. The To field holds a version number, a tag, api.VersionCurrent
+// or api.VersionPrevious, and defaults to the latest stable version. The field is not resolved until the entry is
 // applied, so a retried request is identical to the original.
 type RevertJob struct {
 	Name       string

@@ -98,8 +98,8 @@ func (s *Snapshot) Successor(of api.ID) (row api.AllocationRow, ok bool) {
 	return row, false
 }
 
-// CurrentFirst orders the allocations of a slot so that its current instance comes first. That is not always the
-// newest one: an instance outlives a replacement that fails, and may then be updated in place.
+// CurrentFirst is a comparison function that sorts a slot's current allocation first. The current allocation is not
+// always the newest. If a replacement fails, the original keeps running and may later be updated in place.
 func CurrentFirst(a, b api.AllocationRow) int {
 	switch {
 	case a.Wanted() == b.Wanted():

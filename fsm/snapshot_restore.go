@@ -76,8 +76,8 @@ func (src *snapshotReader) ReadByte() (byte, error) {
 	return c, nil
 }
 
-// section reads the section with the given tag, calling row repeatedly until every block is consumed. If row is nil,
-// the blocks are added to the digest without being decoded.
+// section reads the section with the given tag, invoking the callback once per row until every block is consumed. If
+// the callback is nil, the blocks are added to the digest without being decoded.
 func (src *snapshotReader) section(tag uint8, row func(*reader)) error {
 	if found, err := src.ReadByte(); err != nil {
 		return err
@@ -216,7 +216,7 @@ func (s *state) restoreState(r *reader) {
 }
 
 // loader collects index keys during a restore. Sorting and bulk-loading them at the end is three times faster than
-// inserting them one by one. The nodes and jobs slices mark which name handles belong to a node or a job.
+// inserting them one by one. The loader also tracks which name handles refer to nodes and which refer to jobs.
 type loader struct {
 	*state
 	last   api.ID

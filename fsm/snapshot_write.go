@@ -56,7 +56,7 @@ type snapshotWriter struct {
 	writer              // the current block
 	to        io.Writer // destination for completed blocks
 	sum       hash.Hash // digest of everything written
-	nameIndex []uint32  // position of each handle's name in the names section
+	nameIndex []uint32  // nameIndex maps each handle to a position in the snapshot's name list.
 	err       error
 }
 
@@ -67,7 +67,7 @@ func (k *snapshotWriter) raw(p []byte) {
 	}
 }
 
-// section writes a section. fill must call row after each row.
+// section writes a section. The callback writes the rows and must call k.row after each one.
 func (k *snapshotWriter) section(tag uint8, fill func()) {
 	k.raw([]byte{tag})
 	fill()

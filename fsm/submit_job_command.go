@@ -102,7 +102,7 @@ type registration struct {
 	cause     string // cause of the new evaluation
 	who       string
 	automatic bool // true for an automatic revert after a failed deployment
-	restart   bool // forces a new version even though the job is unchanged
+	restart   bool // A restart forces a new version even though the job is unchanged.
 }
 
 func (s *state) registerJob(spec *api.Job, r registration) RegisteredJob {

@@ -35,8 +35,8 @@ func (s *Snapshot) updateStatus(j *api.Job, t *counters, desired int) string {
 	return api.JobUpdating
 }
 
-// startsUpdatedInstance reports whether a system job is starting an instance in place of an outdated one. The
-// evaluation does not tell, because it is complete as soon as the last instance has been placed.
+// startsUpdatedInstance reports whether a system job is starting an instance to replace an outdated one. This cannot be
+// determined from the evaluation, which completes as soon as the last instance has been placed.
 func (s *Snapshot) startsUpdatedInstance(j *api.Job, t *counters) (found bool) {
 	if !j.Type.EveryNode() || j.Version == 1 || t.counts[api.PhasePending]+t.counts[api.PhasePreparing] == 0 {
 		return false

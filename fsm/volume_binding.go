@@ -83,8 +83,8 @@ func (t *volumeTables) unbound(node, volume string) bool {
 	return !found
 }
 
-// checkBindings returns the reason the slot cannot run on the given node, or "" if the node has all the data the slot
-// has written.
+// checkBindings returns the reason the slot cannot run on the given node, or "" if all of the slot's volume data is on
+// that node.
 func (t *tables) checkBindings(job *api.Job, task string, slot uint32, node string) api.Reason {
 	for _, volume := range job.BoundVolumes(job.Task(task)) {
 		n, _ := t.nodes.get(node)
@@ -95,12 +95,14 @@ func (t *tables) checkBindings(job *api.Job, task string, slot uint32, node stri
 	return ""
 }
 
-// bind binds the placement's slot to the volumes it writes to. It runs at placement time because an instance could
-// write data and then lose its node before the start is ever reported.
+// bind binds the placement's slot to its writable volumes. This must happen at placement time, because an instance
+// could write data and its node could go down before reporting that the instance has started.
 func (s *state) bind(job *api.Job, p *api.Placement) {
 	for _, v := range job.Task(p.Task).Volumes {
 		if !v.Reads() && s.volumes.unbound(p.Node, v.Source) {
-			s.resourcesFreed() // jobs that were waiting for this volume may now use other ones
+			// This volume is being claimed, so wake any jobs that were waiting for it. They may now be able to use a
+			// different volume.
+			s.resourcesFreed()
 		}
 	}
 	for _, volume := range job.BoundVolumes(job.Task(p.Task)) {
@@ -179,7 +181,8 @@ func (s *state) releaseVolume(c *ReleaseVolume) Result {
 		s.volumes.remove(b)
 		jobs = append(jobs, b.Job)
 	}
-	// A blocked evaluation would be retried anyway, but its placements would be attributed to its original cause.
+	// Create new evaluations so that any resulting placements are attributed to the volume release. Blocked evaluations
+	// would be retried anyway, but they would still report their original cause.
 	for _, name := range slices.Compact(jobs) {
 		if j := s.jobs.get(name); j != nil && !s.fullyStopped(j) && s.counters(j.handle).open != 0 {
 			s.evaluate(j, api.CauseRelease, "", nil)

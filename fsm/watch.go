@@ -11,7 +11,7 @@ import (
 type Table uint8
 
 const (
-	TableAny             Table = iota // changes with every log entry
+	TableAny             Table = iota // TableAny changes with every log entry.
 	TableJobs                         // Key: job name
 	TableNodes                        // Key: node ID
 	TableAllocations                  // ID: allocation ID
@@ -19,7 +19,7 @@ const (
 	TableNodeAllocations              // all allocations on a node; Key: node ID
 	TableJobAllocations               // all allocations for a job; Key: job name
 	TableJobEvaluations               // all evaluations for a job; Key: job name
-	TableRunnable                     // changes when the scheduler may have work
+	TableRunnable                     // TableRunnable changes whenever the scheduler may have work to do.
 	TableDeployments                  // all deployments for a job; Key: job name
 	TableRebalance                    // the latest rebalance
 	TableVolumes                      // volume moves and releases

@@ -17,8 +17,8 @@ import (
 	"cube/api"
 )
 
-// body decodes the attributes and nested blocks of an HCL block. It records every key that is looked up, and finish
-// rejects the rest. This avoids maintaining a separate schema.
+// body decodes the attributes and nested blocks of an HCL block. It records every key that is looked up, so that the
+// finish method can reject all other keys as unknown. This avoids maintaining a separate schema.
 type body struct {
 	p            *parser
 	block        *hclsyntax.Block
@@ -221,7 +221,8 @@ func (b *body) stringMap(name string, to *map[string]string, opts evalOptions) (
 	return secret
 }
 
-// each calls read for every nested block of the given type. It checks the number of labels and rejects duplicates.
+// each invokes the callback for every nested block of the given type. It checks the number of labels and rejects
+// duplicate blocks.
 func (b *body) each(kind string, labels int, read func(*body)) {
 	b.blocks = append(b.blocks, kind)
 	if b.p.collector != nil {
@@ -353,8 +354,9 @@ func (b *body) locate(path []string) (rng hcl.Range, left []string) {
 	return here.DefRange(), nil
 }
 
-// reportError records a validation error from package api at the position of the invalid value. The first outer
-// elements of the error's field path lead to this block, so only the rest are used to locate the value.
+// reportError records a validation error from package api at the position of the invalid value. The error's field path
+// starts with the path to this block, which is skipped when locating the value. The outer argument is the length of
+// that prefix.
 func (b *body) reportError(err error, outer int) {
 	code := api.CodeInvalid
 	if api.CodeOf(err) == api.CodeNotSupported {
@@ -366,7 +368,7 @@ func (b *body) reportError(err error, outer int) {
 		return
 	}
 	rng, left := b.locate(fault.Path[outer:])
-	text := fault.Err.Error() // drop the field path, since the message includes the position
+	text := fault.Err.Error() // Omit the field path, since the message already includes the source position.
 	if len(left) > 1 {
 		text = (&api.FieldError{Path: left, Err: fault.Err}).Error()
 	}

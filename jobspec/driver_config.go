@@ -23,7 +23,7 @@ func readConfig(b *body, t *api.Task) {
 		if err := api.CheckOptions(t.Driver, map[string]any{name: v}); err != nil {
 			var fault *api.FieldError
 			if errors.As(err, &fault) {
-				err = fault.Err // drop the field path, since the message includes the position
+				err = fault.Err // Omit the field path, since the message already includes the source position.
 			}
 			b.p.addf(rng, "%s", err)
 		}

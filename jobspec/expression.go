@@ -18,10 +18,11 @@ import (
 type evalOptions uint8
 
 const (
-	runtimeNames    evalOptions = 1 << iota // allow names that the client interpolates, such as ${node.name}
-	sensitiveValues                         // allow sensitive values
-	wantString                              // convert numbers to strings
-	keepMarks                               // keep cty marks, because other expressions will use the value
+	// runtimeNames allows references that the client interpolates, such as ${node.name}.
+	runtimeNames    evalOptions = 1 << iota
+	sensitiveValues             // allow sensitive values
+	wantString                  // convert numbers to strings
+	keepMarks                   // keepMarks preserves cty marks on values that other expressions will use.
 )
 
 // expression is an AST walker that prepares an expression for evaluation. It preserves runtime names for the client to
@@ -31,12 +32,12 @@ type expression struct {
 	refs   map[string]map[string]cty.Value // "var" or "local" -> name -> value
 	cost   int
 	values int // number of values so far, including nested ones
-	// unifyStarts is a stack with one entry for each enclosing node that unifies types. Each entry is the value count
-	// at the time that node was entered.
+	// unifyStarts is a stack with one entry for each enclosing AST node that converts its operands to a common type.
+	// Each entry records how many values had been counted when the walker entered that node.
 	unifyStarts []int
 	numbers     []hclsyntax.Expression // operands that must be numbers, outermost first
 	keys        []hclsyntax.Expression // keys of index expressions
-	loops       int                    // nesting depth of for expressions
+	loops       int                    // nesting depth of "for" expressions
 	opaque      int                    // nesting depth of operations that can't use runtime names
 	runtime     bool                   // whether the expression contains a runtime name
 	failed      bool
@@ -197,7 +198,7 @@ func (p *parser) value(x hclsyntax.Expression, opts evalOptions) (v cty.Value, o
 	return v, ok
 }
 
-// evaluate is like value but also reports whether the result contains runtime names.
+// evaluate is like parser.value but also reports whether the result contains runtime names.
 func (p *parser) evaluate(x hclsyntax.Expression, opts evalOptions) (v cty.Value, runtime, ok bool) {
 	if p.full() || p.exhausted {
 		p.errorCount++

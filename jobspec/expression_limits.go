@@ -10,8 +10,9 @@ import (
 
 const (
 	// maxWork limits the total number of bytes processed per file. A value is counted each time it is referenced.
-	maxWork      = 8 << 20
-	maxOperands  = 64      // arithmetic, comparison and index operands per expression
+	maxWork = 8 << 20
+	// maxOperands limits the number of arithmetic, comparison and index operands in an expression.
+	maxOperands  = 64
 	maxExponent  = 128     // maxExponent limits a number's binary exponent, because huge numbers are slow to format.
 	maxIndex     = 256     // length of an index key, in bytes
 	costPerValue = 16      // fixed overhead per value, in bytes

@@ -15,15 +15,16 @@ import (
 // parser holds the state for parsing a single file. It cannot be reused.
 type parser struct {
 	problems
-	functions    map[string]function.Function
-	inputs       map[string]string // variable values provided by the user
-	variables    map[string]*variable
-	locals       map[string]*local
-	declared     bool                     // all variables and locals have been declared
-	jobs         map[string]hcl.Range     // where each job name is defined
-	work         int                      // evaluation cost so far, see maxWork
-	patterns     int                      // total compiled size of regular expressions, see api.MaxPatternSize
-	exhausted    bool                     // true once a limit has been exceeded; stops further evaluation
+	functions map[string]function.Function
+	inputs    map[string]string // variable values provided by the user
+	variables map[string]*variable
+	locals    map[string]*local
+	declared  bool                 // all variables and locals have been declared
+	jobs      map[string]hcl.Range // where each job name is defined
+	work      int                  // evaluation cost so far, see maxWork
+	patterns  int                  // total compiled size of regular expressions, see api.MaxPatternSize
+	// Exhausted is set once a limit has been exceeded. No more expressions are evaluated after that.
+	exhausted    bool
 	collector    *keyCollector            // only set during collectKeys
 	keyLocations map[string][]keyLocation // cached result of collectKeys
 }

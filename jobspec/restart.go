@@ -6,8 +6,8 @@ import (
 	"cube/api"
 )
 
-// readRestart reads the restart block. If max_delay is not set and delay exceeds its default, max_delay is raised to
-// match.
+// readRestart reads the restart block. If max_delay is not set, its default is raised as needed so that it is never
+// shorter than the initial delay.
 func readRestart(r *body, policy *api.Restart) {
 	r.integer("attempts", &policy.Attempts, -1, api.MaxTaskInstances)
 	r.duration("interval", &policy.Interval)

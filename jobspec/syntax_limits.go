@@ -17,7 +17,7 @@ import (
 const (
 	maxNesting = 64 // nesting depth of brackets, blocks, strings and interpolations
 	maxChain   = 64 // maxChain limits the number of chained operators, since each one adds a level of recursion.
-	maxDigits  = 15 // digits per number, limited by float64 precision
+	maxDigits  = 15 // maxDigits limits numbers to as many digits as a float64 can represent exactly.
 	// maxTokens bounds memory usage. The lexer needs about 100 bytes per token, and the parser several times that.
 	maxTokens = 150_000
 )
@@ -26,7 +26,7 @@ const (
 func (p *parser) checkLimits() bool {
 	switch {
 	case len(p.src) > api.MaxSourceBytes:
-		p.src = nil // don't show source lines in the message
+		p.src = nil // Discard the source so that the error message doesn't quote it.
 		p.addf(hcl.Range{Start: hcl.InitialPos}, "the file is too large: the limit is %d bytes", api.MaxSourceBytes)
 		return false
 	case bytes.HasPrefix(p.src, []byte("\xef\xbb\xbf")):

@@ -52,7 +52,7 @@ func (s *keyCollector) visit(outer *body, kind string, labels int, read func(*bo
 	s.depth--
 }
 
-// record stores the keys accepted by block.
+// record stores the keys that the given block accepts.
 func (s *keyCollector) record(block *hclsyntax.Block, keys []string) {
 	title := strings.Join(append([]string{block.Type}, slices.Repeat([]string{`"name"`}, len(block.Labels))...), " ")
 	for _, key := range slices.Compact(slices.Sorted(slices.Values(keys))) {

@@ -61,7 +61,8 @@ func (p *parser) declareVariable(block *hclsyntax.Block) {
 		p.declareDefault(v, name, a)
 	}
 	b.finish()
-	v.missing = v.missing || b.hasErrors() // avoid a follow-on error about the missing value
+	// If the declaration is invalid, suppress the follow-on error about its missing value.
+	v.missing = v.missing || b.hasErrors()
 }
 
 func (p *parser) declareDefault(v *variable, name string, a *hclsyntax.Attribute) {

@@ -43,8 +43,8 @@ func conditionKey(attribute, operator, operand string) string {
 	return string(strconv.AppendQuote(key, operand))
 }
 
-// matcher reports whether the value of an attribute meets a condition. If the node does not have the attribute, set is
-// false and only the != operator matches.
+// matcher reports whether an attribute's value meets a condition. The second argument is false if the node does not
+// have the attribute, in which case only the != operator matches.
 type matcher func(value string, set bool) bool
 
 // newMatcher compiles a condition on a single attribute. Constraints are validated at job registration, but compilation

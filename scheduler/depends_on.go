@@ -93,7 +93,7 @@ func (c *reconciler) placedSince(t *api.Task, since time.Time) bool {
 }
 
 // isFirstStart reports whether a slot's next instance is a fresh start and must therefore wait for dependencies. This
-// is true if there is no previous instance (last is nil), the task has changed, or the job was stopped in the meantime.
+// is true if there is no previous instance, the task has changed, or the job was stopped in the meantime.
 func (c *reconciler) isFirstStart(r *request, last *api.AllocationRow) bool {
 	if last == nil || last.Version == c.job.Version {
 		return last == nil

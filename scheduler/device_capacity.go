@@ -49,7 +49,7 @@ type deviceType struct {
 	free    []int32 // total free capacity, in thousandths
 }
 
-// newDevices indexes the devices on the given nodes. held yields the shares in use, in the same format as
+// newDevices indexes the devices on the given nodes. The iterator yields the shares in use, in the same format as
 // State.DevicesHeld.
 func newDevices(nodes []*api.Node, held iter.Seq2[int, []int16]) *devices {
 	d := &devices{groups: make([]int32, len(nodes)+1), first: make([]int32, 1),

@@ -123,8 +123,8 @@ func (a *deviceAsk) fits(d *devices, node int) bool {
 	return false
 }
 
-// claim selects devices for an instance on the given node. The node must have enough free devices. See best and
-// api.DeviceRequest.Choose.
+// claim selects devices for an instance on the given node. The node must have enough free devices. See deviceAsk.best
+// and api.DeviceRequest.Choose.
 func (r *request) claim(node int) []api.DeviceClaim {
 	var claims []api.DeviceClaim
 	d, n := r.view.devices, r.view.nodes[node]

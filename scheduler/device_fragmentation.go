@@ -135,16 +135,17 @@ func (p *fitEstimate) value(node int, cpu, memory int64, left []int16) float64 {
 }
 
 // estimate fills p.usable with the device capacity that each synthetic task could use on the node, in thousandths. The
-// entries are ordered by device count and share, then by task size. left holds the free capacity of all the node's
-// devices, regardless of type.
+// entries are ordered by device count and share, then by task size. The last argument lists the free capacity of each
+// device on the node, regardless of type.
 func (p *fitEstimate) estimate(node int, cpu, memory int64, left []int16) {
 	d := p.devices
 	// shares[s] is the total free capacity of the devices that have room for share size s.
 	var shares [assumedShares]int64
 	clear(p.usable)
 	at := d.first[d.groups[node]]
-	// whole is the part of p.usable for multi-device tasks, with one row per device count. The loop uses the first
-	// entry in each row to total the unused devices in groups that have at least that many.
+	// The rest of p.usable is for multi-device tasks, with one row per device count. Such a task can only use a group
+	// that has enough completely free devices. The loop adds up the capacity of those devices in the first entry of
+	// each row.
 	whole := p.usable[assumedShares*assumedAmounts:]
 	for g := d.groups[node]; g < d.groups[node+1]; g++ {
 		if d.kinds[d.kind[g]].typ != p.typ {
@@ -170,8 +171,8 @@ func (p *fitEstimate) estimate(node int, cpu, memory int64, left []int16) {
 			}
 		}
 	}
-	// Devices are only usable if there is enough CPU and memory to go with them. affordable is the device capacity, in
-	// thousandths, that the smallest tasks could use before either runs out.
+	// Devices are only usable if there is enough CPU and memory to go with them. Compute how much device capacity, in
+	// thousandths, the smallest tasks could use before the node runs out of CPU or memory.
 	affordable := int64(math.MaxInt64)
 	if p.cpu > 0 {
 		affordable = min(affordable, max(cpu, 0)*4*api.WholeDevice/p.cpu)
@@ -191,8 +192,8 @@ func (p *fitEstimate) estimate(node int, cpu, memory int64, left []int16) {
 	}
 }
 
-// capUsable stores the usable device capacity for each task size. This is the free capacity (sum) capped at what the
-// available CPU and memory can support, or zero if not even one task fits.
+// capUsable stores the usable device capacity for each task size. Free capacity is only usable as far as the node has
+// enough CPU and memory to go with it. If not even one task fits, the usable capacity is zero.
 func capUsable(into []int64, sum int64, most *[assumedAmounts]int64, need int64) {
 	if sum == 0 {
 		return
@@ -212,8 +213,8 @@ type nodeFits struct {
 	left        []int16   // reused buffer
 
 	// losses caches how much usable device capacity a node would lose by running an instance of the current task. Most
-	// clusters have many identical nodes, so entries are keyed by a hash of the node's free resources. Incrementing
-	// round invalidates the cache, which happens for each new task and placement.
+	// clusters have many identical nodes, so entries are keyed by a hash of the node's free resources. Each new task or
+	// placement invalidates the cache by incrementing the round counter.
 	losses [256]struct {
 		round int
 		node  int

@@ -234,8 +234,8 @@ func (c *reconciler) reportHeldUpdate(r *request, slots []slot) {
 	}
 }
 
-// cannotLeave records why an instance cannot be migrated yet. If filters is true, the explanation also includes why the
-// other nodes were filtered out.
+// cannotLeave records why an instance cannot be migrated yet. If the filters flag is set, the explanation also says why
+// the other nodes were rejected.
 func (c *reconciler) cannotLeave(r *request, s *slot, row *api.AllocationRow, why api.Reason, filters bool) {
 	note := api.NewReason(api.ReasonCannotLeave, api.InstanceName(c.job.Name, r.task.Name, s.number),
 		c.view.nodes[row.NodeOrdinal].Name, why)

@@ -12,8 +12,9 @@ import (
 // filter is a condition that a node must meet to run an instance. It can also explain why a node was rejected.
 type filter struct {
 	api.Filter
-	wanted  api.Reason
-	applies func(node int) bool // whether the filter applies to the node; nil if it always does
+	wanted api.Reason
+	// Applies reports whether the filter is relevant to the given node. If it is nil, the filter applies to all nodes.
+	applies func(node int) bool
 	passes  func(node int) bool
 	seen    func(node int) api.Reason        // the node's actual value
 	amount  func(node int) (ask, free int64) // requested and available amounts; nil for non-numeric filters

@@ -109,7 +109,8 @@ func (r *Headroom) Suffices(wants []Demand, without int) bool {
 }
 
 // cannotFill reports whether the load of all other instances is too small to fill every node that could run the task.
-// others is the number of nodes that distinct_hosts, ports or devices may block.
+// The "others" argument is the number of nodes that those instances could block through distinct_hosts, ports or
+// devices.
 func (r *Headroom) cannotFill(t *taskRoom, load api.Resources, others, ports, without int) bool {
 	ask := t.request.task.Reserved()
 	rest := load.Sub(ask)
@@ -119,8 +120,9 @@ func (r *Headroom) cannotFill(t *taskRoom, load api.Resources, others, ports, wi
 			kinds++
 		}
 	}
-	// We don't know which nodes will be blocked. Cap each node's contribution to the sum, so that we can allow for a
-	// blocked node by raising the threshold by that cap.
+	// We don't know which nodes will be blocked, so assume the worst case. Each node's contribution to the sum is
+	// capped, which also bounds how much is lost if that node is blocked. Raise the threshold by that amount for each
+	// blocked node.
 	ceiling := kinds + 1
 	enough := kinds + float64(others)*ceiling
 	sum := 0.0

@@ -10,7 +10,8 @@ type counts struct {
 	touched []int32 // nodes with at least one nonzero count; no duplicates
 }
 
-// touch marks a node as having nonzero counts, so that clear resets it. Call it before incrementing a count.
+// touch marks the node as having nonzero counts, so that counts.clear will reset them. Call it before incrementing a
+// count.
 func (c *counts) touch(node int) {
 	if c.task[node]|c.job[node]|c.live[node] == 0 {
 		c.touched = append(c.touched, int32(node))

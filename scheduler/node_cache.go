@@ -38,9 +38,10 @@ type condition struct {
 // column holds the values of a single attribute across all nodes.
 type column struct {
 	attribute string
-	of        []int32 // index into values for each node; -1 if the node does not have the attribute
-	values    []string
-	known     map[string]int32
+	// This slice maps each node to an index in the values slice, or to -1 if the node does not have the attribute.
+	of     []int32
+	values []string
+	known  map[string]int32
 }
 
 func newNodeCache(nodes []*api.Node) nodeCache {
@@ -83,7 +84,7 @@ func (f *nodeCache) replace(i int, n *api.Node) bool {
 	return true
 }
 
-// set returns the nodes for which meets returns true. The result is cached by key.
+// set returns the nodes that satisfy the predicate. The result is cached under the given key.
 func (f *nodeCache) set(key string, meets func(*api.Node) bool) bitmap {
 	if c, ok := f.conditions.get(key); ok {
 		return c.nodes

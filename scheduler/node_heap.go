@@ -31,7 +31,7 @@ type ranking struct {
 
 // group is a set of nodes that have the same value for every spread attribute.
 type group struct {
-	nodes  []candidate // nodes always starts with the best node. It is in heap order only if heaped is set.
+	nodes  []candidate // The best node is always first. The others are only in heap order if the heaped flag is set.
 	heaped bool
 	values []int32 // value of each spread, as an index into its table
 	cost   float64
@@ -166,8 +166,8 @@ func (k *ranking) next() (node int, given grant, ok bool) {
 	return k.take(nil)
 }
 
-// nextAvoiding is like next but avoids the given nodes, which must be sorted worst first. If no other node fits, it
-// tries them in reverse order.
+// nextAvoiding is like ranking.next but avoids the given nodes, which must be sorted worst first. If the instance fits
+// nowhere else, those nodes are tried in reverse order.
 func (k *ranking) nextAvoiding(from []int32) (node int, given grant, ok bool) {
 	if len(from) == 0 {
 		return k.next()
@@ -181,7 +181,7 @@ func (k *ranking) nextAvoiding(from []int32) (node int, given grant, ok bool) {
 	}
 }
 
-// take is like next but skips the nodes in exclude.
+// take is like ranking.next but skips the given nodes.
 func (k *ranking) take(exclude []int32) (node int, given grant, ok bool) {
 	if !k.built {
 		k.build()
@@ -252,7 +252,7 @@ func (k *ranking) reinsert(nodes []skippedNode) {
 	heapify(k.order, k.before)
 }
 
-// drop removes the group's best node. An arbitrary node takes its place until fix is called.
+// drop removes the group's best node. An arbitrary node takes its place until ranking.fix restores the heap order.
 func (g *group) drop() {
 	last := len(g.nodes) - 1
 	g.nodes[0] = g.nodes[last]

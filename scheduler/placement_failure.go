@@ -24,7 +24,7 @@ type refusal struct {
 	api.Filter
 	wanted api.Reason // only set for non-numeric filters
 	seen   api.Reason // only set for non-numeric filters
-	// ask and free are the requested and available amounts. For non-numeric filters, ask is 1 and free is 0.
+	// These are the requested and available amounts. For non-numeric filters, they are 1 and 0, respectively.
 	ask, free int64
 }
 
@@ -81,7 +81,7 @@ func (r *request) failedFilters(node int) iter.Seq[refusal] {
 }
 
 func amountRefusal(rank int, kind api.FilterKind, ask, free int64) refusal {
-	// free can be negative if the node is overcommitted, for example after the machine was downsized.
+	// Free capacity can be negative if the node is overcommitted, for example after the machine was downsized.
 	return refusal{rank: rank, Filter: api.Filter{Kind: kind}, ask: ask, free: max(free, 0)}
 }
 

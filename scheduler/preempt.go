@@ -8,10 +8,10 @@ import (
 	"cube/scheduler/preempt"
 )
 
-// preempt stops instances of lower-priority jobs to make room for instances that do not fit on any node. nodes returns
-// the candidate nodes for the i-th instance. Preemption can only make up for a lack of resources, so nodes that were
-// rejected for other reasons are skipped. Tasks that request devices never preempt. preempt also adds a note to e
-// saying what the job is waiting for.
+// preempt stops instances of lower-priority jobs to make room for instances that do not fit on any node. It also adds a
+// note to e saying what the job is waiting for. The callback returns the candidate nodes for the i-th instance.
+// Preemption can only make up for a lack of resources, so nodes that were rejected for other reasons are skipped. Tasks
+// that request devices never trigger preemption.
 func (c *reconciler) preempt(r *request, vacant int, nodes func(i int) iter.Seq[int], e *api.Explanation) {
 	if !c.mayPreempt(r) {
 		return
@@ -53,8 +53,8 @@ func (c *reconciler) preempt(r *request, vacant int, nodes func(i int) iter.Seq[
 	c.messages = append(c.messages, note)
 }
 
-// Preempting returns the reason for preempting the named instances. Long lists of names are truncated. room is the
-// number of instances that the preemption makes room for; if 0, it is omitted.
+// Preempting returns the reason for preempting the named instances. Long lists of names are truncated. The first
+// argument is the number of new instances that will fit as a result. If it is 0, the reason doesn't mention it.
 func Preempting(room int, names []string) api.Reason {
 	return listReason(api.ReasonPreempting, 5, names, room)
 }

@@ -41,7 +41,7 @@ type Unmovable struct {
 // maxPasses is the maximum number of passes the search makes over the tasks.
 const maxPasses = 16
 
-// Rebalance returns up to limit moves, each of which improves an instance's score by at least minGain points. An
+// Rebalance proposes moves, up to the given limit, that each improve an instance's score by at least minGain points. An
 // instance moves to the node that the scheduler would choose for it now, taking earlier moves into account.
 //
 // Every move must also improve a cluster-wide metric (see clusterGain), so repeated rebalances cannot oscillate. If
@@ -101,7 +101,7 @@ type search struct {
 type movableTask struct {
 	job       *api.Job
 	task      *api.Task
-	movable   []int // indexes of the movable entries in instances
+	movable   []int // movable holds the indexes of the instances that can be moved.
 	instances *[]location
 	best      option
 }

@@ -175,11 +175,11 @@ func (h *search) initAverages() {
 	}
 }
 
-// clusterGain returns how much a move improves the cluster as a whole. A score only reflects the preferences of one
-// instance. Going by scores alone, an instance that prefers full nodes could chase a larger one that avoids them
-// forever. To prevent this, every move must also improve a cluster-wide metric with two parts. The first is the sum of
-// squared node loads, which binpack maximizes and the other algorithms minimize. The second is the sum of the spread
-// and affinity scores, weighted by instance size.
+// clusterGain returns how much a move improves the cluster as a whole. Scores alone are not enough, because they only
+// reflect one instance's preferences. Suppose that a small instance prefers full nodes and a large one avoids them. The
+// small one could then follow the large one from node to node forever. To prevent this, every move must also improve a
+// cluster-wide metric with two parts. The first is the sum of squared node loads, which binpack maximizes and the other
+// algorithms minimize. The second is the sum of the spread and affinity scores, weighted by instance size.
 func (h *search) clusterGain(t *movableTask, a *scores, from, to int, preference float64) float64 {
 	v, ask := h.view, t.task.Reserved()
 	cpu, memory := 0.0, 0.0 // requested resources, relative to an average node
@@ -204,8 +204,9 @@ func (h *search) clusterGain(t *movableTask, a *scores, from, to int, preference
 	return size*preference + h.sign*load/2 - rounding
 }
 
-// loaded returns the node's CPU and memory utilization, averaged between before and after the move. It computes this by
-// adding half of ask. Measured load is included if the cluster's scheduling algorithm uses it.
+// loaded returns the node's CPU and memory utilization with half of the requested resources added. This is the average
+// of its utilization before and after the move. Measured load is taken into account if the cluster's scheduling
+// algorithm uses it.
 func (h *search) loaded(node int, ask api.Resources) (cpu, memory float64) {
 	v := h.view
 	cpu, memory = v.cpu[node], v.memory[node]

@@ -10,15 +10,16 @@ import (
 // reconciler processes one evaluation by comparing a job with its allocations.
 type reconciler struct {
 	*batch
-	job           *api.Job
-	toReplace     []api.ID  // allocations that a user asked to replace
-	by            string    // user who requested the replacements, if known
-	since         time.Time // when the evaluation was created
-	rows          []api.AllocationRow
-	result        *api.JobPlan
-	messages      []api.Reason
-	unsatisfiable map[string]api.Reason // memoizes neverReady by task name; never iterated
-	full          bool                  // the plan is full; remaining changes are deferred to the next plan
+	job       *api.Job
+	toReplace []api.ID  // allocations that a user asked to replace
+	by        string    // user who requested the replacements, if known
+	since     time.Time // when the evaluation was created
+	rows      []api.AllocationRow
+	result    *api.JobPlan
+	messages  []api.Reason
+	// Unsatisfiable caches the results of neverReady by task name. The map is only used for lookups.
+	unsatisfiable map[string]api.Reason
+	full          bool // the plan is full; remaining changes are deferred to the next plan
 }
 
 // takeBudget reserves space for another change in the plan. It returns false if the plan is full.
@@ -47,7 +48,7 @@ func (c *reconciler) wake(at time.Time) {
 	}
 }
 
-// addNote adds a note to the task's explanation. fresh reports whether the explanation was newly created.
+// addNote adds a note to the task's explanation. It returns the explanation and reports whether it was newly created.
 func (c *reconciler) addNote(t *api.Task, note api.Reason) (e *api.Explanation, fresh bool) {
 	c.messages = append(c.messages, note)
 	for i := range c.result.Explanations {

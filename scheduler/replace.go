@@ -40,7 +40,8 @@ func (c *reconciler) replace(x replacement) bool {
 		c.stop(s.last, x.reason)
 		s.state = slotStopping
 	default:
-		successor := *s // Pass put a copy of the slot, because the old instance still occupies the real one.
+		// Use a copy of the slot for the placement, because the old instance still occupies the original.
+		successor := *s
 		c.put(x.as, &successor, node, given).Beside = true
 		s.beside, s.next = nil, slotStarting
 	}

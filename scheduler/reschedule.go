@@ -74,8 +74,8 @@ func (c *reconciler) reportSameNode(t *api.Task, s *slot, node int) {
 }
 
 // reschedule applies the task's reschedule policy to a slot whose last instance failed. If the next attempt can start
-// now, the slot moves to the state given by the due argument. If the attempt must wait, the slot moves to slotRetry. If
-// no attempts remain, the slot is left unchanged.
+// now, the slot moves to the given state. If the attempt must wait, the slot moves to slotRetry. If no attempts remain,
+// the slot is left unchanged.
 func (c *reconciler) reschedule(t *api.Task, s *slot, due slotState) {
 	history := c.state.RescheduleHistory(s.last.ID)
 	tracker, at, ok := t.Rescheduling(c.job.Type).Next(history)

@@ -9,12 +9,14 @@ import (
 
 // updateProgress groups a task's slots by update status.
 type updateProgress struct {
-	underWay  bool  // there are instances of an older version
-	current   int   // number of slots with an instance of the current version
-	unready   bool  // an instance of the current version is not healthy
-	busy      []int // slots in transition: their instance is starting, stopping, unhealthy or missing
-	healthy   []int // slots with a healthy instance of an older version and no successor
-	unhealthy []int // slots with an outdated, unhealthy instance; replacing these causes no downtime
+	underWay bool  // there are instances of an older version
+	current  int   // number of slots with an instance of the current version
+	unready  bool  // an instance of the current version is not healthy
+	busy     []int // slots in transition: their instance is starting, stopping, unhealthy or missing
+	healthy  []int // slots with a healthy instance of an older version and no successor
+	// Unhealthy lists the slots whose outdated instance is unhealthy and can therefore be replaced without causing
+	// downtime.
+	unhealthy []int
 }
 
 // update advances the task's rolling update. If the task has to wait for dependencies, no new instances are started.
@@ -31,7 +33,7 @@ func (c *reconciler) update(r *request, slots []slot, waits bool) {
 	switch {
 	case !p.underWay:
 		c.reportLeftovers(r.task, slots)
-	case failed(d): // wait for a new version or for the deployment to be resumed
+	case failed(d): // The update can't continue until the user submits a new version or resumes the deployment.
 		c.report(api.ReasonUpdateFailed, c.job.Version)
 	case d != nil && d.Status == api.DeploymentPaused:
 		c.result.Status = api.EvalBlocked
@@ -113,7 +115,7 @@ func (c *reconciler) waitInUpdate(what api.Reason) {
 // running and an explanation is added to the plan.
 func (c *reconciler) stopOlder(r *request, slots []slot, next []int, reason api.Reason) {
 	stays := api.Explanation{Task: r.task.Name, Wanted: len(next)}
-	first := uint32(0) // first is the first slot whose outdated instance had to be left running.
+	first := uint32(0) // Remember the first slot whose outdated instance has to be left running.
 	r.count(c.rows, c.result.Placements)
 	for _, i := range next {
 		s := &slots[i]
@@ -176,8 +178,8 @@ func discountHolders(slots []slot, next []int) (restore func()) {
 	return func() { mark(api.DesiredRun) }
 }
 
-// explainNoRoomForBoth records that the slots in rest could not be updated because there is no room to run the old and
-// new instances side by side. key names the task file setting that requires them to overlap.
+// explainNoRoomForBoth records that the remaining slots could not be updated because there is no room to run the old
+// and new instances side by side. The key argument is the task file setting that requires them to overlap.
 func (c *reconciler) explainNoRoomForBoth(r *request, slots []slot, next, rest []int, key string) {
 	if len(rest) == 0 || c.full {
 		return

@@ -75,7 +75,8 @@ type State interface {
 	// Quarantine returns the quarantine period for a host port that was unexpectedly found to be in use.
 	// It returns 0 if the port is not quarantined.
 	Quarantine(node int, port int) time.Duration
-	// PortHolder names the Cube container that caused a port's quarantine. It returns "" if another program did.
+	// PortHolder identifies the Cube container that was using the port when it was quarantined. It returns "" if the
+	// port was held by another program.
 	PortHolder(node int, port int) api.Reason
 }
 
@@ -137,7 +138,8 @@ type batch struct {
 	view     *view             // created lazily; reset to nil after a panic
 	capacity *preempt.Capacity // nil until needed
 	reserved []*api.Evaluation // other evaluations with reservations, highest priority first
-	applied  int               // number of entries in reserved that have been applied to the view
+	// Applied counts the evaluations above whose reservations have already been subtracted from the view.
+	applied int
 	// awaited holds the reserved resources on each node that are still in use by stopping instances.
 	awaited map[int]api.Resources
 	budget  int // number of changes left before the plan is full

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// maxRatings is the number of request shapes for which a view caches ratings. The cache may grow to twice this
-	// size; see lru. Each shape takes 8 bytes per node.
+	// maxRatings is the number of distinct requests for which a view caches node scores. The cache may grow to twice
+	// this size; see lru. Each entry takes 8 bytes per node.
 	maxRatings = 16
 	// maxScans is the maximum number of placements per task that use a linear scan of the ratings. Each scan takes a
 	// few microseconds. Beyond this limit, it is cheaper to score every node and build a heap, which takes at least 100
@@ -24,7 +24,8 @@ const (
 // jobs. Only nodes that have changed are rescored.
 type ratings struct {
 	scores []float64 // score of each feasible node; NaN if the node cannot run an instance
-	seen   int       // number of entries in view.changes already applied; -1 before the first use
+	// Seen is the number of entries in view.changes that the scores already reflect. It is -1 before the first use.
+	seen int
 	// reusable is true if the ratings remain valid across batches, because the algorithm uses only data tracked by the
 	// view.
 	reusable bool
@@ -118,8 +119,8 @@ func (k *ranking) rateAlone(node int) float64 {
 	return score
 }
 
-// top returns the feasible node with the highest score, or -1 if there is none. Ties are broken as described in
-// candidate.
+// top returns the feasible node with the highest score, or -1 if there is none. See the candidate type for how ties are
+// broken.
 func (k *ranking) top() int {
 	scores, open := k.ratings.scores, k.request.feasible
 	highest := math.Inf(-1)

@@ -27,8 +27,8 @@ func (r *request) marginalCost() scoring {
 	}
 }
 
-// growth returns a function that computes n^a - 1, where a is amount divided by a node's capacity. The function's
-// argument is 1 / capacity. It caches the last result, because adjacent nodes often have the same capacity.
+// growth returns a function that computes n^a - 1, where a = amount / capacity. The function's argument is the
+// reciprocal of the node's capacity. It caches the last result, because adjacent nodes often have the same capacity.
 func growth(log float64, amount int64) func(per float64) float64 {
 	lastPer, last := 0.0, 0.0
 	return func(per float64) float64 {

@@ -15,7 +15,7 @@ const (
 	slotVacant slotState = iota // needs an instance
 	// slotPrevious means the slot needs an instance of the previous version because the deployment is on hold.
 	slotPrevious
-	slotWaiting  // needs an instance once the task's dependencies are ready
+	slotWaiting  // the slot is vacant until the task's dependencies are ready
 	slotStarting // the instance is up to date but not healthy
 	slotHealthy  // the instance is up to date and healthy
 	slotOutdated // the instance runs an older version and must be replaced
@@ -69,8 +69,9 @@ type occupants struct {
 	holder    *api.AllocationRow // current instance; the older one if two are running
 	successor *api.AllocationRow // replacement that runs alongside the holder
 	stopping  *api.AllocationRow // instance that was told to stop but has not exited yet
-	lost      *api.AllocationRow // stopping instance on a down node; marked lost when the plan is applied
-	ended     *api.AllocationRow // most recently terminated instance
+	// Lost is an instance that was told to stop but whose node is down. It is marked as lost when the plan is applied.
+	lost  *api.AllocationRow
+	ended *api.AllocationRow // most recently terminated instance
 }
 
 // occupants classifies a slot's rows by role. rows must be sorted oldest first.

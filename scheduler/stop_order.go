@@ -11,7 +11,7 @@ import (
 // stopMargin is the time allowed for a client to receive a stop request and report the result.
 const stopMargin = 30 * time.Second
 
-// stopInOrder stops the instances of every task for which ends returns true, in reverse depends_on order. A task keeps
+// stopInOrder stops the instances of every task that matches the predicate, in reverse depends_on order. A task keeps
 // running until its dependents have exited or their shutdown timeouts have passed. Instances on down nodes are stopped
 // immediately and never delay other tasks.
 func (c *reconciler) stopInOrder(ends func(task string) bool, reason api.Reason) {
@@ -64,7 +64,8 @@ type stopOrder struct {
 
 // stopWait describes the dependents that must exit before a task is stopped.
 type stopWait struct {
-	// Dependent names a live task that directly or indirectly depends on this one. It is empty if there is none.
+	// dependent is the name of a live task that directly or indirectly depends on this one. It is empty if there is
+	// none.
 	dependent string
 	limit     time.Duration // limit is the maximum time needed to stop all dependents in order.
 }

@@ -27,7 +27,8 @@ func (c *reconciler) whyScaledDown(t *api.Task) api.Reason {
 	return api.NewReason(api.ReasonCountReduced, by)
 }
 
-// listReason returns a reason whose arguments are args, followed by len(names) and at most limit entries from names.
+// listReason builds a reason that lists names. The reason contains the given arguments, the total number of names, and
+// then the names themselves, up to the given limit.
 func listReason(code api.ReasonCode, limit int, names []string, args ...any) api.Reason {
 	args = append(args, len(names))
 	for _, name := range names[:min(limit, len(names))] {

@@ -15,7 +15,7 @@ import (
 func (c *reconciler) slotsOfNodes(r *request) []slot {
 	var out []slot
 	has := newBitmap(len(c.view.nodes))
-	var free []uint32 // unused numbers below next, lowest first
+	var free []uint32 // gaps in the slot numbering, lowest first
 	next := uint32(0)
 	for number, rows := range c.heldSlots(r.task) {
 		s := c.slotOfNode(r, number, rows)

@@ -11,7 +11,7 @@ type request struct {
 	view  *view
 	job   *api.Job
 	task  *api.Task
-	seed  uint64 // breaks ties between nodes with equal scores
+	seed  uint64 // seed is used to break ties between nodes with equal scores.
 	shape []byte // shape encodes the fixed filters and device conditions. It is part of the key for cached node scores.
 
 	// Fixed filters are checked first. Their results do not change within a batch and are stored as bitmaps. The
@@ -21,9 +21,11 @@ type request struct {
 	feasible bitmap // nodes that pass all fixed filters
 	allowed  bitmap // nodes on which existing instances may stay
 
-	dynamic  int    // number of dynamic ports
-	distinct bool   // at most one instance per node
-	hosts    []bool // nodes with an instance that is being kept; only set if distinct is true
+	dynamic  int  // number of dynamic ports
+	distinct bool // at most one instance per node
+	// Hosts marks the nodes on which an existing instance is being kept. It is only set if the task is limited to one
+	// instance per node.
+	hosts []bool
 	// unchanged memoizes reconciler.unchanged by job version.
 	unchanged map[uint64]bool
 	// before is the request for the previous version of the task. It is set only while the deployment is on hold.

@@ -14,10 +14,13 @@ import (
 
 // bindings holds a task's volume bindings.
 type bindings struct {
-	bySlot   map[uint32][]api.VolumeBinding // never iterated
-	taken    map[string]string              // maps node ID to a single-writer volume already bound to a slot
-	requests map[string]*request            // caches forSlot; slots bound to the same nodes share a request
-	choices  []*volumeChoice                // restrict the slots that are not bound to a node yet
+	bySlot map[uint32][]api.VolumeBinding // never iterated
+	// Taken records the single-writer volumes that are already bound to a slot, keyed by node ID.
+	taken map[string]string
+	// Requests caches the results of forSlot. Slots that are bound to the same nodes share a request.
+	requests map[string]*request
+	// Choices holds the rules that determine which volumes an unbound slot may use.
+	choices []*volumeChoice
 }
 
 // loadBindings loads the task's volume bindings.
@@ -41,7 +44,8 @@ func (r *request) loadBindings() {
 		}
 		if choice := r.newVolumeChoice(volume); choice != nil {
 			r.bound.choices = append(r.bound.choices, choice)
-			r.bound.requests = map[string]*request{} // shared with narrowed requests; see claimVolumes
+			// Create the map now so that the per-slot copies of this request share it. See claimVolumes.
+			r.bound.requests = map[string]*request{}
 		}
 	}
 }
@@ -123,8 +127,8 @@ func (r *request) lacksData(own []api.VolumeBinding, n *api.Node) api.Reason {
 	return ""
 }
 
-// replacedNode returns the short ID and the status of the binding's node if it is down or removed and another node has
-// the same name. Otherwise, id is "".
+// replacedNode checks whether the binding's node has been replaced, meaning that it is down or removed and another node
+// has the same name. If so, it returns the old node's short ID and status. Otherwise, it returns empty values.
 func (r *request) replacedNode(b api.VolumeBinding) (id string, status api.NodeStatus) {
 	old := r.view.node(b.NodeID)
 	if b.Shared || old != nil && old.Status != api.NodeDown ||

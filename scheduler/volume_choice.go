@@ -6,8 +6,8 @@ import (
 	"cube/api"
 )
 
-// volumeChoice decides which of the volumes with one name an unbound slot may write to. The first placement binds the
-// slot for good, so these rules are filters rather than scores:
+// volumeChoice decides where an unbound slot may write when several nodes have a volume with the same name. The first
+// placement binds the slot permanently, so these rules are filters rather than scores:
 //
 //   - An empty volume is ruled out while another one has data that no active job is bound to. This may be the slot's
 //     own data, if the job was renamed or the bindings were lost with the servers.
@@ -60,8 +60,11 @@ func (c *volumeChoice) classify(r *request, node int) {
 		if !empty && !active {
 			c.orphaned = append(c.orphaned, n)
 		}
-	case n.Status == api.NodeDown: // waiting for it would defeat releasing the volume of a lost node
-	case r.view.volumes(node)[c.volume].Writers > 0: // a system job, or a placement earlier in this batch
+	case n.Status == api.NodeDown:
+		// Don't wait for a down node. Otherwise, a slot would stay stuck even after the user released its volume on
+		// that node.
+	case r.view.volumes(node)[c.volume].Writers > 0:
+		// The volume is already in use by a system job or by an instance placed earlier in this batch.
 	case !empty:
 		c.orphaned = append(c.orphaned, n)
 		c.unbound = append(c.unbound, n)
@@ -95,7 +98,8 @@ func (r *request) claimVolumes(node int) {
 	}
 }
 
-// choiceAdvice explains how to use or ignore the data that keeps unbound slots off other volumes, if there is any.
+// choiceAdvice returns advice for slots that can't use an empty volume because another volume holds orphaned data. The
+// advice explains how to use or ignore that data. It is "" if there is no such data.
 func (r *request) choiceAdvice() api.Reason {
 	for _, c := range r.bound.choices {
 		if i := slices.IndexFunc(c.orphaned, func(n *api.Node) bool { return c.otherJob[n.ID] == "" }); i >= 0 {

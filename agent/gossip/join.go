@@ -20,8 +20,8 @@ const (
 	// minRetryDelay and maxRetryDelay bound the exponential backoff between join attempts while the agent has no peers.
 	minRetryDelay = 500 * time.Millisecond
 	maxRetryDelay = 10 * time.Second
-	// rejoinInterval is the interval between attempts to reach failed servers. Jitter is added so that clients don't
-	// all retry at once.
+	// rejoinInterval is how often to try reconnecting to failed servers. Jitter is added so that clients don't all
+	// retry at once.
 	rejoinInterval = 30 * time.Second
 	// lostServerInterval is used instead of rejoinInterval on servers. It is shorter because there are only a few
 	// servers, and they need each other for quorum.
@@ -59,7 +59,7 @@ func (p *Pool) Join(ctx context.Context, addrs []string) (int, error) {
 	return 0, api.Errorf(api.CodeUnavailable, "%s", b.String())
 }
 
-// stayJoined joins the cluster and rejoins lost servers until ctx is done.
+// stayJoined joins the cluster and then keeps trying to reconnect to failed servers until ctx is done.
 func (p *Pool) stayJoined(ctx context.Context, join []string) {
 	retry := minRetryDelay
 	warnings := limiter{interval: warnInterval}

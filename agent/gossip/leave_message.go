@@ -13,7 +13,7 @@ import (
 type leaveMessage struct {
 	name        string
 	incarnation uint64
-	sent        chan struct{} // optional; closed once the message has been sent to enough members
+	sent        chan struct{} // If non-nil, this channel is closed once the message has been sent to enough members.
 }
 
 const leaveMessageVersion = 1

@@ -7,8 +7,9 @@
 // carries up to 512 bytes of metadata (see encodeMeta). Members of other clusters are ignored, but an agent that has no
 // cluster ID yet accepts members of any cluster.
 //
-// Run starts three goroutines in addition to memberlist's own: deliver publishes events, announceChanges broadcasts
-// updates to this agent's metadata, and stayJoined keeps the agent connected to its peers.
+// Run starts three goroutines in addition to memberlist's own. One publishes events (Pool.deliver), one broadcasts
+// updates to this agent's metadata (Pool.announceChanges), and one keeps the agent connected to its peers
+// (Pool.stayJoined).
 package gossip
 
 import (
@@ -84,7 +85,7 @@ type Pool struct {
 	mu      sync.Mutex
 	self    api.Member
 	leaving bool
-	changed chan struct{} // capacity 1; signals that self has changed
+	changed chan struct{} // This channel signals that this agent's metadata has changed. It has a buffer of one.
 
 	leave     sync.Once
 	joins     sync.WaitGroup // tracks in-flight join attempts
@@ -217,8 +218,8 @@ func (p *Pool) cluster() string {
 	return p.self.ClusterID
 }
 
-// Run delivers events, broadcasts updates, and keeps the agent connected. It retries the addresses in join until it
-// finds a peer, logging any that are unreachable. After that, it tries to reconnect to failed servers so that the pool
+// Run delivers events, broadcasts updates, and keeps the agent connected. It retries the given addresses until it finds
+// a peer, logging any that are unreachable. After that, it tries to reconnect to failed servers so that the pool
 // recovers from network partitions. When ctx is done, Run leaves the pool, closes it and returns nil.
 func (p *Pool) Run(ctx context.Context, join []string) error {
 	g, gctx := errgroup.WithContext(ctx)

@@ -72,8 +72,8 @@ func (s *Server) advertiseClusterID(ctx context.Context) error {
 		}
 		changed := entries
 		if id != "" {
-			// Once the ID is set, only a snapshot restore can change it. A restore fires every watch, so switch to one
-			// that fires less often.
+			// Once the ID is set, only a snapshot restore can change it, so there is no need to wake up for every log
+			// entry. A restore triggers all watches, so it is enough to watch the jobs table, which changes less often.
 			changed = jobs
 		}
 		if !signal.Wait(ctx, changed, time.Time{}) {

@@ -23,9 +23,9 @@ type Config struct {
 	Version string // Cube version
 	DataDir string // holds raft.db, snapshots, and the marker and lock files
 
-	// Accepts sessions and Raft connections; closed by Run.
+	// Listener accepts sessions and Raft connections. It is closed when Run returns.
 	Listener net.Listener
-	Dial     func(ctx context.Context, addr string) (net.Conn, error) // connects to other servers
+	Dial     func(ctx context.Context, addr string) (net.Conn, error) // Dial opens a connection to another server.
 	// Advertise is the host:port that other servers use to reach Listener.
 	Advertise string
 
@@ -38,7 +38,7 @@ type Config struct {
 	Wire
 
 	Policy         Policy       // optional
-	RaftMultiplier int          // optional: scales Raft's timeouts; defaults to 1
+	RaftMultiplier int          // optional: multiplier for Raft's timeouts; defaults to 1
 	GracePeriods   GracePeriods // optional
 	// Audit is an optional test hook. It is called with the state after every applied log entry.
 	Audit  Audit

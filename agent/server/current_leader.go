@@ -39,8 +39,8 @@ func (v *leaderView) get() (id, addr string, since time.Time) {
 	return v.id, v.addr, v.since
 }
 
-// LeaderInfo returns the current leader. self is true if this server is the leader and ready to serve requests. known
-// is false if there is no leader, or if this server was just elected and is still catching up.
+// LeaderInfo returns the current leader. The second result is true if this server is the leader and is ready to serve
+// requests. The third is false if there is no leader, or if this server was just elected and is still catching up.
 func (s *Server) LeaderInfo() (leader api.Leader, self, known bool) {
 	if s.leadership.Load() != nil {
 		return api.Leader{ID: s.cfg.ID, Name: s.cfg.Name, Address: s.cfg.Advertise}, true, true

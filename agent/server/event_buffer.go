@@ -18,8 +18,8 @@ type journalLimits struct{ events, bytes, readers int }
 
 func defaultJournalLimits() journalLimits {
 	return journalLimits{
-		// This many events take up 5 MiB. That is about an hour's worth in a busy cluster, but only a second's worth
-		// while a million instances are being placed.
+		// A full buffer takes up 5 MiB. It holds about an hour of events in a busy cluster, but only about a second's
+		// worth when a million instances are being placed.
 		events:  32 << 10,
 		bytes:   8 << 20, // This limit includes the event text.
 		readers: 64,      // Keep this limit low, because every log entry wakes every reader.
@@ -54,7 +54,7 @@ type journal struct {
 	readers      int
 }
 
-// newJournal returns an empty journal. It uses snapshot to look up names.
+// newJournal returns an empty journal. The snapshot callback provides the state used to look up names.
 func newJournal(limits journalLimits, snapshot func() *fsm.Snapshot) *journal {
 	return &journal{limits: limits, snapshot: snapshot}
 }

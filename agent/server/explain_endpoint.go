@@ -51,7 +51,8 @@ func instanceReasons(snapshot *fsm.Snapshot, job, task string) (out []api.Instan
 		if row.Live() {
 			rows = append(rows, row)
 		}
-		// A failed replacement is of interest until the instance that outlived it moves on to a later version.
+		// Find the latest allocation in each slot, comparing versions before IDs. This way, a failed replacement stays
+		// in the list until the instance it was meant to replace is updated to a later version.
 		if last := latest[row.Slot]; cmp.Or(cmp.Compare(row.Version, last.Version), cmp.Compare(row.ID, last.ID)) > 0 {
 			latest[row.Slot] = row
 		}

@@ -33,15 +33,15 @@ func (s *Server) checkCompatible(id, name, versions string, rules uint16) (err e
 
 // compatibleMember reports whether a server is compatible according to its gossip metadata. See checkCompatible.
 func (s *Server) compatibleMember(m members.MemberState) bool {
-	// Skip checkCompatible if the member looks compatible. It would clear any error recorded during a handshake, and
-	// gossip may be too stale to justify that.
+	// Only call checkCompatible if the member looks incompatible. A successful check would clear any error recorded
+	// during a handshake, and we don't want stale gossip data to hide such an error.
 	return fsm.Compatible(m.StateVersions, s.requiredRules()) ||
 		s.checkCompatible(m.ID, m.Name, m.StateVersions, 0) == nil
 }
 
-// refusedByAny reports whether this server is incompatible with any live server. A new server has to connect to the
-// others to find out, because it doesn't know which rules version is active. It can't wait to be told, since the leader
-// never contacts incompatible servers.
+// refusedByAny reports whether this server is incompatible with any live server. A new server doesn't know which rules
+// version is active, and the leader never contacts incompatible servers. The only way to find out is therefore to
+// connect to the other servers.
 func (s *Server) refusedByAny(ctx context.Context) bool {
 	return slices.ContainsFunc(s.roster.Servers(), func(m members.MemberState) bool {
 		if m.Status != api.MemberAlive || m.StateVersions == fsm.StateVersions() {

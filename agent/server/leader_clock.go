@@ -11,7 +11,7 @@ import (
 type clock struct {
 	mu    sync.Mutex
 	floor int64     // most recent timestamp, in Unix nanoseconds
-	since time.Time // monotonic time at which floor was set
+	since time.Time // monotonic clock reading taken when the timestamp above was recorded
 }
 
 // begin initializes the clock with the timestamp of the previous leader's last entry.

@@ -28,9 +28,9 @@ func (s *Server) NeededImages(ctx context.Context, q *api.ImageQuery) (*api.Imag
 	return answer, nil
 }
 
-// Building the index requires scanning every retained job version. After each build, we wait imagePauseFactor times as
-// long as it took, and queries that arrive in the meantime share the next build. This limits the cost to about 1% of a
-// core regardless of the number of nodes.
+// Building the index requires scanning every retained job version, so builds are rate limited. The pause after each
+// build is the build time multiplied by imagePauseFactor. Queries that arrive during the pause share the next build.
+// This limits the cost to about 1% of a core regardless of the number of nodes.
 const (
 	imagePauseFactor = 100
 	maxImagePause    = 10 * time.Second // This must stay well below the timeout for node requests.

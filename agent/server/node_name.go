@@ -26,7 +26,7 @@ func (s *Server) findNodeToRemove(snapshot *fsm.Snapshot, text string) (*api.Nod
 	})
 }
 
-// matchNode returns the node identified by text. If several nodes share that name, it calls choose to narrow down the
+// matchNode looks up a node by name or ID prefix. If several nodes share the name, the callback narrows down the
 // candidates. A string such as "db" or "a1" could be either a name or an ID prefix; names take precedence.
 func matchNode(snapshot *fsm.Snapshot, text string, choose func([]*api.Node) []*api.Node) (*api.Node, error) {
 	if n := snapshot.Node(text); n != nil {

@@ -22,8 +22,9 @@ const (
 	unknownWait = time.Second
 	// leaderlessWait is how long a poll waits for an election before telling the node that there is no leader.
 	leaderlessWait = 3 * time.Second
-	// In a large cluster, a new leader redirects its nodes to the followers. It first waits redirectAfter for the other
-	// servers to report their sessions, then spreads the redirects over redirectOver.
+	// In a large cluster, a new leader redirects its nodes to the followers. redirectAfter is the initial delay, which
+	// gives the other servers time to report their sessions. redirectOver is the period over which the redirects are
+	// then spread.
 	redirectAfter = sessions.OffloadDelay + 3*time.Second
 	redirectOver  = 10 * time.Second
 )
@@ -94,8 +95,8 @@ func (s *Server) Poll(ctx context.Context, r *api.PollRequest) (*api.PollAnswer,
 			return s.buildPollResponse(snapshot, r, cursor, resp)
 		}
 		if changes {
-			// Changes are already waiting for the rate limit. Stop watching for more, since they will go out in the
-			// same response.
+			// There are changes to send, but the response is being delayed by the rate limiter. Stop watching for
+			// further changes, since they will be included in the same response.
 			allocations = nil
 		}
 		if err := awaitPoll(ctx, deadline, allocations, node, elected); err != nil {

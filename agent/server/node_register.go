@@ -83,7 +83,8 @@ func (s *Server) admitNode(ctx context.Context, l *leadership,
 	c := &fsm.RegisterNode{Node: r.Node, Ready: clean}
 	if known != nil {
 		c.JudgedOn = known.ModifyIndex
-		// An agent that has no cluster ID yet may not have discovered all of its containers.
+		// An agent that has no cluster ID yet may not have discovered all of its containers, so don't mark its node as
+		// ready.
 		c.Ready = clean && r.ClusterID != ""
 	}
 	if _, err := s.proposer.apply(c, nodeOrigin(r.Node.ID)); err != nil {

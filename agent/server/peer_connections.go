@@ -45,7 +45,7 @@ type peers struct {
 // attempt is an in-flight dial. Concurrent requests share its result, even on failure, so that they don't queue up
 // behind each other's dial timeouts.
 type attempt struct {
-	done    chan struct{} // closed when session and err are set
+	done    chan struct{} // closed once the dial has finished and its result is available
 	session *session.Session
 	err     error
 }
@@ -90,7 +90,7 @@ func (p *peers) get(ctx context.Context, id string) (*session.Session, error) {
 	}
 	if err == nil {
 		p.sessions[id] = s
-		// The next request will detect the closed session.
+		// The error can be ignored because the next request will notice that the session has closed.
 		p.serving.Go(func() { _ = s.Serve(p.ctx, session.Handler{}) })
 	}
 	delete(p.attempts, id)
@@ -103,7 +103,7 @@ func (p *peers) get(ctx context.Context, id string) (*session.Session, error) {
 // close closes all sessions. All further requests fail.
 func (p *peers) close() {
 	p.mu.Lock()
-	p.cancel() // cancel while holding mu so that no session is added after Wait
+	p.cancel() // Cancel while holding the lock so that no session can be added once we start waiting below.
 	p.mu.Unlock()
 	p.serving.Wait()
 }

@@ -11,8 +11,8 @@ import (
 	"cube/scheduler/whatif"
 )
 
-// onLeader runs compute with the same inputs as the scheduler: the leader's state and the current node loads. The
-// result has the same consistency as a linearizable read.
+// onLeader calls the given function with the same inputs that the scheduler uses: the leader's state and the current
+// node loads. The result has the same consistency as a linearizable read.
 func onLeader[T any](ctx context.Context, s *Server,
 	compute func(*fsm.Snapshot, scheduler.Options) (T, error)) (v T, err error) {
 	t, err := s.currentLeadership()
@@ -25,8 +25,8 @@ func onLeader[T any](ctx context.Context, s *Server,
 	return v, s.verifyLeadership(ctx, t)
 }
 
-// onServer runs compute against this server's local state. Simulations are CPU-intensive, so they share the concurrency
-// limit for parsing.
+// onServer calls the given function with this server's local state. Simulations are CPU-intensive, so they count toward
+// the same concurrency limit as parsing.
 func onServer[T any](ctx context.Context, s *Server, loads map[string]api.NodeLoad,
 	compute func(*fsm.Snapshot, scheduler.Options) (T, error)) (v T, err error) {
 	release, err := s.parseLimiter.acquire(ctx)

@@ -21,7 +21,7 @@ const enqueueTimeout = 5 * time.Second
 type proposer struct {
 	raft  *raft.Raft
 	clock clock
-	rules func() uint16 // returns the active rules version
+	rules func() uint16 // This function returns the active rules version.
 }
 
 // origin identifies who initiated a write.

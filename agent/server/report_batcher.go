@@ -21,7 +21,7 @@ const (
 // batch, so a thousand reports need only a few log entries or RPCs.
 type batcher[In, Out any] struct {
 	size    func(In) (statuses, bytes int)
-	fatal   func(error) bool // reports whether an error should stop the batcher; optional
+	fatal   func(error) bool // This optional callback reports whether an error should stop the batcher.
 	arrived signal.Broadcast
 
 	mu      sync.Mutex
@@ -33,7 +33,7 @@ type request[In, Out any] struct {
 	in   In
 	out  Out
 	err  error
-	done chan struct{} // closed when out or err is set
+	done chan struct{} // closed once the result or error is available
 }
 
 // newForwarder returns a batcher for forwarding node reports to the leader.
@@ -122,7 +122,7 @@ func (b *batcher[In, Out]) run(ctx context.Context, process func(context.Context
 	}
 }
 
-// end fails all pending and future requests.
+// end shuts down the batcher, causing all pending and future requests to fail.
 func (b *batcher[In, Out]) end() {
 	b.mu.Lock()
 	defer b.mu.Unlock()

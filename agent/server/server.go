@@ -65,7 +65,7 @@ type Server struct {
 	upgrade      rulesUpgrade
 	incompatible incompatibleServers
 
-	leaving   chan struct{} // closed once Leave succeeds
+	leaving   chan struct{} // closed once the server has left the cluster
 	leaveOnce sync.Once
 }
 
@@ -121,8 +121,8 @@ func New(cfg Config) (*Server, error) {
 	return s, nil
 }
 
-// Run runs the server until ctx is done, Leave succeeds, or a fatal error occurs, such as a stalled disk or a log entry
-// that can't be applied. Requests from other agents are served by handler.
+// Run runs the server until ctx is done, a call to Leave succeeds, or a fatal error occurs, such as a stalled disk or a
+// log entry that can't be applied. The given handler serves requests from other agents.
 //
 // On shutdown, the server first transfers leadership so that its peers don't have to wait for an election timeout. It
 // then stops its loops and sessions, shuts down Raft, and unlocks the data directory. If Run returns an error, the
@@ -165,7 +165,7 @@ func (s *Server) Run(ctx context.Context, handler session.Handler) error {
 	return errors.Join(err, s.close(err != nil))
 }
 
-// close shuts down Raft. After a fatal error, Raft may be blocked on disk I/O indefinitely, so close gives up after
+// close shuts down Raft. After a fatal error, Raft may be blocked on disk I/O indefinitely, so the wait is limited to
 // shutdownTimeout.
 func (s *Server) close(failed bool) error {
 	var timeout <-chan time.Time

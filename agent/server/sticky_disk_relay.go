@@ -53,9 +53,9 @@ func taskOf(s *fsm.Snapshot, row *api.AllocationRow) *api.Task {
 	return nil
 }
 
-// checkFetch verifies that node is allowed to fetch a previous allocation's data and returns that allocation. The node
-// must be running a later instance in the same slot, and the previous allocation must be terminal. See api.DataMigrator
-// for the error codes.
+// checkFetch verifies that the given node is allowed to fetch a previous allocation's data and returns that allocation.
+// The node must be running a later instance in the same slot, and the previous allocation must be terminal. See
+// api.DataMigrator for the error codes.
 func checkFetch(s *fsm.Snapshot, node string, r api.FetchRequest) (previous api.AllocationRow, err error) {
 	current, ok := s.Row(r.Allocation)
 	if !ok { // Return a retryable error, since this server's state may be stale.

@@ -19,8 +19,8 @@ func (s *Server) verifyLeadership(ctx context.Context, l *leadership) error {
 	return nil
 }
 
-// verifier checks that this server is still the leader. All readers that arrive before a round of heartbeats begins
-// share its result.
+// verifier checks that this server is still the leader by sending a round of heartbeats. Checks are batched: all
+// readers that arrive before a round starts share that round's result.
 type verifier struct {
 	verify func() error
 

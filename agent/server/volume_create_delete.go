@@ -146,7 +146,7 @@ func withNode(n *api.Node, err error) error {
 	return api.Errorf(api.CodeOf(err), "node %s: %w", n.Name, err)
 }
 
-// await blocks until condition returns true, rechecking it whenever the node changes.
+// await blocks until the given condition is met, rechecking it whenever the node changes.
 func (c *volumes) await(ctx context.Context, node string, condition func(*fsm.Snapshot) bool) error {
 	ctx, cancel := context.WithTimeout(ctx, registerWait)
 	defer cancel()

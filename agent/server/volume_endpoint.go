@@ -8,12 +8,14 @@ import (
 	"cube/fsm"
 )
 
-// volumes lists, creates and deletes volumes. Each node is the source of truth for its own volumes, and the replicated
-// state only mirrors what the nodes report. A new volume therefore can't be used until its node has registered it.
+// volumes implements the operations for listing, creating and deleting volumes. Each node is the source of truth for
+// its own volumes, and the replicated state only mirrors what the nodes report. A new volume therefore can't be used
+// until its node has registered it.
 type volumes struct {
 	snapshot func() *fsm.Snapshot
-	watch    func(fsm.WatchKey) <-chan struct{} // returns a channel that is closed on the next change
-	worker   func(node string) (api.Worker, error)
+	// This function returns a channel that is closed the next time the key changes.
+	watch  func(fsm.WatchKey) <-chan struct{}
+	worker func(node string) (api.Worker, error)
 	// allocations returns a node's non-terminal allocations.
 	allocations func(s *fsm.Snapshot, node string) []*api.Allocation
 }

@@ -27,7 +27,7 @@ func (c *volumes) list(s *fsm.Snapshot, prefix string) []*api.VolumeView {
 	return out
 }
 
-// withBindings annotates views with their bindings and moves. It also appends volumes that are known only from a
+// withBindings adds binding and move information to the given volumes. It also appends volumes that appear only in a
 // binding, such as those on a removed node.
 func withBindings(s *fsm.Snapshot, views []*api.VolumeView, prefix string) []*api.VolumeView {
 	type key struct{ node, volume string }

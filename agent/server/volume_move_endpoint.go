@@ -119,7 +119,7 @@ func (s *Server) ListVolumeMoves(ctx context.Context, q api.Query) ([]*api.Volum
 	})
 }
 
-// lockingMove returns the move that is preventing tasks from using the given volume on node, or nil if there is none.
+// lockingMove returns the move that is preventing tasks from using a volume on the given node, or nil if there is none.
 func lockingMove(s *fsm.Snapshot, node, volume string) *api.VolumeMove {
 	for _, m := range s.VolumeMoves() {
 		if m.Volume.Name == volume && m.Locks(node) {

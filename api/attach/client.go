@@ -23,8 +23,8 @@ type Client struct {
 }
 
 // Run forwards input and output until the command exits, then closes conn and returns the exit code. If err is non-nil,
-// code is only meaningful if it is 126 or 127, indicating that the command could not be started. If ctx is canceled,
-// Run stops the command without waiting for it to exit.
+// the exit code is only meaningful if it is 126 or 127, indicating that the command could not be started. If ctx is
+// canceled, Run stops the command without waiting for it to exit.
 func (c *Client) Run(ctx context.Context, conn io.ReadWriteCloser) (code int, err error) {
 	ep := newEndpoint(ctx, conn)
 	stop := context.AfterFunc(ep.ctx, func() { conn.Close() })

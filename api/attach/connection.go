@@ -28,13 +28,14 @@ var ErrConnectionLost = errors.New("connection lost")
 type endpoint struct {
 	conn   io.ReadWriteCloser
 	out    chan []byte
-	quit   chan struct{}   // closed after the last frame has been sent to out
+	quit   chan struct{}   // closed after the last frame has been handed to the writer goroutine
 	ctx    context.Context // canceled when the connection is closed or the command exits
 	cancel context.CancelCauseFunc
 
 	started  time.Time
-	lastRead atomic.Int64 // nanoseconds since the connection was opened
-	busy     atomic.Bool  // true while a frame is being handled; suspends the idle timeout
+	lastRead atomic.Int64 // time of the last read, in nanoseconds since the connection was opened
+	// This flag is set while a frame is being handled. The idle timeout doesn't apply during that time.
+	busy atomic.Bool
 
 	wg sync.WaitGroup
 }
@@ -66,7 +67,8 @@ func (ep *endpoint) start(onError func(error)) {
 	})
 }
 
-// keepAlive sends keepalives and cancels the endpoint if the peer times out. It returns when done is closed.
+// keepAlive sends keepalives and cancels the endpoint if the peer times out. It returns when the done channel is
+// closed.
 func (ep *endpoint) keepAlive(done <-chan struct{}) {
 	t := time.NewTicker(keepaliveInterval)
 	defer t.Stop()
@@ -89,7 +91,7 @@ func (ep *endpoint) keepAlive(done <-chan struct{}) {
 	}
 }
 
-// read calls handle for each incoming frame until the connection closes or handle returns an error.
+// read passes each incoming frame to the callback until the connection closes or the callback returns an error.
 func (ep *endpoint) read(handle func(kind, []byte) error) error {
 	in := &frameReader{in: ep.conn}
 	for {

@@ -15,7 +15,7 @@ import (
 
 // Command holds the I/O streams for a command running on this node.
 type Command struct {
-	Stdin          io.ReadCloser // must not be read concurrently
+	Stdin          io.ReadCloser // Stdin must not be read concurrently.
 	Stdout, Stderr io.Writer
 	Resize         <-chan api.WindowSize // latest terminal size; older sizes are dropped
 	Signals        <-chan syscall.Signal
@@ -25,7 +25,7 @@ type Command struct {
 const maxSignals = 16
 
 // Serve runs a command on behalf of the client at the other end of conn, sends back the exit status, and closes conn.
-// The context passed to run is canceled when ctx is canceled or the client disconnects. After that, reads and writes on
+// The callback's context is canceled when ctx is canceled or the client disconnects. After that, reads and writes on
 // the command's streams fail.
 func Serve(ctx context.Context, conn io.ReadWriteCloser,
 	run func(ctx context.Context, c *Command) (code int, err error)) {

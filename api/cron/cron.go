@@ -171,7 +171,7 @@ func (s *Schedule) onDay(day time.Time) bool {
 // 2096 to February 29, 2104, because 2100 is not a leap year.
 const maxSearchDays = 9 * 366
 
-// Next returns the schedule's first occurrence after the given time. The schedule is evaluated in zone.
+// Next returns the schedule's first occurrence after the given time. The schedule is evaluated in the given time zone.
 func (s *Schedule) Next(after time.Time, zone *time.Location) time.Time {
 	// Iterate over wall-clock times as if they were UTC so that daylight saving transitions don't skip or repeat any.
 	// Converting them to real instants preserves their order, so it is safe to start the search at the current local
@@ -202,8 +202,9 @@ func (s *Schedule) Next(after time.Time, zone *time.Location) time.Time {
 	return time.Time{} // This is unreachable because Parse rejects schedules that never fire.
 }
 
-// resolveLocal converts a wall-clock time in zone to the earliest matching instant. wall is in Unix seconds, computed
-// as if the local time were UTC. If a transition skips that time, resolveLocal returns the end of the gap.
+// resolveLocal converts a wall-clock time in the given time zone to the earliest matching instant. The input is in Unix
+// seconds, computed as if the local time were UTC. If a transition skips that time, resolveLocal returns the end of the
+// gap.
 func resolveLocal(wall int64, zone *time.Location) time.Time {
 	const maxOffset = 24 * 60 * 60 // No time zone is this far from UTC.
 	for at := time.Unix(wall-maxOffset, 0).In(zone); ; {

@@ -14,12 +14,15 @@ import (
 
 // HTTP headers used by the API.
 const (
-	HeaderIndex     = "X-Cube-Index"      // state index of the response; pass as ?index to wait for the next change
+	// HeaderIndex holds the response's state index. Pass it as the "index" query parameter to wait for the next change.
+	HeaderIndex     = "X-Cube-Index"
 	HeaderStale     = "X-Cube-Stale"      // "true" if the read was not confirmed by the leader
 	HeaderRequestID = "X-Cube-Request-ID" // idempotency key that makes it safe to retry a write
 	HeaderWho       = "X-Cube-Who"        // user performing the write
-	HeaderCode      = "X-Cube-Code"       // the error's api.Code; used by agents that forward requests
-	HeaderNode      = "X-Cube-Node"       // the agent's node ID, if it runs a client; set by /v1/health
+	// HeaderCode holds the error's api.Code. Agents use it when forwarding requests.
+	HeaderCode = "X-Cube-Code"
+	// HeaderNode holds the node ID in /v1/health responses if the agent runs a client.
+	HeaderNode = "X-Cube-Node"
 )
 
 // handler serves an api.Cluster.

@@ -43,7 +43,8 @@ func (c *Client) ExplainJob(ctx context.Context, name string) (*api.JobDiagnosis
 	return d, err
 }
 
-// simulate is read-only even though it uses POST, so any server can handle the request if ?stale is set.
+// simulate handles simulation requests. They use POST but are read-only, so any server can handle them if the "stale"
+// query parameter is set.
 func (h *handler) simulate(w http.ResponseWriter, r *http.Request) {
 	write(func(ctx context.Context, r *http.Request, _ api.WriteMeta) (*api.Simulation, error) {
 		q, err := parseQuery(r.URL.Query())

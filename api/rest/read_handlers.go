@@ -16,7 +16,8 @@ import (
 // readFunc reads from the cluster. id is the path parameter.
 type readFunc[T any] func(ctx context.Context, id string, q api.Query) (T, api.ReadMeta, error)
 
-// read returns a handler for a read endpoint. key is the name of the path parameter, or "" if there is none.
+// read returns a handler for a read endpoint. The key argument is the name of the path parameter, or "" if there is
+// none.
 func read[T any](h *handler, key string, f readFunc[T]) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		q, err := parseQuery(r.URL.Query())
@@ -46,12 +47,13 @@ func read[T any](h *handler, key string, f readFunc[T]) http.HandlerFunc {
 	}
 }
 
-// readAll is like read, but for paths without a parameter.
+// readAll returns a handler for a read endpoint that has no path parameter.
 func readAll[T any](h *handler, f func(ctx context.Context, q api.Query) (T, api.ReadMeta, error)) http.HandlerFunc {
 	return read(h, "", func(ctx context.Context, _ string, q api.Query) (T, api.ReadMeta, error) { return f(ctx, q) })
 }
 
-// list is like read, but for lists. An empty list is encoded as [] rather than null.
+// list returns a handler for a read endpoint that responds with a list. An empty list is encoded as [] rather than
+// null.
 func list[T any](h *handler, key string, f readFunc[[]T]) http.HandlerFunc {
 	return read(h, key, func(ctx context.Context, id string, q api.Query) ([]T, api.ReadMeta, error) {
 		v, meta, err := f(ctx, id, q)
@@ -62,7 +64,7 @@ func list[T any](h *handler, key string, f readFunc[[]T]) http.HandlerFunc {
 	})
 }
 
-// listAll is like list, but for paths without a parameter.
+// listAll returns a handler for a list endpoint that has no path parameter.
 func listAll[T any](h *handler, f func(ctx context.Context, q api.Query) ([]T, api.ReadMeta, error)) http.HandlerFunc {
 	return list(h, "", func(ctx context.Context, _ string, q api.Query) ([]T, api.ReadMeta, error) { return f(ctx, q) })
 }

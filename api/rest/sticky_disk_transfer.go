@@ -12,9 +12,9 @@ import (
 	"cube/api"
 )
 
-// NewMigrationHandler returns a handler that lets nodes fetch directories from each other through the server. sender
-// identifies the calling agent from the request context. Nodes can make requests only on their own behalf, but servers
-// can act on behalf of any node.
+// NewMigrationHandler returns a handler that lets nodes fetch directories from each other through the server. The
+// sender function identifies the calling agent from the request context. Nodes can make requests only on their own
+// behalf, but servers can act on behalf of any node.
 func NewMigrationHandler(e api.DataMigrator, sender func(context.Context) (api.Role, string)) http.Handler {
 	r := chi.NewRouter()
 	fetch := withAllocID(func(w http.ResponseWriter, r *http.Request, id api.ID) {

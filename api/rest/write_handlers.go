@@ -50,7 +50,7 @@ func withoutID[In, Out any](f func(context.Context, In, api.WriteMeta) (Out, err
 	return func(ctx context.Context, _ string, in In, m api.WriteMeta) (Out, error) { return f(ctx, in, m) }
 }
 
-// writeOptions is like writeBody, but the body is optional. If the body is omitted, f receives the zero value of In.
+// writeOptions is like writeBody, but the body is optional. If the body is omitted, f is called with a zero value.
 func writeOptions[In, Out any](key string, f writeFunc[In, Out]) http.HandlerFunc {
 	withBody := writeBody(key, f)
 	return func(w http.ResponseWriter, r *http.Request) {

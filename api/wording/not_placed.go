@@ -14,8 +14,8 @@ import (
 //	web: 2 of 6 instances not placed: not enough memory on 3 of 5 nodes
 //	(512 MiB requested, 96 to 128 MiB free, most available on n2); 2 nodes are not ready (down)
 //
-// The second line contains reasons that do not depend on nodes. Future times are relative to now, or absolute if now is
-// the zero time.
+// The second line contains reasons that do not depend on nodes. Future times are shown relative to the now argument. If
+// that argument is zero, absolute times are shown instead.
 func Explanation(e *api.Explanation, now time.Time) []string {
 	missing, note := e.Wanted-e.Placed, Reason(e.Note)
 	if e.Retry != nil {
@@ -46,7 +46,7 @@ func Explanation(e *api.Explanation, now time.Time) []string {
 }
 
 // Retry describes when a failed instance will be rescheduled, such as "web[2] failed: rescheduling in 28s (attempt 2 of
-// 3)". If now is zero, an absolute time is shown.
+// 3)". If the now argument is zero, an absolute time is shown.
 func Retry(r *api.Retry, now time.Time) string {
 	when := "at " + r.At.UTC().Format(time.TimeOnly) + " UTC"
 	if left := r.At.Sub(now).Round(time.Second); !now.IsZero() {

@@ -274,8 +274,8 @@ func (a arguments) dependency() string {
 	return fmt.Sprintf("%s to be %s (%s of %s)", a.text(1), a.text(2), a.text(3), a.text(4))
 }
 
-// names formats a list of instances, such as "web[0], web[1] and 3 more". total is the index of the argument that holds
-// the instance count. The remaining arguments are the first few names.
+// names formats a list of instances, such as "web[0], web[1] and 3 more". The argument at the given index holds the
+// total number of instances. The arguments that follow it are the first few names.
 func (a arguments) names(total int) string {
 	names := a[min(total, len(a)):]
 	text := strings.Join(names, ", ")
@@ -291,7 +291,7 @@ func Disconnected(node string, a *api.DisconnectedInstance) string {
 	return node + " disconnected since " + clock(a.Since, a.Since) + ", lost at " + clock(a.LostAt, a.Since)
 }
 
-// clock formats t as a time of day. It includes the date if t and reference fall on different days.
+// clock formats t as a time of day. It includes the date if t is not on the same day as the reference time.
 func clock(t, reference time.Time) string {
 	layout := time.TimeOnly
 	if t.UTC().Format(time.DateOnly) != reference.UTC().Format(time.DateOnly) {

@@ -23,8 +23,8 @@ type Target struct {
 	Exec    Exec   // nil if the instance cannot run commands
 }
 
-// Exec runs a command in the instance, writes its output to out and returns its exit code. The command is terminated
-// when ctx is done. Exec returns an error if the command did not run to completion.
+// Exec runs a command in the instance, copies its output to the given writer and returns its exit code. The command is
+// terminated when ctx is done. Exec returns an error if the command did not run to completion.
 type Exec func(ctx context.Context, command []string, out io.Writer) (code int, err error)
 
 // maxResultSize is the maximum length of a probe's result in bytes.

@@ -16,7 +16,7 @@ import (
 // These attributes control how a device is exposed to a container. All other attributes are purely informational.
 const (
 	attributePath   = "path"   // device file shared by all devices in the group
-	attributeVendor = "vendor" // if VendorNvidia, the NVIDIA toolkit attaches the device by ID
+	attributeVendor = "vendor" // If the vendor is VendorNvidia, the NVIDIA toolkit attaches the device by ID.
 )
 
 // VendorNvidia marks devices that NVIDIA's container toolkit adds to containers.
@@ -89,8 +89,8 @@ func isFile(s string) bool {
 	return strings.HasPrefix(s, "/") && s != "/" && path.Clean(s) == s && !strings.Contains(s, ":")
 }
 
-// Path returns the path to the device file, or "" if the device has none. It uses id if id is a path, and the group's
-// path attribute otherwise.
+// Path returns the path to the device file, or "" if the device has none. If the device ID is itself a path, it is
+// returned as is. Otherwise, the group's path attribute is used.
 func Path(g *api.DeviceGroup, id string) string {
 	if strings.HasPrefix(id, "/") {
 		return id

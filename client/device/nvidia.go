@@ -18,7 +18,7 @@ type card struct {
 	model    string
 	id       string // GPU-5d3c...
 	minor    string // /dev/nvidiaMINOR
-	excluded bool   // excluded in the driver's configuration
+	excluded bool   // The driver's configuration excludes this GPU.
 }
 
 // nvidia returns the GPUs that NVIDIA's kernel module reports, grouped by model. It also returns a message for each

@@ -17,13 +17,13 @@ type Owner struct {
 	NodeID    string
 }
 
-// Key identifies a single run of an allocation. Each restart creates a new instance and increments Restarts. Sidecars
-// and hooks are separate instances with their own restart counts. In their keys, Part is the name of the sidecar or
-// hook, and Of is the main instance's restart count.
+// Key identifies a single run of an allocation. Each restart creates a new instance and increments the Restarts field.
+// Sidecars and hooks are separate instances with their own restart counts. In their keys, the Part field holds the name
+// of the sidecar or hook, and the Of field holds the main instance's restart count.
 type Key struct {
 	Allocation api.ID
 	Restarts   uint32
-	Of         uint32 `json:",omitempty"` // set only if Part is set
+	Of         uint32 `json:",omitempty"` // This field is set only for sidecars and hooks.
 	Part       string `json:",omitempty"` // "" for the main instance
 }
 
@@ -51,8 +51,8 @@ type Config struct {
 	Resources api.Resources
 	Options   map[string]any // the task's config block, already validated by CheckOptions
 	Dir       string         // the allocation directory on the node; guaranteed to exist
-	// Images lists the images that must be present before the instance starts. For a main instance, this includes Image
-	// plus the sidecar and poststop images, so that a missing image fails the deployment immediately.
+	// Images lists the images that must be present before the instance starts. For a main instance, the list includes
+	// the sidecar and poststop images as well as its own, so that a missing image fails the deployment immediately.
 	Images []ImageUse
 }
 
@@ -124,7 +124,7 @@ type Progress func(message string)
 type StartError struct {
 	Failure api.Failure // FailureStart, FailurePortTaken or FailureImage
 	Port    int         // the host port; only set with FailurePortTaken
-	Holder  api.Reason  // a ReasonPortHolder if one of Cube's containers has the port
+	Holder  api.Reason  // Holder contains a ReasonPortHolder if one of Cube's containers is using the port.
 	// Permanent indicates that Start will keep failing until the task or the node changes. The client still retries,
 	// but only after the restart policy's max_delay.
 	Permanent bool
@@ -152,8 +152,8 @@ type Driver interface {
 	// image's stop signal, or SIGTERM if there is none. Stop returns nil once the instance has exited or if it does not
 	// exist.
 	Stop(ctx context.Context, h Handle, signal string, timeout time.Duration) error
-	// Remove deletes an exited instance, saving the tail of its output for Logs. Removing an instance that does not
-	// exist is not an error.
+	// Remove deletes an exited instance. It saves the tail of the instance's output so that the Logs method can still
+	// return it. Removing an instance that does not exist is not an error.
 	Remove(ctx context.Context, h Handle) error
 	// List returns all of the owner's instances, including those that have exited.
 	List(ctx context.Context) ([]Instance, error)

@@ -44,7 +44,8 @@ type Migration struct {
 	Dir       string     // the allocation's directory; it must exist
 	Previous  []Previous // newest first
 	MountPath string     // mount point inside the container; empty if the task uses the host path
-	Required  bool       // if the data cannot be fetched, fail instead of starting without it
+	// Required makes the migration fail if the data cannot be fetched. Otherwise, the instance starts without the data.
+	Required bool
 	// Fetch opens the stream from another node; see api.DataMigrator.Fetch.
 	Fetch func(ctx context.Context, previous api.ID, taken bool) (io.ReadCloser, error)
 	// Progress receives frequent progress updates. It must not block.
@@ -102,8 +103,8 @@ func (m *Migration) Run(ctx context.Context) (note api.Reason, err error) {
 	return lost, EnsureDataDir(m.Dir, nil)
 }
 
-// fetch copies a previous allocation's data directory from another node. It retries on temporary errors and gives up
-// after retryTimeout without receiving new data.
+// fetch copies a previous allocation's data directory from another node. It retries on temporary errors but gives up if
+// no new data arrives within retryTimeout.
 func (m *Migration) fetch(ctx context.Context, f api.PreviousAllocation) (got Unpacked, err error) {
 	partial := DataDir(m.Dir) + ".part"
 	defer os.RemoveAll(partial)
@@ -136,7 +137,8 @@ func (m *Migration) fetch(ctx context.Context, f api.PreviousAllocation) (got Un
 	return got, nil
 }
 
-// stream makes a single attempt to download the data. temporary reports whether a failure is worth retrying.
+// stream makes a single attempt to download the data. If the attempt fails, the boolean result reports whether it is
+// worth retrying.
 func (m *Migration) stream(ctx context.Context, f api.PreviousAllocation, dir string) (got Unpacked, temporary bool,
 	err error) {
 	ctx, cancel := context.WithCancelCause(ctx)

@@ -110,7 +110,7 @@ func (u *unpacker) readAll() error {
 	}
 }
 
-// next returns the next header. If the sender sent an error instead, next returns that error.
+// next returns the next tar header. If the sender sent an error instead of a header, that error is returned.
 func (u *unpacker) next() (*tar.Header, error) {
 	h, err := u.tar.Next()
 	if err == nil && h.PAXRecords[recordError] != "" {

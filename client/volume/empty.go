@@ -9,8 +9,9 @@ import (
 	"cube/api"
 )
 
-// emptyDelay is how long a volume that had files must stay empty before it is reported as empty. Without the delay, a
-// spool directory would make the node register again on almost every fingerprint.
+// emptyDelay is how long to wait before reporting that a volume has become empty. Some volumes, such as spool
+// directories, fill and drain constantly. Without the delay, they would cause the node to re-register after almost
+// every fingerprint.
 const emptyDelay = 5 * time.Minute
 
 // volumeID distinguishes a volume from an earlier one with the same name.
@@ -34,7 +35,7 @@ func (s *Store) markEmpty(volumes []api.NodeVolume) {
 	s.hadData = hadData
 }
 
-// isEmpty reports whether dir contains no more than a new file system does. An unreadable directory may contain data.
+// isEmpty reports whether dir is empty, ignoring lost+found. It returns false if the directory cannot be read.
 func isEmpty(dir string) bool {
 	f, err := os.Open(dir)
 	if err != nil {

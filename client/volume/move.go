@@ -19,7 +19,7 @@ const (
 	movedPrefix    = ".moved-"
 )
 
-// transfer is an attempt to receive a volume. Store.mu guards running and failure.
+// transfer tracks an attempt to receive a volume. The "running" and "failure" fields are guarded by Store.mu.
 type transfer struct {
 	move          string
 	copied, total atomic.Int64

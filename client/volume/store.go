@@ -267,8 +267,8 @@ func (s *Store) write(name string, r record) error {
 	return s.sync()
 }
 
-// remove removes the named volume. If data is set, it also deletes the volume's directory and any leftovers from an
-// earlier removal.
+// remove removes the named volume. If the "data" argument is true, it also deletes the volume's directory and any
+// leftovers from an earlier removal.
 func (s *Store) remove(name string, data bool) error {
 	if err := os.Remove(s.path(name) + ".json"); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("failed to delete volume %s: %w", name, err)

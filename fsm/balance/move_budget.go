@@ -30,7 +30,8 @@ type Request struct {
 	Moves     []api.Move
 }
 
-// Begin starts a rebalance with the given moves. last is the previous rebalance, which must no longer be in progress.
+// Begin starts a rebalance with the given moves. The first argument is the previous rebalance, which must no longer be
+// in progress.
 func Begin(last *api.Rebalance, o *Request, by string, now time.Time) (*api.Rebalance, error) {
 	if last.Active() {
 		return nil, api.Errorf(api.CodeConflict,
@@ -115,8 +116,8 @@ func Next(r *api.Rebalance, stateOf func(*api.Move) State) (at time.Time) {
 		}
 	}
 	if waits && r.Budget.Per > 0 {
-		// The budget allows MaxMoves moves per time window. Find the oldest of the last MaxMoves moves, since another
-		// move can start once that one drops out of the window.
+		// The budget limits the number of moves per time window to MaxMoves. Among that many recent moves, find the
+		// oldest. Another move can start once it drops out of the window.
 		slices.SortFunc(begun, func(a, b time.Time) int { return b.Compare(a) })
 		if n := len(begun); n > 0 {
 			earlier(begun[min(n, r.Budget.MaxMoves)-1].Add(r.Budget.Per))

@@ -15,8 +15,8 @@ func Statuses() []api.DeploymentStatus {
 		api.DeploymentReverted, api.DeploymentCancelled}
 }
 
-// Begin creates a deployment for the new job version j. before is the previous version, or nil if the job is new or was
-// stopped. last is the previous deployment, if any.
+// Begin creates a deployment for the new job version j. The "before" argument is the previous version, or nil if the
+// job is new or was stopped. The "last" argument is the previous deployment, if any.
 //
 // A task gets canaries only if its existing instances will be replaced. If the canaries of the previous deployment were
 // never promoted, the new version also starts with canaries, which replace the previous ones.
@@ -43,7 +43,7 @@ func Begin(id api.ID, j, before *api.Job, last *api.Deployment, who string, now 
 // Inputs holds the external state that a deployment transition depends on.
 type Inputs struct {
 	Current bool                  // true if the deployment is for the current version and the job is not stopped
-	Healthy func(task string) int // returns the number of healthy instances of the deployed version
+	Healthy func(task string) int // Healthy returns the number of healthy instances running the deployed version.
 	Who     string
 	Now     time.Time
 }

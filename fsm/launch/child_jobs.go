@@ -96,7 +96,8 @@ func (t *Table) Children(parent string) (names []string) {
 	return names
 }
 
-// Parents returns the sorted names of all parent jobs whose child count exceeds keep. It scans all children.
+// Parents returns the sorted names of all parent jobs with more than the given number of children. It scans all
+// children.
 func (t *Table) Parents(keep int) (out []string) {
 	parent, n := "", 0
 	t.children.Scan(func(c child) bool {

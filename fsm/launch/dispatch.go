@@ -63,7 +63,7 @@ func (t *Table) findByRequest(parent string, r *api.DispatchRequest, jobs Jobs) 
 	return child, nil
 }
 
-// unfinished returns up to limit unfinished children of parent, newest first.
+// unfinished returns the given parent's unfinished children, newest first, up to the specified limit.
 func (t *Table) unfinished(parent string, limit int, jobs Jobs) (names []string) {
 	t.Each(parent, func(name string) bool {
 		if !jobs.Finished(name) {

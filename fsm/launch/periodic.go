@@ -20,9 +20,10 @@ type Request struct {
 
 // Jobs provides information about other jobs.
 type Jobs struct {
-	Exists   func(name string) bool     // reports whether the job exists
-	Finished func(name string) bool     // reports whether the job has no live allocations and nothing left to schedule
-	Job      func(name string) *api.Job // returns the current version of the job
+	Exists func(name string) bool // Exists reports whether the job exists.
+	// Finished reports whether the job has no live allocations and nothing left to schedule.
+	Finished func(name string) bool
+	Job      func(name string) *api.Job // Job returns the current version of the job.
 }
 
 // Launch handles a scheduled launch. It returns the parent, updated with the launch time, and the child job to submit.
@@ -110,8 +111,8 @@ func SkippedEvent(parent *api.Job) (e api.Event, ok bool) {
 		Detail: api.NewReason(api.ReasonLaunchSkipped, at.Time.UTC().Format(time.RFC3339), at.Note)}, true
 }
 
-// FirstLaunch returns the initial value of Launched for a new version of a periodic job, or nil for other jobs. The new
-// version only handles launches scheduled after that time, because earlier launches belong to previous versions.
+// FirstLaunch returns the initial value of the Launched field for a new job version, or nil if the job is not periodic.
+// The new version only handles launches scheduled after Launched.Time. Earlier launches belong to previous versions.
 func FirstLaunch(before, accepted *api.Job, now time.Time) *api.Launched {
 	switch {
 	case accepted.Periodic == nil:

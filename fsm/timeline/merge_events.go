@@ -43,7 +43,7 @@ func join(m *api.TimelineEntry, e *api.Event) {
 	}
 }
 
-// merge returns the result of merging next into the stored entry first.
+// merge combines a stored entry with a later one and returns the result.
 func merge(first, next *api.TimelineEntry) api.TimelineEntry {
 	sum := *next
 	sum.Since = first.Since

@@ -13,7 +13,7 @@ import (
 type Table struct {
 	rows    *btree.BTreeG[row]
 	counts  *btree.BTreeG[count]
-	scratch // only used by the writer
+	scratch // Only the writer uses the scratch space.
 }
 
 // scratch merges the events from a single log entry before they are added to the table, so that an entry with a

@@ -27,7 +27,7 @@ type dockerProxy struct {
 
 // requestTimes records when the create and start calls for a container passed through the proxy.
 type requestTimes struct {
-	create, created time.Time // create request and response timestamps
+	create, created time.Time // These fields record the times of the container creation request and its response.
 	start, started  time.Time
 }
 
@@ -55,7 +55,7 @@ func newDockerProxy(e *engine) (*dockerProxy, error) {
 		Transport:     e.http.Transport,
 		FlushInterval: -1, // forward events immediately
 	}}
-	go func() { t.served <- t.server.Serve(l) }() // close waits for this goroutine
+	go func() { t.served <- t.server.Serve(l) }() // The close method waits for this goroutine to exit.
 	return t, nil
 }
 

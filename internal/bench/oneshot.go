@@ -156,8 +156,10 @@ func awaitEvent(ctx context.Context, events <-chan event, match func(event) bool
 
 // timing breaks down the latency of one container start.
 type timing struct {
-	toStart   time.Duration // time from task submission to the container's start event
-	overhead  time.Duration // time spent in Cube before the create request and between create and start
+	toStart time.Duration // time from task submission to the container's start event
+	// Overhead is the time spent in Cube before the container is created, plus the delay between creating and starting
+	// it.
+	overhead  time.Duration
 	toVisible time.Duration // time from task submission until the API shows it as running
 }
 

@@ -10,7 +10,7 @@ import (
 // restart measures how long a server in a fully loaded cluster takes to restart.
 func restart(ctx context.Context, args []string) error {
 	f := newScaleFlags("restart", 500, 20)
-	f.cfg.Node.CPU, f.cfg.Node.Memory = 80_000, 300<<10 // use large nodes, since only the instance count matters
+	f.cfg.Node.CPU, f.cfg.Node.Memory = 80_000, 300<<10 // Use large nodes, since only the instance count matters.
 	b := scale.Restart{Burst: scale.Burst{Name: "restart", CPU: 0.03, Memory: 100}}
 	f.IntVar(&b.Jobs, "jobs", 1000, "number of jobs to submit before restarting")
 	f.IntVar(&b.Count, "count", 1000, "number of instances per job")

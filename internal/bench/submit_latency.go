@@ -127,7 +127,7 @@ func submit(ctx context.Context, apiClient *rest.Client, n int, called <-chan ti
 		awaitJob(ctx, apiClient, name, func(s *api.JobStatus) bool { return s.Summary.Status == api.JobDead })
 }
 
-// awaitJob polls a job with blocking queries until wanted returns true.
+// awaitJob polls the job with blocking queries until its status satisfies the predicate.
 func awaitJob(ctx context.Context, apiClient *rest.Client, name string, wanted func(*api.JobStatus) bool) error {
 	q := api.Query{}
 	for {
@@ -186,7 +186,7 @@ func (g *agents) start(ctx context.Context, c agent.Config) error {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan error, 1)
-	go func() { ended <- a.Run(ctx) }() // stop waits for this goroutine
+	go func() { ended <- a.Run(ctx) }() // The stop method waits for this goroutine to exit.
 	g.cancel, g.ended = append(g.cancel, cancel), append(g.ended, ended)
 	return nil
 }

@@ -11,9 +11,9 @@ import (
 // the same entries must have identical states.
 type audit struct {
 	mu         sync.Mutex
-	states     map[uint64][32]byte // guarded by mu; state fingerprints, keyed by log index
+	states     map[uint64][32]byte // states holds the state fingerprint for each log index. It is guarded by mu.
 	violations []string            // guarded by mu
-	compared   int                 // guarded by mu; number of states that were compared
+	compared   int                 // compared counts the state comparisons made so far. It is guarded by mu.
 }
 
 // forServer returns the audit function for one server.

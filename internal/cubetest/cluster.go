@@ -166,7 +166,7 @@ func (a *Agent) Start() {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	a.cancel, a.ended = cancel, make(chan error, 1)
-	go func() { a.ended <- running.Run(ctx) }() // Stop waits for this goroutine
+	go func() { a.ended <- running.Run(ctx) }() // Agent.Stop waits for this goroutine to exit.
 }
 
 // Stop stops the agent gracefully. It is a no-op if the agent is already stopped.
@@ -318,7 +318,7 @@ func (c *Cluster) NodesReady(want int, within time.Duration) {
 	})
 }
 
-// Eventually polls check every 20 ms of virtual time until the check succeeds. It returns the elapsed time.
+// Eventually calls the check function every 20 ms of virtual time until it succeeds, then returns the elapsed time.
 func (c *Cluster) Eventually(what string, within time.Duration, check func(context.Context) error) time.Duration {
 	c.t.Helper()
 	start := time.Now()

@@ -19,12 +19,13 @@ import (
 
 // Network is a simulated network of hosts. Its methods are safe for concurrent use.
 type Network struct {
-	mu      sync.Mutex
-	hosts   map[string]*Host
-	groups  map[string]int // set by Partition; hosts without a group are in group 0
+	mu    sync.Mutex
+	hosts map[string]*Host
+	// Groups maps each host to the group that Partition assigned it to. Unlisted hosts are in group 0.
+	groups  map[string]int
 	cuts    map[link]bool
 	streams map[*stream]struct{} // connections with at least one open end
-	changed chan struct{}        // closed and replaced when a waiting dial should try again
+	changed chan struct{}        // This channel is closed and replaced to tell blocked dials to try again.
 	random  *rand.Rand
 	latency time.Duration
 	jitter  time.Duration

@@ -12,7 +12,7 @@ import (
 // window is the maximum number of unread bytes buffered in each direction, like a socket buffer.
 const window = 256 << 10
 
-// stream is a connection with two ends. Each end reads from its own half.
+// stream is a bidirectional connection. Each of its two ends has its own receive buffer.
 type stream struct{ ends [2]*conn }
 
 func newStream(a *Host, aAddr net.Addr, b *Host, bAddr net.Addr) *stream {
@@ -29,7 +29,7 @@ type conn struct {
 	host          *Host
 	local, remote net.Addr
 	in, out       *half
-	// gone is set once this end is closed or has failed. Both gone and crashed are guarded by net.mu.
+	// gone is set once this end has been closed or has failed. This field and the next are guarded by net.mu.
 	gone bool
 	// crashed is set if the host crashed while this end was open. The other end gets a reset as soon as traffic can
 	// reach it.
@@ -92,9 +92,10 @@ type half struct {
 	queue []segment
 	size  int // bytes in queue
 	// last is the arrival time of the latest write. To keep the data in order, later writes never arrive before it.
-	last          time.Time
-	held          bool // delivery is paused because the link is cut
-	writeClosed   bool // the writer has closed its end; the reader sees EOF at endAt
+	last time.Time
+	held bool // delivery is paused because the link is cut
+	// writeClosed is set once the writer has closed its end. The endAt field records when the EOF reaches the reader.
+	writeClosed   bool
 	endAt         time.Time
 	readClosed    bool // the reader has closed its end, so writes fail
 	readErr       error

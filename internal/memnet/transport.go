@@ -20,7 +20,7 @@ type Transport struct {
 	addr    netip.AddrPort
 	streams *listener
 	packets chan *memberlist.Packet
-	ctx     context.Context // canceled by Shutdown, which aborts pending dials
+	ctx     context.Context // Shutdown cancels this context to abort pending dials.
 	cancel  context.CancelFunc
 }
 

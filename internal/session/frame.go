@@ -23,7 +23,7 @@ const (
 	frameResponse = 2 // body: the response
 	frameError    = 3 // body: the error code, a newline, the message
 	frameCancel   = 4 // the caller is no longer waiting
-	framePing     = 5 // body: the ping interval in milliseconds (only sent by the accepting side)
+	framePing     = 5 // body: the ping interval in milliseconds, or empty if sent by the dialing side
 	framePong     = 6
 	frameMux      = 7 // body: yamux data
 

@@ -54,8 +54,8 @@ func handshake(ctx context.Context, conn net.Conn, f func() error) error {
 	stop := context.AfterFunc(ctx, func() { conn.SetDeadline(time.Unix(1, 0)) })
 	err := f()
 	if !stop() && err == nil {
-		// Ctx was canceled just as the handshake finished. The callback could still set its deadline after we clear
-		// ours, so the connection is not safe to use.
+		// The context was canceled just as the handshake finished. The AfterFunc callback could still set a deadline
+		// after we clear ours, so the connection is not safe to use.
 		err = context.Cause(ctx)
 	}
 	if err == nil {

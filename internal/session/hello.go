@@ -11,8 +11,8 @@ type Protocol byte
 
 const (
 	RPC Protocol = 2 // calls and HTTP, see Session
-	// Raft is the Raft transport protocol. Older builds, which don't check Hello.StateVersions, identify it as protocol
-	// 1. Using a different number makes them reject the connection.
+	// Raft is the Raft transport protocol. Older builds use protocol number 1 for Raft and don't check
+	// Hello.StateVersions. The number was changed so that those builds reject the connection.
 	Raft Protocol = 3
 )
 
@@ -24,7 +24,7 @@ type Hello struct {
 	Sender      string // ID of the server or node
 	Incarnation uint64 // changes each time the sender starts
 	Target      string // target server ID; "" matches any server
-	Name        string // name of the sender, for messages
+	Name        string // sender's name, for use in messages
 
 	// Only servers set these fields; see fsm.Compatible.
 	StateVersions string

@@ -28,13 +28,13 @@ type Session struct {
 
 	outgoing  outgoingCalls
 	incoming  incomingCalls
-	calls     sync.WaitGroup // tracks the goroutines that handle calls and pings
+	calls     sync.WaitGroup // This WaitGroup tracks the goroutines that handle calls and pings.
 	keepalive keepalive
 	streams   streams
 
 	mu     sync.Mutex        // guards the fields below
 	http   http.RoundTripper // nil until first use
-	timer  *time.Timer       // runs checkKeepalive; nil until Serve is called
+	timer  *time.Timer       // timer triggers checkKeepalive. It is nil until Serve is called.
 	reason error             // why the session ended
 	closed bool              // true if Close was called
 }

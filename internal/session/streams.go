@@ -43,7 +43,7 @@ func (t *streams) open() (*yamux.Session, error) {
 	cfg.EnableKeepAlive = false // the session has its own pings
 	cfg.ConnectionWriteTimeout = writeTimeout
 	cfg.StreamOpenTimeout = 30 * time.Second  // normally takes milliseconds
-	cfg.StreamCloseTimeout = 30 * time.Second // after this time, half-closed streams are reset
+	cfg.StreamCloseTimeout = 30 * time.Second // Reset streams that stay half-closed for too long.
 	cfg.LogOutput = io.Discard                // failures are reported through Session.Err
 	pipe := &muxPipe{Session: t.session, in: make(chan []byte)}
 	begin := yamux.Server
@@ -133,7 +133,7 @@ func (t *streams) deliver(b []byte) error {
 type muxPipe struct {
 	*Session
 	in     chan []byte
-	unread []byte // remainder of the last frame; only accessed by yamux's receive loop
+	unread []byte // unread holds the remainder of the last frame. Only yamux's receive loop accesses it.
 }
 
 func (p *muxPipe) Read(b []byte) (int, error) {

@@ -121,8 +121,8 @@ func (r *Reader) atMost(limit uint64) uint64 {
 	return v
 }
 
-// Count reads an element count, where each element occupies at least size bytes. It fails if B is too short to hold
-// that many elements, which prevents corrupt data from causing huge allocations.
+// Count reads the number of elements in a list. The size argument is the minimum length of an element in bytes. Count
+// fails if B is too short to hold that many elements, which prevents corrupt data from causing huge allocations.
 func (r *Reader) Count(size int) int {
 	n := r.Uvarint()
 	if n > uint64(len(r.B)/size) {

@@ -39,14 +39,15 @@ func (s *service) findHostNames() {
 	}
 }
 
-// findHostName records a finding if text uses one of the other service's names as a hostname. other may be s itself.
+// findHostName records a finding if the text uses one of the other service's names as a hostname. The two services may
+// be the same.
 func (s *service) findHostName(line int, key, text string, other *service) {
 	for _, name := range other.hostNames() {
 		var advice string
 		switch {
 		case other != s && containsHost(key, text, name):
 			advice = other.offerAddress(cmp.Or(portAfter(text, name), other.defaultPort()), line)
-			// System jobs run on every node, so pinning is either unnecessary or doesn't help.
+			// Suggest pinning both tasks to the same node, unless one of them runs on every node.
 			if !s.kind.EveryNode() && !other.kind.EveryNode() {
 				s.task.preamble, other.task.preamble = sameNodeConstraint, sameNodeConstraint
 			}
@@ -83,8 +84,8 @@ func (s *service) converted(key string) *node {
 	return n
 }
 
-// offerAddress returns advice on how other tasks can connect to the service. If possible, it first publishes the
-// container port on a static host port. The to argument is the container port, or 0 if unknown.
+// offerAddress returns advice on how other tasks can connect to the given container port, which is 0 if unknown. If
+// possible, it first publishes that port on a static host port.
 func (s *service) offerAddress(to, line int) string {
 	where := " if both tasks run on the same node; otherwise, use the address of the node that runs " + s.task.label
 	i := slices.IndexFunc(s.ports, func(p port) bool { return p.to == to && p.static != "" })

@@ -20,7 +20,7 @@ type port struct {
 	what   string // path in the source
 	note   string
 
-	byDefault string // If static refers to a variable, byDefault holds that variable's default value.
+	byDefault string // byDefault is set if the host port comes from a variable. It holds that variable's default value.
 }
 
 // readPorts parses ports in either the long form or the short form, [address:][published:]target[/protocol]. Port

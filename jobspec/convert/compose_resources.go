@@ -105,7 +105,7 @@ func swapSize(total, memory string) (swap string, ok bool) {
 func binarySize(v string) string {
 	n, err := units.RAMInBytes(strings.TrimSpace(v))
 	if err != nil {
-		return v // let jobspec report the invalid size
+		return v // Pass the invalid size through so that jobspec reports it.
 	}
 	for _, unit := range []struct {
 		bytes int64

@@ -332,7 +332,7 @@ func (c *compose) declare() map[string]string {
 		}
 		switch {
 		case ok && v.number:
-			n, _ := strconv.Atoi(d) // compose.number has already validated the default.
+			n, _ := strconv.Atoi(d) // The default has already been validated by compose.number.
 			b.attr("default", strconv.Itoa(n), v.line)
 		case ok:
 			b.attr("default", quote(d), v.line)

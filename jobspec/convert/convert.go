@@ -23,7 +23,7 @@ type Result struct {
 
 // These limits apply in addition to the task file limits in package jobspec.
 const (
-	maxRounds     = 200    // validation passes in renderValid
+	maxRounds     = 200    // maxRounds limits the number of validation passes in renderValid.
 	maxNodes      = 50_000 // maxNodes limits the number of values in a Compose file, after expanding aliases.
 	maxReferences = 200    // variable references per string
 	maxDepth      = 64     // nesting depth
@@ -43,7 +43,8 @@ func newConversion(o Options) conversion {
 	return c
 }
 
-// finish renders the task file. values holds dummy values for required variables, so that the file can be validated.
+// finish renders the task file. The given map supplies dummy values for required variables, so that the file can be
+// validated.
 func (c *conversion) finish(values map[string]string) (*Result, error) {
 	hcl, err := c.renderValid(values)
 	if err != nil {

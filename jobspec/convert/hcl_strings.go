@@ -15,7 +15,7 @@ type text []part
 type part struct {
 	literal     string
 	expression  string // expression without the surrounding ${}
-	needsQuotes bool   // keep the "${...}" wrapper even if this is the only part
+	needsQuotes bool   // needsQuotes preserves the "${...}" wrapper even if the expression makes up the whole string.
 }
 
 func literal(s string) text { return text{{literal: s}} }
@@ -66,7 +66,8 @@ func escape(s string) string {
 			b.WriteRune(r)
 			b.WriteRune(r)
 		case (r == '$' || r == '%') && strings.HasPrefix(s[i+1:], string(r)):
-			fmt.Fprintf(&b, `\u%04x`, r) // keep HCL from reading $$ as the start of an escape sequence
+			// Use a Unicode escape so that HCL doesn't mistake "$$" or "%%" for the start of its own escape sequence.
+			fmt.Fprintf(&b, `\u%04x`, r)
 		case r < 0x20 || r >= 0x7f && r < 0xa0 || r == 0x2028 || r == 0x2029:
 			fmt.Fprintf(&b, `\u%04x`, r)
 		default:

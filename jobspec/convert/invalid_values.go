@@ -80,8 +80,8 @@ func (n *node) toggleQuotes(rejected string) bool {
 	return true
 }
 
-// reason returns the error to report for a rejected value. If toggleQuotes retried the value with quotes added, reason
-// returns the error from the first attempt, which describes what the user wrote.
+// reason returns the error to report for a rejected value. If the value was retried with quotes added (see
+// toggleQuotes), the error from the first attempt is returned, because it describes what the user wrote.
 func (n *node) reason(rejected string) string {
 	if strings.HasPrefix(n.value, `"`) && n.rejected != "" {
 		return n.rejected

@@ -40,7 +40,7 @@ func (t *nomadTask) readService(b *hclsyntax.Block, taken nameSet) {
 	for _, c := range r.blocks("check") {
 		own := t.open(c, r.path+".check")
 		if check := t.readCheck(own, name, port, taken); check != nil {
-			if len(own.blocks("check_restart")) == 0 { // inherit check_restart from the service
+			if len(own.blocks("check_restart")) == 0 { // The check inherits check_restart from its service.
 				own = &reader{nomad: t.nomad, body: &hclsyntax.Body{Blocks: restarts}, path: r.path, line: r.line}
 			}
 			own.each("check_restart", func(c *reader) {

@@ -14,7 +14,8 @@ type group struct {
 	ports      []nomadPort
 	services   []*hclsyntax.Block
 
-	// listeners maps each port label that no driver config mentions to the task assumed to listen on that port.
+	// listeners maps port labels to the tasks that are assumed to listen on them. It only covers ports that are not
+	// listed in any driver config.
 	listeners map[string]*hclsyntax.Block
 	disk      *node                       // the ephemeral_disk block, if any
 	claims    map[string]*hclsyntax.Block // volumes, by name

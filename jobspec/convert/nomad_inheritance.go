@@ -11,8 +11,9 @@ import (
 // inherited holds the settings that a task inherits from its group and job.
 type inherited struct {
 	placement []*node // constraints, affinities and spreads, which accumulate
-	blocks    []*node // policies such as restart and update; the innermost one wins
-	meta      []pair
+	// Blocks holds policies such as "restart" and "update". The innermost definition takes precedence.
+	blocks []*node
+	meta   []pair
 }
 
 // override replaces the inherited block of the same type with n. Empty blocks are ignored.
@@ -81,7 +82,7 @@ func (r *reader) finishPolicy(out *node) {
 				"Cube always uses health checks if the task has any", "")
 		}
 	case "reschedule":
-		if out.text("unlimited") == "true" { // Nomad ignores attempts and interval in this case
+		if out.text("unlimited") == "true" { // Nomad ignores "attempts" and "interval" if rescheduling is unlimited.
 			out.remove(map[*node]bool{out.find("attempts"): true, out.find("interval"): true})
 		} else {
 			out.remove(map[*node]bool{out.find("unlimited"): true})
@@ -101,8 +102,8 @@ func (r *reader) finishPolicy(out *node) {
 	}
 }
 
-// disableReplace sets replace = false if noReplace is true, so that disconnected instances are not replaced until they
-// are marked lost. This requires lost_after. Without it, the setting is dropped.
+// disableReplace adds "replace = false" to the block if noReplace is true, so that disconnected instances are not
+// replaced until they are marked lost. The setting requires lost_after and is dropped if lost_after is not set.
 func (r *reader) disableReplace(out *node, noReplace bool, key string) {
 	switch {
 	case !noReplace || r.everyNode:

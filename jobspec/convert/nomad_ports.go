@@ -36,7 +36,7 @@ func (r *reader) readNetwork() []nomadPort {
 			p.warn(p.line, p.path+".static", dynamicPort(static), fixedPort)
 		}
 		if strings.HasPrefix(out.text("to"), "-") {
-			// In Nomad, to = -1 makes the container port match the host port. Cube does that by default.
+			// In Nomad, "to = -1" makes the container port match the host port. Cube does that by default.
 			out.remove(map[*node]bool{out.find("to"): true})
 		}
 		p.reportUnused()

@@ -41,7 +41,7 @@ func (r *reader) blocks(kind string) []*hclsyntax.Block {
 	return out
 }
 
-// each calls read for every block of the given type.
+// each invokes the callback for every block of the given type.
 func (r *reader) each(kind string, read func(*reader)) {
 	for _, b := range r.blocks(kind) {
 		path := r.path + "." + kind

@@ -21,7 +21,8 @@ type Instance struct {
 	Name     string // shown to users
 	Priority int    // priority of the instance's job
 	Held     api.Resources
-	Stopping bool // already stopping, so its resources will be freed anyway
+	// Stopping is true if the instance is already shutting down, so its resources will be freed without preemption.
+	Stopping bool
 }
 
 // Capacity tracks node capacity and reservations while a plan is being built. It is not safe for concurrent use.
@@ -37,7 +38,7 @@ type nodeCapacity struct {
 	instances []Instance
 }
 
-// NewCapacity returns a Capacity. load returns the free resources and live instances of a node.
+// NewCapacity returns a Capacity that uses the given function to look up each node's free resources and live instances.
 func NewCapacity(load func(node int) (free api.Resources, instances []Instance)) *Capacity {
 	return &Capacity{load: load, nodes: map[int]*nodeCapacity{}}
 }
@@ -64,9 +65,9 @@ func (r *Capacity) of(node int) *nodeCapacity {
 }
 
 // Reserve reserves resources for an instance on the node with the lowest preemption cost. Nodes are compared by the
-// highest priority preempted, then by the number of instances preempted, with ties going to the earlier node. stops
-// lists the instances to preempt and is empty if instances that are already stopping will free enough resources. ok is
-// false if no node can make room.
+// highest priority preempted, then by the number of instances preempted, with ties going to the earlier node. Reserve
+// returns the node and the instances to preempt. The list is empty if instances that are already stopping will free
+// enough resources. ok is false if no node can make room.
 func (r *Capacity) Reserve(ask api.Resources, priority int, nodes iter.Seq[int]) (node int, stops []Instance, ok bool) {
 	for n := range nodes {
 		chosen, fits := r.of(n).choose(ask, priority)
@@ -95,7 +96,8 @@ func (r *Capacity) Take(node int, held api.Resources) {
 	}
 }
 
-// cheaper reports whether preempting a costs less than preempting b. Both lists are sorted by priority, highest first.
+// cheaper reports whether the first list of instances costs less to preempt than the second. Both lists are sorted by
+// priority, highest first.
 func cheaper(a, b []Instance) bool {
 	if len(a) == 0 || len(b) == 0 {
 		return len(a) < len(b)

@@ -21,15 +21,15 @@ type Outcome struct {
 	Healthy int // number of healthy instances running the target version
 	// Next is the time by which the deployment must be reassessed. It is always set for an active deployment.
 	Next     time.Time
-	Deadline time.Time // when the deployment fails if there is no progress
+	Deadline time.Time // Deadline is the time at which the deployment will fail unless it makes progress.
 	// AwaitsDependent is set if a task hasn't been placed even though its dependency is ready. Its depends_on timeout
 	// still applies, so any change to the dependency's instances can fail the deployment.
 	AwaitsDependent bool
 }
 
-// Assess decides whether a deployment continues, succeeds or fails. job is the current job version. rows yields the
-// job's live allocations plus the most recent allocation in each slot, sorted by task and slot. now is the current
-// time.
+// Assess decides whether a deployment continues, succeeds or fails as of the given time. The caller must pass the job's
+// current version. The iterator must yield the job's live allocations plus the most recent allocation in each slot,
+// sorted by task and slot.
 //
 // A deployment fails if an instance of the target version fails permanently, uses an image that does not exist, or
 // misses its task's healthy_deadline. That deadline is measured from when the instance was placed or the deployment was

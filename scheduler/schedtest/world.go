@@ -171,8 +171,8 @@ func (w *World) RescheduleHistory(id api.ID) api.RescheduleHistory {
 	return past
 }
 
-// hold adds a live allocation's resources and devices to its node's usage, or subtracts them if sign is -1. ports
-// specifies whether to mark the allocation's ports as in use.
+// hold adds a live allocation's resources and devices to its node's usage, or subtracts them if sign is -1. The ports
+// flag determines whether the allocation's ports are marked as in use or free.
 func (w *World) hold(row *api.AllocationRow, sign int64, ports bool) {
 	if !row.Live() {
 		return
@@ -458,5 +458,5 @@ func (w *World) Quarantine(node int, port int) time.Duration {
 	return 0
 }
 
-// PortHolder returns "", because TakePort stands for a program outside Cube.
+// PortHolder always returns "", because TakePort only simulates programs outside Cube.
 func (w *World) PortHolder(int, int) api.Reason { return "" }

@@ -6,8 +6,8 @@ import (
 	"cube/api"
 )
 
-// holdDependents takes back the new instances of tasks that depend, directly or not, on a task that cannot be placed.
-// The forecast is made as if all dependencies were met.
+// holdDependents removes the predicted placements for tasks that directly or indirectly depend on a task that cannot be
+// placed. This correction is needed because the forecast initially assumes that all dependencies are met.
 func holdDependents(job *api.Job, tasks []api.TaskForecast) {
 	for i := range tasks {
 		f := &tasks[i]
@@ -18,7 +18,7 @@ func holdDependents(job *api.Job, tasks []api.TaskForecast) {
 			f.Explanation = &api.Explanation{Task: f.Task, Wanted: f.Wanted, Placed: f.Wanted - f.Place,
 				Waiting: f.Place, Note: why}
 			f.Place, f.Nodes = 0, nil
-			holdDependents(job, tasks) // an earlier task may depend on this one
+			holdDependents(job, tasks) // Start over, because an earlier task may depend on this one.
 			return
 		}
 	}

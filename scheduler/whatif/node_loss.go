@@ -61,7 +61,8 @@ func CheckNodeLoss(s State, simulations int, o scheduler.Options) *api.NodeLossC
 	return out
 }
 
-// simulateLoss simulates the loss of a node. Missing is 0 if all instances can be placed on other nodes.
+// simulateLoss simulates the loss of the given node. The result's Missing field is 0 if all instances can be placed on
+// other nodes.
 func simulateLoss(d *draft, node int, o scheduler.Options) api.NodeLoss {
 	m := newSimulation(d)
 	out := api.NodeLoss{ID: d.nodes[node].ID, Name: d.nodes[node].Name}

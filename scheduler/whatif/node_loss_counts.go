@@ -10,7 +10,7 @@ import (
 // census counts instances per node and vacant slots per task.
 type census struct {
 	tasks []taskCount
-	// on lists the instances on each node, as indexes into tasks.
+	// For each node, this slice lists the task index of every instance on that node.
 	on       [][]int32
 	capacity api.Resources
 	updating map[string]bool // jobs with changes in progress, which need a full simulation
@@ -22,7 +22,7 @@ type taskCount struct {
 	job  *api.Job
 	task *api.Task
 	held []uint64 // bitmap of the slots with an instance that should keep running
-	live int      // number of slots in held
+	live int      // number of slots set in the bitmap
 	done int      // number of completed slots
 }
 
@@ -75,7 +75,7 @@ func newCensus(s State, nodes int) *census {
 			c.on[row.NodeOrdinal] = append(c.on[row.NodeOrdinal], at)
 		}
 	}
-	for job := range c.byJob { // the order does not affect the result
+	for job := range c.byJob { // Map iteration order does not affect the result.
 		j := s.Job(job)
 		for _, t := range j.Tasks {
 			at := place(job, t.Name)

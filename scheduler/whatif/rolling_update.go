@@ -27,7 +27,7 @@ type rollingUpdate struct {
 
 type taskOf struct{ job, task string }
 
-// predictUpdates simulates the rolling updates and adds the results to f. names lists the changed jobs.
+// predictUpdates simulates the rolling updates for the named jobs and adds the results to f.
 func (p *planning) predictUpdates(f *api.Forecast, names []string, o scheduler.Options) {
 	var u *rollingUpdate
 	for i := range f.Jobs {

@@ -145,7 +145,7 @@ func (m *simulation) applyPreemptions(p *api.Plan) (found bool) {
 	return found
 }
 
-// fill records the predicted per-node resource usage in out.
+// fill adds each node's predicted resource usage to the simulation result.
 func (m *simulation) fill(p *api.Plan, before []api.Resources, out *api.Simulation) {
 	arrive := map[int]int{}
 	after := slices.Clone(m.held)

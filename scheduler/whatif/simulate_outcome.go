@@ -10,8 +10,8 @@ import (
 	"cube/scheduler"
 )
 
-// affectedEvaluations returns evaluations for all affected jobs, in scheduling order. left is the number of waiting
-// jobs that were omitted.
+// affectedEvaluations returns evaluations for all affected jobs, in scheduling order. It also returns the number of
+// waiting jobs that were omitted.
 func (m *simulation) affectedEvaluations() (out []*api.Evaluation, left int) {
 	waiting := m.Waiting(api.EvalPending, math.MaxInt)
 	if m.freedCapacity {
@@ -44,7 +44,7 @@ func (m *simulation) affectedEvaluations() (out []*api.Evaluation, left int) {
 	return out, left
 }
 
-// outcomes records the plan's effect on each job in out.
+// outcomes adds the plan's effect on each job to the simulation result.
 func (m *simulation) outcomes(p *api.Plan, out *api.Simulation) {
 	for i := range p.Jobs {
 		j := m.outcome(&p.Jobs[i])

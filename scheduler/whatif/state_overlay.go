@@ -83,7 +83,7 @@ func (d *draft) release(row api.AllocationRow, ports []api.PortBinding, claims [
 	d.claim(node, ports, claims, -1)
 }
 
-// claim marks the given ports and devices on the node as used if by is 1, or as free if by is -1.
+// claim marks the given ports and devices on the node as used or free. Pass 1 to claim them and -1 to release them.
 func (d *draft) claim(node int, ports []api.PortBinding, claims []api.DeviceClaim, by int16) {
 	for _, p := range ports {
 		d.ports[nodePort{node, p.Host}] = by > 0
@@ -91,7 +91,8 @@ func (d *draft) claim(node int, ports []api.PortBinding, claims []api.DeviceClai
 	if len(claims) == 0 {
 		return
 	}
-	d.devices[node] = slices.Clone(d.devices[node]) // the slice is shared between forks
+	// Copy the slice before modifying it, because other drafts may share it.
+	d.devices[node] = slices.Clone(d.devices[node])
 	place := 0
 	for _, g := range d.nodes[node].Devices {
 		for _, id := range g.IDs {
@@ -152,7 +153,7 @@ func (d *draft) VolumesHeld(node int) map[string]api.VolumeUsers {
 	return held
 }
 
-// holdVolumes adds the volumes that an instance uses to held.
+// holdVolumes records the instance's volume usage in the given map.
 func (d *draft) holdVolumes(held map[string]api.VolumeUsers, row *api.AllocationRow) {
 	if j := d.JobVersion(row.Job, row.Version); row.Live() && j != nil && j.Task(row.Task) != nil {
 		for _, v := range j.Task(row.Task).Volumes {

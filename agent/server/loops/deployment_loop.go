@@ -19,8 +19,8 @@ const (
 	minDeploymentPause = 50 * time.Millisecond
 	pausePerDeployment = time.Millisecond
 	maxDeploymentPause = time.Second
-	// recountInterval is the minimum time between recounts of a job's instances when the only change is that more of
-	// them are healthy. It is long enough to keep the cost low for a job with 100,000 instances, yet well below the
+	// recountInterval limits how often a job's instances are recounted when the only change is that more of them have
+	// become healthy. It is long enough to keep the cost low for a job with 100,000 instances, yet well below the
 	// default progress_deadline.
 	recountInterval = 15 * time.Second
 	// maxTransitionsPerEntry is the maximum number of deployment status changes in one log entry.
@@ -126,8 +126,8 @@ func evaluateDeployment(s *fsm.Snapshot, row *api.Deployment, now time.Time) (de
 	j := deploymentCheck{row: row.ModifyIndex, job: job.ModifyIndex, worsened: worsened, healthy: healthy, at: now,
 		next: v.Next, awaitsDependent: v.AwaitsDependent}
 	if v.Step == "" {
-		// Instances that haven't been placed yet will have deadlines too. Check again by the time the first of those
-		// could expire.
+		// Instances that are placed after this check will have their own health deadlines. Schedule the next check
+		// early enough that none of those deadlines is missed.
 		if row.Status == api.DeploymentRunning {
 			j.next = api.Earliest(j.next, now.Add(shortestDeadline(job)))
 		}
@@ -149,8 +149,8 @@ func transitionReason(s *fsm.Snapshot, v *rollout.Outcome) api.Reason {
 }
 
 // DeploymentRows returns the allocations that determine the health of a job's deployment. For instances on a node that
-// has reconnected, CreatedAt is set to the reconnect time. This gives them a full healthy_deadline, since their health
-// was unknown during the outage and they may have to restart.
+// has reconnected, CreatedAt is set to the reconnect time, which resets their healthy_deadline. They need the extra
+// time because their health was unknown during the outage and they may have to restart.
 func DeploymentRows(s *fsm.Snapshot, job string) iter.Seq[api.AllocationRow] {
 	return func(yield func(api.AllocationRow) bool) {
 		var node *api.Node // Remember the last node, since consecutive rows are often on the same one.

@@ -104,7 +104,7 @@ func leavingVolumes(s *fsm.Snapshot, n *api.Node) (out []*api.VolumeMove) {
 	return out
 }
 
-// isReplaced reports whether another allocation is the current instance of row's slot.
+// isReplaced reports whether the given allocation has been superseded by another one in the same slot.
 func isReplaced(s *fsm.Snapshot, row *api.AllocationRow) bool {
 	for other := range s.JobAllRows(row.Job) {
 		if other.Task == row.Task && other.Slot == row.Slot && fsm.CurrentFirst(other, *row) < 0 {

@@ -18,8 +18,9 @@ import (
 
 // State gives a loop access to the replicated state.
 type State struct {
-	Machine *fsm.Machine     // read-only; use Apply to make changes
-	Now     func() time.Time // clock for log entries, which never goes backward while this server is the leader
+	Machine *fsm.Machine // read-only; use Apply to make changes
+	// Now returns the time used for log entries. It never goes backward while this server is the leader.
+	Now func() time.Time
 	// Apply commits a log entry. It returns an error if the write fails or the state machine rejects the entry.
 	Apply  func(fsm.Body) error
 	Logger hclog.Logger
@@ -35,7 +36,7 @@ type wakeup struct {
 	pause   time.Duration      // how long to wait after a change, so that one pass handles a burst of changes
 }
 
-// run calls pass repeatedly until ctx is done or pass returns an error.
+// run calls the given function repeatedly until it returns an error or ctx is done.
 func run(ctx context.Context, clock func() time.Time, pass func(now time.Time) (wakeup, error)) error {
 	for ctx.Err() == nil {
 		next, err := pass(clock())

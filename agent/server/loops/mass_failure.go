@@ -24,9 +24,9 @@ type downEvent struct {
 	nodes int
 }
 
-// check returns the earliest time at which nodes may be marked as down, or zero if there is no need to wait. up is the
-// number of nodes not yet marked as down. due is the number of nodes past their deadline. soon is like due, but also
-// counts nodes whose deadline falls within massFailureWindow.
+// check returns the earliest time at which nodes may be marked as down, or zero if there is no need to wait. It takes
+// three node counts. The first is the number of nodes not yet marked as down. The second is the number that have missed
+// their deadline. The third is the number that have missed their deadline or will reach it within massFailureWindow.
 func (h *massFailureDetector) check(now time.Time, up, due, soon int) (until time.Time) {
 	recent := 0
 	kept := h.recent[:0]

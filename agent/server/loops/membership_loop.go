@@ -23,11 +23,13 @@ const configurationRetry = time.Second
 
 // Membership adds new servers to the Raft configuration and promotes them to voters once they are stable.
 type Membership struct {
-	Node       *raftnode.Node
-	Roster     *members.Roster
-	Self       string // Raft ID
-	ClusterID  string
-	Compatible func(members.MemberState) bool // incompatible servers are neither added nor promoted
+	Node      *raftnode.Node
+	Roster    *members.Roster
+	Self      string // Raft ID
+	ClusterID string
+	// Compatible reports whether a server is compatible with this one. Incompatible servers are never added or
+	// promoted.
+	Compatible func(members.MemberState) bool
 	Logger     hclog.Logger
 
 	voters       members.Voters

@@ -16,8 +16,9 @@ const livenessInterval = 250 * time.Millisecond
 
 // GracePeriods defines how long a node can be out of contact before it is marked as down.
 type GracePeriods struct {
-	Node       time.Duration // applies if the session has closed and gossip reports the agent as failed
-	Disconnect time.Duration // applies in all other cases
+	// Node is the grace period used when the session has closed and gossip reports the agent as failed.
+	Node       time.Duration
+	Disconnect time.Duration // Disconnect is the grace period used in all other cases.
 }
 
 // deadline returns the time at which a node will be marked as down, and the reason. ok is false while the node is

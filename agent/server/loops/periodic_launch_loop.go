@@ -9,8 +9,8 @@ import (
 	"cube/fsm"
 )
 
-// Launches launches periodic jobs when they are due. The state records each job's last launch, so a new leader picks up
-// where the previous one left off.
+// Launches is the loop that starts periodic jobs when they are due. Each job's last launch is recorded in the state, so
+// a new leader picks up where the previous one left off.
 type Launches struct{ State }
 
 // Run runs the loop until ctx is canceled or a Raft write fails.

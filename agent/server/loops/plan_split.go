@@ -42,8 +42,8 @@ func (s *splitter) fit(changes, bytes int) (begun bool) {
 
 func (s *splitter) job(j *api.JobPlan) {
 	head := api.JobPlan{Evaluation: j.Evaluation, Job: j.Job, JobModifyIndex: j.JobModifyIndex, Status: api.EvalPending}
-	// headSize includes the job's explanations. They are only written to its last chunk, but it is simpler to account
-	// for them up front.
+	// Reserve space for the job's header, including its explanations. The explanations are only written to the job's
+	// last chunk, but it is simpler to account for them up front.
 	s.fit(1, headSize(j))
 	s.freeBytes -= headSize(j)
 	s.last().Jobs = append(s.last().Jobs, head)

@@ -38,10 +38,10 @@ type Scheduling struct {
 	Begin func(*api.Plan) (wait func() (fsm.Result, error))
 	// Options returns the scheduler options, which include the cluster configuration and measured node load.
 	Options       func(now time.Time) scheduler.Options
-	RecordMetrics func(took time.Duration, placed, rejected int) // called after each plan
+	RecordMetrics func(took time.Duration, placed, rejected int) // RecordMetrics is called after each plan.
 
 	pacer  pacer
-	memory scheduler.Cache // caches lookups across plans
+	memory scheduler.Cache // Lookups are cached here so that later plans can reuse them.
 }
 
 // Run runs the loop until ctx is canceled or a plan can't be committed.

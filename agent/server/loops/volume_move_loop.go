@@ -189,7 +189,7 @@ func (v *VolumeMoves) cleanUp(ctx context.Context, m *api.VolumeMove, n *api.Nod
 			return err
 		}
 		if !done.Kept && n.Volume(m.Volume.Name) != nil {
-			return nil // hold the lock until the node re-registers without the volume
+			return nil // Keep the volume locked until the node re-registers without it.
 		}
 	}
 	v.advance(m, fsm.AdvanceVolumeMove{Stage: end})

@@ -33,8 +33,8 @@ type Voters struct {
 }
 
 // Next returns the next change to the Raft configuration, or nil if there is none. If recheckAt is set, the caller must
-// call Next again at that time, even if nothing has changed. failing contains the servers that do not respond to the
-// leader's heartbeats.
+// call Next again at that time, even if nothing has changed. The last argument is the set of servers that aren't
+// responding to the leader's heartbeats.
 func (v *Voters) Next(now time.Time, clusterID string, config []raft.Server, servers []MemberState,
 	failing map[string]bool) (change *Change, recheckAt time.Time) {
 	slices.SortFunc(servers, func(a, b MemberState) int { return cmp.Compare(a.ID, b.ID) })

@@ -44,7 +44,7 @@ func NewRoster(members []api.Member, onFailed func(node string)) *Roster {
 	return r
 }
 
-// Run updates the roster until ctx is done or events is closed.
+// Run updates the roster until ctx is done or the events channel is closed.
 func (r *Roster) Run(ctx context.Context, events <-chan api.MemberEvent) error {
 	for {
 		select {
@@ -67,7 +67,8 @@ func (r *Roster) update(m api.Member) {
 		s.Since = old.Since
 	}
 	r.members[key] = s
-	// When an agent changes roles, the old member's departure may be reported after the new member has joined.
+	// An agent that changes roles rejoins as a new member, and the old member's departure may be reported afterward.
+	// Don't let that late event overwrite the live member.
 	if m.NodeID != "" && (m.Status == api.MemberAlive || r.members[r.nodes[m.NodeID]].Status != api.MemberAlive) {
 		r.nodes[m.NodeID] = key
 	}

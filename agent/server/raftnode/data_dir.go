@@ -18,7 +18,7 @@ const (
 	// logCacheSize is the number of recent entries cached in memory for replication. The value comes from
 	// hashicorp/raft's benchmarks.
 	logCacheSize = 512
-	// retainSnapshots keeps a second snapshot in case the latest one is corrupt.
+	// retainSnapshots is the number of snapshots to keep. The older one is a fallback in case the latest is corrupt.
 	retainSnapshots = 2
 	// writeTimeout is the time limit for a single write to raft.db. A leader with a stalled disk keeps its leadership
 	// but can't commit anything (hashicorp/raft #503, #612, #614), so the server exits when the limit is exceeded.
@@ -51,7 +51,7 @@ func openStore(dir, id string, noSync bool, logger hclog.Logger) (*store, error)
 	}
 	s := &store{dir: dir, lock: lock}
 	if err := s.open(id, noSync, logger); err != nil {
-		s.close() // report the original error, not the one from close
+		s.close() // Ignore any error from closing the store so that the original error is reported.
 		return nil, err
 	}
 	return s, nil

@@ -103,7 +103,7 @@ func recoverFault(err *error) {
 }
 
 // guardFaults turns mmap faults, which would otherwise crash the process, into panics that recoverFault can catch. It
-// applies to the current goroutine until restore is called.
+// applies to the current goroutine until the returned function is called.
 func guardFaults() (restore func()) {
 	old := debug.SetPanicOnFault(true)
 	return func() { debug.SetPanicOnFault(old) }

@@ -15,7 +15,7 @@ import (
 
 const (
 	// minFree is the free space required to clear the disk-full condition. It leaves room for dozens of maximum-size
-	// entries so that the server doesn't keep winning elections only to fail again.
+	// entries. With less headroom, the server could repeatedly win an election and then run out of space again.
 	minFree = 16 << 20
 	// minFreeShare is the fraction of the disk that must be free if the disk is too small for minFree.
 	minFreeShare = 0.05
@@ -90,8 +90,9 @@ func (d *diskSpace) full() bool {
 // can't have reached any follower, since the leader writes entries locally before replicating them.
 func DiskFull(err error) bool { return isFull(err) }
 
-// RequestPreVote implements raft.WithPreVote. It fails if the disk is full, so that this server does not start an
-// election. Otherwise, it could win, fail to write its first entry, and win again (hashicorp/raft #614).
+// RequestPreVote implements raft.WithPreVote. It fails if the disk is full, which keeps this server from starting an
+// election. Otherwise, the server could get stuck in a loop of winning elections and then failing to write its first
+// entry (hashicorp/raft #614).
 func (t *guardedTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest,
 	resp *raft.RequestPreVoteResponse) error {
 	if full := t.full.Load(); full != nil && (*full)() {

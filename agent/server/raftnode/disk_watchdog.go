@@ -17,7 +17,7 @@ type watchedStore struct {
 	limit       time.Duration
 	fail        func(error)
 	disk        *diskSpace
-	isOnlyVoter func() bool // reports whether this server is the only voter
+	isOnlyVoter func() bool // isOnlyVoter reports whether this server is the only voter.
 }
 
 // watchdogChecks is how many times the watchdog must fire before it reports a write as stalled. With a single timer, a

@@ -29,9 +29,9 @@ const (
 // timeout. It assumes that the process has exited if its connection drops and new connections are refused, which means
 // that nothing is listening on the port.
 //
-// This doesn't affect safety. It uses Raft's own TimeoutNow request, and the candidate still needs a majority and an
-// up-to-date log. A false positive, such as a firewall rejecting connections, costs a single election, because the
-// check only runs again when another connection drops.
+// Starting an election early is safe: it uses Raft's own TimeoutNow request, and the candidate still needs a majority
+// and an up-to-date log. False positives are possible, for example if a firewall rejects connections. Each causes only
+// one unnecessary election, because the check doesn't run again until another connection drops.
 func (n *Node) watchLeaderExit(ctx context.Context) error {
 	lastCampaignTerm := uint64(0)
 	for {
@@ -40,8 +40,8 @@ func (n *Node) watchLeaderExit(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		}
-		// The leader's connections drop one by one. Campaign only once per term, or a second election could depose this
-		// server right after it has won.
+		// The leader's connections drop one by one, so we may be notified several times. Campaign only once per term,
+		// or a second election could depose this server right after it has won.
 		if n.CurrentTerm() != lastCampaignTerm {
 			lastCampaignTerm = max(lastCampaignTerm, n.takeOver(ctx))
 		}

@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// reconnectWait limits how long replication blocks waiting for a follower to reconnect. While it is blocked, it can't
-// notice that this server has lost leadership.
+// reconnectWait limits how long replication blocks waiting for a follower to reconnect. The limit is needed because a
+// blocked replication goroutine can't notice that this server has lost leadership.
 const reconnectWait = time.Minute
 
 // reconnects resumes replication as soon as an unreachable follower comes back. Raft retries failed appends with an

@@ -35,7 +35,7 @@ const (
 type Config struct {
 	Dir     string
 	ID      string
-	Machine *fsm.Machine // must be empty, and must not be modified by the caller
+	Machine *fsm.Machine // Machine must initially be empty. The caller must not modify it.
 	Stream  *Stream
 	Timing  Timing
 	// NoSync disables fsync. It is only safe for throwaway data.
@@ -158,15 +158,16 @@ func raftConfig(c Config, lead chan<- bool) *raft.Config {
 // the entire state, so rows read earlier may be stale even if their modify index is unchanged.
 func (n *Node) RestoredAt() uint64 { return n.adapter.restored.Load() }
 
-// Recovered reports whether this server was made the only voter by Recover and has yet to start a new epoch. A new
-// epoch prevents reuse of IDs that only the lost servers knew about. Call ClearRecovered after starting the epoch.
+// Recovered reports whether a call to Recover made this server the only voter and a new epoch has yet to be started.
+// The lost servers may have issued IDs that this server never saw, and the new epoch keeps those IDs from being reused.
+// Call ClearRecovered after starting the epoch.
 func (n *Node) Recovered() bool { return n.recovered.Load() }
 
 // ClearRecovered records that a new epoch has started. If the server crashes before this is persisted, it starts
 // another epoch, which is harmless.
 func (n *Node) ClearRecovered() { n.recovered.Store(false) }
 
-// fail makes Run return err. Only the first call has an effect.
+// fail reports a fatal error, causing the Run method to return it. Only the first call has an effect.
 func (n *Node) fail(err error) {
 	select {
 	case n.fatal <- err:

@@ -6,8 +6,9 @@ import (
 )
 
 // A snapshot is triggered once the log has grown by the size of the previous snapshot, clamped to these bounds. We
-// count bytes rather than entries because entry sizes vary by a factor of 1000. A small state is snapshotted more
-// often, which is cheap and keeps the log short. That speeds up restarts, during which a server can't vote.
+// count bytes rather than entries because entry sizes vary by a factor of 1000. When the state is small, snapshots are
+// cheap and are taken more often, which keeps the log short. A short log speeds up restarts. This matters because a
+// server can't vote while it is restarting.
 const (
 	minSnapshotBytes = 16 << 20
 	maxSnapshotBytes = 64 << 20

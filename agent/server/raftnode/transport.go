@@ -28,9 +28,10 @@ const (
 // acting as leader, allowing two servers to commit different entries at the same index.
 type guardedTransport struct {
 	*raft.NetworkTransport
-	rpcs       chan raft.RPC
-	term       atomic.Pointer[func() uint64] // returns the current term; nil until Raft has started
-	full       atomic.Pointer[func() bool]   // reports whether the disk is full; may be nil
+	rpcs chan raft.RPC
+	// This function returns the current term. It is nil until Raft has started.
+	term       atomic.Pointer[func() uint64]
+	full       atomic.Pointer[func() bool] // This function reports whether the disk is full. It may be nil.
 	commits    commitNotifier
 	reconnects reconnects
 	closed     chan struct{}

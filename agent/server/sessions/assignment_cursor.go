@@ -24,7 +24,7 @@ type Cursor struct {
 	incarnation uint64
 	epoch       uint32
 	index       uint64              // index expected in the node's next poll
-	scanned     uint64              // all changes up to this index have been sent or are irrelevant
+	scanned     uint64              // All changes up to this index have either been sent or don't need to be.
 	received    map[api.ID]received // nil until loaded
 }
 

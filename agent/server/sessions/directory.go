@@ -88,7 +88,8 @@ func (d *Directory) Report(r *api.SessionReport, now time.Time) *api.SessionAnsw
 		d.servers[r.Server] = s
 	}
 	if r.Full {
-		// A restarted server can't know what happened to its old sessions, so don't treat them as observed disconnects.
+		// A server that has restarted can't know what happened to its old sessions. Remove them, but don't record the
+		// disconnects as confirmed by that server.
 		changed = d.replace(r, known, now) || changed
 	}
 	*s = serverReports{boot: r.Boot, seq: r.Seq, lastReport: now}

@@ -10,7 +10,8 @@ const (
 	// maxRate is the target limit on polls or reports per second across all of a server's nodes. At 20µs of CPU time
 	// per request, this amounts to 5% of a core.
 	maxRate = 2500
-	// quietRate is the number of requests per second below which batching would save too little to justify a delay.
+	// quietRate is the threshold, in requests per second, at which batching starts. At lower rates, the savings aren't
+	// worth the delay.
 	quietRate = maxRate / 10
 	// batchSpacing is the delay between requests under moderate load. It is long enough to batch a few changes into one
 	// request.
@@ -52,7 +53,8 @@ func (r *Rate) Spacing(nodes int, now time.Time) time.Duration {
 	return ramp(recent, quietRate, batchSpacing) + ramp(r.perSecond, maxRate/2, longest-batchSpacing)
 }
 
-// ramp returns a delay that grows linearly from 0 to limit as rate grows from threshold to twice the threshold.
+// ramp returns the delay for the given rate. The delay is zero at the threshold and grows linearly, reaching the limit
+// at twice the threshold.
 func ramp(rate, threshold float64, limit time.Duration) time.Duration {
 	return time.Duration(min(max(rate/threshold-1, 0), 1) * float64(limit))
 }

@@ -23,7 +23,7 @@ type Registry struct {
 
 	mu           sync.Mutex
 	links        map[nodeIncarnation]*entry
-	incarnations map[string][]nodeIncarnation // keys of links, grouped by node ID
+	incarnations map[string][]nodeIncarnation // keys in the links map, grouped by node ID
 	sessions     map[nodeIncarnation]bool     // changes since the last report: true if connected, false if disconnected
 	loads        map[nodeIncarnation]bool     // sessions with unreported load data
 	share        float64                      // latest api.SessionAnswer.Share
@@ -128,7 +128,7 @@ func (r *Registry) Len() int {
 	return len(r.links)
 }
 
-// take returns the changes since the last call, or all sessions if full is set.
+// take returns the changes since the last call. If a full report is requested, it returns all sessions instead.
 func (r *Registry) take(full bool) (up, down []api.NodeSession) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -23,7 +23,7 @@ const (
 // updates.
 type Reporter struct {
 	Server   string
-	Boot     uint64 // changes each time the server starts
+	Boot     uint64 // Boot is a value that changes each time the server starts.
 	Registry *Registry
 	// Leader returns the leader's ID, or "" if there is none. LeaderChanged returns a channel that is closed when the
 	// leader may have changed.

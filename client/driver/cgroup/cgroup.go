@@ -22,8 +22,8 @@ type Group struct {
 	CPU    string // CPU accounting controller directory
 }
 
-// Of returns the cgroup that a process belongs to. file is the process's cgroup file, such as /proc/1/cgroup, and root
-// is the cgroup mount point. ok is false if the cgroup cannot be determined.
+// Of returns the cgroup that a process belongs to, given the process's cgroup file (such as /proc/1/cgroup) and the
+// cgroup mount point. It returns false if the cgroup cannot be determined.
 func Of(file, root string) (g Group, ok bool) {
 	f, err := os.Open(file)
 	if err != nil {

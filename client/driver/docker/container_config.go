@@ -26,7 +26,7 @@ const (
 	labelVersion  = "cube.version"
 	labelRestarts = "cube.restarts"
 	labelPart     = "cube.part" // only for sidecars and hooks
-	labelRun      = "cube.run"  // sidecars and hooks only: the main container's run number
+	labelRun      = "cube.run"  // labelRun holds the main container's run number. It is set only on sidecars and hooks.
 )
 
 // identityLabels are the labels that must match for a container to be adopted.

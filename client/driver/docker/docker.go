@@ -39,7 +39,7 @@ const (
 // Config configures New.
 type Config struct {
 	Owner driver.Owner
-	Agent string // identifies the agent even if its node ID changes; if empty, no orphans are reported
+	Agent string // Agent identifies the agent even if its node ID changes. If it is empty, no orphans are reported.
 	// DataDir holds the list of pulled images and links to saved output. It must not be shared with another driver.
 	DataDir string
 	Logger  hclog.Logger
@@ -57,7 +57,7 @@ type Driver struct {
 	pulled  *pulledImages
 	alias   loopbackAlias
 
-	negotiating chan struct{} // held while negotiating the API version
+	negotiating chan struct{} // This channel acts as a lock during API version negotiation.
 	negotiated  atomic.Bool
 	noInit      atomic.Bool // the engine has no init binary
 
@@ -66,7 +66,7 @@ type Driver struct {
 	pull time.Duration
 	sync time.Duration
 
-	work sync.WaitGroup // tracks start operations, which may outlive their callers
+	work sync.WaitGroup // This wait group tracks start operations, which may outlive their callers.
 }
 
 var _ driver.Driver = (*Driver)(nil)
@@ -187,8 +187,8 @@ func (d *Driver) withTimeout(ctx context.Context) (context.Context, context.Canc
 		fmt.Errorf("no response from Docker after %v: %w", d.call, context.DeadlineExceeded))
 }
 
-// withStartTimeout returns a context whose timeout only applies to opening a stream. The caller must call opened once
-// the stream is established; after that, the context stays valid until it is canceled.
+// withStartTimeout returns a context whose timeout only applies to opening a stream. Once the stream is established,
+// the caller must call opened() to stop the timer. The context then stays valid until it is canceled.
 func (d *Driver) withStartTimeout(
 	ctx context.Context,
 ) (stream context.Context, opened func(), cancel context.CancelFunc) {

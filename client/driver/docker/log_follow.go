@@ -74,7 +74,8 @@ func (d *Driver) follow(
 	}
 }
 
-// pollLog forwards the records that follow the cursor. expected is an estimate of how many there are.
+// pollLog forwards the records that come after the cursor. The caller provides an estimate of the number of new
+// records.
 func (d *Driver) pollLog(
 	ctx context.Context, id string, cursor *logCursor, expected int, fn func(transcript.Record) error,
 ) error {
@@ -121,9 +122,10 @@ func (c *logCursor) advance(r transcript.Record) {
 
 var errPastCursor = errors.New("first log record is past the cursor")
 
-// resume calls fn for each record in source that comes after the cursor. If source starts past the cursor, resume
-// normally returns errPastCursor. If complete is true, source already contains the entire remaining log, so the missing
-// records are lost and resume emits a gap record instead.
+// resume reads records from the source and calls fn for each one that comes after the cursor. If the source starts past
+// the cursor, some records are missing, and errPastCursor is returned. The exception is when the complete flag says
+// that the source holds the entire remaining log. The missing records are then lost for good, so a gap record is
+// emitted instead.
 func (c *logCursor) resume(source logSource, complete bool, fn func(transcript.Record) error) error {
 	found := !c.line.Whole()
 	skip := c.after

@@ -131,7 +131,7 @@ func since(at time.Time) string {
 }
 
 // history reads the container's output so far, limited to the last r.Tail lines if r.Tail is set. It returns the
-// position from which follow should resume.
+// position from which to continue when following the log.
 func (d *Driver) history(
 	ctx context.Context, id string, r api.LogRequest, fn func(transcript.Record) error,
 ) (*logCursor, error) {

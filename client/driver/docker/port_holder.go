@@ -12,8 +12,9 @@ import (
 	"cube/client/driver"
 )
 
-// withPortHolder adds the name of the container that has the port to a port conflict, if Cube started that container.
-// The servers don't know about it if it is an orphan, is newer than a restored snapshot, or belongs to another cluster.
+// withPortHolder annotates a port conflict error with the name of the container that is using the port, if Cube started
+// that container. Such a conflict can occur when the servers don't know about the container: it may be an orphan, be
+// newer than a restored snapshot, or belong to another cluster.
 func (d *Driver) withPortHolder(ctx context.Context, c *driver.Config, err error) error {
 	var conflict *driver.StartError
 	if !errors.As(err, &conflict) || conflict.Failure != api.FailurePortTaken {

@@ -26,7 +26,9 @@ var errStalled = errors.New("no progress")
 func (d *Driver) ensureImages(ctx context.Context, images []driver.ImageUse, progress driver.Progress) error {
 	for _, use := range images {
 		if use.Part == "" && use.Name == use.Written {
-			continue // Leave this image to create, which pulls it on demand. This usually saves a request.
+			// Skip this image, since it is pulled on demand when the container is created. This usually saves a
+			// request.
+			continue
 		}
 		i, err := d.inspectImage(ctx, use.Name)
 		if isNotFound(err) || errdefs.IsInvalidArgument(err) {

@@ -51,8 +51,8 @@ func loadPulledImages(dir string, log hclog.Logger) *pulledImages {
 	return p
 }
 
-// recordPull records a successful pull. before lists the images that existed prior to the pull. The driver does not
-// take ownership of preexisting images or names.
+// recordPull records a successful pull. The caller passes in the images that existed before the pull, so that the
+// driver does not take ownership of preexisting images or names.
 func (d *Driver) recordPull(ctx context.Context, name string, before map[string]imageNames) {
 	i, err := d.inspectImage(ctx, name)
 	if err != nil {

@@ -168,7 +168,7 @@ func (d *Driver) tryCreate(ctx context.Context, c *driver.Config, o *options, na
 }
 
 // adopt handles a container name conflict. If the existing container has matching labels and has been started, it is
-// reused. A stale Cube container is removed instead, and done is false to tell the caller to retry.
+// reused. If it is a stale Cube container, it is removed, and the second result is false to tell the caller to retry.
 func (d *Driver) adopt(ctx context.Context, c *driver.Config, name string) (r startResult, done bool) {
 	i, err := d.inspect(ctx, name)
 	if isNotFound(err) {

@@ -137,7 +137,7 @@ type watchResult struct {
 	container *candidate
 	list      []container.Summary
 	state     *container.State
-	// interrupted is the result of wasInterrupted.
+	// The container was stopped by "docker stop" or an engine shutdown; see wasInterrupted.
 	interrupted bool
 	err         error
 }

@@ -23,9 +23,9 @@ type Program struct {
 	Serve bool // Serve makes the program listen on the "http" port and respond to GET / with status 200.
 	// Show makes the program start by printing a line of JSON: {"Args": [], "Env": {}, "Dir": "", "UID": 0}.
 	Show       bool
-	Args       []string      // additional arguments, printed by Show
-	Ends       bool          // Ends makes the program exit on its own after the duration in After.
-	After      time.Duration // only used if Ends is set
+	Args       []string      // Args holds additional arguments, which are printed if the Show field is true.
+	Ends       bool          // Ends, if true, makes the program exit on its own. The After field sets the delay.
+	After      time.Duration // how long the program runs if the Ends field is true
 	ExitCode   int
 	IgnoreTerm bool   // ignores SIGTERM
 	Memory     int    // MiB to allocate on SIGUSR1
@@ -69,7 +69,7 @@ type Harness struct {
 	Configure func(c *driver.Config, p Program)
 	// Command returns the command line for running p with Exec.
 	Command func(p Program) []string
-	// Break points c at an image or command that doesn't exist.
+	// Break modifies c to refer to an image or command that doesn't exist.
 	Break func(c *driver.Config)
 	// These fields declare the driver's capabilities. Tests for unsupported features are skipped.
 	Ports       bool // instances listen on real ports
@@ -262,7 +262,7 @@ func (b *bench) list(d driver.Driver) []driver.Instance {
 	return l
 }
 
-// only returns the driver's only instance.
+// only returns the one instance that the driver is expected to have.
 func (b *bench) only(d driver.Driver) driver.Instance {
 	b.Helper()
 	l := b.list(d)

@@ -196,7 +196,7 @@ func execEndsWithItsContext(b *bench) {
 	}
 }
 
-// processWith returns the PID of the local process whose arguments include mark, or "" if there is none.
+// processWith returns the PID of the local process whose arguments include the given marker, or "" if there is none.
 func processWith(mark string) (pid string) {
 	found, err := filepath.Glob("/proc/[0-9]*/cmdline")
 	if err != nil {

@@ -8,8 +8,8 @@ import (
 	"cube/client/driver"
 )
 
-// part returns a sidecar config for the run described by c. beside is the running instance whose network the sidecar
-// joins.
+// part returns a sidecar config for the run described by c. The sidecar joins the network of the running instance
+// identified by the given handle.
 func (b *bench) part(c *driver.Config, name string, beside driver.Handle, p Program) *driver.Config {
 	b.Helper()
 	n := b.next(c, p)

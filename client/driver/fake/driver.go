@@ -28,7 +28,7 @@ var _ driver.Driver = (*Driver)(nil)
 
 func (d *Driver) Name() string { return Name }
 
-// Fingerprint reports a healthy engine unless Break was called.
+// Fingerprint reports the engine as healthy unless a test has called Engine.Break.
 func (d *Driver) Fingerprint(context.Context) api.DriverInfo {
 	d.engine.mu.Lock()
 	defer d.engine.mu.Unlock()
@@ -287,7 +287,7 @@ func (d *Driver) Close() error { return nil }
 type stream struct {
 	ctx   context.Context
 	text  *strings.Reader
-	until <-chan struct{} // closed when the instance exits; nil if there is nothing to wait for
+	until <-chan struct{} // This channel is closed when the instance exits. It is nil if there is nothing to wait for.
 
 	once   sync.Once
 	closed chan struct{}

@@ -70,9 +70,10 @@ type instance struct {
 	version uint64
 	script  *script
 	started time.Time
-	exit    *driver.Exit  // nil while running
-	gone    chan struct{} // gone is closed when the instance exits. It is created lazily by the first waiter.
-	next    *deadline     // nil if the instance runs until it is stopped
+	exit    *driver.Exit // nil while running
+	// The gone channel is closed when the instance exits. It is created lazily by the first waiter.
+	gone chan struct{}
+	next *deadline // nil if the instance runs until it is stopped
 }
 
 func (i *instance) written() instanceOutput {
@@ -178,8 +179,9 @@ func (e *Engine) Break(reason string) {
 	e.broken = reason
 }
 
-// Hang installs a hook that runs before each start, stop, remove and list call (list passes a zero key). The call
-// blocks until the returned channel is closed or its context is done. A nil channel doesn't block.
+// Hang installs a hook that runs before each call to Start, Stop, Remove or List. For List calls, the hook receives a
+// zero key. The call blocks until the channel returned by the hook is closed or the call's context is done. If the hook
+// returns nil, the call does not block.
 func (e *Engine) Hang(wait func(op string, key driver.Key) <-chan struct{}) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -227,8 +229,8 @@ func (i *instance) view() driver.Instance {
 	return in
 }
 
-// end marks an instance as exited. The caller must hold mu, and must call notify after unlocking to inform the
-// watchers.
+// end marks an instance as exited and returns a function that notifies the watchers. The caller must hold mu and must
+// call the returned function after releasing the lock.
 func (e *Engine) end(i *instance, x driver.Exit) (notify func()) {
 	e.cancel(i)
 	if x.FinishedAt.IsZero() {

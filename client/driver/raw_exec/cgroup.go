@@ -26,7 +26,8 @@ type group struct {
 	dirs    []string // the directory with the memory limit comes first
 }
 
-// controllers lists the cgroup v1 controllers in use. memory and cpu enforce limits, and cpuacct tracks usage.
+// controllers lists the cgroup v1 controllers in use. The "memory" and "cpu" controllers enforce limits, and "cpuacct"
+// tracks usage.
 var controllers = [...]string{"memory", "cpu", "cpuacct"}
 
 // cgroupVersion returns "v1" or "v2" for the cgroup hierarchy mounted at root, or "" if it is missing or not writable.
@@ -111,8 +112,9 @@ func (g group) limit(limits api.Resources) error {
 	return err
 }
 
-// enter moves the calling thread into the group, so that the next child process starts there. leave moves the thread
-// back. The goroutine must be locked to its thread. It is a no-op on cgroup v2; see attributes.
+// enter moves the calling thread into the group, so that the next child process starts there. It returns a function
+// that moves the thread back. The calling goroutine must be locked to its thread. This method is a no-op on cgroup v2,
+// where group.attributes is used instead.
 func (g group) enter() (leave func() error, err error) {
 	if g.unified || len(g.dirs) == 0 {
 		return func() error { return nil }, nil
@@ -141,8 +143,8 @@ func (g group) enter() (leave func() error, err error) {
 	return leave, nil
 }
 
-// attributes configures a child process to start inside the group on cgroup v2. The caller must call done once the
-// process has started.
+// attributes configures a child process to start inside the group on cgroup v2. The caller must call the returned
+// function once the process has started.
 func (g group) attributes(a *syscall.SysProcAttr) (done func(), err error) {
 	if !g.unified {
 		return func() {}, nil
@@ -231,8 +233,8 @@ func (g group) kill() {
 	}
 }
 
-// remove deletes the group. It fails silently if there is still a process in the group. In that case, a later call to
-// remove or newGroup deletes it.
+// remove deletes the group. It fails silently if the group still contains a process. In that case, the group is deleted
+// by a later call to this method or to newGroup.
 func (g group) remove() {
 	for _, d := range g.dirs {
 		_ = unix.Rmdir(d)

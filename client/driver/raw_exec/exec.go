@@ -263,8 +263,8 @@ func (e *execError) Error() string { return e.Text }
 // execSpec describes a command and where to run it. It is sent through a pipe instead of as arguments, because the
 // environment can contain secrets.
 type execSpec struct {
-	// Program is the instance's main process. After joining the cgroup, the helper checks that Program is still
-	// running, which guarantees that the command will be killed along with the instance.
+	// Program is the instance's main process. After joining the cgroup, the helper checks that this process is still
+	// running. This guarantees that the command will be killed along with the instance.
 	Program identity
 	Cgroups []string
 	User    string

@@ -161,8 +161,8 @@ func (s *streams) begin(failed context.CancelCauseFunc) {
 	})
 }
 
-// copyOutput copies output until EOF. Once the command has exited, it also stops after drainQuiet of inactivity or
-// after drainBytes.
+// copyOutput copies output until EOF. Once the command has exited, copying also stops if no output arrives within the
+// drainQuiet timeout or if the drainBytes limit is reached.
 func (s *streams) copyOutput(from *os.File, to io.Writer) error {
 	left := drainBytes
 	for buffer := make([]byte, 32<<10); left > 0; {

@@ -139,8 +139,8 @@ func (i identity) reapZombie() {
 
 func (p *process) close() { p.fd.Close() }
 
-// awaitReadable waits until ready returns true or ctx is done. It uses the runtime's poller, so it does not block a
-// thread.
+// awaitReadable waits until the callback returns true or ctx is done. It uses the runtime's poller, so it does not
+// block a thread.
 func awaitReadable(ctx context.Context, f *os.File, ready func(fd int) bool) error {
 	conn, err := f.SyscallConn()
 	if err != nil {

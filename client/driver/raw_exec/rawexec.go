@@ -48,7 +48,7 @@ type Driver struct {
 	log        hclog.Logger
 	locks      driver.Locks
 
-	logSize int // logFileBytes, except in tests
+	logSize int // logSize defaults to logFileBytes. Tests override it.
 
 	mu       sync.Mutex
 	watchers map[*watcher]bool // guarded by mu

@@ -129,9 +129,9 @@ func (d *Driver) startSupervisor(ctx context.Context, dir string, c *driver.Conf
 	return nil, startError(false, err)
 }
 
-// superviseCommand returns a command that runs the current executable as `EXECUTABLE supervise MODE`. The process gets
-// its own session so that it can outlive the agent's. This also makes it possible to signal the process and its
-// children together.
+// superviseCommand returns a command that runs the current executable as `EXECUTABLE supervise MODE`. The process runs
+// in its own session so that it survives when the agent's session ends. This also makes it possible to signal the
+// process and its children together.
 func (d *Driver) superviseCommand(path, mode string) *exec.Cmd {
 	return &exec.Cmd{
 		Path: d.executable, Args: []string{d.executable, "supervise", mode}, Env: []string{"PATH=" + path}, Dir: "/",
@@ -154,8 +154,8 @@ func exchange(
 	if err != nil {
 		return nil, nil, fmt.Errorf("failed to create pipe: %w", err)
 	}
-	// If we give up early, closing the pipe prevents the supervisor from sending its report, which makes it kill the
-	// program.
+	// If we give up early, the pipe is closed before the supervisor can send its report. The supervisor responds to the
+	// failed write by killing the program.
 	defer closeAll(reader, reports)
 	attach(input, reports)
 	if err := command.Start(); err != nil {

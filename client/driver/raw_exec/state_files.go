@@ -39,7 +39,7 @@ func labelsOf(c *driver.Config) labels {
 // that must not be written to disk.
 type spec struct {
 	Labels    labels
-	Name      string // unique per host; used as the cgroup name
+	Name      string // Name is used as the cgroup name and is unique on the host.
 	Command   string
 	Args      []string
 	Env       map[string]string

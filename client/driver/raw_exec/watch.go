@@ -92,8 +92,8 @@ func (d *Driver) runs(id api.ID) ([]uint32, error) {
 	return all, nil
 }
 
-// watcher holds the state of one Watch call: an epoll instance that monitors the pidfds of all supervisors. Other
-// goroutines only append to the started list and set the read deadline to wake the watcher.
+// watcher holds the state of one Watch call. It uses an epoll instance to monitor the pidfds of all supervisors. Other
+// goroutines access the watcher only to queue newly started instances and to wake it by setting the read deadline.
 type watcher struct {
 	d     *Driver
 	ended func(driver.Handle, driver.Exit)
@@ -102,7 +102,7 @@ type watcher struct {
 	alive map[int32]watched      // by pidfd
 
 	mu      sync.Mutex
-	started []driver.Handle // instances started since the last step; guarded by mu
+	started []driver.Handle // instances started since the last call to watcher.step; guarded by mu
 }
 
 type watched struct {

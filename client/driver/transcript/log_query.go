@@ -7,15 +7,15 @@ import (
 	"cube/api"
 )
 
-// Response filters and formats log records for a request. Pass all available records to Add, oldest first. If the
-// request has a Tail, Response keeps the last lines in memory until EndHistory is called.
+// Response filters and formats log records for a request. Call the Add method for each available record, oldest first.
+// If the request asks for only the last lines of the log, they are buffered in memory until EndHistory is called.
 type Response struct {
 	to      io.Writer
 	request api.LogRequest
 	history *Tail // nil if records are written immediately
 	lines   map[Stream]*line
 
-	following bool // following is set if the reader expects to receive all subsequent output.
+	following bool // The reader is following the log and expects to receive all subsequent output.
 	inRun     bool // records have been added for the current run
 	inGap     bool // api.LogGap was the last thing written
 	inLine    bool // the last write did not end with a newline
@@ -27,7 +27,7 @@ type line struct {
 	skipped bool // the line began before request.Since
 	at      time.Time
 	held    []byte // buffered text of an incomplete line
-	broken  bool   // broken is set if the line was too long and part of it has already been flushed.
+	broken  bool   // The line was too long, and part of it has already been flushed.
 }
 
 func NewResponse(to io.Writer, r api.LogRequest) *Response {

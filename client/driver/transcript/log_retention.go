@@ -209,8 +209,8 @@ func savedFiles(dir, part string) ([]string, error) {
 	return all, nil
 }
 
-// WriteKept adds the saved output of removed instances to a response, starting with the oldest run. Runs listed in
-// existing are skipped because their logs can still be read directly.
+// WriteKept adds the saved output of removed instances to a response, starting with the oldest run. The caller passes
+// the keys of the runs that still exist. Those runs are skipped because their logs can be read directly.
 func (a *Archive) WriteKept(id api.ID, part string, resp *Response, existing ...driver.Key) error {
 	dir, ok := a.Dir(id)
 	if !ok {

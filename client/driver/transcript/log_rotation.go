@@ -25,7 +25,7 @@ type Writer struct {
 	files int // maximum number of files
 
 	mu      sync.Mutex
-	number  int // number of the current file
+	number  int // sequence number of the file being written
 	written int
 	file    *os.File
 	encoder encoder
@@ -98,7 +98,7 @@ func (w *Writer) Close() error { return w.file.Close() }
 // Output reads the files produced by a Writer, even while they are still being written.
 type Output struct {
 	dir    string
-	number int // number of the open file
+	number int // sequence number of the file being read
 	file   *os.File
 	reader *Reader
 }
@@ -144,7 +144,7 @@ func (o *Output) Each(fn func(Record) error) error {
 	}
 }
 
-// Incomplete reports whether Each stopped early because the directory was deleted.
+// Incomplete reports whether reading stopped early because the directory was deleted.
 func (o *Output) Incomplete() bool { return o.reader == nil || o.reader.continued }
 
 func (o *Output) drain(fn func(Record) error) error {
@@ -162,7 +162,7 @@ func (o *Output) drain(fn func(Record) error) error {
 	}
 }
 
-// newer returns the number of the oldest file that is newer than the open one, or 0 if there is none.
+// newer returns the sequence number of the next existing log file after the current one, or 0 if there is none.
 func (o *Output) newer() (int, error) {
 	entries, err := os.ReadDir(o.dir)
 	if errors.Is(err, fs.ErrNotExist) {

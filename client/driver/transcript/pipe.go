@@ -5,9 +5,9 @@ import (
 	"io"
 )
 
-// Pipe runs write in a goroutine and returns a reader for its output. Once the output is consumed, the reader returns
-// any error from write. The caller must call Close, which cancels the context passed to write and waits for write to
-// return.
+// Pipe runs the given function in a goroutine and returns a reader for its output. Once the output is consumed, the
+// reader returns the function's error, if any. The caller must close the reader, which cancels the function's context
+// and waits for the function to return.
 func Pipe(ctx context.Context, write func(context.Context, io.Writer) error) io.ReadCloser {
 	ctx, cancel := context.WithCancel(ctx)
 	reader, writer := io.Pipe()

@@ -34,7 +34,7 @@ type writers struct {
 	acknowledged int
 	failed       map[api.Code]int // failed attempts by error code
 	lost         int
-	since        time.Time // accepted is signaled as soon as a write that was sent after this time succeeds.
+	since        time.Time // The first successful write sent after this time is reported on the channel below.
 	accepted     chan time.Time
 }
 
@@ -153,7 +153,8 @@ func (w *writers) acknowledge(wr *writer, number int, index uint64, began time.T
 	}
 }
 
-// nextAccepted returns a channel that receives the time at which the first write sent after since was accepted.
+// nextAccepted watches for the first successful write that was sent after the given time. The returned channel receives
+// the time at which that write was accepted.
 func (w *writers) nextAccepted(since time.Time) <-chan time.Time {
 	w.mu.Lock()
 	defer w.mu.Unlock()

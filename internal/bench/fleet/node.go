@@ -46,7 +46,7 @@ type nodes struct {
 	left    atomic.Int64   // clients that have stopped
 }
 
-// start starts all nodes. They run until ctx is done. Call wait to block until they have stopped.
+// start starts all nodes. They run until ctx is done. Use n.wait to block until they have stopped.
 func (n *nodes) start(ctx context.Context) error {
 	for i := range n.cfg.Nodes {
 		c, engine, err := n.node(n.cfg.First + i)

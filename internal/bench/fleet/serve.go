@@ -41,7 +41,7 @@ type Stats struct {
 // Commands accepted by a fleet process, one per line. Each gets a single line of JSON in response.
 const (
 	cmdStats        = "stats"    // returns Stats
-	cmdLiveHeap     = "live"     // returns the live heap size in bytes
+	cmdLiveHeap     = "live"     // cmdLiveHeap returns the live heap size in bytes.
 	cmdStartProfile = "profile " // cmdStartProfile takes a path. It starts a CPU profile and returns {}.
 	// cmdStopProfile takes a path. It stops the CPU profile, writes a heap profile and returns {}.
 	cmdStopProfile = "profiled "

@@ -50,7 +50,7 @@ func (c Churn) Prepare(ctx context.Context) error {
 }
 
 // Run churns jobs for duration d, then waits until all started jobs are running and all stopped jobs have terminated.
-// The returned rounds are sorted by Due. Prepare must be called first.
+// The returned rounds are sorted by scheduled submission time. Call Prepare before calling Run.
 func (c Churn) Run(ctx context.Context, d time.Duration) ([]Round, error) {
 	g, groupCtx := errgroup.WithContext(ctx)
 	g.SetLimit(maxInFlight)

@@ -43,14 +43,14 @@ func (j Job) Source() string {
 
 // Progress records when a job reached each step, as seen by its submitter. Times are zero until the step is reached.
 type Progress struct {
-	Submitted time.Time // the request was sent
-	Accepted  time.Time // the response was received
-	Placed    time.Time // all instances were placed
-	Running   time.Time // all instances were running
+	Submitted time.Time // when the request was sent
+	Accepted  time.Time // when the response was received
+	Placed    time.Time // when the last instance was placed
+	Running   time.Time // when all instances were first seen running
 }
 
-// Submit submits the jobs with bounded concurrency and blocks until all are accepted. The submitted and accepted
-// callbacks receive the job's index before and after each request, and must be safe for concurrent use.
+// Submit submits the jobs with bounded concurrency and blocks until all are accepted. The first callback runs before
+// each request and the second runs after it. Both receive the job's index and must be safe for concurrent use.
 func Submit(ctx context.Context, to *rest.Client, jobs []Job, concurrency int, submitted,
 	accepted func(i int, at time.Time)) error {
 	g, ctx := errgroup.WithContext(ctx)

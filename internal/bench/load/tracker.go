@@ -41,10 +41,10 @@ func NewTracker(jobs []Job) *Tracker {
 	return t
 }
 
-// Submitted records when job i was sent. Pass it to Submit.
+// Submitted records when job i was sent. It is meant to be used as a callback for Submit.
 func (t *Tracker) Submitted(i int, at time.Time) { t.withLock(func() { t.progress[i].Submitted = at }) }
 
-// Accepted records when job i was accepted. Pass it to Submit.
+// Accepted records when job i was accepted. It is meant to be used as a callback for Submit.
 func (t *Tracker) Accepted(i int, at time.Time) { t.withLock(func() { t.progress[i].Accepted = at }) }
 
 func (t *Tracker) withLock(f func()) {

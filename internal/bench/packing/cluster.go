@@ -8,7 +8,7 @@ type cluster struct {
 	machines   []Machine
 	capacities []capacity
 	touched    []bool // whether each machine has ever run a task
-	free       usage  // sum over all machines
+	free       usage  // total free capacity across all machines
 	total      usage
 }
 
@@ -17,7 +17,7 @@ type capacity struct {
 	cpu, memory int64
 	gpus        []int16 // free capacity of each GPU, in thousandths
 	sum         int64   // sum of gpus
-	changes     int32   // changes is incremented on every update to invalidate cached results.
+	changes     int32   // This counter is incremented on every update to invalidate cached results.
 }
 
 // usage holds CPU, memory and GPU quantities.

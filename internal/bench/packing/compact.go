@@ -26,12 +26,13 @@ func cell(machines []Machine, seed uint64) []Machine {
 	return all
 }
 
-// compact returns the minimum number of nodes the algorithm needs to place every task in the trace, in creation order
-// and with no departures. It returns 0 if the tasks never fit. The search starts at guess.
+// compact returns the minimum number of nodes the algorithm needs to place every task in the trace. Tasks arrive in
+// creation order and never finish. The search starts from the caller's initial guess and returns 0 if the tasks do not
+// fit at any size.
 //
 // Adding a node can change every later placement, so the tasks may fit on a smaller cluster but not on a larger one. A
-// binary search alone could miss such sizes. compact therefore tries a few smaller sizes afterward and resumes the
-// search if any of them succeeds.
+// binary search alone could miss such sizes, so we try a few smaller sizes afterward and resume the search if any of
+// them works.
 func compact(ctx context.Context, t *Trace, build builder, seed uint64, guess int) (int, error) {
 	nodes := cell(t.Machines, seed)
 	fits := func(n int) (bool, error) {

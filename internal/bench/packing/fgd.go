@@ -11,8 +11,8 @@ import (
 // in expected fragmentation.
 //
 // A machine's fragmentation is the free GPU capacity that an average task in the workload cannot use. If the task does
-// not fit on the machine or needs no GPU, all free GPU capacity counts as fragmented. Otherwise, only the free capacity
-// on GPUs with too little room for the task counts.
+// not fit on the machine or needs no GPU, all free GPU capacity counts as fragmented. Otherwise, a GPU's free capacity
+// only counts if it is too small for the task.
 //
 // As in the paper, the algorithm knows the whole workload in advance. Unlike the reference implementation, it does not
 // quantize scores to 100 steps, and it considers memory as well as CPU. Ties go to the fullest machine or, if rng is
@@ -39,7 +39,8 @@ type taskShape struct {
 
 // gradient is the effect of placing a task of a given kind on a machine. It is valid until the machine changes.
 type gradient struct {
-	// version is capacity.changes+1 as of when the gradient was computed, so the zero value is always stale.
+	// version is the machine's change counter at the time the gradient was computed, plus 1. The offset ensures that
+	// the zero value is always stale.
 	version int32
 	fits    bool
 	score   float64

@@ -39,7 +39,7 @@ type Task struct {
 	GPUs             int
 	Share            int      // requested share of each GPU, in thousandths
 	Models           []string // allowed GPU models; empty for any
-	Created, Deleted float64  // Created and Deleted are in seconds. Deleted is +Inf if the deletion time is unknown.
+	Created, Deleted float64  // The creation and deletion times are in seconds. The deletion time is +Inf if unknown.
 
 	models uint64 // Models as a bitmask
 	kind   int    // tasks with the same requirements have the same kind
@@ -188,8 +188,8 @@ func (r row) text(column string) string {
 	return strings.TrimSpace(r.fields[i])
 }
 
-// number parses a non-negative integer. An empty field leaves *into unchanged. Values such as "8.0" are accepted
-// because some traces use them.
+// number parses a non-negative integer. If the field is empty, the destination is left unchanged. Values such as "8.0"
+// are accepted because some traces use them.
 func (r row) number(column string, into *int64) error {
 	text := r.text(column)
 	if text == "" {
@@ -216,8 +216,8 @@ func (r row) seconds(column string, into *float64) error {
 	return nil
 }
 
-// readTable calls read for every row after the header. Errors from read are annotated with the file name and line
-// number.
+// readTable invokes the callback for every row after the header. Errors from the callback are annotated with the file
+// name and line number.
 func readTable(path string, read func(row) error) error {
 	f, err := os.Open(path)
 	if err != nil {

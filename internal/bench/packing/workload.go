@@ -17,7 +17,7 @@ func newRand(seed uint64, purpose string) *rand.Rand {
 // arrival is a task that has to be placed.
 type arrival struct {
 	task    int     // index in Trace.tasks
-	at, end float64 // at and end are in seconds. end is +Inf if the task never finishes.
+	at, end float64 // The arrival and end times are in seconds. The end time is +Inf if the task never finishes.
 }
 
 const (
@@ -65,8 +65,8 @@ func (t *Trace) bottleneck() (total int64, request func(*Task) int64) {
 }
 
 // withLifetimes returns a workload in which each task runs for as long as it did in the trace. The trace's own arrival
-// rate is too low to fill the cluster, so tasks arrive at a fixed interval instead. The interval is chosen so that the
-// tasks still running at the end request pressure times the cluster's capacity.
+// rate is too low to fill the cluster, so tasks arrive at a fixed interval instead. The interval is chosen so that, at
+// the end of the run, the ratio of demand to cluster capacity equals the pressure constant.
 func withLifetimes(t *Trace, seed uint64) []arrival {
 	order := arrivals(t, turnover, seed)
 	total, request := t.bottleneck()

@@ -16,7 +16,7 @@ type Process struct {
 	cmd    *exec.Cmd
 	log    *os.File
 	exited chan struct{} // closed after the process has exited
-	err    error         // result of Wait; valid once exited is closed
+	err    error         // err is the result of cmd.Wait. It is only valid after the process has exited.
 }
 
 // Start runs a program and appends its output to the file at logPath. If prepare is not nil, it is called first to

@@ -29,8 +29,8 @@ type Restart struct {
 
 // restartStats holds the measurements from one server restart.
 type restartStats struct {
-	// stale is the time until a stale read sees all jobs, and caughtUp is the time until the log has been replayed.
-	// Both are measured from process start.
+	// These durations are measured from process start. The first ends when a stale read returns all jobs, and the
+	// second when the log has been replayed.
 	stale, caughtUp time.Duration
 	entries         uint64 // log entries after the snapshot
 	peak            int64  // peak memory in bytes
@@ -175,7 +175,7 @@ func (b Restart) restartOnce(ctx context.Context, s *testbed, server int) (c res
 func (b Restart) awaitServer(ctx context.Context, s *testbed, server int,
 	wanted func(*api.Health) bool) (*api.Health, error) {
 	job := b.jobs(1)[b.Jobs-1].Name
-	tick := time.NewTicker(pollInterval) // there is no readiness notification, so we have to poll
+	tick := time.NewTicker(pollInterval) // The server doesn't announce when it is ready, so we have to poll.
 	defer tick.Stop()
 	for {
 		_, _, err := s.c.API(server).JobVersions(ctx, job, api.Query{Stale: true})

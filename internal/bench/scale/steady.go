@@ -63,7 +63,7 @@ func (st Steady) recordParameters(r *result.Result, cfg Config) {
 // Idle measures a cluster with no activity.
 type Idle struct {
 	Steady
-	SettleTime time.Duration // delay before measuring, to exclude instance startup work
+	SettleTime time.Duration // SettleTime delays the measurement so that it doesn't include instance startup.
 	Duration   time.Duration // duration of the measurement
 }
 

@@ -40,8 +40,8 @@ type testbed struct {
 	apiClient *rest.Client // API client for the leader
 }
 
-// startTestbed starts the servers and one fleet process per entry in split, which lists the fleet sizes. It returns
-// when all nodes are ready. The caller must call close.
+// startTestbed starts the servers and the fleet processes. The split argument gives the number of nodes in each fleet.
+// startTestbed returns when all nodes are ready. The caller must close the testbed.
 func startTestbed(ctx context.Context, cfg Config, split ...int) (_ *testbed, err error) {
 	if cfg.Profile != "" {
 		if err := os.MkdirAll(cfg.Profile, 0o755); err != nil {

@@ -27,7 +27,7 @@ type Config struct {
 	Cluster  cluster.Config
 	Queries  int  // number of open queries
 	Changes  int  // number of sequential changes to make
-	Follower bool // send stale queries to a follower instead of the leader
+	Follower bool // Follower makes the clients send stale queries to a follower instead of querying the leader.
 	// Watch holds the command-line arguments that run this binary as the watcher process. The arguments for Watchers
 	// are appended to them.
 	Watch    []string
@@ -36,7 +36,7 @@ type Config struct {
 
 const (
 	jobName        = "watched"
-	watcherTimeout = 60 * time.Second // opening ten thousand connections takes a while
+	watcherTimeout = 60 * time.Second // watcherTimeout allows enough time to open ten thousand connections.
 )
 
 // Run starts a cluster, opens the blocking queries, updates the watched job, and reports how long the queries take to

@@ -29,11 +29,11 @@ type round struct {
 	At        []int64
 }
 
-// Watchers opens n connections to the HTTP API at address. Each connection sends a blocking query that waits for a
-// change after index. query is the request path and must end in "?" or "&". The queries are reissued after each round
-// of responses.
+// Watchers opens n connections to the HTTP API at the given address. Each connection sends a blocking query that waits
+// for a change after the given index. The query argument is the request path and must end in "?" or "&". The queries
+// are reissued after each round of responses.
 //
-// It writes "ready" to out when all queries have been sent, and a line of JSON after each round. It returns when ctx is
+// Watchers prints "ready" once all queries have been sent, and a line of JSON after each round. It returns when ctx is
 // done or the parent process closes the input pipe.
 func Watchers(ctx context.Context, address, query string, index uint64, n int, in io.Reader, out io.Writer) error {
 	ctx, stop := context.WithCancel(ctx)
