@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"reflect"
 	"strings"
@@ -38,18 +37,6 @@ func (c *Client) watchNode(ctx context.Context) {
 			c.link.registerIfChanged(c.describe())
 		}
 	}
-}
-
-// fingerprintMachine detects the attributes and resources that don't change while the agent is running.
-func (c *Client) fingerprintMachine() error {
-	attributes, total, err := c.cfg.Machine.Fingerprint(c.cfg.DataDir)
-	if err != nil {
-		return fmt.Errorf("failed to detect this machine's resources: %w", err)
-	}
-	c.attributes = attributes
-	c.total = total.Sub(c.cfg.Reserved)
-	c.total.CPU, c.total.Memory, c.total.Disk = max(0, c.total.CPU), max(0, c.total.Memory), max(0, c.total.Disk)
-	return nil
 }
 
 // fingerprintDrivers concurrently fingerprints the drivers selected by the given predicate, then updates the node's

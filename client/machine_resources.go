@@ -201,3 +201,15 @@ func cpuUsage(before, after linux.CPUStat, total int64) int64 {
 	}
 	return total * b / (b + idle)
 }
+
+// fingerprintMachine detects the attributes and resources that don't change while the agent is running.
+func (c *Client) fingerprintMachine() error {
+	attributes, total, err := c.cfg.Machine.Fingerprint(c.cfg.DataDir)
+	if err != nil {
+		return fmt.Errorf("failed to detect this machine's resources: %w", err)
+	}
+	c.attributes = attributes
+	c.total = total.Sub(c.cfg.Reserved)
+	c.total.CPU, c.total.Memory, c.total.Disk = max(0, c.total.CPU), max(0, c.total.Memory), max(0, c.total.Disk)
+	return nil
+}

@@ -118,39 +118,6 @@ func (t *tables) surplusEvaluation(id api.ID) bool {
 	return slices.Index(ids, id) < len(ids)-keptEvaluations
 }
 
-// purgeJob purges a stopped job that has no allocations left. It keeps the job's row, which contains the next version
-// number.
-func (s *state) purgeJob(name string) {
-	j := s.jobs.get(name)
-	if current := j.current(); current == nil || !current.Stopped {
-		return
-	}
-	empty := true
-	s.eachOfJob(j.handle, func(allocation) bool { empty = false; return false })
-	if !empty {
-		return
-	}
-	s.deleteJob(j)
-}
-
-// deleteJob deletes the job's versions and all associated data. The job must have no allocations.
-func (s *state) deleteJob(j *job) {
-	for _, id := range s.evaluationsOf(j.handle) {
-		s.deleteEvaluation(id)
-	}
-	s.pruneDeployments(j.name, 0)
-	s.jobs.launches.Delete(j.current())
-	purged := &job{name: j.name, handle: j.handle, next: j.next}
-	s.dropCompleted(purged)
-	s.timeline.Delete(j.name)
-	s.emit(api.Event{Type: api.EventPurged, Job: j.name, By: s.by})
-	s.jobs.counters.Delete(counters{job: j.handle})
-	s.putJob(purged)
-	for _, table := range []Table{TableJobs, TableJobAllocations, TableJobEvaluations} {
-		s.deleted[table] = s.index
-	}
-}
-
 // Garbage returns up to limit rows (at most 1,000) that can be deleted, or nil if there are none. Expired child jobs
 // are included. Other jobs are only deleted when a user purges them.
 func (s *Snapshot) Garbage(limit int) *Reap {
