@@ -90,8 +90,8 @@ func newAllocation(w *api.Assignment) allocation {
 	}
 }
 
-// newerRun retires the current instance and schedules a new one. The new restart count is higher than the count
-// recorded by the servers.
+// newerRun retires the current instance and schedules a new one, bumping the restart count past the value recorded by
+// the servers.
 func newerRun(a allocation, w *api.Assignment) allocation {
 	a.retire()
 	a.Stage = stagePending

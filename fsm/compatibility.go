@@ -26,10 +26,10 @@ type formats struct {
 // formatsOf returns the formats for the given rules version. Version 0, which a new state starts with, is treated as
 // version 1.
 func formatsOf(rules uint16) formats {
-	// Freeze a rules version by adding it here when it is released, or before incrementing RulesVersion. Use the values
-	// that 'cube server members -json' shows for the old build. Once frozen, the hash is no longer derived from
-	// rules.sum, so it won't reflect changes in behavior. You must make sure that the code still behaves like the old
-	// build while that version is active.
+	// When you cut a release, or before you increment RulesVersion, freeze the current version by adding it here. Copy
+	// the values from 'cube server members -json' on the old build. A frozen version's hash is not derived from
+	// rules.sum, so it won't catch behavior changes. It is up to you to preserve the old behavior while that version is
+	// active.
 	frozen := map[uint16]formats{}
 	if f, ok := frozen[max(rules, 1)]; ok {
 		return f

@@ -69,7 +69,8 @@ func newFitEstimate(v *view, typ int32) *fitEstimate {
 			}
 		}
 	}
-	// Prices are per thousandth of a device, normalized so that a whole device costs 1 in an unfragmented cluster.
+	// Each price is the cost of 1/1000 of a device. Dividing by the total weight makes a whole device cost 1 in an
+	// unfragmented cluster.
 	weight := 0.0
 	p.price = make([]float64, kinds)
 	for i := range p.price {

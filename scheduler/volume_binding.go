@@ -185,8 +185,8 @@ func (r *request) volumeAdvice(slot uint32) api.Reason {
 	return api.NewReason(api.ReasonBound, name, strings.Join(volumes, " "), home.Name)
 }
 
-// createAdvice suggests a command to create a required volume that does not exist on any node. candidates lists the
-// nodes where the volume could be created. It returns "" if there is nothing to suggest.
+// createAdvice suggests a command to create a required volume on one of the candidate nodes if no node has it yet. It
+// returns "" if there is nothing to suggest.
 func (r *request) createAdvice(candidates []*api.Node) api.Reason {
 	for _, v := range r.task.Volumes {
 		switch {

@@ -60,10 +60,9 @@ func Pause(ctx context.Context, d time.Duration) bool { return Wait(ctx, nil, ti
 // discovered quickly.
 const retryDelay = 50 * time.Millisecond
 
-// Retry calls the try function until that function reports that it is done. Between calls, Retry waits for a change
-// notification. If the last call attempted a request, this wait is limited to retryDelay. Retry returns false if ctx is
-// done or the timeout expires. If a single call takes longer than the timeout, as a long poll can, the timeout starts
-// over.
+// Retry calls try until it reports done. Between calls, Retry waits for a change notification, for at most retryDelay
+// if try sent a request. It returns false if ctx is done or the timeout expires. As an exception, a single call that
+// outlasts the timeout, such as a long poll, resets it.
 func Retry(ctx context.Context, timeout time.Duration, changed func() <-chan struct{},
 	try func() (done, attempted bool)) bool {
 	deadline := time.Now().Add(timeout)
