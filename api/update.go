@@ -83,13 +83,16 @@ func (t *Task) RollOut(kind JobType, replaced int, order string) string {
 		pace = "all at once"
 	}
 	text := fmt.Sprintf("Instances are replaced %s (%s)", pace, u.Order)
-	switch n := min(u.Canary, t.Count); {
-	case n > 0 && u.AutoPromote:
-		text = fmt.Sprintf("Canaries start first (%d). When they are healthy, instances are replaced %s (%s)", n, pace,
-			u.Order)
-	case n > 0:
-		text = fmt.Sprintf("Canaries start first (%d). After you promote them, instances are replaced %s (%s)", n, pace,
-			u.Order)
+	if n := min(u.Canary, t.Count); n > 0 {
+		canaries, promotion := "1 canary", "manual"
+		if n > 1 {
+			canaries = fmt.Sprintf("%d canaries", n)
+		}
+		if u.AutoPromote {
+			promotion = "automatic"
+		}
+		text = fmt.Sprintf("The update starts with %s. After %s promotion, instances are replaced %s (%s)",
+			canaries, promotion, pace, u.Order)
 	}
 	if u.MinHealthyTime > 0 {
 		text += ". Each new instance must run for at least " + Brief(u.MinHealthyTime)

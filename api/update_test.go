@@ -28,10 +28,12 @@ func TestRollOut(t *testing.T) {
 			api.JobService, 1, func(u *api.Update) {
 				u.MinHealthyTime, u.HealthyDeadline = 0, time.Hour
 			}},
-		{"Canaries start first (2). After you promote them, instances are replaced 1 at a time (stop-first). Each " +
+		{"The update starts with 2 canaries. After manual promotion, " +
+			"instances are replaced 1 at a time (stop-first). Each " +
 			"new instance must run for at least 5s. If an instance is not healthy within 5m, the update stops",
 			api.JobService, 4, func(u *api.Update) { u.Canary = 2 }},
-		{"Canaries start first (4). When they are healthy, instances are replaced 1 at a time (stop-first). Each new " +
+		{"The update starts with 4 canaries. After automatic promotion, " +
+			"instances are replaced 1 at a time (stop-first). Each new " +
 			"instance must run for at least 5s. If an instance is not healthy within 5m, the job is rolled back",
 			api.JobService, 4, func(u *api.Update) { u.Canary, u.AutoPromote, u.AutoRevert = 9, true, true }},
 		{"Instances are replaced 3 at a time (stop-first). Each new instance must run for at least 5s",

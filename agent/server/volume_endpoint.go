@@ -71,7 +71,7 @@ func (s *Server) nodeForVolume(snapshot *fsm.Snapshot, name string) (*api.Node, 
 	all := slices.DeleteFunc(snapshot.FindNodes(""), func(n *api.Node) bool { return n.Status == api.NodeDown })
 	switch len(all) {
 	case 0:
-		return nil, api.Errorf(api.CodeConflict, "the cluster has no nodes that are up")
+		return nil, api.Errorf(api.CodeConflict, "no nodes are up")
 	case 1:
 		return all[0], nil
 	default:

@@ -63,7 +63,7 @@ var schedulerTexts = map[api.ReasonCode]string{
 	api.ReasonLostAfter:          "node {1} was disconnected for {2} (lost_after)",
 	api.ReasonNodeDisconnected:   "node {1} is disconnected",
 	api.ReasonBothDisconnected:   "both instances are disconnected; keeping the other one",
-	api.ReasonNeverTookOver:      "disconnected before it took over",
+	api.ReasonNeverTookOver:      "disconnected before it could replace the previous instance",
 	api.ReasonReplacementMoves:   "disconnected; its replacement must move to another node",
 
 	api.ReasonAbout:           "{1}: {2}",
