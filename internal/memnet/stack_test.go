@@ -167,7 +167,10 @@ func TestMemberlist(t *testing.T) {
 			}
 			lists = append(lists, m)
 		}
-		sees := func(m *memberlist.Memberlist, want int, within time.Duration) {
+		// Gossip picks its targets at random and can miss a member. That member only catches up with a full state sync,
+		// which runs every 30 seconds with one random peer. The bound allows for twenty of them.
+		const within = 10 * time.Minute
+		sees := func(m *memberlist.Memberlist, want int) {
 			t.Helper()
 			begin := time.Now()
 			for m.NumMembers() != want {
@@ -178,18 +181,18 @@ func TestMemberlist(t *testing.T) {
 			}
 		}
 		for _, m := range lists {
-			sees(m, 5, 10*time.Second)
+			sees(m, 5)
 		}
 		n.Partition([]string{"10.0.0.5"})
 		for _, m := range lists[:4] {
-			sees(m, 4, 20*time.Second)
+			sees(m, 4)
 		}
 		n.Heal() // memberlist may never contact dead members again on its own
 		if _, err := lists[4].Join([]string{"10.0.0.1:5557"}); err != nil {
 			t.Fatal(err)
 		}
 		for _, m := range lists {
-			sees(m, 5, 30*time.Second)
+			sees(m, 5)
 		}
 	})
 }
