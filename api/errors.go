@@ -19,11 +19,13 @@ const (
 	CodeNotLeader    Code = "not_leader"    // this server is not the leader; nothing was written
 	CodeUnknown      Code = "unknown"       // leadership was lost mid-write; the write may or may not have been applied
 	CodeUnavailable  Code = "unavailable"   // a required node or server cannot be reached
-	CodeForbidden    Code = "forbidden"     // the configuration does not allow the request
+	CodeForbidden    Code = "forbidden"     // the caller's roles or the configuration do not allow the request
 	CodeNotSupported Code = "not_supported" // the request is valid but not supported by this version of Cube
 	CodeInternal     Code = "internal"      // a bug or an I/O error
 	CodeTooOld       Code = "too_old"       // the requested data has already been deleted
 	CodeIncompatible Code = "incompatible"  // the format or protocol is too new for this binary
+
+	CodeUnauthenticated Code = "unauthenticated" // the credentials are missing, invalid or expired
 )
 
 // HTTPStatus returns the HTTP status for the code.
@@ -31,6 +33,8 @@ func (c Code) HTTPStatus() int {
 	switch c {
 	case CodeInvalid, CodeAmbiguous, CodeNotSupported:
 		return 400
+	case CodeUnauthenticated:
+		return 401
 	case CodeForbidden:
 		return 403
 	case CodeNotFound:

@@ -1,0 +1,38 @@
+package api
+
+import "context"
+
+// AuthMethod is the way in which a caller has proven who they are.
+type AuthMethod string
+
+const (
+	AuthSocket      AuthMethod = "socket"      // the kernel reported the user at the other end of a Unix socket
+	AuthToken       AuthMethod = "token"       // the request carried a bearer token
+	AuthCertificate AuthMethod = "certificate" // another server made the request on its own behalf
+)
+
+// Caller is the authenticated sender of an API request. The first server that receives the request identifies the
+// caller. Handlers get the result from CallerFrom and never look at headers.
+type Caller struct {
+	Name    string // recorded with every change, for example "alice" or "root@s1"
+	Subject string // what roles are granted to; unlike Name, it is unique across methods and servers
+	Method  AuthMethod
+	TokenID string `json:",omitempty"` // set if Method is AuthToken
+	From    string `json:",omitempty"` // source IP address, or the server's name if Method is AuthSocket
+	// Owner is true for callers who are administrators without a grant: servers, and root and the agent's user on a
+	// server's own machine.
+	Owner bool `json:",omitempty"`
+}
+
+type callerKey struct{}
+
+// WithCaller returns a context that carries c.
+func WithCaller(ctx context.Context, c Caller) context.Context {
+	return context.WithValue(ctx, callerKey{}, c)
+}
+
+// CallerFrom returns the caller stored in ctx. ok is false if the request is anonymous.
+func CallerFrom(ctx context.Context) (c Caller, ok bool) {
+	c, ok = ctx.Value(callerKey{}).(Caller)
+	return c, ok
+}
