@@ -33,6 +33,9 @@ type Agent struct {
 	rpc    net.Listener // nil on client-only agents
 	gossip string       // host:port that other agents use to join
 
+	sockets  []net.Listener // Unix sockets for the HTTP API
+	serverID string         // "" on client-only agents
+
 	pool         *gossip.Pool
 	server       *server.Server // nil on client-only agents
 	client       *client.Client // nil on server-only agents
@@ -99,6 +102,7 @@ func (a *Agent) open() error {
 		}
 		self.Role = api.RoleServer
 		self.ID = id
+		a.serverID = id
 		self.StateVersions = server.StateVersions()
 		self.Expect = a.cfg.Server.BootstrapExpect
 		self.RPCAddr = a.advertised(a.rpc)
@@ -182,9 +186,7 @@ func (a *Agent) servers() []string {
 // the agent accepts no new requests. The client is next; with -dev, it also stops its instances. The server then
 // transfers leadership and stops. Gossip stops last because the other components depend on the member list.
 func (a *Agent) Run(ctx context.Context) error {
-	httpAPI := stage{func(ctx context.Context) error {
-		return serveHTTP(ctx, a.http, a.apiHandler(), a.logger.Named("http"))
-	}}
+	httpAPI := stage{a.serveAPI}
 	var clients, servers stage
 	if a.client != nil {
 		clients = stage{func(ctx context.Context) error {
@@ -192,7 +194,7 @@ func (a *Agent) Run(ctx context.Context) error {
 		}}
 	}
 	if a.server != nil {
-		_, sessions := serverHandlers(a.server, a.metrics(), a.logger.Named("http"))
+		sessions := sessionHandler(a.server, a.routes())
 		servers = stage{func(ctx context.Context) error { return a.server.Run(ctx, sessions) }}
 	}
 	joining := append(a.knownServers.load(), a.cfg.Join...)

@@ -14,7 +14,7 @@ import (
 )
 
 // clientConn is a client's session with a server. The client uses it to call the server and, through the server, to
-// fetch data from other nodes. The HTTP proxy uses it to forward requests.
+// fetch data from other nodes.
 type clientConn struct {
 	api.Dispatcher
 	api.DataMigrator

@@ -20,6 +20,7 @@ import (
 
 // card is a fake network with one address, on which some ports are in use.
 type card struct {
+	Network
 	own    string
 	public bool
 	taken  map[string]bool

@@ -15,8 +15,8 @@ import (
 
 const (
 	headerHops = "X-Cube-Hops"
-	// A request is forwarded at most twice: from a client to its server, and from there to the leader. Any more hops
-	// indicate a forwarding loop between two servers.
+	// A request is forwarded at most twice: to the leader and, if that has just changed, to its successor. Any more
+	// hops indicate a forwarding loop between two servers.
 	maxHops = 2
 
 	// electionWait is how long to wait for a leader when handling a request to list the Raft peers. After that, the
@@ -137,6 +137,7 @@ func (f *forwarder) forward(w http.ResponseWriter, r *http.Request, rt http.Roun
 	out := outgoingRequest(r, sent)
 	out.ContentLength = body.length
 	out.Header.Set(headerHops, strconv.Itoa(hops))
+	setCallerHeader(out)
 	resp, err := rt.RoundTrip(out)
 	if err != nil {
 		if readErr := sent.readErr.Load(); readErr != nil {

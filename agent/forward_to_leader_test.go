@@ -246,55 +246,6 @@ func TestSnapshotBodiesAreStreamed(t *testing.T) {
 	}
 }
 
-func TestProxyWithoutServerBubble(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		never := make(chan struct{})
-		p := &proxy{
-			current: func() (http.RoundTripper, bool) { return nil, false },
-			changed: func() <-chan struct{} { return never },
-			servers: func() []string { return []string{"10.0.0.1:5556"} },
-		}
-		if code, body := ask(p, "GET", "/v1/jobs", ""); code != 503 || !strings.Contains(body, "10.0.0.1:5556") {
-			t.Errorf("%d %s", code, body)
-		}
-		start := time.Now()
-		if code, _ := ask(p, "GET", "/v1/health", ""); code != 503 || time.Since(start) > 0 {
-			t.Errorf("health: %d after %s", code, time.Since(start))
-		}
-	})
-}
-
-// TestProxyRetriesReadsBubble checks that a read is sent to the next server if the connection is lost. A write is not,
-// because it may have been carried out.
-func TestProxyRetriesReadsBubble(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newServers("a")
-		s.handlers["a"] = roundTrip(func(*http.Request) (*http.Response, error) {
-			time.Sleep(time.Minute) // a long poll
-			s.lead("")
-			time.AfterFunc(3*time.Second, func() { s.lead("b") })
-			return nil, errors.New("the session was closed")
-		})
-		s.handlers["b"] = answering(func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte("b")) })
-		p := &proxy{
-			current: func() (http.RoundTripper, bool) {
-				l, _, known := s.LeaderInfo()
-				return s.handlers[l.ID], known
-			},
-			changed: s.LeaderChanged,
-			servers: func() []string { return nil },
-		}
-		if code, body := ask(p, "GET", "/v1/jobs", ""); code != 200 || body != "b" {
-			t.Errorf("a read: %d %s", code, body)
-		}
-		s.lead("a")
-		if code, body := ask(p, "POST", "/v1/jobs", "x"); code != 503 || !strings.Contains(body, `"unknown"`) {
-			t.Errorf("a write: %d %s", code, body)
-		}
-		time.Sleep(5 * time.Second) // the last leader change
-	})
-}
-
 func TestNamesServedOnLoopback(t *testing.T) {
 	for host, want := range map[string]bool{
 		"127.0.0.1:5555": true, "localhost:5555": true, "[::1]:5555": true, "n1": true, "N1:5555": true,

@@ -10,6 +10,7 @@ import (
 
 	"github.com/go-chi/chi/v5"
 	"github.com/hashicorp/go-hclog"
+	"golang.org/x/sync/errgroup"
 
 	"cube/api"
 	"cube/api/rest"
@@ -25,8 +26,14 @@ const (
 	maxHeaderBytes = 64 << 10
 )
 
-// serveHTTP serves the HTTP API on l until ctx is done, then waits up to one second for in-flight requests to finish.
-func serveHTTP(ctx context.Context, l net.Listener, h http.Handler, logger hclog.Logger) error {
+// serveAPI serves the HTTP API on the agent's TCP address and Unix sockets until ctx is done.
+func (a *Agent) serveAPI(ctx context.Context) error {
+	listeners := append([]net.Listener{a.http}, a.sockets...)
+	return serveHTTP(ctx, listeners, restrictAccess(a.apiHandler(), a.cfg.Name), a.logger.Named("http"))
+}
+
+// serveHTTP serves h until ctx is done, then waits up to one second for in-flight requests to finish.
+func serveHTTP(ctx context.Context, listeners []net.Listener, h http.Handler, logger hclog.Logger) error {
 	s := &http.Server{
 		Handler:           h,
 		ReadHeaderTimeout: headerTimeout,
@@ -34,64 +41,56 @@ func serveHTTP(ctx context.Context, l net.Listener, h http.Handler, logger hclog
 		MaxHeaderBytes:    maxHeaderBytes,
 		ErrorLog:          logger.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
 		BaseContext:       func(net.Listener) context.Context { return ctx },
+		ConnContext:       withLocalPeer,
 	}
-	ended := make(chan error, 1)
-	go func() { ended <- s.Serve(l) }()
-	select {
-	case err := <-ended:
-		return fmt.Errorf("failed to serve HTTP on %s: %w", l.Addr(), err)
-	case <-ctx.Done():
+	serving, stopped := errgroup.WithContext(ctx)
+	for _, l := range listeners {
+		serving.Go(func() error {
+			if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+				return fmt.Errorf("failed to serve HTTP on %s: %w", l.Addr(), err)
+			}
+			return nil
+		})
 	}
+	<-stopped.Done()
 	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
 	if err := s.Shutdown(grace); err != nil {
 		s.Close() // Graceful shutdown failed, so forcibly close the remaining connections.
 	}
-	if err := <-ended; !errors.Is(err, http.ErrServerClosed) {
-		return fmt.Errorf("failed to serve HTTP on %s: %w", l.Addr(), err)
-	}
-	return nil
+	return serving.Wait()
 }
 
-// apiHandler returns the handler for this agent's HTTP API. Servers handle requests locally or forward them to the
-// leader. Client-only agents forward them to a server.
+// apiHandler returns the handler for requests from users.
 func (a *Agent) apiHandler() http.Handler {
-	node := ""
+	if a.server == nil {
+		return a.newClientAPI()
+	}
+	self := rest.LocalAgent{Name: a.cfg.Name}
 	if a.client != nil {
-		node = a.client.NodeID()
+		self.Node = a.client.NodeID()
 	}
-	if a.server != nil {
-		httpAPI, _ := serverHandlers(a.server, a.metrics(), a.logger.Named("http"))
-		return restrictAccess(withProfiles(a.cfg.Debug, withNode(node, httpAPI)), a.http.Addr(), a.cfg.Name)
-	}
-	p := &proxy{changed: a.client.CurrentChanged, servers: a.servers, current: func() (http.RoundTripper, bool) {
-		conn, ok := a.client.Current()
-		if !ok {
-			return nil, false
-		}
-		c, ok := conn.(*clientConn)
-		if !ok {
-			return nil, false
-		}
-		return c.session.Transport(), true
-	}}
-	return restrictAccess(withProfiles(a.cfg.Debug, withMetrics(a.metrics(), withNode(node, p))), a.http.Addr(),
-		a.cfg.Name)
+	return &authenticator{serverID: a.serverID, self: self, server: a.server, next: a.routes()}
 }
 
-// serverHandlers returns a server's two handlers: one for the public HTTP API, and one for sessions with other agents.
-// The session handler also serves internal RPCs and relays requests to nodes.
-func serverHandlers(s serverAPI, metrics http.Handler,
-	logger hclog.Logger) (httpAPI http.Handler, sessions session.Handler) {
-	routes := withMetrics(metrics, &forwarder{leadership: s, local: rest.Local, next: rest.NewHandler(s, logger)})
+// routes returns a server's handler for authenticated requests. It serves them locally or forwards them to the leader.
+func (a *Agent) routes() http.Handler {
+	cluster := rest.NewHandler(a.server, a.logger.Named("http"))
+	forwarding := &forwarder{leadership: a.server, local: rest.Local, next: cluster}
+	return ownersOnly(withProfiles(a.cfg.Debug, withMetrics(a.metrics(), forwarding)))
+}
 
+// sessionHandler returns a server's handler for sessions with other agents. In addition to the API routes, it serves
+// internal RPCs and relays requests to nodes.
+func sessionHandler(s serverAPI, routes http.Handler) session.Handler {
 	internal := chi.NewRouter()
 	internal.Handle("/v1/relay/{node}/*", relay(s))
 	internal.Handle("/v1/dispatch/ephemeral-disk/*", rest.NewMigrationHandler(s, sender))
+	routes = authenticateSession(sender, routes)
 	internal.Mount("/", routes)
 	// If chi doesn't recognize the HTTP method, let the main handler reject the request.
 	internal.MethodNotAllowed(routes.ServeHTTP)
-	return routes, session.Handler{HTTP: internal, Call: rest.NewRPCHandler(s, s, sender)}
+	return session.Handler{HTTP: internal, Call: rest.NewRPCHandler(s, s, sender)}
 }
 
 // withMetrics serves /v1/metrics locally rather than forwarding it to the leader. All other requests are passed to the
@@ -102,17 +101,6 @@ func withMetrics(metrics, next http.Handler) http.Handler {
 		if r.URL.Path == "/v1/metrics" {
 			metrics.ServeHTTP(w, r)
 			return
-		}
-		next.ServeHTTP(w, r)
-	})
-}
-
-// withNode adds the local node ID, if any, to health responses. This has to happen here because the server that handles
-// the request doesn't know which agent originally received it.
-func withNode(id string, next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if id != "" && r.URL.Path == "/v1/health" {
-			w.Header().Set(rest.HeaderNode, id)
 		}
 		next.ServeHTTP(w, r)
 	})

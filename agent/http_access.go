@@ -3,37 +3,39 @@ package agent
 import (
 	"net"
 	"net/http"
+	"net/url"
+	"slices"
 	"strings"
 
 	"cube/api"
 	"cube/api/rest"
 )
 
-// restrictAccess protects the HTTP API. When listening on loopback, it accepts only local host names, to prevent DNS
-// rebinding attacks. It blocks internal agent-to-agent routes because this listener is unauthenticated. It also
-// enforces a size limit and a read timeout on request bodies.
-func restrictAccess(next http.Handler, addr net.Addr, name string) http.Handler {
-	loopback := false
-	if t, ok := addr.(*net.TCPAddr); ok {
-		loopback = t.IP.IsLoopback()
-	}
+// restrictAccess protects the HTTP API, whoever the caller is. It refuses requests from other websites, including those
+// that use DNS rebinding. It keeps out the routes and headers that agents use among themselves. It also enforces a size
+// limit and a read timeout on request bodies.
+func restrictAccess(next http.Handler, name string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		// This comes first because net/http reads the remaining body even if the request is refused.
+		if r.Method == http.MethodPut {
+			r.Body = newTimedBody(w, r.Body, true)
+		} else if r.ContentLength != 0 {
+			r.Body = http.MaxBytesReader(w, newTimedBody(w, r.Body, false), maxPostBytes)
+		}
 		switch {
-		case loopback && !isLocalHost(r.Host, name):
+		case !isLocalHost(r.Host, name):
 			rest.WriteError(w, api.Errorf(api.CodeForbidden,
 				"host name %.80q is not allowed: use localhost or an IP address", r.Host))
+			return
+		case isCrossOrigin(r):
+			rest.WriteError(w, api.Errorf(api.CodeForbidden, "cross-origin requests are not allowed"))
 			return
 		case isInternalRoute(r.URL.Path):
 			rest.WriteError(w, api.Errorf(api.CodeNotFound, "unknown route %s %s", r.Method, r.URL.Path))
 			return
 		}
-		switch r.Method {
-		case http.MethodPost:
-			body := newTimedBody(w, r.Body, false)
-			r.Body = http.MaxBytesReader(w, body, maxPostBytes)
-		case http.MethodPut:
-			r.Body = newTimedBody(w, r.Body, true)
-		}
+		r.Header.Del(headerCaller)
+		r.Header.Del(headerHops)
 		next.ServeHTTP(w, r)
 	})
 }
@@ -57,4 +59,16 @@ func isLocalHost(host, name string) bool {
 	host = strings.Trim(host, "[]")
 	return host == "" || host == "localhost" || host == "cube" || strings.EqualFold(host, name) ||
 		net.ParseIP(host) != nil
+}
+
+// isCrossOrigin reports whether a browser sent r for a page from another origin. Unlike http.CrossOriginProtection, it
+// also covers GET requests, which include images and WebSockets.
+func isCrossOrigin(r *http.Request) bool {
+	if site := r.Header.Get("Sec-Fetch-Site"); site != "" && site != "same-origin" && site != "none" {
+		return true
+	}
+	return slices.ContainsFunc(slices.Concat(r.Header["Origin"], r.Header["Referer"]), func(page string) bool {
+		u, err := url.Parse(page)
+		return err != nil || u.Host == "" || u.Host != r.Host
+	})
 }

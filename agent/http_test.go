@@ -18,7 +18,7 @@ import (
 func serveAPI(t *testing.T, next http.Handler) string {
 	t.Helper()
 	s := httptest.NewUnstartedServer(nil)
-	s.Config.Handler = restrictAccess(next, s.Listener.Addr(), "n1")
+	s.Config.Handler = restrictAccess(next, "n1")
 	s.Start()
 	t.Cleanup(s.Close)
 	return s.Listener.Addr().String()
@@ -62,8 +62,7 @@ func TestInternalRoutesAreRejected(t *testing.T) {
 	var passed []string
 	h := restrictAccess(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		passed = append(passed, r.URL.Path)
-	}),
-		&net.TCPAddr{IP: net.IPv4zero}, "n1")
+	}), "example.com")
 	for _, path := range []string{
 		"/v1/dispatch/register", "/v1/dispatch/report", "/v1/peer/sessions", "/v1/relay/n1/v1/worker/ping",
 		"/v1/worker/ping",
@@ -112,26 +111,22 @@ func TestInvalidBody(t *testing.T) {
 	})
 	follower := newServers("b")
 	follower.handlers["b"] = there
-	client := &proxy{current: func() (http.RoundTripper, bool) { return there, true },
-		changed: func() <-chan struct{} { return nil }}
-	for name, next := range map[string]http.Handler{"a follower": forwarding(follower), "a client": client} {
-		addr := serveAPI(t, next)
-		for what, body := range map[string]string{
-			"cut short":   "Content-Length: 100\r\n\r\n{}",
-			"a bad chunk": "Transfer-Encoding: chunked\r\n\r\nZZ\r\n{}\r\n0\r\n\r\n",
-			"truncated":   "Transfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n",
-		} {
-			for _, method := range []string{"POST", "PUT"} {
-				got := speak(t, addr, method+" /v1/jobs HTTP/1.1\r\nHost: localhost\r\n"+body, false)
-				if got != "" && !strings.HasPrefix(got, `400 {"Code":"invalid"`) {
-					t.Errorf("%s with %s to %s: %q", method, what, name, got)
-				}
+	addr := serveAPI(t, forwarding(follower))
+	for what, body := range map[string]string{
+		"cut short":   "Content-Length: 100\r\n\r\n{}",
+		"a bad chunk": "Transfer-Encoding: chunked\r\n\r\nZZ\r\n{}\r\n0\r\n\r\n",
+		"truncated":   "Transfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n",
+	} {
+		for _, method := range []string{"POST", "PUT"} {
+			got := speak(t, addr, method+" /v1/jobs HTTP/1.1\r\nHost: localhost\r\n"+body, false)
+			if got != "" && !strings.HasPrefix(got, `400 {"Code":"invalid"`) {
+				t.Errorf("%s with %s: %q", method, what, got)
 			}
 		}
-		if got := speak(t, addr, "POST /v1/jobs HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2\r\n\r\n{}",
-			true); !strings.HasPrefix(got, "200") {
-			t.Errorf("complete body to %s: %q", name, got)
-		}
+	}
+	if got := speak(t, addr, "POST /v1/jobs HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2\r\n\r\n{}",
+		true); !strings.HasPrefix(got, "200") {
+		t.Errorf("complete body: %q", got)
 	}
 }
 
@@ -143,7 +138,7 @@ func TestLargeBodyIsRejected(t *testing.T) {
 		t.Error("the request was forwarded")
 		return nil, io.ErrClosedPipe
 	})
-	h := restrictAccess(forwarding(s), &net.TCPAddr{IP: net.IPv4zero}, "n1")
+	h := restrictAccess(forwarding(s), "example.com")
 	r := httptest.NewRequest("POST", "/v1/jobs", io.LimitReader(endless{}, 10<<30))
 	w := httptest.NewRecorder()
 	h.ServeHTTP(w, r)
@@ -155,22 +150,3 @@ func TestLargeBodyIsRejected(t *testing.T) {
 type endless struct{}
 
 func (endless) Read(p []byte) (int, error) { return len(p), nil }
-
-// TestHealthNamesTheNode checks that a health response contains the node of the agent that received the request, even
-// if another agent answers it.
-func TestHealthNamesTheNode(t *testing.T) {
-	for node, want := range map[string]string{"": "", "n1": "n1"} {
-		next := http.HandlerFunc(func(w http.ResponseWriter,
-			_ *http.Request) {
-			io.WriteString(w, `{"Leader": "s1"}`)
-		})
-		c, err := rest.NewClient("http://" + serveAPI(t, withNode(node, next)))
-		if err != nil {
-			t.Fatal(err)
-		}
-		h, err := c.Health(t.Context())
-		if err != nil || h.Node != want || h.Leader != "s1" {
-			t.Errorf("%+v, %v; want node %q", h, err, want)
-		}
-	}
-}

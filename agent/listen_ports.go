@@ -47,11 +47,11 @@ func (a *Agent) listen() (err error) {
 			gossipPort))
 	}
 	a.gossip = net.JoinHostPort(a.cfg.Advertise, strconv.Itoa(gossipPort))
-	return nil
+	return a.listenLocal()
 }
 
 func (a *Agent) closeListeners() {
-	for _, l := range []net.Listener{a.http, a.rpc} {
+	for _, l := range append([]net.Listener{a.http, a.rpc}, a.sockets...) {
 		if l != nil {
 			l.Close() // The error can be ignored because no connections have been accepted yet.
 		}

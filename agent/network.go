@@ -8,12 +8,17 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"cube/api"
+	"cube/internal/local"
 )
 
 // Network abstracts the agent's network access so that tests can use an in-memory network.
 type Network interface {
 	Listen(addr string) (net.Listener, error)
 	Dial(ctx context.Context, addr string) (net.Conn, error)
+	// ListenLocal opens the Unix socket that is named after addr. Its connections work with local.PeerUID.
+	ListenLocal(addr string) (net.Listener, error)
+	// DialLocal connects to such a socket. It fails unless a trusted user on this machine owns it; see local.Dial.
+	DialLocal(ctx context.Context, addr string) (net.Conn, error)
 	// Gossip returns the gossip transport for addr, or nil to use memberlist's default transport.
 	Gossip(addr string) (memberlist.NodeAwareTransport, error)
 	// CheckGossipPort returns an error if addr is not free for both TCP and UDP.
@@ -32,6 +37,12 @@ func (hostNetwork) Listen(addr string) (net.Listener, error) { return net.Listen
 func (hostNetwork) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	d := net.Dialer{Timeout: 5 * time.Second, KeepAlive: 15 * time.Second}
 	return d.DialContext(ctx, "tcp", addr)
+}
+
+func (hostNetwork) ListenLocal(addr string) (net.Listener, error) { return local.Listen(addr) }
+
+func (hostNetwork) DialLocal(ctx context.Context, addr string) (net.Conn, error) {
+	return local.Dial(ctx, addr)
 }
 
 func (hostNetwork) Gossip(string) (memberlist.NodeAwareTransport, error) { return nil, nil }

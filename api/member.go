@@ -70,7 +70,7 @@ type Health struct {
 	Index   uint64 // last applied Raft index
 	Version string
 	Cluster string
-	Node    string `json:",omitempty"` // ID of this agent's node; "" if it has none
+	Node    string `json:",omitempty"` // ID of the local agent's node, if any; filled in by the API client
 }
 
 // RefusedClient describes a client that cannot join because it belongs to another cluster. Apart from the address, the

@@ -32,5 +32,5 @@ type WriteMeta struct {
 	// RequestID makes a write idempotent. A repeated request with the same ID and body returns the first result without
 	// writing again. Reusing an ID with a different body is a conflict. The ID is optional and limited to 64 bytes.
 	RequestID string
-	Who       string // user name, recorded with the change
+	Who       string // the caller's name, recorded with the change; set by the server
 }

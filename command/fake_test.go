@@ -707,7 +707,7 @@ func (c *fakeCluster) SetNodeEligibility(_ context.Context, id string, r api.Eli
 	n, err := byPrefix(c.nodes, "node", id, func(n *api.NodeView) string { return n.ID })
 	if err == nil {
 		n.Ineligible = !r.Eligible
-		n.EligibilityBy = w.Who
+		n.EligibilityBy = "ada@host"
 		n.EligibilityReason = r.Reason
 	}
 	return n, err
@@ -724,7 +724,7 @@ func (c *fakeCluster) DrainNode(_ context.Context, id string, r api.DrainRequest
 	n, err := byPrefix(c.nodes, "node", id, func(n *api.NodeView) string { return n.ID })
 	if err == nil {
 		n.Ineligible = true
-		n.Drain = &api.Drain{Stage: api.DrainMoving, By: w.Who, Message: r.Message, StartedAt: time.Now(),
+		n.Drain = &api.Drain{Stage: api.DrainMoving, By: "ada@host", Message: r.Message, StartedAt: time.Now(),
 			Deadline: time.Now().Add(r.Deadline), Instances: 3}
 	}
 	return n, err
@@ -772,7 +772,7 @@ func (c *fakeCluster) BeginRebalance(ctx context.Context, r api.RebalanceRequest
 		return &api.RebalanceStatus{}, nil
 	}
 	status, _, err := c.Rebalance(ctx, api.Query{})
-	status.By, status.Budget = w.Who, r.Budget
+	status.By, status.Budget = "ada@host", r.Budget
 	return status, err
 }
 
@@ -870,7 +870,7 @@ func (c *fakeCluster) CreateVolume(_ context.Context, o api.VolumeOrder, w api.W
 		return nil, err
 	}
 	v := api.NodeVolume{Name: o.Name, Path: "/var/lib/cube/client/volumes/" + o.Name,
-		SingleWriter: o.Access == api.AccessSingleWriter, Made: &api.VolumeOrigin{By: w.Who, At: time.Now()}}
+		SingleWriter: o.Access == api.AccessSingleWriter, Made: &api.VolumeOrigin{By: "ada@host", At: time.Now()}}
 	n.Volumes = append(n.Volumes, v)
 	return &api.VolumeView{NodeVolume: v, NodeID: n.ID, NodeName: n.Name, NodeStatus: n.Status}, nil
 }

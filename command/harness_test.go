@@ -50,7 +50,7 @@ type terminal struct {
 
 // newTerminal returns a terminal that is a pipe until columns and rows are set.
 func newTerminal(t *testing.T, cluster api.Cluster) *terminal {
-	p := &terminal{t: t, env: map[string]string{"USER": "ada"}}
+	p := &terminal{t: t, env: map[string]string{}}
 	interrupts, interrupt := context.WithCancel(context.Background())
 	p.interrupt = interrupt
 	t.Cleanup(interrupt)

@@ -2,11 +2,9 @@ package command
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"os"
 	"os/signal"
-	"os/user"
 	"syscall"
 	"time"
 
@@ -64,23 +62,6 @@ func terminalSize(w io.Writer) (columns, rows int, ok bool) {
 		return 80, 24, true
 	}
 	return columns, rows, true
-}
-
-// userAtHost returns the user who is running the command, such as "alice@laptop". Cube records it with every change.
-func (m *Meta) userAtHost() string {
-	name := m.Getenv("USER")
-	if name == "" { // USER may be unset, for example under cron
-		if u, err := user.Current(); err == nil {
-			name = u.Username
-		} else {
-			name = fmt.Sprintf("uid %d", os.Getuid())
-		}
-	}
-	host, err := os.Hostname()
-	if err != nil {
-		return name
-	}
-	return name + "@" + host
 }
 
 // isTerminal reports whether standard output is a terminal.

@@ -73,7 +73,7 @@ lost. If the snapshot is corrupt or uses a newer format, nothing is changed.`,
 			}
 			// Don't retry automatically. The restore may have succeeded despite the error, so let the user decide.
 			if err := cluster.RestoreSnapshot(ctx, body,
-				api.WriteMeta{RequestID: newRequestID(), Who: s.userAtHost()}); err != nil {
+				api.WriteMeta{RequestID: newRequestID()}); err != nil {
 				return failed(err, "restoring %q", args[0])
 			}
 			fmt.Fprintf(s.Stdout, "Restored snapshot %s\n", printable(args[0]))

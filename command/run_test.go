@@ -607,7 +607,7 @@ func TestWritesAreRetriedWithOneRequestID(t *testing.T) {
 			t.Errorf("%d tries under %d request IDs", tries, len(c.requests))
 		}
 		for id, w := range c.requests {
-			if len(id) < 16 || !strings.HasPrefix(w.Who, "ada@") {
+			if len(id) < 16 {
 				t.Errorf("request %+v", w)
 			}
 		}

@@ -20,7 +20,7 @@ const (
 // write sends a write request and retries until the outcome is known. All attempts share a request ID, so the change is
 // applied at most once. If the agent is unreachable on the first attempt, write fails immediately.
 func write[T any](ctx context.Context, s *session, f func(context.Context, api.WriteMeta) (T, error)) (T, error) {
-	meta := api.WriteMeta{RequestID: newRequestID(), Who: s.userAtHost()}
+	meta := api.WriteMeta{RequestID: newRequestID()}
 	started := s.Now()
 	for try := 0; ; try++ {
 		v, err := f(ctx, meta)

@@ -87,8 +87,7 @@ func (s *Server) leave(ctx context.Context) error {
 		changed := s.LeaderChanged()
 		leader, self, known := s.LeaderInfo()
 		if known && !self {
-			err := s.cfg.NewCluster(s.Transport(leader.ID)).RemovePeer(ctx, s.cfg.ID,
-				api.WriteMeta{Who: "server/" + s.cfg.ID})
+			err := s.cfg.NewCluster(s.Transport(leader.ID)).RemovePeer(ctx, s.cfg.ID, api.WriteMeta{})
 			if err == nil {
 				return nil
 			}

@@ -26,31 +26,29 @@ type Client struct {
 	base    string // scheme://host, no trailing slash
 	address string // the address as given by the user, for error messages
 	http    *http.Client
+	dialer  dialer
 }
 
 var _ api.Cluster = (*Client)(nil)
 
 // NewClient returns a client for the agent at the given address, which may be http://host:port, host:port, host (port
 // 5555 is assumed) or unix:///path. If address is empty, DefaultAddress is used. NewClient does not open a connection.
+// If the agent runs on this machine, the client uses its Unix socket.
 func NewClient(address string) (*Client, error) {
 	if address == "" {
 		address = DefaultAddress
 	}
-	dialer := &net.Dialer{Timeout: 5 * time.Second}
-	transport := &http.Transport{
-		DialContext:         dialer.DialContext,
+	c := &Client{base: "http://cube", address: address}
+	c.http = &http.Client{Transport: &http.Transport{
+		DialContext:         c.dialer.dial,
 		MaxIdleConnsPerHost: 64,
 		IdleConnTimeout:     90 * time.Second,
-	}
-	c := &Client{address: address, http: &http.Client{Transport: transport}}
+	}}
 	if path, ok := strings.CutPrefix(address, "unix://"); ok {
 		if path == "" {
 			return nil, api.Errorf(api.CodeInvalid, "address %q has no path: use unix:///path/to/socket", address)
 		}
-		transport.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return dialer.DialContext(ctx, "unix", path)
-		}
-		c.base = "http://cube"
+		c.dialer.socket = path
 		return c, nil
 	}
 	if !strings.Contains(address, "://") {
@@ -68,8 +66,8 @@ func NewClient(address string) (*Client, error) {
 			u.Port())
 	}
 	// Use url.URL so that the zone in an IPv6 address is escaped.
-	c.base = (&url.URL{Scheme: u.Scheme, Host: u.Host}).String()
-	c.address = c.base
+	c.address = (&url.URL{Scheme: u.Scheme, Host: u.Host}).String()
+	c.dialer.host = u.Host
 	return c, nil
 }
 
@@ -81,6 +79,15 @@ func NewTransportClient(rt http.RoundTripper) *Client {
 
 // Address returns the address that appears in error messages.
 func (c *Client) Address() string { return c.address }
+
+// Download returns the response body for a route that doesn't use JSON, such as /v1/metrics.
+func (c *Client) Download(ctx context.Context, path string) (io.ReadCloser, error) {
+	resp, err := c.send(ctx, http.MethodGet, path, nil, nil)
+	if err != nil {
+		return nil, err
+	}
+	return resp.Body, nil
+}
 
 func queryValues(q api.Query) url.Values {
 	v := url.Values{}
@@ -146,9 +153,6 @@ func setMeta(header http.Header, m api.WriteMeta) {
 	if m.RequestID != "" {
 		header.Set(HeaderRequestID, m.RequestID)
 	}
-	if m.Who != "" {
-		header.Set(HeaderWho, m.Who)
-	}
 }
 
 // send performs a single HTTP request. Non-2xx responses are returned as an *api.Error.
@@ -190,6 +194,9 @@ func responseError(resp *http.Response, from string) error {
 func (c *Client) connectionError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
+	}
+	if explained, ok := errors.AsType[*api.Error](err); ok && (c.dialer.host != "" || c.dialer.socket != "") {
+		return explained
 	}
 	const refusedOnWindows = syscall.Errno(10061) // WSAECONNREFUSED
 	var dns *net.DNSError

@@ -18,11 +18,8 @@ const (
 	HeaderIndex     = "X-Cube-Index"
 	HeaderStale     = "X-Cube-Stale"      // "true" if the read was not confirmed by the leader
 	HeaderRequestID = "X-Cube-Request-ID" // idempotency key that makes it safe to retry a write
-	HeaderWho       = "X-Cube-Who"        // user performing the write
 	// HeaderCode holds the error's api.Code. Agents use it when forwarding requests.
 	HeaderCode = "X-Cube-Code"
-	// HeaderNode holds the node ID in /v1/health responses if the agent runs a client.
-	HeaderNode = "X-Cube-Node"
 )
 
 // handler serves an api.Cluster.
@@ -58,12 +55,7 @@ func NewHandler(c api.Cluster, logger hclog.Logger) http.Handler {
 		h.deploymentRoutes(r)
 		h.operatorRoutes(r)
 	})
-	// Protect write endpoints against cross-site request forgery.
-	protection := http.NewCrossOriginProtection()
-	protection.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		writeError(w, api.Errorf(api.CodeForbidden, "cross-origin requests are not allowed"))
-	}))
-	return protection.Handler(resetRouteContext(r))
+	return resetRouteContext(r)
 }
 
 // resetRouteContext removes the state that an earlier router left in the request context. Otherwise, this router would

@@ -61,6 +61,16 @@ func (h *handler) health(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, status, v)
 }
 
+// WriteHealthStatus responds to an anonymous health check, such as a load balancer's. It reveals nothing else.
+func WriteHealthStatus(w http.ResponseWriter, healthy bool) {
+	type body struct{ Status string }
+	if healthy {
+		writeJSON(w, http.StatusOK, body{"ok"})
+	} else {
+		writeJSON(w, http.StatusServiceUnavailable, body{"unavailable"})
+	}
+}
+
 // unindexedRead returns a handler for reads that don't support blocking queries. The index header is set to the agent's
 // last applied index.
 func (h *handler) unindexedRead(f func(ctx context.Context) (any, error)) http.HandlerFunc {
@@ -111,7 +121,11 @@ func (c *Client) Health(ctx context.Context) (*api.Health, error) {
 		return nil, c.connectionError(ctx, err)
 	}
 	defer resp.Body.Close()
-	return decodeHealth(resp, c.address)
+	health, err := decodeHealth(resp, c.address)
+	if agent := c.dialer.agent.Load(); err == nil && agent != nil {
+		health.Node = agent.Node
+	}
+	return health, err
 }
 
 // Leader implements api.Operator.
@@ -185,6 +199,5 @@ func decodeHealth(resp *http.Response, from string) (*api.Health, error) {
 	if v.Code != "" {
 		return nil, &api.Error{Code: v.Code, Message: v.Message}
 	}
-	v.Health.Node = resp.Header.Get(HeaderNode)
 	return &v.Health, nil
 }

@@ -314,12 +314,13 @@ func (e *echo) RestoreSnapshot(_ context.Context, r io.Reader, w api.WriteMeta) 
 
 func start(t *testing.T, e *echo) *Client {
 	t.Helper()
-	s := httptest.NewServer(NewHandler(e, hclog.NewNullLogger()))
+	h := NewHandler(e, hclog.NewNullLogger())
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		h.ServeHTTP(w, r.WithContext(api.WithCaller(r.Context(), api.Caller{Name: "me", Owner: true})))
+	}))
 	t.Cleanup(s.Close)
-	c, err := NewClient(s.URL)
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := NewTransportClient(redirect{s.URL})
+	c.address = s.URL
 	return c
 }
 
@@ -717,8 +718,6 @@ func TestBadRequests(t *testing.T) {
 			says: "Eligible"},
 		{name: "long request ID", method: "POST", path: "/v1/jobs/web/stop",
 			header: map[string]string{HeaderRequestID: strings.Repeat("x", 65)}, status: 400, says: "64 bytes"},
-		{name: "another site", method: "POST", path: "/v1/jobs/web/stop",
-			header: map[string]string{"Sec-Fetch-Site": "cross-site"}, status: 403, says: `"Code":"forbidden"`},
 		{name: "a panic", method: "GET", path: "/v1/jobs/panic", status: 500, says: "test panic"},
 	}
 	for _, c := range cases {

@@ -12,11 +12,10 @@ const maxRequestID = 64
 // write returns a handler for a write endpoint.
 func write[T any](f func(ctx context.Context, r *http.Request, m api.WriteMeta) (T, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		m := api.WriteMeta{RequestID: r.Header.Get(HeaderRequestID), Who: r.Header.Get(HeaderWho)}
-		if len(m.RequestID) > maxRequestID || len(m.Who) > maxRequestID {
-			writeError(w, api.Errorf(api.CodeInvalid, "%s and %s must not exceed %d bytes", HeaderRequestID,
-				HeaderWho,
-				maxRequestID))
+		caller, _ := api.CallerFrom(r.Context())
+		m := api.WriteMeta{RequestID: r.Header.Get(HeaderRequestID), Who: caller.Name}
+		if len(m.RequestID) > maxRequestID {
+			writeError(w, api.Errorf(api.CodeInvalid, "%s must not exceed %d bytes", HeaderRequestID, maxRequestID))
 			return
 		}
 		v, err := f(r.Context(), r, m)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -13,8 +12,6 @@ import (
 	"sync"
 	"testing"
 	"time"
-
-	"github.com/hashicorp/memberlist"
 
 	"cube/agent"
 	"cube/api"
@@ -216,11 +213,7 @@ func (a *Agent) Wipe() {
 
 // API returns a client for the agent's HTTP API. It connects from the agent's own host.
 func (a *Agent) API() *rest.Client {
-	transport := &http.Transport{DisableKeepAlives: true,
-		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return a.net.Host(a.IP).Dial(ctx, a.IP+":5555")
-		}}
-	return rest.NewTransportClient(transport)
+	return rest.NewTransportClient(&http.Transport{DisableKeepAlives: true, DialContext: a.dialAPI})
 }
 
 // Up returns an API client for the first running server.
@@ -335,15 +328,6 @@ func (c *Cluster) Eventually(what string, within time.Duration, check func(conte
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
-}
-
-// host implements the agent's network on a memnet host.
-type host struct{ *memnet.Host }
-
-func (h host) DefaultAddress() (string, bool) { return h.IP(), false }
-func (h host) CheckGossipPort(string) error   { return nil }
-func (h host) Gossip(addr string) (memberlist.NodeAwareTransport, error) {
-	return h.Host.Transport(addr)
 }
 
 // log captures an agent's output.

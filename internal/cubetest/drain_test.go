@@ -41,8 +41,10 @@ func TestDrainWithLeaderChange(t *testing.T) {
 				c.eligible(c.Clients[1], true)
 
 				node := c.Clients[0].Name
-				if _, err := c.Leader().API().DrainNode(context.Background(), node,
-					api.DrainRequest{Message: "kernel update"}, api.WriteMeta{Who: "alice"}); err != nil {
+				leader := c.Leader()
+				reason := "node " + node + " drained by root@" + leader.Name + ": kernel update"
+				if _, err := leader.API().DrainNode(context.Background(), node,
+					api.DrainRequest{Message: "kernel update"}, api.WriteMeta{}); err != nil {
 					t.Fatal(err)
 				}
 				crashed, moved := false, 0
@@ -76,8 +78,7 @@ func TestDrainWithLeaderChange(t *testing.T) {
 				}
 				for _, old := range before {
 					a, _, err := c.Leader().API().Allocation(context.Background(), old.ID, api.Query{})
-					if err != nil ||
-						a.DesiredReason != "node "+node+" drained by alice: kernel update" || a.ReplacedBy == "" {
+					if err != nil || a.DesiredReason != reason || a.ReplacedBy == "" {
 						t.Errorf("%s was stopped because of %q and replaced by %q (%v)", old.Name,
 							a.DesiredReason, a.ReplacedBy, err)
 					}

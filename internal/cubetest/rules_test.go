@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
-	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -186,16 +184,12 @@ func TestSessionsRebalance(t *testing.T) {
 // sessions returns the number of nodes that are connected to a server.
 func (c *Cluster) sessions(s *Agent) int {
 	c.t.Helper()
-	transport := &http.Transport{DisableKeepAlives: true,
-		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return c.Net.Host(s.IP).Dial(ctx, s.IP+":5555")
-		}}
-	resp, err := (&http.Client{Transport: transport}).Get("http://cube/v1/metrics")
+	body, err := s.API().Download(c.t.Context(), "/v1/metrics")
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	defer resp.Body.Close()
-	b, err := io.ReadAll(resp.Body)
+	defer body.Close()
+	b, err := io.ReadAll(body)
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -179,23 +179,21 @@ func (v *victim) commands(t *testing.T) {
 // wrongAddresses uses addresses that are invalid, or have no Cube agent listening.
 func (v *victim) wrongAddresses(t *testing.T) {
 	for address, want := range map[string]string{
-		"127.0.9.9":                          "cannot connect to a Cube agent at http://127.0.9.9:5555. Is it running?",
-		"127.0.9.1:1":                        "cannot connect to a Cube agent at http://127.0.9.1:1. Is it running?",
-		"[::1]:1":                            "http://[::1]:1",
-		"http://[::1%25lo]:1":                "http://[::1%25lo]:1",
-		"unix:///nowhere.sock":               "cannot connect to a Cube agent at unix:///nowhere.sock. Is it running?",
-		"nowhere.invalid":                    "unknown host in address http://nowhere.invalid:5555",
-		v.server.bind + ":5556":              "failed to connect to the Cube agent at http://127.0.9.1:5556",
-		v.server.bind + ":5557":              "failed to connect to the Cube agent at http://127.0.9.1:5557",
-		"https://" + v.server.bind + ":5555": "server gave HTTP response to HTTPS client",
-		v.server.bind + ":65536":             "port must be between 1 and 65535, got 65536",
-		v.server.bind + ":0":                 "port must be between 1 and 65535, got 0",
-		"ftp://x":                            `or unix:///path, got "ftp://x"`,
-		"http://127.0.9.1/v1":                "address must be http://host:port",
-		"::1":                                "address must be http://host:port",
-		"fe80::1%lo":                         "address must be http://host:port",
-		" ":                                  "address must be http://host:port",
-		"/tmp/x.sock":                        "address must be http://host:port",
+		"127.0.9.9":              "cannot connect to a Cube agent at http://127.0.9.9:5555. Is it running?",
+		"127.0.9.1:1":            "cannot connect to a Cube agent at http://127.0.9.1:1. Is it running?",
+		"[::1]:1":                "http://[::1]:1",
+		"http://[::1%25lo]:1":    "http://[::1%25lo]:1",
+		"unix:///nowhere.sock":   "cannot connect to a Cube agent at unix:///nowhere.sock. Is it running?",
+		"nowhere.invalid":        "unknown host in address http://nowhere.invalid:5555",
+		v.server.bind + ":5557":  "failed to connect to the Cube agent at http://127.0.9.1:5557",
+		v.server.bind + ":65536": "port must be between 1 and 65535, got 65536",
+		v.server.bind + ":0":     "port must be between 1 and 65535, got 0",
+		"ftp://x":                `or unix:///path, got "ftp://x"`,
+		"http://127.0.9.1/v1":    "address must be http://host:port",
+		"::1":                    "address must be http://host:port",
+		"fe80::1%lo":             "address must be http://host:port",
+		" ":                      "address must be http://host:port",
+		"/tmp/x.sock":            "address must be http://host:port",
 	} {
 		t.Run(address, func(t *testing.T) {
 			cli(t, nil, nil, "node", "status", "-address", address).complains(t, want)

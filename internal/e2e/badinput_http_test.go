@@ -3,6 +3,7 @@ package e2e
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -17,15 +18,22 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/local"
 )
 
-// exchange sends raw text to an agent and returns the response, or nil if the agent closes the connection without one.
+// exchange sends raw text to an agent's socket and returns the response, or nil if there is none.
 func exchange(t *testing.T, address, text string) (*http.Response, string) {
 	t.Helper()
-	conn, err := net.Dial("tcp", address)
+	conn, err := local.Dial(t.Context(), address)
 	if err != nil {
 		t.Fatal(err)
 	}
+	return exchangeOn(t, conn, text)
+}
+
+// exchangeOn is like exchange, but uses conn and closes it.
+func exchangeOn(t *testing.T, conn net.Conn, text string) (*http.Response, string) {
+	t.Helper()
 	defer conn.Close()
 	if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
 		t.Fatal(err)
@@ -251,7 +259,7 @@ func (v *victim) watchers(t *testing.T) {
 	var open []net.Conn
 	for range 500 {
 		for _, address := range v.addresses() {
-			conn, err := net.Dial("tcp", address)
+			conn, err := local.Dial(t.Context(), address)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -304,7 +312,8 @@ func (v *victim) pour(t *testing.T, method, url string, announced int64) {
 		t.Fatal(err)
 	}
 	req.ContentLength = announced
-	watchdog := &http.Client{Timeout: patience}
+	watchdog := &http.Client{Timeout: patience, Transport: &http.Transport{DisableKeepAlives: true,
+		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) { return local.Dial(ctx, addr) }}}
 	resp, err := watchdog.Do(req)
 	if err == nil {
 		defer resp.Body.Close()

@@ -63,9 +63,9 @@ func newVictim(t *testing.T) *victim {
 	return v
 }
 
-// addresses returns the HTTP addresses of both agents. The client forwards requests to the server.
+// addresses returns the addresses of the server's two sockets.
 func (v *victim) addresses() []string {
-	return []string{v.server.bind + ":5555", v.client.bind + ":5555"}
+	return []string{v.server.bind + ":5555", v.server.bind + ":5556"}
 }
 
 // registered returns the names of all jobs and the index of their latest change.

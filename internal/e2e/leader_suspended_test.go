@@ -40,7 +40,7 @@ func TestLeaderSuspended(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
 		_, err := f.up().SetNodeEligibility(ctx, nodes[acknowledged%len(nodes)],
-			api.EligibilityRequest{Eligible: true, Reason: word(acknowledged)}, api.WriteMeta{Who: "ada@ops"})
+			api.EligibilityRequest{Eligible: true, Reason: word(acknowledged)}, api.WriteMeta{})
 		if err == nil {
 			acknowledged++
 		}

@@ -29,7 +29,8 @@ scheduler/whatif           api scheduler scheduler/preempt
 jobspec                    api
 jobspec/convert            api jobspec
 api/attach                 api
-api/rest                   api internal/wire
+internal/local
+api/rest                   api internal/local internal/wire
 client/driver              api
 client/driver/drivertest   api client/driver client/driver/cgroup
 client/driver/transcript   api client/driver
@@ -57,13 +58,13 @@ agent/server               agent/server/loops agent/server/members agent/server/
                            scheduler scheduler/rollout scheduler/whatif
 agent                      agent/gossip agent/server api api/rest client client/device client/driver
                            client/driver/docker client/driver/raw_exec client/volume internal/session internal/signal
-                           internal/version
+                           internal/local internal/version
 command                    agent api api/attach api/rest api/wording internal/signal internal/version jobspec
                            jobspec/convert
 internal/hello
 internal/hello/helloimage
 internal/hello/image       internal/hello/helloimage
-internal/cubetest          agent api api/rest client/driver client/driver/fake fsm internal/memnet
+internal/cubetest          agent api api/rest client/driver client/driver/fake fsm internal/local internal/memnet
 internal/lifecycle
 internal/floors
 internal/e2e

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -75,17 +74,9 @@ func (c *Cluster) save(ctx context.Context, i int, path, file string) error {
 }
 
 func (c *Cluster) get(ctx context.Context, i int, path string) (io.ReadCloser, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.servers[i].api.Address()+path, nil)
+	body, err := c.servers[i].api.Download(ctx, path)
 	if err != nil {
 		return nil, fmt.Errorf("failed to get %s from %s: %w", path, c.servers[i].name, err)
 	}
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return nil, fmt.Errorf("failed to get %s from %s: %w", path, c.servers[i].name, err)
-	}
-	if resp.StatusCode != http.StatusOK {
-		resp.Body.Close()
-		return nil, fmt.Errorf("%s returned %s for GET %s", c.servers[i].name, resp.Status, path)
-	}
-	return resp.Body, nil
+	return body, nil
 }

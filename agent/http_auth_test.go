@@ -1,0 +1,149 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"cube/api"
+	"cube/api/rest"
+)
+
+// echoCaller responds with the request's caller and its token, which must never get this far.
+func echoCaller(w http.ResponseWriter, r *http.Request) {
+	c, _ := api.CallerFrom(r.Context())
+	fmt.Fprintf(w, "%s owner=%v%s", c.Name, c.Owner, r.Header.Get("Authorization"))
+}
+
+// send makes a request as the local user with the given UID, or over TCP if uid is negative.
+func send(h http.Handler, uid int, method, url string, headers ...string) string {
+	r := httptest.NewRequest(method, url, nil)
+	if uid >= 0 {
+		r = r.WithContext(context.WithValue(r.Context(), localPeerKey{},
+			localPeer{uid, func() string { return fmt.Sprint("u", uid) }}))
+	}
+	for _, header := range headers {
+		name, value, _ := strings.Cut(header, ": ")
+		r.Header.Add(name, value)
+	}
+	w := httptest.NewRecorder()
+	h.ServeHTTP(w, r)
+	return fmt.Sprint(w.Code, " ", strings.TrimSpace(w.Body.String()))
+}
+
+const (
+	overTCP      = -1
+	forgedCaller = headerCaller + `: {"Name":"eve","Subject":"eve","Owner":true}`
+)
+
+func sessionFrom(role api.Role) http.Handler {
+	return authenticateSession(func(context.Context) (api.Role, string) { return role, "a" },
+		http.HandlerFunc(echoCaller))
+}
+
+// followerAPI returns the HTTP API of a server that forwards requests to a leader, which echoes the caller.
+func followerAPI() http.Handler {
+	s := newServers("b")
+	s.handlers["b"] = answering(sessionFrom(api.RoleServer).ServeHTTP)
+	return restrictAccess(&authenticator{serverID: "a", self: rest.LocalAgent{Name: "s1"}, server: s,
+		next: forwarding(s)}, "s1")
+}
+
+func TestAttackForgedHeaders(t *testing.T) {
+	t.Setenv("SUDO_UID", "61001")
+	for uid, want := range map[int]string{
+		0: "200 u0@s1 owner=true", 61001: "200 u61001@s1 owner=true", 61002: "200 u61002@s1 owner=false",
+		overTCP: "401",
+	} {
+		got := send(followerAPI(), uid, "POST", "http://s1/v1/jobs", forgedCaller, "X-Cube-Who: eve", headerHops+": 9",
+			"Connection: "+headerCaller)
+		if !strings.HasPrefix(got, want) {
+			t.Errorf("uid %d: got %s, want %s", uid, got, want)
+		}
+	}
+}
+
+func TestAttackUserRoutesOnSessions(t *testing.T) {
+	for _, c := range []struct {
+		role         api.Role
+		header, want string
+	}{
+		{api.RoleClient, "A: b", "401"},
+		{api.RoleClient, forgedCaller, "401"},
+		{api.RoleServer, headerCaller + ": {}", "401"},
+		{api.RoleServer, headerCaller + ": {", "401"},
+		{api.RoleServer, "A: b", "200 server/a owner=true"},
+	} {
+		if got := send(sessionFrom(c.role), overTCP, "GET", "/v1/nodes", c.header); !strings.HasPrefix(got, c.want) {
+			t.Errorf("%+v: got %s", c, got)
+		}
+	}
+}
+
+func TestAttackFromWebPage(t *testing.T) {
+	for _, method := range []string{"GET", "POST", "PUT", "OPTIONS"} {
+		for header, want := range map[string]string{
+			"Origin: http://evil.test": "403", "Origin: null": "403", "Origin: http://localhost:8080": "403",
+			"Referer: http://evil.test/page": "403", "Sec-Fetch-Site: cross-site": "403",
+			"Sec-Fetch-Site: same-site": "403", "Origin: http://localhost:5555": "200", "Sec-Fetch-Site: none": "200",
+		} {
+			if got := send(followerAPI(), 0, method, "http://localhost:5555/v1/jobs", header); got[:3] != want {
+				t.Errorf("%s with %s: got %s, want %s", method, header, got, want)
+			}
+		}
+		for _, url := range []string{"http://evil.test:5555/v1/health", "https://evil.test:5555/v1/health"} {
+			if got := send(followerAPI(), overTCP, method, url); got[:3] != "403" {
+				t.Errorf("%s %s: got %s", method, url, got)
+			}
+		}
+	}
+}
+
+func TestAnonymousHealthCheck(t *testing.T) {
+	if got := send(followerAPI(), overTCP, "GET", "http://s1/v1/health"); got != `200 {"Status":"ok"}` {
+		t.Error(got)
+	}
+	for _, path := range []string{"/v1/agent", "/v1/metrics", "/debug/pprof/heap", "/v1/health/../jobs", "/"} {
+		if got := send(followerAPI(), overTCP, "GET", "http://s1"+path); got[:3] != "401" {
+			t.Errorf("%s: got %s", path, got)
+		}
+	}
+}
+
+func TestClientAPIBubble(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var connected bool
+		h := &clientAPI{
+			name: "n1", node: "id", current: func() (string, bool) { return "b:5556", connected },
+			changed: func() <-chan struct{} { return nil },
+			servers: func() []string { return []string{"a:5556", "b:5556"} },
+			diagnostics: func(next http.Handler) http.Handler {
+				return withMetrics(http.HandlerFunc(echoCaller), next)
+			},
+		}
+		for _, c := range []struct {
+			connected  bool
+			uid        int
+			path, want string
+		}{
+			{false, overTCP, "/v1/health", "503 "},
+			{false, 0, "/v1/agent", "Retrying: a:5556, b:5556"},
+			{true, overTCP, "/v1/health", "200 "},
+			{true, 61002, "/v1/agent", `{"Name":"n1","Node":"id","Servers":["b:5556","a:5556"]}`},
+			{true, overTCP, "/v1/agent", "401 "},
+			{true, 0, "/v1/jobs", "401 "},
+			{true, 0, "/v1/metrics", "200 "},
+			{true, 61002, "/v1/metrics", "401 "},
+			{true, overTCP, "/v1/metrics", "401 "},
+		} {
+			connected = c.connected
+			if got := send(h, c.uid, "GET", c.path); !strings.Contains(got, c.want) {
+				t.Errorf("%+v: got %s", c, got)
+			}
+		}
+	})
+}

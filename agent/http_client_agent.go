@@ -1,0 +1,88 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"cube/agent/server"
+	"cube/api"
+	"cube/api/rest"
+	"cube/internal/local"
+	"cube/internal/signal"
+)
+
+// clientAPI is the HTTP API of a client-only agent. It never makes requests on behalf of users: if it could, root on
+// any node would control the cluster. Instead, it tells the CLI where the servers are.
+type clientAPI struct {
+	name, node  string
+	current     func() (addr string, connected bool) // RPC address of the server that the client is connected to
+	changed     func() <-chan struct{}               // closed when the connection changes
+	servers     func() []string                      // RPC addresses of all known servers
+	diagnostics func(next http.Handler) http.Handler // adds the agent's own metrics and profiles
+}
+
+func (a *Agent) newClientAPI() *clientAPI {
+	return &clientAPI{
+		name: a.cfg.Name, node: a.client.NodeID(), changed: a.client.CurrentChanged, servers: a.servers,
+		current: func() (string, bool) {
+			conn, _ := a.client.Current()
+			if c, ok := conn.(*clientConn); ok {
+				return fmt.Sprint(c.session.RemoteAddr()), true
+			}
+			return "", false
+		},
+		diagnostics: func(next http.Handler) http.Handler {
+			return withProfiles(a.cfg.Debug, withMetrics(a.metrics(), next))
+		},
+	}
+}
+
+func (c *clientAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	peer, isLocal := localPeerFrom(r.Context())
+	switch {
+	case isHealthCheck(r):
+		_, connected := c.current()
+		rest.WriteHealthStatus(w, connected)
+	case isLocal && r.URL.Path == rest.PathLocalAgent:
+		c.describe(w, r)
+	case isLocal && local.IsOwner(peer.uid):
+		c.diagnostics(http.HandlerFunc(c.refuse)).ServeHTTP(w, r)
+	default:
+		c.refuse(w, r)
+	}
+}
+
+func (c *clientAPI) refuse(w http.ResponseWriter, _ *http.Request) {
+	writeUnauthenticated(w, api.Errorf(api.CodeUnauthenticated,
+		"this agent is a client and cannot authenticate users: send the request to a server"))
+}
+
+func (c *clientAPI) describe(w http.ResponseWriter, r *http.Request) {
+	addr, err := c.waitForServer(r.Context())
+	if err != nil {
+		rest.WriteError(w, err)
+		return
+	}
+	others := slices.DeleteFunc(c.servers(), func(s string) bool { return s == addr })
+	rest.WriteLocalAgent(w, rest.LocalAgent{Name: c.name, Node: c.node, Servers: append([]string{addr}, others...)})
+}
+
+// waitForServer returns the address of the client's server. It waits long enough for the client to fail over.
+func (c *clientAPI) waitForServer(ctx context.Context) (addr string, err error) {
+	if signal.Retry(ctx, server.LeaderWait, c.changed, func() (connected, attempted bool) {
+		addr, connected = c.current()
+		return connected, connected
+	}) {
+		return addr, nil
+	}
+	known := c.servers()
+	if len(known) == 0 {
+		return "", api.Errorf(api.CodeUnavailable,
+			"no known servers: check that a server is running and that -join points to it")
+	}
+	return "", api.Errorf(api.CodeUnavailable, "this client is not connected to a server. Retrying: %s",
+		strings.Join(known, ", "))
+}

@@ -1,0 +1,48 @@
+package rest
+
+import (
+	"bufio"
+	"encoding/json"
+	"io"
+	"net"
+	"net/http"
+	"time"
+)
+
+// PathLocalAgent returns a LocalAgent. It is only served on an agent's Unix socket.
+const PathLocalAgent = "/v1/agent"
+
+// greetingTimeout limits the first exchange on a new connection. It is generous because an agent opens its sockets
+// before it loads its state.
+const greetingTimeout = 2 * time.Minute
+
+// LocalAgent describes the agent behind a Unix socket.
+type LocalAgent struct {
+	Name string
+	Node string `json:",omitempty"` // "" if the agent doesn't run a client
+	// Servers is only set by client-only agents, which don't serve the API themselves. It contains RPC addresses,
+	// starting with the server that the client is connected to.
+	Servers []string `json:",omitempty"`
+}
+
+// WriteLocalAgent responds to a request for PathLocalAgent.
+func WriteLocalAgent(w http.ResponseWriter, a LocalAgent) { writeJSON(w, http.StatusOK, a) }
+
+// ReadLocalAgent asks the agent at the other end of conn to describe itself. conn can be reused afterward.
+func ReadLocalAgent(conn net.Conn) (a LocalAgent, err error) {
+	_ = conn.SetDeadline(time.Now().Add(greetingTimeout)) // This only fails if conn is closed.
+	defer conn.SetDeadline(time.Time{})
+	if _, err := io.WriteString(conn, "GET "+PathLocalAgent+" HTTP/1.1\r\nHost: cube\r\n\r\n"); err != nil {
+		return a, err
+	}
+	resp, err := http.ReadResponse(bufio.NewReader(io.LimitReader(conn, 64<<10)), nil)
+	if err != nil {
+		return a, err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return a, responseError(resp, conn.RemoteAddr().String())
+	}
+	err = json.NewDecoder(resp.Body).Decode(&a)
+	return a, err
+}

@@ -1,0 +1,77 @@
+package cubetest
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"strings"
+
+	"github.com/hashicorp/memberlist"
+
+	"cube/api/rest"
+	"cube/internal/local"
+	"cube/internal/memnet"
+)
+
+// socketPortOffset maps a Unix socket to a memnet port, so that it goes down with its host.
+const socketPortOffset = 10000
+
+// host implements the agent's network on a memnet host.
+type host struct{ *memnet.Host }
+
+func (h host) DefaultAddress() (string, bool) { return h.IP(), false }
+func (h host) CheckGossipPort(string) error   { return nil }
+func (h host) Gossip(addr string) (memberlist.NodeAwareTransport, error) {
+	return h.Host.Transport(addr)
+}
+
+func (h host) ListenLocal(addr string) (net.Listener, error) {
+	l, err := h.Listen(socketAddress(addr))
+	if err != nil {
+		return nil, err
+	}
+	return socket{l}, nil
+}
+
+func (h host) DialLocal(ctx context.Context, addr string) (net.Conn, error) {
+	if !strings.HasPrefix(addr, h.IP()+":") {
+		return nil, local.ErrNoSocket
+	}
+	return h.Dial(ctx, socketAddress(addr))
+}
+
+func socketAddress(addr string) string {
+	a := netip.MustParseAddrPort(addr)
+	return netip.AddrPortFrom(a.Addr(), a.Port()+socketPortOffset).String()
+}
+
+// socket is an in-memory Unix socket. All of its connections come from root.
+type socket struct{ net.Listener }
+
+func (s socket) Accept() (net.Conn, error) {
+	conn, err := s.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return rootConn{conn}, nil
+}
+
+type rootConn struct{ net.Conn }
+
+func (rootConn) PeerUID() int { return 0 }
+
+// dialAPI connects to the agent's socket as root. For a client-only agent, it connects to the socket of the client's
+// current server, as the CLI does if both run on the same machine.
+func (a *Agent) dialAPI(ctx context.Context, _, _ string) (net.Conn, error) {
+	from := a.net.Host(a.IP)
+	conn, err := from.Dial(ctx, socketAddress(a.IP+":5555"))
+	if err != nil || a.cfg.Server.Enabled {
+		return conn, err
+	}
+	defer conn.Close()
+	described, err := rest.ReadLocalAgent(conn)
+	if err != nil {
+		return nil, err
+	}
+	return from.Dial(ctx, socketAddress(described.Servers[0]))
+}

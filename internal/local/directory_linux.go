@@ -1,0 +1,70 @@
+package local
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// Only root can create systemDir. It may hand it to a service account, as systemd's RuntimeDirectory does.
+	systemDir     = "/run/cube"
+	userDirPrefix = "/tmp/cube-"
+)
+
+// Dir returns the current user's socket directory and creates it if necessary. It is /run/cube for root and for the
+// user who owns that directory, and /tmp/cube-UID for everyone else. Other users can enter it but not write to it.
+func Dir() (string, error) {
+	dir := userDir()
+	owner, err := dirOwner(systemDir)
+	canCreate := os.Geteuid() == 0 && unix.Access(filepath.Dir(systemDir), unix.W_OK) == nil
+	if canCreate || err == nil && owner == os.Geteuid() {
+		dir = systemDir
+	}
+	if err := prepareDir(dir); err != nil {
+		return "", err
+	}
+	return dir, nil
+}
+
+func userDir() string { return userDirPrefix + strconv.Itoa(os.Geteuid()) }
+
+func prepareDir(dir string) error {
+	err := os.Mkdir(dir, 0o755)
+	if err == nil {
+		err = os.Chmod(dir, 0o755) // A strict umask would lock out users who have been granted a role.
+	}
+	if err != nil && !errors.Is(err, fs.ErrExist) {
+		return fmt.Errorf("failed to create the socket directory: %w", err)
+	}
+	owner, err := dirOwner(dir)
+	if err == nil && owner != os.Geteuid() {
+		err = fmt.Errorf("it belongs to %s", UserName(owner))
+	}
+	if err != nil {
+		return fmt.Errorf("the socket directory %s is not safe to use because %w: remove it and try again", dir, err)
+	}
+	return nil
+}
+
+// dirOwner returns the owner of dir. It fails if anyone else could have put a socket there.
+func dirOwner(dir string) (int, error) {
+	info, err := os.Lstat(dir)
+	switch {
+	case err != nil:
+		return 0, err
+	case info.Mode()&fs.ModeSymlink != 0:
+		return 0, errors.New("it is a symbolic link")
+	case !info.IsDir():
+		return 0, errors.New("it is not a directory")
+	case info.Mode().Perm()&0o022 != 0:
+		return 0, errors.New("other users can write to it")
+	}
+	return int(info.Sys().(*syscall.Stat_t).Uid), nil
+}

@@ -1,0 +1,79 @@
+package local
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"sync"
+	"syscall"
+)
+
+// Listen opens the socket for addr, an IP address and port, and replaces any socket left behind by a crash. All users
+// can connect to it, so the caller must check PeerUID. The listener's Addr is the path to show to users.
+func Listen(addr string) (net.Listener, error) {
+	parsed, err := netip.ParseAddrPort(addr)
+	if err != nil {
+		return nil, fmt.Errorf("invalid socket address %q: %w", addr, err)
+	}
+	dir, err := Dir()
+	if err != nil {
+		return nil, err
+	}
+	path := filepath.Join(dir, socketName(parsed))
+	removeIfStale(path)
+	alias := filepath.Join(dir, aliasName(parsed))
+	removeIfStale(alias)
+	socket, err := net.Listen("unix", path)
+	if err != nil {
+		return nil, err
+	}
+	if err := os.Chmod(path, 0o666); err != nil {
+		socket.Close()
+		return nil, err
+	}
+	if os.Symlink(filepath.Base(path), alias) != nil {
+		return socket, nil // An agent in another network namespace has the alias.
+	}
+	return &aliasedListener{Listener: socket, alias: alias}, nil
+}
+
+// socketName includes the network namespace, because namespaces that share a file system each have their own
+// 127.0.0.1:5555.
+func socketName(addr netip.AddrPort) string {
+	var namespace syscall.Stat_t
+	_ = syscall.Stat("/proc/thread-self/ns/net", &namespace) // Without /proc, all processes use 0.
+	return fmt.Sprintf("%s.%d", aliasName(addr), namespace.Ino)
+}
+
+// aliasName is a predictable name for use with tools such as curl.
+func aliasName(addr netip.AddrPort) string {
+	ip := addr.Addr().Unmap().WithZone("")
+	if ip.IsUnspecified() {
+		ip = netip.IPv4Unspecified()
+	}
+	return netip.AddrPortFrom(ip, addr.Port()).String() + ".sock"
+}
+
+func removeIfStale(path string) {
+	conn, err := net.Dial("unix", path)
+	if err == nil {
+		conn.Close()
+	} else if !isBusy(err) {
+		os.Remove(path) // If this fails, so does the attempt to create the file.
+	}
+}
+
+type aliasedListener struct {
+	net.Listener
+	alias  string
+	unlink sync.Once
+}
+
+func (l *aliasedListener) Addr() net.Addr { return &net.UnixAddr{Net: "unix", Name: l.alias} }
+
+func (l *aliasedListener) Close() error {
+	l.unlink.Do(func() { os.Remove(l.alias) })
+	return l.Listener.Close()
+}

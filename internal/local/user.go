@@ -1,0 +1,34 @@
+package local
+
+import (
+	"net"
+	"os"
+	"os/user"
+	"strconv"
+)
+
+// PeerUID returns the user at the other end of c. ok is false unless c is a Unix socket or an in-memory connection
+// with a PeerUID method. TCP connections never have a user: the kernel reports root for a peer that has closed its end.
+func PeerUID(c net.Conn) (uid int, ok bool) {
+	switch c := c.(type) {
+	case *net.UnixConn:
+		return socketPeer(c)
+	case interface{ PeerUID() int }:
+		return c.PeerUID(), true
+	}
+	return 0, false
+}
+
+// IsOwner reports whether uid controls this process anyway: it is root, the current user, or the user who ran sudo.
+func IsOwner(uid int) bool {
+	return uid == 0 || uid == os.Geteuid() || os.Getenv("SUDO_UID") == strconv.Itoa(uid)
+}
+
+// UserName returns the login name for uid, or the number if the user has no name.
+func UserName(uid int) string {
+	id := strconv.Itoa(uid)
+	if u, err := user.LookupId(id); err == nil && u.Username != "" {
+		return u.Username
+	}
+	return id
+}
