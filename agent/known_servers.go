@@ -5,6 +5,8 @@ import (
 	"os"
 	"strings"
 
+	"cube/internal/atomicfile"
+
 	"github.com/hashicorp/go-hclog"
 )
 
@@ -19,7 +21,7 @@ type peerCache struct {
 }
 
 func (a peerCache) save(servers []string) {
-	if err := writeSynced(a.path, strings.Join(servers, "\n")+"\n"); err != nil {
+	if err := atomicfile.Write(a.path, []byte(strings.Join(servers, "\n")+"\n")); err != nil {
 		a.logger.Warn(
 			"failed to save known server addresses; only the -join addresses will be used after a restart",
 			"error", err)

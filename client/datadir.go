@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cube/api"
+	"cube/internal/atomicfile"
 )
 
 // dataDir is the client's data directory. A lock prevents other agents from using it while it is open.
@@ -69,26 +70,7 @@ func (d *dataDir) allocation(id string) string { return filepath.Join(d.path, "a
 
 // writeFile writes a file atomically, so that a crash cannot leave it incomplete.
 func (d *dataDir) writeFile(file, content string) error {
-	name := filepath.Join(d.path, file)
-	f, err := os.CreateTemp(d.path, file+"-")
-	if err != nil {
-		return fmt.Errorf("failed to write %s: %w", name, err)
-	}
-	_, err = f.WriteString(content)
-	if err == nil {
-		err = f.Sync()
-	}
-	if e := f.Close(); err == nil {
-		err = e
-	}
-	if err == nil {
-		err = os.Rename(f.Name(), name)
-	}
-	if err != nil {
-		_ = os.Remove(f.Name())
-		return fmt.Errorf("failed to write %s: %w", name, err)
-	}
-	return syncDir(d.path)
+	return atomicfile.Write(filepath.Join(d.path, file), []byte(content))
 }
 
 // setStateAside renames state.db to state.db.<reason> for later inspection, overwriting any existing file with that
@@ -120,16 +102,4 @@ func (d *dataDir) sweep(keep map[string]bool, now time.Time) (removed int, err e
 		removed++
 	}
 	return removed, err
-}
-
-func syncDir(path string) error {
-	f, err := os.Open(path)
-	if err != nil {
-		return fmt.Errorf("failed to sync %s: %w", path, err)
-	}
-	defer f.Close()
-	if err := f.Sync(); err != nil {
-		return fmt.Errorf("failed to sync %s: %w", path, err)
-	}
-	return nil
 }

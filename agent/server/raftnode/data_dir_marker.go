@@ -10,6 +10,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/atomicfile"
 )
 
 // formatVersion is the current format of the data directory. This binary can also read older formats.
@@ -67,30 +68,5 @@ func (m *marker) write(dir string) error {
 	if err != nil {
 		return fmt.Errorf("failed to encode marker file: %w", err)
 	}
-	path := filepath.Join(dir, markerFile)
-	if err := writeDurably(path+".new", append(b, '\n')); err != nil {
-		return fmt.Errorf("failed to write %s: %w", path, err)
-	}
-	if err := os.Rename(path+".new", path); err != nil {
-		return fmt.Errorf("failed to replace marker file: %w", err)
-	}
-	return syncDir(dir)
-}
-
-func writeDurably(path string, b []byte) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(b)
-	return errors.Join(err, f.Sync(), f.Close())
-}
-
-// syncDir fsyncs dir so that renames survive a power failure.
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return fmt.Errorf("failed to open %s: %w", dir, err)
-	}
-	return errors.Join(d.Sync(), d.Close())
+	return atomicfile.Write(filepath.Join(dir, markerFile), append(b, '\n'))
 }
