@@ -1,0 +1,80 @@
+package api
+
+import (
+	"encoding/hex"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// JoinRequest asks for a certificate. A machine that is already a member sets neither Invitation nor Ticket.
+type JoinRequest struct {
+	ID         string
+	Role       Role
+	Name       string
+	Invitation string `json:",omitempty"`
+	Ticket     []byte `json:",omitempty"` // lets the leader match this request to a code that a user enters
+}
+
+// Check validates the request, which can come from anyone.
+func (r *JoinRequest) Check() error {
+	const idBytes, maxName, maxProof = 16, 128, 128
+	id, _ := hex.DecodeString(r.ID)
+	switch {
+	case len(id) != idBytes || hex.EncodeToString(id) != r.ID:
+		return Errorf(CodeInvalid, "the ID must be %d lowercase hexadecimal digits", 2*idBytes)
+	case len(r.Name) > maxName || strings.ContainsFunc(r.Name, func(c rune) bool { return !strconv.IsPrint(c) }):
+		return Errorf(CodeInvalid, "the name must be printable and at most %d bytes long", maxName)
+	case len(r.Invitation) > maxProof || len(r.Ticket) > maxProof:
+		return Errorf(CodeInvalid, "the invitation or ticket is too long")
+	}
+	return r.Role.Check()
+}
+
+// Check returns an error unless r is RoleClient or RoleServer.
+func (r Role) Check() error {
+	if r != RoleClient && r != RoleServer {
+		return Errorf(CodeInvalid, "the role must be client or server, got %.20q", r)
+	}
+	return nil
+}
+
+// Applicant is a JoinRequest together with what the receiving server knows about its sender.
+type Applicant struct {
+	JoinRequest
+	PublicKey []byte // from the TLS handshake
+	Address   string // source IP address
+	Sponsor   string `json:",omitempty"` // name of the server, if the applicant is a client in the same process
+}
+
+// JoinAnswer is the response to a JoinRequest. If all fields are empty, the machine has not been accepted yet and
+// should ask again.
+type JoinAnswer struct {
+	Credentials *MemberCredentials `json:",omitempty"`
+	Receipt     []byte             `json:",omitempty"` // proves that a user has entered the machine's code
+	Error       *Error             `json:",omitempty"`
+}
+
+// MethodCredentials is the call with which a server sends new MemberCredentials to a client, encoded as JSON.
+const MethodCredentials = "credentials"
+
+// MemberCredentials is everything that a member needs to talk to the cluster, apart from its private key.
+type MemberCredentials struct {
+	Chain      [][]byte // the member's certificate, followed by Trust.Chain
+	GossipKeys [][]byte // the first key is the one to encrypt with
+}
+
+// WaitingMachine is a machine that has asked to join. Only its address has been verified.
+type WaitingMachine struct {
+	ID      string
+	Name    string
+	Role    Role
+	Address string
+	Since   time.Time
+}
+
+// AcceptRequest is the body of POST /v1/trust/accept.
+type AcceptRequest struct {
+	Code string
+	Role Role // defaults to RoleClient
+}

@@ -1,0 +1,82 @@
+package api
+
+import (
+	"context"
+	"time"
+)
+
+// Trust holds the cluster's root certificate and gossip keys. All private keys in it are encrypted with the cluster
+// key.
+type Trust struct {
+	// Version increases with every change. A member whose credentials have a lower version gets new ones.
+	Version uint64
+
+	Root []byte // current root certificate, self-signed, in DER
+	// Chain holds a certificate for each recent root, newest first, each signed by the next. It lets a member that only
+	// knows an old root verify the current one.
+	Chain       [][]byte
+	RootKey     []byte
+	RootCreated time.Time
+
+	Gossip GossipKeys
+}
+
+// GossipKeys holds the keys for gossip. Members encrypt with Current and decrypt with any of the keys. Next and
+// Previous are only set during a rotation.
+type GossipKeys struct {
+	Current  []byte
+	Next     []byte `json:",omitempty"`
+	Previous []byte `json:",omitempty"`
+	Changed  time.Time
+	Revoked  int // number of members that had been revoked when the newest key was created
+}
+
+// MemberKey records that a server or client was accepted into the cluster. It is separate from the Node, because nodes
+// that stay offline are garbage collected but must still be able to return.
+type MemberKey struct {
+	ID         string
+	Role       Role
+	Name       string
+	PublicKey  []byte `json:",omitempty"` // PKIX, in DER
+	ClusterKey []byte `json:",omitempty"` // the cluster key, encrypted for PublicKey; servers only
+	AcceptedBy string
+	AcceptedAt time.Time
+	Revoked    bool `json:",omitempty"`
+}
+
+// TrustStatus describes the cluster's root and members. It contains no secrets.
+type TrustStatus struct {
+	RootPin          string
+	RootCertificate  string // PEM
+	RootCreated      time.Time
+	GossipKeyChanged time.Time
+	GossipRotating   bool
+	Servers, Clients int
+	Offline          []MemberKey // members that will get their new certificates and keys when they reconnect
+	Invitations      []NodeInvitation
+}
+
+// RecoveryKey is the key that a new cluster needs to decrypt a snapshot.
+type RecoveryKey struct{ Key string }
+
+// RestoreOptions controls how a snapshot of another cluster is restored.
+type RestoreOptions struct {
+	RecoveryKey string
+	WithoutKey  bool // restore the snapshot even though its encrypted contents will be lost
+}
+
+// Admissions is the API for managing which machines belong to the cluster.
+type Admissions interface {
+	// AcceptMachine admits the waiting machine that shows the given code. It returns CodeNotFound if there is none, and
+	// CodeConflict if the machine asks for a different role.
+	AcceptMachine(ctx context.Context, r AcceptRequest, w WriteMeta) (*WaitingMachine, error)
+	// WaitingMachines lists the machines that are waiting to be accepted. It never blocks.
+	WaitingMachines(ctx context.Context, q Query) ([]WaitingMachine, ReadMeta, error)
+	InviteMachines(ctx context.Context, r NodeInvitationRequest, w WriteMeta) (*NewNodeInvitation, error)
+	RevokeNodeInvitation(ctx context.Context, id string, w WriteMeta) (*NodeInvitation, error)
+
+	TrustStatus(ctx context.Context, q Query) (*TrustStatus, ReadMeta, error)
+	// RotateRoot replaces the root. It does not wait for members to renew their certificates.
+	RotateRoot(ctx context.Context, w WriteMeta) (*TrustStatus, error)
+	RecoveryKey(ctx context.Context) (*RecoveryKey, error)
+}

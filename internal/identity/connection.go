@@ -1,0 +1,102 @@
+package identity
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"sync"
+	"time"
+)
+
+// The protocols on port 5556, as negotiated with ALPN.
+const (
+	ProtocolClient = "cube/1"        // a client's session
+	ProtocolServer = "cube-server/1" // sessions and Raft between servers
+	ProtocolJoin   = "cube-join/1"   // a single api.JoinRequest, from a machine that may not be a member
+	ProtocolHTTP   = "http/1.1"      // the HTTP API, for users with tokens
+)
+
+// handshakeTimeout is long enough for a slow network and a busy machine.
+const handshakeTimeout = 5 * time.Second
+
+func baseTLS(protocol string) *tls.Config {
+	return &tls.Config{
+		MinVersion: tls.VersionTLS13,
+		NextProtos: []string{protocol},
+		// Each connection must prove its identity again, because the member may have been revoked.
+		SessionTicketsDisabled: true,
+		// Servers are verified by their root's pin or their ID, not by host name and system roots.
+		InsecureSkipVerify: true,
+		// Small records only help browsers render pages sooner, and each one costs a system call.
+		DynamicRecordSizingDisabled: true,
+	}
+}
+
+// Conn is a TLS connection that has completed its handshake.
+type Conn struct {
+	*tls.Conn
+	Protocol string
+	Peer     Peer // empty for ProtocolHTTP
+
+	once   sync.Once
+	closed chan struct{}
+}
+
+// handshake closes the connection if it fails.
+func handshake(ctx context.Context, conn *tls.Conn) (*Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	defer cancel()
+	c := &Conn{Conn: conn, closed: make(chan struct{})}
+	err := conn.HandshakeContext(ctx)
+	state := conn.ConnectionState()
+	if c.Protocol = state.NegotiatedProtocol; err == nil && c.Protocol != ProtocolHTTP {
+		c.Peer, err = newPeer(state.PeerCertificates)
+	}
+	if err != nil {
+		c.Close()
+		return nil, err
+	}
+	return c, nil
+}
+
+// Close closes the connection without sending a TLS alert, which would block if the peer has stopped reading. Cube's
+// protocols detect truncated messages on their own.
+func (c *Conn) Close() error {
+	c.once.Do(func() { close(c.closed) })
+	return c.NetConn().Close()
+}
+
+// Closed returns a channel that is closed when Close is called.
+func (c *Conn) Closed() <-chan struct{} { return c.closed }
+
+// Connect starts TLS on an outgoing connection, and returns it if verify accepts the peer. Otherwise, it closes conn.
+//
+// The peer is verified after the handshake, so it sees this agent's certificate, but nothing else. This lets a new
+// cluster tell its operator about clients that still belong to the old one.
+func (c *Credentials) Connect(ctx context.Context, conn net.Conn, protocol string,
+	verify func(Peer) error) (*Conn, error) {
+	config := baseTLS(protocol)
+	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		return c.certificate(), nil
+	}
+	out, err := handshake(ctx, tls.Client(conn, config))
+	if err != nil {
+		return nil, err
+	}
+	if err := verify(out.Peer); err != nil {
+		out.Close()
+		return nil, err
+	}
+	return out, nil
+}
+
+// ServerTLS returns a configuration for accepting connections with the given protocol. It always uses the latest
+// certificate. The caller is responsible for verifying the peer.
+func (c *Credentials) ServerTLS(protocol string) *tls.Config {
+	config := baseTLS(protocol)
+	config.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return c.certificate(), nil }
+	if protocol != ProtocolHTTP {
+		config.ClientAuth = tls.RequireAnyClientCert
+	}
+	return config
+}

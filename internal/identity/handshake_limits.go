@@ -1,0 +1,102 @@
+package identity
+
+import (
+	"container/list"
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"runtime"
+	"sync"
+)
+
+// maxPending is the maximum number of unfinished handshakes. It is enough for all nodes of the largest cluster.
+const maxPending = 6000
+
+// Acceptor performs the server side of TLS handshakes. It is safe for concurrent use.
+//
+// When a server fails, thousands of nodes connect to the others at once. Their handshakes must not starve Raft, so each
+// protocol can use at most half of the CPUs. The limits are separate so that servers never queue behind clients.
+type Acceptor struct {
+	configs map[string]*tls.Config   // by protocol
+	cpus    map[string]chan struct{} // a semaphore for each protocol
+
+	mu      sync.Mutex
+	pending list.List // of net.Conn, oldest first
+}
+
+// NewAcceptor returns an Acceptor that presents the given credentials.
+func NewAcceptor(c *Credentials) *Acceptor {
+	a := &Acceptor{configs: map[string]*tls.Config{}, cpus: map[string]chan struct{}{}}
+	for _, protocol := range []string{ProtocolClient, ProtocolServer, ProtocolJoin, ProtocolHTTP} {
+		a.configs[protocol] = c.ServerTLS(protocol)
+		a.cpus[protocol] = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
+	}
+	return a
+}
+
+// Accept performs the handshake, or closes conn if that fails. The caller is responsible for verifying the peer.
+func (a *Acceptor) Accept(ctx context.Context, conn net.Conn) (*Conn, error) {
+	defer a.track(conn)()
+	limited := &throttledConn{Conn: conn}
+	defer limited.unthrottle()
+	config := baseTLS("")
+	config.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		for _, protocol := range hello.SupportedProtos {
+			if config := a.configs[protocol]; config != nil {
+				return config, limited.throttle(hello.Context(), a.cpus[protocol])
+			}
+		}
+		return nil, errors.New("the peer did not ask for any of Cube's protocols")
+	}
+	return handshake(ctx, tls.Server(limited, config))
+}
+
+// track counts conn as pending until the returned function is called. At the limit, it closes the oldest connection
+// rather than the newest, so that idle connections can't lock members out.
+func (a *Acceptor) track(conn net.Conn) (done func()) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.pending.Len() >= maxPending {
+		a.pending.Remove(a.pending.Front()).(net.Conn).Close()
+	}
+	entry := a.pending.PushBack(conn)
+	return func() {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		a.pending.Remove(entry)
+	}
+}
+
+// throttledConn holds a semaphore during a handshake, except while it is waiting for the network. A slow peer therefore
+// can't delay anyone else.
+type throttledConn struct {
+	net.Conn
+	cpus chan struct{} // nil unless the connection is being throttled
+}
+
+func (c *throttledConn) throttle(ctx context.Context, cpus chan struct{}) error {
+	select {
+	case cpus <- struct{}{}:
+		c.cpus = cpus
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (c *throttledConn) unthrottle() {
+	if c.cpus != nil {
+		<-c.cpus
+		c.cpus = nil
+	}
+}
+
+// Read releases the semaphore while it blocks. Writes don't need to, because a handshake fits in the socket's buffer.
+func (c *throttledConn) Read(p []byte) (int, error) {
+	if c.cpus != nil {
+		<-c.cpus
+		defer func() { c.cpus <- struct{}{} }()
+	}
+	return c.Conn.Read(p)
+}

@@ -1,0 +1,93 @@
+package identity
+
+import (
+	"crypto/hmac"
+	"crypto/pbkdf2"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/subtle"
+	"fmt"
+	"strings"
+
+	"cube/api"
+)
+
+const (
+	codeLength = 12 // characters of 5 bits each
+	// codeRounds slows down guessing. Finding the code for a ticket takes about 2^76 hashes, and the code is only valid
+	// for minutes.
+	codeRounds = 1 << 16
+)
+
+// JoinCode lets a new machine and a cluster verify each other, with the help of a user who copies twelve characters
+// from one to the other.
+//
+// The code is a hash of the cluster's root, the machine's key and role, and a random receipt. It therefore can't admit
+// any other machine. The machine sends a ticket, which is the receipt encrypted with the code. A server can only return
+// the receipt after a user has entered the code there, so an impostor can't pretend to have accepted the machine.
+type JoinCode struct {
+	Text    string // to show to the user
+	Ticket  []byte // to send to the server
+	receipt []byte
+}
+
+// NewJoinCode returns a random code for joining the cluster with the given root pin.
+func NewJoinCode(pin string, role api.Role, publicKey []byte) (*JoinCode, error) {
+	c := &JoinCode{receipt: make([]byte, sha256.Size)}
+	rand.Read(c.receipt) // never fails
+	code := codeFor(pin, role, publicKey, c.receipt)
+	entered, err := EnterCode(code, pin)
+	if err != nil {
+		return nil, err
+	}
+	c.Text = code[:4] + "-" + code[4:8] + "-" + code[8:]
+	c.Ticket = entered.mask(publicKey, c.receipt)
+	return c, nil
+}
+
+// ConfirmedBy reports whether the server that sent the receipt knows the code.
+func (c *JoinCode) ConfirmedBy(receipt []byte) bool { return hmac.Equal(c.receipt, receipt) }
+
+func codeFor(pin string, role api.Role, publicKey, receipt []byte) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "cube join code %s %s %x %x", pin, role, publicKey, receipt))
+	return textEncoding.EncodeToString(sum[:])[:codeLength]
+}
+
+// EnteredCode is a code that a user has entered on a server.
+type EnteredCode struct {
+	code, pin string
+	key       []byte
+}
+
+// EnterCode parses a code for the cluster with the given root pin. It ignores case and dashes, and corrects letters
+// that look like digits.
+func EnterCode(text, pin string) (*EnteredCode, error) {
+	code := strings.NewReplacer("-", "", " ", "", "o", "0", "i", "1", "l", "1").Replace(strings.ToLower(text))
+	if len(code) != codeLength {
+		return nil, api.Errorf(api.CodeInvalid,
+			"invalid code: enter the code that the new machine's agent shows, such as k7fd-29qa-xtmw")
+	}
+	key, err := pbkdf2.Key(sha256.New, code, []byte(pin), codeRounds, sha256.Size)
+	return &EnteredCode{code: code, pin: pin, key: key}, err
+}
+
+// Match reports whether the code belongs to the given applicant and, if so, returns the receipt to send to it.
+func (e *EnteredCode) Match(a *api.Applicant) (receipt []byte, ok bool) {
+	if len(a.Ticket) != sha256.Size {
+		return nil, false
+	}
+	receipt = e.mask(a.PublicKey, a.Ticket)
+	if !hmac.Equal([]byte(codeFor(e.pin, a.Role, a.PublicKey, receipt)), []byte(e.code)) {
+		return nil, false
+	}
+	return receipt, true
+}
+
+// mask converts a receipt to a ticket, and vice versa.
+func (e *EnteredCode) mask(publicKey, data []byte) []byte {
+	mac := hmac.New(sha256.New, e.key)
+	mac.Write(publicKey)
+	out := mac.Sum(nil)
+	subtle.XORBytes(out, out, data)
+	return out
+}

@@ -1,0 +1,23 @@
+package seal
+
+import (
+	"encoding/hex"
+	"errors"
+	"strings"
+)
+
+// recoveryPrefix lets people and secret scanners recognize a recovery key.
+const recoveryPrefix = "cube-recovery-"
+
+// RecoveryKey returns the key as text that a user can store in a password manager.
+func (k *Key) RecoveryKey() string { return recoveryPrefix + hex.EncodeToString(k.raw) }
+
+// ParseRecoveryKey is the inverse of Key.RecoveryKey. It ignores surrounding white space.
+func ParseRecoveryKey(text string) (*Key, error) {
+	digits, ok := strings.CutPrefix(strings.TrimSpace(text), recoveryPrefix)
+	raw, err := hex.DecodeString(digits)
+	if !ok || err != nil || len(raw) != KeySize {
+		return nil, errors.New("a recovery key consists of " + recoveryPrefix + " and 64 hexadecimal digits")
+	}
+	return ParseKey(raw)
+}
