@@ -9,9 +9,10 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
+	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
-	"golang.org/x/sync/errgroup"
 
 	"cube/agent/gossip"
 	"cube/agent/server"
@@ -20,6 +21,8 @@ import (
 	"cube/client"
 	"cube/client/device"
 	"cube/client/volume"
+	"cube/internal/identity"
+	"cube/internal/seal"
 	"cube/internal/signal"
 	"cube/internal/version"
 )
@@ -39,11 +42,17 @@ type Agent struct {
 	pool         *gossip.Pool
 	server       *server.Server // nil on client-only agents
 	client       *client.Client // nil on server-only agents
-	sessions     errgroup.Group // goroutines that serve the client's sessions
+	connector    *Connector     // nil on server-only agents
 	notes        []string       // messages to show to the user at startup
 	knownServers peerCache      // used to rejoin the cluster after a restart
 
 	membersChanged signal.Broadcast
+
+	serverCredentials *identity.Credentials    // nil on client-only agents
+	foundingKey       *seal.Key                // nil unless the server is new and has -bootstrap-expect
+	founding          atomic.Bool              // whether to gossip with foundingKey
+	showedCode        atomic.Bool              // whether the agent is waiting to be accepted
+	discovered        atomic.Pointer[[]string] // RPC addresses of servers found without gossip
 }
 
 // serverAPI is the subset of the server's methods that the HTTP layer needs.
@@ -74,6 +83,9 @@ func New(cfg Config, w io.Writer) (_ *Agent, err error) {
 	}
 	a := &Agent{cfg: cfg, logger: hclog.New(&hclog.LoggerOptions{Name: "cube", Level: level, JSONFormat: cfg.LogJSON,
 		Output: w})}
+	if cfg.Announce == nil {
+		a.cfg.Announce = func(message string) { a.logger.Warn(message) }
+	}
 	if err := a.open(); err != nil {
 		a.closeListeners()
 		return nil, err
@@ -96,10 +108,12 @@ func (a *Agent) open() error {
 	serverDir := filepath.Join(a.cfg.DataDir, "server")
 	a.knownServers = peerCache{filepath.Join(a.cfg.DataDir, string(api.RoleClient), serversFile), a.logger}
 	if a.cfg.Server.Enabled {
-		id, err := serverID(serverDir)
+		credentials, err := a.openCredentials(api.RoleServer, "")
 		if err != nil {
 			return err
 		}
+		a.serverCredentials = credentials
+		id := credentials.Self().ID
 		self.Role = api.RoleServer
 		self.ID = id
 		a.serverID = id
@@ -108,12 +122,16 @@ func (a *Agent) open() error {
 		self.RPCAddr = a.advertised(a.rpc)
 		a.knownServers.path = filepath.Join(serverDir, serversFile)
 	}
+	if err := a.loadJoinSecrets(); err != nil {
+		return err
+	}
 	transport, err := a.cfg.Network.Gossip(a.gossipBind())
 	if err != nil {
 		return fmt.Errorf("failed to start gossip on %s: %w", a.gossipBind(), err)
 	}
 	a.pool, err = gossip.New(gossip.Config{
 		Self: self, Bind: a.gossipBind(), Advertise: a.gossip, Transport: transport, SaveServers: a.knownServers.save,
+		Keys: a.gossipKeys, KeysChanged: a.credentials().Changed.Wait, Joined: a.credentials().Joined,
 		Quiet: a.cfg.Dev, Logger: a.logger.Named("gossip"),
 	})
 	if err != nil {
@@ -123,7 +141,7 @@ func (a *Agent) open() error {
 		return nil
 	}
 	a.server, err = server.New(server.Config{
-		ID: self.ID, Name: a.cfg.Name, Version: version.Number, DataDir: serverDir,
+		Credentials: a.serverCredentials, Name: a.cfg.Name, Version: version.Number, DataDir: serverDir,
 		Listener: a.rpc, Dial: a.cfg.Network.Dial, Advertise: self.RPCAddr,
 		Joining: len(a.cfg.Join) > 0, BootstrapExpect: a.cfg.Server.BootstrapExpect, Dev: a.cfg.Dev,
 		Membership: a.pool, Wire: server.Wire{NewWorker: rest.NewWorker, NewPeer: rest.NewPeer,
@@ -151,6 +169,8 @@ func (a *Agent) newClient() error {
 	if err != nil {
 		return err
 	}
+	a.connector = &Connector{Dial: a.cfg.Network.Dial, rejectedBy: make(chan string),
+		Worker: func() http.Handler { return rest.NewWorkerHandler(a.client) }}
 	a.client, err = client.New(client.Config{
 		Name: a.cfg.Name, Datacenter: a.cfg.Datacenter, Address: a.cfg.Advertise, HTTPAddr: a.http.Addr().String(),
 		Version: version.Number, DataDir: dir, Meta: a.cfg.Client.Meta, Reserved: a.cfg.Client.Reserved,
@@ -160,24 +180,21 @@ func (a *Agent) newClient() error {
 		},
 		NewIdentity: a.cfg.Client.NewIdentity, Dev: a.cfg.Dev, NewDrivers: drivers,
 		KeepImages: a.cfg.Client.KeepImages, Tuning: client.Tuning{ImageGC: a.cfg.Client.ImageGCInterval},
-		Connect: Connector(a.cfg.Network, &a.sessions, func() http.Handler { return rest.NewWorkerHandler(a.client) }),
+		Connect: a.connector.Connect, Joined: func() bool { return a.connector.Credentials.Joined() },
 		Servers: a.servers, ServersChanged: a.membersChanged.Wait, DecodeJob: rest.DecodeJob,
 		Logger: a.logger.Named("client"),
 	})
+	if err == nil {
+		a.connector.Credentials, err = a.openCredentials(api.RoleClient, a.client.NodeID())
+	}
 	return err
 }
 
-// servers returns the RPC addresses of the live servers discovered through gossip. It returns nil until the gossip pool
-// is created.
+// servers returns the RPC addresses that the client can connect to.
 func (a *Agent) servers() []string {
-	if a.pool == nil {
-		return nil
-	}
-	var addrs []string
-	for _, m := range a.pool.Members() {
-		if m.Role == api.RoleServer && m.Status == api.MemberAlive && m.RPCAddr != "" {
-			addrs = append(addrs, m.RPCAddr)
-		}
+	addrs := a.pool.Servers()
+	if discovered := a.discovered.Load(); len(addrs) == 0 && discovered != nil {
+		return slices.Clone(*discovered)
 	}
 	return addrs
 }
@@ -190,19 +207,20 @@ func (a *Agent) Run(ctx context.Context) error {
 	var clients, servers stage
 	if a.client != nil {
 		clients = stage{func(ctx context.Context) error {
-			return errors.Join(a.client.Run(ctx), a.sessions.Wait())
-		}}
+			defer a.connector.Wait()
+			return a.client.Run(ctx)
+		}, a.joinAsClient}
 	}
 	if a.server != nil {
+		a.server.APIListener().Close() // users have no tokens yet
 		sessions := sessionHandler(a.server, a.routes())
-		servers = stage{func(ctx context.Context) error { return a.server.Run(ctx, sessions) }}
+		servers = stage{func(ctx context.Context) error { return a.server.Run(ctx, sessions) }, a.joinAsServer}
 	}
-	joining := append(a.knownServers.load(), a.cfg.Join...)
+	joining := a.joinAddresses()
 	members := stage{func(ctx context.Context) error { return a.pool.Run(ctx, joining) }}
 	if a.server == nil {
 		if len(joining) == 0 {
-			a.logger.Warn(
-				"no known cluster members: restart this client with -join HOST, or wait for a member to contact it")
+			a.logger.Warn("no known cluster members: restart this client with -join HOST")
 		}
 		// On a client-only agent, nothing else consumes gossip events.
 		members = append(members, func(ctx context.Context) error {

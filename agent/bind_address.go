@@ -64,18 +64,12 @@ func (c *Config) completeAddresses() error {
 	own, public := c.Network.DefaultAddress()
 	if c.Bind == "" {
 		c.Bind = "0.0.0.0"
-		if public && !c.InsecureBind {
-			// Don't listen on 0.0.0.0. That would include the public address and let anyone on the internet run tasks
-			// on this machine.
+		if public {
+			// Only listen on a public address if the user asks for it.
 			c.Bind = own
 		}
 	}
 	bind := net.ParseIP(c.Bind)
-	if isPublic(bind) && !c.InsecureBind {
-		return fmt.Errorf(
-			"%s is a public address and Cube does not encrypt connections yet, so anyone could run tasks here. Bind "+
-				"to a private address, or add -insecure-bind if this machine is behind a firewall", c.Bind)
-	}
 	if c.Advertise == "" {
 		c.Advertise = c.Bind
 		if bind.IsUnspecified() {

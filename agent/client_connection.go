@@ -2,14 +2,18 @@ package agent
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
+	"net"
 	"net/http"
+	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
+	"cube/agent/server"
 	"cube/api"
 	"cube/api/rest"
 	"cube/client"
+	"cube/internal/identity"
 	"cube/internal/session"
 )
 
@@ -26,33 +30,81 @@ func (c *clientConn) Close() error          { return c.session.Close() }
 func (c *clientConn) Probe()                { c.session.Probe() }
 func (c *clientConn) Heard() time.Time      { return c.session.Heard() }
 
-// Connector returns a function that opens client sessions over n, or over the host network if n is nil. The worker
-// callback returns the handler for requests from the server. Each session is served by its own goroutine, which runs in
-// the given errgroup until the session closes.
-func Connector(n Network, group *errgroup.Group, worker func() http.Handler) func(context.Context, string,
-	client.Hello) (client.Conn, error) {
-	if n == nil {
-		n = hostNetwork{}
-	}
-	return func(ctx context.Context, addr string, h client.Hello) (client.Conn, error) {
-		conn, err := n.Dial(ctx, addr)
-		if err != nil {
-			return nil, api.Errorf(api.CodeUnavailable, "failed to connect to server %s: %w", addr, err)
+// Connector opens a client's sessions with servers. It is safe for concurrent use.
+type Connector struct {
+	Credentials *identity.Credentials
+	Dial        func(ctx context.Context, addr string) (net.Conn, error)
+	Worker      func() http.Handler // returns the handler for requests from the server
+
+	rejectedBy chan string // receives a server's address if the client needs a new certificate; can be nil
+	serving    sync.WaitGroup
+}
+
+// Connect implements client.Config.Connect. Each session is served by its own goroutine until it closes.
+func (c *Connector) Connect(ctx context.Context, addr string, h client.Hello) (client.Conn, error) {
+	s, err := c.dial(ctx, addr, h)
+	if api.CodeOf(err) == api.CodeUnauthenticated {
+		select {
+		case c.rejectedBy <- addr:
+		default: // the agent is already getting a certificate
 		}
-		s, err := session.Dial(ctx, conn, session.Hello{
-			Protocol: session.RPC, ClusterID: h.ClusterID, Role: api.RoleClient, Sender: h.NodeID,
-			Incarnation: h.Incarnation, Name: h.Name,
-		})
-		if err != nil {
-			return nil, err
-		}
-		group.Go(func() error {
-			// The error is ignored so that the agent keeps running. The client watches the Done channel to detect that
-			// the session has ended.
-			_ = s.Serve(context.WithoutCancel(ctx), session.Handler{HTTP: worker()})
-			return nil
-		})
-		return &clientConn{Dispatcher: rest.NewDispatcher(s.Call), DataMigrator: rest.NewTransportClient(s.Transport()),
-			session: s}, nil
 	}
+	if err != nil {
+		return nil, err
+	}
+	c.serving.Go(func() {
+		// The error is ignored so that the agent keeps running. The client watches the Done channel to detect that the
+		// session has ended.
+		_ = s.Serve(context.WithoutCancel(ctx), session.Handler{HTTP: c.Worker(), Call: c.receiveCredentials})
+	})
+	return &clientConn{Dispatcher: rest.NewDispatcher(s.Call), DataMigrator: rest.NewTransportClient(s.Transport()),
+		session: s}, nil
+}
+
+// Wait blocks until all sessions have closed.
+func (c *Connector) Wait() { c.serving.Wait() }
+
+func (c *Connector) dial(ctx context.Context, addr string, h client.Hello) (*session.Session, error) {
+	conn, err := c.Dial(ctx, addr)
+	if err == nil {
+		conn, err = c.Credentials.Connect(ctx, conn, identity.ProtocolClient, c.verifyServer)
+	}
+	if api.CodeOf(err) == api.CodeInternal {
+		return nil, api.Errorf(api.CodeUnavailable, "failed to connect to server %s: %w", addr, err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return session.Dial(ctx, conn, session.Hello{
+		Protocol: session.RPC, ClusterID: h.ClusterID, Role: api.RoleClient, Sender: h.NodeID,
+		Incarnation: h.Incarnation, Name: h.Name,
+	})
+}
+
+func (c *Connector) verifyServer(p identity.Peer) error {
+	err := c.Credentials.VerifyServer(p)
+	own := c.Credentials.Self().Cluster
+	switch {
+	case !errors.Is(err, identity.ErrUnknownRoot):
+		return err
+	case p.RootPin() == "":
+		return errors.New("the server has no certificate yet")
+	case p.Cluster != own:
+		return api.Errorf(api.CodeForbidden,
+			"the server belongs to cluster %s, but this client belongs to cluster %s. If -join is correct, %s",
+			p.Cluster, own, server.HowToJoin)
+	}
+	return api.Errorf(api.CodeUnauthenticated, "the server has an unknown root certificate. If the cluster was "+
+		"restored without its recovery key, this client must be accepted again")
+}
+
+func (c *Connector) receiveCredentials(_ context.Context, method string, body []byte) ([]byte, error) {
+	if method != api.MethodCredentials {
+		return nil, api.Errorf(api.CodeNotFound, "unknown RPC method %s", method)
+	}
+	var credentials api.MemberCredentials
+	if err := json.Unmarshal(body, &credentials); err != nil {
+		return nil, err
+	}
+	return nil, c.Credentials.Install(&credentials)
 }

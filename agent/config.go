@@ -11,6 +11,7 @@ import (
 	"cube/api"
 	"cube/client/device"
 	"cube/client/volume"
+	"cube/internal/identity"
 )
 
 // Default ports.
@@ -34,10 +35,14 @@ type Config struct {
 	Bind string
 	// Advertise is the IP address that other agents connect to. It defaults to Bind, or to Network.DefaultAddress if
 	// Bind is 0.0.0.0.
-	Advertise    string
-	HTTP         string   // host:port of the HTTP API; see completeAddresses for the default
-	InsecureBind bool     // allow binding to a public address even though traffic is unencrypted
-	Join         []string // host[:port] of one or more cluster members
+	Advertise string
+	HTTP      string   // host:port of the HTTP API; see completeAddresses for the default
+	Join      []string // host[:port] of one or more cluster members
+
+	Invitation *identity.Invitation // lets the agent join without being accepted
+	InviteFile string               // where to read Invitation from if it is nil
+	// Announce shows the user a message that needs their attention. By default, the message is logged.
+	Announce func(message string)
 
 	LogLevel string
 	LogJSON  bool
@@ -50,6 +55,7 @@ type Config struct {
 type ServerConfig struct {
 	Enabled         bool
 	BootstrapExpect int                  // number of servers to wait for before bootstrapping; 0 if unset
+	FoundingKeyFile string               // see founding_key.go
 	Scheduler       string               // scheduling algorithm for jobs that do not set one
 	Preempt         []api.JobType        // job types that can preempt lower-priority instances
 	Rebalance       *api.RebalanceBudget // limits for automatic rebalancing; nil disables it

@@ -45,7 +45,7 @@ func (c *Config) merge(path string, f *configFile) error {
 	set(&c.Bind, f.Bind)
 	set(&c.Advertise, f.Advertise)
 	set(&c.HTTP, f.HTTP)
-	set(&c.InsecureBind, f.InsecureBind)
+	set(&c.InviteFile, f.InviteFile)
 	set(&c.LogLevel, f.LogLevel)
 	set(&c.LogJSON, f.LogJSON)
 	set(&c.Debug, f.Debug)
@@ -53,6 +53,7 @@ func (c *Config) merge(path string, f *configFile) error {
 	if s := f.Server; s != nil {
 		c.Server.Enabled = s.Enabled == nil || *s.Enabled
 		set(&c.Server.BootstrapExpect, s.BootstrapExpect)
+		set(&c.Server.FoundingKeyFile, s.FoundingKeyFile)
 		set(&c.Server.Scheduler, s.Scheduler)
 		for _, t := range s.Preempt {
 			c.Server.Preempt = append(c.Server.Preempt, api.JobType(t))

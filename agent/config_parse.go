@@ -17,24 +17,25 @@ const maxConfigBytes = 64 << 10
 // configFile is the schema of a configuration file. Pointers distinguish missing keys from zero values, so that a later
 // file only overrides the keys that it sets.
 type configFile struct {
-	Name         *string     `hcl:"name"`
-	Datacenter   *string     `hcl:"datacenter"`
-	DataDir      *string     `hcl:"data_dir"`
-	Bind         *string     `hcl:"bind"`
-	Advertise    *string     `hcl:"advertise"`
-	HTTP         *string     `hcl:"http"`
-	InsecureBind *bool       `hcl:"insecure_bind"`
-	Join         []string    `hcl:"join,optional"`
-	LogLevel     *string     `hcl:"log_level"`
-	LogJSON      *bool       `hcl:"log_json"`
-	Debug        *bool       `hcl:"debug"`
-	Server       *serverFile `hcl:"server,block"`
-	Client       *clientFile `hcl:"client,block"`
+	Name       *string     `hcl:"name"`
+	Datacenter *string     `hcl:"datacenter"`
+	DataDir    *string     `hcl:"data_dir"`
+	Bind       *string     `hcl:"bind"`
+	Advertise  *string     `hcl:"advertise"`
+	HTTP       *string     `hcl:"http"`
+	InviteFile *string     `hcl:"invite_file"`
+	Join       []string    `hcl:"join,optional"`
+	LogLevel   *string     `hcl:"log_level"`
+	LogJSON    *bool       `hcl:"log_json"`
+	Debug      *bool       `hcl:"debug"`
+	Server     *serverFile `hcl:"server,block"`
+	Client     *clientFile `hcl:"client,block"`
 }
 
 type serverFile struct {
 	Enabled         *bool    `hcl:"enabled"`
 	BootstrapExpect *int     `hcl:"bootstrap_expect"`
+	FoundingKeyFile *string  `hcl:"founding_key_file"`
 	Scheduler       *string  `hcl:"scheduler"`
 	Preempt         []string `hcl:"preempt,optional"`
 	RaftMultiplier  *int     `hcl:"raft_multiplier"`

@@ -70,9 +70,10 @@ func TestAddresses(t *testing.T) {
 			http: "127.0.0.1:5555"},
 		{name: "only a public address", cfg: Config{Network: onlyPublic}, bind: "127.0.0.1", advertise: "127.0.0.1",
 			http: "127.0.0.1:5555"},
-		{name: "public, insecure", cfg: Config{Network: public, InsecureBind: true}, bind: "0.0.0.0",
+		{name: "public, all", cfg: Config{Network: public, Bind: "0.0.0.0"}, bind: "0.0.0.0",
 			advertise: "10.0.0.5", http: "127.0.0.1:5555"},
-		{name: "public, named", cfg: Config{Network: public, Bind: "8.8.4.4"}, refused: "-insecure-bind"},
+		{name: "public, named", cfg: Config{Network: public, Bind: "8.8.4.4"}, bind: "8.8.4.4", advertise: "8.8.4.4",
+			http: "127.0.0.1:5555"},
 		{name: "all said", cfg: Config{Network: private, Bind: "0.0.0.0", Advertise: "10.9.9.9", HTTP: "10.0.0.5:80"},
 			bind: "0.0.0.0", advertise: "10.9.9.9", http: "10.0.0.5:80"},
 		{name: "no address", cfg: Config{Network: private, Bind: "eth0"}, refused: "must be an IP address"},
@@ -269,24 +270,6 @@ func TestFailedStartRemovesDataDir(t *testing.T) {
 		if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 			t.Errorf("%s: %v is left, %v", name, left, err)
 		}
-	}
-}
-
-func TestServerIDIsKept(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), "server")
-	first, err := serverID(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	again, err := serverID(dir)
-	if err != nil || again != first || len(first) != 32 {
-		t.Errorf("%q then %q, %v", first, again, err)
-	}
-	if err := os.WriteFile(filepath.Join(dir, "server-id"), []byte("x"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := serverID(dir); err == nil {
-		t.Error("a corrupt ID was accepted")
 	}
 }
 

@@ -34,9 +34,17 @@ func (a *Agent) StartupInfo() []StartupInfo {
 // Notes returns warnings and hints to show to the user when the agent starts.
 func (a *Agent) Notes() []string {
 	notes := append([]string(nil), a.notes...)
-	if !net.ParseIP(a.cfg.Bind).IsLoopback() {
-		notes = append(notes,
-			"Connections are not encrypted or authenticated yet: only open ports 5556 and 5557 to a trusted network")
+	loopback := net.ParseIP(a.cfg.Advertise).IsLoopback()
+	switch {
+	case a.server == nil || a.cfg.Dev:
+	case a.foundingKey != nil && a.cfg.Server.FoundingKeyFile == "" && !loopback:
+		notes = append(notes, "To form a cluster across machines, pass the same -founding-key file to all servers. "+
+			"Or start one server without -bootstrap-expect and -join, and let the others join it")
+	case loopback:
+		notes = append(notes, "Only agents on this machine can join. To change that, set -bind to another address")
+	case len(a.cfg.Join) == 0:
+		notes = append(notes, "All traffic is encrypted. To add a machine, run this on it: cube agent -client -join "+
+			a.cfg.Advertise)
 	}
 	if address := commandAddress(a.http.Addr().String()); address != rest.DefaultAddress {
 		notes = append(notes, "To send commands to this agent, run: export CUBE_ADDR="+address)

@@ -208,6 +208,7 @@ const (
 const (
 	// The connection to the node was lost, and other agents cannot reach it either.
 	ReasonAgentFailed    ReasonCode = "agent-failed"
+	ReasonNodeRemoved    ReasonCode = "node-removed"
 	ReasonConnectionLost ReasonCode = "connection-lost" // args: time since the connection was lost
 	ReasonNoConnection   ReasonCode = "no-connection"   // args: time without a reported connection
 )

@@ -13,6 +13,8 @@ type Peer interface {
 	// Deliver forwards a batch of node reports. It commits the valid reports in order and returns once all have been
 	// committed. It is safe to deliver the same batch twice.
 	Deliver(ctx context.Context, r *ReportBatch) (*ReportBatchAnswer, error)
+	// Admit forwards a new machine's request to join.
+	Admit(ctx context.Context, a *Applicant) (*JoinAnswer, error)
 }
 
 // ReportBatch groups reports received from multiple nodes at about the same time.

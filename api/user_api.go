@@ -15,6 +15,7 @@ type Cluster interface {
 	DryRuns
 	Dispatches
 	Nodes
+	Admissions
 	Drains
 	Volumes
 	Rebalances
@@ -85,8 +86,8 @@ type Nodes interface {
 	Node(ctx context.Context, id string, q Query) (*NodeView, ReadMeta, error)
 	NodeAllocations(ctx context.Context, id string, q Query) ([]*Allocation, ReadMeta, error)
 	SetNodeEligibility(ctx context.Context, id string, r EligibilityRequest, w WriteMeta) (*NodeView, error)
-	// RemoveNode deletes a node that is down and returns its last known state. If the node has been replaced by a new
-	// one with the same name, RemoveNode resolves the name to the old node. All other methods resolve it to the new
+	// RemoveNode deletes a node, revokes its key and returns its last known state. If the node has been replaced by a
+	// new one with the same name, RemoveNode resolves the name to the old node. All other methods resolve it to the new
 	// one.
 	RemoveNode(ctx context.Context, id string, r NodeRemoval, w WriteMeta) (*NodeView, error)
 	// RefusedClients lists clients that tried to connect within the last minute but belong to a different cluster. It
@@ -127,7 +128,7 @@ type Operator interface {
 	Leave(ctx context.Context) error
 	// SaveSnapshot streams a consistent snapshot and its checksum. RestoreSnapshot replaces the entire state with a
 	// snapshot and starts a new epoch. If the snapshot is corrupt or uses a newer format, it is rejected and the state
-	// is left unchanged.
+	// is left unchanged. RestoreSnapshot returns CodeConflict if it needs a recovery key.
 	SaveSnapshot(ctx context.Context) (io.ReadCloser, error)
-	RestoreSnapshot(ctx context.Context, r io.Reader, w WriteMeta) error
+	RestoreSnapshot(ctx context.Context, r io.Reader, o RestoreOptions, w WriteMeta) error
 }

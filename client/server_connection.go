@@ -78,6 +78,10 @@ func (l *link) run(ctx context.Context) {
 		if f := l.c.cfg.ServersChanged; f != nil {
 			gossipChanged = f()
 		}
+		if joined := l.c.cfg.Joined; joined != nil && !joined() {
+			signal.Wait(ctx, gossipChanged, time.Time{})
+			continue
+		}
 		servers := l.candidates(lastTried)
 		if len(servers) == 0 {
 			l.logError("", errors.New("no known servers"))

@@ -27,7 +27,8 @@ func newAgentCommand(m *Meta) cli.Command {
 		synopsis: "Run a server, a client or both on this machine",
 		description: `
 Runs an agent until it is interrupted. A server without -join starts a new cluster. Other servers and clients join
-through any agent that is already a member.
+through any agent that is already a member. An agent on another machine shows a code, which you enter on a server to
+accept it. All traffic between agents is encrypted.
 
 When the agent stops, its instances keep running. The agent reattaches to them when it restarts. With -dev, instances
 stop with the agent.
@@ -40,10 +41,11 @@ $ cube agent -server
 $ cube agent -client -join 10.0.0.1`,
 		flags: f.declare,
 		run: func(ctx context.Context, s *session, _ []string) error {
-			cfg, err := f.config()
+			cfg, err := f.config(s.Getenv)
 			if err != nil {
 				return failed(err, "reading the configuration")
 			}
+			cfg.Announce = func(message string) { fmt.Fprintln(s.Stdout, "==> "+message) }
 			tuneGC(cfg)
 			a, err := agent.New(cfg, s.Stderr)
 			if err != nil {

@@ -3,15 +3,19 @@
 package command
 
 import (
+	"cmp"
+	"errors"
 	"flag"
 
 	"cube/agent"
+	"cube/internal/identity"
 )
 
 // agentFlags holds the agent's command-line flags, which override the configuration files.
 type agentFlags struct {
 	dev, server, client bool
 	cfg                 agent.Config
+	invite              string
 	join, files         stringList
 }
 
@@ -41,15 +45,21 @@ func (f *agentFlags) declare(s *flag.FlagSet) {
 		"HCL configuration `file` or directory. Can be repeated. Flags take precedence over configuration files.")
 	s.StringVar(&f.cfg.LogLevel, "log-level", "", "Log `level`: trace, debug, info, warn or error. Default: info.")
 	s.BoolVar(&f.cfg.LogJSON, "log-json", false, "Write logs as JSON, one object per line.")
-	s.BoolVar(&f.cfg.InsecureBind, "insecure-bind", false,
-		"Allow the agent to use a public address. Traffic is not encrypted yet.")
+	s.StringVar(&f.invite, "invite", "",
+		"Single-use `invitation` from 'cube node invite' or 'cube server invite'. Default: the CUBE_INVITE "+
+			"environment variable.")
+	s.StringVar(&f.cfg.InviteFile, "invite-file", "",
+		"`File` that contains an invitation. You can delete it once the agent has joined.")
+	s.StringVar(&f.cfg.Server.FoundingKeyFile, "founding-key", "",
+		"`File` with a random secret that all -bootstrap-expect servers share. Not needed if they run on one machine. "+
+			"Default: the path in the CUBE_FOUNDING_KEY environment variable.")
 	s.BoolVar(&f.cfg.Client.NewIdentity, "new-identity", false,
 		"Register this client as a new node. Use this flag once after cloning a machine or when switching clusters. "+
 			"The old node's instances on this machine are stopped, and its volumes are kept.")
 }
 
 // config merges the configuration files with the command-line flags.
-func (f *agentFlags) config() (agent.Config, error) {
+func (f *agentFlags) config(getenv func(string) string) (agent.Config, error) {
 	var cfg agent.Config
 	if f.dev {
 		cfg = agent.DevConfig()
@@ -64,18 +74,34 @@ func (f *agentFlags) config() (agent.Config, error) {
 	cfg.Client.NewIdentity = f.cfg.Client.NewIdentity
 	cfg.Join = append(cfg.Join, f.join...)
 	cfg.LogJSON = cfg.LogJSON || f.cfg.LogJSON
-	cfg.InsecureBind = cfg.InsecureBind || f.cfg.InsecureBind
+	cfg.Server.FoundingKeyFile = cmp.Or(f.cfg.Server.FoundingKeyFile, getenv("CUBE_FOUNDING_KEY"),
+		cfg.Server.FoundingKeyFile)
 	if f.cfg.Server.BootstrapExpect != 0 {
 		cfg.Server.BootstrapExpect = f.cfg.Server.BootstrapExpect
 	}
 	for _, s := range []struct{ to, from *string }{
 		{&cfg.Bind, &f.cfg.Bind}, {&cfg.Advertise, &f.cfg.Advertise}, {&cfg.HTTP, &f.cfg.HTTP},
-		{&cfg.Name, &f.cfg.Name},
+		{&cfg.Name, &f.cfg.Name}, {&cfg.InviteFile, &f.cfg.InviteFile},
 		{&cfg.Datacenter, &f.cfg.Datacenter}, {&cfg.DataDir, &f.cfg.DataDir}, {&cfg.LogLevel, &f.cfg.LogLevel},
 	} {
 		if *s.from != "" {
 			*s.to = *s.from
 		}
 	}
-	return cfg, nil
+	var err error
+	cfg.Invitation, err = f.invitation(getenv)
+	return cfg, err
+}
+
+func (f *agentFlags) invitation(getenv func(string) string) (*identity.Invitation, error) {
+	text := cmp.Or(f.invite, getenv("CUBE_INVITE"))
+	if text == "" {
+		return nil, nil
+	}
+	invitation, err := identity.ParseInvitation(text)
+	if invitation.Reusable && f.invite != "" {
+		return nil, errors.New("this invitation can be used more than once, and other users can see command-line " +
+			"arguments. Pass it with CUBE_INVITE or -invite-file instead")
+	}
+	return &invitation, err
 }

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"cube/api"
+
 	"github.com/hashicorp/cli"
 )
 
@@ -55,7 +57,9 @@ func (m *Meta) leafCommands() []*command {
 		newNodeStatus(m), newNodeEligibility(m), newNodeDrain(m), newNodeRemove(m),
 		newVolumeCreate(m), newVolumeList(m), newVolumeStatus(m), newVolumeMove(m), newVolumeRelease(m),
 		newVolumeDelete(m),
+		newNodeAccept(m), newInvite(m, api.RoleClient), newServerAccept(m), newInvite(m, api.RoleServer),
 		newServerMembers(m), newServerLeave(m),
+		newTrustStatus(m), newTrustRoot(m), newTrustRotate(m), newRevokeInvite(m), newRecoveryKey(m),
 		newEvalStatus(m), newEvents(m), newDeploymentList(m), newDeploymentStatus(m),
 		newRaftListPeers(m), newRaftRemovePeer(m), newRaftRecover(m),
 		newSnapshotSave(m), newSnapshotRestore(m),
@@ -85,7 +89,10 @@ func commandGroups(m *Meta) []*commandGroup {
 			description: `
 A snapshot contains the cluster state: jobs, allocations, nodes and evaluations. It does not contain logs or volumes.`,
 			example: "$ cube operator snapshot save cube.snap"},
-		{meta: m, name: "operator", synopsis: "Manage Raft peers and snapshots",
+		{meta: m, name: "operator trust", synopsis: "Manage the root certificate and invitations",
+			description: "Machines identify each other by certificates, which Cube issues and renews automatically.",
+			example:     "$ cube operator trust status"},
+		{meta: m, name: "operator", synopsis: "Manage Raft peers, certificates and snapshots",
 			description: "Commands for cluster operators.",
 			example:     "$ cube operator raft list-peers"},
 		{meta: m, name: "deployment", synopsis: "Inspect, promote, pause and fail deployments",
@@ -108,7 +115,7 @@ $ cube task stop web`},
 			description: `
 An allocation is one instance of a task on a node, such as web[0]. You can shorten its ID to any unique prefix.`,
 			example: "$ cube alloc status 3afe8858"},
-		{meta: m, name: "node", synopsis: "Inspect, drain and remove nodes",
+		{meta: m, name: "node", synopsis: "Add, inspect, drain and remove nodes",
 			description: `
 A node is a machine that runs a Cube client. You can refer to it by name, ID, or any unique prefix of the ID.`,
 			example: "$ cube node status"},
@@ -122,7 +129,7 @@ $ cube volume list`},
 		{meta: m, name: "cluster", synopsis: "Show cluster health",
 			description: "Shows the state of all servers, nodes and jobs.",
 			example:     "$ cube cluster status"},
-		{meta: m, name: "server", synopsis: "List cluster members or remove a server",
+		{meta: m, name: "server", synopsis: "List cluster members, and add or remove servers",
 			description: "Servers store the cluster's state and schedule instances.",
 			example:     "$ cube server members"},
 		{meta: m, name: "eval", synopsis: "Inspect the scheduler's evaluations",

@@ -22,7 +22,8 @@ import (
 // in place of the scheduler and clients, which lets them set up states and timings that are hard to reproduce in a real
 // cluster. It takes JSON instead of task files.
 type fakeCluster struct {
-	api.Volumes // nil: moves and releases are tested with real agents in internal/e2e
+	api.Volumes    // nil: moves and releases are tested with real agents in internal/e2e
+	api.Admissions // nil, for the same reason
 
 	mu       sync.Mutex
 	index    uint64
@@ -1123,7 +1124,11 @@ func (c *fakeCluster) SaveSnapshot(context.Context) (io.ReadCloser, error) {
 	return io.NopCloser(bytes.NewReader(c.snapshot)), c.begin("SaveSnapshot", api.Query{})
 }
 
-func (c *fakeCluster) RestoreSnapshot(_ context.Context, r io.Reader, _ api.WriteMeta) error {
+func (c *fakeCluster) WaitingMachines(context.Context, api.Query) ([]api.WaitingMachine, api.ReadMeta, error) {
+	return nil, api.ReadMeta{}, nil
+}
+
+func (c *fakeCluster) RestoreSnapshot(_ context.Context, r io.Reader, _ api.RestoreOptions, _ api.WriteMeta) error {
 	b, err := io.ReadAll(r)
 	if err != nil {
 		return err

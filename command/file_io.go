@@ -103,3 +103,15 @@ func saveFile(path string, body io.Reader) (int64, error) {
 	}
 	return n, err
 }
+
+// readKeyFile reads a file that holds a short secret.
+func readKeyFile(path string) (string, error) {
+	const limit = 1 << 10
+	f, err := openFile(path)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	text, err := io.ReadAll(io.LimitReader(f, limit))
+	return string(text), err
+}

@@ -13,21 +13,22 @@ func newNodeRemove(m *Meta) *command {
 	var removal api.NodeRemoval
 	return &command{
 		meta: m, name: "node remove", args: "<node>", min: 1, max: 1, predict: predictNodes,
-		synopsis: "Remove a node that is down",
+		synopsis: "Remove a node and revoke its access",
 		description: `
-Removes a node that is down from the cluster, along with the records of its instances. Nothing is deleted on the
-machine. If its agent starts again, the node rejoins the cluster.
+Removes a node from the cluster, along with the records of its instances. The machine is disconnected and can only
+rejoin as a new node, with -new-identity. Nothing is deleted on the machine.
 
 If a new node has the same name as the old one, this command removes the old one.
 
-To retire a running machine, first drain its node and stop its agent.`,
+To retire a running machine, drain it first. To cut off a compromised machine immediately, use -force. Cube can't
+stop the instances on it after that, and starts new ones on other nodes.`,
 		example: `
 $ cube node remove n2
 $ cube node remove -force 5e7e850c`,
 		flags: func(f *flag.FlagSet) {
 			read.declareData(f)
 			f.BoolVar(&removal.Force, "force", false, "Remove the node even if it has volumes, or if doing so "+
-				"would cause disconnected or failed instances to start on other nodes.")
+				"would cause its instances to start on other nodes.")
 		},
 		run: readAndShow(&read, "removing node %q",
 			func(ctx context.Context, s *session, c api.Cluster, args []string) (*api.NodeView, error) {

@@ -60,12 +60,13 @@ $ cube node status -self`,
 				return err
 			}
 			refused := refusedClients(ctx, cluster, api.Query{Stale: read.stale})
-			if len(nodes) == 0 && len(refused) > 0 {
+			waiting := waitingText(ctx, cluster, api.Query{Stale: read.stale})
+			if len(nodes) == 0 && (len(refused) > 0 || waiting != "") {
 				s.print("No nodes\n")
 			} else {
 				printNodes(s, read.format(s), nodes)
 			}
-			s.print(refusedText(read.format(s), refused))
+			s.print(waiting + refusedText(read.format(s), refused))
 			return nil
 		},
 	}

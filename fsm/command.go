@@ -37,6 +37,12 @@ const (
 	kindAdvanceVolumeMove  Kind = 24
 	kindReleaseVolume      Kind = 25
 	kindRemoveNode         Kind = 26
+
+	kindSetTrust             Kind = 27
+	kindAcceptMember         Kind = 28
+	kindRevokeMember         Kind = 29
+	kindInviteMachines       Kind = 30
+	kindRevokeNodeInvitation Kind = 31
 )
 
 var kindNames = [...]string{"", "init-cluster", "register-jobs", "stop-job", "stop-allocation", "register-node",
@@ -44,7 +50,9 @@ var kindNames = [...]string{"", "init-cluster", "register-jobs", "stop-job", "st
 	"nodes-down", "set-eligibility", "commit-plan", "update-statuses", "reap", "raise-rules", "raise-epoch",
 	"tag-version", "revert-job", "scale-job", "steer-deployment",
 	"advance-deployments", "drain-node", "restart-job", "launch-job", "rebalance",
-	"move-volume", "advance-volume-move", "release-volume", "remove-node"}
+	"move-volume", "advance-volume-move", "release-volume", "remove-node",
+	"set-trust", "accept-member", "revoke-member", "invite-machines", "revoke-node-invitation",
+}
 
 func (k Kind) String() string {
 	if int(k) < len(kindNames) && k > 0 {
@@ -95,6 +103,12 @@ func newBody(k Kind) Body {
 		kindAdvanceVolumeMove:  func() Body { return &AdvanceVolumeMove{} },
 		kindReleaseVolume:      func() Body { return &ReleaseVolume{} },
 		kindRemoveNode:         func() Body { return &RemoveNode{} },
+
+		kindSetTrust:             func() Body { return &SetTrust{} },
+		kindAcceptMember:         func() Body { return &AcceptMember{} },
+		kindRevokeMember:         func() Body { return &RevokeMember{} },
+		kindInviteMachines:       func() Body { return &InviteMachines{} },
+		kindRevokeNodeInvitation: func() Body { return &RevokeNodeInvitation{} },
 	}
 	if int(k) >= len(bodies) || bodies[k] == nil {
 		return nil
@@ -120,6 +134,16 @@ func (s *state) dispatch(c *Command) Result {
 		return s.nodesDown(b)
 	case *RemoveNode:
 		return s.removeNode(b)
+	case *SetTrust:
+		return s.setTrust(b)
+	case *AcceptMember:
+		return s.acceptMember(b, c.Who)
+	case *RevokeMember:
+		return s.revokeMember(b.ID)
+	case *InviteMachines:
+		return s.inviteMachines(b)
+	case *RevokeNodeInvitation:
+		return s.revokeNodeInvitation(b)
 	case *SetEligibility:
 		return s.setEligibility(b)
 	case *DrainNode:

@@ -55,7 +55,16 @@ func story(t failer) *cluster {
 	c.register(testJob("old", api.JobService, 1))
 	c.ok(&StopJob{Name: "old"})
 	c.ok(&Reap{Jobs: []string{"old"}, Allocations: []api.ID{web[0]}})
-	c.ok(&RaiseEpoch{})
+	c.ok(&RaiseEpoch{Trust: &TrustState{Trust: api.Trust{Version: 1}}})
+	c.ok(&SetTrust{Trust: api.Trust{Version: 2, Root: []byte("root")}})
+	c.refused(api.CodeBusy, &SetTrust{Trust: api.Trust{Version: 2}})
+	for _, id := range []string{"used", "revoked"} {
+		c.ok(&InviteMachines{Invitation: api.NodeInvitation{ID: id, Role: api.RoleClient, Remaining: 2,
+			Expires: time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC)}})
+	}
+	c.ok(&RevokeNodeInvitation{ID: "revoked"})
+	c.ok(&AcceptMember{Member: api.MemberKey{ID: "n4", Role: api.RoleClient}, Invitation: "used"})
+	c.ok(&RevokeMember{ID: "n4"})
 	return c
 }
 

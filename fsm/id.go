@@ -8,8 +8,11 @@ import (
 	"cube/api"
 )
 
-// InitCluster sets the cluster ID. It is the first log entry in a new cluster. Any subsequent InitCluster is rejected.
-type InitCluster struct{ ClusterID string }
+// InitCluster sets the cluster ID and keys. It is the first log entry in a new cluster and can only be applied once.
+type InitCluster struct {
+	ClusterID string
+	Trust     *TrustState `json:",omitempty"`
+}
 
 func (*InitCluster) kind() Kind { return kindInitCluster }
 
@@ -21,6 +24,7 @@ func (s *state) initCluster(b *InitCluster) Result {
 		return refused(s.index, api.Errorf(api.CodeInvalid, "cluster ID must not be empty"))
 	}
 	s.clusterID, s.text = b.ClusterID, api.NewIDText(b.ClusterID)
+	s.replaceTrust(b.Trust)
 	return s.done()
 }
 
@@ -32,6 +36,7 @@ func (s *state) initCluster(b *InitCluster) Result {
 type RaiseEpoch struct {
 	Above    uint32              `json:",omitempty"`
 	Bindings []api.VolumeBinding `json:",omitempty"` // volume bindings from before the restore
+	Trust    *TrustState         `json:",omitempty"` // the root and members from now on
 }
 
 func (*RaiseEpoch) kind() Kind { return kindRaiseEpoch }
@@ -40,6 +45,7 @@ func (*RaiseEpoch) kind() Kind { return kindRaiseEpoch }
 // the epoch and would otherwise repeat.
 func (s *state) raiseEpoch(b *RaiseEpoch) Result {
 	s.epoch = max(s.epoch, b.Above) + 1
+	s.replaceTrust(b.Trust)
 	s.abandonMoves()
 	s.keepBindings(b.Bindings)
 	for _, j := range s.jobs.all() {

@@ -17,19 +17,28 @@ type RegisterNode struct {
 
 func (*RegisterNode) kind() Kind { return kindRegisterNode }
 
+func (s *state) checkNewNode(n *api.Node) error {
+	if n == nil || n.ID == "" {
+		return api.Errorf(api.CodeInvalid, "node ID must not be empty")
+	}
+	if m := s.trust.member(n.ID); m != nil && m.Revoked {
+		return api.Errorf(api.CodeForbidden, "node %.8s was removed from the cluster", m.ID)
+	}
+	if r := n.Resources; r.CPU < 0 || r.Memory < 0 || r.Disk < 0 {
+		return api.Errorf(api.CodeInvalid, "node %s must not have negative resources", n.ID)
+	}
+	if err := api.CheckDevices(n.Devices); err != nil {
+		return api.Errorf(api.CodeInvalid, "failed to register node %s: %w", n.ID, err)
+	}
+	if err := api.CheckVolumes(n.Volumes); err != nil {
+		return api.Errorf(api.CodeInvalid, "failed to register node %s: %w", n.ID, err)
+	}
+	return nil
+}
+
 func (s *state) registerNode(b *RegisterNode) Result {
-	if b.Node == nil || b.Node.ID == "" {
-		return refused(s.index, api.Errorf(api.CodeInvalid, "node ID must not be empty"))
-	}
-	if r := b.Node.Resources; r.CPU < 0 || r.Memory < 0 || r.Disk < 0 {
-		return refused(s.index, api.Errorf(api.CodeInvalid, "node %s must not have negative resources",
-			b.Node.ID))
-	}
-	if err := api.CheckDevices(b.Node.Devices); err != nil {
-		return refused(s.index, api.Errorf(api.CodeInvalid, "failed to register node %s: %w", b.Node.ID, err))
-	}
-	if err := api.CheckVolumes(b.Node.Volumes); err != nil {
-		return refused(s.index, api.Errorf(api.CodeInvalid, "failed to register node %s: %w", b.Node.ID, err))
+	if err := s.checkNewNode(b.Node); err != nil {
+		return refused(s.index, err)
 	}
 	node := *b.Node
 	node.CreateIndex = s.index

@@ -6,7 +6,7 @@ import (
 	"cube/api"
 )
 
-// RemoveNode deletes a node that is down, along with its allocations. For Force, see api.NodeRemoval.
+// RemoveNode deletes a node and its allocations, and revokes its key. For Force, see api.NodeRemoval.
 type RemoveNode struct {
 	Node  string
 	Force bool `json:",omitempty"`
@@ -19,13 +19,11 @@ func (s *state) removeNode(b *RemoveNode) Result {
 	if !ok {
 		return refused(s.index, noNode(b.Node))
 	}
-	if n.node.Status != api.NodeDown {
-		return refused(s.index, api.Errorf(api.CodeConflict, "node %s (%.8s) is not down. Drain it, stop its agent, "+
-			"and wait until 'cube node status' shows it as down", n.node.Name, n.id))
-	}
 	if err := s.checkUnneeded(n); err != nil && !b.Force {
 		return refused(s.index, err)
 	}
+	s.nodesDown(&NodesDown{Nodes: []string{n.id}, Reason: api.NewReason(api.ReasonNodeRemoved)})
+	n, _ = s.nodes.get(n.id)
 	for _, a := range s.liveAllocations(n.handle) {
 		s.markLost(s.jobs.get(s.names[a.job]), a, api.NewReason(api.ReasonNodeDown, n.node.Name, n.node.StatusReason))
 	}
@@ -41,7 +39,7 @@ func (s *state) removeNode(b *RemoveNode) Result {
 		}
 	}
 	s.deleteNode(n)
-	return s.done()
+	return s.revokeMember(n.id)
 }
 
 // checkUnneeded returns an error if removing the node is unsafe. This is the case if the node may still be running
@@ -50,6 +48,9 @@ func (t *tables) checkUnneeded(n nodeRow) error {
 	for _, a := range t.allocationsOn(n.handle) {
 		j := t.jobs.get(t.names[a.job])
 		switch {
+		case a.live() && n.node.Status != api.NodeDown:
+			return api.Errorf(api.CodeConflict, "%s is still running on node %s. Drain the node first, or use -force "+
+				"to cut it off now", api.InstanceName(j.name, t.names[a.task], a.slot), n.node.Name)
 		case a.live():
 			return api.Errorf(api.CodeConflict, "%s may still be running on the disconnected node. If you are sure "+
 				"that the machine is off, use -force", api.InstanceName(j.name, t.names[a.task], a.slot))

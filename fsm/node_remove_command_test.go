@@ -13,15 +13,18 @@ func TestRemoveNode(t *testing.T) {
 	c.register(testJob("web", api.JobService, 2))
 	web := c.run("web", 2, "n1", "n2")
 	c.refused(api.CodeNotFound, &RemoveNode{Node: "n9"})
-	c.refused(api.CodeConflict, &RemoveNode{Node: "n2", Force: true})
+	c.refused(api.CodeConflict, &RemoveNode{Node: "n2"})
 	c.ok(&NodesDown{Nodes: []string{"n2"}})
 	c.ok(&RemoveNode{Node: "n2"})
 	equal(t, "node", c.m.Snapshot().Node("n2"), nil)
 	equal(t, "allocations", len(collect(c.m.Snapshot().JobAllRows("web"))), 1)
 	equals(t, "live", c.live("web"), web[:1])
 
-	c.nodes("n2")
-	equal(t, "status after rejoining", c.m.Snapshot().Node("n2").Status, api.NodeReady)
+	c.ok(&AcceptMember{Member: api.MemberKey{ID: "n1", Role: api.RoleClient}})
+	c.ok(&RemoveNode{Node: "n1", Force: true})
+	equals(t, "live", c.live("web"), nil)
+	c.refused(api.CodeForbidden, &RegisterNode{Node: testNode("n1")})
+	c.refused(api.CodeConflict, &AcceptMember{Member: api.MemberKey{ID: "n1", Role: api.RoleClient}})
 }
 
 func TestRemoveNodeNeedsForce(t *testing.T) {

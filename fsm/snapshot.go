@@ -34,6 +34,7 @@ type tables struct {
 	ports       portTables
 	claims      *btree.BTreeG[claim] // device claims
 	volumes     volumeTables
+	trust       trustTables
 	evaluations evaluationTables
 	requests    requestTable
 	deployments deployment.Table
@@ -44,7 +45,7 @@ func newTables() tables {
 	return tables{
 		names: make([]string, 1),
 		jobs:  newJobTables(), nodes: newNodeTables(), allocations: newAllocationTables(), ports: newPortTables(),
-		claims: newClaims(), volumes: newVolumeTables(),
+		claims: newClaims(), volumes: newVolumeTables(), trust: newTrustTables(),
 		evaluations: newEvaluationTables(), requests: newRequestTable(), deployments: deployment.New(),
 		timeline: timeline.New(),
 	}
@@ -57,6 +58,7 @@ func (t *tables) copy() tables {
 	c.jobs, c.nodes, c.allocations = t.jobs.copy(), t.nodes.copy(), t.allocations.copy()
 	c.ports, c.claims = t.ports.copy(), t.claims.Copy()
 	c.volumes = t.volumes.copy()
+	c.trust = t.trust.copy()
 	c.evaluations, c.requests, c.deployments, c.timeline = t.evaluations.copy(), t.requests.copy(),
 		t.deployments.Copy(), t.timeline.Copy()
 	return c

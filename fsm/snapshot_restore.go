@@ -182,6 +182,7 @@ func restore(r io.Reader) (*state, error) {
 		{sectionTimeline, s.restoreTimeline}, {sectionTrackers, s.restoreTracker},
 		{sectionRebalance, s.restoreRebalance},
 		{sectionVolumeBindings, s.restoreBinding}, {sectionVolumeMoves, s.restoreVolumeMove},
+		{sectionTrust, s.trust.restore},
 	} {
 		if err := src.section(section.tag, section.row); err != nil {
 			return nil, snapshotError(err)

@@ -47,6 +47,7 @@ const (
 	sectionRebalance
 	sectionVolumeBindings
 	sectionVolumeMoves
+	sectionTrust
 	sectionCount
 )
 
@@ -138,6 +139,7 @@ func (t *tables) persist(w io.Writer) (digest [sha256.Size]byte, err error) {
 	k.section(sectionRebalance, func() { t.nodes.persistRebalance(k) })
 	k.section(sectionVolumeBindings, func() { t.volumes.persistBindings(k) })
 	k.section(sectionVolumeMoves, func() { t.volumes.persistMoves(k) })
+	k.section(sectionTrust, func() { t.trust.persist(k) })
 	k.raw([]byte{sectionEnd})
 	k.sum.Sum(digest[:0])
 	if k.err == nil {

@@ -23,6 +23,7 @@ const (
 	TableDeployments                  // all deployments for a job; Key: job name
 	TableRebalance                    // the latest rebalance
 	TableVolumes                      // volume moves and releases
+	TableTrust                        // the root, member keys and invitations
 	tableCount
 )
 

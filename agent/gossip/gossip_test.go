@@ -295,7 +295,7 @@ func TestStopDoesNotWaitForFailedJoins(t *testing.T) {
 // TestRealNetwork uses the loopback interface. It checks addresses, a port in use, and garbage over TCP and UDP.
 func TestRealNetwork(t *testing.T) {
 	open := func(self api.Member, join ...string) (*Pool, func()) {
-		p, err := New(Config{Self: self, Bind: "127.0.0.1:0"})
+		p, err := New(withKey(Config{Self: self, Bind: "127.0.0.1:0"}))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -323,7 +323,12 @@ func TestRealNetwork(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			c.Write([]byte(garbage))
+			// A compromised member has the key, so the filters must check the data after decrypting it.
+			if network == "udp" {
+				c.Write(testKeys()[0].Seal(packetLabel, []byte(garbage)))
+			} else {
+				(&encryptedConn{Conn: c, keys: testKeys, dialed: true}).Write([]byte(garbage))
+			}
 			c.Close()
 		}
 	}

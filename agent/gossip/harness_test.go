@@ -14,6 +14,7 @@ import (
 
 	"cube/api"
 	"cube/internal/memnet"
+	"cube/internal/seal"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -68,6 +69,22 @@ func start(t *testing.T, n *memnet.Network, ip string, self api.Member, join ...
 	return startWith(t, n, ip, Config{Self: self}, join...)
 }
 
+func testKeys() []*seal.Key {
+	key, _ := seal.ParseKey(make([]byte, seal.KeySize))
+	return []*seal.Key{key}
+}
+
+// withKey gives c the key that most tests share, unless it has its own.
+func withKey(c Config) Config {
+	if c.Keys == nil {
+		keys := testKeys()
+		c.Keys = func() []*seal.Key { return keys }
+	}
+	c.KeysChanged = func() <-chan struct{} { return nil }
+	c.Joined = func() bool { return true }
+	return c
+}
+
 // startWith sets the transport and the logger of c.
 func startWith(t *testing.T, n *memnet.Network, ip string, c Config, join ...string) *agent {
 	t.Helper()
@@ -77,7 +94,7 @@ func startWith(t *testing.T, n *memnet.Network, ip string, c Config, join ...str
 		t.Fatal(err)
 	}
 	c.Transport, c.Logger = trans, hclog.New(&hclog.LoggerOptions{Output: a.logs, Level: hclog.Info})
-	a.Pool, err = New(c)
+	a.Pool, err = New(withKey(c))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -65,6 +65,7 @@ func (p *Pool) stayJoined(ctx context.Context, join []string) {
 	warnings := limiter{interval: warnInterval}
 	wasAlone := true
 	for !p.isLeaving() {
+		keysChanged := p.keysChanged()
 		p.table.reap(time.Now())
 		reached, failed := p.rejoin(ctx, join)
 		if ctx.Err() != nil {
@@ -89,14 +90,16 @@ func (p *Pool) stayJoined(ctx context.Context, join []string) {
 		switch {
 		case alone && len(join) > 0:
 			wait = retry
-			retry = min(2*retry, maxRetryDelay)
+			if len(p.keys()) > 0 {
+				retry = min(2*retry, maxRetryDelay)
+			}
 		case p.role == api.RoleServer && p.hasFailedServer():
 			wait, retry = lostServerInterval, minRetryDelay
 		default:
 			retry = minRetryDelay
 		}
 		wait = wait/2 + rand.N(wait) // add jitter of +/-50%
-		if !signal.Pause(ctx, wait) {
+		if !signal.Wait(ctx, keysChanged, time.Now().Add(wait)) {
 			return
 		}
 	}
@@ -104,6 +107,9 @@ func (p *Pool) stayJoined(ctx context.Context, join []string) {
 
 // rejoin tries to join all failed servers and the configured addresses, skipping members that are already alive.
 func (p *Pool) rejoin(ctx context.Context, join []string) (int, []joinError) {
+	if len(p.keys()) == 0 {
+		return 0, nil
+	}
 	targets, failed := resolve(ctx, join)
 	alive := map[string]bool{p.addr: true}
 	for _, m := range p.Members() {

@@ -14,9 +14,11 @@ import (
 // malformed input. A state exchange with a truncated version list causes a panic, a user message can trigger an
 // unbounded allocation, and a 64 KB packet of compressed zeros expands to 80 MB. The filter inspects every packet and
 // the first message on every stream, and rejects message types that Cube doesn't use. It also cancels pending dials
-// when the pool is closed.
+// when the pool is closed, and encrypts all traffic (see encryption.go).
 type filteredTransport struct {
 	memberlist.NodeAwareTransport
+	keys    keyring
+	servers func() []string // answers discovery requests
 	streams chan net.Conn
 	packets chan *memberlist.Packet
 	ctx     context.Context // canceled by Shutdown to abort pending dials
@@ -49,9 +51,11 @@ const (
 	versionFields = 6        // length of a member's version list
 )
 
-func newFilteredTransport(inner memberlist.NodeAwareTransport) *filteredTransport {
+func newFilteredTransport(inner memberlist.NodeAwareTransport, keys keyring,
+	servers func() []string) *filteredTransport {
 	ctx, cancel := context.WithCancel(context.Background())
-	g := &filteredTransport{NodeAwareTransport: inner, ctx: ctx, cancel: cancel, closed: make(chan struct{})}
+	g := &filteredTransport{NodeAwareTransport: inner, ctx: ctx, cancel: cancel, closed: make(chan struct{}),
+		keys: keys, servers: servers}
 	g.streams, g.packets = make(chan net.Conn), make(chan *memberlist.Packet)
 	g.done.Add(2)
 	go g.forward()
@@ -67,7 +71,7 @@ func (g *filteredTransport) forward() {
 		select {
 		case conn := <-g.NodeAwareTransport.StreamCh():
 			select {
-			case g.streams <- &checkedConn{Conn: conn}:
+			case g.streams <- &checkedConn{Conn: &encryptedConn{Conn: conn, keys: g.keys, servers: g.servers}}:
 			case <-g.ctx.Done():
 				conn.Close()
 			}
@@ -84,7 +88,8 @@ func (g *filteredTransport) forwardPackets() {
 	for {
 		select {
 		case p := <-g.NodeAwareTransport.PacketCh():
-			if !allowedPacket(p.Buf) {
+			var err error
+			if p.Buf, err = g.keys.open(packetLabel, p.Buf); err != nil || !allowedPacket(p.Buf) {
 				continue
 			}
 			select {
@@ -95,6 +100,20 @@ func (g *filteredTransport) forwardPackets() {
 			return
 		}
 	}
+}
+
+// WriteTo sends a packet to addr. See WriteToAddress.
+func (g *filteredTransport) WriteTo(b []byte, addr string) (time.Time, error) {
+	return g.WriteToAddress(b, memberlist.Address{Addr: addr})
+}
+
+// WriteToAddress encrypts and sends a packet.
+func (g *filteredTransport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, error) {
+	sealed, err := g.keys.seal(packetLabel, b)
+	if err != nil {
+		return time.Time{}, err
+	}
+	return g.NodeAwareTransport.WriteToAddress(sealed, a)
 }
 
 // PacketCh returns the filtered packets.
@@ -151,7 +170,7 @@ func (g *filteredTransport) DialAddressTimeout(a memberlist.Address, timeout tim
 	if err != nil {
 		return nil, err
 	}
-	return &checkedConn{Conn: conn}, nil
+	return &checkedConn{Conn: &encryptedConn{Conn: conn, keys: g.keys, dialed: true}}, nil
 }
 
 func (g *filteredTransport) dial(a memberlist.Address, timeout time.Duration) (net.Conn, error) {

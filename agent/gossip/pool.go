@@ -24,6 +24,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"cube/api"
+	"cube/internal/seal"
 )
 
 // DefaultPort is the default gossip port, for TCP and UDP.
@@ -57,6 +58,10 @@ type Config struct {
 	Self      api.Member // Role and ID are required; Status and GossipAddr are ignored
 	Bind      string     // host:port for TCP and UDP; port 0 picks a free port
 	Advertise string     // host:port advertised to other members; defaults to the bound address and port
+	// Keys returns the gossip keys, starting with the one to encrypt with. Without a key, the pool stays silent.
+	Keys        func() []*seal.Key
+	KeysChanged func() <-chan struct{} // returns a channel that is closed when the keys change
+	Joined      func() bool            // reports whether the agent belongs to a cluster that others can join
 	// Transport overrides the network transport in tests. If set, Bind is ignored.
 	Transport memberlist.NodeAwareTransport
 	// SaveServers, if set, is called with the sorted gossip addresses of the other live servers whenever they change,
@@ -79,6 +84,9 @@ type Pool struct {
 	events        chan api.MemberEvent
 
 	saveServers func([]string) // can be nil
+	transport   *filteredTransport
+	keys        keyring
+	keysChanged func() <-chan struct{}
 
 	// mu guards the fields below. Never call into memberlist while holding mu: memberlist invokes the delegate with its
 	// own lock held, and the delegate acquires mu.
@@ -90,6 +98,8 @@ type Pool struct {
 	leave     sync.Once
 	joins     sync.WaitGroup // tracks in-flight join attempts
 	conflicts limiter        // rate-limits warnings about conflicting members
+
+	discoveryWarnings limiter
 }
 
 // New opens the gossip port and creates a pool with this agent as its only member. If the port is in use, the error
@@ -110,9 +120,13 @@ func New(c Config) (*Pool, error) {
 		self:        c.Self,
 
 		saveServers: c.SaveServers,
+		keys:        c.Keys,
+		keysChanged: c.KeysChanged,
 
 		changed:   make(chan struct{}, 1),
 		conflicts: limiter{interval: time.Minute},
+
+		discoveryWarnings: limiter{interval: warnInterval},
 	}
 	if _, err := encodeMeta(p.self, p.incarnation); err != nil {
 		return nil, err
@@ -136,11 +150,16 @@ func New(c Config) (*Pool, error) {
 			cfg.AdvertisePort = t.GetAutoBindPort()
 		}
 	}
-	transport := newFilteredTransport(inner)
-	cfg.Transport = transport
+	p.transport = newFilteredTransport(inner, c.Keys, func() []string {
+		if !c.Joined() {
+			return nil
+		}
+		return p.Servers()
+	})
+	cfg.Transport = p.transport
 	list, err := memberlist.Create(cfg)
 	if err != nil {
-		transport.Shutdown()
+		p.transport.Shutdown()
 		return nil, fmt.Errorf("failed to start gossip: %w", err)
 	}
 	p.list = list
@@ -162,6 +181,7 @@ func (p *Pool) memberlistConfig() *memberlist.Config {
 	cfg.DeadNodeReclaimTime = reclaimAfter
 	// Compression would account for a third of the CPU time spent on gossip, which isn't worth it on a LAN.
 	cfg.EnableCompression = false
+	cfg.UDPBufferSize -= seal.Overhead
 	cfg.Logger = p.log.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug})
 	d := &delegate{p}
 	cfg.Delegate = d
@@ -178,6 +198,17 @@ func (p *Pool) Addr() string { return p.addr }
 // Members returns all known members, sorted by name and ID with servers first. Failed members remain listed for a day,
 // and departed members for ten minutes.
 func (p *Pool) Members() []api.Member { return p.table.members(p.cluster()) }
+
+// Servers returns the RPC addresses of the live servers.
+func (p *Pool) Servers() []string {
+	var addrs []string
+	for _, m := range p.Members() {
+		if m.Role == api.RoleServer && m.Status == api.MemberAlive && m.RPCAddr != "" {
+			addrs = append(addrs, m.RPCAddr)
+		}
+	}
+	return addrs
+}
 
 // Events returns a channel that receives an event whenever a member, including this agent, joins, changes, fails or
 // leaves. A slow reader may miss a member's intermediate states but always sees the latest one. The channel is closed

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/identity"
 	"cube/internal/session"
 	"cube/internal/signal"
 )
@@ -37,9 +39,29 @@ func (s *Server) accept(ctx context.Context, handler session.Handler) error {
 	}
 }
 
-// serve handles conn until it is closed.
-func (s *Server) serve(ctx context.Context, conn net.Conn, handler session.Handler) {
+// serve performs the TLS handshake and passes the connection to the handler for its protocol.
+func (s *Server) serve(ctx context.Context, raw net.Conn, handler session.Handler) {
+	conn, err := s.acceptor.Accept(ctx, raw)
+	switch {
+	case err != nil:
+		s.logger.Debug("TLS handshake failed", "from", raw.RemoteAddr(), "error", err)
+	case conn.Protocol == identity.ProtocolJoin:
+		s.serveJoin(ctx, conn)
+	case conn.Protocol == identity.ProtocolHTTP:
+		s.apiConns.deliver(ctx, conn)
+	default:
+		s.serveMember(ctx, conn, handler)
+	}
+}
+
+// serveMember handles a session or Raft connection until it is closed.
+func (s *Server) serveMember(ctx context.Context, conn *identity.Conn, handler session.Handler) {
+	s.noteForeignClient(conn)
 	in, err := session.Accept(ctx, conn, func(h session.Hello) error {
+		if err := s.authenticateMember(ctx, conn.Peer, h); err != nil {
+			s.noteRefusal("connect", conn.RemoteAddr(), err)
+			return err
+		}
 		if err := s.checkClientCluster(h, conn.RemoteAddr()); err != nil {
 			return err
 		}
@@ -49,8 +71,12 @@ func (s *Server) serve(ctx context.Context, conn net.Conn, handler session.Handl
 		s.logger.Debug("rejected a connection", "from", conn.RemoteAddr(), "error", err)
 		return
 	}
+	member := &memberConn{Conn: conn, session: in.Session, renewal: newRenewal(conn.Peer.Version, conn.Peer.Expires)}
+	defer s.memberConns.add(member)()
+	s.checkConnection(ctx, member) // the member may have been revoked during the handshake
 	if in.Conn != nil {
 		s.stream.Deliver(in.Conn)
+		signal.Wait(ctx, conn.Closed(), time.Time{})
 		return
 	}
 	if in.Hello.Role == api.RoleClient {
@@ -58,12 +84,14 @@ func (s *Server) serve(ctx context.Context, conn net.Conn, handler session.Handl
 		defer remove()
 		defer s.cursors.Remove(in.Hello.Sender, in.Hello.Incarnation)
 		handler.PingInterval = s.registry.PingInterval
+	} else {
+		handler = member.unlessRevoked(handler)
 	}
 	err = in.Session.Serve(ctx, handler)
 	s.logger.Debug("session ended", "role", in.Hello.Role, "from", in.Hello.Sender, "reason", err)
 }
 
-// admit decides whether to accept a connection, based on its handshake.
+// admit decides whether to accept an authenticated member's connection.
 func (s *Server) admit(h session.Hello) error {
 	if h.Role == api.RoleServer && s.inConfiguration(h.Sender) {
 		// Skip the cluster ID check for Raft peers. Restoring a snapshot from another cluster changes the ID, and the
@@ -75,11 +103,10 @@ func (s *Server) admit(h session.Hello) error {
 	}
 	switch h.Role {
 	case api.RoleServer:
-		if s.cfg.Dev {
-			return api.Errorf(api.CodeForbidden,
-				"cannot join a server running in -dev mode: restart that server with -server instead")
+		if h.TargetAddress != "" && h.TargetAddress != s.cfg.Advertise {
+			return api.Errorf(api.CodeConflict, "this server's address is %s, not %s", s.cfg.Advertise, h.TargetAddress)
 		}
-		return s.checkCompatible(h.Sender, h.Name, h.StateVersions, h.Rules)
+		return cmp.Or(s.checkCompatible(h.Sender, h.Name, h.StateVersions, h.Rules), s.checkInConfiguration(h.Sender))
 	case api.RoleClient:
 		if h.Protocol == session.Raft {
 			return api.Errorf(api.CodeForbidden, "clients cannot open Raft connections")

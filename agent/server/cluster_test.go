@@ -2,10 +2,12 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -120,7 +122,7 @@ func TestLeaderFails(t *testing.T) {
 		}
 		// Restart the killed server with its data directory.
 		c.net.Restart(leader.ip)
-		back := c.start(1+int(leader.cfg.ID[1]-'1'), leader.cfg.ID, leader.dir, func(cfg *Config) {
+		back := c.start(1+slices.Index(servers, leader), leader.cfg.ID, leader.dir, func(cfg *Config) {
 			cfg.Joining = true
 		})
 		back.until("up to date", func(s *fsm.Snapshot) bool { return s.Job("after") != nil })
@@ -183,7 +185,9 @@ func TestReplaceServer(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c := newCluster(t)
 		first := c.start(1, "a", t.TempDir(), nil)
-		leaderOf(first)
+		if err := errors.Join(leaderOf(first).invite("b"), first.invite("c"), first.invite("d")); err != nil {
+			t.Fatal(err)
+		}
 		second := c.start(2, "b", t.TempDir(), func(cfg *Config) { cfg.Joining = true })
 		third := c.start(3, "c", t.TempDir(), func(cfg *Config) { cfg.Joining = true })
 		voters := func(m *member) string {
@@ -193,10 +197,13 @@ func TestReplaceServer(t *testing.T) {
 			}
 			var out []string
 			for _, p := range peers {
-				if p.Voter {
-					out = append(out, p.ID)
+				for _, label := range []string{"a", "b", "c", "d"} {
+					if p.Voter && p.ID == c.credentials(label).Self().ID {
+						out = append(out, label)
+					}
 				}
 			}
+			slices.Sort(out)
 			return strings.Join(out, " ")
 		}
 		waitVoters := func(m *member, want string) {
@@ -217,6 +224,7 @@ func TestReplaceServer(t *testing.T) {
 		c.start(3, "d", t.TempDir(), func(cfg *Config) { cfg.Joining = true })
 		waitVoters(first, "a b d")
 		waitVoters(second, "a b d")
+		wantCode(t, first.invite("c"), api.CodeForbidden)
 	})
 }
 
@@ -289,7 +297,7 @@ func TestDevServerIsAlone(t *testing.T) {
 		m := c.start(1, "s1", t.TempDir(), func(cfg *Config) { cfg.Dev = true })
 		leaderOf(m)
 		other := c.start(2, "s2", t.TempDir(), func(cfg *Config) { cfg.Joining = true })
-		_, err := other.peers.get(context.Background(), "s1")
+		err := m.invite("s2")
 		if err == nil || !strings.Contains(err.Error(), "-dev") {
 			t.Errorf("a -dev server accepted another server: %v", err)
 		}

@@ -13,15 +13,17 @@ import (
 	"cube/agent/server/raftnode"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/identity"
 	"cube/internal/session"
 )
 
 // Config configures a Server. All fields are required unless marked optional.
 type Config struct {
-	ID      string // Raft ID; fixed for the lifetime of the data directory
-	Name    string // display name
-	Version string // Cube version
-	DataDir string // holds raft.db, snapshots, and the marker and lock files
+	Credentials *identity.Credentials
+	ID          string // Raft ID; New sets it from Credentials
+	Name        string // display name
+	Version     string // Cube version
+	DataDir     string // holds raft.db, snapshots, and the marker and lock files
 
 	// Listener accepts sessions and Raft connections. It is closed when Run returns.
 	Listener net.Listener
@@ -91,9 +93,9 @@ const (
 // complete sets the defaults and returns an error if a required field is missing.
 func (c *Config) complete() error {
 	switch {
-	case c.ID == "" || c.DataDir == "" || c.Advertise == "":
+	case c.Credentials == nil || c.DataDir == "" || c.Advertise == "":
 		return api.Errorf(api.CodeInvalid,
-			"server configuration requires an ID, a data directory and an advertise address")
+			"server configuration requires credentials, a data directory and an advertise address")
 	case c.Listener == nil || c.Dial == nil || c.Membership == nil:
 		return api.Errorf(api.CodeInvalid, "server configuration requires a listener, a dialer and a gossip pool")
 	case c.NewWorker == nil || c.NewPeer == nil || c.NewCluster == nil || c.NewMigrator == nil || c.EncodeJob == nil:
@@ -105,6 +107,7 @@ func (c *Config) complete() error {
 	case c.BootstrapExpect < 0:
 		return api.Errorf(api.CodeInvalid, "-bootstrap-expect must not be negative, got %d", c.BootstrapExpect)
 	}
+	c.ID = c.Credentials.Self().ID
 	if c.Name == "" {
 		c.Name = c.ID
 	}

@@ -9,6 +9,8 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
+	"cube/fsm"
+	"cube/internal/identity"
 	"cube/internal/session"
 )
 
@@ -38,11 +40,33 @@ func (c *cluster) node(n int) *node {
 	return &node{t: c.t, cluster: c, row: row, worker: worker{}}
 }
 
+// join returns the node's credentials. Nodes with the same ID share them, as if a data directory had been copied.
+func (n *node) join(m *member) *identity.Credentials {
+	n.t.Helper()
+	m.until("initialized", func(s *fsm.Snapshot) bool { return s.Trust() != nil })
+	m.renewOwnCertificate()
+	if n.cluster.keys[n.row.ID] == nil {
+		created, err := identity.New(api.RoleClient, n.row.ID)
+		if err == nil {
+			err = m.JoinOwnClient(context.Background(), created)
+		}
+		if err != nil {
+			n.t.Fatal(err)
+		}
+		n.cluster.keys[n.row.ID] = created
+	}
+	return n.cluster.keys[n.row.ID]
+}
+
 // connect opens a session with a server.
 func (n *node) connect(m *member) {
 	n.t.Helper()
 	ctx := context.Background()
+	credentials := n.join(m)
 	conn, err := n.cluster.net.Host(n.row.Address).Dial(ctx, m.cfg.Advertise)
+	if err == nil {
+		conn, err = credentials.Connect(ctx, conn, identity.ProtocolClient, credentials.VerifyServer)
+	}
 	if err != nil {
 		n.t.Fatal(err)
 	}

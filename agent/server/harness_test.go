@@ -14,9 +14,11 @@ import (
 	"github.com/go-chi/chi/v5"
 	"github.com/hashicorp/go-hclog"
 
+	"cube/agent/join"
 	"cube/api"
 	"cube/api/rest"
 	"cube/fsm"
+	"cube/internal/identity"
 	"cube/internal/memnet"
 	"cube/internal/session"
 )
@@ -26,6 +28,7 @@ type cluster struct {
 	net   *memnet.Network
 	board *board
 	log   hclog.Logger
+	keys  map[string]*identity.Credentials // by label and by server ID
 }
 
 // member is a running server.
@@ -55,7 +58,8 @@ func (m *member) pass(*fsm.Snapshot) {
 }
 
 func newCluster(t *testing.T) *cluster {
-	c := &cluster{t: t, net: memnet.New(1), board: newBoard(), log: hclog.NewNullLogger()}
+	c := &cluster{t: t, net: memnet.New(1), board: newBoard(), log: hclog.NewNullLogger(),
+		keys: map[string]*identity.Credentials{}}
 	if testing.Verbose() {
 		c.log = hclog.New(&hclog.LoggerOptions{Level: hclog.Debug, Output: os.Stderr})
 	}
@@ -65,6 +69,30 @@ func newCluster(t *testing.T) *cluster {
 
 func ip(n int) string { return fmt.Sprintf("10.0.0.%d", n) }
 
+// credentials returns the credentials of the server with the given label or ID, and creates them on first use.
+func (c *cluster) credentials(label string) *identity.Credentials {
+	if c.keys[label] == nil {
+		created, err := identity.New(api.RoleServer, "")
+		if err != nil {
+			c.t.Fatal(err)
+		}
+		c.keys[label], c.keys[created.Self().ID] = created, created
+	}
+	return c.keys[label]
+}
+
+// invite lets the server with the given label join the cluster that m leads.
+func (m *member) invite(label string) error {
+	ctx := context.Background()
+	created, err := m.InviteMachines(ctx, api.NodeInvitationRequest{Role: api.RoleServer}, api.WriteMeta{})
+	if err != nil {
+		return err
+	}
+	invitation, _ := identity.ParseInvitation(created.Invitation)
+	j := &join.Joiner{Credentials: m.cluster.credentials(label), Dial: m.cfg.Dial}
+	return j.WithInvitation(ctx, []string{m.cfg.Advertise}, invitation)
+}
+
 // open creates the n-th server without running it.
 func (c *cluster) open(n int, id, dir string, change func(*Config)) (*Server, error) {
 	host := c.net.Host(ip(n))
@@ -73,7 +101,7 @@ func (c *cluster) open(n int, id, dir string, change func(*Config)) (*Server, er
 		c.t.Fatal(err)
 	}
 	cfg := Config{
-		ID: id, Name: fmt.Sprintf("server-%d", n), Version: "test", DataDir: dir,
+		Credentials: c.credentials(id), Name: fmt.Sprintf("server-%d", n), Version: "test", DataDir: dir,
 		Listener: listener, Dial: host.Dial, Advertise: listener.Addr().String(),
 		Wire: Wire{NewWorker: rest.NewWorker, NewPeer: rest.NewPeer, EncodeJob: rest.EncodeJob,
 			NewMigrator: func(rt http.RoundTripper) api.DataMigrator {
@@ -85,6 +113,7 @@ func (c *cluster) open(n int, id, dir string, change func(*Config)) (*Server, er
 	if change != nil {
 		change(&cfg)
 	}
+	id = cfg.Credentials.Self().ID
 	m := api.Member{ID: id, Name: cfg.Name, Role: api.RoleServer, Status: api.MemberAlive, RPCAddr: cfg.Advertise,
 		Expect: cfg.BootstrapExpect, StateVersions: StateVersions()}
 	cfg.Membership = c.board.sit(m)

@@ -47,19 +47,12 @@ func (s *Server) refusedByAny(ctx context.Context) bool {
 		if m.Status != api.MemberAlive || m.StateVersions == fsm.StateVersions() {
 			return false
 		}
-		return !s.compatibleMember(m) || api.CodeOf(s.greet(ctx, m.ID)) == api.CodeIncompatible
+		if !s.compatibleMember(m) {
+			return true
+		}
+		_, err := s.greet(ctx, m.ID, m.RPCAddr)
+		return api.CodeOf(err) == api.CodeIncompatible
 	})
-}
-
-// greet opens and closes a connection to the given server to check that the handshake succeeds.
-func (s *Server) greet(ctx context.Context, id string) error {
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
-	defer cancel()
-	link, err := s.dialServer(ctx, id)
-	if err != nil {
-		return err
-	}
-	return link.Close()
 }
 
 // noteCompatibility records the result of a handshake. Rejected servers keep retrying, so only the first rejection is

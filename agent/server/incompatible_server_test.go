@@ -41,8 +41,8 @@ func TestIncompatibleHello(t *testing.T) {
 func TestNoBootstrapWithIncompatibleServer(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c := newCluster(t)
-		c.board.say(api.Member{ID: "s2", Role: api.RoleServer, Status: api.MemberAlive, RPCAddr: ip(2) + ":5556",
-			Expect: 2, StateVersions: "1.1.1-abc"})
+		c.board.say(api.Member{ID: c.credentials("s2").Self().ID, Role: api.RoleServer, Status: api.MemberAlive,
+			RPCAddr: ip(2) + ":5556", Expect: 2, StateVersions: "1.1.1-abc"})
 		expectTwo := func(cfg *Config) { cfg.BootstrapExpect = 2 }
 		first := c.start(1, "s1", t.TempDir(), expectTwo)
 		time.Sleep(time.Minute)

@@ -25,6 +25,7 @@ type leadership struct {
 	restart   func()
 	directory *sessions.Directory
 	reports   *batcher[[]fsm.NodeReport, commitResult]
+	waiting   waitingMachines
 }
 
 // currentLeadership returns the leader's state, or a CodeNotLeader error if this server isn't the leader.
@@ -84,7 +85,7 @@ func (s *Server) leaderRetryLoop(ctx context.Context) {
 // lead runs the leader loops until ctx is done or a loop fails. It first applies all entries committed by previous
 // leaders so that reads can't miss acknowledged writes.
 func (s *Server) lead(ctx context.Context) error {
-	if err := s.catchUp(); err != nil {
+	if err := s.catchUp(ctx); err != nil {
 		return err
 	}
 	ctx, restart := context.WithCancel(ctx)
@@ -109,15 +110,19 @@ func (s *Server) lead(ctx context.Context) error {
 }
 
 // catchUp waits for all committed entries to be applied, then performs any initialization that must precede other
-// writes: assigning the cluster ID, and starting a new epoch after a recovery.
-func (s *Server) catchUp() error {
+// writes: creating the cluster ID and keys, and starting a new epoch after a recovery.
+func (s *Server) catchUp(ctx context.Context) error {
 	if err := s.node.Barrier(0).Error(); err != nil {
 		return fmt.Errorf("failed to apply all committed log entries: %w", err)
 	}
 	s.proposer.clock.begin(s.machine.Snapshot().Now())
 	if s.machine.Snapshot().ClusterID() == "" {
-		if _, err := s.proposer.apply(&fsm.InitCluster{ClusterID: newClusterID()}, loopOrigin("lead")); err != nil {
-			return fmt.Errorf("failed to set cluster ID: %w", err)
+		trust, err := s.newTrust(ctx)
+		if err == nil {
+			_, err = s.proposer.apply(&fsm.InitCluster{ClusterID: newClusterID(), Trust: trust}, loopOrigin("lead"))
+		}
+		if err != nil {
+			return fmt.Errorf("failed to initialize the cluster: %w", err)
 		}
 	}
 	if s.machine.Rules() == 0 {
@@ -127,15 +132,15 @@ func (s *Server) catchUp() error {
 		}
 	}
 	if s.node.Recovered() {
-		if _, err := s.proposer.apply(&fsm.RaiseEpoch{}, loopOrigin("lead")); err != nil {
+		if _, err := s.proposer.apply(&fsm.RaiseEpoch{Trust: s.trustAfterRecovery()}, loopOrigin("lead")); err != nil {
 			return fmt.Errorf("failed to start a new epoch after recovery: %w", err)
 		}
 		s.node.ClearRecovered()
 	}
+	s.renewOwnCertificate()
 	return nil
 }
 
-// newClusterID generates a cluster ID, which is the only random value in the replicated state.
 func newClusterID() string {
 	b := make([]byte, 16)
 	rand.Read(b) // never fails

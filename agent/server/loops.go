@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cube/agent/server/loops"
+	"cube/agent/server/members"
 	"cube/api"
 	"cube/fsm"
 	"cube/scheduler"
@@ -24,6 +25,7 @@ func (s *Server) loops(l *leadership) []loop {
 		&loops.VolumeMoves{State: s.loopState("volumes"), Worker: s.workerOf},
 		&loops.Launches{State: s.loopState("launch")},
 		&loops.Rebalances{State: s.loopState("balancer"), Auto: s.cfg.Policy.Rebalance, Options: s.schedulerOptions(l)},
+		&loops.GossipKeyRotation{State: s.loopState("gossip-key"), ClusterKey: s.clusterKey},
 		&loops.Retention{State: s.loopState("retention")},
 		&loops.Liveness{State: s.loopState("liveness"), Directory: l.directory, Roster: s.roster,
 			GracePeriods: s.cfg.GracePeriods},
@@ -33,7 +35,11 @@ func (s *Server) loops(l *leadership) []loop {
 	}
 	return append(all, &loops.Membership{
 		Node: s.node, Roster: s.roster, Self: s.cfg.ID, ClusterID: s.machine.Snapshot().ClusterID(),
-		Compatible: s.compatibleMember, Logger: s.logger.Named("members"),
+		Compatible: s.compatibleMember, State: s.loopState("members"),
+		Greet: func(m members.MemberState) error {
+			_, err := s.greet(l.ctx, m.ID, m.RPCAddr)
+			return err
+		},
 	})
 }
 

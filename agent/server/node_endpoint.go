@@ -100,6 +100,12 @@ func (s *Server) RemoveNode(_ context.Context, id string, r api.NodeRemoval, w a
 	}
 	snapshot := s.machine.Snapshot()
 	n, err := s.findNodeToRemove(snapshot, id)
+	if api.CodeOf(err) == api.CodeNotFound {
+		// A node that has been offline for long is no longer listed, but it still has its key.
+		if m, keyErr := s.findMemberKey(api.RoleClient, id); keyErr == nil && snapshot.Node(m.ID) == nil {
+			return &api.NodeView{Node: api.Node{ID: m.ID, Name: m.Name, Status: api.NodeDown}}, s.revokeMember(m.ID, w)
+		}
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -43,7 +43,6 @@ func TestNodeNames(t *testing.T) {
 		old.disconnect()
 		time.Sleep(time.Second)
 		means("db", current)
-		wantCode(t, remove(), api.CodeConflict)
 
 		leader.until("down", func(s *fsm.Snapshot) bool { return s.Node(old.row.ID).Status == api.NodeDown })
 		means("db", current)
@@ -51,7 +50,6 @@ func TestNodeNames(t *testing.T) {
 		if err := remove(); err != nil || leader.machine.Snapshot().Node(old.row.ID) != nil {
 			t.Fatalf("the old node was not removed: %v", err)
 		}
-		wantCode(t, remove(), api.CodeConflict)
 		means("db", current)
 	})
 }

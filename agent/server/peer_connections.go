@@ -10,6 +10,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/identity"
 	"cube/internal/session"
 )
 
@@ -125,7 +126,7 @@ func (s *Server) dialServer(ctx context.Context, id string) (*session.Session, e
 	if address == "" {
 		return nil, api.Errorf(api.CodeNotFound, "server %s not found", id)
 	}
-	conn, err := s.cfg.Dial(ctx, address)
+	conn, err := s.connect(ctx, id, address)
 	if err != nil {
 		return nil, fmt.Errorf("failed to connect to server %s: %w", s.serverName(id), err)
 	}
@@ -140,13 +141,47 @@ func (s *Server) dialServer(ctx context.Context, id string) (*session.Session, e
 // dialRaft opens a Raft connection. The handshake includes the expected server ID in case the address now belongs to a
 // different server.
 func (s *Server) dialRaft(ctx context.Context, address, id string) (net.Conn, error) {
+	conn, err := s.connect(ctx, id, address)
+	if err != nil {
+		return nil, err
+	}
+	raw, err := session.DialRaw(ctx, conn, s.hello(id))
+	s.noteCompatibility(id, err)
+	return raw, err
+}
+
+// connect opens a TLS connection and checks that the server at the other end has the given ID. If id is empty, any
+// server of this cluster is accepted.
+func (s *Server) connect(ctx context.Context, id, address string) (*identity.Conn, error) {
 	conn, err := s.cfg.Dial(ctx, address)
 	if err != nil {
 		return nil, err
 	}
-	conn, err = session.DialRaw(ctx, conn, s.hello(id))
+	return s.cfg.Credentials.Connect(ctx, conn, identity.ProtocolServer, func(p identity.Peer) error {
+		if id == "" {
+			return s.cfg.Credentials.VerifyServer(p)
+		}
+		if found := identity.ServerID(p.PublicKey); found != id {
+			return api.Errorf(api.CodeConflict, "the address now belongs to server %.8s instead of %.8s", found, id)
+		}
+		return nil
+	})
+}
+
+// greet checks that the server with the given ID is compatible with this one and advertises the given address.
+func (s *Server) greet(ctx context.Context, id, address string) (identity.Peer, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	conn, err := s.connect(ctx, id, address)
+	if err != nil {
+		return identity.Peer{}, fmt.Errorf("failed to connect to server %s: %w", s.serverName(id), err)
+	}
+	defer conn.Close()
+	hello := s.hello(id)
+	hello.TargetAddress = address
+	_, err = session.Dial(ctx, conn, hello)
 	s.noteCompatibility(id, err)
-	return conn, err
+	return conn.Peer, err
 }
 
 func (s *Server) hello(target string) session.Hello {

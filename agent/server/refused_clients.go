@@ -11,6 +11,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/identity"
 	"cube/internal/session"
 )
 
@@ -22,7 +23,8 @@ const (
 	// server could make the list grow indefinitely.
 	maxRefused = 5000
 
-	howToJoin = "restore a snapshot of that cluster, or restart the client once with -new-identity, which stops its " +
+	// HowToJoin tells the operator what to do about a client that belongs to another cluster.
+	HowToJoin = "restore a snapshot of that cluster, or restart the client once with -new-identity, which stops its " +
 		"old instances"
 )
 
@@ -92,7 +94,7 @@ func (s *Server) checkClientCluster(h session.Hello, from net.Addr) error {
 	if h.Role != api.RoleClient {
 		return nil
 	}
-	address, _, _ := net.SplitHostPort(from.String())
+	address := hostOf(from)
 	err := h.Admit(s.machine.Snapshot().ClusterID(), "")
 	if err == nil {
 		s.refused.remove(h.Name, address)
@@ -100,10 +102,19 @@ func (s *Server) checkClientCluster(h session.Hello, from net.Addr) error {
 	}
 	client := api.RefusedClient{NodeID: h.Sender, Name: h.Name, Address: address, ClusterID: h.ClusterID}
 	if s.refused.add(client, time.Now()) {
-		s.logger.Warn("refused a client from another cluster: "+howToJoin, "name", h.Name, "address", address,
+		s.logger.Warn("refused a client from another cluster: "+HowToJoin, "name", h.Name, "address", address,
 			"cluster", h.ClusterID)
 	}
-	return api.Errorf(api.CodeForbidden, "%w. If -join is correct, %s", err, howToJoin)
+	return api.Errorf(api.CodeForbidden, "%w. If -join is correct, %s", err, HowToJoin)
+}
+
+// noteForeignClient adds the peer to the refused list if its certificate names another cluster. Such a client doesn't
+// trust this server, so it disconnects without sending a hello.
+func (s *Server) noteForeignClient(conn *identity.Conn) {
+	if p := conn.Peer; p.RootPin() != "" && p.Cluster != "" && p.Cluster != s.cfg.Credentials.Self().Cluster {
+		_ = s.checkClientCluster(session.Hello{Role: p.Role, Sender: p.ID, Name: p.Name, ClusterID: p.Cluster},
+			conn.RemoteAddr())
+	}
 }
 
 // RefusedClients implements api.Nodes.

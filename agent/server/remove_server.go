@@ -14,7 +14,7 @@ import (
 )
 
 // RemovePeer implements api.Operator. id may be a server ID, a unique ID prefix or an address.
-func (s *Server) RemovePeer(_ context.Context, id string, _ api.WriteMeta) error {
+func (s *Server) RemovePeer(_ context.Context, id string, w api.WriteMeta) error {
 	if _, err := s.currentLeadership(); err != nil {
 		return err
 	}
@@ -22,6 +22,11 @@ func (s *Server) RemovePeer(_ context.Context, id string, _ api.WriteMeta) error
 	for _, peer := range s.node.Servers() {
 		if string(peer.Address) == id || id != "" && strings.HasPrefix(string(peer.ID), id) {
 			found = append(found, peer)
+		}
+	}
+	if len(found) == 0 { // a server may have been accepted but never added to the configuration
+		if m, err := s.findMemberKey(api.RoleServer, id); err == nil && !s.inConfiguration(m.ID) {
+			return s.revokeMember(m.ID, w)
 		}
 	}
 	peer, err := resolve("server", id, found, func(p raft.Server) string { return string(p.ID) })
@@ -38,7 +43,7 @@ func (s *Server) RemovePeer(_ context.Context, id string, _ api.WriteMeta) error
 		return fmt.Errorf("failed to remove server %s: %w", peer.ID, raftError(err))
 	}
 	s.logger.Info("removed server at operator's request", "server", peer.ID, "address", peer.Address)
-	return nil
+	return s.revokeMember(string(peer.ID), w)
 }
 
 // Leave implements api.Operator. The server transfers leadership and is removed from the cluster by the new leader,

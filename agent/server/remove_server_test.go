@@ -62,7 +62,6 @@ func TestRemovePeer(t *testing.T) {
 				<-changed
 			}
 		}
-		wantCode(t, leader.RemovePeer(context.Background(), "s", api.WriteMeta{}), api.CodeAmbiguous)
 		wantCode(t, leader.RemovePeer(context.Background(), "nobody", api.WriteMeta{}), api.CodeNotFound)
 		if err := leader.RemovePeer(context.Background(), other.cfg.ID, api.WriteMeta{}); err != nil {
 			t.Fatal(err)

@@ -90,7 +90,7 @@ func (s *Server) requireRules(ctx context.Context, rules uint16) error {
 		if string(peer.ID) == s.cfg.ID {
 			continue
 		}
-		if err := s.greet(ctx, string(peer.ID)); err != nil {
+		if _, err := s.greet(ctx, string(peer.ID), string(peer.Address)); err != nil {
 			s.upgrade.to.Store(before)
 			return err
 		}

@@ -25,6 +25,7 @@ import (
 	"cube/agent/server/sessions"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/identity"
 	"cube/internal/session"
 )
 
@@ -53,6 +54,7 @@ type Server struct {
 	journal  *journal
 	peers    *peers // sessions with other servers
 	nodeTraffic
+	memberTrust
 
 	leader       *leaderView
 	leadership   atomic.Pointer[leadership] // nil unless this server is the leader and has caught up
@@ -75,6 +77,17 @@ type nodeTraffic struct {
 	cursors    *sessions.Cursors                        // tracks the assignments sent to each node
 	reportRate sessions.Rate
 	pollRate   sessions.Rate // rate of polls that returned changes
+}
+
+// memberTrust authenticates other machines and issues their certificates.
+type memberTrust struct {
+	acceptor       *identity.Acceptor
+	apiConns       *apiListener
+	cachedKeys     atomic.Pointer[clusterKeys] // see Server.keys
+	signer         certificateSigner
+	memberConns    memberConns
+	joinFailures   joinFailures
+	forwardedJoins chan struct{} // a semaphore
 }
 
 var (
@@ -100,6 +113,8 @@ func New(cfg Config) (*Server, error) {
 		parseLimiter: newParseLimiter(),
 		metrics:      new(counters),
 		leaving:      make(chan struct{}),
+		memberTrust: memberTrust{acceptor: identity.NewAcceptor(cfg.Credentials),
+			apiConns: newAPIListener(cfg.Listener.Addr()), forwardedJoins: make(chan struct{}, maxForwardedJoins)},
 	}
 	s.journal = newJournal(defaultJournalLimits(), s.machine.Snapshot)
 	s.machine.Observe(s.journal)
@@ -136,6 +151,7 @@ func (s *Server) Run(ctx context.Context, handler session.Handler) error {
 	g.Go(func() error { return s.maybeBootstrap(run) })
 	g.Go(func() error { return s.advertiseClusterID(run) })
 	g.Go(func() error { return s.watchLeader(run) })
+	g.Go(func() error { return s.watchMembers(run) })
 	g.Go(func() error { return s.serveLeadership(run) })
 	g.Go(func() error { return s.reporter().Run(run) })
 	g.Go(func() error { return s.forwarder.run(run, s.forwardReports) })
@@ -161,6 +177,7 @@ func (s *Server) Run(ctx context.Context, handler session.Handler) error {
 		return api.Errorf(api.CodeInternal, "the server did not shut down within %s: %w", shutdownTimeout,
 			context.Cause(run))
 	}
+	s.memberConns.tasks.Wait()
 	s.peers.close()
 	return errors.Join(err, s.close(err != nil))
 }

@@ -65,7 +65,7 @@ func (s *Server) createTempFile(what string) (*os.File, error) {
 }
 
 // RestoreSnapshot implements api.Operator.
-func (s *Server) RestoreSnapshot(ctx context.Context, r io.Reader, w api.WriteMeta) error {
+func (s *Server) RestoreSnapshot(ctx context.Context, r io.Reader, o api.RestoreOptions, w api.WriteMeta) error {
 	t, err := s.currentLeadership()
 	if err != nil {
 		return err
@@ -82,7 +82,10 @@ func (s *Server) RestoreSnapshot(ctx context.Context, r io.Reader, w api.WriteMe
 	if err != nil {
 		return err
 	}
-	meta, err := s.raiseEpoch(f, w.Who)
+	meta, err := s.raiseEpoch(f, o, w.Who)
+	if api.CodeOf(err) == api.CodeConflict {
+		return err // the CLI turns this error into a question
+	}
 	if err != nil {
 		return fmt.Errorf("failed to restore snapshot: %w. Nothing was changed", err)
 	}
@@ -101,14 +104,18 @@ func (s *Server) RestoreSnapshot(ctx context.Context, r io.Reader, w api.WriteMe
 // raiseEpoch rewrites the snapshot in f with a new epoch. This happens before the snapshot is passed to Raft so that
 // the state and the epoch change atomically. Otherwise, a leader crash between the two steps could cause IDs to be
 // reused. raiseEpoch also validates the snapshot, because Raft panics if a restore fails.
-func (s *Server) raiseEpoch(f *os.File, who string) (*raft.SnapshotMeta, error) {
+func (s *Server) raiseEpoch(f *os.File, o api.RestoreOptions, who string) (*raft.SnapshotMeta, error) {
 	m := fsm.New()
 	if err := m.Restore(f); err != nil {
 		return nil, err
 	}
 	now := s.machine.Snapshot()
 	index := max(m.Snapshot().Index(), now.Index()) + 1
-	raise := &fsm.RaiseEpoch{Above: now.Epoch()}
+	trust, _, err := s.trustAfterRestore(m.Snapshot(), o)
+	if err != nil {
+		return nil, err
+	}
+	raise := &fsm.RaiseEpoch{Above: now.Epoch(), Trust: trust}
 	if now.ClusterID() == m.Snapshot().ClusterID() {
 		raise.Bindings = now.AllVolumeBindings()
 	}

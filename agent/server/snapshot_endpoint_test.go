@@ -35,7 +35,9 @@ func (m *member) saved() []byte {
 func (m *member) restore(snapshot []byte) {
 	m.cluster.t.Helper()
 	first := m.leadership.Load()
-	if err := m.RestoreSnapshot(context.Background(), bytes.NewReader(snapshot), api.WriteMeta{}); err != nil {
+	err := m.RestoreSnapshot(context.Background(), bytes.NewReader(snapshot), api.RestoreOptions{WithoutKey: true},
+		api.WriteMeta{})
+	if err != nil {
 		m.cluster.t.Fatal(err)
 	}
 	m.leadsAfter(first)
@@ -60,19 +62,22 @@ func TestSnapshotSaveAndRestore(t *testing.T) {
 			t.Fatal(err)
 		}
 		leader.register(job("forgotten", 1))
+		restore := func(r io.Reader) error {
+			return leader.RestoreSnapshot(ctx, r, api.RestoreOptions{}, api.WriteMeta{})
+		}
 		for _, at := range []int{0, len(saved) / 2, len(saved) - 1} {
 			bad := bytes.Clone(saved)
 			bad[at] ^= 0x10
-			if err := leader.RestoreSnapshot(ctx, bytes.NewReader(bad), api.WriteMeta{}); err == nil {
+			if err := restore(bytes.NewReader(bad)); err == nil {
 				t.Errorf("restored a snapshot with a changed byte %d", at)
 			}
 		}
 		long := &counted{from: io.MultiReader(strings.NewReader("no snapshot"), endless{})}
-		if err := leader.RestoreSnapshot(ctx, long, api.WriteMeta{}); err == nil || long.n > 1<<20 {
+		if err := restore(long); err == nil || long.n > 1<<20 {
 			t.Errorf("read %d bytes of invalid data, error %v", long.n, err)
 		}
 		broken := io.MultiReader(bytes.NewReader(saved[:len(saved)/2]), iotest.ErrReader(errors.New("connection lost")))
-		if err := leader.RestoreSnapshot(ctx, broken, api.WriteMeta{}); api.CodeOf(err) != api.CodeUnavailable ||
+		if err := restore(broken); api.CodeOf(err) != api.CodeUnavailable ||
 			!strings.Contains(err.Error(), "connection lost") {
 			t.Errorf("truncated snapshot: got error %v", err)
 		}
@@ -80,7 +85,7 @@ func TestSnapshotSaveAndRestore(t *testing.T) {
 			t.Fatal("a rejected snapshot changed the state")
 		}
 		epoch := leader.machine.Snapshot().Epoch()
-		if err := leader.RestoreSnapshot(ctx, bytes.NewReader(saved), api.WriteMeta{}); err != nil {
+		if err := restore(bytes.NewReader(saved)); err != nil {
 			t.Fatal(err)
 		}
 		for _, m := range servers {

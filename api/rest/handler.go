@@ -47,6 +47,7 @@ func NewHandler(c api.Cluster, logger hclog.Logger) http.Handler {
 		h.historyRoutes(r)
 		h.planRoutes(r)
 		h.nodeRoutes(r)
+		h.trustRoutes(r)
 		h.volumeRoutes(r)
 		h.rebalanceRoutes(r)
 		h.allocationRoutes(r)

@@ -16,6 +16,12 @@ import (
 // disk.
 const maxSnapshotBody = 4 << 30
 
+// headerRecoveryKey holds the recovery key for an uploaded snapshot, or noRecoveryKey to restore it without one.
+const (
+	headerRecoveryKey = "X-Cube-Recovery-Key"
+	noRecoveryKey     = "none"
+)
+
 func (h *handler) operatorRoutes(r chi.Router) {
 	r.Get("/health", h.health)
 	r.Get("/leader", h.unindexedRead(func(ctx context.Context) (any, error) { return h.cluster.Leader(ctx) }))
@@ -106,7 +112,13 @@ func (h *handler) restoreSnapshot(w http.ResponseWriter, r *http.Request) {
 			return struct{}{}, api.Errorf(api.CodeTooLarge, "the snapshot is %d bytes; the limit is %d",
 				r.ContentLength, int64(maxSnapshotBody))
 		}
-		return struct{}{}, h.cluster.RestoreSnapshot(ctx, http.MaxBytesReader(w, r.Body, maxSnapshotBody), m)
+		var o api.RestoreOptions
+		if key := r.Header.Get(headerRecoveryKey); key == noRecoveryKey {
+			o.WithoutKey = true
+		} else {
+			o.RecoveryKey = key
+		}
+		return struct{}{}, h.cluster.RestoreSnapshot(ctx, http.MaxBytesReader(w, r.Body, maxSnapshotBody), o, m)
 	})(w, r)
 }
 
@@ -173,9 +185,14 @@ func (c *Client) SaveSnapshot(ctx context.Context) (io.ReadCloser, error) {
 }
 
 // RestoreSnapshot implements api.Operator.
-func (c *Client) RestoreSnapshot(ctx context.Context, r io.Reader, w api.WriteMeta) error {
+func (c *Client) RestoreSnapshot(ctx context.Context, r io.Reader, o api.RestoreOptions, w api.WriteMeta) error {
 	header := http.Header{"Content-Type": {"application/octet-stream"}}
 	setMeta(header, w)
+	if o.RecoveryKey != "" {
+		header.Set(headerRecoveryKey, o.RecoveryKey)
+	} else if o.WithoutKey {
+		header.Set(headerRecoveryKey, noRecoveryKey)
+	}
 	resp, err := c.send(ctx, http.MethodPut, path("operator", "snapshot"), header, r)
 	if err != nil {
 		return err

@@ -24,6 +24,8 @@ import (
 
 // echo is a cluster that returns its arguments, so that tests can check them. If err is set, all methods return it.
 type echo struct {
+	api.Admissions // nil: tested with real agents in internal/cubetest
+
 	err   error
 	query api.Query
 	write api.WriteMeta
@@ -306,7 +308,7 @@ func (e *echo) Leave(context.Context) error { e.sent = "leave"; return e.err }
 func (e *echo) SaveSnapshot(context.Context) (io.ReadCloser, error) {
 	return io.NopCloser(strings.NewReader("snapshot")), e.err
 }
-func (e *echo) RestoreSnapshot(_ context.Context, r io.Reader, w api.WriteMeta) error {
+func (e *echo) RestoreSnapshot(_ context.Context, r io.Reader, _ api.RestoreOptions, w api.WriteMeta) error {
 	b, err := io.ReadAll(r)
 	e.sent, e.write = string(b), w
 	return errors.Join(err, e.err)
@@ -576,7 +578,7 @@ func TestOperatorRoutes(t *testing.T) {
 	if err != nil || string(b) != "snapshot" {
 		t.Errorf("snapshot %q, %v", b, err)
 	}
-	if err := c.RestoreSnapshot(ctx, strings.NewReader("state"),
+	if err := c.RestoreSnapshot(ctx, strings.NewReader("state"), api.RestoreOptions{},
 		api.WriteMeta{RequestID: "r", Who: "me"}); err != nil || e.sent != "state" || e.write.Who != "me" {
 		t.Errorf("restore: %v, %v", e.sent, err)
 	}

@@ -31,6 +31,7 @@ func NewRPCHandler(d api.Dispatcher, p api.Peer, sender senderFunc) CallFunc {
 	serve(methods, imagesMethod(), fromNode(sender, func(in *api.ImageQuery) string { return in.Node }, d.NeededImages))
 	serve(methods, sessionsMethod(), fromServer(sender, p.Sessions))
 	serve(methods, enrollMethod(), fromServer(sender, p.Enroll))
+	serve(methods, admitMethod(), fromServer(sender, p.Admit))
 	serve(methods, deliverMethod(), fromServer(sender, p.Deliver))
 	return func(ctx context.Context, method string, body []byte) ([]byte, error) {
 		f, ok := methods[method]
@@ -75,6 +76,10 @@ func registerMethod() method[api.Registration, api.RegistrationAnswer] {
 func enrollMethod() method[api.Registration, api.RegistrationAnswer] {
 	return method[api.Registration, api.RegistrationAnswer]{
 		"enroll", jsonCoder[api.Registration](), jsonCoder[api.RegistrationAnswer]()}
+}
+
+func admitMethod() method[api.Applicant, api.JoinAnswer] {
+	return method[api.Applicant, api.JoinAnswer]{"admit", jsonCoder[api.Applicant](), jsonCoder[api.JoinAnswer]()}
 }
 
 func sessionsMethod() method[api.SessionReport, api.SessionAnswer] {
@@ -204,4 +209,8 @@ func (p peer) Enroll(ctx context.Context, r *api.Registration) (*api.Registratio
 
 func (p peer) Deliver(ctx context.Context, r *api.ReportBatch) (*api.ReportBatchAnswer, error) {
 	return deliverMethod().call(ctx, p.call, r)
+}
+
+func (p peer) Admit(ctx context.Context, a *api.Applicant) (*api.JoinAnswer, error) {
+	return admitMethod().call(ctx, p.call, a)
 }

@@ -116,6 +116,10 @@ func (m machines) Sessions(_ context.Context, r *api.SessionReport) (*api.Sessio
 func (m machines) Enroll(ctx context.Context, r *api.Registration) (*api.RegistrationAnswer, error) {
 	return m.Register(ctx, r)
 }
+func (m machines) Admit(_ context.Context, a *api.Applicant) (*api.JoinAnswer, error) {
+	return &api.JoinAnswer{Receipt: a.Ticket}, nil
+}
+
 func (m machines) Deliver(_ context.Context, b *api.ReportBatch) (*api.ReportBatchAnswer, error) {
 	out := &api.ReportBatchAnswer{}
 	for _, r := range b.Reports {

@@ -143,6 +143,7 @@ var schedulerTexts = map[api.ReasonCode]string{
 	api.ReasonFirstRun:     "First run: {1}",
 
 	api.ReasonAgentFailed:    "connection lost and agent failed",
+	api.ReasonNodeRemoved:    "removed from the cluster",
 	api.ReasonConnectionLost: "connection lost for {1}",
 	api.ReasonNoConnection:   "no server has reported a connection for {1}",
 }

@@ -18,6 +18,7 @@ import (
 	"cube/api/rest"
 	"cube/client/driver"
 	"cube/client/driver/fake"
+	"cube/internal/identity"
 	"cube/internal/memnet"
 )
 
@@ -28,8 +29,9 @@ type Cluster struct {
 	Servers []*Agent
 	Clients []*Agent
 
-	t     *testing.T
-	audit *audit
+	t           *testing.T
+	audit       *audit
+	foundingKey string // path
 }
 
 // Agent is a cluster member, which may be running or stopped.
@@ -83,7 +85,11 @@ func NewBoth(t *testing.T, both, clients int) *Cluster {
 }
 
 func newCluster(t *testing.T) *Cluster {
-	return &Cluster{Net: memnet.New(1), t: t, audit: &audit{states: map[uint64][32]byte{}}}
+	key := filepath.Join(t.TempDir(), "founding-key")
+	if err := os.WriteFile(key, []byte("a founding key for tests"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return &Cluster{Net: memnet.New(1), t: t, audit: &audit{states: map[uint64][32]byte{}}, foundingKey: key}
 }
 
 // agent returns an agent that has no role enabled yet.
@@ -91,13 +97,14 @@ func (c *Cluster) agent(dir, name, ip string) *Agent {
 	a := &Agent{Name: name, IP: ip, t: c.t, net: c.Net, log: &log{}}
 	a.cfg = agent.Config{
 		Join: []string{"10.0.0.1", "10.0.0.2"}, LogLevel: "debug", Name: name, Bind: ip, HTTP: ip + ":5555",
-		DataDir: filepath.Join(dir, name), Network: host{c.Net.Host(ip)},
+		DataDir: filepath.Join(dir, name), Network: host{Host: c.Net.Host(ip)},
 	}
 	return a
 }
 
 func (c *Cluster) enableServer(a *Agent, expect int) {
 	a.cfg.Server = agent.ServerConfig{Enabled: true, BootstrapExpect: expect, Audit: c.audit.forServer(a.Name)}
+	a.cfg.Server.FoundingKeyFile = c.foundingKey
 }
 
 func (a *Agent) enableClient() {
@@ -196,11 +203,11 @@ func (a *Agent) Running() bool { return a.cancel != nil }
 // ServerID returns the server ID stored in the agent's data directory.
 func (a *Agent) ServerID() string {
 	a.t.Helper()
-	b, err := os.ReadFile(filepath.Join(a.cfg.DataDir, "server", "server-id"))
+	c, err := identity.Open(filepath.Join(a.cfg.DataDir, "server"), api.RoleServer, "")
 	if err != nil {
 		a.t.Fatal(err)
 	}
-	return string(bytes.TrimSpace(b))
+	return c.Self().ID
 }
 
 // Wipe deletes the agent's data directory. The agent must be stopped.

@@ -17,7 +17,12 @@ import (
 const socketPortOffset = 10000
 
 // host implements the agent's network on a memnet host.
-type host struct{ *memnet.Host }
+type host struct {
+	*memnet.Host
+	// Most tests aren't about joining, so their agents can use each other's sockets as if they shared a machine.
+	// A remote agent can't, and has to be accepted.
+	remote bool
+}
 
 func (h host) DefaultAddress() (string, bool) { return h.IP(), false }
 func (h host) CheckGossipPort(string) error   { return nil }
@@ -34,7 +39,7 @@ func (h host) ListenLocal(addr string) (net.Listener, error) {
 }
 
 func (h host) DialLocal(ctx context.Context, addr string) (net.Conn, error) {
-	if !strings.HasPrefix(addr, h.IP()+":") {
+	if h.remote && !strings.HasPrefix(addr, h.IP()+":") {
 		return nil, local.ErrNoSocket
 	}
 	return h.Dial(ctx, socketAddress(addr))

@@ -133,7 +133,7 @@ func TestRestoreSnapshot(t *testing.T) {
 			c.Submit(later)
 			c.Runs("later", 3, 10*time.Second)
 			c.Eventually("restore", 10*time.Second, func(ctx context.Context) error {
-				return c.Up().RestoreSnapshot(ctx, bytes.NewReader(saved), api.WriteMeta{})
+				return c.Up().RestoreSnapshot(ctx, bytes.NewReader(saved), api.RestoreOptions{}, api.WriteMeta{})
 			})
 			c.NodesReady(3, 20*time.Second)
 			time.Sleep(9 * time.Minute)

@@ -16,6 +16,9 @@ import (
 	"testing"
 	"time"
 
+	"cube/api"
+	"cube/internal/identity"
+
 	"go.etcd.io/bbolt"
 )
 
@@ -62,10 +65,15 @@ func TestBadDataDirectories(t *testing.T) {
 			edit(t, at(dir, "server", "marker.json"), `"Format":1`, `"Format":2`)
 		}, []string{"/server was written by a newer version of Cube (format 2, but this version supports 1)",
 			"upgrade Cube"}},
-		{"another server's", content(other+"\n", "server", "server-id"),
-			[]string{"/server belongs to server", other, "choose another -data-dir"}},
-		{"a server ID of noise", content("noise", "server", "server-id"),
-			[]string{"server/server-id does not contain a server ID", "Restore the file, or move"}},
+		{"another server's", func(t *testing.T, dir string) {
+			if _, err := identity.Create(at(dir, "server"), api.RoleServer, ""); err != nil {
+				t.Fatal(err)
+			}
+		}, []string{"/server belongs to server", "choose another -data-dir"}},
+		{"a server key of noise", content("noise", "server", "identity.json"),
+			[]string{"server/identity.json is corrupt", "Restore the file, or move"}},
+		{"a client key of noise", content("noise", "client", "identity.json"),
+			[]string{"client/identity.json is corrupt", "-new-identity"}},
 		{"another node's", content(other+"\n", "client", "node-id"),
 			[]string{"state.db in ", "belongs to node", other, "-new-identity"}},
 		{"a node ID of noise", content("noise", "client", "node-id"),

@@ -8,13 +8,16 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
-	"strings"
+	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 
+	"cube/api"
 	"cube/fsm"
+	"cube/internal/identity"
+	"cube/internal/seal"
 )
 
 // hello returns the first message on the servers' port. Package session describes its format.
@@ -36,21 +39,36 @@ func (v *victim) packets(t *testing.T) {
 		return string(b)
 	}
 	before := peak(t, v.server)
-	client := strings.Repeat("c", 32)
+	// Use the server's own keys, so that the garbage gets past the encryption.
+	server, err := identity.Open(filepath.Join(v.server.dir, "server"), api.RoleServer, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	sealed := func(packet string) []byte { return server.GossipKeys()[0].Seal("gossip packet", []byte(packet)) }
+	ping := sealed(pack(t, 0, map[string]any{"SeqNo": 1}))
+	id := server.Self().ID
 	for what, text := range map[string]string{
 		"noise": random(4096), "more noise": random(1 << 20), "HTTP": "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n",
 		"TLS":                 "\x16\x03\x01\x00\xff\x01",
 		"a preamble too long": "CUBE\x01\x02\xff\xff" + random(1<<16), "a newer version": "CUBE\x63\x02\x00\x00",
 		"an unknown protocol":          "CUBE\x01\x09\x00\x00",
 		"a hello cut short":            "CUBE\x01\x02\x00\x09\x00\x00\x00\x00\x00\x00\x00\x00\xff",
-		"an unknown role":              hello(2, "god", client),
-		"a client that votes":          hello(3, "client", client),
-		"noise on a session":           hello(2, "client", client) + random(1<<16),
-		"noise to Raft":                hello(3, "server", client) + random(1<<16),
+		"an unknown role":              hello(2, "god", id),
+		"a client that votes":          hello(3, "client", id),
+		"noise on a session":           hello(2, "server", id) + random(1<<16),
+		"noise to Raft":                hello(3, "server", id) + random(1<<16),
 		"a node with a path for an ID": hello(2, "client", "../../\x1b[2J\n"),
 	} {
 		t.Run(what, func(t *testing.T) {
-			put(t, net.JoinHostPort(v.server.bind, "5556"), text)
+			put(t, dialTCP(t, v.server.bind+":5556"), text)
+			for _, protocol := range []string{identity.ProtocolServer, identity.ProtocolJoin} {
+				conn, err := server.Connect(t.Context(), dialTCP(t, v.server.bind+":5556"), protocol,
+					server.VerifyServer)
+				if err != nil {
+					t.Fatal(err)
+				}
+				put(t, conn, text)
+			}
 			v.unharmed(t, what+" on the servers' port")
 		})
 	}
@@ -62,7 +80,8 @@ func (v *victim) packets(t *testing.T) {
 		"compressed":               compressed(t, 1<<26),
 	} {
 		t.Run("a stream of "+what, func(t *testing.T) {
-			put(t, net.JoinHostPort(v.server.bind, "5557"), text)
+			put(t, dialTCP(t, v.server.bind+":5557"), text)
+			put(t, dialTCP(t, v.server.bind+":5557"), "E"+text)
 			v.unharmed(t, what+" as a stream of gossip")
 		})
 	}
@@ -73,7 +92,8 @@ func (v *victim) packets(t *testing.T) {
 	defer udp.Close()
 	bomb := compressed(t, 1<<26)
 	packets := []string{bomb,
-		"\x07\x01" + string(bits.BigEndian.AppendUint16(nil, uint16(len(bomb)))) + bomb, random(65507), "\x08"}
+		"\x07\x01" + string(bits.BigEndian.AppendUint16(nil, uint16(len(bomb)))) + bomb,
+		random(65507 - seal.Overhead), "\x08"}
 	for _, versions := range [][]byte{nil, {1}, {0, 0, 0, 0, 0, 0}, {255, 255, 255, 255, 255, 255}} {
 		packets = append(packets, pack(t, 4, alive(versions)))
 	}
@@ -84,14 +104,14 @@ func (v *victim) packets(t *testing.T) {
 		}
 	}
 	for i, p := range packets {
-		if _, err := udp.Write([]byte(p)); err != nil {
+		if _, err := udp.Write(sealed(p)); err != nil {
 			t.Fatalf("send %d bytes: %v", len(p), err)
 		}
 		if i%16 == 0 { // otherwise the kernel would drop packets
-			pong(t, udp)
+			pong(t, udp, ping)
 		}
 	}
-	pong(t, udp)
+	pong(t, udp, ping)
 	v.unharmed(t, "packets of noise")
 	if grown := peak(t, v.server) - before; grown > 64<<20 {
 		t.Errorf("garbage (seed %d) increased the server's peak memory by %d MiB", seed, grown>>20)
@@ -102,9 +122,8 @@ func (v *victim) packets(t *testing.T) {
 }
 
 // pong waits for the reply to a gossip ping. By then, all earlier packets have been processed.
-func pong(t *testing.T, udp net.Conn) {
+func pong(t *testing.T, udp net.Conn, ping []byte) {
 	t.Helper()
-	ping := []byte(pack(t, 0, map[string]any{"SeqNo": 1}))
 	answer := make([]byte, 1<<16)
 	for begun := time.Now(); time.Since(begun) < patience; {
 		if _, err := udp.Write(ping); err != nil {
@@ -120,13 +139,19 @@ func pong(t *testing.T, udp net.Conn) {
 	t.Fatalf("gossip has not answered a ping for %s", patience)
 }
 
-// put sends text and waits until the server closes the connection.
-func put(t *testing.T, address, text string) {
+func dialTCP(t *testing.T, address string) net.Conn {
 	t.Helper()
 	conn, err := net.Dial("tcp", address)
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(func() { conn.Close() })
+	return conn
+}
+
+// put sends text and waits until the server closes the connection.
+func put(t *testing.T, conn net.Conn, text string) {
+	t.Helper()
 	defer conn.Close()
 	if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
 		t.Fatal(err)
@@ -134,7 +159,7 @@ func put(t *testing.T, address, text string) {
 	// Either call may fail, because the server closes the connection when it has seen enough. Only a timeout is an
 	// error.
 	_, _ = io.WriteString(conn, text)
-	_ = conn.(*net.TCPConn).CloseWrite()
+	_ = conn.(interface{ CloseWrite() error }).CloseWrite()
 	if _, err := io.Copy(io.Discard, conn); os.IsTimeout(err) {
 		t.Errorf("the connection is still open after %s", patience)
 	}
@@ -170,5 +195,5 @@ func compressed(t *testing.T, zeros int) string {
 		t.Fatal(err)
 	}
 	m := pack(t, 9, map[string]any{"Algo": 0, "Buf": b.Bytes()})
-	return m[:min(len(m), 65500)]
+	return m[:min(len(m), 65450)]
 }

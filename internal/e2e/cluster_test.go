@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 
 	"cube/api"
 	"cube/internal/hello/helloimage"
+	"cube/internal/identity"
 )
 
 const spreadTask = `
@@ -229,11 +231,15 @@ func (f *fleet) voters() error {
 		return err
 	}
 	for _, s := range f.servers {
-		b, err := os.ReadFile(filepath.Join(s.dir, "server", "server-id"))
+		b, err := os.ReadFile(filepath.Join(s.dir, "server", identity.FileName))
+		var saved struct{ ID string }
+		if err == nil {
+			err = json.Unmarshal(b, &saved)
+		}
 		if err != nil {
 			return err
 		}
-		id := strings.TrimSpace(string(b))
+		id := saved.ID
 		votes := slices.ContainsFunc(peers, func(p api.RaftPeer) bool { return p.ID == id && p.Voter })
 		lives := slices.ContainsFunc(members,
 			func(m api.Member) bool { return m.ID == id && m.Status == api.MemberAlive })

@@ -35,6 +35,7 @@ func TestDocumentation(t *testing.T) {
 		"website/docs/troubleshooting.md",
 		"website/docs/nodes.md",
 		"website/docs/operating.md",
+		"website/docs/security.md",
 	} {
 		t.Run(filepath.Base(page), func(t *testing.T) {
 			text, err := os.ReadFile(filepath.Join("..", "..", page))

@@ -67,7 +67,7 @@ func TestReinstalledNode(t *testing.T) {
 
 	f.says(0, "Removed node n2 ("+old+")", "node", "remove", "n2")
 	f.says(0, "2 nodes: 1 ready, 1 ineligible;", "node", "status")
-	f.says(1, "is not down", "node", "remove", "n2")
+	f.says(1, "use -force", "node", "remove", "n2")
 	f.says(1, "no node matches", "node", "remove", old)
 }
 

@@ -42,29 +42,36 @@ client/device              api
 client/check               api
 client/volume              api client/migrate
 client/migrate             api api/wording internal/signal
+internal/atomicfile
 client                     api api/attach api/wording client/check client/device client/driver client/migrate
-                           internal/signal
+                           internal/atomicfile internal/signal
 internal/session           api
 internal/memnet
 internal/version
-agent/gossip               api internal/signal
-agent/server/raftnode      api fsm internal/signal
+internal/seal
+agent/gossip               api internal/seal internal/signal
+agent/server/raftnode      api fsm internal/atomicfile internal/signal
 agent/server/members       api internal/signal
 agent/server/sessions      api fsm internal/signal
 agent/server/loops         agent/server/members agent/server/raftnode agent/server/sessions api api/wording fsm
-                           fsm/balance fsm/deployment fsm/launch internal/signal scheduler scheduler/rollout
-agent/server               agent/server/loops agent/server/members agent/server/raftnode agent/server/sessions
-                           api api/wording fsm fsm/balance fsm/launch internal/session internal/signal jobspec
-                           scheduler scheduler/rollout scheduler/whatif
-agent                      agent/gossip agent/server api api/rest client client/device client/driver
-                           client/driver/docker client/driver/raw_exec client/volume internal/session internal/signal
-                           internal/local internal/version
-command                    agent api api/attach api/rest api/wording internal/signal internal/version jobspec
-                           jobspec/convert
+                           fsm/balance fsm/deployment fsm/launch internal/seal internal/signal scheduler
+                           scheduler/rollout
+internal/identity          api internal/atomicfile internal/seal internal/signal
+agent/server               agent/server/loops agent/server/members agent/server/raftnode agent/server/sessions api
+                           api/wording fsm fsm/balance fsm/launch internal/identity internal/seal internal/session
+                           internal/signal jobspec scheduler scheduler/rollout scheduler/whatif
+agent/join                 api internal/identity
+agent                      agent/gossip agent/join agent/server api api/rest client client/device client/driver
+                           client/driver/docker client/driver/raw_exec client/volume internal/atomicfile
+                           internal/identity internal/local internal/seal internal/session internal/signal
+                           internal/version
+command                    agent api api/attach api/rest api/wording internal/identity internal/seal internal/signal
+                           internal/version jobspec jobspec/convert
 internal/hello
 internal/hello/helloimage
 internal/hello/image       internal/hello/helloimage
-internal/cubetest          agent api api/rest client/driver client/driver/fake fsm internal/local internal/memnet
+internal/cubetest          agent api api/rest client/driver client/driver/fake fsm internal/identity internal/local
+                           internal/memnet
 internal/lifecycle
 internal/floors
 internal/e2e
@@ -79,9 +86,9 @@ internal/bench/watch       api internal/bench/cluster internal/bench/process int
 internal/bench/cluster     agent api/rest internal/bench/process
 internal/bench/load        api api/rest
 internal/bench/scale       api api/rest internal/bench/cluster internal/bench/fleet internal/bench/load
-                           internal/bench/process internal/bench/result
-internal/bench/fleet       agent api api/rest client client/driver client/driver/fake internal/bench/process
-                           internal/version
+                           internal/bench/process internal/bench/result internal/identity
+internal/bench/fleet       agent agent/join api api/rest client client/driver client/driver/fake
+                           internal/bench/process internal/identity internal/signal internal/version
 internal/bench             agent api api/rest client/driver client/driver/fake internal/bench/ci
                            internal/bench/cluster internal/bench/failover internal/bench/fleet internal/bench/micro
                            internal/bench/packing internal/bench/process internal/bench/result internal/bench/scale

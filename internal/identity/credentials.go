@@ -103,7 +103,9 @@ func (c *Credentials) Self() Peer { return c.current.Load().self }
 func (c *Credentials) Joined() bool { return len(c.Self().chain) > 1 }
 
 // VerifyServer checks that p is a server of this agent's cluster.
-func (c *Credentials) VerifyServer(p Peer) error { return p.VerifyServer(c.Self().RootPin(), time.Now()) }
+func (c *Credentials) VerifyServer(p Peer) error {
+	return p.VerifyServer(c.Self().RootPin(), time.Now())
+}
 
 // GossipKeys returns the gossip keys, starting with the one to encrypt with. It returns nil until the agent has joined.
 func (c *Credentials) GossipKeys() []*seal.Key { return c.current.Load().gossipKeys }

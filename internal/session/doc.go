@@ -1,5 +1,7 @@
 // Package session implements the connections between agents on port 5556.
 //
+// Connections are encrypted and authenticated by package identity before they get here.
+//
 // Each connection starts with a handshake that identifies the protocol (Raft or RPC), the cluster, the sender and the
 // target server. Raft connections are then handed over to Raft. RPC connections become a Session, on which both sides
 // can make requests. This lets servers reach nodes without the nodes having to listen on a port.

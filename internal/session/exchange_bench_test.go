@@ -173,3 +173,7 @@ func BenchmarkQuiet(b *testing.B) {
 	}
 	over.Wait()
 }
+
+func (*stub) Admit(context.Context, *api.Applicant) (*api.JoinAnswer, error) {
+	return &api.JoinAnswer{}, nil
+}

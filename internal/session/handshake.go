@@ -108,7 +108,8 @@ func readFrame(r io.Reader) (ver, kind byte, body []byte, err error) {
 
 func (h Hello) encode() ([]byte, error) {
 	body := binary.BigEndian.AppendUint64(nil, h.Incarnation)
-	for _, s := range []string{h.ClusterID, string(h.Role), h.Sender, h.Target, h.Name, h.StateVersions} {
+	for _, s := range []string{h.ClusterID, string(h.Role), h.Sender, h.Target, h.Name, h.StateVersions,
+		h.TargetAddress} {
 		if len(s) > 255 {
 			return nil, api.Errorf(api.CodeTooLarge, "handshake field %.20q... exceeds 255 bytes", s)
 		}
@@ -128,7 +129,8 @@ func decodeHello(kind byte, body []byte) (Hello, error) {
 	h.Incarnation = binary.BigEndian.Uint64(body)
 	body = body[8:]
 	var role string
-	for i, s := range []*string{&h.ClusterID, &role, &h.Sender, &h.Target, &h.Name, &h.StateVersions} {
+	for i, s := range []*string{&h.ClusterID, &role, &h.Sender, &h.Target, &h.Name, &h.StateVersions,
+		&h.TargetAddress} {
 		if len(body) == 0 && i >= requiredStrings {
 			break
 		}

@@ -8,12 +8,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"cube/agent/server/members"
 	"cube/agent/server/raftnode"
 	"cube/api"
+	"cube/fsm"
 	"cube/internal/signal"
 )
 
@@ -23,6 +23,7 @@ const configurationRetry = time.Second
 
 // Membership adds new servers to the Raft configuration and promotes them to voters once they are stable.
 type Membership struct {
+	State
 	Node      *raftnode.Node
 	Roster    *members.Roster
 	Self      string // Raft ID
@@ -30,7 +31,8 @@ type Membership struct {
 	// Compatible reports whether a server is compatible with this one. Incompatible servers are never added or
 	// promoted.
 	Compatible func(members.MemberState) bool
-	Logger     hclog.Logger
+	// Greet connects to a server and checks that it has the ID and address that gossip reports.
+	Greet func(members.MemberState) error
 
 	voters       members.Voters
 	unresponsive unresponsiveServers
@@ -81,11 +83,9 @@ func (m *Membership) Run(ctx context.Context) error {
 
 func (m *Membership) pass(now time.Time) (wakeup, error) {
 	wake := wakeup{changes: [4]<-chan struct{}{m.Roster.Changed.Wait(), m.unresponsive.changed.Wait()}}
-	servers := slices.DeleteFunc(m.Roster.Servers(), func(s members.MemberState) bool {
-		return s.Status == api.MemberAlive && !m.Compatible(s)
-	})
+	servers, retry := m.verifiedServers()
 	change, again := m.voters.Next(now, m.ClusterID, m.Node.Servers(), servers, m.unresponsive.get())
-	wake.at = again
+	wake.at = api.Earliest(again, retry)
 	if change == nil {
 		return wake, nil
 	}
@@ -100,6 +100,32 @@ func (m *Membership) pass(now time.Time) (wakeup, error) {
 		wake.at = now // Run again immediately, since more changes may be pending.
 	}
 	return wake, nil
+}
+
+// verifiedServers returns the servers in gossip, except for live ones that can't be verified. Every node has the gossip
+// key, so gossip alone must never add a server or change its address. If retry is set, some server didn't respond.
+func (m *Membership) verifiedServers() (servers []members.MemberState, retry time.Time) {
+	snapshot, config := m.Machine.Snapshot(), m.Node.Servers()
+	servers = slices.DeleteFunc(m.Roster.Servers(), func(s members.MemberState) bool {
+		key := snapshot.MemberKey(s.ID)
+		switch {
+		case s.Status != api.MemberAlive || s.ID == m.Self:
+			return false
+		case key == nil || key.Role != api.RoleServer || key.Revoked || !m.Compatible(s):
+			return true
+		case slices.ContainsFunc(config, func(c raft.Server) bool {
+			return string(c.ID) == s.ID && string(c.Address) == s.RPCAddr
+		}):
+			return false
+		}
+		err := m.Greet(s)
+		if err != nil {
+			m.Logger.Debug("failed to verify a server's address", "server", s.ID, "address", s.RPCAddr, "error", err)
+			retry = time.Now().Add(configurationRetry)
+		}
+		return err != nil
+	})
+	return servers, retry
 }
 
 // apply commits one change to the Raft configuration.
@@ -121,5 +147,8 @@ func (m *Membership) apply(c members.Change) error {
 		return err
 	}
 	m.Logger.Info(what, "server", c.Server.ID, "address", c.Server.Address, "reason", c.Reason)
+	if c.Remove {
+		return m.Apply(&fsm.RevokeMember{ID: string(c.Server.ID)})
+	}
 	return nil
 }

@@ -4,21 +4,26 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"net"
 	"net/http"
 	"runtime"
 	"sync"
 	"sync/atomic"
+	"time"
 	"weak"
 
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sync/errgroup"
 
 	"cube/agent"
+	"cube/agent/join"
 	"cube/api"
 	"cube/api/rest"
 	"cube/client"
 	"cube/client/driver"
 	"cube/client/driver/fake"
+	"cube/internal/identity"
+	"cube/internal/signal"
 	"cube/internal/version"
 )
 
@@ -42,50 +47,76 @@ type nodes struct {
 	jobs    jobCache
 	engines []*fake.Engine
 	running errgroup.Group // the clients
-	served  errgroup.Group // client session handlers
+	joining chan struct{}  // a semaphore that limits concurrent joins
 	left    atomic.Int64   // clients that have stopped
 }
 
 // start starts all nodes. They run until ctx is done. Use n.wait to block until they have stopped.
 func (n *nodes) start(ctx context.Context) error {
+	n.joining = make(chan struct{}, maxJoins)
 	for i := range n.cfg.Nodes {
-		c, engine, err := n.node(n.cfg.First + i)
+		connector := &agent.Connector{Dial: dial}
+		c, engine, err := n.node(n.cfg.First+i, connector)
 		if err != nil {
 			return fmt.Errorf("failed to create node %d: %w", n.cfg.First+i, err)
 		}
 		n.engines = append(n.engines, engine)
 		n.running.Go(func() error {
 			defer n.left.Add(1)
+			defer connector.Wait()
+			n.join(ctx, name(n.cfg.First+i), connector.Credentials)
 			return c.Run(ctx)
 		})
 	}
 	return nil
 }
 
-func (n *nodes) wait() error {
-	err := n.running.Wait()
-	_ = n.served.Wait() // session handlers do not return errors of their own
-	return err
+func (n *nodes) wait() error { return n.running.Wait() }
+
+// maxJoins keeps the fleet below the number of joins that a server handles at once.
+const maxJoins = 64
+
+// join gets a certificate for a node. It retries until ctx is done.
+func (n *nodes) join(ctx context.Context, name string, c *identity.Credentials) {
+	n.joining <- struct{}{}
+	defer func() { <-n.joining }()
+	j := &join.Joiner{Credentials: c, Name: name, Dial: dial}
+	for ctx.Err() == nil {
+		err := j.WithInvitation(ctx, n.cfg.Servers, n.cfg.Invitation)
+		if err == nil {
+			return
+		}
+		hclog.Default().Warn("failed to join, retrying", "node", name, "error", err)
+		signal.Pause(ctx, time.Second)
+	}
+}
+
+func dial(ctx context.Context, addr string) (net.Conn, error) {
+	return (&net.Dialer{}).DialContext(ctx, "tcp", addr)
 }
 
 // node creates node number i.
-func (n *nodes) node(i int) (*client.Client, *fake.Engine, error) {
+func (n *nodes) node(i int, connector *agent.Connector) (*client.Client, *fake.Engine, error) {
 	engine := fake.NewEngine()
 	logger := hclog.NewNullLogger()
 	if i == n.cfg.First {
 		// Only one node writes logs. Otherwise, an error that affects every node would fill the disk.
 		logger = hclog.Default().Named(name(i))
 	}
-	var c *client.Client
 	c, err := client.New(client.Config{
 		Name: name(i), Datacenter: api.DefaultDatacenter, Address: fmt.Sprintf("10.%d.%d.%d", i>>16, i>>8&0xff, i&0xff),
 		Version: version.Number,
 		Meta:    map[string]string{"class": Class(i, n.cfg.Classes)}, Ephemeral: true, Machine: machine{n.cfg.Node},
 		NewDrivers: func(o driver.Owner) ([]driver.Driver, error) { return []driver.Driver{engine.Driver(o)}, nil },
-		Connect:    agent.Connector(nil, &n.served, func() http.Handler { return rest.NewWorkerHandler(c) }),
+		Connect:    connector.Connect,
 		Servers:    func() []string { return n.cfg.Servers },
 		DecodeJob:  n.jobs.decode, Logger: logger,
 	})
+	if err != nil {
+		return nil, nil, err
+	}
+	connector.Worker = func() http.Handler { return rest.NewWorkerHandler(c) }
+	connector.Credentials, err = identity.New(api.RoleClient, c.NodeID())
 	return c, engine, err
 }
 

@@ -16,13 +16,15 @@ import (
 	"syscall"
 
 	"cube/api"
+	"cube/internal/identity"
 )
 
 // Config configures a fleet process.
 type Config struct {
 	// Servers lists the servers' RPC addresses. Each node picks one the same way a real client does.
-	Servers []string
-	Nodes   int // number of nodes
+	Servers    []string
+	Invitation identity.Invitation // must have enough uses left for all nodes
+	Nodes      int                 // number of nodes
 	// First is the index of the first node. Fleets that share a cluster use different index ranges.
 	First   int
 	Classes int           // number of distinct meta.class values

@@ -17,6 +17,7 @@ import (
 	"cube/internal/bench/cluster"
 	"cube/internal/bench/fleet"
 	"cube/internal/bench/result"
+	"cube/internal/identity"
 )
 
 // Config holds the configuration shared by all scenarios in this package.
@@ -63,7 +64,11 @@ func startTestbed(ctx context.Context, cfg Config, split ...int) (_ *testbed, er
 	cfg.Progress("%d servers are running; the leader is %s", s.c.Size(), s.apiClient.Address())
 	first := 0
 	for i, n := range split {
-		f, err := fleet.Start(fleet.Config{Servers: s.c.RPC(), Nodes: n, First: first,
+		invitation, err := s.invite(ctx, n)
+		if err != nil {
+			return nil, err
+		}
+		f, err := fleet.Start(fleet.Config{Invitation: invitation, Servers: s.c.RPC(), Nodes: n, First: first,
 			Classes: cfg.Classes, Node: cfg.Node},
 			filepath.Join(s.c.Dir(), fmt.Sprintf("fleet%d.log", i+1)))
 		if err != nil {
@@ -203,4 +208,16 @@ func (s *testbed) close() error {
 		errs = append(errs, s.c.Stop())
 	}
 	return errors.Join(errs...)
+}
+
+// invite creates an invitation for the given number of nodes. It retries if the leader changes.
+func (s *testbed) invite(ctx context.Context, nodes int) (_ identity.Invitation, err error) {
+	for range 10 {
+		var created *api.NewNodeInvitation
+		created, err = s.apiClient.InviteMachines(ctx, api.NodeInvitationRequest{Count: nodes}, api.WriteMeta{})
+		if err == nil {
+			return identity.ParseInvitation(created.Invitation)
+		}
+	}
+	return identity.Invitation{}, err
 }

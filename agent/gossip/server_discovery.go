@@ -1,0 +1,77 @@
+package gossip
+
+import (
+	"context"
+	"io"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/memberlist"
+)
+
+// maxDiscoveryAnswer is enough for the addresses of more servers than a cluster should have.
+const maxDiscoveryAnswer = 1024
+
+// DiscoverServers asks the agents at the given gossip addresses for the RPC addresses of their servers, and returns the
+// first answer that names any. It needs no gossip key, which lets a new machine join through any member. The answer is
+// not authenticated, so the caller must verify the servers.
+func (p *Pool) DiscoverServers(ctx context.Context, addrs []string) []string {
+	targets, failed := resolve(ctx, addrs)
+	targets = slices.DeleteFunc(targets, func(t string) bool { return t == p.addr })
+	type answer struct {
+		servers []string
+		failure joinError
+	}
+	answers := make(chan answer, len(targets))
+	for _, target := range targets {
+		p.joins.Go(func() {
+			servers, err := p.askForServers(target)
+			answers <- answer{servers, joinError{target, err}}
+		})
+	}
+	for range targets {
+		select {
+		case a := <-answers:
+			if len(a.servers) > 0 {
+				return a.servers
+			}
+			if a.failure.err != nil {
+				failed = append(failed, a.failure)
+			}
+		case <-ctx.Done():
+			return nil
+		}
+	}
+	// Once the agent has a key, stayJoined reports these errors.
+	if len(failed) > 0 && len(p.keys()) == 0 && p.discoveryWarnings.allow() {
+		for _, f := range failed {
+			p.log.Warn(f.String() + ", retrying")
+		}
+	}
+	return nil
+}
+
+func (p *Pool) askForServers(target string) ([]string, error) {
+	conn, err := p.transport.dial(memberlist.Address{Addr: target}, streamTimeout)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	if err := conn.SetDeadline(time.Now().Add(streamTimeout)); err != nil {
+		return nil, err
+	}
+	if _, err := conn.Write([]byte{streamDiscovery}); err != nil {
+		return nil, err
+	}
+	answer, err := io.ReadAll(io.LimitReader(conn, maxDiscoveryAnswer))
+	return slices.DeleteFunc(strings.Fields(string(answer)), func(addr string) bool {
+		_, err := netip.ParseAddrPort(addr)
+		return err != nil
+	}), err
+}
+
+func answerDiscovery(w io.Writer, servers []string) {
+	_, _ = io.WriteString(w, strings.Join(servers, " ")+"\n") // the other side retries if this fails
+}

@@ -1,0 +1,84 @@
+package join
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"cube/api"
+	"cube/internal/identity"
+)
+
+const (
+	// codeLifetime is how long a code is shown before it is replaced. It limits the time available to guess the code.
+	codeLifetime = 10 * time.Minute
+	// maxRootChanges is how often the cluster's root may be replaced by an unrelated one while a machine waits. An
+	// operator may recreate a cluster once or twice, but more changes suggest an attack.
+	maxRootChanges = 3
+)
+
+// shownCode is the code that the machine is currently waiting with.
+type shownCode struct {
+	*identity.JoinCode // nil if there is none
+	pin                string
+	latestPin          string // differs from pin after the root has been rotated
+	expires            time.Time
+	rootChanges        int
+}
+
+// withCode asks to be accepted by a user. It returns ErrWaiting until that has happened.
+func (j *Joiner) withCode(ctx context.Context, servers []string) error {
+	c := &j.code
+	fresh := c.JoinCode == nil || c.latestPin != c.pin || time.Now().After(c.expires)
+	if fresh {
+		if err := j.newCode(ctx, servers); err != nil {
+			return err
+		}
+	}
+	answer, err := j.ask(ctx, servers, c.pin, api.JoinRequest{Ticket: c.Ticket})
+	switch {
+	case errors.Is(err, identity.ErrUnknownRoot):
+		c.JoinCode = nil
+		if c.rootChanges++; c.rootChanges >= maxRootChanges {
+			return intercepted("the server's root certificate keeps changing")
+		}
+	case fresh && errors.Is(err, ErrWaiting):
+		j.ShowCode(c.Text) // only now would the leader recognize the code
+	case fresh && err != nil:
+		c.JoinCode = nil
+	}
+	if err != nil {
+		return err
+	}
+	if !c.ConfirmedBy(answer.Receipt) {
+		return intercepted("the server accepted this machine without knowing its code")
+	}
+	*c = shownCode{}
+	return j.Credentials.Install(answer.Credentials)
+}
+
+// newCode creates a code for the root of the first server that responds. The root is not trusted until the code has
+// been confirmed.
+func (j *Joiner) newCode(ctx context.Context, servers []string) error {
+	failure := errors.New("no known servers")
+	for _, addr := range servers {
+		conn, err := j.connect(ctx, addr, func(identity.Peer) error { return nil })
+		if err != nil {
+			failure = fmt.Errorf("failed to connect to server %s: %w", addr, err)
+			continue
+		}
+		conn.Close()
+		self := j.Credentials.Self()
+		j.code.pin = conn.Peer.RootPin()
+		j.code.expires = time.Now().Add(codeLifetime)
+		j.code.JoinCode, err = identity.NewJoinCode(j.code.pin, self.Role, self.PublicKey)
+		return err
+	}
+	return failure
+}
+
+func intercepted(symptom string) error {
+	return api.Errorf(api.CodeForbidden, "%s. Someone may be intercepting the connection: check the -join address "+
+		"and your network", symptom)
+}

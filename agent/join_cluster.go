@@ -1,0 +1,192 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"slices"
+	"time"
+
+	"cube/agent/join"
+	"cube/api"
+	"cube/api/rest"
+	"cube/internal/identity"
+	"cube/internal/signal"
+)
+
+const (
+	// The first retries are quick, because scripts often start a server and its clients together.
+	minJoinDelay = 25 * time.Millisecond
+	maxJoinDelay = time.Second
+	// rejoinInterval is how often an agent checks whether it has lost contact with the cluster.
+	rejoinInterval = 4 * time.Second
+)
+
+// joinAsServer gets the server's first certificate, unless it founds the cluster. It then runs until ctx is done.
+func (a *Agent) joinAsServer(ctx context.Context) error {
+	j := a.joiner(a.serverCredentials)
+	err := a.retryJoin(ctx, j.Credentials, func() error {
+		if j.Credentials.Joined() {
+			return nil
+		}
+		servers := a.pool.DiscoverServers(ctx, a.cfg.Join)
+		if !a.foundExistingCluster(servers) || j.Credentials.Joined() {
+			return join.ErrWaiting
+		}
+		return j.Join(ctx, servers)
+	})
+	// A server that returns with a new address needs gossip to be found, but its gossip key may be outdated.
+	for err == nil && signal.Pause(ctx, rejoinInterval) {
+		if _, _, known := a.server.LeaderInfo(); known || len(a.pool.Servers()) > 1 {
+			continue
+		}
+		if err := j.Renew(ctx, a.pool.DiscoverServers(ctx, a.joinAddresses())); err != nil {
+			a.logger.Debug("failed to get the gossip key from another server", "error", err)
+		}
+	}
+	return err
+}
+
+// joinAsClient gets the client's first certificate, and a new one whenever a server rejects it. It runs until ctx is
+// done.
+func (a *Agent) joinAsClient(ctx context.Context) error {
+	j := a.joiner(a.connector.Credentials)
+	attempt := func(servers ...string) error {
+		if _, connected := a.client.Current(); connected {
+			return nil
+		}
+		if a.server != nil {
+			return a.joinOwnServer(ctx)
+		}
+		if servers = append(a.discoverServers(ctx), servers...); len(servers) == 0 {
+			return join.ErrWaiting
+		}
+		return j.Join(ctx, servers)
+	}
+	if !j.Credentials.Joined() {
+		if err := a.retryJoin(ctx, j.Credentials, func() error { return attempt() }); err != nil {
+			return err
+		}
+	}
+	for {
+		select {
+		case addr := <-a.connector.rejectedBy:
+			if err := a.retryJoin(ctx, j.Credentials, func() error { return attempt(addr) }); err != nil {
+				a.logger.Error("failed to get a new certificate; instances will keep running", "error", err)
+			}
+			signal.Pause(ctx, maxJoinDelay)
+		case <-time.After(rejoinInterval/2 + rand.N(rejoinInterval)):
+			if _, connected := a.client.Current(); !connected && len(a.pool.Servers()) == 0 {
+				a.discoverServers(ctx)
+			}
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+func (a *Agent) joinOwnServer(ctx context.Context) error {
+	for {
+		changed := a.server.LeaderChanged()
+		if _, _, known := a.server.LeaderInfo(); known {
+			return a.server.JoinOwnClient(ctx, a.connector.Credentials)
+		}
+		if !signal.Wait(ctx, changed, time.Time{}) {
+			return ctx.Err()
+		}
+	}
+}
+
+// retryJoin calls attempt until it succeeds or fails permanently. It returns nil if ctx is done.
+func (a *Agent) retryJoin(ctx context.Context, c *identity.Credentials, attempt func() error) error {
+	logged := ""
+	for delay := minJoinDelay; ; delay = min(2*delay, maxJoinDelay) {
+		changed := c.Changed.Wait()
+		err := attempt()
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case err == nil:
+			a.joined(c)
+			return nil
+		case join.Permanent(err):
+			return fmt.Errorf("failed to join the cluster: %w", err)
+		case !errors.Is(err, join.ErrWaiting) && err.Error() != logged && delay == maxJoinDelay:
+			logged = err.Error()
+			a.logger.Warn("failed to join the cluster, retrying", "error", err)
+		}
+		signal.Wait(ctx, changed, time.Now().Add(delay))
+	}
+}
+
+func (a *Agent) joined(c *identity.Credentials) {
+	if a.showedCode.Swap(false) {
+		a.cfg.Announce("This machine has been accepted into the cluster")
+	}
+	if behind := time.Until(c.Self().Expires) - identity.Lifetime; behind > time.Hour {
+		a.logger.Warn("this machine's clock is behind the servers' clocks", "by", behind.Round(time.Minute))
+	}
+	a.membersChanged.Notify()
+}
+
+func (a *Agent) joiner(c *identity.Credentials) *join.Joiner {
+	command := "cube node accept"
+	if c.Self().Role == api.RoleServer {
+		command = "cube server accept"
+	}
+	return &join.Joiner{
+		Credentials: c, Name: a.cfg.Name, Dial: a.cfg.Network.Dial, Invitation: a.cfg.Invitation,
+		LocalInvitation: a.localInvitation,
+		ShowCode: func(code string) {
+			a.showedCode.Store(true)
+			a.cfg.Announce(fmt.Sprintf("Waiting to be accepted. On a server, run: %s %s", command, code))
+		},
+	}
+}
+
+// localInvitation implements join.Joiner.LocalInvitation. The server sees from the socket which user runs this agent.
+func (a *Agent) localInvitation(ctx context.Context, addr string, role api.Role) (*identity.Invitation, error) {
+	if a.showedCode.Load() {
+		return nil, nil // asking again every second would only fill the audit log with refusals
+	}
+	conn, err := a.cfg.Network.DialLocal(ctx, addr)
+	if err != nil {
+		return nil, nil
+	}
+	defer conn.Close()
+	ctx, cancel := context.WithTimeout(ctx, join.RequestTimeout)
+	defer cancel()
+	server := rest.NewTransportClient(&http.Transport{DisableKeepAlives: true,
+		DialContext: func(context.Context, string, string) (net.Conn, error) { return conn, nil }})
+	created, err := server.InviteMachines(ctx, api.NodeInvitationRequest{Role: role, For: 5 * time.Minute},
+		api.WriteMeta{})
+	if api.CodeOf(err) == api.CodeForbidden {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	invitation, err := identity.ParseInvitation(created.Invitation)
+	return &invitation, err
+}
+
+// joinAddresses returns the gossip addresses to contact. A client with a new identity ignores the servers that it used
+// to know, since it may be switching clusters.
+func (a *Agent) joinAddresses() []string {
+	if !a.credentials().Joined() && len(a.cfg.Join) > 0 {
+		return a.cfg.Join
+	}
+	return append(a.knownServers.load(), a.cfg.Join...)
+}
+
+// discoverServers finds servers without gossip and makes them known to the client.
+func (a *Agent) discoverServers(ctx context.Context) []string {
+	servers := a.pool.DiscoverServers(ctx, a.joinAddresses())
+	if old := a.discovered.Swap(&servers); old == nil || !slices.Equal(*old, servers) {
+		a.membersChanged.Notify()
+	}
+	return slices.Clone(servers)
+}

@@ -1,0 +1,98 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"strings"
+	"time"
+
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/identity"
+)
+
+// AcceptMachine implements api.Admissions.
+func (s *Server) AcceptMachine(_ context.Context, r api.AcceptRequest, w api.WriteMeta) (*api.WaitingMachine, error) {
+	role := cmp.Or(r.Role, api.RoleClient)
+	l, err := s.currentLeadership()
+	if err = cmp.Or(err, role.Check()); err != nil {
+		return nil, err
+	}
+	code, err := identity.EnterCode(r.Code, s.RootPin())
+	if err != nil {
+		return nil, err
+	}
+	m, confirm := l.waiting.find(code, time.Now())
+	switch {
+	case m == nil:
+		return nil, api.Errorf(api.CodeNotFound, "no machine is waiting with this code. Use the latest code that its "+
+			"agent shows. If you did, the machine is talking to a different cluster or to an impostor")
+	case m.Role != role && m.Role == api.RoleServer:
+		return nil, api.Errorf(api.CodeConflict, "%s (%s) wants to join as a server, which can read all secrets. "+
+			"To allow that, run 'cube server accept %s'", m.Name, m.Address, r.Code)
+	case m.Role != role:
+		return nil, api.Errorf(api.CodeConflict, "%s (%s) wants to join as a client: run 'cube node accept %s'",
+			m.Name, m.Address, r.Code)
+	}
+	if err := s.acceptMember(m.Applicant, "", withoutRequestID(w)); err != nil {
+		return nil, err
+	}
+	confirm()
+	view := m.view()
+	return &view, nil
+}
+
+// withoutRequestID returns the origin for a command that contains random data. A retry would have different contents,
+// so the state machine would reject it for reusing the request ID.
+func withoutRequestID(w api.WriteMeta) origin {
+	w.RequestID = ""
+	return userOrigin(w)
+}
+
+// WaitingMachines implements api.Admissions. Followers return an empty list for stale queries.
+func (s *Server) WaitingMachines(ctx context.Context, q api.Query) ([]api.WaitingMachine, api.ReadMeta, error) {
+	return read(ctx, s, api.Query{Stale: q.Stale}, lookup[[]api.WaitingMachine]{
+		keys: staticKeys(fsm.WatchKey{Table: fsm.TableTrust}),
+		get: func(*fsm.Snapshot) ([]api.WaitingMachine, error) {
+			if l := s.leadership.Load(); l != nil {
+				return l.waiting.list(time.Now()), nil
+			}
+			return nil, nil
+		},
+	})
+}
+
+// InviteMachines implements api.Admissions.
+func (s *Server) InviteMachines(_ context.Context, r api.NodeInvitationRequest,
+	w api.WriteMeta) (*api.NewNodeInvitation, error) {
+	if err := cmp.Or(r.Complete(), s.checkWrite(w)); err != nil {
+		return nil, err
+	}
+	secret := identity.NewInvitation(s.RootPin())
+	secret.Reusable = r.Count > 1
+	i := api.NodeInvitation{ID: secret.Hash(), Role: r.Role, Remaining: r.Count, CreatedBy: w.Who,
+		Expires: time.Unix(0, s.proposer.clock.now()).UTC().Add(r.For)}
+	if _, err := s.proposer.apply(&fsm.InviteMachines{Invitation: i}, withoutRequestID(w)); err != nil {
+		return nil, err
+	}
+	self, _ := s.roster.Server(s.cfg.ID)
+	return &api.NewNodeInvitation{NodeInvitation: i, Invitation: secret.String(), Join: self.GossipAddr}, nil
+}
+
+// RevokeNodeInvitation implements api.Admissions. id may be a unique prefix.
+func (s *Server) RevokeNodeInvitation(_ context.Context, id string, w api.WriteMeta) (*api.NodeInvitation, error) {
+	if err := s.checkWrite(w); err != nil {
+		return nil, err
+	}
+	var found []*api.NodeInvitation
+	for i := range s.machine.Snapshot().NodeInvitations() {
+		if id != "" && strings.HasPrefix(i.ID, id) {
+			found = append(found, i)
+		}
+	}
+	i, err := resolve("invitation", id, found, func(i *api.NodeInvitation) string { return i.ID })
+	if err == nil {
+		_, err = s.proposer.apply(&fsm.RevokeNodeInvitation{ID: i.ID}, userOrigin(w))
+	}
+	return i, err
+}

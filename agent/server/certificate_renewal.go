@@ -1,0 +1,123 @@
+package server
+
+import (
+	"context"
+	"encoding/json"
+	"math/rand/v2"
+	"net"
+	"sync"
+	"time"
+
+	"cube/api"
+	"cube/internal/identity"
+)
+
+// renewTimeout allows time for a client to sync its new certificate to a slow disk.
+const renewTimeout = 30 * time.Second
+
+// renewal tracks when a certificate has to be replaced.
+type renewal struct {
+	version uint64 // see api.Trust.Version
+	at      time.Time
+}
+
+// newRenewal picks a random time between a third and half of the certificate's lifetime, so that machines that joined
+// together don't all renew together.
+func newRenewal(version uint64, expires time.Time) renewal {
+	// Round(0) strips the monotonic reading. Certificates expire by the wall clock, even if it jumps.
+	return renewal{version, expires.Round(0).Add(-identity.Lifetime/2 - rand.N(identity.Lifetime/6))}
+}
+
+// due returns false if this server's state is older than the certificate, so that nobody goes back to an old root.
+func (r renewal) due(k *clusterKeys) bool {
+	return r.version < k.trust.Version || r.version == k.trust.Version && time.Now().After(r.at)
+}
+
+// certificateSigner serializes renewals. After a rotation, all nodes need new certificates at once, and signing them in
+// parallel could starve Raft.
+type certificateSigner struct {
+	clients sync.Mutex
+
+	ownMu      sync.Mutex
+	own        renewal   // guarded by ownMu
+	ownExpires time.Time // guarded by ownMu; detects a certificate that another server has signed
+}
+
+// renewOwnCertificate signs a new certificate for this server if one is due. That includes once after each start, since
+// the server's address may have changed.
+func (s *Server) renewOwnCertificate() {
+	s.signer.ownMu.Lock()
+	defer s.signer.ownMu.Unlock()
+	self := s.cfg.Credentials.Self()
+	k, err := s.keys()
+	if err != nil || self.Version > k.trust.Version || !s.signer.own.due(k) && self.Expires.Equal(s.signer.ownExpires) {
+		return
+	}
+	credentials, err := k.issue(&api.MemberKey{ID: self.ID, Role: self.Role, Name: s.cfg.Name,
+		PublicKey: self.PublicKey}, s.ownAddresses()...)
+	if err == nil {
+		err = s.cfg.Credentials.Install(credentials)
+	}
+	if err != nil {
+		s.logger.Error("failed to renew this server's certificate, retrying", "error", err)
+		return
+	}
+	s.signer.ownExpires = s.cfg.Credentials.Self().Expires
+	s.signer.own = newRenewal(k.trust.Version, s.signer.ownExpires)
+}
+
+func (s *Server) ownAddresses() []net.IP {
+	addresses := []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback}
+	host, _, _ := net.SplitHostPort(s.cfg.Advertise)
+	if ip := net.ParseIP(host); ip != nil {
+		addresses = append(addresses, ip)
+	}
+	return addresses
+}
+
+// renewClientCertificate sends the client new credentials in the background if they are due. Servers decide when to
+// renew, so a client's clock doesn't matter. A failed renewal is retried at the next check.
+func (s *Server) renewClientCertificate(ctx context.Context, c *memberConn) {
+	if c.renewing.Swap(true) {
+		return
+	}
+	k, err := s.keys()
+	if err != nil || !c.renewal.due(k) {
+		c.renewing.Store(false)
+		return
+	}
+	s.memberConns.tasks.Go(func() {
+		err := s.sendCredentials(ctx, c, k)
+		c.renewing.Store(false)
+		if err != nil {
+			s.logger.Debug("failed to renew a node's certificate", "node", c.Peer.ID, "error", err)
+			return
+		}
+		s.renewClientCertificate(ctx, c) // the keys may have changed again in the meantime
+	})
+}
+
+func (s *Server) sendCredentials(ctx context.Context, c *memberConn, k *clusterKeys) error {
+	// Look up the member after the keys, or it could get the gossip key that was created because of its revocation.
+	m, _ := s.memberWithKey(c.Peer.Role, c.Peer.ID, c.Peer.PublicKey)
+	if m == nil {
+		return errNotMember
+	}
+	s.signer.clients.Lock()
+	credentials, err := k.issue(m)
+	s.signer.clients.Unlock()
+	if err != nil {
+		return err
+	}
+	body, err := json.Marshal(credentials)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, renewTimeout)
+	defer cancel()
+	if _, err := c.session.Call(ctx, api.MethodCredentials, body); err != nil {
+		return err
+	}
+	c.renewal = newRenewal(k.trust.Version, time.Now().Add(identity.Lifetime))
+	return nil
+}

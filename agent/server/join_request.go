@@ -1,0 +1,168 @@
+package server
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"time"
+
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/identity"
+	"cube/internal/signal"
+)
+
+const (
+	joinIOTimeout  = 5 * time.Second
+	maxJoinRequest = 4 << 10
+	// maxForwardedJoins limits how many requests from strangers a server passes on to the leader at a time.
+	maxForwardedJoins = 256
+)
+
+// serveJoin answers the single request on a connection from a machine that may not be a member.
+func (s *Server) serveJoin(ctx context.Context, conn *identity.Conn) {
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	a := &api.Applicant{PublicKey: conn.Peer.PublicKey, Address: hostOf(conn.RemoteAddr())}
+	conn.SetDeadline(time.Now().Add(joinIOTimeout))
+	if json.NewDecoder(io.LimitReader(conn, maxJoinRequest)).Decode(&a.JoinRequest) != nil {
+		return
+	}
+	if a.Invitation != "" && !signal.Pause(ctx, s.joinFailures.delay(a.Address, time.Now())) {
+		return
+	}
+	answer, err := s.join(ctx, a)
+	if err != nil {
+		if api.CodeOf(err) == api.CodeForbidden {
+			s.joinFailures.add(a.Address, time.Now())
+		}
+		s.noteRefusal("join", conn.RemoteAddr(), err)
+		answer = &api.JoinAnswer{Error: errorForStranger(err)}
+	}
+	conn.SetDeadline(time.Now().Add(joinIOTimeout))
+	_ = json.NewEncoder(conn).Encode(answer) // the machine asks again if this fails
+}
+
+// errorForStranger hides errors that could reveal details about the cluster.
+func errorForStranger(err error) *api.Error {
+	switch code := api.CodeOf(err); code {
+	case api.CodeInvalid, api.CodeForbidden, api.CodeUnauthenticated, api.CodeConflict, api.CodeBusy:
+		return api.Errorf(code, "%s", err)
+	}
+	return api.Errorf(api.CodeUnavailable, "the cluster cannot add machines right now. Check that it has a leader")
+}
+
+// JoinOwnClient gets a certificate for the client that runs in the same process as this server.
+func (s *Server) JoinOwnClient(ctx context.Context, client *identity.Credentials) error {
+	self := client.Self()
+	answer, err := s.join(ctx, &api.Applicant{PublicKey: self.PublicKey, Sponsor: s.cfg.Name,
+		JoinRequest: api.JoinRequest{ID: self.ID, Role: api.RoleClient, Name: s.cfg.Name}})
+	if err != nil {
+		return err
+	}
+	return client.Install(answer.Credentials)
+}
+
+// join renews a member's certificate, or forwards the request to the leader if it comes from a new machine.
+func (s *Server) join(ctx context.Context, a *api.Applicant) (*api.JoinAnswer, error) {
+	if err := s.checkApplicant(a); err != nil {
+		return nil, err
+	}
+	if answer, err := s.renewMember(a); err == nil && a.Ticket == nil || api.CodeOf(err) == api.CodeForbidden {
+		return answer, err
+	}
+	select {
+	case s.forwardedJoins <- struct{}{}:
+		defer func() { <-s.forwardedJoins }()
+	default:
+		return nil, api.Errorf(api.CodeBusy, "too many machines are joining at once")
+	}
+	return callLeader(ctx, s, notWritten,
+		func() (*api.JoinAnswer, error) { return s.Admit(ctx, a) },
+		func(leader string) (*api.JoinAnswer, error) { return s.peer(leader).Admit(ctx, a) })
+}
+
+func (s *Server) checkApplicant(a *api.Applicant) error {
+	if _, err := identity.ParsePublicKey(a.PublicKey); err != nil {
+		return api.Errorf(api.CodeInvalid, "%w", err)
+	}
+	switch {
+	case a.Role == api.RoleServer && s.cfg.Dev:
+		return api.Errorf(api.CodeForbidden,
+			"cannot join a server running in -dev mode: restart that server with -server instead")
+	case a.Role == api.RoleServer && a.ID != identity.ServerID(a.PublicKey):
+		return api.Errorf(api.CodeInvalid, "the server's ID does not match its key")
+	}
+	return a.Check()
+}
+
+// renewMember issues credentials if the applicant's key belongs to a member. Its certificate is not checked, so that a
+// machine can return after any length of time.
+func (s *Server) renewMember(a *api.Applicant) (*api.JoinAnswer, error) {
+	k, err := s.keys()
+	if err != nil {
+		return nil, err
+	}
+	m, err := s.memberWithKey(a.Role, a.ID, a.PublicKey)
+	if err != nil {
+		return nil, err
+	}
+	if m == nil {
+		return nil, errNotMember
+	}
+	credentials, err := k.issue(m)
+	return &api.JoinAnswer{Credentials: credentials}, err
+}
+
+// Admit implements api.Peer.
+func (s *Server) Admit(_ context.Context, a *api.Applicant) (*api.JoinAnswer, error) {
+	l, err := s.currentLeadership()
+	if err != nil {
+		return nil, err
+	}
+	var receipt []byte
+	switch {
+	case a.Sponsor != "":
+		err = s.acceptMember(a, "", origin{Who: "server/" + a.Sponsor})
+	case a.Invitation != "":
+		err = s.acceptInvited(a)
+	case a.Ticket != nil:
+		if receipt, err = l.waiting.add(a, time.Now()); err == nil && receipt == nil {
+			return &api.JoinAnswer{}, nil
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	answer, err := s.renewMember(a)
+	if err != nil {
+		return nil, err
+	}
+	answer.Receipt = receipt
+	return answer, nil
+}
+
+func (s *Server) acceptInvited(a *api.Applicant) error {
+	if m, err := s.memberWithKey(a.Role, a.ID, a.PublicKey); m != nil || err != nil {
+		return err // the machine has used the invitation already, but missed the answer
+	}
+	// The state machine checks the invitation too. Checking it here keeps strangers from writing to the log.
+	i := s.machine.Snapshot().NodeInvitation(identity.Invitation{Secret: a.Invitation}.Hash())
+	if err := fsm.CheckNodeInvitation(i, a.Role, time.Now()); err != nil {
+		return err
+	}
+	return s.acceptMember(a, i.ID, origin{Who: i.CreatedBy})
+}
+
+func (s *Server) acceptMember(a *api.Applicant, invitation string, o origin) error {
+	clusterKey, err := s.clusterKey()
+	if err != nil {
+		return err
+	}
+	m := api.MemberKey{ID: a.ID, Role: a.Role, Name: a.Name, PublicKey: a.PublicKey}
+	if err := shareClusterKey(clusterKey, &m); err != nil {
+		return err
+	}
+	_, err = s.proposer.apply(&fsm.AcceptMember{Member: m, Invitation: invitation}, o)
+	return err
+}

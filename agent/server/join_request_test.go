@@ -1,0 +1,156 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"cube/agent/join"
+	"cube/api"
+	"cube/internal/identity"
+	"cube/internal/memnet"
+)
+
+// applicant returns a machine that is not a member. The codes that it shows are stored in code.
+func (c *cluster) applicant(n int, role api.Role, code *string) *join.Joiner {
+	credentials, err := identity.New(role, fmt.Sprintf("%032x", n))
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return &join.Joiner{Credentials: credentials, Name: "new", Dial: c.net.Host(ip(200)).Dial,
+		LocalInvitation: func(context.Context, string, api.Role) (*identity.Invitation, error) { return nil, nil },
+		ShowCode:        func(text string) { *code = text }}
+}
+
+func TestAttackInvitations(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := newCluster(t)
+		servers := c.three()
+		leader := leaderOf(servers...)
+		time.Sleep(time.Second) // the followers get their certificates
+		invite := func() identity.Invitation {
+			created, err := leader.InviteMachines(t.Context(), api.NodeInvitationRequest{For: time.Minute},
+				api.WriteMeta{})
+			wantCode(t, err, "")
+			i, _ := identity.ParseInvitation(created.Invitation)
+			return i
+		}
+		use := func(n int, role api.Role, i identity.Invitation) error {
+			return c.applicant(n, role, nil).WithInvitation(t.Context(), []string{servers[n%3].cfg.Advertise}, i)
+		}
+		once, results := invite(), make(chan api.Code)
+		for n := range 2 {
+			go func() { results <- api.CodeOf(use(n, api.RoleClient, once)) }()
+		}
+		if got := <-results + <-results; got != api.CodeForbidden {
+			t.Errorf("two machines used one invitation: got the errors %q, want exactly one refusal", got)
+		}
+
+		wantCode(t, use(3, api.RoleClient, invite()), "")
+		wantCode(t, use(3, api.RoleClient, invite()), api.CodeConflict) // the same ID with another key
+		wantCode(t, use(4, api.RoleServer, invite()), api.CodeForbidden)
+
+		revoked, expired, wrongPin := invite(), invite(), invite()
+		_, err := leader.RevokeNodeInvitation(t.Context(), revoked.Hash()[:8], api.WriteMeta{})
+		wantCode(t, err, "")
+		wantCode(t, use(5, api.RoleClient, revoked), api.CodeForbidden)
+		wrongPin.Pin = wrongPin.Secret
+		wantCode(t, use(5, api.RoleClient, wrongPin), api.CodeForbidden)
+		if leader.machine.Snapshot().NodeInvitation(wrongPin.Hash()) == nil {
+			t.Error("the secret was sent to a server with the wrong root")
+		}
+		time.Sleep(2 * time.Minute)
+		wantCode(t, use(5, api.RoleClient, expired), api.CodeForbidden)
+
+		index, start := leader.machine.Snapshot().Index(), time.Now()
+		for range freeJoinFailures + 5 {
+			wantCode(t, use(6, api.RoleClient, identity.NewInvitation(once.Pin)), api.CodeForbidden)
+		}
+		if took := time.Since(start); took < 5*joinFailureDelay || leader.machine.Snapshot().Index() != index {
+			t.Errorf("guesses took only %s, or were written to the log", took)
+		}
+	})
+}
+
+func TestAttackCodes(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := newCluster(t)
+		m := leaderOf(c.start(1, "s1", t.TempDir(), nil))
+		var code string
+		j := c.applicant(1, api.RoleServer, &code)
+		ask := func(want error) {
+			t.Helper()
+			if err := j.Join(t.Context(), []string{m.cfg.Advertise}); !errors.Is(err, want) {
+				t.Fatalf("got %v, want %v", err, want)
+			}
+		}
+		accept := func(code string, role api.Role) error {
+			_, err := m.AcceptMachine(t.Context(), api.AcceptRequest{Code: code, Role: role}, api.WriteMeta{})
+			return err
+		}
+		ask(join.ErrWaiting)
+		old := code
+		time.Sleep(11 * time.Minute)
+		ask(join.ErrWaiting)
+		wantCode(t, accept(old, api.RoleServer), api.CodeNotFound)
+		wantCode(t, accept("k7fd-29qa-xtmw", api.RoleServer), api.CodeNotFound)
+		wantCode(t, accept("new", api.RoleServer), api.CodeInvalid)
+		wantCode(t, accept(code, api.RoleClient), api.CodeConflict)
+		_, err := m.RotateRoot(t.Context(), api.WriteMeta{})
+		wantCode(t, err, "")
+		ask(join.ErrWaiting) // notices the new root
+		ask(join.ErrWaiting) // shows a code for it
+		wantCode(t, accept(strings.ToUpper(code), api.RoleServer), "")
+		ask(nil)
+		wantCode(t, j.Credentials.VerifyServer(m.cfg.Credentials.Self()), "")
+	})
+}
+
+// TestAttackImpostor lets a new machine talk to an attacker's server instead of the real one.
+func TestAttackImpostor(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := newCluster(t)
+		real := leaderOf(c.start(1, "real", t.TempDir(), nil))
+		fake := leaderOf(c.start(2, "fake", t.TempDir(), nil))
+		var code string
+		j := c.applicant(1, api.RoleClient, &code)
+		j.Join(t.Context(), []string{fake.cfg.Advertise})
+		stolen := fake.leadership.Load().waiting.byKey[string(j.Credentials.Self().PublicKey)]
+
+		// The attacker passes the request on, and the user enters the code on the real server.
+		_, err := real.Admit(t.Context(), stolen.Applicant)
+		wantCode(t, err, "")
+		_, err = real.AcceptMachine(t.Context(), api.AcceptRequest{Code: code}, api.WriteMeta{})
+		wantCode(t, err, api.CodeNotFound)
+
+		// The attacker accepts the machine without knowing its code.
+		wantCode(t, fake.acceptMember(stolen.Applicant, "", origin{}), "")
+		stolen.receipt = stolen.Ticket
+		wantCode(t, j.Join(t.Context(), []string{fake.cfg.Advertise}), api.CodeForbidden)
+		if j.Credentials.Joined() {
+			t.Error("the machine joined the impostor")
+		}
+
+		j = c.applicant(2, api.RoleClient, &code)
+		for _, m := range []*member{real, fake, fake, real, real, fake} {
+			err = j.Join(t.Context(), []string{m.cfg.Advertise})
+		}
+		wantCode(t, err, api.CodeForbidden)
+	})
+}
+
+func TestAttackJoinFlood(t *testing.T) {
+	for addresses, want := range map[int]int{1: maxWaitingPerAddress, 10_000: maxWaiting} {
+		var w waitingMachines
+		now := time.Now()
+		for i := range 10_000 {
+			w.add(&api.Applicant{PublicKey: fmt.Append(nil, i), Address: fmt.Sprint(i % addresses)}, now)
+		}
+		if got := len(w.list(now)); got != want || len(w.list(now.Add(time.Minute))) != 0 {
+			t.Errorf("kept %d requests from %d addresses, want %d for less than a minute", got, addresses, want)
+		}
+	}
+}

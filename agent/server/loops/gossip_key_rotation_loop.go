@@ -1,0 +1,92 @@
+package loops
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/seal"
+)
+
+const (
+	gossipKeyLifetime = 30 * 24 * time.Hour
+	// gossipKeyStep is the time between the steps of a rotation. Connected members get each change within seconds. The
+	// others get the latest keys when they reconnect, so there is no need to wait for them.
+	gossipKeyStep  = time.Minute
+	gossipKeyLabel = "gossip key"
+)
+
+// GossipKeyRotation replaces the gossip key once a month and whenever a member is revoked. A rotation has three steps:
+// distribute the new key, start encrypting with it, and drop the old key.
+type GossipKeyRotation struct {
+	State
+	ClusterKey func() (*seal.Key, error)
+}
+
+// Run runs the loop until ctx is canceled or a write fails.
+func (g *GossipKeyRotation) Run(ctx context.Context) error { return run(ctx, g.Now, g.pass) }
+
+func (g *GossipKeyRotation) pass(now time.Time) (wakeup, error) {
+	wake := wakeup{changes: [4]<-chan struct{}{g.watch(fsm.TableTrust)}}
+	snapshot := g.Machine.Snapshot()
+	trust := *snapshot.Trust()
+	keys := &trust.Gossip
+	if due := nextRotationStep(*keys, snapshot.RevokedMembers()); now.Before(due) {
+		wake.at = due
+		return wake, nil
+	}
+	switch {
+	case keys.Next != nil:
+		*keys = api.GossipKeys{Current: keys.Next, Previous: keys.Current, Revoked: keys.Revoked}
+	case keys.Previous != nil:
+		keys.Previous = nil
+	default:
+		clusterKey, err := g.ClusterKey()
+		if err != nil {
+			return wake, err
+		}
+		keys.Next = NewGossipKey(clusterKey)
+		keys.Revoked = snapshot.RevokedMembers()
+	}
+	keys.Changed = now.UTC()
+	trust.Version++
+	err := g.Apply(&fsm.SetTrust{Trust: trust})
+	if api.CodeOf(err) == api.CodeBusy { // most likely, the root was rotated at the same time
+		wake.at = now.Add(time.Second)
+		return wake, nil
+	}
+	return wake, err
+}
+
+func nextRotationStep(keys api.GossipKeys, revoked int) time.Time {
+	switch {
+	case keys.Next != nil || keys.Previous != nil:
+		return keys.Changed.Add(gossipKeyStep)
+	case keys.Revoked != revoked:
+		return keys.Changed
+	}
+	return keys.Changed.Add(gossipKeyLifetime)
+}
+
+// NewGossipKey returns a random key, encrypted for use in api.GossipKeys.
+func NewGossipKey(clusterKey *seal.Key) []byte {
+	return clusterKey.Seal(gossipKeyLabel, seal.NewKey().Bytes())
+}
+
+// OpenGossipKeys decrypts the keys and returns the current one first.
+func OpenGossipKeys(keys api.GossipKeys, clusterKey *seal.Key) ([][]byte, error) {
+	var out [][]byte
+	for _, sealed := range [][]byte{keys.Current, keys.Next, keys.Previous} {
+		if sealed == nil {
+			continue
+		}
+		key, err := clusterKey.Open(gossipKeyLabel, sealed)
+		if err != nil {
+			return nil, fmt.Errorf("failed to decrypt the gossip key: %w", err)
+		}
+		out = append(out, key)
+	}
+	return out, nil
+}

@@ -1,0 +1,144 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"testing"
+	"time"
+
+	"cube/agent/join"
+	"cube/agent/server/members"
+	"cube/api"
+	"cube/api/rest"
+	"cube/internal/identity"
+	"cube/internal/memnet"
+	"cube/internal/session"
+)
+
+// sayHello connects to m with the given credentials and returns the server's verdict.
+func (m *member) sayHello(c *identity.Credentials, h session.Hello) error {
+	ctx := context.Background()
+	conn, err := m.cluster.net.Host(ip(200)).Dial(ctx, m.cfg.Advertise)
+	if err == nil {
+		conn, err = c.Connect(ctx, conn, identity.ProtocolClient, func(identity.Peer) error { return nil })
+	}
+	if err != nil {
+		m.cluster.t.Fatal(err)
+	}
+	defer conn.Close()
+	h.Role, h.Sender = cmp.Or(h.Role, c.Self().Role), cmp.Or(h.Sender, c.Self().ID)
+	h.StateVersions = StateVersions()
+	if h.Protocol == session.Raft {
+		_, err = session.DialRaw(ctx, conn, h)
+	} else {
+		_, err = session.Dial(ctx, conn, h)
+	}
+	return err
+}
+
+func TestAttackCertificates(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c, other := newCluster(t), newCluster(t)
+		m, foreign := leaderOf(c.start(1, "s1", t.TempDir(), nil)), leaderOf(other.start(1, "s1", t.TempDir(), nil))
+		n1, n2, expired, revoked := c.node(1).join(m), c.node(2).join(m), c.node(3).join(m), c.node(4).join(m)
+		selfSigned, _ := identity.New(api.RoleClient, n1.Self().ID)
+		k, _ := m.keys()
+		old, err := k.root.Issue(expired.Self().Subject, expired.Self().PublicKey, time.Now().Add(-2*identity.Lifetime))
+		if err := errors.Join(err, expired.Install(&api.MemberCredentials{Chain: old}), m.invite("idle"),
+			m.revokeMember(revoked.Self().ID, api.WriteMeta{})); err != nil {
+			t.Fatal(err)
+		}
+		raft := session.Hello{Protocol: session.Raft}
+		for _, tc := range []struct {
+			name  string
+			with  *identity.Credentials
+			hello session.Hello
+			want  api.Code
+		}{
+			{"a member", n1, session.Hello{}, ""},
+			{"self-signed, with a member's ID", selfSigned, session.Hello{}, api.CodeUnauthenticated},
+			{"a self-signed server", c.credentials("stranger"), raft, api.CodeUnauthenticated},
+			{"another cluster's client", other.node(1).join(foreign), session.Hello{}, api.CodeUnauthenticated},
+			{"another cluster's server", foreign.cfg.Credentials, raft, api.CodeUnauthenticated},
+			{"a client as a server", n1, session.Hello{Role: api.RoleServer}, api.CodeForbidden},
+			{"a client as another client", n1, session.Hello{Sender: n2.Self().ID}, api.CodeForbidden},
+			{"a client that asks for Raft", n1, raft, api.CodeForbidden},
+			{"a server outside the configuration", c.credentials("idle"), raft, api.CodeForbidden},
+			{"expired", expired, session.Hello{}, api.CodeUnauthenticated},
+			{"revoked", revoked, session.Hello{}, api.CodeForbidden},
+		} {
+			if err := m.sayHello(tc.with, tc.hello); api.CodeOf(err) != tc.want {
+				t.Errorf("%s: got %v, want code %q", tc.name, err, tc.want)
+			}
+		}
+		renew := func(c *identity.Credentials) error {
+			return (&join.Joiner{Credentials: c, Dial: m.cfg.Dial}).Renew(t.Context(), []string{m.cfg.Advertise})
+		}
+		wantCode(t, renew(revoked), api.CodeForbidden)
+		wantCode(t, renew(expired), "")
+		wantCode(t, m.sayHello(expired, session.Hello{}), "")
+	})
+}
+
+// TestAttackForgedGossip sends the gossip that a compromised node could send.
+func TestAttackForgedGossip(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := newCluster(t)
+		servers := c.three()
+		leader := leaderOf(servers...)
+		victim := successors(servers, leader)[0]
+		before := leader.node.Servers()
+		c.start(9, "rogue", t.TempDir(), func(cfg *Config) { cfg.Joining = true })
+		relayed := relayTo(t, c.net.Host(ip(8)), victim.cfg.Advertise)
+		forge := func(id, addr string, status api.MemberStatus) {
+			t.Helper()
+			c.board.say(api.Member{ID: id, Role: api.RoleServer, Status: status, RPCAddr: addr,
+				StateVersions: StateVersions()})
+			time.Sleep(2 * members.StabilizationTime)
+			if got := leader.node.Servers(); !slices.Equal(got, before) {
+				t.Fatalf("gossip about %s at %s changed the configuration to %v", id, addr, got)
+			}
+		}
+		forge(victim.cfg.ID, ip(9)+":5556", api.MemberAlive)
+		forge(victim.cfg.ID, relayed, api.MemberAlive)
+		forge(victim.cfg.ID, victim.cfg.Advertise, api.MemberFailed)
+		wantCode(t, leader.invite("accepted"), "")
+		forge(c.credentials("accepted").Self().ID, victim.cfg.Advertise, api.MemberAlive)
+	})
+}
+
+// relayTo forwards connections to target until the test ends, and returns the address that it listens on.
+func relayTo(t *testing.T, host *memnet.Host, target string) string {
+	l, err := host.Listen(":5556")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	go func() {
+		for in, err := l.Accept(); err == nil; in, err = l.Accept() {
+			if out, err := host.Dial(t.Context(), target); err == nil {
+				go func() { io.Copy(in, out); in.Close() }()
+				go func() { io.Copy(out, in); out.Close() }()
+			}
+		}
+	}()
+	return l.Addr().String()
+}
+
+func TestAttackRemovedServer(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		servers := newCluster(t).three()
+		leader := leaderOf(servers...)
+		removed := successors(servers, leader)[0]
+		open := rest.NewTransportClient(removed.Transport(leader.cfg.ID))
+		wantCode(t, open.RemovePeer(t.Context(), removed.cfg.ID, api.WriteMeta{}), "")
+		time.Sleep(time.Second)
+		if _, _, err := open.ListJobs(t.Context(), api.Query{}); err == nil {
+			t.Error("a removed server can still use its session")
+		}
+		wantCode(t, leader.sayHello(removed.cfg.Credentials, session.Hello{Protocol: session.Raft}), api.CodeForbidden)
+	})
+}

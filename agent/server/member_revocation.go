@@ -1,0 +1,134 @@
+package server
+
+import (
+	"context"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/identity"
+	"cube/internal/session"
+	"cube/internal/signal"
+)
+
+// memberCheckInterval is how often a server looks for certificates that are due for renewal.
+const memberCheckInterval = time.Minute
+
+// memberConn is an incoming connection from a member.
+type memberConn struct {
+	*identity.Conn
+	session *session.Session // nil for Raft
+	revoked atomic.Bool
+
+	renewing atomic.Bool // set by the goroutine that owns renewal
+	renewal  renewal
+}
+
+// memberConns is the set of incoming connections from members. It is safe for concurrent use.
+type memberConns struct {
+	mu    sync.Mutex
+	all   map[*memberConn]struct{}
+	tasks sync.WaitGroup // goroutines started by checkConnection
+}
+
+func (m *memberConns) add(c *memberConn) (remove func()) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.all == nil {
+		m.all = map[*memberConn]struct{}{}
+	}
+	m.all[c] = struct{}{}
+	return func() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		delete(m.all, c)
+	}
+}
+
+func (m *memberConns) list() []*memberConn {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.Collect(maps.Keys(m.all))
+}
+
+// watchMembers disconnects revoked members and keeps certificates up to date until ctx is done.
+func (s *Server) watchMembers(ctx context.Context) error {
+	var trust *api.Trust
+	var revoked int
+	var next time.Time
+	for {
+		changed := s.machine.Watch(fsm.WatchKey{Table: fsm.TableTrust})
+		snapshot := s.machine.Snapshot()
+		s.renewOwnCertificate()
+		// Most changes just add a member, which doesn't affect the other connections.
+		if snapshot.Trust() != trust || snapshot.RevokedMembers() != revoked || !time.Now().Before(next) {
+			trust, revoked = snapshot.Trust(), snapshot.RevokedMembers()
+			next = time.Now().Add(memberCheckInterval)
+			for _, c := range s.memberConns.list() {
+				s.checkConnection(ctx, c)
+			}
+		}
+		if !signal.Wait(ctx, changed, next) {
+			return nil
+		}
+	}
+}
+
+// checkConnection disconnects the member if it has been revoked, and otherwise renews its certificate if necessary.
+func (s *Server) checkConnection(ctx context.Context, c *memberConn) {
+	m, err := s.memberWithKey(c.Peer.Role, c.Peer.ID, c.Peer.PublicKey)
+	switch {
+	case c.Peer.Role == api.RoleClient && m != nil:
+		s.renewClientCertificate(ctx, c)
+	case c.Peer.Role == api.RoleClient, err != nil && c.session == nil:
+		c.Close()
+	case err != nil && !c.revoked.Swap(true):
+		// A server that is leaving still waits for the response to that request. Refuse new requests right away, but
+		// keep the session open for as long as it may wait.
+		s.memberConns.tasks.Go(func() {
+			signal.Wait(ctx, c.Closed(), time.Now().Add(leaveTimeout))
+			c.Close()
+		})
+	}
+}
+
+// unlessRevoked wraps a server session's handler so that it refuses requests once that server has been revoked.
+func (c *memberConn) unlessRevoked(next session.Handler) session.Handler {
+	h := next
+	h.Call = func(ctx context.Context, method string, body []byte) ([]byte, error) {
+		if c.revoked.Load() {
+			return nil, revokedError(c.Peer.Role)
+		}
+		return next.Call(ctx, method, body)
+	}
+	h.HTTP = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if c.revoked.Load() {
+			http.Error(w, revokedError(c.Peer.Role).Error(), http.StatusForbidden)
+			return
+		}
+		next.HTTP.ServeHTTP(w, r)
+	})
+	return h
+}
+
+// findMemberKey looks up a member that hasn't been revoked by its name or ID prefix.
+func (s *Server) findMemberKey(role api.Role, text string) (*api.MemberKey, error) {
+	var found []*api.MemberKey
+	for m := range s.machine.Snapshot().MemberKeys() {
+		if m.Role == role && !m.Revoked && text != "" && (m.Name == text || strings.HasPrefix(m.ID, text)) {
+			found = append(found, m)
+		}
+	}
+	return resolve(string(role), text, found, func(m *api.MemberKey) string { return m.ID })
+}
+
+func (s *Server) revokeMember(id string, w api.WriteMeta) error {
+	_, err := s.proposer.apply(&fsm.RevokeMember{ID: id}, userOrigin(w))
+	return err
+}

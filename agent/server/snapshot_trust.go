@@ -1,0 +1,89 @@
+package server
+
+import (
+	"errors"
+	"slices"
+
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/seal"
+)
+
+// lostTrustVersions is added to the trust version when log entries may have been lost. Members could hold credentials
+// from those entries, and only a higher version replaces them.
+const lostTrustVersions = 1 << 20
+
+// trustAfterRestore decides which root and members the cluster has once the given snapshot is restored. It also returns
+// the cluster key that applies from then on.
+func (s *Server) trustAfterRestore(saved *fsm.Snapshot, o api.RestoreOptions) (*fsm.TrustState, *seal.Key, error) {
+	clusterKey, err := s.clusterKey()
+	if err != nil {
+		return nil, nil, err
+	}
+	current := s.machine.Snapshot().TrustState()
+	next := current
+	_, err = openKeys(saved, clusterKey)
+	switch {
+	case !errors.Is(err, seal.ErrWrongKey):
+		// The snapshot is from this cluster. Keep the current members, so that the restore can't undo a revocation.
+	case o.RecoveryKey != "":
+		if next, clusterKey, err = adoptTrust(saved, current, o.RecoveryKey); err != nil {
+			return nil, nil, err
+		}
+	case !o.WithoutKey:
+		return nil, nil, api.Errorf(api.CodeConflict, "the snapshot was encrypted by a different cluster. Without its "+
+			"recovery key, %s", lostWithoutKey(saved))
+	}
+	next.Trust.Version = max(current.Trust.Version, saved.TrustState().Trust.Version) + lostTrustVersions
+	return next, clusterKey, nil
+}
+
+// lostWithoutKey describes what can't be restored without the recovery key.
+func lostWithoutKey(*fsm.Snapshot) string {
+	return "its certificates are lost and all of its nodes must be accepted again"
+}
+
+// adoptTrust combines the root and clients of a snapshot with the servers of the current cluster.
+func adoptTrust(saved *fsm.Snapshot, current *fsm.TrustState, recoveryKey string) (*fsm.TrustState, *seal.Key, error) {
+	clusterKey, err := seal.ParseRecoveryKey(recoveryKey)
+	if err == nil {
+		_, err = openKeys(saved, clusterKey)
+	}
+	if errors.Is(err, seal.ErrWrongKey) {
+		return nil, nil, api.Errorf(api.CodeInvalid, "the recovery key does not match this snapshot")
+	}
+	if err != nil {
+		return nil, nil, api.Errorf(api.CodeInvalid, "%w", err)
+	}
+	next := saved.TrustState()
+	next.Invitations = nil // they may have been used since the snapshot was taken
+	revokeServers(next, "")
+	for _, m := range current.Members {
+		if m.Role != api.RoleServer && !m.Revoked {
+			continue
+		}
+		if err := shareClusterKey(clusterKey, &m); err != nil {
+			return nil, nil, err
+		}
+		next.Members = slices.DeleteFunc(next.Members, func(old api.MemberKey) bool { return old.ID == m.ID })
+		next.Members = append(next.Members, m)
+	}
+	return next, clusterKey, nil
+}
+
+// trustAfterRecovery revokes the servers that were given up when this one was made the only voter.
+func (s *Server) trustAfterRecovery() *fsm.TrustState {
+	next := s.machine.Snapshot().TrustState()
+	next.Trust.Version += lostTrustVersions
+	revokeServers(next, s.cfg.ID)
+	return next
+}
+
+func revokeServers(t *fsm.TrustState, except string) {
+	for i := range t.Members {
+		if m := &t.Members[i]; m.Role == api.RoleServer && m.ID != except {
+			m.Revoked = true
+			m.ClusterKey = nil
+		}
+	}
+}

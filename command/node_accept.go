@@ -1,0 +1,73 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"cube/api"
+)
+
+func newNodeAccept(m *Meta) *command {
+	return newAccept(m, api.RoleClient, "Accept a client that is waiting to join", `
+A new client shows a code when it starts with -join. Enter that code to add the machine to the cluster. The code only
+works for that machine, and it also proves to the machine that it has reached the right cluster.
+
+To add machines without entering a code for each one, use 'cube node invite'.`)
+}
+
+func newServerAccept(m *Meta) *command {
+	return newAccept(m, api.RoleServer, "Accept a server that is waiting to join", `
+A new server shows a code when it starts with -join. Enter that code to add it to the cluster. A server can read all
+secrets, and anyone who has root access to it is an administrator of the cluster.`)
+}
+
+// groupOf returns the command group that manages agents with the given role.
+func groupOf(role api.Role) string {
+	if role == api.RoleServer {
+		return "server"
+	}
+	return "node"
+}
+
+func newAccept(m *Meta, role api.Role, synopsis, description string) *command {
+	var read readFlags
+	name := groupOf(role) + " accept"
+	return &command{
+		meta: m, name: name, args: "<code>", min: 1, max: 1, synopsis: synopsis, description: description,
+		example: "$ cube " + name + " k7fd-29qa-xtmw",
+		flags:   read.declareData,
+		run: readAndShow(&read, "accepting %q",
+			func(ctx context.Context, s *session, c api.Cluster, args []string) (*api.WaitingMachine, error) {
+				return write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.WaitingMachine, error) {
+					return c.AcceptMachine(ctx, api.AcceptRequest{Code: args[0], Role: role}, w)
+				})
+			},
+			func(s *session, _ format, m *api.WaitingMachine) {
+				fmt.Fprintf(s.Stdout, "Accepted %s %s (%s)\n", m.Role, printable(m.Name), m.Address)
+			}),
+	}
+}
+
+// waitingText lists the machines that are waiting to be accepted. It returns "" if there are none or the user isn't
+// allowed to see them.
+func waitingText(ctx context.Context, cluster api.Cluster, q api.Query) string {
+	ctx, cancel := context.WithTimeout(ctx, refusedTimeout)
+	defer cancel()
+	waiting, _, _ := cluster.WaitingMachines(ctx, q)
+	if len(waiting) == 0 {
+		return ""
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, "\n%s waiting to join:\n", countOf(len(waiting), "machine"))
+	for i, m := range waiting {
+		if i == shownRefused {
+			fmt.Fprintf(&b, "    and %d more\n", len(waiting)-i)
+			break
+		}
+		fmt.Fprintf(&b, "    %s (%s, from %s)\n", printable(m.Name), m.Role, m.Address)
+	}
+	fmt.Fprintf(&b, "To add a machine, run 'cube %s accept' with the code that its agent shows.\n",
+		groupOf(waiting[0].Role))
+	return b.String()
+}

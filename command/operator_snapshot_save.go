@@ -1,0 +1,45 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"io"
+)
+
+func newSnapshotSave(m *Meta) *command {
+	return &command{
+		meta: m, name: "operator snapshot save", args: "<file>", min: 1, max: 1, predict: predictFiles,
+		synopsis: "Save the cluster's state to a file",
+		description: `
+Saves the state of the cluster to a file. Use - for standard output. The file is created only when the snapshot is
+complete. Secrets in the snapshot are encrypted, but job definitions are not.
+
+To restore the snapshot on new servers, you also need the key from 'cube operator recovery-key'.`,
+		example: "$ cube operator snapshot save cube.snap",
+		run: func(ctx context.Context, s *session, args []string) error {
+			cluster, err := s.cluster()
+			if err != nil {
+				return err
+			}
+			body, err := cluster.SaveSnapshot(ctx)
+			if err != nil {
+				return failed(err, "saving a snapshot")
+			}
+			defer body.Close()
+			if args[0] == "-" {
+				if _, err := io.Copy(s.Stdout, body); err != nil {
+					return failed(err, "saving a snapshot")
+				}
+				return nil
+			}
+			n, err := saveFile(args[0], body)
+			if err != nil {
+				return failed(err, "saving snapshot to %q", args[0])
+			}
+			fmt.Fprintf(s.Stdout, "Saved snapshot to %s (%d bytes)\n", printable(args[0]), n)
+			s.print("To restore it on new servers, you need the key from 'cube operator recovery-key'. " +
+				"Store the key separately.\n")
+			return nil
+		},
+	}
+}

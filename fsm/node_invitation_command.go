@@ -1,0 +1,65 @@
+package fsm
+
+import (
+	"time"
+
+	"cube/api"
+)
+
+// InviteMachines stores an invitation and deletes the ones that have expired.
+type InviteMachines struct{ Invitation api.NodeInvitation }
+
+func (*InviteMachines) kind() Kind { return kindInviteMachines }
+
+func (s *state) inviteMachines(b *InviteMachines) Result {
+	for _, old := range s.trust.invitations.Items() {
+		if !s.time().Before(old.Expires) {
+			s.trust.invitations.Delete(old)
+		}
+	}
+	s.trust.invitations.Set(&b.Invitation)
+	s.touch(WatchKey{Table: TableTrust})
+	return s.done()
+}
+
+// RevokeNodeInvitation deletes an invitation. Machines that have already used it remain members.
+type RevokeNodeInvitation struct{ ID string }
+
+func (*RevokeNodeInvitation) kind() Kind { return kindRevokeNodeInvitation }
+
+func (s *state) revokeNodeInvitation(b *RevokeNodeInvitation) Result {
+	s.trust.invitations.Delete(&api.NodeInvitation{ID: b.ID})
+	s.touch(WatchKey{Table: TableTrust})
+	return s.done()
+}
+
+// CheckNodeInvitation returns an error unless a machine with the given role can use i, which may be nil.
+func CheckNodeInvitation(i *api.NodeInvitation, role api.Role, now time.Time) error {
+	command := "cube node invite"
+	if role == api.RoleServer {
+		command = "cube server invite"
+	}
+	switch {
+	case i == nil || !now.Before(i.Expires):
+		return api.Errorf(api.CodeForbidden,
+			"the invitation is invalid, expired or used up. To create a new one, run '%s' on a server", command)
+	case i.Role != role:
+		return api.Errorf(api.CodeForbidden, "the invitation is for a %s. To invite a %s, run '%s' on a server",
+			i.Role, role, command)
+	}
+	return nil
+}
+
+func (s *state) useNodeInvitation(id string, role api.Role) error {
+	old, _ := s.trust.invitations.Get(&api.NodeInvitation{ID: id})
+	if err := CheckNodeInvitation(old, role, s.time()); err != nil {
+		return err
+	}
+	used := *old
+	if used.Remaining--; used.Remaining > 0 {
+		s.trust.invitations.Set(&used)
+	} else {
+		s.trust.invitations.Delete(old)
+	}
+	return nil
+}

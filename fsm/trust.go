@@ -1,0 +1,96 @@
+package fsm
+
+import (
+	"iter"
+
+	"github.com/tidwall/btree"
+
+	"cube/api"
+)
+
+// trustTables records which machines belong to the cluster. Rows are replaced, never modified.
+type trustTables struct {
+	root        *api.Trust // nil until the cluster is initialized
+	members     *btree.BTreeG[*api.MemberKey]
+	revoked     int // number of members with Revoked set
+	invitations *btree.BTreeG[*api.NodeInvitation]
+}
+
+func newTrustTables() trustTables {
+	return trustTables{
+		members:     newTree(func(a, b *api.MemberKey) bool { return a.ID < b.ID }),
+		invitations: newTree(func(a, b *api.NodeInvitation) bool { return a.ID < b.ID }),
+	}
+}
+
+func (t trustTables) copy() trustTables {
+	t.members, t.invitations = t.members.Copy(), t.invitations.Copy()
+	return t
+}
+
+func (t *trustTables) member(id string) *api.MemberKey {
+	m, _ := t.members.Get(&api.MemberKey{ID: id})
+	return m
+}
+
+func (t *trustTables) setMember(m *api.MemberKey) {
+	if old, replaced := t.members.Set(m); replaced && old.Revoked {
+		t.revoked--
+	}
+	if m.Revoked {
+		t.revoked++
+	}
+}
+
+// Trust returns the cluster's root and gossip keys, or nil if the cluster is not initialized yet.
+func (s *Snapshot) Trust() *api.Trust { return s.trust.root }
+
+// MemberKey returns the key of the server or client with the given ID, or nil if it was never accepted.
+func (s *Snapshot) MemberKey(id string) *api.MemberKey { return s.trust.member(id) }
+
+// MemberKeys iterates over all members, including revoked ones, in ID order.
+func (s *Snapshot) MemberKeys() iter.Seq[*api.MemberKey] { return s.trust.members.Scan }
+
+// RevokedMembers returns the number of revoked members.
+func (s *Snapshot) RevokedMembers() int { return s.trust.revoked }
+
+// NodeInvitation returns the invitation with the given ID, or nil. It may have expired.
+func (s *Snapshot) NodeInvitation(id string) *api.NodeInvitation {
+	i, _ := s.trust.invitations.Get(&api.NodeInvitation{ID: id})
+	return i
+}
+
+// NodeInvitations iterates over all invitations in ID order. Some may have expired.
+func (s *Snapshot) NodeInvitations() iter.Seq[*api.NodeInvitation] { return s.trust.invitations.Scan }
+
+// trustRow is a row in a snapshot. Exactly one field is set.
+type trustRow struct {
+	Root       *api.Trust          `json:",omitempty"`
+	Member     *api.MemberKey      `json:",omitempty"`
+	Invitation *api.NodeInvitation `json:",omitempty"`
+}
+
+func (t *trustTables) persist(k *snapshotWriter) {
+	write := func(row trustRow) bool {
+		k.json(row)
+		return k.row()
+	}
+	if t.root != nil {
+		write(trustRow{Root: t.root})
+	}
+	t.members.Scan(func(m *api.MemberKey) bool { return write(trustRow{Member: m}) })
+	t.invitations.Scan(func(i *api.NodeInvitation) bool { return write(trustRow{Invitation: i}) })
+}
+
+func (t *trustTables) restore(r *reader) {
+	var row trustRow
+	r.json(&row)
+	switch {
+	case row.Root != nil:
+		t.root = row.Root
+	case row.Member != nil:
+		t.setMember(row.Member)
+	case row.Invitation != nil:
+		t.invitations.Set(row.Invitation)
+	}
+}

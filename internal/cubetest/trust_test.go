@@ -1,0 +1,243 @@
+package cubetest
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"cube/api"
+	"cube/internal/identity"
+	"cube/internal/memnet"
+	"cube/internal/seal"
+)
+
+// newRemote starts three servers and some clients on separate machines, and accepts the clients by their codes.
+func newRemote(t *testing.T, clients int) *Cluster {
+	c := New(t, 3, 0)
+	for i := 1; i <= clients; i++ {
+		a := c.agent(t.TempDir(), fmt.Sprintf("n%d", i), fmt.Sprintf("10.0.1.%d", i))
+		a.enableClient()
+		a.cfg.Network = host{Host: c.Net.Host(a.IP), remote: true}
+		c.Clients = append(c.Clients, a)
+		a.Start()
+		c.accept(a)
+	}
+	c.NodesReady(clients, time.Minute)
+	return c
+}
+
+// accept enters the latest code that the agent has shown.
+func (c *Cluster) accept(a *Agent) {
+	c.t.Helper()
+	code := regexp.MustCompile(`cube node accept (\S+)`)
+	c.Eventually("accept "+a.Name, 2*time.Minute, func(ctx context.Context) error {
+		time.Sleep(time.Second)
+		shown := code.FindAllStringSubmatch(a.log.String(), -1)
+		if shown == nil {
+			return errors.New("no code")
+		}
+		_, err := c.Up().AcceptMachine(ctx, api.AcceptRequest{Code: shown[len(shown)-1][1]}, api.WriteMeta{})
+		return err
+	})
+}
+
+// credentials reads a client's credentials from its disk.
+func (a *Agent) credentials() *identity.Credentials {
+	dir := filepath.Join(a.cfg.DataDir, "client")
+	id, err := os.ReadFile(filepath.Join(dir, "node-id"))
+	a.check(err)
+	c, err := identity.Open(dir, api.RoleClient, strings.TrimSpace(string(id)))
+	a.check(err)
+	return c
+}
+
+func (a *Agent) check(err error) {
+	a.t.Helper()
+	if err != nil {
+		a.t.Fatalf("%s: %v", a.Name, err)
+	}
+}
+
+// gossiping waits until the given number of members are alive in gossip.
+func (c *Cluster) gossiping(want int) {
+	c.t.Helper()
+	c.Eventually("gossip", 10*time.Minute, func(ctx context.Context) error {
+		time.Sleep(time.Second)
+		members, err := c.Up().Members(ctx)
+		members = slices.DeleteFunc(members, func(m api.Member) bool { return m.Status != api.MemberAlive })
+		if len(members) != want {
+			return fmt.Errorf("%d members are alive, want %d: %v", len(members), want, err)
+		}
+		return nil
+	})
+}
+
+// powerOff stops the running agents, and starts them again after the given number of days.
+func (c *Cluster) powerOff(days time.Duration) {
+	running := slices.DeleteFunc(c.agents(), func(a *Agent) bool { return !a.Running() })
+	for _, a := range running {
+		a.Crash()
+	}
+	time.Sleep(days * 24 * time.Hour)
+	for _, a := range running {
+		a.Return()
+	}
+}
+
+func TestReturnAfterLongOutage(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := newRemote(t, 2)
+		id := c.Clients[0].credentials().Self().ID
+		for _, days := range []time.Duration{4, 400} { // due for renewal, and long expired
+			c.powerOff(days)
+			c.NodesReady(2, time.Minute)
+			time.Sleep(3 * time.Minute)
+			c.gossiping(5)
+			if self := c.Clients[0].credentials().Self(); self.ID != id ||
+				time.Until(self.Expires) < identity.Lifetime-time.Hour {
+				t.Errorf("after %d days, node %s has a certificate that expires at %s", days, self.ID, self.Expires)
+			}
+		}
+	})
+}
+
+func TestRotateRootWithMachinesOffline(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := newRemote(t, 2)
+		away, leader := c.Clients[1], c.Leader()
+		away.Crash()
+		var pin string
+		for range 2 {
+			status, err := leader.API().RotateRoot(t.Context(), api.WriteMeta{})
+			leader.check(err)
+			pin = status.RootPin
+		}
+		leader.Crash()
+		time.Sleep(time.Minute)
+		if got := c.Clients[0].credentials().Self().RootPin(); got != pin {
+			t.Errorf("the connected node has root %s, want %s", got, pin)
+		}
+		c.powerOff(31)
+		time.Sleep(3 * time.Minute) // the gossip key is replaced too
+
+		// The old leader also has a new address, so the others can only find it through gossip.
+		leader.IP = "10.0.0.9"
+		leader.cfg.Bind, leader.cfg.HTTP = leader.IP, leader.IP+":5555"
+		leader.cfg.Network = host{Host: c.Net.Host(leader.IP), remote: true}
+		leader.Start()
+		away.Return()
+		c.NodesReady(2, 5*time.Minute)
+		c.gossiping(5)
+		c.Eventually("the old leader follows", 5*time.Minute, func(ctx context.Context) error {
+			_, err := leader.API().Leader(ctx)
+			return err
+		})
+		if got := away.credentials().Self().RootPin(); got != pin {
+			t.Errorf("the returning node has root %s, want %s", got, pin)
+		}
+	})
+}
+
+func TestAttackRemovedNode(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := newRemote(t, 2)
+		removed, saved := c.Clients[1], c.save()
+		c.gossiping(5)
+		cutOff := func(when string) {
+			t.Helper()
+			if got := c.sessions(c.Servers[0]) + c.sessions(c.Servers[1]) + c.sessions(c.Servers[2]); got != 1 {
+				t.Errorf("%s: the servers have %d sessions, want 1", when, got)
+			}
+		}
+		_, err := c.Up().RemoveNode(t.Context(), removed.Name, api.NodeRemoval{}, api.WriteMeta{})
+		removed.check(err)
+		time.Sleep(time.Second)
+		cutOff("after one second")
+		time.Sleep(3 * time.Minute)
+		c.gossiping(4)
+		if strings.Contains(c.Clients[0].log.String(), "Suspect server") {
+			t.Error("replacing the gossip key disturbed the other node")
+		}
+
+		err = c.Up().RestoreSnapshot(t.Context(), bytes.NewReader(saved), api.RestoreOptions{}, api.WriteMeta{})
+		removed.check(err)
+		time.Sleep(time.Minute)
+		cutOff("after restoring an older snapshot")
+		if !strings.Contains(removed.log.String(), "this node was removed from the cluster") {
+			t.Error("the node's log does not say why it can't connect")
+		}
+	})
+}
+
+func TestRestoreOnNewServers(t *testing.T) {
+	for _, withKey := range []bool{true, false} {
+		t.Run(fmt.Sprint("with key: ", withKey), func(t *testing.T) {
+			memnet.Bubble(t, func(t *testing.T) {
+				c := newRemote(t, 1)
+				node := c.Clients[0]
+				c.Submit(fmt.Sprintf(six, 2))
+				before := c.Runs("web", 2, time.Minute)
+				key, err := c.Up().RecoveryKey(t.Context())
+				node.check(err)
+				saved := c.save()
+				for _, s := range c.Servers {
+					s.Crash()
+					s.Wipe()
+				}
+				clear(c.audit.states)
+				for _, s := range c.Servers {
+					s.Return()
+				}
+				time.Sleep(time.Minute)
+				restore := func(o api.RestoreOptions, want api.Code) {
+					t.Helper()
+					err := c.Up().RestoreSnapshot(t.Context(), bytes.NewReader(saved), o, api.WriteMeta{})
+					if api.CodeOf(err) != want {
+						t.Fatalf("got %v, want code %q", err, want)
+					}
+				}
+				restore(api.RestoreOptions{}, api.CodeConflict)
+				restore(api.RestoreOptions{RecoveryKey: seal.NewKey().RecoveryKey()}, api.CodeInvalid)
+				if withKey {
+					restore(api.RestoreOptions{RecoveryKey: key.Key}, "")
+				} else {
+					restore(api.RestoreOptions{WithoutKey: true}, "")
+					c.accept(node)
+				}
+				c.NodesReady(1, time.Minute)
+				c.gossiping(4)
+				c.same("after the restore", before)
+				c.powerOff(8)
+				c.NodesReady(1, time.Minute)
+			})
+		})
+	}
+}
+
+// TestNoSecondCluster starts enough new servers to found a cluster, next to one that already exists.
+func TestNoSecondCluster(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := newRemote(t, 1)
+		for _, ip := range []string{"10.0.0.4", "10.0.0.5"} {
+			a := c.agent(t.TempDir(), ip, ip)
+			c.enableServer(a, 2)
+			a.cfg.Join = []string{"10.0.0.4", c.Clients[0].IP, "10.0.0.1"}
+			a.cfg.Network = host{Host: c.Net.Host(ip), remote: true}
+			c.Servers = append(c.Servers, a)
+			a.Start()
+		}
+		time.Sleep(time.Minute)
+		waiting, _, err := c.Up().WaitingMachines(t.Context(), api.Query{})
+		if len(waiting) != 2 {
+			t.Errorf("got %v, %v; the founding key must neither admit the servers nor start a cluster", waiting, err)
+		}
+	})
+}
