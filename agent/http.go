@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/go-chi/chi/v5"
@@ -75,9 +76,17 @@ func (a *Agent) apiHandler() http.Handler {
 
 // routes returns a server's handler for authenticated requests. It serves them locally or forwards them to the leader.
 func (a *Agent) routes() http.Handler {
-	cluster := rest.NewHandler(a.server, a.logger.Named("http"))
+	cluster := rest.NewHandler(a.server, a.server, a.logger.Named("http"))
 	forwarding := &forwarder{leadership: a.server, local: rest.Local, next: cluster}
-	return ownersOnly(withProfiles(a.cfg.Debug, withMetrics(a.metrics(), forwarding)))
+	routes := withMetrics(rest.Guard(a.server, rest.RouteMetrics, a.metrics()), forwarding)
+	profiles := rest.Guard(a.server, rest.RouteProfiles, withProfiles(a.cfg.Debug, routes))
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasPrefix(r.URL.Path, "/debug/") {
+			profiles.ServeHTTP(w, r)
+			return
+		}
+		routes.ServeHTTP(w, r)
+	})
 }
 
 // sessionHandler returns a server's handler for sessions with other agents. In addition to the API routes, it serves

@@ -3,7 +3,6 @@ package agent
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"net/http"
 
 	"cube/api"
@@ -38,12 +37,9 @@ func (a *authenticator) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// localCaller includes the server in the subject, because the same UID can be a different person on another machine.
 func (a *authenticator) localCaller(peer localPeer) api.Caller {
-	return api.Caller{
-		Name: peer.name() + "@" + a.self.Name, Subject: fmt.Sprintf("unix:%d@%s", peer.uid, a.serverID),
-		Method: api.AuthSocket, From: a.self.Name, Owner: local.IsOwner(peer.uid),
-	}
+	user := api.LocalUser{Name: peer.name(), UID: peer.uid, Owner: local.IsOwner(peer.uid)}
+	return api.LocalCaller(user, a.serverID, a.self.Name)
 }
 
 func isHealthCheck(r *http.Request) bool {
@@ -76,19 +72,6 @@ func setCallerHeader(r *http.Request) {
 	caller, _ := api.CallerFrom(r.Context())
 	encoded, _ := json.Marshal(caller) // Strings and booleans can always be encoded.
 	r.Header.Set(headerCaller, string(encoded))
-}
-
-// ownersOnly refuses all callers except the owners of a server.
-func ownersOnly(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if caller, _ := api.CallerFrom(r.Context()); !caller.Owner {
-			rest.WriteError(w, api.Errorf(api.CodeForbidden,
-				"%s has no access to this cluster: run the command as root or as the user who started the agent",
-				caller.Name))
-			return
-		}
-		next.ServeHTTP(w, r)
-	})
 }
 
 // authenticationRequired is the response to all missing and invalid credentials, so it reveals nothing about them.

@@ -5,6 +5,7 @@ import "context"
 // Peer is the server-to-server API for everything other than Raft and forwarded user requests. Servers that are not the
 // leader return CodeNotLeader.
 type Peer interface {
+	AccessPeer
 	// Sessions tells the leader which nodes have sessions with the sender.
 	Sessions(ctx context.Context, r *SessionReport) (*SessionAnswer, error)
 	// Enroll forwards a registration from a node connected to the calling server. A CodeNotLeader error guarantees that

@@ -23,6 +23,8 @@ type Cluster interface {
 	Evaluations
 	UsageReader
 	Events
+	Access
+	AuditLog
 	Deployments
 	Operator
 }

@@ -53,6 +53,8 @@ func (m *Meta) leafCommands() []*command {
 		newTaskScale(m), newTaskRestart(m), newTaskDispatch(m), newTaskConvert(m), newTaskFmt(m), newTaskInit(m),
 		newTaskStatus(m), newTaskStop(m), newTaskLogs(m), newTaskExec(m),
 		newAllocStatus(m), newAllocLogs(m), newAllocStop(m),
+		newAccessGrant(m), newAccessRevoke(m), newAccessList(m), newAccessWhy(m), newAccessWhoAmI(m),
+		newAudit(m), newAuditVerify(m),
 		newSim(m), newTop(m), newClusterStatus(m), newRebalance(m),
 		newNodeStatus(m), newNodeEligibility(m), newNodeDrain(m), newNodeRemove(m),
 		newVolumeCreate(m), newVolumeList(m), newVolumeStatus(m), newVolumeMove(m), newVolumeRelease(m),
@@ -126,6 +128,13 @@ in the node's agent configuration or created with these commands.`,
 			example: `
 $ cube volume create -node n1 db-data
 $ cube volume list`},
+		{meta: m, name: "access", synopsis: "Manage who can do what",
+			description: `
+A grant gives a role to a person, a token or a server's local user, either in one namespace or in all of them. Without
+a grant, only root and the user who started a server have access.`,
+			example: `
+$ cube access grant unix:bob developer -namespace shop
+$ cube access why unix:bob exec shop:web`},
 		{meta: m, name: "cluster", synopsis: "Show cluster health",
 			description: "Shows the state of all servers, nodes and jobs.",
 			example:     "$ cube cluster status"},

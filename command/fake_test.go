@@ -24,6 +24,8 @@ import (
 type fakeCluster struct {
 	api.Volumes    // nil: moves and releases are tested with real agents in internal/e2e
 	api.Admissions // nil, for the same reason
+	api.Access
+	api.AuditLog
 
 	mu       sync.Mutex
 	index    uint64

@@ -66,10 +66,14 @@ func (o *logFlags) request(now time.Time) (api.LogRequest, error) {
 // parseSince parses the value of -since, which can be a duration, a time of day, or a date with an optional time and
 // time zone. The time zone defaults to now.Location().
 func parseSince(text string, now time.Time) (time.Time, error) {
+	return parseTimeFlag("-since", text, now)
+}
+
+func parseTimeFlag(name, text string, now time.Time) (time.Time, error) {
 	since, ok := time.Time{}, false
 	if ago, err := time.ParseDuration(text); err == nil {
 		if ago < 0 {
-			return since, errors.New("-since must not be negative")
+			return since, fmt.Errorf("%s must not be negative", name)
 		}
 		return now.Add(-ago), nil
 	}
@@ -89,10 +93,11 @@ func parseSince(text string, now time.Time) (time.Time, error) {
 	switch {
 	case !ok:
 		return since, fmt.Errorf(
-			"invalid -since %.40q: use a duration such as 10m, or a time such as 15:04 or 2006-01-02T15:04:05Z",
-			text)
+			"invalid %s %.40q: use a duration such as 10m, or a time such as 15:04 or 2006-01-02T15:04:05Z",
+			name, text)
 	case since.After(now):
-		return since, fmt.Errorf("-since %s is in the future: the current time is %s", text, now.Format(time.DateTime))
+		return since, fmt.Errorf("%s %s is in the future: the current time is %s", name, text,
+			now.Format(time.DateTime))
 	}
 	return since, nil
 }

@@ -34,6 +34,8 @@ type logReader struct {
 
 	ended   atomic.Int32 // number of followed streams that have ended
 	missing atomic.Int32 // number of instances whose logs could not be read
+
+	abort context.CancelCauseFunc // ends all streams and makes run return the cause
 }
 
 // latestChild returns the newest child of a periodic or parameterized job. The parent job has no instances of its own,
@@ -63,12 +65,12 @@ func (l *logReader) run(ctx context.Context) error {
 	for _, a := range status.Allocations {
 		l.padding = max(l.padding, ansi.StringWidth(a.Name))
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
+	ctx, l.abort = context.WithCancelCause(ctx)
+	defer l.abort(nil)
 	written := make(chan error, 1)
 	go func() {
 		written <- l.merger.run(ctx)
-		cancel()
+		l.abort(nil)
 	}()
 	var streams sync.WaitGroup
 	if l.request.Follow {
@@ -77,11 +79,15 @@ func (l *logReader) run(ctx context.Context) error {
 		l.showOnce(ctx, status, &streams)
 	}
 	if err != nil {
-		cancel()
+		l.abort(err)
 	}
 	streams.Wait()
 	l.merger.finish()
-	if err := errors.Join(<-written, err); err != nil {
+	err = errors.Join(<-written, err)
+	if cause := context.Cause(ctx); cause != nil && !errors.Is(cause, context.Canceled) {
+		return cause
+	}
+	if err != nil {
 		return err
 	}
 	if !l.request.Follow && l.missing.Load() > 0 {
@@ -221,6 +227,10 @@ func (l *logReader) follow(ctx context.Context, a *api.Allocation, out *logFollo
 func (l *logReader) reportMissing(ctx context.Context, a *api.Allocation, err error) {
 	deleted := a.Phase.Terminal() && api.CodeOf(err) == api.CodeNotFound // the logs were garbage collected
 	if err == nil || ctx.Err() != nil || deleted {
+		return
+	}
+	if code := api.CodeOf(err); code == api.CodeForbidden || code == api.CodeUnauthenticated {
+		l.abort(err) // the other instances would fail in the same way
 		return
 	}
 	l.missing.Add(1)

@@ -412,3 +412,15 @@ func TestEndedStreamsDoNotCountTowardTheLimit(t *testing.T) {
 		p.shows(fmt.Sprint("run ", maxLogStreams))
 	})
 }
+
+type logsForbidden struct{ *fakeCluster }
+
+func (logsForbidden) Logs(context.Context, string, api.LogRequest) (io.ReadCloser, error) {
+	return nil, api.Errorf(api.CodeForbidden, "no role")
+}
+
+func TestFollowingForbiddenLogsFails(t *testing.T) {
+	p := newTerminal(t, logsForbidden{execCluster(t)})
+	p.cube(exitError, "task", "logs", "-f", "web")
+	p.complains(`Error reading logs for "web": no role`)
+}

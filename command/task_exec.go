@@ -51,7 +51,7 @@ terminate it.
 
 Exits with the command's exit code. If Cube itself reports an error, the exit code is 126 if the command could not be
 started, 127 if it was not found, and 125 otherwise. The command is terminated if the instance stops or the connection
-is lost. Cube has no access control yet: anyone who can connect to the agent can run commands.`,
+is lost. The audit log records who ran which program.`,
 		example: `
 $ cube task exec -it web -- sh
 $ cube task exec web -instance 2 -- cat /etc/hosts
@@ -151,6 +151,13 @@ func (s *session) exec(ctx context.Context, cluster api.Cluster, a *api.Allocati
 	args []string) (code int, err error) {
 	r := api.ExecRequest{Command: args, Env: o.env, WorkDir: o.dir, Part: o.part, Stdin: o.stdin, TTY: o.tty}
 	p := &attach.Client{Stdout: s.Stdout, Stderr: s.Stderr}
+	if !o.tty { // With -t, the user has asked to let the command control the terminal.
+		_, stderrIsTerminal := terminalOf(s.Stderr)
+		stdout, stderr := escapeIf(s.isTerminal(), s.Stdout), escapeIf(stderrIsTerminal, s.Stderr)
+		defer stdout.Close()
+		defer stderr.Close()
+		p.Stdout, p.Stderr = stdout, stderr
+	}
 	if o.stdin {
 		p.Stdin = s.Stdin
 	}
@@ -178,7 +185,11 @@ func (s *session) exec(ctx context.Context, cluster api.Cluster, a *api.Allocati
 		defer func() { _ = term.Restore(int(stdin.Fd()), before) }()
 	}
 	signals.started.Store(true)
-	return p.Run(ctx, conn)
+	if code, err = p.Run(ctx, conn); err == nil && (code < 0 || code > 255) {
+		// The operating system keeps only the lowest byte, so 256 would look like success.
+		return -1, fmt.Errorf("the node reported the invalid exit code %d", code)
+	}
+	return code, err
 }
 
 // terminalOf returns the stream's underlying file and reports whether it is a terminal.

@@ -2,6 +2,7 @@ package command
 
 import (
 	"fmt"
+	"io"
 	"strconv"
 	"strings"
 	"unicode"
@@ -81,4 +82,40 @@ func colorLength(s string) int {
 		}
 	}
 	return 0
+}
+
+// escapeIf returns a writer that escapes control characters if w is a terminal. Unlike a lineSplitter, it doesn't wait
+// for the end of a line, so prompts and progress bars still work.
+func escapeIf(terminal bool, w io.Writer) io.WriteCloser {
+	if !terminal {
+		return nopCloser{w}
+	}
+	return &escapingWriter{to: w}
+}
+
+type escapingWriter struct {
+	to      io.Writer
+	partial string // beginning of a character that the next write completes
+}
+
+func (w *escapingWriter) Write(p []byte) (int, error) {
+	var out strings.Builder
+	text := w.partial + string(p)
+	for utf8.FullRuneInString(text) {
+		r, size := utf8.DecodeRuneInString(text)
+		if r == '\n' || r == '\r' || r == '\t' {
+			out.WriteRune(r)
+		} else {
+			out.WriteString(printable(text[:size]))
+		}
+		text = text[size:]
+	}
+	w.partial = text
+	_, err := io.WriteString(w.to, out.String())
+	return len(p), err
+}
+
+func (w *escapingWriter) Close() error {
+	_, err := io.WriteString(w.to, printable(w.partial))
+	return err
 }

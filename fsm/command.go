@@ -43,6 +43,9 @@ const (
 	kindRevokeMember         Kind = 29
 	kindInviteMachines       Kind = 30
 	kindRevokeNodeInvitation Kind = 31
+	kindGrantRole            Kind = 32
+	kindRevokeRoles          Kind = 33
+	kindRecordAccess         Kind = 34
 )
 
 var kindNames = [...]string{"", "init-cluster", "register-jobs", "stop-job", "stop-allocation", "register-node",
@@ -52,6 +55,7 @@ var kindNames = [...]string{"", "init-cluster", "register-jobs", "stop-job", "st
 	"advance-deployments", "drain-node", "restart-job", "launch-job", "rebalance",
 	"move-volume", "advance-volume-move", "release-volume", "remove-node",
 	"set-trust", "accept-member", "revoke-member", "invite-machines", "revoke-node-invitation",
+	"grant-role", "revoke-roles", "record-access",
 }
 
 func (k Kind) String() string {
@@ -69,6 +73,8 @@ type Command struct {
 	Who       string // Who identifies the user or leader loop that issued the command.
 	Why       string // free-form note for debugging
 	Body      Body
+	// Audit is added to the audit log together with the result. It is nil unless a user requested the command.
+	Audit *api.AuditEntry
 }
 
 // Body is a command's payload. Each implementation has its own Kind.
@@ -79,6 +85,9 @@ func newBody(k Kind) Body {
 	bodies := [...]func() Body{
 		kindInitCluster:        func() Body { return &InitCluster{} },
 		kindRegisterJobs:       func() Body { return &RegisterJobs{} },
+		kindGrantRole:          func() Body { return &GrantRole{} },
+		kindRevokeRoles:        func() Body { return &RevokeRoles{} },
+		kindRecordAccess:       func() Body { return &RecordAccess{} },
 		kindStopJob:            func() Body { return &StopJob{} },
 		kindStopAllocation:     func() Body { return &StopAllocation{} },
 		kindRegisterNode:       func() Body { return &RegisterNode{} },
@@ -156,6 +165,12 @@ func (s *state) dispatch(c *Command) Result {
 		return s.advanceVolumeMove(b)
 	case *ReleaseVolume:
 		return s.releaseVolume(b)
+	case *GrantRole:
+		return s.grantRole(b)
+	case *RevokeRoles:
+		return s.revokeRoles(b)
+	case *RecordAccess:
+		return s.done()
 	case *CommitPlan:
 		return s.commitPlan(b)
 	case *UpdateStatuses:

@@ -37,6 +37,9 @@ type RaiseEpoch struct {
 	Above    uint32              `json:",omitempty"`
 	Bindings []api.VolumeBinding `json:",omitempty"` // volume bindings from before the restore
 	Trust    *TrustState         `json:",omitempty"` // the root and members from now on
+	// Grants and Audit, if set, replace those in the snapshot.
+	Grants *[]api.Grant `json:",omitempty"`
+	Audit  *AuditTail   `json:",omitempty"`
 }
 
 func (*RaiseEpoch) kind() Kind { return kindRaiseEpoch }
@@ -46,6 +49,12 @@ func (*RaiseEpoch) kind() Kind { return kindRaiseEpoch }
 func (s *state) raiseEpoch(b *RaiseEpoch) Result {
 	s.epoch = max(s.epoch, b.Above) + 1
 	s.replaceTrust(b.Trust)
+	if b.Grants != nil {
+		s.replaceGrants(*b.Grants)
+	}
+	if b.Audit != nil {
+		s.audit = *b.Audit
+	}
 	s.abandonMoves()
 	s.keepBindings(b.Bindings)
 	for _, j := range s.jobs.all() {

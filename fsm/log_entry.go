@@ -32,7 +32,7 @@ const crcOffset = 2
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Encode serializes the command as a log entry: kind, format, CRC32C of all other fields, request ID, time, user,
-// reason and body. Plans and statuses use compact encodings. All other bodies are encoded as JSON.
+// reason, body and an optional audit entry. Plans and statuses use compact encodings. All other bodies are JSON.
 func (c *Command) Encode() ([]byte, error) { return c.EncodeFor(RulesVersion) }
 
 // EncodeFor is like Encode, but uses the entry format for the given rules version so that all servers can read the
@@ -55,6 +55,13 @@ func (c *Command) EncodeFor(rules uint16) ([]byte, error) {
 	w.String(c.Who)
 	w.String(c.Why)
 	w.Bytes(body)
+	if c.Audit != nil {
+		audit, err := json.Marshal(c.Audit)
+		if err != nil {
+			return nil, api.Errorf(api.CodeInternal, "encode %s: %w", c.Kind, err)
+		}
+		w.Bytes(audit)
+	}
 	binary.LittleEndian.PutUint32(w.B[crcOffset:], entryCRC(w.B))
 	return w.B, nil
 }
@@ -85,6 +92,9 @@ func Decode(b []byte) (*Command, error) {
 	}
 	c := &Command{Kind: kind, RequestID: r.String(), At: r.Varint(), Who: r.String(), Why: r.String(), Body: body}
 	raw := r.Bytes()
+	if len(r.B) > 0 {
+		r.json(&c.Audit)
+	}
 	err := r.close()
 	if err == nil {
 		err = decodeBody(raw, body)

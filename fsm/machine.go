@@ -63,7 +63,7 @@ type Result struct {
 }
 
 // Apply applies a log entry. index is its Raft index, which must be greater than that of any earlier entry. If a
-// command cannot be applied, Result.Err contains the reason, and only the state's index and time change.
+// command cannot be applied, Result.Err contains the reason, and only the state's index, time and audit log change.
 //
 // Always pass a command returned by Decode, even on the server that created it. Encoding can alter values such as JSON
 // numbers, and all servers must apply identical values. Apply retains references into the command, so the caller must
@@ -152,6 +152,9 @@ func (s *state) apply(index uint64, c *Command) Result {
 	result := s.dispatch(c)
 	if result.Err == nil {
 		s.remember(c, hash, result)
+	}
+	if c.Audit != nil {
+		s.appendAudit(c, result)
 	}
 	s.timeline.Record(s.events)
 	return result

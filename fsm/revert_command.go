@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"slices"
 	"strconv"
 
 	"cube/api"
@@ -13,6 +14,8 @@ type RevertJob struct {
 	Name       string
 	To         string
 	CheckIndex *uint64 `json:",omitempty"`
+	// Forbidden lists the versions that the user is not allowed to submit.
+	Forbidden []uint64 `json:",omitempty"`
 }
 
 func (*RevertJob) kind() Kind { return kindRevertJob }
@@ -30,6 +33,10 @@ func (s *state) revertJob(b *RevertJob, who string) Result {
 		return refused(s.index, err)
 	}
 	spec := *row.versions[pos].job
+	if slices.Contains(b.Forbidden, spec.Version) {
+		return refused(s.index, api.Errorf(api.CodeForbidden,
+			"version %d uses raw_exec or a volume that was not created for its namespace", spec.Version))
+	}
 	tag := ""
 	if b.To != "" && b.To != strconv.FormatUint(spec.Version, 10) {
 		tag = b.To

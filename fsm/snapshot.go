@@ -37,6 +37,8 @@ type tables struct {
 	trust       trustTables
 	evaluations evaluationTables
 	requests    requestTable
+	grants      *btree.BTreeG[api.Grant]
+	audit       AuditTail
 	deployments deployment.Table
 	timeline    timeline.Table
 }
@@ -45,7 +47,7 @@ func newTables() tables {
 	return tables{
 		names: make([]string, 1),
 		jobs:  newJobTables(), nodes: newNodeTables(), allocations: newAllocationTables(), ports: newPortTables(),
-		claims: newClaims(), volumes: newVolumeTables(), trust: newTrustTables(),
+		claims: newClaims(), volumes: newVolumeTables(), trust: newTrustTables(), grants: newGrants(),
 		evaluations: newEvaluationTables(), requests: newRequestTable(), deployments: deployment.New(),
 		timeline: timeline.New(),
 	}
@@ -55,6 +57,7 @@ func newTables() tables {
 // shared.
 func (t *tables) copy() tables {
 	c := *t
+	c.grants = t.grants.Copy()
 	c.jobs, c.nodes, c.allocations = t.jobs.copy(), t.nodes.copy(), t.allocations.copy()
 	c.ports, c.claims = t.ports.copy(), t.claims.Copy()
 	c.volumes = t.volumes.copy()

@@ -183,6 +183,7 @@ func restore(r io.Reader) (*state, error) {
 		{sectionRebalance, s.restoreRebalance},
 		{sectionVolumeBindings, s.restoreBinding}, {sectionVolumeMoves, s.restoreVolumeMove},
 		{sectionTrust, s.trust.restore},
+		{sectionGrants, s.restoreGrant}, {sectionAudit, s.restoreAuditLine},
 	} {
 		if err := src.section(section.tag, section.row); err != nil {
 			return nil, snapshotError(err)

@@ -48,6 +48,8 @@ const (
 	sectionVolumeBindings
 	sectionVolumeMoves
 	sectionTrust
+	sectionGrants
+	sectionAudit
 	sectionCount
 )
 
@@ -140,6 +142,8 @@ func (t *tables) persist(w io.Writer) (digest [sha256.Size]byte, err error) {
 	k.section(sectionVolumeBindings, func() { t.volumes.persistBindings(k) })
 	k.section(sectionVolumeMoves, func() { t.volumes.persistMoves(k) })
 	k.section(sectionTrust, func() { t.trust.persist(k) })
+	k.section(sectionGrants, func() { t.persistGrants(k) })
+	k.section(sectionAudit, func() { t.persistAudit(k) })
 	k.raw([]byte{sectionEnd})
 	k.sum.Sum(digest[:0])
 	if k.err == nil {

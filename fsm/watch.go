@@ -24,6 +24,8 @@ const (
 	TableRebalance                    // the latest rebalance
 	TableVolumes                      // volume moves and releases
 	TableTrust                        // the root, member keys and invitations
+	TableGrants                       // all grants
+	TableAudit                        // the audit log
 	tableCount
 )
 

@@ -19,6 +19,10 @@ func (r *request) requirePort(port int) {
 		seen: func(node int) api.Reason {
 			if wait := r.view.state.Quarantine(node, port); wait > 0 {
 				if holder := r.view.state.PortHolder(node, port); holder != "" {
+					if args := api.ReasonParts(holder)[0].Args; len(args) < 2 ||
+						api.NameSeenBy(r.job.Name, args[1]) == api.HiddenName {
+						holder = api.NewReason(api.ReasonPortHeld)
+					}
 					return api.NewReason(api.ReasonPortRetry, holder, api.Brief(wait))
 				}
 				return api.NewReason(api.ReasonPortForeign, api.Brief(wait))

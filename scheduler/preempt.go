@@ -38,8 +38,9 @@ func (c *reconciler) preempt(r *request, vacant int, nodes func(i int) iter.Seq[
 				return
 			}
 			c.result.Preemptions = append(c.result.Preemptions, api.Preemption{Allocation: i.ID, Job: i.Job,
-				Reason: api.NewReason(api.ReasonPreempted, c.job.Name, c.job.Priority, i.Priority)})
-			victims = append(victims, i.Name+" on "+c.view.nodes[node].Name)
+				Reason: api.NewReason(api.ReasonPreempted, api.NameSeenBy(i.Job, c.job.Name), c.job.Priority,
+					i.Priority)})
+			victims = append(victims, api.NameSeenBy(c.job.Name, i.Name)+" on "+c.view.nodes[node].Name)
 		}
 	}
 	if reserved == 0 {

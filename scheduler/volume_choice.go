@@ -52,7 +52,7 @@ func (c *volumeChoice) classify(r *request, node int) {
 	}
 	switch {
 	case len(bound) > 0:
-		set(&c.otherJob, n.ID, bound[0].Job)
+		set(&c.otherJob, n.ID, api.NameSeenBy(r.job.Name, bound[0].Job))
 		active := slices.ContainsFunc(bound, func(b api.VolumeBinding) bool {
 			job := state.Job(b.Job)
 			return job != nil && !job.Stopped

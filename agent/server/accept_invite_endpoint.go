@@ -12,10 +12,10 @@ import (
 )
 
 // AcceptMachine implements api.Admissions.
-func (s *Server) AcceptMachine(_ context.Context, r api.AcceptRequest, w api.WriteMeta) (*api.WaitingMachine, error) {
+func (s *Server) AcceptMachine(ctx context.Context, r api.AcceptRequest, w api.WriteMeta) (*api.WaitingMachine, error) {
 	role := cmp.Or(r.Role, api.RoleClient)
 	l, err := s.currentLeadership()
-	if err = cmp.Or(err, role.Check()); err != nil {
+	if err = cmp.Or(err, role.Check(), authorizeAdmission(ctx, role)); err != nil {
 		return nil, err
 	}
 	code, err := identity.EnterCode(r.Code, s.RootPin())
@@ -42,6 +42,15 @@ func (s *Server) AcceptMachine(_ context.Context, r api.AcceptRequest, w api.Wri
 	return &view, nil
 }
 
+// authorizeAdmission reserves servers for administrators, because a server holds all keys and secrets.
+func authorizeAdmission(ctx context.Context, role api.Role) error {
+	needs := api.CapNode
+	if role == api.RoleServer {
+		needs = api.CapOperator
+	}
+	return api.PermissionsFrom(ctx).Require(needs, api.AllNamespaces)
+}
+
 // withoutRequestID returns the origin for a command that contains random data. A retry would have different contents,
 // so the state machine would reject it for reusing the request ID.
 func withoutRequestID(w api.WriteMeta) origin {
@@ -49,12 +58,13 @@ func withoutRequestID(w api.WriteMeta) origin {
 	return userOrigin(w)
 }
 
-// WaitingMachines implements api.Admissions. Followers return an empty list for stale queries.
+// WaitingMachines implements api.Admissions. The list is empty on followers, and for callers who cannot accept
+// machines.
 func (s *Server) WaitingMachines(ctx context.Context, q api.Query) ([]api.WaitingMachine, api.ReadMeta, error) {
 	return read(ctx, s, api.Query{Stale: q.Stale}, lookup[[]api.WaitingMachine]{
 		keys: staticKeys(fsm.WatchKey{Table: fsm.TableTrust}),
 		get: func(*fsm.Snapshot) ([]api.WaitingMachine, error) {
-			if l := s.leadership.Load(); l != nil {
+			if l := s.leadership.Load(); l != nil && authorizeAdmission(ctx, api.RoleClient) == nil {
 				return l.waiting.list(time.Now()), nil
 			}
 			return nil, nil
@@ -63,9 +73,9 @@ func (s *Server) WaitingMachines(ctx context.Context, q api.Query) ([]api.Waitin
 }
 
 // InviteMachines implements api.Admissions.
-func (s *Server) InviteMachines(_ context.Context, r api.NodeInvitationRequest,
+func (s *Server) InviteMachines(ctx context.Context, r api.NodeInvitationRequest,
 	w api.WriteMeta) (*api.NewNodeInvitation, error) {
-	if err := cmp.Or(r.Complete(), s.checkWrite(w)); err != nil {
+	if err := cmp.Or(r.Complete(), s.checkWrite(w), authorizeAdmission(ctx, r.Role)); err != nil {
 		return nil, err
 	}
 	secret := identity.NewInvitation(s.RootPin())
@@ -80,7 +90,7 @@ func (s *Server) InviteMachines(_ context.Context, r api.NodeInvitationRequest,
 }
 
 // RevokeNodeInvitation implements api.Admissions. id may be a unique prefix.
-func (s *Server) RevokeNodeInvitation(_ context.Context, id string, w api.WriteMeta) (*api.NodeInvitation, error) {
+func (s *Server) RevokeNodeInvitation(ctx context.Context, id string, w api.WriteMeta) (*api.NodeInvitation, error) {
 	if err := s.checkWrite(w); err != nil {
 		return nil, err
 	}
@@ -91,6 +101,9 @@ func (s *Server) RevokeNodeInvitation(_ context.Context, id string, w api.WriteM
 		}
 	}
 	i, err := resolve("invitation", id, found, func(i *api.NodeInvitation) string { return i.ID })
+	if err == nil {
+		err = authorizeAdmission(ctx, i.Role)
+	}
 	if err == nil {
 		_, err = s.proposer.apply(&fsm.RevokeNodeInvitation{ID: i.ID}, userOrigin(w))
 	}

@@ -37,14 +37,15 @@ func allocationsOfJob(snapshot *fsm.Snapshot, job string) []*api.Allocation {
 
 // ListAllocations implements api.Allocations. The query prefix is matched against allocation IDs.
 func (s *Server) ListAllocations(ctx context.Context, q api.Query) ([]*api.Allocation, api.ReadMeta, error) {
+	p := api.PermissionsFrom(ctx)
 	return read(ctx, s, q, lookup[[]*api.Allocation]{
 		keys: staticKeys(fsm.WatchKey{Table: fsm.TableAllocations}),
 		get: func(snapshot *fsm.Snapshot) ([]*api.Allocation, error) {
 			if q.Prefix == "" {
-				return allocations(snapshot, snapshot.Rows()), nil
+				return allocations(snapshot, visibleRows(p, snapshot.Rows())), nil
 			}
 			out := []*api.Allocation{}
-			for _, id := range snapshot.FindAllocations(q.Prefix) {
+			for _, id := range matchAllocations(p, snapshot, q.Prefix) {
 				if a, ok := allocationView(snapshot, id); ok {
 					out = append(out, a)
 				}
@@ -54,23 +55,33 @@ func (s *Server) ListAllocations(ctx context.Context, q api.Query) ([]*api.Alloc
 	})
 }
 
-func findAllocation(snapshot *fsm.Snapshot, id string) (api.ID, error) {
+// matchAllocations returns the IDs that start with prefix. It ignores allocations that the caller cannot see, so that
+// neither a result nor an ambiguity error reveals them.
+func matchAllocations(p *api.Permissions, snapshot *fsm.Snapshot, prefix string) []api.ID {
+	return slices.DeleteFunc(snapshot.FindAllocations(prefix), func(id api.ID) bool {
+		row, _ := snapshot.Row(id)
+		return !p.Sees(row.Job)
+	})
+}
+
+func findAllocation(p *api.Permissions, snapshot *fsm.Snapshot, id string) (api.ID, error) {
 	var found []api.ID
 	if id != "" {
-		found = snapshot.FindAllocations(id)
+		found = matchAllocations(p, snapshot, id)
 	}
 	return resolve("allocation", id, found, snapshot.Text().Format)
 }
 
 // Allocation implements api.Allocations.
 func (s *Server) Allocation(ctx context.Context, id string, q api.Query) (*api.Allocation, api.ReadMeta, error) {
+	p := api.PermissionsFrom(ctx)
 	return read(ctx, s, q, lookup[*api.Allocation]{
 		keys: func(snapshot *fsm.Snapshot) ([]fsm.WatchKey, error) {
-			key, err := findAllocation(snapshot, id)
+			key, err := findAllocation(p, snapshot, id)
 			return []fsm.WatchKey{{Table: fsm.TableAllocations, ID: key}}, err
 		},
 		get: func(snapshot *fsm.Snapshot) (*api.Allocation, error) {
-			key, err := findAllocation(snapshot, id)
+			key, err := findAllocation(p, snapshot, id)
 			if err != nil {
 				return nil, err
 			}
@@ -84,14 +95,16 @@ func (s *Server) Allocation(ctx context.Context, id string, q api.Query) (*api.A
 }
 
 // StopAllocation implements api.Allocations.
-func (s *Server) StopAllocation(_ context.Context, id string, r api.StopRequest,
+func (s *Server) StopAllocation(ctx context.Context, id string, r api.StopRequest,
 	w api.WriteMeta) (*api.EvaluationView, error) {
+	p := api.PermissionsFrom(ctx)
 	if _, err := s.currentLeadership(); err != nil {
 		return nil, err
 	}
-	key, err := findAllocation(s.machine.Snapshot(), id)
+	row, err := s.allocationRow(p, api.CapRun, id)
 	if err != nil {
 		return nil, err
 	}
-	return s.writeForEvaluation(&fsm.StopAllocation{ID: key, NoShutdownDelay: r.NoShutdownDelay}, w)
+	w = about(w, api.InstanceName(row.Job, row.Task, row.Slot), "")
+	return s.writeForEvaluation(&fsm.StopAllocation{ID: row.ID, NoShutdownDelay: r.NoShutdownDelay}, w)
 }

@@ -20,7 +20,8 @@ const maxSimulations = 250
 
 // clusterStatus summarizes the cluster's nodes, capacity, jobs and blocked placements. The optional connected callback
 // reports whether a node has a session.
-func clusterStatus(s *fsm.Snapshot, connected func(node string) bool, o scheduler.Options) *api.ClusterStatus {
+func clusterStatus(p *api.Permissions, s *fsm.Snapshot, connected func(node string) bool,
+	o scheduler.Options) *api.ClusterStatus {
 	out := &api.ClusterStatus{Cluster: s.ClusterID(), Index: s.Index()}
 	devices := map[string]*api.DeviceFill{}
 	for n, held := range s.Nodes() {
@@ -37,16 +38,20 @@ func clusterStatus(s *fsm.Snapshot, connected func(node string) bool, o schedule
 	}
 	slices.SortFunc(out.Devices, func(a, b api.DeviceFill) int { return cmp.Compare(a.Type, b.Type) })
 	for j := range s.Jobs() {
+		if !p.Sees(j.Name) {
+			continue
+		}
 		summary := s.Summary(j.Name)
 		countJob(&out.Jobs, &summary)
 		addPhases(&out.Phases, &summary.Counts)
 	}
-	blocked := s.Waiting(api.EvalBlocked, math.MaxInt)
+	blocked := slices.DeleteFunc(s.Waiting(api.EvalBlocked, math.MaxInt),
+		func(e *api.Evaluation) bool { return !p.Sees(e.Job) })
 	out.More = max(0, len(blocked)-api.MaxBlocked)
 	for _, e := range blocked[:len(blocked)-out.More] {
 		out.Blocked = append(out.Blocked, api.WaitingJob{Name: e.Job, Why: blockedBy(e)})
 	}
-	out.NodeLossCheck = whatif.CheckNodeLoss(s, maxSimulations, o)
+	out.NodeLossCheck = filterNodeLoss(p, whatif.CheckNodeLoss(s, maxSimulations, o))
 	return out
 }
 

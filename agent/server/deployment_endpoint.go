@@ -31,12 +31,13 @@ func viewDeployment(s *fsm.Snapshot, d *api.Deployment) *api.DeploymentView {
 
 // ListDeployments implements api.Deployments.
 func (s *Server) ListDeployments(ctx context.Context, q api.Query) ([]*api.DeploymentView, api.ReadMeta, error) {
+	p := api.PermissionsFrom(ctx)
 	return read(ctx, s, q, lookup[[]*api.DeploymentView]{
 		keys: staticKeys(fsm.WatchKey{Table: fsm.TableDeployments}, fsm.WatchKey{Table: fsm.TableAllocations}),
 		get: func(snapshot *fsm.Snapshot) ([]*api.DeploymentView, error) {
 			out := []*api.DeploymentView{}
 			snapshot.Deployments().Reverse(func(d *api.Deployment) bool {
-				if strings.HasPrefix(d.Job, q.Prefix) {
+				if strings.HasPrefix(d.Job, q.Prefix) && p.Sees(d.Job) {
 					out = append(out, viewDeployment(snapshot, d))
 				}
 				return true
@@ -47,13 +48,13 @@ func (s *Server) ListDeployments(ctx context.Context, q api.Query) ([]*api.Deplo
 }
 
 // findDeployment looks up a deployment by ID, unique ID prefix or job name.
-func findDeployment(s *fsm.Snapshot, id string) (*api.Deployment, error) {
-	if d := s.Deployments().Newest(id); d != nil {
+func findDeployment(p *api.Permissions, s *fsm.Snapshot, id string) (*api.Deployment, error) {
+	if d := s.Deployments().Newest(id); d != nil && p.Sees(d.Job) {
 		return d, nil
 	}
 	var found []*api.Deployment
 	s.Deployments().Reverse(func(d *api.Deployment) bool {
-		if strings.HasPrefix(s.Text().Format(d.ID), id) {
+		if strings.HasPrefix(s.Text().Format(d.ID), id) && p.Sees(d.Job) {
 			found = append(found, d)
 		}
 		return true
@@ -69,9 +70,10 @@ func findDeployment(s *fsm.Snapshot, id string) (*api.Deployment, error) {
 
 // Deployment implements api.Deployments.
 func (s *Server) Deployment(ctx context.Context, id string, q api.Query) (*api.DeploymentView, api.ReadMeta, error) {
+	p := api.PermissionsFrom(ctx)
 	return read(ctx, s, q, lookup[*api.DeploymentView]{
 		keys: func(snapshot *fsm.Snapshot) ([]fsm.WatchKey, error) {
-			d, err := findDeployment(snapshot, id)
+			d, err := findDeployment(p, snapshot, id)
 			if err != nil {
 				return nil, err
 			}
@@ -79,15 +81,16 @@ func (s *Server) Deployment(ctx context.Context, id string, q api.Query) (*api.D
 				{Table: fsm.TableJobAllocations, Key: d.Job}}, nil
 		},
 		get: func(snapshot *fsm.Snapshot) (*api.DeploymentView, error) {
-			d, err := findDeployment(snapshot, id)
+			d, err := findDeployment(p, snapshot, id)
 			return viewDeployment(snapshot, d), err
 		},
 	})
 }
 
 // SteerDeployment implements api.Deployments.
-func (s *Server) SteerDeployment(_ context.Context, id string, o api.DeploymentAction,
+func (s *Server) SteerDeployment(ctx context.Context, id string, o api.DeploymentAction,
 	w api.WriteMeta) (*api.DeploymentView, error) {
+	p := api.PermissionsFrom(ctx)
 	if err := s.checkWrite(w); err != nil {
 		return nil, err
 	}
@@ -95,10 +98,14 @@ func (s *Server) SteerDeployment(_ context.Context, id string, o api.DeploymentA
 		return nil, api.Errorf(api.CodeTooLarge, "the reason must not exceed %d bytes, got %d",
 			api.MaxStatusMessage, len(o.Reason))
 	}
-	d, err := findDeployment(s.machine.Snapshot(), id)
+	d, err := findDeployment(p, s.machine.Snapshot(), id)
 	if err != nil {
 		return nil, err
 	}
+	if err := p.RequireFor(api.CapRun, d.Job); err != nil {
+		return nil, err
+	}
+	w = about(w, d.Job, auditFields("action", o.Action, "version", d.Version))
 	if _, err := s.proposer.apply(&fsm.SteerDeployment{ID: d.ID, DeploymentAction: o}, userOrigin(w)); err != nil {
 		return nil, err
 	}

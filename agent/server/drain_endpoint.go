@@ -42,7 +42,7 @@ func (s *Server) NodeDrain(ctx context.Context, id string, q api.Query) (*api.Dr
 			if err != nil {
 				return nil, err
 			}
-			return loops.DrainStatus(snapshot, n), nil
+			return filterDrain(api.PermissionsFrom(ctx), loops.DrainStatus(snapshot, n)), nil
 		},
 	})
 }

@@ -34,12 +34,13 @@ func evaluationViews(snapshot *fsm.Snapshot, all []*api.Evaluation) []*api.Evalu
 
 // ListEvaluations implements api.Evaluations. The query prefix is matched against evaluation IDs.
 func (s *Server) ListEvaluations(ctx context.Context, q api.Query) ([]*api.EvaluationView, api.ReadMeta, error) {
+	p := api.PermissionsFrom(ctx)
 	return read(ctx, s, q, lookup[[]*api.EvaluationView]{
 		keys: staticKeys(fsm.WatchKey{Table: fsm.TableEvaluations}),
 		get: func(snapshot *fsm.Snapshot) ([]*api.EvaluationView, error) {
 			text, all := snapshot.Text(), []*api.Evaluation{}
 			for e := range snapshot.Evaluations() {
-				if q.Prefix == "" || strings.HasPrefix(text.Format(e.ID), q.Prefix) {
+				if p.Sees(e.Job) && (q.Prefix == "" || strings.HasPrefix(text.Format(e.ID), q.Prefix)) {
 					all = append(all, e)
 				}
 			}
@@ -59,23 +60,25 @@ func (s *Server) JobEvaluations(ctx context.Context, name string,
 	})
 }
 
-func findEvaluation(snapshot *fsm.Snapshot, id string) (api.ID, error) {
+func findEvaluation(p *api.Permissions, snapshot *fsm.Snapshot, id string) (api.ID, error) {
 	var found []api.ID
 	if id != "" {
-		found = snapshot.FindEvaluations(id)
+		found = slices.DeleteFunc(snapshot.FindEvaluations(id),
+			func(id api.ID) bool { return !p.Sees(snapshot.Evaluation(id).Job) })
 	}
 	return resolve("evaluation", id, found, snapshot.Text().Format)
 }
 
 // Evaluation implements api.Evaluations.
 func (s *Server) Evaluation(ctx context.Context, id string, q api.Query) (*api.EvaluationView, api.ReadMeta, error) {
+	p := api.PermissionsFrom(ctx)
 	return read(ctx, s, q, lookup[*api.EvaluationView]{
 		keys: func(snapshot *fsm.Snapshot) ([]fsm.WatchKey, error) {
-			key, err := findEvaluation(snapshot, id)
+			key, err := findEvaluation(p, snapshot, id)
 			return []fsm.WatchKey{{Table: fsm.TableEvaluations, ID: key}}, err
 		},
 		get: func(snapshot *fsm.Snapshot) (*api.EvaluationView, error) {
-			key, err := findEvaluation(snapshot, id)
+			key, err := findEvaluation(p, snapshot, id)
 			if err != nil {
 				return nil, err
 			}

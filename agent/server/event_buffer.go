@@ -156,7 +156,7 @@ func (j *journal) tailIndex(n int, match func(*api.Event) bool) uint64 {
 }
 
 // filter returns a predicate that matches the events selected by the request.
-func (j *journal) filter(r *api.EventRequest) (func(*api.Event) bool, error) {
+func (j *journal) filter(p *api.Permissions, r *api.EventRequest) (func(*api.Event) bool, error) {
 	for _, t := range r.Topics {
 		if !slices.Contains(api.Topics(), t) {
 			return nil, api.Errorf(api.CodeInvalid, "unknown topic %.40q: must be one of %v", t, api.Topics())
@@ -164,7 +164,7 @@ func (j *journal) filter(r *api.EventRequest) (func(*api.Event) bool, error) {
 	}
 	return func(e *api.Event) bool {
 		return (r.Job == "" || e.Job == r.Job) && (r.Node == "" || e.Node == r.Node) &&
-			(len(r.Topics) == 0 || slices.Contains(r.Topics, e.Type.Topic()))
+			(len(r.Topics) == 0 || slices.Contains(r.Topics, e.Type.Topic())) && seesEvent(p, e)
 	}, nil
 }
 
@@ -187,7 +187,7 @@ func (j *journal) removeReader() {
 
 // Events is like api.Events.Events, but r.Node must be a full ID.
 func (j *journal) Events(ctx context.Context, r api.EventRequest, send func(api.EventBatch) error) error {
-	match, err := j.filter(&r)
+	match, err := j.filter(api.PermissionsFrom(ctx), &r)
 	if err != nil {
 		return err
 	}

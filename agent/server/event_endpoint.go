@@ -20,6 +20,11 @@ func (s *Server) JobTimeline(ctx context.Context, name string, q api.Query) ([]*
 
 // Events implements api.Events.
 func (s *Server) Events(ctx context.Context, r api.EventRequest, send func(api.EventBatch) error) error {
+	if r.Job != "" {
+		if err := api.PermissionsFrom(ctx).RequireFor(api.CapRead, r.Job); err != nil {
+			return err
+		}
+	}
 	if r.Node != "" {
 		n, err := s.findNode(s.machine.Snapshot(), r.Node)
 		if err != nil {

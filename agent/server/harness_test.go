@@ -255,7 +255,7 @@ func handler(s *Server) session.Handler {
 		w.WriteHeader(resp.StatusCode)
 		io.Copy(w, resp.Body)
 	})
-	r.Mount("/", rest.NewHandler(s, hclog.NewNullLogger()))
+	r.Mount("/", apiAs(s, api.Caller{Name: "server", Owner: true}))
 	return session.Handler{HTTP: r, Call: rest.NewRPCHandler(s, s, func(ctx context.Context) (api.Role, string) {
 		h, _ := session.From(ctx)
 		return h.Role, h.Sender

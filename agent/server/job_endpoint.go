@@ -17,7 +17,7 @@ func (s *Server) RegisterJobs(ctx context.Context, sub api.Submission, w api.Wri
 	if err := s.checkWrite(w); err != nil {
 		return nil, err
 	}
-	jobs, err := s.parseSubmission(ctx, sub)
+	jobs, err := s.parseAuthorized(ctx, sub)
 	if err != nil {
 		return nil, err
 	}
@@ -50,9 +50,13 @@ func (s *Server) RestartJob(_ context.Context, name string, r api.RestartRequest
 }
 
 // DispatchJob implements api.Dispatches. Malformed requests are rejected before anything is written to the log.
-func (s *Server) DispatchJob(_ context.Context, name string, r api.DispatchRequest,
+func (s *Server) DispatchJob(ctx context.Context, name string, r api.DispatchRequest,
 	w api.WriteMeta) (*api.Registered, error) {
 	if err := r.Check(); err != nil {
+		return nil, err
+	}
+	// The payload and the metadata can determine what the job runs.
+	if err := s.newHostCheck(ctx).currentVersion(name); err != nil {
 		return nil, err
 	}
 	return s.writeJobs(&fsm.LaunchJob{Request: order.Request{Name: name, Dispatch: &r}}, w)
@@ -60,13 +64,14 @@ func (s *Server) DispatchJob(_ context.Context, name string, r api.DispatchReque
 
 // ListJobs implements api.Jobs.
 func (s *Server) ListJobs(ctx context.Context, q api.Query) ([]*api.JobSummary, api.ReadMeta, error) {
+	p := api.PermissionsFrom(ctx)
 	return read(ctx, s, q, lookup[[]*api.JobSummary]{
 		keys: staticKeys(fsm.WatchKey{Table: fsm.TableJobs}, fsm.WatchKey{Table: fsm.TableAllocations},
 			fsm.WatchKey{Table: fsm.TableDeployments}, fsm.WatchKey{Table: fsm.TableEvaluations}),
 		get: func(snapshot *fsm.Snapshot) ([]*api.JobSummary, error) {
 			out := []*api.JobSummary{}
 			for j := range snapshot.Jobs() {
-				if strings.HasPrefix(j.Name, q.Prefix) {
+				if strings.HasPrefix(j.Name, q.Prefix) && p.Sees(j.Name) {
 					summary := snapshot.Summary(j.Name)
 					out = append(out, &summary)
 				}

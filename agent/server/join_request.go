@@ -163,6 +163,9 @@ func (s *Server) acceptMember(a *api.Applicant, invitation string, o origin) err
 	if err := shareClusterKey(clusterKey, &m); err != nil {
 		return err
 	}
+	if o.Audit == nil {
+		o.Audit = &api.AuditEntry{Action: "machine.join", From: a.Address}
+	}
 	_, err = s.proposer.apply(&fsm.AcceptMember{Member: m, Invitation: invitation}, o)
 	return err
 }

@@ -3,14 +3,15 @@ package server
 import (
 	"context"
 	"io"
+	"strings"
 
 	"cube/api"
 )
 
-// allocationRow looks up an allocation by ID prefix so that a request can be routed to its node.
-func (s *Server) allocationRow(id string) (row api.AllocationRow, err error) {
+// allocationRow looks up an allocation by ID prefix and checks that the caller has the capability for it.
+func (s *Server) allocationRow(p *api.Permissions, c api.Capability, id string) (row api.AllocationRow, err error) {
 	snapshot := s.machine.Snapshot()
-	key, err := findAllocation(snapshot, id)
+	key, err := findAllocation(p, snapshot, id)
 	if err != nil {
 		if _, notLeading := s.currentLeadership(); notLeading != nil {
 			return row, notLeading // our state may be stale, so let the leader handle the request
@@ -21,13 +22,13 @@ func (s *Server) allocationRow(id string) (row api.AllocationRow, err error) {
 	if !ok {
 		return row, api.Errorf(api.CodeNotFound, "allocation %s no longer exists", id)
 	}
-	return row, nil
+	return row, p.RequireFor(c, row.Job)
 }
 
 // Logs implements api.Allocations. The leader can reach any node, while followers can only reach the nodes connected to
 // them.
 func (s *Server) Logs(ctx context.Context, id string, r api.LogRequest) (io.ReadCloser, error) {
-	row, err := s.allocationRow(id)
+	row, err := s.allocationRow(api.PermissionsFrom(ctx), api.CapLogs, id)
 	if err != nil {
 		return nil, err
 	}
@@ -43,8 +44,11 @@ func (s *Server) Exec(ctx context.Context, id string, r api.ExecRequest) (io.Rea
 	if err := r.Check(); err != nil {
 		return nil, err
 	}
-	row, err := s.allocationRow(id)
+	row, err := s.allocationRow(api.PermissionsFrom(ctx), api.CapExec, id)
 	if err != nil {
+		return nil, err
+	}
+	if err := s.newHostCheck(ctx).instance(row); err != nil {
 		return nil, err
 	}
 	if row.Phase != api.PhaseRunning && (r.Part == "" || row.Phase.Terminal()) {
@@ -58,5 +62,22 @@ func (s *Server) Exec(ctx context.Context, id string, r api.ExecRequest) (io.Rea
 	if err != nil {
 		return nil, err
 	}
+	if err := s.recordExec(ctx, row, r); err != nil {
+		return nil, err
+	}
 	return worker.Exec(ctx, row.ID, r)
+}
+
+// recordExec audits the program, but not its arguments or environment, which often contain passwords.
+func (s *Server) recordExec(ctx context.Context, row api.AllocationRow, r api.ExecRequest) error {
+	request := api.AuditFrom(ctx)
+	if request == nil {
+		return nil
+	}
+	program, _, _ := strings.Cut(r.Command[0], " ") // in case the whole command line was quoted
+	program, _, _ = strings.Cut(program, "=")
+	e := *request
+	e.Object = api.InstanceName(row.Job, row.Task, row.Slot)
+	e.Detail = auditFields("node", s.machine.Snapshot().NodeName(row.Node), "program", program, "part", r.Part)
+	return s.RecordAccess(ctx, e)
 }

@@ -109,6 +109,9 @@ func (s *Server) checkInConfiguration(id string) error {
 // noteRefusal records that a machine was refused. action is "connect" or "join".
 func (s *Server) noteRefusal(action string, from net.Addr, err error) {
 	s.logger.Debug("refused a machine", "action", action, "from", from, "error", err)
+	if !api.NothingWritten(err) || api.CodeOf(err) == api.CodeBusy { // waiting for a leader is not a refusal
+		s.RecordRefusal(api.AuditEntry{Action: "machine." + action, From: hostOf(from), Detail: err.Error()})
+	}
 }
 
 func hostOf(addr net.Addr) string {

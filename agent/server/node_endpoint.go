@@ -12,13 +12,14 @@ import (
 
 // ListNodes implements api.Nodes.
 func (s *Server) ListNodes(ctx context.Context, q api.Query) ([]*api.NodeView, api.ReadMeta, error) {
+	p := api.PermissionsFrom(ctx)
 	return read(ctx, s, q, lookup[[]*api.NodeView]{
 		keys: staticKeys(fsm.WatchKey{Table: fsm.TableNodes}),
 		get: func(snapshot *fsm.Snapshot) ([]*api.NodeView, error) {
 			out := []*api.NodeView{}
 			for n := range snapshot.Nodes() {
 				if strings.HasPrefix(n.ID, q.Prefix) || strings.HasPrefix(n.Name, q.Prefix) {
-					out = append(out, s.nodeView(snapshot, n))
+					out = append(out, filterNode(p, s.nodeView(snapshot, n)))
 				}
 			}
 			return out, nil
@@ -63,7 +64,7 @@ func (s *Server) Node(ctx context.Context, id string, q api.Query) (*api.NodeVie
 			if err != nil {
 				return nil, err
 			}
-			return s.nodeView(snapshot, n), nil
+			return filterNode(api.PermissionsFrom(ctx), s.nodeView(snapshot, n)), nil
 		},
 	})
 }
@@ -77,7 +78,7 @@ func (s *Server) NodeAllocations(ctx context.Context, id string, q api.Query) ([
 			if err != nil {
 				return nil, err
 			}
-			return allocations(snapshot, snapshot.NodeRows(n.ID, 0)), nil
+			return allocations(snapshot, visibleRows(api.PermissionsFrom(ctx), snapshot.NodeRows(n.ID, 0))), nil
 		},
 	})
 }
@@ -109,6 +110,7 @@ func (s *Server) RemoveNode(_ context.Context, id string, r api.NodeRemoval, w a
 	if err != nil {
 		return nil, err
 	}
+	w = about(w, n.Name, auditFields("id", n.ID))
 	if _, err := s.proposer.apply(&fsm.RemoveNode{Node: n.ID, Force: r.Force}, userOrigin(w)); err != nil {
 		return nil, err
 	}
@@ -124,7 +126,7 @@ func (s *Server) writeNode(id string, w api.WriteMeta, body func(node string) fs
 	if err != nil {
 		return nil, err
 	}
-	if _, err := s.proposer.apply(body(n.ID), userOrigin(w)); err != nil {
+	if _, err := s.proposer.apply(body(n.ID), userOrigin(about(w, n.Name, ""))); err != nil {
 		return nil, err
 	}
 	snapshot := s.machine.Snapshot()

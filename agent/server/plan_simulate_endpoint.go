@@ -39,7 +39,7 @@ func onServer[T any](ctx context.Context, s *Server, loads map[string]api.NodeLo
 
 // PlanJobs implements api.DryRuns.
 func (s *Server) PlanJobs(ctx context.Context, sub api.Submission) (*api.Forecast, error) {
-	jobs, err := s.parseSubmission(ctx, sub)
+	jobs, err := s.parseAuthorized(ctx, sub)
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +69,7 @@ func (s *Server) Simulate(ctx context.Context, r api.SimulationRequest,
 	steps := make([]whatif.Step, len(r.Suppose))
 	for i := range r.Suppose {
 		if run := r.Suppose[i].Run; run != nil {
-			if steps[i].Run, err = s.parseSubmission(ctx, *run); err != nil {
+			if steps[i].Run, err = s.parseAuthorized(ctx, *run); err != nil {
 				return nil, meta, err
 			}
 		}

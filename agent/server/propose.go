@@ -3,6 +3,7 @@ package server
 import (
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -22,15 +23,18 @@ type proposer struct {
 	raft  *raft.Raft
 	clock clock
 	rules func() uint16 // This function returns the active rules version.
+	// requests is locked for reading while a user's command is enqueued, and for writing during a restore.
+	requests sync.RWMutex
 }
 
 // origin identifies who initiated a write.
 type origin struct {
-	RequestID string // idempotency key, so that a retried request is applied only once
-	Who       string // user name, leader/<loop> or node/<ID>
+	RequestID string          // idempotency key, so that a retried request is applied only once
+	Who       string          // user name, leader/<loop> or node/<ID>
+	Audit     *api.AuditEntry // nil unless a user requested the write
 }
 
-func userOrigin(w api.WriteMeta) origin { return origin{w.RequestID, w.Who} }
+func userOrigin(w api.WriteMeta) origin { return origin{w.RequestID, w.Who, w.Audit} }
 func loopOrigin(name string) origin     { return origin{Who: "leader/" + name} }
 func nodeOrigin(node string) origin     { return origin{Who: "node/" + node} }
 
@@ -48,11 +52,32 @@ func (p *proposer) apply(body fsm.Body, o origin) (fsm.Result, error) { return p
 // begin enqueues an entry. Entries are committed in call order.
 func (p *proposer) begin(body fsm.Body, o origin) proposal {
 	c := fsm.Command{At: p.clock.now(), RequestID: o.RequestID, Who: o.Who, Body: body}
+	if c.Audit = auditEntryFor(body, o); c.Audit != nil {
+		if !p.requests.TryRLock() {
+			return proposal{err: restoreInProgress()}
+		}
+		defer p.requests.RUnlock()
+	}
 	b, err := c.EncodeFor(p.rules())
 	if err != nil {
 		return proposal{err: err}
 	}
 	return proposal{future: p.raft.Apply(b, enqueueTimeout)}
+}
+
+// pauseRequests rejects the commands of users until resume is called, and waits until earlier ones have been applied. A
+// restore would otherwise drop revocations and audit entries that are committed while it prepares the snapshot.
+func (p *proposer) pauseRequests() (resume func(), err error) {
+	p.requests.Lock()
+	if err := p.raft.Barrier(enqueueTimeout).Error(); err != nil {
+		p.requests.Unlock()
+		return nil, raftError(err)
+	}
+	return p.requests.Unlock, nil
+}
+
+func restoreInProgress() error {
+	return api.Errorf(api.CodeBusy, "a snapshot is being restored: nothing was written, try again")
 }
 
 // wait blocks until the entry has been applied locally or the write has failed.

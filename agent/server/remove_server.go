@@ -14,7 +14,7 @@ import (
 )
 
 // RemovePeer implements api.Operator. id may be a server ID, a unique ID prefix or an address.
-func (s *Server) RemovePeer(_ context.Context, id string, w api.WriteMeta) error {
+func (s *Server) RemovePeer(ctx context.Context, id string, w api.WriteMeta) error {
 	if _, err := s.currentLeadership(); err != nil {
 		return err
 	}
@@ -39,6 +39,9 @@ func (s *Server) RemovePeer(_ context.Context, id string, w api.WriteMeta) error
 	if err := s.checkQuorumWithout(string(peer.ID)); err != nil {
 		return err
 	}
+	if err := s.recordChange(ctx, about(w, s.serverName(string(peer.ID)), "").Audit); err != nil {
+		return err
+	}
 	if err := s.node.RemoveServer(peer.ID, 0, members.ChangeTimeout).Error(); err != nil {
 		return fmt.Errorf("failed to remove server %s: %w", peer.ID, raftError(err))
 	}
@@ -54,6 +57,9 @@ func (s *Server) Leave(ctx context.Context) error {
 			"this server is the only voter and cannot leave the cluster: stop the agent instead")
 	}
 	if err := s.checkQuorumWithout(s.cfg.ID); err != nil {
+		return err
+	}
+	if err := s.recordChange(ctx, about(api.WriteMeta{Audit: api.AuditFrom(ctx)}, s.cfg.Name, "").Audit); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)

@@ -52,6 +52,7 @@ type Server struct {
 	registry *sessions.Registry // nodes connected to this server
 	refused  refusedClients
 	journal  *journal
+	audit    *auditFiles
 	peers    *peers // sessions with other servers
 	nodeTraffic
 	memberTrust
@@ -119,6 +120,7 @@ func New(cfg Config) (*Server, error) {
 	s.journal = newJournal(defaultJournalLimits(), s.machine.Snapshot)
 	s.machine.Observe(s.journal)
 	s.roster = members.NewRoster(cfg.Membership.Members(), s.registry.Probe)
+	s.audit = newAuditFiles(&cfg)
 	s.images = newImageIndex()
 	s.specs = newSpecCache(cfg.EncodeJob)
 	s.stream = raftnode.NewStream(cfg.Advertise, s.dialRaft)
@@ -150,6 +152,8 @@ func (s *Server) Run(ctx context.Context, handler session.Handler) error {
 	g.Go(func() error { return s.roster.Run(run, s.cfg.Membership.Events()) })
 	g.Go(func() error { return s.maybeBootstrap(run) })
 	g.Go(func() error { return s.advertiseClusterID(run) })
+	g.Go(func() error { return s.writeAuditFiles(run) })
+	g.Go(func() error { return s.writeRefusals(run) })
 	g.Go(func() error { return s.watchLeader(run) })
 	g.Go(func() error { return s.watchMembers(run) })
 	g.Go(func() error { return s.serveLeadership(run) })

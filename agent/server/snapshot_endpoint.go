@@ -82,6 +82,15 @@ func (s *Server) RestoreSnapshot(ctx context.Context, r io.Reader, o api.Restore
 	if err != nil {
 		return err
 	}
+	w = about(w, "", auditFields("cluster", header.ClusterID, "index", header.Index))
+	if err := s.recordChange(ctx, w.Audit); err != nil {
+		return err
+	}
+	resume, err := s.proposer.pauseRequests()
+	if err != nil {
+		return err
+	}
+	defer resume()
 	meta, err := s.raiseEpoch(f, o, w.Who)
 	if api.CodeOf(err) == api.CodeConflict {
 		return err // the CLI turns this error into a question
@@ -115,9 +124,12 @@ func (s *Server) raiseEpoch(f *os.File, o api.RestoreOptions, who string) (*raft
 	if err != nil {
 		return nil, err
 	}
-	raise := &fsm.RaiseEpoch{Above: now.Epoch(), Trust: trust}
+	audit := now.AuditTail() // the chain belongs to the servers' files, whichever cluster the snapshot is from
+	raise := &fsm.RaiseEpoch{Above: now.Epoch(), Trust: trust, Audit: &audit}
 	if now.ClusterID() == m.Snapshot().ClusterID() {
 		raise.Bindings = now.AllVolumeBindings()
+		grants := now.Grants(time.Now())
+		raise.Grants = &grants
 	}
 	c := &fsm.Command{At: s.proposer.clock.now(), Who: who, Why: "snapshot restore", Body: raise}
 	if err := m.Apply(index, c).Err; err != nil {

@@ -22,7 +22,7 @@ func (s *Server) ClusterStatus(ctx context.Context, q api.Query) (*api.ClusterSt
 		connected = func(node string) bool { return t.directory.Contact(node, time.Now()).Connected }
 	}
 	compute := func(snapshot *fsm.Snapshot, o scheduler.Options) (*api.ClusterStatus, error) {
-		return clusterStatus(snapshot, connected, o), nil
+		return clusterStatus(api.PermissionsFrom(ctx), snapshot, connected, o), nil
 	}
 	var out *api.ClusterStatus
 	var err error

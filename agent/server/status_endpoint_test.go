@@ -49,7 +49,7 @@ func TestClusterStatus(t *testing.T) {
 	do(&fsm.SetEligibility{Node: "n1", Ineligible: true})
 	do(&fsm.NodesDown{Nodes: []string{"n2"}})
 
-	got := clusterStatus(m.Snapshot(), func(node string) bool { return node != "n1" }, scheduler.Options{})
+	got := clusterStatus(owner, m.Snapshot(), func(node string) bool { return node != "n1" }, scheduler.Options{})
 	if want := (api.NodeCounts{Total: 4, Ready: 1, Ineligible: 1, Initializing: 1, Down: 1,
 		Disconnected: 1}); got.Nodes != want {
 		t.Errorf("got nodes %+v, want %+v", got.Nodes, want)
@@ -71,7 +71,7 @@ func TestClusterStatus(t *testing.T) {
 	if got.NodeLossCheck == nil || got.NodeLossCheck.Tolerated == "" || got.Phases.Queued < 12 {
 		t.Errorf("got node-loss check %+v and phases %+v", got.NodeLossCheck, got.Phases)
 	}
-	if unknown := clusterStatus(m.Snapshot(), nil, scheduler.Options{}); unknown.Nodes.Disconnected != 0 {
+	if unknown := clusterStatus(owner, m.Snapshot(), nil, scheduler.Options{}); unknown.Nodes.Disconnected != 0 {
 		t.Errorf("got %d disconnected nodes without information about sessions", unknown.Nodes.Disconnected)
 	}
 }

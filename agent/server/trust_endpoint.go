@@ -18,7 +18,13 @@ func (s *Server) TrustStatus(ctx context.Context, q api.Query) (*api.TrustStatus
 	q.Stale = false
 	return read(ctx, s, q, lookup[*api.TrustStatus]{
 		keys: staticKeys(fsm.WatchKey{Table: fsm.TableTrust}),
-		get:  s.trustStatus,
+		get: func(snapshot *fsm.Snapshot) (*api.TrustStatus, error) {
+			status, err := s.trustStatus(snapshot)
+			if err == nil && authorizeAdmission(ctx, api.RoleClient) != nil {
+				status.Invitations = nil
+			}
+			return status, err
+		},
 	})
 }
 

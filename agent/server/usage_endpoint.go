@@ -23,9 +23,13 @@ const (
 
 // Usage queries the nodes for the current resource usage of the selected instances. The results are not cached.
 func (s *Server) Usage(ctx context.Context, q api.UsageQuery) (*api.UsageReport, error) {
+	p := api.PermissionsFrom(ctx)
 	snapshot := s.machine.Snapshot()
 	req := newUsageRequest(snapshot.Text())
 	for _, job := range q.Jobs {
+		if err := p.RequireFor(api.CapRead, job); err != nil {
+			return nil, err
+		}
 		if snapshot.Job(job) == nil {
 			return nil, jobNotFound(job)
 		}
@@ -36,10 +40,10 @@ func (s *Server) Usage(ctx context.Context, q api.UsageQuery) (*api.UsageReport,
 		if err != nil {
 			return nil, err
 		}
-		req.add(snapshot.NodeRows(n.ID, 0))
+		req.add(visibleRows(p, snapshot.NodeRows(n.ID, 0)))
 	}
 	for _, id := range q.Allocations {
-		key, err := findAllocation(snapshot, id)
+		key, err := findAllocation(p, snapshot, id)
 		if err != nil {
 			return nil, err
 		}

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"cube/api"
@@ -60,12 +61,22 @@ func (s *Server) TagVersion(_ context.Context, name string, r api.TagRequest, w 
 }
 
 // RevertJob implements api.History.
-func (s *Server) RevertJob(_ context.Context, name string, r api.RevertRequest,
+func (s *Server) RevertJob(ctx context.Context, name string, r api.RevertRequest,
 	w api.WriteMeta) (*api.Registered, error) {
 	if err := validateVersionName("To", r.To, true); err != nil {
 		return nil, err
 	}
-	return s.writeJobs(&fsm.RevertJob{Name: name, To: r.To, CheckIndex: r.CheckIndex}, w)
+	check := s.newHostCheck(ctx)
+	if err := check.currentVersion(name); err != nil {
+		return nil, err
+	}
+	// The target is only resolved when the command is applied, so the command has to carry the restriction.
+	revert := &fsm.RevertJob{Name: name, To: r.To, CheckIndex: r.CheckIndex, Forbidden: check.forbiddenVersions(name)}
+	out, err := s.writeJobs(revert, w)
+	if api.CodeOf(err) == api.CodeForbidden && len(revert.Forbidden) > 0 {
+		err = fmt.Errorf("%w: %w", err, check.permissions.RequireFor(api.CapHost, name))
+	}
+	return out, err
 }
 
 // validateVersionName rejects invalid version names before they are written to the log.

@@ -38,11 +38,12 @@ func (s *Server) volumes() *volumes {
 
 // ListVolumes implements api.Volumes.
 func (s *Server) ListVolumes(ctx context.Context, q api.Query) ([]*api.VolumeView, api.ReadMeta, error) {
+	p := api.PermissionsFrom(ctx)
 	return read(ctx, s, q, lookup[[]*api.VolumeView]{
 		keys: staticKeys(fsm.WatchKey{Table: fsm.TableNodes}, fsm.WatchKey{Table: fsm.TableAllocations},
 			fsm.WatchKey{Table: fsm.TableVolumes}),
 		get: func(snapshot *fsm.Snapshot) ([]*api.VolumeView, error) {
-			return s.volumes().list(snapshot, q.Prefix), nil
+			return filterVolumeUsers(p, s.volumes().list(p, snapshot, q.Prefix)), nil
 		},
 	})
 }
@@ -55,8 +56,14 @@ func (s *Server) CreateVolume(ctx context.Context, o api.VolumeOrder, w api.Writ
 	if err := s.checkWrite(w); err != nil {
 		return nil, err
 	}
+	if err := api.PermissionsFrom(ctx).Require(api.CapRun, api.DefaultNamespace); err != nil {
+		return nil, err
+	}
 	n, err := s.nodeForVolume(s.machine.Snapshot(), o.Node)
 	if err != nil {
+		return nil, err
+	}
+	if err := s.recordChange(ctx, about(w, o.Name, auditFields("node", n.Name)).Audit); err != nil {
 		return nil, err
 	}
 	return s.volumes().create(ctx, n, o, w)
@@ -83,6 +90,7 @@ func (s *Server) nodeForVolume(snapshot *fsm.Snapshot, name string) (*api.Node, 
 // DeleteVolume implements api.Volumes.
 func (s *Server) DeleteVolume(ctx context.Context, name string, r api.VolumeRemoval,
 	w api.WriteMeta) (*api.VolumeView, error) {
+	p := api.PermissionsFrom(ctx)
 	if err := s.checkWrite(w); err != nil {
 		return nil, err
 	}
@@ -93,8 +101,15 @@ func (s *Server) DeleteVolume(ctx context.Context, name string, r api.VolumeRemo
 			return nil, err
 		}
 	}
-	v, err := s.volumes().find(snapshot, name, node)
+	v, err := s.volumes().find(p, snapshot, name, node)
 	if err != nil {
+		return nil, err
+	}
+	if err := authorizeVolumeChange(p, v); err != nil {
+		return nil, err
+	}
+	w = about(w, name, auditFields("node", v.NodeName, "data", r.Data))
+	if err := s.recordChange(ctx, w.Audit); err != nil {
 		return nil, err
 	}
 	deleted, err := s.volumes().delete(ctx, v, r.Data)
@@ -109,14 +124,15 @@ func (s *Server) DeleteVolume(ctx context.Context, name string, r api.VolumeRemo
 }
 
 // ReleaseVolume implements api.Volumes.
-func (s *Server) ReleaseVolume(_ context.Context, name string, on api.VolumeLocation,
+func (s *Server) ReleaseVolume(ctx context.Context, name string, on api.VolumeLocation,
 	w api.WriteMeta) (*api.VolumeView, error) {
+	p := api.PermissionsFrom(ctx)
 	if err := s.checkWrite(w); err != nil {
 		return nil, err
 	}
 	// Match the node against the volume's bindings rather than looking it up by name. The node may have been removed,
 	// and another node may now have its name.
-	found := slices.DeleteFunc(s.volumes().list(s.machine.Snapshot(), name), func(v *api.VolumeView) bool {
+	found := slices.DeleteFunc(s.volumes().list(p, s.machine.Snapshot(), name), func(v *api.VolumeView) bool {
 		return v.Name != name || len(v.Bindings) == 0 || !on.Matches(v.NodeID, v.NodeName)
 	})
 	switch {
@@ -128,6 +144,10 @@ func (s *Server) ReleaseVolume(_ context.Context, name string, on api.VolumeLoca
 		return nil, api.Errorf(api.CodeAmbiguous, "instances are bound to volume %[1]s on %[2]d nodes: use -node to "+
 			"select a node. See 'cube volume status %[1]s'", name, len(found))
 	}
+	if err := authorizeVolumeChange(p, found[0]); err != nil {
+		return nil, err
+	}
+	w = about(w, name, auditFields("node", found[0].NodeName))
 	if _, err := s.proposer.apply(&fsm.ReleaseVolume{Node: found[0].NodeID, Volume: name}, userOrigin(w)); err != nil {
 		return nil, err
 	}

@@ -111,7 +111,7 @@ func (w *volumeRig) create(node, name string) (*api.VolumeView, error) {
 }
 
 func (w *volumeRig) remove(name, node string, data bool) (*api.VolumeView, error) {
-	v, err := w.cluster().find(w.m.Snapshot(), name, w.m.Snapshot().Node(node))
+	v, err := w.cluster().find(owner, w.m.Snapshot(), name, w.m.Snapshot().Node(node))
 	if err != nil {
 		return nil, err
 	}
@@ -131,7 +131,7 @@ func (w *volumeRig) refused(err error, code api.Code, says string) {
 // text lists the volumes whose names begin with prefix.
 func (w *volumeRig) text(prefix string) string {
 	var all []string
-	for _, v := range w.cluster().list(w.m.Snapshot(), prefix) {
+	for _, v := range w.cluster().list(owner, w.m.Snapshot(), prefix) {
 		line := v.Name + " on " + v.NodeName + " used by " + v.Hold.String()
 		for _, c := range v.Claims {
 			line += " (" + c.Name + ")"

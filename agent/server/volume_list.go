@@ -10,8 +10,8 @@ import (
 	"cube/fsm"
 )
 
-// list returns all volumes in the cluster whose names start with prefix, sorted by name and node.
-func (c *volumes) list(s *fsm.Snapshot, prefix string) []*api.VolumeView {
+// list returns the volumes that the caller can see and whose names start with prefix, sorted by name and node.
+func (c *volumes) list(p *api.Permissions, s *fsm.Snapshot, prefix string) []*api.VolumeView {
 	out := []*api.VolumeView{}
 	for n := range s.Nodes() {
 		for v := range c.ofNode(s, n) {
@@ -20,7 +20,7 @@ func (c *volumes) list(s *fsm.Snapshot, prefix string) []*api.VolumeView {
 			}
 		}
 	}
-	out = withBindings(s, out, prefix)
+	out = slices.DeleteFunc(withBindings(s, out, prefix), func(v *api.VolumeView) bool { return !seesVolumeView(p, v) })
 	slices.SortFunc(out, func(a, b *api.VolumeView) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.NodeName, b.NodeName), cmp.Compare(a.NodeID, b.NodeID))
 	})
@@ -104,8 +104,8 @@ func (c *volumes) get(s *fsm.Snapshot, node, name string) *api.VolumeView {
 }
 
 // find looks up a volume by name, which must be unambiguous. If node is non-nil, only that node is searched.
-func (c *volumes) find(s *fsm.Snapshot, name string, node *api.Node) (*api.VolumeView, error) {
-	found := slices.DeleteFunc(c.list(s, name), func(v *api.VolumeView) bool {
+func (c *volumes) find(p *api.Permissions, s *fsm.Snapshot, name string, node *api.Node) (*api.VolumeView, error) {
+	found := slices.DeleteFunc(c.list(p, s, name), func(v *api.VolumeView) bool {
 		return v.Name != name || v.Gone || node != nil && v.NodeID != node.ID
 	})
 	switch {

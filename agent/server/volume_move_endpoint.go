@@ -13,6 +13,7 @@ import (
 // MoveVolume implements api.Volumes. It only starts the move; loops.VolumeMoves carries it out.
 func (s *Server) MoveVolume(ctx context.Context, name string, r api.VolumeMoveRequest,
 	w api.WriteMeta) (*api.VolumeMove, error) {
+	p := api.PermissionsFrom(ctx)
 	if r.To == "" {
 		return nil, api.Errorf(api.CodeInvalid, "a destination node is required")
 	}
@@ -25,13 +26,17 @@ func (s *Server) MoveVolume(ctx context.Context, name string, r api.VolumeMoveRe
 		return nil, err
 	}
 	if m := lockingMove(snapshot, to.ID, name); m != nil && m.To == to.ID && m.Undecided() &&
-		(api.VolumeLocation{Node: r.From}).Matches(m.From, m.FromName) {
+		(api.VolumeLocation{Node: r.From}).Matches(m.From, m.FromName) && seesVolume(p, &m.Volume) {
 		return m, nil
 	}
-	from, err := s.moveSource(snapshot, name, r.From, to)
+	from, err := s.moveSource(p, snapshot, name, r.From, to)
 	if err != nil {
 		return nil, err
 	}
+	if err := s.authorizeMove(p, snapshot, name, from); err != nil {
+		return nil, err
+	}
+	w = about(w, name, auditFields("from", snapshot.NodeName(from), "to", to.Name))
 	move := &fsm.MoveVolume{Volume: name, From: from, To: to.ID}
 	if err := snapshot.CheckMove(move); err != nil {
 		return nil, err
@@ -55,8 +60,20 @@ func (s *Server) MoveVolume(ctx context.Context, name string, r api.VolumeMoveRe
 	return nil, api.Errorf(api.CodeConflict, "the request ID was already used for another request")
 }
 
+func (s *Server) authorizeMove(p *api.Permissions, snapshot *fsm.Snapshot, name, from string) error {
+	if p.Allows(api.CapNode, api.AllNamespaces) {
+		return nil
+	}
+	v, err := s.volumes().find(p, snapshot, name, snapshot.Node(from))
+	if err != nil {
+		return err
+	}
+	return authorizeVolumeChange(p, v)
+}
+
 // moveSource returns the ID of the source node for a volume move.
-func (s *Server) moveSource(snapshot *fsm.Snapshot, name, from string, to *api.Node) (string, error) {
+func (s *Server) moveSource(p *api.Permissions, snapshot *fsm.Snapshot, name, from string,
+	to *api.Node) (string, error) {
 	if from != "" {
 		n, err := s.findNode(snapshot, from)
 		if err != nil {
@@ -64,7 +81,7 @@ func (s *Server) moveSource(snapshot *fsm.Snapshot, name, from string, to *api.N
 		}
 		return n.ID, nil
 	}
-	found := slices.DeleteFunc(s.volumes().list(snapshot, name), func(v *api.VolumeView) bool {
+	found := slices.DeleteFunc(s.volumes().list(p, snapshot, name), func(v *api.VolumeView) bool {
 		return v.Name != name || v.Gone || v.NodeID == to.ID
 	})
 	switch {
@@ -75,19 +92,20 @@ func (s *Server) moveSource(snapshot *fsm.Snapshot, name, from string, to *api.N
 			"%[1]d other nodes have a volume named %[2]s: use -from to select the source node. See 'cube volume "+
 				"status %[2]s'",
 			len(found), name)
-	case to.Volume(name) != nil:
+	case to.Volume(name) != nil && seesVolume(p, to.Volume(name)):
 		return to.ID, nil // CheckMove explains this
 	}
 	return "", api.Errorf(api.CodeNotFound, "volume %.80q not found", name)
 }
 
 // CancelVolumeMove implements api.Volumes.
-func (s *Server) CancelVolumeMove(_ context.Context, name string, from api.VolumeLocation,
+func (s *Server) CancelVolumeMove(ctx context.Context, name string, from api.VolumeLocation,
 	w api.WriteMeta) (*api.VolumeMove, error) {
+	p := api.PermissionsFrom(ctx)
 	if err := s.checkWrite(w); err != nil {
 		return nil, err
 	}
-	found := slices.DeleteFunc(slices.Clone(s.machine.Snapshot().VolumeMoves()), func(m *api.VolumeMove) bool {
+	found := slices.DeleteFunc(visibleMoves(p, s.machine.Snapshot().VolumeMoves()), func(m *api.VolumeMove) bool {
 		return m.Volume.Name != name || !m.Undecided() || !from.Matches(m.From, m.FromName)
 	})
 	switch {
@@ -97,6 +115,9 @@ func (s *Server) CancelVolumeMove(_ context.Context, name string, from api.Volum
 		return nil, api.Errorf(api.CodeAmbiguous,
 			"volume %s is being moved from %d nodes: use -from to select the source node", name,
 			len(found))
+	}
+	if err := authorizeVolumeChange(p, &api.VolumeView{NodeVolume: found[0].Volume}); err != nil {
+		return nil, err
 	}
 	cancel := &fsm.AdvanceVolumeMove{ID: found[0].ID, Stage: api.MoveReverting,
 		Failure: api.NewReason(api.ReasonVolumeCancelled, cmp.Or(w.Who, "unknown"))}
@@ -111,7 +132,7 @@ func (s *Server) ListVolumeMoves(ctx context.Context, q api.Query) ([]*api.Volum
 	return read(ctx, s, q, lookup[[]*api.VolumeMove]{
 		keys: staticKeys(fsm.WatchKey{Table: fsm.TableVolumes}),
 		get: func(snapshot *fsm.Snapshot) (out []*api.VolumeMove, _ error) {
-			for _, m := range snapshot.VolumeMoves() {
+			for _, m := range visibleMoves(api.PermissionsFrom(ctx), snapshot.VolumeMoves()) {
 				out = append(out, viewMove(m))
 			}
 			return out, nil

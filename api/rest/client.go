@@ -106,14 +106,6 @@ func queryValues(q api.Query) url.Values {
 	return v
 }
 
-// path escapes the segments and joins them into a /v1 API path.
-func path(segments ...string) string {
-	for i, s := range segments {
-		segments[i] = url.PathEscape(s)
-	}
-	return "/v1/" + strings.Join(segments, "/")
-}
-
 func get[T any](ctx context.Context, c *Client, path string, q api.Query) (v T, meta api.ReadMeta, err error) {
 	if enc := queryValues(q).Encode(); enc != "" {
 		path += "?" + enc

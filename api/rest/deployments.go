@@ -3,29 +3,27 @@ package rest
 import (
 	"context"
 
-	"github.com/go-chi/chi/v5"
-
 	"cube/api"
 )
 
-func (h *handler) deploymentRoutes(r chi.Router) {
-	r.Get("/deployments", listAll(h, h.cluster.ListDeployments))
-	r.Get("/deployments/{id}", read(h, "id", h.cluster.Deployment))
-	r.Post("/deployments/{id}", writeBody("id", h.cluster.SteerDeployment))
+func (h *handler) deploymentRoutes(r *router) {
+	r.handle(routeDeployments, listAll(h, h.cluster.ListDeployments))
+	r.handle(routeDeployment, read(h, "id", h.cluster.Deployment))
+	r.handle(routeSteerDeployment, writeBody("id", h.cluster.SteerDeployment))
 }
 
 // ListDeployments implements api.Deployments.
 func (c *Client) ListDeployments(ctx context.Context, q api.Query) ([]*api.DeploymentView, api.ReadMeta, error) {
-	return get[[]*api.DeploymentView](ctx, c, path("deployments"), q)
+	return get[[]*api.DeploymentView](ctx, c, routeDeployments.path(), q)
 }
 
 // Deployment implements api.Deployments.
 func (c *Client) Deployment(ctx context.Context, id string, q api.Query) (*api.DeploymentView, api.ReadMeta, error) {
-	return get[*api.DeploymentView](ctx, c, path("deployments", id), q)
+	return get[*api.DeploymentView](ctx, c, routeDeployment.path(id), q)
 }
 
 // SteerDeployment implements api.Deployments.
 func (c *Client) SteerDeployment(ctx context.Context, id string, o api.DeploymentAction,
 	w api.WriteMeta) (*api.DeploymentView, error) {
-	return post[*api.DeploymentView](ctx, c, path("deployments", id), o, w)
+	return post[*api.DeploymentView](ctx, c, routeSteerDeployment.path(id), o, w)
 }

@@ -1,51 +1,53 @@
 package rest
 
 import (
-	"net/http"
+	"flag"
+	"fmt"
 	"os"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
-	"github.com/go-chi/chi/v5"
+	"github.com/google/go-cmp/cmp"
 )
 
-// TestEveryRouteIsDocumented checks that the table in the documentation lists exactly the existing routes.
-func TestEveryRouteIsDocumented(t *testing.T) {
-	h := &handler{cluster: &echo{}}
-	r := chi.NewRouter()
-	r.Route("/v1", func(r chi.Router) {
-		h.jobRoutes(r)
-		h.historyRoutes(r)
-		h.planRoutes(r)
-		h.nodeRoutes(r)
-		h.volumeRoutes(r)
-		h.rebalanceRoutes(r)
-		h.allocationRoutes(r)
-		h.evaluationRoutes(r)
-		h.eventRoutes(r)
-		h.deploymentRoutes(r)
-		h.operatorRoutes(r)
-	})
-	served := []string{"GET /v1/metrics"} // served by the agent itself
-	err := chi.Walk(r, func(method, route string, _ http.Handler, _ ...func(http.Handler) http.Handler) error {
-		served = append(served, method+" "+route)
-		return nil
-	})
+var rewrite = flag.Bool("rewrite", false, "update the table of capabilities in the documentation")
+
+const docsFile = "../../website/docs/api.md"
+
+// TestRouteDocs checks that the documentation describes exactly the existing routes and lists their capabilities.
+func TestRouteDocs(t *testing.T) {
+	text, err := os.ReadFile(docsFile)
 	if err != nil {
 		t.Fatal(err)
 	}
-	text, err := os.ReadFile("../../website/docs/api.md")
-	if err != nil {
-		t.Fatal(err)
+	var served, documented, rows []string
+	for _, r := range Routes() {
+		served = append(served, r.Pattern)
+		needs := "`" + string(r.Capability) + "`" + map[Scope]string{ScopeCluster: " in all namespaces",
+			ScopeName: " in the namespace of `{name}`", ScopeFiltered: ", filtered"}[r.Scope]
+		if r.Scope == ScopeCaller {
+			needs = "authentication only"
+		}
+		rows = append(rows, fmt.Sprintf("| %s | `%s` | %s |\n", r.Action, r.Pattern, needs))
 	}
-	var documented []string
 	for _, m := range regexp.MustCompile("(?m)^\\| `([A-Z]+ /v1[^`]*)`").FindAllSubmatch(text, -1) {
 		documented = append(documented, string(m[1]))
 	}
 	slices.Sort(served)
 	slices.Sort(documented)
-	if !slices.Equal(served, documented) {
-		t.Errorf("served:\n%q\ndocumented:\n%q", served, documented)
+	slices.Sort(rows)
+	if diff := cmp.Diff(served, documented); diff != "" {
+		t.Errorf("routes (-served +documented):\n%s", diff)
+	}
+	want := regexp.MustCompile("(?s)<!-- routes -->.*?<!-- end -->").ReplaceAllLiteralString(string(text),
+		"<!-- routes -->\n\n| Action | Route | Requires |\n|---|---|---|\n"+strings.Join(rows, "")+"\n<!-- end -->")
+	if *rewrite {
+		if err := os.WriteFile(docsFile, []byte(want), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	} else if want != string(text) {
+		t.Errorf("%s is out of date. Run: go test ./api/rest -run TestRouteDocs -rewrite", docsFile)
 	}
 }

@@ -3,22 +3,20 @@ package rest
 import (
 	"context"
 
-	"github.com/go-chi/chi/v5"
-
 	"cube/api"
 )
 
-func (h *handler) evaluationRoutes(r chi.Router) {
-	r.Get("/evaluations", listAll(h, h.cluster.ListEvaluations))
-	r.Get("/evaluations/{id}", read(h, "id", h.cluster.Evaluation))
+func (h *handler) evaluationRoutes(r *router) {
+	r.handle(routeEvaluations, listAll(h, h.cluster.ListEvaluations))
+	r.handle(routeEvaluation, read(h, "id", h.cluster.Evaluation))
 }
 
 // ListEvaluations implements api.Evaluations.
 func (c *Client) ListEvaluations(ctx context.Context, q api.Query) ([]*api.EvaluationView, api.ReadMeta, error) {
-	return get[[]*api.EvaluationView](ctx, c, path("evaluations"), q)
+	return get[[]*api.EvaluationView](ctx, c, routeEvaluations.path(), q)
 }
 
 // Evaluation implements api.Evaluations.
 func (c *Client) Evaluation(ctx context.Context, id string, q api.Query) (*api.EvaluationView, api.ReadMeta, error) {
-	return get[*api.EvaluationView](ctx, c, path("evaluations", id), q)
+	return get[*api.EvaluationView](ctx, c, routeEvaluation.path(id), q)
 }

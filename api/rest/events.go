@@ -11,17 +11,15 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/go-chi/chi/v5"
-
 	"cube/api"
 )
 
 // eventWriteTimeout is how long to wait for a slow client to read events before disconnecting it.
 const eventWriteTimeout = 30 * time.Second
 
-func (h *handler) eventRoutes(r chi.Router) {
-	r.Get("/events", h.events)
-	r.Get("/jobs/{name}/timeline", list(h, "name", h.cluster.JobTimeline))
+func (h *handler) eventRoutes(r *router) {
+	r.handle(routeEvents, h.events)
+	r.handle(routeJobTimeline, list(h, "name", h.cluster.JobTimeline))
 }
 
 // eventLine is a single line in the event stream. It holds an event, an error that terminates the stream, or a marker.
@@ -107,7 +105,7 @@ func (c *Client) Events(ctx context.Context, r api.EventRequest, handle func(api
 	if r.Follow {
 		v.Set("follow", "true")
 	}
-	resp, err := c.send(ctx, http.MethodGet, path("events")+"?"+v.Encode(), nil, nil)
+	resp, err := c.send(ctx, http.MethodGet, routeEvents.path()+"?"+v.Encode(), nil, nil)
 	if err != nil {
 		return err
 	}
@@ -140,5 +138,5 @@ func (c *Client) Events(ctx context.Context, r api.EventRequest, handle func(api
 
 // JobTimeline implements api.Events.
 func (c *Client) JobTimeline(ctx context.Context, name string, q api.Query) ([]*api.EventView, api.ReadMeta, error) {
-	return get[[]*api.EventView](ctx, c, path("jobs", name, "timeline"), q)
+	return get[[]*api.EventView](ctx, c, routeJobTimeline.path(name), q)
 }

@@ -80,7 +80,7 @@ func upgraded(resp *http.Response, from string) (io.ReadWriteCloser, error) {
 
 // Exec implements api.Allocations.
 func (c *Client) Exec(ctx context.Context, id string, r api.ExecRequest) (io.ReadWriteCloser, error) {
-	resp, err := requestExec(ctx, c.http, c.base+path("allocations", id, "exec"), r)
+	resp, err := requestExec(ctx, c.http, c.base+routeExec.path(id), r)
 	if err != nil {
 		return nil, c.connectionError(ctx, err)
 	}

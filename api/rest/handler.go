@@ -30,8 +30,8 @@ type handler struct {
 }
 
 // NewHandler returns a handler that serves the HTTP API for c. It covers all routes under /v1 except /v1/metrics, which
-// the agent serves itself.
-func NewHandler(c api.Cluster, logger hclog.Logger) http.Handler {
+// the agent serves itself. Requests must carry an api.Caller in their context.
+func NewHandler(c api.Cluster, a Authority, logger hclog.Logger) http.Handler {
 	h := &handler{cluster: c, logger: logger}
 	r := chi.NewRouter()
 	r.Use(h.recoverPanics)
@@ -42,21 +42,25 @@ func NewHandler(c api.Cluster, logger hclog.Logger) http.Handler {
 		writeStatus(w, http.StatusMethodNotAllowed,
 			api.Errorf(api.CodeInvalid, "%s does not support the method %s", r.URL.Path, r.Method))
 	})
-	r.Route("/v1", func(r chi.Router) {
-		h.jobRoutes(r)
-		h.historyRoutes(r)
-		h.planRoutes(r)
-		h.nodeRoutes(r)
-		h.trustRoutes(r)
-		h.volumeRoutes(r)
-		h.rebalanceRoutes(r)
-		h.allocationRoutes(r)
-		h.evaluationRoutes(r)
-		h.eventRoutes(r)
-		h.deploymentRoutes(r)
-		h.operatorRoutes(r)
-	})
+	h.register(&router{mux: r, authority: a})
 	return resetRouteContext(r)
+}
+
+func (h *handler) register(r *router) {
+	h.jobRoutes(r)
+	h.historyRoutes(r)
+	h.planRoutes(r)
+	h.nodeRoutes(r)
+	h.trustRoutes(r)
+	h.volumeRoutes(r)
+	h.rebalanceRoutes(r)
+	h.allocationRoutes(r)
+	h.evaluationRoutes(r)
+	h.eventRoutes(r)
+	h.deploymentRoutes(r)
+	h.operatorRoutes(r)
+	h.grantRoutes(r)
+	h.auditRoutes(r)
 }
 
 // resetRouteContext removes the state that an earlier router left in the request context. Otherwise, this router would

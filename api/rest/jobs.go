@@ -4,21 +4,19 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/go-chi/chi/v5"
-
 	"cube/api"
 )
 
-func (h *handler) jobRoutes(r chi.Router) {
-	r.Get("/jobs", listAll(h, h.cluster.ListJobs))
-	r.Post("/jobs", h.registerJobs)
-	r.Post("/validate", h.validateJobs)
-	r.Get("/jobs/{name}", read(h, "name", h.cluster.Job))
-	r.Get("/jobs/{name}/versions", list(h, "name", h.cluster.JobVersions))
-	r.Get("/jobs/{name}/allocations", list(h, "name", h.cluster.JobAllocations))
-	r.Get("/jobs/{name}/evaluations", list(h, "name", h.cluster.JobEvaluations))
-	r.Post("/jobs/{name}/stop", writeOptions("name", h.cluster.StopJob))
-	r.Post("/jobs/{name}/purge", write(func(ctx context.Context, r *http.Request, m api.WriteMeta) (struct{}, error) {
+func (h *handler) jobRoutes(r *router) {
+	r.handle(routeJobs, listAll(h, h.cluster.ListJobs))
+	r.handle(routeSubmit, h.registerJobs)
+	r.handle(routeValidate, h.validateJobs)
+	r.handle(routeJob, read(h, "name", h.cluster.Job))
+	r.handle(routeJobVersions, list(h, "name", h.cluster.JobVersions))
+	r.handle(routeJobAllocs, list(h, "name", h.cluster.JobAllocations))
+	r.handle(routeJobEvals, list(h, "name", h.cluster.JobEvaluations))
+	r.handle(routeStopJob, writeOptions("name", h.cluster.StopJob))
+	r.handle(routePurgeJob, write(func(ctx context.Context, r *http.Request, m api.WriteMeta) (struct{}, error) {
 		return struct{}{}, h.cluster.PurgeJob(ctx, param(r, "name"), m)
 	}))
 }
@@ -63,49 +61,49 @@ func readSubmission(w http.ResponseWriter, r *http.Request) (api.Submission, err
 
 // RegisterJobs implements api.Jobs.
 func (c *Client) RegisterJobs(ctx context.Context, s api.Submission, w api.WriteMeta) (*api.Registered, error) {
-	return post[*api.Registered](ctx, c, path("jobs"), s, w)
+	return post[*api.Registered](ctx, c, routeSubmit.path(), s, w)
 }
 
 // ValidateJobs implements api.Jobs.
 func (c *Client) ValidateJobs(ctx context.Context, s api.Submission) (*api.Validation, error) {
-	return post[*api.Validation](ctx, c, path("validate"), s, api.WriteMeta{})
+	return post[*api.Validation](ctx, c, routeValidate.path(), s, api.WriteMeta{})
 }
 
 // StopJob implements api.Jobs.
 func (c *Client) StopJob(ctx context.Context, name string, r api.StopRequest,
 	w api.WriteMeta) (*api.EvaluationView, error) {
-	return post[*api.EvaluationView](ctx, c, path("jobs", name, "stop"), r, w)
+	return post[*api.EvaluationView](ctx, c, routeStopJob.path(name), r, w)
 }
 
 // PurgeJob implements api.Jobs.
 func (c *Client) PurgeJob(ctx context.Context, name string, w api.WriteMeta) error {
-	_, err := post[struct{}](ctx, c, path("jobs", name, "purge"), struct{}{}, w)
+	_, err := post[struct{}](ctx, c, routePurgeJob.path(name), struct{}{}, w)
 	return err
 }
 
 // ListJobs implements api.Jobs.
 func (c *Client) ListJobs(ctx context.Context, q api.Query) ([]*api.JobSummary, api.ReadMeta, error) {
-	return get[[]*api.JobSummary](ctx, c, path("jobs"), q)
+	return get[[]*api.JobSummary](ctx, c, routeJobs.path(), q)
 }
 
 // Job implements api.Jobs.
 func (c *Client) Job(ctx context.Context, name string, q api.Query) (*api.JobStatus, api.ReadMeta, error) {
-	return get[*api.JobStatus](ctx, c, path("jobs", name), q)
+	return get[*api.JobStatus](ctx, c, routeJob.path(name), q)
 }
 
 // JobVersions implements api.Jobs.
 func (c *Client) JobVersions(ctx context.Context, name string, q api.Query) ([]*api.Job, api.ReadMeta, error) {
-	return get[[]*api.Job](ctx, c, path("jobs", name, "versions"), q)
+	return get[[]*api.Job](ctx, c, routeJobVersions.path(name), q)
 }
 
 // JobAllocations implements api.Jobs.
 func (c *Client) JobAllocations(ctx context.Context, name string,
 	q api.Query) ([]*api.Allocation, api.ReadMeta, error) {
-	return get[[]*api.Allocation](ctx, c, path("jobs", name, "allocations"), q)
+	return get[[]*api.Allocation](ctx, c, routeJobAllocs.path(name), q)
 }
 
 // JobEvaluations implements api.Jobs.
 func (c *Client) JobEvaluations(ctx context.Context, name string,
 	q api.Query) ([]*api.EvaluationView, api.ReadMeta, error) {
-	return get[[]*api.EvaluationView](ctx, c, path("jobs", name, "evaluations"), q)
+	return get[[]*api.EvaluationView](ctx, c, routeJobEvals.path(name), q)
 }

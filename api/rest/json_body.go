@@ -137,6 +137,9 @@ func writeError(w http.ResponseWriter, err error) {
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		code = api.CodeUnavailable
 	}
+	if recorder, ok := w.(*refusalRecorder); ok && code == api.CodeForbidden {
+		recorder.record(err.Error())
+	}
 	writeStatus(w, code.HTTPStatus(), &api.Error{Code: code, Message: err.Error()})
 }
 

@@ -101,7 +101,7 @@ func logQuery(r api.LogRequest) string {
 
 // Logs implements api.Allocations.
 func (c *Client) Logs(ctx context.Context, id string, r api.LogRequest) (io.ReadCloser, error) {
-	resp, err := c.send(ctx, http.MethodGet, path("allocations", id, "logs")+logQuery(r), nil, nil)
+	resp, err := c.send(ctx, http.MethodGet, routeLogs.path(id)+logQuery(r), nil, nil)
 	if err != nil {
 		return nil, err
 	}

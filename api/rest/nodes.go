@@ -3,8 +3,6 @@ package rest
 import (
 	"context"
 
-	"github.com/go-chi/chi/v5"
-
 	"cube/api"
 )
 
@@ -14,17 +12,17 @@ type eligibilityBody struct {
 	Reason   string `json:",omitempty"`
 }
 
-func (h *handler) nodeRoutes(r chi.Router) {
-	r.Get("/nodes", listAll(h, h.cluster.ListNodes))
-	r.Get("/nodes/{id}", read(h, "id", h.cluster.Node))
-	r.Get("/nodes/{id}/allocations", list(h, "id", h.cluster.NodeAllocations))
-	r.Post("/nodes/{id}/eligibility", writeBody("id", h.setEligibility))
-	r.Post("/nodes/{id}/remove", writeOptions("id", h.cluster.RemoveNode))
-	r.Get("/nodes/{id}/drain", read(h, "id", h.cluster.NodeDrain))
-	r.Post("/nodes/{id}/drain", writeOptions("id", h.cluster.DrainNode))
-	r.Post("/nodes/{id}/drain/cancel", writeOptions("id", h.cluster.CancelDrain))
-	r.Get("/refused-clients", listAll(h, h.cluster.RefusedClients))
-	r.Get("/usage", h.usage)
+func (h *handler) nodeRoutes(r *router) {
+	r.handle(routeNodes, listAll(h, h.cluster.ListNodes))
+	r.handle(routeNode, read(h, "id", h.cluster.Node))
+	r.handle(routeNodeAllocs, list(h, "id", h.cluster.NodeAllocations))
+	r.handle(routeEligibility, writeBody("id", h.setEligibility))
+	r.handle(routeRemoveNode, writeOptions("id", h.cluster.RemoveNode))
+	r.handle(routeDrainStatus, read(h, "id", h.cluster.NodeDrain))
+	r.handle(routeDrain, writeOptions("id", h.cluster.DrainNode))
+	r.handle(routeCancelDrain, writeOptions("id", h.cluster.CancelDrain))
+	r.handle(routeRefused, listAll(h, h.cluster.RefusedClients))
+	r.handle(routeUsage, h.usage)
 }
 
 func (h *handler) setEligibility(ctx context.Context, id string, in eligibilityBody,
@@ -37,48 +35,48 @@ func (h *handler) setEligibility(ctx context.Context, id string, in eligibilityB
 
 // ListNodes implements api.Nodes.
 func (c *Client) ListNodes(ctx context.Context, q api.Query) ([]*api.NodeView, api.ReadMeta, error) {
-	return get[[]*api.NodeView](ctx, c, path("nodes"), q)
+	return get[[]*api.NodeView](ctx, c, routeNodes.path(), q)
 }
 
 // Node implements api.Nodes.
 func (c *Client) Node(ctx context.Context, id string, q api.Query) (*api.NodeView, api.ReadMeta, error) {
-	return get[*api.NodeView](ctx, c, path("nodes", id), q)
+	return get[*api.NodeView](ctx, c, routeNode.path(id), q)
 }
 
 // NodeAllocations implements api.Nodes.
 func (c *Client) NodeAllocations(ctx context.Context, id string, q api.Query) ([]*api.Allocation, api.ReadMeta, error) {
-	return get[[]*api.Allocation](ctx, c, path("nodes", id, "allocations"), q)
+	return get[[]*api.Allocation](ctx, c, routeNodeAllocs.path(id), q)
 }
 
 // RemoveNode implements api.Nodes.
 func (c *Client) RemoveNode(ctx context.Context, id string, r api.NodeRemoval, w api.WriteMeta) (*api.NodeView, error) {
-	return post[*api.NodeView](ctx, c, path("nodes", id, "remove"), r, w)
+	return post[*api.NodeView](ctx, c, routeRemoveNode.path(id), r, w)
 }
 
 // SetNodeEligibility implements api.Nodes.
 func (c *Client) SetNodeEligibility(ctx context.Context, id string, r api.EligibilityRequest,
 	w api.WriteMeta) (*api.NodeView, error) {
-	return post[*api.NodeView](ctx, c, path("nodes", id, "eligibility"),
+	return post[*api.NodeView](ctx, c, routeEligibility.path(id),
 		eligibilityBody{Eligible: &r.Eligible, Reason: r.Reason}, w)
 }
 
 // RefusedClients implements api.Nodes.
 func (c *Client) RefusedClients(ctx context.Context, q api.Query) ([]api.RefusedClient, api.ReadMeta, error) {
-	return get[[]api.RefusedClient](ctx, c, path("refused-clients"), q)
+	return get[[]api.RefusedClient](ctx, c, routeRefused.path(), q)
 }
 
 // DrainNode implements api.Drains.
 func (c *Client) DrainNode(ctx context.Context, id string, r api.DrainRequest, w api.WriteMeta) (*api.NodeView, error) {
-	return post[*api.NodeView](ctx, c, path("nodes", id, "drain"), r, w)
+	return post[*api.NodeView](ctx, c, routeDrain.path(id), r, w)
 }
 
 // CancelDrain implements api.Drains.
 func (c *Client) CancelDrain(ctx context.Context, id string, r api.CancelDrainRequest,
 	w api.WriteMeta) (*api.NodeView, error) {
-	return post[*api.NodeView](ctx, c, path("nodes", id, "drain", "cancel"), r, w)
+	return post[*api.NodeView](ctx, c, routeCancelDrain.path(id), r, w)
 }
 
 // NodeDrain implements api.Drains.
 func (c *Client) NodeDrain(ctx context.Context, id string, q api.Query) (*api.DrainStatus, api.ReadMeta, error) {
-	return get[*api.DrainStatus](ctx, c, path("nodes", id, "drain"), q)
+	return get[*api.DrainStatus](ctx, c, routeDrainStatus.path(id), q)
 }

@@ -7,8 +7,6 @@ import (
 	"net/http"
 	"strconv"
 
-	"github.com/go-chi/chi/v5"
-
 	"cube/api"
 )
 
@@ -22,33 +20,33 @@ const (
 	noRecoveryKey     = "none"
 )
 
-func (h *handler) operatorRoutes(r chi.Router) {
-	r.Get("/health", h.health)
-	r.Get("/leader", h.unindexedRead(func(ctx context.Context) (any, error) { return h.cluster.Leader(ctx) }))
-	r.Get("/members", h.unindexedRead(func(ctx context.Context) (any, error) {
+func (h *handler) operatorRoutes(r *router) {
+	r.handle(routeHealth, h.health)
+	r.handle(routeLeader, h.unindexedRead(func(ctx context.Context) (any, error) { return h.cluster.Leader(ctx) }))
+	r.handle(routeMembers, h.unindexedRead(func(ctx context.Context) (any, error) {
 		m, err := h.cluster.Members(ctx)
 		if m == nil {
 			m = []api.Member{}
 		}
 		return m, err
 	}))
-	r.Get("/status", readAll(h, h.cluster.ClusterStatus))
-	r.Get("/operator/raft/peers", h.unindexedRead(func(ctx context.Context) (any, error) {
+	r.handle(routeStatus, readAll(h, h.cluster.ClusterStatus))
+	r.handle(routePeers, h.unindexedRead(func(ctx context.Context) (any, error) {
 		p, err := h.cluster.RaftPeers(ctx)
 		if p == nil {
 			p = []api.RaftPeer{}
 		}
 		return p, err
 	}))
-	r.Post("/operator/raft/peers/{id}/remove",
+	r.handle(routeRemovePeer,
 		write(func(ctx context.Context, r *http.Request, m api.WriteMeta) (struct{}, error) {
 			return struct{}{}, h.cluster.RemovePeer(ctx, param(r, "id"), m)
 		}))
-	r.Post("/operator/leave", write(func(ctx context.Context, r *http.Request, _ api.WriteMeta) (struct{}, error) {
+	r.handle(routeLeave, write(func(ctx context.Context, r *http.Request, _ api.WriteMeta) (struct{}, error) {
 		return struct{}{}, h.cluster.Leave(ctx)
 	}))
-	r.Get("/operator/snapshot", h.saveSnapshot)
-	r.Put("/operator/snapshot", h.restoreSnapshot)
+	r.handleAudited(routeSnapshot, h.saveSnapshot)
+	r.handle(routeRestore, h.restoreSnapshot)
 }
 
 // health responds with 200 if the agent has a known leader and 503 otherwise. The body has the same format in both
@@ -124,7 +122,7 @@ func (h *handler) restoreSnapshot(w http.ResponseWriter, r *http.Request) {
 
 // Health implements api.Operator. Leader is empty if the agent has no known leader.
 func (c *Client) Health(ctx context.Context) (*api.Health, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.base+path("health"), nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.base+routeHealth.path(), nil)
 	if err != nil {
 		return nil, api.Errorf(api.CodeInvalid, "failed to create health request for %s: %w", c.address, err)
 	}
@@ -142,42 +140,42 @@ func (c *Client) Health(ctx context.Context) (*api.Health, error) {
 
 // Leader implements api.Operator.
 func (c *Client) Leader(ctx context.Context) (*api.Leader, error) {
-	v, _, err := get[*api.Leader](ctx, c, path("leader"), api.Query{})
+	v, _, err := get[*api.Leader](ctx, c, routeLeader.path(), api.Query{})
 	return v, err
 }
 
 // Members implements api.Operator.
 func (c *Client) Members(ctx context.Context) ([]api.Member, error) {
-	v, _, err := get[[]api.Member](ctx, c, path("members"), api.Query{})
+	v, _, err := get[[]api.Member](ctx, c, routeMembers.path(), api.Query{})
 	return v, err
 }
 
 // ClusterStatus implements api.Operator.
 func (c *Client) ClusterStatus(ctx context.Context, q api.Query) (*api.ClusterStatus, api.ReadMeta, error) {
-	return get[*api.ClusterStatus](ctx, c, path("status"), q)
+	return get[*api.ClusterStatus](ctx, c, routeStatus.path(), q)
 }
 
 // RaftPeers implements api.Operator.
 func (c *Client) RaftPeers(ctx context.Context) ([]api.RaftPeer, error) {
-	v, _, err := get[[]api.RaftPeer](ctx, c, path("operator", "raft", "peers"), api.Query{})
+	v, _, err := get[[]api.RaftPeer](ctx, c, routePeers.path(), api.Query{})
 	return v, err
 }
 
 // RemovePeer implements api.Operator.
 func (c *Client) RemovePeer(ctx context.Context, id string, w api.WriteMeta) error {
-	_, err := post[struct{}](ctx, c, path("operator", "raft", "peers", id, "remove"), struct{}{}, w)
+	_, err := post[struct{}](ctx, c, routeRemovePeer.path(id), struct{}{}, w)
 	return err
 }
 
 // Leave implements api.Operator.
 func (c *Client) Leave(ctx context.Context) error {
-	_, err := post[struct{}](ctx, c, path("operator", "leave"), struct{}{}, api.WriteMeta{})
+	_, err := post[struct{}](ctx, c, routeLeave.path(), struct{}{}, api.WriteMeta{})
 	return err
 }
 
 // SaveSnapshot implements api.Operator.
 func (c *Client) SaveSnapshot(ctx context.Context) (io.ReadCloser, error) {
-	resp, err := c.send(ctx, http.MethodGet, path("operator", "snapshot"), nil, nil)
+	resp, err := c.send(ctx, http.MethodGet, routeSnapshot.path(), nil, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -193,7 +191,7 @@ func (c *Client) RestoreSnapshot(ctx context.Context, r io.Reader, o api.Restore
 	} else if o.WithoutKey {
 		header.Set(headerRecoveryKey, noRecoveryKey)
 	}
-	resp, err := c.send(ctx, http.MethodPut, path("operator", "snapshot"), header, r)
+	resp, err := c.send(ctx, http.MethodPut, routeRestore.path(), header, r)
 	if err != nil {
 		return err
 	}

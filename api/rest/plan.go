@@ -4,15 +4,13 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/go-chi/chi/v5"
-
 	"cube/api"
 )
 
-func (h *handler) planRoutes(r chi.Router) {
-	r.Post("/plan", h.planJobs)
-	r.Post("/simulate", h.simulate)
-	r.Get("/jobs/{name}/explain", func(w http.ResponseWriter, r *http.Request) {
+func (h *handler) planRoutes(r *router) {
+	r.handle(routePlan, h.planJobs)
+	r.handle(routeSimulate, h.simulate)
+	r.handle(routeExplainJob, func(w http.ResponseWriter, r *http.Request) {
 		d, err := h.cluster.ExplainJob(r.Context(), param(r, "name"))
 		if err != nil {
 			writeError(w, err)
@@ -34,12 +32,12 @@ func (h *handler) planJobs(w http.ResponseWriter, r *http.Request) {
 
 // PlanJobs implements api.DryRuns.
 func (c *Client) PlanJobs(ctx context.Context, s api.Submission) (*api.Forecast, error) {
-	return post[*api.Forecast](ctx, c, path("plan"), s, api.WriteMeta{})
+	return post[*api.Forecast](ctx, c, routePlan.path(), s, api.WriteMeta{})
 }
 
 // ExplainJob implements api.DryRuns.
 func (c *Client) ExplainJob(ctx context.Context, name string) (*api.JobDiagnosis, error) {
-	d, _, err := get[*api.JobDiagnosis](ctx, c, path("jobs", name, "explain"), api.Query{})
+	d, _, err := get[*api.JobDiagnosis](ctx, c, routeExplainJob.path(name), api.Query{})
 	return d, err
 }
 
@@ -66,7 +64,7 @@ func (h *handler) simulate(w http.ResponseWriter, r *http.Request) {
 // Simulate implements api.DryRuns.
 func (c *Client) Simulate(ctx context.Context, r api.SimulationRequest,
 	q api.Query) (*api.Simulation, api.ReadMeta, error) {
-	to := path("simulate")
+	to := routeSimulate.path()
 	if q.Stale {
 		to += "?stale=true"
 	}

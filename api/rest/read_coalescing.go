@@ -36,6 +36,7 @@ type encodedRead func(context.Context, api.Query) (response, error)
 // readKey identifies requests that can share a read. Their wait times may differ.
 type readKey struct {
 	path, prefix string
+	permissions  string // results are filtered, so callers with different rights must not share them
 	index        uint64
 	stale        bool
 }
@@ -86,7 +87,8 @@ func (r *sharedRead) join() <-chan struct{} {
 // do performs a read or joins an identical one. A blocking query returns when the data changes or its wait time
 // expires.
 func (s *sharedReads) do(ctx context.Context, path string, q api.Query, read encodedRead) (response, error) {
-	r, done := s.joinOrStart(readKey{path, q.Prefix, q.Index, q.Stale}, q, read)
+	p := api.PermissionsFrom(ctx)
+	r, done := s.joinOrStart(readKey{path, q.Prefix, p.Key(), q.Index, q.Stale}, p, q, read)
 	var timeout <-chan time.Time
 	if q.Index > 0 {
 		wait := q.Wait
@@ -106,13 +108,14 @@ func (s *sharedReads) do(ctx context.Context, path string, q api.Query, read enc
 		return s.do(ctx, path, q, read)
 	case <-ctx.Done():
 		s.leave(r)
-		return response{}, ctx.Err()
+		return response{}, api.Errorf(api.CodeUnavailable, "%w", context.Cause(ctx))
 	}
 }
 
 // joinOrStart joins an existing read for k or starts a new one. The returned channel is closed when the result is ready
 // for the caller.
-func (s *sharedReads) joinOrStart(k readKey, q api.Query, read encodedRead) (*sharedRead, <-chan struct{}) {
+func (s *sharedReads) joinOrStart(k readKey, p *api.Permissions, q api.Query,
+	read encodedRead) (*sharedRead, <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	previous := s.latest[k]
@@ -120,7 +123,7 @@ func (s *sharedReads) joinOrStart(k readKey, q api.Query, read encodedRead) (*sh
 		return previous, previous.join()
 	}
 	// The read may outlive the request that started it, so it has its own context.
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(api.WithPermissions(context.Background(), p))
 	r := &sharedRead{open: true, cancel: cancel, done: make(chan struct{})}
 	if previous != nil && k.index == 0 {
 		r.after = previous.done

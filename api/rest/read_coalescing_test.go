@@ -13,8 +13,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
 	"cube/api"
 )
 
@@ -100,7 +98,7 @@ func always(url string) func(int) string { return func(int) string { return url 
 func TestWaitingRequestsShareARead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCounter()
-		h := NewHandler(c, hclog.NewNullLogger())
+		h := ownerHandler(c)
 		// Requests with different timeouts share a read. Requests with a different index, job or consistency do not.
 		answers := together(t.Context(), h, 1000,
 			func(i int) string { return fmt.Sprintf("/v1/jobs/web?index=1&wait=%dm", 1+i%9) })
@@ -136,7 +134,7 @@ func TestWaitingRequestsShareARead(t *testing.T) {
 func TestCancelledRequestKeepsSharedRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCounter()
-		h := NewHandler(c, hclog.NewNullLogger())
+		h := ownerHandler(c)
 		first, leave := context.WithCancel(t.Context())
 		gone := together(first, h, 1, always("/v1/jobs/web?index=1"))
 		synctest.Wait()
@@ -166,7 +164,7 @@ func TestCancelledRequestKeepsSharedRead(t *testing.T) {
 func TestEachRequestHasItsOwnTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCounter()
-		h := NewHandler(c, hclog.NewNullLogger())
+		h := ownerHandler(c)
 		begin := time.Now()
 		minutes := together(t.Context(), h, 3,
 			func(i int) string { return fmt.Sprintf("/v1/jobs/web?index=1&wait=%dm", i+1) })
@@ -192,7 +190,7 @@ func TestEachRequestHasItsOwnTimeout(t *testing.T) {
 func TestPanicReachesAllSharedRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCounter()
-		answers := together(t.Context(), NewHandler(c, hclog.NewNullLogger()), 3, always("/v1/jobs/panic?index=1"))
+		answers := together(t.Context(), ownerHandler(c), 3, always("/v1/jobs/panic?index=1"))
 		synctest.Wait()
 		c.set(2)
 		for _, a := range answers() {
@@ -217,7 +215,7 @@ func TestSharedReadsAreCurrent(t *testing.T) {
 		}
 		c := newCounter()
 		c.took = func() time.Duration { return up(5 * time.Millisecond) }
-		h := NewHandler(c, hclog.NewNullLogger())
+		h := ownerHandler(c)
 		ctx, stop := context.WithCancel(t.Context())
 		var writer, readers sync.WaitGroup
 		writer.Go(func() {

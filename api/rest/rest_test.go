@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/go-msgpack/v2/codec"
 
 	"cube/api"
@@ -25,6 +24,8 @@ import (
 // echo is a cluster that returns its arguments, so that tests can check them. If err is set, all methods return it.
 type echo struct {
 	api.Admissions // nil: tested with real agents in internal/cubetest
+	api.Access     // nil: tested with a real server
+	api.AuditLog
 
 	err   error
 	query api.Query
@@ -316,10 +317,7 @@ func (e *echo) RestoreSnapshot(_ context.Context, r io.Reader, _ api.RestoreOpti
 
 func start(t *testing.T, e *echo) *Client {
 	t.Helper()
-	h := NewHandler(e, hclog.NewNullLogger())
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		h.ServeHTTP(w, r.WithContext(api.WithCaller(r.Context(), api.Caller{Name: "me", Owner: true})))
-	}))
+	s := httptest.NewServer(ownerHandler(e))
 	t.Cleanup(s.Close)
 	c := NewTransportClient(redirect{s.URL})
 	c.address = s.URL
@@ -513,7 +511,10 @@ func TestEveryMethod(t *testing.T) {
 			if d := cmp.Diff(want, got); d != "" {
 				t.Error(d)
 			}
-			if e.write != w || !cmp.Equal(direct.sent, e.sent) {
+			if e.write.Audit == nil || e.write.Audit.Who != w.Who {
+				t.Errorf("audit entry: %+v", e.write.Audit)
+			}
+			if e.write.Audit = nil; e.write != w || !cmp.Equal(direct.sent, e.sent) {
 				t.Errorf("got %+v with %+v, want %+v with %+v", e.sent, e.write, direct.sent, w)
 			}
 			e.sent = nil
@@ -659,7 +660,7 @@ func TestErrorsKeepTheirCode(t *testing.T) {
 
 // TestBadRequests checks the status and the message for invalid requests.
 func TestBadRequests(t *testing.T) {
-	s := httptest.NewServer(NewHandler(&echo{}, hclog.NewNullLogger()))
+	s := httptest.NewServer(ownerHandler(&echo{}))
 	defer s.Close()
 	deep := strings.Repeat(`{"Job":`, 20_000)
 	cases := []struct {
@@ -751,7 +752,7 @@ func TestBadRequests(t *testing.T) {
 // TestHugeBodyIsNotRead sends a request with a Content-Length of 10 GB. The response must arrive before the body is
 // sent.
 func TestHugeBodyIsNotRead(t *testing.T) {
-	s := httptest.NewServer(NewHandler(&echo{}, hclog.NewNullLogger()))
+	s := httptest.NewServer(ownerHandler(&echo{}))
 	defer s.Close()
 	for _, route := range []struct{ method, path string }{{"POST", "/v1/jobs"}, {"POST", "/v1/validate"},
 		{"PUT", "/v1/operator/snapshot"}} {

@@ -6,13 +6,12 @@ import (
 	"testing"
 
 	"github.com/go-chi/chi/v5"
-	"github.com/hashicorp/go-hclog"
 )
 
 // TestRouteTwice routes a request that another router has already routed. This happens when a server loses leadership
 // and regains it.
 func TestRouteTwice(t *testing.T) {
-	h := NewHandler(&echo{}, hclog.NewNullLogger())
+	h := ownerHandler(&echo{})
 	outside := chi.NewRouter()
 	outside.Mount("/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h.ServeHTTP(httptest.NewRecorder(), r)

@@ -19,6 +19,7 @@ type senderFunc = func(context.Context) (api.Role, string)
 // behalf, and some methods are restricted to servers.
 func NewRPCHandler(d api.Dispatcher, p api.Peer, sender senderFunc) CallFunc {
 	methods := make(map[string]CallFunc)
+	serveAccessPeer(methods, p, sender)
 	registering := func(in *api.Registration) string {
 		if in.Node == nil {
 			return ""

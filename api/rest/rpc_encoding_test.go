@@ -94,7 +94,10 @@ func TestLayouts(t *testing.T) {
 }
 
 // machines answers each call with fields from the request.
-type machines struct{ failing error }
+type machines struct {
+	api.AccessPeer
+	failing error
+}
 
 func (m machines) Register(_ context.Context, r *api.Registration) (*api.RegistrationAnswer, error) {
 	return &api.RegistrationAnswer{ClusterID: "of " + r.Node.Name, Verdicts: []api.Directive{api.DirectiveStop},

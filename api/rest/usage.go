@@ -31,6 +31,6 @@ func (c *Client) Usage(ctx context.Context, q api.UsageQuery) (*api.UsageReport,
 	if q.Stale {
 		v.Set("stale", "true")
 	}
-	report, _, err := get[*api.UsageReport](ctx, c, path("usage")+"?"+v.Encode(), api.Query{})
+	report, _, err := get[*api.UsageReport](ctx, c, routeUsage.path()+"?"+v.Encode(), api.Query{})
 	return report, err
 }

@@ -3,6 +3,7 @@ package cubetest
 import (
 	"context"
 	"net"
+	"net/http"
 	"net/netip"
 	"strings"
 
@@ -50,7 +51,7 @@ func socketAddress(addr string) string {
 	return netip.AddrPortFrom(a.Addr(), a.Port()+socketPortOffset).String()
 }
 
-// socket is an in-memory Unix socket. All of its connections come from root.
+// socket is an in-memory Unix socket. Connections come from root, unless they are made by Agent.UserAPI.
 type socket struct{ net.Listener }
 
 func (s socket) Accept() (net.Conn, error) {
@@ -58,12 +59,31 @@ func (s socket) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return rootConn{conn}, nil
+	return socketConn{conn}, nil
 }
 
-type rootConn struct{ net.Conn }
+type socketConn struct{ net.Conn }
 
-func (rootConn) PeerUID() int { return 0 }
+// The in-memory network has no users, so connections from userHost stand for the user UserUID.
+const (
+	UserUID  = 61234
+	userHost = "10.9.9.9"
+)
+
+func (c socketConn) PeerUID() int {
+	if strings.HasPrefix(c.RemoteAddr().String(), userHost+":") {
+		return UserUID
+	}
+	return 0
+}
+
+// UserAPI returns a client that connects to a server's socket as an unprivileged user.
+func (a *Agent) UserAPI() *rest.Client {
+	return rest.NewTransportClient(&http.Transport{DisableKeepAlives: true,
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return a.net.Host(userHost).Dial(ctx, socketAddress(a.IP+":5555"))
+		}})
+}
 
 // dialAPI connects to the agent's socket as root. For a client-only agent, it connects to the socket of the client's
 // current server, as the CLI does if both run on the same machine.

@@ -31,6 +31,8 @@ func TestDocumentation(t *testing.T) {
 	for _, page := range []string{
 		"README.md",
 		"website/docs/getting-started.md",
+		"website/docs/access.md",
+		"website/docs/audit.md",
 		"website/docs/updates.md",
 		"website/docs/troubleshooting.md",
 		"website/docs/nodes.md",
@@ -254,6 +256,8 @@ func normalize(s string) string {
 	for _, r := range []struct{ from, to string }{
 		{`/tmp/cube-dev-\d+|/\S*/data\b|/var/lib/cube`, "DIR"},
 		{`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d[.\d]*(Z|[+-]\d\d:\d\d)`, "TIME"},
+		{`\b\d{4}-\d\d-\d\d\b`, "DATE"},
+		{`\b[0-9a-f]{64}\b`, "HASH"},
 		{`\b\d\d:\d\d:\d\d\b`, "TIME"},
 		{`\b[0-9a-f]{32}\b|\b[0-9a-f]{16}\b|\b[0-9a-f]{12}\b|\b[0-9a-f]{8}\b`, "ID"},
 		{`\b(2\d{4}|3[01]\d{3})\b`, "PORT"},

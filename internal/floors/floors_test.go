@@ -30,7 +30,7 @@ jobspec                    api
 jobspec/convert            api jobspec
 api/attach                 api
 internal/local
-api/rest                   api internal/local internal/wire
+api/rest                   api internal/local internal/signal internal/wire
 client/driver              api
 client/driver/drivertest   api client/driver client/driver/cgroup
 client/driver/transcript   api client/driver
@@ -57,9 +57,11 @@ agent/server/loops         agent/server/members agent/server/raftnode agent/serv
                            fsm/balance fsm/deployment fsm/launch internal/seal internal/signal scheduler
                            scheduler/rollout
 internal/identity          api internal/atomicfile internal/seal internal/signal
-agent/server               agent/server/loops agent/server/members agent/server/raftnode agent/server/sessions api
-                           api/wording fsm fsm/balance fsm/launch internal/identity internal/seal internal/session
-                           internal/signal jobspec scheduler scheduler/rollout scheduler/whatif
+agent/server/auditlog      api internal/signal
+agent/server               agent/server/auditlog agent/server/loops agent/server/members agent/server/raftnode
+                           agent/server/sessions api api/wording fsm fsm/balance fsm/launch internal/identity
+                           internal/local internal/seal internal/session internal/signal jobspec scheduler
+                           scheduler/rollout scheduler/whatif
 agent/join                 api internal/identity
 agent                      agent/gossip agent/join agent/server api api/rest client client/device client/driver
                            client/driver/docker client/driver/raw_exec client/volume internal/atomicfile

@@ -148,7 +148,8 @@ func (p *planning) classify(plan *api.JobPlan) {
 			if row.ID == x.Allocation && row.Live() {
 				row.Desired = api.DesiredStop
 				p.end(row, api.PhaseComplete)
-				p.victims[plan.Job] = append(p.victims[plan.Job], api.InstanceName(row.Job, row.Task, row.Slot))
+				name := api.NameSeenBy(plan.Job, api.InstanceName(row.Job, row.Task, row.Slot))
+				p.victims[plan.Job] = append(p.victims[plan.Job], name)
 			}
 		}
 	}

@@ -27,6 +27,9 @@ func (d *Driver) withPortHolder(ctx context.Context, c *driver.Config, err error
 		return err
 	}
 	for _, s := range running {
+		if api.NameSeenBy(c.Job, s.Labels[labelJob]) == api.HiddenName {
+			continue
+		}
 		for _, p := range s.Ports {
 			if int(p.PublicPort) == conflict.Port && p.IP == c.Address {
 				conflict.Holder = api.NewReason(api.ReasonPortHolder, containerName(s), s.Labels[labelJob])

@@ -1,0 +1,100 @@
+package server
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"cube/api"
+	"cube/fsm"
+)
+
+// Size limits for the fields of an audit entry, in bytes.
+const (
+	maxAuditObject = 4096 // a file can contain many jobs
+	maxAuditText   = 256
+)
+
+// about returns w with the object and the details that the audit log should show. Use it if the request path has no
+// name or only an ID prefix.
+func about(w api.WriteMeta, object, detail string) api.WriteMeta {
+	if w.Audit != nil {
+		e := *w.Audit
+		e.Object = object
+		e.Detail = detail
+		w.Audit = &e
+	}
+	return w
+}
+
+// auditEntryFor completes the audit entry for a command. It returns nil unless a user requested the command.
+func auditEntryFor(body fsm.Body, o origin) *api.AuditEntry {
+	if o.Audit == nil {
+		return nil
+	}
+	e := *o.Audit
+	object, detail := describeCommand(body)
+	e.Who = cmp.Or(e.Who, o.Who)
+	e.Object = auditText(cmp.Or(object, e.Object), maxAuditObject)
+	e.Detail = auditText(cmp.Or(detail, e.Detail), maxAuditText)
+	return &e
+}
+
+// describeCommand selects what the audit log shows of a command. Nothing else is recorded, so new commands and fields
+// cannot leak secrets into it.
+func describeCommand(body fsm.Body) (object, detail string) {
+	switch b := body.(type) {
+	case *fsm.RegisterJobs:
+		var names []string
+		for _, j := range b.Jobs {
+			names = append(names, j.Name)
+		}
+		return strings.Join(names, " "), ""
+	case *fsm.ScaleJob:
+		return b.Name, auditFields("task", b.Task, "count", b.Count)
+	case *fsm.RevertJob:
+		return b.Name, auditFields("to", b.To)
+	case *fsm.TagVersion:
+		return b.Name, auditFields("version", b.Version, "tag", b.Tag, "remove", b.Remove)
+	case *fsm.SetEligibility:
+		return "", auditFields("eligible", !b.Ineligible)
+	case *fsm.AcceptMember:
+		return b.Member.Name, auditFields("role", b.Member.Role, "id", b.Member.ID,
+			"invitation", fmt.Sprintf("%.8s", b.Invitation))
+	case *fsm.InviteMachines:
+		i := b.Invitation
+		return fmt.Sprintf("%.8s", i.ID), auditFields("role", i.Role, "count", i.Remaining)
+	case *fsm.GrantRole:
+		return b.Who, describeGrant(b.GrantRequest)
+	case *fsm.RevokeRoles:
+		return b.Who, auditFields("role", b.Role, "namespace", b.Namespace)
+	}
+	return "", ""
+}
+
+func describeGrant(r api.GrantRequest) string {
+	duration := ""
+	if r.For > 0 {
+		duration = api.Brief(r.For)
+	}
+	return auditFields("role", r.Role, "namespace", cmp.Or(r.Namespace, "*"), "for", duration)
+}
+
+// auditFields formats pairs of keys and values as key=value. It omits empty values.
+func auditFields(pairs ...any) string {
+	var fields []string
+	for i := 0; i < len(pairs); i += 2 {
+		if value := fmt.Sprint(pairs[i+1]); value != "" {
+			fields = append(fields, fmt.Sprintf("%s=%s", pairs[i], value))
+		}
+	}
+	return strings.Join(fields, " ")
+}
+
+// credentialPattern matches tokens and invitations, which users sometimes paste where a name belongs.
+var credentialPattern = regexp.MustCompile(`(cube_|cube1-\w{20,}-)[\w-]{16,}`)
+
+func auditText(text string, limit int) string {
+	return api.Shorten(credentialPattern.ReplaceAllString(text, "${1}(redacted)"), limit)
+}

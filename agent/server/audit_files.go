@@ -1,0 +1,150 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"cube/agent/server/auditlog"
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/signal"
+)
+
+const (
+	// auditWriteInterval batches writes to the audit files, so that they don't compete with Raft for the disk.
+	auditWriteInterval = 200 * time.Millisecond
+	// auditFetchPatience is how long a leader waits for unreachable servers that may have the entries it lacks. It
+	// refuses exec and snapshots in the meantime.
+	auditFetchPatience = time.Minute
+	auditFetchBytes    = 2 << 20
+	// peerCallTimeout limits calls to other servers that a user is waiting for.
+	peerCallTimeout = 5 * time.Second
+)
+
+// errAuditBehind means that the entries that the files need next are not in this server's state.
+var errAuditBehind = errors.New("it is still catching up with the other servers")
+
+// auditFiles is this server's copy of the audit log.
+type auditFiles struct {
+	layout   auditlog.Layout
+	refusals *auditlog.Refusals
+
+	mu     sync.Mutex // guards writer
+	writer auditlog.Writer
+}
+
+func newAuditFiles(cfg *Config) *auditFiles {
+	dir := filepath.Join(cfg.DataDir, "audit")
+	// A file takes about 3 MiB, which is small enough to read in one piece.
+	entries := auditlog.Layout{Dir: dir, Name: "audit", PerFile: 10_000, Keep: 100}
+	refusals := auditlog.Layout{Dir: dir, Name: "denied", PerFile: 10_000, Keep: 10}
+	return &auditFiles{layout: entries, writer: auditlog.Writer{Layout: entries, NoSync: cfg.Dev},
+		refusals: auditlog.NewRefusals(auditlog.Writer{Layout: refusals, NoSync: cfg.Dev})}
+}
+
+// write appends the entries of tail that the files lack, and returns the Seq at which the files ended before. Unless
+// skip is set, it returns errAuditBehind rather than leave a gap.
+func (f *auditFiles) write(tail fsm.AuditTail, skip bool) (uint64, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	written, err := f.writer.Head()
+	switch {
+	case err != nil:
+		return 0, err
+	case written.Seq < tail.Start() && !skip:
+		return written.Seq, errAuditBehind
+	}
+	return written.Seq, f.writer.Append(tail.Lines, tail.Head)
+}
+
+// awaitAuditFiles brings the files up to date with a state that includes the entry seq, and returns that state's tail.
+func (s *Server) awaitAuditFiles(ctx context.Context, seq uint64) (fsm.AuditTail, error) {
+	ctx, cancel := context.WithTimeout(ctx, peerCallTimeout)
+	defer cancel()
+	for {
+		changed := s.machine.Watch(fsm.WatchKey{Table: fsm.TableAudit})
+		tail := s.machine.Snapshot().AuditTail()
+		if _, err := s.audit.write(tail, false); tail.Head.Seq >= seq && !errors.Is(err, errAuditBehind) {
+			return tail, err
+		}
+		if !signal.Wait(ctx, changed, time.Now().Add(auditWriteInterval)) {
+			return tail, errAuditBehind
+		}
+	}
+}
+
+// writeAuditFiles copies new audit entries from the state to the files until ctx is done. Errors don't stop the server.
+func (s *Server) writeAuditFiles(ctx context.Context) error {
+	failing, progressAt := false, time.Now()
+	for {
+		changed := s.machine.Watch(fsm.WatchKey{Table: fsm.TableAudit})
+		tail := s.machine.Snapshot().AuditTail()
+		written, err := s.audit.write(tail, false)
+		if ctx.Err() != nil {
+			return nil
+		}
+		if errors.Is(err, errAuditBehind) {
+			impatient := s.leadership.Load() != nil && time.Since(progressAt) > auditFetchPatience
+			if err = s.fetchAuditLines(ctx, written, tail, impatient); err == nil {
+				continue
+			}
+		}
+		if err != nil && !failing && !errors.Is(err, errAuditBehind) {
+			s.logger.Error("failed to write the audit log: refusing exec, secret reads and snapshots", "error", err)
+			failing = true
+		}
+		if err == nil {
+			signal.Wait(ctx, changed, time.Time{})
+			failing, progressAt = false, time.Now()
+		}
+		signal.Pause(ctx, auditWriteInterval)
+	}
+}
+
+// fetchAuditLines copies entries from another server's files. This is necessary after catching up by snapshot. If no
+// server has the next entry, it skips to the oldest one that still exists.
+func (s *Server) fetchAuditLines(ctx context.Context, written uint64, tail fsm.AuditTail, impatient bool) error {
+	after := max(written, s.audit.layout.Oldest(tail.Head.Seq)-1)
+	oldest, allAnswered := tail, s.inConfiguration(s.cfg.ID)
+	for _, peer := range s.node.Servers() {
+		if string(peer.ID) == s.cfg.ID || oldest.Start() <= after {
+			continue
+		}
+		call, cancel := context.WithTimeout(ctx, peerCallTimeout)
+		lines, err := s.peer(string(peer.ID)).AuditLines(call, &after)
+		cancel()
+		allAnswered = allAnswered && err == nil
+		if err != nil || len(*lines) == 0 {
+			continue
+		}
+		last, ok := api.ParseAuditLine((*lines)[len(*lines)-1])
+		found := fsm.AuditTail{Head: last.Head(), Lines: *lines}
+		if ok && found.Start() >= after && found.Start() < oldest.Start() {
+			oldest = found
+		}
+	}
+	if oldest.Start() > after {
+		if ctx.Err() != nil || !allAnswered && !impatient {
+			return errAuditBehind
+		}
+		s.logger.Error("no reachable server has these audit entries", "first", after+1, "last", oldest.Start())
+	}
+	_, err := s.audit.write(oldest, true)
+	return err
+}
+
+// AuditLines implements api.AccessPeer.
+func (s *Server) AuditLines(_ context.Context, after *uint64) (*[]string, error) {
+	lines, err := s.audit.layout.LinesAfter(*after, auditFetchBytes)
+	return &lines, err
+}
+
+func (s *Server) writeRefusals(ctx context.Context) error {
+	s.audit.refusals.Run(ctx, func(err error) {
+		s.logger.Error("failed to write refused requests to the audit log", "error", err)
+	})
+	return nil
+}

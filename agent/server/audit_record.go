@@ -1,0 +1,64 @@
+package server
+
+import (
+	"context"
+
+	"cube/api"
+	"cube/fsm"
+)
+
+// RecordAccess adds e to the audit log before something sensitive is disclosed. It fails unless the entry is both
+// committed and in this server's files.
+func (s *Server) RecordAccess(ctx context.Context, e api.AuditEntry) error {
+	// Check the disk first, so that the log doesn't show each refused attempt as allowed.
+	_, err := s.awaitAuditFiles(ctx, 0)
+	if err == nil {
+		var head *api.AuditHead
+		if head, err = s.commitAuditOnLeader(ctx, &e); err != nil {
+			return err
+		}
+		_, err = s.awaitAuditFiles(ctx, head.Seq)
+	}
+	if err != nil {
+		return api.Errorf(api.CodeUnavailable, "this request must be audited, but server %s cannot write its audit "+
+			"log: %w", s.cfg.Name, err)
+	}
+	return nil
+}
+
+// recordChange audits a change that is not made by a command. Unlike RecordAccess, it doesn't depend on the audit
+// files, so operators can still repair the cluster. e is nil for calls from within the process.
+func (s *Server) recordChange(ctx context.Context, e *api.AuditEntry) error {
+	if e == nil {
+		return nil
+	}
+	_, err := s.commitAuditOnLeader(ctx, e)
+	return err
+}
+
+func (s *Server) commitAuditOnLeader(ctx context.Context, e *api.AuditEntry) (*api.AuditHead, error) {
+	// Retry even if the outcome is unknown. A duplicate entry is harmless.
+	return callLeader(ctx, s, func(err error) bool { return notWritten(err) || lostLeadership(err) },
+		func() (*api.AuditHead, error) { return s.CommitAudit(ctx, e) },
+		func(leader string) (*api.AuditHead, error) { return s.peer(leader).CommitAudit(ctx, e) })
+}
+
+// CommitAudit implements api.AccessPeer.
+func (s *Server) CommitAudit(_ context.Context, e *api.AuditEntry) (*api.AuditHead, error) {
+	if _, err := s.currentLeadership(); err != nil {
+		return nil, err
+	}
+	if _, err := s.proposer.apply(&fsm.RecordAccess{}, origin{Who: e.Who, Audit: e}); err != nil {
+		return nil, err
+	}
+	head := s.machine.Snapshot().AuditTail().Head
+	return &head, nil
+}
+
+// RecordRefusal counts a request or connection that this server has refused. It does not block.
+func (s *Server) RecordRefusal(e api.AuditEntry) {
+	e.Server = s.cfg.Name
+	e.Object = auditText(e.Object, maxAuditText)
+	e.Detail = auditText(e.Detail, maxAuditText)
+	s.audit.refusals.Add(e)
+}

@@ -1,0 +1,143 @@
+package auditlog
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"cube/api"
+	"cube/internal/signal"
+)
+
+const (
+	// maxPending is the number of different refusals between two writes. It applies separately to known and unknown
+	// callers, so that strangers cannot hide what users are trying. Further refusals are only counted.
+	maxPending = 100
+	// Refusals are written after minDelay. The delay doubles while they keep coming, so that even a constant flood
+	// takes days to push older entries out of the files.
+	minDelay = 5 * time.Second
+	maxDelay = 10 * time.Minute
+)
+
+// Refusals is one server's chain of refused requests. It is not replicated, because strangers must not be able to write
+// to the Raft log. It is safe for concurrent use.
+type Refusals struct {
+	added chan struct{}
+
+	mu       sync.Mutex // guards the next three fields; never held during I/O
+	pending  []api.AuditEntry
+	position map[api.AuditEntry]int // index in pending, by entry without time and count
+	distinct map[bool]int           // number of pending entries, by whether the caller is known
+
+	writing sync.Mutex // guards the fields below
+	files   Writer
+	lines   []string // chained, but not written yet
+	head    api.AuditHead
+}
+
+// NewRefusals returns a log that is stored in the given files.
+func NewRefusals(files Writer) *Refusals {
+	return &Refusals{files: files, added: make(chan struct{}, 1), position: map[api.AuditEntry]int{},
+		distinct: map[bool]int{}}
+}
+
+// Add counts a refusal. It never waits for the disk.
+func (r *Refusals) Add(e api.AuditEntry) {
+	e.Result = api.AuditDenied
+	known := e.Who != ""
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if _, seen := r.position[e]; !seen && r.distinct[known] >= maxPending {
+		e = api.AuditEntry{Who: e.Who, Server: e.Server, Result: e.Result, Action: "other",
+			Detail: "too many different refusals to list"}
+		if _, seen := r.position[e]; !seen && r.distinct[known] >= 2*maxPending {
+			e.Who = ""
+		}
+	}
+	i, seen := r.position[e]
+	if !seen {
+		i = len(r.pending)
+		r.position[e] = i
+		r.distinct[known]++
+		e.At = time.Now().UTC()
+		r.pending = append(r.pending, e)
+	}
+	r.pending[i].Count++
+	select {
+	case r.added <- struct{}{}:
+	default:
+	}
+}
+
+// Flush writes the pending refusals and returns the head of the chain.
+func (r *Refusals) Flush() (api.AuditHead, error) {
+	r.writing.Lock()
+	defer r.writing.Unlock()
+	// Retry a failed write first. Until it succeeds, new refusals stay in pending, whose size is limited.
+	err := r.files.Append(r.lines, r.head)
+	if err != nil {
+		return r.head, err
+	}
+	r.lines = nil
+	if r.head, err = r.files.Head(); err != nil {
+		return r.head, err
+	}
+	for _, e := range r.take() {
+		var line string
+		line, r.head = r.head.Append(e)
+		r.lines = append(r.lines, line)
+	}
+	return r.head, r.files.Append(r.lines, r.head)
+}
+
+func (r *Refusals) take() []api.AuditEntry {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	pending := r.pending
+	r.pending = nil
+	clear(r.position)
+	clear(r.distinct)
+	return pending
+}
+
+// Run writes refusals until ctx is done, and once more before it returns.
+func (r *Refusals) Run(ctx context.Context, failed func(error)) {
+	var delay time.Duration
+	for ctx.Err() == nil {
+		idleSince := time.Now()
+		signal.Wait(ctx, r.added, time.Time{})
+		if delay = min(2*delay, maxDelay); time.Since(idleSince) >= delay {
+			delay = minDelay
+		}
+		signal.Pause(ctx, delay)
+		select {
+		case <-r.added: // covered by this write
+		default:
+		}
+		if _, err := r.Flush(); err != nil {
+			failed(err)
+		}
+	}
+}
+
+// Search is like Layout.Search, and includes the pending refusals.
+func (r *Refusals) Search(ctx context.Context, q api.AuditQuery) (*api.AuditPage, error) {
+	head, err := r.Flush()
+	if err != nil {
+		return nil, err
+	}
+	return r.files.Search(ctx, q, head.Seq)
+}
+
+// Verify checks the files against the head in memory. See Layout.Verify.
+func (r *Refusals) Verify(ctx context.Context) error {
+	head, err := r.Flush()
+	if err != nil {
+		return err
+	}
+	return r.files.Verify(ctx, head.Seq, map[uint64]string{head.Seq: head.Hash}, func() uint64 {
+		r.writing.Lock()
+		defer r.writing.Unlock()
+		return r.head.Seq
+	})
+}

@@ -1,0 +1,151 @@
+package server
+
+import (
+	"context"
+	"fmt"
+
+	"cube/api"
+	"cube/fsm"
+)
+
+// parseAuthorized parses a submission and checks that the caller may run every job in it. The check cannot happen any
+// earlier, because only the parsed file tells which namespaces, drivers and volumes it uses.
+func (s *Server) parseAuthorized(ctx context.Context, sub api.Submission) ([]*api.Job, error) {
+	jobs, err := s.parseSubmission(ctx, sub)
+	if err != nil {
+		return nil, err
+	}
+	check := s.newHostCheck(ctx)
+	for _, j := range jobs {
+		if err := check.permissions.RequireFor(api.CapRun, j.Name); err != nil {
+			return nil, fmt.Errorf("job %q: %w", j.Name, err)
+		}
+		if err := check.newVersion(j); err != nil {
+			return nil, err
+		}
+		// A new version inherits the sticky disks of the current one, and can be made to revert to it.
+		if err := check.currentVersion(j.Name); err != nil {
+			return nil, err
+		}
+	}
+	return jobs, nil
+}
+
+// hostCheck enforces api.CapHost for one request. Callers need it to choose what runs with access to a node's own files
+// or processes.
+type hostCheck struct {
+	permissions *api.Permissions
+	snapshot    func() *fsm.Snapshot
+	volumes     map[string]map[string]bool // cache for volumesOf
+}
+
+func (s *Server) newHostCheck(ctx context.Context) *hostCheck {
+	return &hostCheck{permissions: api.PermissionsFrom(ctx), snapshot: s.machine.Snapshot}
+}
+
+func (c *hostCheck) exempt(job string) bool {
+	namespace, _ := api.SplitName(job)
+	return c.permissions.Allows(api.CapHost, namespace)
+}
+
+// currentVersion checks the current version of a job, if the job exists.
+func (c *hostCheck) currentVersion(name string) error {
+	if c.exempt(name) {
+		return nil
+	}
+	if j := c.snapshot().Job(name); j != nil {
+		return c.tasks(name, j.Tasks...)
+	}
+	return nil
+}
+
+// newVersion checks a version that is about to be submitted. Its volumes must already exist. Otherwise, the job could
+// wait for a host directory of that name to appear.
+func (c *hostCheck) newVersion(j *api.Job) error {
+	if c.exempt(j.Name) {
+		return nil
+	}
+	namespace, _ := api.SplitName(j.Name)
+	for _, t := range j.Tasks {
+		for _, v := range t.Volumes {
+			if _, exists := c.volumesOf(namespace)[v.Source]; !exists {
+				return api.Errorf(api.CodeForbidden, "job %[1]q uses volume %[2]s, which was not created for "+
+					"namespace %[3]s. Run 'cube volume create -namespace %[3]s %[2]s' first",
+					j.Name, v.Source, namespace)
+			}
+		}
+	}
+	return c.tasks(j.Name, j.Tasks...)
+}
+
+// instance checks the version that an instance is running.
+func (c *hostCheck) instance(row api.AllocationRow) error {
+	if c.exempt(row.Job) {
+		return nil
+	}
+	j := c.snapshot().JobVersion(row.Job, row.Version)
+	if j == nil || j.Task(row.Task) == nil {
+		return jobNotFound(row.Job)
+	}
+	t, n := j.Task(row.Task), c.snapshot().Node(row.Node)
+	if api.TraitsOf(t.Driver).HostFiles {
+		return c.refusal(j.Name, "the "+t.Driver+" driver")
+	}
+	for _, v := range t.Volumes {
+		// A directory stays mounted after it has been removed from the node's configuration.
+		if n == nil || n.Volume(v.Source) == nil || n.Volume(v.Source).Made == nil {
+			return c.refusal(j.Name, "the host volume "+v.Source)
+		}
+	}
+	return nil
+}
+
+// forbiddenVersions returns the versions of a job that the caller could not submit.
+func (c *hostCheck) forbiddenVersions(name string) (versions []uint64) {
+	for _, j := range c.snapshot().Versions(name) {
+		if c.newVersion(j) != nil {
+			versions = append(versions, j.Version)
+		}
+	}
+	return versions
+}
+
+func (c *hostCheck) tasks(job string, tasks ...*api.Task) error {
+	namespace, _ := api.SplitName(job)
+	for _, t := range tasks {
+		if api.TraitsOf(t.Driver).HostFiles {
+			return c.refusal(job, "the "+t.Driver+" driver")
+		}
+		for _, v := range t.Volumes {
+			if c.volumesOf(namespace)[v.Source] {
+				return c.refusal(job, "the host volume "+v.Source)
+			}
+		}
+	}
+	return nil
+}
+
+func (c *hostCheck) refusal(job, what string) error {
+	return fmt.Errorf("job %q uses %s: %w", job, what, c.permissions.RequireFor(api.CapHost, job))
+}
+
+// volumesOf returns the names of the volumes that a namespace can use. The value is true if any node defines a volume
+// of that name in its configuration.
+func (c *hostCheck) volumesOf(namespace string) map[string]bool {
+	if names, ok := c.volumes[namespace]; ok {
+		return names
+	}
+	names := map[string]bool{}
+	for n := range c.snapshot().Nodes() {
+		for i := range n.Volumes {
+			if v := &n.Volumes[i]; volumeIsFor(v, namespace) {
+				names[v.Name] = names[v.Name] || v.Made == nil
+			}
+		}
+	}
+	if c.volumes == nil {
+		c.volumes = map[string]map[string]bool{}
+	}
+	c.volumes[namespace] = names
+	return names
+}

@@ -1,0 +1,58 @@
+package server
+
+import (
+	"fmt"
+	"slices"
+
+	"cube/api"
+)
+
+// volumeIsFor reports whether jobs in the namespace can use v.
+func volumeIsFor(_ *api.NodeVolume, namespace string) bool { return namespace == api.DefaultNamespace }
+
+func seesVolume(p *api.Permissions, v *api.NodeVolume) bool {
+	return p.SeesAll() || slices.ContainsFunc(p.Grants, func(g api.Grant) bool { return volumeIsFor(v, g.Namespace) })
+}
+
+// seesVolumeView is like seesVolume. If the volume no longer exists, only its users tell whose it was.
+func seesVolumeView(p *api.Permissions, v *api.VolumeView) bool {
+	return p.SeesAll() || !v.Gone && seesVolume(p, &v.NodeVolume) || slices.ContainsFunc(volumeJobs(v), p.Sees)
+}
+
+// volumeJobs returns the jobs that use v or have data in it.
+func volumeJobs(v *api.VolumeView) (jobs []string) {
+	for _, c := range v.Claims {
+		jobs = append(jobs, c.Job)
+	}
+	for _, b := range v.Bindings {
+		jobs = append(jobs, b.Job)
+	}
+	return jobs
+}
+
+// authorizeVolumeChange checks that the caller may delete, move or release v. A volume that was created for a namespace
+// belongs to those who can run jobs there. All others are part of their node.
+func authorizeVolumeChange(p *api.Permissions, v *api.VolumeView) error {
+	switch {
+	case p.Allows(api.CapNode, api.AllNamespaces):
+		return nil
+	case !v.Gone && v.Made == nil,
+		slices.ContainsFunc(volumeJobs(v), func(job string) bool { return !p.Sees(job) }):
+		return fmt.Errorf("volume %s is a host volume or is used by another namespace: %w", v.Name,
+			p.Require(api.CapNode, api.AllNamespaces))
+	}
+	for _, job := range volumeJobs(v) {
+		if err := p.RequireFor(api.CapRun, job); err != nil {
+			return err
+		}
+	}
+	if v.Gone {
+		return nil
+	}
+	for _, g := range p.Grants {
+		if g.Namespace != api.AllNamespaces && volumeIsFor(&v.NodeVolume, g.Namespace) {
+			return p.Require(api.CapRun, g.Namespace)
+		}
+	}
+	return p.Require(api.CapRun, api.AllNamespaces)
+}

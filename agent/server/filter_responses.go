@@ -1,0 +1,85 @@
+package server
+
+import (
+	"iter"
+	"slices"
+
+	"cube/api"
+)
+
+// Nodes are shared by all namespaces. The functions in this file remove the jobs, instances and volumes of other
+// namespaces from responses about them. Totals, such as a node's reserved memory, are not filtered.
+
+func visibleRows(p *api.Permissions, rows iter.Seq[api.AllocationRow]) iter.Seq[api.AllocationRow] {
+	if p.SeesAll() {
+		return rows
+	}
+	return func(yield func(api.AllocationRow) bool) {
+		for row := range rows {
+			if p.Sees(row.Job) && !yield(row) {
+				return
+			}
+		}
+	}
+}
+
+func filterNode(p *api.Permissions, v *api.NodeView) *api.NodeView {
+	if p.SeesAll() {
+		return v
+	}
+	v.Volumes = slices.DeleteFunc(slices.Clone(v.Volumes), func(v api.NodeVolume) bool { return !seesVolume(p, &v) })
+	v.MovingVolumes = slices.DeleteFunc(slices.Clone(v.MovingVolumes),
+		func(name string) bool { return v.Volume(name) == nil })
+	use := map[string]api.VolumeUsers{}
+	for name, users := range v.VolumeUse {
+		if v.Volume(name) != nil {
+			use[name] = users
+		}
+	}
+	v.VolumeUse = use
+	return v
+}
+
+func filterDrain(p *api.Permissions, d *api.DrainStatus) *api.DrainStatus {
+	for i, left := range d.Left {
+		if !p.Sees(left.Name) {
+			d.Left[i] = api.DrainingInstance{Name: api.HiddenName, Desired: left.Desired, Phase: left.Phase,
+				Waits: "waiting for instances in other namespaces"}
+		}
+	}
+	d.Volumes = visibleMoves(p, d.Volumes)
+	return d
+}
+
+func visibleMoves(p *api.Permissions, moves []*api.VolumeMove) []*api.VolumeMove {
+	return slices.DeleteFunc(slices.Clone(moves), func(m *api.VolumeMove) bool { return !seesVolume(p, &m.Volume) })
+}
+
+func filterVolumeUsers(p *api.Permissions, volumes []*api.VolumeView) []*api.VolumeView {
+	for _, v := range volumes {
+		v.Claims = slices.DeleteFunc(v.Claims, func(c api.VolumeClaim) bool { return !p.Sees(c.Job) })
+		v.Bindings = slices.DeleteFunc(v.Bindings, func(b api.VolumeBinding) bool { return !p.Sees(b.Job) })
+	}
+	return volumes
+}
+
+func filterNodeLoss(p *api.Permissions, check *api.NodeLossCheck) *api.NodeLossCheck {
+	for i := range check.Critical {
+		if loss := &check.Critical[i]; !p.Sees(loss.Instance) {
+			loss.Instance = api.HiddenName
+			loss.Lacks = api.Filter{}
+		}
+	}
+	return check
+}
+
+func seesEvent(p *api.Permissions, e *api.Event) bool {
+	switch {
+	case p.SeesAll():
+		return true
+	case e.Job != "":
+		return p.Sees(e.Job)
+	}
+	return e.Type.Topic() == api.TopicNode &&
+		!api.HasReason(e.Detail, api.ReasonVolumeAdded, api.ReasonVolumeChanged, api.ReasonVolumeRemoved)
+}

@@ -1,0 +1,152 @@
+package api
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+)
+
+// AuditResult is the outcome of an audited request.
+type AuditResult string
+
+const (
+	AuditOK      AuditResult = "ok"      // the change was applied
+	AuditFailed  AuditResult = "failed"  // the change was authorized, but the state machine rejected it
+	AuditAllowed AuditResult = "allowed" // the request was authorized and recorded before it was carried out
+	AuditDenied  AuditResult = "denied"  // the caller was unknown or lacked a capability
+)
+
+// AuditEntry records who did what. It never contains request bodies, secret values or tokens.
+type AuditEntry struct {
+	Seq     uint64 // position in the chain, starting at 1; each server numbers its refusals separately
+	Index   uint64 `json:",omitempty"` // Raft index; 0 for refusals
+	At      time.Time
+	Who     string     `json:",omitempty"` // "" if the caller is unknown
+	Method  AuthMethod `json:",omitempty"`
+	TokenID string     `json:",omitempty"`
+	From    string     `json:",omitempty"`
+	Action  string     // such as job.stop
+	Object  string     `json:",omitempty"` // several names are separated by spaces
+	Detail  string     `json:",omitempty"`
+	Result  AuditResult
+	Error   Code   `json:",omitempty"` // set if Result is AuditFailed
+	Server  string `json:",omitempty"` // the server that refused the request
+	Count   int    `json:",omitempty"` // number of identical refusals; At is the time of the first
+	Prev    string `json:",omitempty"` // Hash of the previous entry
+	Hash    string `json:",omitempty"`
+}
+
+// NewAuditEntry describes a request by c.
+func NewAuditEntry(c Caller, action, object string) AuditEntry {
+	return AuditEntry{Who: c.Name, Method: c.Method, TokenID: c.TokenID, From: c.From, Action: action, Object: object}
+}
+
+type auditKey struct{}
+
+// WithAudit returns a context that carries the description of a request.
+func WithAudit(ctx context.Context, e AuditEntry) context.Context {
+	return context.WithValue(ctx, auditKey{}, &e)
+}
+
+// AuditFrom returns the description of a request, which must not be modified. It returns nil for ordinary reads and for
+// calls from within the process.
+func AuditFrom(ctx context.Context) *AuditEntry {
+	e, _ := ctx.Value(auditKey{}).(*AuditEntry)
+	return e
+}
+
+// Limits on the number of entries in an AuditPage.
+const (
+	DefaultAuditLimit = 100
+	MaxAuditLimit     = 10_000
+)
+
+// AuditQuery selects audit entries. Empty fields match everything.
+type AuditQuery struct {
+	Who          string // "bob" also matches bob@s1
+	Action       string // "job" also matches job.stop
+	Object       string // prefix of a name
+	Result       AuditResult
+	Since, Until time.Time
+	// After selects the first entries that follow this Seq, without refusals. If it is nil, the most recent entries
+	// are selected.
+	After *uint64
+	Limit int // default: DefaultAuditLimit
+}
+
+// Check returns an error if the query is invalid.
+func (q *AuditQuery) Check() error {
+	switch {
+	case q.Limit < 0 || q.Limit > MaxAuditLimit:
+		return Errorf(CodeInvalid, "limit must be between 1 and %d, got %d", MaxAuditLimit, q.Limit)
+	case q.After != nil && q.Result == AuditDenied:
+		return Errorf(CodeInvalid, "after cannot select denied requests, which have no cluster-wide number: use since")
+	case q.Result == "":
+		return nil
+	}
+	return checkChoice("result", q.Result, []AuditResult{AuditOK, AuditFailed, AuditAllowed, AuditDenied})
+}
+
+// Matches reports whether e passes the query's filters.
+func (q *AuditQuery) Matches(e *AuditEntry) bool {
+	who := strings.TrimPrefix(strings.TrimPrefix(q.Who, "unix:"), "token:")
+	isObject := func(name string) bool { return strings.HasPrefix(name, q.Object) }
+	return (q.Who == "" || strings.HasPrefix(strings.TrimPrefix(e.Who, "token:")+"@", who+"@")) &&
+		(q.Action == "" || strings.HasPrefix(e.Action+".", q.Action+".")) &&
+		(q.Object == "" || slices.ContainsFunc(strings.Fields(e.Object), isObject)) &&
+		(q.Result == "" || q.Result == e.Result) &&
+		!e.At.Before(q.Since) && (q.Until.IsZero() || !e.At.After(q.Until))
+}
+
+// AuditPage is the response to an AuditQuery.
+type AuditPage struct {
+	Entries  []AuditEntry // oldest first
+	More     bool         `json:",omitempty"` // the limit was reached
+	Warnings []string     `json:",omitempty"` // why entries may be missing
+}
+
+// AuditStatus is the outcome of verifying one server's audit files.
+type AuditStatus string
+
+const (
+	AuditIntact    AuditStatus = "intact"
+	AuditDamaged   AuditStatus = "damaged"
+	AuditUnchecked AuditStatus = "unchecked" // the server is unreachable or has not written all entries yet
+)
+
+// AuditCopy describes one server's audit files.
+type AuditCopy struct {
+	Server  string
+	Status  AuditStatus
+	Seq     uint64 `json:",omitempty"` // first damaged entry
+	Problem string `json:",omitempty"`
+}
+
+// AuditVerification is the result of checking every server's audit files against the replicated state.
+type AuditVerification struct {
+	Head    AuditHead
+	Servers []AuditCopy // sorted by name
+}
+
+// AuditLog is the API for reading the audit log.
+type AuditLog interface {
+	// AuditEntries returns CodeTooOld if entries that follow AuditQuery.After have been deleted.
+	AuditEntries(ctx context.Context, q AuditQuery) (*AuditPage, error)
+	VerifyAudit(ctx context.Context) (*AuditVerification, error)
+}
+
+// AccessPeer contains the calls between servers for access control and auditing. Followers answer all of them except
+// CommitAudit.
+type AccessPeer interface {
+	// LookupUser finds an account on the server's machine by name or user ID.
+	LookupUser(ctx context.Context, name *string) (*LocalUser, error)
+	// CommitAudit adds an entry to the audit log and returns the new head.
+	CommitAudit(ctx context.Context, e *AuditEntry) (*AuditHead, error)
+	// AuditLines returns some of the oldest lines in the server's files that follow the given Seq.
+	AuditLines(ctx context.Context, after *uint64) (*[]string, error)
+	// Refusals returns the requests that the server has refused.
+	Refusals(ctx context.Context, q *AuditQuery) (*AuditPage, error)
+	// VerifyAuditCopy checks the server's files, which must include the given head.
+	VerifyAuditCopy(ctx context.Context, head *AuditHead) (*AuditCopy, error)
+}

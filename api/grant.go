@@ -1,0 +1,170 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+)
+
+// AllNamespaces is the Namespace of a grant that applies to the whole cluster.
+const AllNamespaces = ""
+
+// Grant gives a role to a person, a robot's token or a server's local user. Grants only add rights.
+type Grant struct {
+	Subject   string // matches Caller.Subject
+	Who       string // the subject as users type it: alice, token:ci or unix:bob@s1
+	Role      AccessRole
+	Namespace string    `json:",omitempty"`
+	Expires   time.Time `json:",omitzero"` // zero if the grant is permanent
+	By        string
+	At        time.Time
+}
+
+// Expired reports whether the grant has ended at the given time.
+func (g *Grant) Expired(now time.Time) bool { return !g.Expires.IsZero() && !now.Before(g.Expires) }
+
+// Allows reports whether the grant includes c in a namespace, which may be AllNamespaces.
+func (g *Grant) Allows(c Capability, namespace string) bool {
+	return g.Role.Has(c) && (g.Namespace == AllNamespaces || g.Namespace == namespace && !c.ClusterWide())
+}
+
+// Summary returns a phrase such as "viewer in namespace shop".
+func (g *Grant) Summary() string { return string(g.Role) + " " + inNamespace(g.Namespace) }
+
+func inNamespace(namespace string) string {
+	if namespace == AllNamespaces {
+		return "in all namespaces"
+	}
+	return "in namespace " + namespace
+}
+
+// Grantee returns the name under which roles are granted to the caller.
+func (c Caller) Grantee() string {
+	if c.Method == AuthSocket {
+		return "unix:" + c.Name
+	}
+	return strings.TrimPrefix(c.Subject, "user:")
+}
+
+// maxGrantDuration keeps expiry times far away from an overflow.
+const maxGrantDuration = 10 * 365 * 24 * time.Hour
+
+// GrantRequest creates a grant, or replaces the expiry time of an existing one.
+type GrantRequest struct {
+	Who       string
+	Role      AccessRole
+	Namespace string        `json:",omitempty"` // default: all namespaces
+	For       time.Duration `json:",omitempty"` // default: permanent
+}
+
+// Check validates everything but Who, which only a server can resolve.
+func (r *GrantRequest) Check() error {
+	if r.For < 0 || r.For > maxGrantDuration {
+		return Errorf(CodeInvalid, "the duration of a grant must be positive and at most 10 years, got %s",
+			Brief(r.For))
+	}
+	if err := r.Role.Check(); err != nil {
+		return err
+	}
+	return checkGrantNamespace(r.Namespace)
+}
+
+func checkGrantNamespace(namespace string) error {
+	if namespace == AllNamespaces {
+		return nil
+	}
+	return checkName("namespace", namespace)
+}
+
+// RevokeRequest removes the grants of a subject. Role and Namespace, if set, narrow down the selection.
+type RevokeRequest struct {
+	Who       string
+	Role      AccessRole `json:",omitempty"`
+	Namespace string     `json:",omitempty"`
+}
+
+// Check validates everything but Who.
+func (r *RevokeRequest) Check() error {
+	if err := r.Role.Check(); r.Role != "" && err != nil {
+		return err
+	}
+	return checkGrantNamespace(r.Namespace)
+}
+
+// Selects reports whether the role and namespace of g match the request.
+func (r *RevokeRequest) Selects(g Grant) bool {
+	return (r.Role == "" || r.Role == g.Role) && (r.Namespace == "" || r.Namespace == g.Namespace)
+}
+
+// Revocation is the response to a RevokeRequest.
+type Revocation struct{ Revoked, Remaining []Grant }
+
+// AccessQuery asks whether a subject has a capability.
+type AccessQuery struct {
+	Who        string
+	Capability Capability
+	Namespace  string // may be AllNamespaces
+}
+
+// Check validates everything but Who.
+func (q *AccessQuery) Check() error {
+	if err := q.Capability.Check(); err != nil {
+		return err
+	}
+	return checkGrantNamespace(q.Namespace)
+}
+
+// AccessDecision is the response to an AccessQuery.
+type AccessDecision struct {
+	Allowed bool
+	Reason  string
+	Grants  []Grant // the grant that allows the access, or else all grants of the subject
+}
+
+// Explain returns the decision of Allows together with its reason.
+func (p *Permissions) Explain(c Capability, namespace string) *AccessDecision {
+	if p.Owner {
+		return &AccessDecision{Allowed: true,
+			Reason: p.Who + " is root or started the agent on this server, and is therefore an administrator"}
+	}
+	for _, g := range p.Grants {
+		if g.Allows(c, namespace) {
+			return &AccessDecision{Allowed: true, Grants: []Grant{g}, Reason: fmt.Sprintf(
+				"%s has the role %s (granted by %s on %s)", p.Who, g.Summary(), g.By, g.At.Format(time.DateOnly))}
+		}
+	}
+	return &AccessDecision{Grants: p.Grants, Reason: p.Require(c, namespace).Error()}
+}
+
+// CallerInfo describes the sender of a request and the sender's grants.
+type CallerInfo struct {
+	Caller
+	Grants []Grant
+}
+
+// Access is the API for managing grants.
+type Access interface {
+	// ListGrants returns the grants that have not expired. Query.Prefix filters by Grant.Who.
+	ListGrants(ctx context.Context, q Query) ([]Grant, ReadMeta, error)
+	GrantRole(ctx context.Context, r GrantRequest, w WriteMeta) (*Grant, error)
+	// RevokeRoles returns CodeNotFound if no grant matches.
+	RevokeRoles(ctx context.Context, r RevokeRequest, w WriteMeta) (*Revocation, error)
+	// ExplainAccess requires CapAccess, unless callers ask about themselves.
+	ExplainAccess(ctx context.Context, q AccessQuery) (*AccessDecision, error)
+	WhoAmI(ctx context.Context) (*CallerInfo, error)
+}
+
+// LocalUser is an account on a server's machine.
+type LocalUser struct {
+	Name  string
+	UID   int
+	Owner bool // see Caller.Owner
+}
+
+// LocalCaller returns the identity of a user who connects to a server's Unix socket. The subject includes the server,
+// because the same UID can be a different person on another machine.
+func LocalCaller(u LocalUser, serverID, serverName string) Caller {
+	return Caller{Name: u.Name + "@" + serverName, Subject: fmt.Sprintf("unix:%d@%s", u.UID, serverID),
+		Method: AuthSocket, From: serverName, Owner: u.Owner}
+}

@@ -1,0 +1,167 @@
+package api
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Permissions holds the rights that a caller had when a request arrived. It is immutable. The zero value allows
+// nothing.
+type Permissions struct {
+	Who    string // see Caller.Grantee
+	Owner  bool   // see Caller.Owner
+	Grants []Grant
+}
+
+type permissionsKey struct{}
+
+// WithPermissions returns a context that restricts a request to p.
+func WithPermissions(ctx context.Context, p *Permissions) context.Context {
+	return context.WithValue(ctx, permissionsKey{}, p)
+}
+
+// PermissionsFrom returns the permissions of a request. Without WithPermissions, owners and calls from within the
+// process may do everything, and other callers nothing.
+func PermissionsFrom(ctx context.Context) *Permissions {
+	if p, ok := ctx.Value(permissionsKey{}).(*Permissions); ok {
+		return p
+	}
+	c, ok := CallerFrom(ctx)
+	return &Permissions{Who: c.Name, Owner: c.Owner || !ok}
+}
+
+// Allows reports whether the caller has c in a namespace, which may be AllNamespaces.
+func (p *Permissions) Allows(c Capability, namespace string) bool {
+	return p.Owner || slices.ContainsFunc(p.Grants, func(g Grant) bool { return g.Allows(c, namespace) })
+}
+
+// AllowsAnywhere reports whether the caller has c in at least one namespace.
+func (p *Permissions) AllowsAnywhere(c Capability) bool {
+	return p.Owner || slices.ContainsFunc(p.Grants, func(g Grant) bool { return g.Allows(c, g.Namespace) })
+}
+
+// Sees reports whether the caller may know about the object with the given name, such as shop:web or shop:web[2].
+func (p *Permissions) Sees(name string) bool {
+	if p.Owner {
+		return true
+	}
+	namespace, _ := SplitName(name)
+	return p.Allows(CapRead, namespace)
+}
+
+// SeesAll reports whether responses can be sent without filtering.
+func (p *Permissions) SeesAll() bool { return p.Allows(CapRead, AllNamespaces) }
+
+// Require is like Allows, but returns a CodeForbidden error that says what is missing and how to get it.
+func (p *Permissions) Require(c Capability, namespace string) error {
+	if p.Allows(c, namespace) {
+		return nil
+	}
+	flag := " -namespace " + namespace
+	if namespace == AllNamespaces || c.ClusterWide() {
+		namespace = AllNamespaces
+		flag = ""
+	}
+	suggested := c.Roles()[0]
+	if suggested == RoleCI && !strings.HasPrefix(p.Who, "token:") {
+		suggested = RoleDeveloper
+	}
+	return Errorf(CodeForbidden, "%s needs the %q capability %s, but has %s. Ask an administrator to run "+
+		"'cube access grant %s %s%s'", p.Who, c, inNamespace(namespace), p.roles(), p.Who, suggested, flag)
+}
+
+// RequireFor calls Require with the namespace of the named object.
+func (p *Permissions) RequireFor(c Capability, name string) error {
+	namespace, _ := SplitName(name)
+	return p.Require(c, namespace)
+}
+
+// RequireAnywhere is like AllowsAnywhere, but returns an error.
+func (p *Permissions) RequireAnywhere(c Capability) error {
+	switch {
+	case p.AllowsAnywhere(c):
+		return nil
+	case len(p.Grants) > 0:
+		return p.Require(c, p.Grants[0].Namespace)
+	}
+	return p.Require(c, DefaultNamespace)
+}
+
+func (p *Permissions) roles() string {
+	var held []string
+	for _, g := range p.Grants {
+		held = append(held, g.Summary())
+	}
+	switch len(held) {
+	case 0:
+		return "no role"
+	case 1:
+		return "only the role " + held[0]
+	}
+	return "only the roles " + FirstOf(held, 3)
+}
+
+// Includes reports whether p allows everything that the given grants allow.
+func (p *Permissions) Includes(grants []Grant) bool {
+	for _, g := range grants {
+		for _, c := range Capabilities() {
+			if g.Allows(c, g.Namespace) && !p.Allows(c, g.Namespace) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// MayGrant returns an error unless the caller may create g. Temporary administrators cannot create grants that outlast
+// their own.
+func (p *Permissions) MayGrant(g Grant) error {
+	if err := p.Require(CapAccess, AllNamespaces); err != nil {
+		return err
+	}
+	for _, own := range p.Grants {
+		if own.Allows(CapAccess, AllNamespaces) && !own.Expires.IsZero() && !g.Expired(own.Expires) {
+			return Errorf(CodeForbidden, "%s is an administrator until %s and cannot grant a role beyond that time: "+
+				"use a shorter -for", p.Who, own.Expires.Format(time.RFC3339))
+		}
+	}
+	return nil
+}
+
+// NextExpiry returns the time at which the first grant expires, or the zero time if all are permanent.
+func (p *Permissions) NextExpiry() (first time.Time) {
+	for _, g := range p.Grants {
+		if first.IsZero() || g.Expired(first) {
+			first = g.Expires
+		}
+	}
+	return first
+}
+
+// Key returns a string that is only equal for callers who get the same response to the same read.
+func (p *Permissions) Key() string {
+	if p.Owner {
+		return ""
+	}
+	var key strings.Builder
+	key.WriteString(p.Who + "\n") // error messages name the caller
+	for _, g := range p.Grants {
+		key.WriteString(string(g.Role) + " " + g.Namespace + "\n")
+	}
+	return key.String()
+}
+
+// HiddenName replaces the name of a job or instance that belongs to another namespace.
+const HiddenName = "(other namespace)"
+
+// NameSeenBy returns name if it is in the same namespace as job, and HiddenName otherwise. Use it for reasons that are
+// stored with job, because everyone with access to the job can read them.
+func NameSeenBy(job, name string) string {
+	own, _ := SplitName(job)
+	if other, _ := SplitName(name); other != own {
+		return HiddenName
+	}
+	return name
+}

@@ -1,0 +1,69 @@
+package rest
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"cube/api"
+)
+
+func (h *handler) auditRoutes(r *router) {
+	r.handle(routeAudit, func(w http.ResponseWriter, r *http.Request) {
+		q, err := parseAuditQuery(r.URL.Query())
+		if err != nil {
+			writeError(w, err)
+			return
+		}
+		h.unindexedRead(func(ctx context.Context) (any, error) { return h.cluster.AuditEntries(ctx, q) })(w, r)
+	})
+	r.handle(routeVerifyAudit,
+		h.unindexedRead(func(ctx context.Context) (any, error) { return h.cluster.VerifyAudit(ctx) }))
+}
+
+func parseAuditQuery(v url.Values) (q api.AuditQuery, err error) {
+	q = api.AuditQuery{Who: v.Get("who"), Action: v.Get("action"), Object: v.Get("object"),
+		Result: api.AuditResult(v.Get("result"))}
+	for name, t := range map[string]*time.Time{"since": &q.Since, "until": &q.Until} {
+		if s := v.Get(name); s != "" && t.UnmarshalText([]byte(s)) != nil {
+			return q, api.Errorf(api.CodeInvalid, "%s must be a timestamp such as 2026-11-23T10:00:00Z, got %.40q",
+				name, s)
+		}
+	}
+	if s := v.Get("after"); s != "" {
+		q.After = new(uint64)
+		if *q.After, err = strconv.ParseUint(s, 10, 64); err != nil {
+			return q, api.Errorf(api.CodeInvalid, "after must be a number, got %.40q", s)
+		}
+	}
+	if s := v.Get("limit"); s != "" {
+		if q.Limit, err = strconv.Atoi(s); err != nil {
+			return q, api.Errorf(api.CodeInvalid, "limit must be a number, got %.40q", s)
+		}
+	}
+	return q, nil
+}
+
+// AuditEntries implements api.AuditLog.
+func (c *Client) AuditEntries(ctx context.Context, q api.AuditQuery) (*api.AuditPage, error) {
+	v := url.Values{"who": {q.Who}, "action": {q.Action}, "object": {q.Object}, "result": {string(q.Result)},
+		"limit": {strconv.Itoa(q.Limit)}}
+	for name, t := range map[string]time.Time{"since": q.Since, "until": q.Until} {
+		if !t.IsZero() {
+			v.Set(name, t.UTC().Format(time.RFC3339Nano))
+		}
+	}
+	if q.After != nil {
+		v.Set("after", strconv.FormatUint(*q.After, 10))
+	}
+	page, _, err := get[*api.AuditPage](ctx, c, routeAudit.path()+"?"+v.Encode(), api.Query{})
+	return page, err
+}
+
+// VerifyAudit implements api.AuditLog.
+func (c *Client) VerifyAudit(ctx context.Context) (*api.AuditVerification, error) {
+	v, _, err := get[*api.AuditVerification](ctx, c, routeVerifyAudit.path(), api.Query{})
+	return v, err
+}

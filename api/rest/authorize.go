@@ -1,0 +1,105 @@
+package rest
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"time"
+
+	"cube/api"
+	"cube/internal/signal"
+)
+
+// Authority knows the grants and keeps the audit log.
+type Authority interface {
+	// Permissions returns the caller's current rights.
+	Permissions(api.Caller) *api.Permissions
+	// GrantsChanged returns a channel that is closed when any grant changes.
+	GrantsChanged() <-chan struct{}
+	// RecordAccess returns nil once the entry is committed and on disk.
+	RecordAccess(context.Context, api.AuditEntry) error
+	// RecordRefusal counts a refused request. It does not block.
+	RecordRefusal(api.AuditEntry)
+}
+
+// watchAfter is the age at which a request starts watching its caller's grants. Most requests end long before.
+const watchAfter = 250 * time.Millisecond
+
+// Guard passes a request to next only if the route allows it. If the caller loses any right while the request is
+// running, its context is canceled. This ends event streams, logs, exec sessions and blocking queries.
+func Guard(a Authority, route Route, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		caller, known := api.CallerFrom(r.Context())
+		if r.Method != http.MethodGet {
+			r = r.WithContext(api.WithAudit(r.Context(), route.auditEntry(r)))
+		}
+		switch {
+		case caller.Owner:
+			next.ServeHTTP(w, r)
+		case !known:
+			a.RecordRefusal(route.auditEntry(r))
+			writeError(w, api.Errorf(api.CodeUnauthenticated, "authentication is required"))
+		default:
+			serveRestricted(a, route, caller, next, w, r)
+		}
+	})
+}
+
+func serveRestricted(a Authority, route Route, caller api.Caller, next http.Handler, w http.ResponseWriter,
+	r *http.Request) {
+	w = &refusalRecorder{ResponseWriter: w, record: func(message string) {
+		e := route.auditEntry(r)
+		e.Detail, _, _ = strings.Cut(message, ". ") // without the advice
+		a.RecordRefusal(e)
+	}}
+	p := a.Permissions(caller)
+	if err := route.authorize(p, r); err != nil {
+		writeError(w, err)
+		return
+	}
+	ctx, cancel := context.WithCancelCause(api.WithPermissions(r.Context(), p))
+	defer cancel(nil)
+	watch := time.AfterFunc(watchAfter, func() {
+		defer cancel(api.Errorf(api.CodeUnavailable, "a role of %s was revoked or has expired", p.Who))
+		for {
+			changed := a.GrantsChanged()
+			current := a.Permissions(caller)
+			if !current.Includes(p.Grants) || !signal.Wait(ctx, changed, current.NextExpiry()) {
+				return
+			}
+		}
+	})
+	defer watch.Stop()
+	next.ServeHTTP(w, r.WithContext(ctx))
+}
+
+func (r Route) authorize(p *api.Permissions, req *http.Request) error {
+	switch r.Scope {
+	case ScopeCaller:
+		return nil
+	case ScopeFiltered:
+		return p.RequireAnywhere(r.Capability)
+	case ScopeName:
+		name := param(req, "name")
+		namespace, rest := api.SplitName(name)
+		if api.CheckName(namespace) != nil || rest == "" || strings.Contains(rest, ":") {
+			return api.Errorf(api.CodeInvalid, "invalid name %.80q: use NAME or NAMESPACE:NAME", name)
+		}
+		return p.Require(r.Capability, namespace)
+	}
+	return p.Require(r.Capability, api.AllNamespaces)
+}
+
+func (r Route) auditEntry(req *http.Request) api.AuditEntry {
+	caller, _ := api.CallerFrom(req.Context())
+	return api.NewAuditEntry(caller, r.Action, param(req, r.parameter()))
+}
+
+// refusalRecorder lets writeError report refusals to the audit log, including those that an endpoint decides.
+type refusalRecorder struct {
+	http.ResponseWriter
+	record func(message string)
+}
+
+// Unwrap lets http.ResponseController access the connection.
+func (w *refusalRecorder) Unwrap() http.ResponseWriter { return w.ResponseWriter }

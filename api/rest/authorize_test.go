@@ -1,0 +1,57 @@
+package rest
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/go-chi/chi/v5"
+	"github.com/hashicorp/go-hclog"
+
+	"cube/api"
+)
+
+// noGrants is the Authority of a cluster in which nobody has a role.
+type noGrants struct{}
+
+func (noGrants) Permissions(api.Caller) *api.Permissions            { return &api.Permissions{} }
+func (noGrants) GrantsChanged() <-chan struct{}                     { return nil }
+func (noGrants) RecordAccess(context.Context, api.AuditEntry) error { return nil }
+func (noGrants) RecordRefusal(api.AuditEntry)                       {}
+
+// ownerHandler serves all requests as if they came from root.
+func ownerHandler(c api.Cluster) http.Handler {
+	h := NewHandler(c, noGrants{}, hclog.NewNullLogger())
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		h.ServeHTTP(w, r.WithContext(api.WithCaller(r.Context(), api.Caller{Name: "me", Owner: true})))
+	})
+}
+
+// TestAttackUnguardedRoute catches routes that get around the table by using the router's mux, and incomplete rows.
+func TestAttackUnguardedRoute(t *testing.T) {
+	r := &router{mux: chi.NewRouter(), authority: noGrants{}}
+	(&handler{cluster: &echo{}}).register(r)
+	err := chi.Walk(r.mux, func(method, path string, _ http.Handler, _ ...func(http.Handler) http.Handler) error {
+		i := slices.IndexFunc(r.routes, func(r Route) bool { return r.Pattern == method+" "+path })
+		if i < 0 {
+			t.Fatalf("%s %s has no row in routes.go", method, path)
+		}
+		row := r.routes[i]
+		if row.Action == "" || (row.Capability.Check() != nil) != (row.Scope == ScopeCaller) ||
+			row.Scope == ScopeName && row.parameter() != "name" {
+			t.Errorf("invalid row %+v", row)
+		}
+		w := httptest.NewRecorder()
+		r.mux.ServeHTTP(w, httptest.NewRequest(method, strings.NewReplacer("{", "", "}", "").Replace(path), nil))
+		if w.Code != http.StatusUnauthorized {
+			t.Errorf("%s without a caller: status %d", row.Pattern, w.Code)
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}

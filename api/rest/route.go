@@ -1,0 +1,84 @@
+package rest
+
+import (
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/go-chi/chi/v5"
+
+	"cube/api"
+)
+
+// Route is a row of the table in routes.go.
+type Route struct {
+	Pattern    string // method and path
+	Capability api.Capability
+	Scope      Scope
+	Action     string // name in the audit log
+}
+
+// Scope says in which namespace a caller needs the capability of a route.
+type Scope int
+
+const (
+	// ScopeCluster requires a grant for all namespaces.
+	ScopeCluster Scope = iota
+	// ScopeName requires the capability in the namespace of the {name} parameter.
+	ScopeName
+	// ScopeFiltered requires the capability in any namespace. The endpoint must then use api.PermissionsFrom to check
+	// the objects that it changes and to filter those that it returns.
+	ScopeFiltered
+	// ScopeCaller only requires authentication.
+	ScopeCaller
+)
+
+// Routes returns all routes of the API.
+func Routes() []Route {
+	r := &router{mux: chi.NewRouter()}
+	(&handler{cluster: &Client{}}).register(r)
+	return append(r.routes, RouteMetrics)
+}
+
+// path returns the route's path with the parameters replaced by the given values.
+func (r Route) path(values ...string) string {
+	_, path, _ := strings.Cut(r.Pattern, " ")
+	for _, v := range values {
+		before, rest, _ := strings.Cut(path, "{")
+		_, after, _ := strings.Cut(rest, "}")
+		path = before + url.PathEscape(v) + after
+	}
+	return path
+}
+
+// parameter returns the name of the route's first parameter, or "" if it has none.
+func (r Route) parameter() string {
+	_, rest, _ := strings.Cut(r.Pattern, "{")
+	name, _, _ := strings.Cut(rest, "}")
+	return name
+}
+
+// router registers handlers. It offers no way to add one without a Guard.
+type router struct {
+	mux       *chi.Mux
+	authority Authority
+	routes    []Route
+}
+
+func (r *router) handle(route Route, h http.HandlerFunc) {
+	method, path, _ := strings.Cut(route.Pattern, " ")
+	r.mux.Method(method, path, Guard(r.authority, route, h))
+	r.routes = append(r.routes, route)
+}
+
+// handleAudited registers a handler that discloses something sensitive. The handler only runs once the request is in
+// the audit log.
+func (r *router) handleAudited(route Route, h http.HandlerFunc) {
+	r.handle(route, func(w http.ResponseWriter, req *http.Request) {
+		if err := r.authority.RecordAccess(req.Context(), route.auditEntry(req)); err != nil {
+			writeError(w, err)
+			return
+		}
+		h(w, req)
+	})
+}

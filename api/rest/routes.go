@@ -1,0 +1,103 @@
+package rest
+
+import "cube/api"
+
+// This table defines who may use each route. Handlers are registered and request paths are built from its rows, so a
+// route without a row does not compile. After a change, run: go test ./api/rest -run TestRouteDocs -rewrite
+var (
+	// Jobs
+	routeJobs        = Route{"GET /v1/jobs", api.CapRead, ScopeFiltered, "job.list"}
+	routeSubmit      = Route{"POST /v1/jobs", api.CapRun, ScopeFiltered, "job.submit"}
+	routeValidate    = Route{"POST /v1/validate", api.CapRead, ScopeFiltered, "job.validate"}
+	routePlan        = Route{"POST /v1/plan", api.CapRun, ScopeFiltered, "job.plan"}
+	routeSimulate    = Route{"POST /v1/simulate", api.CapRead, ScopeCluster, "cluster.simulate"}
+	routeJob         = Route{"GET /v1/jobs/{name}", api.CapRead, ScopeName, "job.read"}
+	routeJobAllocs   = Route{"GET /v1/jobs/{name}/allocations", api.CapRead, ScopeName, "job.read"}
+	routeJobEvals    = Route{"GET /v1/jobs/{name}/evaluations", api.CapRead, ScopeName, "job.read"}
+	routeJobVersions = Route{"GET /v1/jobs/{name}/versions", api.CapRead, ScopeName, "job.read"}
+	routeJobHistory  = Route{"GET /v1/jobs/{name}/history", api.CapRead, ScopeName, "job.read"}
+	routeJobTimeline = Route{"GET /v1/jobs/{name}/timeline", api.CapRead, ScopeName, "job.read"}
+	routeExplainJob  = Route{"GET /v1/jobs/{name}/explain", api.CapRead, ScopeName, "job.read"}
+	routeStopJob     = Route{"POST /v1/jobs/{name}/stop", api.CapRun, ScopeName, "job.stop"}
+	routePurgeJob    = Route{"POST /v1/jobs/{name}/purge", api.CapRun, ScopeName, "job.purge"}
+	routeScaleJob    = Route{"POST /v1/jobs/{name}/scale", api.CapRun, ScopeName, "job.scale"}
+	routeRestartJob  = Route{"POST /v1/jobs/{name}/restart", api.CapRun, ScopeName, "job.restart"}
+	routeRevertJob   = Route{"POST /v1/jobs/{name}/revert", api.CapRun, ScopeName, "job.revert"}
+	routeTagJob      = Route{"POST /v1/jobs/{name}/tag", api.CapRun, ScopeName, "job.tag"}
+	routeDispatchJob = Route{"POST /v1/jobs/{name}/dispatch", api.CapRun, ScopeName, "job.dispatch"}
+
+	// Deployments and evaluations
+	routeDeployments     = Route{"GET /v1/deployments", api.CapRead, ScopeFiltered, "deployment.list"}
+	routeDeployment      = Route{"GET /v1/deployments/{id}", api.CapRead, ScopeFiltered, "deployment.read"}
+	routeSteerDeployment = Route{"POST /v1/deployments/{id}", api.CapRun, ScopeFiltered, "deployment.change"}
+	routeEvaluations     = Route{"GET /v1/evaluations", api.CapRead, ScopeFiltered, "evaluation.list"}
+	routeEvaluation      = Route{"GET /v1/evaluations/{id}", api.CapRead, ScopeFiltered, "evaluation.read"}
+
+	// Instances
+	routeAllocs    = Route{"GET /v1/allocations", api.CapRead, ScopeFiltered, "instance.list"}
+	routeAlloc     = Route{"GET /v1/allocations/{id}", api.CapRead, ScopeFiltered, "instance.read"}
+	routeStopAlloc = Route{"POST /v1/allocations/{id}/stop", api.CapRun, ScopeFiltered, "instance.stop"}
+	routeLogs      = Route{"GET /v1/allocations/{id}/logs", api.CapLogs, ScopeFiltered, "instance.logs"}
+	routeExec      = Route{"POST /v1/allocations/{id}/exec", api.CapExec, ScopeFiltered, "instance.exec"}
+	routeUsage     = Route{"GET /v1/usage", api.CapRead, ScopeFiltered, "instance.usage"}
+
+	// Nodes
+	routeNodes       = Route{"GET /v1/nodes", api.CapRead, ScopeFiltered, "node.list"}
+	routeNode        = Route{"GET /v1/nodes/{id}", api.CapRead, ScopeFiltered, "node.read"}
+	routeNodeAllocs  = Route{"GET /v1/nodes/{id}/allocations", api.CapRead, ScopeFiltered, "node.read"}
+	routeDrainStatus = Route{"GET /v1/nodes/{id}/drain", api.CapRead, ScopeFiltered, "node.read"}
+	routeRefused     = Route{"GET /v1/refused-clients", api.CapRead, ScopeFiltered, "node.list"}
+	routeRemoveNode  = Route{"POST /v1/nodes/{id}/remove", api.CapNode, ScopeCluster, "node.remove"}
+	routeEligibility = Route{"POST /v1/nodes/{id}/eligibility", api.CapNode, ScopeCluster, "node.eligibility"}
+	routeDrain       = Route{"POST /v1/nodes/{id}/drain", api.CapNode, ScopeCluster, "node.drain"}
+	routeCancelDrain = Route{"POST /v1/nodes/{id}/drain/cancel", api.CapNode, ScopeCluster, "node.drain.cancel"}
+
+	// Volumes
+	routeVolumes       = Route{"GET /v1/volumes", api.CapRead, ScopeFiltered, "volume.list"}
+	routeVolumeMoves   = Route{"GET /v1/volume-moves", api.CapRead, ScopeFiltered, "volume.list"}
+	routeCreateVolume  = Route{"POST /v1/volumes", api.CapRun, ScopeFiltered, "volume.create"}
+	routeDeleteVolume  = Route{"POST /v1/volumes/{name}/delete", api.CapRun, ScopeFiltered, "volume.delete"}
+	routeReleaseVolume = Route{"POST /v1/volumes/{name}/release", api.CapRun, ScopeFiltered, "volume.release"}
+	routeMoveVolume    = Route{"POST /v1/volumes/{name}/move", api.CapRun, ScopeFiltered, "volume.move"}
+	routeCancelMove    = Route{"POST /v1/volumes/{name}/move/cancel", api.CapRun, ScopeFiltered, "volume.move.cancel"}
+
+	// Rebalances
+	routeRebalance       = Route{"GET /v1/rebalance", api.CapRead, ScopeCluster, "rebalance.read"}
+	routePlanRebalance   = Route{"POST /v1/rebalance/plan", api.CapRead, ScopeCluster, "rebalance.plan"}
+	routeBeginRebalance  = Route{"POST /v1/rebalance", api.CapNode, ScopeCluster, "rebalance.start"}
+	routeCancelRebalance = Route{"POST /v1/rebalance/cancel", api.CapNode, ScopeCluster, "rebalance.cancel"}
+
+	// The cluster
+	routeHealth     = Route{"GET /v1/health", "", ScopeCaller, "cluster.health"}
+	routeStatus     = Route{"GET /v1/status", api.CapRead, ScopeFiltered, "cluster.read"}
+	routeLeader     = Route{"GET /v1/leader", api.CapRead, ScopeFiltered, "cluster.read"}
+	routeMembers    = Route{"GET /v1/members", api.CapRead, ScopeFiltered, "cluster.read"}
+	routeEvents     = Route{"GET /v1/events", api.CapRead, ScopeFiltered, "cluster.events"}
+	routePeers      = Route{"GET /v1/operator/raft/peers", api.CapRead, ScopeFiltered, "cluster.read"}
+	routeRemovePeer = Route{"POST /v1/operator/raft/peers/{id}/remove", api.CapOperator, ScopeCluster, "server.remove"}
+	routeLeave      = Route{"POST /v1/operator/leave", api.CapOperator, ScopeCluster, "server.leave"}
+	routeSnapshot   = Route{"GET /v1/operator/snapshot", api.CapOperator, ScopeCluster, "snapshot.save"}
+	routeRestore    = Route{"PUT /v1/operator/snapshot", api.CapOperator, ScopeCluster, "snapshot.restore"}
+
+	// Machines and keys. The endpoints also require api.CapOperator for anything that concerns servers.
+	routeTrust       = Route{"GET /v1/trust", api.CapRead, ScopeFiltered, "trust.read"}
+	routeWaiting     = Route{"GET /v1/trust/waiting", api.CapRead, ScopeFiltered, "node.list"}
+	routeAccept      = Route{"POST /v1/trust/accept", api.CapNode, ScopeCluster, "machine.accept"}
+	routeInvite      = Route{"POST /v1/trust/invitations", api.CapNode, ScopeCluster, "machine.invite"}
+	routeUninvite    = Route{"POST /v1/trust/invitations/{id}/revoke", api.CapNode, ScopeCluster, "machine.uninvite"}
+	routeRotateRoot  = Route{"POST /v1/trust/rotate", api.CapOperator, ScopeCluster, "trust.rotate"}
+	routeRecoveryKey = Route{"GET /v1/trust/recovery-key", api.CapOperator, ScopeCluster, "trust.recovery-key"}
+
+	// Grants and the audit log
+	routeWhoAmI      = Route{"GET /v1/access/whoami", "", ScopeCaller, "access.whoami"}
+	routeWhy         = Route{"GET /v1/access/why", "", ScopeCaller, "access.why"}
+	routeGrants      = Route{"GET /v1/access/grants", api.CapAccess, ScopeCluster, "access.list"}
+	routeGrant       = Route{"POST /v1/access/grants", api.CapAccess, ScopeCluster, "access.grant"}
+	routeRevoke      = Route{"POST /v1/access/grants/revoke", api.CapAccess, ScopeCluster, "access.revoke"}
+	routeAudit       = Route{"GET /v1/audit", api.CapAudit, ScopeCluster, "audit.read"}
+	routeVerifyAudit = Route{"GET /v1/audit/verify", api.CapAudit, ScopeCluster, "audit.verify"}
+
+	// The agent serves these routes itself, behind Guard.
+	RouteMetrics  = Route{"GET /v1/metrics", api.CapRead, ScopeFiltered, "cluster.metrics"}
+	RouteProfiles = Route{"GET /debug/pprof/", api.CapOperator, ScopeCluster, "server.profile"}
+)

@@ -1,0 +1,76 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"time"
+
+	"cube/api"
+)
+
+func newAccessGrant(m *Meta) *command {
+	var read readFlags
+	var r api.GrantRequest
+	return &command{
+		meta: m, name: "access grant", args: "<who> <role>", min: 2, max: 2,
+		synopsis: "Give someone a role",
+		description: `
+Gives a role to a person (alice), a token (token:ci) or a server's local user (unix:bob). A local user only has the
+role on the server that you run the command on. To choose another server, use unix:bob@<server>.
+
+A viewer can see jobs and their logs. The ci role can see and run jobs. A developer can do both, and can also run
+commands in instances and set secrets. An operator can also use raw_exec and host volumes, manage nodes and read the
+audit log. An admin can do everything.
+
+Granting the same role again replaces its expiry time.`,
+		example: `
+$ cube access grant unix:bob viewer
+$ cube access grant alice developer -namespace shop -for 8h`,
+		flags: func(f *flag.FlagSet) {
+			declareGrantNamespace(f, &r.Namespace, "Limit the role to this `namespace`. Default: all namespaces.")
+			f.Var((*lifetimeFlag)(&r.For), "for", "Revoke the role after this `duration`, such as 8h or 30d.")
+			read.declareData(f)
+		},
+		run: func(ctx context.Context, s *session, args []string) error {
+			r.Who, r.Role = args[0], api.AccessRole(args[1])
+			if err := cmp.Or(read.check(), r.Check()); err != nil {
+				return err
+			}
+			cluster, err := s.cluster()
+			if err != nil {
+				return err
+			}
+			g, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.Grant, error) {
+				return cluster.GrantRole(ctx, r, w)
+			})
+			if err != nil {
+				return failed(err, "granting the role")
+			}
+			if done, err := read.emit(s, g); done {
+				return err
+			}
+			s.print(printable(fmt.Sprintf("Granted %s the role %s", g.Who, grantText(s, *g))) + "\n")
+			return nil
+		},
+	}
+}
+
+// declareGrantNamespace rejects an empty value. Otherwise, an unset shell variable would select all namespaces.
+func declareGrantNamespace(f *flag.FlagSet, namespace *string, usage string) {
+	f.Func("namespace", usage, func(value string) error {
+		if *namespace = value; value == "" {
+			return errors.New("must not be empty")
+		}
+		return nil
+	})
+}
+
+func grantText(s *session, g api.Grant) string {
+	if g.Expires.IsZero() {
+		return g.Summary()
+	}
+	return g.Summary() + " until " + g.Expires.In(s.Now().Location()).Format(time.DateTime)
+}

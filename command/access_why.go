@@ -1,0 +1,64 @@
+package command
+
+import (
+	"context"
+	"flag"
+
+	"cube/api"
+)
+
+// exitNo is the exit code of a check that ran successfully, but whose answer is negative.
+const exitNo = 2
+
+func newAccessWhy(m *Meta) *command {
+	var read readFlags
+	var q api.AccessQuery
+	allowed := false
+	ask := readAndShow(&read, "checking access", func(ctx context.Context, _ *session, c api.Cluster,
+		_ []string) (*api.AccessDecision, error) {
+		d, err := c.ExplainAccess(ctx, q)
+		allowed = err == nil && d.Allowed
+		return d, err
+	}, func(s *session, _ format, d *api.AccessDecision) {
+		answer := "no: "
+		if d.Allowed {
+			answer = "yes: "
+		}
+		s.print(answer + printable(d.Reason) + "\n")
+	})
+	return &command{
+		meta: m, name: "access why", args: "<who> <capability> [<name>]", min: 2, max: 3,
+		synopsis: "Explain whether someone has access",
+		description: `
+Shows whether a person, token or local user has a capability in the namespace of the named job or secret, and which
+grant provides it or is missing. Only administrators can ask about others. The exit code is 0 for yes and 2 for no.
+
+The capabilities are read, logs, run, exec, secret-use, secret-write, secret-read, host, node, audit, access and
+operator.`,
+		example: `
+$ cube access why alice exec shop:web
+$ cube access why token:ci run -namespace shop
+$ cube access why unix:bob node`,
+		flags: func(f *flag.FlagSet) {
+			declareGrantNamespace(f, &q.Namespace, "`Namespace` to check if the name has no prefix. Default: default.")
+			read.declareData(f)
+		},
+		run: func(ctx context.Context, s *session, args []string) error {
+			q.Who, q.Capability = args[0], api.Capability(args[1])
+			name := ""
+			if len(args) > 2 {
+				name = args[2]
+			}
+			if namespace, rest := api.SplitName(name); rest != name || q.Namespace == "" {
+				q.Namespace = namespace
+			}
+			if err := q.Check(); err != nil {
+				return err
+			}
+			if err := ask(ctx, s, args); err != nil || allowed {
+				return err
+			}
+			return exitCode(exitNo)
+		},
+	}
+}

@@ -1,0 +1,68 @@
+package fsm
+
+import (
+	"slices"
+
+	"cube/api"
+)
+
+// AuditWindow is the number of recent audit entries in the state. Servers copy them to their files in the background,
+// so Apply never waits for the disk. The window covers a few seconds at the highest write rate, and takes about 3 MiB.
+const AuditWindow = 8192
+
+// AuditTail is the end of the audit log.
+type AuditTail struct {
+	Head api.AuditHead
+	// Lines ends with the entry that Head refers to. Elements never change, so snapshots can share the array.
+	Lines []string
+}
+
+// Start returns the Seq of the entry that precedes Lines.
+func (t AuditTail) Start() uint64 { return t.Head.Seq - uint64(len(t.Lines)) }
+
+// AuditTail returns the most recent audit entries.
+func (s *Snapshot) AuditTail() AuditTail { return AuditTail{s.audit.Head, slices.Clip(s.audit.Lines)} }
+
+// RecordAccess adds Command.Audit to the audit log and changes nothing else. It is used for requests such as exec,
+// which have no command of their own.
+type RecordAccess struct{}
+
+func (*RecordAccess) kind() Kind { return kindRecordAccess }
+
+// appendAudit records a command that a user has requested.
+func (s *state) appendAudit(c *Command, result Result) {
+	e := *c.Audit
+	e.Index = s.index
+	e.At = s.time()
+	switch _, isAccess := c.Body.(*RecordAccess); {
+	case result.Err != nil:
+		e.Result = api.AuditFailed
+		e.Error = api.CodeOf(result.Err)
+	case isAccess:
+		e.Result = api.AuditAllowed
+	default:
+		e.Result = api.AuditOK
+	}
+	line, head := s.audit.Head.Append(e)
+	lines := append(s.audit.Lines, line)
+	s.audit = AuditTail{Head: head, Lines: lines[max(0, len(lines)-AuditWindow):]}
+	s.touch(WatchKey{Table: TableAudit})
+}
+
+func (t *tables) persistAudit(k *snapshotWriter) {
+	for _, line := range t.audit.Lines {
+		k.String(line)
+		k.row()
+	}
+}
+
+func (s *state) restoreAuditLine(r *reader) {
+	line := r.String()
+	e, ok := api.ParseAuditLine(line)
+	head := s.audit.Head
+	if !ok || e.Seq == 0 || head.Seq > 0 && (e.Seq != head.Seq+1 || e.Prev != head.Hash) {
+		r.Fail("invalid audit entry after entry %d", head.Seq)
+		return
+	}
+	s.audit = AuditTail{Head: e.Head(), Lines: append(s.audit.Lines, line)}
+}

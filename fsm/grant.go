@@ -1,0 +1,121 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/tidwall/btree"
+
+	"cube/api"
+)
+
+func newGrants() *btree.BTreeG[api.Grant] {
+	return newTree(func(a, b api.Grant) bool {
+		return cmp.Or(cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Namespace, b.Namespace),
+			cmp.Compare(a.Role, b.Role)) < 0
+	})
+}
+
+// GrantRole creates or replaces a grant. Its times are set when the entry is applied, so that a retried request is
+// identical to the original.
+type GrantRole struct {
+	Subject string
+	api.GrantRequest
+}
+
+func (*GrantRole) kind() Kind { return kindGrantRole }
+
+func (s *state) grantRole(b *GrantRole) Result {
+	g := api.Grant{Subject: b.Subject, Who: b.Who, Role: b.Role, Namespace: b.Namespace, By: s.by, At: s.time()}
+	if b.For > 0 {
+		g.Expires = g.At.Add(b.For)
+	}
+	s.putGrant(g)
+	return s.done()
+}
+
+// putGrant stores g. It also deletes expired grants, which keeps the table from growing without a loop of its own.
+func (s *state) putGrant(g api.Grant) {
+	for _, old := range s.grants.Items() {
+		if old.Expired(s.time()) {
+			s.grants.Delete(old)
+		}
+	}
+	s.grants.Set(g)
+	s.touch(WatchKey{Table: TableGrants})
+}
+
+// RevokeRoles deletes the selected grants of the given subjects.
+type RevokeRoles struct {
+	Subjects []string
+	api.RevokeRequest
+}
+
+func (*RevokeRoles) kind() Kind { return kindRevokeRoles }
+
+func (s *state) revokeRoles(b *RevokeRoles) Result {
+	selected := slices.DeleteFunc(s.grants.Items(), func(g api.Grant) bool {
+		return !slices.Contains(b.Subjects, g.Subject) || !b.Selects(g) || g.Expired(s.time())
+	})
+	if len(selected) == 0 {
+		return refused(s.index, api.Errorf(api.CodeNotFound, "%s has no matching grant. See 'cube access list'", b.Who))
+	}
+	for _, g := range selected {
+		s.grants.Delete(g)
+	}
+	s.touch(WatchKey{Table: TableGrants})
+	return s.done()
+}
+
+// deleteGrants deletes all grants of a subject.
+func (s *state) deleteGrants(subject string) {
+	for _, g := range s.grantsOf(subject) {
+		s.grants.Delete(g)
+	}
+	s.touch(WatchKey{Table: TableGrants})
+}
+
+// replaceGrants replaces the grants of a restored snapshot, so that a restore cannot undo a revocation.
+func (s *state) replaceGrants(grants []api.Grant) {
+	s.grants = newGrants()
+	for _, g := range grants {
+		s.grants.Set(g)
+	}
+	s.touch(WatchKey{Table: TableGrants})
+}
+
+func (t *tables) grantsOf(subject string) (out []api.Grant) {
+	t.grants.Ascend(api.Grant{Subject: subject}, func(g api.Grant) bool {
+		if g.Subject == subject {
+			out = append(out, g)
+		}
+		return g.Subject == subject
+	})
+	return out
+}
+
+// GrantsOf returns the grants of a subject that are valid at the given time.
+func (s *Snapshot) GrantsOf(subject string, now time.Time) []api.Grant {
+	return unexpiredGrants(s.grantsOf(subject), now)
+}
+
+// Grants returns all grants that are valid at the given time.
+func (s *Snapshot) Grants(now time.Time) []api.Grant { return unexpiredGrants(s.grants.Items(), now) }
+
+func unexpiredGrants(grants []api.Grant, now time.Time) []api.Grant {
+	return slices.DeleteFunc(grants, func(g api.Grant) bool { return g.Expired(now) })
+}
+
+func (t *tables) persistGrants(k *snapshotWriter) {
+	t.grants.Scan(func(g api.Grant) bool {
+		k.json(g)
+		return k.row()
+	})
+}
+
+func (s *state) restoreGrant(r *reader) {
+	var g api.Grant
+	r.json(&g)
+	s.grants.Set(g)
+}
