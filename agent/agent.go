@@ -150,7 +150,7 @@ func (a *Agent) open() error {
 			EncodeJob:   rest.EncodeJob},
 		Policy: server.Policy{Algorithm: a.cfg.Server.Scheduler, Preempt: a.cfg.Server.Preempt,
 			Rebalance: a.cfg.Server.Rebalance}, RaftMultiplier: a.cfg.Server.RaftMultiplier,
-		GracePeriods: a.cfg.Server.GracePeriods, Audit: a.cfg.Server.Audit, Logger: a.logger.Named("server"),
+		GracePeriods: a.cfg.Server.GracePeriods, AfterApply: a.cfg.Server.AfterApply, Logger: a.logger.Named("server"),
 	})
 	return err
 }

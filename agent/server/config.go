@@ -42,9 +42,9 @@ type Config struct {
 	Policy         Policy       // optional
 	RaftMultiplier int          // optional: multiplier for Raft's timeouts; defaults to 1
 	GracePeriods   GracePeriods // optional
-	// Audit is an optional test hook. It is called with the state after every applied log entry.
-	Audit  Audit
-	Logger hclog.Logger
+	// AfterApply is an optional test hook. It is called with the state after every applied log entry.
+	AfterApply AfterApply
+	Logger     hclog.Logger
 }
 
 // Wire holds the protocol-specific functions that create RPC clients and encode jobs.
@@ -69,8 +69,8 @@ type Policy struct {
 // GracePeriods defines how long a node can be unreachable before it is marked as down. Zero fields use the defaults.
 type GracePeriods = loops.GracePeriods
 
-// Audit is a callback that inspects the state. It blocks the state machine, so it must be fast.
-type Audit = func(*fsm.Snapshot)
+// AfterApply is a callback that inspects the state. It blocks the state machine, so it must be fast.
+type AfterApply = func(*fsm.Snapshot)
 
 // Membership is the server's interface to the gossip pool.
 type Membership interface {

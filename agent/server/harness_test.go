@@ -130,7 +130,7 @@ func (c *cluster) start(n int, id, dir string, change func(*Config)) *member {
 	ctx, stop := context.WithCancel(context.Background())
 	m := &member{cluster: c, ip: ip(n), dir: dir, stop: stop, ended: make(chan error, 1)}
 	s, err := c.open(n, id, dir, func(cfg *Config) {
-		cfg.Audit = m.pass
+		cfg.AfterApply = m.pass
 		if change != nil {
 			change(cfg)
 		}

@@ -128,7 +128,7 @@ func New(cfg Config) (*Server, error) {
 	var err error
 	s.node, err = raftnode.Open(raftnode.Config{
 		Dir: cfg.DataDir, ID: cfg.ID, Machine: s.machine, Stream: s.stream, Timing: cfg.timing(), NoSync: cfg.Dev,
-		Audit: cfg.Audit, Logger: cfg.Logger,
+		AfterApply: cfg.AfterApply, Logger: cfg.Logger,
 	})
 	if err != nil {
 		return nil, err

@@ -29,9 +29,9 @@ type Cluster struct {
 	Servers []*Agent
 	Clients []*Agent
 
-	t           *testing.T
-	audit       *audit
-	foundingKey string // path
+	t            *testing.T
+	stateChecker *stateChecker
+	foundingKey  string // path
 }
 
 // Agent is a cluster member, which may be running or stopped.
@@ -89,7 +89,8 @@ func newCluster(t *testing.T) *Cluster {
 	if err := os.WriteFile(key, []byte("a founding key for tests"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return &Cluster{Net: memnet.New(1), t: t, audit: &audit{states: map[uint64][32]byte{}}, foundingKey: key}
+	return &Cluster{Net: memnet.New(1), t: t, stateChecker: &stateChecker{states: map[uint64][32]byte{}},
+		foundingKey: key}
 }
 
 // agent returns an agent that has no role enabled yet.
@@ -103,7 +104,8 @@ func (c *Cluster) agent(dir, name, ip string) *Agent {
 }
 
 func (c *Cluster) enableServer(a *Agent, expect int) {
-	a.cfg.Server = agent.ServerConfig{Enabled: true, BootstrapExpect: expect, Audit: c.audit.forServer(a.Name)}
+	a.cfg.Server = agent.ServerConfig{Enabled: true, BootstrapExpect: expect,
+		AfterApply: c.stateChecker.forServer(a.Name)}
 	a.cfg.Server.FoundingKeyFile = c.foundingKey
 }
 
@@ -141,7 +143,7 @@ func (c *Cluster) close() {
 			c.t.Logf("log of %s:\n%s", a.Name, a.log)
 		}
 	}
-	violations, compared := c.audit.report()
+	violations, compared := c.stateChecker.report()
 	for _, f := range violations {
 		c.t.Error(f)
 	}

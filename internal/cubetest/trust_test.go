@@ -192,7 +192,7 @@ func TestRestoreOnNewServers(t *testing.T) {
 					s.Crash()
 					s.Wipe()
 				}
-				clear(c.audit.states)
+				clear(c.stateChecker.states)
 				for _, s := range c.Servers {
 					s.Return()
 				}

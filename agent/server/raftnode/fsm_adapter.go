@@ -14,11 +14,11 @@ import (
 // adapter applies committed log entries to the state machine. A decoding failure is fatal: the adapter stops applying
 // entries and taking snapshots, and all subsequent calls return an error.
 type adapter struct {
-	machine *fsm.Machine
-	fail    func(error)         // called once
-	audit   func(*fsm.Snapshot) // can be nil
-	applied func(*raft.Log)     // called with the last entry of each batch
-	due     chan struct{}       // signaled when a snapshot is due
+	machine    *fsm.Machine
+	fail       func(error)         // called once
+	afterApply func(*fsm.Snapshot) // can be nil
+	applied    func(*raft.Log)     // called with the last entry of each batch
+	due        chan struct{}       // signaled when a snapshot is due
 
 	// These fields need no lock because Raft calls Apply, Snapshot and Restore from a single goroutine.
 	fatalErr error
@@ -31,8 +31,9 @@ type adapter struct {
 
 var _ raft.BatchingFSM = (*adapter)(nil)
 
-func newAdapter(m *fsm.Machine, fail func(error), audit func(*fsm.Snapshot)) *adapter {
-	a := &adapter{machine: m, fail: fail, audit: audit, applied: func(*raft.Log) {}, due: make(chan struct{}, 1),
+func newAdapter(m *fsm.Machine, fail func(error), afterApply func(*fsm.Snapshot)) *adapter {
+	a := &adapter{machine: m, fail: fail, afterApply: afterApply, applied: func(*raft.Log) {},
+		due:    make(chan struct{}, 1),
 		jitter: jitter}
 	a.setLimit(0)
 	return a
@@ -48,8 +49,8 @@ func (a *adapter) Apply(l *raft.Log) any {
 		if err == nil {
 			a.count(len(l.Data))
 			result := a.machine.Apply(l.Index, c)
-			if a.audit != nil {
-				a.audit(a.machine.Snapshot())
+			if a.afterApply != nil {
+				a.afterApply(a.machine.Snapshot())
 			}
 			return result
 		}

@@ -31,7 +31,7 @@ const (
 	leadershipChanges = 64
 )
 
-// Config configures a Node. All fields except NoSync and Audit are required.
+// Config configures a Node. All fields except NoSync and AfterApply are required.
 type Config struct {
 	Dir     string
 	ID      string
@@ -39,9 +39,9 @@ type Config struct {
 	Stream  *Stream
 	Timing  Timing
 	// NoSync disables fsync. It is only safe for throwaway data.
-	NoSync bool
-	Audit  func(*fsm.Snapshot) // optional; called with the state after each entry is applied
-	Logger hclog.Logger
+	NoSync     bool
+	AfterApply func(*fsm.Snapshot) // optional; called with the state after each entry is applied
+	Logger     hclog.Logger
 }
 
 // Node is a member of a Raft cluster, or a server that is waiting to become one.
@@ -82,7 +82,7 @@ func Open(c Config) (*Node, error) {
 	if n.logs, err = raft.NewLogCache(logCacheSize, watched); err != nil {
 		return nil, errors.Join(fmt.Errorf("failed to create log cache: %w", err), n.store.close())
 	}
-	n.adapter = newAdapter(c.Machine, n.fail, c.Audit)
+	n.adapter = newAdapter(c.Machine, n.fail, c.AfterApply)
 	n.transport = newTransport(c.Stream, quiet(c.Logger))
 	full := n.disk.full
 	n.transport.full.Store(&full)

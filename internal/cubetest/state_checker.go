@@ -1,0 +1,47 @@
+package cubetest
+
+import (
+	"fmt"
+	"sync"
+
+	"cube/fsm"
+)
+
+// stateChecker checks the state of every server after every log entry. All invariants must hold, and servers that have
+// applied the same entries must have identical states.
+type stateChecker struct {
+	mu         sync.Mutex
+	states     map[uint64][32]byte // states holds the state fingerprint for each log index. It is guarded by mu.
+	violations []string            // guarded by mu
+	compared   int                 // compared counts the state comparisons made so far. It is guarded by mu.
+}
+
+// forServer returns the AfterApply hook for one server.
+func (c *stateChecker) forServer(server string) func(*fsm.Snapshot) {
+	return func(s *fsm.Snapshot) {
+		violations := fsm.Check(s)
+		fingerprint := s.Fingerprint()
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		for _, f := range violations {
+			c.violations = append(c.violations, fmt.Sprintf("%s at index %d: %v", server, s.Index(), f))
+		}
+		first, known := c.states[s.Index()]
+		switch {
+		case !known:
+			c.states[s.Index()] = fingerprint
+		case first != fingerprint:
+			c.violations = append(c.violations,
+				fmt.Sprintf("at index %d, the state of %s differs from the others", s.Index(), server))
+		default:
+			c.compared++
+		}
+	}
+}
+
+// report returns up to ten violations and the number of states compared.
+func (c *stateChecker) report() (violations []string, compared int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.violations[:min(len(c.violations), 10)], c.compared
+}
