@@ -2,6 +2,7 @@ package rest
 
 import (
 	"context"
+	"io"
 	"net/http"
 	"strings"
 	"time"
@@ -70,7 +71,24 @@ func serveRestricted(a Authority, route Route, caller api.Caller, next http.Hand
 		}
 	})
 	defer watch.Stop()
-	next.ServeHTTP(w, r.WithContext(ctx))
+	r = r.WithContext(ctx)
+	r.Body = revocableBody{r.Body, ctx}
+	next.ServeHTTP(w, r)
+}
+
+// revocableBody fails once the request is canceled. Otherwise, a caller could keep an upload open and finish it long
+// after losing the right to it.
+type revocableBody struct {
+	io.ReadCloser
+	ctx context.Context
+}
+
+func (b revocableBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if cause := context.Cause(b.ctx); cause != nil {
+		return 0, cause
+	}
+	return n, err
 }
 
 func (r Route) authorize(p *api.Permissions, req *http.Request) error {

@@ -2,11 +2,14 @@ package rest
 
 import (
 	"context"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/go-chi/chi/v5"
 	"github.com/hashicorp/go-hclog"
@@ -53,5 +56,47 @@ func TestAttackUnguardedRoute(t *testing.T) {
 	})
 	if err != nil {
 		t.Fatal(err)
+	}
+}
+
+// revocableAdmin makes every caller an administrator until revoked is closed, which RecordAccess also does.
+type revocableAdmin struct {
+	noGrants
+	revoked chan struct{}
+}
+
+func (a revocableAdmin) Permissions(api.Caller) *api.Permissions {
+	select {
+	case <-a.revoked:
+		return &api.Permissions{}
+	default:
+		return &api.Permissions{Grants: []api.Grant{{Role: api.RoleAdmin}}}
+	}
+}
+
+func (a revocableAdmin) GrantsChanged() <-chan struct{} { return a.revoked }
+
+func (a revocableAdmin) RecordAccess(context.Context, api.AuditEntry) error {
+	close(a.revoked)
+	return nil
+}
+
+// TestAttackRevocationDuringRequest revokes a role during a slow upload, and while a download is being audited.
+func TestAttackRevocationDuringRequest(t *testing.T) {
+	for method, want := range map[string]int{"PUT": 503, "GET": 403} {
+		synctest.Test(t, func(t *testing.T) {
+			a := revocableAdmin{revoked: make(chan struct{})}
+			body := readerFunc(func(p []byte) (int, error) {
+				close(a.revoked)
+				time.Sleep(time.Second)
+				return copy(p, "state"), io.EOF
+			})
+			w, ctx := httptest.NewRecorder(), api.WithCaller(t.Context(), api.Caller{Name: "eve"})
+			NewHandler(&echo{}, a, hclog.NewNullLogger()).ServeHTTP(w,
+				httptest.NewRequestWithContext(ctx, method, "/v1/operator/snapshot", body))
+			if w.Code != want {
+				t.Errorf("%s: got %d %s, want %d", method, w.Code, w.Body, want)
+			}
+		})
 	}
 }

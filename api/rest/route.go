@@ -74,11 +74,13 @@ func (r *router) handle(route Route, h http.HandlerFunc) {
 // handleAudited registers a handler that discloses something sensitive. The handler only runs once the request is in
 // the audit log.
 func (r *router) handleAudited(route Route, h http.HandlerFunc) {
+	// Recording brings a lagging server up to date, so check again: it may just have learned of a revocation.
+	rechecked := Guard(r.authority, route, h)
 	r.handle(route, func(w http.ResponseWriter, req *http.Request) {
 		if err := r.authority.RecordAccess(req.Context(), route.auditEntry(req)); err != nil {
 			writeError(w, err)
 			return
 		}
-		h(w, req)
+		rechecked.ServeHTTP(w, req)
 	})
 }
