@@ -137,6 +137,10 @@ func (l *logReader) showOnce(ctx context.Context, status *api.JobStatus, streams
 // attach starts a log stream for each allocation that doesn't have one yet.
 func (l *logReader) attach(ctx context.Context, allocs []*api.Allocation, streams *sync.WaitGroup,
 	show func(*api.Allocation, *logFollower)) {
+	// Open all streams before reading from any. Otherwise, the merger could print the first instance's lines without
+	// waiting for the others.
+	opened := make(chan struct{})
+	defer close(opened)
 	for _, a := range allocs {
 		if l.attached[a.ID] || !mayHaveLogs(a, l.request.Part) {
 			continue
@@ -153,12 +157,12 @@ func (l *logReader) attach(ctx context.Context, allocs []*api.Allocation, stream
 		l.attached[a.ID] = true
 		name := printable(a.Name)
 		prefix := l.style.instance(a.Slot, name+strings.Repeat(" ", max(0, l.padding-ansi.StringWidth(name)))+" | ")
-		// Open the stream before starting the goroutine so that the merger knows to wait for it.
 		to := l.merger.open(ctx, prefix)
 		out := &logFollower{session: l.session, cluster: l.cluster, id: a.ID, name: a.Name, request: l.request, to: to,
 			resume: to.resume}
 		to.gap = out.warnOfGap
 		streams.Go(func() {
+			<-opened
 			show(a, out)
 			l.reportMissing(ctx, a, to.Close())
 		})
