@@ -153,6 +153,22 @@ func (t *memberTable) members(cluster string) []api.Member {
 	return out
 }
 
+// servers returns the sorted RPC addresses of the live servers. Anyone can ask for these, so it avoids copying and
+// sorting all members.
+func (t *memberTable) servers(cluster string) (addrs []string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, e := range t.known {
+		m := &e.member
+		if m.Role == api.RoleServer && m.Status == api.MemberAlive && m.RPCAddr != "" &&
+			!otherCluster(cluster, m.ClusterID) {
+			addrs = append(addrs, m.RPCAddr)
+		}
+	}
+	slices.Sort(addrs)
+	return addrs
+}
+
 // reap deletes failed and departed members whose retention period has expired.
 func (t *memberTable) reap(now time.Time) {
 	t.mu.Lock()

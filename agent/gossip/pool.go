@@ -200,15 +200,7 @@ func (p *Pool) Addr() string { return p.addr }
 func (p *Pool) Members() []api.Member { return p.table.members(p.cluster()) }
 
 // Servers returns the RPC addresses of the live servers.
-func (p *Pool) Servers() []string {
-	var addrs []string
-	for _, m := range p.Members() {
-		if m.Role == api.RoleServer && m.Status == api.MemberAlive && m.RPCAddr != "" {
-			addrs = append(addrs, m.RPCAddr)
-		}
-	}
-	return addrs
-}
+func (p *Pool) Servers() []string { return p.table.servers(p.cluster()) }
 
 // Events returns a channel that receives an event whenever a member, including this agent, joins, changes, fails or
 // leaves. A slow reader may miss a member's intermediate states but always sees the latest one. The channel is closed
