@@ -47,7 +47,7 @@ check: ## check formatting, vet and the structure of the code
 	$(GO) vet $(TAGS) ./...
 	$(GO) test $(TAGS) ./internal/floors
 
-SCENARIOS ?= agent c1m c100k churn nodeloss idle watch restart failover oneshot
+SCENARIOS ?= agent c1m c100k churn nodeloss reconnect idle watch restart failover oneshot
 
 .PHONY: bench
 bench: build docker ## run the benchmarks of website/docs/performance.md (25 minutes), or some: SCENARIOS="c1m idle"

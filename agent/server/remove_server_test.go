@@ -2,10 +2,8 @@ package server
 
 import (
 	"context"
-	"slices"
 	"testing"
 
-	"cube/agent/server/members"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/memnet"
@@ -52,16 +50,6 @@ func TestRemovePeer(t *testing.T) {
 			}
 		}
 		other.until("up to date", func(s *fsm.Snapshot) bool { return s.ClusterID() != "" })
-		// Wait until gossip knows that the server has state. Otherwise it would be added again as a new server.
-		for known := false; !known; {
-			changed := leader.roster.Changed.Wait()
-			known = slices.ContainsFunc(leader.roster.Servers(), func(m members.MemberState) bool {
-				return m.ID == other.cfg.ID && m.HasState
-			})
-			if !known {
-				<-changed
-			}
-		}
 		wantCode(t, leader.RemovePeer(context.Background(), "nobody", api.WriteMeta{}), api.CodeNotFound)
 		if err := leader.RemovePeer(context.Background(), other.cfg.ID, api.WriteMeta{}); err != nil {
 			t.Fatal(err)

@@ -107,5 +107,10 @@ func nodeLoss(ctx context.Context, args []string) error {
 		func(ctx context.Context, cfg scale.Config) (*result.Result, error) { return l.Run(ctx, cfg) })
 }
 
+// reconnect kills a server that half of the nodes are connected to.
+func reconnect(ctx context.Context, args []string) error {
+	return newScaleFlags("reconnect", 5000, 20).measure(ctx, args, scale.Reconnect)
+}
+
 // serveFleet runs the simulated nodes in a separate process.
 func serveFleet(ctx context.Context, _ []string) error { return fleet.Serve(ctx, os.Stdin, os.Stdout) }
