@@ -208,8 +208,8 @@ type Allocation struct {
 // InstanceName returns an instance's display name, such as web[0]. If the job and task names differ, both are included,
 // as in shop/web[0].
 func InstanceName(job, task string, slot uint32) string {
-	if job == task {
-		return fmt.Sprintf("%s[%d]", task, slot)
+	if ShortName(job) == task {
+		return fmt.Sprintf("%s[%d]", job, slot)
 	}
 	return fmt.Sprintf("%s/%s[%d]", job, task, slot)
 }

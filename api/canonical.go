@@ -9,6 +9,7 @@ import (
 // Canonicalize fills in defaults and sorts lists so that equivalent jobs compare equal. It modifies the job in place.
 // Call it once, before validating or sharing the job.
 func (j *Job) Canonicalize() {
+	j.Name = CanonicalName(j.Name)
 	if j.Type == "" {
 		j.Type = JobService
 	}

@@ -223,6 +223,9 @@ type EventView struct {
 
 // EventRequest selects events.
 type EventRequest struct {
+	// Namespace, if set, omits the events of jobs in other namespaces. Node events are not affected.
+	Namespace string
+
 	Topics []Topic // nil selects all topics
 	Job    string  // empty selects all jobs
 	Node   string  // name or ID prefix; empty selects all nodes

@@ -39,7 +39,7 @@ func Algorithms() []string {
 // Job is one version of a job. Stored jobs are immutable. Users set the first group of fields. The servers fill in the
 // rest when the job is registered.
 type Job struct {
-	Name        string
+	Name        string // includes the namespace, as in shop:web, unless that is the default namespace
 	Type        JobType
 	Datacenters []string // empty means all datacenters
 	Priority    int
@@ -90,7 +90,7 @@ func (j *Job) Slots(t *Task) int {
 }
 
 // Bare reports whether the job consists of one task with the same name as the job.
-func (j *Job) Bare() bool { return len(j.Tasks) == 1 && j.Tasks[0].Name == j.Name }
+func (j *Job) Bare() bool { return len(j.Tasks) == 1 && j.Tasks[0].Name == ShortName(j.Name) }
 
 // Provenance returns where this version came from: either the task file name or the operation that derived it from an
 // earlier version. The result is empty for jobs submitted as JSON.

@@ -1,6 +1,9 @@
 package api
 
-import "strings"
+import (
+	"fmt"
+	"strings"
+)
 
 // DefaultNamespace is the namespace of all names that have no prefix.
 const DefaultNamespace = "default"
@@ -19,4 +22,59 @@ func QualifiedName(namespace, name string) string {
 		return name
 	}
 	return namespace + ":" + name
+}
+
+// NamespaceOf returns the namespace of a name such as "shop:web".
+func NamespaceOf(name string) string {
+	namespace, _ := SplitName(name)
+	return namespace
+}
+
+// ShortName returns name without its namespace.
+func ShortName(name string) string {
+	_, rest := SplitName(name)
+	return rest
+}
+
+// Namespace returns the namespace that the job belongs to.
+func (j *Job) Namespace() string { return NamespaceOf(j.Name) }
+
+// CanonicalName removes the optional prefix from a name in the default namespace. Malformed names such as
+// "default:shop:web" are returned unchanged, so the result is always in the same namespace as the argument.
+func CanonicalName(name string) string {
+	if rest, ok := strings.CutPrefix(name, DefaultNamespace+":"); ok && rest != "" && !strings.Contains(rest, ":") {
+		return rest
+	}
+	return name
+}
+
+// ResolveName returns the canonical form of name. If name has no prefix, it is placed in the given namespace.
+func ResolveName(namespace, name string) string {
+	if strings.Contains(name, ":") {
+		return CanonicalName(name)
+	}
+	return QualifiedName(namespace, name)
+}
+
+// CheckNamespace validates the name of a namespace.
+func CheckNamespace(namespace string) error { return checkName("namespace", namespace) }
+
+// CheckQualifiedName is like CheckName, but accepts a namespace prefix.
+func CheckQualifiedName(name string) error {
+	namespace, rest := SplitName(name)
+	if rest != name && (namespace == "" || rest == "" || strings.Contains(rest, ":")) {
+		return fmt.Errorf("must have the form name or namespace:name")
+	}
+	if err := CheckName(namespace); err != nil {
+		return fmt.Errorf("has an invalid namespace: it %w", err)
+	}
+	return CheckName(rest)
+}
+
+// CheckJobName validates the name of a job. Callers should prefix the error with the name.
+func CheckJobName(name string) error {
+	if ShortName(name) == "ns" {
+		return fmt.Errorf("is reserved because ns marks the namespace in DNS names: choose another name")
+	}
+	return CheckQualifiedName(name)
 }

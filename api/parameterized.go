@@ -132,7 +132,7 @@ func (j *Job) validateParameterized() error {
 	case !j.Type.Completes():
 		err = errorAt("", "parameterized is only allowed in batch and sysbatch jobs: a %s job runs until it is stopped",
 			j.Type)
-	case len(j.Name) > maxParameterizedName:
+	case len(ShortName(j.Name)) > maxParameterizedName:
 		err = errorAt("",
 			"the name of a parameterized job must be at most %d characters: each dispatch adds a suffix",
 			maxParameterizedName)

@@ -126,7 +126,7 @@ func (j *Job) validateLaunches() error {
 		return in("periodic",
 			errorAt("", "periodic is only allowed in batch and sysbatch jobs: a %s job runs until it is stopped",
 				j.Type))
-	case len(j.Name) > maxPeriodicName:
+	case len(ShortName(j.Name)) > maxPeriodicName:
 		return in("periodic",
 			errorAt("",
 				"the name of a periodic job must be at most %d characters: each run appends a timestamp",

@@ -36,6 +36,8 @@ type Submission struct {
 	FileName  string            `json:",omitempty"`
 	Variables map[string]string `json:",omitempty"` // unparsed values from -var, -var-file and CUBE_VAR_x
 	Job       *Job              `json:",omitempty"`
+	// Namespace applies to jobs that don't specify a namespace themselves.
+	Namespace string `json:",omitempty"`
 	// CheckIndex, if set, must equal the highest modify index among the submitted jobs, or 0 if none of them exists
 	// yet. On a mismatch, the request fails with CodeConflict and nothing is written.
 	CheckIndex *uint64 `json:",omitempty"`

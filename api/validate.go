@@ -28,8 +28,8 @@ func (j *Job) Validate() error {
 // ValidateTasks is like Validate but does not check variable references, since that requires the complete job. Use it
 // to validate tasks before the rest of the job has been parsed.
 func (j *Job) ValidateTasks() error {
-	if err := checkName("job name", j.Name); err != nil {
-		return err
+	if err := CheckJobName(j.Name); err != nil {
+		return Errorf(CodeInvalid, "job name %.80q %w", j.Name, err)
 	}
 	err := j.validateSettings()
 	patterns := 0

@@ -10,7 +10,7 @@ import (
 // underscores in these names.
 func (j *Job) Variables(t *Task) []string {
 	names := []string{"CUBE_ALLOC_ID", "CUBE_ALLOC_NAME", "CUBE_ALLOC_INDEX", "CUBE_JOB_NAME", "CUBE_TASK_NAME",
-		"CUBE_NODE_ID", "CUBE_NODE_NAME", "CUBE_DATACENTER", "CUBE_CPU", "CUBE_MEMORY"}
+		"CUBE_NAMESPACE", "CUBE_NODE_ID", "CUBE_NODE_NAME", "CUBE_DATACENTER", "CUBE_CPU", "CUBE_MEMORY"}
 	for _, p := range t.Ports {
 		label := VariableName(p.Label)
 		names = append(names, "CUBE_IP_"+label, "CUBE_ADDR_"+label, "CUBE_HOST_PORT_"+label, "CUBE_PORT_"+label)

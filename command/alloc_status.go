@@ -13,7 +13,8 @@ func newAllocStatus(m *Meta) *command {
 	var read readFlags
 	return &command{
 		meta: m, name: "alloc status", args: "[allocation]", max: 1, predict: predictAllocations,
-		synopsis: "List instances or show an instance's status",
+		namespaced: true,
+		synopsis:   "List instances or show an instance's status",
 		description: `
 Lists the instances of all jobs. With an allocation ID or ID prefix, shows that instance: its state, resources,
 addresses, devices, checks, sidecars and hooks, and earlier instances with the same name. If the instance is failing,
@@ -64,6 +65,7 @@ func listAllocations(ctx context.Context, s *session, cluster api.Cluster, read 
 	if err != nil {
 		return failed(err, "listing allocations")
 	}
+	allocs = slices.DeleteFunc(allocs, func(a *api.Allocation) bool { return !s.inNamespace(a.Job) })
 	if done, err := read.emit(s, allocs); done {
 		return err
 	}

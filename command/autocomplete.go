@@ -1,8 +1,12 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"flag"
+	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/posener/complete"
@@ -24,6 +28,8 @@ func (c *command) AutocompleteFlags() complete.Flags {
 			flags["-"+f.Name] = complete.PredictFiles("*")
 		case f.Name == "data-dir":
 			flags["-"+f.Name] = complete.PredictDirs("*")
+		case f.Name == "namespace":
+			flags["-"+f.Name] = predictNamespaces(c.meta)
 		case f.Name == "access":
 			flags["-"+f.Name] = complete.PredictSet(api.AccessModes()...)
 		case f.Name == "log-level":
@@ -70,11 +76,52 @@ func predictNames[T any](m *Meta, list func(context.Context, api.Cluster, api.Qu
 	})
 }
 
+// predictJobs completes job names. Jobs in the selected namespace don't need a prefix.
 func predictJobs(m *Meta) complete.Predictor {
-	return predictNames(m, func(ctx context.Context, c api.Cluster, q api.Query) ([]*api.JobSummary, error) {
-		rows, _, err := c.ListJobs(ctx, q)
+	all := predictNames(m, func(ctx context.Context, c api.Cluster, q api.Query) ([]*api.JobSummary, error) {
+		rows, _, err := c.ListJobs(ctx, api.Query{Stale: q.Stale})
 		return rows, err
 	}, func(j *api.JobSummary) string { return j.Name })
+	return complete.PredictFunc(func(a complete.Args) (names []string) {
+		selected, prefixed := typedNamespace(m, a.Completed), strings.Contains(a.Last, ":")
+		for _, job := range all.Predict(a) {
+			namespace, name := api.SplitName(job)
+			if prefixed || namespace != selected {
+				name = namespace + ":" + name
+			}
+			switch {
+			case !strings.HasPrefix(name, a.Last):
+			case prefixed && m.Getenv("COMP_TYPE") != "":
+				// Bash only replaces the text after the colon. The library would drop such a partial match.
+				fmt.Fprintln(m.Stdout, api.ShortName(name))
+			default:
+				names = append(names, name)
+			}
+		}
+		return names
+	})
+}
+
+// typedNamespace returns the namespace that applies to an unfinished command line.
+func typedNamespace(m *Meta, words []string) string {
+	words = strings.Fields(strings.ReplaceAll(strings.Join(words, " "), "=", " "))
+	for i := len(words) - 1; i > 0; i-- {
+		if words[i-1] == "-namespace" || words[i-1] == "--namespace" {
+			return words[i]
+		}
+	}
+	return cmp.Or(m.Getenv(namespaceVariable), api.DefaultNamespace)
+}
+
+func predictNamespaces(m *Meta) complete.Predictor {
+	return predictNames(m, func(ctx context.Context, c api.Cluster, q api.Query) (names []string, _ error) {
+		jobs, _, err := c.ListJobs(ctx, api.Query{Stale: q.Stale})
+		for _, j := range jobs {
+			names = append(names, api.NamespaceOf(j.Name))
+		}
+		slices.Sort(names)
+		return slices.Compact(names), err
+	}, func(name string) string { return name })
 }
 
 // predictNodes completes node names. Once the user has typed a prefix, it also completes node IDs.

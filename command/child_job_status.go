@@ -9,11 +9,10 @@ import (
 )
 
 // firstRun returns a message that tells the user when or how a periodic or parameterized job will first run.
-func firstRun(status *api.JobStatus, now time.Time) string {
+func firstRun(status *api.JobStatus, hintName string, now time.Time) string {
 	l := status.Launches
 	if status.Job.Parameterized != nil {
-		return fmt.Sprintf("To run it: cube task dispatch %s%s", status.Job.Name,
-			requiredFlags(status.Job.Parameterized))
+		return fmt.Sprintf("To run it: cube task dispatch %s%s", hintName, requiredFlags(status.Job.Parameterized))
 	}
 	if l == nil || len(l.Next) == 0 {
 		return "No future runs are scheduled"

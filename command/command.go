@@ -21,6 +21,8 @@ type command struct {
 	description string // long help text, wrapped when printed
 	example     string // usage example, printed verbatim in the help text
 	offline     bool   // Offline commands don't contact an agent, so they have no -address flag.
+	namespaced  bool   // The command accepts -namespace and CUBE_NAMESPACE.
+	jobArg      bool   // Like namespaced, and the namespace is added to the first argument.
 	// readsInput is set for commands that read files or standard input. A blocked read can't be canceled, so these
 	// commands keep the default Ctrl-C behavior until they call Meta.Interrupt.
 	readsInput bool
@@ -38,6 +40,9 @@ func (c *command) Synopsis() string { return c.synopsis }
 func (c *command) Run(args []string) int {
 	s := &session{Meta: c.meta, errorCode: cmp.Or(c.errorCode, exitError)}
 	positional, err := c.parse(&s.general, args)
+	if err == nil {
+		err = c.applyNamespace(s, positional)
+	}
 	if err != nil {
 		fmt.Fprintf(c.meta.Stderr, "Error: %s\nFor help, run 'cube %s -h'\n", printable(err.Error()), c.name)
 		return s.errorCode
@@ -56,6 +61,9 @@ func (c *command) flagSet(g *generalFlags) *flag.FlagSet {
 	f := flag.NewFlagSet(c.name, flag.ContinueOnError)
 	f.SetOutput(io.Discard)
 	g.declare(f, c.offline)
+	if c.usesNamespace() {
+		g.declareNamespace(f)
+	}
 	if c.flags != nil {
 		c.flags(f)
 	}

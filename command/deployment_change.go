@@ -35,6 +35,7 @@ func newDeploymentChange(m *Meta, action, synopsis, description string) *command
 	var read readFlags
 	return &command{
 		meta: m, name: "deployment " + action, args: "<deployment>", min: 1, max: 1, predict: predictJobs,
+		jobArg:   true,
 		synopsis: synopsis,
 		description: description +
 			"\n\n<deployment> is a deployment ID or ID prefix. Use a job name to select the job's latest deployment.",

@@ -13,6 +13,7 @@ func newDeploymentList(m *Meta) *command {
 	var read readFlags
 	return &command{
 		meta: m, name: "deployment list", args: "[job]", max: 1, predict: predictJobs,
+		jobArg:   true,
 		synopsis: "List deployments",
 		description: `
 Lists deployments for all jobs or a single job, newest first. Cube keeps the last ten deployments of each job.`,
@@ -24,7 +25,7 @@ $ cube deployment list web`,
 			func(ctx context.Context, s *session, c api.Cluster, args []string) ([]*api.DeploymentView, error) {
 				all, err := query(ctx, s, &read, c.ListDeployments)
 				return slices.DeleteFunc(all, func(d *api.DeploymentView) bool {
-					return len(args) > 0 && d.Job != args[0]
+					return len(args) > 0 && d.Job != args[0] || len(args) == 0 && !s.inNamespace(d.Job)
 				}), err
 			}, printDeployments),
 	}

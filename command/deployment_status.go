@@ -12,6 +12,7 @@ func newDeploymentStatus(m *Meta) *command {
 	var read readFlags
 	return &command{
 		meta: m, name: "deployment status", args: "<deployment>", min: 1, max: 1, predict: predictJobs,
+		jobArg:   true,
 		synopsis: "Show a deployment",
 		description: `
 Shows the progress of a deployment for each task, what it is waiting for, and when it times out.

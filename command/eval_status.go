@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"time"
 
@@ -13,7 +14,8 @@ func newEvalStatus(m *Meta) *command {
 	var read readFlags
 	all := readAndShow(&read, "listing evaluations",
 		func(ctx context.Context, s *session, c api.Cluster, _ []string) ([]*api.EvaluationView, error) {
-			return query(ctx, s, &read, c.ListEvaluations)
+			all, err := query(ctx, s, &read, c.ListEvaluations)
+			return slices.DeleteFunc(all, func(e *api.EvaluationView) bool { return !s.inNamespace(e.Job) }), err
 		}, printEvaluationList)
 	one := readAndShow(&read, "reading evaluation %q",
 		func(ctx context.Context, s *session, c api.Cluster, args []string) (*api.EvaluationView, error) {
@@ -24,7 +26,8 @@ func newEvalStatus(m *Meta) *command {
 		}, printEvaluation)
 	return &command{
 		meta: m, name: "eval status", args: "[evaluation]", max: 1, predict: predictEvaluations,
-		synopsis: "List evaluations or show an evaluation's status",
+		namespaced: true,
+		synopsis:   "List evaluations or show an evaluation's status",
 		description: `
 Lists evaluations, newest first. With an evaluation ID or ID prefix, shows its cause, how many instances were placed
 and stopped, and why others were not placed.

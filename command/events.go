@@ -62,7 +62,8 @@ func newEvents(m *Meta) *command {
 	var set *flag.FlagSet
 	return &command{
 		meta: m, name: "events",
-		synopsis: "Show cluster events",
+		namespaced: true,
+		synopsis:   "Show cluster events",
 		description: `
 Shows recent events for jobs, deployments, evaluations, instances and nodes, with their causes. Each server keeps
 these events in memory. With -f, the command streams new events. If the server fails, the command switches to another
@@ -84,6 +85,11 @@ $ cube events -since 4711 -json`,
 				return found
 			})
 			if err != nil {
+				return err
+			}
+			if request.Job == "" {
+				request.Namespace = s.general.namespace
+			} else if request.Job, err = s.qualify(request.Job); err != nil {
 				return err
 			}
 			cluster, err := s.cluster()

@@ -19,6 +19,9 @@ type session struct {
 type generalFlags struct {
 	address string
 	noColor bool
+
+	namespace         string // from -namespace or CUBE_NAMESPACE; "" if neither is set
+	explicitNamespace bool   // -namespace is set
 }
 
 func (g *generalFlags) declare(f *flag.FlagSet, offline bool) {

@@ -42,12 +42,12 @@ type logReader struct {
 // so logs are read from its latest run.
 func (l *logReader) latestChild(ctx context.Context, parent *api.JobStatus) (*api.JobStatus, uint64, error) {
 	if parent.Launches == nil || len(parent.Launches.Children) == 0 {
-		return nil, 0, api.Errorf(api.CodeNotFound, "job %q has not run yet. To run it now: cube task dispatch %[1]s",
-			l.job)
+		return nil, 0, api.Errorf(api.CodeNotFound, "job %q has not run yet. To run it now: cube task dispatch %s",
+			l.job, l.hintName(l.job))
 	}
 	l.job = parent.Launches.Children[0].Name
 	fmt.Fprintf(l.Stderr, "Showing the latest run, %s. To see all runs, run 'cube task status %s'\n", l.job,
-		parent.Job.Name)
+		l.hintName(parent.Job.Name))
 	return l.status(ctx, 0)
 }
 

@@ -26,6 +26,7 @@ func newRunMonitor(s *session, cluster api.Cluster, o *runFlags) *runMonitor {
 func (m *runMonitor) add(j api.RegisteredJob, untilDone bool) {
 	c := newRunCondition(j, m.Now())
 	c.untilDone = untilDone
+	c.hintName = m.hintName(j.Name)
 	m.jobs[j.Name] = c
 }
 
@@ -35,7 +36,7 @@ func (m *runMonitor) run(ctx context.Context) error {
 	for name, c := range m.jobs {
 		conditions[name] = c
 	}
-	detached := fmt.Sprintf("Detached. To check the job, run 'cube task status %s'", sortedKeys(m.jobs)[0])
+	detached := fmt.Sprintf("Detached. To check the job, run 'cube task status %s'", m.hintName(sortedKeys(m.jobs)[0]))
 	return m.report(m.wait(ctx, conditions, m.onUpdate), detached)
 }
 
@@ -127,7 +128,7 @@ func (m *runMonitor) troubleshoot(ctx context.Context) {
 	}
 	for _, job := range sortedKeys(m.jobs) {
 		if m.canRevert(ctx, m.jobs[job]) {
-			m.print("    To roll back: cube task revert " + job + "\n")
+			m.print("    To roll back: cube task revert " + m.hintName(job) + "\n")
 		}
 	}
 	printTails(ctx, m.session, m.cluster, failing)

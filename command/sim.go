@@ -23,7 +23,8 @@ func newSim(m *Meta) *command {
 	return &command{
 		meta: m, name: "sim", args: "node-down|drain|scale|run <target> ...", min: 2, max: -1,
 		predict: predictSimArgs, readsInput: true, errorCode: exitPlanError,
-		synopsis: "Simulate node failures and other changes",
+		namespaced: true,
+		synopsis:   "Simulate node failures and other changes",
 		description: `
 Shows what would happen after one or more changes, without making them. The simulation uses the real scheduler and the
 current state of the cluster.
@@ -116,6 +117,9 @@ func parseSimArgs(s *session, variables *variableFlags, args []string) (r api.Si
 					api.MaxTaskInstances)
 			}
 			job, task := splitName(arg[:at])
+			if job, err = s.qualify(job); err != nil {
+				return r, err
+			}
 			what.Scale = &api.ScaleAssumption{Job: job, Task: task, Count: count}
 		case "run":
 			submission, err := variables.submission(s, arg)
@@ -180,7 +184,7 @@ func printOutcomes(s *session, all bool, sim *api.Simulation) {
 		for k := range j.Tasks {
 			task := &j.Tasks[k]
 			name := j.Name
-			if len(j.Tasks) > 1 || task.Task != j.Name {
+			if len(j.Tasks) > 1 || task.Task != api.ShortName(j.Name) {
 				name += "/" + task.Task
 			}
 			t.add(name, totalsText(&task.Totals), nodeCounts(task.From), nodeCounts(task.To))

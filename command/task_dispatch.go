@@ -23,6 +23,7 @@ func newTaskDispatch(m *Meta) *command {
 	var o dispatchFlags
 	return &command{
 		meta: m, name: "task dispatch", args: "<name>", min: 1, max: 1, predict: predictJobs, readsInput: true,
+		jobArg:   true,
 		synopsis: "Run a parameterized or periodic job now",
 		description: `
 Runs a parameterized job with a payload and metadata, or runs a periodic job now, in addition to its schedule. Each

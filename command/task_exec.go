@@ -39,6 +39,7 @@ func newTaskExec(m *Meta) *command {
 	return &command{
 		meta: m, name: "task exec", args: "<name> -- <command> [<argument> ...]", min: 2, max: -1, predict: predictJobs,
 		errorCode: exitExec, readsInput: true,
+		jobArg:   true,
 		synopsis: "Run a command in a running instance",
 		description: `
 Runs a command in a running instance, with the instance's environment, working directory and user. Use -- to separate
@@ -118,7 +119,7 @@ func (s *session) instanceFor(ctx context.Context, cluster api.Cluster, name str
 	if instance < 0 {
 		if len(running) == 0 {
 			return nil, api.Errorf(api.CodeConflict, "no instances are running. To see why, run 'cube task status %s'",
-				name)
+				s.hintName(name))
 		}
 		slices.SortStableFunc(running, func(a, b *api.Allocation) int { return a.Slot - b.Slot })
 		if n := len(running); n > 1 {

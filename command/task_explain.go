@@ -21,6 +21,7 @@ func newTaskExplain(m *Meta) *command {
 	var node string
 	return &command{
 		meta: m, name: "task explain", args: "<name>", min: 1, max: 1, predict: predictJobs,
+		jobArg:   true,
 		synopsis: "Explain where instances can and cannot run",
 		description: `
 Lists and scores the nodes that can run another instance of each task, and explains why the rest were filtered out.

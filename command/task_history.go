@@ -18,6 +18,7 @@ func newTaskHistory(m *Meta) *command {
 	var version string
 	return &command{
 		meta: m, name: "task history", args: "<name>", min: 1, max: 1, predict: predictJobs,
+		jobArg:   true,
 		synopsis: "Show a job's version history",
 		description: `
 Lists the versions of a job, newest first, with their tags, when and by whom they were submitted, and where they came

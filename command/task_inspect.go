@@ -14,6 +14,7 @@ func newTaskInspect(m *Meta) *command {
 	var version string
 	return &command{
 		meta: m, name: "task inspect", args: "<name>", min: 1, max: 1, predict: predictJobs,
+		jobArg:   true,
 		synopsis: "Print a job's task file",
 		description: `
 Prints a job's task file exactly as it was submitted. Any variables that were set and any later scaling are reported
@@ -40,7 +41,8 @@ $ cube task inspect -version 2 web`,
 					return job, nil
 				case job.Parent != "":
 					return nil, api.Errorf(api.CodeNotFound,
-						"job %q has no task file of its own. Run 'cube task inspect %s'", job.Name, job.Parent)
+						"job %q has no task file of its own. Run 'cube task inspect %s'", job.Name,
+						s.hintName(job.Parent))
 				}
 				return nil, api.Errorf(api.CodeNotFound,
 					"job %q was submitted as JSON and has no task file. Use -json", job.Name)

@@ -11,6 +11,7 @@ func newTaskLogs(m *Meta) *command {
 	var instance int
 	return &command{
 		meta: m, name: "task logs", args: "<name>", min: 1, max: 1, predict: predictJobs,
+		jobArg:   true,
 		synopsis: "Show a task's logs",
 		description: `
 Shows logs from all instances of a job or a single task (job/task). Each line is prefixed with the instance name, and

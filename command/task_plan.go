@@ -22,8 +22,9 @@ func newTaskPlan(m *Meta) *command {
 	var read readFlags
 	return &command{
 		meta: m, name: "task plan", args: "<file>", min: 1, max: 1, predict: predictTaskFiles, readsInput: true,
-		errorCode: exitPlanError,
-		synopsis:  "Show what running a task file would change",
+		errorCode:  exitPlanError,
+		namespaced: true,
+		synopsis:   "Show what running a task file would change",
 		description: `
 Shows what 'cube task run' would change, without changing anything: the differences from the current version (+ added,
 - removed, ~ changed), which instances would be replaced, how they would be updated, where new ones would run, and
@@ -58,7 +59,8 @@ Exit codes: 0 if there are no changes, 1 if there are, 255 on error.`,
 				return err
 			}
 			if !done {
-				printForecast(s, forecast, variables.repeatFlags(submission.Source)+" "+shellQuote(args[0]))
+				printForecast(s, forecast,
+					s.repeatNamespace()+variables.repeatFlags(submission.Source)+" "+shellQuote(args[0]))
 			}
 			if forecast.Changes() {
 				return exitCode(exitChanges)

@@ -12,6 +12,7 @@ func newTaskRestart(m *Meta) *command {
 	var instances slotsFlag
 	return &command{
 		meta: m, name: "task restart", args: "<name>", min: 1, max: 1, predict: predictJobs,
+		jobArg:   true,
 		synopsis: "Restart a job",
 		description: `
 Performs a rolling restart of a job, replacing its instances according to each task's update block. If a new instance

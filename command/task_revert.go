@@ -10,6 +10,7 @@ func newTaskRevert(m *Meta) *command {
 	var o runFlags
 	return &command{
 		meta: m, name: "task revert", args: "<name> [version]", min: 1, max: 2, predict: predictJobs,
+		jobArg:   true,
 		synopsis: "Revert a job to an earlier version",
 		description: `
 Reverts a job to an earlier version by resubmitting it as a new version. By default, this is the latest stable version

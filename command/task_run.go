@@ -11,7 +11,8 @@ func newTaskRun(m *Meta) *command {
 	var o runFlags
 	return &command{
 		meta: m, name: "task run", args: "<file>", min: 1, max: 1, predict: predictTaskFiles, readsInput: true,
-		synopsis: "Run a task file",
+		namespaced: true,
+		synopsis:   "Run a task file",
 		description: `
 Submits a task file: starts new jobs and updates existing ones. Use - to read from standard input. If any job in the
 file is invalid, nothing is submitted. Submitting an unchanged file does nothing.

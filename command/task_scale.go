@@ -12,6 +12,7 @@ func newTaskScale(m *Meta) *command {
 	var o runFlags
 	return &command{
 		meta: m, name: "task scale", args: "<name> <count>", min: 2, max: 2, predict: predictJobs,
+		jobArg:   true,
 		synopsis: "Change a task's instance count",
 		description: `
 Changes a task's instance count. The remaining instances are not restarted. If the job has multiple tasks, use

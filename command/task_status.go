@@ -14,6 +14,7 @@ func newTaskStatus(m *Meta) *command {
 	var all bool
 	return &command{
 		meta: m, name: "task status", args: "[name]", max: 1, predict: predictJobs,
+		jobArg:   true,
 		synopsis: "List jobs, or show one job and its instances",
 		description: `
 Lists all jobs. Given a job name (or job/task), shows the job's instances, why any of them are not running, recent
@@ -43,6 +44,7 @@ $ cube task status web`,
 			if err != nil {
 				return failed(err, "listing jobs")
 			}
+			jobs = s.jobsInNamespace(jobs)
 			if done, err := read.emit(s, jobs); done {
 				return err
 			}
@@ -206,7 +208,7 @@ func seeAlso(s *session, name string, logs bool) {
 		commands = append(commands, "logs")
 	}
 	for i, c := range commands {
-		commands[i] = "cube task " + c + " " + name
+		commands[i] = "cube task " + c + " " + s.hintName(name)
 	}
 	s.print("\n" + s.style.paint(faint, printable("See also: "+strings.Join(commands, ", "))) + "\n")
 }

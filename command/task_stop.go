@@ -31,6 +31,7 @@ func newTaskStop(m *Meta) *command {
 	var o stopFlags
 	return &command{
 		meta: m, name: "task stop", args: "<name>", min: 1, max: 1, predict: predictJobs,
+		jobArg:   true,
 		synopsis: "Stop a job",
 		description: `
 Stops all instances of a job. The job and its version history are kept, and 'cube task run' starts it again. With
@@ -48,10 +49,10 @@ some instances did not stop in time.`,
 				return errors.New("-purge cannot be combined with -detach")
 			}
 			name, task := splitName(args[0])
-			if task != "" && task != name {
+			if task != "" && task != api.ShortName(name) {
 				return failed(api.Errorf(api.CodeInvalid,
 					"cannot stop a single task. Stop the whole job with 'cube task stop %s', or remove the task from "+
-						"the task file and resubmit the file", name), "stopping %q", args[0])
+						"the task file and resubmit the file", s.hintName(name)), "stopping %q", args[0])
 			}
 			cluster, err := s.cluster()
 			if err != nil {
@@ -86,7 +87,7 @@ func waitForStop(ctx context.Context, s *session, cluster api.Cluster, o stopFla
 		m.screen.log(true, fmt.Sprintf("Stopping %s (evaluation %s)", c.name, format{verbose: o.verbose}.id(eval.ID)))
 	}
 	r := m.wait(ctx, map[string]condition{job: c}, nil)
-	err := m.report(r, fmt.Sprintf("Detached. To check the job, run 'cube task status %s'", job))
+	err := m.report(r, fmt.Sprintf("Detached. To check the job, run 'cube task status %s'", m.hintName(job)))
 	if err != nil || r.detached || !o.purge {
 		return err
 	}

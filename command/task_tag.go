@@ -13,6 +13,7 @@ func newTaskTag(m *Meta) *command {
 	var remove bool
 	return &command{
 		meta: m, name: "task tag", args: "<name> <version> <tag>", min: 2, max: 3, predict: predictJobs,
+		jobArg:   true,
 		synopsis: "Tag a job version",
 		description: `
 Tags a job version, for example as stable. Tagged versions are kept, and you can use the tag with 'cube task revert'.

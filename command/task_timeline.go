@@ -14,6 +14,7 @@ func newTaskTimeline(m *Meta) *command {
 	var last int
 	return &command{
 		meta: m, name: "task timeline", args: "<name>", min: 1, max: 1, predict: predictJobs,
+		jobArg:   true,
 		synopsis: "Show what happened to a job, and why",
 		description: `
 Shows a job's history, oldest first: new versions and who submitted them, where and why instances were placed,

@@ -15,6 +15,7 @@ func newTaskValidate(m *Meta) *command {
 	return &command{
 		meta: m, name: "task validate", args: "<file>", min: 1, max: 1, predict: predictTaskFiles, offline: true,
 		readsInput: true,
+		namespaced: true,
 		synopsis:   "Validate a task file",
 		description: `
 Validates a task file locally, without connecting to the cluster. Use - to read from standard input. With -json or -t,
@@ -32,7 +33,8 @@ prints the jobs in the file with defaults filled in.`,
 			if err != nil {
 				return err
 			}
-			file, err := jobspec.Parse([]byte(submission.Source), submission.FileName, submission.Variables)
+			file, err := jobspec.ParseIn(submission.Namespace, []byte(submission.Source), submission.FileName,
+				submission.Variables)
 			if err != nil {
 				return failed(err, "validating %q", args[0])
 			}

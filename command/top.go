@@ -19,7 +19,8 @@ func newTop(m *Meta) *command {
 	var o topOptions
 	return &command{
 		meta: m, name: "top",
-		synopsis: "Show live resource usage for nodes and jobs",
+		namespaced: true,
+		synopsis:   "Show live resource usage for nodes and jobs",
 		description: `
 Shows the CPU and memory usage of all nodes and jobs, updated every two seconds.
 
@@ -38,6 +39,9 @@ $ cube top -job web`,
 			}
 			cluster, err := s.cluster()
 			if err != nil {
+				return err
+			}
+			if o.job, err = s.qualify(o.job); err != nil {
 				return err
 			}
 			scope, err := o.scope(ctx, cluster)
@@ -118,6 +122,7 @@ func topOnce(ctx context.Context, s *session, cluster api.Cluster, o *topOptions
 	if d.Jobs, _, err = cluster.ListJobs(ctx, api.Query{}); err != nil {
 		return failed(err, "listing jobs")
 	}
+	d.Jobs = s.jobsInNamespace(d.Jobs)
 	var q api.UsageQuery
 	switch {
 	case scope.isCluster():

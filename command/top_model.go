@@ -131,7 +131,7 @@ func (m *topModel) readNodes(after time.Duration, index uint64) tea.Cmd {
 func (m *topModel) readJobs(after time.Duration, index uint64) tea.Cmd {
 	return m.inBackground(after, func(ctx context.Context) tea.Msg {
 		jobs, meta, err := m.cluster.ListJobs(ctx, api.Query{Index: index})
-		return jobsRead{jobs, meta.Index, err}
+		return jobsRead{m.jobsInNamespace(jobs), meta.Index, err}
 	})
 }
 

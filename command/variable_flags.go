@@ -39,7 +39,8 @@ func (v *variableFlags) submission(s *session, path string) (api.Submission, err
 	if err != nil {
 		return api.Submission{}, err
 	}
-	return api.Submission{Source: string(source), FileName: name, Variables: values}, nil
+	sub := api.Submission{Source: string(source), FileName: name, Variables: values, Namespace: s.general.namespace}
+	return sub, s.checkFileNamespaces(sub)
 }
 
 // collect returns the variable values for a task file. -var overrides -var-file, which overrides the environment.

@@ -26,7 +26,7 @@ func (c *runCondition) checkDeployment() outcome {
 			append([]string{printable(d.Reason)}, c.reasons(d.Reason)...)...)
 	case api.DeploymentPaused:
 		return unmetOutcome(fmt.Sprintf("deployment of job %q version %d is paused", c.name, c.version),
-			"To resume it: cube deployment resume "+c.name)
+			"To resume it: cube deployment resume "+c.hintName)
 	case api.DeploymentRunning:
 		return c.checkCanaries(d)
 	}
@@ -58,7 +58,7 @@ func (c *runCondition) checkCanaries(d *api.DeploymentView) outcome {
 	if canaries > 0 && ready && !automatic {
 		return metOutcome(
 			"job %q version %d: %d of %d canaries healthy. To update the rest, run 'cube deployment promote %s'",
-			c.name, c.version, canaries, canaries, c.name)
+			c.name, c.version, canaries, canaries, c.hintName)
 	}
 	return outcome{hasDeadline: reverts || canaries > 0}
 }

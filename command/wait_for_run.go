@@ -26,6 +26,7 @@ const (
 // counts and health status come from the servers; runCondition only decides when to give up early.
 type runCondition struct {
 	name      string
+	hintName  string // see Meta.hintName
 	version   uint64
 	untilDone bool // wait until all instances have completed
 
@@ -37,7 +38,7 @@ type runCondition struct {
 }
 
 func newRunCondition(r api.RegisteredJob, now time.Time) *runCondition {
-	return &runCondition{name: r.Name, version: r.Version, progressAt: now}
+	return &runCondition{name: r.Name, hintName: r.Name, version: r.Version, progressAt: now}
 }
 
 func (c *runCondition) observe(status *api.JobStatus, err error, now time.Time) {
@@ -79,7 +80,7 @@ func (c *runCondition) check(now time.Time) outcome {
 	case job.Version < c.version:
 		return outcome{} // Ignore stale responses from a lagging server.
 	case job.Launches():
-		return metOutcome("job %q version %d is registered. %s", c.name, c.version, firstRun(c.status, now))
+		return metOutcome("job %q version %d is registered. %s", c.name, c.version, firstRun(c.status, c.hintName, now))
 	case c.status.Summary.Status == api.JobComplete && c.evaluated() && !c.untilDone:
 		return metOutcome("job %q version %d is complete", c.name, c.version)
 	case c.untilDone && c.status.Summary.Status == api.JobFailed:

@@ -12,17 +12,17 @@ import (
 
 // readJob reads a job block.
 func (p *parser) readJob(block *hclsyntax.Block) *api.Job {
-	name, ok := p.jobName(block)
+	b := p.open(block, "a job")
+	name, ok := p.jobName(b)
 	if !ok {
 		return nil
 	}
-	b := p.open(block, "a job")
 	j := &api.Job{Name: name, Priority: api.DefaultPriority}
 	p.readJobSettings(b, j)
 	b.stringMap("meta", &j.Meta, 0)
 	b.each("task", 1, func(t *body) {
 		t.title = "a task in a job"
-		if task := p.readTask(t, j); task != nil {
+		if task := p.readTask(t, j, t.block.Labels[0]); task != nil {
 			j.Tasks = append(j.Tasks, task)
 		}
 	})
@@ -34,14 +34,14 @@ func (p *parser) readJob(block *hclsyntax.Block) *api.Job {
 
 // readBareTask reads a top-level task block, which is shorthand for a single-task job with the same name.
 func (p *parser) readBareTask(block *hclsyntax.Block) *api.Job {
-	name, ok := p.jobName(block)
+	b := p.open(block, "a task")
+	name, ok := p.jobName(b)
 	if !ok {
 		return nil
 	}
-	b := p.open(block, "a task")
 	j := &api.Job{Name: name, Priority: api.DefaultPriority}
 	p.readJobSettings(b, j)
-	task := p.readTask(b, j)
+	task := p.readTask(b, j, api.ShortName(name))
 	if b.hasErrors() {
 		return nil
 	}
@@ -49,17 +49,31 @@ func (p *parser) readBareTask(block *hclsyntax.Block) *api.Job {
 	return p.validateJob(b, j)
 }
 
-// jobName returns the job's name after checking that it is valid and unique.
-func (p *parser) jobName(block *hclsyntax.Block) (string, bool) {
+// jobName returns the job's name, including its namespace, after checking that it is valid and unique.
+func (p *parser) jobName(b *body) (string, bool) {
+	block := b.block
 	name, ok := p.label(block)
 	if !ok {
 		return "", false
 	}
 	rng := block.LabelRanges[0]
-	if err := api.CheckName(name); err != nil {
+	if err := api.CheckJobName(name); err != nil {
 		p.addf(rng, "%s name %.80q %s", block.Type, name, err)
 		return "", false
 	}
+	namespace := p.namespace
+	if b.text("namespace", &namespace) {
+		at := b.attr("namespace").Expr.Range()
+		if err := api.CheckNamespace(namespace); err != nil {
+			p.addf(at, "%s", err)
+			return "", false
+		}
+		if api.NamespaceOf(api.ResolveName(namespace, name)) != namespace {
+			p.addf(at, "namespace %q conflicts with the name %q; remove one of the two namespaces", namespace, name)
+			return "", false
+		}
+	}
+	name = api.ResolveName(namespace, name)
 	if other, ok := p.jobs[name]; ok {
 		p.addf(rng, "%s %q is already defined at %s", block.Type, name, p.position(other))
 		return "", false
@@ -98,7 +112,8 @@ func (p *parser) validateJob(b *body, j *api.Job) *api.Job {
 	if err := j.Validate(); err != nil {
 		outer := 0
 		var fault *api.FieldError
-		if errors.As(err, &fault) && b.block.Type == "task" && fault.Path[0] == fmt.Sprintf("task %q", j.Name) {
+		if errors.As(err, &fault) && b.block.Type == "task" &&
+			fault.Path[0] == fmt.Sprintf("task %q", api.ShortName(j.Name)) {
 			outer = 1
 		}
 		b.reportError(err, outer)

@@ -34,7 +34,13 @@ type File struct {
 // Errors are of type *api.Error and list each problem with its position and source line. The code is CodeNotSupported
 // if the only problems are unsupported features, and CodeInvalid otherwise.
 func Parse(src []byte, fileName string, vars map[string]string) (*File, error) {
+	return ParseIn(api.DefaultNamespace, src, fileName, vars)
+}
+
+// ParseIn is like Parse, but places jobs in the given namespace unless they specify their own.
+func ParseIn(namespace string, src []byte, fileName string, vars map[string]string) (*File, error) {
 	p := newParser(src, fileName, vars)
+	p.namespace = namespace
 	file := &File{}
 	if body := p.parse(); body != nil {
 		file.Jobs = p.readFile(body)

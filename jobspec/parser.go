@@ -16,6 +16,7 @@ import (
 type parser struct {
 	problems
 	functions map[string]function.Function
+	namespace string            // for jobs that don't specify one
 	inputs    map[string]string // variable values provided by the user
 	variables map[string]*variable
 	locals    map[string]*local

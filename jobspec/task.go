@@ -7,8 +7,8 @@ import (
 )
 
 // readTask reads and validates a task. It returns nil if there is an error.
-func (p *parser) readTask(b *body, j *api.Job) *api.Task {
-	t := api.DefaultTask(b.block.Labels[0])
+func (p *parser) readTask(b *body, j *api.Job, name string) *api.Task {
+	t := api.DefaultTask(name)
 	b.integer("count", &t.Count, 0, api.MaxTaskInstances)
 	// Package api can't tell an explicit count of 1 from the default, so check for it here.
 	if a := b.attr("count"); a != nil && j.Type.EveryNode() && t.Count == 1 {

@@ -52,15 +52,17 @@ func findDeployment(p *api.Permissions, s *fsm.Snapshot, id string) (*api.Deploy
 	if d := s.Deployments().Newest(id); d != nil && p.Sees(d.Job) {
 		return d, nil
 	}
+	namespace, prefix := api.SplitName(id) // The CLI adds the namespace to IDs too, since they look like job names.
 	var found []*api.Deployment
 	s.Deployments().Reverse(func(d *api.Deployment) bool {
-		if strings.HasPrefix(s.Text().Format(d.ID), id) && p.Sees(d.Job) {
+		if strings.HasPrefix(s.Text().Format(d.ID), prefix) && (prefix == id || api.NamespaceOf(d.Job) == namespace) &&
+			p.Sees(d.Job) {
 			found = append(found, d)
 		}
 		return true
 	})
 	switch {
-	case len(id) < 2 || len(found) == 0:
+	case len(prefix) < 2 || len(found) == 0:
 		return nil, api.Errorf(api.CodeNotFound, "no deployment matches %.80q (ID prefix or job name)", id)
 	case len(found) > 1:
 		return nil, api.Errorf(api.CodeAmbiguous, "%d deployments match %q: use a longer prefix", len(found), id)

@@ -164,6 +164,7 @@ func (j *journal) filter(p *api.Permissions, r *api.EventRequest) (func(*api.Eve
 	}
 	return func(e *api.Event) bool {
 		return (r.Job == "" || e.Job == r.Job) && (r.Node == "" || e.Node == r.Node) &&
+			(r.Namespace == "" || e.Job == "" || api.NamespaceOf(e.Job) == r.Namespace) &&
 			(len(r.Topics) == 0 || slices.Contains(r.Topics, e.Type.Topic())) && seesEvent(p, e)
 	}, nil
 }

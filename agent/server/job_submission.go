@@ -58,6 +58,11 @@ func (s *Server) parseSubmission(ctx context.Context, sub api.Submission) ([]*ap
 		return nil, api.Errorf(api.CodeTooLarge, "the file name must not exceed %d bytes, got %d", maxFileName,
 			len(sub.FileName))
 	}
+	if sub.Namespace != "" {
+		if err := api.CheckNamespace(sub.Namespace); err != nil {
+			return nil, err
+		}
+	}
 	if sub.FileName == "" {
 		sub.FileName = "<source>" // Use a placeholder, since error messages are prefixed with the file name.
 	}
@@ -68,13 +73,14 @@ func (s *Server) parseSubmission(ctx context.Context, sub api.Submission) ([]*ap
 	defer release()
 	if sub.Job != nil {
 		job := sub.Job.UserSpec() // make a copy, because the state retains references to the tasks
+		job.Name = api.ResolveName(sub.Namespace, job.Name)
 		job.Canonicalize()
 		if err := job.Validate(); err != nil {
 			return nil, err
 		}
 		return []*api.Job{job}, nil
 	}
-	file, err := jobspec.Parse([]byte(sub.Source), sub.FileName, sub.Variables)
+	file, err := jobspec.ParseIn(sub.Namespace, []byte(sub.Source), sub.FileName, sub.Variables)
 	if err != nil {
 		return nil, err
 	}

@@ -106,7 +106,11 @@ func (s *Server) Simulate(ctx context.Context, r api.SimulationRequest,
 
 // resolveStep replaces node names with IDs.
 func (s *Server) resolveStep(snapshot *fsm.Snapshot, from *api.Assumption, to *whatif.Step) error {
-	to.Scale = from.Scale
+	if from.Scale != nil {
+		scale := *from.Scale
+		scale.Job = api.CanonicalName(scale.Job)
+		to.Scale = &scale
+	}
 	for _, node := range []struct {
 		name string
 		id   *string

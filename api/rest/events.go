@@ -67,7 +67,8 @@ func (h *handler) events(w http.ResponseWriter, r *http.Request) {
 }
 
 func parseEventRequest(v url.Values) (api.EventRequest, error) {
-	r := api.EventRequest{Job: v.Get("job"), Node: v.Get("node"), Tail: -1, Follow: isSet(v, "follow")}
+	r := api.EventRequest{Job: api.CanonicalName(v.Get("job")), Namespace: v.Get("namespace"), Node: v.Get("node"),
+		Tail: -1, Follow: isSet(v, "follow")}
 	for _, t := range v["topic"] {
 		r.Topics = append(r.Topics, api.Topic(t))
 	}
@@ -94,7 +95,7 @@ func (c *Client) Events(ctx context.Context, r api.EventRequest, handle func(api
 	for _, t := range r.Topics {
 		v.Add("topic", string(t))
 	}
-	for name, value := range map[string]string{"job": r.Job, "node": r.Node} {
+	for name, value := range map[string]string{"job": r.Job, "namespace": r.Namespace, "node": r.Node} {
 		if value != "" {
 			v.Set(name, value)
 		}

@@ -92,11 +92,12 @@ func parseQuery(v url.Values) (api.Query, error) {
 // and false for ?stale=false.
 func isSet(v url.Values, flag string) bool { return v.Has(flag) && v.Get(flag) != "false" }
 
-// param returns the unescaped value of the named path parameter, or "" if key is empty.
+// param returns the unescaped value of the named path parameter, or "" if key is empty. A name such as default:web is
+// returned in its canonical form.
 func param(r *http.Request, key string) string {
 	v := chi.URLParam(r, key)
 	if u, err := url.PathUnescape(v); err == nil {
-		return u
+		v = u
 	}
-	return v
+	return api.CanonicalName(v)
 }

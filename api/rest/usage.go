@@ -13,6 +13,9 @@ import (
 func (h *handler) usage(w http.ResponseWriter, r *http.Request) {
 	v := r.URL.Query()
 	q := api.UsageQuery{Jobs: v["job"], Nodes: v["node"], Allocations: v["allocation"], Stale: isSet(v, "stale")}
+	for i, job := range q.Jobs {
+		q.Jobs[i] = api.CanonicalName(job)
+	}
 	if len(q.Jobs)+len(q.Nodes)+len(q.Allocations) == 0 {
 		writeError(w, api.Errorf(api.CodeInvalid, "select instances with ?job=, ?node= or ?allocation="))
 		return

@@ -143,8 +143,8 @@ func instances(m *api.TimelineEntry) string {
 			fmt.Fprintf(&b, "..%d", s.To)
 		}
 	}
-	name := m.Task
-	if m.Job != m.Task {
+	name := m.Job
+	if api.ShortName(m.Job) != m.Task {
 		name = m.Job + "/" + m.Task
 	}
 	return name + "[" + b.String() + "]"

@@ -35,6 +35,7 @@ func TestDocumentation(t *testing.T) {
 		"website/docs/audit.md",
 		"website/docs/updates.md",
 		"website/docs/troubleshooting.md",
+		"website/docs/namespaces.md",
 		"website/docs/nodes.md",
 		"website/docs/operating.md",
 		"website/docs/security.md",

@@ -33,7 +33,11 @@ func (n *nomad) readJob(b *hclsyntax.Block) {
 		n.drop(r.line, "job.region", "Cube does not support regions", "run the job in that region's cluster")
 	}
 	if namespace, ok := r.constant("namespace"); ok && namespace != "default" {
-		n.drop(r.line, "job.namespace", "Cube does not support namespaces", "prefix the job name with the namespace")
+		at, valid := r.body.Attributes["namespace"].NameRange.Start.Line, dnsLabel(namespace, "namespace")
+		if valid != namespace {
+			n.warn(at, "job.namespace", "renamed to "+valid, validNames)
+		}
+		n.job.attr("namespace", quote(valid), at).named("job.namespace")
 	}
 	r.copy(n.job, "priority -id -enabled -all_at_once -version")
 	n.job.pairs("meta", r.pairs("meta"), r.line)

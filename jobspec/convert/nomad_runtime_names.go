@@ -61,6 +61,7 @@ func (n *nomad) cubeName(name string) (string, bool) {
 		"NOMAD_JOB_NAME":     "CUBE_JOB_NAME",
 		"NOMAD_TASK_NAME":    "CUBE_TASK_NAME",
 		"NOMAD_GROUP_NAME":   "CUBE_TASK_NAME",
+		"NOMAD_NAMESPACE":    "CUBE_NAMESPACE",
 		"NOMAD_DC":           "CUBE_DATACENTER",
 		"NOMAD_MEMORY_LIMIT": "CUBE_MEMORY",
 	}

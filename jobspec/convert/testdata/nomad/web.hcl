@@ -22,6 +22,7 @@ locals {
 job "shop-web" {
   datacenters = ["dc1", "dc2"]
   priority    = 70
+  namespace   = "prod"
 
   meta {
     owner = "shop"
