@@ -58,6 +58,7 @@ const (
 	FilterVolume        FilterKind = "volume"        // volume that the node must provide
 	FilterVolumeData    FilterKind = "volume data"   // the node must have the slot's data; see VolumeBinding
 	FilterFreeVolume    FilterKind = "free volume"   // volume that must not be in use by other instances
+	FilterQuota         FilterKind = "quota"         // namespace; rules out all nodes at once
 	FilterOther         FilterKind = "other"         // catch-all for unlisted filters
 )
 

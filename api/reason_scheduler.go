@@ -57,6 +57,17 @@ const (
 	ReasonDeviceShareLeft ReasonCode = "device-share-left" // args: largest free share, device count, model
 )
 
+// Reason codes for namespace quotas. Amounts use the same units as Quota.
+const (
+	ReasonQuotaInstances ReasonCode = "quota-instances"   // args: used, limit
+	ReasonQuotaCPU       ReasonCode = "quota-cpu"         // args: used, limit, requested
+	ReasonQuotaMemory    ReasonCode = "quota-memory"      // args: used, limit, requested
+	ReasonRaiseQuota     ReasonCode = "raise-quota"       // args: namespace
+	ReasonNoQuotaForBoth ReasonCode = "no-quota-for-both" // args: update setting that requires both
+	ReasonOverQuota      ReasonCode = "over-quota"        // args: namespace
+	ReasonOrderNoQuota   ReasonCode = "order-no-quota"    // an update falls back to stop-first
+)
+
 // Why the scheduler stopped an instance. The user argument is "" if unknown.
 const (
 	ReasonStoppedWithJob       ReasonCode = "stopped-with-job"      // args: user who stopped the job

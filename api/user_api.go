@@ -14,6 +14,7 @@ type Cluster interface {
 	History
 	DryRuns
 	Dispatches
+	Namespaces
 	Nodes
 	Admissions
 	Drains

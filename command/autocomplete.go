@@ -5,7 +5,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -114,14 +113,10 @@ func typedNamespace(m *Meta, words []string) string {
 }
 
 func predictNamespaces(m *Meta) complete.Predictor {
-	return predictNames(m, func(ctx context.Context, c api.Cluster, q api.Query) (names []string, _ error) {
-		jobs, _, err := c.ListJobs(ctx, api.Query{Stale: q.Stale})
-		for _, j := range jobs {
-			names = append(names, api.NamespaceOf(j.Name))
-		}
-		slices.Sort(names)
-		return slices.Compact(names), err
-	}, func(name string) string { return name })
+	return predictNames(m, func(ctx context.Context, c api.Cluster, q api.Query) ([]*api.Namespace, error) {
+		rows, _, err := c.ListNamespaces(ctx, q)
+		return rows, err
+	}, func(n *api.Namespace) string { return n.Name })
 }
 
 // predictNodes completes node names. Once the user has typed a prefix, it also completes node IDs.

@@ -60,6 +60,7 @@ func (m *Meta) leafCommands() []*command {
 		newVolumeCreate(m), newVolumeList(m), newVolumeStatus(m), newVolumeMove(m), newVolumeRelease(m),
 		newVolumeDelete(m),
 		newNodeAccept(m), newInvite(m, api.RoleClient), newServerAccept(m), newInvite(m, api.RoleServer),
+		newNamespaceList(m), newNamespaceStatus(m), newNamespaceSet(m),
 		newServerMembers(m), newServerLeave(m),
 		newTrustStatus(m), newTrustRoot(m), newTrustRotate(m), newRevokeInvite(m), newRecoveryKey(m),
 		newEvalStatus(m), newEvents(m), newDeploymentList(m), newDeploymentStatus(m),
@@ -135,6 +136,11 @@ a grant, only root and the user who started a server have access.`,
 			example: `
 $ cube access grant unix:bob developer -namespace shop
 $ cube access why unix:bob exec shop:web`},
+		{meta: m, name: "namespace", synopsis: "List namespaces and set quotas",
+			description: `
+A namespace groups the jobs of a team or environment. For example, shop:web is the job web in the namespace shop. You
+don't have to create a namespace before you use it.`,
+			example: "$ cube namespace list"},
 		{meta: m, name: "cluster", synopsis: "Show cluster health",
 			description: "Shows the state of all servers, nodes and jobs.",
 			example:     "$ cube cluster status"},

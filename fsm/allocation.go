@@ -118,6 +118,7 @@ func (s *state) insert(j *job, a allocation, ports []api.PortBinding, devices []
 	s.allocations.byNode.Set(a.nodeKey())
 	s.bindPorts(a, ports)
 	s.addToNode(a)
+	s.chargeQuota(j, a.held, 1)
 	s.claimDevices(a, devices)
 	s.touchAllocation(a)
 }
@@ -165,6 +166,7 @@ func (s *state) change(j *job, old, a allocation) {
 	if ended {
 		s.freePorts(a)
 		s.freeDevices(a)
+		s.chargeQuota(j, a.held, -1)
 		s.updateSurplus(a)
 		s.resourcesFreed()
 	}

@@ -46,6 +46,7 @@ const (
 	kindGrantRole            Kind = 32
 	kindRevokeRoles          Kind = 33
 	kindRecordAccess         Kind = 34
+	kindSetQuota             Kind = 35
 )
 
 var kindNames = [...]string{"", "init-cluster", "register-jobs", "stop-job", "stop-allocation", "register-node",
@@ -56,6 +57,7 @@ var kindNames = [...]string{"", "init-cluster", "register-jobs", "stop-job", "st
 	"move-volume", "advance-volume-move", "release-volume", "remove-node",
 	"set-trust", "accept-member", "revoke-member", "invite-machines", "revoke-node-invitation",
 	"grant-role", "revoke-roles", "record-access",
+	"set-quota",
 }
 
 func (k Kind) String() string {
@@ -118,6 +120,7 @@ func newBody(k Kind) Body {
 		kindRevokeMember:         func() Body { return &RevokeMember{} },
 		kindInviteMachines:       func() Body { return &InviteMachines{} },
 		kindRevokeNodeInvitation: func() Body { return &RevokeNodeInvitation{} },
+		kindSetQuota:             func() Body { return &SetQuota{} },
 	}
 	if int(k) >= len(bodies) || bodies[k] == nil {
 		return nil
@@ -171,6 +174,8 @@ func (s *state) dispatch(c *Command) Result {
 		return s.revokeRoles(b)
 	case *RecordAccess:
 		return s.done()
+	case *SetQuota:
+		return s.setQuota(b)
 	case *CommitPlan:
 		return s.commitPlan(b)
 	case *UpdateStatuses:

@@ -72,6 +72,25 @@ func (c *checker) volumes() {
 	})
 }
 
+// quotas checks each namespace's usage against its live allocations.
+func (c *checker) quotas() {
+	want := map[string]api.QuotaUsage{}
+	c.s.allocations.rows.Scan(func(a allocation) bool {
+		if name := api.NamespaceOf(c.s.names[a.job]); a.live() {
+			want[name] = want[name].AddInstances(1, a.held)
+		}
+		return true
+	})
+	for _, name := range c.s.Namespaces() {
+		used := c.s.namespace(name).Used
+		c.that(used == want[name], "job counters in namespace %s add up to %v, want %v", name, used, want[name])
+		if row, ok := c.s.quotas.get(name); ok {
+			c.that(row.Limited(), "the quota of namespace %s has no limits", name)
+			c.that(row.Used == want[name], "quota usage of namespace %s is %v, want %v", name, row.Used, want[name])
+		}
+	}
+}
+
 // Check verifies all invariants of a snapshot and returns those that are violated. It visits every row, so it is only
 // used in tests. It is part of this package because it accesses private indexes and counters. The linker removes it
 // from the binary.
@@ -84,6 +103,7 @@ func Check(s *Snapshot) []error {
 	c.devices()
 	c.volumes()
 	c.jobRows()
+	c.quotas()
 	c.evaluations()
 	c.requests()
 	c.deployments()

@@ -22,6 +22,7 @@ type counters struct {
 	degraded    uint64
 	allocations uint64 // index of the latest change to an allocation
 	evaluations uint64 // index of the latest change to an evaluation
+	cpu, memory int64  // reserved by non-terminal allocations
 }
 
 func (t *tables) counters(job uint32) counters {
@@ -68,6 +69,8 @@ func (t *counters) countLive(j *job, a allocation, by int32) {
 		return
 	}
 	t.live += by
+	t.cpu += int64(by) * a.held.CPU
+	t.memory += int64(by) * a.held.Memory
 	if a.desired != api.DesiredRun {
 		return
 	}

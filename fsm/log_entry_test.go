@@ -150,6 +150,7 @@ func everyCommand() []*Command {
 		&CommitPlan{Plan: preempt}, &CommitPlan{Plan: retried}, &UpdateStatuses{Reports: reports},
 		&UpdateStatuses{},
 		&Reap{Allocations: []api.ID{1}, Evaluations: []api.ID{2}, Jobs: []string{"web"}, Nodes: []string{"n1"}},
+		&SetQuota{Namespace: "shop", Change: api.Quota{CPU: new(int64)}},
 		&RaiseRules{Version: 1}, &RaiseEpoch{Above: 1}, &RemoveNode{Node: "n1", Force: true},
 		&SetTrust{Trust: api.Trust{Version: 2}}, &AcceptMember{Invitation: "i"}, &RevokeMember{ID: "n1"},
 		&InviteMachines{Invitation: api.NodeInvitation{ID: "i"}}, &RevokeNodeInvitation{ID: "i"},

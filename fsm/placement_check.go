@@ -35,6 +35,9 @@ func (s *state) checkPlacement(j *job, p *api.Placement, stops map[api.ID]bool) 
 	if reason := s.checkNode(p, planned.job.Task(p.Task)); reason != "" {
 		return 0, reason
 	}
+	if reason := s.checkQuota(j, p); reason != "" {
+		return 0, reason
+	}
 	return task, s.checkBindings(planned.job, p.Task, p.Slot, p.Node)
 }
 

@@ -35,6 +35,7 @@ type tables struct {
 	claims      *btree.BTreeG[claim] // device claims
 	volumes     volumeTables
 	trust       trustTables
+	quotas      quotaTable
 	evaluations evaluationTables
 	requests    requestTable
 	grants      *btree.BTreeG[api.Grant]
@@ -58,6 +59,7 @@ func newTables() tables {
 func (t *tables) copy() tables {
 	c := *t
 	c.grants = t.grants.Copy()
+	c.quotas = t.quotas.copy()
 	c.jobs, c.nodes, c.allocations = t.jobs.copy(), t.nodes.copy(), t.allocations.copy()
 	c.ports, c.claims = t.ports.copy(), t.claims.Copy()
 	c.volumes = t.volumes.copy()

@@ -184,6 +184,7 @@ func restore(r io.Reader) (*state, error) {
 		{sectionVolumeBindings, s.restoreBinding}, {sectionVolumeMoves, s.restoreVolumeMove},
 		{sectionTrust, s.trust.restore},
 		{sectionGrants, s.restoreGrant}, {sectionAudit, s.restoreAuditLine},
+		{sectionQuotas, s.restoreQuota},
 	} {
 		if err := src.section(section.tag, section.row); err != nil {
 			return nil, snapshotError(err)
@@ -296,11 +297,13 @@ func (s *state) recountAll() {
 		t.healthy = fresh.healthy
 		t.occupied = fresh.occupied
 		t.live = fresh.live
+		t.cpu, t.memory = fresh.cpu, fresh.memory
 		t.wanted = fresh.wanted
 		t.current, t.currentHealthy = fresh.current, fresh.currentHealthy
 		s.jobs.counters.Set(t)
 	}
 	s.recountSurplus()
+	s.recountQuotas()
 }
 
 func (s *state) recountSurplus() {

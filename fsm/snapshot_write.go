@@ -50,6 +50,7 @@ const (
 	sectionTrust
 	sectionGrants
 	sectionAudit
+	sectionQuotas
 	sectionCount
 )
 
@@ -144,6 +145,7 @@ func (t *tables) persist(w io.Writer) (digest [sha256.Size]byte, err error) {
 	k.section(sectionTrust, func() { t.trust.persist(k) })
 	k.section(sectionGrants, func() { t.persistGrants(k) })
 	k.section(sectionAudit, func() { t.persistAudit(k) })
+	k.section(sectionQuotas, func() { t.quotas.persist(k) })
 	k.raw([]byte{sectionEnd})
 	k.sum.Sum(digest[:0])
 	if k.err == nil {

@@ -26,6 +26,7 @@ const (
 	TableTrust                        // the root, member keys and invitations
 	TableGrants                       // all grants
 	TableAudit                        // the audit log
+	TableQuotas                       // the limits of all namespaces
 	tableCount
 )
 

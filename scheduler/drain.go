@@ -189,6 +189,10 @@ func (c *reconciler) moveOut(r *request, s *slot, nodes *placer) bool {
 	if s.state == slotOutdated && row == s.last {
 		as = r.before
 	}
+	if !c.quotaAllowsMove(as, s, r.task.Migrate.Order) {
+		c.cannotLeave(r, s, row, api.NewReason(api.ReasonOverQuota, c.job.Namespace()), false)
+		return false
+	}
 	var away []int32
 	if s.moveTimedOut() && s.beside.NodeOrdinal >= 0 {
 		away = []int32{int32(s.beside.NodeOrdinal)}

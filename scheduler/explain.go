@@ -45,6 +45,7 @@ func Diagnose(s State, job *api.Job, task string, o Options) api.TaskDiagnosis {
 	}
 	d.Nearest = r.nearest(d.Nodes)
 	d.Advice = r.volumeAdvice(slot)
+	r.diagnoseQuota(&d, s.Quota(job.Namespace()))
 	return d
 }
 

@@ -90,6 +90,9 @@ func (r *Headroom) Suffices(wants []Demand, without int) bool {
 			// the same nodes.
 			return false
 		}
+		if q := r.view.state.Quota(w.Job.Namespace()); q.Exceeded() {
+			return false
+		}
 		t := r.task(w)
 		others := 0 // Count the instances that could block a node through distinct_hosts, a static port or a device.
 		if t.request.distinct {

@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"iter"
+	"slices"
 
 	"cube/api"
 )
@@ -48,12 +49,26 @@ func (c *reconciler) place(r *request, slots []slot) *api.Explanation {
 	if vacant > 0 {
 		c.result.Status = api.EvalBlocked
 		c.report(api.ReasonNotPlaced, r.task.Name, vacant, wanted)
-		left := vacantSlots(slots)
-		r.explainSlot(e, left[0])
-		c.preempt(r, vacant, func(i int) iter.Seq[int] { return r.forSlot(left[i]).feasibleNodes() }, e)
-		c.reclaimRoom(r.forSlot(left[0]))
+		c.makeRoom(r, slots, e)
 	}
 	return e
+}
+
+// makeRoom records in e why slots are still vacant, and stops other instances if that would help.
+func (c *reconciler) makeRoom(r *request, slots []slot, e *api.Explanation) {
+	left := vacantSlots(slots)
+	first, as := &slots[left[0]], r
+	if first.state == slotPrevious {
+		as = r.before
+	}
+	if !c.withinQuota(as, first) {
+		as.explainQuota(e, c.quota)
+		c.reclaimQuota(r)
+		return
+	}
+	r.explainSlot(e, left[0])
+	c.preempt(r, len(left), func(i int) iter.Seq[int] { return r.forSlot(left[i]).feasibleNodes() }, e)
+	c.reclaimRoom(r.forSlot(left[0]))
 }
 
 // vacantSlots returns the numbers of the slots that still have to be filled.
@@ -81,6 +96,9 @@ func (p *placer) next(r *request, slot uint32, avoid []int32) (node int, given g
 	return p.ranking.nextAvoiding(avoid)
 }
 
+// manyPlacements is the point at which fill allocates space for all remaining slots instead of growing the plan.
+const manyPlacements = 16
+
 // fill places instances in slots with the given vacant state until all are filled, no node fits, or the plan is full.
 func (c *reconciler) fill(r *request, slots []slot, vacant slotState) (placed int) {
 	r.count(c.rows, c.result.Placements)
@@ -91,7 +109,7 @@ func (c *reconciler) fill(r *request, slots []slot, vacant slotState) (placed in
 	nodes := placer{c: c}
 	for i := range slots {
 		s := &slots[i]
-		if s.state != vacant {
+		if s.state != vacant || !c.withinQuota(r, s) {
 			continue
 		}
 		if c.budget == 0 {
@@ -100,6 +118,9 @@ func (c *reconciler) fill(r *request, slots []slot, vacant slotState) (placed in
 		}
 		node, given, ok := nodes.next(r, s.number, s.retry.avoid(c.view))
 		if ok {
+			if placed == manyPlacements {
+				c.result.Placements = slices.Grow(c.result.Placements, min(len(slots)-i, c.budget))
+			}
 			c.put(r, s, node, given)
 			placed++
 		} else if !r.forSlot(s.number).narrowed {
@@ -123,6 +144,7 @@ func (c *reconciler) put(r *request, s *slot, node int, given grant) *api.Placem
 	}
 	p.Beside = s.absent != nil
 	c.result.Placements = append(c.result.Placements, p)
+	c.quota.Used = c.quota.Used.AddInstances(1, p.Held)
 	if c.capacity != nil {
 		c.capacity.Take(node, p.Held)
 	}

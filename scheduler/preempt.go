@@ -20,12 +20,13 @@ func (c *reconciler) preempt(r *request, vacant int, nodes func(i int) iter.Seq[
 		c.capacity = preempt.NewCapacity(c.instancesOn)
 	}
 	reserved, victims := 0, []string(nil)
-	for i := range vacant {
+	for i := 0; i < vacant && c.quota.Fits(r.task.Reserved()); i++ {
 		node, stops, ok := c.capacity.Reserve(r.task.Reserved(), c.job.Priority, r.preemptible(nodes(i)))
 		if !ok {
 			continue
 		}
 		reserved++
+		c.quota.Used = c.quota.Used.AddInstances(1, r.task.Reserved())
 		c.result.Reservations = append(c.result.Reservations,
 			api.Reservation{Node: c.view.nodes[node].ID, Resources: r.task.Reserved()})
 		// The view only reserves what is free right now. Resources that will be freed later are tracked by c.capacity.

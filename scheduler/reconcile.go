@@ -15,6 +15,7 @@ type reconciler struct {
 	by        string    // user who requested the replacements, if known
 	since     time.Time // when the evaluation was created
 	rows      []api.AllocationRow
+	quota     api.QuotaStatus // includes the placements in this plan
 	result    *api.JobPlan
 	messages  []api.Reason
 	// Unsatisfiable caches the results of neverReady by task name. The map is only used for lookups.

@@ -29,6 +29,9 @@ func (c *reconciler) replace(x replacement) bool {
 		s.beside, s.next, s.absent = s.absent, slotStopping, nil
 		return true
 	}
+	if x.order == api.OrderStartFirst && !s.isUpdating() && !c.withinQuota(x.as, s) {
+		return false
+	}
 	node, given, ok := x.place()
 	switch {
 	case !ok:

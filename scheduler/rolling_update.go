@@ -117,25 +117,34 @@ func (c *reconciler) stopOlder(r *request, slots []slot, next []int, reason api.
 	stays := api.Explanation{Task: r.task.Name, Wanted: len(next)}
 	first := uint32(0) // Remember the first slot whose outdated instance has to be left running.
 	r.count(c.rows, c.result.Placements)
+	quota, ask := c.quotaAfterStops(r, slots), r.task.Reserved()
 	for _, i := range next {
 		s := &slots[i]
+		freed := quotaWithout(quota, s.last)
 		begun := c.replace(replacement{slot: s, order: api.OrderStopFirst, as: r, reason: reason,
 			place: func() (int, grant, bool) {
 				own := r.forSlot(s.number)
 				preempts := c.mayPreempt(r) && !(own.narrowed && own.feasible.empty())
-				return 0, grant{}, s.last.Health != api.HealthHealthy || preempts || own.canReplace(s.last)
+				return 0, grant{}, s.last.Health != api.HealthHealthy ||
+					freed.Fits(ask) && (preempts || own.canReplace(s.last))
 			}})
 		if begun {
 			stays.Placed++
+			quota.Used = freed.Used.AddInstances(1, ask)
 		} else if !c.full {
 			if stays.Note == "" {
 				first = s.number
 				stays.Note = api.NewReason(api.ReasonNoRoomForNew, api.InstanceName(c.job.Name, r.task.Name, s.number))
+				if !freed.Fits(ask) {
+					r.explainQuota(&stays, freed)
+				}
 			}
 		}
 	}
 	if stays.Placed < stays.Wanted && !c.full {
-		r.explainSlot(&stays, first)
+		if !stays.OverQuota() {
+			r.explainSlot(&stays, first)
+		}
 		c.result.Explanations = append(c.result.Explanations, stays)
 	}
 }
@@ -186,7 +195,12 @@ func (c *reconciler) explainNoRoomForBoth(r *request, slots []slot, next, rest [
 	}
 	e := api.Explanation{Task: r.task.Name, Wanted: len(next), Placed: len(next) - len(rest),
 		Note: api.NewReason(api.ReasonNoRoomForBoth, key)}
-	r.explainSlot(&e, slots[rest[0]].number)
+	if s := &slots[rest[0]]; c.withinQuota(r, s) {
+		r.explainSlot(&e, s.number)
+	} else {
+		e.Note = api.NewReason(api.ReasonNoQuotaForBoth, key)
+		r.explainQuota(&e, c.quota)
+	}
 	c.result.Explanations = append(c.result.Explanations, e)
 }
 

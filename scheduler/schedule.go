@@ -68,6 +68,8 @@ type State interface {
 	// NodeRows yields the allocations on a node that have changed since the given index, or all of them if the index is
 	// 0. It is only called for a few nodes, and only if preemption is enabled.
 	NodeRows(node string, since uint64) iter.Seq[api.AllocationRow]
+	// Quota returns a namespace's limits and usage. The usage only matters if a limit is set.
+	Quota(namespace string) api.QuotaStatus
 	// Rebalancing returns the current rebalance, or nil.
 	Rebalancing() *api.Rebalance
 	// WithReservations yields all blocked evaluations with reserved resources, highest priority first.
@@ -112,8 +114,10 @@ func Schedule(s State, evaluations []*api.Evaluation, o Options) *api.Plan {
 		b.budget = math.MaxInt
 	}
 	ordered := slices.Clone(evaluations)
+	freed := quotaFreedAt(s, ordered)
 	slices.SortFunc(ordered, func(x, y *api.Evaluation) int {
-		return cmp.Or(cmp.Compare(y.Priority, x.Priority), cmp.Compare(x.ID, y.ID))
+		return cmp.Or(cmp.Compare(y.Priority, x.Priority), cmp.Compare(freed[y.Job], freed[x.Job]),
+			cmp.Compare(x.ID, y.ID))
 	})
 	b.reserved = reserved(s, ordered)
 	seen := make(map[string]bool, len(ordered))
@@ -143,6 +147,8 @@ type batch struct {
 	// awaited holds the reserved resources on each node that are still in use by stopping instances.
 	awaited map[int]api.Resources
 	budget  int // number of changes left before the plan is full
+
+	quotas map[string]api.QuotaStatus // by namespace; see quotaOf
 }
 
 // attempt processes one evaluation. If it panics, only that evaluation fails. The inconsistent view is then discarded
@@ -178,6 +184,7 @@ func (b *batch) process(e *api.Evaluation) api.JobPlan {
 		result.JobModifyIndex = job.ModifyIndex
 	}
 	c := &reconciler{batch: b, job: job, toReplace: e.Stop, since: e.At, result: &result}
+	c.quota = b.quotaOf(api.NamespaceOf(e.Job))
 	if e.Cause == api.CauseAllocStop {
 		c.by = e.By
 	}
@@ -198,6 +205,9 @@ func (b *batch) process(e *api.Evaluation) api.JobPlan {
 	if c.full {
 		c.result.Status = api.EvalPending
 		c.report(api.ReasonContinued)
+	}
+	if c.quota.Limited() {
+		set(&b.quotas, api.NamespaceOf(e.Job), c.quota)
 	}
 	result.Message = api.LimitReason(api.JoinReasons(c.messages...), maxMessage)
 	return result

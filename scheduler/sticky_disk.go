@@ -7,7 +7,7 @@ import "slices"
 func (c *reconciler) fillSticky(r *request, slots []slot, vacant slotState) (placed int) {
 	for i := range slots {
 		s := &slots[i]
-		if s.state != vacant || s.last == nil || c.budget == 0 {
+		if s.state != vacant || s.last == nil || c.budget == 0 || !c.withinQuota(r, s) {
 			continue
 		}
 		node := s.last.NodeOrdinal

@@ -19,6 +19,8 @@ func (c *reconciler) replaceInOrder(r *request, slots []slot, next []int) {
 		// An instance is about to stop and free its resources. Wait for the evaluation that its exit will trigger.
 	case r.task.Update.Order == api.OrderStartFirst:
 		c.explainNoRoomForBoth(r, slots, next, rest, `order = "start-first"`)
+	case !c.withinQuota(r, &slots[rest[0]]):
+		c.stopOlder(r, slots, rest, api.JoinReasons(c.whyReplaced(), api.NewReason(api.ReasonOrderNoQuota)))
 	default:
 		c.stopOlder(r, slots, rest, api.JoinReasons(c.whyReplaced(), api.NewReason(api.ReasonOrderNoRoom)))
 	}
@@ -51,11 +53,16 @@ func (c *reconciler) reclaimRoom(r *request) {
 			if free = free.Add(row.Held); !r.task.Reserved().Fits(free) {
 				continue
 			}
-			for _, row := range holders[node][:n+1] {
-				c.stop(row, api.JoinReasons(c.whyReplaced(), api.NewReason(api.ReasonOrderRoomNeeded, r.task.Name)))
-			}
+			c.stopEarly(r, holders[node][:n+1])
 			return
 		}
+	}
+}
+
+// stopEarly stops outdated instances because r's task needs their resources.
+func (c *reconciler) stopEarly(r *request, rows []*api.AllocationRow) {
+	for _, row := range rows {
+		c.stop(row, api.JoinReasons(c.whyReplaced(), api.NewReason(api.ReasonOrderRoomNeeded, r.task.Name)))
 	}
 }
 

@@ -92,7 +92,9 @@ func (c *reconciler) placeOnNodes(r *request, slots []slot, wanted, later int, f
 			c.full = true
 			return nil
 		}
-		if given, ok := r.grantOn(s.node); ok {
+		if !c.withinQuota(r, s) {
+			missing = append(missing, s.node)
+		} else if given, ok := r.grantOn(s.node); ok {
 			c.put(r, s, s.node, given)
 		} else {
 			missing = append(missing, s.node)
@@ -118,6 +120,10 @@ func (c *reconciler) placeOnNodes(r *request, slots []slot, wanted, later int, f
 	if len(missing) > 0 {
 		c.result.Status = api.EvalBlocked
 		c.report(api.ReasonNotPlacedOn, r.task.Name, len(missing), wanted)
+		if !c.quota.Fits(r.task.Reserved()) {
+			r.explainQuota(e, c.quota)
+			return e
+		}
 		r.explainAmong(e, slices.Values(missing))
 		c.preempt(r, len(missing), func(i int) iter.Seq[int] { return slices.Values(missing[i : i+1]) }, e)
 	}

@@ -53,6 +53,7 @@ func (h *handler) register(r *router) {
 	h.nodeRoutes(r)
 	h.trustRoutes(r)
 	h.volumeRoutes(r)
+	h.namespaceRoutes(r)
 	h.rebalanceRoutes(r)
 	h.allocationRoutes(r)
 	h.evaluationRoutes(r)

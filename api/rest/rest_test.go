@@ -462,6 +462,9 @@ func TestEveryMethod(t *testing.T) {
 		"StopAllocation": func(c api.Cluster) (any, error) {
 			return c.StopAllocation(ctx, "a1", api.StopRequest{NoShutdownDelay: true}, w)
 		},
+		"SetQuota": func(c api.Cluster) (any, error) {
+			return c.SetQuota(ctx, "shop", api.Quota{CPU: new(int64)}, w)
+		},
 		"RemoveNode": func(c api.Cluster) (any, error) {
 			return c.RemoveNode(ctx, "n1", api.NodeRemoval{Force: true}, w)
 		},

@@ -61,6 +61,11 @@ var (
 	routeMoveVolume    = Route{"POST /v1/volumes/{name}/move", api.CapRun, ScopeFiltered, "volume.move"}
 	routeCancelMove    = Route{"POST /v1/volumes/{name}/move/cancel", api.CapRun, ScopeFiltered, "volume.move.cancel"}
 
+	// Namespaces
+	routeNamespaces = Route{"GET /v1/namespaces", api.CapRead, ScopeFiltered, "namespace.list"}
+	routeNamespace  = Route{"GET /v1/namespaces/{name}", api.CapRead, ScopeFiltered, "namespace.read"}
+	routeSetQuota   = Route{"POST /v1/namespaces/{name}/quota", api.CapOperator, ScopeCluster, "namespace.quota"}
+
 	// Rebalances
 	routeRebalance       = Route{"GET /v1/rebalance", api.CapRead, ScopeCluster, "rebalance.read"}
 	routePlanRebalance   = Route{"POST /v1/rebalance/plan", api.CapRead, ScopeCluster, "rebalance.plan"}

@@ -30,6 +30,8 @@ func remedy(d *api.NodeDiagnosis) string {
 			without = append(without, "static port "+f.Name)
 		case api.FilterDevice, api.FilterFreeDevice:
 			without = append(without, "device "+f.Name)
+		case api.FilterQuota:
+			conditions = append(conditions, "namespace "+f.Name+" had enough quota")
 		case api.FilterFreeVolume:
 			conditions = append(conditions, "volume "+f.Name+" were free")
 		case api.FilterVolume:

@@ -120,6 +120,8 @@ func filterCount(e *api.Explanation, i int) string {
 		return fmt.Sprintf("%s on %s", seen, nodes)
 	case api.FilterFreeVolume:
 		return fmt.Sprintf("volume %s is in use on %s (%s)", f.Name, nodes, seen)
+	case api.FilterQuota:
+		return failure(f.Filter, "", seen)
 	case api.FilterOther:
 		return nodes + are + "excluded for other reasons"
 	}
@@ -147,6 +149,8 @@ func failure(f api.Filter, wanted, seen string) string {
 		return seen
 	case api.FilterFreeVolume:
 		return fmt.Sprintf("volume %s is in use (%s)", f.Name, seen)
+	case api.FilterQuota:
+		return fmt.Sprintf("not enough quota in namespace %s (%s)", f.Name, seen)
 	case api.FilterOther:
 		return "excluded for other reasons"
 	}

@@ -138,6 +138,12 @@ var schedulerTexts = map[api.ReasonCode]string{
 	api.ReasonUsesDevices:     "uses devices on its node",
 	api.ReasonNodeUnavailable: "its node is not ready or not eligible",
 
+	api.ReasonQuotaInstances: "{1} of {2} instances in use",
+	api.ReasonRaiseQuota:     "stop other instances, or raise the quota with 'cube namespace set {1}'",
+	api.ReasonNoQuotaForBoth: "{1} needs quota for both the old and the new instance",
+	api.ReasonOverQuota:      "namespace {1} is over its quota",
+	api.ReasonOrderNoQuota:   "the quota does not allow an extra instance",
+
 	api.ReasonDispatchOnly: "Runs only when dispatched: cube task dispatch {1}",
 	api.ReasonNeverRuns:    "Never runs: the schedule does not match any future date",
 	api.ReasonFirstRun:     "First run: {1}",
@@ -149,6 +155,14 @@ var schedulerTexts = map[api.ReasonCode]string{
 }
 
 var schedulerPhrases = map[api.ReasonCode]func(a arguments) string{
+	api.ReasonQuotaCPU: func(a arguments) string {
+		cores := func(i int) string { return api.FormatCPU(int64(a.number(i))) }
+		return cores(1) + " of " + cores(2) + " cores in use, " + cores(3) + " requested"
+	},
+	api.ReasonQuotaMemory: func(a arguments) string {
+		size := func(i int) string { return api.FormatMiB(int64(a.number(i))) }
+		return size(1) + " of " + size(2) + " memory in use, " + size(3) + " requested"
+	},
 	api.ReasonRetry: func(a arguments) string {
 		return Retry(&api.Retry{Instance: a.text(1), At: a.time(2), Attempt: a.number(3), Attempts: a.number(4),
 			More: a.number(5)}, time.Time{})

@@ -460,3 +460,6 @@ func (w *World) Quarantine(node int, port int) time.Duration {
 
 // PortHolder always returns "", because TakePort only simulates programs outside Cube.
 func (w *World) PortHolder(int, int) api.Reason { return "" }
+
+// Quota implements scheduler.State. A World has no quotas.
+func (w *World) Quota(string) api.QuotaStatus { return api.QuotaStatus{} }

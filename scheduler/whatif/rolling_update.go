@@ -80,7 +80,7 @@ func (u *rollingUpdate) noteGaps(p *api.JobPlan) {
 	down := map[taskOf]int{}
 	for _, stop := range p.Stops {
 		why := api.PickReason(stop.Reason, func(code api.ReasonCode) bool {
-			return code == api.ReasonOrderNoRoom || code == api.ReasonOrderRoomNeeded
+			return code == api.ReasonOrderNoRoom || code == api.ReasonOrderNoQuota || code == api.ReasonOrderRoomNeeded
 		})
 		if why == "" {
 			continue

@@ -91,6 +91,7 @@ func (f *future) place(job string, p *api.Placement) {
 	f.instances[job] = append(f.instances[job], i)
 	f.added[node] = append(f.added[node], i)
 	f.held[node] = f.held[node].Add(p.Held)
+	f.chargeQuota(job, p.Held, 1)
 	f.claim(node, p.Ports, p.Devices, 1)
 }
 

@@ -35,6 +35,7 @@ type draft struct {
 	jobs          map[string]*api.Job
 	rows          map[api.ID]api.AllocationRow // rows that differ from the underlying state
 	ports         map[nodePort]bool            // ports overrides whether a port is in use in the underlying state.
+	usage         map[string]api.QuotaUsage    // difference from the underlying state, by namespace
 	freedCapacity bool                         // a ready node has more free resources than before
 }
 
@@ -74,6 +75,7 @@ func (d *draft) end(row api.AllocationRow, phase api.Phase) {
 // release records a terminated instance and frees its resources, ports and devices.
 func (d *draft) release(row api.AllocationRow, ports []api.PortBinding, claims []api.DeviceClaim) {
 	d.rows[row.ID] = row
+	d.chargeQuota(row.Job, row.Held, -1)
 	node := row.NodeOrdinal
 	if node < 0 {
 		return
@@ -104,6 +106,25 @@ func (d *draft) claim(node int, ports []api.PortBinding, claims []api.DeviceClai
 			place++
 		}
 	}
+}
+
+// chargeQuota adds an instance to its namespace's usage (by = 1) or removes it (by = -1).
+func (d *draft) chargeQuota(job string, held api.Resources, by int64) {
+	namespace := api.NamespaceOf(job)
+	if q := d.State.Quota(namespace); !q.Limited() {
+		return
+	}
+	if d.usage == nil {
+		d.usage = map[string]api.QuotaUsage{}
+	}
+	d.usage[namespace] = d.usage[namespace].AddInstances(by, held)
+}
+
+// Quota implements scheduler.State.
+func (d *draft) Quota(namespace string) api.QuotaStatus {
+	q := d.State.Quota(namespace)
+	q.Used = q.Used.Add(d.usage[namespace])
+	return q
 }
 
 // Job implements scheduler.State.

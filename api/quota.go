@@ -1,0 +1,118 @@
+package api
+
+import (
+	"cmp"
+	"context"
+)
+
+// Namespaces is the API for listing namespaces and setting their quotas. A namespace exists as long as it has a job or
+// a quota. The default namespace always exists.
+type Namespaces interface {
+	ListNamespaces(ctx context.Context, q Query) ([]*Namespace, ReadMeta, error) // sorted by name
+	Namespace(ctx context.Context, name string, q Query) (*Namespace, ReadMeta, error)
+	// SetQuota changes the limits that are set in change and keeps the others. It never stops instances.
+	SetQuota(ctx context.Context, name string, change Quota, w WriteMeta) (*Namespace, error)
+}
+
+// Namespace is the API representation of a namespace.
+type Namespace struct {
+	Name string
+	Jobs int // includes stopped jobs
+	QuotaStatus
+	Blocked []string `json:",omitempty"` // jobs that are waiting for quota
+}
+
+// Quota limits what the instances in a namespace may reserve in total. A nil field means no limit.
+type Quota struct {
+	CPU       *int64 `json:",omitempty"` // thousandths of a core
+	Memory    *int64 `json:",omitempty"` // MiB
+	Instances *int64 `json:",omitempty"`
+}
+
+// Unlimited removes a limit when it is passed to SetQuota.
+const Unlimited = -1
+
+// CheckChange validates the argument to SetQuota.
+func (q Quota) CheckChange() error {
+	if q == (Quota{}) {
+		return Errorf(CodeInvalid, "at least one of CPU, Memory and Instances is required")
+	}
+	for _, limit := range []*int64{q.CPU, q.Memory, q.Instances} {
+		if limit != nil && *limit < Unlimited {
+			return Errorf(CodeInvalid, "a limit must be at least 0, or -1 to remove it, got %d", *limit)
+		}
+	}
+	return nil
+}
+
+// With returns the result of applying a change to q.
+func (q Quota) With(change Quota) Quota {
+	pick := func(old, next *int64) *int64 {
+		if next != nil && *next == Unlimited {
+			return nil
+		}
+		return cmp.Or(next, old)
+	}
+	return Quota{pick(q.CPU, change.CPU), pick(q.Memory, change.Memory), pick(q.Instances, change.Instances)}
+}
+
+// QuotaUsage is the total that a set of non-terminal instances has reserved. It uses the same units as Quota.
+type QuotaUsage struct{ CPU, Memory, Instances int64 }
+
+// Add returns the sum of u and o.
+func (u QuotaUsage) Add(o QuotaUsage) QuotaUsage {
+	return QuotaUsage{u.CPU + o.CPU, u.Memory + o.Memory, u.Instances + o.Instances}
+}
+
+// AddInstances adds n instances of the given size to u. n may be negative.
+func (u QuotaUsage) AddInstances(n int64, each Resources) QuotaUsage {
+	return u.Add(QuotaUsage{n * each.CPU, n * each.Memory, n})
+}
+
+// QuotaStatus is a namespace's quota and current usage. The zero value has no limits.
+type QuotaStatus struct {
+	Quota Quota
+	Used  QuotaUsage
+}
+
+// Limited reports whether any limit is set.
+func (s *QuotaStatus) Limited() bool { return s.Quota != Quota{} }
+
+// Fits reports whether the quota allows another instance of the given size.
+func (s *QuotaStatus) Fits(ask Resources) bool {
+	return !exceeds(s.Used.Instances+1, s.Quota.Instances) && !exceeds(s.Used.CPU+ask.CPU, s.Quota.CPU) &&
+		!exceeds(s.Used.Memory+ask.Memory, s.Quota.Memory)
+}
+
+// Shortfall returns the limits that another instance of the given size would exceed, or "" if it fits.
+func (s *QuotaStatus) Shortfall(ask Resources) Reason {
+	var all []Reason
+	if exceeds(s.Used.Instances+1, s.Quota.Instances) {
+		all = append(all, NewReason(ReasonQuotaInstances, s.Used.Instances, *s.Quota.Instances))
+	}
+	if exceeds(s.Used.CPU+ask.CPU, s.Quota.CPU) {
+		all = append(all, NewReason(ReasonQuotaCPU, s.Used.CPU, *s.Quota.CPU, ask.CPU))
+	}
+	if exceeds(s.Used.Memory+ask.Memory, s.Quota.Memory) {
+		all = append(all, NewReason(ReasonQuotaMemory, s.Used.Memory, *s.Quota.Memory, ask.Memory))
+	}
+	return JoinReasons(all...)
+}
+
+// Exceeded reports whether the usage is above any limit, for example because the limit was lowered.
+func (s *QuotaStatus) Exceeded() bool {
+	return exceeds(s.Used.Instances, s.Quota.Instances) || exceeds(s.Used.CPU, s.Quota.CPU) ||
+		exceeds(s.Used.Memory, s.Quota.Memory)
+}
+
+func exceeds(amount int64, limit *int64) bool { return limit != nil && amount > *limit }
+
+// IsMovedBy reports whether a replacement with the given version and size only moves this instance away from its node
+// n. Such a replacement may exceed the quota until the original has stopped. Otherwise, a full namespace could block
+// drains, rebalances and failover.
+func (r *AllocationRow) IsMovedBy(version uint64, ask Resources, n *Node) bool {
+	return r.Live() && ask.Fits(r.Held) && (version == r.Version || n.Drain.Active() || n.Status != NodeReady)
+}
+
+// OverQuota reports whether instances are missing because of the namespace's quota.
+func (e Explanation) OverQuota() bool { return len(e.Filters) > 0 && e.Filters[0].Kind == FilterQuota }

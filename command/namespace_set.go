@@ -1,0 +1,79 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"math"
+	"strconv"
+
+	"cube/api"
+)
+
+func newNamespaceSet(m *Meta) *command {
+	var read readFlags
+	var change api.Quota
+	return &command{
+		meta: m, name: "namespace set", args: "<namespace>", min: 1, max: 1, predict: predictNamespaces,
+		synopsis: "Set or remove a namespace's quota",
+		description: `
+Limits what all instances in a namespace can reserve together. Instances that would exceed a limit wait until there is
+enough quota. Lowering a limit does not stop running instances.
+
+Limits that you don't specify stay the same. To remove a limit, set it to none.`,
+		example: `
+$ cube namespace set shop -cpu 20 -memory 64GiB -instances 200
+$ cube namespace set shop -cpu none`,
+		flags: func(f *flag.FlagSet) {
+			f.Func("cpu", "Maximum number of `cores`, or none.",
+				limitFlag(&change.CPU, parseCoreLimit, "a number of cores such as 20 or 0.5"))
+			f.Func("memory", "Maximum memory `size`, such as 64GiB, or none.",
+				limitFlag(&change.Memory, parseMemoryLimit, "a size in MiB, GiB or TiB such as 64GiB"))
+			f.Func("instances", "Maximum `number` of instances, or none.",
+				limitFlag(&change.Instances, parseInstanceLimit, "a whole number such as 200"))
+			read.declareData(f)
+		},
+		run: readAndShow(&read, "setting the quota of %q",
+			func(ctx context.Context, s *session, c api.Cluster, args []string) (*api.Namespace, error) {
+				if change == (api.Quota{}) {
+					return nil, errors.New("at least one of -cpu, -memory and -instances is required")
+				}
+				return write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.Namespace, error) {
+					return c.SetQuota(ctx, args[0], change, w)
+				})
+			}, func(s *session, f format, n *api.Namespace) {
+				n.Blocked = nil // The scheduler hasn't seen the new limits yet.
+				printNamespace(s, f, n)
+			}),
+	}
+}
+
+func limitFlag(to **int64, parse func(string) (int64, bool), expected string) func(string) error {
+	return func(text string) error {
+		n, ok := parse(text)
+		if text == "none" {
+			n = api.Unlimited
+		} else if !ok {
+			return fmt.Errorf("must be %s, or none to remove the limit", expected)
+		}
+		*to = &n
+		return nil
+	}
+}
+
+func parseCoreLimit(text string) (milli int64, ok bool) {
+	cores, err := strconv.ParseFloat(text, 64)
+	return int64(math.Round(cores * 1000)), err == nil && (cores == 0 || cores >= 0.001 && cores <= math.MaxInt32)
+}
+
+// parseMemoryLimit rejects sizes below 1 MiB, which usually mean that the unit is missing.
+func parseMemoryLimit(text string) (mib int64, ok bool) {
+	size, err := api.ParseBytes(text)
+	return size >> 20, err == nil && (size == 0 || size >= 1<<20)
+}
+
+func parseInstanceLimit(text string) (n int64, ok bool) {
+	n, err := strconv.ParseInt(text, 10, 64)
+	return n, err == nil && n >= 0
+}

@@ -1,0 +1,55 @@
+package command
+
+import (
+	"context"
+	"strconv"
+
+	"cube/api"
+)
+
+func newNamespaceStatus(m *Meta) *command {
+	var read readFlags
+	return &command{
+		meta: m, name: "namespace status", args: "<namespace>", min: 1, max: 1, predict: predictNamespaces,
+		synopsis:    "Show a namespace and its quota",
+		description: "Shows a namespace's quota, how much of it is in use, and which jobs are waiting for more.",
+		example:     "$ cube namespace status shop",
+		flags:       read.declare,
+		run: readAndShow(&read, "reading namespace %q",
+			func(ctx context.Context, s *session, c api.Cluster, args []string) (*api.Namespace, error) {
+				return query(ctx, s, &read, func(ctx context.Context, q api.Query) (*api.Namespace,
+					api.ReadMeta, error) {
+					return c.Namespace(ctx, args[0], q)
+				})
+			}, printNamespace),
+	}
+}
+
+func printNamespace(s *session, _ format, n *api.Namespace) {
+	instances, cpu, memory := quotaUsage(n, " (no limit)")
+	var b block
+	b.add("Name", "%s", n.Name)
+	b.add("Jobs", "%d", n.Jobs)
+	b.add("Instances", "%s", instances)
+	b.add("CPU", "%s", cpu)
+	b.add("Memory", "%s", memory)
+	if len(n.Blocked) > 0 {
+		b.add("Waiting", "%s", someNames(n.Blocked))
+	}
+	s.print(b.render(s.style))
+	if n.Exceeded() {
+		s.print("\nThe namespace is over its quota. Existing instances keep running, but new ones have to wait.\n")
+	}
+}
+
+// quotaUsage formats each resource as "2 of 20". For a resource without a limit, it appends unlimited to the usage.
+func quotaUsage(n *api.Namespace, unlimited string) (instances, cpu, memory string) {
+	usage := func(used int64, limit *int64, format func(int64) string) string {
+		if limit == nil {
+			return format(used) + unlimited
+		}
+		return format(used) + " of " + format(*limit)
+	}
+	return usage(n.Used.Instances, n.Quota.Instances, func(n int64) string { return strconv.FormatInt(n, 10) }),
+		usage(n.Used.CPU, n.Quota.CPU, api.FormatCPU), usage(n.Used.Memory, n.Quota.Memory, api.FormatMiB)
+}

@@ -1,0 +1,122 @@
+package fsm
+
+import (
+	"cmp"
+
+	"github.com/tidwall/btree"
+
+	"cube/api"
+)
+
+// quotaRow holds a namespace's limits and a running total of its usage. Namespaces without limits have no row.
+type quotaRow struct {
+	Namespace string
+	api.QuotaStatus
+}
+
+// quotaTable creates its tree along with the first row, so that it costs nothing in a cluster without quotas.
+type quotaTable struct{ rows *btree.BTreeG[quotaRow] }
+
+func (t quotaTable) copy() quotaTable {
+	if t.rows == nil {
+		return t
+	}
+	return quotaTable{t.rows.Copy()}
+}
+
+func (t quotaTable) get(namespace string) (quotaRow, bool) {
+	if t.rows == nil {
+		return quotaRow{}, false
+	}
+	return t.rows.Get(quotaRow{Namespace: namespace})
+}
+
+func (t quotaTable) all() []quotaRow {
+	if t.rows == nil {
+		return nil
+	}
+	return t.rows.Items()
+}
+
+func (t *quotaTable) put(row quotaRow) {
+	if t.rows == nil {
+		t.rows = newTree(func(a, b quotaRow) bool { return a.Namespace < b.Namespace })
+	}
+	if row.Limited() {
+		t.rows.Set(row)
+	} else {
+		t.rows.Delete(row)
+	}
+}
+
+// SetQuota changes a namespace's limits. See api.Namespaces.
+type SetQuota struct {
+	Namespace string
+	Change    api.Quota
+}
+
+func (*SetQuota) kind() Kind { return kindSetQuota }
+
+func (s *state) setQuota(b *SetQuota) Result {
+	if err := cmp.Or(api.CheckNamespace(b.Namespace), b.Change.CheckChange()); err != nil {
+		return refused(s.index, err)
+	}
+	status := s.namespace(b.Namespace).QuotaStatus
+	status.Quota = status.Quota.With(b.Change)
+	s.quotas.put(quotaRow{b.Namespace, status})
+	s.touch(WatchKey{Table: TableQuotas})
+	s.resourcesFreed()
+	return s.done()
+}
+
+// chargeQuota adds an allocation to its namespace's usage (by = 1) or removes it (by = -1).
+func (s *state) chargeQuota(j *job, held api.Resources, by int64) {
+	if row, ok := s.quotas.get(api.NamespaceOf(j.name)); ok {
+		row.Used = row.Used.AddInstances(by, held)
+		s.quotas.put(row)
+	}
+}
+
+// checkQuota returns a rejection reason if the placement exceeds its namespace's quota.
+func (s *state) checkQuota(j *job, p *api.Placement) string {
+	row, ok := s.quotas.get(api.NamespaceOf(j.name))
+	if !ok || row.Fits(p.Held) {
+		return ""
+	}
+	if a, ok := s.allocations.get(p.Replaces); ok {
+		old := api.AllocationRow{Phase: a.phase, Held: a.held, Version: uint64(a.version)}
+		if n, _ := s.nodes.get(s.names[a.node]); old.IsMovedBy(p.Version, p.Held, n.node) {
+			return ""
+		}
+	}
+	return row.Shortfall(p.Held)
+}
+
+// Quota returns a namespace's limits and usage, or the zero value if it has no limits.
+func (s *Snapshot) Quota(namespace string) api.QuotaStatus {
+	row, _ := s.quotas.get(namespace)
+	return row.QuotaStatus
+}
+
+func (t quotaTable) persist(k *snapshotWriter) {
+	for _, row := range t.all() {
+		k.String(row.Namespace)
+		k.json(row.Quota)
+		k.row()
+	}
+}
+
+func (s *state) restoreQuota(r *reader) {
+	row := quotaRow{Namespace: r.String()}
+	if r.json(&row.Quota); r.Err == nil {
+		s.quotas.put(row)
+	}
+}
+
+// recountQuotas rebuilds the usage totals from the jobs' counters.
+func (s *state) recountQuotas() {
+	for _, row := range s.quotas.all() {
+		row.Used = s.namespace(row.Namespace).Used
+		s.quotas.put(row)
+	}
+}

@@ -1,0 +1,129 @@
+package scheduler
+
+import (
+	"slices"
+
+	"cube/api"
+)
+
+// quotaOf returns a namespace's quota. Its usage includes the jobs that this batch has already processed.
+func (b *batch) quotaOf(namespace string) api.QuotaStatus {
+	if q, ok := b.quotas[namespace]; ok {
+		return q
+	}
+	return b.state.Quota(namespace)
+}
+
+// withinQuota reports whether the quota allows a new instance in the slot right now.
+func (c *reconciler) withinQuota(r *request, s *slot) bool {
+	if !c.quota.Limited() {
+		return true
+	}
+	ask, old := r.task.Reserved(), s.last
+	return c.quota.Fits(ask) ||
+		old != nil && old.NodeOrdinal >= 0 && old.IsMovedBy(r.job.Version, ask, c.view.nodes[old.NodeOrdinal])
+}
+
+// quotaAllowsMove reports whether a drain can replace the slot's instance in the given order.
+func (c *reconciler) quotaAllowsMove(r *request, s *slot, order string) bool {
+	switch {
+	case s.isUpdating(): // The drain only stops the canary for now.
+		return true
+	case order == api.OrderStopFirst:
+		freed := quotaWithout(c.quota, s.last)
+		return freed.Fits(r.task.Reserved())
+	}
+	return c.withinQuota(r, s)
+}
+
+// quotaAfterStops returns the quota as it will be once the task's stopping instances have been replaced.
+func (c *reconciler) quotaAfterStops(r *request, slots []slot) api.QuotaStatus {
+	q := c.quota
+	for i := 0; q.Limited() && i < len(slots); i++ {
+		if s := &slots[i]; s.state == slotStopping {
+			q.Used = q.Used.AddInstances(-1, s.last.Held).AddInstances(1, r.task.Reserved())
+		}
+	}
+	return q
+}
+
+// quotaWithout returns q as it would be after the given instance has stopped.
+func quotaWithout(q api.QuotaStatus, old *api.AllocationRow) api.QuotaStatus {
+	q.Used = q.Used.AddInstances(-1, old.Held)
+	return q
+}
+
+// quotaFailure describes why q does not allow another instance.
+func (r *request) quotaFailure(q api.QuotaStatus) api.FilterResult {
+	return api.FilterResult{Filter: api.Filter{Kind: api.FilterQuota, Name: r.job.Namespace()},
+		Seen: q.Shortfall(r.task.Reserved())}
+}
+
+// explainQuota records in e that q does not allow another instance.
+func (r *request) explainQuota(e *api.Explanation, q api.QuotaStatus) {
+	e.Nodes = len(r.view.nodes)
+	e.Filters = []api.FilterCount{{FilterResult: r.quotaFailure(q), Nodes: e.Nodes}}
+	e.Note = api.JoinReasons(e.Note, api.NewReason(api.ReasonRaiseQuota, r.job.Namespace()))
+}
+
+// diagnoseQuota adds the quota to d as a filter, if the namespace has one.
+func (r *request) diagnoseQuota(d *api.TaskDiagnosis, q api.QuotaStatus) {
+	if !q.Limited() {
+		return
+	}
+	failure := api.FilterFailure{FilterResult: r.quotaFailure(q)}
+	d.Filters = append(d.Filters, failure.Filter)
+	if failure.Seen == "" {
+		return
+	}
+	for i := range d.Nodes {
+		if n := &d.Nodes[i]; !r.job.Type.EveryNode() || n.Instances == 0 {
+			n.Failures, n.Score = append(n.Failures, failure), nil
+		}
+	}
+	d.Advice = api.JoinReasons(d.Advice, api.NewReason(api.ReasonRaiseQuota, r.job.Namespace()))
+}
+
+// reclaimQuota is like reclaimRoom, but frees quota instead of resources on a node.
+func (c *reconciler) reclaimQuota(r *request) {
+	holders := c.optionalHolders(r)
+	if len(holders) == 0 || slices.ContainsFunc(c.job.Tasks, c.freesRoomSoon) {
+		return
+	}
+	var rows []*api.AllocationRow
+	for node := range c.view.nodes {
+		rows = append(rows, holders[node]...)
+	}
+	q := c.quota
+	for n, row := range rows {
+		if q = quotaWithout(q, row); q.Fits(r.task.Reserved()) {
+			c.stopEarly(r, rows[:n+1])
+			return
+		}
+	}
+}
+
+// quotaFreedAt returns the log index at which each job last lost an instance that it still needs. It only includes jobs
+// that are subject to a quota. These jobs are processed first, so that a waiting job cannot take the quota that another
+// job has just freed in the middle of a stop-first update.
+func quotaFreedAt(s State, evaluations []*api.Evaluation) (freed map[string]uint64) {
+	for _, e := range evaluations {
+		if q := s.Quota(api.NamespaceOf(e.Job)); q.Limited() && len(evaluations) > 1 {
+			set(&freed, e.Job, lastVacated(s, e.Job))
+		}
+	}
+	return freed
+}
+
+func lastVacated(s State, name string) (index uint64) {
+	job := s.Job(name)
+	for row := range s.JobRows(name) {
+		if job == nil || row.Live() || row.Phase == api.PhaseComplete && row.Desired == api.DesiredRun {
+			continue
+		}
+		if t := job.Task(row.Task); t != nil && int(row.Slot) < job.Slots(t) {
+			index = max(index, row.ModifyIndex)
+		}
+	}
+	return index
+}
