@@ -171,13 +171,15 @@ func (a *Agent) newClient() error {
 	}
 	a.connector = &Connector{Dial: a.cfg.Network.Dial, rejectedBy: make(chan string),
 		Worker: func() http.Handler { return rest.NewWorkerHandler(a.client) }}
+	guard := volume.NewGuard(privatePaths(a.cfg.DataDir), volumes)
 	a.client, err = client.New(client.Config{
 		Name: a.cfg.Name, Datacenter: a.cfg.Datacenter, Address: a.cfg.Advertise, HTTPAddr: a.http.Addr().String(),
 		Version: version.Number, DataDir: dir, Meta: a.cfg.Client.Meta, Reserved: a.cfg.Client.Reserved,
 		Finders: client.Finders{
 			Devices: (&device.Finder{Root: "/", Static: static}).Find,
-			Volumes: volume.New(filepath.Join(dir, "volumes"), volumes),
+			Volumes: volume.New(filepath.Join(dir, "volumes"), volumes, guard),
 		},
+		Access: a.cfg.Client.Access, HostMounts: guard.Mounts,
 		NewIdentity: a.cfg.Client.NewIdentity, Dev: a.cfg.Dev, NewDrivers: drivers,
 		KeepImages: a.cfg.Client.KeepImages, Tuning: client.Tuning{ImageGC: a.cfg.Client.ImageGCInterval},
 		Connect: a.connector.Connect, Joined: func() bool { return a.connector.Credentials.Joined() },

@@ -73,6 +73,7 @@ type ClientConfig struct {
 	Volumes     []volume.Block // host directories that tasks can mount
 	NewIdentity bool           // register as a new node, for example if the data directory was copied
 	RawExec     bool           // enable the raw_exec driver, which runs instances without isolation
+	Access      api.NodeAccess // namespaces that may use raw_exec and registry logins
 	Drivers     DriverFactory  // defaults to docker, plus raw_exec if enabled
 
 	KeepImages      bool          // never remove images

@@ -1,11 +1,15 @@
 package agent
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"sort"
 	"time"
+
+	"github.com/hashicorp/hcl/v2/gohcl"
 
 	"cube/api"
 	"cube/client/device"
@@ -95,22 +99,44 @@ func (c *Config) merge(path string, f *configFile) error {
 			return fmt.Errorf("%s: client: %w", path, err)
 		}
 		c.Client.Enabled = s.Enabled == nil || *s.Enabled
-		set(&c.Client.RawExec, s.RawExec)
+		if err := s.applyAccess(&c.Client); err != nil {
+			return fmt.Errorf("%s: client: %w", path, err)
+		}
 		for k, v := range s.Meta {
 			if c.Client.Meta == nil {
 				c.Client.Meta = map[string]string{}
 			}
 			c.Client.Meta[k] = v
 		}
-		if r := s.Reserved; r != nil {
-			return mergeReserved(&c.Client.Reserved, r, path)
-		}
-		return s.ImageGC.apply(&c.Client, path)
+		return cmp.Or(mergeReserved(&c.Client.Reserved, s.Reserved, path), s.ImageGC.apply(&c.Client, path))
 	}
 	return nil
 }
 
+func (f *clientFile) applyAccess(c *ClientConfig) error {
+	if a := f.RawExec; a != nil {
+		var namespaces []string
+		if !gohcl.DecodeExpression(a.Expr, nil, &namespaces).HasErrors() {
+			c.RawExec = len(namespaces) > 0
+		} else if gohcl.DecodeExpression(a.Expr, nil, &c.RawExec).HasErrors() {
+			return errors.New(`raw_exec must be true, false or a list of namespaces such as ["ops"]`)
+		}
+		c.Access.RawExec = namespaces
+	}
+	for _, r := range f.Registries {
+		if len(r.Namespaces) == 0 {
+			return fmt.Errorf("registry %.80q: namespaces must not be empty", r.Prefix)
+		}
+		c.Access.Registries = append(c.Access.Registries,
+			api.RegistryAccess{Prefix: r.Prefix, Namespaces: r.Namespaces})
+	}
+	return c.Access.Check()
+}
+
 func mergeReserved(to *api.Resources, from *reservedFile, path string) error {
+	if from == nil {
+		return nil
+	}
 	if from.CPU != nil {
 		to.CPU = int64(*from.CPU * 1000)
 	}

@@ -55,11 +55,19 @@ type rebalanceFile struct {
 type clientFile struct {
 	Enabled  *bool             `hcl:"enabled"`
 	Meta     map[string]string `hcl:"meta,optional"`
-	RawExec  *bool             `hcl:"raw_exec"`
+	RawExec  *hcl.Attribute    `hcl:"raw_exec"` // a boolean or a list of namespaces
 	Reserved *reservedFile     `hcl:"reserved,block"`
 	Devices  []deviceFile      `hcl:"device,block"`
 	Volumes  []volumeFile      `hcl:"volume,block"`
 	ImageGC  *imageGCFile      `hcl:"image_gc,block"`
+
+	Registries []registryFile `hcl:"registry,block"`
+}
+
+// registryFile is the HCL form of api.RegistryAccess.
+type registryFile struct {
+	Prefix     string   `hcl:"prefix,label"`
+	Namespaces []string `hcl:"namespaces"`
 }
 
 type imageGCFile struct {
@@ -78,10 +86,11 @@ type deviceFile struct {
 
 // volumeFile is the HCL form of volume.Block.
 type volumeFile struct {
-	Name     string `hcl:"name,label"`
-	Path     string `hcl:"path"`
-	ReadOnly bool   `hcl:"read_only,optional"`
-	Shared   bool   `hcl:"shared,optional"`
+	Name       string   `hcl:"name,label"`
+	Path       string   `hcl:"path"`
+	ReadOnly   *bool    `hcl:"read_only,optional"`
+	Shared     bool     `hcl:"shared,optional"`
+	Namespaces []string `hcl:"namespaces,optional"`
 }
 
 type reservedFile struct {

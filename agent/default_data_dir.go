@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 )
 
+const systemDataDir = "/var/lib/cube"
+
 func (c *Config) completeDataDir() error {
 	if c.Dev {
 		dir, err := os.MkdirTemp("", "cube-dev-")
@@ -31,7 +33,7 @@ func (c *Config) completeDataDir() error {
 // DefaultDataDir returns /var/lib/cube for root, and .local/share/cube in the home directory for other users.
 func DefaultDataDir() (string, error) {
 	if os.Geteuid() == 0 {
-		return "/var/lib/cube", nil
+		return systemDataDir, nil
 	}
 	home, err := os.UserHomeDir()
 	if err != nil {

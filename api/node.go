@@ -34,6 +34,7 @@ type Node struct {
 	Drivers    map[string]DriverInfo
 	Devices    []DeviceGroup `json:",omitempty"` // sorted by type and model
 	Volumes    []NodeVolume  `json:",omitempty"` // sorted by name
+	Access     NodeAccess    `json:",omitzero"`
 	// Incarnation changes each time the agent starts. It distinguishes the node's current process from earlier ones.
 	Incarnation uint64
 

@@ -16,6 +16,9 @@ const (
 	// the time in RFC 3339 format.
 	ReasonRetry ReasonCode = "retry"
 
+	ReasonNamespaceDenied ReasonCode = "namespace-denied" // args: namespace
+	ReasonVolumeDenied    ReasonCode = "volume-denied"    // args: volume, namespace
+
 	ReasonPortHeld     ReasonCode = "port-held"     // the port is in use by another instance
 	ReasonPortReserved ReasonCode = "port-reserved" // the port is reserved for a higher-priority job
 	ReasonPortForeign  ReasonCode = "port-foreign"  // args: maximum retry delay (the port is used outside Cube)
@@ -33,7 +36,7 @@ const (
 	ReasonVolumeNotShared ReasonCode = "volume-not-shared" // volume
 	ReasonVolumeRecreated ReasonCode = "volume-recreated"  // volume
 	ReasonVolumeOfOther   ReasonCode = "volume-of-other"   // volume
-	ReasonCreateVolume    ReasonCode = "create-volume"     // volume; node
+	ReasonCreateVolume    ReasonCode = "create-volume"     // volume, with its namespace; node
 	ReasonBound           ReasonCode = "bound"             // instance; volumes; node
 	ReasonBoundToLost     ReasonCode = "bound-to-lost"     // instance; volume; node
 	ReasonBoundMoving     ReasonCode = "bound-moving"      // instance; volume

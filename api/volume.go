@@ -20,6 +20,10 @@ type NodeVolume struct {
 	// SingleWriter allows only one instance to write at a time, regardless of what the tasks request.
 	SingleWriter bool          `json:",omitempty"`
 	Made         *VolumeOrigin `json:",omitempty"` // nil if the volume is defined in the node's configuration
+	// Namespaces lists the namespaces whose jobs may use the volume.
+	Namespaces NamespaceList `json:",omitempty"`
+	// System is set for parts of the operating system, such as /proc and Docker's socket. They cannot be moved.
+	System bool `json:",omitempty"`
 	// Empty means that the node has seen no files in the volume recently. It is never set for a shared volume.
 	Empty bool `json:",omitempty"`
 }
@@ -33,7 +37,7 @@ type VolumeOrigin struct {
 // Same reports whether two volumes are equal, ignoring whether they are empty.
 func (v NodeVolume) Same(o NodeVolume) bool {
 	equal := v.Name == o.Name && v.Path == o.Path && v.ReadOnly == o.ReadOnly && v.SingleWriter == o.SingleWriter &&
-		v.Shared == o.Shared
+		v.Shared == o.Shared && v.System == o.System && slices.Equal(v.Namespaces, o.Namespaces)
 	if v.Made == nil || o.Made == nil {
 		return equal && v.Made == o.Made
 	}
@@ -98,14 +102,16 @@ func (n *Node) Volume(name string) *NodeVolume {
 	return &n.Volumes[i]
 }
 
-// LacksVolume returns a reason if the node does not have the volume or does not allow the requested access mode. It
-// ignores whether the volume is in use.
-func (n *Node) LacksVolume(r *VolumeRequest) Reason {
+// LacksVolume returns a reason if the node does not have the volume or does not allow the namespace or the access
+// mode. It ignores whether the volume is in use.
+func (n *Node) LacksVolume(namespace string, r *VolumeRequest) Reason {
 	switch v := n.Volume(r.Source); {
 	case slices.Contains(n.MovingVolumes, r.Source):
 		return NewReason(ReasonVolumeMoving, r.Source)
 	case v == nil:
 		return NewReason(ReasonVolumeMissing, r.Source)
+	case !v.Namespaces.Allows(namespace):
+		return NewReason(ReasonVolumeDenied, r.Source, namespace)
 	case v.ReadOnly && !r.Reads():
 		return NewReason(ReasonVolumeReadOnly, r.Source)
 	case v.SingleWriter && r.Access == AccessMultiWriter:
@@ -124,7 +130,10 @@ func CheckVolumes(volumes []NodeVolume) error {
 		if err := CheckName(v.Name); err != nil {
 			return Errorf(CodeInvalid, "volume name %.80q %w", v.Name, err)
 		}
-		if err := checkDirectory(v.Path); err != nil {
+		if err := v.Namespaces.Check(); err != nil {
+			return Errorf(CodeInvalid, "volume %q: %w", v.Name, err)
+		}
+		if err := checkDirectory(v.Path); err != nil && !(v.System && v.Path == "/") {
 			return Errorf(CodeInvalid, "volume %q: path %.80q %w", v.Name, v.Path, err)
 		}
 		if i > 0 && cmp.Compare(volumes[i-1].Name, v.Name) >= 0 {

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -46,6 +47,8 @@ func (l VolumeLocation) Matches(id, name string) bool {
 type VolumeOrder struct {
 	Name string
 	Node string // name, ID or unique ID prefix; optional if only one node is up
+	// Namespace is the only namespace that may use the volume. If it is empty, the default namespace is used.
+	Namespace string `json:",omitempty"`
 	// Access is the most permissive access mode that tasks can request. It defaults to AccessMultiWriter.
 	Access string `json:",omitempty"`
 }
@@ -58,7 +61,7 @@ func (o *VolumeOrder) Check() error {
 	if o.Access != "" && !slices.Contains(AccessModes(), o.Access) {
 		return Errorf(CodeInvalid, "%w", notOneOf("access", o.Access, AccessModes()...))
 	}
-	return nil
+	return CheckNamespace(cmp.Or(o.Namespace, DefaultNamespace))
 }
 
 // VolumeRemoval is a request to delete a volume.
@@ -129,6 +132,8 @@ type VolumeChange struct {
 	By      string `json:",omitempty"` // user who requested the new volume
 	Request string `json:",omitempty"` // ID of the request or move, which makes the step idempotent
 	Data    bool   `json:",omitempty"` // Data tells the VolumeRemove step to delete the volume's files as well.
+	// Namespaces lists the namespaces that may use the new volume.
+	Namespaces NamespaceList `json:",omitempty"`
 	// Created is the creation time of the volume being retired. It prevents a delayed request from deleting a newer
 	// volume.
 	Created time.Time `json:",omitzero"`

@@ -27,6 +27,11 @@ type Config struct {
 	Meta     map[string]string
 	Reserved api.Resources // Reserved is subtracted from the machine's total resources.
 	Finders
+	// Access specifies which namespaces may use raw_exec and the registry logins.
+	Access api.NodeAccess
+	// HostMounts checks the path of a configured volume and returns what to mount for it; see volume.Guard. If it is
+	// nil, paths are mounted as they are.
+	HostMounts func(driver.Volume) ([]driver.Volume, error)
 
 	// NewIdentity gives the node a new ID and lets it join any cluster; see previousIdentity.
 	NewIdentity bool

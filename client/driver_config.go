@@ -44,6 +44,9 @@ func (c *Client) prepareStart(r *startRequest) (*driver.Config, error) {
 		cfg, err = configure(r.spec.job, r.main, t, c.describe(), c.owner(), r.id, dir)
 	}
 	if err == nil {
+		err = c.enforceAccess(r.driver.Name(), cfg)
+	}
+	if err == nil {
 		err = r.driver.CheckOptions(cfg.Options)
 	}
 	if err != nil {
@@ -99,7 +102,7 @@ func configure(
 	if err != nil {
 		return nil, err
 	}
-	volumes, err := driverVolumes(t, n)
+	volumes, err := driverVolumes(api.NamespaceOf(a.Job), t, n)
 	if err != nil {
 		return nil, err
 	}
@@ -179,15 +182,15 @@ func driverDevices(a *allocation, n *api.Node) ([]driver.Device, error) {
 
 // driverVolumes returns the task's volumes. It returns an error if a volume no longer exists on the node or the
 // requested access mode is no longer allowed.
-func driverVolumes(t *api.Task, n *api.Node) ([]driver.Volume, error) {
+func driverVolumes(namespace string, t *api.Task, n *api.Node) ([]driver.Volume, error) {
 	var out []driver.Volume
 	for i := range t.Volumes {
 		v := &t.Volumes[i]
-		if reason := n.LacksVolume(v); reason != "" {
+		if reason := n.LacksVolume(namespace, v); reason != "" {
 			return nil, fmt.Errorf("on node %s: %s", n.Name, wording.Reason(reason))
 		}
 		out = append(out, driver.Volume{Name: v.Name, Path: n.Volume(v.Source).Path, Destination: v.Destination,
-			ReadOnly: v.Reads()})
+			ReadOnly: v.Reads(), Configured: n.Volume(v.Source).Made == nil})
 	}
 	return out, nil
 }

@@ -145,7 +145,7 @@ func (c *Client) updateNode() {
 	node := &api.Node{
 		ID: c.id, Name: c.cfg.Name, Datacenter: c.cfg.Datacenter, Address: c.cfg.Address, HTTPAddr: c.cfg.HTTPAddr,
 		Version: c.cfg.Version, Attributes: attributes, Meta: c.cfg.Meta, Resources: c.total, Drivers: infos,
-		Devices: devices.groups, Volumes: volumes.list, Incarnation: c.incarnation,
+		Devices: devices.groups, Volumes: volumes.list, Access: c.cfg.Access, Incarnation: c.incarnation,
 	}
 	if old := c.node.Load(); old == nil || !reflect.DeepEqual(old, node) {
 		c.node.Store(node)

@@ -30,9 +30,10 @@ func (c *Client) SendVolume(ctx context.Context, name string) (io.ReadCloser, er
 	if err := c.checkVolumeUnused(ctx, name); err != nil {
 		return nil, err
 	}
+	c.registerVolumes() // Check the path again before reading from it.
 	v := c.describe().Volume(name)
-	if v == nil {
-		return nil, api.Errorf(api.CodeNotFound, "node %s has no volume %.80q", c.cfg.Name, name)
+	if v == nil || v.System {
+		return nil, api.Errorf(api.CodeNotFound, "node %s has no movable volume %.80q", c.cfg.Name, name)
 	}
 	c.streams.transfers.Add(1)
 	in, out := io.Pipe()

@@ -13,11 +13,11 @@ func newVolumeCreate(m *Meta) *command {
 	var read readFlags
 	var node, access string
 	return &command{
-		meta: m, name: "volume create", args: "<name>", min: 1, max: 1,
+		meta: m, name: "volume create", args: "<name>", min: 1, max: 1, jobArg: true,
 		synopsis: "Create a volume on a node",
 		description: `
 Creates a volume: an empty directory on a node that tasks can mount by name. It exists until you run 'cube volume
-delete'. Tasks that use the volume only run on this node.
+delete'. Tasks that use the volume only run on this node. Only jobs in the volume's namespace can use it.
 
 If a volume with the same name was previously deleted from the node without -data, its data is reused.`,
 		example: `
@@ -34,7 +34,8 @@ $ cube volume create -node n1 -access single-writer queue`,
 			if err := read.check(); err != nil {
 				return err
 			}
-			order := api.VolumeOrder{Name: args[0], Node: node, Access: access}
+			order := api.VolumeOrder{Node: node, Access: access}
+			order.Namespace, order.Name = api.SplitName(args[0])
 			if err := order.Check(); err != nil {
 				return err
 			}

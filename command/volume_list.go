@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"slices"
 
 	"cube/api"
 )
@@ -9,7 +10,7 @@ import (
 func newVolumeList(m *Meta) *command {
 	var read readFlags
 	return &command{
-		meta: m, name: "volume list", max: 0,
+		meta: m, name: "volume list", namespaced: true,
 		synopsis: "List volumes on all nodes",
 		description: `
 Lists volumes on all nodes. Volumes with the same name on different nodes do not share data.`,
@@ -17,9 +18,18 @@ Lists volumes on all nodes. Volumes with the same name on different nodes do not
 		flags:   read.declare,
 		run: readAndShow(&read, "listing volumes", func(ctx context.Context, s *session, c api.Cluster,
 			_ []string) ([]*api.VolumeView, error) {
-			return query(ctx, s, &read, c.ListVolumes)
+			all, err := query(ctx, s, &read, c.ListVolumes)
+			return slices.DeleteFunc(all, func(v *api.VolumeView) bool {
+				return s.general.namespace != "" && !usableIn(v, s.general.namespace)
+			}), err
 		}, printVolumes),
 	}
+}
+
+// usableIn reports whether the namespace may use the volume or has data in it.
+func usableIn(v *api.VolumeView, namespace string) bool {
+	return !v.Gone && v.Namespaces.Allows(namespace) ||
+		slices.ContainsFunc(v.Bindings, func(b api.VolumeBinding) bool { return api.NamespaceOf(b.Job) == namespace })
 }
 
 func printVolumes(s *session, f format, all []*api.VolumeView) {

@@ -46,6 +46,9 @@ func printVolume(s *session, f format, v *api.VolumeView) {
 	b.add("Node", "%s (%s), %s", printable(v.NodeName), f.id(v.NodeID), cmp.Or(v.NodeStatus, "removed"))
 	b.addIf("Path", v.Path)
 	b.add("Access", "%s", accessText(v))
+	if list := v.Namespaces.String(); list != api.DefaultNamespace {
+		b.add("Namespaces", "%s", list)
+	}
 	b.addIf("Empty", emptyText(v))
 	b.add("From", "%s", printable(volumeSource(v)))
 	if v.Made != nil {

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"time"
 
 	"cube/api"
@@ -30,7 +31,7 @@ func (s *state) checkNewNode(n *api.Node) error {
 	if err := api.CheckDevices(n.Devices); err != nil {
 		return api.Errorf(api.CodeInvalid, "failed to register node %s: %w", n.ID, err)
 	}
-	if err := api.CheckVolumes(n.Volumes); err != nil {
+	if err := cmp.Or(api.CheckVolumes(n.Volumes), n.Access.Check()); err != nil {
 		return api.Errorf(api.CodeInvalid, "failed to register node %s: %w", n.ID, err)
 	}
 	return nil

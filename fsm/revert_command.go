@@ -47,6 +47,16 @@ func (s *state) revertJob(b *RevertJob, who string) Result {
 	return r
 }
 
+// RevertTarget returns the version that RevertJob would restore, or nil if there is none.
+func (s *Snapshot) RevertTarget(name, to string) *api.Job {
+	if row := s.jobs.get(name); row.current() != nil {
+		if pos, err := row.revertTarget(to); err == nil {
+			return row.versions[pos].job
+		}
+	}
+	return nil
+}
+
 // revertTarget returns the position of the version to revert to.
 func (j *job) revertTarget(to string) (int, error) {
 	if to != "" {

@@ -57,11 +57,16 @@ func (t *tables) checkMove(c *MoveVolume) error {
 	}
 	from, _ := t.nodes.get(c.From)
 	to, _ := t.nodes.get(c.To)
-	switch v := from.node.Volume(c.Volume); {
+	switch v, other := from.node.Volume(c.Volume), to.node.Volume(c.Volume); {
 	case v == nil:
 		return api.Errorf(api.CodeNotFound, "node %s has no volume %.80q", from.node.Name, c.Volume)
 	case c.From == c.To:
 		return api.Errorf(api.CodeConflict, "volume %s is already on node %s", c.Volume, to.node.Name)
+	case v.System:
+		return api.Errorf(api.CodeConflict, "volume %s is a system path and cannot be moved", c.Volume)
+	case other != nil && other.Namespaces.String() != v.Namespaces.String():
+		return api.Errorf(api.CodeConflict, "node %s already has a volume named %s for another namespace",
+			to.node.Name, c.Volume)
 	case v.Shared:
 		return api.Errorf(api.CodeConflict, "volume %s is shared: add it to the agent configuration on node %s instead",
 			c.Volume, to.node.Name)

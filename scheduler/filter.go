@@ -60,18 +60,46 @@ func (r *request) requireDatacenter() {
 }
 
 func (r *request) requireDriver() {
-	name := r.task.Driver
-	r.addFixed("driver "+strconv.Quote(name), filter{Filter: api.Filter{Kind: api.FilterDriver, Name: name}},
-		func(n *api.Node) bool { return n.Drivers[name].Detected && n.Drivers[name].Healthy },
+	name, namespace := r.task.Driver, r.job.Namespace()
+	key := "driver " + strconv.Quote(name)
+	if api.TraitsOf(name).HostFiles { // For other drivers, all namespaces can share the cached result.
+		key += namespace
+	}
+	r.addFixed(key, filter{Filter: api.Filter{Kind: api.FilterDriver, Name: name}},
+		func(n *api.Node) bool {
+			d := n.Drivers[name]
+			return d.Detected && d.Healthy && n.Access.AllowsDriver(namespace, name)
+		},
 		func(n *api.Node) api.Reason {
 			switch d := n.Drivers[name]; {
 			case d.Reason != "":
 				return value(d.Reason)
 			case !d.Detected:
 				return api.NewReason(api.ReasonDriverMissing)
+			case d.Healthy:
+				return api.NewReason(api.ReasonNamespaceDenied, namespace)
 			}
 			return api.NewReason(api.ReasonDriverUnhealthy, name)
 		})
+}
+
+// requireImages rules out the nodes that reserve one of the task's images for other namespaces.
+func (r *request) requireImages() {
+	if r.view.set("registries", func(n *api.Node) bool { return len(n.Access.Registries) > 0 }).empty() {
+		return
+	}
+	namespace, images := r.job.Namespace(), []string{r.task.Image}
+	for i := range r.task.Parts {
+		images = append(images, r.task.Parts[i].Image)
+	}
+	for _, image := range images {
+		if repository := api.ImageRepository(image); repository != "" {
+			r.addFixed("image "+namespace+" "+repository,
+				filter{Filter: api.Filter{Kind: api.FilterImage, Name: api.Shorten(image, maxFilterName)}},
+				func(n *api.Node) bool { return n.Access.AllowsImage(namespace, image) },
+				func(*api.Node) api.Reason { return api.NewReason(api.ReasonNamespaceDenied, namespace) })
+		}
+	}
 }
 
 func (r *request) requireDistinctHosts() {

@@ -53,6 +53,7 @@ func newRequest(v *view, job *api.Job, t *api.Task) *request {
 	r.requireReady()
 	r.requireDatacenter()
 	r.requireDriver()
+	r.requireImages()
 	for _, c := range t.Constraints {
 		if c.Operator == api.OpDistinctHosts {
 			r.distinct = true

@@ -189,12 +189,12 @@ func (r *request) volumeAdvice(slot uint32) api.Reason {
 // returns "" if there is nothing to suggest.
 func (r *request) createAdvice(candidates []*api.Node) api.Reason {
 	for _, v := range r.task.Volumes {
-		switch {
+		switch name := api.QualifiedName(r.job.Namespace(), v.Source); {
 		case slices.ContainsFunc(r.view.nodes, func(n *api.Node) bool { return n.Volume(v.Source) != nil }):
 		case len(candidates) == 1:
-			return api.NewReason(api.ReasonCreateVolume, v.Source, candidates[0].Name)
+			return api.NewReason(api.ReasonCreateVolume, name, candidates[0].Name)
 		case len(candidates) > 1:
-			return api.NewReason(api.ReasonCreateVolume, v.Source, "<node>")
+			return api.NewReason(api.ReasonCreateVolume, name, "<node>")
 		}
 	}
 	return ""

@@ -8,7 +8,7 @@ import (
 )
 
 // volumeIsFor reports whether jobs in the namespace can use v.
-func volumeIsFor(_ *api.NodeVolume, namespace string) bool { return namespace == api.DefaultNamespace }
+func volumeIsFor(v *api.NodeVolume, namespace string) bool { return v.Namespaces.Allows(namespace) }
 
 func seesVolume(p *api.Permissions, v *api.NodeVolume) bool {
 	return p.SeesAll() || slices.ContainsFunc(p.Grants, func(g api.Grant) bool { return volumeIsFor(v, g.Namespace) })

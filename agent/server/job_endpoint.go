@@ -21,6 +21,9 @@ func (s *Server) RegisterJobs(ctx context.Context, sub api.Submission, w api.Wri
 	if err != nil {
 		return nil, err
 	}
+	if err := checkNodeAccess(s.machine.Snapshot(), jobs...); err != nil {
+		return nil, err
+	}
 	for _, j := range jobs {
 		j.SubmittedBy = w.Who
 	}

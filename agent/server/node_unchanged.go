@@ -15,7 +15,7 @@ func sameNode(known, claimed *api.Node) bool {
 		known.Resources == claimed.Resources && maps.Equal(known.Attributes, claimed.Attributes) &&
 		maps.Equal(known.Meta, claimed.Meta) && sameDrivers(known.Drivers, claimed.Drivers) &&
 		slices.EqualFunc(known.Devices, claimed.Devices, api.DeviceGroup.Equal) &&
-		slices.EqualFunc(known.Volumes, claimed.Volumes, sameVolume)
+		slices.EqualFunc(known.Volumes, claimed.Volumes, sameVolume) && known.Access.Equal(&claimed.Access)
 }
 
 func sameVolume(a, b api.NodeVolume) bool { return a.Same(b) && a.Empty == b.Empty }

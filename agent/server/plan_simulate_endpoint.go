@@ -44,6 +44,9 @@ func (s *Server) PlanJobs(ctx context.Context, sub api.Submission) (*api.Forecas
 		return nil, err
 	}
 	return onLeader(ctx, s, func(snapshot *fsm.Snapshot, o scheduler.Options) (*api.Forecast, error) {
+		if err := checkNodeAccess(snapshot, jobs...); err != nil {
+			return nil, err
+		}
 		f := whatif.Plan(snapshot, jobs, o)
 		for i := range f.Jobs {
 			job := &f.Jobs[i]

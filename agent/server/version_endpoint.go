@@ -70,6 +70,12 @@ func (s *Server) RevertJob(ctx context.Context, name string, r api.RevertRequest
 	if err := check.currentVersion(name); err != nil {
 		return nil, err
 	}
+	snapshot := s.machine.Snapshot()
+	if target := snapshot.RevertTarget(name, r.To); target != nil {
+		if err := checkNodeAccess(snapshot, target); err != nil {
+			return nil, err
+		}
+	}
 	// The target is only resolved when the command is applied, so the command has to carry the restriction.
 	revert := &fsm.RevertJob{Name: name, To: r.To, CheckIndex: r.CheckIndex, Forbidden: check.forbiddenVersions(name)}
 	out, err := s.writeJobs(revert, w)

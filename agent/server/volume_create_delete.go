@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -25,7 +26,7 @@ func (c *volumes) create(ctx context.Context, n *api.Node, o api.VolumeOrder,
 		return nil, err
 	}
 	done, err := worker.Volume(ctx, api.VolumeChange{Step: api.VolumeMake, Name: o.Name, Access: o.Access, By: w.Who,
-		Request: w.RequestID})
+		Request: w.RequestID, Namespaces: api.NamespaceList{cmp.Or(o.Namespace, api.DefaultNamespace)}})
 	if err != nil {
 		return nil, withNode(n, err)
 	}

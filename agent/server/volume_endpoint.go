@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -56,7 +57,7 @@ func (s *Server) CreateVolume(ctx context.Context, o api.VolumeOrder, w api.Writ
 	if err := s.checkWrite(w); err != nil {
 		return nil, err
 	}
-	if err := api.PermissionsFrom(ctx).Require(api.CapRun, api.DefaultNamespace); err != nil {
+	if err := api.PermissionsFrom(ctx).Require(api.CapRun, cmp.Or(o.Namespace, api.DefaultNamespace)); err != nil {
 		return nil, err
 	}
 	n, err := s.nodeForVolume(s.machine.Snapshot(), o.Node)

@@ -25,7 +25,7 @@ func volumeDataRoutes(r chi.Router, worker api.Worker) {
 	r.Put(pathVolumeData+"{name}", func(w http.ResponseWriter, r *http.Request) {
 		q := r.URL.Query()
 		c := api.VolumeChange{Name: chi.URLParam(r, "name"), Access: q.Get("access"), By: q.Get("by"),
-			Request: q.Get("move")}
+			Request: q.Get("move"), Namespaces: q["namespace"]}
 		if err := worker.ReceiveVolume(r.Context(), c, r.Body); err != nil {
 			writeError(w, err)
 		}
@@ -37,7 +37,7 @@ func (w worker) SendVolume(ctx context.Context, name string) (io.ReadCloser, err
 }
 
 func (w worker) ReceiveVolume(ctx context.Context, c api.VolumeChange, data io.Reader) error {
-	q := url.Values{"access": {c.Access}, "by": {c.By}, "move": {c.Request}}
+	q := url.Values{"access": {c.Access}, "by": {c.By}, "move": {c.Request}, "namespace": c.Namespaces}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPut, "http://cube"+pathVolumeData+c.Name+"?"+q.Encode(),
 		io.NopCloser(data))
 	if err != nil {

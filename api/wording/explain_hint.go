@@ -14,6 +14,10 @@ func remedy(d *api.NodeDiagnosis) string {
 	var less, without, conditions []string
 	for i := range d.Failures {
 		f := &d.Failures[i]
+		if api.HasReason(f.Seen, api.ReasonNamespaceDenied, api.ReasonVolumeDenied) {
+			conditions = append(conditions, "the node allowed the job's namespace to use "+Filter(f.Filter))
+			continue
+		}
 		missing := formatAmount(f.Kind, f.Need-f.Least)
 		switch f.Kind {
 		case api.FilterReady:

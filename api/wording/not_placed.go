@@ -98,8 +98,8 @@ func filterCount(e *api.Explanation, i int) string {
 		return nodes + are + "not ready (" + seen + ")"
 	case api.FilterDatacenter:
 		return fmt.Sprintf("%s%sin another datacenter (%s, not %s)", nodes, are, seen, Wanted(&f.FilterResult))
-	case api.FilterDriver:
-		return fmt.Sprintf("driver %s is not available on %s (%s)", f.Name, nodes, seen)
+	case api.FilterDriver, api.FilterImage:
+		return fmt.Sprintf("%s is not available on %s (%s)", Filter(f.Filter), nodes, seen)
 	case api.FilterConstraint:
 		return fmt.Sprintf("%s%smeet constraint %s (found: %s)", nodes, do, f.Name, seen)
 	case api.FilterDistinctHosts:
@@ -135,8 +135,8 @@ func failure(f api.Filter, wanted, seen string) string {
 		return "not ready (" + seen + ")"
 	case api.FilterDatacenter:
 		return fmt.Sprintf("in another datacenter (%s, not %s)", seen, wanted)
-	case api.FilterDriver:
-		return fmt.Sprintf("driver %s is not available (%s)", f.Name, seen)
+	case api.FilterDriver, api.FilterImage:
+		return fmt.Sprintf("%s is not available (%s)", Filter(f), seen)
 	case api.FilterConstraint:
 		return fmt.Sprintf("does not meet constraint %s (found: %s)", f.Name, seen)
 	case api.FilterDistinctHosts:

@@ -22,6 +22,8 @@ var schedulerTexts = map[api.ReasonCode]string{
 	api.ReasonPortRetry:       "{1}, retrying within {2}",
 	api.ReasonPortHolder:      "held by container {1} of job {2}",
 	api.ReasonVolumeMissing:   "volume {1} is missing",
+	api.ReasonNamespaceDenied: "not allowed for namespace {1}",
+	api.ReasonVolumeDenied:    "namespace {2} may not use volume {1}",
 	api.ReasonVolumeReadOnly:  "volume {1} is read-only",
 	api.ReasonVolumeOneWriter: "volume {1} allows only one writer",
 	api.ReasonVolumeAccess:    "{1}",

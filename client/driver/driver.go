@@ -54,6 +54,8 @@ type Config struct {
 	// Images lists the images that must be present before the instance starts. For a main instance, the list includes
 	// the sidecar and poststop images as well as its own, so that a missing image fails the deployment immediately.
 	Images []ImageUse
+	// Access determines whether the job may use the node's registry logins and private images.
+	Access api.NodeAccess
 }
 
 // Network describes how an instance can be reached.
@@ -79,6 +81,9 @@ type Volume struct {
 	Path        string // path on the host
 	Destination string // mount point inside the container
 	ReadOnly    bool
+
+	Configured   bool // Path comes from the node's configuration, rather than being managed by Cube.
+	NonRecursive bool // omit file systems that are mounted below Path
 }
 
 // Handle identifies an instance to its driver, even after an agent restart. Clients save handles in their state file.

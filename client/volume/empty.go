@@ -27,7 +27,7 @@ func (s *Store) markEmpty(volumes []api.NodeVolume) {
 		v := &volumes[i]
 		id := volumeID{v.Name, v.Created().UnixMicro()}
 		hadData[id] = s.hadData[id]
-		if v.Shared || !isEmpty(v.Path) {
+		if v.Shared || v.System || !isEmpty(v.Path) {
 			hadData[id] = now
 		}
 		v.Empty = now.Sub(hadData[id]) >= emptyDelay

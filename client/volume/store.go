@@ -25,6 +25,7 @@ const withdrawTime = 30 * time.Second
 //
 //	NAME/            the data
 //	NAME.json        who created the volume and how it may be used
+//	.owner-NAME      the namespaces that may reuse the data of a removed volume
 //	.incoming-NAME/  data that is being received from another node
 //	.moved-NAME      marks a configured volume whose data has moved to another node
 //
@@ -33,6 +34,7 @@ const withdrawTime = 30 * time.Second
 type Store struct {
 	dir    string
 	static []api.NodeVolume
+	guard  *Guard
 
 	mu   sync.Mutex // guards the fields below and the files in dir
 	made map[string]record
@@ -49,20 +51,21 @@ type record struct {
 	SingleWriter bool   `json:",omitempty"`
 	By           string `json:",omitempty"`
 	At           time.Time
+	Namespaces   api.NamespaceList `json:",omitempty"`
 	// Request is the ID of the request or move that created the volume. It is used to detect retries.
 	Request string `json:",omitempty"`
 }
 
 func newRecord(c api.VolumeChange) record {
 	return record{ReadOnly: c.Access == api.AccessMultiReader, SingleWriter: c.Access == api.AccessSingleWriter,
-		By: c.By, At: time.Now().UTC(), Request: c.Request}
+		By: c.By, At: time.Now().UTC(), Request: c.Request, Namespaces: c.Namespaces}
 }
 
 // New returns a Store for the statically configured volumes and those stored in dir. It doesn't access the disk; dir is
 // created along with the first volume.
-func New(dir string, static []api.NodeVolume) *Store {
-	return &Store{dir: dir, static: static, made: map[string]record{}, withdrawn: map[string]time.Time{},
-		incoming: map[string]*transfer{}}
+func New(dir string, static []api.NodeVolume, guard *Guard) *Store {
+	return &Store{dir: dir, static: static, guard: guard, made: map[string]record{},
+		withdrawn: map[string]time.Time{}, incoming: map[string]*transfer{}}
 }
 
 // Find returns the volumes available to tasks, sorted by name. If some volumes are unavailable, it returns a partial
@@ -72,7 +75,8 @@ func (s *Store) Find() ([]api.NodeVolume, error) {
 	defer s.mu.Unlock()
 	err := s.load()
 	all, outdated := s.configured()
-	err = errors.Join(err, outdated)
+	all, unsafe := s.guard.filter(all)
+	err = errors.Join(err, outdated, unsafe)
 	for _, name := range slices.Sorted(maps.Keys(s.made)) {
 		switch until, gone := s.withdrawn[name]; {
 		case s.named(name):
@@ -166,7 +170,7 @@ func (s *Store) volume(name string) api.NodeVolume {
 	r := s.made[name]
 	return api.NodeVolume{
 		Name: name, Path: s.path(name), ReadOnly: r.ReadOnly, SingleWriter: r.SingleWriter,
-		Made: &api.VolumeOrigin{By: r.By, At: r.At},
+		Made: &api.VolumeOrigin{By: r.By, At: r.At}, Namespaces: r.Namespaces,
 	}
 }
 
@@ -220,6 +224,9 @@ func (s *Store) create(c api.VolumeChange) (*api.VolumeDone, error) {
 	if err := api.CheckVolumes([]api.NodeVolume{{Name: c.Name, Path: path}}); err != nil {
 		return nil, err
 	}
+	if err := s.checkLeftoverOwner(c); err != nil {
+		return nil, err
+	}
 	if err := os.MkdirAll(s.dir, 0o711); err != nil {
 		return nil, fmt.Errorf("failed to create volumes directory: %w", err)
 	}
@@ -270,6 +277,9 @@ func (s *Store) write(name string, r record) error {
 // remove removes the named volume. If the "data" argument is true, it also deletes the volume's directory and any
 // leftovers from an earlier removal.
 func (s *Store) remove(name string, data bool) error {
+	if err := s.saveOwner(name); err != nil && !data { // A full disk must not prevent deleting the data.
+		return fmt.Errorf("failed to delete volume %s: %w", name, err)
+	}
 	if err := os.Remove(s.path(name) + ".json"); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("failed to delete volume %s: %w", name, err)
 	}
@@ -286,6 +296,9 @@ func (s *Store) remove(name string, data bool) error {
 		}
 		if errors.Is(err, fs.ErrNotExist) {
 			err = nil
+		}
+		if err == nil {
+			err = os.RemoveAll(s.path(ownerPrefix + name))
 		}
 	}
 	if err != nil {

@@ -22,7 +22,7 @@ func TestFind(t *testing.T) {
 	}
 	static, err := Static([]Block{
 		{Name: "gone", Path: root + "/srv/gone"}, {Name: "b", Path: root + "/srv/b"}, {Name: "a", Path: root +
-			"/srv/a", ReadOnly: true}, {Name: "file", Path: root + "/srv/file"},
+			"/srv/a", ReadOnly: new(true)}, {Name: "file", Path: root + "/srv/file"},
 	})
 	if err != nil {
 		t.Fatal(err)

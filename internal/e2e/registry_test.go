@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"cube/internal/hello/helloimage"
@@ -26,7 +27,8 @@ type registry struct {
 	t          *testing.T
 	repository string
 	layer      []byte
-	content    sync.Map // by tag or digest
+	content    sync.Map               // by tag or digest
+	login      atomic.Pointer[string] // if set, the base64 credentials that requests must contain
 }
 
 const manifestType = "application/vnd.docker.distribution.manifest.v2+json"
@@ -55,6 +57,11 @@ func newRegistry(t *testing.T) *registry {
 }
 
 func (r *registry) ServeHTTP(w http.ResponseWriter, q *http.Request) {
+	if login := r.login.Load(); login != nil && q.Header.Get("Authorization") != "Basic "+*login {
+		w.Header().Set("WWW-Authenticate", `Basic realm="test"`)
+		w.WriteHeader(http.StatusUnauthorized)
+		return
+	}
 	if content, ok := r.content.Load(path.Base(q.URL.Path)); ok {
 		w.Header().Set("Content-Type", manifestType)
 		w.Write(content.([]byte))

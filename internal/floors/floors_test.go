@@ -40,7 +40,7 @@ client/driver/raw_exec     api client/driver client/driver/cgroup client/driver/
 client/driver/fake         api client/driver client/driver/transcript internal/signal
 client/device              api
 client/check               api
-client/volume              api client/migrate
+client/volume              api client/driver client/migrate
 client/migrate             api api/wording internal/signal
 internal/atomicfile
 client                     api api/attach api/wording client/check client/device client/driver client/migrate

@@ -119,7 +119,8 @@ func lostNode(s *fsm.Snapshot, m *api.VolumeMove) api.Reason {
 }
 
 func changeFor(m *api.VolumeMove, step api.VolumeStep) api.VolumeChange {
-	c := api.VolumeChange{Step: step, Name: m.Volume.Name, Access: m.Volume.Access(), By: m.By, Request: m.ID}
+	c := api.VolumeChange{Step: step, Name: m.Volume.Name, Access: m.Volume.Access(), By: m.By, Request: m.ID,
+		Namespaces: m.Volume.Namespaces}
 	if made := m.Volume.Made; made != nil {
 		c.By, c.Created = made.By, made.At
 	}

@@ -144,7 +144,7 @@ func mounts(c *driver.Config) []mount.Mount {
 	var out []mount.Mount
 	for _, v := range c.Volumes {
 		out = append(out, mount.Mount{Type: mount.TypeBind, Source: v.Path, Target: v.Destination, ReadOnly: v.ReadOnly,
-			BindOptions: &mount.BindOptions{Propagation: mount.PropagationRPrivate}})
+			BindOptions: &mount.BindOptions{Propagation: mount.PropagationRPrivate, NonRecursive: v.NonRecursive}})
 	}
 	return out
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/docker/docker/api/types/events"
 	"github.com/docker/docker/api/types/image"
 	"github.com/docker/docker/api/types/network"
+	"github.com/docker/docker/api/types/registry"
 	"github.com/docker/docker/api/types/system"
 	"github.com/docker/docker/client"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
@@ -48,6 +49,7 @@ type engine interface {
 	ImageInspect(ctx context.Context, image string,
 		options ...client.ImageInspectOption) (image.InspectResponse, error)
 	ImagePull(ctx context.Context, reference string, options image.PullOptions) (io.ReadCloser, error)
+	DistributionInspect(ctx context.Context, image, auth string) (registry.DistributionInspect, error)
 	ImageList(ctx context.Context, options image.ListOptions) ([]image.Summary, error)
 	ImageRemove(ctx context.Context, image string, options image.RemoveOptions) ([]image.DeleteResponse, error)
 	NetworkInspect(ctx context.Context, name string, options network.InspectOptions) (network.Inspect, error)

@@ -23,8 +23,8 @@ import (
 var errStalled = errors.New("no progress")
 
 // ensureImages pulls the images that the engine doesn't have.
-func (d *Driver) ensureImages(ctx context.Context, images []driver.ImageUse, progress driver.Progress) error {
-	for _, use := range images {
+func (d *Driver) ensureImages(ctx context.Context, c *driver.Config, progress driver.Progress) error {
+	for _, use := range c.Images {
 		if use.Part == "" && use.Name == use.Written {
 			// Skip this image, since it is pulled on demand when the container is created. This usually saves a
 			// request.
@@ -32,7 +32,7 @@ func (d *Driver) ensureImages(ctx context.Context, images []driver.ImageUse, pro
 		}
 		i, err := d.inspectImage(ctx, use.Name)
 		if isNotFound(err) || errdefs.IsInvalidArgument(err) {
-			if err = d.pullImage(ctx, use.Name, progress); err == nil {
+			if err = d.pullImage(ctx, c, use.Name, progress); err == nil {
 				i, err = d.inspectImage(ctx, use.Name)
 			}
 		}
@@ -54,7 +54,7 @@ func (d *Driver) inspectImage(ctx context.Context, name string) (image.InspectRe
 
 // pullImage pulls the named image. It fails if the pull stalls for pullTimeout. There is no overall time limit as long
 // as the pull keeps making progress.
-func (d *Driver) pullImage(ctx context.Context, name string, progress driver.Progress) error {
+func (d *Driver) pullImage(ctx context.Context, c *driver.Config, name string, progress driver.Progress) error {
 	named, err := reference.ParseNormalizedNamed(name)
 	if err != nil {
 		return startFailed(true, fmt.Errorf("invalid image name %q: %w", name, err)).err
@@ -69,7 +69,10 @@ func (d *Driver) pullImage(ctx context.Context, name string, progress driver.Pro
 	defer stalled.Stop()
 
 	progress("pulling " + name)
-	auth, err := registryAuth(stream, named)
+	auth := ""
+	if mayLogIn(c, name) {
+		auth, err = registryAuth(stream, named)
+	}
 	if err != nil {
 		d.log.Warn("failed to read registry credentials; pulling without them", "image", name, "error", err)
 	}
@@ -89,7 +92,7 @@ func (d *Driver) pullImage(ctx context.Context, name string, progress driver.Pro
 		return startFailed(false, fmt.Errorf("pull of image %s made no progress for %v; "+
 			"check that the registry %s is reachable from this node", name, d.pull, reference.Domain(named))).err
 	}
-	return pullError(name, err, d.reason(err))
+	return withLoginHint(c, name, pullError(name, err, d.reason(err)))
 }
 
 // receive reads Docker's progress messages until the pull completes. It calls onProgress for every message, passing the

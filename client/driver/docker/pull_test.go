@@ -143,14 +143,14 @@ func TestPull(t *testing.T) {
 	login(t, fmt.Sprintf(`{"auths": {%q: {"auth": %q}}}`, r.host, base64.StdEncoding.EncodeToString(
 		[]byte("ann:secret"))))
 	name := r.host + "/shop/one:1"
-	if err := s.pullImage(s.ctx, name, func(string) {}); err != nil {
+	if err := s.pullImage(s.ctx, &driver.Config{}, name, func(string) {}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := s.fault.engine.(*client.Client).ImageRemove(s.ctx, name, image.RemoveOptions{}); err != nil {
 		t.Errorf("failed to remove the pulled image: %v", err)
 	}
 	login(t, `{}`)
-	err := s.pullImage(s.ctx, name, func(string) {})
+	err := s.pullImage(s.ctx, &driver.Config{}, name, func(string) {})
 	var failed *driver.StartError
 	if !errors.As(err, &failed) || !failed.Permanent || failed.Failure != api.FailureImage ||
 		!strings.HasPrefix(err.Error(), "image "+name+" cannot be pulled: ") {

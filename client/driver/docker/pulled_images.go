@@ -29,7 +29,8 @@ type pulledImages struct {
 }
 
 type pulledImage struct {
-	Names []string // canonical names that the driver has added
+	Names  []string // canonical names that the driver has added
+	Public []string `json:",omitempty"` // canonical names that can be pulled without a login
 	// Templates lists the image references that contain runtime variables. The servers know these images only by their
 	// uninterpolated names.
 	Templates []driver.ImageUse `json:",omitempty"`
@@ -87,6 +88,23 @@ func (p *pulledImages) addTemplate(id string, use driver.ImageUse) {
 		p.images[id] = record
 		p.save()
 	}
+}
+
+// markPublic records that anyone can pull an image by the given name, so that later starts don't need the registry.
+func (p *pulledImages) markPublic(id, name string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if record, ours := p.images[id]; ours && !slices.Contains(record.Public, name) {
+		record.Public = append(record.Public, name)
+		p.images[id] = record
+		p.save()
+	}
+}
+
+func (p *pulledImages) isPublic(id, name string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Contains(p.images[id].Public, name)
 }
 
 func (p *pulledImages) forget(id string) {

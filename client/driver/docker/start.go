@@ -74,12 +74,15 @@ func (d *Driver) start(ctx context.Context, c *driver.Config, progress driver.Pr
 	if err := d.archive.Register(c.Key.Allocation, c.Dir); err != nil {
 		return startFailed(false, err)
 	}
+	if err := d.checkImageAccess(ctx, c, progress); err != nil {
+		return startResult{err: err}
+	}
 	if o.forcePull {
-		if err := d.pullImage(ctx, c.Image, progress); err != nil {
+		if err := d.pullImage(ctx, c, c.Image, progress); err != nil {
 			return startResult{err: err}
 		}
 	}
-	if err := d.ensureImages(ctx, c.Images, progress); err != nil {
+	if err := d.ensureImages(ctx, c, progress); err != nil {
 		return startResult{err: err}
 	}
 	if err := d.ensureAlias(ctx, c.Alias); err != nil {
@@ -139,7 +142,7 @@ func (d *Driver) create(ctx context.Context, c *driver.Config, o *options, progr
 			return startResult{id: created, fresh: true}
 		case isNotFound(err) && !pulled: // a 404 here can only mean that the image is missing
 			pulled = true
-			if err := d.pullImage(ctx, c.Image, progress); err != nil {
+			if err := d.pullImage(ctx, c, c.Image, progress); err != nil {
 				return startResult{err: err}
 			}
 		case errdefs.IsConflict(err):
@@ -163,7 +166,11 @@ func (d *Driver) tryCreate(ctx context.Context, c *driver.Config, o *options, na
 	}
 	ctx, cancel := d.withTimeout(context.WithoutCancel(ctx))
 	defer cancel()
-	created, err := d.engine.ContainerCreate(ctx, d.containerConfig(c, o), hostConfig(c, o, init), nil, nil, name)
+	host := hostConfig(c, o, init)
+	if err := checkHostConfig(host, c); err != nil {
+		return "", fmt.Errorf("%w: %w", errdefs.ErrInvalidArgument, err)
+	}
+	created, err := d.engine.ContainerCreate(ctx, d.containerConfig(c, o), host, nil, nil, name)
 	return created.ID, err
 }
 

@@ -1,0 +1,94 @@
+package docker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/distribution/reference"
+
+	"cube/api"
+	"cube/client/driver"
+)
+
+func mayLogIn(c *driver.Config, image string) bool {
+	return c.Access.AllowsLogin(api.NamespaceOf(c.Job), image)
+}
+
+// checkImageAccess makes sure that the job could have pulled its images itself. Docker runs any image that is already
+// on the node without checking credentials.
+func (d *Driver) checkImageAccess(ctx context.Context, c *driver.Config, progress driver.Progress) error {
+	if api.NamespaceOf(c.Job) == api.DefaultNamespace && len(c.Access.Registries) == 0 {
+		return nil
+	}
+	err := d.checkImage(ctx, c, c.Image, progress)
+	for _, use := range c.Images {
+		if err == nil && use.Name != c.Image {
+			err = d.checkImage(ctx, c, use.Name, progress)
+		}
+	}
+	return err
+}
+
+func (d *Driver) checkImage(ctx context.Context, c *driver.Config, name string, progress driver.Progress) error {
+	i, err := d.inspectImage(ctx, name)
+	pull := isNotFound(err)
+	if pull {
+		if err := d.pullImage(ctx, c, name, progress); err != nil {
+			return err
+		}
+		i, err = d.inspectImage(ctx, name)
+	}
+	if err != nil {
+		return startFailed(false, fmt.Errorf("failed to inspect image %s: %s", name, d.reason(err))).err
+	}
+	canonical := api.CanonicalImage(name)
+	hasName := slices.ContainsFunc(slices.Concat(i.RepoTags, i.RepoDigests),
+		func(known string) bool { return api.CanonicalImage(known) == canonical })
+	switch {
+	case !hasName: // Access is granted by name, so an ID would bypass it.
+		return &driver.StartError{Failure: api.FailureImage, Permanent: true,
+			Err: fmt.Errorf("image %s is an ID: use the image's name instead", name)}
+	case mayLogIn(c, name), d.pulled.isPublic(i.ID, canonical):
+		return nil
+	case !pull:
+		ctx, cancel := d.withTimeout(ctx)
+		defer cancel()
+		_, ours := d.pulled.all()[i.ID]
+		if !mayBePrivate(ctx, name, len(i.RepoDigests) > 0, ours) {
+			return nil
+		}
+		// A pull would prove nothing, because Docker can answer it from its cache.
+		if _, err := d.engine.DistributionInspect(ctx, name, ""); err != nil {
+			return withLoginHint(c, name, pullError(name, err, d.reason(err)))
+		}
+	}
+	d.pulled.markPublic(i.ID, canonical)
+	return nil
+}
+
+// mayBePrivate reports whether an image on the node could have required a login. Images that were built locally look
+// like Docker Hub images, so for those names it takes more evidence.
+func mayBePrivate(ctx context.Context, name string, hasDigest, pulledByCube bool) bool {
+	named, err := reference.ParseNormalizedNamed(name)
+	switch {
+	case err != nil || reference.Domain(named) != "docker.io":
+		return true
+	case !hasDigest || strings.HasPrefix(reference.Path(named), "library/"):
+		return false
+	}
+	auth, err := registryAuth(ctx, named)
+	return pulledByCube || auth != "" || err != nil
+}
+
+// withLoginHint explains how to get access if a registry has rejected an anonymous request.
+func withLoginHint(c *driver.Config, name string, err error) error {
+	var failed *driver.StartError
+	if errors.As(err, &failed) && !mayLogIn(c, name) {
+		failed.Err = fmt.Errorf("%w (for a private image, add namespace %s to a registry block on the node)",
+			failed.Err, api.NamespaceOf(c.Job))
+	}
+	return err
+}

@@ -1,0 +1,24 @@
+package client
+
+import (
+	"testing"
+
+	"cube/api"
+	"cube/client/driver"
+)
+
+// TestAttackForbiddenAssignment checks that the client doesn't rely on the scheduler to respect its lists.
+func TestAttackForbiddenAssignment(t *testing.T) {
+	node := &api.Node{Volumes: []api.NodeVolume{{Name: "db"}}}
+	task := &api.Task{Volumes: []api.VolumeRequest{{Source: "db"}}}
+	for job, allowed := range map[string]bool{"web": true, "shop:web": false} {
+		if err := new(Client).enforceAccess("raw_exec", &driver.Config{Job: job}); (err == nil) != allowed {
+			t.Errorf("raw_exec for %s: %v", job, err)
+		}
+		a := &allocation{}
+		a.Job = job
+		if _, err := configure(&api.Job{}, a, task, node, driver.Owner{}, "", ""); (err == nil) != allowed {
+			t.Errorf("volume for %s: %v", job, err)
+		}
+	}
+}

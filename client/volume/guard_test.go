@@ -1,0 +1,78 @@
+package volume
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"cube/api"
+	"cube/client/driver"
+)
+
+func TestAttackHostPaths(t *testing.T) {
+	dir := resolve(t.TempDir())
+	t.Setenv("DOCKER_HOST", "unix://"+dir+"/engine/socket")
+	for _, name := range []string{"lib/cube/alloc", "lib/cubes", "run/cube-7/x", "run/other", "engine/socket",
+		"rw/in"} {
+		if err := os.MkdirAll(filepath.Join(dir, name), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for link, target := range map[string]string{"to-lib": "lib", "to-etc": "/etc", "to-root": "/", "to-rw": "rw/in",
+		"to-socket": "engine/socket"} {
+		if err := os.Symlink(target, filepath.Join(dir, link)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	g := NewGuard([]string{dir + "/to-lib/cube", dir + "/run/cube-*"},
+		[]api.NodeVolume{{Name: "rw", Path: dir + "/rw"}})
+	for want, paths := range map[string][]string{
+		"<nil>": {"lib/cubes", "to-lib/cubes", "run/other", "rw", "engine/socket", "/etc", "/proc", "/sys/fs"},
+		"Cube's own files": {".", "lib", "lib/cube", "lib/cube/alloc", "to-lib", "to-root", "run", "run/cube-7/x",
+			"/proc/self/root"},
+		"use that exact path": {"to-etc", "to-root/proc", "to-socket", "engine"},
+		"inside volume rw":    {"rw/in", "to-rw"},
+	} {
+		for _, path := range paths {
+			if !filepath.IsAbs(path) {
+				path = filepath.Join(dir, path)
+			}
+			if _, err := g.Mounts(driver.Volume{Path: path}); !strings.Contains(fmt.Sprint(err), want) {
+				t.Errorf("%s: got %v, want %s", path, err, want)
+			}
+		}
+	}
+}
+
+func TestBindMountAliases(t *testing.T) {
+	h := host{mounts: []hostMount{{"8:1", "/", "/"}, {"8:2", "/", "/disk"}, {"8:2", "/cube", "/var/lib/cube"},
+		{"8:2", "/cube/server/snapshots", "/backup"}, {"8:2", "/www", "/srv"}}}
+	want := []string{"/var/lib/cube/server", "/disk/cube/server", "/backup"}
+	if got := h.aliases(want[0]); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestRootVolumeOmitsPrivateDirectories(t *testing.T) {
+	mounts, err := NewGuard([]string{"/usr/share"}, nil).Mounts(driver.Volume{Path: "/", Destination: "/host"})
+	if !slices.Contains(mounts, driver.Volume{Path: "/usr/bin", Destination: "/host/usr/bin", NonRecursive: true}) {
+		t.Errorf("/usr/bin is missing from %v, %v", mounts, err)
+	}
+	for _, m := range mounts {
+		if dir := exposed(m.Path, []string{"/usr/share", "/run", "/proc", "/tmp"}); dir != "" {
+			t.Errorf("%s exposes %s", m.Path, dir)
+		}
+	}
+}
+
+func TestSystemPathsDefaultToReadOnly(t *testing.T) {
+	for _, path := range []string{"/", "/etc", "/proc", "/sys/fs/cgroup", "/var/run/docker.sock"} {
+		v, err := Static([]Block{{Name: "a", Path: path}, {Name: "b", Path: path, ReadOnly: new(bool)}})
+		if err != nil || !v[0].ReadOnly || v[1].ReadOnly {
+			t.Errorf("%s: %+v, %v", path, v, err)
+		}
+	}
+}

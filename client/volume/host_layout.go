@@ -1,0 +1,128 @@
+package volume
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// host is a snapshot of the host's mounts and of the directories that Cube uses.
+type host struct {
+	private []string // with symbolic links resolved
+	mounts  []hostMount
+}
+
+// hostMount means that the directory root of a file system is mounted at point.
+type hostMount struct{ device, root, point string }
+
+func inspectHost(private []string) (*host, error) {
+	text, err := os.ReadFile("/proc/self/mountinfo")
+	if err != nil {
+		return nil, fmt.Errorf("failed to check the paths of volumes: %w", err)
+	}
+	h := &host{}
+	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
+	for line := range strings.Lines(string(text)) {
+		if f := strings.Split(line, " "); len(f) > 4 {
+			h.mounts = append(h.mounts, hostMount{f[2], unescape.Replace(f[3]), unescape.Replace(f[4])})
+		}
+	}
+	for _, dir := range slices.Concat(private, runningAgentDirs()) {
+		h.private = append(h.private, h.aliases(resolve(dir))...)
+	}
+	return h, nil
+}
+
+// aliases returns path along with the other paths at which bind mounts make it, or part of it, visible.
+func (h *host) aliases(path string) []string {
+	var home hostMount
+	for _, m := range h.mounts {
+		if within(path, m.point) && len(m.point) >= len(home.point) {
+			home = m
+		}
+	}
+	inner := filepath.Join(home.root, strings.TrimPrefix(path, home.point))
+	paths := []string{path}
+	for _, m := range h.mounts {
+		switch {
+		case m.device != home.device || m == home:
+		case within(inner, m.root):
+			paths = append(paths, filepath.Join(m.point, strings.TrimPrefix(inner, m.root)))
+		case overlap(m.root, inner):
+			paths = append(paths, m.point)
+		}
+	}
+	return paths
+}
+
+// runningAgentDirs returns the directories that other agents on this machine have locked. Their data directories can be
+// anywhere. Processes that this agent may not inspect are skipped.
+func runningAgentDirs() (dirs []string) {
+	locks, _ := os.ReadFile("/proc/locks")
+	seen := map[string]bool{}
+	for line := range strings.Lines(string(locks)) {
+		f := strings.Fields(line)
+		if len(f) < 5 || f[1] != "FLOCK" || seen[f[4]] {
+			continue
+		}
+		seen[f[4]] = true
+		if args, _ := os.ReadFile("/proc/" + f[4] + "/cmdline"); !strings.Contains(string(args), "\x00agent\x00") {
+			continue
+		}
+		files, _ := filepath.Glob("/proc/" + f[4] + "/fd/*")
+		for _, fd := range files {
+			path, _ := os.Readlink(fd)
+			// A process in a container could report any path, so make sure that it refers to the same file.
+			if (strings.HasSuffix(path, "/server/lock") || strings.HasSuffix(path, "/client/lock")) &&
+				sameFile(fd, path) {
+				dirs = append(dirs, filepath.Dir(path))
+			}
+		}
+	}
+	slices.Sort(dirs)
+	return dirs
+}
+
+func sameFile(a, b string) bool {
+	x, errX := os.Stat(a)
+	y, errY := os.Stat(b)
+	return errX == nil && errY == nil && os.SameFile(x, y)
+}
+
+// exposed returns the first of the patterns that overlaps with path, or "" if there is none.
+func exposed(path string, patterns []string) string {
+	for _, pattern := range patterns {
+		if overlap(path, pattern) {
+			return pattern
+		}
+	}
+	return ""
+}
+
+// overlap reports whether path contains a directory that matches the pattern, or is inside one.
+func overlap(path, pattern string) bool {
+	if within(path, pattern) || within(pattern, path) {
+		return true
+	}
+	parent, last := filepath.Split(pattern)
+	rest, ok := strings.CutPrefix(path, parent)
+	name, _, _ := strings.Cut(rest, "/")
+	matches, _ := filepath.Match(last, name)
+	return ok && matches
+}
+
+// within reports whether path is dir or is below it.
+func within(path, dir string) bool { return dir == "/" || strings.HasPrefix(path+"/", dir+"/") }
+
+// resolve follows the symbolic links in the part of path that exists.
+func resolve(path string) string {
+	if real, err := filepath.EvalSymlinks(path); err == nil {
+		return real
+	}
+	if filepath.Dir(path) == path {
+		return path
+	}
+	return filepath.Join(resolve(filepath.Dir(path)), filepath.Base(path))
+}

@@ -1,0 +1,55 @@
+package volume
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"cube/client/driver"
+)
+
+// isSystem reports whether write access to path would give a task control of the host.
+func isSystem(path string) bool {
+	return path == "/" || path == "/etc" || within(path, "/proc") || within(path, "/sys") ||
+		slices.Contains(engineSockets(), path)
+}
+
+// engineSockets returns the paths at which the container engine may be listening.
+func engineSockets() []string {
+	sockets := []string{"/var/run/docker.sock", "/run/docker.sock", "/run/containerd/containerd.sock",
+		"/run/docker/containerd/containerd.sock"}
+	if path, ok := strings.CutPrefix(os.Getenv("DOCKER_HOST"), "unix://"); ok && filepath.IsAbs(path) {
+		sockets = append(sockets, filepath.Clean(path))
+	}
+	return sockets
+}
+
+// safeEntries returns a mount for each entry in v's directory, leaving out Cube's files and the engine's socket. It is
+// used for the root directory. Mounting the whole directory and covering parts of it would not be safe, because an
+// image can use symbolic links to divert the covering mounts.
+func (h *host) safeEntries(v driver.Volume) (mounts []driver.Volume) {
+	hidden := slices.Clone(h.private)
+	for _, socket := range engineSockets() {
+		hidden = append(hidden, resolve(socket))
+	}
+	entries, _ := os.ReadDir(v.Path) // Whatever the agent can't read is left out.
+	for _, e := range entries {
+		entry := v
+		entry.Path = resolve(filepath.Join(v.Path, e.Name()))
+		entry.Destination = filepath.Join(v.Destination, e.Name())
+		info, err := os.Stat(entry.Path)
+		volatile := slices.ContainsFunc([]string{"/dev", "/proc", "/run", "/sys", "/tmp"},
+			func(dir string) bool { return overlap(entry.Path, dir) })
+		switch {
+		case err != nil, volatile, !info.IsDir() && !info.Mode().IsRegular():
+		case e.Type()&fs.ModeSymlink != 0 && v.Path != "/": // Only follow links such as /bin, which belong to root.
+		case exposed(entry.Path, hidden) == "":
+			mounts = append(mounts, entry)
+		case e.IsDir() && !slices.ContainsFunc(hidden, func(dir string) bool { return within(entry.Path, dir) }):
+			mounts = append(mounts, h.safeEntries(entry)...)
+		}
+	}
+	return mounts
+}

@@ -1,0 +1,72 @@
+package cubetest
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"cube/api"
+	"cube/internal/memnet"
+)
+
+// TestAttackVolumeOfOtherNamespace tries to reach a volume's data directly, after a move, after the volume has been
+// deleted, and by reverting to an old version.
+func TestAttackVolumeOfOtherNamespace(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := New(t, 3, 2)
+		c.NodesReady(2, time.Minute)
+		client, ctx, w := c.Leader().API(), t.Context(), api.WriteMeta{}
+		expect := func(err error, want string) {
+			t.Helper()
+			if !strings.Contains(fmt.Sprint(err), cmp.Or(want, "<nil>")) {
+				t.Fatalf("got %v, want %q", err, want)
+			}
+		}
+		create := func(namespace, node, want string) *api.VolumeView {
+			t.Helper()
+			v, err := client.CreateVolume(ctx, api.VolumeOrder{Name: "db", Node: node, Namespace: namespace}, w)
+			expect(err, want)
+			return v
+		}
+		submit := func(namespace, want string) {
+			t.Helper()
+			_, err := client.RegisterJobs(ctx, api.Submission{Namespace: namespace, FileName: "db.hcl",
+				Source: "task \"db\" {\ndriver = \"fake\"\ncount = 0\nvolume \"db\" { destination = \"/db\" }\n}"}, w)
+			expect(err, want)
+		}
+
+		expect(os.WriteFile(filepath.Join(create("shop", "n1", "").Path, "orders"), nil, 0o600), "")
+		submit("blog", `db.hcl:4:1: namespace blog may not use volume "db"`)
+
+		_, err := client.MoveVolume(ctx, "db", api.VolumeMoveRequest{To: "n2"}, w)
+		expect(err, "")
+		c.Eventually("the move is complete", 5*time.Minute, func(ctx context.Context) error {
+			moves, _, err := client.ListVolumeMoves(ctx, api.Query{})
+			if err == nil && moves[0].Stage != api.MoveComplete {
+				err = fmt.Errorf("%+v", moves[0])
+			}
+			return err
+		})
+		submit("default", "may not use volume")
+		submit("shop", "")
+
+		create("blog", "n1", "")
+		_, err = client.MoveVolume(ctx, "db", api.VolumeMoveRequest{To: "n1"}, w)
+		expect(err, "for another namespace")
+
+		c.Submit(shopTask("db"))
+		_, err = client.DeleteVolume(ctx, "db", api.VolumeRemoval{Node: "n2"}, w)
+		expect(err, "")
+		_, err = client.RevertJob(ctx, "shop:db", api.RevertRequest{To: "1"}, w)
+		expect(err, `db.hcl:4:1: namespace shop may not use volume "db"`)
+
+		create("blog", "n2", "belongs to another namespace")
+		create("", "n2", "belongs to another namespace")
+		create("shop", "n2", "")
+	})
+}

@@ -1,0 +1,87 @@
+package e2e
+
+import (
+	"encoding/base64"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+func taskFile(t *testing.T, job, image string, lines ...string) string {
+	t.Helper()
+	return write(t, "task.hcl", fmt.Sprintf("task %q {\nimage = %q\n%s\nupdate { min_healthy_time = \"0s\" }\n}\n",
+		job, image, strings.Join(lines, "\n")))
+}
+
+func TestAttackHostVolumes(t *testing.T) {
+	f := newAlone(t, "127.0.140.1")
+	config := ""
+	for name, path := range map[string]string{"root": "/", "sys": "/sys", "engine": "/var/run/docker.sock",
+		"sockets": "/run/cube", "server": f.servers[0].dir} {
+		config += fmt.Sprintf("volume %q {\npath = %q\nnamespaces = [\"ops\"]\n}\n", name, path)
+	}
+	f.join("n2", "127.0.140.2", "-config", write(t, "client.hcl", "client {\n"+config+"}\n"))
+	f.comesToSay(time.Minute, "volume sockets: /run/cube would expose Cube's own files", "node", "status", "n2")
+	f.comesToSay(time.Minute, f.servers[0].dir+" would expose Cube's own files", "node", "status", "n2")
+
+	var mounts []string
+	for _, name := range []string{"engine", "root", "sys"} {
+		mounts = append(mounts, fmt.Sprintf("volume %q {\ndestination = \"/v/%[1]s\"\nread_only = true\n}", name))
+	}
+	f.says(1, `task.hcl:3:1: namespace default may not use volume "engine"`,
+		"run", taskFile(t, "agent", "cube/hello:1", mounts...))
+	f.does("run", "-timeout", "2m", "-namespace", "ops", taskFile(t, "agent", "cube/hello:1", mounts...))
+	hello := func(code int, want string, args ...string) string {
+		t.Helper()
+		return f.says(code, want, append([]string{"task", "exec", "ops:agent/agent", "--", "/hello", "-listen", "none",
+			"-exit-after", "0s"}, args...)...)
+	}
+	hello(0, "CUBE_NAMESPACE=ops", "-print", "/proc/self/environ")
+	hello(0, "root:", "-print", "/v/root/etc/passwd")
+	for _, path := range []string{"/run/cube", "/var/run/docker.sock", "/proc/1", f.servers[0].dir + "/server"} {
+		hello(1, "no such file", "-print", "/v/root"+path)
+	}
+	for line := range strings.Lines(hello(0, " /v/engine ", "-print", "/proc/self/mounts")) {
+		if strings.Contains(line, " /v/") && !strings.HasPrefix(strings.Fields(line)[3], "ro") {
+			t.Errorf("writable mount: %s", line)
+		}
+	}
+}
+
+func TestAttackPrivateImages(t *testing.T) {
+	listed, unlisted, public := newRegistry(t), newRegistry(t), newRegistry(t)
+	login := base64.StdEncoding.EncodeToString([]byte("node:password"))
+	listed.login.Store(&login)
+	unlisted.login.Store(&login)
+	t.Setenv("DOCKER_CONFIG", filepath.Dir(write(t, "config.json",
+		fmt.Sprintf(`{"auths": {%q: {"auth": %[3]q}, %[2]q: {"auth": %[3]q}}}`,
+			filepath.Dir(listed.repository), filepath.Dir(unlisted.repository), login))))
+	f := newAlone(t, "127.0.140.3", "-config", write(t, "client.hcl",
+		fmt.Sprintf("client {\nregistry %q { namespaces = [\"shop\"] }\n}\n", listed.repository)))
+
+	shop, private, open := listed.push("n1"), unlisted.push("1"), public.push("1")
+	docker(t, "pull", open)
+	for job, image := range map[string]string{"shop:web": shop, "web": private, "blog:web": open} {
+		f.does("run", "-timeout", "2m", taskFile(t, job, image))
+	}
+	f.says(1, "task.hcl:2:9: namespace default may not use image", "run", taskFile(t, "thief", shop))
+
+	digest := strings.TrimSpace(docker(t, "inspect", "--format", "{{index .RepoDigests 0}}", private))
+	const hint = "add namespace blog to a registry block"
+	for job, c := range map[string]struct{ image, want string }{
+		"blog:pull":     {unlisted.push("2"), hint},
+		"blog:cached":   {private, hint},
+		"blog:digest":   {digest, hint},
+		"blog:id":       {unlisted.local("{{.ID}}")[0], "is an ID"},
+		"id":            {listed.local("{{.ID}}")[0], "is an ID"},
+		"blog:variable": {listed.repository + ":${node.name}", "namespace blog may not use image"},
+	} {
+		f.does("run", "-detach", taskFile(t, job, c.image))
+		f.comesToSay(time.Minute, c.want, "status", "-json", job)
+	}
+	if all := f.containers(); len(all) != 3 {
+		t.Errorf("got containers %+v, want only the three that are allowed", all)
+	}
+}
