@@ -71,16 +71,8 @@ func Retry(r *api.Retry, now time.Time) string {
 func filterCount(e *api.Explanation, i int) string {
 	f := &e.Filters[i]
 	nodes, one := count(f.Nodes, "node"), f.Nodes == 1
-	switch {
-	case i > 0:
-	case e.Nodes == 1:
-		nodes = "the only node"
-	case f.Nodes == e.Nodes && e.Nodes == 2:
-		nodes = "both nodes"
-	case f.Nodes == e.Nodes:
-		nodes = fmt.Sprintf("all %d nodes", e.Nodes)
-	default:
-		nodes = fmt.Sprintf("%d of %d nodes", f.Nodes, e.Nodes)
+	if i == 0 {
+		nodes = nodesOutOf(f.Nodes, e.Nodes)
 	}
 	are, do, have := " are ", " do not ", " have "
 	if one {
@@ -126,6 +118,18 @@ func filterCount(e *api.Explanation, i int) string {
 		return nodes + are + "excluded for other reasons"
 	}
 	return fmt.Sprintf("not enough %s on %s (%s)", resource(f.Filter), nodes, amounts)
+}
+
+func nodesOutOf(n, total int) string {
+	switch {
+	case total == 1:
+		return "the only node"
+	case n == total && total == 2:
+		return "both nodes"
+	case n == total:
+		return fmt.Sprintf("all %d nodes", total)
+	}
+	return fmt.Sprintf("%d of %d nodes", n, total)
 }
 
 // failure explains why a filter excludes a node, given descriptions of what the task needs and what the node has.
