@@ -10,10 +10,13 @@ import (
 	"cube/client/driver"
 )
 
+// engineData is Docker's default data directory. It contains the logs and environment of every container.
+const engineData = "/var/lib/docker"
+
 // isSystem reports whether write access to path would give a task control of the host.
 func isSystem(path string) bool {
 	return path == "/" || path == "/etc" || within(path, "/proc") || within(path, "/sys") ||
-		slices.Contains(engineSockets(), path)
+		within(path, engineData) || slices.Contains(engineSockets(), path)
 }
 
 // engineSockets returns the paths at which the container engine may be listening.
@@ -26,11 +29,11 @@ func engineSockets() []string {
 	return sockets
 }
 
-// safeEntries returns a mount for each entry in v's directory, leaving out Cube's files and the engine's socket. It is
+// safeEntries returns a mount for each entry in v's directory, leaving out Cube's and Docker's own files. It is
 // used for the root directory. Mounting the whole directory and covering parts of it would not be safe, because an
 // image can use symbolic links to divert the covering mounts.
 func (h *host) safeEntries(v driver.Volume) (mounts []driver.Volume) {
-	hidden := slices.Clone(h.private)
+	hidden := append(slices.Clone(h.private), resolve(engineData))
 	for _, socket := range engineSockets() {
 		hidden = append(hidden, resolve(socket))
 	}

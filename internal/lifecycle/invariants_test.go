@@ -147,7 +147,8 @@ func (w *world) checkStops(s *fsm.Snapshot, job *api.Job, t *api.Task, p *api.Jo
 		case api.HasReason(stop.Reason, api.ReasonReplaced, api.ReasonRestartRequested):
 			// A slot that switches to stop-first was checked against the limit when its successor started.
 			updates = updates || !api.HasReason(stop.Reason, api.ReasonOrderRoomNeeded)
-			noRoom := api.HasReason(stop.Reason, api.ReasonOrderNoRoom, api.ReasonOrderRoomNeeded)
+			noRoom := api.HasReason(stop.Reason, api.ReasonOrderNoRoom, api.ReasonOrderNoQuota,
+				api.ReasonOrderRoomNeeded)
 			if t.StopsFirst(job.Type) == "" && !(noRoom && t.Update.Order == api.OrderAuto) {
 				w.fatalf("%s[%d] is being stopped before its replacement exists", t.Name, row.Slot)
 			}

@@ -138,13 +138,14 @@ func hostConfig(c *driver.Config, o *options, init bool) *container.HostConfig {
 	}
 }
 
-// mounts converts the volumes to bind mounts, with mount propagation disabled in both directions. If a source directory
-// is missing, Docker does not create it and the container fails to start.
+// mounts converts the volumes to bind mounts. If a source directory is missing, Docker does not create it and the
+// container fails to start. Propagation is left at Docker's default, which is rprivate. Setting it explicitly would
+// rule out paths in Docker's own data directory, where Docker insists on rslave.
 func mounts(c *driver.Config) []mount.Mount {
 	var out []mount.Mount
 	for _, v := range c.Volumes {
 		out = append(out, mount.Mount{Type: mount.TypeBind, Source: v.Path, Target: v.Destination, ReadOnly: v.ReadOnly,
-			BindOptions: &mount.BindOptions{Propagation: mount.PropagationRPrivate, NonRecursive: v.NonRecursive}})
+			BindOptions: &mount.BindOptions{NonRecursive: v.NonRecursive}})
 	}
 	return out
 }

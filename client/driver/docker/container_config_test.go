@@ -117,9 +117,9 @@ func TestContainer(t *testing.T) {
 		}},
 		{"volumes", host.Mounts, []mount.Mount{
 			{Type: "bind", Source: "/srv/data", Target: "/var/lib/data",
-				BindOptions: &mount.BindOptions{Propagation: "rprivate"}},
+				BindOptions: &mount.BindOptions{}},
 			{Type: "bind", Source: "/srv/x", Target: "/x", ReadOnly: true,
-				BindOptions: &mount.BindOptions{Propagation: "rprivate"}},
+				BindOptions: &mount.BindOptions{}},
 		}},
 		{"host name", in.Hostname, "web1"},
 		{"user", in.User, "1000"},

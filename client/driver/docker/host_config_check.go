@@ -43,8 +43,7 @@ func checkHostConfig(h *container.HostConfig, c *driver.Config) error {
 
 func checkMounts(h *container.HostConfig, volumes []driver.Volume) error {
 	for _, m := range h.Mounts {
-		private := m.Type == mount.TypeBind && m.BindOptions != nil &&
-			m.BindOptions.Propagation == mount.PropagationRPrivate
+		private := m.Type == mount.TypeBind && m.BindOptions != nil && m.BindOptions.Propagation == ""
 		if !private || !slices.ContainsFunc(volumes, func(v driver.Volume) bool {
 			return v.Path == m.Source && v.ReadOnly == m.ReadOnly && v.NonRecursive == m.BindOptions.NonRecursive
 		}) {
