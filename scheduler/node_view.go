@@ -41,14 +41,17 @@ type view struct {
 
 func newView(s State, o Options) *view {
 	v := &view{taken: map[nodePort]api.ReasonCode{}, ratings: newLRU[*ratings](maxRatings)}
-	var held []api.Resources
+	size := 0
+	for range s.Nodes() { // Counting first is cheaper than growing the columns.
+		size++
+	}
+	v.nodes = make([]*api.Node, 0, size)
+	v.free = make([]api.Resources, 0, size)
 	for n, h := range s.Nodes() {
 		v.nodes = append(v.nodes, n)
-		held = append(held, h)
+		v.free = append(v.free, n.Resources.Sub(h))
 	}
 	v.nodeCache = newNodeCache(v.nodes)
-	size := len(v.nodes)
-	v.free = make([]api.Resources, size)
 	v.planned = make([]api.Resources, size)
 	v.scratch = make([]candidate, size)
 	v.portCursor = make([]int32, size)
@@ -57,7 +60,6 @@ func newView(s State, o Options) *view {
 	ints := make([]int32, 3*size)
 	v.counts = counts{task: ints[:size], job: ints[size : 2*size], live: ints[2*size:]}
 	for i := range v.nodes {
-		v.free[i] = v.total[i].Sub(held[i])
 		v.recompute(i)
 	}
 	if slices.ContainsFunc(v.nodes, func(n *api.Node) bool { return len(n.Devices) > 0 }) {
