@@ -125,8 +125,8 @@ func (c *reconciler) stopOlder(r *request, slots []slot, next []int, reason api.
 			place: func() (int, grant, bool) {
 				own := r.forSlot(s.number)
 				preempts := c.mayPreempt(r) && !(own.narrowed && own.feasible.empty())
-				return 0, grant{}, s.last.Health != api.HealthHealthy ||
-					freed.Fits(ask) && (preempts || own.canReplace(s.last))
+				return 0, grant{}, freed.Fits(ask) &&
+					(s.last.Health != api.HealthHealthy || preempts || own.canReplace(s.last))
 			}})
 		if begun {
 			stays.Placed++
