@@ -28,14 +28,7 @@ var (
 // interrupt more than it is allowed to. An idle leader must not have missed any work. At the end, all jobs must be in
 // their desired state.
 func TestAnyLife(t *testing.T) {
-	t.Logf("to repeat: go test -tags hashicorpmetrics ./internal/lifecycle -seeds %d -seed %d", *seeds, *seed)
-	for name, value := range map[string]string{"rapid.checks": strconv.Itoa(*seeds),
-		"rapid.seed": strconv.FormatUint(*seed, 10)} {
-		if err := flag.Set(name, value); err != nil {
-			t.Fatal(err)
-		}
-	}
-	rapid.Check(t, func(t *rapid.T) {
+	checkHistories(t, *seeds, func(t *rapid.T) {
 		w := newWorld(t)
 		w.runWithoutFaults(3, time.Second) // the nodes register
 		w.begin()
@@ -46,22 +39,38 @@ func TestAnyLife(t *testing.T) {
 			w.step(n + 1)
 			w.progress()
 		}
-		w.repair()
-		w.retire()
-		w.runWithoutFaults(30, time.Minute)
-		// Run until open deployments have timed out and drains have reached their deadlines.
-		w.runWithoutFaults(int(api.MaxHold/time.Hour)+1, time.Hour)
-		w.runWithoutFaults(30, time.Minute)
-		w.checkNotStuck()
-		w.finish()
-		w.runWithoutFaults(40, time.Minute)
-		w.awaitLaunches()
-		w.checkNotStuck()
-		w.checkConverged()
+		w.converge()
 		if w.pick("level", 3) == 0 {
 			w.rebalanceFully()
 		}
 	})
+}
+
+func checkHistories(t *testing.T, count int, history func(*rapid.T)) {
+	t.Logf("to repeat: go test -tags hashicorpmetrics ./internal/lifecycle -seeds %d -seed %d", *seeds, *seed)
+	for name, value := range map[string]string{"rapid.checks": strconv.Itoa(count),
+		"rapid.seed": strconv.FormatUint(*seed, 10)} {
+		if err := flag.Set(name, value); err != nil {
+			t.Fatal(err)
+		}
+	}
+	rapid.Check(t, history)
+}
+
+// converge ends all faults and checks that all jobs reach their desired state.
+func (w *world) converge() {
+	w.repair()
+	w.retire()
+	w.runWithoutFaults(30, time.Minute)
+	// Run until open deployments have timed out and drains have reached their deadlines.
+	w.runWithoutFaults(int(api.MaxHold/time.Hour)+1, time.Hour)
+	w.runWithoutFaults(30, time.Minute)
+	w.checkNotStuck()
+	w.finish()
+	w.runWithoutFaults(40, time.Minute)
+	w.awaitLaunches()
+	w.checkNotStuck()
+	w.checkConverged()
 }
 
 // begin submits the first version of the jobs.
