@@ -13,7 +13,8 @@ func newVolumeDelete(m *Meta) *command {
 	var data, yes bool
 	return &command{
 		meta: m, name: "volume delete", args: "<name>", min: 1, max: 1, predict: predictVolumes,
-		synopsis: "Delete a volume",
+		namespaced: true,
+		synopsis:   "Delete a volume",
 		description: `
 Deletes a volume that was created with 'cube volume create'. The volume must not be in use.
 
@@ -31,6 +32,9 @@ $ cube volume delete -data -yes -node n1 queue`,
 		run: func(ctx context.Context, s *session, args []string) error {
 			cluster, err := s.cluster()
 			if err != nil {
+				return err
+			}
+			if err := s.resolveVolumes(ctx, cluster, node, args); err != nil {
 				return err
 			}
 			if data {

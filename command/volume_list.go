@@ -26,21 +26,22 @@ Lists volumes on all nodes. Volumes with the same name on different nodes do not
 	}
 }
 
-// usableIn reports whether the namespace may use the volume or has data in it.
-func usableIn(v *api.VolumeView, namespace string) bool {
-	return !v.Gone && v.Namespaces.Allows(namespace) ||
-		slices.ContainsFunc(v.Bindings, func(b api.VolumeBinding) bool { return api.NamespaceOf(b.Job) == namespace })
-}
-
 func printVolumes(s *session, f format, all []*api.VolumeView) {
 	if len(all) == 0 {
 		s.print("No volumes. To create one: cube volume create -node <node> <name>\n")
 		return
 	}
 	t := newTable("Name", "Node", "Access", "Empty", "Used By", "Source", "Path")
+	if slices.ContainsFunc(all, func(v *api.VolumeView) bool { return v.Namespaces.String() != api.DefaultNamespace }) {
+		t = newTable(append(t.header, "Namespaces")...)
+	}
 	t.noTruncate, t.optional = []string{"Name", "Node"}, []string{"Path"}
 	for _, v := range all {
-		t.add(v.Name, volumeNode(v), accessText(v), emptyText(v), usedBy(v), volumeSource(v), v.Path)
+		namespaces := v.Namespaces.String()
+		if v.Gone {
+			namespaces = ""
+		}
+		t.add(v.Name, volumeNode(v), accessText(v), emptyText(v), usedBy(v), volumeSource(v), v.Path, namespaces)
 	}
 	s.printTable(f, t)
 }

@@ -48,7 +48,8 @@ func newVolumeMove(m *Meta) *command {
 	var o volumeMoveFlags
 	return &command{
 		meta: m, name: "volume move", args: "<name>...", min: 1, max: api.MaxTaskVolumes, predict: predictVolumes,
-		synopsis: "Move a volume and its data to another node",
+		namespaced: true,
+		synopsis:   "Move a volume and its data to another node",
 		description: `
 Moves a volume to another node. Cube stops the instances that use the volume, copies the data (preserving ownership
 and permissions), and starts the instances on the new node. If an instance writes to multiple volumes, you must
@@ -69,6 +70,9 @@ $ cube volume move -cancel db-data`,
 			}
 			cluster, err := s.cluster()
 			if err != nil {
+				return err
+			}
+			if err := s.resolveVolumes(ctx, cluster, o.From, names); err != nil {
 				return err
 			}
 			return moveVolumes(ctx, s, cluster, &o, names)

@@ -15,7 +15,8 @@ func newVolumeRelease(m *Meta) *command {
 	var yes bool
 	return &command{
 		meta: m, name: "volume release", args: "<name>", min: 1, max: 1, predict: predictVolumes,
-		synopsis: "Allow instances to start without their data",
+		namespaced: true,
+		synopsis:   "Allow instances to start without their data",
 		description: `
 An instance that has written to a volume can only run on the node that stores the data. If the node or its disk is
 permanently lost, release the volume. The instance then starts on a node that has a volume with this name,
@@ -35,6 +36,9 @@ No data is deleted. If the node is still available, use 'cube volume move' inste
 			}
 			cluster, err := s.cluster()
 			if err != nil {
+				return err
+			}
+			if err := s.resolveVolumes(ctx, cluster, on.Node, args); err != nil {
 				return err
 			}
 			if !yes {

@@ -12,19 +12,26 @@ func newVolumeStatus(m *Meta) *command {
 	var read readFlags
 	return &command{
 		meta: m, name: "volume status", args: "<name>", min: 1, max: 1, predict: predictVolumes,
-		synopsis: "Show a volume and the instances that use it",
+		namespaced: true,
+		synopsis:   "Show a volume and the instances that use it",
 		description: `
 Shows a volume and the instances that use it. If multiple nodes have a volume with this name, shows all of them.`,
 		example: "$ cube volume status db-data",
 		flags:   read.declare,
 		run: readAndShow(&read, "reading volume %q", func(ctx context.Context, s *session, c api.Cluster,
 			args []string) ([]*api.VolumeView, error) {
+			namespace, name, err := s.volumeName(args[0])
+			if err != nil {
+				return nil, err
+			}
 			all, err := query(ctx, s, &read, func(ctx context.Context, q api.Query) ([]*api.VolumeView,
 				api.ReadMeta, error) {
-				q.Prefix = args[0]
+				q.Prefix = name
 				return c.ListVolumes(ctx, q)
 			})
-			found := slices.DeleteFunc(all, func(v *api.VolumeView) bool { return v.Name != args[0] })
+			found := slices.DeleteFunc(all, func(v *api.VolumeView) bool {
+				return v.Name != name || namespace != "" && !usableIn(v, namespace)
+			})
 			if err == nil && len(found) == 0 {
 				err = api.Errorf(api.CodeNotFound, "volume %q not found", args[0])
 			}
