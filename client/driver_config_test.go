@@ -27,6 +27,7 @@ func TestEnvironment(t *testing.T) {
 	a, task, n := specWorld(func(*api.Task) {})
 	want := map[string]string{
 		"CUBE_ALLOC_ID": "id7", "CUBE_ALLOC_NAME": "shop/web[3]", "CUBE_ALLOC_INDEX": "3", "CUBE_JOB_NAME": "shop",
+		"CUBE_NAMESPACE": "default",
 		"CUBE_TASK_NAME": "web",
 		"CUBE_NODE_ID":   "n1", "CUBE_NODE_NAME": "node-a", "CUBE_DATACENTER": "dc1", "CUBE_CPU": "0.25",
 		"CUBE_MEMORY":       "64",
