@@ -53,6 +53,8 @@ func describeCommand(body fsm.Body) (object, detail string) {
 		return strings.Join(names, " "), ""
 	case *fsm.ScaleJob:
 		return b.Name, auditFields("task", b.Task, "count", b.Count)
+	case *fsm.SetQuota:
+		return b.Namespace, describeQuota(b.Change)
 	case *fsm.RevertJob:
 		return b.Name, auditFields("to", b.To)
 	case *fsm.TagVersion:
@@ -79,6 +81,20 @@ func describeGrant(r api.GrantRequest) string {
 		duration = api.Brief(r.For)
 	}
 	return auditFields("role", r.Role, "namespace", cmp.Or(r.Namespace, "*"), "for", duration)
+}
+
+func describeQuota(change api.Quota) string {
+	limit := func(n *int64) any {
+		switch {
+		case n == nil:
+			return ""
+		case *n == api.Unlimited:
+			return "none"
+		}
+		return *n
+	}
+	return auditFields("millicores", limit(change.CPU), "memory_mib", limit(change.Memory),
+		"instances", limit(change.Instances))
 }
 
 // auditFields formats pairs of keys and values as key=value. It omits empty values.
