@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -63,11 +64,9 @@ func taskName(t *Task) string {
 
 func (t *Task) canonicalize() {
 	slices.SortFunc(t.Ports, func(a, b Port) int { return cmp.Compare(a.Label, b.Label) })
-	slices.Sort(t.Sensitive)
-	t.KillSignal = strings.ToUpper(t.KillSignal)
-	if t.KillSignal != "" && !strings.HasPrefix(t.KillSignal, "SIG") {
-		t.KillSignal = "SIG" + t.KillSignal
-	}
+	t.Sensitive, t.Secrets = canonicalEnv(t.Env, t.Sensitive)
+	canonicalizeTemplates(t.Templates)
+	t.KillSignal = canonicalSignal(t.KillSignal)
 	t.canonicalizeVolumes()
 	t.canonicalizeEphemeralDisk()
 	slices.SortFunc(t.Devices, func(a, b DeviceRequest) int { return cmp.Compare(a.Type, b.Type) })
@@ -91,6 +90,19 @@ func (t *Task) canonicalize() {
 		s.Attribute = bareAttribute(s.Attribute)
 		s.Weight = cmp.Or(s.Weight, DefaultWeight)
 	}
+}
+
+// canonicalEnv returns the sensitive keys of an environment without duplicates, and the secrets that it refers to.
+func canonicalEnv(env map[string]string, sensitive []string) ([]string, SecretVersions) {
+	slices.Sort(sensitive)
+	return slices.Compact(sensitive), unpinnedSecrets(slices.Collect(maps.Values(env))...)
+}
+
+func canonicalSignal(name string) string {
+	if name == "" {
+		return ""
+	}
+	return "SIG" + strings.TrimPrefix(strings.ToUpper(name), "SIG")
 }
 
 func canonicalizeConstraints(list []Constraint) {

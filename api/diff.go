@@ -110,6 +110,9 @@ func (d differ) field(out *Diff, f reflect.StructField, i int, a, b reflect.Valu
 		d.list(out, singular(name), x, y)
 	case f.Type.Kind() == reflect.Map:
 		d.add(out, d.pairs(f.Name, name, x, y))
+	case f.Name == "Data" && (isSensitiveTemplate(a) || isSensitiveTemplate(b)):
+		old, new := formatValue(out.Block, f.Name, x), formatValue(out.Block, f.Name, y)
+		d.value(out, name, redact(old), redact(new), old != new)
 	default:
 		d.value(out, name, formatValue(out.Block, f.Name, x), formatValue(out.Block, f.Name, y), false)
 	}
@@ -200,6 +203,10 @@ func (d differ) pairs(field, name string, a, b reflect.Value) *Diff {
 	return out
 }
 
+func isSensitiveTemplate(v reflect.Value) bool {
+	return v.IsValid() && v.Type() == reflect.TypeFor[Template]() && v.Interface().(Template).Sensitive
+}
+
 func redact(s string) string {
 	if s == "" {
 		return ""
@@ -245,6 +252,8 @@ func isDefault(v reflect.Value, i int) bool {
 		defaults = reflect.ValueOf(DefaultPart(v.Interface().(TaskPart).Kind, ""))
 	case reflect.TypeFor[Check]():
 		defaults = reflect.ValueOf(DefaultCheck(""))
+	case reflect.TypeFor[Template]():
+		defaults = reflect.ValueOf(Template{ChangeMode: ChangeRestart})
 	case reflect.TypeFor[Job]():
 		defaults = reflect.ValueOf(Job{Type: JobService, Priority: DefaultPriority})
 	default:
@@ -272,6 +281,9 @@ func isHeaderField(t reflect.Type, field string) bool {
 func labelField(t reflect.Type) string {
 	if t == reflect.TypeFor[DeviceRequest]() {
 		return "Type"
+	}
+	if t == reflect.TypeFor[Template]() {
+		return "Destination"
 	}
 	for _, name := range []string{"Name", "Label"} {
 		if f, ok := t.FieldByName(name); ok && f.Type.Kind() == reflect.String {

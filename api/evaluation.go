@@ -36,6 +36,7 @@ const (
 	CauseRevert     = "job-revert"  // the job was reverted to an older version
 	CauseScale      = "job-scale"   // a task's count changed
 	CauseRestart    = "job-restart" // a user restarted instances
+	CauseSecret     = "secret-change"
 	CauseDeployment = "deployment"  // a deployment was promoted, paused, resumed or failed
 	CausePreempted  = "preempted"   // instances were preempted by a higher-priority job
 	CauseVolumeMove = "volume-move" // instances were stopped because their volume is moving to another node

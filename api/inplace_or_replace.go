@@ -3,6 +3,7 @@ package api
 import (
 	"bytes"
 	"encoding/json"
+	"slices"
 )
 
 // SpecEqual reports whether two jobs have the same specification, ignoring the source text and server-populated fields.
@@ -45,6 +46,11 @@ func (t *Task) instance() *Task {
 	c.MaxRunDuration = 0
 	c.Migrate = Migrate{}
 	c.Disconnect = Disconnect{}
+	c.Templates = withoutLiveContent(c.Templates)
+	c.Parts = slices.Clone(c.Parts)
+	for i := range c.Parts {
+		c.Parts[i].Templates = withoutLiveContent(c.Parts[i].Templates)
+	}
 	if d := c.EphemeralDisk; d != nil && d.Move != "" {
 		c.EphemeralDisk = &EphemeralDisk{Destination: d.Destination, Sticky: d.Sticky}
 	}

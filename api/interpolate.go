@@ -6,14 +6,15 @@ import "strings"
 // other variables must be known when the task file is parsed.
 func RuntimeRoots() []string { return []string{"node", "attr", "meta", "CUBE_"} }
 
-// IsRuntimeName reports whether name is a variable that only the client can resolve.
+// IsRuntimeName reports whether name is a variable or secret that only the client can resolve.
 func IsRuntimeName(name string) bool {
 	for _, r := range RuntimeRoots() {
 		if name == r && r != "CUBE_" || strings.HasPrefix(name, r+".") || r == "CUBE_" && strings.HasPrefix(name, r) {
 			return true
 		}
 	}
-	return false
+	_, secret := ParseSecretReference(name)
+	return secret
 }
 
 // Interpolate expands runtime variables of the form ${name} in s, resolving them with the lookup function. Names that

@@ -8,6 +8,7 @@ const (
 	// Reason codes for job versions that were not submitted directly (see Job.Origin).
 	ReasonReverted        ReasonCode = "reverted"          // args: version, tag (if selected by tag)
 	ReasonRolledBack      ReasonCode = "rolled-back"       // args: version, failed version, why it failed
+	ReasonSecretChanged   ReasonCode = "secret-changed"    // args: secret, its version
 	ReasonRestartOf       ReasonCode = "restart-of"        // args: version, task or instances (empty for all)
 	ReasonLaunchedFor     ReasonCode = "launched-for"      // args: scheduled time (RFC 3339)
 	ReasonDispatched      ReasonCode = "dispatched"        // args: ID of the request (optional)

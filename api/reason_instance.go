@@ -20,6 +20,8 @@ const (
 	ReasonDisconnected   ReasonCode = "disconnected"    // args: time disconnected, stop_on_client_after
 	ReasonDriverDisabled ReasonCode = "driver-disabled" // args: driver
 	// The servers have recorded a higher restart count than the node has.
+	ReasonAwaitSecrets ReasonCode = "await-secrets"
+	ReasonFileChanged  ReasonCode = "file-changed" // args: path
 	ReasonLaterRun     ReasonCode = "later-run"
 	ReasonRestart      ReasonCode = "restart"       // args: number of this restart, delay
 	ReasonRestartLimit ReasonCode = "restart-limit" // args: attempts, interval

@@ -1,51 +1,33 @@
 package api
 
-import "slices"
+import "cmp"
 
 // RedactedValue is the placeholder shown for sensitive values.
 const RedactedValue = "<sensitive>"
 
-// Redacted returns a copy of the job with sensitive environment variables redacted. If there is nothing to redact, it
-// returns j itself.
+// Redacted returns the job with its sensitive values redacted. The result may be j itself.
 func (j *Job) Redacted() *Job {
-	var out *Job
-	for i, t := range j.Tasks {
-		secret := func(p TaskPart) bool { return len(p.Sensitive) > 0 }
-		if len(t.Sensitive) == 0 && !slices.ContainsFunc(t.Parts, secret) {
-			continue
-		}
-		if out == nil {
-			c := *j
-			c.Tasks = append([]*Task(nil), j.Tasks...)
-			out = &c
-		}
-		tc := *t
-		tc.Env = redactedEnv(t.Env, t.Sensitive)
-		tc.Parts = slices.Clone(t.Parts)
-		for n := range tc.Parts {
-			tc.Parts[n].Env = redactedEnv(tc.Parts[n].Env, tc.Parts[n].Sensitive)
-		}
-		out.Tasks[i] = &tc
-	}
-	if out == nil {
-		return j
-	}
-	return out
+	return j.ReplaceSensitive(func(_, _ string) string { return RedactedValue })
 }
 
-// redactedEnv returns env with sensitive values replaced.
-func redactedEnv(env map[string]string, sensitive []string) map[string]string {
-	if len(sensitive) == 0 {
-		return env
-	}
-	out := make(map[string]string, len(env))
-	for k, v := range env {
-		out[k] = v
-	}
-	for _, k := range sensitive {
-		if _, ok := out[k]; ok {
-			out[k] = RedactedValue
+// ReplaceSensitive returns the job with each sensitive value replaced. The result may be j itself, but j is never
+// modified. The location, such as "web/web env TOKEN", is the same in all versions of a job and in the jobs that it
+// launches.
+func (j *Job) ReplaceSensitive(replace func(location, value string) string) *Job {
+	return j.editInputs(func(task, part string, in Inputs) {
+		container := cmp.Or(j.Parent, j.Name) + "/" + task
+		if part != "" {
+			container += "/" + part
 		}
-	}
-	return out
+		for _, key := range in.Sensitive {
+			if value, ok := in.Env[key]; ok {
+				in.Env[key] = replace(container+" env "+key, value)
+			}
+		}
+		for i := range in.Templates {
+			if t := &in.Templates[i]; t.Sensitive {
+				t.Data = replace(container+" template "+t.Destination, t.Data)
+			}
+		}
+	})
 }

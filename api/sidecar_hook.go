@@ -39,6 +39,8 @@ type TaskPart struct {
 	Timeout   time.Duration  `json:",omitempty"`
 	Config    map[string]any `json:",omitempty"` // see Task.Config
 	Sensitive []string       `json:",omitempty"` // see Task.Sensitive
+	Secrets   SecretVersions `json:",omitempty"` // see Task.Secrets
+	Templates []Template     `json:",omitempty"` // see Task.Templates
 }
 
 // MaxTaskParts is the maximum number of sidecars and hooks in a task.
@@ -73,6 +75,8 @@ func (p *TaskPart) AsTask(t *Task) *Task {
 	c.Args = p.Args
 	c.Env = p.Env
 	c.Sensitive = p.Sensitive
+	c.Secrets = p.Secrets
+	c.Templates = p.Templates
 	c.User = p.User
 	c.WorkDir = p.WorkDir
 	c.Resources = p.Resources
@@ -119,7 +123,8 @@ func (t *Task) canonicalizeParts() {
 	for i := range t.Parts {
 		p := &t.Parts[i]
 		slices.Sort(p.Volumes)
-		slices.Sort(p.Sensitive)
+		p.Sensitive, p.Secrets = canonicalEnv(p.Env, p.Sensitive)
+		canonicalizeTemplates(p.Templates)
 		if p.Kind == KindPoststop && p.Timeout == 0 {
 			p.Timeout = DefaultPoststopTimeout
 		}
@@ -161,7 +166,7 @@ func (t *Task) validateParts() error {
 func (p *TaskPart) validate(t *Task) error {
 	// Reuse task validation for the shared settings.
 	c := p.AsTask(t)
-	for _, check := range []func() error{c.validateProgram, c.validateEnvironment} {
+	for _, check := range []func() error{c.validateProgram, c.validateEnvironment, c.validateTemplates} {
 		if err := check(); err != nil {
 			return err
 		}

@@ -47,9 +47,11 @@ type Task struct {
 	// Parts lists each instance's sidecars and hooks, ordered as in PartKinds.
 	Parts []TaskPart `json:",omitempty"`
 
-	// Sensitive lists the env keys whose values come from sensitive variables. The Job.Redacted method hides these
-	// values.
-	Sensitive []string `json:",omitempty"`
+	// Sensitive lists the env keys whose values come from sensitive variables. In a stored job, these values are
+	// encrypted. The Job.Redacted method hides them.
+	Sensitive []string       `json:",omitempty"`
+	Secrets   SecretVersions `json:",omitempty"` // the secrets that Env refers to
+	Templates []Template     `json:",omitempty"` // sorted by destination
 }
 
 // UnmarshalJSON applies defaults for missing keys and rejects unknown keys.

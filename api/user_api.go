@@ -19,6 +19,7 @@ type Cluster interface {
 	Admissions
 	Drains
 	Volumes
+	Secrets
 	Rebalances
 	Allocations
 	Evaluations

@@ -104,7 +104,7 @@ func (t *Task) validate() error {
 	}
 	for _, check := range []func() error{
 		t.validateProgram, t.validateEnvironment, t.validatePorts, t.validateChecks, t.validateVolumes,
-		t.validateEphemeralDisk, t.validateParts, t.validateShutdown, t.validatePlacement,
+		t.validateEphemeralDisk, t.validateTemplates, t.validateParts, t.validateShutdown, t.validatePlacement,
 	} {
 		if err := check(); err != nil {
 			return err

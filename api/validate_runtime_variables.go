@@ -28,6 +28,9 @@ func (j *Job) Variables(t *Task) []string {
 	if t.DispatchPayload != nil {
 		names = append(names, "CUBE_PAYLOAD_FILE")
 	}
+	if slices.ContainsFunc(t.Templates, Template.InSecretsDirectory) {
+		names = append(names, SecretsVariable)
+	}
 	var keys []string
 	if p := j.Parameterized; p != nil {
 		keys = slices.Concat(p.MetaRequired, p.MetaOptional)
@@ -62,14 +65,24 @@ func (j *Job) validateVariables(t *Task) error {
 
 func (j *Job) checkVariables(t *Task) error {
 	known := j.Variables(t)
-	check := func(key, text string) error {
+	checkInput := func(key, text string, sensitive bool) error {
 		_, unknown := Interpolate(text, func(name string) (string, bool) {
 			return "", !strings.HasPrefix(name, "CUBE_") || slices.Contains(known, VariableName(name))
 		})
 		if len(unknown) == 0 {
 			return nil
 		}
+		if sensitive {
+			return errorAt(key, "%s: the sensitive value refers to an unknown ${CUBE_...} variable", key)
+		}
 		return errorAt(key, "%s: unknown variable ${%s}: %s", key, unknown[0], suggestVariables(unknown[0], known))
+	}
+	check := func(key, text string) error {
+		if len(secretsIn(text)) > 0 {
+			return errorAt(key, "%s: secrets are only allowed in env and templates, where other users can't see them",
+				key)
+		}
+		return checkInput(key, text, false)
 	}
 	for _, f := range []struct{ key, text string }{{"image", t.Image}, {"command", t.Command}, {"user", t.User},
 		{"work_dir", t.WorkDir}} {
@@ -82,10 +95,8 @@ func (j *Job) checkVariables(t *Task) error {
 			return err
 		}
 	}
-	for _, key := range sortedKeys(t.Env) {
-		if err := check(key, t.Env[key]); err != nil {
-			return in("env", err)
-		}
+	if err := t.checkInputs(checkInput); err != nil {
+		return err
 	}
 	return in("config", checkStrings("config", t.Config, check))
 }

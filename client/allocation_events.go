@@ -30,8 +30,9 @@ type (
 		Handle driver.Handle
 		Err    error
 	}
-	evJobArrived struct{} // the job specification has arrived
-	evTick       struct{} // a timer has fired
+	evFileChanged struct{ File string } // a template has changed in a way that requires a restart
+	evJobArrived  struct{}              // the job specification has arrived
+	evTick        struct{}              // a timer has fired
 )
 
 // step is a pure function that applies an event and returns the allocation's new state. The stage is changed only here
@@ -59,6 +60,8 @@ func step(a allocation, event any, p *policy, now time.Time) allocation {
 		a.stopped(e.Err, now)
 	case evRemoved:
 		a.removed(e, now)
+	case evFileChanged:
+		a.restartForFile(e.File)
 	case evProbed:
 		a.probed(e, p, now)
 	case evHook:

@@ -14,6 +14,7 @@ import (
 	"cube/api"
 	"cube/client/check"
 	"cube/client/driver"
+	"cube/client/memfile"
 )
 
 // Client runs instances on a node. It implements api.Worker. Create it with New, then call Run once.
@@ -27,6 +28,7 @@ type Client struct {
 	saved    *savedState
 	save     *saver             // nil if Config.Ephemeral is set
 	previous []previousIdentity // The list of previous identities is never modified after the client is created.
+	files    *memfile.Store
 	runner   *runner
 	link     *link
 	probe    func(context.Context, *api.Check, check.Target) (failure string) // see check.Prober
@@ -72,6 +74,7 @@ func New(cfg Config) (*Client, error) {
 	if err := c.open(); err != nil {
 		return nil, err
 	}
+	c.files = memfile.New(c.id)
 	out := newOutbox()
 	c.runner = newRunner(c, out, c.save)
 	c.link = newLink(c, c.runner, out, c.save, c.saved.Cluster)

@@ -40,6 +40,7 @@ func (r *runner) advance(a *allocation) {
 	r.wakeAt(a, wake)
 	r.wakeAt(a, a.maxRunDeadline(p))
 	r.wakeAt(a, a.disconnectDeadline(p))
+	r.advanceInputs(a, p, now)
 	mayStart := r.mayStart(a)
 	if r.call(a, a, now, mayStart && !a.waitsForHooks(p), true) {
 		return
@@ -138,18 +139,20 @@ func (r *runner) start(a *allocation, d *managedDriver) {
 	instance := *r.find(ref)
 	request := startRequest{
 		main: &main, instance: &instance, spec: r.spec(&main), driver: d.Driver,
-		id: r.text.Format(ref.ID), previous: r.previousData(&main),
+		id: r.text.Format(ref.ID), previous: r.previousData(&main), inputs: r.inputs[ref.ID], progress: r.progress(ref),
 	}
-	progress := r.progress(ref)
+	if request.inputs != nil {
+		request.inputs.version = 0 // Check the files again afterward, in case a concurrent refresh overwrites them.
+	}
 	r.inBackground(ref, d, opStart, func() any {
 		defer cancel()
-		c, err := r.c.prepareStart(&request)
+		c, err := r.c.prepareStart(ctx, &request)
 		if err != nil {
 			return evStartFailed{Err: err}
 		}
-		h, at, err := d.Start(ctx, c, progress)
+		h, at, err := d.Start(ctx, c, request.progress)
 		if err != nil {
-			return evStartFailed{Err: err}
+			return evStartFailed{Err: request.inputs.redactError(err)}
 		}
 		return evStarted{Handle: h, At: at}
 	})

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -21,27 +22,52 @@ type startRequest struct {
 	driver   driver.Driver
 	id       string             // the user-facing allocation ID
 	previous []migrate.Previous // see runner.previousData
+	inputs   *inputState        // nil unless the task has secrets, sensitive values or templates
+	progress driver.Progress
 }
 
 // prepareStart creates and populates the allocation directory and returns the driver configuration. Non-retryable
 // failures are returned as a permanent driver.StartError.
-func (c *Client) prepareStart(r *startRequest) (*driver.Config, error) {
-	permanent := func(err error) error {
-		return &driver.StartError{Failure: api.FailureStart, Permanent: true, Err: err}
-	}
-	t, hook, err := r.task()
+func (c *Client) prepareStart(ctx context.Context, r *startRequest) (*driver.Config, error) {
+	t, err := r.task()
 	if err != nil {
-		return nil, permanent(err)
+		return nil, permanentFailure(err)
 	}
 	dir, err := c.prepareDir(r, t)
 	if err != nil {
 		return nil, err
 	}
-	var cfg *driver.Config
-	if hook != nil {
-		cfg, err = configureHook(r.spec.job, r.main, r.instance, t, hook, c.describe(), c.owner(), r.id, dir)
+	if r.inputs == nil {
+		return c.configureStart(r, t, placement{node: c.describe(), owner: c.owner(), id: r.id, dir: dir})
+	}
+	cfg, files, err := c.configureWithInputs(ctx, r, t, dir)
+	if err != nil {
+		return nil, err
+	}
+	return cfg, files.writeForStart()
+}
+
+func permanentFailure(err error) error {
+	return &driver.StartError{Failure: api.FailureStart, Permanent: true, Err: err}
+}
+
+// placement holds what the node contributes to the configuration of an instance.
+type placement struct {
+	node       *api.Node
+	owner      driver.Owner
+	id         string // the user-facing allocation ID
+	dir        string // the allocation directory
+	secretsDir string // where the instance finds its secret files; "" if it has none
+	// renderEnv, if set, provides the task's environment, given the runtime variables.
+	renderEnv func(variables func(string) (string, bool)) (map[string]string, error)
+}
+
+// configureStart returns the driver configuration for the main instance or hook.
+func (c *Client) configureStart(r *startRequest, t *api.Task, p placement) (cfg *driver.Config, err error) {
+	if hook := t.Part(r.instance.Part); hook != nil {
+		cfg, err = configureHook(r.spec.job, r.main, r.instance, t, hook, p)
 	} else {
-		cfg, err = configure(r.spec.job, r.main, t, c.describe(), c.owner(), r.id, dir)
+		cfg, err = configure(r.spec.job, r.main, t, p)
 	}
 	if err == nil {
 		err = c.enforceAccess(r.driver.Name(), cfg)
@@ -50,42 +76,31 @@ func (c *Client) prepareStart(r *startRequest) (*driver.Config, error) {
 		err = r.driver.CheckOptions(cfg.Options)
 	}
 	if err != nil {
-		return nil, permanent(err)
+		return nil, permanentFailure(err)
 	}
 	return cfg, nil
 }
 
-// task returns the allocation's task and the hook to start. The hook is nil if the main instance should start.
-func (r *startRequest) task() (*api.Task, *api.TaskPart, error) {
+// task returns the allocation's task, after checking that it has the hook to start.
+func (r *startRequest) task() (*api.Task, error) {
 	a, name := r.main, r.instance.Part
 	t := r.spec.task(a.Task)
 	if t == nil && r.spec.err != nil {
-		return nil, nil, fmt.Errorf("failed to decode version %d of job %s: %w", a.Version, a.Job, r.spec.err)
+		return nil, fmt.Errorf("failed to decode version %d of job %s: %w", a.Version, a.Job, r.spec.err)
 	}
 	if t == nil {
-		return nil, nil, fmt.Errorf("version %d of job %s has no task %s", a.Version, a.Job, a.Task)
+		return nil, fmt.Errorf("version %d of job %s has no task %s", a.Version, a.Job, a.Task)
 	}
-	if name == "" {
-		return t, nil, nil
-	}
-	hook := t.Part(name)
-	if hook == nil {
-		return nil, nil, fmt.Errorf("task %s in version %d of job %s has no sidecar or hook %s", a.Task, a.Version,
+	if name != "" && t.Part(name) == nil {
+		return nil, fmt.Errorf("task %s in version %d of job %s has no sidecar or hook %s", a.Task, a.Version,
 			a.Job, name)
 	}
-	return t, hook, nil
+	return t, nil
 }
 
-// configure returns the driver configuration for the next instance of an allocation. id is the user-facing allocation
-// ID, and dir is its directory. configure returns an error if the task uses an unknown ${name}, or if a device or
-// volume no longer exists.
-func configure(
-	j *api.Job, a *allocation, t *api.Task, n *api.Node, o driver.Owner, id, dir string,
-) (*driver.Config, error) {
-	env := environment(a, t, n, id)
-	maps.Copy(env, j.DispatchEnv())
-	address := n.Address
-	i := interpolator{lookup: func(name string) (string, bool) {
+// variablesOf returns a function that resolves runtime variables. It sees later additions to env.
+func variablesOf(env map[string]string, n *api.Node, address string) func(string) (string, bool) {
+	return func(name string) (string, bool) {
 		if v, ok := env[api.VariableName(name)]; ok {
 			return v, true
 		}
@@ -93,11 +108,23 @@ func configure(
 			return address, true
 		}
 		return n.Attribute(name)
-	}}
+	}
+}
+
+// configure returns the driver configuration for the next instance of an allocation. It returns an error if the task
+// uses an unknown ${name}, or if a device or volume no longer exists.
+func configure(j *api.Job, a *allocation, t *api.Task, p placement) (*driver.Config, error) {
+	n := p.node
+	env := environment(a, t, n, p.id)
+	maps.Copy(env, j.DispatchEnv())
+	if p.secretsDir != "" {
+		env[api.SecretsVariable] = p.secretsDir
+	}
 	// Images are pulled by the host, so their names must be interpolated with the host's address. Do this before
 	// switching to the address that the instance sees.
+	i := interpolator{lookup: variablesOf(env, n, n.Address)}
 	images := imagesOf(t, a.Part == "", &i)
-	address = nodeAddress(n, t.Driver)
+	i.lookup = variablesOf(env, n, nodeAddress(n, t.Driver))
 	devices, err := driverDevices(a, n)
 	if err != nil {
 		return nil, err
@@ -106,19 +133,23 @@ func configure(
 	if err != nil {
 		return nil, err
 	}
-	if dir != "" {
-		volumes = append(volumes, mountAllocationDir(j, t, dir, env)...)
+	if p.dir != "" {
+		volumes = append(volumes, mountAllocationDir(j, t, p.dir, env)...)
 	}
 	c := &driver.Config{
-		Owner: o, Key: a.key(), ID: id, Job: a.Job, Task: a.Task, Slot: a.Slot, Version: a.Version,
+		Owner: p.owner, Key: a.key(), ID: p.id, Job: a.Job, Task: a.Task, Slot: a.Slot, Version: a.Version,
 		Image: images[0].Name, Command: i.text(t.Command), Args: i.list(t.Args), User: i.text(t.User),
 		WorkDir: i.text(t.WorkDir), Images: images,
 		Network: driver.Network{Address: n.Address, Alias: n.LoopbackAlias(), Ports: a.Ports},
-		Devices: devices, Volumes: volumes, Resources: t.Resources, Dir: dir,
+		Devices: devices, Volumes: volumes, Resources: t.Resources, Dir: p.dir,
 		Env: make(map[string]string, len(env)+len(t.Env)),
 	}
-	for k, v := range t.Env {
-		c.Env[k] = i.text(v)
+	if p.renderEnv == nil {
+		for k, v := range t.Env {
+			c.Env[k] = i.text(v)
+		}
+	} else if c.Env, err = p.renderEnv(i.lookup); err != nil {
+		return nil, err
 	}
 	maps.Copy(c.Env, env)
 	if len(t.Config) > 0 {
@@ -147,12 +178,10 @@ func imagesOf(t *api.Task, main bool, i *interpolator) []driver.ImageUse {
 
 // configureHook returns the driver configuration for hook h in allocation a. The main instance's ports are passed to
 // the hook as environment variables, but the hook does not publish them.
-func configureHook(
-	j *api.Job, a, h *allocation, t *api.Task, hook *api.TaskPart, n *api.Node, o driver.Owner, id, dir string,
-) (*driver.Config, error) {
+func configureHook(j *api.Job, a, h *allocation, t *api.Task, hook *api.TaskPart, p placement) (*driver.Config, error) {
 	withPorts := *h
 	withPorts.Ports = a.Ports
-	c, err := configure(j, &withPorts, hook.AsTask(t), n, o, id, dir)
+	c, err := configure(j, &withPorts, hook.AsTask(t), p)
 	if err != nil {
 		return nil, err
 	}

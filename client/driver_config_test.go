@@ -53,14 +53,14 @@ func TestEnvironment(t *testing.T) {
 // A container sees its ephemeral disk at the mount path. A raw_exec process sees it at its path on the node.
 func TestEphemeralDisk(t *testing.T) {
 	a, task, n := specWorld(func(task *api.Task) { task.EphemeralDisk = &api.EphemeralDisk{Destination: "/scratch"} })
-	got, err := configure(&api.Job{}, a, task, n, driver.Owner{}, "id7", "/data/alloc/id7")
+	got, err := configure(&api.Job{}, a, task, placement{node: n, id: "id7", dir: "/data/alloc/id7"})
 	want := []driver.Volume{{Name: "ephemeral_disk", Path: "/data/alloc/id7/data", Destination: "/scratch"}}
 	if err != nil || !cmp.Equal(got.Volumes, want) || got.Env["CUBE_ALLOC_DIR"] != "/scratch" {
 		t.Errorf("docker: %v, %+v in %q, want %+v", err, got.Volumes, got.Env["CUBE_ALLOC_DIR"], want)
 	}
 	task.Driver, task.EphemeralDisk = "raw_exec", &api.EphemeralDisk{}
 	task.Args = []string{"-dir", "${CUBE_ALLOC_DIR}"}
-	got, err = configure(&api.Job{}, a, task, n, driver.Owner{}, "id7", "/data/alloc/id7")
+	got, err = configure(&api.Job{}, a, task, placement{node: n, id: "id7", dir: "/data/alloc/id7"})
 	if err != nil || len(got.Volumes) != 0 || got.Env["CUBE_ALLOC_DIR"] != "/data/alloc/id7/data" ||
 		got.Args[1] != "/data/alloc/id7/data" {
 		t.Errorf("raw_exec: %v, %+v in %q, args %q", err, got.Volumes, got.Env["CUBE_ALLOC_DIR"], got.Args)
@@ -75,7 +75,7 @@ func TestDispatch(t *testing.T) {
 	})
 	j := &api.Job{Meta: map[string]string{"owner": "ada"}, Dispatched: &api.Dispatched{Keys: []string{"note", "size"},
 		DispatchRequest: api.DispatchRequest{Meta: map[string]string{"size": "3"}, Payload: []byte("x")}}}
-	got, err := configure(j, a, task, n, driver.Owner{}, "id7", "/data/alloc/id7")
+	got, err := configure(j, a, task, placement{node: n, id: "id7", dir: "/data/alloc/id7"})
 	want := []driver.Volume{{Name: "dispatch", Path: "/data/alloc/id7/dispatch", Destination: "/dispatch",
 		ReadOnly: true}}
 	if err != nil || !cmp.Equal(got.Volumes, want) || !cmp.Equal(got.Args, []string{"3", "", "/dispatch/photo.json"}) {
@@ -86,11 +86,11 @@ func TestDispatch(t *testing.T) {
 		t.Errorf("unexpected environment: %v", got.Env)
 	}
 	task.Driver = "raw_exec"
-	got, err = configure(j, a, task, n, driver.Owner{}, "id7", "/data/alloc/id7")
+	got, err = configure(j, a, task, placement{node: n, id: "id7", dir: "/data/alloc/id7"})
 	if err != nil || len(got.Volumes) != 0 || got.Env["CUBE_PAYLOAD_FILE"] != "/data/alloc/id7/dispatch/photo.json" {
 		t.Errorf("raw_exec: %v, %+v in %q", err, got.Volumes, got.Env["CUBE_PAYLOAD_FILE"])
 	}
-	if _, err = configure(&api.Job{}, a, task, n, driver.Owner{}, "id7", "/data/alloc/id7"); err == nil {
+	if _, err = configure(&api.Job{}, a, task, placement{node: n, id: "id7", dir: "/data/alloc/id7"}); err == nil {
 		t.Error("an undefined variable was resolved")
 	}
 }
@@ -108,7 +108,7 @@ func TestInstanceDevices(t *testing.T) {
 	a.Devices = []api.DeviceClaim{{Type: "fuse", ID: "/dev/fuse", Share: 1000},
 		{Type: "gpu", ID: "GPU-3", Share: 1000}, {Type: "gpu", ID: "GPU-1", Share: 1000},
 		{Type: "kvm", ID: "kvm-01", Share: 125}}
-	got, err := configure(&api.Job{}, a, task, n, driver.Owner{}, "id7", "")
+	got, err := configure(&api.Job{}, a, task, placement{node: n, id: "id7"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -135,7 +135,7 @@ func TestInstanceDevices(t *testing.T) {
 		t.Errorf("unexpected IDs for device type gpu-share: %q", env["CUBE_DEVICE_GPU_SHARE"])
 	}
 	a.Devices[1].ID = "GPU-9"
-	if _, err := configure(&api.Job{}, a, task, n, driver.Owner{}, "id7", ""); err == nil ||
+	if _, err := configure(&api.Job{}, a, task, placement{node: n, id: "id7"}); err == nil ||
 		err.Error() != "node node-a no longer has gpu GPU-9" {
 		t.Errorf("a device that is gone: %v", err)
 	}
@@ -155,7 +155,7 @@ func TestInterpolation(t *testing.T) {
 		}
 	})
 	owner := driver.Owner{ClusterID: "c", NodeID: "n1"}
-	got, err := configure(&api.Job{}, a, task, n, owner, "id7", "/d")
+	got, err := configure(&api.Job{}, a, task, placement{node: n, owner: owner, id: "id7", dir: "/d"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -183,7 +183,7 @@ func TestUnknownVariablesAreNamed(t *testing.T) {
 	a, task, n := specWorld(func(task *api.Task) {
 		task.Args = []string{"${CUBE_PORT_admin}", "${meta.zone}", "${meta.zone}"}
 	})
-	_, err := configure(&api.Job{}, a, task, n, driver.Owner{}, "id7", "")
+	_, err := configure(&api.Job{}, a, task, placement{node: n, id: "id7"})
 	if want := "unknown variables on node node-a: ${CUBE_PORT_admin}, ${meta.zone}"; err == nil || err.Error() != want {
 		t.Errorf("%v, want %q", err, want)
 	}
@@ -204,7 +204,7 @@ func TestConfigureHook(t *testing.T) {
 	a.Ports = []api.PortBinding{{Label: "http", Host: 20001, To: 8080}}
 	m := allocation{ID: 7, assigned: a.hookAssigned("proxy", 2, api.KindSidecar)}
 	m.Status.Restarts = 1
-	c, err := configureHook(&api.Job{}, &a, &m, task, &p, node, driver.Owner{}, "7", "/dir")
+	c, err := configureHook(&api.Job{}, &a, &m, task, &p, placement{node: node, id: "7", dir: "/dir"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -218,14 +218,14 @@ func TestConfigureHook(t *testing.T) {
 		t.Errorf("unexpected environment: %v", c.Env)
 	}
 	p.Kind = api.KindPrestart
-	if c, err = configureHook(&api.Job{}, &a, &m, task, &p, node, driver.Owner{}, "7", "/dir"); err != nil ||
+	if c, err = configureHook(&api.Job{}, &a, &m, task, &p, placement{node: node, id: "7", dir: "/dir"}); err != nil ||
 		c.NetworkOf != "" {
 		t.Errorf("prestart hook joined network %q, %v", c.NetworkOf, err)
 	}
 	// A prestart can prepare the payload for the main instance.
 	task.DispatchPayload = &api.DispatchPayload{File: "x"}
-	c, err = configureHook(&api.Job{Dispatched: &api.Dispatched{Keys: []string{"k"}}}, &a, &m, task, &p, node,
-		driver.Owner{}, "7", "/dir")
+	c, err = configureHook(&api.Job{Dispatched: &api.Dispatched{Keys: []string{"k"}}}, &a, &m, task, &p,
+		placement{node: node, id: "7", dir: "/dir"})
 	if _, told := c.Env["CUBE_META_k"]; err != nil || !told || c.Env["CUBE_PAYLOAD_FILE"] != "/dispatch/x" ||
 		len(c.Volumes) != 2 {
 		t.Errorf("prestart hook of a dispatched job: got %v in %v, %v", c.Volumes, c.Env, err)

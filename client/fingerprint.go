@@ -149,6 +149,9 @@ func (c *Client) updateNode() {
 	}
 	if old := c.node.Load(); old == nil || !reflect.DeepEqual(old, node) {
 		c.node.Store(node)
+		if old != nil {
+			c.runner.post(c.runner.checkTemplates)
+		}
 	}
 }
 

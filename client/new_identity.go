@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"cube/client/driver"
+	"cube/client/memfile"
 )
 
 const (
@@ -131,7 +132,7 @@ func (c *Client) removeInstancesOf(ctx context.Context, d driver.Driver, old pre
 			if err := d.Stop(ctx, in.Handle, "", previousKillTimeout); err != nil {
 				return err
 			}
-			return d.Remove(ctx, in.Handle)
+			return errors.Join(memfile.New(old.NodeID).Remove(in.Handle.Key.Allocation), d.Remove(ctx, in.Handle))
 		})
 	}
 	return stops.Wait()

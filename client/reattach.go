@@ -121,6 +121,9 @@ func (r *runner) allListed() {
 	}
 	now := time.Now()
 	r.ops.Go(func() {
+		if ids := r.c.files.Allocations(); len(ids) > 0 {
+			r.post(func() { r.adoptFiles(ids) })
+		}
 		if err := dir.forgetPreviousIdentities(); err != nil {
 			r.log.Warn("failed to delete the list of this node's previous identities", "error", err)
 		}

@@ -377,6 +377,10 @@ func (c *memConn) Report(ctx context.Context, r *api.Report) (*api.ReportAnswer,
 	return a, nil
 }
 
+func (c *memConn) AllocationSecrets(context.Context, *api.SecretQuery) (*api.SecretAnswer, error) {
+	return nil, api.Errorf(api.CodeNotFound, "no secrets")
+}
+
 func (c *memConn) NeededImages(context.Context, *api.ImageQuery) (*api.ImageAnswer, error) {
 	return &api.ImageAnswer{}, nil
 }

@@ -12,6 +12,7 @@ type policy struct {
 	Restart          api.Restart
 	Batch            bool // If Batch is set, an instance that exits with code 0 is complete.
 	RunsOnce         bool // RunsOnce is set for prestart and poststop hooks, which are never restarted.
+	HasInputs        bool // see hasInputs
 	Checks           []api.Check
 	MinHealthy       time.Duration // see api.Update and api.Task.Move
 	Memory           int64         // memory limit in MiB
@@ -91,7 +92,7 @@ func newPolicy(j *api.Job, t *api.Task, moved bool) *policy {
 		Restart: t.Restart, Batch: j.Type.Completes(), Checks: t.Checks, MinHealthy: t.Update.MinHealthyTime,
 		Memory:        t.Resources.Memory,
 		ShutdownDelay: t.ShutdownDelay, MaxRun: t.MaxRunDuration, StopDisconnected: t.Disconnect.StopOnClientAfter,
-		Hooks: t.Parts,
+		Hooks: t.Parts, HasInputs: hasInputs(t),
 	}
 	if moved {
 		p.MinHealthy, _ = t.MigrateTimes()

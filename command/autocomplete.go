@@ -161,3 +161,10 @@ func predictVolumes(m *Meta) complete.Predictor {
 		return rows, err
 	}, func(v *api.VolumeView) string { return v.Name })
 }
+
+func predictSecrets(m *Meta) complete.Predictor {
+	return predictNames(m, func(ctx context.Context, c api.Cluster, q api.Query) ([]*api.Secret, error) {
+		rows, _, err := c.ListSecrets(ctx, q)
+		return rows, err
+	}, func(c *api.Secret) string { return c.Name })
+}

@@ -61,6 +61,7 @@ func (m *Meta) leafCommands() []*command {
 		newVolumeDelete(m),
 		newNodeAccept(m), newInvite(m, api.RoleClient), newServerAccept(m), newInvite(m, api.RoleServer),
 		newNamespaceList(m), newNamespaceStatus(m), newNamespaceSet(m),
+		newSecretSet(m), newSecretGet(m), newSecretList(m), newSecretHistory(m), newSecretRevert(m), newSecretDelete(m),
 		newServerMembers(m), newServerLeave(m),
 		newTrustStatus(m), newTrustRoot(m), newTrustRotate(m), newRevokeInvite(m), newRecoveryKey(m),
 		newEvalStatus(m), newEvents(m), newDeploymentList(m), newDeploymentStatus(m),
@@ -141,6 +142,13 @@ $ cube access why unix:bob exec shop:web`},
 A namespace groups the jobs of a team or environment. For example, shop:web is the job web in the namespace shop. You
 don't have to create a namespace before you use it.`,
 			example: "$ cube namespace list"},
+		{meta: m, name: "secret", synopsis: "Manage passwords, keys and other secrets",
+			description: `
+A secret is an encrypted value that tasks receive as a file or environment variable. A job can only use secrets from
+its own namespace.`,
+			example: `
+$ cube secret set db-password
+$ cube secret list`},
 		{meta: m, name: "cluster", synopsis: "Show cluster health",
 			description: "Shows the state of all servers, nodes and jobs.",
 			example:     "$ cube cluster status"},

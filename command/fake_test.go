@@ -26,6 +26,7 @@ type fakeCluster struct {
 	api.Admissions // nil, for the same reason
 	api.Access
 	api.AuditLog
+	api.Secrets
 	api.Namespaces // nil: quotas are tested with real agents
 
 	mu       sync.Mutex

@@ -17,6 +17,7 @@ type runFlags struct {
 	verbose   bool
 	timeout   timeoutFlag
 	check     indexFlag
+	reverts   bool // a failed deployment is reverted even without auto_revert
 }
 
 func (o *runFlags) declareFollow(f *flag.FlagSet) {

@@ -13,7 +13,7 @@ import (
 
 const namespaceVariable = "CUBE_NAMESPACE"
 
-func (c *command) usesNamespace() bool { return c.namespaced || c.jobArg }
+func (c *command) usesNamespace() bool { return c.namespaced || c.jobArg || c.secretArg }
 
 func (g *generalFlags) declareNamespace(f *flag.FlagSet) {
 	f.Func("namespace", "`Namespace` for names without a prefix. Also limits lists to this namespace. "+
@@ -37,6 +37,10 @@ func (c *command) applyNamespace(s *session, args []string) (err error) {
 	}
 	if err := api.CheckName(g.namespace); g.namespace != "" && err != nil {
 		return fmt.Errorf("%s %.80q %w", source, g.namespace, err)
+	}
+	if c.secretArg {
+		args[0] = api.ResolveName(g.namespace, args[0])
+		return s.checkNamespaceFlag(args[0])
 	}
 	if c.jobArg && len(args) > 0 {
 		args[0], err = s.qualify(args[0])

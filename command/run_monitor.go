@@ -47,6 +47,7 @@ func waitForRun(ctx context.Context, s *session, cluster api.Cluster, o *runFlag
 	m := newRunMonitor(s, cluster, o)
 	for _, j := range registered.Jobs {
 		m.add(j, false)
+		m.jobs[j.Name].reverts = o.reverts
 		id := format{verbose: o.verbose}.id(j.Evaluation)
 		text := fmt.Sprintf("Submitted job %q version %d (evaluation %s)", j.Name, j.Version, id)
 		if !j.Changed {

@@ -50,7 +50,7 @@ func (c *runCondition) checkCanaries(d *api.DeploymentView) outcome {
 			ready = ready && t.Healthy >= min(t.Canaries, t.Desired)
 		}
 	}
-	automatic, reverts := true, false
+	automatic, reverts := true, c.reverts
 	for _, t := range c.status.Job.Tasks {
 		automatic = automatic && (t.Update.Canary == 0 || t.Update.AutoPromote)
 		reverts = reverts || t.Update.AutoRevert

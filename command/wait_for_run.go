@@ -28,6 +28,7 @@ type runCondition struct {
 	name      string
 	hintName  string // see Meta.hintName
 	version   uint64
+	reverts   bool // see runFlags
 	untilDone bool // wait until all instances have completed
 
 	status     *api.JobStatus

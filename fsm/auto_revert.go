@@ -13,13 +13,22 @@ func (j *job) lastStable() int {
 	})
 }
 
-// revertFailed resubmits the last stable version after a failed deployment if the job has auto_revert set. A failed
+// revertsOnFailure reports whether a failed deployment of the current version should be reverted. A new secret is
+// reverted even without auto_revert, because the person who set it may know nothing about the job.
+func (j *job) revertsOnFailure() bool {
+	if slices.ContainsFunc(j.current().Tasks, func(t *api.Task) bool { return t.Update.AutoRevert }) {
+		return true
+	}
+	pos := slices.IndexFunc(j.versions, func(v version) bool { return v.job.Stable })
+	return pos >= 0 && pos == j.lastStable() && api.SameExceptSecrets(j.current(), j.versions[pos].job)
+}
+
+// revertFailed resubmits the last stable version after a failed deployment, subject to revertsOnFailure. A failed
 // revert is never itself reverted, since the job could otherwise alternate between two versions forever.
 func (s *state) revertFailed(d *api.Deployment) {
 	row := s.jobs.get(d.Job)
 	current := row.current()
-	if current.Stopped || current.Version != d.Version ||
-		!slices.ContainsFunc(current.Tasks, func(t *api.Task) bool { return t.Update.AutoRevert }) {
+	if current.Stopped || current.Version != d.Version || !row.revertsOnFailure() {
 		return
 	}
 	if d.Automatic {

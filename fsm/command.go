@@ -47,6 +47,9 @@ const (
 	kindRevokeRoles          Kind = 33
 	kindRecordAccess         Kind = 34
 	kindSetQuota             Kind = 35
+	kindSetSecret            Kind = 36
+	kindRevertSecret         Kind = 37
+	kindDeleteSecret         Kind = 38
 )
 
 var kindNames = [...]string{"", "init-cluster", "register-jobs", "stop-job", "stop-allocation", "register-node",
@@ -58,6 +61,7 @@ var kindNames = [...]string{"", "init-cluster", "register-jobs", "stop-job", "st
 	"set-trust", "accept-member", "revoke-member", "invite-machines", "revoke-node-invitation",
 	"grant-role", "revoke-roles", "record-access",
 	"set-quota",
+	"set-secret", "revert-secret", "delete-secret",
 }
 
 func (k Kind) String() string {
@@ -121,6 +125,9 @@ func newBody(k Kind) Body {
 		kindInviteMachines:       func() Body { return &InviteMachines{} },
 		kindRevokeNodeInvitation: func() Body { return &RevokeNodeInvitation{} },
 		kindSetQuota:             func() Body { return &SetQuota{} },
+		kindSetSecret:            func() Body { return &SetSecret{} },
+		kindRevertSecret:         func() Body { return &RevertSecret{} },
+		kindDeleteSecret:         func() Body { return &DeleteSecret{} },
 	}
 	if int(k) >= len(bodies) || bodies[k] == nil {
 		return nil
@@ -186,6 +193,12 @@ func (s *state) dispatch(c *Command) Result {
 		return s.raiseRules(b)
 	case *RaiseEpoch:
 		return s.raiseEpoch(b)
+	case *SetSecret:
+		return s.setSecret(b.Name, SecretVersion{Sealed: b.Sealed, SetBy: c.Who})
+	case *RevertSecret:
+		return s.revertSecret(b, c.Who)
+	case *DeleteSecret:
+		return s.deleteSecret(b)
 	case *TagVersion:
 		return s.tagVersion(b)
 	case *RevertJob:

@@ -37,6 +37,10 @@ func (s *state) revertJob(b *RevertJob, who string) Result {
 		return refused(s.index, api.Errorf(api.CodeForbidden,
 			"version %d uses raw_exec or a volume that was not created for its namespace", spec.Version))
 	}
+	// Only check that the secrets still exist. The old job version keeps the values that it was deployed with.
+	if _, err := s.PinSecrets(&spec); err != nil {
+		return refused(s.index, err)
+	}
 	tag := ""
 	if b.To != "" && b.To != strconv.FormatUint(spec.Version, 10) {
 		tag = b.To

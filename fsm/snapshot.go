@@ -36,6 +36,7 @@ type tables struct {
 	volumes     volumeTables
 	trust       trustTables
 	quotas      quotaTable
+	secrets     *btree.BTreeG[*Secret]
 	evaluations evaluationTables
 	requests    requestTable
 	grants      *btree.BTreeG[api.Grant]
@@ -50,7 +51,7 @@ func newTables() tables {
 		jobs:  newJobTables(), nodes: newNodeTables(), allocations: newAllocationTables(), ports: newPortTables(),
 		claims: newClaims(), volumes: newVolumeTables(), trust: newTrustTables(), grants: newGrants(),
 		evaluations: newEvaluationTables(), requests: newRequestTable(), deployments: deployment.New(),
-		timeline: timeline.New(),
+		timeline: timeline.New(), secrets: newSecrets(),
 	}
 }
 
@@ -62,6 +63,7 @@ func (t *tables) copy() tables {
 	c.quotas = t.quotas.copy()
 	c.jobs, c.nodes, c.allocations = t.jobs.copy(), t.nodes.copy(), t.allocations.copy()
 	c.ports, c.claims = t.ports.copy(), t.claims.Copy()
+	c.secrets = t.secrets.Copy()
 	c.volumes = t.volumes.copy()
 	c.trust = t.trust.copy()
 	c.evaluations, c.requests, c.deployments, c.timeline = t.evaluations.copy(), t.requests.copy(),

@@ -185,6 +185,7 @@ func restore(r io.Reader) (*state, error) {
 		{sectionTrust, s.trust.restore},
 		{sectionGrants, s.restoreGrant}, {sectionAudit, s.restoreAuditLine},
 		{sectionQuotas, s.restoreQuota},
+		{sectionSecrets, s.restoreSecret},
 	} {
 		if err := src.section(section.tag, section.row); err != nil {
 			return nil, snapshotError(err)

@@ -51,6 +51,7 @@ const (
 	sectionGrants
 	sectionAudit
 	sectionQuotas
+	sectionSecrets
 	sectionCount
 )
 
@@ -146,6 +147,7 @@ func (t *tables) persist(w io.Writer) (digest [sha256.Size]byte, err error) {
 	k.section(sectionGrants, func() { t.persistGrants(k) })
 	k.section(sectionAudit, func() { t.persistAudit(k) })
 	k.section(sectionQuotas, func() { t.quotas.persist(k) })
+	k.section(sectionSecrets, func() { t.persistSecrets(k) })
 	k.raw([]byte{sectionEnd})
 	k.sum.Sum(digest[:0])
 	if k.err == nil {

@@ -49,8 +49,15 @@ func (s *state) registerJobs(b *RegisterJobs, who string) Result {
 			return refused(s.index, err)
 		}
 	}
+	pinned := make([]*api.Job, len(b.Jobs))
+	for i, j := range b.Jobs {
+		var err error
+		if pinned[i], err = s.PinSecrets(j); err != nil {
+			return refused(s.index, err)
+		}
+	}
 	r := s.done()
-	for _, j := range b.Jobs {
+	for _, j := range pinned {
 		r.Registered = append(r.Registered, s.registerJob(j, registration{cause: api.CauseRegister, who: who}))
 	}
 	return r

@@ -27,6 +27,7 @@ const (
 	TableGrants                       // all grants
 	TableAudit                        // the audit log
 	TableQuotas                       // the limits of all namespaces
+	TableSecrets                      // all secrets
 	tableCount
 )
 

@@ -332,7 +332,7 @@ func (b *body) reportUnknownKey(name string, rng hcl.Range, known []string) {
 
 // isPlannedKey reports whether key belongs to a planned feature that is not yet supported.
 func isPlannedKey(key string) bool {
-	return slices.Contains([]string{"artifact", "service", "template"}, key)
+	return slices.Contains([]string{"artifact", "service"}, key)
 }
 
 // locate returns the source range of the value at path, and the unresolved part of the path. If the value is not in the

@@ -301,7 +301,8 @@ func TestSingleErrors(t *testing.T) {
 			`7:11: source "a" is already used by volume "a"`},
 		{inTask("volume \"a\" {\n destination = \"/d\"\n}\nvolume \"a\" {\n destination = \"/e\"\n}"),
 			`6:8: volume "a" is already defined at f.hcl:3:10`},
-		{inTask("destination = \"/d\""), `3:3: unknown key "destination"; it belongs in ephemeral_disk or volume`},
+		{inTask("destination = \"/d\""),
+			`3:3: unknown key "destination"; it belongs in ephemeral_disk, volume or template`},
 		{inTask("update { order = \"start-first\" }\nvolume \"a\" {\n destination = \"/d\"\n}"),
 			`3:20: order = "start-first" is not allowed with the single-writer volume "a", because both instances`},
 		// Ephemeral disks
@@ -470,7 +471,7 @@ func TestSingleErrors(t *testing.T) {
 		{inTask(`user = local.x`), `3:10: local "x" is not defined`},
 		{inTask(`user = var`), `3:10: var requires a name: write var.NAME`},
 		{inTask(`user = file("/etc/passwd")`),
-			`3:10: unknown function "file"; must be one of join, jsonencode, lower, tostring, upper`},
+			`3:10: unknown function "file"; must be one of join, jsonencode, lower, secret, tostring, upper`},
 		{inTask(`user = uper("a")`), `3:10: unknown function "uper"; did you mean "upper"?`},
 		{inTask(`args = [for x in ["a"] : x]`), `3:10: for expressions are not supported`},
 		{inTask(`args = [["a"]][*]`), `3:10: [*] is not supported`},

@@ -40,6 +40,7 @@ type expression struct {
 	loops       int                    // nesting depth of "for" expressions
 	opaque      int                    // nesting depth of operations that can't use runtime names
 	runtime     bool                   // whether the expression contains a runtime name
+	secret      bool                   // whether the expression calls secret()
 	failed      bool
 }
 
@@ -68,6 +69,9 @@ func (e *expression) Enter(n hclsyntax.Node) hcl.Diagnostics {
 		e.resolve(n)
 	case *hclsyntax.FunctionCallExpr:
 		e.cost += costPerCall
+		if n.Name == "secret" {
+			e.deferSecret(n)
+		}
 		if _, ok := e.p.functions[n.Name]; !ok {
 			names := slices.Sorted(maps.Keys(e.p.functions))
 			e.addf(n.NameRange, "unknown function %q%s", n.Name,

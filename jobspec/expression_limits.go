@@ -34,10 +34,12 @@ func (e *expression) withinLimits(x hclsyntax.Expression, opts evalOptions) bool
 			e.addf(x.Range(), "the values in this file are too large: the limit is %d MiB", maxWork>>20)
 		}
 		e.p.exhausted = true
+	case e.secret && opts&(sensitiveValues|keepMarks) == 0:
+		e.addf(x.Range(), "secrets are only allowed in env and templates")
 	case e.runtime && opts&runtimeNames == 0:
 		e.addf(x.Range(),
 			"runtime variables such as ${node.name} are only allowed in image, command, args, user, work_dir, "+
-				"env and config")
+				"env, config and templates")
 	}
 	return !e.failed
 }

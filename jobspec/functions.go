@@ -26,6 +26,7 @@ func functions() map[string]function.Function {
 			return strings.ToLower(a[0].AsString()),
 				nil
 		}),
+		"secret":   secretFunction(),
 		"tostring": textFunction(one, func(a []cty.Value) (string, error) { return a[0].AsString(), nil }),
 		"upper": textFunction(one, func(a []cty.Value) (string, error) {
 			return strings.ToUpper(a[0].AsString()),

@@ -32,7 +32,7 @@ func markSensitive(v cty.Value) cty.Value {
 // checkSensitiveAllowed rejects a sensitive value in a field that the API doesn't redact.
 func (p *parser) checkSensitiveAllowed(at hcl.Range, v cty.Value, opts evalOptions) bool {
 	if opts&sensitiveValues == 0 && v.ContainsMarked() {
-		p.addf(at, "sensitive variables are only allowed in env")
+		p.addf(at, "sensitive variables are only allowed in env and templates")
 		return false
 	}
 	return true

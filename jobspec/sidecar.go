@@ -21,6 +21,7 @@ func (p *parser) readParts(b *body, t *api.Task) {
 			r.textWith("user", &part.User, runtimeNames)
 			r.textWith("work_dir", &part.WorkDir, runtimeNames)
 			r.stringList("volumes", &part.Volumes, 0)
+			part.Templates = p.readTemplates(r, part.AsTask(t))
 			if kind != api.KindSidecar {
 				r.positiveDuration("timeout", &part.Timeout, "use the default")
 			}

@@ -38,6 +38,7 @@ func (p *parser) readTask(b *body, j *api.Job, name string) *api.Task {
 		t.DispatchPayload = &api.DispatchPayload{}
 		r.text("file", &t.DispatchPayload.File)
 	})
+	t.Templates = p.readTemplates(b, t)
 	p.readParts(b, t)
 	p.readReschedule(b, t, j.Type)
 	p.readChecks(b, t)

@@ -28,7 +28,7 @@ func partOf(r api.Reason) string {
 
 // jobView returns the API representation of a job, with sensitive values redacted.
 func jobView(j *api.Job) *api.Job {
-	v := j.Redacted()
+	v := *j.Redacted() // Copy the job, because Redacted may return the one in the state.
 	v.Origin = wording.Reason(v.Origin)
 	if v.Scaled != nil {
 		scaled := *v.Scaled
@@ -40,7 +40,7 @@ func jobView(j *api.Job) *api.Job {
 		launched.Note = wording.Reason(launched.Note)
 		v.Launched = &launched
 	}
-	return v
+	return &v
 }
 
 func evaluationView(s *fsm.Snapshot, e *api.Evaluation) *api.EvaluationView {

@@ -57,6 +57,10 @@ func describeCommand(body fsm.Body) (object, detail string) {
 		return b.Namespace, describeQuota(b.Change)
 	case *fsm.RevertJob:
 		return b.Name, auditFields("to", b.To)
+	case *fsm.RevertSecret:
+		if b.To != 0 {
+			return b.Name, auditFields("to", b.To)
+		}
 	case *fsm.TagVersion:
 		return b.Name, auditFields("version", b.Version, "tag", b.Tag, "remove", b.Remove)
 	case *fsm.SetEligibility:

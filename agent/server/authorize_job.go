@@ -78,6 +78,21 @@ func (c *hostCheck) newVersion(j *api.Job) error {
 	return c.tasks(j.Name, j.Tasks...)
 }
 
+// secretUsers checks the jobs that use a secret. Its value can decide what they do, for example as part of a script.
+func (c *hostCheck) secretUsers(secret string) error {
+	if c.exempt(secret) {
+		return nil
+	}
+	for j := range c.snapshot().Jobs() {
+		if _, uses := j.SecretVersions()[secret]; uses {
+			if err := c.tasks(j.Name, j.Tasks...); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
 // instance checks the version that an instance is running.
 func (c *hostCheck) instance(row api.AllocationRow) error {
 	if c.exempt(row.Job) {

@@ -27,6 +27,9 @@ func (s *Server) RegisterJobs(ctx context.Context, sub api.Submission, w api.Wri
 	for _, j := range jobs {
 		j.SubmittedBy = w.Who
 	}
+	if err := s.sealJobs(jobs); err != nil {
+		return nil, err
+	}
 	return s.writeJobs(&fsm.RegisterJobs{Jobs: jobs, CheckIndex: sub.CheckIndex}, w)
 }
 

@@ -47,6 +47,9 @@ func (s *Server) PlanJobs(ctx context.Context, sub api.Submission) (*api.Forecas
 		if err := checkNodeAccess(snapshot, jobs...); err != nil {
 			return nil, err
 		}
+		if err := s.asStored(snapshot, jobs); err != nil {
+			return nil, err
+		}
 		f := whatif.Plan(snapshot, jobs, o)
 		for i := range f.Jobs {
 			job := &f.Jobs[i]
@@ -107,7 +110,7 @@ func (s *Server) Simulate(ctx context.Context, r api.SimulationRequest,
 	return out, api.ReadMeta{Index: max(1, out.Index), Stale: q.Stale}, nil
 }
 
-// resolveStep replaces node names with IDs.
+// resolveStep replaces node names with IDs, and submitted jobs with their stored form.
 func (s *Server) resolveStep(snapshot *fsm.Snapshot, from *api.Assumption, to *whatif.Step) error {
 	if from.Scale != nil {
 		scale := *from.Scale
@@ -127,5 +130,5 @@ func (s *Server) resolveStep(snapshot *fsm.Snapshot, from *api.Assumption, to *w
 		}
 		*node.id = n.ID
 	}
-	return nil
+	return s.asStored(snapshot, to.Run)
 }

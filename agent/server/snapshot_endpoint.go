@@ -120,7 +120,10 @@ func (s *Server) raiseEpoch(f *os.File, o api.RestoreOptions, who string) (*raft
 	}
 	now := s.machine.Snapshot()
 	index := max(m.Snapshot().Index(), now.Index()) + 1
-	trust, _, err := s.trustAfterRestore(m.Snapshot(), o)
+	trust, clusterKey, err := s.trustAfterRestore(m.Snapshot(), o)
+	if err == nil {
+		err = checkCiphertexts(m.Snapshot(), clusterKey)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,7 @@ package server
 import (
 	"errors"
 	"slices"
+	"strings"
 
 	"cube/api"
 	"cube/fsm"
@@ -39,8 +40,12 @@ func (s *Server) trustAfterRestore(saved *fsm.Snapshot, o api.RestoreOptions) (*
 }
 
 // lostWithoutKey describes what can't be restored without the recovery key.
-func lostWithoutKey(*fsm.Snapshot) string {
-	return "its certificates are lost and all of its nodes must be accepted again"
+func lostWithoutKey(saved *fsm.Snapshot) string {
+	lost := "its certificates are lost and all of its nodes must be accepted again"
+	if values := encryptedContents(saved); len(values) > 0 {
+		lost += ". You will also lose " + strings.Join(values, " and ")
+	}
+	return lost
 }
 
 // adoptTrust combines the root and clients of a snapshot with the servers of the current cluster.

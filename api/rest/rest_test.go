@@ -379,6 +379,8 @@ func TestEveryMethod(t *testing.T) {
 			v, m, err := c.NodeAllocations(ctx, "n1", q)
 			return v, m, err
 		},
+		"ListSecrets": func(c api.Cluster) (any, api.ReadMeta, error) { return c.ListSecrets(ctx, q) },
+		"Secret":      func(c api.Cluster) (any, api.ReadMeta, error) { return c.Secret(ctx, "shop:db", q) },
 		"ListVolumes": func(c api.Cluster) (any, api.ReadMeta, error) { return c.ListVolumes(ctx, q) },
 		"ListAllocations": func(c api.Cluster) (any, api.ReadMeta, error) {
 			v, m, err := c.ListAllocations(ctx, q)
@@ -493,6 +495,11 @@ func TestEveryMethod(t *testing.T) {
 		"DeleteVolume": func(c api.Cluster) (any, error) {
 			return c.DeleteVolume(ctx, "db", api.VolumeRemoval{Node: "n1", Data: true}, w)
 		},
+		"SetSecret": func(c api.Cluster) (any, error) { return c.SetSecret(ctx, "db", []byte("\x00\xff\n"), w) },
+		"RevertSecret": func(c api.Cluster) (any, error) {
+			return c.RevertSecret(ctx, "db", api.SecretRevert{To: 2}, w)
+		},
+		"DeleteSecret": func(c api.Cluster) (any, error) { return nil, c.DeleteSecret(ctx, "db", w) },
 		"BeginRebalance": func(c api.Cluster) (any, error) {
 			return c.BeginRebalance(ctx,
 				api.RebalanceRequest{Budget: api.RebalanceBudget{MaxMoves: 2, Per: time.Minute, MinGain: 0.5}}, w)

@@ -66,6 +66,14 @@ var (
 	routeNamespace  = Route{"GET /v1/namespaces/{name}", api.CapRead, ScopeFiltered, "namespace.read"}
 	routeSetQuota   = Route{"POST /v1/namespaces/{name}/quota", api.CapOperator, ScopeCluster, "namespace.quota"}
 
+	// Secrets
+	routeSecrets      = Route{"GET /v1/secrets", api.CapSecretUse, ScopeFiltered, "secret.list"}
+	routeSecret       = Route{"GET /v1/secrets/{name}", api.CapSecretUse, ScopeName, "secret.history"}
+	routeSecretValue  = Route{"GET /v1/secrets/{name}/value", api.CapSecretRead, ScopeName, "secret.get"}
+	routeSetSecret    = Route{"PUT /v1/secrets/{name}", api.CapSecretWrite, ScopeName, "secret.set"}
+	routeRevertSecret = Route{"POST /v1/secrets/{name}/revert", api.CapSecretWrite, ScopeName, "secret.revert"}
+	routeDeleteSecret = Route{"DELETE /v1/secrets/{name}", api.CapSecretWrite, ScopeName, "secret.delete"}
+
 	// Rebalances
 	routeRebalance       = Route{"GET /v1/rebalance", api.CapRead, ScopeCluster, "rebalance.read"}
 	routePlanRebalance   = Route{"POST /v1/rebalance/plan", api.CapRead, ScopeCluster, "rebalance.plan"}

@@ -30,6 +30,8 @@ func NewRPCHandler(d api.Dispatcher, p api.Peer, sender senderFunc) CallFunc {
 	serve(methods, pollMethod(), fromNode(sender, func(in *api.PollRequest) string { return in.Node }, d.Poll))
 	serve(methods, reportMethod(), fromNode(sender, func(in *api.Report) string { return in.Node }, d.Report))
 	serve(methods, imagesMethod(), fromNode(sender, func(in *api.ImageQuery) string { return in.Node }, d.NeededImages))
+	serve(methods, secretsMethod(),
+		fromNode(sender, func(in *api.SecretQuery) string { return in.Node }, d.AllocationSecrets))
 	serve(methods, sessionsMethod(), fromServer(sender, p.Sessions))
 	serve(methods, enrollMethod(), fromServer(sender, p.Enroll))
 	serve(methods, admitMethod(), fromServer(sender, p.Admit))
@@ -91,6 +93,11 @@ func sessionsMethod() method[api.SessionReport, api.SessionAnswer] {
 func imagesMethod() method[api.ImageQuery, api.ImageAnswer] {
 	return method[api.ImageQuery, api.ImageAnswer]{
 		"images", jsonCoder[api.ImageQuery](), jsonCoder[api.ImageAnswer]()}
+}
+
+func secretsMethod() method[api.SecretQuery, api.SecretAnswer] {
+	return method[api.SecretQuery, api.SecretAnswer]{
+		"secrets", jsonCoder[api.SecretQuery](), jsonCoder[api.SecretAnswer]()}
 }
 
 func pollMethod() method[api.PollRequest, api.PollAnswer] {
@@ -192,6 +199,10 @@ func (d dispatcher) Report(ctx context.Context, r *api.Report) (*api.ReportAnswe
 
 func (d dispatcher) NeededImages(ctx context.Context, q *api.ImageQuery) (*api.ImageAnswer, error) {
 	return imagesMethod().call(ctx, d.call, q)
+}
+
+func (d dispatcher) AllocationSecrets(ctx context.Context, q *api.SecretQuery) (*api.SecretAnswer, error) {
+	return secretsMethod().call(ctx, d.call, q)
 }
 
 // peer implements api.Peer over a session.

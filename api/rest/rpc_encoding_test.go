@@ -110,6 +110,10 @@ func (m machines) Report(_ context.Context, r *api.Report) (*api.ReportAnswer, e
 	return &api.ReportAnswer{Index: r.Statuses[0].Seq}, m.failing
 }
 
+func (m machines) AllocationSecrets(context.Context, *api.SecretQuery) (*api.SecretAnswer, error) {
+	return &api.SecretAnswer{}, nil
+}
+
 func (m machines) NeededImages(context.Context, *api.ImageQuery) (*api.ImageAnswer, error) {
 	return &api.ImageAnswer{}, nil
 }

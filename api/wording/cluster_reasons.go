@@ -19,6 +19,8 @@ var clusterTexts = map[api.ReasonCode]string{
 	api.ReasonJobExists:       "job {1} already exists",
 	api.ReasonJobStillRuns:    "{1} is still running",
 
+	api.ReasonSecretChanged: "secret {1} changed to version {2}",
+
 	api.ReasonScaled:   "{1} from {2} to {3}",
 	api.ReasonTagged:   "version {1} tagged {2}",
 	api.ReasonUntagged: "tag {2} removed from version {1}",

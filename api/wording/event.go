@@ -223,6 +223,7 @@ var causes = map[string]string{
 	api.CauseLaunch:     "started on schedule or dispatched",
 	api.CauseRevert:     "rolled back to an earlier version",
 	api.CauseScale:      "count changed",
+	api.CauseSecret:     "secret changed",
 	api.CauseRestart:    "restart requested",
 	api.CauseDeployment: "deployment status changed",
 	api.CauseVolumeMove: "volume move",

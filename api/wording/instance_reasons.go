@@ -20,6 +20,8 @@ var instanceTexts = map[api.ReasonCode]string{
 	api.ReasonHookTimeout:    "timed out after {1}",
 	api.ReasonDisconnected:   "disconnected from all servers for {1} (stop_on_client_after is {2})",
 	api.ReasonDriverDisabled: "driver {1} is no longer enabled; the instance may still be running",
+	api.ReasonAwaitSecrets:   "waiting for a server to provide secrets",
+	api.ReasonFileChanged:    "restarting because {1} has changed",
 	api.ReasonLaterRun:       "restarted: this node's state was older than the state on the servers",
 	api.ReasonRestart:        "restart {1} in {2}",
 	api.ReasonAwaitingJob:    "waiting for the job specification",

@@ -157,6 +157,8 @@ type Driver interface {
 	// image's stop signal, or SIGTERM if there is none. Stop returns nil once the instance has exited or if it does not
 	// exist.
 	Stop(ctx context.Context, h Handle, signal string, timeout time.Duration) error
+	// Signal sends a signal, such as "SIGHUP", to the instance's program. It returns nil if the instance has exited.
+	Signal(ctx context.Context, h Handle, signal string) error
 	// Remove deletes an exited instance. It saves the tail of the instance's output so that the Logs method can still
 	// return it. Removing an instance that does not exist is not an error.
 	Remove(ctx context.Context, h Handle) error
@@ -183,4 +185,10 @@ type Driver interface {
 	Exec(ctx context.Context, h Handle, r *ExecRequest) (code int, err error)
 	// Close releases the driver's resources. Instances keep running.
 	Close() error
+}
+
+// HostUsers is implemented by drivers that run programs as users of the host.
+type HostUsers interface {
+	// UserID returns the ID of the user that an instance with the given Config.User runs as.
+	UserID(user string) (int, error)
 }

@@ -73,7 +73,7 @@ func badFiles() []badFile {
 		{"an impossible digest", "task \"web\" {\n  image = \"a@sha256:zz\"\n}\n", ":2:11: "},
 		{"a type that is none", "job \"j\" {\n  type = \"daemon\"\n" + task("") + "}\n", ":2:10: "},
 		{"a count on every node", "job \"j\" {\n  type = \"system\"\n" + task("count = 2") + "}\n", ":5:"},
-		{"a block that is not there yet", task(`template "log" {}`), ":3:3: template is not supported yet"},
+		{"a block that is not there yet", task(`artifact "log" {}`), ":3:3: artifact is not supported yet"},
 		{"a sidecar without an image", task(`sidecar "log" {}`),
 			":3:3: image is required for the docker driver"},
 		{"a prestart with a port", task("prestart \"p\" {\n    image = \"i\"\n    port \"http\" {}\n  }"),

@@ -34,6 +34,7 @@ func TestDocumentation(t *testing.T) {
 		"website/docs/access.md",
 		"website/docs/audit.md",
 		"website/docs/updates.md",
+		"website/docs/secrets.md",
 		"website/docs/troubleshooting.md",
 		"website/docs/namespaces.md",
 		"website/docs/nodes.md",

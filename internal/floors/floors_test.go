@@ -43,8 +43,9 @@ client/check               api
 client/volume              api client/driver client/migrate
 client/migrate             api api/wording internal/signal
 internal/atomicfile
-client                     api api/attach api/wording client/check client/device client/driver client/migrate
-                           internal/atomicfile internal/signal
+client/memfile             api
+client                     api api/attach api/wording client/check client/device client/driver client/memfile
+                           client/migrate internal/atomicfile internal/signal
 internal/session           api
 internal/memnet
 internal/version

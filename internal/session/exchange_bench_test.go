@@ -32,6 +32,10 @@ func (s *stub) Report(ctx context.Context, r *api.Report) (*api.ReportAnswer, er
 	return &api.ReportAnswer{Index: 12345, Spacing: time.Second}, nil
 }
 
+func (s *stub) AllocationSecrets(context.Context, *api.SecretQuery) (*api.SecretAnswer, error) {
+	return &api.SecretAnswer{}, nil
+}
+
 func (s *stub) NeededImages(context.Context, *api.ImageQuery) (*api.ImageAnswer, error) {
 	return &api.ImageAnswer{}, nil
 }

@@ -61,12 +61,12 @@ func (c *compose) readTopLevel(root *tree) {
 		case e.key == "include":
 			c.drop(e.line, "include", "external files are not read", useConfig)
 		case e.key == "networks" || e.key == "secrets" || e.key == "configs":
-			advice := "connect tasks through published ports"
+			why, advice := "Cube does not support networks", "connect tasks through published ports"
 			if e.key != "networks" {
-				advice = unsupported()[e.key]
+				why, advice = "", unsupported()[e.key]
 			}
 			for _, inner := range e.value.entries {
-				c.drop(inner.line, e.key+"."+short(inner.key), "Cube does not support "+e.key, advice)
+				c.drop(inner.line, e.key+"."+short(inner.key), why, advice)
 			}
 		case e.key == "volumes":
 			for _, volume := range e.value.entries {

@@ -35,9 +35,9 @@ func unsupported() map[string]string {
 		{"label_file", "set the labels in config { labels { ... } }"},
 
 		// Files and secrets
-		{"artifact configs mount mounts template", "add the files to the image, or put their contents in env"},
-		{"secrets", "set the value in env, using a variable with sensitive = true"},
-		{"secret vault", "use a variable with sensitive = true"},
+		{"artifact configs mount mounts", "add the files to the image, or put their contents in a template block"},
+		{"template", "rewrite it as a Cube template block, which uses ${...} instead of {{ ... }}"},
+		{"secret secrets vault", "store the value with 'cube secret set' and add a secret block"},
 		{"volumes_from", "define each volume in the task"},
 		{"volume_driver", "Cube only supports node-local volumes"},
 

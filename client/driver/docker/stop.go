@@ -49,6 +49,14 @@ func (d *Driver) Stop(ctx context.Context, h driver.Handle, signal string, timeo
 	return nil
 }
 
+// Signal implements driver.Driver.
+func (d *Driver) Signal(ctx context.Context, h driver.Handle, signal string) error {
+	if err := d.negotiate(ctx); err != nil {
+		return err
+	}
+	return ignoreEnded(d.kill(ctx, h.Data, signal))
+}
+
 // errEnded means that a signal could not be sent because the container is not running.
 var errEnded = errors.New("the container has already exited")
 

@@ -311,3 +311,8 @@ func (s *stream) Close() error {
 	s.once.Do(func() { close(s.closed) })
 	return nil
 }
+
+// Signal implements driver.Driver. Simulated programs ignore the signal.
+func (d *Driver) Signal(ctx context.Context, h driver.Handle, _ string) error {
+	return d.injectFaults(ctx, "signal", h.Key)
+}

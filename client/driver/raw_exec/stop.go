@@ -54,6 +54,23 @@ func (d *Driver) Stop(ctx context.Context, h driver.Handle, signal string, timeo
 	return d.awaitEnd(ctx, supervisor, killTimeout)
 }
 
+// Signal implements driver.Driver.
+func (d *Driver) Signal(_ context.Context, h driver.Handle, signal string) error {
+	s, err := parseData(h.Data)
+	if err != nil {
+		return err
+	}
+	if boot, err := bootID(); err != nil || boot != s.Boot {
+		return err
+	}
+	program, err := s.Program.open()
+	if program == nil {
+		return err
+	}
+	defer program.close()
+	return program.signal(unix.SignalNum(signal))
+}
+
 // errStillRunning indicates that the instance did not exit within the timeout.
 var errStillRunning = errors.New("the instance is still running")
 

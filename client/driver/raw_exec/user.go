@@ -48,6 +48,15 @@ func credentialOf(name string) (*syscall.Credential, error) {
 	return c, nil
 }
 
+// UserID implements driver.HostUsers.
+func (d *Driver) UserID(name string) (int, error) {
+	c, err := credentialOf(name)
+	if c == nil {
+		return os.Geteuid(), err
+	}
+	return int(c.Uid), nil
+}
+
 // lookupUser finds a user by name or UID. A UID does not have to exist on the machine.
 func lookupUser(who string) (*user.User, error) {
 	if u, err := user.Lookup(who); err == nil {

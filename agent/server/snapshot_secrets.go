@@ -1,0 +1,61 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/seal"
+)
+
+// encryptedContents lists what a snapshot's jobs would lose without its key.
+func encryptedContents(saved *fsm.Snapshot) (parts []string) {
+	var secrets, jobs []string
+	for c := range saved.Secrets() {
+		secrets = append(secrets, c.Name)
+	}
+	for j := range saved.Jobs() {
+		found := false
+		j.ReplaceSensitive(func(_, _ string) string { found = true; return "" })
+		if found && j.Parent == "" {
+			jobs = append(jobs, j.Name)
+		}
+	}
+	const listed = 10
+	if len(secrets) > 0 {
+		parts = append(parts, fmt.Sprintf("its secrets (%s)", api.FirstOf(secrets, listed)))
+	}
+	if len(jobs) > 0 {
+		parts = append(parts, fmt.Sprintf("the sensitive variables of its jobs (%s)", api.FirstOf(jobs, listed)))
+	}
+	return parts
+}
+
+// checkCiphertexts rejects a snapshot in which encrypted values were modified or swapped. The checksum has already
+// ruled out an accident. Values encrypted with a different key are accepted, since they are merely lost.
+func checkCiphertexts(saved *fsm.Snapshot, key *seal.Key) error {
+	var damaged []string
+	for c := range saved.Secrets() {
+		for _, v := range c.Versions {
+			if _, err := key.Open(secretLabel+c.Name, v.Sealed); errors.Is(err, seal.ErrDamaged) {
+				damaged = append(damaged, fmt.Sprintf("secret %q version %d", c.Name, v.Version))
+			}
+		}
+	}
+	for current := range saved.Jobs() {
+		for _, j := range saved.Versions(current.Name) {
+			j.ReplaceSensitive(func(location, text string) string {
+				if _, err := openSensitive(key, location, text); errors.Is(err, seal.ErrDamaged) {
+					damaged = append(damaged, fmt.Sprintf("%s in job version %d", location, j.Version))
+				}
+				return ""
+			})
+		}
+	}
+	if len(damaged) > 0 {
+		return api.Errorf(api.CodeInvalid, "the snapshot was modified after it was saved: cannot decrypt %s",
+			api.FirstOf(damaged, 5))
+	}
+	return nil
+}

@@ -1,0 +1,101 @@
+package server
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/base64"
+	"strings"
+	"testing"
+
+	"cube/api"
+	"cube/internal/memnet"
+)
+
+func wantWords(t *testing.T, err error, words string) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), words) {
+		t.Errorf("got %v, want an error with %q", err, words)
+	}
+}
+
+func TestAttackSwappedCiphertext(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		m, _, _ := placeConfidential(t)
+		state := m.machine.Snapshot()
+		ciphertext := func(name string) string {
+			c, _ := state.Secret(name)
+			return base64.StdEncoding.EncodeToString(c.Versions[0].Sealed)
+		}
+		for victim, want := range map[string]string{
+			ciphertext("db"):                       `secret "db" version 1`,
+			state.Job("web").Tasks[0].Env["TOKEN"]: "web/web env TOKEN",
+		} {
+			forged := bytes.Replace(m.saved(), []byte(victim), []byte(ciphertext("other")), 1)
+			end := len(forged) - sha256.Size
+			sum := sha256.Sum256(forged[:end])
+			copy(forged[end:], sum[:])
+			err := m.RestoreSnapshot(t.Context(), bytes.NewReader(forged), api.RestoreOptions{}, api.WriteMeta{})
+			wantWords(t, err, want)
+		}
+		if m.machine.Snapshot().Epoch() != state.Epoch() {
+			t.Error("a forged snapshot was restored")
+		}
+	})
+}
+
+func TestSecretsAfterRestore(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		old, _, q := placeConfidential(t)
+		key, err := old.clusterKey()
+		if err != nil {
+			t.Fatal(err)
+		}
+		saved := old.saved()
+		restore := func(o api.RestoreOptions) (*member, error) {
+			m := leaderOf(newCluster(t).start(1, "s2", t.TempDir(), nil))
+			first := m.leadership.Load()
+			err := m.RestoreSnapshot(t.Context(), bytes.NewReader(saved), o, api.WriteMeta{})
+			if err == nil {
+				m.leadsAfter(first)
+			}
+			q.Epoch = m.machine.Snapshot().Epoch()
+			return m, err
+		}
+		_, err = restore(api.RestoreOptions{})
+		wantWords(t, err, "its secrets (db, other)")
+		wantWords(t, err, "the sensitive variables of its jobs (web)")
+
+		m, err := restore(api.RestoreOptions{RecoveryKey: key.RecoveryKey()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := m.AllocationSecrets(t.Context(), &q); err != nil || string(got.Values["db"]) != "hunter2" {
+			t.Errorf("with the recovery key: %+v, %v", got, err)
+		}
+		if m.register(confidentialJob("hunter4")).Jobs[0].Changed {
+			t.Error("with the recovery key, the same job created a new version")
+		}
+
+		if m, err = restore(api.RestoreOptions{WithoutKey: true}); err != nil {
+			t.Fatal(err)
+		}
+		_, err = m.AllocationSecrets(t.Context(), &q)
+		wantWords(t, err, "env TOKEN was lost in a restore without the recovery key. Run the task file again")
+		key, _ = m.clusterKey()
+		_, _, err = pinnedValue(m.machine.Snapshot(), key, "db", 1)
+		wantWords(t, err, "was lost in a restore without the recovery key. Run 'cube secret set db'")
+		if c, _, err := m.Secret(t.Context(), "db", api.Query{}); err != nil || !c.Versions[0].Lost {
+			t.Errorf("the secret is not shown as lost: %+v, %v", c, err)
+		}
+		m.setSecret("db", "hunter2")
+		if got, _, err := pinnedValue(m.machine.Snapshot(), key, "db", 1); string(got) != "hunter2" {
+			t.Errorf("setting the secret did not repair the old job version: %q, %v", got, err)
+		}
+		_, err = m.RevertSecret(t.Context(), "db", api.SecretRevert{}, api.WriteMeta{})
+		wantWords(t, err, "was lost")
+		if !m.register(confidentialJob("hunter4")).Jobs[0].Changed {
+			t.Error("running the job again did not replace the lost sensitive value")
+		}
+		m.restore(m.saved()) // lost values must not prevent later restores
+	})
+}

@@ -1,0 +1,114 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+)
+
+// MaxSecretSize is the maximum size of a secret's value in bytes.
+const MaxSecretSize = 64 << 10
+
+// Secrets is the API for managing secrets. Names include the namespace, as in "shop:db-password". Only SecretValue
+// returns a value.
+type Secrets interface {
+	// ListSecrets returns the secrets that the caller may see, sorted by name.
+	ListSecrets(ctx context.Context, q Query) ([]*Secret, ReadMeta, error)
+	Secret(ctx context.Context, name string, q Query) (*Secret, ReadMeta, error)
+	// SecretValue returns the value of a version. Version 0 selects the current one.
+	SecretValue(ctx context.Context, name string, version uint64) (*SecretValue, error)
+	// SetSecret stores a value and rolls it out to the jobs that use the secret. Setting the current value again does
+	// not create a version.
+	SetSecret(ctx context.Context, name string, value []byte, w WriteMeta) (*SecretChange, error)
+	// RevertSecret is like SetSecret, but takes the value from an earlier version.
+	RevertSecret(ctx context.Context, name string, r SecretRevert, w WriteMeta) (*SecretChange, error)
+	// DeleteSecret deletes all versions of a secret. It returns CodeConflict if a job needs the secret.
+	DeleteSecret(ctx context.Context, name string, w WriteMeta) error
+}
+
+// Secret describes a secret without revealing its value.
+type Secret struct {
+	Name     string
+	Versions []SecretVersion // newest first; never empty
+}
+
+// SecretVersion describes one version of a secret.
+type SecretVersion struct {
+	Version uint64
+	SetAt   time.Time
+	SetBy   string
+	CopyOf  uint64   `json:",omitempty"` // the version that was reverted to, if any
+	UsedBy  []string `json:",omitempty"` // jobs whose current version uses this version of the secret
+	Lost    bool     `json:",omitempty"` // the version was restored from a snapshot and cannot be decrypted
+}
+
+// SecretValue is the decrypted value of one version of a secret.
+type SecretValue struct {
+	Name    string
+	Version uint64
+	Value   []byte
+}
+
+// SecretRevert selects the version to revert to.
+type SecretRevert struct {
+	To uint64 `json:",omitempty"` // 0 selects the version before the current one
+}
+
+// SecretChange is the result of setting or reverting a secret.
+type SecretChange struct {
+	Name       string
+	Version    uint64
+	Changed    bool // false if the secret already had this value
+	Registered      // the job versions that roll out the value
+}
+
+// CheckSecretName validates the name of a secret and returns it in canonical form, which has no "default:" prefix.
+func CheckSecretName(name string) (string, error) {
+	namespace, rest := SplitName(name)
+	if err := CheckNamespace(namespace); err != nil {
+		return "", err
+	}
+	if err := checkBareSecretName(rest); err != nil {
+		return "", Errorf(CodeInvalid, "%w", err)
+	}
+	return QualifiedName(namespace, rest), nil
+}
+
+// checkBareSecretName is more lenient than CheckName, because secrets are often named after variables or files.
+func checkBareSecretName(name string) error {
+	const alphanumeric = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
+	if name == "" || len(name) > MaxNameLength || !strings.Contains(alphanumeric, name[:1]) ||
+		strings.Trim(name, alphanumeric+"-_.") != "" {
+		return fmt.Errorf("invalid secret name %.80q: use up to %d letters, digits, hyphens, underscores and dots, "+
+			"starting with a letter or digit", name, MaxNameLength)
+	}
+	return nil
+}
+
+// CheckSecretValue rejects values that are too large, and empty ones, which usually come from an unset shell variable.
+func CheckSecretValue(value []byte) error {
+	switch {
+	case len(value) == 0:
+		return Errorf(CodeInvalid, "the value is empty")
+	case len(value) > MaxSecretSize:
+		return Errorf(CodeTooLarge, "the value must not exceed %d KiB", MaxSecretSize>>10)
+	}
+	return nil
+}
+
+// SecretQuery is a node's request for the secrets of one of its allocations.
+type SecretQuery struct {
+	Node       string
+	Allocation ID
+	Epoch      uint32
+	Index      uint64 // the latest index that the node has seen
+}
+
+// SecretAnswer holds everything that an allocation needs in decrypted form. It must never be logged or saved.
+type SecretAnswer struct {
+	Inputs map[string]Inputs // by the name of the sidecar or hook; "" for the main container
+	Values map[string][]byte // by the name of the secret, without the namespace
+	// Substituted is set if a secret's current version was used because the job's version is lost or deleted.
+	Substituted bool
+}

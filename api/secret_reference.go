@@ -1,0 +1,131 @@
+package api
+
+import (
+	"fmt"
+	"strings"
+)
+
+// maxSecretReferences limits how much memory a node needs to render one container's environment and templates.
+const maxSecretReferences = 256
+
+// SecretReference is a ${secret("name")} placeholder in an environment variable or template.
+type SecretReference struct {
+	Name string // without a namespace, because a job can only use secrets from its own
+	// JSON is set if the placeholder has passed through jsonencode, which escapes its quotes. The value then has to be
+	// escaped as well.
+	JSON bool
+}
+
+// SecretPlaceholder returns the text that stands for a secret until an instance starts.
+func SecretPlaceholder(name string) string { return `${secret("` + name + `")}` }
+
+// ParseSecretReference parses the text between the braces of a placeholder. It does not validate the secret's name.
+func ParseSecretReference(text string) (SecretReference, bool) {
+	for _, quote := range []string{`"`, `\"`} {
+		if rest, ok := strings.CutPrefix(text, "secret("+quote); ok {
+			name, ok := strings.CutSuffix(rest, quote+")")
+			return SecretReference{Name: name, JSON: quote != `"`}, ok
+		}
+	}
+	return SecretReference{}, false
+}
+
+// CheckSecretReference validates the name by which a task refers to a secret.
+func CheckSecretReference(name string) error {
+	if strings.Contains(name, ":") {
+		return fmt.Errorf("a job can only use secrets from its own namespace, so remove the namespace from %.80q", name)
+	}
+	return checkBareSecretName(name)
+}
+
+// secretsIn returns the names of the secrets that the text refers to, including repetitions.
+func secretsIn(text string) (names []string) {
+	Interpolate(text, func(name string) (string, bool) {
+		if ref, ok := ParseSecretReference(name); ok {
+			names = append(names, ref.Name)
+		}
+		return "", true
+	})
+	return names
+}
+
+// SecretVersions maps the names of secrets to the versions that a job uses. Canonicalize derives the names from the
+// placeholders, and the servers fill in the versions when the job is registered.
+type SecretVersions map[string]uint64
+
+func unpinnedSecrets(texts ...string) (out SecretVersions) {
+	for _, text := range texts {
+		for _, name := range secretsIn(text) {
+			if out == nil {
+				out = SecretVersions{}
+			}
+			out[name] = 0
+		}
+	}
+	return out
+}
+
+// SecretName returns the full name of a secret that the job refers to.
+func (j *Job) SecretName(name string) string {
+	return QualifiedName(j.Namespace(), name)
+}
+
+// SecretVersions returns the secrets that the job uses, by full name. All of its tasks use the same versions.
+func (j *Job) SecretVersions() (out SecretVersions) {
+	for _, t := range j.Tasks {
+		for _, in := range t.AllInputs() {
+			for name, version := range in.AllSecrets() {
+				if out == nil {
+					out = SecretVersions{}
+				}
+				out[j.SecretName(name)] = version
+			}
+		}
+	}
+	return out
+}
+
+// WithSecretVersions returns the job with its secrets pinned to the given versions, which are keyed by full name.
+func (j *Job) WithSecretVersions(versions SecretVersions) *Job {
+	pin := func(secrets SecretVersions) {
+		for _, name := range sortedKeys(secrets) {
+			secrets[name] = versions[j.SecretName(name)]
+		}
+	}
+	return j.editInputs(func(_, _ string, in Inputs) {
+		pin(in.Secrets)
+		for i := range in.Templates {
+			pin(in.Templates[i].Secrets)
+		}
+	})
+}
+
+// SameExceptSecrets reports whether two jobs are equal apart from the versions of their secrets.
+func SameExceptSecrets(a, b *Job) bool {
+	return SpecEqual(a.WithSecretVersions(nil), b.WithSecretVersions(nil))
+}
+
+func (t *Task) validateSecretReferences() error {
+	total := 0
+	check := func(key, text string, sensitive bool) error {
+		if strings.Contains(text, `${secret(\\`) {
+			return errorAt(key, "%s: a secret cannot be passed to jsonencode more than once", key)
+		}
+		for _, name := range secretsIn(text) {
+			total++
+			if err := CheckSecretReference(name); err != nil && sensitive {
+				return errorAt(key, "%s: the sensitive value contains an invalid reference to a secret", key)
+			} else if err != nil {
+				return errorAt(key, "%s: %w", key, err)
+			}
+		}
+		return nil
+	}
+	if err := t.checkInputs(check); err != nil {
+		return err
+	}
+	if total > maxSecretReferences {
+		return tooMany("", "references to secrets", maxSecretReferences, total)
+	}
+	return nil
+}

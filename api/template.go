@@ -1,0 +1,142 @@
+package api
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+)
+
+// SecretsDirectory is the directory in which a container finds its secret files. Programs that run on the host find
+// them in the directory named by SecretsVariable.
+const (
+	SecretsDirectory = "/secrets"
+	SecretsVariable  = "CUBE_SECRETS_DIR"
+)
+
+// Possible values for Template.ChangeMode.
+const (
+	ChangeRestart = "restart" // replace the instances with a rolling update
+	ChangeSignal  = "signal"  // rewrite the file and signal the running instances
+	ChangeNoop    = "noop"    // only rewrite the file
+)
+
+const (
+	maxTemplates   = 64
+	maxDestination = 255
+)
+
+// Template is a read-only file that the node renders and keeps in memory. A secret block in a task file is shorthand
+// for a template that contains only the secret.
+type Template struct {
+	Destination  string // absolute path in the container
+	Data         string // may contain runtime variables and references to secrets
+	ChangeMode   string
+	ChangeSignal string         `json:",omitempty"`
+	Sensitive    bool           `json:",omitempty"` // Data contains a sensitive variable
+	Secrets      SecretVersions `json:",omitempty"` // the secrets that Data refers to
+}
+
+// InSecretsDirectory reports whether the file is below SecretsDirectory.
+func (t Template) InSecretsDirectory() bool {
+	return strings.HasPrefix(t.Destination, SecretsDirectory+"/")
+}
+
+func canonicalizeTemplates(list []Template) {
+	slices.SortFunc(list, func(a, b Template) int { return cmp.Compare(a.Destination, b.Destination) })
+	for i := range list {
+		t := &list[i]
+		t.ChangeMode = cmp.Or(t.ChangeMode, ChangeRestart)
+		t.ChangeSignal = canonicalSignal(t.ChangeSignal)
+		if t.ChangeMode == ChangeSignal {
+			t.ChangeSignal = cmp.Or(t.ChangeSignal, "SIGHUP")
+		}
+		t.Secrets = unpinnedSecrets(t.Data)
+	}
+}
+
+// withoutLiveContent returns the templates without the settings that can change while an instance is running.
+func withoutLiveContent(list []Template) []Template {
+	list = slices.Clone(list)
+	for i := range list {
+		if list[i].ChangeMode != ChangeRestart {
+			list[i] = Template{Destination: list[i].Destination}
+		}
+	}
+	return list
+}
+
+func (t *Task) validateTemplates() error {
+	if len(t.Templates) > maxTemplates {
+		return tooMany("", "secret and template blocks", maxTemplates, len(t.Templates))
+	}
+	for i, f := range t.Templates {
+		if err := t.CheckTemplate(f, t.Templates[:i]); err != nil {
+			return in(fmt.Sprintf("template %.80q", f.Destination), err)
+		}
+	}
+	return t.validateSecretReferences()
+}
+
+// CheckTemplate validates a template against the task's driver and mounts, and the container's other templates. The
+// error is a *FieldError.
+func (t *Task) CheckTemplate(f Template, others []Template) error {
+	if err := t.checkDestination(f, others); err != nil {
+		return errorAt("destination", "invalid path %.80q: %w", f.Destination, err)
+	}
+	modes := []string{ChangeRestart, ChangeSignal, ChangeNoop}
+	switch signal := canonicalSignal(f.ChangeSignal); {
+	case len(f.Data) > maxValue:
+		return errorAt("data", "data must be at most %d bytes", maxValue)
+	case f.ChangeMode != "" && !slices.Contains(modes, f.ChangeMode):
+		return notOneOf("change_mode", f.ChangeMode, modes...)
+	case signal != "" && f.ChangeMode != ChangeSignal:
+		return errorAt("change_signal", `change_signal requires change_mode = "signal"`)
+	case signal != "" && !slices.Contains(KillSignals(), signal):
+		return notOneOf("change_signal", f.ChangeSignal, KillSignals()...)
+	}
+	return nil
+}
+
+func (t *Task) checkDestination(f Template, others []Template) error {
+	file := f.Destination
+	switch {
+	case len(file) > maxDestination || !printable(file) || strings.ContainsAny(file, ":$"):
+		return fmt.Errorf("must be at most %d bytes and must not contain :, $ or control characters", maxDestination)
+	case !path.IsAbs(file) || path.Clean(file) != file || file == "/" || file == SecretsDirectory:
+		return fmt.Errorf(`must be the absolute path of a file, without "..", such as %s/app.conf`, SecretsDirectory)
+	case TraitsOf(t.Driver).HostFiles && !f.InSecretsDirectory():
+		return fmt.Errorf("the %s driver only supports files in %s, which the program finds in ${%s}", t.Driver,
+			SecretsDirectory, SecretsVariable)
+	}
+	for _, reserved := range []string{"/proc", "/sys", "/dev", "/etc/passwd", "/etc/group", "/etc/shadow", "/etc/hosts",
+		"/etc/hostname", "/etc/resolv.conf", PayloadDirectory} {
+		if pathsOverlap(file, reserved) {
+			return fmt.Errorf("%s is reserved", reserved)
+		}
+	}
+	for _, o := range others {
+		if pathsOverlap(file, o.Destination) {
+			return fmt.Errorf("conflicts with the file %s", o.Destination)
+		}
+	}
+	if f.InSecretsDirectory() {
+		file = SecretsDirectory // the whole directory is mounted
+	}
+	// Docker would create the mount point inside the volume, where other tasks could replace it with a link.
+	for _, v := range t.Volumes {
+		if pathsOverlap(file, v.Destination) {
+			return fmt.Errorf("conflicts with volume %q, which is mounted at %s", v.Name, v.Destination)
+		}
+	}
+	if d := t.EphemeralDisk; d != nil && pathsOverlap(file, d.Destination) {
+		return fmt.Errorf("conflicts with the ephemeral disk, which is mounted at %s", d.Destination)
+	}
+	return nil
+}
+
+// pathsOverlap reports whether one path equals or contains the other. An empty path overlaps nothing.
+func pathsOverlap(a, b string) bool {
+	return a != "" && b != "" && (strings.HasPrefix(a+"/", b+"/") || strings.HasPrefix(b+"/", a+"/"))
+}

@@ -1,0 +1,224 @@
+// Package memfile keeps the secret files and rendered templates of a node's instances in memory. It uses a tmpfs that
+// the host already has, so the agent needs no privileges and the files survive an agent restart.
+//
+// The layout is cube-files-NODE-RANDOM/ALLOCATION/CONTAINER/. The agent owns all directories and nobody else can write
+// to them, so a task can't plant a link for the agent to follow.
+package memfile
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"cube/api"
+)
+
+// mountPoints lists the candidates for the tmpfs. /run comes first because only root can write to it.
+var mountPoints = [...]string{"/run", "/dev/shm"}
+
+// Store manages one node's files. It is safe for concurrent use and creates nothing until it is needed.
+type Store struct {
+	prefix string
+	mu     sync.Mutex // serializes changes to the directory tree
+}
+
+// New returns the store for the node with the given ID.
+func New(node string) *Store { return &Store{prefix: "cube-files-" + node + "-"} }
+
+// find returns the node's directory, or "" if there is none. Any user can create a directory with a matching name in
+// /dev/shm, so the name alone proves nothing.
+func (s *Store) find() string {
+	for _, mount := range mountPoints {
+		matches, _ := filepath.Glob(filepath.Join(mount, s.prefix+"*")) // the pattern is valid
+		for _, dir := range matches {
+			info, err := os.Lstat(dir)
+			if err == nil && info.IsDir() && info.Mode()&0o066 == 0 &&
+				int(info.Sys().(*syscall.Stat_t).Uid) == os.Geteuid() {
+				return dir
+			}
+		}
+	}
+	return ""
+}
+
+func (s *Store) findOrCreate() (string, error) {
+	if dir := s.find(); dir != "" {
+		return dir, nil
+	}
+	for _, mount := range mountPoints {
+		var fs unix.Statfs_t
+		if unix.Statfs(mount, &fs) != nil || fs.Type != unix.TMPFS_MAGIC {
+			continue
+		}
+		if dir, err := os.MkdirTemp(mount, s.prefix); err == nil {
+			return dir, os.Chmod(dir, 0o711)
+		}
+	}
+	return "", errors.New("secret files and templates require a writable tmpfs at /run or /dev/shm")
+}
+
+// Allocations returns the allocations that have files.
+func (s *Store) Allocations() (ids []api.ID) {
+	entries, _ := os.ReadDir(s.find()) // most nodes have no directory
+	for _, e := range entries {
+		if id, err := strconv.ParseUint(e.Name(), 16, 64); err == nil {
+			ids = append(ids, api.ID(id))
+		}
+	}
+	return ids
+}
+
+func allocationDir(root string, id api.ID) string {
+	return filepath.Join(root, strconv.FormatUint(uint64(id), 16))
+}
+
+// Remove deletes an allocation's files.
+func (s *Store) Remove(id api.ID) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	root := s.find()
+	if root == "" {
+		return nil
+	}
+	err := os.RemoveAll(allocationDir(root, id))
+	_ = os.Remove(root) // this only succeeds after the last allocation
+	return err
+}
+
+// Mounted is the reader of files that are mounted into a container. Such files are readable by every user in the
+// container. Users on the host can't reach them, because only the agent can enter the parent directory.
+const Mounted = -1
+
+// Dir holds the files of one container or process.
+type Dir struct {
+	store  *Store
+	path   string
+	reader int
+}
+
+// Open returns the directory for an allocation's main instance (if part is empty), sidecar or hook. reader is either
+// Mounted or the ID of the only host user who may read the files.
+func (s *Store) Open(id api.ID, part string, reader int) (*Dir, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	root, err := s.findOrCreate()
+	if err != nil {
+		return nil, err
+	}
+	name, mode := "main", os.FileMode(0o711)
+	if part != "" {
+		name = "part-" + part
+	}
+	if reader == Mounted {
+		mode = 0o700
+	}
+	d := &Dir{store: s, path: filepath.Join(allocationDir(root, id), name), reader: reader}
+	if err := makeDirs(d.path, mode); err != nil {
+		return nil, fmt.Errorf("failed to create a directory for secret files: %w", err)
+	}
+	return d, nil
+}
+
+// makeDirs is like os.MkdirAll, but ignores the umask.
+func makeDirs(dir string, mode os.FileMode) error {
+	if _, err := os.Lstat(dir); err == nil {
+		return nil
+	}
+	if err := makeDirs(filepath.Dir(dir), mode); err != nil {
+		return err
+	}
+	if err := os.Mkdir(dir, mode); err != nil {
+		return err
+	}
+	return os.Chmod(dir, mode)
+}
+
+// Path returns the host path that corresponds to a path in the container.
+func (d *Dir) Path(destination string) string {
+	return filepath.Join(d.path, "root", filepath.Clean("/"+destination))
+}
+
+// Differs reports whether the file exists and has different content.
+func (d *Dir) Differs(destination string, content []byte) bool {
+	old, err := os.ReadFile(d.Path(destination))
+	return err == nil && !bytes.Equal(old, content)
+}
+
+// Write creates or updates a file. Files in api.SecretsDirectory are replaced atomically. Other files are mounted one
+// by one and have to be overwritten, because a mount keeps referring to the original file.
+func (d *Dir) Write(destination string, content []byte) error {
+	d.store.mu.Lock()
+	defer d.store.mu.Unlock()
+	file := d.Path(destination)
+	old, err := os.ReadFile(file)
+	switch {
+	case err == nil && bytes.Equal(old, content):
+	case err == nil && !strings.HasPrefix(destination, api.SecretsDirectory+"/"):
+		err = overwrite(file, content)
+	default:
+		err = d.replace(file, content)
+	}
+	if err != nil {
+		return fmt.Errorf("failed to write %s: %w", destination, err)
+	}
+	return nil
+}
+
+// overwrite truncates the file last, so that readers never see it empty.
+func overwrite(file string, content []byte) error {
+	if err := os.Chmod(file, 0o644); err != nil {
+		return err
+	}
+	f, err := os.OpenFile(file, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(content)
+	return errors.Join(err, f.Truncate(int64(len(content))), f.Chmod(0o444), f.Close())
+}
+
+func (d *Dir) replace(file string, content []byte) error {
+	f, err := os.CreateTemp(d.path, "new-")
+	if err != nil {
+		return err
+	}
+	defer os.Remove(f.Name())
+	_, err = f.Write(content)
+	if d.reader == Mounted {
+		err = errors.Join(err, f.Chmod(0o444))
+	} else {
+		err = errors.Join(err, f.Chmod(0o400), f.Chown(d.reader, -1))
+	}
+	if err := errors.Join(err, f.Close(), makeDirs(filepath.Dir(file), 0o755)); err != nil {
+		return err
+	}
+	return os.Rename(f.Name(), file)
+}
+
+// QueueSignal records that the instance has to be signaled. Call it before changing a file, so that the signal is not
+// lost if the agent crashes in between.
+func (d *Dir) QueueSignal(signal string) error {
+	return os.WriteFile(filepath.Join(d.path, filepath.Base(signal)), nil, 0o600)
+}
+
+// FlushSignals calls send for each queued signal and removes those that were sent.
+func (d *Dir) FlushSignals(send func(signal string) error) error {
+	queued, _ := filepath.Glob(filepath.Join(d.path, "SIG*")) // the pattern is valid
+	for _, file := range queued {
+		if err := send(filepath.Base(file)); err != nil {
+			return err
+		}
+		if err := os.RemoveAll(file); err != nil {
+			return err
+		}
+	}
+	return nil
+}

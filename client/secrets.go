@@ -1,0 +1,150 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"cube/api"
+	"cube/client/driver"
+	"cube/internal/signal"
+)
+
+// secretQueryTimeout is longer than a server waits for its state to catch up.
+const secretQueryTimeout = 10 * time.Second
+
+// cachedSecrets is a server's answer, together with the job version for which it was requested.
+type cachedSecrets struct {
+	*api.SecretAnswer
+	version uint64
+}
+
+// awaitSecrets returns the allocation's decrypted values. It waits for as long as no server can provide them, so that
+// an outage doesn't use up the instance's restarts.
+func (c *Client) awaitSecrets(ctx context.Context, r *startRequest) (*api.SecretAnswer, error) {
+	if cached := r.inputs.secrets.Load(); cached != nil && cached.version == r.main.Version {
+		return cached.SecretAnswer, nil
+	}
+	for failures := 0; ; failures++ {
+		answer, err := c.fetchSecrets(ctx, r.main.ID)
+		if err == nil {
+			r.inputs.secrets.Store(&cachedSecrets{answer, r.main.Version})
+			return answer, nil
+		}
+		switch api.CodeOf(err) {
+		case api.CodeNotFound, api.CodeConflict, api.CodeTooLarge:
+			return nil, err
+		}
+		if failures == 0 && ctx.Err() == nil {
+			c.logWaitingForSecrets(r.main, err)
+			r.progress(api.NewReason(api.ReasonAwaitSecrets))
+		}
+		if !signal.Pause(ctx, retryDelay(failures)) {
+			return nil, ctx.Err()
+		}
+	}
+}
+
+var errNotConnected = errors.New("not connected to a server")
+
+func (c *Client) logWaitingForSecrets(a *allocation, cause error) {
+	c.log.Warn("waiting for a server to provide secrets", "instance", api.InstanceName(a.Job, a.Task, a.Slot),
+		"reason", cause)
+}
+
+func (c *Client) fetchSecrets(ctx context.Context, id api.ID) (*api.SecretAnswer, error) {
+	conn, ok := c.Current()
+	if !ok {
+		return nil, errNotConnected
+	}
+	c.link.mu.Lock()
+	q := &api.SecretQuery{Node: c.id, Allocation: id, Epoch: c.link.cluster.Epoch,
+		Index: max(c.link.cluster.Index, c.link.pollIndex)}
+	c.link.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, secretQueryTimeout)
+	defer cancel()
+	return conn.AllocationSecrets(ctx, q)
+}
+
+// maxRendered limits the combined size of a container's environment and files, which the scheduler doesn't account for.
+const maxRendered = 8 << 20
+
+// renderer expands the secrets and runtime variables in a container's environment and templates. It does so in a
+// single pass, so a value that looks like a placeholder is left alone. Its errors never contain a value.
+type renderer struct {
+	variables func(string) (string, bool)
+	secrets   map[string][]byte
+	size      int
+}
+
+func (r *renderer) lookup(name string) (string, bool) {
+	ref, ok := api.ParseSecretReference(name)
+	if !ok {
+		return r.variables(name)
+	}
+	value, ok := r.secrets[ref.Name]
+	if ref.JSON {
+		quoted, _ := json.Marshal(string(value)) // cannot fail for a string
+		value = quoted[1 : len(quoted)-1]
+	}
+	return string(value), ok
+}
+
+func (r *renderer) render(what, text string, sensitive bool) (string, error) {
+	out, unknown := api.Interpolate(text, r.lookup)
+	r.size += len(out)
+	switch {
+	case len(unknown) > 0 && sensitive:
+		return "", fmt.Errorf("%s uses a variable that is not defined on this node", what)
+	case len(unknown) > 0:
+		return "", fmt.Errorf("%s uses ${%s}, which is not defined on this node", what, unknown[0])
+	case r.size > maxRendered:
+		return "", fmt.Errorf("the environment and templates must not exceed %d MiB in total", maxRendered>>20)
+	}
+	return out, nil
+}
+
+// renderEnv renders an environment variable. It rejects binary data, which Docker would alter or quote in an error.
+func (r *renderer) renderEnv(key, text string, sensitive bool) (string, error) {
+	out, err := r.render("env "+key, text, sensitive)
+	if strings.ContainsRune(out, 0) || !utf8.ValidString(out) {
+		return "", fmt.Errorf("env %s contains binary data: use a secret block to provide it as a file", key)
+	}
+	return out, err
+}
+
+// redactError removes the allocation's secrets from a driver's error, which ends up in the cluster state.
+func (s *inputState) redactError(err error) error {
+	if s == nil || s.secrets.Load() == nil {
+		return err
+	}
+	answer, text := s.secrets.Load(), err.Error()
+	redact := func(value string) {
+		// Shorter values occur by chance, and masking them in a well-known message would give them away.
+		const shortest = 6
+		if value = strings.TrimSpace(value); len(value) >= shortest {
+			text = strings.ReplaceAll(text, value, api.RedactedValue)
+		}
+	}
+	for _, value := range answer.Values {
+		redact(string(value))
+	}
+	for _, in := range answer.Inputs {
+		for _, key := range in.Sensitive {
+			redact(in.Env[key])
+		}
+	}
+	if text == err.Error() {
+		return err
+	}
+	var redacted driver.StartError
+	if original := (*driver.StartError)(nil); errors.As(err, &original) {
+		redacted = *original
+	}
+	redacted.Err = errors.New(text)
+	return &redacted
+}

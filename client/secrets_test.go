@@ -1,0 +1,160 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"os"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"cube/api"
+	"cube/client/driver"
+	"cube/client/memfile"
+)
+
+// secretConn is a session whose server answers queries for secrets with a function.
+type secretConn struct {
+	Conn
+	answer func() (*api.SecretAnswer, error)
+}
+
+func (c secretConn) AllocationSecrets(context.Context, *api.SecretQuery) (*api.SecretAnswer, error) {
+	return c.answer()
+}
+
+func TestInstanceWaitsForSecretsOnlyOnce(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		j := job(map[string]any{"run_for": "1m"})
+		j.Tasks[0].Env = map[string]string{"DB": api.SecretPlaceholder("db")}
+		j.Canonicalize()
+		var available atomic.Bool
+		w.tune = func(c *Config) {
+			c.Connect = func(ctx context.Context, addr string, h Hello) (Conn, error) {
+				conn, err := w.s.connect(ctx, addr, h)
+				return secretConn{conn, func() (*api.SecretAnswer, error) {
+					if !available.Swap(false) {
+						return nil, api.Errorf(api.CodeUnavailable, "no leader")
+					}
+					return &api.SecretAnswer{Inputs: map[string]api.Inputs{"": j.Tasks[0].Inputs()},
+						Values: map[string][]byte{"db": []byte("hunter2")}}, nil
+				}}, err
+			}
+		}
+		w.up()
+		id := w.s.place(w.c.id, j, 0)
+		w.after(10 * time.Minute)
+		w.wantMessage(id, 0, api.PhasePreparing, "waiting for a server to provide secrets")
+		available.Store(true)
+		w.after(100 * time.Second)
+		w.wantPhase(id, 1, api.PhaseRunning)
+
+		waiting := w.s.place(w.c.id, j, 1)
+		w.after(time.Minute)
+		w.s.stop(waiting)
+		w.after(time.Minute)
+		if s := w.s.status(waiting); !s.Phase.Terminal() {
+			t.Errorf("an instance that waits for secrets did not stop: %+v", s)
+		}
+	})
+}
+
+// flakySignals is a driver that fails to send the first signal.
+type flakySignals struct {
+	driver.Driver
+	attempts *atomic.Int32
+}
+
+func (d flakySignals) Signal(context.Context, driver.Handle, string) error {
+	if d.attempts.Add(1) == 1 {
+		return errors.New("the engine is busy")
+	}
+	return nil
+}
+
+func TestTemplatesFollowTheNode(t *testing.T) {
+	for _, c := range []struct {
+		mode     string
+		restarts uint32
+		signals  int32
+	}{{api.ChangeRestart, 1, 0}, {api.ChangeSignal, 0, 2}, {api.ChangeNoop, 0, 0}} {
+		inWorld(t, func(t *testing.T, w *world) {
+			var signals atomic.Int32
+			restartIn := func(rack string) {
+				w.down()
+				w.tune = func(c *Config) {
+					c.Meta = map[string]string{"rack": rack}
+					c.NewDrivers = func(o driver.Owner) ([]driver.Driver, error) {
+						return []driver.Driver{flakySignals{w.engine.Driver(o), &signals}}, nil
+					}
+				}
+				w.up()
+				w.after(time.Minute)
+			}
+			restartIn("first")
+			j := job(nil)
+			files := []string{"/etc/rack", "/secrets/rack"}
+			for _, file := range files {
+				j.Tasks[0].Templates = append(j.Tasks[0].Templates,
+					api.Template{Destination: file, Data: "${meta.rack}", ChangeMode: c.mode})
+			}
+			j.Canonicalize()
+			id := w.s.place(w.c.id, j, 0)
+			w.after(time.Minute)
+			restartIn("first")
+			restartIn("new")
+			w.wantPhase(id, c.restarts, api.PhaseRunning)
+			if got := signals.Load(); got != c.signals {
+				t.Errorf("%s: %d attempts to signal, want %d", c.mode, got, c.signals)
+			}
+			dir, err := w.c.files.Open(id, "", memfile.Mounted)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, file := range files {
+				if got, err := os.ReadFile(dir.Path(file)); string(got) != "new" {
+					t.Errorf("%s: %s contains %q, %v", c.mode, file, got, err)
+				}
+			}
+			if _, err := w.c.files.Open(id+1, "", memfile.Mounted); err != nil { // as if left behind by a crash
+				t.Fatal(err)
+			}
+			restartIn("new")
+			w.s.stop(id)
+			w.after(time.Minute)
+			if left := w.c.files.Allocations(); len(left) > 0 {
+				t.Errorf("%s: allocations %v still have files", c.mode, left)
+			}
+		})
+	}
+}
+
+func TestRenderSecrets(t *testing.T) {
+	r := &renderer{variables: func(string) (string, bool) { return "", false }, secrets: map[string][]byte{
+		"nested": []byte(`${secret("binary")}`), "binary": []byte("hunter2\x00"),
+	}}
+	for text, want := range map[string]string{
+		`a${secret("nested")}${HOME}`: `a${secret("binary")}${HOME}`,
+		`"${secret(\"nested\")}"`:     `"${secret(\"binary\")}"`,
+	} {
+		if got, err := r.renderEnv("A", text, false); got != want {
+			t.Errorf("%s became %s, want %s (%v)", text, got, want, err)
+		}
+	}
+	for _, text := range []string{`${secret("binary")}`, `${meta.hunter2}`} {
+		if _, err := r.renderEnv("A", text, true); err == nil || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}
+
+func TestStartErrorsAreRedacted(t *testing.T) {
+	s := &inputState{}
+	s.secrets.Store(&cachedSecrets{SecretAnswer: &api.SecretAnswer{Values: map[string][]byte{"a": []byte("hunter2")}}})
+	var got *driver.StartError
+	if err := s.redactError(permanentFailure(errors.New("not in hunter2"))); !errors.As(err, &got) || !got.Permanent ||
+		err.Error() != "not in <sensitive>" {
+		t.Errorf("got %#v", err)
+	}
+}

@@ -1,0 +1,210 @@
+package client
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"cube/api"
+)
+
+// inputState tracks the secrets and files of an allocation. Most allocations have neither, and no inputState.
+type inputState struct {
+	// secrets lets the instance restart while the servers are unreachable. It is only kept in memory.
+	secrets atomic.Pointer[cachedSecrets]
+
+	// The fields below are only accessed from the runner goroutine.
+
+	version uint64    // job version of the latest refresh; 0 if a refresh is needed
+	node    *api.Node // node description used by the latest refresh
+	retryAt time.Time
+	cancel  context.CancelFunc // set while a refresh is in flight
+	waiting bool               // the client has logged that the instance is waiting for a server
+}
+
+// refreshRetry is the delay before a failed refresh is retried.
+const refreshRetry = 10 * time.Second
+
+// hasInputs reports whether any of the task's containers has secrets, sensitive values or templates.
+func hasInputs(t *api.Task) bool {
+	return t.Confidential() || len(t.Templates) > 0 ||
+		slices.ContainsFunc(t.Parts, func(p api.TaskPart) bool { return len(p.Templates) > 0 })
+}
+
+// advanceInputs keeps the files of a running allocation up to date and deletes them once it has ended.
+func (r *runner) advanceInputs(a *allocation, p *policy, now time.Time) {
+	s, needed := r.inputs[a.ID], p != nil && p.HasInputs
+	if s == nil {
+		if !needed || a.Stage == stageTerminal {
+			return
+		}
+		s = &inputState{}
+		r.inputs[a.ID] = s
+	}
+	switch {
+	case a.Stage == stageTerminal && s.cancel != nil:
+		s.cancel()
+	case a.Stage == stageTerminal:
+		r.removeFiles(a.ID)
+	case !needed || s.cancel != nil:
+	case !r.registered:
+		if a.Stage == stagePending && !s.waiting && r.spec(a).task(a.Task).Confidential() {
+			s.waiting = true
+			r.c.logWaitingForSecrets(a, errNotConnected)
+		}
+	case !a.settled() || s.version == a.Version && s.node == r.c.describe():
+	case now.Before(s.retryAt):
+		r.wakeAt(a, s.retryAt)
+	default:
+		r.refresh(a, s)
+	}
+}
+
+// settled reports whether the allocation is running and none of its sidecars is starting. A container that is starting
+// can't be signaled yet.
+func (a *allocation) settled() bool {
+	return a.Stage == stageRunning &&
+		!slices.ContainsFunc(a.Hooks, func(h allocation) bool { return h.Stage == stageStarting })
+}
+
+// checkTemplates makes all allocations with templates check whether the node's description has changed.
+func (r *runner) checkTemplates() {
+	for id := range r.inputs {
+		r.dirty = append(r.dirty, id)
+	}
+}
+
+// refresh renders the files of the allocation's running containers again and applies their change modes.
+func (r *runner) refresh(a *allocation, s *inputState) {
+	d := r.drivers[a.Driver]
+	if d == nil {
+		return
+	}
+	ctx, cancel := context.WithCancel(r.calls)
+	s.cancel = cancel
+	s.version = a.Version
+	s.node = r.c.describe()
+	main := *a
+	containers := append([]allocation{main}, a.Hooks...)
+	request := startRequest{main: &main, spec: r.spec(a), driver: d.Driver, id: r.text.Format(a.ID), inputs: s,
+		progress: func(string) {}}
+	r.ops.Go(func() {
+		defer cancel()
+		restart, err := r.c.refreshFiles(ctx, request, containers)
+		if err != nil && ctx.Err() == nil {
+			r.log.Warn("failed to update secrets and templates, retrying", "instance",
+				api.InstanceName(main.Job, main.Task, main.Slot), "error", err)
+		}
+		r.post(func() {
+			s.cancel = nil
+			if err != nil {
+				s.version = 0
+				s.retryAt = time.Now().Add(refreshRetry)
+			}
+			switch a := r.allocs[main.ID]; {
+			case a == nil:
+				r.removeFiles(main.ID)
+			case restart != "" && a.key() == main.key():
+				r.handle(a, evFileChanged{File: restart})
+			default:
+				r.markDirty(a)
+			}
+		})
+	})
+}
+
+// refreshFiles updates the files of the running containers. If a file can only be changed by restarting the instance,
+// refreshFiles returns its path.
+func (c *Client) refreshFiles(ctx context.Context, r startRequest, containers []allocation) (string, error) {
+	t, dir := r.spec.task(r.main.Task), ""
+	if c.dir != nil {
+		dir = c.dir.allocation(r.id)
+	}
+	if t.Confidential() { // Fetch the values even if only a hook needs them, in case the servers are down by then.
+		if _, err := c.awaitSecrets(ctx, &r); err != nil {
+			return "", err
+		}
+	}
+	for i := range containers {
+		if r.instance = &containers[i]; r.instance.Stage != stageRunning {
+			continue
+		}
+		_, out, err := c.configureWithInputs(ctx, &r, t, dir)
+		if err != nil {
+			return "", err
+		}
+		restart, err := out.update(func(signal string) error {
+			c.log.Info("signaling instance because a file has changed", "signal", signal, "instance",
+				api.InstanceName(r.main.Job, r.main.Task, r.main.Slot))
+			return r.driver.Signal(ctx, r.instance.Instance, signal)
+		})
+		if restart != "" || err != nil {
+			return restart, err
+		}
+	}
+	return "", nil
+}
+
+// update applies the change modes to the files of a running container. Each signal is sent once, after all files have
+// been written, so that a program sees a new certificate together with its key.
+func (out *rendered) update(signal func(string) error) (restart string, err error) {
+	if out.dir == nil {
+		return "", nil
+	}
+	for _, f := range out.files {
+		switch changed := out.dir.Differs(f.Destination, []byte(f.Data)); {
+		case changed && f.ChangeMode == api.ChangeRestart && out.substituted:
+			continue // A rolling update delivers the new value. Don't restart all instances at once.
+		case changed && f.ChangeMode == api.ChangeRestart:
+			// The node must have changed, because the scheduler replaces the instance if the job changes.
+			return f.Destination, nil
+		case changed && f.ChangeMode == api.ChangeSignal:
+			if err := out.dir.QueueSignal(f.ChangeSignal); err != nil {
+				return "", err
+			}
+		}
+		if err := out.dir.Write(f.Destination, []byte(f.Data)); err != nil {
+			return "", err
+		}
+	}
+	return "", out.dir.FlushSignals(signal)
+}
+
+// restartForFile restarts a running instance. This is not a failure, so the restart policy doesn't apply.
+func (a *allocation) restartForFile(file string) {
+	if a.Stage != stageRunning {
+		return
+	}
+	a.retire()
+	a.Stage = stagePending
+	a.Due = time.Time{}
+	a.Replacing = true
+	a.setStatus(func(s *api.AllocationStatus) {
+		s.Restarts++
+		s.Phase = api.PhasePending
+		s.Message = api.NewReason(api.ReasonFileChanged, file)
+	})
+}
+
+// removeFiles forgets an allocation's secrets and deletes its files.
+func (r *runner) removeFiles(id api.ID) {
+	delete(r.inputs, id)
+	r.ops.Go(func() {
+		if err := r.c.files.Remove(id); err != nil {
+			r.log.Warn("failed to remove secret files", "error", err)
+		}
+	})
+}
+
+// adoptFiles takes over the files that were written before the agent restarted.
+func (r *runner) adoptFiles(ids []api.ID) {
+	for _, id := range ids {
+		if a := r.allocs[id]; a == nil {
+			r.removeFiles(id)
+		} else if r.inputs[id] == nil {
+			r.inputs[id] = &inputState{}
+			r.markDirty(a)
+		}
+	}
+}

@@ -1,0 +1,60 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"cube/api"
+)
+
+func newSecretList(m *Meta) *command {
+	var read readFlags
+	return &command{
+		meta: m, name: "secret list", max: 0, namespaced: true,
+		synopsis:    "List secrets",
+		description: "Lists secrets and the jobs that use them. Values are never shown.",
+		example:     "$ cube secret list",
+		flags:       read.declare,
+		run: readAndShow(&read, "listing secrets",
+			func(ctx context.Context, s *session, c api.Cluster, _ []string) ([]*api.Secret, error) {
+				all, err := query(ctx, s, &read, c.ListSecrets)
+				return slices.DeleteFunc(all, func(c *api.Secret) bool { return !s.inNamespace(c.Name) }), err
+			}, printSecrets),
+	}
+}
+
+func printSecrets(s *session, f format, all []*api.Secret) {
+	if len(all) == 0 {
+		s.print("No secrets. To create one: cube secret set <name>\n")
+		return
+	}
+	t := newTable("Name", "Version", "Set", "By", "Used By")
+	t.noTruncate, t.optional = []string{"Name"}, []string{"By"}
+	lost := false
+	for _, c := range all {
+		current := c.Versions[0]
+		users := current.UsedBy
+		for _, old := range c.Versions[1:] {
+			for _, job := range old.UsedBy {
+				users = append(users, fmt.Sprintf("%s (uses version %d)", job, old.Version))
+			}
+		}
+		lost = lost || current.Lost
+		t.add(c.Name, secretVersionText(current), f.ago(current.SetAt), current.SetBy, api.FirstOf(users, 5))
+	}
+	s.printTable(f, t)
+	if lost {
+		s.print("\nSome values were lost in a restore without the recovery key. Set them again\n")
+	}
+}
+
+func secretVersionText(v api.SecretVersion) string {
+	switch {
+	case v.Lost:
+		return fmt.Sprintf("%d (lost)", v.Version)
+	case v.CopyOf != 0:
+		return fmt.Sprintf("%d (same as %d)", v.Version, v.CopyOf)
+	}
+	return fmt.Sprint(v.Version)
+}

@@ -1,0 +1,47 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+
+	"cube/api"
+)
+
+func newSecretRevert(m *Meta) *command {
+	var o runFlags
+	return &command{
+		meta: m, name: "secret revert", args: "<name> [version]", min: 1, max: 2, predict: predictSecrets,
+		secretArg: true,
+		synopsis:  "Revert a secret to an earlier value",
+		description: `
+Stores the value of an earlier version as a new version and rolls it out like 'cube secret set'. The default is the
+version before the current one. 'cube secret history' lists all versions.`,
+		example: `
+$ cube secret revert db-password
+$ cube secret revert db-password 3`,
+		flags: o.declareRotation,
+		run: func(ctx context.Context, s *session, args []string) error {
+			to, err := secretVersionArg(args)
+			if err != nil {
+				return err
+			}
+			return changeSecret(ctx, s, &o, "reverting", args[0],
+				func(ctx context.Context, c api.Cluster, w api.WriteMeta) (*api.SecretChange, error) {
+					return c.RevertSecret(ctx, args[0], api.SecretRevert{To: to}, w)
+				})
+		},
+	}
+}
+
+// secretVersionArg parses the optional version that follows a secret's name. It returns 0 if there is none.
+func secretVersionArg(args []string) (uint64, error) {
+	if len(args) < 2 {
+		return 0, nil
+	}
+	version, err := strconv.ParseUint(args[1], 10, 64)
+	if err != nil || version == 0 {
+		return 0, fmt.Errorf("the version must be a positive number, got %.40q", args[1])
+	}
+	return version, nil
+}

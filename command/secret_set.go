@@ -1,0 +1,148 @@
+package command
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"golang.org/x/term"
+
+	"cube/api"
+)
+
+func newSecretSet(m *Meta) *command {
+	var o runFlags
+	return &command{
+		meta: m, name: "secret set", args: "<name>", min: 1, max: -1, predict: predictSecrets, readsInput: true,
+		secretArg: true,
+		synopsis:  "Create a secret or change its value",
+		description: `
+Reads a value of up to 64 KiB from standard input and stores it exactly as given. In a terminal, prompts for the value
+without showing it.
+
+Running jobs that use the secret get a new version, which is rolled out like any other update. If the deployment fails,
+the job goes back to the previous value. Like 'cube task run', this command waits for the result and uses the same exit
+codes.`,
+		example: `
+$ cube secret set db-password
+$ cube secret set shop:tls.key < tls.key`,
+		flags: o.declareRotation,
+		run: func(ctx context.Context, s *session, args []string) error {
+			if len(args) > 1 || strings.Contains(args[0], "=") {
+				return errors.New("the value cannot be an argument, because other users can see arguments. " +
+					"Run 'cube secret set <name>' and enter the value, or pass it on standard input")
+			}
+			name, err := api.CheckSecretName(args[0])
+			if err != nil {
+				return err
+			}
+			value, err := readSecret(s, name)
+			if err != nil {
+				return failed(err, "setting secret %q", name)
+			}
+			return changeSecret(ctx, s, &o, "setting", name,
+				func(ctx context.Context, c api.Cluster, w api.WriteMeta) (*api.SecretChange, error) {
+					return c.SetSecret(ctx, name, value, w)
+				})
+		},
+	}
+}
+
+func (o *runFlags) declareRotation(f *flag.FlagSet) {
+	f.BoolVar(&o.detach, "detach", false, "Return immediately instead of waiting for the jobs that use the secret.")
+	f.BoolVar(&o.json, "json", false, "Print the API response as JSON and return immediately.")
+	timeoutVar(f, &o.timeout, ", or longer while a deployment is in progress")
+}
+
+func readSecret(s *session, name string) (value []byte, err error) {
+	if terminal, ok := terminalOf(s.Stdin); ok {
+		value, err = promptSecret(terminal, s.Stderr, fmt.Sprintf("Value for %s: ", name))
+	} else {
+		value, err = io.ReadAll(io.LimitReader(s.Stdin, api.MaxSecretSize+1))
+	}
+	if err != nil {
+		return nil, plainPathError(err)
+	}
+	if len(value) > 0 && bytes.IndexByte(value, '\n') == len(value)-1 {
+		fmt.Fprintln(s.Stderr, "Note: the value ends with a newline. To leave it out, use printf instead of echo")
+	}
+	return value, api.CheckSecretValue(value)
+}
+
+// promptSecret reads one line without echoing it. It uses raw mode, so that Ctrl-C doesn't leave echo turned off.
+func promptSecret(terminal *os.File, out io.Writer, prompt string) ([]byte, error) {
+	before, err := term.MakeRaw(int(terminal.Fd()))
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = term.Restore(int(terminal.Fd()), before) }()
+	fmt.Fprint(out, prompt)
+	defer fmt.Fprint(out, "\r\n")
+	const ctrlC, ctrlD, ctrlU, backspace = 3, 4, 21, 127
+	var line []rune
+	in := bufio.NewReaderSize(terminal, api.MaxSecretSize)
+	for len(line) <= api.MaxSecretSize {
+		switch r, _, err := in.ReadRune(); {
+		case err != nil:
+			return nil, err
+		case r == ctrlC || r == ctrlD:
+			return nil, context.Canceled
+		case (r == '\r' || r == '\n') && in.Buffered() > 1:
+			return nil, errors.New("the prompt accepts only one line. Pass longer values on standard input")
+		case r == '\r' || r == '\n':
+			return []byte(string(line)), nil
+		case r == backspace || r == '\b':
+			line = line[:max(0, len(line)-1)]
+		case r == ctrlU:
+			line = nil
+		default:
+			line = append(line, r)
+		}
+	}
+	return []byte(string(line)), nil
+}
+
+// changeSecret submits a change to a secret and waits for the jobs that roll it out.
+func changeSecret(ctx context.Context, s *session, o *runFlags, action, name string,
+	change func(context.Context, api.Cluster, api.WriteMeta) (*api.SecretChange, error)) error {
+	cluster, err := s.cluster()
+	if err != nil {
+		return err
+	}
+	c, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.SecretChange, error) {
+		return change(ctx, cluster, w)
+	})
+	if err != nil {
+		return failed(err, "%s secret %q", action, name)
+	}
+	if done, err := (&readFlags{json: o.json}).emit(s, c); done {
+		return err
+	}
+	text := fmt.Sprintf("Stored secret %q version %d", c.Name, c.Version)
+	if !c.Changed {
+		text = fmt.Sprintf("Secret %q already has this value (version %d)", c.Name, c.Version)
+	}
+	var jobs []string
+	for _, j := range c.Jobs {
+		jobs = append(jobs, j.Name)
+	}
+	if len(jobs) > 0 {
+		text += ". Rolling it out to " + api.FirstOf(jobs, 5)
+	}
+	s.print(printable(text) + "\n")
+	if o.detach || len(jobs) == 0 {
+		return nil
+	}
+	o.reverts = true
+	if err = waitForRun(ctx, s, cluster, o, &c.Registered); errors.Is(err, exitCode(exitNotPlaced)) {
+		s.print(fmt.Sprintf("\nThe next 'cube task run' will also use version %d of the secret.\n"+
+			"To undo the change: cube secret revert %s\n", c.Version, printable(s.hintName(c.Name))))
+	}
+	return err
+}

@@ -1,0 +1,44 @@
+package command
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"cube/api"
+)
+
+// secretRecorder is a cluster that records the last secret that was set.
+type secretRecorder struct {
+	api.Cluster
+	stored string
+}
+
+func (r *secretRecorder) SetSecret(_ context.Context, name string, value []byte,
+	_ api.WriteMeta) (*api.SecretChange, error) {
+	r.stored = name + "=" + string(value)
+	return &api.SecretChange{Name: name, Version: 1, Changed: true}, nil
+}
+
+func TestSecretSetInput(t *testing.T) {
+	for _, c := range []struct{ args, stdin, stored, says string }{
+		{"shop:tls.key", "\x00a\nb\n", "shop:tls.key=\x00a\nb\n", `Stored secret "shop:tls.key" version 1`},
+		{"-namespace shop DB_URL", "hunter2\n", "shop:DB_URL=hunter2\n", "ends with a newline"},
+		{"-namespace blog shop:db", "x", "", "-namespace is set to blog"},
+		{"db hunter2", "x", "", "cannot be an argument"},
+		{"shop:db=hunter2", "x", "", "cannot be an argument"},
+		{"../db", "x", "", "invalid secret name"},
+		{"db", "", "", "the value is empty"},
+		{"db", strings.Repeat("x", api.MaxSecretSize+1), "", "must not exceed 64 KiB"},
+	} {
+		var out strings.Builder
+		cluster, m := &secretRecorder{}, newMeta(strings.NewReader(c.stdin), &out, &out)
+		m.Getenv = func(string) string { return "" }
+		m.Connect = func(string) (api.Cluster, error) { return cluster, nil }
+		code := newSecretSet(m).Run(strings.Fields(c.args))
+		if cluster.stored != c.stored || (code == exitOK) != (c.stored != "") ||
+			!strings.Contains(out.String(), c.says) || strings.Contains(out.String(), "hunter2") {
+			t.Errorf("%s: stored %q, exit code %d, output:\n%s", c.args, cluster.stored, code, &out)
+		}
+	}
+}

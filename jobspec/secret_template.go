@@ -1,0 +1,82 @@
+package jobspec
+
+import (
+	"errors"
+
+	"github.com/hashicorp/hcl/v2/hclsyntax"
+	"github.com/zclconf/go-cty/cty"
+	"github.com/zclconf/go-cty/cty/function"
+
+	"cube/api"
+)
+
+// secretFunction implements secret("name"). It returns a placeholder, because only the node gets the value.
+func secretFunction() function.Function {
+	return function.New(&function.Spec{
+		Params: []function.Parameter{{Name: "name", Type: cty.String, AllowMarked: true}},
+		Type:   function.StaticReturnType(cty.String),
+		Impl: func(args []cty.Value, _ cty.Type) (cty.Value, error) {
+			if args[0].HasMark(sensitive{}) {
+				return cty.NilVal, errors.New("the name of a secret cannot be sensitive")
+			}
+			name, _ := args[0].Unmark()
+			return cty.StringVal(api.SecretPlaceholder(name.AsString())), api.CheckSecretReference(name.AsString())
+		},
+	})
+}
+
+// deferSecret applies the rules for runtime names to a call to secret().
+func (e *expression) deferSecret(call *hclsyntax.FunctionCallExpr) {
+	e.runtime, e.secret = true, true
+	if e.opaque > 0 {
+		e.addf(call.Range(), "a secret is only known when an instance starts, so it cannot be compared or transformed")
+	}
+}
+
+// readTemplates reads the secret and template blocks of a task, sidecar or hook. t provides the driver and the mounts.
+func (p *parser) readTemplates(b *body, t *api.Task) (list []api.Template) {
+	// add reads the keys that both blocks have. pathKey is the block's name for the destination.
+	add := func(r *body, f api.Template, pathKey string) {
+		r.text("change_mode", &f.ChangeMode)
+		r.text("change_signal", &f.ChangeSignal)
+		if r.finish(); r.hasErrors() {
+			return
+		}
+		// The list is checked again with the task. Comparing only the first few keeps a huge file from being slow.
+		const compared = 64
+		var fault *api.FieldError
+		if errors.As(t.CheckTemplate(f, list[:min(len(list), compared)]), &fault) {
+			if fault.Path[0] == "destination" {
+				fault.Path[0] = pathKey
+			}
+			r.reportError(fault, 0)
+		}
+		list = append(list, f)
+	}
+	b.each("secret", 1, func(r *body) {
+		name := r.block.Labels[0]
+		if err := api.CheckSecretReference(name); err != nil {
+			p.addf(r.block.DefRange(), "%s", err)
+		}
+		f := api.Template{Destination: api.SecretsDirectory + "/" + name, Data: api.SecretPlaceholder(name)}
+		if r.text("file", &f.Destination) && !f.InSecretsDirectory() {
+			p.addf(r.attr("file").Expr.Range(), "file must be a path in %s, got %.80q", api.SecretsDirectory,
+				f.Destination)
+		}
+		add(r, f, "file")
+	})
+	b.each("template", 0, func(r *body) {
+		var f api.Template
+		r.text("destination", &f.Destination)
+		if v, _, ok := r.typed("data", cty.String, runtimeNames|sensitiveValues); ok {
+			f.Sensitive = v.IsMarked()
+			v, _ = v.Unmark()
+			f.Data = v.AsString()
+		}
+		if r.attr("data") == nil || r.attr("destination") == nil {
+			p.addf(r.block.DefRange(), "template requires data and destination")
+		}
+		add(r, f, "destination")
+	})
+	return list
+}
