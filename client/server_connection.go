@@ -87,14 +87,13 @@ func (l *link) run(ctx context.Context) {
 			l.logError("", errors.New("no known servers"))
 		}
 		for _, addr := range servers {
-			start := time.Now()
-			err := l.serve(ctx, addr)
+			lasted, err := l.serve(ctx, addr)
 			if ctx.Err() != nil {
 				return
 			}
 			lastTried = addr
 			l.logError(addr, err)
-			if time.Since(start) >= stableSession {
+			if lasted >= stableSession {
 				failures = 0
 				break // start over with the full server list
 			}
@@ -103,15 +102,16 @@ func (l *link) run(ctx context.Context) {
 	}
 }
 
-// serve runs a session with the server at addr and returns the error that ended it.
-func (l *link) serve(ctx context.Context, addr string) error {
+// serve runs a session with the server at addr and returns its duration and the error that ended it.
+func (l *link) serve(ctx context.Context, addr string) (time.Duration, error) {
 	dial, cancel := context.WithTimeout(ctx, connectTimeout)
 	conn, err := l.c.cfg.Connect(dial, addr, Hello{NodeID: l.c.id, Name: l.c.cfg.Name, Incarnation: l.c.incarnation,
 		ClusterID: l.clusterState().Cluster})
 	cancel()
 	if err != nil {
-		return err
+		return 0, err
 	}
+	start := time.Now()
 	s := &session{link: l, conn: conn, addr: addr, stayUntil: newStayUntil()}
 	l.setConn(conn)
 	err = s.run(ctx)
@@ -122,7 +122,7 @@ func (l *link) serve(ctx context.Context, addr string) error {
 	if e := conn.Close(); err == nil {
 		err = e
 	}
-	return err
+	return time.Since(start), err
 }
 
 // logError logs why the client is not connected. Repeated errors are only logged at debug level.

@@ -14,11 +14,15 @@ var (
 	errLeaderBusy = errors.New("the leader is offloading its nodes to other servers")
 )
 
+// maxGossipCandidates keeps a compromised node from burying the real servers under made-up ones.
+const maxGossipCandidates = 3
+
 // candidates returns a shuffled list of servers to try. Servers discovered through gossip come first, followed by those
 // from earlier sessions. The address passed as an argument is placed last.
 func (l *link) candidates(avoid string) []string {
 	out := slices.Clone(l.c.cfg.Servers())
 	rand.Shuffle(len(out), func(i, j int) { out[i], out[j] = out[j], out[i] })
+	out = out[:min(len(out), maxGossipCandidates)]
 	known := slices.Clone(l.clusterState().Servers)
 	rand.Shuffle(len(known), func(i, j int) { known[i], known[j] = known[j], known[i] })
 	for _, s := range known {
