@@ -13,6 +13,11 @@ import (
 // forwards hundreds when all of its nodes register at once.
 const maxIncomingCalls = 8192
 
+const (
+	callOverhead    = 8 << 10 // bytes for the goroutine that handles a call
+	maxPendingPongs = 8
+)
+
 // CallFunc handles an RPC. The request and response formats depend on the method. Errors are delivered to the caller as
 // *api.Error.
 type CallFunc = func(ctx context.Context, method string, body []byte) ([]byte, error)
@@ -70,11 +75,15 @@ func (s *Session) handleResponse(kind byte, number uint32, body []byte) {
 }
 
 // handleCall runs the handler for an incoming call in a new goroutine, which Serve waits for.
-func (s *Session) handleCall(base context.Context, call CallFunc, number uint32, body []byte) error {
+func (s *Session) handleCall(base context.Context, h Handler, number uint32, body []byte) error {
 	if len(body) == 0 || len(body) < 1+int(body[0]) {
 		return fmt.Errorf("%w: incomplete call", errProtocol)
 	}
 	method, body := string(body[1:1+int(body[0])]), body[1+int(body[0]):]
+	size := int64(len(body) + callOverhead)
+	if h.MaxCallBytes > 0 && s.callBytes.Load()+size > h.MaxCallBytes {
+		return fmt.Errorf("%w: its unanswered calls exceed %d bytes", errProtocol, h.MaxCallBytes)
+	}
 	ctx, cancel := context.WithCancel(base)
 	switch err := s.incoming.start(number, cancel); {
 	case errors.Is(err, errProtocol):
@@ -85,9 +94,11 @@ func (s *Session) handleCall(base context.Context, call CallFunc, number uint32,
 		s.calls.Go(func() { _ = s.write(errorFrame(number, err)) }) // write closes the session on error
 		return nil
 	}
+	s.callBytes.Add(size)
 	s.calls.Go(func() {
+		defer s.callBytes.Add(-size)
 		defer cancel()
-		out, err := safeCall(ctx, call, method, body)
+		out, err := safeCall(ctx, h.Call, method, body)
 		if s.incoming.stop(number); ctx.Err() != nil {
 			return // the call was canceled
 		}

@@ -29,6 +29,8 @@ type Session struct {
 	outgoing  outgoingCalls
 	incoming  incomingCalls
 	calls     sync.WaitGroup // This WaitGroup tracks the goroutines that handle calls and pings.
+	callBytes atomic.Int64   // see Handler.MaxCallBytes
+	pongs     atomic.Int32   // number of pongs waiting to be written
 	keepalive keepalive
 	streams   streams
 
@@ -43,6 +45,8 @@ type Session struct {
 type Handler struct {
 	Call CallFunc
 	HTTP http.Handler
+	// MaxCallBytes limits the memory held by unanswered calls. If the peer exceeds it, the session ends.
+	MaxCallBytes int64
 	// PingInterval returns how long the session can be idle before the accepting side sends a ping. It is called for
 	// each ping, and the result is clamped to between 1 and 15 seconds. The default is 1 second.
 	PingInterval func() time.Duration
@@ -90,7 +94,7 @@ func (s *Session) read(base context.Context, h Handler) error {
 		}
 		switch kind {
 		case frameCall:
-			err = s.handleCall(base, h.Call, number, body)
+			err = s.handleCall(base, h, number, body)
 		case frameResponse, frameError:
 			s.handleResponse(kind, number, body)
 		case frameCancel:
@@ -101,7 +105,7 @@ func (s *Session) read(base context.Context, h Handler) error {
 			}
 			// Never write from the read loop. If both sides blocked in a write, neither would read and they would
 			// deadlock.
-			s.calls.Go(func() { _ = s.write(frame(framePong, 0)) })
+			s.pong()
 		case framePong:
 		case frameMux:
 			err = s.streams.deliver(body)
@@ -112,6 +116,18 @@ func (s *Session) read(base context.Context, h Handler) error {
 			return err
 		}
 	}
+}
+
+// pong answers a ping in the background. A peer that floods this side with pings doesn't get an answer to each one.
+func (s *Session) pong() {
+	if s.pongs.Load() >= maxPendingPongs {
+		return
+	}
+	s.pongs.Add(1)
+	s.calls.Go(func() {
+		defer s.pongs.Add(-1)
+		_ = s.write(frame(framePong, 0))
+	})
 }
 
 // timedReader reads from the connection and records when data arrives.
