@@ -109,6 +109,9 @@ func (a *Agent) retryJoin(ctx context.Context, c *identity.Credentials, attempt 
 		switch {
 		case ctx.Err() != nil:
 			return nil
+		case errors.Is(err, identity.ErrNotSaved):
+			a.logger.Error("this machine may have to join again after a restart", "error", err)
+			fallthrough
 		case err == nil:
 			a.joined(c)
 			return nil

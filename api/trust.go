@@ -41,7 +41,9 @@ type MemberKey struct {
 	ClusterKey []byte `json:",omitempty"` // the cluster key, encrypted for PublicKey; servers only
 	AcceptedBy string
 	AcceptedAt time.Time
-	Revoked    bool `json:",omitempty"`
+	// Leaving marks a server that is to be removed from Raft and then revoked. Until then, its vote may be needed.
+	Leaving bool `json:",omitempty"`
+	Revoked bool `json:",omitempty"`
 }
 
 // TrustStatus describes the cluster's root and members. It contains no secrets.

@@ -1112,6 +1112,9 @@ func (c *fakeCluster) RemovePeer(_ context.Context, id string, w api.WriteMeta) 
 	if err := c.begin("RemovePeer", api.Query{}); err != nil {
 		return err
 	}
+	if !slices.ContainsFunc(c.peers, func(p api.RaftPeer) bool { return p.ID == id }) {
+		return api.Errorf(api.CodeNotFound, "no Raft peer matches %q", id)
+	}
 	c.do(func() {
 		c.requests[w.RequestID] = w
 		c.peers = slices.DeleteFunc(c.peers, func(p api.RaftPeer) bool { return p.ID == id })

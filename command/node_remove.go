@@ -18,7 +18,7 @@ func newNodeRemove(m *Meta) *command {
 Removes a node from the cluster, along with the records of its instances. The machine is disconnected and can only
 rejoin as a new node, with -new-identity. Nothing is deleted on the machine.
 
-If a new node has the same name as the old one, this command removes the old one.
+If a new node has the same name as the old one, this command removes the old one. With -force, use the ID.
 
 To retire a running machine, drain it first. To cut off a compromised machine immediately, use -force. Cube can't
 stop the instances on it after that, and starts new ones on other nodes.`,

@@ -59,6 +59,9 @@ a running server, use 'cube server leave'.`,
 				return failed(err, "listing Raft peers")
 			}
 			id, err := resolvePeer(peers, args[0])
+			if api.CodeOf(err) == api.CodeNotFound { // the server may have been accepted but never become a peer
+				id, err = args[0], nil
+			}
 			if err != nil {
 				return failed(err, "removing server %q", args[0])
 			}
@@ -69,6 +72,8 @@ a running server, use 'cube server leave'.`,
 				return failed(err, "removing server %q", args[0])
 			}
 			fmt.Fprintf(s.Stdout, "Removed server %s\n", printable(id))
+			s.print("Its disk still holds the cluster's keys. If someone else could get them, run " +
+				"'cube operator trust rotate' and change your secrets.\n")
 			return nil
 		},
 	}

@@ -158,7 +158,7 @@ func (s *state) dispatch(c *Command) Result {
 	case *AcceptMember:
 		return s.acceptMember(b, c.Who)
 	case *RevokeMember:
-		return s.revokeMember(b.ID)
+		return s.revokeMember(b)
 	case *InviteMachines:
 		return s.inviteMachines(b)
 	case *RevokeNodeInvitation:

@@ -39,7 +39,7 @@ func (s *state) removeNode(b *RemoveNode) Result {
 		}
 	}
 	s.deleteNode(n)
-	return s.revokeMember(n.id)
+	return s.revokeMember(&RevokeMember{ID: n.id})
 }
 
 // checkUnneeded returns an error if removing the node is unsafe. This is the case if the node may still be running

@@ -88,15 +88,20 @@ func (s *state) acceptMember(b *AcceptMember, who string) Result {
 }
 
 // RevokeMember revokes a machine's key for good. It does nothing if the ID is unknown.
-type RevokeMember struct{ ID string }
+type RevokeMember struct {
+	ID    string
+	Later bool `json:",omitempty"` // only set api.MemberKey.Leaving
+}
 
 func (*RevokeMember) kind() Kind { return kindRevokeMember }
 
-func (s *state) revokeMember(id string) Result {
-	if old := s.trust.member(id); old != nil {
+func (s *state) revokeMember(b *RevokeMember) Result {
+	if old := s.trust.member(b.ID); old != nil && !old.Revoked {
 		m := *old
-		m.Revoked = true
-		m.ClusterKey = nil
+		if m.Leaving = b.Later; !m.Leaving {
+			m.Revoked = true
+			m.ClusterKey = nil
+		}
 		s.trust.setMember(&m)
 		s.touch(WatchKey{Table: TableTrust})
 	}

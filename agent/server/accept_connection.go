@@ -14,6 +14,12 @@ import (
 	"cube/internal/signal"
 )
 
+// These limits keep a compromised node from using up a server's memory.
+const (
+	maxNodeSessions  = 8        // a node needs one, but broken connections take a while to time out
+	maxNodeCallBytes = 16 << 20 // three times the size of the largest inventory
+)
+
 // accept accepts connections until ctx is done, then waits for all open connections to close.
 func (s *Server) accept(ctx context.Context, handler session.Handler) error {
 	stop := context.AfterFunc(ctx, func() { s.cfg.Listener.Close() })
@@ -73,6 +79,10 @@ func (s *Server) serveMember(ctx context.Context, conn *identity.Conn, handler s
 	}
 	member := &memberConn{Conn: conn, session: in.Session, renewal: newRenewal(conn.Peer.Version, conn.Peer.Expires)}
 	defer s.memberConns.add(member)()
+	if conn.Peer.Role == api.RoleClient && s.memberConns.count(conn.Peer.ID) > maxNodeSessions {
+		conn.Close()
+		return
+	}
 	s.checkConnection(ctx, member) // the member may have been revoked during the handshake
 	if in.Conn != nil {
 		s.stream.Deliver(in.Conn)
@@ -83,9 +93,10 @@ func (s *Server) serveMember(ctx context.Context, conn *identity.Conn, handler s
 		remove := s.registry.Add(in.Hello.Sender, in.Hello.Incarnation, in.Session)
 		defer remove()
 		defer s.cursors.Remove(in.Hello.Sender, in.Hello.Incarnation)
+		handler.MaxCallBytes = maxNodeCallBytes
 		handler.PingInterval = s.registry.PingInterval
 	} else {
-		handler = member.unlessRevoked(handler)
+		handler = s.onlyFromPeer(conn.Peer.ID, handler)
 	}
 	err = in.Session.Serve(ctx, handler)
 	s.logger.Debug("session ended", "role", in.Hello.Role, "from", in.Hello.Sender, "reason", err)

@@ -21,6 +21,10 @@ func (s *Server) maybeBootstrap(ctx context.Context) error {
 		gossip := s.roster.Changed.Wait()
 		self := api.Member{ID: s.cfg.ID, Name: s.cfg.Name, RPCAddr: s.cfg.Advertise, Expect: s.cfg.BootstrapExpect}
 		peers, reason := members.BootstrapPeers(self, s.cfg.Joining, s.roster.Servers())
+		if s.cfg.Credentials.Joined() {
+			// This server has been accepted into a cluster, and its gossip could now come from any node.
+			peers, reason = nil, "waiting for the leader to add this server to the cluster"
+		}
 		if len(peers) != 1 && s.refusedByAny(ctx) {
 			peers, reason = nil, "waiting until all servers run compatible builds of Cube"
 		}

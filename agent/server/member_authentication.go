@@ -100,9 +100,19 @@ func (s *Server) authenticateServer(p identity.Peer) error {
 // checkInConfiguration refuses servers that are not in the Raft configuration, unless this server has no leader. In
 // that case, its configuration may be out of date.
 func (s *Server) checkInConfiguration(id string) error {
-	if _, leader := s.node.LeaderWithID(); leader == "" || string(leader) == id || s.inConfiguration(id) {
+	if _, leader := s.node.LeaderWithID(); leader == "" || s.isPeer(id) {
 		return nil
 	}
+	return notPeer(id)
+}
+
+// isPeer includes the leader, because a new server hears from it before it receives the configuration.
+func (s *Server) isPeer(id string) bool {
+	_, leader := s.node.LeaderWithID()
+	return string(leader) == id || s.inConfiguration(id)
+}
+
+func notPeer(id string) error {
 	return api.Errorf(api.CodeForbidden, "server %.8s is not in the cluster's Raft configuration", id)
 }
 

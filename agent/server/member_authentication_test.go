@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"cube/agent/server/members"
 	"cube/api"
 	"cube/api/rest"
+	"cube/fsm"
 	"cube/internal/identity"
 	"cube/internal/memnet"
 	"cube/internal/session"
@@ -140,5 +142,73 @@ func TestAttackRemovedServer(t *testing.T) {
 			t.Error("a removed server can still use its session")
 		}
 		wantCode(t, leader.sayHello(removed.cfg.Credentials, session.Hello{Protocol: session.Raft}), api.CodeForbidden)
+	})
+}
+
+// TestAttackStolenRoot uses a copy of the root key to connect as a new server while there is no leader.
+func TestAttackStolenRoot(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := newCluster(t)
+		servers := c.three()
+		leader, forged := leaderOf(servers...), c.credentials("forged")
+		k, _ := leader.keys()
+		issued, err := k.issue(&api.MemberKey{ID: forged.Self().ID, Role: api.RoleServer,
+			PublicKey: forged.Self().PublicKey})
+		wantCode(t, errors.Join(err, forged.Install(issued)), "")
+		thief := c.start(9, "forged", t.TempDir(), nil)
+		c.net.Partition([]string{leader.ip, thief.ip})
+		time.Sleep(10 * time.Second)
+		if len(thief.node.Servers()) > 0 {
+			t.Error("a server with a certificate founded a cluster of its own")
+		}
+		open, err := thief.peers.get(t.Context(), leader.cfg.ID)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, _, err := rest.NewTransportClient(open.Transport()).ListJobs(t.Context(),
+			api.Query{Stale: true}); err == nil {
+			t.Error("an unknown server can make requests")
+		}
+		c.net.Heal()
+		time.Sleep(3 * memberCheckInterval)
+		if open.Err() == nil {
+			t.Error("the session outlived the election")
+		}
+	})
+}
+
+func TestInterruptedRemovalIsFinished(t *testing.T) {
+	for _, later := range []bool{true, false} {
+		memnet.Bubble(t, func(t *testing.T) {
+			servers := newCluster(t).three()
+			leader := leaderOf(servers...)
+			id := successors(servers, leader)[0].cfg.ID
+			_, err := leader.proposer.apply(&fsm.RevokeMember{ID: id, Later: later}, origin{})
+			wantCode(t, err, "")
+			leader.until("removed and revoked", func(s *fsm.Snapshot) bool {
+				return s.MemberKey(id).Revoked && !leader.inConfiguration(id)
+			})
+		})
+	}
+}
+
+func TestAttackGreedyNode(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := newCluster(t)
+		m, n := leaderOf(c.start(1, "s1", t.TempDir(), nil)), c.node(1)
+		n.connect(m)
+		n.row.Meta = map[string]string{"filler": strings.Repeat("x", maxNodeBytes)}
+		_, err := n.dispatcher().Register(t.Context(), &api.Registration{Node: &n.row})
+		wantCode(t, err, api.CodeTooLarge)
+		_, err = n.session.Call(t.Context(), "report", make([]byte, maxNodeCallBytes))
+		wantCode(t, err, api.CodeUnavailable)
+		for range 2 * maxNodeSessions {
+			n.row.Incarnation++
+			n.connect(m)
+		}
+		time.Sleep(time.Second)
+		if got := m.memberConns.count(n.row.ID); got > maxNodeSessions {
+			t.Errorf("one node has %d sessions", got)
+		}
 	})
 }

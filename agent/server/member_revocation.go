@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"net/http"
@@ -34,6 +35,7 @@ type memberConn struct {
 type memberConns struct {
 	mu    sync.Mutex
 	all   map[*memberConn]struct{}
+	byID  map[string]int // number of connections
 	tasks sync.WaitGroup // goroutines started by checkConnection
 }
 
@@ -42,13 +44,24 @@ func (m *memberConns) add(c *memberConn) (remove func()) {
 	defer m.mu.Unlock()
 	if m.all == nil {
 		m.all = map[*memberConn]struct{}{}
+		m.byID = map[string]int{}
 	}
+	m.byID[c.Peer.ID]++
 	m.all[c] = struct{}{}
 	return func() {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		delete(m.all, c)
+		if m.byID[c.Peer.ID]--; m.byID[c.Peer.ID] == 0 {
+			delete(m.byID, c.Peer.ID)
+		}
 	}
+}
+
+func (m *memberConns) count(id string) int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.byID[id]
 }
 
 func (m *memberConns) list() []*memberConn {
@@ -83,14 +96,17 @@ func (s *Server) watchMembers(ctx context.Context) error {
 // checkConnection disconnects the member if it has been revoked, and otherwise renews its certificate if necessary.
 func (s *Server) checkConnection(ctx context.Context, c *memberConn) {
 	m, err := s.memberWithKey(c.Peer.Role, c.Peer.ID, c.Peer.PublicKey)
+	if m == nil && c.Peer.Role == api.RoleServer { // it may have been let in while there was no leader
+		err = cmp.Or(s.authenticateServer(c.Peer), s.checkInConfiguration(c.Peer.ID))
+	}
 	switch {
 	case c.Peer.Role == api.RoleClient && m != nil:
 		s.renewClientCertificate(ctx, c)
 	case c.Peer.Role == api.RoleClient, err != nil && c.session == nil:
 		c.Close()
 	case err != nil && !c.revoked.Swap(true):
-		// A server that is leaving still waits for the response to that request. Refuse new requests right away, but
-		// keep the session open for as long as it may wait.
+		// A server that is leaving still waits for the response to that request. Keep the session open for as long as
+		// it may wait. New requests are refused by onlyFromPeer.
 		s.memberConns.tasks.Go(func() {
 			signal.Wait(ctx, c.Closed(), time.Now().Add(leaveTimeout))
 			c.Close()
@@ -98,18 +114,19 @@ func (s *Server) checkConnection(ctx context.Context, c *memberConn) {
 	}
 }
 
-// unlessRevoked wraps a server session's handler so that it refuses requests once that server has been revoked.
-func (c *memberConn) unlessRevoked(next session.Handler) session.Handler {
+// onlyFromPeer wraps the handler of a session with the given server. Servers can do anything, so each request checks
+// that the sender is still part of the cluster.
+func (s *Server) onlyFromPeer(id string, next session.Handler) session.Handler {
 	h := next
 	h.Call = func(ctx context.Context, method string, body []byte) ([]byte, error) {
-		if c.revoked.Load() {
-			return nil, revokedError(c.Peer.Role)
+		if !s.isPeer(id) {
+			return nil, notPeer(id)
 		}
 		return next.Call(ctx, method, body)
 	}
 	h.HTTP = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if c.revoked.Load() {
-			http.Error(w, revokedError(c.Peer.Role).Error(), http.StatusForbidden)
+		if !s.isPeer(id) {
+			http.Error(w, notPeer(id).Error(), http.StatusForbidden)
 			return
 		}
 		next.HTTP.ServeHTTP(w, r)

@@ -100,11 +100,14 @@ func (s *Server) RemoveNode(_ context.Context, id string, r api.NodeRemoval, w a
 		return nil, err
 	}
 	snapshot := s.machine.Snapshot()
-	n, err := s.findNodeToRemove(snapshot, id)
+	n, err := s.findNodeToRemove(snapshot, id, r.Force)
 	if api.CodeOf(err) == api.CodeNotFound {
-		// A node that has been offline for long is no longer listed, but it still has its key.
-		if m, keyErr := s.findMemberKey(api.RoleClient, id); keyErr == nil && snapshot.Node(m.ID) == nil {
-			return &api.NodeView{Node: api.Node{ID: m.ID, Name: m.Name, Status: api.NodeDown}}, s.revokeMember(m.ID, w)
+		// The node may have changed its name, or may have been offline for so long that only its key is left.
+		if m, keyErr := s.findMemberKey(api.RoleClient, id); keyErr == nil {
+			if n, err = snapshot.Node(m.ID), nil; n == nil {
+				gone := api.Node{ID: m.ID, Name: m.Name, Status: api.NodeDown}
+				return &api.NodeView{Node: gone}, s.revokeMember(m.ID, w)
+			}
 		}
 	}
 	if err != nil {

@@ -16,10 +16,11 @@ func (s *Server) findNode(snapshot *fsm.Snapshot, text string) (*api.Node, error
 }
 
 // findNodeToRemove is like findNode, except that if several nodes share a name, it picks the node that was replaced.
-func (s *Server) findNodeToRemove(snapshot *fsm.Snapshot, text string) (*api.Node, error) {
+// With force, it does not guess, because the user may be trying to cut off the live one.
+func (s *Server) findNodeToRemove(snapshot *fsm.Snapshot, text string, force bool) (*api.Node, error) {
 	return matchNode(snapshot, text, func(named []*api.Node) []*api.Node {
 		current := s.currentNodes(named)
-		if len(current) == len(named) || current[0].Status == api.NodeDown {
+		if force || len(current) == len(named) || current[0].Status == api.NodeDown {
 			return named
 		}
 		return slices.DeleteFunc(named, func(n *api.Node) bool { return slices.Contains(current, n) })

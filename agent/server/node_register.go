@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"encoding/json"
 	"time"
 
 	"cube/api"
@@ -13,7 +14,8 @@ const (
 	pingTimeout = 3 * time.Second
 
 	maxInventory = 100_000 // maximum number of instances per node
-	nodeIDLength = 32      // hexadecimal digits
+	maxNodeBytes = 1 << 20
+	nodeIDLength = 32 // hexadecimal digits
 )
 
 // Register implements api.Dispatcher. Followers forward the registration to the leader.
@@ -79,6 +81,11 @@ func (s *Server) admitNode(ctx context.Context, l *leadership,
 	directives, clean := reconcileInventory(snapshot, r)
 	if known != nil && known.Status != api.NodeDown && sameNode(known, r.Node) {
 		return snapshot, directives, s.verifyLeadership(ctx, l)
+	}
+	if encoded, _ := json.Marshal(r.Node); len(encoded) > maxNodeBytes {
+		return nil, nil, api.Errorf(api.CodeTooLarge,
+			"the node's attributes, metadata, devices and volumes take up %d bytes; the limit is %d", len(encoded),
+			maxNodeBytes)
 	}
 	c := &fsm.RegisterNode{Node: r.Node, Ready: clean}
 	if known != nil {

@@ -151,7 +151,7 @@ func (s *Server) dialRaft(ctx context.Context, address, id string) (net.Conn, er
 }
 
 // connect opens a TLS connection and checks that the server at the other end has the given ID. If id is empty, any
-// server of this cluster is accepted.
+// server of this cluster is accepted. Raft uses that to tell a server that it has been removed.
 func (s *Server) connect(ctx context.Context, id, address string) (*identity.Conn, error) {
 	conn, err := s.cfg.Dial(ctx, address)
 	if err != nil {
@@ -161,7 +161,11 @@ func (s *Server) connect(ctx context.Context, id, address string) (*identity.Con
 		if id == "" {
 			return s.cfg.Credentials.VerifyServer(p)
 		}
-		if found := identity.ServerID(p.PublicKey); found != id {
+		found := identity.ServerID(p.PublicKey)
+		if m := s.machine.Snapshot().MemberKey(found); m != nil && m.Revoked {
+			return api.Errorf(api.CodeForbidden, "server %s was removed from the cluster", m.Name)
+		}
+		if found != id {
 			return api.Errorf(api.CodeConflict, "the address now belongs to server %.8s instead of %.8s", found, id)
 		}
 		return nil

@@ -21,7 +21,8 @@ const (
 	refusedRetention = time.Minute
 	// maxRefused caps the number of refused clients that are tracked. Without a cap, anyone who can connect to this
 	// server could make the list grow indefinitely.
-	maxRefused = 5000
+	maxRefused         = 5000
+	maxRefusedWarnings = 10 // per refusedRetention
 
 	// HowToJoin tells the operator what to do about a client that belongs to another cluster.
 	HowToJoin = "restore a snapshot of that cluster, or restart the client once with -new-identity, which stops its " +
@@ -35,6 +36,7 @@ type refusedClients struct {
 	mu      sync.Mutex
 	clients map[clientKey]refusal
 	pruned  time.Time
+	logged  int // warnings since the list was pruned
 }
 
 // clientKey identifies a client even after its node ID has changed.
@@ -45,8 +47,8 @@ type refusal struct {
 	at     time.Time
 }
 
-// add records a refused connection attempt and reports whether the client is new to the list.
-func (r *refusedClients) add(c api.RefusedClient, now time.Time) (added bool) {
+// add records a refused connection attempt and reports whether to log it.
+func (r *refusedClients) add(c api.RefusedClient, now time.Time) (log bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.clients == nil {
@@ -55,6 +57,7 @@ func (r *refusedClients) add(c api.RefusedClient, now time.Time) (added bool) {
 	if now.Sub(r.pruned) > refusedRetention {
 		maps.DeleteFunc(r.clients, func(_ clientKey, old refusal) bool { return now.Sub(old.at) > refusedRetention })
 		r.pruned = now
+		r.logged = 0
 	}
 	key := clientKey{c.Name, c.Address}
 	_, known := r.clients[key]
@@ -62,7 +65,10 @@ func (r *refusedClients) add(c api.RefusedClient, now time.Time) (added bool) {
 		return false
 	}
 	r.clients[key] = refusal{c, now}
-	return !known
+	if !known {
+		r.logged++
+	}
+	return !known && r.logged <= maxRefusedWarnings
 }
 
 func (r *refusedClients) remove(name, address string) {

@@ -10,11 +10,12 @@ import (
 
 	"cube/agent/server/members"
 	"cube/api"
+	"cube/fsm"
 	"cube/internal/signal"
 )
 
 // RemovePeer implements api.Operator. id may be a server ID, a unique ID prefix or an address.
-func (s *Server) RemovePeer(ctx context.Context, id string, w api.WriteMeta) error {
+func (s *Server) RemovePeer(_ context.Context, id string, w api.WriteMeta) error {
 	if _, err := s.currentLeadership(); err != nil {
 		return err
 	}
@@ -28,6 +29,7 @@ func (s *Server) RemovePeer(ctx context.Context, id string, w api.WriteMeta) err
 		if m, err := s.findMemberKey(api.RoleServer, id); err == nil && !s.inConfiguration(m.ID) {
 			return s.revokeMember(m.ID, w)
 		}
+		return api.Errorf(api.CodeNotFound, "no Raft peer matches %.40q. Check 'cube operator raft list-peers'", id)
 	}
 	peer, err := resolve("server", id, found, func(p raft.Server) string { return string(p.ID) })
 	if err != nil {
@@ -39,14 +41,17 @@ func (s *Server) RemovePeer(ctx context.Context, id string, w api.WriteMeta) err
 	if err := s.checkQuorumWithout(string(peer.ID)); err != nil {
 		return err
 	}
-	if err := s.recordChange(ctx, about(w, s.serverName(string(peer.ID)), "").Audit); err != nil {
+	// Record the decision first, so that the next leader can finish the removal if this one fails.
+	leaving := &fsm.RevokeMember{ID: string(peer.ID), Later: true}
+	if _, err := s.proposer.apply(leaving, userOrigin(about(w, s.serverName(leaving.ID), ""))); err != nil {
 		return err
 	}
 	if err := s.node.RemoveServer(peer.ID, 0, members.ChangeTimeout).Error(); err != nil {
 		return fmt.Errorf("failed to remove server %s: %w", peer.ID, raftError(err))
 	}
 	s.logger.Info("removed server at operator's request", "server", peer.ID, "address", peer.Address)
-	return s.revokeMember(string(peer.ID), w)
+	_, err = s.proposer.apply(&fsm.RevokeMember{ID: leaving.ID}, loopOrigin("members"))
+	return err
 }
 
 // Leave implements api.Operator. The server transfers leadership and is removed from the cluster by the new leader,

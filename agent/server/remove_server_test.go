@@ -2,6 +2,8 @@ package server
 
 import (
 	"context"
+	"fmt"
+	"strings"
 	"testing"
 
 	"cube/api"
@@ -61,8 +63,10 @@ func TestRemovePeer(t *testing.T) {
 			}
 			<-changed
 		}
-		if !other.removed() {
-			t.Error("the removed server did not notice its removal")
+		// Raft doesn't always deliver the removal. If it didn't, the server finds out when it asks for votes.
+		_, err := other.dialRaft(t.Context(), leader.cfg.Advertise, leader.cfg.ID)
+		if !strings.Contains(fmt.Sprint(err), "this server was removed from the cluster") {
+			t.Errorf("the removed server was not told about its removal: %v", err)
 		}
 		leader.register(job("without", 1))
 	})

@@ -192,3 +192,29 @@ func TestRestoreInNewCluster(t *testing.T) {
 		leaderOf(servers...).register(job("later", 1))
 	})
 }
+
+// TestRestoreNewerSnapshot restores an old snapshot on a new server, and then a newer one.
+func TestRestoreNewerSnapshot(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		gone := newCluster(t)
+		old := leaderOf(gone.start(1, "old", t.TempDir(), nil))
+		revoked := gone.node(1).join(old)
+		monday := old.saved()
+		_, err := old.RotateRoot(t.Context(), api.WriteMeta{})
+		wantCode(t, errors.Join(err, old.revokeMember(revoked.Self().ID, api.WriteMeta{})), "")
+		added := gone.node(2).join(old)
+		key, _ := old.clusterKey()
+
+		m := leaderOf(newCluster(t).start(1, "new", t.TempDir(), nil))
+		first := m.leadership.Load()
+		wantCode(t, m.RestoreSnapshot(t.Context(), bytes.NewReader(monday),
+			api.RestoreOptions{RecoveryKey: key.RecoveryKey()}, api.WriteMeta{}), "")
+		m.leadsAfter(first)
+		for _, snapshot := range [][]byte{old.saved(), monday} {
+			m.restore(snapshot)
+			wantCode(t, m.sayHello(revoked, session.Hello{}), api.CodeForbidden)
+			wantCode(t, m.sayHello(added, session.Hello{}), "")
+			wantCode(t, added.VerifyServer(m.cfg.Credentials.Self()), "")
+		}
+	})
+}

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"errors"
 	"slices"
 	"strings"
@@ -26,7 +27,7 @@ func (s *Server) trustAfterRestore(saved *fsm.Snapshot, o api.RestoreOptions) (*
 	_, err = openKeys(saved, clusterKey)
 	switch {
 	case !errors.Is(err, seal.ErrWrongKey):
-		// The snapshot is from this cluster. Keep the current members, so that the restore can't undo a revocation.
+		mergeTrust(next, saved.TrustState())
 	case o.RecoveryKey != "":
 		if next, clusterKey, err = adoptTrust(saved, current, o.RecoveryKey); err != nil {
 			return nil, nil, err
@@ -46,6 +47,28 @@ func lostWithoutKey(saved *fsm.Snapshot) string {
 		lost += ". You will also lose " + strings.Join(values, " and ")
 	}
 	return lost
+}
+
+// mergeTrust adds what a snapshot of the same cluster knows to the current state, without undoing any revocation. The
+// snapshot can be the newer of the two, for example if an older one was restored first.
+func mergeTrust(current, saved *fsm.TrustState) {
+	if slices.ContainsFunc(saved.Trust.Chain, func(c []byte) bool { return bytes.Equal(c, current.Trust.Chain[0]) }) {
+		saved.Trust.Version, saved.Trust.Gossip = current.Trust.Version, current.Trust.Gossip
+		current.Trust = saved.Trust
+	}
+	position := map[string]int{}
+	for i, m := range current.Members {
+		position[m.ID] = i
+	}
+	for _, m := range saved.Members {
+		switch i, known := position[m.ID]; {
+		case m.Role == api.RoleServer:
+		case !known:
+			current.Members = append(current.Members, m)
+		case m.Revoked:
+			current.Members[i] = m
+		}
+	}
 }
 
 // adoptTrust combines the root and clients of a snapshot with the servers of the current cluster.

@@ -296,7 +296,6 @@ func (v *victim) agents(t *testing.T) {
 		{[]string{"-dev", "-bind", "127.0.9.3", "-http", "127.0.9.3:65536"}, "the port must be between 0 and 65535"},
 		{[]string{"-dev", "-bind", "127.0.9.3", "-http", "x"}, `invalid HTTP address "x" (must be host:port)`},
 		{[]string{"-dev", "-bind", "192.0.2.1"}, "listen on 192.0.2.1:"},
-		{[]string{"-dev", "-bind", "8.8.4.4"}, "8.8.4.4 is a public address and Cube does not encrypt connections yet"},
 		{[]string{"-dev", "-bind", "127.0.9.3", "-name", "a\x1b[2J"}, `name "a\x1b[2J"`},
 		{[]string{"-server", "-bind", "127.0.9.3", "-data-dir", data, "-bootstrap-expect", "-1"},
 			"-bootstrap-expect must be between 1 and 9"},

@@ -17,6 +17,9 @@ import (
 	"cube/internal/signal"
 )
 
+// ErrNotSaved means that new credentials are in use, but could not be written to disk.
+var ErrNotSaved = errors.New("failed to save the new certificate")
+
 // unjoined is the cluster ID in the self-signed certificate that an agent uses until it has joined.
 const unjoined = "none"
 
@@ -66,7 +69,7 @@ func selfSigned(role api.Role, id string, key *ecdsa.PrivateKey) (*Credentials, 
 }
 
 // Install replaces the certificate and the gossip keys, which must come from a verified server. If they can't be saved,
-// Install returns an error but uses them anyway, so that a full disk doesn't disconnect the agent.
+// Install returns ErrNotSaved but uses them anyway, so that a full disk doesn't disconnect the agent.
 func (c *Credentials) Install(m *api.MemberCredentials) error {
 	next := &installed{certificate: tls.Certificate{Certificate: m.Chain, PrivateKey: c.key}}
 	chain, err := x509.ParseCertificates(bytes.Join(m.Chain, nil))
@@ -90,7 +93,9 @@ func (c *Credentials) Install(m *api.MemberCredentials) error {
 
 	c.installing.Lock()
 	defer c.installing.Unlock()
-	err = c.save(next.self.ID, m)
+	if err = c.save(next.self.ID, m); err != nil {
+		err = fmt.Errorf("%w: %w", ErrNotSaved, err)
+	}
 	c.current.Store(next)
 	c.Changed.Notify()
 	return err

@@ -15,6 +15,8 @@ import (
 
 // stub returns fixed answers to nodes.
 type stub struct {
+	api.Peer // nil: nodes don't call these methods
+
 	poll api.PollAnswer
 }
 
@@ -38,16 +40,6 @@ func (s *stub) AllocationSecrets(context.Context, *api.SecretQuery) (*api.Secret
 
 func (s *stub) NeededImages(context.Context, *api.ImageQuery) (*api.ImageAnswer, error) {
 	return &api.ImageAnswer{}, nil
-}
-func (s *stub) Sessions(context.Context, *api.SessionReport) (*api.SessionAnswer, error) {
-	return &api.SessionAnswer{}, nil
-}
-
-func (s *stub) Enroll(context.Context, *api.Registration) (*api.RegistrationAnswer, error) {
-	return &api.RegistrationAnswer{}, nil
-}
-func (s *stub) Deliver(context.Context, *api.ReportBatch) (*api.ReportBatchAnswer, error) {
-	return &api.ReportBatchAnswer{}, nil
 }
 
 func cpu() time.Duration {
@@ -176,8 +168,4 @@ func BenchmarkQuiet(b *testing.B) {
 		s.Close()
 	}
 	over.Wait()
-}
-
-func (*stub) Admit(context.Context, *api.Applicant) (*api.JoinAnswer, error) {
-	return &api.JoinAnswer{}, nil
 }

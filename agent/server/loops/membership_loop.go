@@ -1,6 +1,7 @@
 package loops
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -82,11 +83,12 @@ func (m *Membership) Run(ctx context.Context) error {
 }
 
 func (m *Membership) pass(now time.Time) (wakeup, error) {
-	wake := wakeup{changes: [4]<-chan struct{}{m.Roster.Changed.Wait(), m.unresponsive.changed.Wait()}}
+	wake := wakeup{changes: [4]<-chan struct{}{m.Roster.Changed.Wait(), m.unresponsive.changed.Wait(),
+		m.watch(fsm.TableTrust)}}
 	servers, retry := m.verifiedServers()
 	change, again := m.voters.Next(now, m.ClusterID, m.Node.Servers(), servers, m.unresponsive.get())
 	wake.at = api.Earliest(again, retry)
-	if change == nil {
+	if change = cmp.Or(m.unfinishedRemoval(), change); change == nil {
 		return wake, nil
 	}
 	err := m.apply(*change)
@@ -102,6 +104,22 @@ func (m *Membership) pass(now time.Time) (wakeup, error) {
 	return wake, nil
 }
 
+// unfinishedRemoval returns the change for a server that is leaving, or revoked but still in the configuration.
+func (m *Membership) unfinishedRemoval() *members.Change {
+	config := m.Node.Servers()
+	for key := range m.Machine.Snapshot().MemberKeys() {
+		if key.Role != api.RoleServer || key.ID == m.Self {
+			continue
+		}
+		id := raft.ServerID(key.ID)
+		listed := slices.ContainsFunc(config, func(c raft.Server) bool { return c.ID == id })
+		if key.Revoked && listed || key.Leaving && !key.Revoked {
+			return &members.Change{Server: raft.Server{ID: id}, Remove: true, Reason: "its key is being revoked"}
+		}
+	}
+	return nil
+}
+
 // verifiedServers returns the servers in gossip, except for live ones that can't be verified. Every node has the gossip
 // key, so gossip alone must never add a server or change its address. If retry is set, some server didn't respond.
 func (m *Membership) verifiedServers() (servers []members.MemberState, retry time.Time) {
@@ -111,7 +129,7 @@ func (m *Membership) verifiedServers() (servers []members.MemberState, retry tim
 		switch {
 		case s.Status != api.MemberAlive || s.ID == m.Self:
 			return false
-		case key == nil || key.Role != api.RoleServer || key.Revoked || !m.Compatible(s):
+		case key == nil || key.Role != api.RoleServer || key.Leaving || key.Revoked || !m.Compatible(s):
 			return true
 		case slices.ContainsFunc(config, func(c raft.Server) bool {
 			return string(c.ID) == s.ID && string(c.Address) == s.RPCAddr
@@ -135,6 +153,9 @@ func (m *Membership) apply(c members.Change) error {
 	switch {
 	case c.Remove:
 		what = "removed a server"
+		if err := m.Apply(&fsm.RevokeMember{ID: string(c.Server.ID), Later: true}); err != nil {
+			return err
+		}
 		future = m.Node.RemoveServer(c.Server.ID, 0, members.ChangeTimeout)
 	case c.Server.Suffrage == raft.Voter:
 		what = "added a voter"
