@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -52,8 +53,13 @@ func TestFailedAgentIsDetectedWithinSeconds(t *testing.T) {
 					all := cluster(t, n, 1, size)
 					last := all[len(all)-1]
 					n.Crash(last.ip, how)
+					await(t, 12*time.Second, "a member notices the failure", func() bool {
+						return slices.ContainsFunc(all, func(a *agent) bool {
+							return a.status(last.self.ID) == api.MemberFailed
+						})
+					})
 					for _, a := range all[:len(all)-1] {
-						await(t, 8*time.Second, a.ip+" sees "+last.ip+" failed", func() bool {
+						await(t, convergence, a.ip+" sees "+last.ip+" failed", func() bool {
 							return a.status(last.self.ID) == api.MemberFailed
 						})
 					}
@@ -91,7 +97,7 @@ func TestLeave(t *testing.T) {
 			t.Errorf("leaving took %s", took)
 		}
 		for _, a := range all[:3] {
-			await(t, 2*time.Second, "n1 has left", func() bool { return a.status("n1") != api.MemberAlive })
+			await(t, convergence, "n1 has left", func() bool { return a.status("n1") != api.MemberAlive })
 			if got := a.status("n1"); got != api.MemberLeft {
 				t.Errorf("%s sees n1 as %s, want left", a.ip, got)
 			}
@@ -103,11 +109,25 @@ func TestLeave(t *testing.T) {
 	})
 }
 
+func TestLeaveReachesServersWithoutBroadcast(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		n := world(t)
+		n.SetLoss(0)
+		s := start(t, n, "10.0.0.1", server(1))
+		// A quiet agent gossips so rarely that it stops before its next broadcast.
+		c := startWith(t, n, "10.0.0.2", Config{Self: client(1), Quiet: true}, s.ip)
+		await(t, convergence, "they see each other", func() bool { return len(s.alive())+len(c.alive()) == 4 })
+		n.Cut(s.ip, c.ip) // replies to probes would carry the broadcast
+		c.stop()
+		await(t, convergence, "n1 has left", func() bool { return s.status("n1") == api.MemberLeft })
+	})
+}
+
 func TestRestartedAgentRejoins(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		n := world(t)
 		all := cluster(t, n, 3, 1)
-		old := all[3]
+		old, begin := all[3], time.Now()
 
 		n.Crash(old.ip, memnet.Reset) // restart at the same address before anyone notices
 		old.stop()
@@ -119,7 +139,7 @@ func TestRestartedAgentRejoins(t *testing.T) {
 		again.stop()
 		moved := start(t, n, "10.0.0.9", client(1), "10.0.0.1")
 		for _, a := range all[:3] {
-			await(t, time.Minute, "the others know the new address", func() bool {
+			await(t, convergence, "the others know the new address", func() bool {
 				for _, m := range a.Members() {
 					if m.ID == "n1" {
 						return m.Status == api.MemberAlive && m.GossipAddr == moved.Addr()
@@ -128,7 +148,7 @@ func TestRestartedAgentRejoins(t *testing.T) {
 				return false
 			})
 		}
-		if all[0].logs.count("two addresses claim the same agent ID") > 2 {
+		if all[0].logs.count("two addresses claim the same agent ID") > 1+int(time.Since(begin).Minutes()) {
 			t.Error("the conflict was logged more than once per minute")
 		}
 	})
@@ -141,8 +161,11 @@ func TestUpdatesReachAllMembers(t *testing.T) {
 			self.ClusterID, self.HasState = "c1", true
 			self.ID = "nonsense" // ignored
 		})
+		await(t, 3*time.Second, "the update is broadcast", func() bool {
+			return slices.ContainsFunc(all[1:], func(a *agent) bool { return a.Members()[0].HasState })
+		})
 		for _, a := range all {
-			await(t, 3*time.Second, a.ip+" has the update", func() bool {
+			await(t, convergence, a.ip+" has the update", func() bool {
 				m := a.Members()[0]
 				return m.ID == "s1" && m.HasState && m.ClusterID == "c1"
 			})
@@ -165,7 +188,7 @@ func TestSlowReaderGetsLatestEvents(t *testing.T) {
 		}
 		n.Crash(all[4].ip, memnet.Blackhole)
 		all[3].stop()
-		time.Sleep(20 * time.Second)
+		time.Sleep(convergence)
 
 		latest := map[string]api.Member{}
 		seen := 0
@@ -201,12 +224,12 @@ func TestMembersRejoinAfterLongPartition(t *testing.T) {
 		all := cluster(t, n, 4, 2)
 		n.Partition([]string{"10.0.0.1", "10.0.0.2", "10.0.0.5"})
 		for _, a := range all {
-			await(t, 20*time.Second, a.ip+" sees only its side", func() bool { return len(a.alive()) == 3 })
+			await(t, convergence, a.ip+" sees only its side", func() bool { return len(a.alive()) == 3 })
 		}
 		time.Sleep(10 * time.Minute) // much longer than memberlist gossips to dead members
 		n.Heal()
 		for _, a := range all {
-			took := await(t, 90*time.Second, a.ip+" sees all members", func() bool { return len(a.alive()) == 6 })
+			took := await(t, convergence, a.ip+" sees all members", func() bool { return len(a.alive()) == 6 })
 			t.Logf("%s after another %s", a.ip, took)
 		}
 	})

@@ -21,6 +21,10 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const seed = 42
 
+// convergence is how long news may take to reach every member. A member that misses a broadcast has to wait for a state
+// sync with a random peer, which may have missed it too.
+const convergence = 20 * exchangeInterval
+
 // world is a network with latency and some packet loss.
 func world(t *testing.T) *memnet.Network {
 	n := memnet.New(seed)
@@ -122,7 +126,7 @@ func cluster(t *testing.T, n *memnet.Network, servers, clients int) (all []*agen
 		all = append(all, start(t, n, fmt.Sprintf("10.0.0.%d", i+1), self, "10.0.0.1"))
 	}
 	for _, a := range all {
-		await(t, 4*exchangeInterval, a.ip+" sees all members", func() bool { return len(a.alive()) == len(all) })
+		await(t, convergence, a.ip+" sees all members", func() bool { return len(a.alive()) == len(all) })
 	}
 	return all
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/hashicorp/memberlist"
 )
 
 // Leave tells the other members that this agent is leaving gracefully. It blocks until the message has reached some of
@@ -17,6 +19,10 @@ func (p *Pool) Leave(ctx context.Context) (err error) {
 		alone := p.isAlone()
 		message := leaveMessage{name: memberName(p.self), incarnation: p.incarnation, sent: make(chan struct{})}
 		p.leaveMessages.QueueBroadcast(message)
+		// A broadcast can miss a member, and state syncs don't carry this message, so tell the servers directly too.
+		for _, addr := range p.otherServers() {
+			_ = p.list.SendToAddress(memberlist.Address{Addr: addr}, message.Message()) // best effort
+		}
 		if e := p.list.Leave(timeLeft(ctx)); e != nil {
 			err = fmt.Errorf("failed to leave gossip pool: %w", e)
 		}

@@ -17,7 +17,7 @@ import (
 
 func TestMetaRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		short := rapid.StringN(0, 20, 60)
+		short := rapid.StringN(0, 20, 50) // leaves room for a name of 100 bytes
 		want := api.Member{
 			Role: rapid.SampledFrom([]api.Role{api.RoleServer, api.RoleClient}).Draw(t, "role"), ID: "id",
 			Status:     api.MemberAlive,
