@@ -16,7 +16,7 @@ import (
 // TestMain builds the image for the tests. If there is no engine, the tests fail instead of being skipped, because
 // skipped tests would look as if they had passed.
 func TestMain(m *testing.M) {
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute) // the build cache may be empty
 	defer cancel()
 	if _, err := helloimage.Ensure(ctx); err != nil {
 		os.Stderr.WriteString("these tests need a Docker engine and the Go command: " + err.Error() + "\n")

@@ -39,7 +39,7 @@ func (s *harness) changedImage(c *driver.Config, name string, settings container
 
 func TestSettingsOfTheImage(t *testing.T) {
 	s := newHarness(t)
-	c := s.config(drivertest.Program{IgnoreTerm: true})
+	c := s.config(drivertest.Program{IgnoreTerm: true, Lines: 1})
 	c.Image = s.changedImage(c, "cube-test/settings:1", container.Config{StopSignal: "SIGINT",
 		Healthcheck: &container.HealthConfig{Test: []string{"CMD", "/hello", "-exit-code", "1"},
 			Interval: time.Second}})
@@ -57,6 +57,7 @@ func TestSettingsOfTheImage(t *testing.T) {
 	if i.HostConfig.Init == nil || !*i.HostConfig.Init {
 		t.Error("the container has no init process")
 	}
+	s.reads(h, "out 1") // a signal is lost if it arrives before the init process is ready
 	if err := s.Stop(s.ctx, h, "", 30*time.Second); err != nil {
 		t.Fatal(err)
 	}

@@ -79,7 +79,7 @@ func newHarness(t *testing.T) *harness {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	s := &harness{T: t, Driver: d, fault: f, ctx: ctx}
 	t.Cleanup(func() {
 		cancel()
@@ -154,7 +154,7 @@ func TestOneContainerThatHangs(t *testing.T) {
 	t.Parallel()
 	s := newHarness(t)
 	stuck, fine := s.start(drivertest.Program{}), s.start(drivertest.Program{})
-	s.call = 300 * time.Millisecond
+	s.call = 5 * time.Second // also applies to the calls that must succeed
 	s.fault.inspect = func(ctx context.Context, id string) error {
 		if id == stuck.Data {
 			<-ctx.Done()
@@ -277,12 +277,7 @@ func TestPortTaken(t *testing.T) {
 	}
 	defer l.Close()
 	port := l.Addr().(*net.TCPAddr).Port
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	other := free.Addr().(*net.TCPAddr).Port
-	free.Close()
+	other := drivertest.FreePort(t)
 	c := s.config(drivertest.Program{})
 	c.Ports = []api.PortBinding{{Label: "free", Host: other, To: 80}, {Label: "taken", Host: port, To: 8080}}
 	_, _, err = s.Start(s.ctx, c, func(string) {})

@@ -81,7 +81,7 @@ type Harness struct {
 }
 
 // testTimeout is the timeout for each test. It is generous because test machines can be slow and heavily loaded.
-const testTimeout = 40 * time.Second
+const testTimeout = 3 * time.Minute
 
 // Run runs all tests.
 func Run(t *testing.T, h Harness) {

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"runtime"
 	"strings"
@@ -225,7 +224,7 @@ func surrounding(b *bench) {
 func ports(b *bench) {
 	d := b.driver()
 	c := b.config(Program{})
-	port := b.freePort()
+	port := FreePort(b)
 	c.Ports = []api.PortBinding{{Label: "http", Host: port, To: 8080}}
 	b.h.Configure(c, Program{Serve: true})
 	h, _ := b.start(d, c)
@@ -243,17 +242,6 @@ func ports(b *bench) {
 	if response.StatusCode != http.StatusOK {
 		b.Errorf("unexpected response: %s", response.Status)
 	}
-}
-
-// freePort returns a port that was free a moment ago.
-func (b *bench) freePort() int {
-	b.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port
 }
 
 func outOfMemory(b *bench) {

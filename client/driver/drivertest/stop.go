@@ -156,11 +156,13 @@ func listFilters(b *bench) {
 func watchReports(b *bench) {
 	d := b.driver()
 	e := b.watch(d)
-	three, at := b.start(d, b.config(Program{Ends: true, After: 50 * time.Millisecond, ExitCode: 3}))
+	// Docker may record the start time of a short-lived container after the container has exited.
+	before := time.Now()
+	three, _ := b.start(d, b.config(Program{Ends: true, After: 50 * time.Millisecond, ExitCode: 3}))
 	zero, _ := b.start(d, b.config(Program{Ends: true}))
 	killed, _ := b.start(d, b.config(Program{}))
 	b.stop(d, killed, "SIGKILL", time.Second)
-	if x := e.of(three); x.Code != 3 || x.Signal != 0 || x.OOM || x.FinishedAt.Before(at) {
+	if x := e.of(three); x.Code != 3 || x.Signal != 0 || x.OOM || x.FinishedAt.Before(before) {
 		b.Errorf("exit = %+v, want code 3", x)
 	}
 	if x := e.of(zero); x.Code != 0 || x.Signal != 0 || x.OOM {

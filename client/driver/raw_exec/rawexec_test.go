@@ -35,7 +35,7 @@ func withHello(m *testing.M) int {
 		return 1
 	}
 	defer os.RemoveAll(dir)
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute) // the build cache may be empty
 	defer cancel()
 	path, err := helloimage.Binary(ctx, dir)
 	if err != nil {

@@ -320,8 +320,8 @@ func TestUser(t *testing.T) {
 	}
 }
 
+// TestStartErrors is not parallel, because a concurrent fork could keep its file open for writing ("text file busy").
 func TestStartErrors(t *testing.T) {
-	t.Parallel()
 	s := newHarness(t)
 	text := filepath.Join(t.TempDir(), "text")
 	if err := os.WriteFile(text, []byte("no program"), 0o700); err != nil {
