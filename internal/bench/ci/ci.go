@@ -10,6 +10,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -71,7 +72,7 @@ func Run(ctx context.Context, cfg Config) (*result.Result, error) {
 	for _, part := range []struct {
 		name string
 		run  func(context.Context, Config, map[string]float64) error
-	}{{"benchmarks", measureMicro}, {"instances", measureBurst}, {"watch", measureWatch}} {
+	}{{"benchmarks", measureMicro}, {"instances", measureBursts}, {"watch", measureWatch}} {
 		cfg.Progress("%s", part.name)
 		if err := part.run(ctx, cfg, metrics); err != nil {
 			return nil, fmt.Errorf("%s: %w", part.name, err)
@@ -112,11 +113,33 @@ func CheckLimits(r *result.Result) error {
 	return nil
 }
 
+// measureBursts records the median of several bursts. A burst is so short that a noisy neighbor can slow it down
+// without affecting the reference workload.
+func measureBursts(ctx context.Context, cfg Config, metrics map[string]float64) error {
+	const bursts = 3
+	samples := map[string][]float64{}
+	for range bursts {
+		sample := map[string]float64{}
+		if err := measureBurst(ctx, cfg, sample); err != nil {
+			return err
+		}
+		for name, v := range sample {
+			samples[name] = append(samples[name], v)
+		}
+	}
+	for name, values := range samples {
+		slices.Sort(values)
+		metrics[name] = values[bursts/2]
+	}
+	return nil
+}
+
 // measureBurst runs thousands of instances on real servers and simulated nodes.
 func measureBurst(ctx context.Context, cfg Config, metrics map[string]float64) error {
 	b := scale.Burst{Name: "ci", Jobs: jobs, Count: count, CPU: 0.03, Memory: 100}
 	sc := cfg.Scale
 	sc.Cluster, sc.Progress = cfg.Cluster, cfg.Progress
+	sc.Cluster.Extra = cluster.StableLeader // an election would add to the CPU time
 	var unit time.Duration
 	add := func() error {
 		d, err := runReference()

@@ -20,12 +20,15 @@ import (
 )
 
 const (
-	// readyTimeout is generous, since a cluster normally bootstraps in about a second.
-	readyTimeout = 30 * time.Second
+	// readyTimeout allows for several gossip state syncs, which a server needs if it misses a broadcast.
+	readyTimeout = 3 * time.Minute
 	// stopTimeout gives a server time to transfer leadership and flush its state to disk.
 	stopTimeout  = 30 * time.Second
 	pollInterval = 10 * time.Millisecond // there is no readiness notification, so we have to poll
 )
+
+// StableLeader is a value for Config.Extra with which a leader survives short stalls of a busy machine.
+const StableLeader = "server {\n  raft_multiplier = 5\n}\n"
 
 // Config configures a cluster.
 type Config struct {

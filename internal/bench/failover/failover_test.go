@@ -8,7 +8,8 @@ import (
 
 // TestNothingIsLost kills the leader twice while jobs change. All acknowledged writes must still be there.
 func TestNothingIsLost(t *testing.T) {
-	r, err := Run(t.Context(), Config{Cluster: cluster.Config{Servers: 3}, Times: 2, Rate: 100, Progress: t.Logf})
+	servers := cluster.Config{Servers: 3, Extra: cluster.StableLeader}
+	r, err := Run(t.Context(), Config{Cluster: servers, Times: 2, Rate: 100, Progress: t.Logf})
 	if err != nil {
 		t.Fatal(err)
 	}

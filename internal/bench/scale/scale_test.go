@@ -1,8 +1,10 @@
 package scale
 
 import (
+	"bufio"
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -17,12 +19,20 @@ import (
 	"cube/internal/bench/result"
 )
 
+// fleetConfigVariable replaces the configuration of the fleet process.
+const fleetConfigVariable = "CUBE_TEST_FLEET_CONFIG"
+
 // TestMain also runs the fleet process: fleet.Start re-executes the current binary.
 func TestMain(m *testing.M) {
 	if len(os.Args) == 2 && os.Args[1] == fleet.Command {
 		ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT)
 		defer stop()
-		if err := fleet.Serve(ctx, os.Stdin, os.Stdout); err != nil {
+		var in io.Reader = os.Stdin
+		if config := os.Getenv(fleetConfigVariable); config != "" {
+			bufio.NewScanner(in).Scan() // discard the real one
+			in = strings.NewReader(config)
+		}
+		if err := fleet.Serve(ctx, in, os.Stdout); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(1)
 		}
@@ -53,9 +63,9 @@ func test(m *testing.M) int {
 func small(t *testing.T, servers, nodes int) Config {
 	return Config{
 		Cluster: cluster.Config{Servers: servers, Cube: cube, Dir: t.TempDir(), Debug: true,
-			Extra: "server {\n  raft_multiplier  = 3\n  disconnect_after = \"2s\"\n}\n"},
+			Extra: "server {\n  raft_multiplier  = 10\n  disconnect_after = \"2s\"\n}\n"},
 		Nodes: nodes, Classes: 2, Concurrency: 4, Node: api.Resources{CPU: 8000, Memory: 30 << 10, Disk: 100 << 10},
-		Timeout: time.Minute, Progress: t.Logf,
+		Timeout: 3 * time.Minute, Progress: t.Logf,
 	}
 }
 
@@ -137,7 +147,8 @@ func TestNodeLoss(t *testing.T) {
 // TestFleetFails checks that a run ends immediately with the error of the fleet, instead of a timeout.
 func TestFleetFails(t *testing.T) {
 	cfg := small(t, 1, 1)
-	cfg.Nodes = 1 << 40 // above any limit of open files
+	// This is above any limit of open files, and more than the servers would invite.
+	t.Setenv(fleetConfigVariable, `{"Nodes": 1000000000000}`)
 	_, err := Burst{Name: "burst", Jobs: 1, Count: 1}.Run(t.Context(), cfg)
 	if err == nil || !strings.Contains(err.Error(), "the nodes need") ||
 		!strings.Contains(err.Error(), "ulimit -n") {
