@@ -81,6 +81,7 @@ func TestRollingRestart(t *testing.T) {
 				// Write through a client, because it keeps running. Retry if the response is lost in a leader change.
 				err := errors.New("not sent")
 				for err != nil && time.Since(began) < 10*time.Second {
+					time.Sleep(10 * time.Millisecond) // virtual time would stand still in a loop that never blocks
 					_, err = c.Clients[0].API().SetNodeEligibility(context.Background(), before[0].NodeID,
 						api.EligibilityRequest{Eligible: true}, api.WriteMeta{})
 				}

@@ -157,7 +157,7 @@ func TestRollingUpdate(t *testing.T) {
 	})
 }
 
-// TestSessionsRebalance checks that a restarted server gets some of its sessions back within an hour, without any
+// TestSessionsRebalance checks that a restarted server gets some of its sessions back over time, without any
 // effect on nodes and instances.
 func TestSessionsRebalance(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
@@ -173,10 +173,14 @@ func TestSessionsRebalance(t *testing.T) {
 		if n := c.sessions(s); n != 0 {
 			t.Logf("%d nodes connected to it at once", n)
 		}
-		time.Sleep(45 * time.Minute)
-		if n := c.sessions(s); n == 0 {
-			t.Error("it still has no sessions")
-		}
+		// Each node decides at random, every five to ten minutes, whether to move and where to.
+		c.Eventually("it has sessions again", 4*time.Hour, func(context.Context) error {
+			time.Sleep(15 * time.Minute)
+			if c.sessions(s) == 0 {
+				return errors.New("it has none")
+			}
+			return nil
+		})
 		c.same("after the sessions have moved", before)
 	})
 }

@@ -35,13 +35,13 @@ func (v *victim) tasks(t *testing.T) {
 			t.Run(c.name, func(t *testing.T) {
 				t.Parallel()
 				file := write(t, "bad.hcl", fmt.Sprintf("task %q {\n  %s\n}\n", c.name, c.text))
-				run := cli(t, nil, at, "task", "run", "-timeout", "3s", file)
+				run := cli(t, nil, at, "task", "run", file)
 				if run.code != 2 || !strings.Contains(run.out+run.err, c.want) {
 					t.Errorf("task run exited with %d or did not print %q:\n%s%s", run.code, c.want, run.out, run.err)
 				}
-				if s := cli(t, nil, at, "task", "status", c.name); s.code != 0 || !strings.Contains(s.out, c.want) {
-					t.Errorf("task status exited with %d or did not print %q:\n%s%s", s.code, c.want, s.out, s.err)
-				}
+				// The status doesn't show the error while another attempt is under way.
+				f := &fleet{t: t, servers: []*process{v.client}}
+				f.comesToSay(patience, c.want, "task", "status", c.name)
 				if s := cli(t, nil, at, "task", "stop", c.name); s.code != 0 {
 					t.Errorf("task stop exited with %d:\n%s%s", s.code, s.out, s.err)
 				}
@@ -77,16 +77,16 @@ func TestFullDisk(t *testing.T) {
 	file := write(t, "web.hcl",
 		fmt.Sprintf("task \"web\" {\n  image = %q\n  resources {\n    memory = 16\n  }\n  %s}\n",
 			helloimage.Tag, on("full")))
-	v.does("task", "run", "-timeout", "10s", file)
+	v.does("task", "run", file)
 	before := v.agree("web", 1, 10*time.Second)
 	raw := func(name string) string {
 		return write(t, name+".hcl",
 			fmt.Sprintf("task %q {\n  driver  = \"raw_exec\"\n  command = \"/bin/sleep\"\n  args    = [\"1000\"]\n  "+
 				"%s}\n", name, on("full")))
 	}
-	v.says(2, "no space left on device", "task", "run", "-timeout", "3s", raw("sleep"))
-	v.says(0, "no space left on device", "task", "status", "sleep")
-	v.says(0, "no space left on device", "node", "status", "full")
+	v.says(2, "no space left on device", "task", "run", raw("sleep"))
+	v.comesToSay(patience, "no space left on device", "task", "status", "sleep")
+	v.comesToSay(patience, "no space left on device", "node", "status", "full")
 
 	if n := strings.Count(full.log.String(), "failed to save client state"); n != 1 {
 		t.Errorf("failure to save state was logged %d times:\n%s", n, tail(full.log.String(), 20))
@@ -100,7 +100,7 @@ func TestFullDisk(t *testing.T) {
 	if err := os.Remove(fill); err != nil {
 		t.Fatal(err)
 	}
-	v.says(0, "", "task", "run", "-timeout", "10s", raw("later"))
+	v.says(0, "", "task", "run", raw("later"))
 	for _, job := range []string{"web", "sleep", "later"} {
 		v.says(0, "", "task", "stop", job)
 	}

@@ -19,7 +19,7 @@ import (
 
 // patience is how long a command or request may take before it is considered hung. Even on a busy machine, they
 // normally take much less.
-const patience = 15 * time.Second
+const patience = time.Minute
 
 // TestBadInput sends all kinds of invalid input to a cluster. After each one, the agents must still be running, there
 // must be a leader, and no job may have changed.

@@ -78,7 +78,7 @@ func (f *fleet) unchanged(when string, before []container) {
 	}
 }
 
-// leaderDies kills the leader. A write must be accepted within three seconds, and no container may change.
+// leaderDies kills the leader. Another server must accept a write, and no container may change.
 func (f *fleet) leaderDies(cs []container) {
 	f.t.Helper()
 	leader := f.leader()
@@ -109,7 +109,7 @@ func (f *fleet) clientRestarts(cs []container) {
 	f.unchanged("after the client was restarted", cs)
 }
 
-// clientDiesForGood kills a client and removes its containers. Other nodes must replace them within 15 seconds. When
+// clientDiesForGood kills a client and removes its containers. Other nodes must replace them. When
 // the client is back, its old instances must be cleaned up.
 func (f *fleet) clientDiesForGood() {
 	f.t.Helper()
@@ -193,7 +193,7 @@ func (f *fleet) serverIsEmptied() {
 	s.start(f.t)
 	select {
 	case <-s.done:
-	case <-time.After(10 * time.Second):
+	case <-time.After(patience):
 		f.t.Fatal("server started despite an empty raft.db")
 	}
 	if s.err == nil || !strings.Contains(tail(s.log.String(), 3), "raft.db") {

@@ -133,7 +133,7 @@ func TestDispatch(t *testing.T) {
 // overlaps.
 func TestDispatchPeriodicJob(t *testing.T) {
 	f := newAlone(t, "127.0.9.92")
-	f.says(0, "First run at 2028-02-29 02:30 UTC", "task", "run", write(t, "backup.hcl", fmt.Sprintf(`
+	f.says(0, "First run at "+leapDay(0)+" 02:30 UTC", "task", "run", write(t, "backup.hcl", fmt.Sprintf(`
 task "backup" {
   type  = "batch"
   image = %q
@@ -158,7 +158,7 @@ task "backup" {
 	})
 	f.says(0, "out 1", "task", "logs", "backup")
 	f.says(1, `job "backup" has no instances of its own: restart one of its child jobs`, "task", "restart", "backup")
-	f.says(0, "2028-02-29 02:30 UTC", "task", "status", "backup")
+	f.says(0, leapDay(0)+" 02:30 UTC", "task", "status", "backup")
 	f.says(0, "is complete", "task", "dispatch", "backup")
 	if _, out := f.cube("task", "status", "backup"); !strings.Contains(out, "Runs: 2 complete") ||
 		!strings.Contains(out, name) {

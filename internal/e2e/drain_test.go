@@ -71,7 +71,7 @@ func TestDrain(t *testing.T) {
 		}
 	}
 
-	f.says(0, "draining", "node", "drain", "-detach", "-deadline", "10s", "-message", "kernel update", "n1")
+	f.says(0, "draining", "node", "drain", "-detach", "-deadline", "1h", "-message", "kernel update", "n1")
 	stuck := false
 	f.eventually("four instances have moved", 9*time.Second, func() error {
 		allocs, _, err := f.up().JobAllocations(t.Context(), "web", api.Query{})
@@ -112,6 +112,7 @@ func TestDrain(t *testing.T) {
 		t.Errorf("node status does not show the drain:\n%s", out)
 	}
 	f.says(0, "cannot leave draining node", "task", "explain", "web/pinned")
+	f.does("node", "drain", "-detach", "-deadline", "1s", "-message", "kernel update", "n1")
 	f.eventually("the drain is complete", 20*time.Second, func() error {
 		n, _, err := f.up().Node(t.Context(), "n1", api.Query{})
 		if err != nil || n.Drain == nil || n.Drain.Stage != api.DrainComplete {

@@ -98,7 +98,8 @@ func onATerminal(t *testing.T, address string) {
 	// The shell learns about the new size a little later.
 	types("until stty size | grep '^50 120'; do sleep 0.05; done\r")
 	sees("50 120\r\n")
-	types("echo re''ady; sleep 1000\r")
+	// The command itself prints the word, so that it is in the foreground when Ctrl-C arrives.
+	types("sh -c 'echo re''ady; exec sleep 1000'\r")
 	sees("ready\r\n")
 	types("\x03")
 	types("echo $? on $CUBE_TASK_NAME; exit 7\r")

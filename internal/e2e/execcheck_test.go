@@ -46,7 +46,9 @@ func TestExecChecks(t *testing.T) {
 
 	run(`"-open", "/var/lib/ready"`, 0)
 	f.health("web[0]", api.HealthUnhealthy, 0)
-	f.says(0, "check up: exit code 1: hello: open /var/lib/ready: no such file or directory", "task", "status", "web")
+	// On a busy machine, the check may time out first.
+	f.comesToSay(patience, "check up: exit code 1: hello: open /var/lib/ready: no such file or directory",
+		"task", "status", "web")
 	run(`"-exit-after", "0s"`, 0)
 	f.health("web[0]", api.HealthHealthy, 0)
 	if now := f.agree("web", 1, 10*time.Second); shared(before, now) != 1 {

@@ -38,6 +38,7 @@ func TestLeaderDiskFull(t *testing.T) {
 	for i := 1; i <= 3; i++ {
 		p := &process{name: fmt.Sprintf("s%d", i), bind: fmt.Sprintf("127.0.10.%d", i), log: &lockedBuffer{},
 			args: []string{"-server", "-bootstrap-expect", "3", "-join", "127.0.10.1", "-join", "127.0.10.2"}}
+		p.args = append(p.args, "-config", stableLeader(t))
 		disks[p.name] = smallDisk(t, 48)
 		p.dir = filepath.Join(disks[p.name], "data")
 		f.servers = append(f.servers, p)
@@ -50,7 +51,7 @@ func TestLeaderDiskFull(t *testing.T) {
 
 	acknowledged := 0
 	put := func(size int) error {
-		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
 		defer cancel()
 		source := fmt.Sprintf("task \"j%d\" {\n  image = \"none:1\"\n  meta = { pad = %q }\n  constraint {\n    "+
 			"attribute = \"node.name\"\n    value     = \"none\"\n  }\n}\n", acknowledged, strings.Repeat("x", size))

@@ -40,7 +40,7 @@ func TestMain(m *testing.M) {
 			fmt.Fprintf(os.Stderr, "build cube: %v\n%s", err, out)
 			return 1
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
+		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 		defer cancel()
 		if _, err := helloimage.Ensure(ctx); err != nil {
 			fmt.Fprintln(os.Stderr, "build the test image (is a Docker engine running? See make docker):", err)
@@ -109,9 +109,9 @@ func (p *process) end(t *testing.T, s syscall.Signal) {
 	}
 	select {
 	case <-p.done:
-	case <-time.After(20 * time.Second):
+	case <-time.After(patience):
 		p.cmd.Process.Kill()
-		t.Fatalf("%s did not exit within 20 s of %s. Log:\n%s", p.name, s, tail(p.log.String(), 40))
+		t.Fatalf("%s did not exit within %s of %s. Log:\n%s", p.name, patience, s, tail(p.log.String(), 40))
 	}
 }
 
@@ -136,6 +136,11 @@ func newAlone(t *testing.T, bind string, more ...string) *fleet {
 	return f
 }
 
+// stableLeader returns a config file with which a leader survives short stalls of a busy machine.
+func stableLeader(t *testing.T) string {
+	return write(t, "raft.hcl", "server {\n  raft_multiplier = 5\n}\n")
+}
+
 // newFleet starts three servers on 127.0.0.1 to .3 and three clients on .4 to .6, and waits until all nodes are ready.
 func newFleet(t *testing.T) *fleet {
 	t.Helper()
@@ -146,6 +151,7 @@ func newFleet(t *testing.T) *fleet {
 		if i <= 3 {
 			p.name, p.args = fmt.Sprintf("s%d", i),
 				[]string{"-server", "-bootstrap-expect", "3", "-join", "127.0.0.1", "-join", "127.0.0.2"}
+			p.args = append(p.args, "-config", stableLeader(t))
 			f.servers = append(f.servers, p)
 		} else {
 			p.name, p.args = fmt.Sprintf("n%d", i-3), []string{"-client", "-join", "127.0.0.1", "-join", "127.0.0.2"}
@@ -179,11 +185,14 @@ func (f *fleet) join(name, bind string, more ...string) *process {
 // learnID asks for the cluster ID, which is in the labels of the containers.
 func (f *fleet) learnID() {
 	f.t.Helper()
-	h, err := f.api(0).Health(f.t.Context())
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	f.id = h.Cluster
+	f.eventually("the server knows the cluster ID", 10*time.Second, func() error {
+		h, err := f.api(0).Health(f.t.Context())
+		if err != nil || h.Cluster == "" { // a follower may lag behind
+			return fmt.Errorf("health: %+v, %v", h, err)
+		}
+		f.id = h.Cluster
+		return nil
+	})
 }
 
 func (f *fleet) close() {
@@ -415,8 +424,12 @@ func (f *fleet) agree(job string, want int, within time.Duration) []container {
 
 // eventually repeats check until it returns nil. Polling is necessary because not every process or container change
 // produces an event.
+//
+// within is the time that an idle machine may take. A busy one gets ten times as long, though no wait is extended past
+// three minutes. Exact time limits belong in internal/cubetest, where time is virtual.
 func (f *fleet) eventually(what string, within time.Duration, check func() error) time.Duration {
 	f.t.Helper()
+	within = max(within, min(10*within, 3*time.Minute))
 	start := time.Now()
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()

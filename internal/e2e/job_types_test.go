@@ -118,6 +118,15 @@ task "web" {
   }`, "web[0]: exceeded max_run_duration (1s); restart limit reached (1 in 10m)", 1)
 }
 
+// leapDay returns the date of a future February 29, where 0 is the next one.
+func leapDay(n int) string {
+	year := time.Now().Year() / 4 * 4
+	if time.Now().After(time.Date(year, time.February, 29, 2, 30, 0, 0, time.UTC)) {
+		year += 4
+	}
+	return fmt.Sprintf("%d-02-29", year+4*n)
+}
+
 // TestPeriodicJob registers a periodic job. It must not run immediately, but show its next launch times. These must be
 // correct after a change and after a server restart. Invalid times must be rejected.
 func TestPeriodicJob(t *testing.T) {
@@ -135,8 +144,8 @@ task "backup" {
 `, helloimage.Tag, cron))
 	}
 	f.says(1, `First run: `, "task", "plan", nightly("30 2 29 2 *"))
-	f.says(0, `First run at 2028-02-29 02:30 CET`, "task", "run", nightly("30 2 29 2 *"))
-	f.says(0, `2032-02-29 02:30 CET`, "task", "status", "backup")
+	f.says(0, "First run at "+leapDay(0)+" 02:30 CET", "task", "run", nightly("30 2 29 2 *"))
+	f.says(0, leapDay(1)+" 02:30 CET", "task", "status", "backup")
 	f.says(0, `waiting`, "task", "status")
 	f.says(1, `crons: ["30 2 29 2 *"] => ["30 2 1 7 *"]`, "task", "plan", nightly("30 2 1 7 *"))
 	f.says(0, `-07-01 02:30 CEST`, "task", "run", nightly("30 2 1 7 *"))

@@ -35,9 +35,9 @@ func TestLeaderSuspended(t *testing.T) {
 		nodes = append(nodes, c.name)
 	}
 	word := func(n int) string { return fmt.Sprintf("write %d while a leader is suspended", n) }
-	acknowledged := 0
+	acknowledged, timeout := 0, 3*time.Second
 	put := func() error {
-		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		defer cancel()
 		_, err := f.up().SetNodeEligibility(ctx, nodes[acknowledged%len(nodes)],
 			api.EligibilityRequest{Eligible: true, Reason: word(acknowledged)}, api.WriteMeta{})
@@ -47,14 +47,10 @@ func TestLeaderSuspended(t *testing.T) {
 		return err
 	}
 	f.eventually("another server accepts a write", 5*time.Second, put)
+	timeout = patience // from now on, no write is forwarded to the suspended server
 	if leader := f.leader(); leader == still {
 		t.Error("the suspended server is still the leader")
 	}
-	asked := make(chan string, 1) // a request to the suspended server
-	go func() {
-		code, out := run(t, "http://"+still.bind+":5555", "task", "run", job("late", 1))
-		asked <- fmt.Sprintf("%d\n%s", code, out)
-	}()
 	f.eventually("all nodes are connected to running servers", 20*time.Second,
 		func() error { return f.nodesReady(3) })
 	for range 2 * len(nodes) {
@@ -68,7 +64,13 @@ func TestLeaderSuspended(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	f.says(0, "", "task", "run", job("web", 6))
+	// Send this request late, because the command only waits 20 seconds for a response.
+	asked := make(chan string, 1) // a request to the suspended server
+	go func() {
+		code, out := run(t, "http://"+still.bind+":5555", "task", "run", job("late", 1))
+		asked <- fmt.Sprintf("%d\n%s", code, out)
+	}()
+	f.does("task", "run", "-detach", job("web", 6))
 	f.agreeOn(map[string]int{"web": 6}, 10*time.Second)
 
 	if err := still.cmd.Process.Signal(syscall.SIGCONT); err != nil {
@@ -86,7 +88,7 @@ func TestLeaderSuspended(t *testing.T) {
 		if out[0] != '0' {
 			t.Errorf("the request to the suspended server failed: %s", out)
 		}
-	case <-time.After(30 * time.Second):
+	case <-time.After(2 * patience):
 		t.Fatal("the request to the suspended server got no response")
 	}
 	f.agreeOn(map[string]int{"web": 6, "late": 1}, 10*time.Second)

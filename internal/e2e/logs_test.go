@@ -77,7 +77,7 @@ func TestLogs(t *testing.T) {
 		if follower.err != nil {
 			t.Errorf("the follower exited with %v:\n%s", follower.err, follower.errs.String())
 		}
-	case <-time.After(20 * time.Second):
+	case <-time.After(patience):
 		t.Errorf("task logs -f did not exit when the job stopped")
 	}
 
@@ -126,10 +126,15 @@ func (f *fleet) inOrder(since time.Time, all map[string][]string) {
 	f.t.Helper()
 	code, out := f.cube("task", "logs", "-timestamps", "-since", since.Format(time.RFC3339Nano), "web")
 	got, last := map[string][]string{}, since
+	lastName, lastStderr := "", false
 	for line := range strings.Lines(out) {
 		name, rest, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " | ")
 		at, text := api.CutLogTime(rest)
-		if at.Before(last.Truncate(time.Millisecond)) { // Docker alternates between the two streams of a container
+		// Docker reads the two streams of a container concurrently, so it may store their lines out of order.
+		stderr := strings.HasPrefix(text, "err ")
+		ordered := name != lastName || stderr == lastStderr
+		lastName, lastStderr = name, stderr
+		if ordered && at.Before(last.Truncate(time.Millisecond)) {
 			f.t.Errorf("%q comes after a line of %v", line, last)
 		}
 		got[name], last = append(got[name], text), at

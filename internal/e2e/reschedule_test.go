@@ -24,7 +24,7 @@ task "web" {
   }
   reschedule {
     attempts       = 2
-    delay          = "3s"
+    delay          = "8s"
     delay_function = "constant"
   }
 }
@@ -35,11 +35,14 @@ task "hog" {
     cpu    = 0.05
     memory = 16
   }
+  restart {
+    delay = "20s"
+  }
 }
 `
 
 // TestReschedule runs an instance that crashes until its restarts and reschedules are used up, and one that exceeds its
-// memory limit.
+// memory limit. The delays are long, because the status only shows some of the messages during a delay.
 func TestReschedule(t *testing.T) {
 	f := newAlone(t, "127.0.9.22")
 	f.join("n2", "127.0.9.23")
@@ -63,7 +66,7 @@ func TestReschedule(t *testing.T) {
 	}
 
 	docker(t, "kill", "--signal", "USR1", f.agree("hog", 1, 10*time.Second)[0].ID)
-	f.comesToSay(soon, "hog[0]: out of memory (limit 16 MiB); restart 1 in 1s", "task", "status", "hog")
+	f.comesToSay(soon, "hog[0]: out of memory (limit 16 MiB); restart 1 in 20s", "task", "status", "hog")
 	allocs, _, err := f.up().JobAllocations(t.Context(), "hog", api.Query{})
 	if err != nil || len(allocs) != 1 {
 		t.Fatalf("%d instances of hog (%v)", len(allocs), err)

@@ -10,6 +10,7 @@ import (
 
 	"cube/api"
 	"cube/internal/hello/helloimage"
+	"cube/internal/signal"
 )
 
 const rolledTask = `
@@ -96,7 +97,8 @@ func (f *fleet) underRequests(do func()) {
 // at least two instances must be healthy at any time.
 func (f *fleet) ask(ctx context.Context) int {
 	made := 0
-	for ctx.Err() == nil {
+	for signal.Pause(ctx, 5*time.Millisecond) {
+		listed := time.Now()
 		allocs, _, err := f.up().JobAllocations(ctx, "web", api.Query{})
 		if err != nil {
 			break
@@ -108,6 +110,9 @@ func (f *fleet) ask(ctx context.Context) int {
 			}
 			healthy++
 			answer, err := http.Get(fmt.Sprintf("http://%s:%d/healthz", a.NodeAddress, a.Ports[0].Host))
+			if err != nil && time.Since(listed) > time.Second && f.stopping(a) {
+				continue // this process stalled for longer than the shutdown_delay
+			}
 			if err != nil {
 				f.t.Errorf("no response from %s (%s): %v", a.Name, a.ID, err)
 				continue
@@ -123,4 +128,10 @@ func (f *fleet) ask(ctx context.Context) int {
 		}
 	}
 	return made
+}
+
+// stopping reports whether the servers have told an instance to stop.
+func (f *fleet) stopping(a *api.Allocation) bool {
+	now, _, err := f.up().Allocation(f.t.Context(), a.ID, api.Query{})
+	return err == nil && now.Desired == api.DesiredStop
 }

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -60,10 +61,15 @@ func TestSidecars(t *testing.T) {
 	}
 
 	// Kill the agent while the prestart hook is running. The hook must run only once.
-	f.does("task", "run", "-detach", file(`"-listen", "none", "-lines", "1", "-exit-after", "3s"`))
+	f.does("task", "run", "-detach", file(`"-listen", ":8081", "-lines", "1"`))
 	f.eventually("only the prestart hook is running", 10*time.Second, func() error { return f.parts("migrate") })
 	f.comesToSay(2*time.Second, "preparing", "task", "status", "web")
 	crash()
+	// Tell the hook to exit. That may kill this command too, so ignore its result.
+	for _, hook := range f.running() {
+		_ = exec.Command("docker", "exec", hook.ID, "/hello", "-listen", "none", "-exit-after", "0s",
+			"-get", "http://127.0.0.1:8081/exit").Run()
+	}
 	f.eventually("the instance and its sidecar are running", 20*time.Second,
 		func() error { return f.parts("", "probe") })
 	if out := f.says(0, "", "task", "logs", "-part", "migrate", "-stdout", "web"); strings.Count(out, "out 1") != 1 {

@@ -115,9 +115,12 @@ func TestStickyDiskMoves(t *testing.T) {
 	const soon = 25 * time.Second
 	f.comesToSay(soon, "opened /alloc/mark", "task", "logs", "cache")
 	f.comesToSay(soon, "data fetched from node n1: 24 MiB in ", "task", "timeline", "cache")
-	if left, _ := filepath.Glob(filepath.Join(f.servers[0].dir, "client", "alloc", "*", "data")); len(left) > 0 {
-		t.Errorf("leftover files on the first node: %v", left)
-	}
+	f.eventually("the first node has deleted its copy", soon, func() error {
+		if left, _ := filepath.Glob(filepath.Join(f.servers[0].dir, "client", "alloc", "*", "data")); len(left) > 0 {
+			return fmt.Errorf("leftover files: %v", left)
+		}
+		return nil
+	})
 
 	if err := os.WriteFile(on(second, "mark"), []byte("of n2\n"), 0o666); err != nil {
 		t.Fatal(err)

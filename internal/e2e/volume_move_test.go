@@ -67,8 +67,8 @@ func TestVolumeMove(t *testing.T) {
 		t.Errorf("the simulation does not say how to move the volume:\n%s", out)
 	}
 	f.does("node", "drain", "-detach", "n1")
-	f.says(0, advice, "task", "explain", "db")
-	f.says(0, advice, "node", "status", "n1")
+	f.comesToSay(patience, advice, "task", "explain", "db")
+	f.comesToSay(patience, advice, "node", "status", "n1")
 	f.does("node", "drain", "-deadline", "1s", "n1")
 	f.comesToSay(patience, "1 of 1 instance not placed", "task", "status", "db")
 
