@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"crypto/sha256"
+	"slices"
 
 	"github.com/tidwall/btree"
 
@@ -33,6 +34,25 @@ func newRequestTable() requestTable {
 
 func (t *requestTable) copy() requestTable { return requestTable{t.rows.Copy()} }
 
+// withoutSubmitter returns b without the user's name. A retry may go through another server, where the same local user
+// has a different name, such as root@s2 instead of root@s1.
+func withoutSubmitter(b Body) Body {
+	register, ok := b.(*RegisterJobs)
+	if !ok {
+		return b
+	}
+	out := *register
+	out.Jobs = slices.Clone(register.Jobs)
+	for i, j := range out.Jobs {
+		if j != nil {
+			anonymous := *j
+			anonymous.SubmittedBy = ""
+			out.Jobs[i] = &anonymous
+		}
+	}
+	return &out
+}
+
 // findRetry returns the hash of the command's body and, if the same request was already applied, the original result.
 func (s *state) findRetry(c *Command) (*Result, [sha256.Size]byte, error) {
 	var hash [sha256.Size]byte
@@ -43,7 +63,7 @@ func (s *state) findRetry(c *Command) (*Result, [sha256.Size]byte, error) {
 		return nil, hash, api.Errorf(api.CodeInvalid, "request ID must not exceed %d bytes, got %d", maxRequestID,
 			len(c.RequestID))
 	}
-	body, err := encodeBody(c.Body)
+	body, err := encodeBody(withoutSubmitter(c.Body))
 	if err != nil {
 		return nil, hash, api.Errorf(api.CodeInvalid, "request %q: %w", c.RequestID, err)
 	}

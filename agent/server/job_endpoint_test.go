@@ -22,7 +22,7 @@ func TestTaskFile(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		again, err := m.RegisterJobs(ctx, file, api.WriteMeta{RequestID: "r1", Who: "me"})
+		again, err := m.RegisterJobs(ctx, file, api.WriteMeta{RequestID: "r1", Who: "me@s2"})
 		if err != nil || len(again.Jobs) != 1 || again.Jobs[0] != first.Jobs[0] {
 			t.Errorf("repeated request: got %+v, %v; want %+v", again, err, first)
 		}
