@@ -85,7 +85,8 @@ internal/bench/failover    api internal/bench/cluster internal/bench/result
 internal/bench/micro
 internal/bench/ci          api internal/bench/cluster internal/bench/micro internal/bench/result internal/bench/scale
                            internal/bench/watch
-internal/bench/watch       api internal/bench/cluster internal/bench/process internal/bench/result
+internal/bench/watch       api internal/bench/cluster internal/bench/process internal/bench/result internal/local
+                           internal/signal
 internal/bench/cluster     agent api/rest internal/bench/process
 internal/bench/load        api api/rest
 internal/bench/scale       api api/rest internal/bench/cluster internal/bench/fleet internal/bench/load

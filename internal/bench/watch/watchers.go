@@ -12,7 +12,11 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
+
+	"cube/internal/local"
+	"cube/internal/signal"
 )
 
 const (
@@ -71,9 +75,8 @@ func (s *connGroup) open(ctx context.Context) error {
 	var all sync.WaitGroup
 	for w := range maxConcurrentDials {
 		all.Go(func() {
-			var d net.Dialer
 			for i := next.Add(1) - 1; i < int64(s.n) && errs[w] == nil; i = next.Add(1) - 1 {
-				s.conns[i], errs[w] = d.DialContext(ctx, "tcp", s.address)
+				s.conns[i], errs[w] = s.dial(ctx)
 			}
 		})
 	}
@@ -83,6 +86,16 @@ func (s *connGroup) open(ctx context.Context) error {
 		return fmt.Errorf("failed to open %d connections to %s: %w", s.n, s.address, err)
 	}
 	return nil
+}
+
+// dial connects to the server's Unix socket, which needs no token. It waits while the socket's backlog is full.
+func (s *connGroup) dial(ctx context.Context) (net.Conn, error) {
+	for {
+		conn, err := local.Dial(ctx, s.address)
+		if !errors.Is(err, syscall.EAGAIN) || !signal.Pause(ctx, 10*time.Millisecond) {
+			return conn, err
+		}
+	}
 }
 
 func (s *connGroup) close() {
