@@ -36,8 +36,10 @@ func TestJobHistory(t *testing.T) {
 			again.Jobs[0] != reverted.Jobs[0] {
 			t.Errorf("repeated request: got %+v, %v", again, err)
 		}
-		if got := m.machine.Snapshot().Job("web").Tasks[0].Env["KEY"]; got != "hush" {
-			t.Errorf("the reverted job has KEY=%q", got)
+		key, _ := m.clusterKey()
+		web := m.machine.Snapshot().Job("web")
+		if got, err := openTask(key, web, web.Tasks[0]); got.Env["KEY"] != "hush" {
+			t.Errorf("the reverted job has KEY=%q: %v", got.Env["KEY"], err)
 		}
 		if r, err := m.ScaleJob(ctx, "web", api.ScaleRequest{Count: 4}, ada); err != nil || r.Jobs[0].Version != 3 ||
 			!r.Jobs[0].Changed {
