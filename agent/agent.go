@@ -62,6 +62,7 @@ type serverAPI interface {
 	api.Peer
 	api.DataMigrator
 	leadership
+	RecordRefusal(api.AuditEntry)
 	NodeTransport(nodeID string) (http.RoundTripper, bool)
 }
 
@@ -170,7 +171,7 @@ func (a *Agent) newClient() error {
 		return err
 	}
 	a.connector = &Connector{Dial: a.cfg.Network.Dial, rejectedBy: make(chan string),
-		Worker: func() http.Handler { return rest.NewWorkerHandler(a.client) }}
+		Worker: func() http.Handler { return withMetrics(a.metrics(), rest.NewWorkerHandler(a.client)) }}
 	guard := volume.NewGuard(privatePaths(a.cfg.DataDir), volumes)
 	a.client, err = client.New(client.Config{
 		Name: a.cfg.Name, Datacenter: a.cfg.Datacenter, Address: a.cfg.Advertise, HTTPAddr: a.http.Addr().String(),
@@ -214,7 +215,6 @@ func (a *Agent) Run(ctx context.Context) error {
 		}, a.joinAsClient}
 	}
 	if a.server != nil {
-		a.server.APIListener().Close() // users have no tokens yet
 		sessions := sessionHandler(a.server, a.routes())
 		servers = stage{func(ctx context.Context) error { return a.server.Run(ctx, sessions) }, a.joinAsServer}
 	}

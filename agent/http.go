@@ -2,10 +2,12 @@ package agent
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -27,10 +29,24 @@ const (
 	maxHeaderBytes = 64 << 10
 )
 
-// serveAPI serves the HTTP API on the agent's TCP address and Unix sockets until ctx is done.
+// serveAPI serves the HTTP API on the HTTP address, the Unix sockets and a server's RPC port until ctx is done.
 func (a *Agent) serveAPI(ctx context.Context) error {
-	listeners := append([]net.Listener{a.http}, a.sockets...)
-	return serveHTTP(ctx, listeners, restrictAccess(a.apiHandler(), a.cfg.Name), a.logger.Named("http"))
+	var h http.Handler
+	listeners := slices.Clone(a.sockets)
+	if a.server != nil {
+		h = a.newAuthenticator()
+		config := a.server.APITLS()
+		startTLS := func(_ context.Context, conn net.Conn) net.Conn { return tls.Server(conn, config) }
+		listeners = append(listeners, a.server.APIListener(), newSplitListener(a.http, startTLS))
+	} else {
+		client := a.newClientAPI()
+		h = client
+		listeners = append(listeners, newSplitListener(a.http, client.tunnel))
+	}
+	if !a.httpIsLoopback() {
+		h = requireTLS(h)
+	}
+	return serveHTTP(ctx, listeners, restrictAccess(h, a.cfg.Name), a.logger.Named("http"))
 }
 
 // serveHTTP serves h until ctx is done, then waits up to one second for in-flight requests to finish.
@@ -42,7 +58,9 @@ func serveHTTP(ctx context.Context, listeners []net.Listener, h http.Handler, lo
 		MaxHeaderBytes:    maxHeaderBytes,
 		ErrorLog:          logger.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
 		BaseContext:       func(net.Listener) context.Context { return ctx },
-		ConnContext:       withLocalPeer,
+		ConnContext:       withConnection,
+
+		DisableGeneralOptionsHandler: true, // "OPTIONS *" must not bypass authentication.
 	}
 	serving, stopped := errgroup.WithContext(ctx)
 	for _, l := range listeners {
@@ -62,23 +80,19 @@ func serveHTTP(ctx context.Context, listeners []net.Listener, h http.Handler, lo
 	return serving.Wait()
 }
 
-// apiHandler returns the handler for requests from users.
-func (a *Agent) apiHandler() http.Handler {
-	if a.server == nil {
-		return a.newClientAPI()
-	}
+func (a *Agent) newAuthenticator() *authenticator {
 	self := rest.LocalAgent{Name: a.cfg.Name}
 	if a.client != nil {
 		self.Node = a.client.NodeID()
 	}
-	return &authenticator{serverID: a.serverID, self: self, server: a.server, next: a.routes()}
+	return &authenticator{serverID: a.serverID, self: self, server: a.server, tokens: a.server, next: a.routes()}
 }
 
 // routes returns a server's handler for authenticated requests. It serves them locally or forwards them to the leader.
 func (a *Agent) routes() http.Handler {
 	cluster := rest.NewHandler(a.server, a.server, a.logger.Named("http"))
-	forwarding := &forwarder{leadership: a.server, local: rest.Local, next: cluster}
-	routes := withMetrics(rest.Guard(a.server, rest.RouteMetrics, a.metrics()), forwarding)
+	forwarding := &forwarder{leadership: a.server, local: rest.Local, next: recheckToken(a.server, cluster)}
+	routes := withMetrics(rest.Guard(a.server, rest.RouteMetrics, a.clusterMetrics()), forwarding)
 	profiles := rest.Guard(a.server, rest.RouteProfiles, withProfiles(a.cfg.Debug, routes))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasPrefix(r.URL.Path, "/debug/") {
@@ -95,7 +109,7 @@ func sessionHandler(s serverAPI, routes http.Handler) session.Handler {
 	internal := chi.NewRouter()
 	internal.Handle("/v1/relay/{node}/*", relay(s))
 	internal.Handle("/v1/dispatch/ephemeral-disk/*", rest.NewMigrationHandler(s, sender))
-	routes = authenticateSession(sender, routes)
+	routes = authenticateSession(sender, s.RecordRefusal, routes)
 	internal.Mount("/", routes)
 	// If chi doesn't recognize the HTTP method, let the main handler reject the request.
 	internal.MethodNotAllowed(routes.ServeHTTP)

@@ -9,6 +9,7 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
+	"cube/internal/identity"
 )
 
 // restrictAccess protects the HTTP API, whoever the caller is. It refuses requests from other websites, including those
@@ -16,19 +17,29 @@ import (
 // limit and a read timeout on request bodies.
 func restrictAccess(next http.Handler, name string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		// This comes first because net/http reads the remaining body even if the request is refused.
+		// Strangers don't get to keep connections open. A valid token removes this header.
+		if _, isLocal := localPeerFrom(r.Context()); !isLocal {
+			w.Header().Set("Connection", "close")
+		}
+		// Work on a copy: net/http needs the original body to close the connection without losing the response.
+		r = r.WithContext(r.Context())
+		// Limit the body first, because net/http reads the rest of it even if the request is refused.
 		if r.Method == http.MethodPut {
 			r.Body = newTimedBody(w, r.Body, true)
 		} else if r.ContentLength != 0 {
 			r.Body = http.MaxBytesReader(w, newTimedBody(w, r.Body, false), maxPostBytes)
 		}
 		switch {
-		case !isLocalHost(r.Host, name):
+		case !isLocalHost(r.Host, name) && !askedForCubeServer(r):
 			rest.WriteError(w, api.Errorf(api.CodeForbidden,
 				"host name %.80q is not allowed: use localhost or an IP address", r.Host))
 			return
 		case isCrossOrigin(r):
 			rest.WriteError(w, api.Errorf(api.CodeForbidden, "cross-origin requests are not allowed"))
+			return
+		case hasTokenInURL(r):
+			rest.WriteError(w, api.Errorf(api.CodeInvalid,
+				"tokens are not allowed in URLs: use the header 'Authorization: Bearer TOKEN'"))
 			return
 		case isInternalRoute(r.URL.Path):
 			rest.WriteError(w, api.Errorf(api.CodeNotFound, "unknown route %s %s", r.Method, r.URL.Path))
@@ -59,6 +70,12 @@ func isLocalHost(host, name string) bool {
 	host = strings.Trim(host, "[]")
 	return host == "" || host == "localhost" || host == "cube" || strings.EqualFold(host, name) ||
 		net.ParseIP(host) != nil
+}
+
+// askedForCubeServer reports whether the TLS client expects a Cube server. Such clients can use any DNS name for it.
+// Browsers always send the page's host name instead.
+func askedForCubeServer(r *http.Request) bool {
+	return r.TLS != nil && r.TLS.ServerName == identity.ServerName
 }
 
 // isCrossOrigin reports whether a browser sent r for a page from another origin. Unlike http.CrossOriginProtection, it

@@ -19,21 +19,28 @@ type authenticator struct {
 	serverID string
 	self     rest.LocalAgent
 	server   leadership
+	tokens   tokenVerifier
 	next     http.Handler
+	failures failureCounter
 }
 
 func (a *authenticator) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	peer, isLocal := localPeerFrom(r.Context())
 	switch {
 	case isLocal && r.URL.Path == rest.PathLocalAgent:
-		rest.WriteLocalAgent(w, a.self)
+		self := a.self
+		self.Cluster = a.tokens.ClusterID()
+		rest.WriteLocalAgent(w, self)
+	case len(r.Header["Authorization"]) > 0:
+		a.serveWithToken(w, r)
 	case isLocal:
 		a.next.ServeHTTP(w, r.WithContext(api.WithCaller(r.Context(), a.localCaller(peer))))
 	case isHealthCheck(r):
 		_, _, known := a.server.LeaderInfo()
 		rest.WriteHealthStatus(w, known)
 	default:
-		writeUnauthenticated(w, authenticationRequired())
+		a.recordFailure(r, "no credentials")
+		writeUnauthenticated(w, api.AuthenticationRequired())
 	}
 }
 
@@ -48,7 +55,8 @@ func isHealthCheck(r *http.Request) bool {
 
 // authenticateSession identifies the sender of API requests that arrive over a session. A server either names the
 // caller it has authenticated or acts on its own behalf. Nodes have no access to the API.
-func authenticateSession(sender func(context.Context) (api.Role, string), next http.Handler) http.Handler {
+func authenticateSession(sender func(context.Context) (api.Role, string), record func(api.AuditEntry),
+	next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		role, id := sender(r.Context())
 		var caller api.Caller
@@ -59,7 +67,9 @@ func authenticateSession(sender func(context.Context) (api.Role, string), next h
 			caller = api.Caller{Name: "server/" + id, Subject: "server:" + id, Method: api.AuthCertificate, Owner: true}
 		}
 		if role != api.RoleServer || err != nil || caller.Subject == "" {
-			writeUnauthenticated(w, authenticationRequired())
+			record(api.AuditEntry{Who: string(role) + "/" + id, Method: api.AuthCertificate, Action: "authenticate",
+				Detail: "API request without a user"})
+			writeUnauthenticated(w, api.AuthenticationRequired())
 			return
 		}
 		next.ServeHTTP(w, r.WithContext(api.WithCaller(r.Context(), caller)))
@@ -72,11 +82,6 @@ func setCallerHeader(r *http.Request) {
 	caller, _ := api.CallerFrom(r.Context())
 	encoded, _ := json.Marshal(caller) // Strings and booleans can always be encoded.
 	r.Header.Set(headerCaller, string(encoded))
-}
-
-// authenticationRequired is the response to all missing and invalid credentials, so it reveals nothing about them.
-func authenticationRequired() error {
-	return api.Errorf(api.CodeUnauthenticated, "authentication required: use the Unix socket on a server")
 }
 
 func writeUnauthenticated(w http.ResponseWriter, err error) {

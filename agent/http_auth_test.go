@@ -42,7 +42,7 @@ const (
 
 func sessionFrom(role api.Role) http.Handler {
 	return authenticateSession(func(context.Context) (api.Role, string) { return role, "a" },
-		http.HandlerFunc(echoCaller))
+		func(api.AuditEntry) {}, http.HandlerFunc(echoCaller))
 }
 
 // followerAPI returns the HTTP API of a server that forwards requests to a leader, which echoes the caller.
@@ -50,7 +50,24 @@ func followerAPI() http.Handler {
 	s := newServers("b")
 	s.handlers["b"] = answering(sessionFrom(api.RoleServer).ServeHTTP)
 	return restrictAccess(&authenticator{serverID: "a", self: rest.LocalAgent{Name: "s1"}, server: s,
-		next: forwarding(s)}, "s1")
+		tokens: oneToken{}, next: forwarding(s)}, "s1")
+}
+
+// oneToken accepts any secret as the token named ci.
+type oneToken struct{ tokenVerifier }
+
+func (oneToken) RecordRefusal(api.AuditEntry) {}
+func (oneToken) TokenValid(string) bool       { return true }
+func (oneToken) Authenticate(context.Context, string) (api.Token, error) {
+	return api.Token{Kind: api.TokenService, Name: "ci"}, nil
+}
+
+// TestTokenReplacesLocalUser also checks that the token is not forwarded to the leader.
+func TestTokenReplacesLocalUser(t *testing.T) {
+	got := send(followerAPI(), 0, "GET", "http://s1/v1/jobs", "Authorization: Bearer secret")
+	if got != "200 token:ci owner=false" {
+		t.Error(got)
+	}
 }
 
 func TestAttackForgedHeaders(t *testing.T) {
@@ -118,7 +135,8 @@ func TestClientAPIBubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var connected bool
 		h := &clientAPI{
-			name: "n1", node: "id", current: func() (string, bool) { return "b:5556", connected },
+			unaccepted: func() bool { return false },
+			name:       "n1", node: "id", current: func() (string, bool) { return "b:5556", connected },
 			changed: func() <-chan struct{} { return nil },
 			servers: func() []string { return []string{"a:5556", "b:5556"} },
 			diagnostics: func(next http.Handler) http.Handler {
@@ -145,5 +163,21 @@ func TestClientAPIBubble(t *testing.T) {
 				t.Errorf("%+v: got %s", c, got)
 			}
 		}
+		h.unaccepted = func() bool { return true }
+		if got := send(h, 0, "GET", "/v1/agent"); !strings.Contains(got, "cube node accept") {
+			t.Errorf("before joining: got %s", got)
+		}
 	})
+}
+
+func TestAttackIdleConnections(t *testing.T) {
+	for token, want := range map[string]string{"": "close", "secret": ""} {
+		r, w := httptest.NewRequest("GET", "http://s1/v1/health", nil), httptest.NewRecorder()
+		if token != "" {
+			r.Header.Set("Authorization", "Bearer "+token)
+		}
+		if followerAPI().ServeHTTP(w, r); w.Header().Get("Connection") != want {
+			t.Errorf("token %q: got %v, want Connection: %s", token, w.Header(), want)
+		}
+	}
 }

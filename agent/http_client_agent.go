@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"fmt"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -15,18 +16,22 @@ import (
 )
 
 // clientAPI is the HTTP API of a client-only agent. It never makes requests on behalf of users: if it could, root on
-// any node would control the cluster. Instead, it tells the CLI where the servers are.
+// any node would control the cluster. Instead, it tells the CLI where the servers are, and passes TLS
+// connections to a server without being able to read them.
 type clientAPI struct {
 	name, node  string
 	current     func() (addr string, connected bool) // RPC address of the server that the client is connected to
 	changed     func() <-chan struct{}               // closed when the connection changes
 	servers     func() []string                      // RPC addresses of all known servers
+	dial        func(ctx context.Context, addr string) (net.Conn, error)
+	unaccepted  func() bool                          // whether the client is showing a join code
 	diagnostics func(next http.Handler) http.Handler // adds the agent's own metrics and profiles
 }
 
 func (a *Agent) newClientAPI() *clientAPI {
 	return &clientAPI{
 		name: a.cfg.Name, node: a.client.NodeID(), changed: a.client.CurrentChanged, servers: a.servers,
+		dial: a.cfg.Network.Dial, unaccepted: a.showedCode.Load,
 		current: func() (string, bool) {
 			conn, _ := a.client.Current()
 			if c, ok := conn.(*clientConn); ok {
@@ -57,7 +62,7 @@ func (c *clientAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func (c *clientAPI) refuse(w http.ResponseWriter, _ *http.Request) {
 	writeUnauthenticated(w, api.Errorf(api.CodeUnauthenticated,
-		"this agent is a client and cannot authenticate users: send the request to a server"))
+		"this agent is a client and cannot authenticate users: use https:// or send the request to a server"))
 }
 
 func (c *clientAPI) describe(w http.ResponseWriter, r *http.Request) {
@@ -70,8 +75,24 @@ func (c *clientAPI) describe(w http.ResponseWriter, r *http.Request) {
 	rest.WriteLocalAgent(w, rest.LocalAgent{Name: c.name, Node: c.node, Servers: append([]string{addr}, others...)})
 }
 
+// tunnel connects conn to the client's server until either side closes. It returns nil, as there is nothing to serve.
+func (c *clientAPI) tunnel(ctx context.Context, conn net.Conn) net.Conn {
+	addr, err := c.waitForServer(ctx)
+	if err != nil {
+		return nil
+	}
+	if upstream, err := c.dial(ctx, addr); err == nil {
+		rest.Splice(ctx, conn, upstream)
+	}
+	return nil
+}
+
 // waitForServer returns the address of the client's server. It waits long enough for the client to fail over.
 func (c *clientAPI) waitForServer(ctx context.Context) (addr string, err error) {
+	if c.unaccepted() {
+		return "", api.Errorf(api.CodeUnavailable, "this client is waiting to be accepted: "+
+			"on a server, run 'cube node accept' with the code from the agent's output")
+	}
 	if signal.Retry(ctx, server.LeaderWait, c.changed, func() (connected, attempted bool) {
 		addr, connected = c.current()
 		return connected, connected

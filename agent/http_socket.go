@@ -34,10 +34,14 @@ type localPeer struct {
 	name func() string // looked up at most once per connection
 }
 
-type localPeerKey struct{}
+type (
+	localPeerKey struct{}
+	connKey      struct{}
+)
 
-// withLocalPeer is an http.Server's ConnContext.
-func withLocalPeer(ctx context.Context, conn net.Conn) context.Context {
+// withConnection adds conn and its local user, if any, to ctx. It is an http.Server's ConnContext.
+func withConnection(ctx context.Context, conn net.Conn) context.Context {
+	ctx = context.WithValue(ctx, connKey{}, conn)
 	uid, ok := local.PeerUID(conn)
 	if !ok {
 		return ctx

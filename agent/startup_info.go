@@ -19,8 +19,12 @@ func (a *Agent) StartupInfo() []StartupInfo {
 	case a.server != nil:
 		role = "server"
 	}
+	scheme := "https://"
+	if a.httpIsLoopback() {
+		scheme = "http://"
+	}
 	info := []StartupInfo{{"Version", version.Number}, {"Name", a.cfg.Name}, {"Role", role},
-		{"HTTP API", "http://" + a.http.Addr().String()}}
+		{"HTTP API", scheme + a.http.Addr().String()}}
 	if a.rpc != nil {
 		info = append(info, StartupInfo{"RPC", a.advertised(a.rpc)})
 	}

@@ -27,6 +27,7 @@ type Cluster interface {
 	Events
 	Access
 	AuditLog
+	Tokens
 	Deployments
 	Operator
 }

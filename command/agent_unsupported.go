@@ -23,7 +23,7 @@ type unsupportedAgent struct{ meta *Meta }
 func (unsupportedAgent) Synopsis() string { return "Run a server, a client or both (Linux only)" }
 
 func (unsupportedAgent) Help() string {
-	return "Agents only run on Linux. Start one on a Linux machine or VM, and set CUBE_ADDR to its address."
+	return "Agents only run on Linux. Start one on a Linux machine or VM, and connect to it with 'cube login'."
 }
 
 func (a unsupportedAgent) Run([]string) int {

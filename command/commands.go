@@ -67,6 +67,7 @@ func (m *Meta) leafCommands() []*command {
 		newEvalStatus(m), newEvents(m), newDeploymentList(m), newDeploymentStatus(m),
 		newRaftListPeers(m), newRaftRemovePeer(m), newRaftRecover(m),
 		newSnapshotSave(m), newSnapshotRestore(m),
+		newTokenCreate(m), newTokenList(m), newTokenRevoke(m), newAccessInvite(m), newLogin(m), newLogout(m),
 		newVersion(m),
 	)
 }
@@ -149,6 +150,9 @@ its own namespace.`,
 			example: `
 $ cube secret set db-password
 $ cube secret list`},
+		{meta: m, name: "token", synopsis: "Create, list and revoke API tokens",
+			description: "A token lets a CI job, a monitoring system or a person use the cluster from another machine.",
+			example:     "$ cube token create deploy -role ci"},
 		{meta: m, name: "cluster", synopsis: "Show cluster health",
 			description: "Shows the state of all servers, nodes and jobs.",
 			example:     "$ cube cluster status"},

@@ -25,6 +25,7 @@ type fakeCluster struct {
 	api.Volumes    // nil: moves and releases are tested with real agents in internal/e2e
 	api.Admissions // nil, for the same reason
 	api.Access
+	api.Tokens
 	api.AuditLog
 	api.Secrets
 	api.Namespaces // nil: quotas are tested with real agents

@@ -10,8 +10,6 @@ import (
 
 	"github.com/hashicorp/cli"
 
-	"cube/api"
-	"cube/api/rest"
 	"cube/internal/version"
 )
 
@@ -21,7 +19,7 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	out := &checkedWriter{Writer: stdout}
 	m.Stdout = out
 	m.Version = version.Number
-	m.Connect = func(address string) (api.Cluster, error) { return rest.NewClient(address) }
+	m.Connect = m.connect
 	m.addAgentCommands()
 	code := m.main(args)
 	if out.err != nil && code == exitOK {
@@ -50,6 +48,9 @@ func (w *checkedWriter) Write(p []byte) (int, error) {
 }
 
 func (m *Meta) main(args []string) int {
+	if m.rejectTokenArguments(args) {
+		return exitError
+	}
 	commands := m.commands()
 	if len(args) > 0 && args[0] == "help" {
 		// Treat `cube help run` as `cube run -help`, like go, git and docker do.

@@ -35,6 +35,7 @@ func (v *variableFlags) submission(s *session, path string) (api.Submission, err
 	if err != nil {
 		return api.Submission{}, err
 	}
+	s.warnAboutTokens(name, source)
 	values, err := v.collect(s.Meta, source)
 	if err != nil {
 		return api.Submission{}, err

@@ -48,7 +48,7 @@ func unmetOutcome(summary string, reasons ...string) outcome {
 func isTransient(err error) bool {
 	switch api.CodeOf(err) {
 	case "", api.CodeNotFound, api.CodeInvalid, api.CodeForbidden, api.CodeAmbiguous, api.CodeNotSupported,
-		api.CodeIncompatible:
+		api.CodeIncompatible, api.CodeUnauthenticated:
 		return false
 	}
 	return true

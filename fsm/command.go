@@ -50,6 +50,9 @@ const (
 	kindSetSecret            Kind = 36
 	kindRevertSecret         Kind = 37
 	kindDeleteSecret         Kind = 38
+	kindIssueToken           Kind = 39
+	kindRevokeTokens         Kind = 40
+	kindRenewLogin           Kind = 41
 )
 
 var kindNames = [...]string{"", "init-cluster", "register-jobs", "stop-job", "stop-allocation", "register-node",
@@ -62,6 +65,7 @@ var kindNames = [...]string{"", "init-cluster", "register-jobs", "stop-job", "st
 	"grant-role", "revoke-roles", "record-access",
 	"set-quota",
 	"set-secret", "revert-secret", "delete-secret",
+	"issue-token", "revoke-tokens", "renew-login",
 }
 
 func (k Kind) String() string {
@@ -94,6 +98,9 @@ func newBody(k Kind) Body {
 		kindGrantRole:          func() Body { return &GrantRole{} },
 		kindRevokeRoles:        func() Body { return &RevokeRoles{} },
 		kindRecordAccess:       func() Body { return &RecordAccess{} },
+		kindIssueToken:         func() Body { return &IssueToken{} },
+		kindRevokeTokens:       func() Body { return &RevokeTokens{} },
+		kindRenewLogin:         func() Body { return &RenewLogin{} },
 		kindStopJob:            func() Body { return &StopJob{} },
 		kindStopAllocation:     func() Body { return &StopAllocation{} },
 		kindRegisterNode:       func() Body { return &RegisterNode{} },
@@ -179,6 +186,12 @@ func (s *state) dispatch(c *Command) Result {
 		return s.grantRole(b)
 	case *RevokeRoles:
 		return s.revokeRoles(b)
+	case *IssueToken:
+		return s.issueToken(b)
+	case *RevokeTokens:
+		return s.revokeTokens(b)
+	case *RenewLogin:
+		return s.renewLogin(b)
 	case *RecordAccess:
 		return s.done()
 	case *SetQuota:

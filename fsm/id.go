@@ -37,9 +37,10 @@ type RaiseEpoch struct {
 	Above    uint32              `json:",omitempty"`
 	Bindings []api.VolumeBinding `json:",omitempty"` // volume bindings from before the restore
 	Trust    *TrustState         `json:",omitempty"` // the root and members from now on
-	// Grants and Audit, if set, replace those in the snapshot.
-	Grants *[]api.Grant `json:",omitempty"`
-	Audit  *AuditTail   `json:",omitempty"`
+	// Grants, Tokens and Audit, if set, replace those in the snapshot.
+	Grants *[]api.Grant   `json:",omitempty"`
+	Tokens *[]StoredToken `json:",omitempty"`
+	Audit  *AuditTail     `json:",omitempty"`
 }
 
 func (*RaiseEpoch) kind() Kind { return kindRaiseEpoch }
@@ -51,6 +52,9 @@ func (s *state) raiseEpoch(b *RaiseEpoch) Result {
 	s.replaceTrust(b.Trust)
 	if b.Grants != nil {
 		s.replaceGrants(*b.Grants)
+	}
+	if b.Tokens != nil {
+		s.replaceTokens(*b.Tokens)
 	}
 	if b.Audit != nil {
 		s.audit = *b.Audit

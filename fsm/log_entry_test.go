@@ -159,6 +159,7 @@ func everyCommand() []*Command {
 		&InviteMachines{Invitation: api.NodeInvitation{ID: "i"}}, &RevokeNodeInvitation{ID: "i"},
 		&GrantRole{Subject: "user:ada", GrantRequest: api.GrantRequest{Who: "ada", Role: api.RoleCI, For: time.Hour}},
 		&RevokeRoles{Subjects: []string{"user:ada"}}, &RecordAccess{},
+		&IssueToken{Token: tokenKey("a"), Invitation: "b"}, &RevokeTokens{Subject: "user:ada"}, &RenewLogin{ID: "a"},
 		&MoveVolume{Volume: "data", From: "n1", To: "n2"}, &ReleaseVolume{Node: "n1", Volume: "data"},
 		&AdvanceVolumeMove{ID: "1", Stage: api.MoveCopying, Copied: 1, Total: 2},
 		&RegisterJobs{Jobs: []*api.Job{signed}, CheckIndex: &nine},

@@ -40,6 +40,7 @@ type tables struct {
 	evaluations evaluationTables
 	requests    requestTable
 	grants      *btree.BTreeG[api.Grant]
+	tokens      *btree.BTreeG[StoredToken]
 	audit       AuditTail
 	deployments deployment.Table
 	timeline    timeline.Table
@@ -50,6 +51,7 @@ func newTables() tables {
 		names: make([]string, 1),
 		jobs:  newJobTables(), nodes: newNodeTables(), allocations: newAllocationTables(), ports: newPortTables(),
 		claims: newClaims(), volumes: newVolumeTables(), trust: newTrustTables(), grants: newGrants(),
+		tokens:      newTokens(),
 		evaluations: newEvaluationTables(), requests: newRequestTable(), deployments: deployment.New(),
 		timeline: timeline.New(), secrets: newSecrets(),
 	}
@@ -61,6 +63,7 @@ func (t *tables) copy() tables {
 	c := *t
 	c.grants = t.grants.Copy()
 	c.quotas = t.quotas.copy()
+	c.tokens = t.tokens.Copy()
 	c.jobs, c.nodes, c.allocations = t.jobs.copy(), t.nodes.copy(), t.allocations.copy()
 	c.ports, c.claims = t.ports.copy(), t.claims.Copy()
 	c.secrets = t.secrets.Copy()

@@ -186,6 +186,7 @@ func restore(r io.Reader) (*state, error) {
 		{sectionGrants, s.restoreGrant}, {sectionAudit, s.restoreAuditLine},
 		{sectionQuotas, s.restoreQuota},
 		{sectionSecrets, s.restoreSecret},
+		{sectionTokens, s.restoreToken},
 	} {
 		if err := src.section(section.tag, section.row); err != nil {
 			return nil, snapshotError(err)

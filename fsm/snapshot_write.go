@@ -52,6 +52,7 @@ const (
 	sectionAudit
 	sectionQuotas
 	sectionSecrets
+	sectionTokens
 	sectionCount
 )
 
@@ -148,6 +149,7 @@ func (t *tables) persist(w io.Writer) (digest [sha256.Size]byte, err error) {
 	k.section(sectionAudit, func() { t.persistAudit(k) })
 	k.section(sectionQuotas, func() { t.quotas.persist(k) })
 	k.section(sectionSecrets, func() { t.persistSecrets(k) })
+	k.section(sectionTokens, func() { t.persistTokens(k) })
 	k.raw([]byte{sectionEnd})
 	k.sum.Sum(digest[:0])
 	if k.err == nil {

@@ -28,6 +28,7 @@ const (
 	TableAudit                        // the audit log
 	TableQuotas                       // the limits of all namespaces
 	TableSecrets                      // all secrets
+	TableTokens                       // all tokens
 	tableCount
 )
 

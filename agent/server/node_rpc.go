@@ -31,14 +31,32 @@ func (s *Server) SessionServer(nodeID string) (serverID string, ok bool) {
 	return holder, holder != "" && holder != s.cfg.ID
 }
 
-// workerOf returns an RPC client for a node. If the node is connected to another server, calls are relayed through that
-// server.
+// workerOf returns an RPC client for a node.
 func (s *Server) workerOf(nodeID string) (api.Worker, error) {
+	transport, err := s.routeTo(nodeID)
+	if err != nil {
+		return nil, err
+	}
+	return s.cfg.NewWorker(transport), nil
+}
+
+// RouteToNode returns a transport to the node with the given name or ID prefix.
+func (s *Server) RouteToNode(nameOrID string) (http.RoundTripper, error) {
+	n, err := s.findNode(s.machine.Snapshot(), nameOrID)
+	if err != nil {
+		return nil, err
+	}
+	return s.routeTo(n.ID)
+}
+
+// routeTo returns a transport to a node. If the node is connected to another server, requests are relayed through that
+// server.
+func (s *Server) routeTo(nodeID string) (http.RoundTripper, error) {
 	if rt, ok := s.NodeTransport(nodeID); ok {
-		return s.cfg.NewWorker(rt), nil
+		return rt, nil
 	}
 	if holder, ok := s.SessionServer(nodeID); ok {
-		return s.cfg.NewWorker(relay{s.Transport(holder), nodeID}), nil
+		return relay{s.Transport(holder), nodeID}, nil
 	}
 	if _, err := s.currentLeadership(); err != nil {
 		return nil, err

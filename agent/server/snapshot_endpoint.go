@@ -129,6 +129,7 @@ func (s *Server) raiseEpoch(f *os.File, o api.RestoreOptions, who string) (*raft
 	}
 	audit := now.AuditTail() // the chain belongs to the servers' files, whichever cluster the snapshot is from
 	raise := &fsm.RaiseEpoch{Above: now.Epoch(), Trust: trust, Audit: &audit}
+	raise.Tokens = new(tokensAfterRestore(now, m.Snapshot()))
 	if now.ClusterID() == m.Snapshot().ClusterID() {
 		raise.Bindings = now.AllVolumeBindings()
 		grants := now.Grants(time.Now())

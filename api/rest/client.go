@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/local"
 )
 
 // DefaultAddress is the default address of an agent's HTTP API.
@@ -34,7 +35,9 @@ var _ api.Cluster = (*Client)(nil)
 // NewClient returns a client for the agent at the given address, which may be http://host:port, host:port, host (port
 // 5555 is assumed) or unix:///path. If address is empty, DefaultAddress is used. NewClient does not open a connection.
 // If the agent runs on this machine, the client uses its Unix socket.
-func NewClient(address string) (*Client, error) {
+func NewClient(address string) (*Client, error) { return newClient(address, "5555") }
+
+func newClient(address, defaultPort string) (*Client, error) {
 	if address == "" {
 		address = DefaultAddress
 	}
@@ -60,7 +63,7 @@ func NewClient(address string) (*Client, error) {
 			c.address)
 	}
 	if u.Port() == "" {
-		u.Host = net.JoinHostPort(u.Hostname(), "5555")
+		u.Host = net.JoinHostPort(u.Hostname(), defaultPort)
 	} else if n, err := strconv.ParseUint(u.Port(), 10, 16); err != nil || n == 0 {
 		return nil, api.Errorf(api.CodeInvalid, "address %q: port must be between 1 and 65535, got %s", c.address,
 			u.Port())
@@ -194,6 +197,14 @@ func (c *Client) connectionError(ctx context.Context, err error) error {
 	var dns *net.DNSError
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, refusedOnWindows), errors.Is(err, syscall.ENOENT):
+		if c.dialer.tls != nil {
+			return api.Errorf(api.CodeUnavailable,
+				"cannot connect to a Cube agent at %s. Is it running? To use another server, set CUBE_ADDR", c.address)
+		}
+		if c.dialer.host != "" && !local.IsLocal(ctx, c.dialer.host) {
+			return api.Errorf(api.CodeUnavailable, "cannot connect to a Cube agent at %s. To use a cluster on "+
+				"another machine, %s", c.address, howToLogIn)
+		}
 		return api.Errorf(api.CodeUnavailable,
 			"cannot connect to a Cube agent at %s. Is it running? If it has another address, set CUBE_ADDR. "+
 				"To try out Cube, run 'cube agent -dev'",

@@ -2,26 +2,42 @@ package rest
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
+	"fmt"
+	"io"
 	"net"
+	"strings"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"cube/api"
+	"cube/internal/identity"
 	"cube/internal/local"
 )
 
-const dialTimeout = 5 * time.Second
+const (
+	dialTimeout = 5 * time.Second
+	// handshakeTimeout allows for a client agent that has to fail over before it can pass the connection on.
+	handshakeTimeout = 20 * time.Second
+
+	howToLogIn = "run 'cube access invite' on a server and then 'cube login' here, or set CUBE_TOKEN"
+)
 
 // dialer connects a Client to a server whose identity is known. Requests can contain secrets and any user can listen on
 // a free port, so it never returns a plain TCP connection.
 type dialer struct {
 	host   string                     // host:port; "" if socket is set
 	socket string                     // path of a socket that the user has chosen, and therefore trusts
+	tls    *tls.Config                // set if the client has a token
 	agent  atomic.Pointer[LocalAgent] // the agent at that address, if it runs on this machine
 }
 
 func (d *dialer) dial(ctx context.Context, _, _ string) (net.Conn, error) {
+	if d.tls != nil {
+		return dialTLS(ctx, d.host, d.tls)
+	}
 	conn, err := d.dialLocal(ctx)
 	if !errors.Is(err, local.ErrNoSocket) {
 		return conn, err
@@ -33,8 +49,7 @@ func (d *dialer) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	if conn, err = d.dialLocal(ctx); !errors.Is(err, local.ErrNoSocket) {
 		return conn, err
 	}
-	return nil, api.Errorf(api.CodeUnauthenticated,
-		"the agent at %s requires authentication: run this command on a server", d.host)
+	return nil, api.Errorf(api.CodeUnauthenticated, "you are not logged in to %s: %s", d.host, howToLogIn)
 }
 
 // dialLocal connects to the agent's socket or, if the agent is only a client, to one of its servers on this machine.
@@ -49,13 +64,11 @@ func (d *dialer) dialLocal(ctx context.Context) (net.Conn, error) {
 			return conn, nil
 		}
 	}
-	// A server on this machine that has just stopped has no socket either. That is worth a retry.
-	if conn, err = dialTCP(ctx, agent.Servers[0]); err != nil {
-		return nil, api.Errorf(api.CodeUnavailable, "%s cannot reach its server: %v", agent.Name, err)
+	if local.IsLocal(ctx, agent.Servers[0]) { // The server is probably shutting down, so this is worth a retry.
+		return nil, api.Errorf(api.CodeUnavailable, "%s is a client, and the socket of its server at %s is unavailable",
+			agent.Name, agent.Servers[0])
 	}
-	conn.Close()
-	return nil, api.Errorf(api.CodeUnauthenticated, "%s is a client and cannot authenticate users: "+
-		"run this command on a server", agent.Name)
+	return nil, api.Errorf(api.CodeUnauthenticated, "%s is a client, so you need to log in: %s", agent.Name, howToLogIn)
 }
 
 // greet connects to the agent's socket and finds out what kind of agent it is.
@@ -92,9 +105,53 @@ func (d *dialer) probe(ctx context.Context) error {
 	if code := api.CodeOf(err); code == api.CodeUnauthenticated || code == api.CodeInvalid {
 		return nil
 	}
+	// The RPC port only speaks TLS. No certificate matches an empty pin, so this never gets past the handshake.
+	if _, tlsErr := dialTLS(ctx, d.host, identity.ClientTLS("", nil)); api.CodeOf(tlsErr) == api.CodeForbidden {
+		return nil
+	}
 	return err
 }
 
 func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
 	return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", addr)
+}
+
+// dialTLS returns a connection to a server that config has verified.
+func dialTLS(ctx context.Context, addr string, config *tls.Config) (net.Conn, error) {
+	raw, err := dialTCP(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	defer cancel()
+	conn := tls.Client(raw, config)
+	if err = conn.HandshakeContext(ctx); err == nil {
+		return conn, nil
+	}
+	raw.Close()
+	if errors.Is(err, identity.ErrUnknownRoot) {
+		return nil, api.Errorf(api.CodeForbidden, "%s is not a server of the cluster that issued your credentials, "+
+			"so they were not sent: check the address", addr)
+	}
+	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
+		return nil, errors.New("it closed the connection. If it is a client, check that it can reach a server")
+	}
+	return nil, fmt.Errorf("TLS handshake failed: %w", err)
+}
+
+// localNode returns the ID of the node on this machine, or "" if there is none.
+func (d *dialer) localNode(ctx context.Context) string {
+	if agent := d.agent.Load(); agent != nil {
+		return agent.Node
+	}
+	if d.tls == nil {
+		return ""
+	}
+	for _, host := range []string{d.host, strings.TrimPrefix(DefaultAddress, "http://")} {
+		if conn, agent, err := (&dialer{host: host}).greet(ctx); err == nil {
+			conn.Close()
+			return agent.Node
+		}
+	}
+	return ""
 }

@@ -44,7 +44,7 @@ func upgrade(w http.ResponseWriter, r *http.Request, protocol string, stream io.
 		conn.Close()
 		return // the client has disconnected
 	}
-	splice(r.Context(), &hijacked{conn, buffered.Reader}, stream)
+	Splice(r.Context(), &hijacked{conn, buffered.Reader}, stream)
 }
 
 // hijacked wraps a connection hijacked from the HTTP server, along with any data the server has already buffered.
@@ -55,8 +55,8 @@ type hijacked struct {
 
 func (h *hijacked) Read(p []byte) (int, error) { return h.in.Read(p) }
 
-// splice copies data in both directions until either side is closed or ctx is canceled. It then closes both sides.
-func splice(ctx context.Context, a, b io.ReadWriteCloser) {
+// Splice copies data in both directions until either side is closed or ctx is canceled. It then closes both sides.
+func Splice(ctx context.Context, a, b io.ReadWriteCloser) {
 	closeBoth := func() { a.Close(); b.Close() }
 	stop := context.AfterFunc(ctx, closeBoth)
 	defer stop()

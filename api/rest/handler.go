@@ -62,6 +62,7 @@ func (h *handler) register(r *router) {
 	h.deploymentRoutes(r)
 	h.operatorRoutes(r)
 	h.grantRoutes(r)
+	h.tokenRoutes(r)
 	h.auditRoutes(r)
 }
 

@@ -2,6 +2,7 @@ package rest
 
 import (
 	"bufio"
+	"context"
 	"encoding/json"
 	"io"
 	"net"
@@ -18,8 +19,9 @@ const greetingTimeout = 2 * time.Minute
 
 // LocalAgent describes the agent behind a Unix socket.
 type LocalAgent struct {
-	Name string
-	Node string `json:",omitempty"` // "" if the agent doesn't run a client
+	Name    string
+	Node    string `json:",omitempty"` // "" if the agent doesn't run a client
+	Cluster string `json:",omitempty"` // cluster ID; only set by servers
 	// Servers is only set by client-only agents, which don't serve the API themselves. It contains RPC addresses,
 	// starting with the server that the client is connected to.
 	Servers []string `json:",omitempty"`
@@ -45,4 +47,19 @@ func ReadLocalAgent(conn net.Conn) (a LocalAgent, err error) {
 	}
 	err = json.NewDecoder(resp.Body).Decode(&a)
 	return a, err
+}
+
+// LocalCluster reports whether a client for address would reach a server on this machine, and returns its cluster ID.
+func LocalCluster(ctx context.Context, address string) (id string, isLocal bool) {
+	c, err := NewClient(address)
+	if err != nil {
+		return "", false
+	}
+	conn, err := c.dialer.dialLocal(ctx)
+	if err != nil {
+		return "", false
+	}
+	defer conn.Close()
+	agent, _ := ReadLocalAgent(conn) // The server is local even if it doesn't respond.
+	return agent.Cluster, true
 }

@@ -132,8 +132,8 @@ func (c *Client) Health(ctx context.Context) (*api.Health, error) {
 	}
 	defer resp.Body.Close()
 	health, err := decodeHealth(resp, c.address)
-	if agent := c.dialer.agent.Load(); err == nil && agent != nil {
-		health.Node = agent.Node
+	if err == nil {
+		health.Node = c.dialer.localNode(ctx)
 	}
 	return health, err
 }

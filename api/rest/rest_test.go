@@ -24,6 +24,7 @@ import (
 // echo is a cluster that returns its arguments, so that tests can check them. If err is set, all methods return it.
 type echo struct {
 	api.Admissions // nil: tested with real agents in internal/cubetest
+	api.Tokens     // nil: tested in internal/cubetest
 	api.Access     // nil: tested with a real server
 	api.AuditLog
 

@@ -110,6 +110,14 @@ var (
 	routeAudit       = Route{"GET /v1/audit", api.CapAudit, ScopeCluster, "audit.read"}
 	routeVerifyAudit = Route{"GET /v1/audit/verify", api.CapAudit, ScopeCluster, "audit.verify"}
 
+	// Tokens and logins
+	routeTokens      = Route{"GET /v1/access/tokens", api.CapAccess, ScopeCluster, "token.list"}
+	routeCreateToken = Route{"POST /v1/access/tokens", api.CapAccess, ScopeCluster, "token.create"}
+	routeRevokeToken = Route{"POST /v1/access/tokens/{id}/revoke", api.CapAccess, ScopeCluster, "token.revoke"}
+	routeInviteUser  = Route{"POST /v1/access/invitations", api.CapAccess, ScopeCluster, "access.invite"}
+	routeLogin       = Route{"POST /v1/access/login", "", ScopeCaller, "access.login"}
+	routeLogout      = Route{"POST /v1/access/logout", "", ScopeCaller, "access.logout"}
+
 	// The agent serves these routes itself, behind Guard.
 	RouteMetrics  = Route{"GET /v1/metrics", api.CapRead, ScopeFiltered, "cluster.metrics"}
 	RouteProfiles = Route{"GET /debug/pprof/", api.CapOperator, ScopeCluster, "server.profile"}

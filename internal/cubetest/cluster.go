@@ -107,6 +107,9 @@ func (c *Cluster) enableServer(a *Agent, expect int) {
 	a.cfg.Server = agent.ServerConfig{Enabled: true, BootstrapExpect: expect,
 		AfterApply: c.stateChecker.forServer(a.Name)}
 	a.cfg.Server.FoundingKeyFile = c.foundingKey
+	if expect == 1 {
+		a.cfg.Join = nil // A server with -join waits for an existing cluster.
+	}
 }
 
 func (a *Agent) enableClient() {

@@ -263,10 +263,10 @@ func TestJoinToNothing(t *testing.T) {
 			if role == "-server" {
 				want = "the cluster has no leader: nothing was changed"
 			}
-			body := `{"Source":"task \"web\" {\n  image = \"cube/hello:1\"\n}\n"}`
-			if resp, answer := exchange(t, p.bind+":5555", post("/v1/jobs", body)); resp == nil ||
-				resp.StatusCode != 503 || !strings.Contains(answer, want) {
-				t.Errorf("a write returned %+v %s, want 503 and %q", resp, answer, want)
+			_, err := f.api(0).RegisterJobs(t.Context(), api.Submission{Source: `task "web" { image = "x" }`},
+				api.WriteMeta{})
+			if err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("a write returned %v, want %q", err, want)
 			}
 			p.end(t, syscall.SIGTERM)
 			if p.err != nil {

@@ -33,6 +33,7 @@ func TestDocumentation(t *testing.T) {
 		"website/docs/getting-started.md",
 		"website/docs/access.md",
 		"website/docs/audit.md",
+		"website/docs/authentication.md",
 		"website/docs/updates.md",
 		"website/docs/secrets.md",
 		"website/docs/troubleshooting.md",
@@ -41,29 +42,33 @@ func TestDocumentation(t *testing.T) {
 		"website/docs/operating.md",
 		"website/docs/security.md",
 	} {
-		t.Run(filepath.Base(page), func(t *testing.T) {
-			text, err := os.ReadFile(filepath.Join("..", "..", page))
-			if err != nil {
-				t.Fatal(err)
-			}
-			p := &reader{t: t, ns: newNamespace(t), dir: t.TempDir(), home: t.TempDir()}
-			t.Cleanup(p.sweep)
-			if err := os.Symlink(binary, filepath.Join(p.home, "cube")); err != nil {
-				t.Fatal(err)
-			}
-			ran := 0
-			for _, b := range blocks(string(text)) {
-				switch b.language {
-				case "hcl":
-					p.file(b.text)
-				case "console":
-					ran += p.transcript(b.text)
-				}
-			}
-			if ran == 0 {
-				t.Error("no transcript on this page")
-			}
-		})
+		t.Run(filepath.Base(page), func(t *testing.T) { runPage(t, page, 0) })
+	}
+	t.Run("README.md without root", func(t *testing.T) { runPage(t, "README.md", firstTestUID) })
+}
+
+// runPage runs the transcripts of a page as the given user.
+func runPage(t *testing.T, page string, uid int) {
+	text, err := os.ReadFile(filepath.Join("..", "..", page))
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := &reader{t: t, ns: newNamespace(t), uid: uid, dir: homeFor(t, uid), home: homeFor(t, uid)}
+	t.Cleanup(p.sweep)
+	if err := os.Symlink(binary, filepath.Join(p.home, "cube")); err != nil {
+		t.Fatal(err)
+	}
+	ran := 0
+	for _, b := range blocks(string(text)) {
+		switch b.language {
+		case "hcl":
+			p.file(b.text)
+		case "console":
+			ran += p.transcript(b.text)
+		}
+	}
+	if ran == 0 {
+		t.Error("no transcript on this page")
 	}
 }
 
@@ -82,6 +87,7 @@ func blocks(page string) []block {
 type reader struct {
 	t     *testing.T
 	ns    *namespace
+	uid   int
 	dir   string // working directory of the commands
 	home  string // contains the cube binary, and the data directory of agents without -data-dir
 	nodes int    // number of started clients
@@ -116,7 +122,7 @@ func (p *reader) file(text string) {
 	if !ok || strings.ContainsAny(name, " /") {
 		return // only an example; package jobspec parses it
 	}
-	if err := os.WriteFile(filepath.Join(p.dir, name), []byte(text), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(p.dir, name), []byte(text), 0o644); err != nil {
 		p.t.Fatal(err)
 	}
 }
@@ -165,7 +171,7 @@ func (p *reader) run(command string) string {
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(p.t.Context(), 2*time.Minute)
 	defer cancel()
-	cmd := p.ns.command("bash", "-c", command)
+	cmd := p.command("bash", "-c", command)
 	if strings.HasPrefix(command, "curl") {
 		cmd = exec.Command("bash", "-c", command)
 	}
@@ -185,9 +191,23 @@ func (p *reader) run(command string) string {
 	return out.String()
 }
 
+// command runs in the page's network namespace. An unprivileged user gets the group of Docker's socket.
+func (p *reader) command(name string, args ...string) *exec.Cmd {
+	if p.uid == 0 {
+		return p.ns.command(name, args...)
+	}
+	var socket syscall.Stat_t
+	if err := syscall.Stat("/var/run/docker.sock", &socket); err != nil {
+		p.t.Fatal(err)
+	}
+	return p.ns.command("setpriv", append([]string{fmt.Sprint("--reuid=", p.uid), fmt.Sprint("--regid=", p.uid),
+		fmt.Sprint("--groups=", socket.Gid), name}, args...)...)
+}
+
 func (p *reader) place(cmd *exec.Cmd) {
 	cmd.Dir = p.dir
 	cmd.Env = append(os.Environ(), "PATH="+p.home+":"+os.Getenv("PATH"), "NO_COLOR=1", "CUBE_ADDR=",
+		"HOME="+p.home, "XDG_CONFIG_HOME=",
 		"CUBE_VAR_image=cube/hello:1") // the example of 'cube task init' needs Docker Hub otherwise
 }
 
@@ -199,7 +219,7 @@ func (p *reader) agent(command, want string) {
 		// The page uses the default directory, but a test must not use that directory on this machine.
 		args = append(args, "-data-dir", filepath.Join(p.home, "data"))
 	}
-	cmd := p.ns.command(filepath.Join(p.home, "cube"), args...)
+	cmd := p.command(filepath.Join(p.home, "cube"), args...)
 	p.place(cmd)
 	log := &lockedBuffer{}
 	cmd.Stdout, cmd.Stderr = log, log
@@ -268,6 +288,7 @@ func normalize(s string) string {
 		{`\b[\d.]+/[\d.]+ GiB`, "SIZE"},
 		{`\b[\d.]+ (KiB|MiB|GiB)`, "SIZE"},
 		{`\b[\d.]+/\d+(  | [^GM])`, "CORES "},
+		{`(cube login \S+) cube1-\S+`, "$1 INVITATION"},
 		{`0\.1\.0(-dev)?`, "VERSION"},
 		{`\(\d+ bytes\)`, "(BYTES)"},
 		{`\b(in|for) \d+(ms|s|m)\b`, "$1 AGE"},

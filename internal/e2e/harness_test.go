@@ -46,6 +46,12 @@ func TestMain(m *testing.M) {
 			fmt.Fprintln(os.Stderr, "build the test image (is a Docker engine running? See make docker):", err)
 			return 1
 		}
+		// Some tests run the binary as other users. None of them may use the developer's own credentials.
+		if err := errors.Join(os.Chmod(dir, 0o755), os.Chmod(binary, 0o755), os.Setenv("XDG_CONFIG_HOME", dir),
+			os.Unsetenv("CUBE_TOKEN"), os.Unsetenv("CUBE_TOKEN_FILE")); err != nil {
+			fmt.Fprintln(os.Stderr, "prepare the environment:", err)
+			return 1
+		}
 		return m.Run()
 	}())
 }

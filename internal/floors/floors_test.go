@@ -30,7 +30,7 @@ jobspec                    api
 jobspec/convert            api jobspec
 api/attach                 api
 internal/local
-api/rest                   api internal/local internal/signal internal/wire
+api/rest                   api internal/identity internal/local internal/signal internal/wire
 client/driver              api
 client/driver/drivertest   api client/driver client/driver/cgroup
 client/driver/transcript   api client/driver

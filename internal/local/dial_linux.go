@@ -26,6 +26,9 @@ func Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return dialFirst(ctx, append(others, systemDir), names)
 }
 
+// IsLocal reports whether addr (host:port) belongs to this machine, so that its agent would have a socket here.
+func IsLocal(ctx context.Context, addr string) bool { return len(socketNames(ctx, addr)) > 0 }
+
 // dialFirst returns a connection to the first trusted socket. An untrusted socket can't hide a trusted one.
 func dialFirst(ctx context.Context, dirs, names []string) (net.Conn, error) {
 	failure := ErrNoSocket

@@ -17,4 +17,7 @@ func Listen(string) (net.Listener, error) { return nil, errors.ErrUnsupported }
 // Dial always returns ErrNoSocket, because agents only run on Linux.
 func Dial(context.Context, string) (net.Conn, error) { return nil, ErrNoSocket }
 
+// IsLocal always returns false, because agents only run on Linux.
+func IsLocal(context.Context, string) bool { return false }
+
 func socketPeer(*net.UnixConn) (uid int, ok bool) { return 0, false }

@@ -1,0 +1,91 @@
+package agent
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+
+	"cube/api"
+	"cube/api/rest"
+	"cube/internal/identity"
+	"cube/internal/signal"
+)
+
+// tokenCheckInterval is how long an open request can outlive its token.
+const tokenCheckInterval = time.Second
+
+// tokenVerifier is the part of the server that knows the tokens.
+type tokenVerifier interface {
+	ClusterID() string
+	Authenticate(ctx context.Context, secret string) (api.Token, error)
+	TokenValid(id string) bool
+	UseToken(id string) error
+	RecordRefusal(api.AuditEntry)
+}
+
+// serveWithToken serves a request that has an Authorization header.
+func (a *authenticator) serveWithToken(w http.ResponseWriter, r *http.Request) {
+	scheme, secret, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	r.Header.Del("Authorization") // Other servers only need to know the caller.
+	if !strings.EqualFold(scheme, "Bearer") {
+		secret = ""
+	}
+	token, err := a.tokens.Authenticate(r.Context(), strings.TrimSpace(secret))
+	if api.CodeOf(err) == api.CodeNoLeader {
+		rest.WriteError(w, err)
+		return
+	}
+	if err != nil || token.Kind == api.TokenInvitation && !rest.IsLogin(r) {
+		a.recordFailure(r, "invalid token")
+		if a.failures.add(a.source(r), time.Now()) > freeFailures {
+			signal.Pause(r.Context(), failureDelay)
+		}
+		writeUnauthenticated(w, api.AuthenticationRequired())
+		return
+	}
+	w.Header().Del("Connection") // see restrictAccess
+	ctx, cancel := context.WithCancel(api.WithCaller(r.Context(), api.Caller{
+		Name: token.Holder(), Subject: token.Subject(), Method: api.AuthToken, TokenID: token.ID, From: a.source(r),
+	}))
+	defer cancel()
+	if !rest.IsLogin(r) && !rest.IsLogout(r) { // These two revoke their own credential.
+		watch := time.AfterFunc(tokenCheckInterval, func() { a.abortWhenInvalid(ctx, cancel, token.ID) })
+		defer watch.Stop()
+	}
+	a.next.ServeHTTP(w, r.WithContext(ctx))
+}
+
+// abortWhenInvalid ends a request once its token is revoked or expires. It closes the connection, because canceling the
+// context wouldn't interrupt a slow upload or download.
+func (a *authenticator) abortWhenInvalid(ctx context.Context, cancel context.CancelFunc, id string) {
+	for a.tokens.TokenValid(id) {
+		if !signal.Pause(ctx, tokenCheckInterval) {
+			return
+		}
+	}
+	if conn, ok := ctx.Value(connKey{}).(net.Conn); ok {
+		conn.Close()
+	}
+	cancel()
+}
+
+// recheckToken runs on the server that finally serves a request; see Server.UseToken.
+func recheckToken(tokens tokenVerifier, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if caller, _ := api.CallerFrom(r.Context()); caller.Method == api.AuthToken {
+			if err := tokens.UseToken(caller.TokenID); err != nil {
+				tokens.RecordRefusal(api.NewAuditEntry(caller, "authenticate", ""))
+				writeUnauthenticated(w, err)
+				return
+			}
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// hasTokenInURL reports whether r has a token where proxies and shell histories would record it.
+func hasTokenInURL(r *http.Request) bool {
+	return identity.ContainsToken(r.URL.Path) || identity.ContainsToken(r.URL.RawQuery)
+}

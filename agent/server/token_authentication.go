@@ -1,0 +1,95 @@
+package server
+
+import (
+	"context"
+	"crypto/subtle"
+	"slices"
+	"time"
+
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/identity"
+	"cube/internal/signal"
+)
+
+const (
+	tokenIDLength = 16 // A token's ID is the beginning of its hash.
+	// loginRenewalInterval limits the log entries that a login token causes by being used.
+	loginRenewalInterval = 24 * time.Hour
+	catchUpPollInterval  = 10 * time.Millisecond
+)
+
+// Authenticate returns the token or invitation with the given secret. All invalid secrets get the same error.
+func (s *Server) Authenticate(ctx context.Context, secret string) (api.Token, error) {
+	hash := identity.HashToken(secret)
+	if t, ok := s.tokenWithHash(hash); ok {
+		return t, nil
+	}
+	// The token may be so new that this server hasn't applied it yet.
+	if !s.catchUpWithLeader(ctx) {
+		return api.Token{}, api.Errorf(api.CodeNoLeader, "this server cannot verify credentials right now: try again")
+	}
+	if t, ok := s.tokenWithHash(hash); ok {
+		return t, nil
+	}
+	return api.Token{}, api.AuthenticationRequired()
+}
+
+func (s *Server) tokenWithHash(hash string) (api.Token, bool) {
+	t, valid := s.machine.Snapshot().Token(hash[:tokenIDLength], time.Now())
+	return t.Token, subtle.ConstantTimeCompare([]byte(t.Hash), []byte(hash)) == 1 && valid
+}
+
+// catchUpWithLeader waits until this server has applied everything that the leader has. It returns false on timeout.
+func (s *Server) catchUpWithLeader(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, LeaderWait)
+	defer cancel()
+	var index uint64
+	ok := signal.Retry(ctx, LeaderWait, s.LeaderChanged, func() (done, attempted bool) {
+		leader, self, known := s.LeaderInfo()
+		if self || !known {
+			return self, self
+		}
+		health, err := s.cfg.NewCluster(s.Transport(leader.ID)).Health(ctx)
+		if err != nil {
+			return false, true
+		}
+		index = health.Index
+		return health.Leading, true
+	})
+	for ok && s.machine.Snapshot().Index() < index {
+		ok = signal.Pause(ctx, catchUpPollInterval)
+	}
+	return ok
+}
+
+// TokenValid reports whether a token is still valid, as far as this server knows.
+func (s *Server) TokenValid(id string) bool {
+	_, valid := s.machine.Snapshot().Token(id, time.Now())
+	return valid
+}
+
+// UseToken must be called right before a request is served. It checks the token again, because the server that
+// authenticated the request may have missed a revocation. On the leader, it also keeps a login from expiring.
+func (s *Server) UseToken(id string) error {
+	t, valid := s.machine.Snapshot().Token(id, time.Now())
+	if !valid {
+		return api.AuthenticationRequired()
+	}
+	due := t.Kind == api.TokenLogin && time.Until(t.Expires) < api.LoginLifetime-loginRenewalInterval
+	if due && s.leadership.Load() != nil {
+		// If this fails, the next request tries again.
+		_, _ = s.proposer.apply(&fsm.RenewLogin{ID: id}, loopOrigin("logins"))
+	}
+	return nil
+}
+
+// tokensAfterRestore keeps the current tokens, so that a restore can't undo a revocation. A new cluster takes over the
+// snapshot's tokens, except for invitations, which may have been used since.
+func tokensAfterRestore(current, saved *fsm.Snapshot) []fsm.StoredToken {
+	if current.ClusterID() == saved.ClusterID() {
+		return current.Tokens(time.Now())
+	}
+	isInvitation := func(t fsm.StoredToken) bool { return t.Kind == api.TokenInvitation }
+	return slices.DeleteFunc(saved.Tokens(time.Now()), isInvitation)
+}

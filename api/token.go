@@ -1,0 +1,106 @@
+package api
+
+import (
+	"context"
+	"strings"
+	"time"
+)
+
+// TokenKind says who holds a token and how it expires.
+type TokenKind string
+
+const (
+	TokenService    TokenKind = "service"    // for CI jobs and monitoring; expires at a fixed time
+	TokenLogin      TokenKind = "login"      // for a person; expires when it has not been used for LoginLifetime
+	TokenInvitation TokenKind = "invitation" // can only be exchanged for a login token, once
+)
+
+// Token lifetimes.
+const (
+	LoginLifetime         = 30 * 24 * time.Hour
+	defaultTokenLifetime  = 90 * 24 * time.Hour
+	maxTokenLifetime      = 10 * 365 * 24 * time.Hour
+	defaultUserInvitation = time.Hour
+	maxUserInvitation     = 7 * 24 * time.Hour
+)
+
+// Token describes a credential for the API. It does not contain the secret.
+type Token struct {
+	ID        string
+	Kind      TokenKind
+	Name      string // name of the service or person
+	CreatedBy string
+	CreatedAt time.Time
+	Expires   time.Time
+	Grants    []Grant `json:",omitempty"` // the holder's current roles; only set in responses
+}
+
+// Subject returns the Caller.Subject of the token's holder.
+func (t *Token) Subject() string {
+	if t.Kind == TokenService {
+		return "token:" + t.Name
+	}
+	return "user:" + t.Name
+}
+
+// Holder returns the name under which the token's holder appears in grants and in the audit log.
+func (t *Token) Holder() string { return strings.TrimPrefix(t.Subject(), "user:") }
+
+// Expired reports whether the token is no longer valid at the given time.
+func (t *Token) Expired(now time.Time) bool { return !now.Before(t.Expires) }
+
+// TokenRequest creates a service token or invites a person, and grants a role to the holder.
+type TokenRequest struct {
+	Name      string
+	Role      AccessRole    `json:",omitempty"` // optional for a person who already has a role
+	Namespace string        `json:",omitempty"` // default: all namespaces
+	For       time.Duration `json:",omitempty"` // default: 90 days for a token, 1 hour for an invitation
+}
+
+// Complete fills in the default lifetime and validates the name and lifetime.
+func (r *TokenRequest) Complete(kind TokenKind) error {
+	lifetime, limit := defaultTokenLifetime, maxTokenLifetime
+	if kind == TokenInvitation {
+		lifetime, limit = defaultUserInvitation, maxUserInvitation
+	}
+	if r.For == 0 {
+		r.For = lifetime
+	}
+	if r.For < time.Second || r.For > limit {
+		return Errorf(CodeInvalid, "the lifetime must be between 1 second and %d days, got %s", limit/(24*time.Hour),
+			Brief(r.For))
+	}
+	if err := CheckName(r.Name); err != nil {
+		return Errorf(CodeInvalid, "the name %w", err)
+	}
+	return nil
+}
+
+// IssuedToken is a new token with its secret. The servers don't store the secret and can't show it again.
+type IssuedToken struct {
+	Token
+	Secret  string
+	Address string // host:port of a server that accepts the token
+	Cluster string // cluster ID
+}
+
+// Tokens is the API for managing the credentials of people and services.
+type Tokens interface {
+	// ListTokens returns the tokens and invitations that have not expired. Query.Prefix filters by name.
+	ListTokens(ctx context.Context, q Query) ([]Token, ReadMeta, error)
+	// CreateToken creates a service token. It returns CodeConflict if the name is in use.
+	CreateToken(ctx context.Context, r TokenRequest, w WriteMeta) (*IssuedToken, error)
+	// RevokeTokens revokes all tokens with the given name or subject, or the one with the given ID prefix.
+	RevokeTokens(ctx context.Context, nameOrID string, w WriteMeta) ([]Token, error)
+	InviteUser(ctx context.Context, r TokenRequest, w WriteMeta) (*IssuedToken, error)
+	// Login exchanges the invitation that the caller has authenticated with for a login token.
+	Login(ctx context.Context, w WriteMeta) (*IssuedToken, error)
+	// Logout revokes the token that the caller has authenticated with.
+	Logout(ctx context.Context, w WriteMeta) error
+}
+
+// AuthenticationRequired returns the error for all missing and invalid credentials. It doesn't reveal what was wrong.
+func AuthenticationRequired() error {
+	return Errorf(CodeUnauthenticated, "the credentials are missing, invalid or expired: "+
+		"ask an administrator to run 'cube access invite' or 'cube token create'")
+}

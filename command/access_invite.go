@@ -1,0 +1,42 @@
+package command
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"strings"
+
+	"cube/api"
+)
+
+func newAccessInvite(m *Meta) *command {
+	var read readFlags
+	var request api.TokenRequest
+	return &command{
+		meta: m, name: "access invite", args: "<name>", min: 1, max: 1,
+		synopsis: "Invite a person to log in from another machine",
+		description: `
+Grants a role to a person and prints a 'cube login' command for them to run. The command works once. Send it privately,
+because anyone who runs it gets all of that person's roles.
+
+To let someone log in again or from a second machine, omit -role. The -for flag limits the invitation, not the role.`,
+		example: "$ cube access invite alice -role developer -namespace shop",
+		flags: func(f *flag.FlagSet) {
+			read.declareData(f)
+			declareTokenFlags(f, &request, "1h")
+		},
+		run: readAndShow(&read, "inviting %q",
+			func(ctx context.Context, s *session, c api.Cluster, args []string) (*api.IssuedToken, error) {
+				request.Name = args[0]
+				return write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.IssuedToken, error) {
+					return c.InviteUser(ctx, request, w)
+				})
+			},
+			func(s *session, _ format, t *api.IssuedToken) {
+				fmt.Fprintf(s.Stderr, "Invited %s (%s). This command works once, within %s:\n", printable(t.Name),
+					tokenRoles(t.Token), duration(t.Expires.Sub(t.CreatedAt)))
+				server := strings.TrimSuffix(printable(t.Address), ":5556")
+				fmt.Fprintf(s.Stdout, "cube login %s %s\n", shellQuote(server), printable(t.Secret))
+			}),
+	}
+}

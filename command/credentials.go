@@ -1,0 +1,90 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"sync"
+
+	"cube/api"
+	"cube/api/rest"
+	"cube/internal/identity"
+)
+
+const maxSecretInput = 4 << 10 // bytes to read for a token or an invitation
+
+// connect returns a client that uses the first of these: a token from the environment, a saved login, or the socket.
+func (m *Meta) connect(address string) (api.Cluster, error) {
+	credential, err := m.tokenFromEnvironment()
+	if err != nil {
+		return nil, err
+	}
+	if credential.Secret != "" {
+		return rest.NewTokenClient(address, credential)
+	}
+	logins, err := m.loadLogins()
+	if err != nil {
+		return nil, err
+	}
+	if login := chooseLogin(m.Context, logins, address); login != nil {
+		return m.loginClient(*login, cmp.Or(address, login.Address))
+	}
+	return rest.NewClient(address)
+}
+
+// chooseLogin returns the login to use for an address, which may be empty, or nil to use the socket. A server on this
+// machine takes precedence over logins to other clusters. Otherwise, commands meant for 'cube agent -dev' could end up
+// in production.
+func chooseLogin(ctx context.Context, logins []savedLogin, address string) *savedLogin {
+	if len(logins) == 0 || strings.HasPrefix(address, "unix://") {
+		return nil
+	}
+	if cluster, isLocal := rest.LocalCluster(ctx, address); isLocal {
+		return findLogin(logins, func(l savedLogin) bool { return l.Cluster == cluster })
+	}
+	// An unknown address may be another server of the latest cluster. If it isn't, the token is not sent.
+	return cmp.Or(loginForAddress(logins, address), &logins[0])
+}
+
+func (m *Meta) loginClient(login savedLogin, address string) (*rest.Client, error) {
+	var once sync.Once
+	return rest.NewTokenClient(address, rest.Credential{Secret: login.Token, Pin: login.Pin,
+		Rotated: func(pin string) { once.Do(func() { m.updatePin(login.Cluster, pin) }) }})
+}
+
+// tokenFromEnvironment returns the zero value if neither CUBE_TOKEN nor CUBE_TOKEN_FILE is set.
+func (m *Meta) tokenFromEnvironment() (c rest.Credential, err error) {
+	source := "CUBE_TOKEN"
+	token, path := m.Getenv(source), m.Getenv("CUBE_TOKEN_FILE")
+	switch {
+	case token == "" && path == "":
+		return c, nil
+	case token != "" && path != "":
+		return c, errors.New("CUBE_TOKEN and CUBE_TOKEN_FILE are both set: unset one of them")
+	case identity.ContainsToken(path):
+		return c, errors.New("CUBE_TOKEN_FILE must be a path: to pass the token itself, use CUBE_TOKEN")
+	case path != "":
+		source = "CUBE_TOKEN_FILE=" + path
+		if token, err = readTokenFile(path); err != nil {
+			return c, fmt.Errorf("%s: %w", source, plainPathError(err))
+		}
+	}
+	c.Secret = strings.TrimSpace(token)
+	if c.Pin, err = identity.TokenPin(c.Secret); err != nil {
+		return c, fmt.Errorf("%s: %w", source, err)
+	}
+	return c, nil
+}
+
+func readTokenFile(path string) (string, error) {
+	f, err := openFile(path)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	text, err := io.ReadAll(io.LimitReader(f, maxSecretInput))
+	return string(text), err
+}

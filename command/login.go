@@ -1,0 +1,99 @@
+package command
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"cube/api"
+	"cube/api/rest"
+	"cube/internal/identity"
+)
+
+func newLogin(m *Meta) *command {
+	return &command{
+		meta: m, name: "login", args: "<server> [invitation]", min: 1, max: 2, offline: true, readsInput: true,
+		synopsis: "Log in to a cluster from another machine",
+		description: `
+Exchanges an invitation from 'cube access invite' for a token, and saves the token in ~/.config/cube. From then on,
+commands go to that server. The login expires after 30 days without use.
+
+If you omit the invitation, it is read from standard input, where other users of this machine can't see it.`,
+		example: "$ cube login 10.0.0.1 cube1-7qk3...",
+		run: func(ctx context.Context, s *session, args []string) error {
+			if err := s.login(ctx, args); err != nil {
+				return failed(err, "logging in")
+			}
+			return nil
+		},
+	}
+}
+
+func (s *session) login(ctx context.Context, args []string) error {
+	invitation, err := s.loginInvitation(args)
+	if err != nil {
+		return err
+	}
+	client, err := rest.NewTokenClient(args[0], rest.Credential{Secret: invitation.String(), Pin: invitation.Pin})
+	if err != nil {
+		return err
+	}
+	logins, err := s.loadLogins()
+	if err != nil {
+		return err
+	}
+	// The invitation only works once, so make sure that the result can be saved.
+	if err := s.saveLogins(logins); err != nil {
+		return err
+	}
+	token, err := write(ctx, s, client.Login)
+	if api.CodeOf(err) == api.CodeUnauthenticated {
+		return errors.New("the invitation is invalid, expired or already used: " +
+			"ask an administrator to run 'cube access invite'")
+	}
+	if err != nil {
+		return err
+	}
+	login := savedLogin{Address: client.Address(), Cluster: token.Cluster, Pin: invitation.Pin, Token: token.Secret}
+	if err := s.saveLogins(slices.Insert(withoutLogin(logins, login.Cluster), 0, login)); err != nil {
+		return err
+	}
+	fmt.Fprintf(s.Stdout, "Logged in to %s as %s (%s)\n", login.Address, printable(token.Name), tokenRoles(token.Token))
+	s.warnIfOverridden(ctx, login)
+	return nil
+}
+
+func (s *session) loginInvitation(args []string) (identity.Invitation, error) {
+	if _, err := identity.ParseInvitation(args[0]); err == nil {
+		return identity.Invitation{}, errors.New("the server's address must come before the invitation")
+	}
+	if len(args) > 1 && args[1] != "-" {
+		return identity.ParseInvitation(args[1])
+	}
+	if s.isTerminal() {
+		fmt.Fprint(s.Stderr, "Invitation: ")
+	}
+	line, _ := bufio.NewReader(io.LimitReader(s.Stdin, maxSecretInput)).ReadString('\n')
+	if strings.TrimSpace(line) == "" {
+		return identity.Invitation{}, errors.New(
+			"an invitation is required: ask an administrator to run 'cube access invite'")
+	}
+	return identity.ParseInvitation(line)
+}
+
+// warnIfOverridden tells the user if the next command would not use the new login.
+func (s *session) warnIfOverridden(ctx context.Context, login savedLogin) {
+	for _, name := range []string{"CUBE_TOKEN", "CUBE_TOKEN_FILE"} {
+		if s.Getenv(name) != "" {
+			fmt.Fprintf(s.Stderr, "Warning: %s takes precedence over this login\n", name)
+		}
+	}
+	if chooseLogin(ctx, []savedLogin{login}, s.Getenv("CUBE_ADDR")) == nil {
+		fmt.Fprintf(s.Stderr, "Warning: commands go to the agent on this machine. To use this login, "+
+			"set CUBE_ADDR=%s\n", login.Address)
+	}
+}

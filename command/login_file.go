@@ -1,0 +1,94 @@
+package command
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"cube/api/rest"
+)
+
+// savedLogin is an entry in the file that 'cube login' writes. There is one per cluster, and the latest comes first.
+type savedLogin struct {
+	Address string
+	Cluster string
+	Pin     string // unlike the pin inside the token, this one follows root rotations
+	Token   string
+}
+
+// loginFile returns the path of the file, or "" if the user has no home directory.
+func (m *Meta) loginFile() string {
+	for _, dir := range [][2]string{{"XDG_CONFIG_HOME", ""}, {"APPDATA", ""}, {"HOME", ".config"}} {
+		if base := m.Getenv(dir[0]); filepath.IsAbs(base) {
+			return filepath.Join(base, dir[1], "cube", "logins.json")
+		}
+	}
+	return ""
+}
+
+func (m *Meta) loadLogins() (logins []savedLogin, err error) {
+	path := m.loginFile()
+	if _, err := os.Stat(path); err != nil {
+		return nil, nil // This includes HOME pointing to another user's directory, as it can after su.
+	}
+	text, err := os.ReadFile(path)
+	if err == nil {
+		err = json.Unmarshal(text, &logins)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("failed to read %s (%w): delete it and log in again", path, plainPathError(err))
+	}
+	return logins, nil
+}
+
+// saveLogins atomically replaces the file. Only its owner can read it.
+func (m *Meta) saveLogins(logins []savedLogin) error {
+	path := m.loginFile()
+	if path == "" {
+		return errors.New("cannot save the login because neither HOME nor XDG_CONFIG_HOME is set")
+	}
+	text, err := writeJSON(append([]savedLogin{}, logins...), "  ")
+	if err == nil {
+		err = os.MkdirAll(filepath.Dir(path), 0o700)
+	}
+	if err == nil {
+		_, err = saveFile(path, strings.NewReader(text+"\n"))
+	}
+	if err != nil {
+		return fmt.Errorf("failed to write %s: %w", path, plainPathError(err))
+	}
+	return nil
+}
+
+// updatePin stops trusting a cluster's previous root. Errors are ignored, because the next command tries again.
+func (m *Meta) updatePin(cluster, pin string) {
+	logins, _ := m.loadLogins()
+	if login := findLogin(logins, func(l savedLogin) bool { return l.Cluster == cluster }); login != nil {
+		login.Pin = pin
+		_ = m.saveLogins(logins)
+	}
+}
+
+func findLogin(logins []savedLogin, match func(savedLogin) bool) *savedLogin {
+	if i := slices.IndexFunc(logins, match); i >= 0 {
+		return &logins[i]
+	}
+	return nil
+}
+
+// loginForAddress finds a login by its address, however that is spelled.
+func loginForAddress(logins []savedLogin, address string) *savedLogin {
+	c, err := rest.NewTokenClient(address, rest.Credential{})
+	if err != nil || address == "" {
+		return nil
+	}
+	return findLogin(logins, func(l savedLogin) bool { return l.Address == c.Address() })
+}
+
+func withoutLogin(logins []savedLogin, cluster string) []savedLogin {
+	return slices.DeleteFunc(slices.Clone(logins), func(l savedLogin) bool { return l.Cluster == cluster })
+}

@@ -1,0 +1,63 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"flag"
+	"fmt"
+
+	"cube/api"
+)
+
+func newLogout(m *Meta) *command {
+	var force bool
+	return &command{
+		meta: m, name: "logout", args: "[server]", max: 1, offline: true,
+		synopsis: "Log out of a cluster",
+		description: `
+Revokes the token that 'cube login' saved, and deletes it from this machine. If you are logged in to several clusters,
+the default is the one at CUBE_ADDR, or else the latest.`,
+		example: "$ cube logout",
+		flags: func(f *flag.FlagSet) {
+			f.BoolVar(&force, "force", false, "Delete the token even if it can't be revoked.")
+		},
+		run: func(ctx context.Context, s *session, args []string) error {
+			if err := s.logout(ctx, args, force); err != nil {
+				return failed(err, "logging out")
+			}
+			return nil
+		},
+	}
+}
+
+func (s *session) logout(ctx context.Context, args []string, force bool) error {
+	logins, err := s.loadLogins()
+	if err != nil {
+		return err
+	}
+	if len(logins) == 0 {
+		fmt.Fprintln(s.Stdout, "Not logged in")
+		return nil
+	}
+	login := cmp.Or(loginForAddress(logins, s.Getenv("CUBE_ADDR")), &logins[0])
+	if len(args) > 0 {
+		if login = loginForAddress(logins, args[0]); login == nil {
+			return fmt.Errorf("you are not logged in to %s. Your latest login is to %s", args[0], logins[0].Address)
+		}
+	}
+	client, err := s.loginClient(*login, login.Address)
+	if err == nil {
+		err = client.Logout(ctx, api.WriteMeta{})
+	}
+	if err != nil && api.CodeOf(err) != api.CodeUnauthenticated {
+		if !force {
+			return fmt.Errorf("%w. To delete the token without revoking it, add -force", err)
+		}
+		fmt.Fprintln(s.Stderr, "Warning: the token is still valid. An administrator can run 'cube token revoke'")
+	}
+	if err := s.saveLogins(withoutLogin(logins, login.Cluster)); err != nil {
+		return err
+	}
+	fmt.Fprintf(s.Stdout, "Logged out of %s\n", printable(login.Address))
+	return nil
+}

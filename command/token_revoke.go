@@ -1,0 +1,34 @@
+package command
+
+import (
+	"context"
+	"fmt"
+
+	"cube/api"
+)
+
+func newTokenRevoke(m *Meta) *command {
+	var read readFlags
+	return &command{
+		meta: m, name: "token revoke", args: "<name or ID>", min: 1, max: 1,
+		synopsis: "Revoke a token, login or invitation",
+		description: `
+Revokes a token and ends the log streams and exec sessions that use it. If you give a person's name, all of their logins
+and invitations are revoked. People keep their roles until you run 'cube access revoke'.`,
+		example: `
+$ cube token revoke deploy
+$ cube token revoke 5e7e850c`,
+		flags: read.declareData,
+		run: readAndShow(&read, "revoking token %q",
+			func(ctx context.Context, s *session, c api.Cluster, args []string) ([]api.Token, error) {
+				return write(ctx, s, func(ctx context.Context, w api.WriteMeta) ([]api.Token, error) {
+					return c.RevokeTokens(ctx, args[0], w)
+				})
+			},
+			func(s *session, f format, revoked []api.Token) {
+				for _, t := range revoked {
+					fmt.Fprintf(s.Stdout, "Revoked %s token %s (%s)\n", t.Kind, f.id(t.ID), printable(t.Name))
+				}
+			}),
+	}
+}

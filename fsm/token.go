@@ -1,0 +1,144 @@
+package fsm
+
+import (
+	"slices"
+	"time"
+
+	"github.com/tidwall/btree"
+
+	"cube/api"
+)
+
+// StoredToken is a row of the token table.
+type StoredToken struct {
+	api.Token
+	Hash      string // SHA-256 of the secret
+	RequestID string `json:",omitempty"` // the request that created the token
+}
+
+func newTokens() *btree.BTreeG[StoredToken] {
+	return newTree(func(a, b StoredToken) bool { return a.ID < b.ID })
+}
+
+func tokenKey(id string) StoredToken { return StoredToken{Token: api.Token{ID: id}} }
+
+// IssueToken stores a new token. The secret is random, so a retried request can't get the original response. It
+// replaces the token from the earlier attempt instead.
+type IssueToken struct {
+	Token      StoredToken
+	Grant      *GrantRole `json:",omitempty"`
+	Invitation string     `json:",omitempty"` // for a login token, the ID of the invitation that it uses up
+}
+
+func (*IssueToken) kind() Kind { return kindIssueToken }
+
+func (s *state) issueToken(b *IssueToken) Result {
+	t := b.Token
+	var obsolete []StoredToken
+	invited := false
+	for _, old := range s.tokens.Items() {
+		sameHolder := old.Kind == t.Kind && old.Name == t.Name
+		switch {
+		case old.Expired(s.time()), sameHolder && t.RequestID != "" && old.RequestID == t.RequestID:
+			obsolete = append(obsolete, old)
+		case old.ID == b.Invitation && old.Kind == api.TokenInvitation:
+			obsolete = append(obsolete, old)
+			invited = true
+		case sameHolder && t.Kind == api.TokenService:
+			return refused(s.index, api.Errorf(api.CodeConflict,
+				"the name is in use: choose another, or run 'cube token revoke %s' first", t.Name))
+		}
+	}
+	if t.Kind == api.TokenLogin && !invited {
+		return refused(s.index, api.AuthenticationRequired())
+	}
+	for _, old := range obsolete {
+		s.deleteToken(old)
+	}
+	if t.Kind == api.TokenService {
+		s.deleteGrants(t.Subject()) // A new token must not inherit roles along with its name.
+	}
+	s.putToken(t)
+	if b.Grant != nil {
+		return s.grantRole(b.Grant)
+	}
+	return s.done()
+}
+
+// RevokeTokens deletes the tokens of a subject. They are selected when the entry is applied, so a concurrent login
+// can't escape.
+type RevokeTokens struct {
+	Subject string
+	ID      string `json:",omitempty"` // default: all of them
+}
+
+func (*RevokeTokens) kind() Kind { return kindRevokeTokens }
+
+func (s *state) revokeTokens(b *RevokeTokens) Result {
+	for _, t := range s.tokens.Items() {
+		if t.Subject() == b.Subject && (b.ID == "" || b.ID == t.ID) {
+			s.deleteToken(t)
+		}
+	}
+	return s.done()
+}
+
+// RenewLogin restarts the lifetime of a login token that is still valid.
+type RenewLogin struct{ ID string }
+
+func (*RenewLogin) kind() Kind { return kindRenewLogin }
+
+func (s *state) renewLogin(b *RenewLogin) Result {
+	if t, ok := s.tokens.Get(tokenKey(b.ID)); ok && t.Kind == api.TokenLogin && !t.Expired(s.time()) {
+		t.Expires = s.time().Add(api.LoginLifetime)
+		s.putToken(t)
+	}
+	return s.done()
+}
+
+func (s *state) putToken(t StoredToken) {
+	s.tokens.Set(t)
+	s.touch(WatchKey{Table: TableTokens})
+}
+
+// deleteToken also deletes the grants of a service token. People keep theirs, because they can log in again.
+func (s *state) deleteToken(t StoredToken) {
+	s.tokens.Delete(t)
+	if t.Kind == api.TokenService {
+		s.deleteGrants(t.Subject())
+	}
+	s.touch(WatchKey{Table: TableTokens})
+}
+
+// replaceTokens replaces the tokens of a restored snapshot, so that a restore cannot undo a revocation.
+func (s *state) replaceTokens(tokens []StoredToken) {
+	s.tokens = newTokens()
+	for _, t := range tokens {
+		s.tokens.Set(t)
+	}
+	s.touch(WatchKey{Table: TableTokens})
+}
+
+// Token returns the token with the given ID, and whether it is valid at the given time.
+func (s *Snapshot) Token(id string, now time.Time) (StoredToken, bool) {
+	t, ok := s.tokens.Get(tokenKey(id))
+	return t, ok && !t.Expired(now)
+}
+
+// Tokens returns all tokens that are valid at the given time.
+func (s *Snapshot) Tokens(now time.Time) []StoredToken {
+	return slices.DeleteFunc(s.tokens.Items(), func(t StoredToken) bool { return t.Expired(now) })
+}
+
+func (t *tables) persistTokens(k *snapshotWriter) {
+	t.tokens.Scan(func(token StoredToken) bool {
+		k.json(token)
+		return k.row()
+	})
+}
+
+func (s *state) restoreToken(r *reader) {
+	var t StoredToken
+	r.json(&t)
+	s.tokens.Set(t)
+}

@@ -1,0 +1,59 @@
+package fsm
+
+import (
+	"bytes"
+	"testing"
+	"time"
+
+	"cube/api"
+)
+
+func (c *cluster) token(id string, kind api.TokenKind, requestID string) *IssueToken {
+	return &IssueToken{Token: StoredToken{Hash: id, RequestID: requestID, Token: api.Token{
+		ID: id, Kind: kind, Name: "a", Expires: time.Unix(0, c.at).UTC().Add(api.LoginLifetime),
+	}}}
+}
+
+// validTokens returns the IDs of the tokens that are valid after saving and restoring the state.
+func (c *cluster) validTokens(t *testing.T) (ids []string) {
+	restored := New()
+	if err := restored.Restore(bytes.NewReader(persisted(t, c.m.Snapshot()))); err != nil {
+		t.Fatal(err)
+	}
+	for _, token := range restored.Snapshot().Tokens(time.Unix(0, c.at)) {
+		ids = append(ids, token.ID)
+	}
+	return ids
+}
+
+func TestServiceTokenNames(t *testing.T) {
+	c := newCluster(t)
+	c.ok(&GrantRole{Subject: "token:a", GrantRequest: api.GrantRequest{Role: api.RoleAdmin}})
+	c.ok(c.token("1", api.TokenService, "request"))
+	equal(t, "inherited grants", len(c.m.Snapshot().Grants(time.Time{})), 0)
+	c.refused(api.CodeConflict, c.token("2", api.TokenService, ""))
+	c.ok(c.token("3", api.TokenService, "request"))
+	equals(t, "after a retry", c.validTokens(t), []string{"3"})
+	c.wait(api.LoginLifetime)
+	c.ok(c.token("4", api.TokenService, ""))
+	equal(t, "rows after expiry", c.m.Snapshot().tokens.Len(), 1)
+}
+
+func TestLoginRenewal(t *testing.T) {
+	c := newCluster(t)
+	c.ok(c.token("service", api.TokenService, ""))
+	c.ok(c.token("invitation", api.TokenInvitation, ""))
+	login := c.token("login", api.TokenLogin, "")
+	login.Invitation = "invitation"
+	c.ok(login)
+	c.refused(api.CodeUnauthenticated, login)
+	for range 3 {
+		c.wait(api.LoginLifetime / 2)
+		c.ok(&RenewLogin{ID: "login"})
+		c.ok(&RenewLogin{ID: "service"})
+	}
+	equals(t, "in use", c.validTokens(t), []string{"login"})
+	c.wait(api.LoginLifetime)
+	c.ok(&RenewLogin{ID: "login"})
+	equals(t, "unused", c.validTokens(t), nil)
+}

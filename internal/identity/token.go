@@ -1,0 +1,49 @@
+package identity
+
+import (
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"regexp"
+	"strings"
+	"sync"
+)
+
+// tokenPattern matches cube_PIN_SECRET, where the last eight characters of SECRET are a checksum. The fixed prefix lets
+// secret scanners find leaked tokens.
+const tokenPattern = `cube_[0-9a-z]{26}_[0-9a-z]{60}`
+
+var tokenRegexp = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(tokenPattern) })
+
+// NewToken returns a random API token. It includes the root's pin, so its holder needs nothing else to verify a server.
+func NewToken(pin string) string {
+	var secret [32]byte
+	rand.Read(secret[:]) // never fails
+	return withChecksum("cube_" + pin + "_" + textEncoding.EncodeToString(secret[:]))
+}
+
+func withChecksum(text string) string {
+	return fmt.Sprintf("%s%08x", text, crc32.ChecksumIEEE([]byte(text)))
+}
+
+// TokenPin returns the root pin in a token. The error does not quote the token.
+func TokenPin(token string) (string, error) {
+	if token == "" || tokenRegexp().FindString(token) != token || withChecksum(token[:len(token)-8]) != token {
+		return "", errors.New("invalid token: copy the whole text, starting with cube_")
+	}
+	return strings.Split(token, "_")[1], nil
+}
+
+// HashToken returns what the servers store in place of a token. Tokens are random, so a fast hash is enough.
+func HashToken(token string) string {
+	sum := sha256.Sum256([]byte(token))
+	return hex.EncodeToString(sum[:])
+}
+
+// ContainsToken reports whether any part of text looks like a token.
+func ContainsToken(text string) bool {
+	return strings.Contains(text, "cube_") && tokenRegexp().MatchString(text)
+}
