@@ -92,6 +92,10 @@ func jobDetail(ctx context.Context, s *session, cluster api.Cluster, read *readF
 	}
 	f := read.format(s)
 	printJob(s, f, status, used)
+	if len(status.LostSecrets) > 0 {
+		s.section("Lost secrets")
+		s.print(printableLines(strings.Join(status.LostSecrets, "\n")) + "\n")
+	}
 	printRecent(s, f, events)
 	printLastOutputs(s, outputs, more)
 	seeAlso(s, name, len(outputs) > 0)

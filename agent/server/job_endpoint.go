@@ -119,6 +119,7 @@ func (s *Server) Job(ctx context.Context, name string, q api.Query) (*api.JobSta
 				last.Explanations = wording.PlainExplanations(last.Explanations)
 				status.Evaluation = &last
 			}
+			status.LostSecrets = s.lostSecrets(snapshot, job)
 			status.Launches = loops.LaunchStatus(snapshot, job, time.Now())
 			return status, nil
 		},

@@ -87,7 +87,15 @@ func TestSecretsAfterRestore(t *testing.T) {
 		if c, _, err := m.Secret(t.Context(), "db", api.Query{}); err != nil || !c.Versions[0].Lost {
 			t.Errorf("the secret is not shown as lost: %+v, %v", c, err)
 		}
+		wantLost := func(n int) {
+			t.Helper()
+			if status, _, err := m.Job(t.Context(), "web", api.Query{}); err != nil || len(status.LostSecrets) != n {
+				t.Errorf("want %d lost values in the job's status: %+v, %v", n, status, err)
+			}
+		}
+		wantLost(2)
 		m.setSecret("db", "hunter2")
+		wantLost(1)
 		if got, _, err := pinnedValue(m.machine.Snapshot(), key, "db", 1); string(got) != "hunter2" {
 			t.Errorf("setting the secret did not repair the old job version: %q, %v", got, err)
 		}
@@ -96,6 +104,7 @@ func TestSecretsAfterRestore(t *testing.T) {
 		if !m.register(confidentialJob("hunter4")).Jobs[0].Changed {
 			t.Error("running the job again did not replace the lost sensitive value")
 		}
+		wantLost(0)
 		m.restore(m.saved()) // lost values must not prevent later restores
 	})
 }
