@@ -33,7 +33,8 @@ func (f *agentFlags) declare(s *flag.FlagSet) {
 	s.StringVar(&f.cfg.Advertise, "advertise", "",
 		"IP `address` that other agents use to reach this agent. Default: the bind address, or the address of the "+
 			"default route.")
-	s.StringVar(&f.cfg.HTTP, "http", "", "`Host:port` of the HTTP API. Default: 127.0.0.1:5555.")
+	s.StringVar(&f.cfg.HTTP, "http", "", "`Host:port` of the HTTP API. Default: 127.0.0.1:5555. "+
+		"Addresses other than loopback require TLS.")
 	s.StringVar(&f.cfg.Name, "name", "", "`Name` of this agent. Default: the hostname.")
 	s.StringVar(&f.cfg.Datacenter, "dc", "", "`Datacenter` of this agent. Default: dc1.")
 	s.StringVar(&f.cfg.DataDir, "data-dir", "",

@@ -12,7 +12,7 @@ func newServerLeave(m *Meta) *command {
 		description: `
 Removes the server at -address from the cluster and shuts it down. If it is the leader, it transfers leadership first.
 When the server is started again, it rejoins the cluster.`,
-		example: "$ cube server leave -address 10.0.0.3:5555",
+		example: "$ cube server leave -address 10.0.0.3",
 		run: func(ctx context.Context, s *session, _ []string) error {
 			cluster, err := s.cluster()
 			if err != nil {

@@ -1,7 +1,7 @@
 // Package rest exposes the interfaces defined in package api over HTTP. Each route's handler and client method live in
 // the same file.
 //
-// api.Cluster is the public API, which every agent serves as JSON. api.Dispatcher, api.Worker and api.Peer are internal
+// api.Cluster is the public API, which servers provide as JSON. api.Dispatcher, api.Worker and api.Peer are internal
 // APIs that agents call over their sessions. This package only provides the transport, not the logic behind these
 // interfaces.
 package rest
