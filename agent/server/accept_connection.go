@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"net"
 	"sync"
 	"time"
@@ -51,6 +52,11 @@ func (s *Server) serve(ctx context.Context, raw net.Conn, handler session.Handle
 	switch {
 	case err != nil:
 		s.logger.Debug("TLS handshake failed", "from", raw.RemoteAddr(), "error", err)
+		if ctx.Err() == nil && !errors.Is(err, io.EOF) { // TCP health checks hang up without sending anything
+			// The error contains the source port, which would keep repeated attempts from being counted together.
+			s.RecordRefusal(api.AuditEntry{Action: "machine.connect", From: hostOf(raw.RemoteAddr()),
+				Detail: "TLS handshake failed"})
+		}
 	case conn.Protocol == identity.ProtocolJoin:
 		s.serveJoin(ctx, conn)
 	case conn.Protocol == identity.ProtocolHTTP:

@@ -44,7 +44,7 @@ func (s *Server) newHostCheck(ctx context.Context) *hostCheck {
 }
 
 func (c *hostCheck) exempt(job string) bool {
-	namespace, _ := api.SplitName(job)
+	namespace := api.NamespaceOf(job)
 	return c.permissions.Allows(api.CapHost, namespace)
 }
 
@@ -65,7 +65,7 @@ func (c *hostCheck) newVersion(j *api.Job) error {
 	if c.exempt(j.Name) {
 		return nil
 	}
-	namespace, _ := api.SplitName(j.Name)
+	namespace := api.NamespaceOf(j.Name)
 	for _, t := range j.Tasks {
 		for _, v := range t.Volumes {
 			if _, exists := c.volumesOf(namespace)[v.Source]; !exists {
@@ -126,7 +126,7 @@ func (c *hostCheck) forbiddenVersions(name string) (versions []uint64) {
 }
 
 func (c *hostCheck) tasks(job string, tasks ...*api.Task) error {
-	namespace, _ := api.SplitName(job)
+	namespace := api.NamespaceOf(job)
 	for _, t := range tasks {
 		if api.TraitsOf(t.Driver).HostFiles {
 			return c.refusal(job, "the "+t.Driver+" driver")
@@ -153,7 +153,7 @@ func (c *hostCheck) volumesOf(namespace string) map[string]bool {
 	names := map[string]bool{}
 	for n := range c.snapshot().Nodes() {
 		for i := range n.Volumes {
-			if v := &n.Volumes[i]; volumeIsFor(v, namespace) {
+			if v := &n.Volumes[i]; v.Namespaces.Allows(namespace) {
 				names[v.Name] = names[v.Name] || v.Made == nil
 			}
 		}

@@ -7,12 +7,7 @@ import (
 	"cube/api"
 )
 
-// volumeIsFor reports whether jobs in the namespace can use v.
-func volumeIsFor(v *api.NodeVolume, namespace string) bool { return v.Namespaces.Allows(namespace) }
-
-func seesVolume(p *api.Permissions, v *api.NodeVolume) bool {
-	return p.SeesAll() || slices.ContainsFunc(p.Grants, func(g api.Grant) bool { return volumeIsFor(v, g.Namespace) })
-}
+func seesVolume(p *api.Permissions, v *api.NodeVolume) bool { return seesAnyOf(p, v.Namespaces) }
 
 // seesVolumeView is like seesVolume. If the volume no longer exists, only its users tell whose it was.
 func seesVolumeView(p *api.Permissions, v *api.VolumeView) bool {
@@ -50,7 +45,7 @@ func authorizeVolumeChange(p *api.Permissions, v *api.VolumeView) error {
 		return nil
 	}
 	for _, g := range p.Grants {
-		if g.Namespace != api.AllNamespaces && volumeIsFor(&v.NodeVolume, g.Namespace) {
+		if g.Namespace != api.AllNamespaces && v.Namespaces.Allows(g.Namespace) {
 			return p.Require(api.CapRun, g.Namespace)
 		}
 	}

@@ -37,7 +37,34 @@ func filterNode(p *api.Permissions, v *api.NodeView) *api.NodeView {
 		}
 	}
 	v.VolumeUse = use
+	for i := range v.Volumes {
+		v.Volumes[i].Namespaces = filterNamespaces(p, v.Volumes[i].Namespaces)
+	}
+	v.Access.RawExec = filterNamespaces(p, v.Access.RawExec)
+	registries := v.Access.Registries
+	v.Access.Registries = nil
+	for _, r := range registries {
+		if seesAnyOf(p, r.Namespaces) {
+			r.Namespaces = filterNamespaces(p, r.Namespaces)
+			v.Access.Registries = append(v.Access.Registries, r)
+		}
+	}
 	return v
+}
+
+func seesAnyOf(p *api.Permissions, list api.NamespaceList) bool {
+	return p.SeesAll() || slices.ContainsFunc(p.Grants, func(g api.Grant) bool { return list.Allows(g.Namespace) })
+}
+
+// filterNamespaces replaces names instead of removing them, because an empty list stands for the default namespace.
+func filterNamespaces(p *api.Permissions, list api.NamespaceList) api.NamespaceList {
+	list = slices.Clone(list)
+	for i, namespace := range list {
+		if namespace != "*" && !p.Allows(api.CapRead, namespace) {
+			list[i] = api.HiddenName
+		}
+	}
+	return slices.Compact(list)
 }
 
 func filterDrain(p *api.Permissions, d *api.DrainStatus) *api.DrainStatus {
@@ -51,12 +78,27 @@ func filterDrain(p *api.Permissions, d *api.DrainStatus) *api.DrainStatus {
 	return d
 }
 
-func visibleMoves(p *api.Permissions, moves []*api.VolumeMove) []*api.VolumeMove {
-	return slices.DeleteFunc(slices.Clone(moves), func(m *api.VolumeMove) bool { return !seesVolume(p, &m.Volume) })
+func visibleMoves(p *api.Permissions, moves []*api.VolumeMove) (out []*api.VolumeMove) {
+	for _, m := range moves {
+		if seesVolume(p, &m.Volume) {
+			out = append(out, filterMove(p, m))
+		}
+	}
+	return out
 }
 
-func filterVolumeUsers(p *api.Permissions, volumes []*api.VolumeView) []*api.VolumeView {
+func filterMove(p *api.Permissions, m *api.VolumeMove) *api.VolumeMove {
+	view := *m
+	view.Volume.Namespaces = filterNamespaces(p, m.Volume.Namespaces)
+	return &view
+}
+
+func filterVolumes(p *api.Permissions, volumes []*api.VolumeView) []*api.VolumeView {
 	for _, v := range volumes {
+		v.Namespaces = filterNamespaces(p, v.Namespaces)
+		if v.Move != nil {
+			v.Move = filterMove(p, v.Move)
+		}
 		v.Claims = slices.DeleteFunc(v.Claims, func(c api.VolumeClaim) bool { return !p.Sees(c.Job) })
 		v.Bindings = slices.DeleteFunc(v.Bindings, func(b api.VolumeBinding) bool { return !p.Sees(b.Job) })
 	}

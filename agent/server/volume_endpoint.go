@@ -44,7 +44,7 @@ func (s *Server) ListVolumes(ctx context.Context, q api.Query) ([]*api.VolumeVie
 		keys: staticKeys(fsm.WatchKey{Table: fsm.TableNodes}, fsm.WatchKey{Table: fsm.TableAllocations},
 			fsm.WatchKey{Table: fsm.TableVolumes}),
 		get: func(snapshot *fsm.Snapshot) ([]*api.VolumeView, error) {
-			return filterVolumeUsers(p, s.volumes().list(p, snapshot, q.Prefix)), nil
+			return filterVolumes(p, s.volumes().list(p, snapshot, q.Prefix)), nil
 		},
 	})
 }
@@ -64,7 +64,8 @@ func (s *Server) CreateVolume(ctx context.Context, o api.VolumeOrder, w api.Writ
 	if err != nil {
 		return nil, err
 	}
-	if err := s.recordChange(ctx, about(w, o.Name, auditFields("node", n.Name)).Audit); err != nil {
+	w = about(w, o.Name, auditFields("node", n.Name, "namespace", o.Namespace))
+	if err := s.recordChange(ctx, w.Audit); err != nil {
 		return nil, err
 	}
 	return s.volumes().create(ctx, n, o, w)

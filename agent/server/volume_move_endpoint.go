@@ -27,7 +27,7 @@ func (s *Server) MoveVolume(ctx context.Context, name string, r api.VolumeMoveRe
 	}
 	if m := lockingMove(snapshot, to.ID, name); m != nil && m.To == to.ID && m.Undecided() &&
 		(api.VolumeLocation{Node: r.From}).Matches(m.From, m.FromName) && seesVolume(p, &m.Volume) {
-		return m, nil
+		return filterMove(p, m), nil
 	}
 	from, err := s.moveSource(p, snapshot, name, r.From, to)
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -98,5 +99,19 @@ func TestAttackRevocationDuringRequest(t *testing.T) {
 				t.Errorf("%s: got %d %s, want %d", method, w.Code, w.Body, want)
 			}
 		})
+	}
+}
+
+// TestTableIsStrictEnough checks the table itself, which the tests for each role take for granted.
+func TestTableIsStrictEnough(t *testing.T) {
+	dryRun := regexp.MustCompile(`/(validate|simulate|rebalance/plan)$`)
+	adminOnly := regexp.MustCompile(`snapshot|recovery-key|rotate|leave|peers/|grants|tokens|quota|/value`)
+	for _, r := range Routes() {
+		if !strings.HasPrefix(r.Pattern, "GET") && api.RoleViewer.Has(r.Capability) && !dryRun.MatchString(r.Pattern) {
+			t.Errorf("viewers can use %s", r.Pattern)
+		}
+		if adminOnly.MatchString(r.Pattern) && (api.RoleOperator.Has(r.Capability) || r.Scope == ScopeCaller) {
+			t.Errorf("%s is not reserved for administrators", r.Pattern)
+		}
 	}
 }

@@ -1,0 +1,239 @@
+package server
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"cube/api"
+	"cube/api/rest"
+)
+
+var execBody = api.ExecRequest{Command: []string{"sh"}}
+
+// requestFor returns a request for a route that refers to an object in the given namespace, if the route has any.
+func (w tenants) requestFor(r rest.Route, namespace string) (request string, body any, namespaced bool) {
+	name := namespace + ":web"
+	a := w.instanceOf(name)
+	request = strings.NewReplacer("allocations/{id}", "allocations/"+a.ID, "deployments/{id}", "deployments/"+name,
+		"evaluations/{id}", "evaluations/"+a.Evaluation, "volumes/{name}", "volumes/"+namespace+"-data",
+		"namespaces/{name}", "namespaces/"+namespace, "{name}", name,
+		"/usage", "/usage?job="+name).Replace(r.Pattern)
+	namespaced = request != r.Pattern
+	body = "{}"
+	switch r.Action {
+	case "job.submit", "job.plan":
+		return request, api.Submission{Job: tenantJob(namespace+":new", 0)}, true
+	case "volume.create":
+		return request, api.VolumeOrder{Name: "new", Namespace: namespace}, true
+	case "volume.move":
+		body = api.VolumeMoveRequest{To: "node-1", From: "node-1"}
+	case "instance.exec":
+		body = execBody
+	}
+	return strings.Replace(request, "{id}", "node-1", 1), body, namespaced
+}
+
+// TestAttackEveryRouteWithEveryRole sends each request for an object in the caller's namespace and in another one.
+func TestAttackEveryRouteWithEveryRole(t *testing.T) {
+	for _, role := range append(api.AccessRoles(), "") {
+		for _, scope := range []string{"shop", api.AllNamespaces} {
+			withTenants(t, func(t *testing.T, w tenants) {
+				u := w.as("eve")
+				if role != "" {
+					w.granted("eve", role, scope)
+				}
+				for _, r := range rest.Routes() {
+					if r == rest.RouteMetrics {
+						continue // served by the agent
+					}
+					for _, namespace := range []string{"hidden", "shop"} {
+						request, body, namespaced := w.requestFor(r, namespace)
+						foreign := scope == "shop" && (r.Scope == rest.ScopeCluster || namespaced && namespace != scope)
+						allowed := r.Scope == rest.ScopeCaller || role.Has(r.Capability) && !foreign
+						before := w.machine.Snapshot().AuditTail().Head
+						status, text := u.send(request, body)
+						refused := status == 403 && strings.Contains(text, "cube access grant eve ")
+						// Objects that are looked up by ID appear not to exist.
+						unseen := foreign && r.Scope == rest.ScopeFiltered &&
+							(status == 404 || strings.Contains(text, "is not being moved"))
+						if allowed == (refused || unseen) || status == 500 ||
+							!allowed && w.machine.Snapshot().AuditTail().Head != before {
+							t.Errorf("%s in %q: %s: allowed is %v, got %d %.200s", role, scope, request, allowed,
+								status,
+								text)
+						}
+					}
+				}
+			})
+		}
+	}
+}
+
+// TestAttackReadingOtherNamespaces searches all responses for the names and IDs of another namespace.
+func TestAttackReadingOtherNamespaces(t *testing.T) {
+	withTenants(t, func(t *testing.T, w tenants) {
+		u := w.granted("eve", api.RoleAdmin, "shop")
+		w.start(tenantJob("hidden:host", 1, "etc"))
+		w.as("root").expect(200, "", "PUT /v1/secrets/hidden:db", "password")
+		big := func(name string, priority int, cpu int64) *api.Job {
+			j := tenantJob(name, 1)
+			j.Priority, j.Tasks[0].Resources.CPU = priority, cpu
+			return j
+		}
+		w.register(big("hidden:blocked", 50, 64_000))
+		search := func(request string, body any) string {
+			t.Helper()
+			_, text := u.send(request, body)
+			secrets := []string{"hidden"}
+			for _, a := range allocationsOfJob(w.machine.Snapshot(), "hidden:web") {
+				secrets = append(secrets, a.ID, a.Evaluation)
+			}
+			for _, secret := range secrets {
+				if at := strings.Index(text, secret); at >= 0 {
+					t.Errorf("%s reveals %.200s", request, text[max(0, at-100):])
+				}
+			}
+			return text
+		}
+		searchAll := func() {
+			t.Helper()
+			time.Sleep(time.Second)
+			for _, r := range rest.Routes() {
+				if request, body, _ := w.requestFor(r, "shop"); strings.HasPrefix(request, "GET") {
+					search(request, body)
+				}
+			}
+			search("GET /v1/usage?node=node-1", "")
+			for digit := range 16 {
+				for _, path := range []string{"allocations/", "allocations?prefix=", "evaluations/",
+					"evaluations?prefix=", "usage?allocation="} {
+					search(fmt.Sprintf("GET /v1/%s%x", path, digit), "")
+				}
+			}
+		}
+		searchAll()
+		urgent := big("shop:urgent", 70, 3900)
+		if plan := search("POST /v1/plan", api.Submission{Job: urgent}); !strings.Contains(plan, api.HiddenName) {
+			t.Errorf("the plan preempts nothing in the other namespace: %s", plan)
+		}
+		w.register(big("hidden:urgent", 90, 4000))
+		searchAll()
+		u.expect(200, "preempted by job "+api.HiddenName, "GET /v1/jobs/shop:web", "")
+		w.as("root").expect(200, "", "POST /v1/nodes/node-1/drain", "{}")
+		searchAll()
+		u.expect(200, "other namespaces", "GET /v1/nodes/node-1/drain", "")
+		u.expect(403, "", "GET /v1/events?job=hidden:web", "")
+		u.expect(403, "", "GET /v1/jobs/hidden:nothing", "")
+	})
+}
+
+func TestAttackSharedRead(t *testing.T) {
+	withTenants(t, func(t *testing.T, w tenants) {
+		w.granted("eve", api.RoleViewer, "shop")
+		w.granted("bob", api.RoleViewer, "hidden")
+		h := rest.NewHandler(w.Server, w.Server, hclog.NewNullLogger())
+		request := fmt.Sprint("GET /v1/jobs?index=", w.machine.Snapshot().Index())
+		done := make(chan bool)
+		for _, name := range []string{"root", "eve", "bob"} {
+			go func() {
+				_, text := apiUser{t, withCaller(callerNamed(name), h)}.send(request, "")
+				if strings.Contains(text, "hidden:") == (name == "eve") ||
+					strings.Contains(text, "shop:") == (name == "bob") {
+					t.Errorf("%s got %s", name, text)
+				}
+				done <- true
+			}()
+			synctest.Wait()
+		}
+		w.register(job("new", 0))
+		for range 3 {
+			<-done
+		}
+	})
+}
+
+func TestAttackNamespacePrefix(t *testing.T) {
+	withTenants(t, func(t *testing.T, w tenants) {
+		u := w.granted("eve", api.RoleDeveloper, "sho")
+		for name, status := range map[string]int{"shop:web": 403, "web": 403, "default:web": 403, "sho": 403,
+			"sho:": 400, ":web": 400, "sho:shop:web": 400} {
+			u.expect(status, "", "POST /v1/jobs/"+name+"/stop", "")
+			u.expect(status, "", "POST /v1/jobs", api.Submission{Job: tenantJob(name, 1)})
+		}
+		for _, name := range []string{"shop%3Aweb", "shop%253Aweb"} {
+			u.expect(403, "", "GET /v1/jobs/"+name, "")
+		}
+		both := "task \"a\" {\n image = \"x\"\n}\ntask \"b\" {\n image = \"x\"\n namespace = \"shop\"\n}\n"
+		u.expect(403, "shop:b", "POST /v1/jobs", api.Submission{Source: both, Namespace: "sho"})
+		u.expect(200, "[]", "GET /v1/jobs", "")
+
+		// The capabilities of one grant must not combine with the namespace of another.
+		w.granted("eve", api.RoleViewer, "shop")
+		for _, r := range rest.Routes() {
+			request, body, namespaced := w.requestFor(r, "shop")
+			if namespaced && !api.RoleViewer.Has(r.Capability) && r.Action != "volume.move.cancel" {
+				u.expect(403, "", request, body)
+			}
+		}
+	})
+}
+
+func TestAttackHostAccess(t *testing.T) {
+	withTenants(t, func(t *testing.T, w tenants) {
+		developer, operator := w.granted("eve", api.RoleDeveloper, "shop"), w.granted("bob", api.RoleOperator, "shop")
+		const needsHost = "cube access grant eve operator -namespace shop"
+		raw := tenantJob("shop:raw", 1)
+		raw.Tasks[0].Driver, raw.Tasks[0].Image, raw.Tasks[0].Command = "raw_exec", "", "sh"
+		for _, j := range []*api.Job{raw, tenantJob("shop:etc", 1, "etc")} {
+			developer.expect(403, needsHost, "POST /v1/jobs", api.Submission{Job: j})
+			w.start(j)
+			exec, path := "POST /v1/allocations/"+w.instanceOf(j.Name).ID+"/exec", "POST /v1/jobs/"+j.Name
+			developer.expect(403, needsHost, exec, execBody)
+			developer.expect(403, needsHost, path+"/dispatch", "{}")
+			operator.expect(409, "fake node", exec, execBody)
+
+			harmless := api.Submission{Job: tenantJob(j.Name, 1)}
+			developer.expect(403, needsHost, "POST /v1/jobs", harmless)
+			operator.expect(200, "", "POST /v1/jobs", harmless)
+			developer.expect(403, needsHost, exec, execBody) // the old instance is still running
+			developer.expect(403, needsHost, path+"/revert", api.RevertRequest{To: "1"})
+			developer.expect(403, needsHost, path+"/revert", api.RevertRequest{To: "previous"})
+			developer.expect(200, "", path+"/revert", api.RevertRequest{To: "2"})
+			operator.expect(200, "", path+"/revert", api.RevertRequest{To: "1"})
+		}
+		for volume, status := range map[string]int{"shop-data": 200, "hidden-data": 403, "not-yet": 403} {
+			developer.expect(status, "", "POST /v1/jobs", api.Submission{Job: tenantJob("shop:db", 1, volume)})
+		}
+		developer.expect(403, "host volume", "POST /v1/volumes/etc/release", "{}")
+	})
+}
+
+func TestAttackRaisingOwnRole(t *testing.T) {
+	withTenants(t, func(t *testing.T, w tenants) {
+		const grant = "POST /v1/access/grants"
+		admin := func(who string,
+			d time.Duration) any {
+			return api.GrantRequest{Who: who, Role: api.RoleAdmin, For: d}
+		}
+		w.granted("eve", api.RoleOperator, api.AllNamespaces)
+		eve := w.granted("eve", api.RoleAdmin, "shop")
+		eve.expect(403, "", grant, admin("eve", 0))
+		eve.expect(403, "", "POST /v1/trust/accept", api.AcceptRequest{Role: api.RoleServer})
+		eve.expect(403, "", "POST /v1/trust/invitations", api.NodeInvitationRequest{Role: api.RoleServer})
+		eve.expect(200, "", "POST /v1/trust/invitations", "{}")
+		eve.expect(403, "", "GET /v1/access/why?who=bob&capability=read", "")
+		eve.expect(200, `"Allowed":false`, "GET /v1/access/why?who=eve&capability=access&namespace=shop", "")
+
+		w.as("root").expect(200, "", grant, admin("eve", time.Hour))
+		eve.expect(403, "shorter -for", grant, admin("eve", 0))
+		eve.expect(403, "shorter -for", grant, admin("bob", 2*time.Hour))
+		eve.expect(200, "", grant, admin("bob", time.Minute))
+		time.Sleep(time.Minute)
+		w.as("bob").expect(403, "has no role", "GET /v1/jobs", "")
+	})
+}
