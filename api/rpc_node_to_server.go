@@ -58,17 +58,17 @@ const (
 
 // RegistrationAnswer is the response to a Registration.
 type RegistrationAnswer struct {
-	ClusterID string
-	Epoch     uint32
-	Index     uint64
-	Verdicts  []Directive // in the same order as the inventory
+	ClusterID  string
+	Epoch      uint32
+	Index      uint64
+	Directives []Directive // in the same order as the inventory
 	// Ready is false if the node must stop its leftover instances before reporting that it is ready.
 	Ready bool
-	// Anew tells a node that was disconnected to resend the status of all running instances before reporting that it is
+	// Resend tells a reconnecting node to resend the status of all running instances before reporting that it is
 	// ready.
-	Anew      bool
-	Servers   []string // server RPC addresses for the node to persist
-	Elsewhere bool     // see PollAnswer.Elsewhere
+	Resend   bool
+	Servers  []string // server RPC addresses for the node to persist
+	Redirect bool     // see PollAnswer.Redirect
 }
 
 // PollRequest requests all changes since a given index.
@@ -93,8 +93,8 @@ type PollAnswer struct {
 	Servers     []string  // RPC addresses of the servers
 	NoLeader    bool      // this server has no known leader; the node may try another server
 	Excess      float64   // fraction of this server's sessions that should move to other servers
-	// Elsewhere, if true, asks the node to switch servers immediately, provided that it knows of another server.
-	Elsewhere bool
+	// Redirect, if true, asks the node to switch servers immediately, provided that it knows of another server.
+	Redirect bool
 }
 
 // Assignment is an allocation as sent to its node.

@@ -27,16 +27,16 @@ type ScaleAssumption struct {
 
 // SimulationRequest asks what would happen after a series of changes.
 type SimulationRequest struct {
-	Suppose []Assumption // applied in order
+	Changes []Assumption // applied in order
 }
 
 // Check returns an error if the request is invalid.
 func (r *SimulationRequest) Check() error {
-	if n := len(r.Suppose); n == 0 || n > MaxAssumptions {
+	if n := len(r.Changes); n == 0 || n > MaxAssumptions {
 		return Errorf(CodeInvalid, "a simulation must have between 1 and %d assumptions, got %d", MaxAssumptions, n)
 	}
-	for i := range r.Suppose {
-		s, parts := &r.Suppose[i], 0
+	for i := range r.Changes {
+		s, parts := &r.Changes[i], 0
 		for _, set := range []bool{s.NodeDown != "", s.Drain != "", s.Scale != nil, s.Run != nil} {
 			if set {
 				parts++
@@ -60,9 +60,9 @@ type Simulation struct {
 	Nodes  []NodeOutcome `json:",omitempty"` // most heavily used nodes after the change, plus lost or drained nodes
 	Before Fill          // resources across all ready, eligible nodes
 	After  Fill
-	// Unlooked is the number of blocked jobs that could use the freed resources but were not evaluated.
-	Unlooked int    `json:",omitempty"`
-	Index    uint64 // Raft index of the state that the simulation is based on
+	// Skipped is the number of blocked jobs that could use the freed resources but were not evaluated.
+	Skipped int    `json:",omitempty"`
+	Index   uint64 // Raft index of the state that the simulation is based on
 }
 
 // Totals counts instances by outcome.
@@ -74,9 +74,9 @@ type Totals struct {
 	Stopped  int // instances stopped without a replacement
 	Missing  int // instances that cannot be placed because of the change
 	Waiting  int // instances that cannot be placed with or without the change
-	// GiveWay is the number of instances preempted by higher-priority jobs. Each of these instances is also included in
+	// Evicted is the number of instances preempted by higher-priority jobs. Each of them is also included in
 	// the Moved, Missing or Stopped count.
-	GiveWay int `json:",omitempty"`
+	Evicted int `json:",omitempty"`
 }
 
 func (t *Totals) Add(o *Totals) {
@@ -87,7 +87,7 @@ func (t *Totals) Add(o *Totals) {
 	t.Stopped += o.Stopped
 	t.Missing += o.Missing
 	t.Waiting += o.Waiting
-	t.GiveWay += o.GiveWay
+	t.Evicted += o.Evicted
 }
 
 // Empty reports whether there are no changes and no missing instances.
@@ -154,7 +154,7 @@ func (s *Simulation) Summary() string {
 		n    int
 		what string
 	}{{s.Missing, "not placed"}, {s.Moved, "moved"}, {s.Replaced, "replaced"}, {s.InPlace, "updated in place"},
-		{s.Placed, "added"}, {s.Stopped, "stopped"}, {s.GiveWay, "preempted"}} {
+		{s.Placed, "added"}, {s.Stopped, "stopped"}, {s.Evicted, "preempted"}} {
 		if p.n == 0 {
 			continue
 		}

@@ -65,7 +65,7 @@ func (s *session) pollOnce(ctx context.Context) (changed bool, err error) {
 	}
 	s.reconnected()
 	s.applyPoll(resp, from)
-	if s.shouldLeaveLeader(resp.Elsewhere) {
+	if s.shouldLeaveLeader(resp.Redirect) {
 		return false, errLeaderBusy
 	}
 	if s.shouldRebalance(resp.Excess) {

@@ -65,14 +65,14 @@ func (s *session) register(ctx context.Context) error {
 		}
 	}
 	if err := s.runner.postAndWait(ctx, func() {
-		if resp.Anew {
+		if resp.Resend {
 			s.runner.reportAll()
 		}
-		s.runner.applyDirectives(items, resp.Verdicts, restored, resp.Ready)
+		s.runner.applyDirectives(items, resp.Directives, restored, resp.Ready)
 	}); err != nil {
 		return err
 	}
-	if s.shouldLeaveLeader(resp.Elsewhere) {
+	if s.shouldLeaveLeader(resp.Redirect) {
 		return errLeaderBusy
 	}
 	return nil
@@ -97,9 +97,9 @@ func (s *session) sendRegistration(
 			"server %s belongs to cluster %s, but this node's data directory belongs to cluster %s: "+
 				"check the -join address, or start the client once with -new-identity", s.addr, resp.ClusterID,
 			cluster.Cluster)
-	case len(resp.Verdicts) != len(items):
+	case len(resp.Directives) != len(items):
 		return nil, api.Errorf(api.CodeInternal, "server %s returned results for %d of %d instances", s.addr,
-			len(resp.Verdicts), len(items))
+			len(resp.Directives), len(items))
 	}
 	return resp, nil
 }

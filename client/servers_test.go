@@ -260,7 +260,7 @@ func (c *memConn) Register(ctx context.Context, r *api.Registration) (*api.Regis
 	s.enrolled = append(s.enrolled, *r)
 	s.nodes[r.Node.ID] = r.Node
 	a := &api.RegistrationAnswer{ClusterID: s.cluster, Epoch: s.epoch, Index: s.index, Ready: true,
-		Elsewhere: s.busy[c.addr]}
+		Redirect: s.busy[c.addr]}
 	for _, item := range r.Inventory {
 		v := api.DirectiveUnknown
 		if w := s.rows[item.ID]; w != nil && w.node == r.Node.ID {
@@ -275,11 +275,11 @@ func (c *memConn) Register(ctx context.Context, r *api.Registration) (*api.Regis
 		if v != api.DirectiveRun && v != api.DirectiveShutdown {
 			a.Ready = false
 		}
-		a.Verdicts = append(a.Verdicts, v)
+		a.Directives = append(a.Directives, v)
 	}
 	if s.anew {
 		s.anew = false
-		a.Anew = true
+		a.Resend = true
 		a.Ready = false
 		for _, w := range s.rows {
 			w.status.Seq, w.status.Health = 0, api.HealthUnknown
@@ -302,7 +302,7 @@ func (c *memConn) Poll(ctx context.Context, r *api.PollRequest) (*api.PollAnswer
 		if leads, told := s.leading[c.addr]; told && !leads {
 			a.NoLeader = true
 		}
-		a.Excess, a.Elsewhere = s.excess[c.addr], s.busy[c.addr]
+		a.Excess, a.Redirect = s.excess[c.addr], s.busy[c.addr]
 		changed := s.changed
 		s.mu.Unlock()
 		if len(a.Assignments) > 0 || a.NoLeader || a.Epoch != r.Epoch {

@@ -128,7 +128,7 @@ func parseSimArgs(s *session, variables *variableFlags, args []string) (r api.Si
 			}
 			what.Run = &submission
 		}
-		r.Suppose = append(r.Suppose, what)
+		r.Changes = append(r.Changes, what)
 	}
 	return r, nil
 }
@@ -146,9 +146,9 @@ func printSimulation(s *session, all bool, sim *api.Simulation) {
 	if sim.Waiting > 0 {
 		s.print(fmt.Sprintf("\nAlready waiting for capacity: %s\n", countOf(sim.Waiting, "instance")))
 	}
-	if sim.Unlooked > 0 {
+	if sim.Skipped > 0 {
 		s.print(fmt.Sprintf("\nNot simulated: %s waiting for capacity, which may take up some of the free resources\n",
-			countOf(sim.Unlooked, "job")))
+			countOf(sim.Skipped, "job")))
 	}
 	s.section("Nodes")
 	t := newTable("Node", "CPU", "Memory", "Disk", "Leaving", "Arriving")
@@ -191,7 +191,7 @@ func printOutcomes(s *session, all bool, sim *api.Simulation) {
 			for _, preempted := range task.Preempted {
 				why = append(why, printable(wording.Reason(preempted)))
 			}
-			if more := task.GiveWay - len(task.Preempted); more > 0 {
+			if more := task.Evicted - len(task.Preempted); more > 0 {
 				why = append(why, fmt.Sprintf("and %d more", more))
 			}
 			if task.Explanation != nil {

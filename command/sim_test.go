@@ -16,7 +16,7 @@ func someSimulation() *api.Simulation {
 			After:  api.Fill{Held: api.Resources{CPU: 400, Memory: after}, Total: total}}
 	}
 	return &api.Simulation{
-		Totals: api.Totals{Moved: 4, Missing: 1, Placed: 1, Waiting: 2}, Index: 99, Unlooked: 3,
+		Totals: api.Totals{Moved: 4, Missing: 1, Placed: 1, Waiting: 2}, Index: 99, Skipped: 3,
 		Jobs: []api.JobOutcome{
 			{
 				Name: "web",
@@ -76,9 +76,9 @@ func TestSim(t *testing.T) {
 	p.cube(1, "sim", "node-down", "n3", "scale", "shop/pay=2", "drain", "n4", "run", jobFile(t, webJob(4)))
 	golden(t, "sim", p.stdout.String())
 	r := c.asks.(api.SimulationRequest)
-	if err := r.Check(); err != nil || len(r.Suppose) != 4 || r.Suppose[0].NodeDown != "n3" ||
-		*r.Suppose[1].Scale != (api.ScaleAssumption{Job: "shop", Task: "pay", Count: 2}) ||
-		r.Suppose[2].Drain != "n4" || r.Suppose[3].Run.Source == "" {
+	if err := r.Check(); err != nil || len(r.Changes) != 4 || r.Changes[0].NodeDown != "n3" ||
+		*r.Changes[1].Scale != (api.ScaleAssumption{Job: "shop", Task: "pay", Count: 2}) ||
+		r.Changes[2].Drain != "n4" || r.Changes[3].Run.Source == "" {
 		t.Errorf("asked %v: %+v", err, r)
 	}
 

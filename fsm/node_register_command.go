@@ -7,13 +7,13 @@ import (
 	"cube/api"
 )
 
-// RegisterNode adds or updates a node. Ready indicates that the node has no leftover instances to clean up. JudgedOn is
+// RegisterNode adds or updates a node. Ready means that the node has no leftover instances to clean up. SeenIndex is
 // the node's modify index at the time the server computed Ready, or 0 for a new node. If the node has changed since
 // then, its allocations may have been marked lost and now need to be cleaned up, so Ready is ignored.
 type RegisterNode struct {
-	Node     *api.Node
-	Ready    bool
-	JudgedOn uint64 `json:",omitempty"`
+	Node      *api.Node
+	Ready     bool
+	SeenIndex uint64 `json:",omitempty"`
 }
 
 func (*RegisterNode) kind() Kind { return kindRegisterNode }
@@ -73,7 +73,7 @@ func (s *state) registerNode(b *RegisterNode) Result {
 		row.id, row.handle = node.ID, s.intern(node.ID)
 		s.nodes.order = &nodeOrder{}
 	}
-	if b.Ready && (!known || b.JudgedOn == 0 || b.JudgedOn == row.node.ModifyIndex) {
+	if b.Ready && (!known || b.SeenIndex == 0 || b.SeenIndex == row.node.ModifyIndex) {
 		status = api.NodeReady
 	}
 	if node.Disconnected() { // the node must report its allocations before it can be ready

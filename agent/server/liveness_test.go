@@ -72,7 +72,7 @@ func TestNodeFails(t *testing.T) {
 		resp := one.register(leader,
 			api.InventoryItem{ID: before.Assignments[0].ID, Phase: api.PhaseRunning},
 			api.InventoryItem{ID: api.MakeID(9, 9), Phase: api.PhaseRunning})
-		if resp.Ready || resp.Verdicts[0] != api.DirectiveStop || resp.Verdicts[1] != api.DirectiveUnknown {
+		if resp.Ready || resp.Directives[0] != api.DirectiveStop || resp.Directives[1] != api.DirectiveUnknown {
 			t.Errorf("registration returned %+v", resp)
 		}
 		if _, err := leader.Report(context.Background(),

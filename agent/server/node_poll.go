@@ -157,7 +157,7 @@ func (s *Server) buildPollResponse(snapshot *fsm.Snapshot, r *api.PollRequest, c
 	resp *api.PollAnswer) (*api.PollAnswer, error) {
 	resp.Servers = s.serverAddresses()
 	resp.Excess = s.registry.Excess()
-	resp.Elsewhere = s.shouldRedirectNodes()
+	resp.Redirect = s.shouldRedirectNodes()
 	if resp.Register {
 		return resp, nil
 	}

@@ -128,10 +128,10 @@ func TestLeaderRedirectsNodes(t *testing.T) {
 		start := time.Now()
 		resp := make(chan *api.PollAnswer, 1)
 		go func() { resp <- there.poll() }()
-		if got := here.poll(); !got.Elsewhere || time.Since(start) > 20*time.Second {
+		if got := here.poll(); !got.Redirect || time.Since(start) > 20*time.Second {
 			t.Errorf("the leader answered after %s: %+v", time.Since(start), got)
 		}
-		if got := <-resp; got.Elsewhere || time.Since(start) < pollWait {
+		if got := <-resp; got.Redirect || time.Since(start) < pollWait {
 			t.Errorf("the follower answered after %s: %+v", time.Since(start), got)
 		}
 	})

@@ -24,7 +24,7 @@ func (s *Server) Register(ctx context.Context, r *api.Registration) (*api.Regist
 		func() (*api.RegistrationAnswer, error) { return s.Enroll(ctx, r) },
 		func(leader string) (*api.RegistrationAnswer, error) { return s.peer(leader).Enroll(ctx, r) })
 	if err == nil {
-		resp.Elsewhere = s.shouldRedirectNodes()
+		resp.Redirect = s.shouldRedirectNodes()
 	}
 	return resp, err
 }
@@ -61,12 +61,12 @@ func (s *Server) Enroll(ctx context.Context, r *api.Registration) (*api.Registra
 	// through another server.
 	s.refused.remove(r.Node.Name, r.Node.Address)
 	resp := &api.RegistrationAnswer{
-		ClusterID: snapshot.ClusterID(), Epoch: snapshot.Epoch(), Index: snapshot.Index(), Verdicts: directives,
+		ClusterID: snapshot.ClusterID(), Epoch: snapshot.Epoch(), Index: snapshot.Index(), Directives: directives,
 		Servers: s.serverAddresses(),
 	}
 	if n := snapshot.Node(r.Node.ID); n != nil {
 		resp.Ready = n.Status == api.NodeReady
-		resp.Anew = n.Disconnected()
+		resp.Resend = n.Disconnected()
 	}
 	return resp, nil
 }
@@ -89,7 +89,7 @@ func (s *Server) admitNode(ctx context.Context, l *leadership,
 	}
 	c := &fsm.RegisterNode{Node: r.Node, Ready: clean}
 	if known != nil {
-		c.JudgedOn = known.ModifyIndex
+		c.SeenIndex = known.ModifyIndex
 		// An agent that has no cluster ID yet may not have discovered all of its containers, so don't mark its node as
 		// ready.
 		c.Ready = clean && r.ClusterID != ""

@@ -87,8 +87,8 @@ func TestNodeGoesDownDuringRegistration(t *testing.T) {
 		if took := time.Since(start); took < time.Second {
 			t.Errorf("the registration did not wait for the old process: %s", took)
 		}
-		if resp.Verdicts[0] != api.DirectiveStop || resp.Ready {
-			t.Errorf("a lost instance got directive %d, and ready is %v", resp.Verdicts[0], resp.Ready)
+		if resp.Directives[0] != api.DirectiveStop || resp.Ready {
+			t.Errorf("a lost instance got directive %d, and ready is %v", resp.Directives[0], resp.Ready)
 		}
 	})
 }

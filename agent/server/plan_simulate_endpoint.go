@@ -72,17 +72,17 @@ func (s *Server) Simulate(ctx context.Context, r api.SimulationRequest,
 	if err := r.Check(); err != nil {
 		return nil, meta, err
 	}
-	steps := make([]whatif.Step, len(r.Suppose))
-	for i := range r.Suppose {
-		if run := r.Suppose[i].Run; run != nil {
+	steps := make([]whatif.Step, len(r.Changes))
+	for i := range r.Changes {
+		if run := r.Changes[i].Run; run != nil {
 			if steps[i].Run, err = s.parseAuthorized(ctx, *run); err != nil {
 				return nil, meta, err
 			}
 		}
 	}
 	compute := func(snapshot *fsm.Snapshot, o scheduler.Options) (*api.Simulation, error) {
-		for i := range r.Suppose {
-			if err := s.resolveStep(snapshot, &r.Suppose[i], &steps[i]); err != nil {
+		for i := range r.Changes {
+			if err := s.resolveStep(snapshot, &r.Changes[i], &steps[i]); err != nil {
 				return nil, err
 			}
 		}

@@ -87,7 +87,7 @@ func TestPlanExplainAndSimulate(t *testing.T) {
 		before = m.machine.Snapshot().Index()
 		file := api.Submission{Source: secretFile, Variables: map[string]string{"key": "other"}}
 		for _, q := range []api.Query{{}, {Stale: true}} {
-			sim, meta, err := m.Simulate(ctx, api.SimulationRequest{Suppose: []api.Assumption{{NodeDown: "node-1"},
+			sim, meta, err := m.Simulate(ctx, api.SimulationRequest{Changes: []api.Assumption{{NodeDown: "node-1"},
 				{Run: &file}}}, q)
 			if err != nil || sim.Missing != 1 || sim.Fits() || len(sim.Jobs) != 1 || meta.Stale != q.Stale ||
 				m.machine.Snapshot().Index() != before {
@@ -106,7 +106,7 @@ func TestPlanExplainAndSimulate(t *testing.T) {
 			{api.CodeInvalid, []api.Assumption{{Scale: &api.ScaleAssumption{Job: "web", Count: -1}}}},
 			{api.CodeInvalid, []api.Assumption{{Run: &api.Submission{}}}},
 		} {
-			_, _, err := m.Simulate(ctx, api.SimulationRequest{Suppose: of.suppose}, api.Query{})
+			_, _, err := m.Simulate(ctx, api.SimulationRequest{Changes: of.suppose}, api.Query{})
 			wantCode(t, err, of.code)
 		}
 		_, err = m.PlanJobs(ctx, api.Submission{Source: `task "web" { imag = "x" }`})

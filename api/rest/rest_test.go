@@ -66,7 +66,7 @@ func (e *echo) Simulate(_ context.Context, r api.SimulationRequest,
 		return nil, api.ReadMeta{}, e.err
 	}
 	s := &api.Simulation{Index: 7, Totals: api.Totals{Moved: 2, Missing: 1},
-		Jobs: []api.JobOutcome{{Name: r.Suppose[0].NodeDown,
+		Jobs: []api.JobOutcome{{Name: r.Changes[0].NodeDown,
 			Tasks: []api.TaskOutcome{{Task: "web", Totals: api.Totals{Moved: 2}}}}}}
 	return s, api.ReadMeta{Index: 7, Stale: q.Stale}, nil
 }
@@ -544,7 +544,7 @@ func TestPlanRoutes(t *testing.T) {
 	}
 	for _, stale := range []bool{false, true} {
 		q := api.Query{Stale: stale}
-		suppose := api.SimulationRequest{Suppose: []api.Assumption{{NodeDown: "n/1"},
+		suppose := api.SimulationRequest{Changes: []api.Assumption{{NodeDown: "n/1"},
 			{Scale: &api.ScaleAssumption{Job: "web", Count: 2}}}}
 		wantSim, wantMeta, _ := direct.Simulate(t.Context(), suppose, q)
 		if sim, meta, err := c.Simulate(t.Context(), suppose, q); err != nil || !cmp.Equal(wantSim, sim) ||

@@ -34,7 +34,7 @@ func encodePollAnswer(p *api.PollAnswer) []byte {
 	w.Bool(p.Register)
 	w.Bool(p.NoLeader)
 	w.Float(p.Excess)
-	w.Bool(p.Elsewhere)
+	w.Bool(p.Redirect)
 	w.strings(p.Servers)
 	w.Uvarint(uint64(len(p.Specs)))
 	for i := range p.Specs {
@@ -49,7 +49,7 @@ func encodePollAnswer(p *api.PollAnswer) []byte {
 func decodePollAnswer(b []byte) (*api.PollAnswer, error) {
 	r, p := newLayoutReader(b), new(api.PollAnswer)
 	p.Epoch, p.Index = r.Uvarint32(), r.Uvarint()
-	p.Register, p.NoLeader, p.Excess, p.Elsewhere, p.Servers = r.Bool(), r.Bool(), r.Float(), r.Bool(), r.strings()
+	p.Register, p.NoLeader, p.Excess, p.Redirect, p.Servers = r.Bool(), r.Bool(), r.Float(), r.Bool(), r.strings()
 	p.Specs = wire.Slice[api.JobSpec](r.Count(3))
 	for i := range p.Specs {
 		p.Specs[i] = api.JobSpec{Job: r.String(), Version: r.Uvarint(), Body: r.Bytes()}

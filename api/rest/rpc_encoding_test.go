@@ -100,7 +100,7 @@ type machines struct {
 }
 
 func (m machines) Register(_ context.Context, r *api.Registration) (*api.RegistrationAnswer, error) {
-	return &api.RegistrationAnswer{ClusterID: "of " + r.Node.Name, Verdicts: []api.Directive{api.DirectiveStop},
+	return &api.RegistrationAnswer{ClusterID: "of " + r.Node.Name, Directives: []api.Directive{api.DirectiveStop},
 		Index: r.Index}, m.failing
 }
 func (m machines) Poll(_ context.Context, r *api.PollRequest) (*api.PollAnswer, error) {
@@ -147,7 +147,7 @@ func TestCalls(t *testing.T) {
 	d, p := NewDispatcher(asNode), NewPeer(asServer)
 	registration := &api.Registration{Node: &api.Node{ID: "n1", Name: "rack"}, Index: 7}
 	if a, err := d.Register(ctx, registration); err != nil || a.ClusterID != "of rack" || a.Index != 7 ||
-		a.Verdicts[0] != api.DirectiveStop {
+		a.Directives[0] != api.DirectiveStop {
 		t.Errorf("register: %+v, %v", a, err)
 	}
 	if a, err := d.Poll(ctx, &api.PollRequest{Node: "n1", Epoch: 3, Index: 4}); err != nil || a.Epoch != 3 ||

@@ -84,7 +84,7 @@ func (w *world) registerNode(m *machine) {
 			Resources: api.Resources{CPU: 1000, Memory: m.memory}, Volumes: m.volumes,
 			Drivers: map[string]api.DriverInfo{"docker": {Detected: true, Healthy: true}}}}
 	if known := s.Node(m.id); known != nil {
-		c.JudgedOn = known.ModifyIndex
+		c.SeenIndex = known.ModifyIndex
 	}
 	m.asking = true
 	w.propose("node/"+m.id, c, func(_ fsm.Result, lost bool) {

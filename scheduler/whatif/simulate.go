@@ -51,7 +51,7 @@ func Simulate(s State, steps []Step, o scheduler.Options) (*api.Simulation, erro
 	var second *api.Plan
 	for range maxPreemptRounds {
 		var evaluations []*api.Evaluation
-		evaluations, out.Unlooked = m.affectedEvaluations()
+		evaluations, out.Skipped = m.affectedEvaluations()
 		if second = scheduler.Schedule(m.draft, evaluations, o); !m.applyPreemptions(second) {
 			break
 		}

@@ -96,7 +96,7 @@ func (m *simulation) outcome(p *api.JobPlan) api.JobOutcome {
 			t.lost++
 			t.from[row.NodeOrdinal]++
 			if what == isPreempted {
-				t.GiveWay++
+				t.Evicted++
 				t.Preempted = append(t.Preempted, m.preempted[row.ID])
 			}
 		case isUpdated:

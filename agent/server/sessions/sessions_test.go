@@ -154,7 +154,7 @@ func TestLeaderHasNoSessions(t *testing.T) {
 	r.Add("n", 1, &link{})
 	r.setShare(10, true)
 	if !r.ShouldRedirect() || r.Excess() != 0 {
-		t.Errorf("Elsewhere is %t and Excess is %g, want true and 0", r.ShouldRedirect(), r.Excess())
+		t.Errorf("Redirect is %t and Excess is %g, want true and 0", r.ShouldRedirect(), r.Excess())
 	}
 }
 
