@@ -18,6 +18,8 @@ const (
 	// maxSnapshot is the largest snapshot that RestoreSnapshot accepts. It is ten times what the largest supported
 	// cluster needs.
 	maxSnapshot = 4 << 30
+	// maxSkippedEpochs is small because looking up a short ID tries every epoch.
+	maxSkippedEpochs = 4093
 	// restoreTimeout is the timeout for restoring a snapshot into Raft.
 	restoreTimeout = time.Minute
 	// leaveTimeout is the timeout for leaving the cluster, including the leadership transfer and the configuration
@@ -134,6 +136,10 @@ func (s *Server) raiseEpoch(f *os.File, o api.RestoreOptions, who string) (*raft
 		raise.Bindings = now.AllVolumeBindings()
 		grants := now.Grants(time.Now())
 		raise.Grants = &grants
+	} else {
+		// Other servers may have restored this snapshot before, and the nodes would remember their epoch. Skip an
+		// arbitrary number of epochs so that it is very unlikely to be reused.
+		raise.Above = max(raise.Above, m.Snapshot().Epoch()) + uint32(time.Now().Unix()%maxSkippedEpochs)
 	}
 	c := &fsm.Command{At: s.proposer.clock.now(), Who: who, Why: "snapshot restore", Body: raise}
 	if err := m.Apply(index, c).Err; err != nil {

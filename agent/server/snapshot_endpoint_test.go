@@ -218,3 +218,19 @@ func TestRestoreNewerSnapshot(t *testing.T) {
 		}
 	})
 }
+
+// TestRestoreInTwoNewClusters loses the servers again after a restore. Nodes must be able to tell the restores apart.
+func TestRestoreInTwoNewClusters(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		start := func() *member { return leaderOf(newCluster(t).start(1, "s1", t.TempDir(), nil)) }
+		saved, first, second := start().saved(), start(), start()
+		first.restore(saved)
+		time.Sleep(time.Minute)
+		second.restore(saved)
+		a, b := first.machine.Snapshot(), second.machine.Snapshot()
+		if a.Epoch() == b.Epoch() || a.Trust().Version >= b.Trust().Version {
+			t.Errorf("got epochs %d and %d, and trust versions %d and %d", a.Epoch(), b.Epoch(), a.Trust().Version,
+				b.Trust().Version)
+		}
+	})
+}

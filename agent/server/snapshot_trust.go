@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	"cube/api"
 	"cube/fsm"
@@ -37,6 +38,8 @@ func (s *Server) trustAfterRestore(saved *fsm.Snapshot, o api.RestoreOptions) (*
 			"recovery key, %s", lostWithoutKey(saved))
 	}
 	next.Trust.Version = max(current.Trust.Version, saved.TrustState().Trust.Version) + lostTrustVersions
+	// The clock keeps the version rising even if other servers have restored the same snapshot before.
+	next.Trust.Version = max(next.Trust.Version, uint64(time.Now().UnixMicro()))
 	return next, clusterKey, nil
 }
 
