@@ -62,6 +62,9 @@ type Job struct {
 	Launched          *Launched   `json:",omitempty"` // most recent periodic launch for this version
 	Scaled            *Scaling    `json:",omitempty"` // most recent scaling operation for this version
 	Restarted         *Restarted  `json:",omitempty"` // instances to replace even though their task has not changed
+	// NoRevertTo lists the earlier versions that this version's submitter was not allowed to run. A failed deployment
+	// is never reverted to them.
+	NoRevertTo []uint64 `json:",omitempty"`
 	// Stable is true if this version was deployed successfully, which allows auto_revert to roll back to it.
 	Stable      bool     `json:",omitempty"`
 	Tags        []string `json:",omitempty"` // Tags is sorted. Tagged versions are never garbage collected.

@@ -37,6 +37,7 @@ const (
 	// The job was not reverted because the deployment only restarted its instances. The previous version is identical
 	// to the current one.
 	ReasonSameAsBefore    ReasonCode = "same-as-before"
+	ReasonRevertForbidden ReasonCode = "revert-forbidden"  // the submitter may not run the stable version
 	ReasonNoStableVersion ReasonCode = "no-stable-version" // there is no stable version to revert to
 	ReasonSuperseded      ReasonCode = "superseded"        // args: new version
 	ReasonJobStopped      ReasonCode = "job-stopped"       // the job was stopped

@@ -45,6 +45,10 @@ func (s *state) revertFailed(d *api.Deployment) {
 		return
 	}
 	spec := *row.versions[pos].job
+	if slices.Contains(current.NoRevertTo, spec.Version) {
+		d.Reason = api.JoinReasons(d.Reason, api.NewReason(api.ReasonRevertForbidden))
+		return
+	}
 	d.Status, d.RevertedTo = api.DeploymentReverted, row.next
 	spec.SubmittedBy, spec.Origin = d.By, api.NewReason(api.ReasonRolledBack, spec.Version, d.Version, d.Reason)
 	// Store the deployment first. If it were still active, registering the new version would cancel it.

@@ -47,6 +47,7 @@ func withoutSubmitter(b Body) Body {
 		if j != nil {
 			anonymous := *j
 			anonymous.SubmittedBy = ""
+			anonymous.NoRevertTo = nil // The first attempt may have pushed one of these out of the history.
 			out.Jobs[i] = &anonymous
 		}
 	}

@@ -46,6 +46,7 @@ func (s *state) revertJob(b *RevertJob, who string) Result {
 		tag = b.To
 	}
 	spec.SubmittedBy, spec.Origin = who, api.NewReason(api.ReasonReverted, spec.Version, tag)
+	spec.NoRevertTo = b.Forbidden
 	r := s.done()
 	r.Registered = []RegisteredJob{s.registerJob(&spec, registration{cause: api.CauseRevert, who: who})}
 	return r

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"cube/api"
 	"cube/fsm"
@@ -79,14 +80,25 @@ func (c *hostCheck) newVersion(j *api.Job) error {
 }
 
 // secretUsers checks the jobs that use a secret. Its value can decide what they do, for example as part of a script.
+// Old versions count too, because they get the current value if theirs has been deleted.
 func (c *hostCheck) secretUsers(secret string) error {
 	if c.exempt(secret) {
 		return nil
 	}
-	for j := range c.snapshot().Jobs() {
-		if _, uses := j.SecretVersions()[secret]; uses {
-			if err := c.tasks(j.Name, j.Tasks...); err != nil {
-				return err
+	snapshot := c.snapshot()
+	for j := range snapshot.Jobs() {
+		if api.NamespaceOf(j.Name) != api.NamespaceOf(secret) {
+			continue
+		}
+		_, rollsOut := j.SecretVersions()[secret]
+		versions := snapshot.Versions(j.Name)
+		// If the rollout fails, it can start the latest stable version.
+		stable := slices.IndexFunc(versions, func(v *api.Job) bool { return v.Stable })
+		for i, v := range versions {
+			if _, uses := v.SecretVersions()[secret]; uses || rollsOut && i == stable {
+				if err := c.tasks(j.Name, v.Tasks...); err != nil {
+					return fmt.Errorf("version %d of %w", v.Version, err)
+				}
 			}
 		}
 	}

@@ -11,6 +11,8 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
+	"cube/fsm"
+	"cube/fsm/deployment"
 )
 
 var execBody = api.ExecRequest{Command: []string{"sh"}}
@@ -235,5 +237,45 @@ func TestAttackRaisingOwnRole(t *testing.T) {
 		eve.expect(200, "", grant, admin("bob", time.Minute))
 		time.Sleep(time.Minute)
 		w.as("bob").expect(403, "has no role", "GET /v1/jobs", "")
+	})
+}
+
+func TestAttackOldHostVersion(t *testing.T) {
+	withTenants(t, func(t *testing.T, w tenants) {
+		developer, operator := w.granted("eve", api.RoleDeveloper, "shop"), w.granted("bob", api.RoleOperator, "shop")
+		developer.expect(200, "", "PUT /v1/secrets/shop:script", "true")
+		developer.expect(200, "", "PUT /v1/secrets/shop:other", "true")
+		old := tenantJob("shop:app", 1, "etc")
+		old.Tasks[0].Env = map[string]string{"A": api.SecretPlaceholder("script")}
+		w.start(old)
+		d := w.machine.Snapshot().Deployment(old.Name)
+		succeed := deployment.Step{ID: d.ID, Seen: d.ModifyIndex, To: api.StepSucceed, Healthy: 1, Tasks: d.Tasks}
+		_, err := w.proposer.apply(&fsm.AdvanceDeployments{Moves: []deployment.Step{succeed}}, origin{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		submit := func(u apiUser, image string) {
+			j := tenantJob(old.Name, 1)
+			j.Tasks[0].Image = image
+			j.Tasks[0].Env = map[string]string{"A": api.SecretPlaceholder("other")}
+			j.Tasks[0].Update.AutoRevert = true
+			u.expect(200, "", "POST /v1/jobs", api.Submission{Job: j})
+		}
+		fail := func(want string) {
+			t.Helper()
+			developer.expect(200, want, "POST /v1/deployments/shop:app",
+				api.DeploymentAction{Action: api.DeploymentFail})
+		}
+		submit(operator, "v2")
+		for _, request := range []string{"PUT /v1/secrets/shop:script", "DELETE /v1/secrets/shop:script",
+			"PUT /v1/secrets/shop:other"} {
+			developer.expect(403, "version 1 of job", request, "evil")
+		}
+		submit(developer, "v3")
+		fail("the submitter may not use")
+		developer.expect(200, "", "POST /v1/jobs/shop:app/revert", api.RevertRequest{To: "2"})
+		fail("the submitter may not use")
+		submit(operator, "v5")
+		fail(`"Status":"reverted"`)
 	})
 }

@@ -24,8 +24,10 @@ func (s *Server) RegisterJobs(ctx context.Context, sub api.Submission, w api.Wri
 	if err := checkNodeAccess(s.machine.Snapshot(), jobs...); err != nil {
 		return nil, err
 	}
+	check := s.newHostCheck(ctx)
 	for _, j := range jobs {
 		j.SubmittedBy = w.Who
+		j.NoRevertTo = check.forbiddenVersions(j.Name)
 	}
 	if err := s.sealJobs(jobs); err != nil {
 		return nil, err

@@ -167,9 +167,12 @@ func (s *Server) writeSecret(ctx context.Context, name string, body fsm.Body,
 }
 
 // DeleteSecret implements api.Secrets.
-func (s *Server) DeleteSecret(_ context.Context, name string, w api.WriteMeta) error {
+func (s *Server) DeleteSecret(ctx context.Context, name string, w api.WriteMeta) error {
 	name, err := api.CheckSecretName(name)
 	if err := cmp.Or(err, s.checkWrite(w)); err != nil {
+		return err
+	}
+	if err := s.newHostCheck(ctx).secretUsers(name); err != nil {
 		return err
 	}
 	_, err = s.proposer.apply(&fsm.DeleteSecret{Name: name}, userOrigin(w))

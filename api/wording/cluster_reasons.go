@@ -28,6 +28,7 @@ var clusterTexts = map[api.ReasonCode]string{
 	api.ReasonFailedOnRequest: "marked as failed",
 	api.ReasonRevertedOnce:    "not rolled back: this version is itself a rollback",
 	api.ReasonSameAsBefore:    "not rolled back: this was a restart, so the previous version is identical",
+	api.ReasonRevertForbidden: "not rolled back: the submitter may not use the stable version's driver or volumes",
 	api.ReasonNoStableVersion: "not rolled back: there is no stable version",
 	api.ReasonSuperseded:      "replaced by version {1}",
 	api.ReasonJobStopped:      "the job was stopped",
