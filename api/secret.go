@@ -61,6 +61,8 @@ type SecretChange struct {
 	Version    uint64
 	Changed    bool // false if the secret already had this value
 	Registered      // the job versions that roll out the value
+	// Skipped lists the jobs that keep the old value because their deployment is paused or has failed.
+	Skipped []string `json:",omitempty"`
 }
 
 // CheckSecretName validates the name of a secret and returns it in canonical form, which has no "default:" prefix.

@@ -136,6 +136,10 @@ func changeSecret(ctx context.Context, s *session, o *runFlags, action, name str
 		text += ". Rolling it out to " + api.FirstOf(jobs, 5)
 	}
 	s.print(printable(text) + "\n")
+	for _, job := range c.Skipped {
+		fmt.Fprintf(s.Stderr, "Warning: job %q keeps the old value because its deployment is paused or has failed. "+
+			"Run its task file, or resume or revert the job and set the secret again\n", job)
+	}
 	if o.detach || len(jobs) == 0 {
 		return nil
 	}

@@ -17,7 +17,7 @@ type secretRecorder struct {
 func (r *secretRecorder) SetSecret(_ context.Context, name string, value []byte,
 	_ api.WriteMeta) (*api.SecretChange, error) {
 	r.stored = name + "=" + string(value)
-	return &api.SecretChange{Name: name, Version: 1, Changed: true}, nil
+	return &api.SecretChange{Name: name, Version: 1, Changed: true, Skipped: []string{"web"}}, nil
 }
 
 func TestSecretSetInput(t *testing.T) {
@@ -25,6 +25,7 @@ func TestSecretSetInput(t *testing.T) {
 		{"shop:tls.key", "\x00a\nb\n", "shop:tls.key=\x00a\nb\n", `Stored secret "shop:tls.key" version 1`},
 		{"-namespace shop DB_URL", "hunter2\n", "shop:DB_URL=hunter2\n", "ends with a newline"},
 		{"-namespace blog shop:db", "x", "", "-namespace is set to blog"},
+		{"db", "x", "db=x", `job "web" keeps the old value`},
 		{"db hunter2", "x", "", "cannot be an argument"},
 		{"shop:db=hunter2", "x", "", "cannot be an argument"},
 		{"../db", "x", "", "invalid secret name"},

@@ -2,12 +2,13 @@ package fsm
 
 import (
 	"bytes"
+	"slices"
 
 	"cube/api"
 )
 
 // SetSecret stores a value and creates a version of each job that has to roll it out. The first element of
-// Result.Registered describes the secret, and the others describe the jobs.
+// Result.Registered describes the secret, and the others describe the jobs. Skipped jobs have Changed unset.
 type SetSecret struct {
 	Name string
 	// Sealed must be encrypted deterministically, so that unchanged values and retried requests can be recognized.
@@ -50,12 +51,33 @@ func (s *state) setSecret(name string, v SecretVersion) Result {
 	r.Registered = []RegisteredJob{{Name: name, Version: c.Last, Changed: changed}}
 	// Do this even if the value is unchanged, so that setting it again retries a rollout that was reverted.
 	for _, row := range users {
-		if spec := rotated(row.current(), c); spec != nil {
+		switch spec := rotated(row.current(), c); {
+		case spec == nil:
+		case s.rolloutHalted(row):
+			r.Registered = append(r.Registered, RegisteredJob{Name: row.name, Version: row.current().Version})
+		default:
 			spec.SubmittedBy = v.SetBy
 			r.Registered = append(r.Registered, s.registerJob(spec, registration{cause: api.CauseSecret, who: v.SetBy}))
 		}
 	}
 	return r
+}
+
+// rolloutHalted reports whether a new version would resume a deployment that is paused, or that has failed to roll out
+// something other than secrets. A job's first deployment may be retried, since it has no working instances to lose.
+func (s *state) rolloutHalted(j *job) bool {
+	d := s.deployments.Newest(j.name)
+	if d == nil || d.Version != j.current().Version {
+		return false
+	}
+	if d.Status != api.DeploymentFailed {
+		return d.Status == api.DeploymentPaused
+	}
+	before := j.version(d.Before)
+	if pos := slices.IndexFunc(j.versions, func(v version) bool { return v.job.Stable }); pos >= 0 {
+		before = &j.versions[pos]
+	}
+	return before != nil && !api.SameExceptSecrets(j.current(), before.job)
 }
 
 // rotated returns a copy of j that uses the secret's current version, or nil if j should stay as it is. A new version

@@ -105,3 +105,22 @@ func TestDeleteSecret(t *testing.T) {
 	c.refusedSaying(api.CodeInvalid, "does not exist", &RevertJob{Name: "web", To: "1"})
 	equal(t, "version numbers are not reused", c.setSecret("y")[0].Version, 2)
 }
+
+func TestSecretDoesNotResumeRollout(t *testing.T) {
+	c := newCluster(t)
+	c.setSecret("wrong")
+	c.register(secretJob("web", api.JobService))
+	c.judge(api.StepFail, "wrong password")
+	equal(t, "retries the first deployment", c.setSecret("right")[1].Changed, true)
+	c.judge(api.StepSucceed, "")
+	bad := secretJob("web", api.JobService)
+	bad.Tasks[0].Image = "bad"
+	c.register(bad)
+	id := c.m.Snapshot().Deployment("web").ID
+	for _, action := range []string{api.DeploymentPause, api.DeploymentFail} {
+		c.steer(id, action)
+		equal(t, "after "+action, c.setSecret("new")[1], RegisteredJob{Name: "web", Version: 3})
+	}
+	c.steer(id, api.DeploymentResume)
+	equal(t, "after resuming", c.setSecret("new")[1].Changed, true)
+}

@@ -162,8 +162,16 @@ func (s *Server) writeSecret(ctx context.Context, name string, body fsm.Body,
 		return nil, err
 	}
 	secret := r.Jobs[0] // see fsm.SetSecret
-	r.Jobs = r.Jobs[1:]
-	return &api.SecretChange{Name: secret.Name, Version: secret.Version, Changed: secret.Changed, Registered: *r}, nil
+	change := &api.SecretChange{Name: secret.Name, Version: secret.Version, Changed: secret.Changed,
+		Registered: api.Registered{Index: r.Index, Jobs: []api.RegisteredJob{}}}
+	for _, j := range r.Jobs[1:] {
+		if j.Changed {
+			change.Jobs = append(change.Jobs, j)
+		} else {
+			change.Skipped = append(change.Skipped, j.Name)
+		}
+	}
+	return change, nil
 }
 
 // DeleteSecret implements api.Secrets.

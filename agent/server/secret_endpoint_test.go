@@ -163,3 +163,14 @@ func TestAttackSecretsAsDeveloper(t *testing.T) {
 		wantCode(t, err, api.CodeForbidden)
 	})
 }
+
+func TestSetSecretReportsSkippedJobs(t *testing.T) {
+	withTenants(t, func(t *testing.T, w tenants) {
+		root, j := w.as("root"), tenantJob("app", 1)
+		root.expect(200, "", "PUT /v1/secrets/db", "old")
+		j.Tasks[0].Env = map[string]string{"DB": api.SecretPlaceholder("db")}
+		w.register(j)
+		root.expect(200, "", "POST /v1/deployments/app", api.DeploymentAction{Action: api.DeploymentPause})
+		root.expect(200, `"Skipped":["app"]`, "PUT /v1/secrets/db", "new")
+	})
+}
