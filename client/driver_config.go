@@ -155,6 +155,9 @@ func configure(j *api.Job, a *allocation, t *api.Task, p placement) (*driver.Con
 	if len(t.Config) > 0 {
 		c.Options = i.value(t.Config).(map[string]any)
 	}
+	if i.tooLarge() {
+		return nil, errRenderedTooLarge
+	}
 	if len(i.unknown) > 0 {
 		slices.Sort(i.unknown)
 		return nil, fmt.Errorf("unknown variables on node %s: ${%s}", n.Name, strings.Join(slices.Compact(i.unknown),

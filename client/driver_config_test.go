@@ -1,8 +1,10 @@
 package client
 
 import (
+	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -229,5 +231,18 @@ func TestConfigureHook(t *testing.T) {
 	if _, told := c.Env["CUBE_META_k"]; err != nil || !told || c.Env["CUBE_PAYLOAD_FILE"] != "/dispatch/x" ||
 		len(c.Volumes) != 2 {
 		t.Errorf("prestart hook of a dispatched job: got %v in %v, %v", c.Volumes, c.Env, err)
+	}
+}
+
+func TestAttackHugeExpansion(t *testing.T) {
+	text := strings.Repeat("${meta.rack}", 10_000)
+	a, task, n := specWorld(func(task *api.Task) { task.Args = []string{text} })
+	n.Meta["rack"] = strings.Repeat("x", 4096)
+	if _, err := configure(&api.Job{}, a, task, placement{node: n}); !errors.Is(err, errRenderedTooLarge) {
+		t.Errorf("arguments: %v", err)
+	}
+	r := &renderer{variables: n.Attribute}
+	if _, err := r.render("template", text, false); !errors.Is(err, errRenderedTooLarge) || r.size > maxRendered+4096 {
+		t.Errorf("template: %v after %d bytes", err, r.size)
 	}
 }

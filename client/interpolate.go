@@ -1,15 +1,37 @@
 package client
 
-import "cube/api"
+import (
+	"fmt"
+
+	"cube/api"
+)
+
+// maxRendered limits the text that an interpolator produces. The scheduler doesn't account for this memory.
+const maxRendered = 8 << 20
+
+var errRenderedTooLarge = fmt.Errorf("the task's settings and templates exceed %d MiB after expanding variables",
+	maxRendered>>20)
 
 // interpolator expands ${name} references in a task's string fields and records any undefined variables.
 type interpolator struct {
 	lookup  func(string) (string, bool)
 	unknown []string
+	size    int // bytes of text and values so far
 }
 
+// tooLarge reports whether the limit was exceeded, in which case the results are incomplete.
+func (i *interpolator) tooLarge() bool { return i.size > maxRendered }
+
 func (i *interpolator) text(s string) string {
-	out, unknown := api.Interpolate(s, i.lookup)
+	i.size += len(s)
+	out, unknown := api.Interpolate(s, func(name string) (string, bool) {
+		if i.tooLarge() { // A single string can expand to hundreds of megabytes, so don't wait for its end.
+			return "", true
+		}
+		value, ok := i.lookup(name)
+		i.size += len(value)
+		return value, ok
+	})
 	i.unknown = append(i.unknown, unknown...)
 	return out
 }

@@ -70,9 +70,6 @@ func (c *Client) fetchSecrets(ctx context.Context, id api.ID) (*api.SecretAnswer
 	return conn.AllocationSecrets(ctx, q)
 }
 
-// maxRendered limits the combined size of a container's environment and files, which the scheduler doesn't account for.
-const maxRendered = 8 << 20
-
 // renderer expands the secrets and runtime variables in a container's environment and templates. It does so in a
 // single pass, so a value that looks like a placeholder is left alone. Its errors never contain a value.
 type renderer struct {
@@ -95,15 +92,16 @@ func (r *renderer) lookup(name string) (string, bool) {
 }
 
 func (r *renderer) render(what, text string, sensitive bool) (string, error) {
-	out, unknown := api.Interpolate(text, r.lookup)
-	r.size += len(out)
+	i := interpolator{lookup: r.lookup, size: r.size}
+	out := i.text(text)
+	r.size = i.size
 	switch {
-	case len(unknown) > 0 && sensitive:
+	case len(i.unknown) > 0 && sensitive:
 		return "", fmt.Errorf("%s uses a variable that is not defined on this node", what)
-	case len(unknown) > 0:
-		return "", fmt.Errorf("%s uses ${%s}, which is not defined on this node", what, unknown[0])
-	case r.size > maxRendered:
-		return "", fmt.Errorf("the environment and templates must not exceed %d MiB in total", maxRendered>>20)
+	case len(i.unknown) > 0:
+		return "", fmt.Errorf("%s uses ${%s}, which is not defined on this node", what, i.unknown[0])
+	case i.tooLarge():
+		return "", errRenderedTooLarge
 	}
 	return out, nil
 }

@@ -81,7 +81,11 @@ func (c *Client) openFiles(r *startRequest, t *api.Task, p placement) (*memfile.
 	if users, ok := r.driver.(driver.HostUsers); ok {
 		env := environment(r.main, t, p.node, p.id)
 		maps.Copy(env, r.spec.job.DispatchEnv())
-		user, _ := api.Interpolate(t.User, variablesOf(env, p.node, p.node.Address)) // configure reports unknown names
+		i := interpolator{lookup: variablesOf(env, p.node, p.node.Address)}
+		user := i.text(t.User) // configure reports unknown names
+		if i.tooLarge() {
+			return nil, permanentFailure(errRenderedTooLarge)
+		}
 		var err error
 		if reader, err = users.UserID(user); err != nil {
 			return nil, permanentFailure(err)
