@@ -58,8 +58,8 @@ type placement struct {
 	id         string // the user-facing allocation ID
 	dir        string // the allocation directory
 	secretsDir string // where the instance finds its secret files; "" if it has none
-	// renderEnv, if set, provides the task's environment, given the runtime variables.
-	renderEnv func(variables func(string) (string, bool)) (map[string]string, error)
+	// env, if set, is the task's own environment with all secrets and variables filled in.
+	env map[string]string
 }
 
 // configureStart returns the driver configuration for the main instance or hook.
@@ -111,15 +111,24 @@ func variablesOf(env map[string]string, n *api.Node, address string) func(string
 	}
 }
 
-// configure returns the driver configuration for the next instance of an allocation. It returns an error if the task
-// uses an unknown ${name}, or if a device or volume no longer exists.
-func configure(j *api.Job, a *allocation, t *api.Task, p placement) (*driver.Config, error) {
-	n := p.node
-	env := environment(a, t, n, p.id)
+// runtimeEnv returns all variables that Cube sets for a container, and the mounts from its allocation directory.
+func runtimeEnv(j *api.Job, a *allocation, t *api.Task, p placement) (env map[string]string, dirs []driver.Volume) {
+	env = environment(a, t, p.node, p.id)
 	maps.Copy(env, j.DispatchEnv())
 	if p.secretsDir != "" {
 		env[api.SecretsVariable] = p.secretsDir
 	}
+	if p.dir != "" {
+		dirs = mountAllocationDir(j, t, p.dir, env)
+	}
+	return env, dirs
+}
+
+// configure returns the driver configuration for the next instance of an allocation. It returns an error if the task
+// uses an unknown ${name}, or if a device or volume no longer exists.
+func configure(j *api.Job, a *allocation, t *api.Task, p placement) (*driver.Config, error) {
+	n := p.node
+	env, dirs := runtimeEnv(j, a, t, p)
 	// Images are pulled by the host, so their names must be interpolated with the host's address. Do this before
 	// switching to the address that the instance sees.
 	i := interpolator{lookup: variablesOf(env, n, n.Address)}
@@ -133,9 +142,7 @@ func configure(j *api.Job, a *allocation, t *api.Task, p placement) (*driver.Con
 	if err != nil {
 		return nil, err
 	}
-	if p.dir != "" {
-		volumes = append(volumes, mountAllocationDir(j, t, p.dir, env)...)
-	}
+	volumes = append(volumes, dirs...)
 	c := &driver.Config{
 		Owner: p.owner, Key: a.key(), ID: p.id, Job: a.Job, Task: a.Task, Slot: a.Slot, Version: a.Version,
 		Image: images[0].Name, Command: i.text(t.Command), Args: i.list(t.Args), User: i.text(t.User),
@@ -144,13 +151,12 @@ func configure(j *api.Job, a *allocation, t *api.Task, p placement) (*driver.Con
 		Devices: devices, Volumes: volumes, Resources: t.Resources, Dir: p.dir,
 		Env: make(map[string]string, len(env)+len(t.Env)),
 	}
-	if p.renderEnv == nil {
+	if p.env == nil {
 		for k, v := range t.Env {
 			c.Env[k] = i.text(v)
 		}
-	} else if c.Env, err = p.renderEnv(i.lookup); err != nil {
-		return nil, err
 	}
+	maps.Copy(c.Env, p.env)
 	maps.Copy(c.Env, env)
 	if len(t.Config) > 0 {
 		c.Options = i.value(t.Config).(map[string]any)

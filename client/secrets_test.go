@@ -158,3 +158,20 @@ func TestStartErrorsAreRedacted(t *testing.T) {
 		t.Errorf("got %#v", err)
 	}
 }
+
+func TestFilesAreRefreshedAfterVolumeIsRemoved(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		j := job(nil)
+		j.Tasks[0].Templates = []api.Template{{Destination: "/rack", Data: "${meta.rack}", ChangeMode: api.ChangeNoop}}
+		id := w.removeMountedVolume(j)
+		dir, err := w.c.files.Open(id, "", memfile.Mounted)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := os.ReadFile(dir.Path("/rack")); string(got) != "new" {
+			t.Errorf("the file contains %q, %v", got, err)
+		}
+		w.s.stop(id)
+		w.after(time.Minute)
+	})
+}

@@ -130,7 +130,7 @@ func (c *Client) refreshFiles(ctx context.Context, r startRequest, containers []
 		if r.instance = &containers[i]; r.instance.Stage != stageRunning {
 			continue
 		}
-		_, out, err := c.configureWithInputs(ctx, &r, t, dir)
+		out, err := c.renderFiles(ctx, &r, t, dir)
 		if err != nil {
 			return "", err
 		}

@@ -10,69 +10,77 @@ import (
 	"cube/client/memfile"
 )
 
-// rendered holds a container's environment and files with all values filled in.
+// rendered holds a container's files with all values filled in, and what is needed to render its environment.
 type rendered struct {
-	env   map[string]string
-	files []api.Template // Data is the content of the file
-	dir   *memfile.Dir   // nil if there are no files
+	files  []api.Template // Data is the content of the file
+	dir    *memfile.Dir   // nil if there are no files
+	mounts []driver.Volume
 	// substituted is set if the files may contain other versions of secrets than the job asks for.
 	substituted bool
+
+	inputs    api.Inputs
+	values    renderer
+	placement placement
 }
 
 // configureWithInputs returns the driver configuration for a task that has secrets, sensitive values or templates.
 // The files are rendered but not written.
 func (c *Client) configureWithInputs(ctx context.Context, r *startRequest, t *api.Task,
 	dir string) (*driver.Config, *rendered, error) {
-	own := t
-	if hook := t.Part(r.instance.Part); hook != nil {
-		own = hook.AsTask(t)
+	out, err := c.renderFiles(ctx, r, t, dir)
+	if err != nil {
+		return nil, nil, err
 	}
-	in, out, values := own.Inputs(), &rendered{}, &renderer{}
-	if in.Confidential() {
-		answer, err := c.awaitSecrets(ctx, r)
-		if err != nil {
-			return nil, nil, err
+	p := out.placement
+	p.env = make(map[string]string, len(out.inputs.Env))
+	for key, text := range out.inputs.Env {
+		if p.env[key], err = out.values.renderEnv(key, text, slices.Contains(out.inputs.Sensitive, key)); err != nil {
+			return nil, nil, permanentFailure(err)
 		}
-		in = answer.Inputs[r.instance.Part]
-		values.secrets = answer.Values
-		out.substituted = answer.Substituted
-	}
-	p := placement{node: c.describe(), owner: c.owner(), id: r.id, dir: dir}
-	var mounts []driver.Volume
-	if len(in.Templates) > 0 {
-		var err error
-		if out.dir, err = c.openFiles(r, own, p); err != nil {
-			return nil, nil, err
-		}
-		mounts, p.secretsDir = mountFiles(out.dir, in.Templates, t.Driver)
-	}
-	p.renderEnv = func(variables func(string) (string, bool)) (map[string]string, error) {
-		values.variables = variables
-		err := out.fill(in, values)
-		return out.env, err
 	}
 	cfg, err := c.configureStart(r, t, p)
 	if err != nil {
 		return nil, nil, err
 	}
-	cfg.Volumes = append(cfg.Volumes, mounts...)
+	cfg.Volumes = append(cfg.Volumes, out.mounts...)
 	return cfg, out, nil
 }
 
-func (out *rendered) fill(in api.Inputs, values *renderer) (err error) {
-	out.env = make(map[string]string, len(in.Env))
-	for key, text := range in.Env {
-		if out.env[key], err = values.renderEnv(key, text, slices.Contains(in.Sensitive, key)); err != nil {
-			return err
-		}
+// renderFiles renders a container's files without writing them. It doesn't check whether the container could start,
+// because one that is already running needs new secrets even if the node no longer offers its volumes or devices.
+func (c *Client) renderFiles(ctx context.Context, r *startRequest, t *api.Task, dir string) (_ *rendered, err error) {
+	if hook := t.Part(r.instance.Part); hook != nil {
+		t = hook.AsTask(t)
 	}
-	for _, f := range in.Templates {
-		if f.Data, err = values.render("template "+f.Destination, f.Data, f.Sensitive); err != nil {
-			return err
+	out := &rendered{inputs: t.Inputs()}
+	if out.inputs.Confidential() {
+		answer, err := c.awaitSecrets(ctx, r)
+		if err != nil {
+			return nil, err
+		}
+		out.inputs = answer.Inputs[r.instance.Part]
+		out.values.secrets = answer.Values
+		out.substituted = answer.Substituted
+	}
+	p := placement{node: c.describe(), owner: c.owner(), id: r.id, dir: dir}
+	if len(out.inputs.Templates) > 0 {
+		if out.dir, err = c.openFiles(r, t, p); err != nil {
+			return nil, err
+		}
+		out.mounts, p.secretsDir = mountFiles(out.dir, out.inputs.Templates, t.Driver)
+	}
+	out.placement = p
+	container := *r.instance
+	container.Ports = r.main.Ports // see configureHook
+	env, _ := runtimeEnv(r.spec.job, &container, t, p)
+	out.values.variables = variablesOf(env, p.node, nodeAddress(p.node, t.Driver))
+	for _, f := range out.inputs.Templates {
+		if f.Data, err = out.values.render("template "+f.Destination, f.Data, f.Sensitive); err != nil {
+			return nil, permanentFailure(err)
 		}
 		out.files = append(out.files, f)
 	}
-	return nil
+	return out, nil
 }
 
 // openFiles returns the directory for a container's files.

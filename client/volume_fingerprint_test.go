@@ -75,3 +75,21 @@ func TestVolumeChangesAreReportedAtOnce(t *testing.T) {
 func (*memVolumes) Receive(api.VolumeChange, io.Reader) error {
 	return api.Errorf(api.CodeNotSupported, "volumes in memory have no data")
 }
+
+// removeMountedVolume starts j with the volume data, and restarts the agent in another rack and without that volume.
+func (w *world) removeMountedVolume(j *api.Job) api.ID {
+	w.tune = func(c *Config) { c.Volumes = &memVolumes{list: []api.NodeVolume{{Name: "data", Path: "/srv"}}} }
+	w.up()
+	j.Tasks[0].Volumes = []api.VolumeRequest{{Name: "v", Source: "data", Access: api.AccessSingleWriter}}
+	id := w.s.place(w.c.NodeID(), j, 0)
+	w.after(time.Minute)
+	w.down()
+	w.tune = func(c *Config) {
+		c.Volumes = &memVolumes{}
+		c.Meta = map[string]string{"rack": "new"}
+	}
+	w.up()
+	w.after(time.Minute)
+	w.wantPhase(id, 0, api.PhaseRunning)
+	return id
+}
