@@ -16,6 +16,10 @@ func (c *Client) Volume(ctx context.Context, change api.VolumeChange) (*api.Volu
 		return nil, api.Errorf(api.CodeNotSupported, "node %s does not support creating volumes", c.cfg.Name)
 	}
 	switch change.Step {
+	case api.VolumeMake, api.VolumeAccept:
+		if err := c.checkNameUnmounted(ctx, change.Name); err != nil {
+			return nil, err
+		}
 	case api.VolumeWithdraw, api.VolumeRemove, api.VolumeRetire:
 		if err := c.checkVolumeUnused(ctx, change.Name); err != nil {
 			return nil, err
@@ -45,9 +49,12 @@ func (c *Client) SendVolume(ctx context.Context, name string) (io.ReadCloser, er
 }
 
 // ReceiveVolume implements api.Worker.
-func (c *Client) ReceiveVolume(_ context.Context, change api.VolumeChange, data io.Reader) error {
+func (c *Client) ReceiveVolume(ctx context.Context, change api.VolumeChange, data io.Reader) error {
 	if c.cfg.Volumes == nil {
 		return api.Errorf(api.CodeNotSupported, "node %s does not support creating volumes", c.cfg.Name)
+	}
+	if err := c.checkNameUnmounted(ctx, change.Name); err != nil {
+		return err
 	}
 	c.streams.transfers.Add(1)
 	defer c.streams.transfers.Add(-1)
@@ -59,6 +66,27 @@ func (c *Client) registerVolumes() {
 	c.fingerprintVolumes()
 	c.updateNode()
 	c.link.registerIfChanged(c.describe())
+}
+
+// checkNameUnmounted keeps a new volume from taking the name of a removed one that is still mounted. The servers would
+// mistake a host directory for the new volume, and let users without api.CapHost run commands in the instance.
+func (c *Client) checkNameUnmounted(ctx context.Context, name string) error {
+	if c.describe().Volume(name) != nil {
+		return nil // The store tells retries from conflicts.
+	}
+	started := func(a allocation) bool { return a.Stage != stagePending && a.Stage != stageTerminal }
+	mounted := false
+	err := c.runner.postAndWait(ctx, func() {
+		for _, a := range c.runner.allocs {
+			mounted = mounted || c.runner.usesVolume(a, name) && (started(*a) || slices.ContainsFunc(a.Hooks, started))
+		}
+	})
+	if err != nil || !mounted {
+		return err
+	}
+	// Don't name the instance, which may belong to another namespace.
+	return api.Errorf(api.CodeConflict,
+		"an instance is still using an earlier volume named %s: stop it first, or choose another name", name)
 }
 
 func (c *Client) checkVolumeUnused(ctx context.Context, name string) error {
@@ -74,10 +102,15 @@ func (c *Client) checkVolumeUnused(ctx context.Context, name string) error {
 // still be running even though the servers consider it lost.
 func (r *runner) volumeUser(volume string) string {
 	for _, a := range r.allocs {
-		if t := r.spec(a).task(a.Task); a.Stage != stageTerminal && t != nil &&
-			slices.ContainsFunc(t.Volumes, func(v api.VolumeRequest) bool { return v.Source == volume }) {
+		if r.usesVolume(a, volume) {
 			return api.InstanceName(a.Job, a.Task, a.Slot)
 		}
 	}
 	return ""
+}
+
+func (r *runner) usesVolume(a *allocation, volume string) bool {
+	t := r.spec(a).task(a.Task)
+	return a.Stage != stageTerminal && t != nil &&
+		slices.ContainsFunc(t.Volumes, func(v api.VolumeRequest) bool { return v.Source == volume })
 }

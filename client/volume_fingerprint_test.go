@@ -93,3 +93,21 @@ func (w *world) removeMountedVolume(j *api.Job) api.ID {
 	w.wantPhase(id, 0, api.PhaseRunning)
 	return id
 }
+
+func TestAttackReusingNameOfMountedVolume(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		id := w.removeMountedVolume(job(nil))
+		create := api.VolumeChange{Step: api.VolumeMake, Name: "data"}
+		if _, err := w.c.Volume(t.Context(), create); api.CodeOf(err) != api.CodeConflict {
+			t.Errorf("create: %v", err)
+		}
+		if err := w.c.ReceiveVolume(t.Context(), create, nil); api.CodeOf(err) != api.CodeConflict {
+			t.Errorf("move: %v", err)
+		}
+		w.s.stop(id)
+		w.after(time.Minute)
+		if _, err := w.c.Volume(t.Context(), create); err != nil {
+			t.Errorf("after the instance has stopped: %v", err)
+		}
+	})
+}
