@@ -76,7 +76,7 @@ type Tuning struct {
 	// other reports.
 	LoadInterval time.Duration
 	// Starts is the maximum number of instances that each driver may start concurrently. The default is 64. A higher
-	// limit would only make each instance take longer to start.
+	// limit would only make each instance take longer to start. See gate for how namespaces share it.
 	Starts int
 	// Fingerprint is how often healthy drivers are checked. The default is 30 seconds. Unhealthy drivers are checked
 	// six times as often.

@@ -114,7 +114,9 @@ func (r *runner) failWithoutDriver(a *allocation, do op) {
 
 // inBackground runs f, which calls a driver, in a separate goroutine. f returns the resulting event.
 func (r *runner) inBackground(ref instanceRef, d *managedDriver, do op, f func() (event any)) {
-	r.find(ref).busy = do
+	instance := r.find(ref)
+	instance.busy = do
+	job := instance.Job
 	r.ops.Go(func() {
 		event := f()
 		r.post(func() {
@@ -123,7 +125,7 @@ func (r *runner) inBackground(ref instanceRef, d *managedDriver, do op, f func()
 				a.busy = opNone
 			}
 			r.send(ref, event)
-			d.gate(do).leave()
+			d.gate(do).leave(job)
 		})
 	})
 }

@@ -89,3 +89,24 @@ func TestHungCallBlocksOnlyItsAllocation(t *testing.T) {
 		w.wantPhase(hung, 0, api.PhaseRunning)
 	})
 }
+
+func TestAttackHoldingAllStartSlots(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.tune = func(c *Config) { c.Tuning.Starts = 2 }
+		w.up()
+		place := func(name, delay string) (last api.ID) {
+			j := job(map[string]any{"start_delay": delay}, named(name))
+			for slot := range uint32(3) {
+				last = w.s.place(w.c.NodeID(), j, slot)
+				w.after(time.Second)
+			}
+			return last
+		}
+		slow, other := place("slow:web", "2m"), place("shop:web", "5s")
+		w.after(time.Minute)
+		w.wantPhase(other, 0, api.PhaseRunning)
+		w.wantPhase(slow, 0, api.PhasePending)
+		w.after(4 * time.Minute)
+		w.wantPhase(slow, 0, api.PhaseRunning)
+	})
+}

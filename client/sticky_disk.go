@@ -75,10 +75,11 @@ func (r *runner) dataReady(a *allocation) bool {
 // migrateData fetches the allocation's data in a separate goroutine and sends evMigrated when done.
 func (r *runner) migrateData(a *allocation) {
 	ref, t, id := a.ref(), r.spec(a).task(a.Task), r.text.Format(a.ID)
+	job := a.Job
 	previous := r.previousData(a)
 	if len(previous) == 0 || t == nil {
 		a.data = dataReady
-		r.migrations.leave()
+		r.migrations.leave(job)
 		return
 	}
 	a.data = dataFetching
@@ -110,7 +111,7 @@ func (r *runner) migrateData(a *allocation) {
 				}
 				r.handle(a, evMigrated{Note: note, Err: err})
 			}
-			r.migrations.leave()
+			r.migrations.leave(job)
 		})
 	})
 }
