@@ -41,6 +41,9 @@ func (r *runner) startProbe(a *allocation, q probeRequest) {
 	}
 	c := &task.Checks[q.check]
 	target := r.probeTarget(a, c)
+	if task.Confidential() {
+		target.Redact = r.inputs[a.ID].redactOutput
+	}
 	r.probing++
 	r.ops.Go(func() {
 		start := time.Now()

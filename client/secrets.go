@@ -10,7 +10,6 @@ import (
 	"unicode/utf8"
 
 	"cube/api"
-	"cube/client/driver"
 	"cube/internal/signal"
 )
 
@@ -21,18 +20,24 @@ const secretQueryTimeout = 10 * time.Second
 type cachedSecrets struct {
 	*api.SecretAnswer
 	version uint64
+	// previous is only used for redaction. A program may still print the old value after a rotation.
+	previous *api.SecretAnswer
 }
 
 // awaitSecrets returns the allocation's decrypted values. It waits for as long as no server can provide them, so that
 // an outage doesn't use up the instance's restarts.
 func (c *Client) awaitSecrets(ctx context.Context, r *startRequest) (*api.SecretAnswer, error) {
-	if cached := r.inputs.secrets.Load(); cached != nil && cached.version == r.main.Version {
-		return cached.SecretAnswer, nil
+	var previous *api.SecretAnswer
+	if cached := r.inputs.secrets.Load(); cached != nil {
+		if cached.version == r.main.Version {
+			return cached.SecretAnswer, nil
+		}
+		previous = cached.SecretAnswer
 	}
 	for failures := 0; ; failures++ {
 		answer, err := c.fetchSecrets(ctx, r.main.ID)
 		if err == nil {
-			r.inputs.secrets.Store(&cachedSecrets{answer, r.main.Version})
+			r.inputs.secrets.Store(&cachedSecrets{answer, r.main.Version, previous})
 			return answer, nil
 		}
 		switch api.CodeOf(err) {
@@ -113,36 +118,4 @@ func (r *renderer) renderEnv(key, text string, sensitive bool) (string, error) {
 		return "", fmt.Errorf("env %s contains binary data: use a secret block to provide it as a file", key)
 	}
 	return out, err
-}
-
-// redactError removes the allocation's secrets from a driver's error, which ends up in the cluster state.
-func (s *inputState) redactError(err error) error {
-	if s == nil || s.secrets.Load() == nil {
-		return err
-	}
-	answer, text := s.secrets.Load(), err.Error()
-	redact := func(value string) {
-		// Shorter values occur by chance, and masking them in a well-known message would give them away.
-		const shortest = 6
-		if value = strings.TrimSpace(value); len(value) >= shortest {
-			text = strings.ReplaceAll(text, value, api.RedactedValue)
-		}
-	}
-	for _, value := range answer.Values {
-		redact(string(value))
-	}
-	for _, in := range answer.Inputs {
-		for _, key := range in.Sensitive {
-			redact(in.Env[key])
-		}
-	}
-	if text == err.Error() {
-		return err
-	}
-	var redacted driver.StartError
-	if original := (*driver.StartError)(nil); errors.As(err, &original) {
-		redacted = *original
-	}
-	redacted.Err = errors.New(text)
-	return &redacted
 }

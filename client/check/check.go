@@ -21,6 +21,8 @@ import (
 type Target struct {
 	Address string // host:port to probe; "" if the instance has no such port
 	Exec    Exec   // nil if the instance cannot run commands
+	// Redact, if set, filters messages that may quote the instance, before they are reformatted and shortened.
+	Redact func(string) string
 }
 
 // Exec runs a command in the instance, copies its output to the given writer and returns its exit code. The command is
@@ -68,11 +70,11 @@ func (p *Prober) Probe(ctx context.Context, c *api.Check, t Target) string {
 	if err == nil {
 		return ""
 	}
-	return oneLine(reason(ctx, err, c))
+	return oneLine(reason(ctx, err, c, t.Redact))
 }
 
 // reason returns the part of an error that is useful to users.
-func reason(ctx context.Context, err error, c *api.Check) string {
+func reason(ctx context.Context, err error, c *api.Check, redact func(string) string) string {
 	var errno syscall.Errno
 	var dns *net.DNSError
 	switch {
@@ -90,6 +92,9 @@ func reason(ctx context.Context, err error, c *api.Check) string {
 	}
 	for inner := errors.Unwrap(err); inner != nil; inner = errors.Unwrap(err) {
 		err = inner
+	}
+	if redact != nil {
+		return redact(err.Error())
 	}
 	return err.Error()
 }

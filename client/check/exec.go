@@ -50,7 +50,7 @@ func (h *headBuffer) firstLine() string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for text := range strings.Lines(string(h.kept)) {
-		if text = oneLine(text); text != "" {
+		if oneLine(text) != "" {
 			return text
 		}
 	}

@@ -49,7 +49,7 @@ func probeHTTP(ctx context.Context, c *api.Check, address string) error {
 	// Ignore read errors, since the body is only used in the error message.
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxBody))
 	if text := oneLine(string(body)); text != "" && !strings.HasPrefix(text, "<") {
-		status += ": " + text
+		status += ": " + string(body)
 	}
 	return errors.New(status)
 }

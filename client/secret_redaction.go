@@ -1,0 +1,86 @@
+package client
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"cube/api"
+	"cube/client/driver"
+)
+
+const (
+	// Values shorter than minRedacted occur by chance, and masking them in a well-known message would give them away.
+	minRedacted = 6
+	// minRedactedPrefix is how much of a value must be left in truncated output for it to be recognized.
+	minRedactedPrefix = 16
+)
+
+// values returns the secrets and sensitive values.
+func (c *cachedSecrets) values() (values []string) {
+	for _, answer := range []*api.SecretAnswer{c.SecretAnswer, c.previous} {
+		if answer == nil {
+			continue
+		}
+		for _, value := range answer.Values {
+			values = append(values, string(value))
+		}
+		for _, in := range answer.Inputs {
+			for _, key := range in.Sensitive {
+				values = append(values, in.Env[key])
+			}
+		}
+	}
+	return values
+}
+
+// redact masks the values in text. Since output gets truncated, it also masks single lines of a value, and the start of
+// a value at the end of text.
+func (c *cachedSecrets) redact(text string) string {
+	var found []string
+	for _, value := range c.values() {
+		for _, part := range append(strings.Split(value, "\n"), value) {
+			if part = strings.TrimSpace(part); len(part) >= minRedacted && strings.Contains(text, part) {
+				found = append(found, part)
+			}
+			if len(part) <= minRedactedPrefix {
+				continue
+			}
+			if i := strings.Index(text, part[:minRedactedPrefix]); i >= 0 && strings.HasPrefix(part, text[i:]) {
+				found = append(found, text[i:])
+			}
+		}
+	}
+	// One value can contain another, so start with the longest.
+	slices.SortFunc(found, func(a, b string) int { return len(b) - len(a) })
+	var pairs []string
+	for _, part := range found {
+		pairs = append(pairs, part, api.RedactedValue)
+	}
+	return strings.NewReplacer(pairs...).Replace(text)
+}
+
+// redactOutput removes the allocation's secrets from a check's output, which ends up in the cluster state.
+func (s *inputState) redactOutput(text string) string {
+	if s == nil || s.secrets.Load() == nil { // The agent has restarted.
+		return "output hidden until the node has fetched the instance's secrets"
+	}
+	return s.secrets.Load().redact(text)
+}
+
+// redactError removes the allocation's secrets from a driver's error, which ends up in the cluster state.
+func (s *inputState) redactError(err error) error {
+	if s == nil || s.secrets.Load() == nil {
+		return err
+	}
+	text := s.secrets.Load().redact(err.Error())
+	if text == err.Error() {
+		return err
+	}
+	var redacted driver.StartError
+	if original := (*driver.StartError)(nil); errors.As(err, &original) {
+		redacted = *original
+	}
+	redacted.Err = errors.New(text)
+	return &redacted
+}
