@@ -45,12 +45,11 @@ func (d *Driver) checkImage(ctx context.Context, c *driver.Config, name string, 
 		return startFailed(false, fmt.Errorf("failed to inspect image %s: %s", name, d.reason(err))).err
 	}
 	canonical := api.CanonicalImage(name)
-	hasName := slices.ContainsFunc(slices.Concat(i.RepoTags, i.RepoDigests),
-		func(known string) bool { return api.CanonicalImage(known) == canonical })
 	switch {
-	case !hasName: // Access is granted by name, so an ID would bypass it.
+	case !hasName(slices.Concat(i.RepoTags, i.RepoDigests), name):
+		// Access is granted by name, so an ID or alias would bypass it.
 		return &driver.StartError{Failure: api.FailureImage, Permanent: true,
-			Err: fmt.Errorf("image %s is an ID: use the image's name instead", name)}
+			Err: fmt.Errorf("image %s is an ID or alias: use the image's name instead", name)}
 	case mayLogIn(c, name), d.pulled.isPublic(i.ID, canonical):
 		return nil
 	case !pull:
@@ -67,6 +66,14 @@ func (d *Driver) checkImage(ctx context.Context, c *driver.Config, name string, 
 	}
 	d.pulled.markPublic(i.ID, canonical)
 	return nil
+}
+
+// hasName reports whether name is one of an image's known names. The repositories must match as well, because Docker
+// also finds ghcr.io/acme/app under docker.io/ghcr.io/acme/app, to which different access rules apply.
+func hasName(known []string, name string) bool {
+	return slices.ContainsFunc(known, func(k string) bool {
+		return api.CanonicalImage(k) == api.CanonicalImage(name) && api.ImageRepository(k) == api.ImageRepository(name)
+	})
 }
 
 // mayBePrivate reports whether an image on the node could have required a login. Images that were built locally look
