@@ -1,6 +1,7 @@
 package docker
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
+	"cube/api"
 	"cube/client/driver"
 )
 
@@ -40,15 +42,16 @@ func nvidiaIDs(c *driver.Config) []string {
 }
 
 // environment returns the container's environment variables. Images often set NVIDIA_VISIBLE_DEVICES themselves, so it
-// is overridden with the devices assigned to the instance.
+// is overridden with the devices assigned to the instance. If NVIDIA's runtime is Docker's default, the variable alone
+// gives access to GPUs, so only the default namespace may set it without having any assigned.
 func environment(c *driver.Config) map[string]string {
 	ids := nvidiaIDs(c)
-	if len(ids) == 0 {
+	if len(ids) == 0 && api.NamespaceOf(c.Job) == api.DefaultNamespace {
 		return c.Env
 	}
 	env := map[string]string{}
 	maps.Copy(env, c.Env)
-	env[visibleNvidia] = strings.Join(ids, ",")
+	env[visibleNvidia] = cmp.Or(strings.Join(ids, ","), "void")
 	return env
 }
 

@@ -149,3 +149,11 @@ func TestDeviceErrors(t *testing.T) {
 		}
 	}
 }
+
+func TestAttackUnassignedGPUs(t *testing.T) {
+	for _, env := range []map[string]string{nil, {visibleNvidia: "all"}} {
+		if got := environment(&driver.Config{Job: "shop:web", Env: env})[visibleNvidia]; got != "void" {
+			t.Errorf("with %v: got %q, want void", env, got)
+		}
+	}
+}
