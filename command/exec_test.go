@@ -189,3 +189,23 @@ func TestExecOnATerminal(t *testing.T) {
 		t.Errorf("the terminal is not as it was: %+v, was %+v", after, before)
 	}
 }
+
+// updatingCluster has a job whose old instances are still shutting down.
+type updatingCluster struct{ api.Cluster }
+
+func (updatingCluster) Job(context.Context, string, api.Query) (*api.JobStatus, api.ReadMeta, error) {
+	return &api.JobStatus{Job: &api.Job{}, Allocations: []*api.Allocation{
+		{ID: "old0", Slot: 0, Phase: api.PhaseRunning, Desired: api.DesiredStop},
+		{ID: "old1", Slot: 1, Phase: api.PhaseRunning, Desired: api.DesiredStop},
+		{ID: "new1", Slot: 1, Phase: api.PhaseRunning, Desired: api.DesiredRun},
+	}}, api.ReadMeta{}, nil
+}
+
+func TestExecAvoidsStoppingInstances(t *testing.T) {
+	s := &session{Meta: newMeta(strings.NewReader(""), io.Discard, io.Discard)}
+	for instance, want := range map[int]string{-1: "new1", 0: "old0", 1: "new1"} {
+		if a, err := s.instanceFor(t.Context(), updatingCluster{}, "web", instance); err != nil || a.ID != want {
+			t.Errorf("instance %d: got %+v, %v, want %s", instance, a, err, want)
+		}
+	}
+}

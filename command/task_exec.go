@@ -116,12 +116,21 @@ func (s *session) instanceFor(ctx context.Context, cluster api.Cluster, name str
 	running := slices.DeleteFunc(slices.Clone(status.Allocations), func(a *api.Allocation) bool {
 		return a.Phase != api.PhaseRunning
 	})
+	// After an update, an old instance can still be shutting down. Only use it if there is no other.
+	slices.SortStableFunc(running, func(a, b *api.Allocation) int {
+		switch {
+		case (a.Desired == api.DesiredRun) == (b.Desired == api.DesiredRun):
+			return a.Slot - b.Slot
+		case a.Desired == api.DesiredRun:
+			return -1
+		}
+		return 1
+	})
 	if instance < 0 {
 		if len(running) == 0 {
 			return nil, api.Errorf(api.CodeConflict, "no instances are running. To see why, run 'cube task status %s'",
 				s.hintName(name))
 		}
-		slices.SortStableFunc(running, func(a, b *api.Allocation) int { return a.Slot - b.Slot })
 		if n := len(running); n > 1 {
 			fmt.Fprintf(s.Stderr, "Using %s on %s (%d instances are running)\n", printable(running[0].Name),
 				printable(running[0].NodeName), n)
