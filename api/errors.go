@@ -14,7 +14,7 @@ const (
 	CodeAmbiguous    Code = "ambiguous"     // an ID prefix matches several objects
 	CodeConflict     Code = "conflict"      // the request conflicts with the current state, or reuses a request ID
 	CodeTooLarge     Code = "too_large"     // the request body or a value exceeds its size limit
-	CodeBusy         Code = "busy"          // a queue is full; retry later
+	CodeBusy         Code = "busy"          // a queue is full or a rate limit was reached; retry later
 	CodeNoLeader     Code = "no_leader"     // no leader was elected in time; nothing was written
 	CodeNotLeader    Code = "not_leader"    // this server is not the leader; nothing was written
 	CodeUnknown      Code = "unknown"       // leadership was lost mid-write; the write may or may not have been applied

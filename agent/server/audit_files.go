@@ -39,7 +39,7 @@ type auditFiles struct {
 func newAuditFiles(cfg *Config) *auditFiles {
 	dir := filepath.Join(cfg.DataDir, "audit")
 	// A file takes about 3 MiB, which is small enough to read in one piece.
-	entries := auditlog.Layout{Dir: dir, Name: "audit", PerFile: 10_000, Keep: 100}
+	entries := auditlog.Layout{Dir: dir, Name: "audit", PerFile: 10_000, Keep: 100, MinAge: 30 * 24 * time.Hour}
 	refusals := auditlog.Layout{Dir: dir, Name: "denied", PerFile: 10_000, Keep: 10}
 	return &auditFiles{layout: entries, writer: auditlog.Writer{Layout: entries, NoSync: cfg.Dev},
 		refusals: auditlog.NewRefusals(auditlog.Writer{Layout: refusals, NoSync: cfg.Dev})}

@@ -63,9 +63,17 @@ type router struct {
 	mux       *chi.Mux
 	authority Authority
 	routes    []Route
+	writes    writeLimiter
 }
 
 func (r *router) handle(route Route, h http.HandlerFunc) {
+	if !strings.HasPrefix(route.Pattern, http.MethodGet) {
+		h = r.writes.limit(h)
+	}
+	r.add(route, h)
+}
+
+func (r *router) add(route Route, h http.HandlerFunc) {
 	method, path, _ := strings.Cut(route.Pattern, " ")
 	r.mux.Method(method, path, Guard(r.authority, route, h))
 	r.routes = append(r.routes, route)
@@ -76,11 +84,11 @@ func (r *router) handle(route Route, h http.HandlerFunc) {
 func (r *router) handleAudited(route Route, h http.HandlerFunc) {
 	// Recording brings a lagging server up to date, so check again: it may just have learned of a revocation.
 	rechecked := Guard(r.authority, route, h)
-	r.handle(route, func(w http.ResponseWriter, req *http.Request) {
+	r.add(route, r.writes.limit(func(w http.ResponseWriter, req *http.Request) {
 		if err := r.authority.RecordAccess(req.Context(), route.auditEntry(req)); err != nil {
 			writeError(w, err)
 			return
 		}
 		rechecked.ServeHTTP(w, req)
-	})
+	}))
 }

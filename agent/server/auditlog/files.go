@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"cube/api"
 )
@@ -22,6 +23,8 @@ type Layout struct {
 	Dir, Name string
 	PerFile   uint64 // entries in a full file
 	Keep      uint64 // number of full files to retain
+	// MinAge protects further files until they reach this age, so that a flood of entries cannot erase recent history.
+	MinAge time.Duration
 }
 
 // fileOf returns the first Seq of the file that contains seq. Files are identified by this number.
@@ -31,10 +34,25 @@ func (l Layout) path(file uint64) string {
 	return filepath.Join(l.Dir, fmt.Sprintf("%s-%012d.jsonl", l.Name, file))
 }
 
-// Oldest returns the Seq of the oldest entry that is retained when the chain ends at last.
+// Oldest returns the Seq of the oldest entry that must exist when the chain ends at last.
 func (l Layout) Oldest(last uint64) uint64 {
 	file := l.fileOf(last)
 	return file - min(file-1, l.Keep*l.PerFile)
+}
+
+// recent reports whether a file exists and is protected by MinAge.
+func (l Layout) recent(file uint64) bool {
+	info, err := os.Stat(l.path(file))
+	return err == nil && l.MinAge > 0 && time.Since(info.ModTime()) < l.MinAge
+}
+
+// oldestAvailable is like Oldest, but includes the files that are protected by MinAge.
+func (l Layout) oldestAvailable(last uint64) uint64 {
+	file := l.Oldest(last)
+	for file > 1 && l.recent(file-l.PerFile) {
+		file -= l.PerFile
+	}
+	return file
 }
 
 // files lists the existing files, oldest first.
@@ -158,7 +176,7 @@ func (w *Writer) write(file uint64, lines []string) error {
 func (w *Writer) prune() error {
 	files, err := w.files()
 	for _, file := range files {
-		if file+w.PerFile < w.Oldest(w.head.Seq) {
+		if file+w.PerFile < w.Oldest(w.head.Seq) && !w.recent(file) {
 			err = errors.Join(err, os.Remove(w.path(file)))
 		}
 	}

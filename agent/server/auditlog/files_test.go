@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"testing"
+	"time"
 
 	"cube/api"
 )
@@ -57,4 +58,29 @@ func TestRotationAndRecovery(t *testing.T) {
 	if err := errors.Join(os.Remove(l.path(21)), verify()); !errors.As(err, &damage) || damage.Seq != 21 {
 		t.Errorf("deleting the oldest file: %v", err)
 	}
+}
+
+func TestAttackFloodingTheLog(t *testing.T) {
+	w := &Writer{Layout: Layout{Dir: t.TempDir(), Name: "audit", PerFile: 2, Keep: 1, MinAge: time.Hour}, NoSync: true}
+	var head api.AuditHead
+	flood := func(wantOldest uint64) {
+		t.Helper()
+		for range 20 {
+			var line string
+			line, head = head.Append(api.AuditEntry{Who: "eve"})
+			if err := w.Append([]string{line}, head); err != nil {
+				t.Fatal(err)
+			}
+		}
+		files, _ := w.files()
+		page, err := w.Search(t.Context(), api.AuditQuery{Limit: 100}, head.Seq)
+		if err != nil || files[0] != wantOldest || page.Entries[0].Seq != wantOldest {
+			t.Errorf("want entries from %d, got files %v and %+v, %v", wantOldest, files, page, err)
+		}
+	}
+	flood(1)
+	if err := os.Chtimes(w.path(1), time.Time{}, time.Now().Add(-2*time.Hour)); err != nil {
+		t.Fatal(err)
+	}
+	flood(3)
 }

@@ -11,7 +11,7 @@ import (
 
 // Search returns the entries that match q, up to the entry last. q.Limit must be set.
 func (l Layout) Search(ctx context.Context, q api.AuditQuery, last uint64) (*api.AuditPage, error) {
-	first := l.Oldest(last)
+	first := l.oldestAvailable(last)
 	order := slices.Backward[[]string]
 	if q.After != nil {
 		if *q.After < first-1 {
