@@ -98,7 +98,10 @@ func (r *RevokeRequest) Selects(g Grant) bool {
 }
 
 // Revocation is the response to a RevokeRequest.
-type Revocation struct{ Revoked, Remaining []Grant }
+type Revocation struct {
+	Revoked, Remaining []Grant
+	Tokens             []Token `json:",omitempty"` // logins and invitations that were revoked along with the roles
+}
 
 // AccessQuery asks whether a subject has a capability.
 type AccessQuery struct {

@@ -33,6 +33,8 @@ type Token struct {
 	CreatedAt time.Time
 	Expires   time.Time
 	Grants    []Grant `json:",omitempty"` // the holder's current roles; only set in responses
+	// Offer is the role that an invitation grants when it is used. Until then, the person doesn't have the role.
+	Offer *Grant `json:",omitempty"`
 }
 
 // Subject returns the Caller.Subject of the token's holder.
@@ -49,7 +51,7 @@ func (t *Token) Holder() string { return strings.TrimPrefix(t.Subject(), "user:"
 // Expired reports whether the token is no longer valid at the given time.
 func (t *Token) Expired(now time.Time) bool { return !now.Before(t.Expires) }
 
-// TokenRequest creates a service token or invites a person, and grants a role to the holder.
+// TokenRequest creates a service token or invites a person. The person gets the role when they log in.
 type TokenRequest struct {
 	Name      string
 	Role      AccessRole    `json:",omitempty"` // optional for a person who already has a role
@@ -82,6 +84,10 @@ type IssuedToken struct {
 	Secret  string
 	Address string // host:port of a server that accepts the token
 	Cluster string // cluster ID
+
+	// For an invitation, these are the person's earlier logins and invitations.
+	Existing []Token `json:",omitempty"` // still valid
+	Revoked  []Token `json:",omitempty"` // revoked because the person had no role
 }
 
 // Tokens is the API for managing the credentials of people and services.

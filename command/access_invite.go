@@ -16,8 +16,9 @@ func newAccessInvite(m *Meta) *command {
 		meta: m, name: "access invite", args: "<name>", min: 1, max: 1,
 		synopsis: "Invite a person to log in from another machine",
 		description: `
-Grants a role to a person and prints a 'cube login' command for them to run. The command works once. Send it privately,
-because anyone who runs it gets all of that person's roles.
+Prints a 'cube login' command for a person to run. The command works once, and grants the role when it is used. Send it
+privately, because anyone who runs it gets all of that person's roles. If the person has no role yet, earlier logins and
+invitations with the same name are revoked.
 
 To let someone log in again or from a second machine, omit -role. The -for flag limits the invitation, not the role.`,
 		example: "$ cube access invite alice -role developer -namespace shop",
@@ -32,11 +33,22 @@ To let someone log in again or from a second machine, omit -role. The -for flag 
 					return c.InviteUser(ctx, request, w)
 				})
 			},
-			func(s *session, _ format, t *api.IssuedToken) {
+			func(s *session, f format, t *api.IssuedToken) {
+				printEarlierTokens(s, f, t)
 				fmt.Fprintf(s.Stderr, "Invited %s (%s). This command works once, within %s:\n", printable(t.Name),
 					tokenRoles(t.Token), duration(t.Expires.Sub(t.CreatedAt)))
 				server := strings.TrimSuffix(printable(t.Address), ":5556")
 				fmt.Fprintf(s.Stdout, "cube login %s %s\n", shellQuote(server), printable(t.Secret))
 			}),
+	}
+}
+
+func printEarlierTokens(s *session, f format, t *api.IssuedToken) {
+	for _, old := range t.Revoked {
+		fmt.Fprintln(s.Stderr, revokedText(f, old)+", which this invitation replaces")
+	}
+	for _, old := range t.Existing {
+		fmt.Fprintf(s.Stderr, "Note: %s already has %s token %s, which gets the same roles. "+
+			"To revoke it: cube token revoke %[3]s\n", printable(t.Name), old.Kind, f.id(old.ID))
 	}
 }

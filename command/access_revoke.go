@@ -17,7 +17,10 @@ func newAccessRevoke(m *Meta) *command {
 		synopsis: "Take roles away from someone",
 		description: `
 Revokes all roles of a person, token or local user, or only the given role. Their open event streams, log streams and
-exec sessions are closed. Their jobs keep running.`,
+exec sessions are closed. Their jobs keep running.
+
+Unused invitations for these roles are revoked too. A person who loses their last role also loses their logins, and
+needs a new invitation. To change someone's role, grant the new one first.`,
 		example: `
 $ cube access revoke unix:bob
 $ cube access revoke alice developer -namespace shop`,
@@ -47,6 +50,12 @@ $ cube access revoke alice developer -namespace shop`,
 			}
 			for _, g := range out.Revoked {
 				s.print(printable(fmt.Sprintf("Revoked the role %s from %s", g.Summary(), g.Who)) + "\n")
+			}
+			for _, t := range out.Tokens {
+				s.print(revokedText(format{}, t) + "\n")
+			}
+			if len(out.Tokens) > 0 && len(out.Remaining) == 0 {
+				s.print(printable(r.Who) + " has no role left and needs a new invitation to log in\n")
 			}
 			for _, g := range out.Remaining {
 				s.print(printable(fmt.Sprintf("%s still has the role %s", g.Who, grantText(s, g))) + "\n")

@@ -1,8 +1,10 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -40,13 +42,14 @@ func printTokens(s *session, f format, tokens []api.Token) {
 	s.printTable(f, t)
 }
 
+// tokenRoles lists the roles that a token gives access to.
 func tokenRoles(t api.Token) string {
-	if len(t.Grants) == 0 {
-		return "no roles"
-	}
 	var roles []string
 	for _, g := range t.Grants {
 		roles = append(roles, printable(g.Summary()))
 	}
-	return strings.Join(roles, ", ")
+	if t.Offer != nil && !slices.Contains(roles, t.Offer.Summary()) {
+		roles = append(roles, printable(t.Offer.Summary()))
+	}
+	return cmp.Or(strings.Join(roles, ", "), "no roles")
 }

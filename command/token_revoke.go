@@ -14,7 +14,8 @@ func newTokenRevoke(m *Meta) *command {
 		synopsis: "Revoke a token, login or invitation",
 		description: `
 Revokes a token and ends the log streams and exec sessions that use it. If you give a person's name, all of their logins
-and invitations are revoked. People keep their roles until you run 'cube access revoke'.`,
+and invitations are revoked. People keep their roles until you run 'cube access revoke'. An unused invitation leaves no
+role behind.`,
 		example: `
 $ cube token revoke deploy
 $ cube token revoke 5e7e850c`,
@@ -27,8 +28,12 @@ $ cube token revoke 5e7e850c`,
 			},
 			func(s *session, f format, revoked []api.Token) {
 				for _, t := range revoked {
-					fmt.Fprintf(s.Stdout, "Revoked %s token %s (%s)\n", t.Kind, f.id(t.ID), printable(t.Name))
+					fmt.Fprintln(s.Stdout, revokedText(f, t))
 				}
 			}),
 	}
+}
+
+func revokedText(f format, t api.Token) string {
+	return fmt.Sprintf("Revoked %s token %s (%s)", t.Kind, f.id(t.ID), printable(t.Name))
 }

@@ -46,7 +46,8 @@ func (s *state) putGrant(g api.Grant) {
 	s.touch(WatchKey{Table: TableGrants})
 }
 
-// RevokeRoles deletes the selected grants of the given subjects.
+// RevokeRoles deletes the selected grants of the given subjects, and the invitations that offer them. People who are
+// left without a role are logged out.
 type RevokeRoles struct {
 	Subjects []string
 	api.RevokeRequest
@@ -58,11 +59,21 @@ func (s *state) revokeRoles(b *RevokeRoles) Result {
 	selected := slices.DeleteFunc(s.grants.Items(), func(g api.Grant) bool {
 		return !slices.Contains(b.Subjects, g.Subject) || !b.Selects(g) || g.Expired(s.time())
 	})
-	if len(selected) == 0 {
+	invitations := slices.DeleteFunc(s.tokens.Items(), func(t StoredToken) bool {
+		return !slices.Contains(b.Subjects, t.Subject()) || t.Offer == nil || !b.Selects(*t.Offer) ||
+			t.Expired(s.time())
+	})
+	if len(selected) == 0 && len(invitations) == 0 {
 		return refused(s.index, api.Errorf(api.CodeNotFound, "%s has no matching grant. See 'cube access list'", b.Who))
 	}
 	for _, g := range selected {
 		s.grants.Delete(g)
+	}
+	for _, t := range invitations {
+		s.deleteToken(t)
+	}
+	for _, subject := range b.Subjects {
+		s.logOutIfNoRole(subject)
 	}
 	s.touch(WatchKey{Table: TableGrants})
 	return s.done()

@@ -26,7 +26,7 @@ func tokenKey(id string) StoredToken { return StoredToken{Token: api.Token{ID: i
 // replaces the token from the earlier attempt instead.
 type IssueToken struct {
 	Token      StoredToken
-	Grant      *GrantRole `json:",omitempty"`
+	Grant      *GrantRole `json:",omitempty"` // for a service token
 	Invitation string     `json:",omitempty"` // for a login token, the ID of the invitation that it uses up
 }
 
@@ -35,7 +35,7 @@ func (*IssueToken) kind() Kind { return kindIssueToken }
 func (s *state) issueToken(b *IssueToken) Result {
 	t := b.Token
 	var obsolete []StoredToken
-	invited := false
+	var invitation *StoredToken
 	for _, old := range s.tokens.Items() {
 		sameHolder := old.Kind == t.Kind && old.Name == t.Name
 		switch {
@@ -43,13 +43,13 @@ func (s *state) issueToken(b *IssueToken) Result {
 			obsolete = append(obsolete, old)
 		case old.ID == b.Invitation && old.Kind == api.TokenInvitation:
 			obsolete = append(obsolete, old)
-			invited = true
+			invitation = &old
 		case sameHolder && t.Kind == api.TokenService:
 			return refused(s.index, api.Errorf(api.CodeConflict,
 				"the name is in use: choose another, or run 'cube token revoke %s' first", t.Name))
 		}
 	}
-	if t.Kind == api.TokenLogin && !invited {
+	if t.Kind == api.TokenLogin && invitation == nil {
 		return refused(s.index, api.AuthenticationRequired())
 	}
 	for _, old := range obsolete {
@@ -58,11 +58,30 @@ func (s *state) issueToken(b *IssueToken) Result {
 	if t.Kind == api.TokenService {
 		s.deleteGrants(t.Subject()) // A new token must not inherit roles along with its name.
 	}
+	if t.Kind == api.TokenInvitation {
+		s.logOutIfNoRole(t.Subject()) // The name may now belong to someone else.
+	}
 	s.putToken(t)
+	if invitation != nil && invitation.Offer != nil {
+		s.putGrant(*invitation.Offer)
+	}
 	if b.Grant != nil {
 		return s.grantRole(b.Grant)
 	}
 	return s.done()
+}
+
+// logOutIfNoRole deletes the logins and invitations of a person who has no role, so that they can't pick up a role that
+// is later given to the same name.
+func (s *state) logOutIfNoRole(subject string) {
+	if len(unexpiredGrants(s.grantsOf(subject), s.time())) > 0 {
+		return
+	}
+	for _, t := range s.tokens.Items() {
+		if t.Subject() == subject && t.Kind != api.TokenService {
+			s.deleteToken(t)
+		}
+	}
 }
 
 // RevokeTokens deletes the tokens of a subject. They are selected when the entry is applied, so a concurrent login

@@ -59,6 +59,10 @@ func (s *Server) GrantRole(ctx context.Context, r api.GrantRequest, w api.WriteM
 	if err != nil {
 		return nil, err
 	}
+	name, isToken := strings.CutPrefix(g.Subject, "token:")
+	if isToken && len(tokensOf(s.machine.Snapshot(), g.Subject)) == 0 {
+		return nil, api.Errorf(api.CodeNotFound, "token %q not found. See 'cube token list'", name)
+	}
 	r.Who = g.Who
 	if _, err := s.proposer.apply(&fsm.GrantRole{Subject: g.Subject, GrantRequest: r}, userOrigin(w)); err != nil {
 		return nil, err
@@ -81,7 +85,8 @@ func (s *Server) RevokeRoles(ctx context.Context, r api.RevokeRequest, w api.Wri
 		return nil, err
 	}
 	out := &api.Revocation{}
-	for _, g := range s.machine.Snapshot().Grants(time.Now()) {
+	before := s.machine.Snapshot()
+	for _, g := range before.Grants(time.Now()) {
 		switch {
 		case !slices.Contains(subjects, g.Subject):
 		case r.Selects(g):
@@ -93,6 +98,7 @@ func (s *Server) RevokeRoles(ctx context.Context, r api.RevokeRequest, w api.Wri
 	if _, err := s.proposer.apply(&fsm.RevokeRoles{Subjects: subjects, RevokeRequest: r}, userOrigin(w)); err != nil {
 		return nil, err
 	}
+	_, out.Tokens = s.splitByValidity(tokensOf(before, subjects...))
 	return out, nil
 }
 

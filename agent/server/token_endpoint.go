@@ -66,17 +66,38 @@ func (s *Server) InviteUser(ctx context.Context, r api.TokenRequest, w api.Write
 	}
 	secret := identity.NewInvitation(s.RootPin()).String()
 	t := s.newToken(api.TokenInvitation, r.Name, secret, r.For, w)
-	command := &fsm.IssueToken{Token: t}
+	before := s.machine.Snapshot()
 	if r.Role != "" || r.Namespace != "" {
-		grant := api.GrantRequest{Who: t.Holder(), Role: r.Role, Namespace: r.Namespace}
-		if _, err := s.newGrant(ctx, grant, w); err != nil {
+		offer, err := s.newGrant(ctx, api.GrantRequest{Who: t.Holder(), Role: r.Role, Namespace: r.Namespace}, w)
+		if err != nil {
 			return nil, err
 		}
-		command.Grant = &fsm.GrantRole{Subject: t.Subject(), GrantRequest: grant}
-	} else if len(s.machine.Snapshot().GrantsOf(t.Subject(), time.Now())) == 0 {
+		t.Offer = &offer
+	} else if len(before.GrantsOf(t.Subject(), time.Now())) == 0 {
 		return nil, api.Errorf(api.CodeInvalid, "%s has no role yet: choose one, for example -role viewer", r.Name)
 	}
-	return s.issueToken(ctx, command, secret, w)
+	issued, err := s.issueToken(ctx, &fsm.IssueToken{Token: t}, secret, w)
+	if err != nil {
+		return nil, err
+	}
+	issued.Existing, issued.Revoked = s.splitByValidity(tokensOf(before, t.Subject()))
+	return issued, nil
+}
+
+func tokensOf(snapshot *fsm.Snapshot, subjects ...string) []api.Token {
+	return selectTokens(snapshot, func(t api.Token) bool { return slices.Contains(subjects, t.Subject()) })
+}
+
+// splitByValidity checks tokens from an earlier snapshot against the current state.
+func (s *Server) splitByValidity(tokens []api.Token) (valid, revoked []api.Token) {
+	for _, t := range tokens {
+		if s.TokenValid(t.ID) {
+			valid = append(valid, t)
+		} else {
+			revoked = append(revoked, t)
+		}
+	}
+	return valid, revoked
 }
 
 // Login implements api.Tokens.
@@ -118,6 +139,9 @@ func (s *Server) issueToken(ctx context.Context, command *fsm.IssueToken, secret
 	detail := auditFields("id", t.ID)
 	if command.Grant != nil {
 		detail += " " + describeGrant(command.Grant.GrantRequest)
+	}
+	if t.Offer != nil {
+		detail += " " + describeGrant(api.GrantRequest{Role: t.Offer.Role, Namespace: t.Offer.Namespace})
 	}
 	if _, err := s.proposer.apply(command, withoutRequestID(about(w, t.Holder(), detail))); err != nil {
 		return nil, err
