@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -68,8 +69,22 @@ func (p *Permissions) Require(c Capability, namespace string) error {
 	if suggested == RoleCI && !strings.HasPrefix(p.Who, "token:") {
 		suggested = RoleDeveloper
 	}
-	return Errorf(CodeForbidden, "%s needs the %q capability %s, but has %s. Ask an administrator to run "+
-		"'cube access grant %s %s%s'", p.Who, c, inNamespace(namespace), p.roles(), p.Who, suggested, flag)
+	ask := "Ask"
+	if hint := p.NamespaceHint(c); hint != "" && namespace == DefaultNamespace {
+		ask = hint + ". Otherwise, ask"
+	}
+	return Errorf(CodeForbidden, "%s needs the %q capability %s, but has %s. %s an administrator to run "+
+		"'cube access grant %s %s%s'", p.Who, c, inNamespace(namespace), p.roles(), ask, p.Who, suggested, flag)
+}
+
+// NamespaceHint says how to select a namespace in which the caller has c. It returns "" if there is none, or if the
+// default namespace works.
+func (p *Permissions) NamespaceHint(c Capability) string {
+	i := slices.IndexFunc(p.Grants, func(g Grant) bool { return g.Allows(c, g.Namespace) })
+	if i < 0 || p.Allows(c, DefaultNamespace) {
+		return ""
+	}
+	return fmt.Sprintf("To work in %[1]s, use -namespace %[1]s or set CUBE_NAMESPACE=%[1]s", p.Grants[i].Namespace)
 }
 
 // RequireFor calls Require with the namespace of the named object.

@@ -30,12 +30,13 @@ Granting the same role again replaces its expiry time.`,
 $ cube access grant unix:bob viewer
 $ cube access grant alice developer -namespace shop -for 8h`,
 		flags: func(f *flag.FlagSet) {
-			declareGrantNamespace(f, &r.Namespace, "Limit the role to this `namespace`. Default: all namespaces.")
+			declareGrantNamespace(f, &r.Namespace, roleNamespaceUsage)
 			f.Var((*lifetimeFlag)(&r.For), "for", "Revoke the role after this `duration`, such as 8h or 30d.")
 			read.declareData(f)
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
 			r.Who, r.Role = args[0], api.AccessRole(args[1])
+			r.Namespace = s.roleNamespace(r.Namespace)
 			if err := cmp.Or(read.check(), r.Check()); err != nil {
 				return err
 			}
@@ -56,6 +57,15 @@ $ cube access grant alice developer -namespace shop -for 8h`,
 			return nil
 		},
 	}
+}
+
+const roleNamespaceUsage = "Limit the role to this `namespace`. Default: the " + namespaceVariable +
+	" environment variable, or all namespaces if it is not set."
+
+// roleNamespace returns the namespace for a new role. Revocations ignore the variable, so that it can't cause a role to
+// be left behind.
+func (s *session) roleNamespace(flagValue string) string {
+	return cmp.Or(flagValue, s.Getenv(namespaceVariable))
 }
 
 // declareGrantNamespace rejects an empty value. Otherwise, an unset shell variable would select all namespaces.

@@ -29,6 +29,9 @@ To let someone log in again or from a second machine, omit -role. The -for flag 
 		run: readAndShow(&read, "inviting %q",
 			func(ctx context.Context, s *session, c api.Cluster, args []string) (*api.IssuedToken, error) {
 				request.Name = args[0]
+				if request.Role != "" {
+					request.Namespace = s.roleNamespace(request.Namespace)
+				}
 				return write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.IssuedToken, error) {
 					return c.InviteUser(ctx, request, w)
 				})

@@ -61,7 +61,7 @@ $ cube alloc status 3afe8858`,
 }
 
 func listAllocations(ctx context.Context, s *session, cluster api.Cluster, read *readFlags) error {
-	allocs, err := query(ctx, s, read, cluster.ListAllocations)
+	allocs, err := queryList(ctx, s, read, cluster, api.CapRead, cluster.ListAllocations)
 	if err != nil {
 		return failed(err, "listing allocations")
 	}

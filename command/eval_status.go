@@ -14,7 +14,7 @@ func newEvalStatus(m *Meta) *command {
 	var read readFlags
 	all := readAndShow(&read, "listing evaluations",
 		func(ctx context.Context, s *session, c api.Cluster, _ []string) ([]*api.EvaluationView, error) {
-			all, err := query(ctx, s, &read, c.ListEvaluations)
+			all, err := queryList(ctx, s, &read, c, api.CapRead, c.ListEvaluations)
 			return slices.DeleteFunc(all, func(e *api.EvaluationView) bool { return !s.inNamespace(e.Job) }), err
 		}, printEvaluationList)
 	one := readAndShow(&read, "reading evaluation %q",

@@ -63,6 +63,10 @@ func (s *session) login(ctx context.Context, args []string) error {
 		return err
 	}
 	fmt.Fprintf(s.Stdout, "Logged in to %s as %s (%s)\n", login.Address, printable(token.Name), tokenRoles(token.Token))
+	p := api.Permissions{Grants: token.Grants}
+	if hint := p.NamespaceHint(api.CapRead); hint != "" && !p.Allows(api.CapRead, s.Getenv(namespaceVariable)) {
+		s.print(printable(hint) + "\n")
+	}
 	s.warnIfOverridden(ctx, login)
 	return nil
 }

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -88,6 +89,23 @@ func (s *session) checkFileNamespaces(sub api.Submission) error {
 // inNamespace reports whether lists should include name. If no namespace is selected, they include everything.
 func (s *session) inNamespace(name string) bool {
 	return s.general.namespace == "" || api.NamespaceOf(name) == s.general.namespace
+}
+
+// queryList is like query, but fails if the caller lacks a capability in the selected namespace. The servers omit what
+// the caller may not see, so the namespace would otherwise look empty.
+func queryList[T any](ctx context.Context, s *session, read *readFlags, c api.Cluster, need api.Capability,
+	list func(context.Context, api.Query) ([]T, api.ReadMeta, error)) ([]T, error) {
+	if s.general.namespace != "" && !read.stale { // WhoAmI needs a leader.
+		me, err := c.WhoAmI(ctx)
+		if err != nil {
+			return nil, err
+		}
+		p := api.Permissions{Who: me.Grantee(), Owner: me.Owner, Grants: me.Grants}
+		if err := p.Require(need, s.general.namespace); err != nil {
+			return nil, err
+		}
+	}
+	return query(ctx, s, read, list)
 }
 
 // jobsInNamespace removes the jobs that lists should not include.

@@ -18,7 +18,7 @@ func newSecretList(m *Meta) *command {
 		flags:       read.declare,
 		run: readAndShow(&read, "listing secrets",
 			func(ctx context.Context, s *session, c api.Cluster, _ []string) ([]*api.Secret, error) {
-				all, err := query(ctx, s, &read, c.ListSecrets)
+				all, err := queryList(ctx, s, &read, c, api.CapSecretUse, c.ListSecrets)
 				return slices.DeleteFunc(all, func(c *api.Secret) bool { return !s.inNamespace(c.Name) }), err
 			}, printSecrets),
 	}

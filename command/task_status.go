@@ -40,7 +40,7 @@ $ cube task status web`,
 			if len(args) == 1 {
 				return jobDetail(ctx, s, cluster, &read, args[0])
 			}
-			jobs, err := query(ctx, s, &read, cluster.ListJobs)
+			jobs, err := queryList(ctx, s, &read, cluster, api.CapRead, cluster.ListJobs)
 			if err != nil {
 				return failed(err, "listing jobs")
 			}

@@ -34,6 +34,7 @@ $ cube token create prometheus -role viewer -for 365d > prometheus.token`,
 					return nil, errors.New("-role is required: " + roleChoices)
 				}
 				request.Name = args[0]
+				request.Namespace = s.roleNamespace(request.Namespace)
 				return write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.IssuedToken, error) {
 					return c.CreateToken(ctx, request, w)
 				})
@@ -51,12 +52,6 @@ const roleChoices = "viewer, ci, developer, operator or admin"
 
 func declareTokenFlags(f *flag.FlagSet, r *api.TokenRequest, defaultLifetime string) {
 	f.StringVar((*string)(&r.Role), "role", "", "`Role` to grant: "+roleChoices+".")
-	f.Func("namespace", "Limit the role to this `namespace`. Default: all namespaces.", func(name string) error {
-		if name == "" { // An unset shell variable must not widen the role.
-			return errors.New("must not be empty")
-		}
-		r.Namespace = name
-		return nil
-	})
+	declareGrantNamespace(f, &r.Namespace, roleNamespaceUsage)
 	f.Var((*lifetimeFlag)(&r.For), "for", "Expire after this `duration`. Default: "+defaultLifetime+".")
 }

@@ -18,7 +18,7 @@ Lists volumes on all nodes. Volumes with the same name on different nodes do not
 		flags:   read.declare,
 		run: readAndShow(&read, "listing volumes", func(ctx context.Context, s *session, c api.Cluster,
 			_ []string) ([]*api.VolumeView, error) {
-			all, err := query(ctx, s, &read, c.ListVolumes)
+			all, err := queryList(ctx, s, &read, c, api.CapRead, c.ListVolumes)
 			return slices.DeleteFunc(all, func(v *api.VolumeView) bool {
 				return s.general.namespace != "" && !usableIn(v, s.general.namespace)
 			}), err
