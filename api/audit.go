@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 )
 
@@ -12,7 +13,7 @@ type AuditResult string
 
 const (
 	AuditOK      AuditResult = "ok"      // the change was applied
-	AuditFailed  AuditResult = "failed"  // the change was authorized, but the state machine rejected it
+	AuditFailed  AuditResult = "failed"  // the change was authorized, but could not be applied
 	AuditAllowed AuditResult = "allowed" // the request was authorized and recorded before it was carried out
 	AuditDenied  AuditResult = "denied"  // the caller was unknown or lacked a capability
 )
@@ -54,6 +55,20 @@ func WithAudit(ctx context.Context, e AuditEntry) context.Context {
 func AuditFrom(ctx context.Context) *AuditEntry {
 	e, _ := ctx.Value(auditKey{}).(*AuditEntry)
 	return e
+}
+
+type auditObjectKey struct{}
+
+// WithAuditObject returns a context in which SetAuditObject stores its argument in object.
+func WithAuditObject(ctx context.Context, object *atomic.Pointer[string]) context.Context {
+	return context.WithValue(ctx, auditObjectKey{}, object)
+}
+
+// SetAuditObject names the object of a request in case it is denied. Use it if the name is not in the request's path.
+func SetAuditObject(ctx context.Context, name string) {
+	if object, ok := ctx.Value(auditObjectKey{}).(*atomic.Pointer[string]); ok {
+		object.Store(&name)
+	}
 }
 
 // Limits on the number of entries in an AuditPage.

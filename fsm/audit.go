@@ -38,6 +38,8 @@ func (s *state) appendAudit(c *Command, result Result) {
 	case result.Err != nil:
 		e.Result = api.AuditFailed
 		e.Error = api.CodeOf(result.Err)
+	case e.Error != "":
+		e.Result = api.AuditFailed
 	case isAccess:
 		e.Result = api.AuditAllowed
 	default:

@@ -46,11 +46,7 @@ func auditEntryFor(body fsm.Body, o origin) *api.AuditEntry {
 func describeCommand(body fsm.Body) (object, detail string) {
 	switch b := body.(type) {
 	case *fsm.RegisterJobs:
-		var names []string
-		for _, j := range b.Jobs {
-			names = append(names, j.Name)
-		}
-		return strings.Join(names, " "), ""
+		return describeJobs(b.Jobs), ""
 	case *fsm.ScaleJob:
 		return b.Name, auditFields("task", b.Task, "count", b.Count)
 	case *fsm.SetQuota:
@@ -77,6 +73,14 @@ func describeCommand(body fsm.Body) (object, detail string) {
 		return b.Who, auditFields("role", b.Role, "namespace", b.Namespace)
 	}
 	return "", ""
+}
+
+func describeJobs(jobs []*api.Job) string {
+	var names []string
+	for _, j := range jobs {
+		names = append(names, j.Name)
+	}
+	return strings.Join(names, " ")
 }
 
 func describeGrant(r api.GrantRequest) string {

@@ -36,6 +36,20 @@ func (s *Server) recordChange(ctx context.Context, e *api.AuditEntry) error {
 	return err
 }
 
+// recordFailure follows up on recordChange with a second entry if err is not nil.
+func (s *Server) recordFailure(ctx context.Context, e *api.AuditEntry, err error) {
+	if e == nil || err == nil {
+		return
+	}
+	failure := *e
+	failure.Error = api.CodeOf(err)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), peerCallTimeout)
+	defer cancel()
+	if err := s.recordChange(ctx, &failure); err != nil {
+		s.logger.Warn("cannot record a failed request in the audit log", "action", e.Action, "error", err)
+	}
+}
+
 func (s *Server) commitAuditOnLeader(ctx context.Context, e *api.AuditEntry) (*api.AuditHead, error) {
 	// Retry even if the outcome is unknown. A duplicate entry is harmless.
 	return callLeader(ctx, s, func(err error) bool { return notWritten(err) || lostLeadership(err) },

@@ -208,3 +208,19 @@ func TestAttackRefusalFlood(t *testing.T) {
 		w.wantAudit("")
 	})
 }
+
+func TestAuditOfUnsuccessfulRequests(t *testing.T) {
+	var foreign string
+	withTenants(t, func(_ *testing.T, w tenants) {
+		w.setSecret("db", "x")
+		foreign = string(w.saved())
+	})
+	withTenants(t, func(t *testing.T, w tenants) {
+		root, eve := w.as("root"), w.granted("eve", api.RoleDeveloper, "shop")
+		eve.expect(403, "CUBE_NAMESPACE=shop", "POST /v1/jobs", api.Submission{Job: tenantJob("web", 1)})
+		root.expect(200, `"Object":"web"`, "GET /v1/audit?result=denied", "")
+		root.expect(409, "recovery key", "PUT /v1/operator/snapshot", foreign)
+		root.expect(200, "snapshot.restore", "GET /v1/audit?result=failed", "")
+		w.wantAudit("")
+	})
+}

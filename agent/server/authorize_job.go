@@ -16,6 +16,7 @@ func (s *Server) parseAuthorized(ctx context.Context, sub api.Submission) ([]*ap
 	if err != nil {
 		return nil, err
 	}
+	api.SetAuditObject(ctx, describeJobs(jobs))
 	check := s.newHostCheck(ctx)
 	for _, j := range jobs {
 		if err := check.permissions.RequireFor(api.CapRun, j.Name); err != nil {

@@ -67,7 +67,7 @@ func (s *Server) createTempFile(what string) (*os.File, error) {
 }
 
 // RestoreSnapshot implements api.Operator.
-func (s *Server) RestoreSnapshot(ctx context.Context, r io.Reader, o api.RestoreOptions, w api.WriteMeta) error {
+func (s *Server) RestoreSnapshot(ctx context.Context, r io.Reader, o api.RestoreOptions, w api.WriteMeta) (err error) {
 	t, err := s.currentLeadership()
 	if err != nil {
 		return err
@@ -88,6 +88,7 @@ func (s *Server) RestoreSnapshot(ctx context.Context, r io.Reader, o api.Restore
 	if err := s.recordChange(ctx, w.Audit); err != nil {
 		return err
 	}
+	defer func() { s.recordFailure(ctx, w.Audit, err) }() // runs after requests have resumed
 	resume, err := s.proposer.pauseRequests()
 	if err != nil {
 		return err

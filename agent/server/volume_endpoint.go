@@ -68,7 +68,9 @@ func (s *Server) CreateVolume(ctx context.Context, o api.VolumeOrder, w api.Writ
 	if err := s.recordChange(ctx, w.Audit); err != nil {
 		return nil, err
 	}
-	return s.volumes().create(ctx, n, o, w)
+	created, err := s.volumes().create(ctx, n, o, w)
+	s.recordFailure(ctx, w.Audit, err)
+	return created, err
 }
 
 // nodeForVolume returns the node on which to create a volume. If name is empty and exactly one node is up, it
@@ -115,6 +117,7 @@ func (s *Server) DeleteVolume(ctx context.Context, name string, r api.VolumeRemo
 		return nil, err
 	}
 	deleted, err := s.volumes().delete(ctx, v, r.Data)
+	s.recordFailure(ctx, w.Audit, err)
 	if err != nil || len(v.Bindings) == 0 {
 		return deleted, err
 	}

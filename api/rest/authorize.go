@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"cube/api"
@@ -48,8 +49,12 @@ func Guard(a Authority, route Route, next http.Handler) http.Handler {
 
 func serveRestricted(a Authority, route Route, caller api.Caller, next http.Handler, w http.ResponseWriter,
 	r *http.Request) {
+	var object atomic.Pointer[string]
 	w = &refusalRecorder{ResponseWriter: w, record: func(message string) {
 		e := route.auditEntry(r)
+		if name := object.Load(); name != nil {
+			e.Object = *name
+		}
 		e.Detail, _, _ = strings.Cut(message, ". ") // without the advice
 		a.RecordRefusal(e)
 	}}
@@ -71,7 +76,7 @@ func serveRestricted(a Authority, route Route, caller api.Caller, next http.Hand
 		}
 	})
 	defer watch.Stop()
-	r = r.WithContext(ctx)
+	r = r.WithContext(api.WithAuditObject(ctx, &object))
 	r.Body = revocableBody{r.Body, ctx}
 	next.ServeHTTP(w, r)
 }
