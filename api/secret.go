@@ -39,7 +39,7 @@ type SecretVersion struct {
 	SetAt   time.Time
 	SetBy   string
 	CopyOf  uint64   `json:",omitempty"` // the version that was reverted to, if any
-	UsedBy  []string `json:",omitempty"` // jobs whose current version uses this version of the secret
+	UsedBy  []string `json:",omitempty"` // jobs that use it in their current version or in a live instance
 	Lost    bool     `json:",omitempty"` // the version was restored from a snapshot and cannot be decrypted
 }
 

@@ -17,7 +17,7 @@ type runFlags struct {
 	verbose   bool
 	timeout   timeoutFlag
 	check     indexFlag
-	reverts   bool // a failed deployment is reverted even without auto_revert
+	secret    string // the secret that is being rolled out, if any
 }
 
 func (o *runFlags) declareFollow(f *flag.FlagSet) {

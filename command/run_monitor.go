@@ -15,11 +15,13 @@ type runMonitor struct {
 	*monitor
 	jobs      map[string]*runCondition
 	explained map[string]string // last placement failure printed for each job
+	secret    string            // see runFlags
+	advised   bool              // adviseOnSecret has printed its advice
 }
 
 func newRunMonitor(s *session, cluster api.Cluster, o *runFlags) *runMonitor {
 	return &runMonitor{monitor: newMonitor(s, cluster, o.timeout, o.verbose), jobs: map[string]*runCondition{},
-		explained: map[string]string{}}
+		explained: map[string]string{}, secret: o.secret}
 }
 
 // add adds a job to wait for.
@@ -47,7 +49,7 @@ func waitForRun(ctx context.Context, s *session, cluster api.Cluster, o *runFlag
 	m := newRunMonitor(s, cluster, o)
 	for _, j := range registered.Jobs {
 		m.add(j, false)
-		m.jobs[j.Name].reverts = o.reverts
+		m.jobs[j.Name].reverts = o.secret != ""
 		id := format{verbose: o.verbose}.id(j.Evaluation)
 		text := fmt.Sprintf("Submitted job %q version %d (evaluation %s)", j.Name, j.Version, id)
 		if !j.Changed {
@@ -69,6 +71,7 @@ func waitForRun(ctx context.Context, s *session, cluster api.Cluster, o *runFlag
 // onUpdate prints new placement failures for the job and checks whether the cluster has any nodes.
 func (m *runMonitor) onUpdate(ctx context.Context, job string) {
 	c := m.jobs[job]
+	m.adviseOnSecret(c)
 	if c.status == nil || c.status.Job.Version != c.version || c.status.Evaluation == nil {
 		return
 	}
@@ -87,6 +90,25 @@ func (m *runMonitor) onUpdate(ctx context.Context, job string) {
 		m.screen.log(false, line)
 		m.printed[line] = true
 	}
+}
+
+// adviseOnSecret says how long the wait can take and how to end it, as soon as an instance fails with a new value.
+func (m *runMonitor) adviseOnSecret(c *runCondition) {
+	if m.secret == "" || m.advised || c.status == nil || !c.deploying() {
+		return
+	}
+	if !slices.ContainsFunc(c.status.Allocations, func(a *api.Allocation) bool {
+		return a.JobVersion == c.version && (a.Restarts > 0 || isFailing(a, m.Now()))
+	}) {
+		return
+	}
+	m.advised = true
+	text := fmt.Sprintf("Job %q is failing with the new value", c.name)
+	if left := c.status.Deployment.Deadline.Sub(m.Now()); left > 0 {
+		text += ". Unless it recovers, the deployment fails within " + duration(left)
+	}
+	m.screen.log(false, text)
+	m.screen.log(false, "To undo the change now, press Ctrl-C and run: cube secret revert "+m.hintName(m.secret))
 }
 
 // sawNoNodes reports whether the scheduler found no nodes at all.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"cube/api"
 )
@@ -34,19 +35,33 @@ func printSecrets(s *session, f format, all []*api.Secret) {
 	lost := false
 	for _, c := range all {
 		current := c.Versions[0]
-		users := current.UsedBy
-		for _, old := range c.Versions[1:] {
-			for _, job := range old.UsedBy {
-				users = append(users, fmt.Sprintf("%s (uses version %d)", job, old.Version))
-			}
-		}
 		lost = lost || current.Lost
-		t.add(c.Name, secretVersionText(current), f.ago(current.SetAt), current.SetBy, api.FirstOf(users, 5))
+		t.add(c.Name, secretVersionText(current), f.ago(current.SetAt), current.SetBy, api.FirstOf(secretUsers(c), 5))
 	}
 	s.printTable(f, t)
 	if lost {
 		s.print("\nSome values were lost in a restore without the recovery key. Set them again\n")
 	}
+}
+
+// secretUsers names each job that uses a secret, and adds the versions unless the job only uses the current one.
+func secretUsers(c *api.Secret) (users []string) {
+	versions := map[string][]string{}
+	for _, v := range slices.Backward(c.Versions) {
+		for _, job := range v.UsedBy {
+			versions[job] = append(versions[job], fmt.Sprint(v.Version))
+		}
+	}
+	for _, job := range sortedKeys(versions) {
+		switch used := versions[job]; {
+		case len(used) > 1:
+			job += " (uses versions " + strings.Join(used, ", ") + ")"
+		case used[0] != fmt.Sprint(c.Versions[0].Version):
+			job += " (uses version " + used[0] + ")"
+		}
+		users = append(users, job)
+	}
+	return users
 }
 
 func secretVersionText(v api.SecretVersion) string {

@@ -143,7 +143,7 @@ func changeSecret(ctx context.Context, s *session, o *runFlags, action, name str
 	if o.detach || len(jobs) == 0 {
 		return nil
 	}
-	o.reverts = true
+	o.secret = c.Name
 	if err = waitForRun(ctx, s, cluster, o, &c.Registered); errors.Is(err, exitCode(exitNotPlaced)) {
 		s.print(fmt.Sprintf("\nThe next 'cube task run' will also use version %d of the secret.\n"+
 			"To undo the change: cube secret revert %s\n", c.Version, printable(s.hintName(c.Name))))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 	"testing"
+	"time"
 
 	"cube/api"
 )
@@ -42,4 +43,21 @@ func TestSecretSetInput(t *testing.T) {
 			t.Errorf("%s: stored %q, exit code %d, output:\n%s", c.args, cluster.stored, code, &out)
 		}
 	}
+}
+
+func TestAdviceOnFailingSecret(t *testing.T) {
+	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
+		m := newRunMonitor(&session{Meta: p.meta}, c, &runFlags{secret: "shop:db"})
+		m.add(api.RegisteredJob{Name: "web", Version: 2}, false)
+		a := &api.Allocation{JobVersion: 2}
+		d := &api.DeploymentView{Version: 2, Status: api.DeploymentRunning, Deadline: time.Now().Add(10 * time.Minute)}
+		m.jobs["web"].status = &api.JobStatus{Job: webJob(1), Allocations: []*api.Allocation{a}, Deployment: d}
+		for a.Restarts = range 3 {
+			m.onUpdate(t.Context(), "web")
+			if strings.Count(p.stdout.String(), "cube secret revert shop:db") != min(a.Restarts, 1) {
+				t.Errorf("after %d restarts:\n%s", a.Restarts, &p.stdout)
+			}
+		}
+		p.shows("fails within 10m")
+	})
 }

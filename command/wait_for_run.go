@@ -28,7 +28,7 @@ type runCondition struct {
 	name      string
 	hintName  string // see Meta.hintName
 	version   uint64
-	reverts   bool // see runFlags
+	reverts   bool // a failed deployment is reverted even without auto_revert
 	untilDone bool // wait until all instances have completed
 
 	status     *api.JobStatus

@@ -74,6 +74,30 @@ func (t *tables) PinSecrets(j *api.Job) (*api.Job, error) {
 	return j.WithSecretVersions(versions), nil
 }
 
+// VersionsHoldingOtherSecrets returns the earlier versions of a job that still have live instances, and whose secrets
+// differ from the current version's. It only scans the instances if the job's secrets have changed.
+func (s *Snapshot) VersionsHoldingOtherSecrets(name string) (out []*api.Job) {
+	j, ok := s.jobs.rows.Get(&job{name: name})
+	if !ok || len(j.versions) < 2 {
+		return nil
+	}
+	current := j.current().SecretVersions()
+	candidates := map[uint64]*api.Job{}
+	for _, v := range j.versions[1:] {
+		if !maps.Equal(v.job.SecretVersions(), current) {
+			candidates[v.job.Version] = v.job
+		}
+	}
+	s.eachOfJob(j.handle, func(a allocation) bool {
+		if old := candidates[uint64(a.version)]; old != nil && a.live() {
+			out = append(out, old)
+			delete(candidates, old.Version)
+		}
+		return len(candidates) > 0
+	})
+	return out
+}
+
 func (s *state) putSecret(c *Secret) {
 	s.secrets.Set(c)
 	s.touch(WatchKey{Table: TableSecrets})

@@ -84,8 +84,13 @@ func secretUsers(snapshot *fsm.Snapshot) map[secretKey][]string {
 		if j.Stopped || j.Parent != "" {
 			continue
 		}
-		for name, version := range j.SecretVersions() {
-			key := secretKey{name, version}
+		used := map[secretKey]bool{}
+		for _, v := range append(snapshot.VersionsHoldingOtherSecrets(j.Name), j) {
+			for name, version := range v.SecretVersions() {
+				used[secretKey{name, version}] = true
+			}
+		}
+		for key := range used {
 			users[key] = append(users[key], j.Name)
 		}
 	}

@@ -131,6 +131,17 @@ func TestSensitiveValuesAreComparedEncrypted(t *testing.T) {
 	})
 }
 
+func TestSecretUsersDuringRollout(t *testing.T) {
+	withTenants(t, func(t *testing.T, w tenants) {
+		w.setSecret("db", "old")
+		w.start(confidentialJob("x"))
+		w.setSecret("db", "new")
+		if text := w.as("root").expect(200, "", "GET /v1/secrets/db", ""); strings.Count(text, `["web"]`) != 2 {
+			t.Errorf("both versions should be in use: %s", text)
+		}
+	})
+}
+
 func TestJobViewDoesNotModifyTheState(t *testing.T) {
 	j := job("web", 1)
 	j.Origin = api.NewReason(api.ReasonSecretChanged, "db", 2)
