@@ -26,6 +26,7 @@ const (
 	CodeIncompatible Code = "incompatible"  // the format or protocol is too new for this binary
 
 	CodeUnauthenticated Code = "unauthenticated" // the credentials are missing, invalid or expired
+	CodeRoleEnded       Code = "role_ended"      // the caller lost a role mid-request; a retry uses the other roles
 )
 
 // HTTPStatus returns the HTTP status for the code.
@@ -47,7 +48,7 @@ func (c Code) HTTPStatus() int {
 		return 413
 	case CodeBusy:
 		return 429
-	case CodeNoLeader, CodeNotLeader, CodeUnavailable, CodeUnknown:
+	case CodeNoLeader, CodeNotLeader, CodeUnavailable, CodeUnknown, CodeRoleEnded:
 		return 503
 	default:
 		return 500

@@ -23,7 +23,10 @@ $ cube deployment list web`,
 		flags: read.declare,
 		run: readAndShow(&read, "listing deployments",
 			func(ctx context.Context, s *session, c api.Cluster, args []string) ([]*api.DeploymentView, error) {
-				all, err := query(ctx, s, &read, c.ListDeployments)
+				if len(args) > 0 {
+					s.general.namespace = "" // The job may be in another namespace.
+				}
+				all, err := queryList(ctx, s, &read, c, api.CapRead, c.ListDeployments)
 				return slices.DeleteFunc(all, func(d *api.DeploymentView) bool {
 					return len(args) > 0 && d.Job != args[0] || len(args) == 0 && !s.inNamespace(d.Job)
 				}), err

@@ -176,7 +176,7 @@ func (l *logReader) next(ctx context.Context, index uint64) (*api.JobStatus, uin
 		if err == nil || !isTransient(err) || ctx.Err() != nil {
 			return status, now, err
 		}
-		if !warned {
+		if !warned && isOutage(err) {
 			fmt.Fprintf(l.Stderr, "Servers unreachable, retrying: %s\n", printable(err.Error()))
 		}
 		if !signal.Pause(ctx, retryPause) {

@@ -214,6 +214,9 @@ func (m *topModel) failed(err error) bool {
 	m.lastError = ""
 	if err != nil {
 		m.lastError = err.Error()
+		if isOutage(err) {
+			m.lastError = "Servers unreachable, retrying: " + m.lastError
+		}
 	}
 	return err != nil
 }
@@ -367,7 +370,7 @@ func (m *topModel) screen() []string {
 	foot := "q quit  Enter show instances  Esc back  Tab next table  n c m sort by name, CPU, memory (now: " + m.order +
 		")"
 	if m.lastError != "" {
-		foot = "Servers unreachable, retrying: " + printable(m.lastError)
+		foot = printable(m.lastError)
 	}
 	for len(lines) < m.height-1 {
 		lines = append(lines, "")

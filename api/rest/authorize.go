@@ -66,7 +66,7 @@ func serveRestricted(a Authority, route Route, caller api.Caller, next http.Hand
 	ctx, cancel := context.WithCancelCause(api.WithPermissions(r.Context(), p))
 	defer cancel(nil)
 	watch := time.AfterFunc(watchAfter, func() {
-		defer cancel(api.Errorf(api.CodeUnavailable, "a role of %s was revoked or has expired", p.Who))
+		defer cancel(api.Errorf(api.CodeRoleEnded, "a role of %s was revoked or has expired", p.Who))
 		for {
 			changed := a.GrantsChanged()
 			current := a.Permissions(caller)

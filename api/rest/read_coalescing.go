@@ -108,6 +108,9 @@ func (s *sharedReads) do(ctx context.Context, path string, q api.Query, read enc
 		return s.do(ctx, path, q, read)
 	case <-ctx.Done():
 		s.leave(r)
+		if cause := context.Cause(ctx); api.CodeOf(cause) == api.CodeRoleEnded {
+			return response{}, cause
+		}
 		return response{}, api.Errorf(api.CodeUnavailable, "%w", context.Cause(ctx))
 	}
 }

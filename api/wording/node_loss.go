@@ -11,7 +11,11 @@ func NodeLossCheck(s *api.NodeLossCheck) string {
 	switch {
 	case s.Tolerated == api.ToleratedNo:
 		l := &s.Critical[0]
-		line := fmt.Sprintf("no. Without %s, %s would not fit (%s", l.Name, count(l.Missing, "instance"), l.Instance)
+		instance := l.Instance
+		if instance == api.HiddenName {
+			instance = "in another namespace"
+		}
+		line := fmt.Sprintf("no. Without %s, %s would not fit (%s", l.Name, count(l.Missing, "instance"), instance)
 		switch {
 		case l.Lacks.Kind == api.FilterReady:
 			line += ": no other node is ready"

@@ -70,6 +70,9 @@ func TestAttackBeyondRole(t *testing.T) {
 	if err := logs.Wait(); logs.ProcessState.ExitCode() != 1 || !strings.Contains(output.String(), "has no role") {
 		t.Errorf("following logs after the revocation: %v\n%s", err, output)
 	}
+	if strings.Contains(output.String(), "unreachable") {
+		t.Errorf("the revocation was reported as an outage:\n%s", output)
+	}
 	f.does("token", "revoke", "eve")
 	eve(1, "", "task status")
 

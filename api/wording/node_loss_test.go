@@ -1,0 +1,15 @@
+package wording
+
+import (
+	"testing"
+
+	"cube/api"
+)
+
+func TestNodeLossInAnotherNamespace(t *testing.T) {
+	got := NodeLossCheck(&api.NodeLossCheck{Tolerated: api.ToleratedNo,
+		Critical: []api.NodeLoss{{Name: "n1", Missing: 1, Instance: api.HiddenName}}})
+	if want := "no. Without n1, 1 instance would not fit (in another namespace)"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
