@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/memnet"
 )
 
 func (m *member) inviteAlice(role api.AccessRole) *api.IssuedToken {
@@ -28,48 +29,51 @@ func (m *member) logIn(invitation *api.IssuedToken) *api.IssuedToken {
 }
 
 func TestAttackLoginAfterLastRole(t *testing.T) {
-	withTenants(t, func(t *testing.T, w tenants) {
+	memnet.Bubble(t, func(t *testing.T) {
+		m := leaderOf(newCluster(t).start(1, "s1", t.TempDir(), nil))
 		const revoke = "POST /v1/access/grants/revoke"
-		root := w.as("root")
-		login := w.logIn(w.inviteAlice(api.RoleViewer))
-		admin := w.inviteAlice(api.RoleAdmin)
+		root := m.as("root")
+		login := m.logIn(m.inviteAlice(api.RoleViewer))
+		admin := m.inviteAlice(api.RoleAdmin)
 		if len(admin.Existing) != 1 || admin.Existing[0].ID != login.ID {
 			t.Errorf("existing logins: %+v", admin.Existing)
 		}
 		root.expect(200, admin.ID, revoke, api.RevokeRequest{Who: "alice", Role: api.RoleAdmin})
-		spare := w.inviteAlice("")
+		spare := m.inviteAlice("")
 		root.expect(200, login.ID, revoke, api.RevokeRequest{Who: "alice"})
-		if w.TokenValid(login.ID) || w.TokenValid(spare.ID) {
+		if m.TokenValid(login.ID) || m.TokenValid(spare.ID) {
 			t.Error("a token has outlived the last role")
 		}
 
-		login = w.logIn(w.inviteAlice(api.RoleViewer))
+		login = m.logIn(m.inviteAlice(api.RoleViewer))
 		root.expect(200, "", "POST /v1/access/grants",
 			api.GrantRequest{Who: "alice", Role: api.RoleViewer, For: time.Second})
 		time.Sleep(2 * time.Second)
-		if admin = w.inviteAlice(api.RoleAdmin); w.TokenValid(login.ID) || len(admin.Revoked) != 1 {
+		if admin = m.inviteAlice(api.RoleAdmin); m.TokenValid(login.ID) || len(admin.Revoked) != 1 {
 			t.Errorf("the old login was not revoked: %+v", admin)
 		}
 	})
 }
 
 func TestAttackRoleOfUnusedInvitation(t *testing.T) {
-	withTenants(t, func(t *testing.T, w tenants) {
-		root := w.as("root")
-		w.inviteAlice(api.RoleAdmin)
+	memnet.Bubble(t, func(t *testing.T) {
+		m := leaderOf(newCluster(t).start(1, "s1", t.TempDir(), nil))
+		root := m.as("root")
+		m.inviteAlice(api.RoleAdmin)
 		root.expect(200, "", "POST /v1/access/tokens/alice/revoke", "")
 		root.expect(200, "", "POST /v1/access/invitations",
 			api.TokenRequest{Name: "alice", Role: api.RoleOperator, For: time.Second})
 		time.Sleep(2 * time.Second)
-		if got := w.logIn(w.inviteAlice(api.RoleViewer)).Grants; len(got) != 1 || got[0].Role != api.RoleViewer {
+		if got := m.logIn(m.inviteAlice(api.RoleViewer)).Grants; len(got) != 1 || got[0].Role != api.RoleViewer {
 			t.Errorf("got %+v, want only viewer", got)
 		}
 	})
 }
 
 func TestGrantRequiresExistingToken(t *testing.T) {
-	withTenants(t, func(t *testing.T, w tenants) {
-		root, grant := w.as("root"), api.GrantRequest{Who: "token:ci", Role: api.RoleAdmin}
+	memnet.Bubble(t, func(t *testing.T) {
+		m := leaderOf(newCluster(t).start(1, "s1", t.TempDir(), nil))
+		root, grant := m.as("root"), api.GrantRequest{Who: "token:ci", Role: api.RoleAdmin}
 		root.expect(404, "cube token list", "POST /v1/access/grants", grant)
 		root.expect(200, "", "POST /v1/access/tokens", api.TokenRequest{Name: "ci", Role: api.RoleCI})
 		root.expect(200, "", "POST /v1/access/grants", grant)
