@@ -113,7 +113,14 @@ func sessionHandler(s serverAPI, routes http.Handler) session.Handler {
 	internal.Mount("/", routes)
 	// If chi doesn't recognize the HTTP method, let the main handler reject the request.
 	internal.MethodNotAllowed(routes.ServeHTTP)
-	return session.Handler{HTTP: internal, Call: rest.NewRPCHandler(s, s, sender)}
+	dispatch := func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get(headerCaller) != "" { // a user's request never reaches the internal routes, whatever its path
+			routes.ServeHTTP(w, r)
+			return
+		}
+		internal.ServeHTTP(w, r)
+	}
+	return session.Handler{HTTP: http.HandlerFunc(dispatch), Call: rest.NewRPCHandler(s, s, sender)}
 }
 
 // withMetrics serves /v1/metrics locally rather than forwarding it to the leader. All other requests are passed to the

@@ -41,6 +41,9 @@ func restrictAccess(next http.Handler, name string) http.Handler {
 			rest.WriteError(w, api.Errorf(api.CodeInvalid,
 				"tokens are not allowed in URLs: use the header 'Authorization: Bearer TOKEN'"))
 			return
+		case r.URL.Opaque != "":
+			rest.WriteError(w, api.Errorf(api.CodeInvalid, "the request's path must start with a slash"))
+			return
 		case isInternalRoute(r.URL.Path):
 			rest.WriteError(w, api.Errorf(api.CodeNotFound, "unknown route %s %s", r.Method, r.URL.Path))
 			return

@@ -181,3 +181,19 @@ func TestAttackIdleConnections(t *testing.T) {
 		}
 	}
 }
+
+// TestAttackSmuggledRelay tries to make a follower forward a request to the leader's relay, which leads to a shell on
+// any node. An opaque URL has no path here, but would be parsed again by the leader.
+func TestAttackSmuggledRelay(t *testing.T) {
+	const relay = "/v1/relay/n1/v1/worker/exec/1"
+	for target, want := range map[string]string{
+		"http://s1" + relay: "404", "http://s1/v1/%72elay/n1/v1/worker/exec/1": "404", "x:http://cube" + relay: "400",
+	} {
+		r, w := httptest.NewRequest("POST", target, nil), httptest.NewRecorder()
+		r.Host = "s1"
+		r.Header.Set("Authorization", "Bearer secret")
+		if followerAPI().ServeHTTP(w, r); fmt.Sprint(w.Code) != want {
+			t.Errorf("%s: got %d, want %s; it would be forwarded as %s", target, w.Code, want, r.URL.RequestURI())
+		}
+	}
+}
