@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"cube/api"
 	"cube/internal/memnet"
 	"cube/internal/seal"
 )
@@ -82,4 +83,30 @@ func TestAttackReplayStream(t *testing.T) {
 	if len(got) > 0 || !errors.Is(err, errWrongKey) {
 		t.Errorf("accepted %d replayed bytes: %v", len(got), err)
 	}
+}
+
+// TestAttackReplayFailure replays a report that a member has failed, after that member has refuted it.
+func TestAttackReplayFailure(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		n := world(t)
+		n.SetLoss(0)
+		observer := cluster(t, n, 1, 1)[0]
+		raw, err := n.Host("10.0.0.8").Transport(":5557")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer raw.Shutdown()
+		dead := testKeys()[0].Seal(packetLabel, []byte("\x05\x82\xabIncarnation\x01\xa4Node\xa9client:n1"))
+		n.SetLatency(0, 0)
+		for _, want := range []api.MemberStatus{api.MemberFailed, api.MemberAlive} {
+			n.Partition([]string{"10.0.0.2"}) // so that it can't refute the report before we look
+			raw.WriteTo(dead, "10.0.0.1:5557")
+			time.Sleep(10 * time.Millisecond)
+			if got := observer.status("n1"); got != want {
+				t.Fatalf("the member is %s, want %s", got, want)
+			}
+			n.Heal()
+			await(t, 10*time.Minute, "n1 is alive", func() bool { return observer.status("n1") == api.MemberAlive })
+		}
+	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -71,6 +72,12 @@ func TestAttackInvitations(t *testing.T) {
 		}
 		if took := time.Since(start); took < 5*joinFailureDelay || leader.machine.Snapshot().Index() != index {
 			t.Errorf("guesses took only %s, or were written to the log", took)
+		}
+		page, err := servers[0].audit.refusals.Search(t.Context(), api.AuditQuery{Action: "machine.join", Limit: 100})
+		if err != nil || !slices.ContainsFunc(page.Entries, func(e api.AuditEntry) bool {
+			return e.From == ip(200) && e.Count >= freeJoinFailures
+		}) {
+			t.Errorf("the audit log doesn't count the guesses: %+v, %v", page, err)
 		}
 	})
 }
