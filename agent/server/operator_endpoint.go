@@ -42,8 +42,11 @@ func (s *Server) Members(context.Context) ([]api.Member, error) {
 		voters[string(peer.ID)] = peer.Suffrage == raft.Voter
 	}
 	snapshot := s.machine.Snapshot()
-	// Hide failed agents that have been removed from the cluster but are still listed in gossip.
+	// Hide agents that have been removed from the cluster but are still listed in gossip.
 	out := slices.DeleteFunc(s.cfg.Membership.Members(), func(m api.Member) bool {
+		if key := snapshot.MemberKey(m.ID); key != nil && key.Revoked && m.Role == api.RoleClient {
+			return true
+		}
 		_, isPeer := voters[m.ID]
 		return leader.ID != "" && m.Status == api.MemberFailed && !isPeer && snapshot.Node(m.NodeID) == nil
 	})

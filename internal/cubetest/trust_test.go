@@ -162,6 +162,10 @@ func TestAttackRemovedNode(t *testing.T) {
 		time.Sleep(time.Second)
 		cutOff("after one second")
 		time.Sleep(3 * time.Minute)
+		old := removed.credentials().GossipKeys()[0].String()
+		if keys := c.Clients[0].credentials().GossipKeys(); len(keys) != 1 || keys[0].String() == old {
+			t.Errorf("the members have the gossip keys %v, and the removed node has %s", keys, old)
+		}
 		c.gossiping(4)
 		if strings.Contains(c.Clients[0].log.String(), "Suspect server") {
 			t.Error("replacing the gossip key disturbed the other node")
