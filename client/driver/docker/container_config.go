@@ -25,7 +25,7 @@ const (
 	labelSlot     = "cube.slot"
 	labelVersion  = "cube.version"
 	labelRestarts = "cube.restarts"
-	labelPart     = "cube.part" // only for sidecars and hooks
+	labelPart     = "cube.part" // empty except for sidecars and hooks
 	labelRun      = "cube.run"  // labelRun holds the main container's run number. It is set only on sidecars and hooks.
 )
 
@@ -70,6 +70,7 @@ func (d *Driver) labels(c *driver.Config, o *options) map[string]string {
 	l[labelSlot] = strconv.FormatUint(uint64(c.Slot), 10)
 	l[labelVersion] = strconv.FormatUint(c.Version, 10)
 	l[labelRestarts] = strconv.FormatUint(uint64(c.Key.Restarts), 10)
+	l[labelPart], l[labelRun] = "", "" // otherwise, Docker would take them from the image
 	if c.Key.Part != "" {
 		l[labelPart], l[labelRun] = c.Key.Part, strconv.FormatUint(uint64(c.Key.Of), 10)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -29,12 +30,17 @@ func (d *Driver) Stop(ctx context.Context, h driver.Handle, signal string, timeo
 			return fmt.Errorf("failed to inspect container %.12s: %w", h.Data, err)
 		}
 	}
-	if err := d.kill(ctx, h.Data, signal); err != nil {
+	err := d.kill(ctx, h.Data, signal)
+	if errdefs.IsInvalidArgument(err) || strings.Contains(strings.ToLower(fmt.Sprint(err)), "invalid signal") {
+		// If the image names an invalid stop signal, Docker refuses to send any signal but this one.
+		err = d.kill(ctx, h.Data, "SIGKILL")
+	}
+	if err != nil {
 		return ignoreEnded(err)
 	}
 	graceCtx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	err := d.await(graceCtx, h.Data, container.WaitConditionNotRunning)
+	err = d.await(graceCtx, h.Data, container.WaitConditionNotRunning)
 	if err == nil || ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}
