@@ -39,7 +39,12 @@ func matchNode(snapshot *fsm.Snapshot, text string, choose func([]*api.Node) []*
 			found = append(found, n)
 		}
 	}
+	const shortID = 8
 	switch {
+	case len(found) > 0 && len(text) >= shortID && slices.ContainsFunc(snapshot.FindNodes(text),
+		func(n *api.Node) bool { return n.Name != text }):
+		// Nodes choose their own names, so one could use this to receive a volume that is meant for another.
+		return nil, api.Errorf(api.CodeAmbiguous, "%q is one node's name and another node's ID: use a full ID", text)
 	case len(found) > 1:
 		found = choose(found)
 	case len(found) == 0 && text != "":

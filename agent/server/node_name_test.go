@@ -35,8 +35,11 @@ func TestNodeNames(t *testing.T) {
 		means("11", old)
 		means("11", join(3, "11"))
 
+		_, _, err := leader.Node(t.Context(), join(4, old.row.ID[:8]).row.Name, api.Query{})
+		wantCode(t, err, api.CodeAmbiguous)
+
 		current := join(2, "db")
-		_, _, err := leader.Node(t.Context(), "db", api.Query{})
+		_, _, err = leader.Node(t.Context(), "db", api.Query{})
 		wantCode(t, err, api.CodeAmbiguous)
 		wantCode(t, remove(), api.CodeAmbiguous)
 

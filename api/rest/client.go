@@ -42,7 +42,7 @@ func newClient(address, defaultPort string) (*Client, error) {
 		address = DefaultAddress
 	}
 	c := &Client{base: "http://cube", address: address}
-	c.http = &http.Client{Transport: &http.Transport{
+	c.http = &http.Client{CheckRedirect: noRedirects, Transport: &http.Transport{
 		DialContext:         c.dialer.dial,
 		MaxIdleConnsPerHost: 64,
 		IdleConnTimeout:     90 * time.Second,
@@ -77,7 +77,8 @@ func newClient(address, defaultPort string) (*Client, error) {
 // NewTransportClient returns a client that sends its requests through rt. Agents use it to send requests over their
 // sessions.
 func NewTransportClient(rt http.RoundTripper) *Client {
-	return &Client{base: "http://cube", address: "the server", http: &http.Client{Transport: rt}}
+	return &Client{base: "http://cube", address: "the server",
+		http: &http.Client{CheckRedirect: noRedirects, Transport: rt}}
 }
 
 // Address returns the address that appears in error messages.
@@ -220,3 +221,6 @@ func (c *Client) connectionError(ctx context.Context, err error) error {
 	}
 	return api.Errorf(api.CodeUnavailable, "failed to connect to the Cube agent at %s: %w", c.address, err)
 }
+
+// noRedirects keeps a node from steering a server's requests. The API itself never redirects.
+func noRedirects(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }

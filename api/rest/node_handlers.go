@@ -79,7 +79,7 @@ type worker struct{ internalClient }
 
 // NewWorker returns a client for the node at the other end of a session.
 func NewWorker(rt http.RoundTripper) api.Worker {
-	return worker{internalClient{&http.Client{Transport: rt}}}
+	return worker{internalClient{&http.Client{CheckRedirect: noRedirects, Transport: rt}}}
 }
 
 func (w worker) Ping(ctx context.Context) error {
