@@ -34,11 +34,12 @@ func Interpolate(s string, lookup func(name string) (string, bool)) (out string,
 		if end < 0 {
 			break
 		}
+		// Only the innermost expression can be a runtime variable, as in ${HOST:-${node.name}}.
+		inner := strings.LastIndex(s[i:i+end], "${")
+		i, end = i+inner, end-inner
 		name := strings.TrimSpace(s[i+2 : i+end])
 		b.WriteString(s[:i])
 		if !IsRuntimeName(name) {
-			// Leave this expression unexpanded, but keep scanning inside it. It may contain a runtime variable, as in
-			// ${HOST:-${node.name}}.
 			b.WriteString("${")
 			s = s[i+2:]
 			continue

@@ -27,6 +27,13 @@ type ReasonPart struct {
 // as a Docker error can be arbitrarily long.
 const MaxReasonArg = 384
 
+// Reasons can come from a compromised node. These limits bound the work that one can cause, and are far above what Cube
+// itself produces.
+const (
+	MaxReasonDepth = 6 // levels of nested reasons
+	maxReasonPart  = 16 << 10
+)
+
 // A reason is encoded as a single string, which makes it compact, comparable and cheap to share between rows. Each part
 // ends with partEnd, and each argument starts with argStart. Both characters are escaped inside arguments so that
 // reasons can be nested.
@@ -60,7 +67,7 @@ func NewReason(code ReasonCode, args ...any) Reason {
 // cleanArg reduces s to a single line of at most MaxReasonArg bytes. Nested reasons are returned unchanged because
 // their arguments have already been sanitized.
 func cleanArg(s string) string {
-	if IsReason(s) {
+	if IsReason(s) && len(s) <= maxReasonPart {
 		return s
 	}
 	s = strings.Map(func(r rune) rune {
@@ -102,7 +109,9 @@ func TextReason(text string) Reason {
 
 // LimitReason truncates r to at most size bytes. It drops trailing parts first, then truncates the arguments of the
 // last remaining part if necessary.
-func LimitReason(r Reason, size int) Reason {
+func LimitReason(r Reason, size int) Reason { return limitReason(r, size, MaxReasonDepth) }
+
+func limitReason(r Reason, size, depth int) Reason {
 	if len(r) <= size {
 		return r
 	}
@@ -116,6 +125,9 @@ func LimitReason(r Reason, size int) Reason {
 	if len(r) <= size {
 		return r
 	}
+	if depth == 0 || len(r) > maxReasonPart {
+		return ""
+	}
 	part := ReasonParts(r)[0]
 	for room := size; len(r) > size; room /= 2 {
 		if room == 0 {
@@ -123,9 +135,10 @@ func LimitReason(r Reason, size int) Reason {
 		}
 		args := make([]any, len(part.Args))
 		for i, arg := range part.Args {
-			if args[i] = Shorten(arg, room); IsReason(arg) {
-				args[i] = LimitReason(arg, room)
+			if part.Args[i] = Shorten(arg, room); IsReason(arg) {
+				part.Args[i] = limitReason(arg, room, depth-1)
 			}
+			args[i] = part.Args[i]
 		}
 		r = NewReason(part.Code, args...)
 	}

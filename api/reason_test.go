@@ -42,3 +42,16 @@ func TestLimitReason(t *testing.T) {
 		t.Errorf("limited to %q", got)
 	}
 }
+
+// TestAttackNestedReason would take years if the work grew with each level. A node can put such a reason in the log.
+func TestAttackNestedReason(t *testing.T) {
+	for _, code := range []string{"a", strings.Repeat("a", 600)} {
+		r := ""
+		for range 100 {
+			r = code + string(argStart) + escaper.Replace(r) + string(partEnd)
+			if got := LimitReason(r, MaxStatusMessage); len(got) > MaxStatusMessage {
+				t.Fatalf("got %d bytes", len(got))
+			}
+		}
+	}
+}

@@ -77,7 +77,7 @@ func seen(kind api.FilterKind, values string, least, most int64) string {
 func list(r api.Reason) string {
 	var values []string
 	for _, p := range api.ReasonParts(r) {
-		values = append(values, part(p))
+		values = append(values, part(p, api.MaxReasonDepth))
 	}
 	return strings.Join(values, ", ")
 }

@@ -14,21 +14,26 @@ import (
 func Reason(r api.Reason) string { return strings.Join(reasonTexts(r), "; ") }
 
 // reasonTexts returns the text for each part of r.
-func reasonTexts(r api.Reason) []string {
+func reasonTexts(r api.Reason) []string { return nestedTexts(r, api.MaxReasonDepth) }
+
+func nestedTexts(r api.Reason, depth int) []string {
+	if depth < 0 {
+		return nil
+	}
 	parts := api.ReasonParts(r)
 	texts := make([]string, len(parts))
 	for i, p := range parts {
-		texts[i] = part(p)
+		texts[i] = part(p, depth)
 	}
 	return texts
 }
 
-func part(p api.ReasonPart) string {
+func part(p api.ReasonPart, depth int) string {
 	args := make(arguments, len(p.Args))
 	for i, arg := range p.Args {
 		args[i] = arg
 		if api.IsReason(arg) {
-			args[i] = Reason(arg)
+			args[i] = strings.Join(nestedTexts(arg, depth-1), "; ")
 		}
 	}
 	if template, ok := template(p.Code); ok {
