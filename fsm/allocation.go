@@ -92,7 +92,12 @@ func (t *allocationTables) copy() allocationTables {
 		trackers: t.trackers.Copy(), surplus: t.surplus.Copy()}
 }
 
-func (t *allocationTables) get(id api.ID) (allocation, bool) { return t.rows.Get(allocation{id: id}) }
+func (t *allocationTables) get(id api.ID) (allocation, bool) {
+	if id == 0 { // Most placements replace nothing and go into an empty slot, so this is the most common lookup.
+		return allocation{}, false
+	}
+	return t.rows.Get(allocation{id: id})
+}
 
 // eachOfNode visits the node's allocations that were modified after the given index, in order of modification.
 func (t *tables) eachOfNode(node uint32, since uint64, visit func(allocation) bool) {
@@ -113,7 +118,7 @@ func (s *state) insert(j *job, a allocation, ports []api.PortBinding, devices []
 	t.countLive(j, a, 1)
 	t.allocations = s.index
 	s.jobs.counters.Set(t)
-	s.allocations.rows.Set(a)
+	s.allocations.rows.Load(a) // faster than Set, because a new ID is always the highest
 	s.allocations.bySlot.Set(a.slotKey())
 	s.allocations.byNode.Set(a.nodeKey())
 	s.bindPorts(a, ports)
