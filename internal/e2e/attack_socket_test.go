@@ -3,6 +3,7 @@ package e2e
 import (
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"os/exec"
 	"strings"
@@ -140,7 +141,9 @@ func TestAttackSocketDirectory(t *testing.T) {
 
 // TestAttackAPIFromContainer runs the CLI as root in a container on the server's machine.
 func TestAttackAPIFromContainer(t *testing.T) {
-	gateway := strings.TrimSpace(docker(t, "network", "inspect", "bridge", "-f", "{{(index .IPAM.Config 0).Gateway}}"))
+	// Docker doesn't report the gateway until it has been restarted once. It is the subnet's first address.
+	subnet := strings.TrimSpace(docker(t, "network", "inspect", "bridge", "-f", "{{(index .IPAM.Config 0).Subnet}}"))
+	gateway := netip.MustParsePrefix(subnet).Masked().Addr().Next().String()
 	p := &process{name: "s1", bind: "127.0.130.1", dir: t.TempDir(), log: &lockedBuffer{},
 		args: []string{"-server", "-http", "0.0.0.0:15130"}}
 	p.start(t)
