@@ -87,14 +87,17 @@ func (l *link) run(ctx context.Context) {
 			l.logError("", errors.New("no known servers"))
 		}
 		for _, addr := range servers {
+			start := time.Now()
 			lasted, err := l.serve(ctx, addr)
 			if ctx.Err() != nil {
 				return
 			}
 			lastTried = addr
 			l.logError(addr, err)
-			if lasted >= stableSession {
+			if time.Since(start) >= stableSession { // a dial that timed out has waited long enough too
 				failures = 0
+			}
+			if lasted >= stableSession {
 				break // start over with the full server list
 			}
 		}

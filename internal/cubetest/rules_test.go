@@ -66,7 +66,10 @@ func TestMassNodeLoss(t *testing.T) {
 			c.Net.Partition([]string{c.Clients[0].IP, c.Clients[1].IP, c.Clients[2].IP})
 		}
 		cut()
-		time.Sleep(2 * time.Minute)
+		time.Sleep(110 * time.Second)
+		c.Net.Heal()
+		c.Net.Partition([]string{c.Clients[0].IP}) // one node takes a little longer to return
+		time.Sleep(10 * time.Second)
 		c.Net.Heal()
 		c.NodesReady(4, 30*time.Second)
 		c.same("after a network outage of two minutes", before)

@@ -14,8 +14,9 @@ const (
 
 // massFailureDetector delays marking nodes as down when many of them fail at once.
 type massFailureDetector struct {
-	until  time.Time   // end of the current delay; zero if there is none
-	recent []downEvent // events within the last massFailureWindow
+	until      time.Time   // end of the current delay; zero if there is none
+	recovering bool        // most nodes have returned, and the delay is now for the rest
+	recent     []downEvent // events within the last massFailureWindow
 }
 
 // downEvent records how many nodes were marked as down at the same time.
@@ -38,8 +39,18 @@ func (h *massFailureDetector) check(now time.Time, up, due, soon int) (until tim
 	}
 	h.recent = kept
 	total := up + recent
+	if h.recovering && (soon == 0 || !now.Before(h.until)) {
+		h.recovering = false
+		h.until = time.Time{}
+	}
+	minority := total < massFailureMinNodes || 2*(soon+recent) <= total
 	switch {
-	case total < massFailureMinNodes || 2*(soon+recent) <= total:
+	case h.recovering:
+	case minority && soon > 0 && now.Before(h.until):
+		// Nodes don't all reconnect at the same moment when the network comes back.
+		h.recovering = true
+		h.until = now.Add(massFailureWindow)
+	case minority:
 		h.until = time.Time{}
 	case h.until.IsZero() && due > 0:
 		h.until = now.Add(massFailureDelay)
