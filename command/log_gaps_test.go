@@ -35,3 +35,19 @@ func TestGapDuringInterruption(t *testing.T) {
 		}
 	}
 }
+
+func TestResumeAfterLinesOutOfOrder(t *testing.T) {
+	s := newLogMerger(io.Discard, 0, time.Now).open(t.Context(), "")
+	s.gap = func() { t.Error("reported a gap") }
+	send := func(micros ...int64) {
+		for _, at := range micros {
+			s.enqueue(append(api.AppendLogTime(nil, time.UnixMicro(1e15+at)), "line"...))
+		}
+	}
+	send(1, 3, 2)
+	s.resume(api.LogRequest{})
+	send(3, 2, 4)
+	if len(s.queue) != 4 {
+		t.Errorf("got %d lines, want 4", len(s.queue))
+	}
+}

@@ -58,6 +58,9 @@ type logStream struct {
 	repeated int       // number of lines received with the latest timestamp
 	skip     int       // number of duplicate lines to skip after reconnecting
 
+	late     []time.Time // timestamps of older lines that arrived after the latest one
+	skipLate []time.Time // late lines that may be sent again after reconnecting
+
 	queue []logLine // guarded by merge.mu
 	bytes int       // queue size in bytes
 	order time.Time // order is the sort key of the last queued line. It never decreases.
@@ -170,6 +173,10 @@ func (m *logMerger) next(now time.Time) (line *logLine, prefix string, wait time
 // enqueue adds a line to the queue. It blocks while the queue is full.
 func (s *logStream) enqueue(line []byte) error {
 	at, text := api.CutLogTime(string(line))
+	if len(s.skipLate) > 0 && at.Equal(s.skipLate[0]) {
+		s.skipLate = s.skipLate[1:]
+		return nil
+	}
 	if s.skip > 0 && at.Equal(s.last) {
 		s.skip--
 		return nil
@@ -180,11 +187,7 @@ func (s *logStream) enqueue(line []byte) error {
 		s.gap()
 	}
 	s.seen, s.skip, s.untimed = true, 0, s.untimed || at.IsZero()
-	if at.Equal(s.last) {
-		s.repeated++
-	} else {
-		s.last, s.repeated = at, 1
-	}
+	s.advance(at)
 	if s.merger.timestamps {
 		text = string(api.AppendLogTime(nil, at)) + text
 	}
@@ -209,6 +212,21 @@ func (s *logStream) enqueue(line []byte) error {
 	}
 }
 
+// advance records where to resume. Docker reads stdout and stderr concurrently, so a line can be slightly older than
+// the one before it. Resuming from such a line would repeat the newer one.
+func (s *logStream) advance(at time.Time) {
+	s.skipLate = nil
+	switch {
+	case at.Equal(s.last):
+		s.repeated++
+	case at.Before(s.last) && s.last.Sub(at) < time.Second:
+		s.late = append(s.late, at)
+	default:
+		s.last, s.repeated = at, 1
+		s.late = nil
+	}
+}
+
 // resume returns a request that picks up after the last line received. The second result is false if the lines have no
 // timestamps, in which case some may be skipped.
 func (s *logStream) resume(r api.LogRequest) (next api.LogRequest, lossless bool) {
@@ -221,6 +239,7 @@ func (s *logStream) resume(r api.LogRequest) (next api.LogRequest, lossless bool
 		r.Tail = -1
 		r.Since = s.last
 		s.skip = s.repeated
+		s.skipLate = s.late
 	}
 	return r, true
 }
