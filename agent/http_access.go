@@ -12,7 +12,7 @@ import (
 	"cube/internal/identity"
 )
 
-// restrictAccess protects the HTTP API, whoever the caller is. It refuses requests from other websites, including those
+// restrictAccess applies to all callers of the HTTP API. It refuses requests from other websites, including those
 // that use DNS rebinding. It keeps out the routes and headers that agents use among themselves. It also enforces a size
 // limit and a read timeout on request bodies.
 func restrictAccess(next http.Handler, name string) http.Handler {

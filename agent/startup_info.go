@@ -47,8 +47,8 @@ func (a *Agent) Notes() []string {
 	case loopback:
 		notes = append(notes, "Only agents on this machine can join. To change that, set -bind to another address")
 	case len(a.cfg.Join) == 0:
-		notes = append(notes, "All traffic is encrypted. To add a machine, run this on it: cube agent -client -join "+
-			a.cfg.Advertise)
+		notes = append(notes, "Traffic between agents is encrypted. To add a machine, run this on it: "+
+			"cube agent -client -join "+a.cfg.Advertise)
 	}
 	if address := commandAddress(a.http.Addr().String()); address != rest.DefaultAddress {
 		notes = append(notes, "To send commands to this agent, run: export CUBE_ADDR="+address)
