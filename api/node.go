@@ -35,6 +35,7 @@ type Node struct {
 	Devices    []DeviceGroup `json:",omitempty"` // sorted by type and model
 	Volumes    []NodeVolume  `json:",omitempty"` // sorted by name
 	Access     NodeAccess    `json:",omitzero"`
+	Edge       *EdgeInfo     `json:",omitempty"` // nil unless the node accepts traffic from outside the cluster
 	// Incarnation changes each time the agent starts. It distinguishes the node's current process from earlier ones.
 	Incarnation uint64
 

@@ -38,6 +38,11 @@ type Task struct {
 	// limit has not been reached.
 	MaxRunDuration time.Duration `json:",omitempty"`
 
+	Routes  []Route  `json:",omitempty"` // sorted by pattern
+	Exposes []Expose `json:",omitempty"` // sorted by port number, then by label
+	// Drain limits how long a stopping instance waits for its connections to close. If it is nil, DefaultDrain applies.
+	Drain *time.Duration `json:",omitempty"`
+
 	Migrate    Migrate    `json:",omitzero"` // omitted if it is the default
 	Disconnect Disconnect `json:",omitzero"` // omitted if it is the default
 
@@ -79,7 +84,20 @@ type Port struct {
 	Label  string
 	To     int `json:",omitempty"` // port in the container; defaults to the host port
 	Static int `json:",omitempty"` // host port; 0 requests a dynamic port
+	At     int `json:",omitempty"` // port that other tasks connect to; defaults to To, or else Static
+
+	Protocol    string `json:",omitempty"` // PortUDP, or "" for TCP
+	OnUnhealthy string `json:",omitempty"` // PortClose, or "" to keep connections open
 }
+
+// Values for the fields of Port.
+const (
+	PortUDP   = "udp"
+	PortClose = "close"
+)
+
+// DefaultDrain is the default for Task.Drain.
+const DefaultDrain = 10 * time.Second
 
 // PortBinding is a host port that is reserved for an allocation.
 type PortBinding struct {
