@@ -44,6 +44,7 @@ client/volume              api client/driver client/migrate
 client/migrate             api api/wording internal/signal
 internal/atomicfile
 client/memfile             api
+client/edge/table          api internal/signal
 client                     api api/attach api/wording client/check client/device client/driver client/memfile
                            client/migrate internal/atomicfile internal/signal
 internal/session           api
@@ -83,8 +84,8 @@ internal/bench/process
 internal/bench/packing     api internal/bench/result scheduler scheduler/schedtest
 internal/bench/failover    api internal/bench/cluster internal/bench/result
 internal/bench/micro
-internal/bench/ci          api internal/bench/cluster internal/bench/micro internal/bench/result internal/bench/scale
-                           internal/bench/watch
+internal/bench/ci          api internal/bench/cluster internal/bench/micro internal/bench/result
+                           internal/bench/scale internal/bench/watch
 internal/bench/watch       api internal/bench/cluster internal/bench/process internal/bench/result internal/local
                            internal/signal
 internal/bench/cluster     agent api/rest internal/bench/process

@@ -1,0 +1,112 @@
+package table
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"sync/atomic"
+	"time"
+
+	"cube/api"
+)
+
+const (
+	// connectTimeout is short because a dead machine doesn't answer at all, and another instance can take the request.
+	connectTimeout = time.Second
+	// A backend that can't be reached is ejected for minEjection. The time doubles with each further failure.
+	minEjection = time.Second
+	maxEjection = 30 * time.Second
+)
+
+// Backend is one port of one instance.
+type Backend struct {
+	ID   api.ID
+	Addr netip.AddrPort
+
+	service *Service
+	active  atomic.Int64
+	removed event
+
+	// The fields below are guarded by service.mu.
+	state        api.EndpointState
+	distance     api.Distance
+	canary       bool
+	usable       bool      // false if the instance is unhealthy and must not even be the last resort
+	healthyAt    time.Time // beginning of the slow start
+	unhealthy    event
+	ejection     time.Duration
+	ejectedUntil time.Time
+}
+
+// event is something that happens once. It is a context so that callers can wait for it without a goroutine.
+type event struct {
+	context.Context
+	fire context.CancelFunc
+}
+
+func newEvent() event {
+	ctx, cancel := context.WithCancel(context.Background())
+	return event{ctx, cancel}
+}
+
+func (b *Backend) update(e api.Endpoint, port api.ServicePort, now time.Time) {
+	switch {
+	case e.State == api.EndpointUnhealthy:
+		b.unhealthy.fire()
+		b.usable = b.usable && !port.CloseUnhealthy
+	case !b.usable || b.state == api.EndpointUnhealthy:
+		b.usable = true
+		b.healthyAt = now
+		b.unhealthy = newEvent()
+		b.ejectedUntil = time.Time{}
+	}
+	b.state = e.State
+	b.distance = e.Distance
+	b.canary = e.Canary
+}
+
+// Release ends a use that began with Service.Pick.
+func (b *Backend) Release() {
+	b.active.Add(-1)
+	b.service.active.Add(-1)
+}
+
+// Removed returns a context that is canceled when the backend leaves the table. Its idle connections should then be
+// closed, because a stopping instance waits for that.
+func (b *Backend) Removed() context.Context { return b.removed.Context }
+
+// Unhealthy returns a context that is canceled as soon as the instance is unhealthy.
+func (b *Backend) Unhealthy() context.Context {
+	b.service.mu.Lock()
+	defer b.service.mu.Unlock()
+	return b.unhealthy.Context
+}
+
+// Dial opens a TCP connection. If that fails, the backend is ejected, and it is safe to try another one.
+func (b *Backend) Dial(ctx context.Context) (*net.TCPConn, error) {
+	dialer := net.Dialer{Timeout: connectTimeout}
+	conn, err := dialer.DialTCP(ctx, "tcp", netip.AddrPort{}, b.Addr)
+	if err != nil {
+		if ctx.Err() == nil {
+			b.Eject()
+		}
+		return nil, err
+	}
+	b.service.mu.Lock()
+	defer b.service.mu.Unlock()
+	b.ejection = 0
+	b.ejectedUntil = time.Time{}
+	return conn, nil
+}
+
+// Eject makes Service.Pick avoid the backend for a while. Other nodes and the servers are not told.
+func (b *Backend) Eject() {
+	now := time.Now()
+	b.service.mu.Lock()
+	defer b.service.mu.Unlock()
+	if now.Before(b.ejectedUntil) {
+		return // Concurrent requests fail together, and count as one failure.
+	}
+	b.ejection = min(max(2*b.ejection, minEjection), maxEjection)
+	b.ejectedUntil = now.Add(b.ejection)
+}

@@ -1,0 +1,130 @@
+package table
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"cube/api"
+)
+
+// followFor is how long a name is followed after its last use. After that, the next lookup has to ask a server.
+const followFor = 10 * time.Minute
+
+var (
+	// ErrNotFound means that no service has the name.
+	ErrNotFound = errors.New("no such service")
+	// ErrOverloaded means that a limit on names or waiting requests was reached. The caller can retry later.
+	ErrOverloaded = errors.New("too many pending requests")
+)
+
+// Lookup returns the service with the given name (see api.Service.Name). If the name is new, Lookup starts following it
+// and waits until a server has answered or ctx is done. Call it for every request, so that the name stays followed.
+func (t *Table) Lookup(ctx context.Context, name string) (*Service, error) {
+	now := time.Now()
+	s := t.find(name, now)
+	if s == nil {
+		if s = t.follow(name, now); s == nil {
+			return nil, ErrOverloaded
+		}
+	}
+	if s.Spec().Version == 0 {
+		select {
+		case <-s.answered:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	switch spec := s.Spec(); {
+	case spec.Version == 0: // evicted before a server answered
+		return nil, ErrOverloaded
+	case spec.Missing:
+		return nil, ErrNotFound
+	}
+	return s, nil
+}
+
+// Known reports whether Lookup can answer without asking a server.
+func (t *Table) Known(name string) bool {
+	s := t.find(name, time.Now())
+	return s != nil && s.Spec().Version != 0
+}
+
+func (t *Table) find(name string, now time.Time) *Service {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	s := t.services[name]
+	if s != nil {
+		s.usedAt.Store(now.UnixNano())
+	}
+	return s
+}
+
+// follow adds a name to the subscription. It returns nil if the subscription is full of services with open connections.
+func (t *Table) follow(name string, now time.Time) *Service {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.services[name] == nil && len(t.services)-len(t.routed) >= api.MaxFollowedNames && !t.evict() {
+		return nil
+	}
+	defer t.requested.Notify()
+	return t.ensure(name, now)
+}
+
+// evict drops the least recently used name. Names that lead nowhere go first, so that a container that asks for random
+// names can't push out the real ones.
+func (t *Table) evict() bool {
+	rank := func(s *Service) int {
+		if spec := s.Spec(); spec.Version == 0 || spec.Missing {
+			return 0
+		}
+		return 1
+	}
+	var victim *Service
+	for name, s := range t.services {
+		if t.routed[name] || s.active.Load() > 0 {
+			continue
+		}
+		if victim == nil || cmp.Or(rank(s)-rank(victim), cmp.Compare(s.usedAt.Load(), victim.usedAt.Load())) < 0 {
+			victim = s
+		}
+	}
+	if victim != nil {
+		t.drop(victim)
+	}
+	return victim != nil
+}
+
+func (t *Table) dropUnused(now time.Time) {
+	for name, s := range t.services {
+		if t.routed[name] || s.active.Load() > 0 {
+			s.usedAt.Store(now.UnixNano())
+		} else if now.UnixNano()-s.usedAt.Load() > int64(followFor) {
+			t.drop(s)
+		}
+	}
+	// The services of deleted routes count toward the limit from now on.
+	for len(t.services)-len(t.routed) > api.MaxFollowedNames && t.evict() {
+	}
+}
+
+func (t *Table) drop(s *Service) {
+	name := s.Spec().Name
+	delete(t.services, name)
+	s.update(&api.Service{Name: name, Missing: true}, time.Time{})
+}
+
+// Subscription returns what to ask the servers for, with sorted names. The channel is closed when Lookup adds a name.
+func (t *Table) Subscription() (*api.Subscription, <-chan struct{}) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	sub := &api.Subscription{Epoch: t.epoch, Index: t.index, Edge: t.edge, Ingress: t.ingress.Version,
+		Certificates: t.certificates.Version}
+	for _, name := range slices.Sorted(maps.Keys(t.services)) {
+		sub.Names = append(sub.Names, api.FollowedName{Name: name, Version: t.services[name].Spec().Version})
+	}
+	return sub, t.requested.Wait()
+}

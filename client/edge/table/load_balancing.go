@@ -1,0 +1,152 @@
+package table
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"cube/api"
+)
+
+const (
+	// slowStart is how long a new instance takes to reach its full share, so that it can warm up its caches.
+	slowStart = 10 * time.Second
+	// maxWaiting limits the memory that requests use while a service has no instances.
+	maxWaiting = 1000
+	// retryPause is how long Pick waits for a new instance before it returns one that has already been tried.
+	retryPause = 250 * time.Millisecond
+)
+
+// ErrNoInstance means that no instance became available in time.
+var ErrNoInstance = errors.New("no healthy instance")
+
+// Request describes what to pick a backend for.
+type Request struct {
+	Port     string     // port label
+	Sticky   api.ID     // the instance to use while it is healthy and reachable
+	Canary   *float64   // see api.Route.Canary
+	Local    bool       // prefer instances on this node
+	Tried    []*Backend // backends that have already failed this request
+	Deadline time.Time  // how long to wait for an instance; if zero, Pick never waits
+}
+
+// Pick chooses a backend. The caller must call its Release method. If the only candidates have already been tried, Pick
+// returns one of them after a pause. It fails with ErrNoInstance, ErrNotFound, ErrOverloaded or the error of ctx.
+func (s *Service) Pick(ctx context.Context, r Request) (*Backend, error) {
+	if b := s.choose(&r); b != nil {
+		return b, nil
+	}
+	defer s.waiting.Add(-1)
+	if s.waiting.Add(1) > maxWaiting {
+		return nil, ErrOverloaded
+	}
+	timeout := time.After(time.Until(r.Deadline))
+	paused := time.After(retryPause)
+	for {
+		changed := s.changed.Wait()
+		if b := s.choose(&r); b != nil {
+			return b, nil
+		}
+		if s.Spec().Missing {
+			return nil, ErrNotFound
+		}
+		select {
+		case <-changed:
+		case <-paused:
+			r.Tried = nil
+		case <-timeout:
+			return nil, ErrNoInstance
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// choose draws two of the best-ranked backends and takes the less busy one (Mitzenmacher, "The Power of Two Choices in
+// Randomized Load Balancing"). It returns nil if there is no candidate.
+func (s *Service) choose(r *Request) *Backend {
+	now := time.Now()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	best := bestRanked(make([]*Backend, 0, 32), s.backends[r.Port], r, now)
+	if len(best) == 0 {
+		return nil
+	}
+	b := draw(best, now)
+	if other := draw(best, now); other.active.Load() < b.active.Load() {
+		b = other
+	}
+	b.active.Add(1)
+	s.active.Add(1)
+	return b
+}
+
+// bestRanked appends the backends with the lowest penalty to best. In a large service, it stops once best is full of
+// backends without a penalty, so it starts at a random position.
+func bestRanked(best, all []*Backend, r *Request, now time.Time) []*Backend {
+	wantCanary := r.Canary != nil && rand.Float64()*100 < *r.Canary
+	lowest, start := 0, rand.IntN(max(1, len(all)))
+	for i := range all {
+		b := all[(start+i)%len(all)]
+		if !b.usable || slices.Contains(r.Tried, b) {
+			continue
+		}
+		switch p := b.penalty(r, wantCanary, now); {
+		case b.ID == r.Sticky && p < penaltyDisconnected:
+			return append(best[:0], b)
+		case len(best) == 0 || p < lowest:
+			lowest = p
+			best = append(best[:0], b)
+		case p == lowest && len(best) < cap(best):
+			best = append(best, b)
+		case lowest == 0 && r.Sticky == 0 && len(best) == cap(best):
+			return best
+		}
+	}
+	return best
+}
+
+// Each penalty outweighs the sum of those above it. Since an ejection is only a penalty, it never leaves a service
+// without backends.
+const (
+	penaltyOtherNode = 1 << iota
+	penaltyOtherDatacenter
+	penaltyOtherVersion
+	penaltyDisconnected
+	penaltyEjected
+	penaltyUnhealthy
+)
+
+func (b *Backend) penalty(r *Request, wantCanary bool, now time.Time) (p int) {
+	switch {
+	case b.distance == api.OtherDatacenter:
+		p += penaltyOtherDatacenter
+	case b.distance != api.SameNode && r.Local:
+		p += penaltyOtherNode
+	}
+	if r.Canary != nil && b.canary != wantCanary {
+		p += penaltyOtherVersion
+	}
+	if now.Before(b.ejectedUntil) {
+		p += penaltyEjected
+	}
+	switch b.state {
+	case api.EndpointDisconnected:
+		p += penaltyDisconnected
+	case api.EndpointUnhealthy:
+		p += penaltyUnhealthy
+	}
+	return p
+}
+
+// draw returns a random backend. One that is still in its slow start is likely to be put back, up to three times.
+func draw(backends []*Backend, now time.Time) *Backend {
+	for attempt := 0; ; attempt++ {
+		b := backends[rand.IntN(len(backends))]
+		if attempt == 3 || b.healthyAt.IsZero() || now.Sub(b.healthyAt) > rand.N(slowStart) {
+			return b
+		}
+	}
+}

@@ -1,0 +1,92 @@
+package table
+
+import (
+	"net"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"cube/api"
+	"cube/internal/signal"
+)
+
+// Service is a followed name and this node's experience with its instances.
+type Service struct {
+	spec     atomic.Pointer[api.Service]
+	usedAt   atomic.Int64  // Unix nanoseconds
+	active   atomic.Int64  // requests and connections in flight
+	waiting  atomic.Int64  // calls of Pick that are waiting for an instance
+	answered chan struct{} // closed by the first update
+	answer   func()
+	changed  signal.Broadcast
+
+	mu       sync.Mutex            // guards backends and their mutable fields
+	backends map[string][]*Backend // by port label
+}
+
+func newService(name string, now time.Time) *Service {
+	s := &Service{answered: make(chan struct{})}
+	s.answer = sync.OnceFunc(func() { close(s.answered) })
+	s.spec.Store(&api.Service{Name: name})
+	s.usedAt.Store(now.UnixNano())
+	return s
+}
+
+// Spec returns the servers' latest description of the service. It must not be modified.
+func (s *Service) Spec() *api.Service { return s.spec.Load() }
+
+// update replaces the endpoints. Backends that remain keep their counters.
+func (s *Service) update(spec *api.Service, now time.Time) {
+	type key struct {
+		label string
+		id    api.ID
+		addr  netip.AddrPort
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	old := map[key]*Backend{}
+	for label, backends := range s.backends {
+		for _, b := range backends {
+			old[key{label, b.ID, b.Addr}] = b
+		}
+	}
+	if len(old) == 0 {
+		now = time.Time{} // Skip the slow start, since there are no other instances to take the load.
+	}
+	s.backends = map[string][]*Backend{}
+	for _, e := range spec.Endpoints {
+		address := addressOf(e)
+		for i, port := range spec.Ports {
+			if i >= len(e.Ports) || e.Ports[i] == 0 {
+				continue
+			}
+			k := key{port.Label, e.ID, netip.AddrPortFrom(address, e.Ports[i])}
+			b := old[k]
+			delete(old, k)
+			if b == nil {
+				b = &Backend{ID: e.ID, Addr: k.addr, service: s, removed: newEvent(), unhealthy: newEvent()}
+			}
+			b.update(e, port, now)
+			s.backends[port.Label] = append(s.backends[port.Label], b)
+		}
+	}
+	for _, b := range old {
+		b.removed.fire()
+	}
+	s.spec.Store(spec)
+	s.answer()
+	s.changed.Notify()
+}
+
+// addressOf prefers a loopback node's alias if this machine has it. Connections to the loopback address go through
+// docker-proxy, which accepts them even if the container is dead, so a POST could not be retried.
+func addressOf(e api.Endpoint) netip.Addr {
+	if e.Alias.IsValid() {
+		if c, err := net.ListenUDP("udp", &net.UDPAddr{IP: e.Alias.AsSlice()}); err == nil {
+			_ = c.Close()
+			return e.Alias
+		}
+	}
+	return e.Address
+}

@@ -1,0 +1,109 @@
+// Package table is a node's routing table. It holds the services that the node follows, and chooses an instance for
+// each request or connection. All types are safe for concurrent use.
+package table
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"cube/api"
+	"cube/internal/signal"
+)
+
+// Table holds the latest routing data from the servers. The data never expires while they are unreachable.
+type Table struct {
+	edge      bool
+	updated   signal.Broadcast
+	requested signal.Broadcast
+
+	mu           sync.RWMutex // guards the fields below
+	epoch        uint32
+	index        uint64
+	services     map[string]*Service
+	routed       map[string]bool // the services that the ingress refers to
+	ingress      *api.Ingress
+	certificates *api.CertificateSet
+}
+
+// New returns an empty table. The table of an edge node also subscribes to the ingress and the certificates.
+func New(edge bool) *Table {
+	return &Table{edge: edge, services: map[string]*Service{}, ingress: &api.Ingress{},
+		certificates: &api.CertificateSet{}}
+}
+
+// Apply merges an update into the table, and stops following names that are no longer used.
+func (t *Table) Apply(u *api.RoutingUpdate) {
+	now := time.Now()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.epoch = u.Epoch
+	t.index = u.Index
+	for _, spec := range u.Services {
+		t.ensure(spec.Name, now).update(spec, now)
+	}
+	if t.edge && u.Ingress != nil {
+		t.setIngress(u.Ingress, now)
+	}
+	if t.edge && u.Certificates != nil {
+		t.certificates = u.Certificates
+	}
+	t.dropUnused(now)
+	t.updated.Notify()
+}
+
+func (t *Table) setIngress(ingress *api.Ingress, now time.Time) {
+	t.ingress = ingress
+	t.routed = map[string]bool{}
+	for _, r := range ingress.Routes {
+		if r.Service != "" {
+			t.routed[r.Service] = true
+		}
+	}
+	for _, p := range ingress.Ports {
+		t.routed[p.Service] = true
+	}
+	for name := range t.routed {
+		t.ensure(name, now)
+	}
+}
+
+func (t *Table) ensure(name string, now time.Time) *Service {
+	s := t.services[name]
+	if s == nil {
+		s = newService(name, now)
+		t.services[name] = s
+	}
+	return s
+}
+
+// Updated returns a channel that is closed by the next Apply. To avoid missing a change, call it before reading.
+func (t *Table) Updated() <-chan struct{} { return t.updated.Wait() }
+
+// Ingress returns the current ingress. It is never nil, and the pointer changes whenever the content does.
+func (t *Table) Ingress() *api.Ingress {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.ingress
+}
+
+// Certificates returns the current certificates, with the same guarantees as Ingress.
+func (t *Table) Certificates() *api.CertificateSet {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.certificates
+}
+
+// Contents returns an update that restores the whole table, including its private keys.
+func (t *Table) Contents() *api.RoutingUpdate {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	u := &api.RoutingUpdate{Epoch: t.epoch, Index: t.index, Ingress: t.ingress, Certificates: t.certificates}
+	for _, name := range slices.Sorted(maps.Keys(t.services)) {
+		if spec := t.services[name].Spec(); spec.Version != 0 {
+			u.Services = append(u.Services, spec)
+		}
+	}
+	return u
+}
