@@ -1,0 +1,153 @@
+package table
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"cube/api"
+)
+
+// setWeb gives the service "web" these endpoints.
+func setWeb(t *testing.T, table *Table, endpoints ...api.Endpoint) *Service {
+	t.Helper()
+	for i := range endpoints {
+		endpoints[i].Address = netip.MustParseAddr("127.0.0.1")
+		endpoints[i].Ports = []uint16{uint16(endpoints[i].ID)}
+	}
+	table.Apply(&api.RoutingUpdate{Services: []*api.Service{
+		{Name: "web", Version: 1, Ports: []api.ServicePort{{Label: "http"}}, Endpoints: endpoints}}})
+	s, err := table.Lookup(t.Context(), "web")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// shares returns how many of 10,000 requests each instance receives.
+func shares(s *Service, r Request) map[api.ID]int {
+	r.Port = "http"
+	counts := map[api.ID]int{}
+	for range 10000 {
+		if b := s.choose(&r); b != nil {
+			counts[b.ID]++
+			b.Release()
+		}
+	}
+	return counts
+}
+
+func wantUsed(t *testing.T, s *Service, r Request, want ...api.ID) {
+	t.Helper()
+	if got := slices.Sorted(maps.Keys(shares(s, r))); !slices.Equal(got, want) {
+		t.Errorf("requests went to %v, want %v", got, want)
+	}
+}
+
+func TestPreferredInstances(t *testing.T) {
+	s := setWeb(t, New(false), api.Endpoint{ID: 1}, api.Endpoint{ID: 2, Distance: api.SameDatacenter},
+		api.Endpoint{ID: 3, Distance: api.OtherDatacenter}, api.Endpoint{ID: 4, State: api.EndpointDisconnected},
+		api.Endpoint{ID: 5, State: api.EndpointUnhealthy})
+	all := s.backends["http"]
+	wantUsed(t, s, Request{Local: true}, 1)
+	wantUsed(t, s, Request{}, 1, 2)
+	wantUsed(t, s, Request{Sticky: 3}, 3)
+	wantUsed(t, s, Request{Sticky: 5}, 1, 2)
+	wantUsed(t, s, Request{Tried: all[:2]}, 3)
+	wantUsed(t, s, Request{Tried: all[:3]}, 4)
+	wantUsed(t, s, Request{Tried: all[:4]})
+}
+
+func TestFailOpenOnlyUsesFormerlyHealthyInstances(t *testing.T) {
+	table := New(false)
+	setWeb(t, table, api.Endpoint{ID: 1})
+	s := setWeb(t, table, api.Endpoint{ID: 1, State: api.EndpointUnhealthy},
+		api.Endpoint{ID: 2, State: api.EndpointUnhealthy})
+	wantUsed(t, s, Request{}, 1)
+}
+
+func TestLargeServiceUsesEveryInstance(t *testing.T) {
+	endpoints := make([]api.Endpoint, 200)
+	for i := range endpoints {
+		endpoints[i].ID = api.ID(i + 1)
+	}
+	if used := len(shares(setWeb(t, New(false), endpoints...), Request{})); used != 200 {
+		t.Errorf("%d of 200 instances received requests", used)
+	}
+}
+
+func TestEjectionDoubles(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := setWeb(t, New(false), api.Endpoint{ID: 1}, api.Endpoint{ID: 2})
+		for _, seconds := range []time.Duration{1, 2, 4, 8, 16, 30, 30} {
+			s.backends["http"][0].Eject()
+			s.backends["http"][0].Eject()
+			time.Sleep(seconds*time.Second - 1)
+			wantUsed(t, s, Request{Sticky: 1}, 2)
+			time.Sleep(1)
+			wantUsed(t, s, Request{}, 1, 2)
+		}
+	})
+}
+
+func TestSlowStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		table := New(false)
+		setWeb(t, table, api.Endpoint{ID: 1})
+		s := setWeb(t, table, api.Endpoint{ID: 1}, api.Endpoint{ID: 2})
+		first := shares(s, Request{})[2]
+		time.Sleep(slowStart)
+		if later := shares(s, Request{})[2]; first > 1000 || later < 4500 {
+			t.Errorf("the new instance received %d and then %d of 10,000 requests", first, later)
+		}
+	})
+}
+
+func TestPickWaitsForAnInstance(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		table := New(false)
+		s := setWeb(t, table)
+		time.AfterFunc(15*time.Second, func() { setWeb(t, table, api.Endpoint{ID: 1}) })
+		for _, want := range []error{ErrNoInstance, nil} {
+			_, err := s.Pick(t.Context(), Request{Port: "http", Deadline: time.Now().Add(10 * time.Second)})
+			if !errors.Is(err, want) {
+				t.Errorf("Pick: %v, want %v", err, want)
+			}
+		}
+	})
+}
+
+func TestNamesOnlyExpireWhileServersAnswer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		table := New(false)
+		setWeb(t, table)
+		time.Sleep(24 * time.Hour)
+		if !table.Known("web") {
+			t.Error("the name expired while the servers were away")
+		}
+		time.Sleep(24 * time.Hour)
+		table.Apply(&api.RoutingUpdate{})
+		if table.Known("web") {
+			t.Error("an unused name is still followed")
+		}
+	})
+}
+
+func TestRandomNamesDoNotEvictServices(t *testing.T) {
+	table := New(false)
+	setWeb(t, table)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	for i := range 2 * api.MaxFollowedNames {
+		table.Lookup(ctx, fmt.Sprint("random-", i))
+	}
+	if sub, _ := table.Subscription(); len(sub.Names) != api.MaxFollowedNames || !table.Known("web") {
+		t.Errorf("following %d names; web is known: %v", len(sub.Names), table.Known("web"))
+	}
+}
