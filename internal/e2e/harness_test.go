@@ -61,6 +61,7 @@ type process struct {
 	name string
 	exe  string // path of the binary; "" for the one that TestMain builds
 	bind string
+	host *machine // if set, the agent runs there and listens on all addresses
 	args []string
 	dir  string // data directory
 	log  *lockedBuffer
@@ -89,10 +90,16 @@ func (l *lockedBuffer) String() string {
 
 func (p *process) start(t *testing.T) {
 	t.Helper()
-	p.cmd = exec.Command(cmp.Or(p.exe, binary),
-		append([]string{"agent", "-bind", p.bind, "-name", p.name, "-data-dir", p.dir}, p.args...)...)
+	start := (*exec.Cmd).Start
+	if p.host == nil {
+		p.cmd = exec.Command(cmp.Or(p.exe, binary), "agent", "-bind", p.bind)
+	} else {
+		p.cmd = p.host.command(cmp.Or(p.exe, binary), "agent")
+		start = p.host.start
+	}
+	p.cmd.Args = slices.Concat(p.cmd.Args, []string{"-name", p.name, "-data-dir", p.dir}, p.args)
 	p.cmd.Stdout, p.cmd.Stderr = p.log, p.log
-	if err := p.cmd.Start(); err != nil {
+	if err := start(p.cmd); err != nil {
 		t.Fatalf("start %s: %v", p.name, err)
 	}
 	p.done = make(chan struct{})
@@ -233,7 +240,11 @@ func removeNetworks(t *testing.T, label string) {
 // api returns a client for the i-th server.
 func (f *fleet) api(i int) *rest.Client {
 	f.t.Helper()
-	c, err := rest.NewClient("http://" + f.servers[i].bind + ":5555")
+	address := "http://" + f.servers[i].bind + ":5555"
+	if host := f.servers[i].host; host != nil {
+		address = host.apiAddress()
+	}
+	c, err := rest.NewClient(address)
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -302,7 +313,7 @@ func describe(nodes []*api.NodeView) string {
 // cube runs a command against a running server and returns its exit code and output.
 func (f *fleet) cube(args ...string) (int, string) {
 	f.t.Helper()
-	return run(f.t, "http://"+strings.TrimPrefix(f.up().Address(), "http://"), args...)
+	return run(f.t, f.up().Address(), args...)
 }
 
 func run(t *testing.T, address string, args ...string) (int, string) {

@@ -32,6 +32,8 @@ type options struct {
 	health     int
 	lines      int
 	ignoreTerm bool
+	abrupt     bool
+	echoOn     string
 	memory     int
 	show       bool
 	open       string
@@ -59,6 +61,8 @@ func run(args []string, stdin *os.File, stdout, stderr io.Writer) int {
 		"HTTP status of /healthz; POST /healthz?status= changes it")
 	f.IntVar(&o.lines, "lines", 0, "print this many lines to both stdout and stderr on startup")
 	f.BoolVar(&o.ignoreTerm, "ignore-term", false, "ignore SIGTERM")
+	f.BoolVar(&o.abrupt, "abrupt", false, "exit without finishing the requests in flight")
+	f.StringVar(&o.echoOn, "echo-on", "", "`address` on which to echo TCP and UDP")
 	f.IntVar(&o.memory, "memory", 0, "allocate this many MiB of memory on SIGUSR1")
 	f.BoolVar(&o.show, "show", false, "print arguments, environment, directory and user as one line of JSON")
 	f.StringVar(&o.open, "open", "",
@@ -116,6 +120,12 @@ func run(args []string, stdin *os.File, stdout, stderr io.Writer) int {
 	}
 	if o.size {
 		return o.watchSize(stdin, stdout, stderr)
+	}
+	if o.echoOn != "" {
+		if err := startEcho(o.echoOn); err != nil {
+			fmt.Fprintf(stderr, "hello: %v\n", err)
+			return 1
+		}
 	}
 	return o.serve(signals, stdout, stderr)
 }
@@ -202,6 +212,9 @@ func (o *options) watchSize(stdin *os.File, stdout, stderr io.Writer) int {
 func (o *options) serve(signals <-chan os.Signal, stdout, stderr io.Writer) int {
 	exit := make(chan int, 1)
 	server := &http.Server{Handler: handler(exit, o.health), ReadHeaderTimeout: 10 * time.Second}
+	server.Protocols = new(http.Protocols)
+	server.Protocols.SetHTTP1(true)
+	server.Protocols.SetUnencryptedHTTP2(true)
 	if address := o.address(); address != "none" {
 		l, err := net.Listen("tcp", address)
 		if err != nil {
@@ -237,6 +250,9 @@ func (o *options) serve(signals <-chan os.Signal, stdout, stderr io.Writer) int 
 			fmt.Fprintf(stdout, "exiting: %s\n", s)
 		case <-timeout:
 		case code = <-exit:
+		}
+		if o.abrupt {
+			return code
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
@@ -310,6 +326,7 @@ func handler(exit chan<- int, health int) http.Handler {
 		default: // already exiting
 		}
 	})
+	handleTraffic(mux)
 	return mux
 }
 
