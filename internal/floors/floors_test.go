@@ -45,6 +45,7 @@ client/migrate             api api/wording internal/signal
 internal/atomicfile
 client/memfile             api
 client/edge/table          api internal/signal
+client/edge/web            api client/edge/table
 client                     api api/attach api/wording client/check client/device client/driver client/memfile
                            client/migrate internal/atomicfile internal/signal
 internal/session           api

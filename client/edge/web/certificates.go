@@ -1,0 +1,97 @@
+package web
+
+import (
+	"crypto/tls"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/mholt/acmez/v3"
+	"github.com/mholt/acmez/v3/acme"
+
+	"cube/api"
+)
+
+const challengePath = "/.well-known/acme-challenge/"
+
+// certificateIndex finds certificates and ACME challenges by host.
+type certificateIndex struct {
+	source     *api.CertificateSet
+	byHost     map[string]*certificate
+	challenges map[string]*certificate // for TLS-ALPN-01
+}
+
+// certificate is parsed on first use, so that renewing one of thousands doesn't delay handshakes.
+type certificate struct {
+	load func() (*tls.Certificate, error)
+}
+
+func (p *Proxy) currentCertificates() *certificateIndex {
+	set := p.config.Table.Certificates()
+	if index := p.certificates.Load(); index != nil && index.source == set {
+		return index
+	}
+	index := &certificateIndex{source: set, byHost: map[string]*certificate{}, challenges: map[string]*certificate{}}
+	for _, served := range set.Certificates {
+		c := &certificate{sync.OnceValues(func() (*tls.Certificate, error) {
+			pair, err := tls.X509KeyPair(served.Chain, served.Key)
+			return &pair, err
+		})}
+		for _, host := range served.Hosts {
+			index.byHost[host] = c
+		}
+	}
+	for _, c := range set.Challenges {
+		index.challenges[c.Host] = &certificate{sync.OnceValues(func() (*tls.Certificate, error) {
+			return acmez.TLSALPN01ChallengeCert(acme.Challenge{KeyAuthorization: c.KeyAuthorization,
+				Identifier: acme.Identifier{Type: "dns", Value: c.Host}})
+		})}
+	}
+	p.certificates.Store(index)
+	return index
+}
+
+func (index *certificateIndex) find(host string) *certificate {
+	if c := index.byHost[host]; c != nil {
+		return c
+	}
+	return index.byHost[wildcardFor(host)]
+}
+
+// covers reports whether a connection that was opened for serverName may carry requests for host.
+func (index *certificateIndex) covers(serverName, host string) bool {
+	c := index.find(host)
+	return c != nil && (serverName == host || c == index.find(canonicalHost(serverName)))
+}
+
+// keyAuthorization returns the answer to an HTTP-01 challenge, or "". Unknown tokens are routed like any other path,
+// since an instance may run its own ACME client.
+func (index *certificateIndex) keyAuthorization(host, path string) string {
+	if token, ok := strings.CutPrefix(path, challengePath); ok {
+		for _, c := range index.source.Challenges {
+			if c.Host == host && c.Token == token {
+				return c.KeyAuthorization
+			}
+		}
+	}
+	return ""
+}
+
+func (p *Proxy) certificateFor(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+	index := p.currentCertificates()
+	host := canonicalHost(hello.ServerName)
+	c := index.find(host)
+	if slices.Equal(hello.SupportedProtos, []string{acmez.ACMETLS1Protocol}) {
+		c = index.challenges[host]
+	}
+	if c == nil {
+		return nil, nil // crypto/tls sends the alert unrecognized_name.
+	}
+	pair, err := c.load()
+	if err != nil {
+		p.log.log(hclog.Error, "failed to load a certificate", "host", host, "error", err)
+		return nil, err
+	}
+	return pair, nil
+}

@@ -1,0 +1,141 @@
+package web
+
+import (
+	"container/list"
+	"context"
+	"crypto/tls"
+	"net"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+)
+
+// clientConns tracks the connections from clients. Unlike http.Server, it includes websockets.
+type clientConns struct {
+	limit int
+	log   *limitedLog
+
+	mu      sync.Mutex
+	all     map[net.Conn]*clientConn
+	waiting list.List // connections without a complete request, oldest first
+}
+
+type clientConn struct {
+	conn   net.Conn
+	cancel context.CancelFunc // cancels the connection's requests
+	http2  atomic.Bool
+
+	// The fields below are guarded by clientConns.mu.
+	state       http.ConnState
+	idleSince   time.Time
+	waiting     *list.Element
+	resets      int
+	resetsSince time.Time
+}
+
+type clientConnKey struct{}
+
+func clientOf(r *http.Request) *clientConn { return r.Context().Value(clientConnKey{}).(*clientConn) }
+
+// add registers a new connection. At the limit, it closes the one that has gone longest without a request, so that
+// silent connections can't lock out real clients. If all others are busy, that is the new one.
+func (cs *clientConns) add(ctx context.Context, conn net.Conn) context.Context {
+	c := &clientConn{conn: conn}
+	ctx, c.cancel = context.WithCancel(ctx)
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	cs.all[conn] = c
+	c.waiting = cs.waiting.PushBack(c)
+	if len(cs.all) > cs.limit {
+		cs.close(cs.waiting.Front().Value.(*clientConn))
+		cs.log.log(hclog.Warn, "too many connections, closing some; raise the open file limit", "connections", cs.limit)
+	}
+	return context.WithValue(ctx, clientConnKey{}, c)
+}
+
+func (cs *clientConns) setState(conn net.Conn, state http.ConnState) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	c := cs.all[conn]
+	if c == nil || state == http.StateNew {
+		return
+	}
+	c.state = state
+	cs.waiting.Remove(c.waiting)
+	switch state {
+	case http.StateIdle:
+		c.idleSince = time.Now()
+		c.waiting = cs.waiting.PushBack(c)
+	case http.StateClosed:
+		c.cancel()
+		delete(cs.all, conn)
+	}
+}
+
+// close requires cs.mu.
+func (cs *clientConns) close(c *clientConn) {
+	cs.waiting.Remove(c.waiting)
+	delete(cs.all, c.conn)
+	conn := c.conn
+	if encrypted, ok := conn.(*tls.Conn); ok {
+		conn = encrypted.NetConn() // Sending the closing alert could block.
+	}
+	_ = conn.Close()
+	c.cancel()
+}
+
+// endUpgrade forgets a hijacked connection, since http.Server doesn't report when those end.
+func (cs *clientConns) endUpgrade(c *clientConn) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	if c.state == http.StateHijacked {
+		cs.close(c)
+	}
+}
+
+// countReset records a request that the client canceled before its response began.
+func (cs *clientConns) countReset(c *clientConn) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	if time.Since(c.resetsSince) > resetWindow {
+		c.resetsSince = time.Now()
+		c.resets = 0
+	}
+	if c.resets++; c.resets == maxResets {
+		cs.close(c)
+		cs.log.log(hclog.Warn, "closed a connection that canceled too many requests", "client", c.conn.RemoteAddr())
+	}
+}
+
+func (cs *clientConns) closeIdleHTTP1(idleFor time.Duration) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	for _, c := range cs.all {
+		if c.state == http.StateIdle && !c.http2.Load() && time.Since(c.idleSince) > idleFor {
+			cs.close(c)
+		}
+	}
+}
+
+func (cs *clientConns) closeAll() {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	for _, c := range cs.all {
+		cs.close(c)
+	}
+}
+
+// count returns the number of connections, and how many of them may still send an HTTP/1 request.
+func (cs *clientConns) count() (total, http1 int) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	for _, c := range cs.all {
+		if c.state != http.StateHijacked && !c.http2.Load() {
+			http1++
+		}
+	}
+	return len(cs.all), http1
+}

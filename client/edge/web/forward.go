@@ -1,0 +1,124 @@
+package web
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+	"net/http/httputil"
+	"os"
+	"strings"
+	"sync"
+
+	"github.com/hashicorp/go-hclog"
+
+	"cube/api"
+)
+
+// forward sends the request to an instance and copies the response to the client.
+func (x *exchange) forward() {
+	defer x.finish()
+	if err := x.readBody(); err != nil {
+		x.fail(x.w, x.in, err)
+		return
+	}
+	reverse := httputil.ReverseProxy{
+		Rewrite:        x.rewriteRequest,
+		Transport:      x,
+		ModifyResponse: x.rewriteResponse,
+		ErrorHandler:   x.fail,
+		ErrorLog:       x.proxy.server.ErrorLog,
+		BufferPool:     &x.proxy.buffers,
+	}
+	reverse.ServeHTTP(x.w, x.in)
+}
+
+// finish also runs when ReverseProxy aborts a response with a panic.
+func (x *exchange) finish() {
+	if x.body.stream != nil {
+		x.body.stream.detach()
+	}
+	_ = x.response.Close()
+	x.writers.Wait()
+	if x.in.Header["Upgrade"] != nil {
+		x.proxy.clients.endUpgrade(clientOf(x.in))
+	}
+}
+
+func (x *exchange) rewriteRequest(r *httputil.ProxyRequest) {
+	out := r.Out
+	out.URL.RawQuery = x.in.URL.RawQuery // Routes ignore the query, so there is no reason to normalize it.
+	out.Trailer = nil                    // Trailers would bypass the checks on headers.
+	delete(out.Header, "Expect")         // The server sends 100 Continue when we read the body.
+	// After an upgrade to HTTP/2, the client could send the instance requests that we never see.
+	if upgrade := out.Header["Upgrade"]; upgrade != nil && strings.Contains(strings.ToLower(upgrade[0]), "h2") {
+		delete(out.Header, "Upgrade")
+		delete(out.Header, "Connection")
+	}
+	x.setForwardingHeaders(out.Header)
+	if x.route.Strip && x.route.Path != "" {
+		out.URL.Path = cmp.Or(x.rest, "/")
+		out.URL.RawPath = x.escapedRest
+		out.Header.Set("X-Forwarded-Prefix", x.route.Path)
+	}
+	delete(out.Header, "Host")
+	applyHeaderRules(out.Header, x.route.RequestHeaders)
+	if host := out.Header["Host"]; host != nil {
+		out.Host = host[0]
+	}
+}
+
+func (x *exchange) rewriteResponse(res *http.Response) error {
+	applyHeaderRules(res.Header, x.route.Headers)
+	if res.StatusCode == http.StatusSwitchingProtocols {
+		return nil
+	}
+	if res.Header["Content-Type"] == nil {
+		x.w.Header()["Content-Type"] = nil // Otherwise the server guesses one.
+	}
+	x.announceClose()
+	// A deadline is expensive in HTTP/2, and a small response doesn't tie up the instance.
+	small := x.in.ProtoMajor == 2 && res.ContentLength >= 0 && res.ContentLength <= copyBufferSize
+	if !small && !x.isGRPC() {
+		x.response.client = x.w
+	}
+	res.Body = &x.response
+	return nil
+}
+
+// isGRPC reports whether the request is a gRPC call. Those carry their own deadlines, and may be silent for hours.
+func (x *exchange) isGRPC() bool {
+	return x.route.Protocol == api.RouteH2C && strings.HasPrefix(x.in.Header.Get("Content-Type"), "application/grpc")
+}
+
+func (x *exchange) fail(_ http.ResponseWriter, _ *http.Request, err error) {
+	status := http.StatusBadGateway
+	switch bodyErr := x.body.failure(); {
+	case errors.Is(bodyErr, os.ErrDeadlineExceeded):
+		status = http.StatusRequestTimeout
+	case bodyErr != nil:
+		status = http.StatusBadRequest
+	case errors.Is(err, errUnavailable):
+		status = http.StatusServiceUnavailable
+		x.w.Header().Set("Retry-After", "5")
+	case errors.Is(err, errResponseTimeout):
+		status = http.StatusGatewayTimeout
+	}
+	if status >= http.StatusInternalServerError && x.in.Context().Err() == nil {
+		x.proxy.log.log(hclog.Warn, "request failed", "route", x.route.Pattern(), "status", status, "error", err)
+	}
+	x.respond(status)
+}
+
+const copyBufferSize = 32 << 10
+
+// bufferPool implements httputil.BufferPool.
+type bufferPool struct{ pool sync.Pool }
+
+func (p *bufferPool) Get() []byte {
+	if b, ok := p.pool.Get().(*[copyBufferSize]byte); ok {
+		return b[:]
+	}
+	return make([]byte, copyBufferSize)
+}
+
+func (p *bufferPool) Put(b []byte) { p.pool.Put((*[copyBufferSize]byte)(b)) }

@@ -1,0 +1,58 @@
+package web
+
+import (
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+)
+
+const logInterval = 10 * time.Second
+
+// limitedLog writes each message at most once per logInterval, so that clients can't fill the disk.
+type limitedLog struct {
+	logger hclog.Logger
+
+	mu       sync.Mutex
+	messages map[string]logHistory
+}
+
+type logHistory struct {
+	next       time.Time
+	suppressed int
+}
+
+// log takes a constant message. Everything that varies belongs in args.
+func (l *limitedLog) log(level hclog.Level, message string, args ...any) {
+	now := time.Now()
+	l.mu.Lock()
+	if l.messages == nil {
+		l.messages = map[string]logHistory{}
+	}
+	h := l.messages[message]
+	if now.Before(h.next) {
+		l.messages[message] = logHistory{h.next, h.suppressed + 1}
+		l.mu.Unlock()
+		return
+	}
+	l.messages[message] = logHistory{next: now.Add(logInterval)}
+	l.mu.Unlock()
+	if h.suppressed > 0 {
+		args = append(args, "suppressed", h.suppressed)
+	}
+	l.logger.Log(level, message, args...)
+}
+
+// Write receives the log of net/http. On the Internet, most of it is about port scanners.
+func (l *limitedLog) Write(p []byte) (int, error) {
+	switch line := strings.TrimSpace(string(p)); {
+	case strings.HasPrefix(line, "http: panic"), strings.HasPrefix(line, "http2: panic"):
+		l.log(hclog.Error, "panic while serving a request", "error", line)
+	case strings.HasPrefix(line, "http: Accept"):
+		l.log(hclog.Warn, "failed to accept a connection", "error", line)
+	default:
+		l.log(hclog.Debug, "connection failed", "error", line)
+	}
+	return len(p), nil
+}

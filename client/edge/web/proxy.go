@@ -1,0 +1,138 @@
+// Package web is the HTTP and HTTPS reverse proxy of an edge node. It reads routes and certificates from the routing
+// table for each request, so a change never interrupts a connection.
+package web
+
+import (
+	"context"
+	"crypto/tls"
+	"log"
+	"net"
+	"net/http"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/mholt/acmez/v3"
+
+	"cube/client/edge/table"
+)
+
+// Config configures a Proxy. Only Table is required.
+type Config struct {
+	Table     *table.Table
+	Logger    hclog.Logger
+	HTTPSPort int // the port that plain requests are redirected to; if 0, they are not redirected
+	// TrustedProxies are the load balancers whose X-Forwarded headers are believed.
+	TrustedProxies []netip.Prefix
+}
+
+// Proxy forwards HTTP requests to instances. It is safe for concurrent use.
+type Proxy struct {
+	config       Config
+	log          *limitedLog
+	server       *http.Server
+	tls          *tls.Config
+	clients      *clientConns
+	pools        sync.Map // *table.Backend to *pool
+	buffers      bufferPool
+	routes       atomic.Pointer[routeIndex]
+	certificates atomic.Pointer[certificateIndex]
+	notReady     atomic.Bool
+
+	mu        sync.Mutex      // orders the start of Serve and Shutdown
+	stopping  context.Context // canceled by Shutdown
+	stop      context.CancelFunc
+	accepting sync.WaitGroup
+}
+
+// New returns a proxy that is ready. The caller must call Shutdown.
+func New(config Config) *Proxy {
+	if config.Logger == nil {
+		config.Logger = hclog.NewNullLogger()
+	}
+	p := &Proxy{config: config, log: &limitedLog{logger: config.Logger}}
+	p.stopping, p.stop = context.WithCancel(context.Background())
+	p.clients = &clientConns{limit: connectionLimit(), log: p.log, all: map[net.Conn]*clientConn{}}
+	p.tls = &tls.Config{
+		GetCertificate: p.certificateFor,
+		NextProtos:     []string{"h2", "http/1.1", acmez.ACMETLS1Protocol},
+	}
+	p.server = &http.Server{
+		Handler:           http.HandlerFunc(p.handle),
+		ReadHeaderTimeout: headerTimeout,
+		IdleTimeout:       idleTimeout,
+		MaxHeaderBytes:    maxHeaderBytes,
+		ConnContext:       p.clients.add,
+		ConnState:         p.clients.setState,
+		ErrorLog:          log.New(p.log, "", 0),
+		Protocols:         new(http.Protocols),
+		HTTP2: &http.HTTP2Config{MaxConcurrentStreams: maxStreams, MaxReadFrameSize: maxFrameBytes,
+			WriteByteTimeout: idleTimeout},
+
+		DisableGeneralOptionsHandler: true, // It would read a request body without a timeout.
+	}
+	p.server.Protocols.SetHTTP1(true)
+	p.server.Protocols.SetHTTP2(true)
+	p.server.Protocols.SetUnencryptedHTTP2(true)
+	return p
+}
+
+// Serve serves HTTP/1 and h2c on l, and closes l before it returns. It returns nil as soon as Shutdown is called.
+func (p *Proxy) Serve(l net.Listener) error {
+	p.mu.Lock()
+	if p.stopping.Err() != nil {
+		p.mu.Unlock()
+		_ = l.Close()
+		return nil
+	}
+	p.accepting.Add(1)
+	p.mu.Unlock()
+	defer p.accepting.Done()
+	defer context.AfterFunc(p.stopping, func() { _ = l.Close() })()
+	if err := p.server.Serve(l); p.stopping.Err() == nil {
+		return err
+	}
+	return nil
+}
+
+// ServeTLS is like Serve for HTTPS. The listener must return unencrypted connections.
+func (p *Proxy) ServeTLS(l net.Listener) error { return p.Serve(tls.NewListener(l, p.tls)) }
+
+// SetReady sets whether ReadyPath reports success. Requests are served either way.
+func (p *Proxy) SetReady(ready bool) { p.notReady.Store(!ready) }
+
+// Shutdown closes the listeners and waits for all connections to end, including websockets. Each client is asked to
+// reconnect in its next response, and idle clients get five seconds to send another request. If ctx ends first,
+// Shutdown closes the remaining connections and returns the error of ctx.
+func (p *Proxy) Shutdown(ctx context.Context) error {
+	p.mu.Lock()
+	p.stop()
+	p.mu.Unlock()
+	p.accepting.Wait()
+	defer p.closePools()
+	defer p.clients.closeAll()
+
+	began := time.Now()
+	ticker := time.NewTicker(20 * time.Millisecond)
+	defer ticker.Stop()
+	for {
+		if time.Since(began) > shutdownGrace {
+			p.clients.closeIdleHTTP1(shutdownGrace)
+		}
+		total, http1 := p.clients.count()
+		if total == 0 {
+			return nil
+		}
+		if http1 == 0 {
+			// This sends GOAWAY. It has to come last, because it also drops HTTP/1 requests that are just arriving.
+			_ = p.server.Shutdown(ctx)
+		}
+		select {
+		case <-ticker.C:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}

@@ -1,0 +1,132 @@
+package web
+
+import (
+	"bytes"
+	"io"
+	"net/http"
+	"sync"
+	"time"
+)
+
+// requestBody is empty, buffered or streamed. Small bodies are buffered, so that they can be sent again and a slow
+// client doesn't tie up an instance.
+type requestBody struct {
+	stream   *bodyStream // nil if the body is empty
+	buffered []byte
+}
+
+func (x *exchange) readBody() (err error) {
+	length := x.in.ContentLength
+	if length == 0 {
+		return nil
+	}
+	s := &bodyStream{source: x.in.Body, control: http.NewResponseController(x.w), untimed: x.isGRPC(),
+		http2: x.in.ProtoMajor == 2}
+	x.body.stream = s
+	if length < 0 || length > maxBufferedBody {
+		return s.control.EnableFullDuplex() // The instance may respond before the body ends.
+	}
+	x.body.buffered, err = io.ReadAll(s)
+	return err
+}
+
+func (b *requestBody) streamed() bool { return b.stream != nil && b.buffered == nil }
+
+// open returns the body for another attempt. It fails if part of a streamed body is gone.
+func (b *requestBody) open() (io.ReadCloser, error) {
+	if b.stream == nil {
+		return nil, nil
+	}
+	if b.buffered != nil {
+		return io.NopCloser(bytes.NewReader(b.buffered)), nil
+	}
+	b.stream.mu.Lock()
+	defer b.stream.mu.Unlock()
+	if b.stream.started {
+		return nil, errNoResponse
+	}
+	return b.stream, nil
+}
+
+// failure returns the error that the client caused while sending the body, if any.
+func (b *requestBody) failure() error {
+	if b.stream == nil {
+		return nil
+	}
+	b.stream.mu.Lock()
+	defer b.stream.mu.Unlock()
+	if err := b.stream.err; err != io.EOF && err != http.ErrBodyReadAfterClose {
+		return err
+	}
+	return nil
+}
+
+// bodyStream reads a request body with a timeout for each read. Unlike the server's body, it can be interrupted.
+type bodyStream struct {
+	source  io.Reader
+	control *http.ResponseController // must not be used once err is set, since the handler may have returned
+	untimed bool
+	http2   bool
+	reading sync.WaitGroup
+
+	mu      sync.Mutex
+	started bool
+	err     error
+}
+
+func (s *bodyStream) Read(p []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.err != nil {
+		return 0, s.err
+	}
+	s.started = true
+	s.setDeadline(time.Now().Add(idleTimeout))
+	s.reading.Add(1)
+	s.mu.Unlock()
+	n, err := s.source.Read(p)
+	s.reading.Done()
+	s.mu.Lock()
+	if s.err == nil {
+		s.err = err
+	}
+	if s.err == nil {
+		s.setDeadline(time.Time{})
+	}
+	return n, s.err
+}
+
+func (s *bodyStream) setDeadline(t time.Time) {
+	if !s.untimed {
+		_ = s.control.SetReadDeadline(t)
+	}
+}
+
+func (s *bodyStream) complete() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.err == io.EOF
+}
+
+// Close interrupts Read, except in HTTP/1, where that would also cancel the response. It leaves an unread body open for
+// the next attempt.
+func (s *bodyStream) Close() error {
+	s.mu.Lock()
+	started := s.started
+	s.mu.Unlock()
+	if started && s.http2 {
+		s.detach()
+	}
+	return nil
+}
+
+// detach interrupts a pending Read, waits for it, and makes later ones fail.
+func (s *bodyStream) detach() {
+	s.mu.Lock()
+	if s.err == nil {
+		s.err = http.ErrBodyReadAfterClose
+		_ = s.control.SetReadDeadline(time.Unix(1, 0))
+	}
+	s.mu.Unlock()
+	s.reading.Wait()
+}

@@ -1,0 +1,40 @@
+package web
+
+import (
+	"io"
+	"net/http"
+	"time"
+
+	"cube/client/edge/table"
+)
+
+// responseBody is a response on its way to the client. It counts as load on the backend until it is closed.
+type responseBody struct {
+	source  io.ReadCloser
+	backend *table.Backend
+	cancel  func()
+	client  http.ResponseWriter // if set, the client has idleTimeout to accept the result of each Read
+}
+
+func (b *responseBody) Read(p []byte) (int, error) {
+	if b.client == nil {
+		return b.source.Read(p)
+	}
+	// The time spent waiting for the instance is not the client's fault.
+	control := http.NewResponseController(b.client)
+	_ = control.SetWriteDeadline(time.Time{})
+	n, err := b.source.Read(p)
+	_ = control.SetWriteDeadline(time.Now().Add(idleTimeout))
+	return n, err
+}
+
+// Close can be called more than once, and on the zero value.
+func (b *responseBody) Close() error {
+	if b.backend == nil {
+		return nil
+	}
+	defer b.cancel()
+	b.backend.Release()
+	b.backend = nil
+	return b.source.Close()
+}

@@ -1,0 +1,152 @@
+package web
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"time"
+
+	"cube/api"
+	"cube/client/edge/table"
+)
+
+const (
+	// maxReplays limits how many more instances a request can reach. It may be what crashed the first one.
+	maxReplays = 2
+	// Each request to an instance pays off one unit of debt, so at most a fifth of them are replayed in the long run.
+	replayCost    = 5
+	maxReplayDebt = 100 * replayCost
+)
+
+var (
+	errNotSent         = errors.New("failed to connect")                   // safe to retry with any method
+	errNoResponse      = errors.New("connection lost before the response") // the instance may have acted on it
+	errResponseTimeout = errors.New("timed out waiting for the response")
+	errUnavailable     = errors.New("service unavailable")
+)
+
+// RoundTrip tries instances until one responds or another attempt would be unsafe. Attempts that sent nothing put no
+// load on an instance, so only instanceWait limits them.
+func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
+	ctx := out.Context()
+	pick := table.Request{Port: x.route.Port, Canary: x.route.Canary, Deadline: time.Now().Add(instanceWait)}
+	service, err := x.lookup(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errUnavailable, err)
+	}
+	pick.Sticky = x.stickyInstance(service.Spec())
+	var last error
+	for replays := 0; ctx.Err() == nil; {
+		if out.Body, err = x.body.open(); err != nil {
+			return nil, last
+		}
+		backend, err := service.Pick(ctx, pick)
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", errUnavailable, cmp.Or(last, err))
+		}
+		pool := x.proxy.poolFor(backend)
+		res, err := x.attempt(out, pool, service.Spec())
+		if err == nil {
+			if x.route.Sticky && backend.ID != pick.Sticky {
+				x.stickTo(backend.ID)
+			}
+			return res, nil
+		}
+		backend.Release()
+		last = fmt.Errorf("instance at %s: %w", backend.Addr, err)
+		pick.Tried = append(pick.Tried, backend)
+		switch {
+		case errors.Is(err, errNotSent):
+			if time.Now().After(pick.Deadline) {
+				return nil, fmt.Errorf("%w: %w", errUnavailable, last)
+			}
+		case errors.Is(err, errNoResponse) && x.replayable() && replays < maxReplays && pool.admitReplay(ctx):
+			replays++
+			pick.Deadline = time.Now().Add(instanceWait)
+		default:
+			return nil, last
+		}
+	}
+	return nil, ctx.Err()
+}
+
+func (x *exchange) lookup(ctx context.Context) (*table.Service, error) {
+	t := x.proxy.config.Table
+	if !t.Known(x.route.Service) {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, instanceWait)
+		defer cancel()
+	}
+	return t.Lookup(ctx, x.route.Service)
+}
+
+// attempt sends the request to one instance. If it succeeds, x.response releases the backend.
+func (x *exchange) attempt(out *http.Request, p *pool, service *api.Service) (res *http.Response, err error) {
+	cancel := func() {}
+	for _, port := range service.Ports {
+		if port.CloseUnhealthy && port.Label == x.route.Port {
+			out, cancel = cancelWith(out, p.backend.Unhealthy())
+		}
+	}
+	if p.replayDebt.Load() > 0 {
+		p.replayDebt.Add(-1)
+	}
+	if x.route.Protocol == api.RouteH2C && out.Header["Upgrade"] == nil {
+		res, err = p.sendH2C(out, x)
+	} else {
+		res, err = p.sendHTTP1(out, x)
+	}
+	if err != nil {
+		cancel()
+		return nil, err
+	}
+	x.response = responseBody{source: res.Body, backend: p.backend, cancel: cancel}
+	return res, nil
+}
+
+func cancelWith(r *http.Request, trigger context.Context) (*http.Request, func()) {
+	ctx, cancel := context.WithCancel(r.Context())
+	stop := context.AfterFunc(trigger, cancel)
+	return r.WithContext(ctx), func() {
+		stop()
+		cancel()
+	}
+}
+
+// replayable reports whether the request may be sent again after an instance has received it.
+func (x *exchange) replayable() bool {
+	switch x.in.Method {
+	case http.MethodGet, http.MethodHead, http.MethodOptions:
+		return !x.body.streamed()
+	}
+	return !x.body.streamed() && x.in.Header.Get("Idempotency-Key") != ""
+}
+
+// admitReplay charges the retry budget, which keeps an overloaded service from getting even more requests. The budget
+// doesn't apply to a dead instance, since that loses all of its requests at once.
+func (p *pool) admitReplay(ctx context.Context) bool {
+	if ctx.Err() != nil {
+		return false
+	}
+	if p.replayDebt.Add(replayCost) <= maxReplayDebt {
+		return true
+	}
+	p.replayDebt.Add(-replayCost)
+	dead, _, _ := p.probes.Do("", func() (any, error) { return p.probeDead(), nil })
+	return dead.(bool)
+}
+
+func (p *pool) probeDead() bool {
+	conn, err := p.dial(context.Background())
+	if err != nil {
+		return true
+	}
+	defer conn.Close()
+	// A process that is being killed may close its listener last, and docker-proxy accepts for a dead container.
+	_ = conn.SetReadDeadline(time.Now().Add(250 * time.Millisecond))
+	_, err = conn.Read(make([]byte, 1))
+	return err != nil && !errors.Is(err, os.ErrDeadlineExceeded)
+}

@@ -1,0 +1,106 @@
+package web
+
+import (
+	"net/url"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"cube/api"
+)
+
+// routeIndex finds the route for a request.
+type routeIndex struct {
+	source *api.Ingress
+	byHost map[string][]*route // longest path first
+}
+
+type route struct {
+	*api.IngressRoute
+	cookies atomic.Pointer[cookieIndex]
+}
+
+func (p *Proxy) currentRoutes() *routeIndex {
+	ingress := p.config.Table.Ingress()
+	if index := p.routes.Load(); index != nil && index.source == ingress {
+		return index
+	}
+	index := &routeIndex{source: ingress, byHost: map[string][]*route{}}
+	for i := range ingress.Routes {
+		r := &ingress.Routes[i]
+		index.byHost[r.Host] = append(index.byHost[r.Host], &route{IngressRoute: r})
+	}
+	for _, routes := range index.byHost {
+		slices.SortStableFunc(routes, func(a, b *route) int { return len(b.Path) - len(a.Path) })
+	}
+	p.routes.Store(index)
+	return index
+}
+
+// match returns the route for a decoded path and the rest of that path, or nil.
+func (index *routeIndex) match(host, path string) (*route, string) {
+	if r, rest := matchPath(index.byHost[host], path); r != nil {
+		return r, rest
+	}
+	return matchPath(index.byHost[wildcardFor(host)], path)
+}
+
+func matchPath(routes []*route, path string) (*route, string) {
+	for _, r := range routes {
+		if rest, ok := cutSegments(path, r.Path); ok {
+			return r, rest
+		}
+	}
+	return nil, ""
+}
+
+// cutSegments removes a prefix of whole segments. Repeated slashes count as one, as they do for most servers.
+// Otherwise "//admin" would bypass the route for "/admin".
+func cutSegments(path, prefix string) (rest string, ok bool) {
+	for segment := range strings.SplitSeq(prefix, "/") {
+		if segment == "" {
+			continue
+		}
+		path, ok = strings.CutPrefix(strings.TrimLeft(path, "/"), segment)
+		if !ok || path != "" && path[0] != '/' {
+			return "", false
+		}
+	}
+	return path, true
+}
+
+// escapedRest returns the end of u's path as the client encoded it. It fails if the route only matched because of an
+// encoded slash, since servers disagree on whether that separates segments.
+func escapedRest(u *url.URL, rest string) (escaped string, ok bool) {
+	escaped = u.EscapedPath()
+	for i := range len(u.Path) - len(rest) {
+		switch {
+		case escaped[0] != '%':
+			escaped = escaped[1:]
+		case u.Path[i] == '/':
+			return "", false
+		default:
+			escaped = escaped[3:]
+		}
+	}
+	return escaped, escaped == "" || escaped[0] == '/'
+}
+
+// canonicalHost returns a host in lower case, without port and trailing dot. It returns "" if the port is not a number,
+// because an instance that builds links from "example.com:.evil.test" could be misled.
+func canonicalHost(host string) string {
+	if i := strings.LastIndexByte(host, ':'); i > strings.LastIndexByte(host, ']') {
+		if strings.Trim(host[i+1:], "0123456789") != "" {
+			return ""
+		}
+		host = host[:i]
+	}
+	return strings.ToLower(strings.TrimSuffix(host, "."))
+}
+
+func wildcardFor(host string) string {
+	if i := strings.IndexByte(host, '.'); i > 0 {
+		return "*" + host[i:]
+	}
+	return ""
+}

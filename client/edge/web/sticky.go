@@ -1,0 +1,51 @@
+package web
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"net/http"
+
+	"cube/api"
+)
+
+// cookieIndex maps the values of a sticky cookie to instances. Values are hashes, so all edges agree on them without
+// sharing a key, and they don't reveal an address.
+type cookieIndex struct {
+	source    *api.Service
+	name      string
+	instances map[string]api.ID
+}
+
+func cookieValue(service string, id api.ID) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s %d", service, uint64(id)))
+	return hex.EncodeToString(sum[:12])
+}
+
+// cookieName differs between services, because several can share a host.
+func cookieName(service string) string { return "sticky_" + cookieValue(service, 0)[:8] }
+
+// stickyInstance returns the instance that the request's cookie refers to, or 0.
+func (x *exchange) stickyInstance(service *api.Service) api.ID {
+	if !x.route.Sticky {
+		return 0
+	}
+	index := x.route.cookies.Load()
+	if index == nil || index.source != service {
+		index = &cookieIndex{source: service, name: cookieName(service.Name), instances: map[string]api.ID{}}
+		for _, e := range service.Endpoints {
+			index.instances[cookieValue(service.Name, e.ID)] = e.ID
+		}
+		x.route.cookies.Store(index)
+	}
+	cookie, err := x.in.Cookie(index.name)
+	if err != nil {
+		return 0
+	}
+	return index.instances[cookie.Value]
+}
+
+func (x *exchange) stickTo(id api.ID) {
+	http.SetCookie(x.w, &http.Cookie{Name: cookieName(x.route.Service), Value: cookieValue(x.route.Service, id),
+		Path: "/", HttpOnly: true, Secure: x.origin.https, SameSite: http.SameSiteLaxMode})
+}

@@ -1,0 +1,220 @@
+package web
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"net"
+	"net/http"
+	"net/http/httptrace"
+	"net/textproto"
+	"os"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// While a request waits for its response, we check this often whether the instance's machine is still there.
+	livenessInterval = time.Second
+	// After suspectAfter unanswered packets in a row, the backend is ejected and replayable requests go elsewhere. The
+	// others have nothing to gain from that, so they wait for deadAfter packets (about six seconds).
+	suspectAfter = 2
+	deadAfter    = 5
+)
+
+var errUnreachable = errors.New("the machine stopped responding")
+
+// instanceConn is an HTTP/1.1 connection to an instance. We don't use http.Transport, because it doesn't say whether a
+// failed request was sent, retries on its own, and passes each request through two more goroutines.
+type instanceConn struct {
+	tcp         *net.TCPConn
+	socket      *socket
+	pool        *pool
+	limit       io.LimitedReader // between tcp and reader
+	reader      *bufio.Reader
+	writer      *bufio.Writer
+	respondedAt time.Time // the instance's keep-alive timeout can't have started much earlier
+
+	// The fields below describe the current request.
+	sent     atomic.Bool  // at least one byte was written
+	wroteAll atomic.Bool  // the whole request was written
+	waited   atomic.Int64 // number of liveness intervals since the last write
+}
+
+func newInstanceConn(tcp *net.TCPConn, p *pool) *instanceConn {
+	c := &instanceConn{tcp: tcp, socket: newSocket(tcp), pool: p, limit: io.LimitedReader{R: tcp}}
+	c.reader = bufio.NewReader(&c.limit)
+	c.writer = bufio.NewWriter(c)
+	return c
+}
+
+func (c *instanceConn) close() { _ = c.tcp.Close() }
+
+func (c *instanceConn) Write(p []byte) (int, error) {
+	n, err := c.tcp.Write(p)
+	if n > 0 {
+		c.sent.Store(true)
+		c.waited.Store(0)
+	}
+	return n, err
+}
+
+func (p *pool) sendHTTP1(out *http.Request, x *exchange) (*http.Response, error) {
+	c, err := p.get(out.Context())
+	if err != nil {
+		return nil, err
+	}
+	stop := context.AfterFunc(out.Context(), c.close)
+	res, err := c.roundTrip(out, x)
+	if err != nil {
+		stop()
+		c.close()
+		return nil, err
+	}
+	if res.StatusCode == http.StatusSwitchingProtocols {
+		res.Body = tunnel{c}
+	} else {
+		res.Body = &http1Body{source: res.Body, conn: c, stop: stop, keepAlive: !res.Close}
+	}
+	return res, nil
+}
+
+func (c *instanceConn) roundTrip(out *http.Request, x *exchange) (*http.Response, error) {
+	c.sent.Store(false)
+	c.wroteAll.Store(false)
+	c.limit.N = maxResponseHeaderBytes
+	if out.ContentLength < 0 {
+		out.TransferEncoding = []string{"chunked"}
+	}
+	if !fitsSocketBuffer(out) {
+		// Closing the connection and exchange.finish end this goroutine.
+		copied := *out
+		x.writers.Go(func() {
+			if c.writeRequest(&copied) != nil && x.body.failure() != nil {
+				c.close()
+			}
+		})
+	} else if err := c.writeRequest(out); err != nil && !c.sent.Load() {
+		return nil, fmt.Errorf("%w: %w", errNotSent, err)
+	}
+	switch err := c.awaitResponse(x.replayable()); {
+	case err == nil:
+		return c.readResponse(out)
+	case errors.Is(err, errResponseTimeout):
+		return nil, err
+	default:
+		if c.respondedAt.IsZero() && !errors.Is(err, net.ErrClosed) {
+			c.pool.backend.Eject() // This is how a dead container looks behind docker-proxy.
+		}
+		return nil, fmt.Errorf("%w: %w", errNoResponse, err)
+	}
+}
+
+// fitsSocketBuffer reports whether writing the request can't block, even if the instance doesn't read it.
+func fitsSocketBuffer(r *http.Request) bool {
+	size := len(r.RequestURI) + len(r.Host)
+	for name, values := range r.Header {
+		for _, value := range values {
+			size += len(name) + len(value)
+		}
+	}
+	return r.ContentLength >= 0 && r.ContentLength < int64(8<<10-size)
+}
+
+func (c *instanceConn) writeRequest(out *http.Request) error {
+	err := out.Write(c.writer)
+	if err == nil {
+		err = c.writer.Flush()
+	}
+	c.wroteAll.Store(err == nil)
+	return err
+}
+
+// awaitResponse waits for the first byte. A machine that loses power doesn't close its connections, but unlike a slow
+// instance it stops acknowledging packets. TCP_USER_TIMEOUT would also end uploads that the instance reads slowly.
+func (c *instanceConn) awaitResponse(replayable bool) error {
+	for probing := false; ; probing = true {
+		_ = c.tcp.SetReadDeadline(time.Now().Add(livenessInterval))
+		if _, err := c.reader.Peek(1); !errors.Is(err, os.ErrDeadlineExceeded) {
+			if probing {
+				_ = c.tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true})
+			}
+			return err
+		}
+		if lost := c.socket.unanswered(); lost >= suspectAfter {
+			c.pool.backend.Eject()
+			c.pool.closeIdle()
+			if replayable || lost >= deadAfter {
+				return errUnreachable
+			}
+		}
+		if time.Duration(c.waited.Add(1))*livenessInterval >= responseTimeout {
+			return errResponseTimeout
+		}
+		if !probing {
+			probeEverySecond(c.tcp)
+		}
+	}
+}
+
+// readResponse passes on informational responses, such as 103 Early Hints, and returns the final one.
+func (c *instanceConn) readResponse(out *http.Request) (*http.Response, error) {
+	c.respondedAt = time.Now()
+	_ = c.tcp.SetReadDeadline(c.respondedAt.Add(responseTimeout))
+	for {
+		res, err := http.ReadResponse(c.reader, out)
+		if err != nil {
+			return nil, fmt.Errorf("invalid response: %.200s", err)
+		}
+		switch code := res.StatusCode; {
+		case code < 100, code == http.StatusSwitchingProtocols && out.Header["Upgrade"] == nil:
+			return nil, fmt.Errorf("invalid response: unexpected status %d", code)
+		case code >= 200, code == http.StatusSwitchingProtocols:
+			c.limit.N = math.MaxInt64
+			return res, c.tcp.SetReadDeadline(time.Time{})
+		case code != http.StatusContinue:
+			_ = httptrace.ContextClientTrace(out.Context()).Got1xxResponse(code, textproto.MIMEHeader(res.Header))
+		}
+	}
+}
+
+// http1Body returns its connection to the pool once it has been read completely.
+type http1Body struct {
+	source    io.Reader
+	conn      *instanceConn // nil after the end
+	stop      func() bool   // stops watching for the request's cancellation
+	keepAlive bool
+}
+
+func (b *http1Body) Read(p []byte) (int, error) {
+	c := b.conn
+	if c == nil {
+		return 0, io.EOF
+	}
+	n, err := b.source.Read(p)
+	// Extra bytes would become the response to somebody else's request.
+	if err == io.EOF && b.keepAlive && c.wroteAll.Load() && c.reader.Buffered() == 0 && b.stop() {
+		b.conn = nil
+		c.pool.put(c)
+	}
+	return n, err
+}
+
+func (b *http1Body) Close() error {
+	if b.conn != nil {
+		b.stop()
+		b.conn.close()
+	}
+	return nil
+}
+
+// tunnel is a connection that has switched protocols.
+type tunnel struct{ conn *instanceConn }
+
+func (t tunnel) Read(p []byte) (int, error)  { return t.conn.reader.Read(p) }
+func (t tunnel) Write(p []byte) (int, error) { return t.conn.tcp.Write(p) }
+func (t tunnel) CloseWrite() error           { return t.conn.tcp.CloseWrite() }
+func (t tunnel) Close() error                { return t.conn.tcp.Close() }
