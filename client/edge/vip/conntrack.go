@@ -1,0 +1,184 @@
+package vip
+
+import (
+	"encoding/binary"
+	"errors"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+
+	"github.com/mdlayher/netlink"
+	"golang.org/x/sys/unix"
+)
+
+// From linux/netfilter/nfnetlink_conntrack.h.
+const (
+	ctGet    = unix.NFNL_SUBSYS_CTNETLINK<<8 | 1
+	ctDelete = unix.NFNL_SUBSYS_CTNETLINK<<8 | 2
+
+	ctaOriginal, ctaReply                          = 1, 2
+	ctaIP, ctaProto                                = 1, 2
+	ctaSource4, ctaDestination4                    = 1, 2
+	ctaSource6, ctaDestination6                    = 3, 4
+	ctaProtocol, ctaSourcePort, ctaDestinationPort = 1, 2, 3
+)
+
+// Conntrack looks up the original destination of redirected traffic in the kernel's connection tracking table. It is
+// safe for concurrent use.
+type Conntrack struct {
+	mu   sync.Mutex // held from a request until its acknowledgment
+	conn *netlink.Conn
+}
+
+// OpenConntrack connects to the kernel. The caller must close the result.
+func OpenConntrack() (*Conntrack, error) {
+	conn, err := netlink.Dial(unix.NETLINK_NETFILTER, nil)
+	if err != nil {
+		return nil, err
+	}
+	return &Conntrack{conn: conn}, nil
+}
+
+// Close closes the connection to the kernel.
+func (c *Conntrack) Close() error { return c.conn.Close() }
+
+// TCPDestination returns the address that the client of conn connected to.
+func (c *Conntrack) TCPDestination(conn *net.TCPConn) (netip.AddrPort, error) {
+	local := conn.LocalAddr().(*net.TCPAddr).AddrPort()
+	if !local.Addr().Is4() {
+		return c.destination(tuple{unix.IPPROTO_TCP, local, conn.RemoteAddr().(*net.TCPAddr).AddrPort()})
+	}
+	// The socket option is faster than netlink. Package unix has no getter for a sockaddr_in, but this type fits one.
+	var option *unix.IPv6Mreq
+	raw, err := conn.SyscallConn()
+	if err != nil {
+		return netip.AddrPort{}, err
+	}
+	closed := raw.Control(func(fd uintptr) {
+		option, err = unix.GetsockoptIPv6Mreq(int(fd), unix.SOL_IP, unix.SO_ORIGINAL_DST)
+	})
+	if err := errors.Join(closed, err); err != nil {
+		return netip.AddrPort{}, err
+	}
+	return addrPort(option.Multiaddr[4:8], option.Multiaddr[2:4]), nil
+}
+
+// UDPDestination returns the address to which client sent a datagram that arrived at local.
+func (c *Conntrack) UDPDestination(client, local netip.AddrPort) (netip.AddrPort, error) {
+	return c.destination(tuple{unix.IPPROTO_UDP, local, client})
+}
+
+func (c *Conntrack) destination(reply tuple) (netip.AddrPort, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	// Many kernels mark the entry as part of a list but never end the list. The acknowledgment ends it instead.
+	entries, err := c.execute(ctGet, netlink.Acknowledge, reply.request(ctaReply))
+	if err == nil && len(entries) == 1 {
+		_, err = c.conn.Receive()
+	}
+	if err != nil {
+		return netip.AddrPort{}, err
+	}
+	return parseTuple(entries[0], ctaOriginal).destination, nil
+}
+
+func (c *Conntrack) execute(op netlink.HeaderType, flags netlink.HeaderFlags, body []byte) ([]netlink.Message, error) {
+	return c.conn.Execute(netlink.Message{Header: netlink.Header{Type: op, Flags: netlink.Request | flags}, Data: body})
+}
+
+// deleteStaleFlows deletes the entries that lead to the sockets of a previous process, or were made while the table was
+// missing. NAT rules only see the first packet of a flow, so a UDP client that keeps sending would never recover.
+func (b *Block) deleteStaleFlows(r Redirect) error {
+	c, err := OpenConntrack()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	entries, err := c.execute(ctGet, netlink.Dump, nfgenmsg(unix.AF_UNSPEC))
+	if err != nil {
+		return err
+	}
+	for _, entry := range entries {
+		original := parseTuple(entry, ctaOriginal)
+		if !b.Contains(original.destination.Addr()) || !b.stale(r, original, parseTuple(entry, ctaReply).source) {
+			continue
+		}
+		_, err := c.execute(ctDelete, netlink.Acknowledge, original.request(ctaOriginal))
+		if err != nil && !errors.Is(err, unix.ENOENT) {
+			return err
+		}
+	}
+	return nil
+}
+
+func (b *Block) stale(r Redirect, original tuple, socket netip.AddrPort) bool {
+	switch {
+	case original.protocol == unix.IPPROTO_TCP:
+		return socket == original.destination // A previous process may still be serving the redirected ones.
+	case original.protocol != unix.IPPROTO_UDP:
+		return false
+	case original.destination == netip.AddrPortFrom(b.DNS(), 53):
+		return socket != netip.AddrPortFrom(b.DNS(), r.DNS.UDP)
+	}
+	return socket != netip.AddrPortFrom(b.DNS(), r.Proxy.UDP) &&
+		socket != netip.AddrPortFrom(IPv6(b.DNS()), r.Proxy6.UDP)
+}
+
+// tuple identifies one direction of a flow.
+type tuple struct {
+	protocol            byte
+	source, destination netip.AddrPort
+}
+
+func nfgenmsg(family byte) []byte { return []byte{family, unix.NFNETLINK_V0, 0, 0} }
+
+func (t tuple) request(direction uint16) []byte {
+	var source, destination uint16 = ctaSource4, ctaDestination4
+	if t.source.Addr().Is6() {
+		source, destination = ctaSource6, ctaDestination6
+	}
+	fields := encode(nil, func(e *netlink.AttributeEncoder) {
+		e.Bytes(netlink.Nested|ctaIP, encode(nil, func(e *netlink.AttributeEncoder) {
+			e.Bytes(source, t.source.Addr().AsSlice())
+			e.Bytes(destination, t.destination.Addr().AsSlice())
+		}))
+		e.Bytes(netlink.Nested|ctaProto, encode(nil, func(e *netlink.AttributeEncoder) {
+			e.Uint8(ctaProtocol, t.protocol)
+			e.Bytes(ctaSourcePort, portBytes(t.source.Port()))
+			e.Bytes(ctaDestinationPort, portBytes(t.destination.Port()))
+		}))
+	})
+	return encode(nfgenmsg(family(t.source.Addr())), func(e *netlink.AttributeEncoder) {
+		e.Bytes(netlink.Nested|direction, fields)
+	})
+}
+
+// parseTuple returns the zero value for protocols without ports.
+func parseTuple(entry netlink.Message, direction uint16) tuple {
+	fields := attribute(entry.Data[len(nfgenmsg(0)):], direction)
+	ip, proto := attribute(fields, ctaIP), attribute(fields, ctaProto)
+	if attribute(proto, ctaSourcePort) == nil {
+		return tuple{}
+	}
+	return tuple{
+		protocol:    attribute(proto, ctaProtocol)[0],
+		source:      addrPort(attribute(ip, ctaSource4, ctaSource6), attribute(proto, ctaSourcePort)),
+		destination: addrPort(attribute(ip, ctaDestination4, ctaDestination6), attribute(proto, ctaDestinationPort)),
+	}
+}
+
+// attribute returns the first attribute that has one of the given types, or nil.
+func attribute(attributes []byte, types ...uint16) []byte {
+	for d, err := netlink.NewAttributeDecoder(attributes); err == nil && d.Next(); {
+		if slices.Contains(types, d.Type()) {
+			return d.Bytes()
+		}
+	}
+	return nil
+}
+
+func addrPort(ip, port []byte) netip.AddrPort {
+	addr, _ := netip.AddrFromSlice(ip)
+	return netip.AddrPortFrom(addr, binary.BigEndian.Uint16(port))
+}

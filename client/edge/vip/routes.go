@@ -1,0 +1,89 @@
+package vip
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/mdlayher/netlink"
+	"golang.org/x/sys/unix"
+)
+
+// loopbackIndex is the index of lo in every network namespace.
+const loopbackIndex = 1
+
+// AddRoutes makes the DNS address local, so that sockets can be bound to it. It does nothing if the routes exist.
+//
+// The rest of the block is routed to lo. That way, a host without a default route can reach the services, and no
+// packets leave the machine while the nftables table is missing.
+func (b *Block) AddRoutes() error {
+	if err := rtnetlink(unix.RTM_NEWROUTE, netlink.Create|netlink.Excl, b.routes(), unix.EEXIST); err != nil {
+		return fmt.Errorf("failed to add the routes for %s: %w", b.Prefix(), err)
+	}
+	return nil
+}
+
+// AddIPv6Address is the IPv6 counterpart of AddRoutes.
+func (b *Block) AddIPv6Address() error {
+	return rtnetlink(unix.RTM_NEWADDR, netlink.Create|netlink.Excl, [][]byte{b.address6()}, unix.EEXIST)
+}
+
+func (b *Block) deleteRoutes() error {
+	err := errors.Join(rtnetlink(unix.RTM_DELROUTE, 0, b.routes(), unix.ESRCH),
+		rtnetlink(unix.RTM_DELADDR, 0, [][]byte{b.address6()}, unix.EADDRNOTAVAIL, unix.EOPNOTSUPP, unix.ENXIO))
+	if err != nil {
+		return fmt.Errorf("failed to delete the routes for %s: %w", b.Prefix(), err)
+	}
+	return nil
+}
+
+// routes uses a local route instead of an interface address, which other programs might mistake for the machine's own.
+func (b *Block) routes() [][]byte {
+	route := func(to netip.Prefix, table, scope, kind byte) []byte {
+		rtmsg := [unix.SizeofRtMsg]byte{unix.AF_INET, byte(to.Bits()), 4: table, unix.RTPROT_STATIC, scope, kind}
+		return encode(rtmsg[:], func(e *netlink.AttributeEncoder) {
+			e.Bytes(unix.RTA_DST, to.Addr().AsSlice())
+			e.Bytes(unix.RTA_PREFSRC, b.DNS().AsSlice())
+			e.Uint32(unix.RTA_OIF, loopbackIndex)
+		})
+	}
+	return [][]byte{
+		route(netip.PrefixFrom(b.DNS(), 32), unix.RT_TABLE_LOCAL, unix.RT_SCOPE_HOST, unix.RTN_LOCAL),
+		route(b.Prefix(), unix.RT_TABLE_MAIN, unix.RT_SCOPE_LINK, unix.RTN_UNICAST),
+	}
+}
+
+// address6 describes an address on lo, because a local route isn't enough to bind an IPv6 socket.
+func (b *Block) address6() []byte {
+	ifaddrmsg := []byte{unix.AF_INET6, byte(b.prefix6().Bits()), unix.IFA_F_NODAD, unix.RT_SCOPE_HOST}
+	return encode(binary.NativeEndian.AppendUint32(ifaddrmsg, loopbackIndex), func(e *netlink.AttributeEncoder) {
+		e.Bytes(unix.IFA_LOCAL, IPv6(b.DNS()).AsSlice())
+	})
+}
+
+// rtnetlink sends one request for each body.
+func rtnetlink(kind netlink.HeaderType, flags netlink.HeaderFlags, bodies [][]byte, ignore ...error) error {
+	conn, err := netlink.Dial(unix.NETLINK_ROUTE, nil)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	header := netlink.Header{Type: kind, Flags: netlink.Request | netlink.Acknowledge | flags}
+	for _, body := range bodies {
+		_, err := conn.Execute(netlink.Message{Header: header, Data: body})
+		if err != nil && !slices.ContainsFunc(ignore, func(e error) bool { return errors.Is(err, e) }) {
+			return err
+		}
+	}
+	return nil
+}
+
+// encode appends netlink attributes to header.
+func encode(header []byte, attributes func(*netlink.AttributeEncoder)) []byte {
+	e := netlink.NewAttributeEncoder()
+	attributes(e)
+	encoded, _ := e.Encode() // It only fails for attributes over 64 KiB.
+	return append(header, encoded...)
+}
