@@ -1,0 +1,142 @@
+package dns
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/miekg/dns"
+)
+
+// retryInterval is how long to wait for a name server before also asking the next one.
+const retryInterval = time.Second
+
+// question is everything that is sent upstream. The client's EDNS options are left out, so that one container can't
+// influence the answers that others get from the cache.
+type question struct {
+	name             string // in lower case
+	kind             uint16
+	dnssec           bool
+	checkingDisabled bool
+}
+
+func (s *Server) forward(client netip.Addr, query, reply *dns.Msg) int {
+	edns := query.IsEdns0()
+	q := question{name: strings.ToLower(query.Question[0].Name), kind: query.Question[0].Qtype,
+		dnssec: edns != nil && edns.Do(), checkingDisabled: query.CheckingDisabled}
+	f := s.upstreams.current()
+	answer := f.cache.get(q)
+	if answer == nil {
+		done, ok := s.limits.startForward(client)
+		if !ok {
+			return dns.RcodeServerFailure
+		}
+		defer done()
+		if answer = f.resolve(q); answer == nil {
+			return dns.RcodeServerFailure
+		}
+		f.cache.put(q, answer)
+	}
+	reply.Answer, reply.Ns, reply.Extra = answer.Answer, answer.Ns, answer.Extra
+	reply.AuthenticatedData = answer.AuthenticatedData && (q.dnssec || query.AuthenticatedData)
+	return answer.Rcode
+}
+
+// forwarder resolves external names.
+type forwarder struct {
+	servers  []string
+	cache    *cache
+	fallback atomic.Pointer[fallback]
+}
+
+// fallback is the server to ask first while those before it are down. It expires because the order can matter: the
+// first server may know private names that the others don't.
+type fallback struct {
+	server int
+	until  time.Time
+}
+
+const fallbackTime = 10 * time.Second
+
+func newForwarder(servers []string) *forwarder {
+	return &forwarder{servers: servers, cache: newCache()}
+}
+
+// resolve returns the first usable answer, or nil if none arrives within queryTimeout.
+func (f *forwarder) resolve(q question) *dns.Msg {
+	type result struct {
+		server int
+		answer *dns.Msg
+	}
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	ctx, cancel := context.WithTimeout(context.Background(), queryTimeout)
+	defer cancel()
+	first := 0
+	if fallback := f.fallback.Load(); fallback != nil && time.Now().Before(fallback.until) {
+		first = fallback.server
+	}
+	attempts := max(2, len(f.servers)) // A single server is asked twice, in case a packet was lost.
+	results := make(chan result, attempts)
+	for started, failed := 0, 0; failed < attempts; {
+		if started < attempts {
+			server := (first + started) % len(f.servers)
+			started++
+			wg.Go(func() { results <- result{server, ask(ctx, f.servers[server], q)} })
+		}
+		select {
+		case <-time.After(retryInterval):
+		case r := <-results:
+			if r.answer == nil {
+				failed++
+				continue
+			}
+			if r.server != first && failed == 0 {
+				f.fallback.Store(&fallback{r.server, time.Now().Add(fallbackTime)})
+			}
+			return r.answer
+		}
+	}
+	return nil
+}
+
+// ask returns one server's complete answer without its EDNS record, or nil.
+func ask(ctx context.Context, server string, q question) *dns.Msg {
+	query := new(dns.Msg).SetQuestion(q.name, q.kind).SetEdns0(maxUDPSize, q.dnssec)
+	query.CheckingDisabled = q.checkingDisabled
+	query.AuthenticatedData = true
+	answer, err := exchange(ctx, "udp", server, query)
+	if err == nil && answer.Rcode == dns.RcodeFormatError { // The server doesn't know EDNS (RFC 6891, section 7).
+		query.Extra = nil
+		answer, err = exchange(ctx, "udp", server, query)
+	}
+	if answer != nil && (answer.Truncated || err != nil) { // Some servers ignore the size limit.
+		answer, err = exchange(ctx, "tcp", server, query)
+	}
+	if err != nil || answer.Rcode != dns.RcodeSuccess && answer.Rcode != dns.RcodeNameError {
+		return nil
+	}
+	if asked := answer.Question; len(asked) != 1 || asked[0].Qtype != q.kind ||
+		!strings.EqualFold(asked[0].Name, q.name) {
+		return nil
+	}
+	answer.Extra = slices.DeleteFunc(answer.Extra, func(r dns.RR) bool { return r.Header().Rrtype == dns.TypeOPT })
+	return answer
+}
+
+// exchange uses a new socket for each query, because a random port makes answers harder to forge (RFC 5452).
+func exchange(ctx context.Context, network, server string, query *dns.Msg) (*dns.Msg, error) {
+	client := dns.Client{Net: network, Timeout: queryTimeout}
+	conn, err := client.DialContext(ctx, server)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	answer, _, err := client.ExchangeWithConnContext(ctx, query, conn)
+	return answer, err
+}

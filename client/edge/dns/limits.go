@@ -1,0 +1,77 @@
+package dns
+
+import (
+	"context"
+	"net/netip"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/golang-lru/simplelru"
+	"golang.org/x/sync/semaphore"
+	"golang.org/x/time/rate"
+)
+
+const (
+	// Each new name is a question to the servers. A node asks at most 100 in any second, including the burst.
+	nodeNameRate, nodeNameBurst     = 80, 20
+	clientNameRate, clientNameBurst = 20, 40
+	// Each forwarded query holds sockets until it is answered.
+	nodeForwards, clientForwards = 1024, 256
+	// maxClients is the number of containers that fit on a Linux bridge.
+	maxClients = 1024
+)
+
+// limits keeps one container from using up what all of them share. Known names and cached answers are not limited.
+type limits struct {
+	node    quota
+	logging rate.Sometimes
+
+	mu      sync.Mutex
+	clients *simplelru.LRU // netip.Addr -> quota
+}
+
+type quota struct {
+	names    *rate.Limiter
+	forwards *semaphore.Weighted
+}
+
+func newLimits() *limits {
+	clients, _ := simplelru.NewLRU(maxClients, nil) // It only fails if the size isn't positive.
+	return &limits{clients: clients, logging: rate.Sometimes{Interval: time.Minute},
+		node: quota{rate.NewLimiter(nodeNameRate, nodeNameBurst), semaphore.NewWeighted(nodeForwards)}}
+}
+
+func (l *limits) of(client netip.Addr) quota {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	q, ok := l.clients.Get(client)
+	if !ok {
+		q = quota{rate.NewLimiter(clientNameRate, clientNameBurst), semaphore.NewWeighted(clientForwards)}
+		l.clients.Add(client, q)
+	}
+	return q.(quota)
+}
+
+// waitForNewName fails immediately if the client's turn would come after the deadline of ctx.
+func (l *limits) waitForNewName(ctx context.Context, client netip.Addr) error {
+	if err := l.of(client).names.Wait(ctx); err != nil {
+		return err
+	}
+	return l.node.names.Wait(ctx)
+}
+
+// startForward admits a forwarded query. If it succeeds, the caller must call done.
+func (l *limits) startForward(client netip.Addr) (done func(), ok bool) {
+	own := l.of(client).forwards
+	if !own.TryAcquire(1) {
+		return nil, false
+	}
+	if !l.node.forwards.TryAcquire(1) {
+		own.Release(1)
+		return nil, false
+	}
+	return func() {
+		l.node.forwards.Release(1)
+		own.Release(1)
+	}, true
+}

@@ -1,0 +1,88 @@
+package dns
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"cube/api"
+)
+
+const (
+	resolvConf = "/etc/resolv.conf"
+	// reloadInterval is how long it can take to notice that DHCP or a VPN has changed the name servers.
+	reloadInterval = time.Second
+	// maxSearchLength is the room for domains in a line of 255 bytes. musl ignores longer lines entirely.
+	maxSearchLength = 255 - len("search \n")
+)
+
+// SearchList returns the search domains for a job's containers: the job, its namespace, and as many of the node's own
+// domains as fit. It never contains another namespace.
+func SearchList(job string) []string { return searchList(job, resolvConf) }
+
+func searchList(job, path string) []string {
+	own := api.JobDomain(job) + "." + api.Zone
+	_, namespace, _ := strings.Cut(own, ".")
+	list := []string{own, namespace}
+	node, err := dns.ClientConfigFromFile(path)
+	if err != nil {
+		return list
+	}
+	for _, domain := range node.Search {
+		domain = strings.TrimSuffix(domain, ".")
+		fits := len(strings.Join(list, " ")+" "+domain) <= maxSearchLength
+		if domain != "" && fits && !dns.IsSubDomain(zone, domain+".") {
+			list = append(list, domain)
+		}
+	}
+	return list
+}
+
+// Options returns the resolver options for containers. With them, a name that contains a dot is first tried as it is.
+func Options() []string { return []string{"ndots:1"} }
+
+// upstreams tracks the name servers in the node's resolv.conf.
+type upstreams struct {
+	path string
+	ours func(netip.Addr) bool
+
+	mu        sync.Mutex // guards the fields below
+	readAt    time.Time
+	forwarder *forwarder
+}
+
+// current returns the forwarder for the current name servers. When they change, their cached answers are dropped.
+func (u *upstreams) current() *forwarder {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if time.Since(u.readAt) < reloadInterval {
+		return u.forwarder
+	}
+	u.readAt = time.Now()
+	switch servers := u.read(); {
+	case len(servers) == 0 && u.forwarder == nil:
+		u.forwarder = newForwarder([]string{"127.0.0.1:53"}) // the default in resolv.conf(5)
+	case len(servers) == 0: // The file is probably being rewritten.
+	case u.forwarder == nil || !slices.Equal(servers, u.forwarder.servers):
+		u.forwarder = newForwarder(servers)
+	}
+	return u.forwarder
+}
+
+func (u *upstreams) read() (servers []string) {
+	config, err := dns.ClientConfigFromFile(u.path)
+	if err != nil {
+		return nil
+	}
+	for _, server := range config.Servers {
+		// The node may list this server too, so that its own programs can use the names.
+		if addr, err := netip.ParseAddr(server); err == nil && !u.ours(addr) {
+			servers = append(servers, netip.AddrPortFrom(addr, 53).String())
+		}
+	}
+	return servers
+}

@@ -1,0 +1,110 @@
+// Package dns is the DNS server for a node's containers. It answers for the names of services, and forwards all other
+// queries to the node's own name servers.
+package dns
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"net/netip"
+	"strings"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/miekg/dns"
+	"golang.org/x/sync/errgroup"
+
+	"cube/client/edge/table"
+)
+
+// maxUDPSize avoids fragmentation on almost all networks (DNS Flag Day 2020).
+const maxUDPSize = 1232
+
+// Addresses maps names to service addresses and back. See vip.Addresses.
+type Addresses interface {
+	Address(name string) (netip.Addr, error)
+	Name(netip.Addr) string
+	Contains(netip.Addr) bool
+}
+
+// Config configures a Server.
+type Config struct {
+	Table      *table.Table
+	Addresses  Addresses
+	IPv6       func() bool // reports whether services are reachable over IPv6
+	ResolvConf string      // defaults to /etc/resolv.conf
+	Logger     hclog.Logger
+}
+
+// Server answers DNS queries. It serves everyone who can reach its sockets.
+type Server struct {
+	config    Config
+	limits    *limits
+	upstreams *upstreams
+}
+
+// New returns a server with an empty cache.
+func New(c Config) *Server {
+	return &Server{config: c, limits: newLimits(),
+		upstreams: &upstreams{path: cmp.Or(c.ResolvConf, resolvConf), ours: c.Addresses.Contains}}
+}
+
+// Serve answers queries until ctx is done or a socket fails. It then finishes the queries that it has already read, and
+// closes both sockets.
+func (s *Server) Serve(ctx context.Context, udp net.PacketConn, tcp net.Listener) error {
+	group, ctx := errgroup.WithContext(ctx)
+	for _, server := range []*dns.Server{{PacketConn: udp, UDPSize: maxUDPSize}, {Listener: tcp}} {
+		server.Handler = dns.HandlerFunc(s.handle)
+		server.NotifyStartedFunc = func() { // Shutdown has no effect before this point.
+			group.Go(func() error {
+				<-ctx.Done()
+				return server.Shutdown()
+			})
+		}
+		group.Go(server.ActivateAndServe)
+	}
+	return group.Wait()
+}
+
+func (s *Server) handle(w dns.ResponseWriter, query *dns.Msg) {
+	client := w.RemoteAddr().(interface{ AddrPort() netip.AddrPort }).AddrPort().Addr().Unmap()
+	reply := new(dns.Msg).SetReply(query)
+	reply.RecursionAvailable = true
+	reply.Rcode = s.answer(client, query, reply)
+	size := dns.MinMsgSize
+	if edns := query.IsEdns0(); edns != nil {
+		size = min(int(edns.UDPSize()), maxUDPSize)
+		reply.SetEdns0(maxUDPSize, edns.Do())
+	}
+	if _, tcp := w.RemoteAddr().(*net.TCPAddr); tcp {
+		size = dns.MaxMsgSize
+	}
+	reply.Truncate(size)
+	_ = w.WriteMsg(reply) // The client retries.
+}
+
+// answer adds records to reply and returns the response code.
+func (s *Server) answer(client netip.Addr, query, reply *dns.Msg) int {
+	if len(query.Question) != 1 {
+		return dns.RcodeFormatError
+	}
+	q := query.Question[0]
+	name := strings.ToLower(q.Name)
+	switch edns := query.IsEdns0(); {
+	case edns != nil && edns.Version() != 0:
+		return dns.RcodeBadVers
+	case query.Opcode != dns.OpcodeQuery:
+		return dns.RcodeNotImplemented
+	case q.Qclass != dns.ClassINET, q.Qtype == dns.TypeAXFR, q.Qtype == dns.TypeIXFR:
+		return dns.RcodeRefused
+	case name == zone || strings.HasSuffix(name, "."+zone):
+		return authoritative(reply, zone, s.answerInZone(client, name, reply))
+	case dns.CountLabel(name) == 1 && (q.Qtype == dns.TypeA || q.Qtype == dns.TypeAAAA):
+		// Resolvers try the bare name after the search list. Answering it would lead every namespace to the default
+		// one.
+		return dns.RcodeNameError
+	}
+	if addr := parseReverseName(name); s.config.Addresses.Contains(addr) {
+		return authoritative(reply, name, s.answerReverse(addr, reply))
+	}
+	return s.forward(client, query, reply)
+}

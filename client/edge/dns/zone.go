@@ -1,0 +1,174 @@
+package dns
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"cube/api"
+	"cube/client/edge/table"
+	"cube/client/edge/vip"
+)
+
+const (
+	zone = api.Zone + "."
+
+	// TTLs, in seconds.
+	addressTTL  = 60 // the address of a name doesn't change
+	srvTTL      = 5  // the list of instances does
+	negativeTTL = 1  // the job may be submitted at any moment
+
+	// queryTimeout is shorter than the 5 seconds after which resolvers give up.
+	queryTimeout = 4 * time.Second
+)
+
+// authoritative completes a reply for one of our own names. Resolvers only cache an empty reply if it has an SOA
+// record.
+func authoritative(reply *dns.Msg, apex string, rcode int) int {
+	reply.Authoritative = rcode != dns.RcodeServerFailure
+	if reply.Authoritative && len(reply.Answer) == 0 {
+		reply.Ns = []dns.RR{soa(apex)}
+	}
+	return rcode
+}
+
+func soa(apex string) dns.RR {
+	return &dns.SOA{Hdr: header(dns.Question{Name: apex, Qtype: dns.TypeSOA}, negativeTTL), Ns: "ns." + zone,
+		Mbox: "hostmaster." + zone, Serial: 1, Refresh: 3600, Retry: 600, Expire: 86400, Minttl: negativeTTL}
+}
+
+func header(q dns.Question, ttl uint32) dns.RR_Header {
+	return dns.RR_Header{Name: q.Name, Rrtype: q.Qtype, Class: dns.ClassINET, Ttl: ttl}
+}
+
+func (s *Server) answerInZone(client netip.Addr, name string, reply *dns.Msg) int {
+	q := reply.Question[0]
+	if name == zone {
+		if q.Qtype == dns.TypeSOA {
+			reply.Answer = []dns.RR{soa(zone)}
+		}
+		return dns.RcodeSuccess
+	}
+	name = strings.TrimSuffix(name, "."+zone)
+	var port, protocol string
+	if strings.HasPrefix(name, "_") {
+		port, name, _ = strings.Cut(name, ".")
+		protocol, name, _ = strings.Cut(name, ".")
+	}
+	service, err := s.lookup(client, name)
+	switch {
+	case errors.Is(err, table.ErrNotFound):
+		return dns.RcodeNameError
+	case err != nil:
+		return dns.RcodeServerFailure
+	case port != "":
+		return answerSRV(service.Spec(), port[1:], protocol, reply)
+	case q.Qtype == dns.TypeA, q.Qtype == dns.TypeAAAA && s.config.IPv6():
+		return s.answerAddress(name, reply)
+	}
+	return dns.RcodeSuccess
+}
+
+func (s *Server) lookup(client netip.Addr, name string) (*table.Service, error) {
+	known := s.config.Table.Known(name)
+	if !known && !wellFormed(name) {
+		return nil, table.ErrNotFound
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), queryTimeout)
+	defer cancel()
+	if !known {
+		if err := s.limits.waitForNewName(ctx, client); err != nil {
+			return nil, err
+		}
+	}
+	return s.config.Table.Lookup(ctx, name)
+}
+
+// wellFormed reports whether name has the form [[SLOT.]TASK.]JOB[.NAMESPACE.ns]. This keeps most of the names that
+// resolvers build from the search list, such as www.example.com.cube.internal, away from the servers.
+func wellFormed(name string) bool {
+	labels := strings.Split(name, ".")
+	if slices.ContainsFunc(labels, func(label string) bool { return api.CheckName(label) != nil }) {
+		return false
+	}
+	n := len(labels)
+	if labels[n-1] == "ns" {
+		n -= 2
+	}
+	return n == 1 || n == 2 || n == 3 && strings.Trim(labels[0], "0123456789") == ""
+}
+
+func (s *Server) answerAddress(name string, reply *dns.Msg) int {
+	addr, err := s.config.Addresses.Address(name)
+	if err != nil {
+		s.limits.logging.Do(func() { s.config.Logger.Error("failed to answer a DNS query", "error", err) })
+		return dns.RcodeServerFailure
+	}
+	if q := reply.Question[0]; q.Qtype == dns.TypeA {
+		reply.Answer = []dns.RR{&dns.A{Hdr: header(q, addressTTL), A: addr.AsSlice()}}
+	} else {
+		reply.Answer = []dns.RR{&dns.AAAA{Hdr: header(q, addressTTL), AAAA: vip.IPv6(addr).AsSlice()}}
+	}
+	return dns.RcodeSuccess
+}
+
+// answerSRV lists the slots that have a healthy instance.
+func answerSRV(service *api.Service, label, protocol string, reply *dns.Msg) int {
+	i := slices.IndexFunc(service.Ports, func(p api.ServicePort) bool {
+		return strings.EqualFold(p.Label, label) && (p.UDP && protocol == "_udp" || !p.UDP && protocol == "_tcp")
+	})
+	if i < 0 || service.Ports[i].At == 0 {
+		return dns.RcodeNameError
+	}
+	q := reply.Question[0]
+	if q.Qtype != dns.TypeSRV {
+		return dns.RcodeSuccess
+	}
+	var slots []uint32
+	for _, e := range service.Endpoints {
+		if e.State != api.EndpointUnhealthy {
+			slots = append(slots, e.Slot)
+		}
+	}
+	slices.Sort(slots)
+	for _, slot := range slices.Compact(slots) { // A slot can have two instances during an update.
+		reply.Answer = append(reply.Answer, &dns.SRV{Hdr: header(q, srvTTL), Weight: 1, Port: service.Ports[i].At,
+			Target: fmt.Sprintf("%d.%s.%s", slot, api.ServiceName(service.Job, service.Task), zone)})
+	}
+	return dns.RcodeSuccess
+}
+
+func (s *Server) answerReverse(addr netip.Addr, reply *dns.Msg) int {
+	name := s.config.Addresses.Name(addr)
+	if name == "" {
+		return dns.RcodeNameError
+	}
+	if q := reply.Question[0]; q.Qtype == dns.TypePTR {
+		reply.Answer = []dns.RR{&dns.PTR{Hdr: header(q, addressTTL), Ptr: name + "." + zone}}
+	}
+	return dns.RcodeSuccess
+}
+
+// parseReverseName returns the address that a name in in-addr.arpa or ip6.arpa stands for, or the zero value.
+func parseReverseName(name string) (addr netip.Addr) {
+	reverse := func(name, separator string) string {
+		labels := strings.Split(name, ".")
+		slices.Reverse(labels)
+		return strings.Join(labels, separator)
+	}
+	if octets, ok := strings.CutSuffix(name, ".in-addr.arpa."); ok {
+		addr, _ = netip.ParseAddr(reverse(octets, "."))
+	} else if nibbles, ok := strings.CutSuffix(name, ".ip6.arpa."); ok {
+		if raw, err := hex.DecodeString(reverse(nibbles, "")); err == nil && len(raw) == 16 {
+			addr = netip.AddrFrom16([16]byte(raw))
+		}
+	}
+	return addr
+}
