@@ -46,6 +46,10 @@ internal/atomicfile
 client/memfile             api
 client/edge/table          api internal/signal
 client/edge/web            api client/edge/table
+client/edge/dns            api client/edge/table client/edge/vip
+client/edge/stream         api client/edge/table internal/signal
+client/edge/vip            internal/atomicfile
+client/edge                client/edge/dns client/edge/stream client/edge/table client/edge/vip internal/signal
 client                     api api/attach api/wording client/check client/device client/driver client/memfile
                            client/migrate internal/atomicfile internal/signal
 internal/session           api

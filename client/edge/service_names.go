@@ -1,0 +1,163 @@
+package edge
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"cube/client/edge/dns"
+	"cube/client/edge/stream"
+	"cube/client/edge/table"
+	"cube/client/edge/vip"
+	"cube/internal/signal"
+)
+
+const (
+	defaultBridge = "docker0"
+	// repairInterval is short enough that a resolver's retry succeeds after a firewall has flushed the rules.
+	repairInterval = time.Second
+)
+
+type namesConfig struct {
+	Block   *vip.Block
+	Table   *table.Table
+	Streams *stream.Proxy
+	Sockets stream.Sockets
+	Logger  hclog.Logger
+	Bridge  func() string // the containers' network interface; nil or "" means defaultBridge
+}
+
+// serviceNames makes services reachable by name. It connects the DNS server, the proxy and the kernel's rules.
+type serviceNames struct {
+	namesConfig
+	// These stay open until the process exits, because accepted connections still need them after run has returned.
+	destinations struct {
+		*vip.Addresses
+		*vip.Conntrack
+	}
+	dns, proxy, proxy6 socketPair
+	installed          vip.Redirect
+	ipv6               atomic.Bool // the rules for IPv6 are installed
+}
+
+type socketPair struct {
+	udp   net.PacketConn
+	tcp   net.Listener
+	ports vip.Ports
+}
+
+// listenNames opens the sockets and redirects the block's traffic to them. The caller must call run.
+func listenNames(c namesConfig) (*serviceNames, error) {
+	n := &serviceNames{namesConfig: c}
+	var err error
+	if n.destinations.Addresses, err = c.Block.OpenAddresses(); err != nil {
+		return nil, err
+	}
+	if n.destinations.Conntrack, err = vip.OpenConntrack(); err != nil {
+		_ = n.destinations.Addresses.Close()
+		return nil, err
+	}
+	if err := n.reconcile(); err != nil {
+		for _, pair := range []socketPair{n.dns, n.proxy, n.proxy6} {
+			if pair.tcp != nil {
+				_ = pair.tcp.Close()
+				_ = pair.udp.Close()
+			}
+		}
+		_ = n.destinations.Addresses.Close()
+		_ = n.destinations.Conntrack.Close()
+		return nil, err
+	}
+	return n, nil
+}
+
+// run serves until ctx is done. It leaves the rules in place for the next process.
+func (n *serviceNames) run(ctx context.Context) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	server := dns.New(dns.Config{Table: n.Table, Addresses: n.destinations, IPv6: n.ipv6.Load, Logger: n.Logger})
+	wg.Go(func() {
+		if err := server.Serve(ctx, n.dns.udp, n.Streams.Limit(n.dns.tcp)); err != nil {
+			n.Logger.Error("DNS server failed", "error", err)
+		}
+	})
+	serve := func(s socketPair) { wg.Go(func() { n.Streams.ServeNames(ctx, n.destinations, s.udp, s.tcp) }) }
+	serve(n.proxy)
+	serve6 := sync.OnceFunc(func() { serve(n.proxy6) })
+	for failing := false; ; {
+		if n.proxy6.tcp != nil {
+			serve6()
+		}
+		if signal.Pause(ctx, repairInterval); ctx.Err() != nil {
+			return
+		}
+		err := n.reconcile()
+		if err != nil && !failing {
+			n.Logger.Error("service names may not work, retrying", "error", err)
+		}
+		failing = err != nil
+	}
+}
+
+// reconcile creates whichever routes, sockets and rules are missing.
+func (n *serviceNames) reconcile() error {
+	bridge := defaultBridge
+	if n.Bridge != nil {
+		bridge = cmp.Or(n.Bridge(), bridge)
+	}
+	if err := n.Block.AddRoutes(); err != nil {
+		return err
+	}
+	local := n.Block.DNS()
+	if err := cmp.Or(n.listen(&n.dns, "dns", local), n.listen(&n.proxy, "names", local)); err != nil {
+		return err
+	}
+	want := vip.Redirect{Bridge: bridge, DNS: n.dns.ports, Proxy: n.proxy.ports}
+	// If IPv6 can't be set up, there are no AAAA records and containers use IPv4.
+	if vip.HasIPv6(bridge) && n.Block.AddIPv6Address() == nil && n.listen(&n.proxy6, "names", vip.IPv6(local)) == nil {
+		want.Proxy6 = n.proxy6.ports
+	}
+	if want == n.installed {
+		if n.Block.Installed(want) {
+			return nil
+		}
+		n.Logger.Warn("another program changed the nftables rules for service names, restoring them")
+	}
+	n.installed = vip.Redirect{}
+	if err := n.Block.Install(want); err != nil {
+		return err
+	}
+	n.installed = want
+	n.ipv6.Store(want.Proxy6 != vip.Ports{})
+	return nil
+}
+
+// listen opens a pair of sockets unless it is already open. The kernel chooses the ports, so they never conflict with
+// another program's.
+func (n *serviceNames) listen(pair *socketPair, name string, addr netip.Addr) error {
+	if pair.tcp != nil {
+		return nil
+	}
+	name += "/" + addr.String()
+	address := netip.AddrPortFrom(addr, 0).String()
+	udp, err := n.Sockets.ListenPacket(name+"/udp", "udp", address)
+	if err != nil {
+		return err
+	}
+	tcp, err := n.Sockets.Listen(name+"/tcp", "tcp", address)
+	if err != nil {
+		_ = udp.Close()
+		return err
+	}
+	*pair = socketPair{udp, tcp, vip.Ports{
+		TCP: uint16(tcp.Addr().(*net.TCPAddr).Port),
+		UDP: uint16(udp.LocalAddr().(*net.UDPAddr).Port),
+	}}
+	return nil
+}

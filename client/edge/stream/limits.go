@@ -1,0 +1,105 @@
+package stream
+
+import (
+	"errors"
+	"net"
+	"net/netip"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"golang.org/x/sys/unix"
+	"golang.org/x/time/rate"
+)
+
+// maxConnections limits the memory for one kind of traffic to about 750 MB.
+const maxConnections = 1 << 16
+
+var errTooManyConnections = errors.New("too many connections")
+
+// connectionLimit leaves more than a third of the process's file descriptors for HTTP and DNS. A TCP connection needs
+// two, and a UDP flow needs one.
+func connectionLimit() int {
+	files := unix.Rlimit{Cur: 1024}
+	_ = unix.Getrlimit(unix.RLIMIT_NOFILE, &files)
+	return int(min(files.Cur/8, maxConnections))
+}
+
+// limit counts open connections. One client can have a quarter of them.
+type limit struct {
+	max     int
+	logger  hclog.Logger
+	logging rate.Sometimes
+
+	mu       sync.Mutex // guards the fields below
+	total    int
+	byClient map[netip.Addr]int
+}
+
+func newLimit(n int, logger hclog.Logger) *limit {
+	return &limit{max: n, logger: logger, logging: rate.Sometimes{Interval: time.Minute},
+		byClient: map[netip.Addr]int{}}
+}
+
+// acquire counts a connection until release is called.
+func (l *limit) acquire(client netip.Addr) (release func(), err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.total >= l.max || l.byClient[client] >= l.max/4 {
+		l.logging.Do(func() {
+			l.logger.Warn("too many connections, refusing new ones", "client", client, "from_client",
+				l.byClient[client],
+				"total", l.total)
+		})
+		return nil, errTooManyConnections
+	}
+	l.total++
+	l.byClient[client]++
+	return func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.total--
+		if l.byClient[client]--; l.byClient[client] == 0 {
+			delete(l.byClient, client)
+		}
+	}, nil
+}
+
+// subscriber returns the address under which an outside client is counted. With IPv6, everyone has at least a /64.
+func subscriber(client netip.Addr) netip.Addr {
+	if client.Is4() {
+		return client
+	}
+	return netip.PrefixFrom(client, 64).Masked().Addr()
+}
+
+// Limit makes the connections of l count toward the limits for this node's containers.
+func (p *Proxy) Limit(l net.Listener) net.Listener { return limitedListener{l, p.internalTCP} }
+
+type limitedListener struct {
+	net.Listener
+	limit *limit
+}
+
+func (l limitedListener) Accept() (net.Conn, error) {
+	for {
+		conn, err := l.Listener.Accept()
+		if err != nil {
+			return nil, err
+		}
+		if release, err := l.limit.acquire(ipOf(conn.RemoteAddr())); err == nil {
+			return &limitedConn{conn, sync.OnceFunc(release)}, nil
+		}
+		_ = conn.Close()
+	}
+}
+
+type limitedConn struct {
+	net.Conn
+	release func()
+}
+
+func (c *limitedConn) Close() error {
+	c.release()
+	return c.Conn.Close()
+}

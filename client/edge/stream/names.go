@@ -1,0 +1,43 @@
+package stream
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"sync"
+)
+
+// Destinations tells which service the sender of redirected traffic wanted. See vip.Conntrack and vip.Addresses.
+type Destinations interface {
+	TCPDestination(*net.TCPConn) (netip.AddrPort, error)
+	UDPDestination(client, local netip.AddrPort) (netip.AddrPort, error)
+	Name(netip.Addr) string
+}
+
+// ServeNames forwards the traffic that the kernel redirects from service addresses to tcp and udp. When ctx is done, it
+// closes both sockets and returns. Open TCP connections continue until Shutdown.
+func (p *Proxy) ServeNames(ctx context.Context, d Destinations, udp net.PacketConn, tcp net.Listener) {
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		p.accept(tcp, func(c *connection) error {
+			if err := c.count(p.internalTCP, ipOf(c.client.RemoteAddr())); err != nil {
+				return err
+			}
+			to, err := d.TCPDestination(c.client)
+			if err != nil {
+				return err
+			}
+			return c.dial(target{service: d.Name(to.Addr()), at: to.Port()})
+		})
+	})
+	u := &udpProxy{Proxy: p, conn: udp.(*net.UDPConn), admit: p.internalUDP.acquire}
+	u.route = func(client netip.AddrPort) (target, error) {
+		to, err := d.UDPDestination(client, udp.LocalAddr().(*net.UDPAddr).AddrPort())
+		return target{service: d.Name(to.Addr()), at: to.Port(), udp: true}, err
+	}
+	wg.Go(u.serve)
+	<-ctx.Done()
+	_ = tcp.Close()
+	_ = udp.Close()
+	wg.Wait()
+}

@@ -1,0 +1,109 @@
+// Package stream forwards TCP connections and UDP datagrams to the instances of a service. They come either from this
+// node's containers, through a service address, or from outside the cluster, through an exposed port.
+package stream
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"cube/client/edge/table"
+	"cube/internal/signal"
+)
+
+const (
+	// holdTime is how long a client waits for a healthy instance. It covers a quick restart.
+	holdTime = 5 * time.Second
+	// errorPause keeps a loop from spinning while the process is out of file descriptors or memory.
+	errorPause = 50 * time.Millisecond
+)
+
+var errNoPort = errors.New("the service has no such port")
+
+// Sockets opens listening sockets. If a previous process handed over a socket with the same name, it returns that one.
+// The results must be of type *net.TCPListener and *net.UDPConn.
+type Sockets interface {
+	Listen(name, network, address string) (net.Listener, error)
+	ListenPacket(name, network, address string) (net.PacketConn, error)
+}
+
+// Config configures a Proxy.
+type Config struct {
+	Table  *table.Table
+	Logger hclog.Logger
+}
+
+// Proxy forwards traffic for any number of sockets. It is safe for concurrent use.
+type Proxy struct {
+	config  Config
+	buffers sync.Pool // of *buffer
+	// The limits are separate so that a flood from outside, or of forged datagrams, can't block the rest.
+	internalTCP, internalUDP, exposedTCP, exposedUDP *limit
+
+	aborted context.Context // canceled when Shutdown stops waiting
+	abort   context.CancelFunc
+	running sync.WaitGroup // accept loops and their connections
+
+	mu                sync.Mutex // guards the fields below, and orders running.Add before running.Wait
+	shuttingDown      bool
+	portErrors        map[string]string
+	portErrorsChanged signal.Broadcast
+}
+
+// New returns a proxy. The caller must call Shutdown.
+func New(c Config) *Proxy {
+	n := connectionLimit()
+	p := &Proxy{
+		config:      c,
+		buffers:     sync.Pool{New: func() any { return new(buffer) }},
+		internalTCP: newLimit(n, c.Logger),
+		internalUDP: newLimit(n/2, c.Logger),
+		exposedTCP:  newLimit(n, c.Logger),
+		exposedUDP:  newLimit(n/2, c.Logger),
+	}
+	p.aborted, p.abort = context.WithCancel(context.Background())
+	return p
+}
+
+// Shutdown waits for the open TCP connections to end. If ctx is done first, it resets them and returns the error of
+// ctx. The contexts passed to Expose and ServeNames must already be canceled.
+func (p *Proxy) Shutdown(ctx context.Context) error {
+	p.mu.Lock()
+	p.shuttingDown = true
+	p.mu.Unlock()
+	defer p.abort()
+	stop := context.AfterFunc(ctx, p.abort)
+	p.running.Wait()
+	if !stop() {
+		return ctx.Err()
+	}
+	return nil
+}
+
+// accept calls open for each connection until l is closed, and relays the data unless open fails.
+func (p *Proxy) accept(l net.Listener, open func(*connection) error) {
+	p.mu.Lock()
+	if p.shuttingDown {
+		p.mu.Unlock()
+		return
+	}
+	p.running.Add(1)
+	p.mu.Unlock()
+	defer p.running.Done()
+	for {
+		conn, err := l.Accept()
+		switch {
+		case err == nil:
+			c := &connection{proxy: p, client: conn.(*net.TCPConn)}
+			p.running.Go(func() { c.start(open) })
+		case errors.Is(err, net.ErrClosed):
+			return
+		default:
+			time.Sleep(errorPause)
+		}
+	}
+}

@@ -1,0 +1,58 @@
+package stream
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"cube/api"
+	"cube/client/edge/table"
+)
+
+// target is a port of a service. Containers choose it by number, and exposed ports by label.
+type target struct {
+	service string
+	at      uint16
+	label   string
+	udp     bool
+}
+
+func (t target) matches(port api.ServicePort) bool {
+	return port.UDP == t.udp && (port.Label == t.label || t.at != 0 && port.At == t.at)
+}
+
+// connect calls dial for one instance after another until it succeeds, for up to holdTime. The caller must release the
+// backend.
+func (p *Proxy) connect(ctx context.Context, t target, dial func(*table.Backend, api.ServicePort) error,
+) (*table.Backend, error) {
+	if t.service == "" {
+		return nil, table.ErrNotFound
+	}
+	deadline := time.Now().Add(holdTime)
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	service, err := p.config.Table.Lookup(ctx, t.service)
+	if err != nil {
+		return nil, err
+	}
+	ports := service.Spec().Ports
+	i := slices.IndexFunc(ports, t.matches)
+	if i < 0 {
+		return nil, errNoPort
+	}
+	request := table.Request{Port: ports[i].Label, Local: t.label == "", Deadline: deadline}
+	for {
+		backend, err := service.Pick(ctx, request)
+		if err != nil {
+			return nil, err
+		}
+		if err = dial(backend, ports[i]); err == nil {
+			return backend, nil
+		}
+		backend.Release()
+		if ctx.Err() != nil {
+			return nil, err
+		}
+		request.Tried = append(request.Tried, backend)
+	}
+}

@@ -1,0 +1,157 @@
+package stream
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"net/netip"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"cube/api"
+	"cube/client/edge/table"
+)
+
+// deadPeerTimeout is how long a connection lasts once there is reason to believe that one side is gone.
+const deadPeerTimeout = 10 * time.Second
+
+// connection is a client's TCP connection and the matching one to an instance.
+type connection struct {
+	proxy            *Proxy
+	client, instance *net.TCPConn
+	untrusted        bool        // the client must not send a PROXY header
+	cleanups         []func()    // run when the connection has ended
+	halfClosed       atomic.Bool // one direction has ended
+}
+
+// start calls open, which must call dial, and then begins to relay data.
+func (c *connection) start(open func(*connection) error) {
+	stop := context.AfterFunc(c.proxy.aborted, func() { reset(c.client) })
+	err := open(c)
+	stop()
+	if err != nil {
+		c.proxy.config.Logger.Debug("refused a connection", "client", c.client.RemoteAddr(), "error", err)
+		c.reset()
+		c.cleanUp()
+		return
+	}
+	c.when(c.proxy.aborted, c.reset)
+	// Dialing has grown this goroutine's stack, so new ones are cheaper to keep.
+	c.proxy.running.Go(func() { c.relay(c.instance, c.client) })
+	c.proxy.running.Go(func() { c.relay(c.client, c.instance) })
+}
+
+// count makes the connection count toward a limit while it is open.
+func (c *connection) count(l *limit, client netip.Addr) error {
+	release, err := l.acquire(client)
+	if err == nil {
+		c.cleanups = append(c.cleanups, release)
+	}
+	return err
+}
+
+func (c *connection) dial(t target) error {
+	backend, err := c.proxy.connect(c.proxy.aborted, t, func(b *table.Backend, port api.ServicePort) (err error) {
+		if c.instance, err = b.Dial(c.proxy.aborted); err == nil && port.CloseUnhealthy {
+			c.when(b.Unhealthy(), c.reset)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	c.cleanups = append(c.cleanups, backend.Release)
+	c.when(backend.Removed(), c.probeInstance)
+	return nil
+}
+
+// when calls f if event happens while the connection is open.
+func (c *connection) when(event context.Context, f func()) {
+	stop := context.AfterFunc(event, f)
+	c.cleanups = append(c.cleanups, func() { stop() })
+}
+
+func (c *connection) cleanUp() {
+	for _, f := range c.cleanups {
+		f()
+	}
+}
+
+// probeInstance lets a stopping instance finish its work, but ends the connection if the instance's machine is dead.
+// Otherwise, the client would wait up to 15 minutes for TCP to give up.
+func (c *connection) probeInstance() {
+	_ = c.instance.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second})
+	setOption(c.instance, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(deadPeerTimeout.Milliseconds()))
+}
+
+// reset aborts both connections, so that neither side mistakes a failure for the end of the data.
+func (c *connection) reset() {
+	reset(c.client)
+	if c.instance != nil {
+		reset(c.instance)
+	}
+}
+
+func reset(conn *net.TCPConn) {
+	_ = conn.SetLinger(0)
+	_ = conn.Close()
+}
+
+// relay forwards one direction. The direction that ends last closes the connection.
+func (c *connection) relay(dst, src *net.TCPConn) {
+	switch err := c.copy(dst, src); {
+	case err == nil:
+		_ = dst.CloseWrite()
+	case errors.Is(err, unix.EPIPE):
+		// dst has closed normally, and its last data may still be on the way to src.
+		_ = src.SetWriteDeadline(time.Now().Add(deadPeerTimeout))
+	default:
+		c.reset()
+	}
+	if c.halfClosed.Swap(true) {
+		_ = dst.Close()
+		_ = src.Close()
+		c.cleanUp()
+	}
+}
+
+// copy is like io.Copy, which would hold a pipe, and so two more file descriptors, even while src is idle.
+func (c *connection) copy(dst, src *net.TCPConn) error {
+	r := c.proxy.newReader(src)
+	defer r.release()
+	for inspect := c.untrusted && src == c.client; ; inspect = false {
+		data, err := r.next()
+		if err != nil || len(data) == 0 {
+			return err
+		}
+		if inspect && isProxyHeader(data) {
+			return errForgedHeader
+		}
+		if _, err := dst.Write(data); err != nil {
+			return err
+		}
+		if len(data) == len(buffer{}) {
+			if err := spliceQueued(dst, src, r.conn); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// spliceQueued moves data inside the kernel until src has no more.
+func spliceQueued(dst, src *net.TCPConn, raw syscall.RawConn) error {
+	for {
+		var queued uint32
+		err := raw.Control(func(fd uintptr) { queued, _ = unix.IoctlGetUint32(int(fd), unix.SIOCINQ) })
+		if err != nil || queued == 0 {
+			return err
+		}
+		if _, err := io.CopyN(dst, src, int64(queued)); err != nil {
+			return err
+		}
+	}
+}

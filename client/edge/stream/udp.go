@@ -1,0 +1,188 @@
+package stream
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"cube/api"
+	"cube/client/edge/table"
+)
+
+const (
+	// flowTimeout ends a flow without traffic in either direction. Protocols that keep a session through NAT send
+	// something at least every 30 seconds.
+	flowTimeout = time.Minute
+	// routeInterval is how often a flow's target is checked. A client may reuse its port for another service, and the
+	// settings of an exposed port may change.
+	routeInterval = time.Second
+	// Datagrams are queued while a flow waits for an instance, up to these limits.
+	maxQueuedPerFlow = 128
+	maxQueuedBytes   = 4 << 20 // per listening socket
+)
+
+// udpProxy forwards the datagrams of one listening socket.
+type udpProxy struct {
+	*Proxy
+	conn  *net.UDPConn
+	route func(client netip.AddrPort) (target, error)
+	admit func(client netip.Addr) (release func(), err error)
+
+	flows  sync.Map // flowKey -> *flow
+	queued atomic.Int64
+	wg     sync.WaitGroup
+}
+
+type flowKey struct {
+	client netip.AddrPort
+	local  netip.Addr
+}
+
+// flow ties a client's socket to one instance, for as long as that instance is in rotation and healthy.
+type flow struct {
+	flowKey
+	target   target
+	routedAt time.Time // only used by udpProxy.serve
+
+	mu       sync.Mutex   // guards the fields below
+	instance *net.UDPConn // nil until an instance is chosen
+	queue    [][]byte
+	flushed  bool // nothing more may be queued
+}
+
+// serve runs until the socket is closed, and then ends all flows.
+func (u *udpProxy) serve() {
+	defer u.wg.Wait()
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	requestLocalAddress(u.conn)
+	data, control := new(buffer), make([]byte, unix.CmsgSpace(unix.SizeofInet6Pktinfo))
+	for {
+		n, controlSize, _, client, err := u.conn.ReadMsgUDPAddrPort(data[:], control)
+		if errors.Is(err, net.ErrClosed) {
+			return
+		}
+		if err != nil {
+			time.Sleep(errorPause)
+		} else if f := u.flowFor(ctx, flowKey{client, parseLocalAddress(control[:controlSize])}); f != nil {
+			u.send(f, data[:n])
+		}
+	}
+}
+
+// flowFor finds or starts a flow. It returns nil if the datagram must be dropped.
+func (u *udpProxy) flowFor(ctx context.Context, key flowKey) *flow {
+	value, _ := u.flows.Load(key)
+	known, _ := value.(*flow)
+	if known != nil && time.Since(known.routedAt) < routeInterval {
+		return known
+	}
+	t, err := u.route(key.client)
+	if err != nil {
+		return nil
+	}
+	if known != nil && known.target == t {
+		known.routedAt = time.Now()
+		return known
+	}
+	release, err := u.admit(plain(key.client.Addr()))
+	if err != nil {
+		return nil
+	}
+	f := &flow{flowKey: key, target: t, routedAt: time.Now()}
+	u.flows.Store(key, f)
+	u.wg.Go(func() {
+		defer release()
+		u.run(ctx, f)
+	})
+	return f
+}
+
+func (u *udpProxy) send(f *flow, datagram []byte) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	switch {
+	case f.instance != nil:
+		f.write(datagram)
+	case !f.flushed && len(f.queue) < maxQueuedPerFlow && u.queued.Load() < maxQueuedBytes:
+		u.queued.Add(int64(len(datagram)))
+		f.queue = append(f.queue, slices.Clone(datagram))
+	}
+}
+
+// write drops the datagram if the socket's buffer is full, because waiting would hold up all other flows.
+func (f *flow) write(datagram []byte) {
+	_ = f.instance.SetReadDeadline(time.Now().Add(flowTimeout))
+	raw, err := f.instance.SyscallConn()
+	if err == nil {
+		_ = raw.Control(func(fd uintptr) { _, err = unix.Write(int(fd), datagram) })
+	}
+	if errors.Is(err, unix.ECONNREFUSED) {
+		_ = f.instance.Close() // The kernel reports the error only once, and the reader has to learn of it.
+	}
+}
+
+// flush sends the queued datagrams to instance, or drops them if it is nil.
+func (u *udpProxy) flush(f *flow, instance *net.UDPConn) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.instance = instance
+	f.flushed = true
+	for _, datagram := range f.queue {
+		u.queued.Add(-int64(len(datagram)))
+		if instance != nil {
+			f.write(datagram)
+		}
+	}
+	f.queue = nil
+}
+
+// run chooses the instance and forwards its replies.
+func (u *udpProxy) run(ctx context.Context, f *flow) {
+	// The client's next datagram then starts a new flow, while this one still delivers outstanding replies.
+	detach := func() { u.flows.CompareAndDelete(f.flowKey, f) }
+	defer detach()
+	var instance *net.UDPConn
+	backend, err := u.connect(ctx, f.target, func(b *table.Backend, _ api.ServicePort) (err error) {
+		instance, err = net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(b.Addr))
+		return err
+	})
+	u.flush(f, instance)
+	if err != nil {
+		return
+	}
+	defer backend.Release()
+	defer instance.Close()
+	defer context.AfterFunc(ctx, func() { _ = instance.Close() })()
+	defer context.AfterFunc(backend.Removed(), detach)()
+	if unhealthy := backend.Unhealthy(); unhealthy.Err() == nil {
+		defer context.AfterFunc(unhealthy, detach)()
+	} else {
+		defer time.AfterFunc(holdTime, detach).Stop() // It was the last resort, so look for a better one soon.
+	}
+	if err := u.relayReplies(f, instance); ctx.Err() == nil && !errors.Is(err, os.ErrDeadlineExceeded) {
+		backend.Eject()
+	}
+}
+
+func (u *udpProxy) relayReplies(f *flow, instance *net.UDPConn) error {
+	r := u.newReader(instance)
+	defer r.release()
+	control := sendFrom(f.local)
+	for {
+		_ = instance.SetReadDeadline(time.Now().Add(flowTimeout))
+		datagram, err := r.next()
+		if err != nil {
+			return err
+		}
+		_, _, _ = u.conn.WriteMsgUDPAddrPort(datagram, control, f.client)
+	}
+}
