@@ -63,7 +63,12 @@ func taskName(t *Task) string {
 }
 
 func (t *Task) canonicalize() {
-	slices.SortFunc(t.Ports, func(a, b Port) int { return cmp.Compare(a.Label, b.Label) })
+	t.canonicalizePorts()
+	t.canonicalizeRoutes()
+	t.canonicalizeExposes()
+	if t.Drain != nil && *t.Drain == DefaultDrain {
+		t.Drain = nil
+	}
 	t.Sensitive, t.Secrets = canonicalEnv(t.Env, t.Sensitive)
 	canonicalizeTemplates(t.Templates)
 	t.KillSignal = canonicalSignal(t.KillSignal)
@@ -96,6 +101,13 @@ func (t *Task) canonicalize() {
 func canonicalEnv(env map[string]string, sensitive []string) ([]string, SecretVersions) {
 	slices.Sort(sensitive)
 	return slices.Compact(sensitive), unpinnedSecrets(slices.Collect(maps.Values(env))...)
+}
+
+func omitDefault(value, defaultValue string) string {
+	if value == defaultValue {
+		return ""
+	}
+	return value
 }
 
 func canonicalSignal(name string) string {

@@ -274,6 +274,12 @@ func blockOf(fallback string, v reflect.Value) string {
 // isHeaderField reports whether a task file specifies the field in the block's header (as a label, for example) rather
 // than in its body.
 func isHeaderField(t reflect.Type, field string) bool {
+	switch t {
+	case reflect.TypeFor[Route]():
+		return field == "Host" || field == "Path"
+	case reflect.TypeFor[Expose]():
+		return field == "Listen"
+	}
 	return labelField(t) == field && field != "" || t == reflect.TypeFor[TaskPart]() && field == "Kind"
 }
 
@@ -294,6 +300,12 @@ func labelField(t reflect.Type) string {
 }
 
 func label(v reflect.Value) string {
+	switch w := v.Interface().(type) {
+	case Route:
+		return w.Pattern()
+	case Expose:
+		return strconv.Itoa(w.Listen)
+	}
 	if name := labelField(v.Type()); name != "" {
 		return v.FieldByName(name).String()
 	}
@@ -351,7 +363,7 @@ func keyOf(v reflect.Value) string {
 
 // formatValue formats v using task file syntax. It returns "" if v is unset.
 func formatValue(block, field string, v reflect.Value) string {
-	if !v.IsValid() {
+	if v = reflect.Indirect(v); !v.IsValid() {
 		return ""
 	}
 	switch w := v.Interface().(type) {
@@ -381,6 +393,8 @@ func formatValue(block, field string, v reflect.Value) string {
 		return strconv.Quote(v.String())
 	case block == "resources" && field == "CPU", block == "device" && field == "Share":
 		return FormatCPU(v.Int())
+	case block == "route" && field == "Canary":
+		return fmt.Sprintf(`"%v%%"`, v.Float())
 	case block == "resources":
 		return formatExactMiB(v.Int())
 	}

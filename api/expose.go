@@ -1,9 +1,89 @@
 package api
 
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+)
+
 // Expose opens a TCP or UDP port on every edge node and forwards it to a task.
 type Expose struct {
 	Listen        int      // port number on the edge nodes
 	Port          string   // label of the task's port, which also determines the protocol
 	ProxyProtocol bool     `json:",omitempty"` // send the client's address in a PROXY v2 header (TCP only)
 	From          []string `json:",omitempty"` // networks that may connect, in CIDR notation; empty allows all
+}
+
+// Name returns the port number and protocol, such as "5432/tcp". t is the task that exposes the port.
+func (e *Expose) Name(t *Task) string {
+	p, _ := t.Port(e.Port)
+	return fmt.Sprintf("%d/%s", e.Listen, cmp.Or(p.Protocol, portTCP))
+}
+
+// Block returns the header of the expose block, for use in FieldError.Path.
+func (e *Expose) Block() string { return fmt.Sprintf(`expose "%d"`, e.Listen) }
+
+func (t *Task) canonicalizeExposes() {
+	for i := range t.Exposes {
+		e := &t.Exposes[i]
+		e.Port = cmp.Or(e.Port, onlyLabel(t.Ports))
+		var networks []string
+		for _, text := range e.From {
+			if a, err := netip.ParseAddr(text); err == nil {
+				text = netip.PrefixFrom(a, a.BitLen()).String()
+			} else if p, err := netip.ParsePrefix(text); err == nil {
+				text = p.Masked().String()
+			}
+			networks = append(networks, text)
+		}
+		slices.Sort(networks)
+		e.From = slices.Compact(networks)
+	}
+	slices.SortFunc(t.Exposes, func(a, b Expose) int {
+		return cmp.Or(cmp.Compare(a.Listen, b.Listen), cmp.Compare(a.Port, b.Port))
+	})
+}
+
+func (t *Task) validateExposes() error {
+	for _, e := range t.Exposes {
+		err := cmp.Or(checkPortLabel("expose", e.Port, t.Ports), e.validateNumber(t), e.validateOptions(t))
+		if err != nil {
+			return in(e.Block(), err)
+		}
+	}
+	return nil
+}
+
+func (e *Expose) validateNumber(t *Task) error {
+	port, _ := t.Port(e.Port)
+	switch n := e.Listen; {
+	case n < 1 || n > 65535:
+		return errorAt("", "the port must be between 1 and 65535, got %d", n)
+	case (n == 80 || n == 443) && !port.UDP():
+		return errorAt("", "edge nodes use port %d for routes: use a route block, or choose another port", n)
+	case n >= firstAgentPort && n <= lastAgentPort:
+		return errorAt("", "Cube uses ports %d to %d itself: choose another port", firstAgentPort, lastAgentPort)
+	case n >= MinDynamicPort && n <= MaxDynamicPort:
+		return errorAt("", "port %d is in the dynamic port range (%d to %d): choose another port", n, MinDynamicPort,
+			MaxDynamicPort)
+	case slices.ContainsFunc(t.Ports, func(p Port) bool { return p.Static == n && p.Protocol == port.Protocol }):
+		return errorAt("", "port %d is also a static port, and an edge node cannot open both: remove static", n)
+	}
+	return nil
+}
+
+func (e *Expose) validateOptions(t *Task) error {
+	if port, _ := t.Port(e.Port); port.UDP() && e.ProxyProtocol {
+		return errorAt("proxy_protocol", "proxy_protocol is only supported for TCP ports")
+	}
+	if len(e.From) > maxEntries {
+		return tooMany("from", "networks", maxEntries, len(e.From))
+	}
+	for _, text := range e.From {
+		if p, err := netip.ParsePrefix(text); err != nil || p.Addr().Is4In6() {
+			return errorAt("from", "invalid network %.80q: use an address or a range such as 10.0.0.0/8", text)
+		}
+	}
+	return nil
 }

@@ -58,7 +58,7 @@ func CheckTypes() []CheckType { return []CheckType{CheckHTTP, CheckTCP, CheckGRP
 type Check struct {
 	Name    string
 	Type    CheckType
-	Port    string            `json:",omitempty"` // port label; defaults to the task's only port
+	Port    string            `json:",omitempty"` // port label; defaults to the task's only TCP port
 	Path    string            `json:",omitempty"` // HTTP checks only
 	Method  string            `json:",omitempty"` // HTTP checks only
 	Headers map[string]string `json:",omitempty"` // HTTP checks only
@@ -91,11 +91,12 @@ func (c *Check) UnmarshalJSON(b []byte) error {
 
 // canonicalizeChecks sets defaults that depend on the task.
 func (t *Task) canonicalizeChecks() {
+	port := onlyLabel(t.tcpPorts())
 	slices.SortFunc(t.Checks, func(a, b Check) int { return cmp.Compare(a.Name, b.Name) })
 	for i := range t.Checks {
 		c := &t.Checks[i]
-		if c.Port == "" && len(t.Ports) == 1 && c.Type != CheckExec {
-			c.Port = t.Ports[0].Label
+		if c.Port == "" && c.Type != CheckExec {
+			c.Port = port
 		}
 		if c.Type == CheckHTTP {
 			c.Path, c.Method = cmp.Or(c.Path, "/"), strings.ToUpper(cmp.Or(c.Method, "GET"))
@@ -164,28 +165,20 @@ func typeNames() string {
 }
 
 func (c *Check) validatePort(t *Task) error {
-	labels := make([]string, 0, len(t.Ports))
-	for _, p := range t.Ports {
-		labels = append(labels, p.Label)
-	}
-	_, known := t.Port(c.Port)
-	switch {
+	switch port, _ := t.Port(c.Port); {
 	case c.Type == CheckExec && c.Port != "":
 		return errorAt("port", "port is not allowed in exec checks")
-	case c.Type == CheckExec || known:
+	case c.Type == CheckExec:
 		return nil
 	case len(t.Ports) == 0:
 		return errorAt("port", "%s checks require a port, but the task defines none", c.Type)
-	case c.Port == "":
-		return errorAt("port", "port is required: must be one of %s", strings.Join(labels, ", "))
+	case port.UDP() || len(t.tcpPorts()) == 0:
+		return errorAt("port", "%s checks require a TCP port: use an exec check for UDP", c.Type)
 	}
-	return errorAt("port", "port %.80q is not defined: must be one of %s", c.Port, strings.Join(labels, ", "))
+	return checkPortLabel("a check", c.Port, t.tcpPorts())
 }
 
 func (c *Check) validateRequest() error {
-	// RFC 9110, section 5.6.2
-	const token = "!#$%&'*+-.^_`|~0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
-	invalid := func(s string) bool { return s == "" || len(s) > maxKey || strings.Trim(s, token) != "" }
 	switch {
 	case len(c.Command) > maxEntries:
 		return tooMany("command", "command arguments", maxEntries, len(c.Command))
@@ -208,12 +201,12 @@ func (c *Check) validateRequest() error {
 	case !strings.HasPrefix(c.Path, "/") || len(c.Path) > maxText || !printable(c.Path) ||
 		strings.ContainsAny(c.Path, " #"):
 		return errorAt("path", "invalid path %.80q: use a path such as /health", c.Path)
-	case invalid(c.Method):
+	case !isHTTPToken(c.Method):
 		return errorAt("method", "invalid HTTP method %.40q", c.Method)
 	}
 	for _, name := range sortedKeys(c.Headers) {
 		switch value := c.Headers[name]; {
-		case invalid(name):
+		case !isHTTPToken(name):
 			return errorAt("headers", "headers: invalid header name %.80q", name)
 		case len(value) > maxText || !printable(value):
 			return in("headers", errorAt(name, "%s must be at most %d bytes of printable text", name, maxText))

@@ -46,6 +46,14 @@ func (t *Task) instance() *Task {
 	c.MaxRunDuration = 0
 	c.Migrate = Migrate{}
 	c.Disconnect = Disconnect{}
+	c.Routes = nil
+	c.Exposes = nil
+	c.Drain = nil
+	c.Ports = slices.Clone(c.Ports)
+	for i := range c.Ports {
+		c.Ports[i].At = 0
+		c.Ports[i].OnUnhealthy = ""
+	}
 	c.Templates = withoutLiveContent(c.Templates)
 	c.Parts = slices.Clone(c.Parts)
 	for i := range c.Parts {

@@ -8,6 +8,7 @@ const (
 	MaxTaskInstances   = 100_000 // maximum number of instances per task
 	MaxJobTasks        = 256     // maximum number of tasks in a job
 	MaxNameLength      = 63      // job, task and port names must be DNS labels
+	MaxJobRoutes       = 300     // routes and exposed ports in a job; every edge node holds all of them
 	MinPriority        = 1
 	MaxPriority        = 100
 	MinDynamicPort     = 20000 // first dynamic host port
@@ -28,4 +29,12 @@ const (
 	maxRun        = year
 	minInterval   = time.Second
 	maxPercentage = 100
+
+	maxRouteHeaders = 8 << 10 // bytes; many web servers refuse larger headers
+)
+
+// The default ports of an agent's HTTP API, RPC and gossip listeners.
+const (
+	firstAgentPort = 5555
+	lastAgentPort  = 5557
 )

@@ -27,6 +27,8 @@ type Quota struct {
 	CPU       *int64 `json:",omitempty"` // thousandths of a core
 	Memory    *int64 `json:",omitempty"` // MiB
 	Instances *int64 `json:",omitempty"`
+	// Hosts lists the hosts that new routes may use. "*.example.com" allows all names below example.com, at any depth.
+	Hosts *[]string `json:",omitempty"`
 }
 
 // Unlimited removes a limit when it is passed to SetQuota.
@@ -35,14 +37,14 @@ const Unlimited = -1
 // CheckChange validates the argument to SetQuota.
 func (q Quota) CheckChange() error {
 	if q == (Quota{}) {
-		return Errorf(CodeInvalid, "at least one of CPU, Memory and Instances is required")
+		return Errorf(CodeInvalid, "at least one of CPU, Memory, Instances and Hosts is required")
 	}
 	for _, limit := range []*int64{q.CPU, q.Memory, q.Instances} {
 		if limit != nil && *limit < Unlimited {
 			return Errorf(CodeInvalid, "a limit must be at least 0, or -1 to remove it, got %d", *limit)
 		}
 	}
-	return nil
+	return checkHostLimit(q.Hosts)
 }
 
 // With returns the result of applying a change to q.
@@ -53,7 +55,11 @@ func (q Quota) With(change Quota) Quota {
 		}
 		return cmp.Or(next, old)
 	}
-	return Quota{pick(q.CPU, change.CPU), pick(q.Memory, change.Memory), pick(q.Instances, change.Instances)}
+	hosts := cmp.Or(change.Hosts, q.Hosts)
+	if removesHostLimit(hosts) {
+		hosts = nil
+	}
+	return Quota{pick(q.CPU, change.CPU), pick(q.Memory, change.Memory), pick(q.Instances, change.Instances), hosts}
 }
 
 // QuotaUsage is the total that a set of non-terminal instances has reserved. It uses the same units as Quota.
@@ -75,8 +81,10 @@ type QuotaStatus struct {
 	Used  QuotaUsage
 }
 
-// Limited reports whether any limit is set.
-func (s *QuotaStatus) Limited() bool { return s.Quota != Quota{} }
+// Limited reports whether there is a limit on resources or instances.
+func (s *QuotaStatus) Limited() bool {
+	return cmp.Or(s.Quota.CPU, s.Quota.Memory, s.Quota.Instances) != nil
+}
 
 // Fits reports whether the quota allows another instance of the given size.
 func (s *QuotaStatus) Fits(ask Resources) bool {

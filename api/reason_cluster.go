@@ -38,6 +38,7 @@ const (
 	// to the current one.
 	ReasonSameAsBefore    ReasonCode = "same-as-before"
 	ReasonRevertForbidden ReasonCode = "revert-forbidden"  // the submitter may not run the stable version
+	ReasonRevertRouteLost ReasonCode = "revert-route-lost" // args: the route or port that is no longer available
 	ReasonNoStableVersion ReasonCode = "no-stable-version" // there is no stable version to revert to
 	ReasonSuperseded      ReasonCode = "superseded"        // args: new version
 	ReasonJobStopped      ReasonCode = "job-stopped"       // the job was stopped

@@ -1,5 +1,12 @@
 package api
 
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
 // Route makes a task reachable over HTTP from outside the cluster.
 type Route struct {
 	Host string // in lower case; "*.example.com" matches one additional label
@@ -24,7 +31,41 @@ type Route struct {
 const (
 	RouteH2C    = "h2c" // HTTP/2 without TLS, as used by gRPC
 	RouteTLSOff = "off"
+
+	// The defaults are stored as empty strings.
+	routeHTTP    = "http"
+	routeTLSAuto = "auto"
 )
+
+// JobRoute is a route together with the task that defines it.
+type JobRoute struct {
+	Job, Task string
+	Route
+}
+
+// NewRoute returns the route for a pattern such as "example.com/shop". It does not validate the pattern.
+func NewRoute(pattern string) Route {
+	host, _, _ := strings.Cut(pattern, "/")
+	return Route{Host: CanonicalHost(host), Path: strings.TrimRight(pattern[len(host):], "/")}
+}
 
 // Pattern returns the route's label in the task file, such as "example.com/shop".
 func (r *Route) Pattern() string { return r.Host + r.Path }
+
+// Block returns the header of the route's block, for use in FieldError.Path.
+func (r *Route) Block() string { return fmt.Sprintf("route %.512q", r.Pattern()) }
+
+func (t *Task) canonicalizeRoutes() {
+	port := onlyLabel(t.tcpPorts())
+	for i := range t.Routes {
+		r := &t.Routes[i]
+		r.Host = CanonicalHost(r.Host)
+		r.Path = strings.TrimRight(r.Path, "/")
+		r.Protocol = omitDefault(r.Protocol, routeHTTP)
+		r.TLS = omitDefault(r.TLS, routeTLSAuto)
+		if r.Redirect == "" {
+			r.Port = cmp.Or(r.Port, port)
+		}
+	}
+	slices.SortFunc(t.Routes, func(a, b Route) int { return cmp.Compare(a.Pattern(), b.Pattern()) })
+}

@@ -79,32 +79,8 @@ func (t *Task) Port(label string) (Port, bool) {
 	return Port{}, false
 }
 
-// Port is a port that a task listens on.
-type Port struct {
-	Label  string
-	To     int `json:",omitempty"` // port in the container; defaults to the host port
-	Static int `json:",omitempty"` // host port; 0 requests a dynamic port
-	At     int `json:",omitempty"` // port that other tasks connect to; defaults to To, or else Static
-
-	Protocol    string `json:",omitempty"` // PortUDP, or "" for TCP
-	OnUnhealthy string `json:",omitempty"` // PortClose, or "" to keep connections open
-}
-
-// Values for the fields of Port.
-const (
-	PortUDP   = "udp"
-	PortClose = "close"
-)
-
 // DefaultDrain is the default for Task.Drain.
 const DefaultDrain = 10 * time.Second
-
-// PortBinding is a host port that is reserved for an allocation.
-type PortBinding struct {
-	Label string
-	Host  int // port on the node
-	To    int // port in the container
-}
 
 // Possible values for Restart.Mode, which controls what happens when all attempts in an interval are used up.
 const (

@@ -50,7 +50,7 @@ func (j *Job) ValidateTasks() error {
 		}
 	}
 	if err == nil {
-		err = j.validateDependencies()
+		err = cmp.Or(j.validateDependencies(), j.validateRouting())
 	}
 	if err == nil {
 		return nil
@@ -105,6 +105,7 @@ func (t *Task) validate() error {
 	for _, check := range []func() error{
 		t.validateProgram, t.validateEnvironment, t.validatePorts, t.validateChecks, t.validateVolumes,
 		t.validateEphemeralDisk, t.validateTemplates, t.validateParts, t.validateShutdown, t.validatePlacement,
+		t.validateRoutes, t.validateExposes,
 	} {
 		if err := check(); err != nil {
 			return err

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 )
@@ -17,7 +18,7 @@ func (t *Task) validatePorts() error {
 		if i > 0 && t.Ports[i-1].Label == p.Label {
 			return errorAt(fmt.Sprintf("port %q", p.Label), "port %q is defined twice", p.Label)
 		}
-		if err := p.validate(); err != nil {
+		if err := cmp.Or(p.validate(), p.validateAt(t.Ports)); err != nil {
 			return in(fmt.Sprintf("port %q", p.Label), err)
 		}
 		if other, ok := taken[p.Static]; ok && p.Static != 0 {
@@ -35,10 +36,43 @@ func (p Port) validate() error {
 		return outOfRange("static", 1, 65535, p.Static)
 	case p.To < 0 || p.To > 65535:
 		return outOfRange("to", 1, 65535, p.To)
+	case p.At < 0 || p.At > 65535:
+		return outOfRange("at", 1, 65535, p.At)
+	case p.Protocol != "" && p.Protocol != PortUDP:
+		return notOneOf("protocol", p.Protocol, portTCP, PortUDP)
+	case p.OnUnhealthy != "" && p.OnUnhealthy != PortClose:
+		return notOneOf("on_unhealthy", p.OnUnhealthy, portKeep, PortClose)
 	case p.Static >= MinDynamicPort && p.Static <= MaxDynamicPort:
 		return errorAt("static",
 			"static port %d is in the dynamic port range (%d to %d): choose another port, or remove static",
 			p.Static, MinDynamicPort, MaxDynamicPort)
 	}
 	return nil
+}
+
+func (p Port) validateAt(all []Port) error {
+	for _, other := range all {
+		if p.At != 0 && other.Label != p.Label && other.Protocol == p.Protocol && other.ServicePort() == p.At {
+			return errorAt("at", "other tasks already reach port %q at %d", other.Label, p.At)
+		}
+	}
+	return nil
+}
+
+// checkPortLabel checks that label refers to one of the ports. user is the block that needs the port.
+func checkPortLabel(user, label string, ports []Port) error {
+	var labels []string
+	for _, p := range ports {
+		if p.Label == label {
+			return nil
+		}
+		labels = append(labels, p.Label)
+	}
+	switch {
+	case len(ports) == 0:
+		return errorAt("port", `%s requires a port, but the task defines none: add port "name" { to = 8080 }`, user)
+	case label == "":
+		return errorAt("port", "port is required: must be one of %s", strings.Join(labels, ", "))
+	}
+	return errorAt("port", "port %.80q is not defined: must be one of %s", label, strings.Join(labels, ", "))
 }

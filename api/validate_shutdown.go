@@ -15,6 +15,9 @@ func (t *Task) validateShutdown() error {
 	if t.ShutdownDelay < 0 || t.ShutdownDelay > maxTimeout {
 		return outOfRange("shutdown_delay", 0, maxTimeout, t.ShutdownDelay)
 	}
+	if t.Drain != nil && (*t.Drain < 0 || *t.Drain > maxTimeout) {
+		return outOfRange("drain", 0, maxTimeout, *t.Drain)
+	}
 	if t.KillSignal != "" && !slices.Contains(KillSignals(), t.KillSignal) {
 		return notOneOf("kill_signal", t.KillSignal, KillSignals()...)
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"strings"
 
 	"cube/api"
 )
@@ -21,10 +22,14 @@ func newNamespaceSet(m *Meta) *command {
 Limits what all instances in a namespace can reserve together. Instances that would exceed a limit wait until there is
 enough quota. Lowering a limit does not stop running instances.
 
-Limits that you don't specify stay the same. To remove a limit, set it to none.`,
+Limits that you don't specify stay the same. To remove a limit, set it to none.
+
+-hosts limits which host names the namespace's routes can use. *.example.com allows all names below example.com. Use any
+to remove this limit, or none to allow no routes. Running jobs keep the routes that they already have.`,
 		example: `
 $ cube namespace set shop -cpu 20 -memory 64GiB -instances 200
-$ cube namespace set shop -cpu none`,
+$ cube namespace set shop -cpu none
+$ cube namespace set shop -hosts 'shop.example.com,*.shop.example.com'`,
 		flags: func(f *flag.FlagSet) {
 			f.Func("cpu", "Maximum number of `cores`, or none.",
 				limitFlag(&change.CPU, parseCoreLimit, "a number of cores such as 20 or 0.5"))
@@ -32,12 +37,14 @@ $ cube namespace set shop -cpu none`,
 				limitFlag(&change.Memory, parseMemoryLimit, "a size in MiB, GiB or TiB such as 64GiB"))
 			f.Func("instances", "Maximum `number` of instances, or none.",
 				limitFlag(&change.Instances, parseInstanceLimit, "a whole number such as 200"))
+			f.Func("hosts", "Comma-separated host `names` that routes can use, or any, or none.",
+				hostsFlag(&change.Hosts))
 			read.declareData(f)
 		},
 		run: readAndShow(&read, "setting the quota of %q",
 			func(ctx context.Context, s *session, c api.Cluster, args []string) (*api.Namespace, error) {
 				if change == (api.Quota{}) {
-					return nil, errors.New("at least one of -cpu, -memory and -instances is required")
+					return nil, errors.New("at least one of -cpu, -memory, -instances and -hosts is required")
 				}
 				return write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.Namespace, error) {
 					return c.SetQuota(ctx, args[0], change, w)
@@ -46,6 +53,26 @@ $ cube namespace set shop -cpu none`,
 				n.Blocked = nil // The scheduler hasn't seen the new limits yet.
 				printNamespace(s, f, n)
 			}),
+	}
+}
+
+func hostsFlag(to **[]string) func(string) error {
+	return func(text string) error {
+		hosts := []string{}
+		if *to != nil {
+			hosts = **to
+		}
+		switch text {
+		case "none":
+		case "any":
+			hosts = append(hosts, api.AnyHost)
+		default:
+			for host := range strings.SplitSeq(text, ",") {
+				hosts = append(hosts, api.CanonicalHost(strings.TrimSpace(host)))
+			}
+		}
+		*to = &hosts
+		return nil
 	}
 }
 

@@ -1,8 +1,10 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"strconv"
+	"strings"
 
 	"cube/api"
 )
@@ -33,6 +35,9 @@ func printNamespace(s *session, _ format, n *api.Namespace) {
 	b.add("Instances", "%s", instances)
 	b.add("CPU", "%s", cpu)
 	b.add("Memory", "%s", memory)
+	if hosts := n.Quota.Hosts; hosts != nil {
+		b.add("Hosts", "%s", cmp.Or(strings.Join(*hosts, ", "), "none"))
+	}
 	if len(n.Blocked) > 0 {
 		b.add("Waiting", "%s", someNames(n.Blocked))
 	}

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"errors"
 	"slices"
 
 	"cube/api"
@@ -47,6 +48,11 @@ func (s *state) revertFailed(d *api.Deployment) {
 	spec := *row.versions[pos].job
 	if slices.Contains(current.NoRevertTo, spec.Version) {
 		d.Reason = api.JoinReasons(d.Reason, api.NewReason(api.ReasonRevertForbidden))
+		return
+	}
+	var refusal *api.RouteError
+	if errors.As(s.CheckRoutes(&spec), &refusal) {
+		d.Reason = api.JoinReasons(d.Reason, api.NewReason(api.ReasonRevertRouteLost, refusal.Claim.Name))
 		return
 	}
 	d.Status, d.RevertedTo = api.DeploymentReverted, row.next

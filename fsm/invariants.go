@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 
 	"github.com/tidwall/btree"
@@ -85,10 +86,25 @@ func (c *checker) quotas() {
 		used := c.s.namespace(name).Used
 		c.that(used == want[name], "job counters in namespace %s add up to %v, want %v", name, used, want[name])
 		if row, ok := c.s.quotas.get(name); ok {
-			c.that(row.Limited(), "the quota of namespace %s has no limits", name)
+			c.that(row.Quota != api.Quota{}, "the quota of namespace %s has no limits", name)
 			c.that(row.Used == want[name], "quota usage of namespace %s is %v, want %v", name, row.Used, want[name])
 		}
 	}
+}
+
+// routes checks that the route index matches the jobs, and that no claims conflict.
+func (c *checker) routes() {
+	var want []routeRow
+	var claims api.RouteClaimSet
+	for _, j := range c.s.jobs.all() {
+		if row := routeRowOf(j); len(row.claims) > 0 {
+			want = append(want, row)
+			err := claims.Add(row.claims...)
+			c.that(err == nil, "job %s holds a conflicting claim: %v", j.name, err)
+		}
+	}
+	got := c.s.routes.Items()
+	c.that(len(got)+len(want) == 0 || reflect.DeepEqual(got, want), "the route index is %v, want %v", got, want)
 }
 
 // Check verifies all invariants of a snapshot and returns those that are violated. It visits every row, so it is only
@@ -104,6 +120,7 @@ func Check(s *Snapshot) []error {
 	c.volumes()
 	c.jobRows()
 	c.quotas()
+	c.routes()
 	c.evaluations()
 	c.requests()
 	c.deployments()

@@ -92,6 +92,9 @@ func (s *state) putJob(j *job) {
 	s.jobs.rows.Set(j)
 	s.touch(WatchKey{Table: TableJobs, Key: j.name})
 	s.updateSystemJobs(j)
+	if s.indexRoutes(j) {
+		s.touch(WatchKey{Table: TableRoutes})
+	}
 	if s.jobs.launches.Update(j.name, j.current()) {
 		s.touch(LaunchesKey())
 	}
@@ -149,6 +152,7 @@ func (s *state) restoreJob(r *reader) {
 	}
 	s.jobs.rows.Set(j)
 	s.updateSystemJobs(j)
+	s.indexRoutes(j)
 	s.jobs.launches.Update(j.name, j.current())
 	if len(j.versions) > 0 {
 		s.jobs.counters.Set(t)

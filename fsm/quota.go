@@ -42,7 +42,7 @@ func (t *quotaTable) put(row quotaRow) {
 	if t.rows == nil {
 		t.rows = newTree(func(a, b quotaRow) bool { return a.Namespace < b.Namespace })
 	}
-	if row.Limited() {
+	if row.Quota != (api.Quota{}) {
 		t.rows.Set(row)
 	} else {
 		t.rows.Delete(row)

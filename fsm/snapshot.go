@@ -36,6 +36,7 @@ type tables struct {
 	volumes     volumeTables
 	trust       trustTables
 	quotas      quotaTable
+	routes      *btree.BTreeG[routeRow]
 	secrets     *btree.BTreeG[*Secret]
 	evaluations evaluationTables
 	requests    requestTable
@@ -48,8 +49,8 @@ type tables struct {
 
 func newTables() tables {
 	return tables{
-		names: make([]string, 1),
-		jobs:  newJobTables(), nodes: newNodeTables(), allocations: newAllocationTables(), ports: newPortTables(),
+		names: make([]string, 1), routes: newRoutes(),
+		jobs: newJobTables(), nodes: newNodeTables(), allocations: newAllocationTables(), ports: newPortTables(),
 		claims: newClaims(), volumes: newVolumeTables(), trust: newTrustTables(), grants: newGrants(),
 		tokens:      newTokens(),
 		evaluations: newEvaluationTables(), requests: newRequestTable(), deployments: deployment.New(),
@@ -62,6 +63,7 @@ func newTables() tables {
 func (t *tables) copy() tables {
 	c := *t
 	c.grants = t.grants.Copy()
+	c.routes = t.routes.Copy()
 	c.quotas = t.quotas.copy()
 	c.tokens = t.tokens.Copy()
 	c.jobs, c.nodes, c.allocations = t.jobs.copy(), t.nodes.copy(), t.allocations.copy()

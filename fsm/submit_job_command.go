@@ -49,6 +49,9 @@ func (s *state) registerJobs(b *RegisterJobs, who string) Result {
 			return refused(s.index, err)
 		}
 	}
+	if err := s.CheckRoutes(b.Jobs...); err != nil {
+		return refused(s.index, err)
+	}
 	pinned := make([]*api.Job, len(b.Jobs))
 	for i, j := range b.Jobs {
 		var err error

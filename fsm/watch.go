@@ -29,6 +29,7 @@ const (
 	TableQuotas                       // the limits of all namespaces
 	TableSecrets                      // all secrets
 	TableTokens                       // all tokens
+	TableRoutes                       // all routes and exposed ports
 	tableCount
 )
 

@@ -242,7 +242,7 @@ func (b *body) each(kind string, labels int, read func(*body)) {
 			b.p.label(block)
 			continue
 		}
-		if labels == 1 {
+		if labels == 1 && kind != "expose" { // A port number can be exposed once for TCP and once for UDP.
 			rng := block.LabelRanges[0]
 			if other, ok := seen[block.Labels[0]]; ok {
 				b.p.addf(rng, "%s %q is already defined at %s", kind, block.Labels[0], b.p.position(other))
@@ -344,7 +344,7 @@ func (b *body) locate(path []string) (rng hcl.Range, left []string) {
 			return a.Expr.Range(), path[i:]
 		}
 		inner := slices.IndexFunc(here.Body.Blocks, func(c *hclsyntax.Block) bool {
-			return step == c.Type || len(c.Labels) == 1 && step == fmt.Sprintf("%s %q", c.Type, c.Labels[0])
+			return step == c.Type || len(c.Labels) == 1 && step == pathStep(c)
 		})
 		if inner < 0 {
 			return here.DefRange(), path[i:]
@@ -352,6 +352,15 @@ func (b *body) locate(path []string) (rng hcl.Range, left []string) {
 		here = here.Body.Blocks[inner]
 	}
 	return here.DefRange(), nil
+}
+
+// pathStep returns the name of a labeled block in an api.FieldError path.
+func pathStep(block *hclsyntax.Block) string {
+	if block.Type == "route" {
+		route := api.NewRoute(block.Labels[0])
+		return route.Block()
+	}
+	return fmt.Sprintf("%s %q", block.Type, block.Labels[0])
 }
 
 // reportError records a validation error from package api at the position of the invalid value. The error's field path

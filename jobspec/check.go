@@ -1,6 +1,11 @@
 package jobspec
 
-import "cube/api"
+import (
+	"errors"
+	"strings"
+
+	"cube/api"
+)
 
 // readChecks reads the health checks. The task's ports must already have been read.
 func (p *parser) readChecks(b *body, t *api.Task) {
@@ -31,7 +36,10 @@ func (p *parser) readChecks(b *body, t *api.Task) {
 			stub.Image = "x"
 			stub.Ports = t.Ports
 			stub.Checks = []api.Check{c}
-			if err := checkTask(stub, api.JobService); err != nil {
+			// Errors in the ports are reported later, together with the rest of the task.
+			var fault *api.FieldError
+			err := checkTask(stub, api.JobService)
+			if errors.As(err, &fault) && strings.HasPrefix(fault.Path[1], "check") {
 				r.reportError(err, 2)
 			}
 		}

@@ -109,7 +109,11 @@ func (p *parser) readJobSettings(b *body, j *api.Job) {
 func (p *parser) validateJob(b *body, j *api.Job) *api.Job {
 	slices.Sort(j.Datacenters)
 	j.Canonicalize()
-	if err := j.Validate(); err != nil {
+	err := j.Validate()
+	if err == nil {
+		err = p.claims.Add(j.RouteClaims()...)
+	}
+	if err != nil {
 		outer := 0
 		var fault *api.FieldError
 		if errors.As(err, &fault) && b.block.Type == "task" &&

@@ -22,6 +22,7 @@ type parser struct {
 	locals    map[string]*local
 	declared  bool                 // all variables and locals have been declared
 	jobs      map[string]hcl.Range // where each job name is defined
+	claims    api.RouteClaimSet    // routes and exposed ports of the jobs read so far
 	work      int                  // evaluation cost so far, see maxWork
 	patterns  int                  // total compiled size of regular expressions, see api.MaxPatternSize
 	// Exhausted is set once a limit has been exceeded. No more expressions are evaluated after that.

@@ -10,6 +10,9 @@ func (p *parser) readPorts(b *body, t *api.Task) {
 		port := api.Port{Label: r.block.Labels[0]}
 		r.integer("to", &port.To, 1, maxPort)
 		r.integer("static", &port.Static, 1, maxPort)
+		r.integer("at", &port.At, 1, maxPort)
+		r.text("protocol", &port.Protocol)
+		r.text("on_unhealthy", &port.OnUnhealthy)
 		if other, ok := static[port.Static]; ok && port.Static != 0 {
 			p.addf(r.attr("static").Expr.Range(), "static port %d is already used by port %q", port.Static, other)
 		}

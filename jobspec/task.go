@@ -21,12 +21,17 @@ func (p *parser) readTask(b *body, j *api.Job, name string) *api.Task {
 	t.Sensitive = b.stringMap("env", &t.Env, runtimeNames|sensitiveValues)
 	b.textWith("user", &t.User, runtimeNames)
 	b.textWith("work_dir", &t.WorkDir, runtimeNames)
+	drain := api.DefaultDrain
+	b.duration("drain", &drain)
+	t.Drain = &drain
 	b.duration("shutdown_delay", &t.ShutdownDelay)
 	b.positiveDuration("max_run_duration", &t.MaxRunDuration, "run without a time limit")
 	b.duration("kill_timeout", &t.KillTimeout)
 	b.text("kill_signal", &t.KillSignal)
 	b.stringMap("meta", &t.Meta, 0)
 	p.readPorts(b, t)
+	readRoutes(b, t)
+	readExposes(b, t)
 	b.singleBlock("resources", func(r *body) {
 		readResources(r, &t.Resources)
 		p.readDevices(r, t)
@@ -72,6 +77,7 @@ func checkTask(t *api.Task, kind api.JobType) error {
 	c.Volumes, c.Parts, c.Checks = slices.Clone(t.Volumes), slices.Clone(t.Parts), slices.Clone(t.Checks)
 	c.Constraints, c.Affinities, c.Spreads = slices.Clone(t.Constraints), slices.Clone(t.Affinities),
 		slices.Clone(t.Spreads)
+	c.Routes, c.Exposes = slices.Clone(t.Routes), slices.Clone(t.Exposes)
 	c.DependsOn, c.DispatchPayload = nil, nil
 	if !kind.Completes() && !kind.EveryNode() {
 		j.Type = api.JobService // Treat an invalid job type as a service for now. validateJob reports the error later.

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -23,7 +24,7 @@ func (s *Server) parseAuthorized(ctx context.Context, sub api.Submission) ([]*ap
 			return nil, fmt.Errorf("job %q: %w", j.Name, err)
 		}
 		if err := check.newVersion(j); err != nil {
-			return nil, err
+			return nil, explainRouteError(ctx, err, j)
 		}
 		// A new version inherits the sticky disks of the current one, and can be made to revert to it.
 		if err := check.currentVersion(j.Name); err != nil {
@@ -77,7 +78,21 @@ func (c *hostCheck) newVersion(j *api.Job) error {
 			}
 		}
 	}
-	return c.tasks(j.Name, j.Tasks...)
+	return cmp.Or(c.tasks(j.Name, j.Tasks...), c.routes(j))
+}
+
+// routes refuses exposed ports, which are opened on the edge nodes themselves, and wildcards, which take a whole domain
+// from the other namespaces.
+func (c *hostCheck) routes(j *api.Job) error {
+	for _, claim := range j.RouteClaims() {
+		switch {
+		case claim.Host == "":
+			return claim.Errorf("%w", c.refusal(j.Name, "expose"))
+		case api.IsWildcardHost(claim.Host):
+			return claim.Errorf("%w", c.refusal(j.Name, "a wildcard host"))
+		}
+	}
+	return nil
 }
 
 // secretUsers checks the jobs that use a secret. Its value can decide what they do, for example as part of a script.

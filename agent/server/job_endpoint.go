@@ -32,7 +32,8 @@ func (s *Server) RegisterJobs(ctx context.Context, sub api.Submission, w api.Wri
 	if err := s.sealJobs(jobs); err != nil {
 		return nil, err
 	}
-	return s.writeJobs(&fsm.RegisterJobs{Jobs: jobs, CheckIndex: sub.CheckIndex}, w)
+	out, err := s.writeJobs(&fsm.RegisterJobs{Jobs: jobs, CheckIndex: sub.CheckIndex}, w)
+	return out, explainRouteError(ctx, err, jobs...)
 }
 
 // StopJob implements api.Jobs.

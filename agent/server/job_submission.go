@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"runtime"
+	"slices"
 
 	"cube/api"
 	"cube/jobspec"
@@ -87,10 +88,25 @@ func (s *Server) parseSubmission(ctx context.Context, sub api.Submission) ([]*ap
 	return file.Jobs, nil
 }
 
+// errorInFile prefixes an error with its position in the job's task file, or with its path if there is no file.
+func errorInFile(code api.Code, j *api.Job, field *api.FieldError) error {
+	if position := jobspec.Locate(j, field.Path); position != "" {
+		return api.Errorf(code, "%s: %w", position, field.Err)
+	}
+	return api.Errorf(code, "job %q: %w", j.Name, field)
+}
+
 func (s *Server) ValidateJobs(ctx context.Context, sub api.Submission) (*api.Validation, error) {
 	jobs, err := s.parseSubmission(ctx, sub)
 	if err != nil {
 		return nil, err
+	}
+	// The result reveals which hosts are taken or allowed, so only check the jobs that the caller could submit.
+	own := slices.DeleteFunc(slices.Clone(jobs), func(j *api.Job) bool {
+		return !api.PermissionsFrom(ctx).Allows(api.CapRun, j.Namespace())
+	})
+	if err := s.machine.Snapshot().CheckRoutes(own...); err != nil {
+		return nil, explainRouteError(ctx, err, own...)
 	}
 	v := &api.Validation{}
 	for _, j := range jobs {

@@ -39,7 +39,7 @@ func (s *Server) Namespace(ctx context.Context, name string, q api.Query) (*api.
 		keys: namespaceKeys,
 		get: func(snapshot *fsm.Snapshot) (*api.Namespace, error) {
 			n := snapshot.Namespace(name)
-			if n.Jobs == 0 && !n.Limited() && name != api.DefaultNamespace {
+			if n.Jobs == 0 && n.Quota == (api.Quota{}) && name != api.DefaultNamespace {
 				return nil, api.Errorf(api.CodeNotFound, "namespace %q has no jobs and no quota", name)
 			}
 			return n, nil

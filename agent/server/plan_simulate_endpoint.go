@@ -47,6 +47,9 @@ func (s *Server) PlanJobs(ctx context.Context, sub api.Submission) (*api.Forecas
 		if err := checkNodeAccess(snapshot, jobs...); err != nil {
 			return nil, err
 		}
+		if err := snapshot.CheckRoutes(jobs...); err != nil {
+			return nil, explainRouteError(ctx, err, jobs...)
+		}
 		if err := s.asStored(snapshot, jobs); err != nil {
 			return nil, err
 		}

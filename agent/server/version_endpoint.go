@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -79,6 +80,9 @@ func (s *Server) RevertJob(ctx context.Context, name string, r api.RevertRequest
 	// The target is only resolved when the command is applied, so the command has to carry the restriction.
 	revert := &fsm.RevertJob{Name: name, To: r.To, CheckIndex: r.CheckIndex, Forbidden: check.forbiddenVersions(name)}
 	out, err := s.writeJobs(revert, w)
+	if errors.As(err, new(*api.RouteError)) {
+		return nil, explainRouteError(ctx, err)
+	}
 	if api.CodeOf(err) == api.CodeForbidden && len(revert.Forbidden) > 0 {
 		err = fmt.Errorf("%w: %w", err, check.permissions.RequireFor(api.CapHost, name))
 	}

@@ -1,0 +1,128 @@
+package api
+
+import (
+	"cmp"
+	"fmt"
+)
+
+// RouteClaim is a job's exclusive use of a host and path, or of a port on the edge nodes.
+type RouteClaim struct {
+	Job, Task string
+	Name      string // "example.com/shop", or "5432/tcp" for a port
+	Host, TLS string // as in Route; empty for a port
+	Block     string // the block that makes the claim, as in FieldError.Path
+}
+
+// RouteClaims returns what the job needs for its routes and exposed ports.
+func (j *Job) RouteClaims() (claims []RouteClaim) {
+	for _, t := range j.Tasks {
+		for _, r := range t.Routes {
+			claims = append(claims,
+				RouteClaim{Job: j.Name, Task: t.Name, Name: r.Pattern(), Host: r.Host, TLS: r.TLS, Block: r.Block()})
+		}
+		for _, e := range t.Exposes {
+			claims = append(claims, RouteClaim{Job: j.Name, Task: t.Name, Name: e.Name(t), Block: e.Block()})
+		}
+	}
+	return claims
+}
+
+// Errorf returns a *RouteError that refuses the claim.
+func (c RouteClaim) Errorf(format string, args ...any) *RouteError {
+	path := []string{fmt.Sprintf("task %q", c.Task), c.Block, ""}
+	return &RouteError{Claim: c, Field: &FieldError{path, fmt.Errorf(format, args...)}}
+}
+
+// RouteError explains why a claim is refused.
+type RouteError struct {
+	Claim RouteClaim
+	Owner string // the job that holds a conflicting claim, if any; Field mentions it
+	Field *FieldError
+}
+
+func (e *RouteError) Error() string { return e.Field.Error() }
+func (e *RouteError) Unwrap() error { return e.Field }
+
+// WithoutOwner returns the error for callers that may not see the owner's namespace.
+func (e *RouteError) WithoutOwner() *RouteError {
+	if e.Claim.Host == "" {
+		return e.Claim.Errorf("port %s is already exposed by another namespace: choose another port", e.Claim.Name)
+	}
+	return e.Claim.Errorf("host %s is already used by another namespace: choose another host", e.Claim.Host)
+}
+
+// ConflictWith returns the error for a claim that RouteClaimSet found to conflict with held.
+func (c RouteClaim) ConflictWith(held RouteClaim) (err *RouteError) {
+	owner := fmt.Sprintf("job %q", held.Job)
+	if held.Job == c.Job {
+		owner = fmt.Sprintf("task %q", held.Task)
+	}
+	switch {
+	case c.Host == "":
+		err = c.Errorf("port %s is already exposed by %s: remove it there, or choose another port", c.Name, owner)
+	case c.Name == held.Name:
+		err = c.Errorf("%s is already routed to %s: remove it there, or choose another host", c.Name, owner)
+	case NamespaceOf(c.Job) != NamespaceOf(held.Job):
+		err = c.Errorf("%s already uses %s, and namespaces cannot share a host: choose another host", owner, held.Host)
+	default:
+		err = c.Errorf("all routes for %s must have the same tls, but %s of %s has tls = %q", c.Host, held.Block,
+			owner, cmp.Or(held.TLS, routeTLSAuto))
+	}
+	err.Owner = held.Job
+	return err
+}
+
+// RouteClaimSet holds claims that are compatible with each other. The zero value is empty. Two claims conflict if they
+// have the same name, if they disagree about a host's TLS setting, or if they are in different namespaces and can match
+// the same host. Paths of one host share cookies and a certificate, so they can't be isolated from each other.
+type RouteClaimSet struct {
+	byName, byHost map[string]RouteClaim
+	// byWildcard has claims for the hosts that a wildcard would match. It keeps two from different namespaces, which is
+	// enough to find one outside any given namespace.
+	byWildcard map[string][]RouteClaim
+}
+
+// Add adds the claims in order. It returns a *RouteError for the first one that conflicts with the set.
+func (s *RouteClaimSet) Add(claims ...RouteClaim) error {
+	for _, c := range claims {
+		if held, found := s.Conflict(c); found {
+			return c.ConflictWith(held)
+		}
+		if s.byName == nil {
+			*s = RouteClaimSet{map[string]RouteClaim{}, map[string]RouteClaim{}, map[string][]RouteClaim{}}
+		}
+		s.byName[c.Name] = c
+		if c.Host == "" {
+			continue
+		}
+		s.byHost[c.Host] = c
+		wildcard := WildcardFor(c.Host)
+		if have := s.byWildcard[wildcard]; len(have) == 0 || len(have) == 1 && c.foreignTo(have[0]) {
+			s.byWildcard[wildcard] = append(have, c)
+		}
+	}
+	return nil
+}
+
+// Conflict returns a claim in the set that conflicts with c. It takes constant time.
+func (s *RouteClaimSet) Conflict(c RouteClaim) (RouteClaim, bool) {
+	if other, ok := s.byName[c.Name]; ok {
+		return other, true
+	}
+	if other, ok := s.byHost[c.Host]; ok && (c.foreignTo(other) || c.TLS != other.TLS) {
+		return other, true
+	}
+	if other, ok := s.byHost[WildcardFor(c.Host)]; ok && c.foreignTo(other) {
+		return other, true
+	}
+	for _, other := range s.byWildcard[c.Host] {
+		if c.foreignTo(other) {
+			return other, true
+		}
+	}
+	return RouteClaim{}, false
+}
+
+func (c RouteClaim) foreignTo(other RouteClaim) bool {
+	return NamespaceOf(c.Job) != NamespaceOf(other.Job)
+}

@@ -1,0 +1,133 @@
+package api
+
+import (
+	"cmp"
+	"net/url"
+	"path"
+	"slices"
+	"strings"
+)
+
+// validateRouting checks the routes and exposed ports of all tasks together.
+func (j *Job) validateRouting() error {
+	claims := j.RouteClaims()
+	switch {
+	case len(claims) == 0:
+		return nil
+	case j.Type.Completes() || j.Launches():
+		return claims[0].Errorf("route and expose are only allowed in service and system jobs, which keep running")
+	case len(claims) > MaxJobRoutes:
+		return claims[MaxJobRoutes].Errorf("a job can have at most %d routes and exposed ports, got %d", MaxJobRoutes,
+			len(claims))
+	}
+	return new(RouteClaimSet).Add(claims...)
+}
+
+func (t *Task) validateRoutes() error {
+	for i := range t.Routes {
+		r := &t.Routes[i]
+		err := cmp.Or(r.validatePattern(), r.validateOptions(), r.validateDestination(t),
+			checkRouteHeaders("headers", r.Headers), checkRouteHeaders("request_headers", r.RequestHeaders))
+		if err != nil {
+			return in(r.Block(), err)
+		}
+	}
+	return nil
+}
+
+func (r *Route) validatePattern() error {
+	if err := checkHost(r.Host); err != nil {
+		return errorAt("", "invalid host in %.80q: %w", r.Pattern(), err)
+	}
+	if name := strings.TrimPrefix(r.Host, "*."); !strings.Contains(name, ".") && name != "localhost" {
+		return errorAt("", "host %[1]q has no domain: use a name such as %[1]s.example.com or %[1]s.localhost", r.Host)
+	}
+	switch {
+	case r.Path == "":
+	case strings.Contains(r.Path, "*"):
+		return errorAt("", "invalid path %.80q: remove the *, since a path also matches everything below it", r.Path)
+	case len(r.Path) > maxKey || path.Clean("/"+r.Path) != r.Path ||
+		strings.Trim(r.Path, alphanumerics+"/-._~@+:") != "":
+		return errorAt("", "invalid path %.80q: use a plain prefix such as /shop or /api/v1", r.Path)
+	case strings.HasPrefix(r.Path+"/", "/.well-known/acme-challenge/"):
+		return errorAt("", "path %.80q is reserved for ordering certificates", r.Path)
+	}
+	return nil
+}
+
+func (r *Route) validateOptions() error {
+	switch {
+	case r.Protocol != "" && r.Protocol != RouteH2C:
+		return notOneOf("protocol", r.Protocol, routeHTTP, RouteH2C)
+	case r.TLS != "" && CheckName(r.TLS) != nil:
+		return errorAt("tls", `invalid tls %.80q: must be "auto", "off" or the name of a certificate`, r.TLS)
+	case r.Canary != nil && !(*r.Canary >= 0 && *r.Canary <= maxPercentage):
+		return errorAt("canary", "canary must be between 0%% and 100%%, got %v%%", *r.Canary)
+	case r.Strip && r.Path == "":
+		return errorAt("strip", `strip requires a path, as in route "%s/shop"`, r.Host)
+	}
+	return nil
+}
+
+func (r *Route) validateDestination(t *Task) error {
+	if r.Redirect != "" {
+		return r.validateRedirect()
+	}
+	if p, _ := t.Port(r.Port); p.UDP() || len(t.Ports) > 0 && len(t.tcpPorts()) == 0 {
+		return errorAt("port", "a route requires a TCP port: use expose for UDP")
+	}
+	return checkPortLabel("a route", r.Port, t.tcpPorts())
+}
+
+func (r *Route) validateRedirect() error {
+	unused := map[string]bool{"port": r.Port != "", "protocol": r.Protocol != "", "strip": r.Strip,
+		"sticky": r.Sticky, "canary": r.Canary != nil, "request_headers": len(r.RequestHeaders) > 0}
+	for _, key := range sortedKeys(unused) {
+		if unused[key] {
+			return errorAt(key, "%s is not allowed with redirect, because the requests never reach the task", key)
+		}
+	}
+	u, err := url.Parse(r.Redirect)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil ||
+		len(r.Redirect) > maxText || strings.ContainsAny(r.Redirect, "?# ") || !printable(r.Redirect) {
+		return errorAt("redirect", "invalid redirect %.80q: use a URL without a query, such as https://example.com",
+			r.Redirect)
+	}
+	if target := NewRoute(u.Host + u.Path); target.Pattern() == r.Pattern() {
+		return errorAt("redirect", "the route redirects to itself: HTTP is redirected to HTTPS automatically")
+	}
+	return nil
+}
+
+// checkRouteHeaders refuses headers that could split a message or change where it ends.
+func checkRouteHeaders(key string, headers map[string]string) error {
+	reserved := []string{"connection", "content-length", "http2-settings", "keep-alive", "proxy-authenticate",
+		"proxy-authorization", "proxy-connection", "te", "trailer", "transfer-encoding", "upgrade",
+		"via"} // The edge counts Via entries to detect loops.
+	seen, size := map[string]bool{}, 0
+	for _, name := range sortedKeys(headers) {
+		lower := strings.ToLower(name)
+		size += len(name) + len(headers[name])
+		switch {
+		case !isHTTPToken(name):
+			return errorAt(key, "%s: invalid header name %.80q", key, name)
+		case slices.Contains(reserved, lower):
+			return errorAt(key, "%s: %s cannot be changed, because the proxy manages it", key, name)
+		case seen[lower]:
+			return errorAt(key, "%s: %s is set twice", key, name)
+		case !printable(headers[name]):
+			return errorAt(key, "%s: the value of %s must not contain line breaks or control characters", key, name)
+		case size > maxRouteHeaders:
+			return errorAt(key, "%s must be at most %d bytes in total", key, maxRouteHeaders)
+		}
+		seen[lower] = true
+	}
+	return nil
+}
+
+const alphanumerics = "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+
+// isHTTPToken reports whether s is a valid method or header name (RFC 9110, section 5.6.2).
+func isHTTPToken(s string) bool {
+	return s != "" && len(s) <= maxKey && strings.Trim(s, alphanumerics+"!#$%&'*+-.^_`|~") == ""
+}

@@ -1,0 +1,141 @@
+package fsm
+
+import (
+	"iter"
+	"reflect"
+	"slices"
+
+	"github.com/tidwall/btree"
+
+	"cube/api"
+)
+
+// routeRow holds the routes and exposed ports of a job's current version. Jobs that are stopped or have neither have no
+// row. The rows are derived from the job table, so they are not part of snapshot files.
+type routeRow struct {
+	job    string
+	routes []api.JobRoute
+	ports  []api.IngressPort
+	claims []api.RouteClaim
+}
+
+func newRoutes() *btree.BTreeG[routeRow] {
+	return newTree(func(a, b routeRow) bool { return a.job < b.job })
+}
+
+func routeRowOf(j *job) routeRow {
+	row, spec := routeRow{job: j.name}, j.current()
+	if spec == nil || spec.Stopped {
+		return row
+	}
+	row.claims = spec.RouteClaims()
+	for _, t := range spec.Tasks {
+		for _, r := range t.Routes {
+			row.routes = append(row.routes, api.JobRoute{Job: j.name, Task: t.Name, Route: r})
+		}
+		for _, e := range t.Exposes {
+			port, _ := t.Port(e.Port)
+			row.ports = append(row.ports,
+				api.IngressPort{Expose: e, UDP: port.UDP(), Service: api.ServiceName(j.name, t.Name)})
+		}
+	}
+	return row
+}
+
+// indexRoutes updates a job's row, and reports whether it changed.
+func (s *state) indexRoutes(j *job) bool {
+	row := routeRowOf(j)
+	old, existed := s.routes.Get(row)
+	switch {
+	case len(row.claims) > 0:
+		s.routes.Set(row)
+		return !reflect.DeepEqual(old, row)
+	case existed:
+		s.routes.Delete(row)
+	}
+	return existed
+}
+
+// CheckRoutes reports whether the jobs can have their routes and exposed ports if they are submitted together. One of
+// them may take what another gives up. The error wraps an *api.RouteError, which can name a job in another namespace.
+func (t *tables) CheckRoutes(jobs ...*api.Job) (err error) {
+	var wanted api.RouteClaimSet
+	submitted, changed := map[string]bool{}, false
+	for _, j := range jobs {
+		claims := j.RouteClaims()
+		held, _ := t.routes.Get(routeRow{job: j.Name})
+		if err := t.checkAllowedHosts(claims, held.claims); err != nil {
+			return api.Errorf(api.CodeForbidden, "%w", err)
+		}
+		if err := wanted.Add(claims...); err != nil {
+			return api.Errorf(api.CodeConflict, "%w", err)
+		}
+		submitted[j.Name] = true
+		changed = changed || len(claims) > 0 && !slices.Equal(claims, held.claims)
+	}
+	if !changed {
+		return nil
+	}
+	t.routes.Scan(func(row routeRow) bool {
+		for _, held := range row.claims {
+			if c, found := wanted.Conflict(held); found && !submitted[row.job] {
+				err = api.Errorf(api.CodeConflict, "%w", c.ConflictWith(held))
+				return false
+			}
+		}
+		return true
+	})
+	return err
+}
+
+// checkAllowedHosts applies the namespace's host limit to new routes. A job keeps the routes that it already has, so
+// that a stricter limit never blocks an update or a rollback.
+func (t *tables) checkAllowedHosts(claims, held []api.RouteClaim) error {
+	for _, c := range claims {
+		limits, _ := t.quotas.get(api.NamespaceOf(c.Job))
+		err := limits.Quota.CheckClaim(c)
+		if err != nil && !slices.ContainsFunc(held, func(h api.RouteClaim) bool { return h.Name == c.Name }) {
+			return err
+		}
+	}
+	return nil
+}
+
+// Routes yields the routes of all jobs that are not stopped, ordered by job, task and pattern.
+func (s *Snapshot) Routes() iter.Seq[api.JobRoute] {
+	return func(yield func(api.JobRoute) bool) {
+		s.routes.Scan(func(row routeRow) bool {
+			for _, r := range row.routes {
+				if !yield(r) {
+					return false
+				}
+			}
+			return true
+		})
+	}
+}
+
+// RoutedJobs yields the jobs that hold a route or an exposed port, ordered by name.
+func (s *Snapshot) RoutedJobs() iter.Seq[*api.Job] {
+	return func(yield func(*api.Job) bool) {
+		s.routes.Scan(func(row routeRow) bool { return yield(s.Job(row.job)) })
+	}
+}
+
+// Ingress builds the list of all routes and exposed ports. Its version is the index of TableRoutes, so callers can tell
+// whether it has changed without building it.
+func (s *Snapshot) Ingress() *api.Ingress {
+	out := &api.Ingress{Version: s.TableIndex(WatchKey{Table: TableRoutes})}
+	s.routes.Scan(func(row routeRow) bool {
+		for _, r := range row.routes {
+			route := api.IngressRoute{Route: r.Route}
+			if r.Redirect == "" {
+				route.Service = api.ServiceName(r.Job, r.Task)
+			}
+			out.Routes = append(out.Routes, route)
+		}
+		out.Ports = append(out.Ports, row.ports...)
+		return true
+	})
+	return out
+}
