@@ -50,6 +50,10 @@ const (
 	ReasonNoData         ReasonCode = "no-data"          // the instance starts with an empty directory
 	ReasonDataFetching   ReasonCode = "data-fetching"    // args: node, bytes, percentage
 	ReasonDataWaiting    ReasonCode = "data-waiting"     // args: node, error
+
+	// What a stopping instance is waiting for.
+	ReasonLeavingRotation ReasonCode = "leaving-rotation"
+	ReasonConnectionsLeft ReasonCode = "connections-left" // args: number of open connections
 )
 
 // AboutData reports whether the code describes what happened to the previous instance's data.

@@ -45,7 +45,11 @@ type NodeSession struct {
 	Node        string
 	Incarnation uint64
 	Load        *NodeLoad
+	Edge        EdgeVersions `json:",omitzero"`
 }
+
+// EdgeVersions holds the versions of the Ingress and the CertificateSet that an edge is serving.
+type EdgeVersions struct{ Ingress, Certificates uint64 }
 
 // SessionAnswer is the response to a SessionReport.
 type SessionAnswer struct {

@@ -82,6 +82,17 @@ func (t *Task) Port(label string) (Port, bool) {
 // DefaultDrain is the default for Task.Drain.
 const DefaultDrain = 10 * time.Second
 
+// DrainTimeout returns how long a stopping instance may wait for its connections. It is 0 if the task has no ports.
+func (t *Task) DrainTimeout() time.Duration {
+	switch {
+	case len(t.Ports) == 0:
+		return 0
+	case t.Drain != nil:
+		return *t.Drain
+	}
+	return DefaultDrain
+}
+
 // Possible values for Restart.Mode, which controls what happens when all attempts in an interval are used up.
 const (
 	RestartDelay = "delay" // wait for the next interval, then keep restarting

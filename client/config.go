@@ -59,6 +59,8 @@ type Config struct {
 	Joined func() bool
 	// DecodeJob decodes api.JobSpec.Body.
 	DecodeJob func([]byte) (*api.Job, error)
+	// Edge receives routes and service endpoints. It is optional.
+	Edge Edge
 
 	// Machine reports the host's resources and load. The default implementation reads /proc.
 	Machine Machine
@@ -120,6 +122,15 @@ type Volumes interface {
 	Change(api.VolumeChange) (*api.VolumeDone, error)
 	// Receive creates a volume with data from another node; see api.Worker.ReceiveVolume.
 	Receive(api.VolumeChange, io.Reader) error
+}
+
+// Edge is the node's routing table. The client only relays between it and the servers.
+type Edge interface {
+	// Subscription returns what to ask the servers for, or nil if there is nothing. The channel is closed when the
+	// subscription changes for any reason other than Apply.
+	Subscription() (*api.Subscription, <-chan struct{})
+	// Apply merges an update into the table. If it succeeds, the next Subscription reflects the update.
+	Apply(context.Context, *api.RoutingUpdate) error
 }
 
 // Hello identifies the client when it opens a session.

@@ -384,3 +384,7 @@ func (c *memConn) AllocationSecrets(context.Context, *api.SecretQuery) (*api.Sec
 func (c *memConn) NeededImages(context.Context, *api.ImageQuery) (*api.ImageAnswer, error) {
 	return &api.ImageAnswer{}, nil
 }
+
+func (c *memConn) Follow(context.Context, *api.FollowRequest) (*api.RoutingUpdate, error) {
+	return &api.RoutingUpdate{}, nil
+}

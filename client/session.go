@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -15,20 +16,33 @@ type session struct {
 	conn Conn
 	addr string
 	// stayUntil is the earliest time at which the node may rebalance to another server. It is only accessed by poll.
-	stayUntil time.Time
+	stayUntil   time.Time
+	established atomic.Bool // the node has registered in this session
+	followed    bool        // the routing table has an update from this session; only accessed by follow
 }
 
 var errSessionEnded = errors.New("the session ended")
 
-// run registers the node, then polls for assignments and sends reports until the session ends or the client needs to
-// switch servers.
+// run serves the session until it ends or the client needs to switch servers.
 func (s *session) run(ctx context.Context) error {
+	if s.c.cfg.Edge == nil {
+		return s.work(ctx)
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return s.follow(ctx) })
+	g.Go(func() error { return s.work(ctx) })
+	return g.Wait()
+}
+
+// work registers the node, then polls for assignments and sends reports. It always returns an error.
+func (s *session) work(ctx context.Context) error {
 	if err := s.registerWithRetry(ctx); err != nil {
 		return err
 	}
 	s.mu.Lock()
 	clear(s.loggedErrors)
 	s.mu.Unlock()
+	s.established.Store(true)
 	s.log.Info("connected", "server", s.addr)
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return s.poll(ctx) })

@@ -25,6 +25,7 @@ type Machine struct {
 	state    *state
 	snapshot *Snapshot     // snapshot of the current state; nil until a reader requests it
 	rules    atomic.Uint32 // copy of state.rules
+	log      changeLog     // guarded by mu
 	watches  watches
 	observer Observer // can be nil
 }
@@ -78,6 +79,7 @@ func (m *Machine) Apply(index uint64, c *Command) Result {
 	if m.observer != nil {
 		m.observer.Applied(index, events)
 	}
+	m.log.record(changed)
 	m.watches.wake(changed) // Wake the watchers while still holding the lock, because the next Apply reuses the slice.
 	m.mu.Unlock()
 	return result
@@ -87,6 +89,10 @@ func (m *Machine) Apply(index uint64, c *Command) Result {
 func (m *Machine) Snapshot() *Snapshot {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	return m.snapshotLocked()
+}
+
+func (m *Machine) snapshotLocked() *Snapshot {
 	if m.snapshot == nil {
 		m.snapshot = &Snapshot{tables: m.state.tables.copy()}
 	}
@@ -105,6 +111,7 @@ func (m *Machine) Restore(r io.Reader) error {
 	}
 	m.mu.Lock()
 	m.state, m.snapshot = restored, nil
+	m.log = changeLog{}
 	m.rules.Store(uint32(restored.rules))
 	if m.observer != nil {
 		m.observer.Restored(restored.index)

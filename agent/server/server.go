@@ -22,6 +22,7 @@ import (
 
 	"cube/agent/server/members"
 	"cube/agent/server/raftnode"
+	"cube/agent/server/routing"
 	"cube/agent/server/sessions"
 	"cube/api"
 	"cube/fsm"
@@ -78,6 +79,8 @@ type nodeTraffic struct {
 	cursors    *sessions.Cursors                        // tracks the assignments sent to each node
 	reportRate sessions.Rate
 	pollRate   sessions.Rate // rate of polls that returned changes
+	followRate sessions.Rate // rate of routing updates, not counting those for edges
+	routing    *routing.Cache
 }
 
 // memberTrust authenticates other machines and issues their certificates.
@@ -121,6 +124,7 @@ func New(cfg Config) (*Server, error) {
 	s.machine.Observe(s.journal)
 	s.roster = members.NewRoster(cfg.Membership.Members(), s.registry.Probe)
 	s.audit = newAuditFiles(&cfg)
+	s.routing = routing.New(s.machine)
 	s.images = newImageIndex()
 	s.specs = newSpecCache(cfg.EncodeJob)
 	s.stream = raftnode.NewStream(cfg.Advertise, s.dialRaft)
@@ -159,6 +163,7 @@ func (s *Server) Run(ctx context.Context, handler session.Handler) error {
 	g.Go(func() error { return s.serveLeadership(run) })
 	g.Go(func() error { return s.reporter().Run(run) })
 	g.Go(func() error { return s.forwarder.run(run, s.forwardReports) })
+	g.Go(func() error { return s.routing.Run(run) })
 	g.Go(func() error { return s.accept(run, handler) })
 	g.Go(func() error {
 		select {

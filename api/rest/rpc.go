@@ -28,6 +28,7 @@ func NewRPCHandler(d api.Dispatcher, p api.Peer, sender senderFunc) CallFunc {
 	}
 	serve(methods, registerMethod(), fromNode(sender, registering, d.Register))
 	serve(methods, pollMethod(), fromNode(sender, func(in *api.PollRequest) string { return in.Node }, d.Poll))
+	serve(methods, followMethod(), fromNode(sender, func(in *api.FollowRequest) string { return in.Node }, d.Follow))
 	serve(methods, reportMethod(), fromNode(sender, func(in *api.Report) string { return in.Node }, d.Report))
 	serve(methods, imagesMethod(), fromNode(sender, func(in *api.ImageQuery) string { return in.Node }, d.NeededImages))
 	serve(methods, secretsMethod(),
@@ -103,6 +104,11 @@ func secretsMethod() method[api.SecretQuery, api.SecretAnswer] {
 func pollMethod() method[api.PollRequest, api.PollAnswer] {
 	return method[api.PollRequest, api.PollAnswer]{
 		"poll", binaryCoder(encodePollRequest, decodePollRequest), binaryCoder(encodePollAnswer, decodePollAnswer)}
+}
+
+func followMethod() method[api.FollowRequest, api.RoutingUpdate] {
+	return method[api.FollowRequest, api.RoutingUpdate]{"follow", binaryCoder(encodeFollowRequest, decodeFollowRequest),
+		coder[api.RoutingUpdate]{encodeRoutingUpdate, decodeRoutingUpdate}}
 }
 
 func reportMethod() method[api.Report, api.ReportAnswer] {
@@ -191,6 +197,10 @@ func (d dispatcher) Register(ctx context.Context, r *api.Registration) (*api.Reg
 
 func (d dispatcher) Poll(ctx context.Context, r *api.PollRequest) (*api.PollAnswer, error) {
 	return pollMethod().call(ctx, d.call, r)
+}
+
+func (d dispatcher) Follow(ctx context.Context, r *api.FollowRequest) (*api.RoutingUpdate, error) {
+	return followMethod().call(ctx, d.call, r)
 }
 
 func (d dispatcher) Report(ctx context.Context, r *api.Report) (*api.ReportAnswer, error) {

@@ -200,3 +200,7 @@ func TestCalls(t *testing.T) {
 		t.Errorf("a failure: %v", err)
 	}
 }
+
+func (m machines) Follow(context.Context, *api.FollowRequest) (*api.RoutingUpdate, error) {
+	return &api.RoutingUpdate{}, nil
+}

@@ -29,15 +29,16 @@ var instanceTexts = map[api.ReasonCode]string{
 	api.ReasonHook:           "{1} {2}: {3}",
 	api.ReasonRunning:        "running",
 
-	api.ReasonStopped:        "stopped",
-	api.ReasonNeverStarted:   "stopped before it started",
-	api.ReasonShutdownDelay:  "stopping after a shutdown delay of {1}",
-	api.ReasonStopFailed:     "stop failed: {1}; retrying in {2}",
-	api.ReasonHookStopped:    "stopped because its instance stopped",
-	api.ReasonEndedElsewhere: "stopped: the servers have marked this instance as {1}",
-	api.ReasonUnknown:        "stopped: unknown to the servers",
-	api.ReasonOrphan:         "stopped: not in the restored snapshot",
-	api.ReasonAgentStopped:   "stopped because the -dev agent shut down",
+	api.ReasonStopped:         "stopped",
+	api.ReasonNeverStarted:    "stopped before it started",
+	api.ReasonShutdownDelay:   "stopping after a shutdown delay of {1}",
+	api.ReasonLeavingRotation: "stopping: taken out of rotation",
+	api.ReasonStopFailed:      "stop failed: {1}; retrying in {2}",
+	api.ReasonHookStopped:     "stopped because its instance stopped",
+	api.ReasonEndedElsewhere:  "stopped: the servers have marked this instance as {1}",
+	api.ReasonUnknown:         "stopped: unknown to the servers",
+	api.ReasonOrphan:          "stopped: not in the restored snapshot",
+	api.ReasonAgentStopped:    "stopped because the -dev agent shut down",
 
 	api.ReasonDataNotFetched: "failed to fetch data from node {1}: {2}",
 	api.ReasonOlderData:      "starting with older data from this node",
@@ -49,6 +50,9 @@ var instanceTexts = map[api.ReasonCode]string{
 var instancePhrases = map[api.ReasonCode]func(a arguments) string{
 	api.ReasonExit:        func(a arguments) string { return api.ExitText(a.number(1), a.number(2)) },
 	api.ReasonOutOfMemory: func(a arguments) string { return "out of memory" + limit(a.number(1)) },
+	api.ReasonConnectionsLeft: func(a arguments) string {
+		return "stopping: " + a.count(1, "connection") + " left"
+	},
 	api.ReasonChildMemory: func(a arguments) string {
 		return "one of its processes ran out of memory" +
 			limit(a.number(1))

@@ -58,6 +58,7 @@ internal/version
 internal/seal
 agent/gossip               api internal/seal internal/signal
 agent/server/raftnode      api fsm internal/atomicfile internal/signal
+agent/server/routing       api fsm internal/signal
 agent/server/members       api internal/signal
 agent/server/sessions      api fsm internal/signal
 agent/server/loops         agent/server/members agent/server/raftnode agent/server/sessions api api/wording fsm
@@ -66,9 +67,9 @@ agent/server/loops         agent/server/members agent/server/raftnode agent/serv
 internal/identity          api internal/atomicfile internal/seal internal/signal
 agent/server/auditlog      api internal/signal
 agent/server               agent/server/auditlog agent/server/loops agent/server/members agent/server/raftnode
-                           agent/server/sessions api api/wording fsm fsm/balance fsm/launch internal/identity
-                           internal/local internal/seal internal/session internal/signal jobspec scheduler
-                           scheduler/rollout scheduler/whatif
+                           agent/server/routing agent/server/sessions api api/wording fsm fsm/balance fsm/launch
+                           internal/identity internal/local internal/seal internal/session internal/signal jobspec
+                           scheduler scheduler/rollout scheduler/whatif
 agent/join                 api internal/identity
 agent                      agent/gossip agent/join agent/server api api/rest client client/device client/driver
                            client/driver/docker client/driver/raw_exec client/volume internal/atomicfile

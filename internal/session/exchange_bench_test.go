@@ -169,3 +169,7 @@ func BenchmarkQuiet(b *testing.B) {
 	}
 	over.Wait()
 }
+
+func (s *stub) Follow(context.Context, *api.FollowRequest) (*api.RoutingUpdate, error) {
+	return &api.RoutingUpdate{}, nil
+}

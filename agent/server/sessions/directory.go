@@ -56,6 +56,7 @@ type nodeContact struct {
 type heldSession struct {
 	server      string
 	incarnation uint64
+	edge        api.EdgeVersions
 }
 
 // Contact is the connection status of a node.
@@ -154,10 +155,11 @@ func (d *Directory) up(server string, n api.NodeSession) (changed bool) {
 	if n.Load != nil {
 		c.load = n.Load
 	}
-	held := heldSession{server, n.Incarnation}
-	for _, h := range c.sessions {
-		if h == held {
-			return false
+	held := heldSession{server, n.Incarnation, n.Edge}
+	for i, h := range c.sessions {
+		if h.server == server && h.incarnation == n.Incarnation {
+			c.sessions[i] = held
+			return h != held
 		}
 	}
 	c.sessions = append(c.sessions, held)
@@ -171,7 +173,7 @@ func (d *Directory) down(server, node string, incarnation uint64, observed bool,
 		return
 	}
 	for i, h := range c.sessions {
-		if h == (heldSession{server, incarnation}) {
+		if h.server == server && h.incarnation == incarnation {
 			c.sessions = append(c.sessions[:i], c.sessions[i+1:]...)
 			d.sessions--
 			c.lostAt, c.observed = now, observed

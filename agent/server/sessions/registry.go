@@ -40,6 +40,7 @@ type nodeIncarnation struct {
 type entry struct {
 	link Link
 	load *api.NodeLoad
+	edge api.EdgeVersions
 }
 
 // NewRegistry returns an empty registry.
@@ -136,6 +137,7 @@ func (r *Registry) take(full bool) (up, down []api.NodeSession) {
 		s := api.NodeSession{Node: l.node, Incarnation: l.incarnation}
 		if e := r.links[l]; e != nil {
 			s.Load = e.load
+			s.Edge = e.edge
 		}
 		return s
 	}

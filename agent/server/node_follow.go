@@ -1,0 +1,188 @@
+package server
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"cube/agent/server/routing"
+	"cube/api"
+	"cube/fsm"
+)
+
+const (
+	// edgeLeaderlessWait is how long an edge waits for an election before it is told to try another server. This server
+	// may be cut off from the others, and an edge must not miss a deployment.
+	edgeLeaderlessWait = 1500 * time.Millisecond
+	// drainingBit is flipped in the ingress version of a draining edge.
+	drainingBit = 1 << 63
+)
+
+// Follow implements api.Dispatcher. Any server can serve the request from its local state.
+func (s *Server) Follow(ctx context.Context, r *api.FollowRequest) (*api.RoutingUpdate, error) {
+	if err := s.awaitEpoch(ctx, r.Epoch, r.Index); err != nil {
+		return nil, err
+	}
+	call := s.routing.Begin(r.Node)
+	defer call.Close()
+	timeout := time.NewTimer(pollWait + rand.N(pollWait/10))
+	defer timeout.Stop()
+	if r.Edge {
+		return s.followAsEdge(ctx, call, r, timeout.C)
+	}
+	if err := call.Subscribe(ctx, r.Names[:min(len(r.Names), api.MaxFollowedNames)]); err != nil {
+		return nil, err
+	}
+	for {
+		u, err := serviceChanges(ctx, call, s.machine.Snapshot().Node(r.Node), false)
+		if err != nil {
+			return nil, err
+		}
+		if len(u.Services) > 0 {
+			now := time.Now()
+			s.followRate.Count(now)
+			call.Pace(s.followRate.Spacing(s.registry.Len(), now))
+			return u, nil
+		}
+		select {
+		case <-call.Changed():
+		case <-timeout.C:
+			return u, nil
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// awaitEpoch is like awaitState for an index from the given epoch. Indexes can't be compared across epochs.
+func (s *Server) awaitEpoch(ctx context.Context, epoch uint32, index uint64) error {
+	switch snapshot := s.machine.Snapshot(); {
+	case snapshot.Epoch() < epoch:
+		return api.Errorf(api.CodeUnavailable, "this server has not restored the latest snapshot. Try another server")
+	case snapshot.Epoch() == epoch && snapshot.Index() < index:
+		return s.awaitState(ctx, index)
+	}
+	return nil
+}
+
+func serviceChanges(ctx context.Context, call *routing.Call, node *api.Node, edge bool) (*api.RoutingUpdate, error) {
+	if node == nil {
+		return nil, api.Errorf(api.CodeUnavailable, "the node has not registered yet")
+	}
+	services, snapshot, err := call.Changes(ctx, node, edge)
+	if err != nil {
+		return nil, err
+	}
+	return &api.RoutingUpdate{Epoch: snapshot.Epoch(), Index: snapshot.Index(), Services: services}, nil
+}
+
+// followAsEdge also waits for changes to the ingress and the certificates. Edges are not paced.
+func (s *Server) followAsEdge(ctx context.Context, call *routing.Call, r *api.FollowRequest,
+	timeout <-chan time.Time) (*api.RoutingUpdate, error) {
+	var leaderless <-chan time.Time
+	for first := true; ; first = false {
+		routes := s.machine.Watch(fsm.WatchKey{Table: fsm.TableRoutes})
+		elected := s.leader.changed.Wait()
+		u, err := s.edgeChanges(ctx, call, r, first)
+		if err != nil || len(u.Services) > 0 || u.Ingress != nil || u.Certificates != nil {
+			return u, err
+		}
+		if _, _, known := s.LeaderInfo(); known {
+			leaderless = nil
+		} else if leaderless == nil {
+			leaderless = time.After(edgeLeaderlessWait)
+		}
+		select {
+		case <-call.Changed():
+		case <-routes:
+		case <-elected:
+		case <-leaderless:
+			return nil, api.Errorf(api.CodeNoLeader, "this server has no known leader")
+		case <-timeout:
+			return u, nil
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// edgeChanges returns everything that differs from an edge's subscription. Until the node has registered as an edge, it
+// only gets services.
+func (s *Server) edgeChanges(ctx context.Context, call *routing.Call, r *api.FollowRequest,
+	first bool) (*api.RoutingUpdate, error) {
+	snapshot := s.machine.Snapshot()
+	node := snapshot.Node(r.Node)
+	edge := node != nil && node.Edge != nil
+	ingress, certificates := s.edgeData(snapshot, r.Node)
+	if r.Epoch != snapshot.Epoch() {
+		r.Ingress, r.Certificates = 0, 0 // Unlike those of services, these versions are only valid within an epoch.
+	}
+	has := api.EdgeVersions{Ingress: r.Ingress, Certificates: r.Certificates}
+	if has.Ingress == ingress.Version^drainingBit {
+		has.Ingress = ingress.Version
+	}
+	s.registry.SetEdgeVersions(r.Node, r.Incarnation, has)
+	if edge && node.Drain != nil {
+		draining := *ingress
+		draining.Draining = true
+		draining.Version ^= drainingBit
+		ingress = &draining
+	}
+	names := r.Names[:min(len(r.Names), api.MaxFollowedNames+len(ingress.Routes)+len(ingress.Ports))]
+	newIngress := edge && ingress.Version != r.Ingress
+	if newIngress {
+		names = slices.Concat(names, routedNames(ingress))
+	}
+	if first || newIngress {
+		if err := call.Subscribe(ctx, names); err != nil {
+			return nil, err
+		}
+	}
+	u, err := serviceChanges(ctx, call, node, edge)
+	if err != nil {
+		return nil, err
+	}
+	if newIngress {
+		u.Ingress = ingress
+	}
+	if edge && certificates != nil && certificates.Version != r.Certificates {
+		u.Certificates = certificates
+	}
+	return u, nil
+}
+
+// edgeData returns what an edge needs apart from services. The certificates are nil if the node must not get any.
+func (s *Server) edgeData(snapshot *fsm.Snapshot, nodeID string) (*api.Ingress, *api.CertificateSet) {
+	return s.routing.Ingress(snapshot), nil
+}
+
+// routedNames returns the services that an ingress refers to, so that a new route arrives together with its endpoints.
+func routedNames(ingress *api.Ingress) (names []api.FollowedName) {
+	for i := range ingress.Routes {
+		if name := ingress.Routes[i].Service; name != "" {
+			names = append(names, api.FollowedName{Name: name})
+		}
+	}
+	for i := range ingress.Ports {
+		names = append(names, api.FollowedName{Name: ingress.Ports[i].Service})
+	}
+	return names
+}
+
+// connectedEdges returns the versions that each connected edge has acknowledged, by node ID. It only works on the
+// leader, whose session directory notifies Changed when they change.
+func (s *Server) connectedEdges(snapshot *fsm.Snapshot) (map[string]api.EdgeVersions, error) {
+	t, err := s.currentLeadership()
+	if err != nil {
+		return nil, err
+	}
+	now := time.Now()
+	edges := map[string]api.EdgeVersions{}
+	for node := range snapshot.Nodes() {
+		if node.Edge != nil && t.directory.Contact(node.ID, now).Connected {
+			edges[node.ID] = t.directory.EdgeVersions(node.ID, node.Incarnation)
+		}
+	}
+	return edges, nil
+}

@@ -1,0 +1,165 @@
+// Package routing tells nodes where the services that they follow are running.
+//
+// Each server derives this from its own state. It caches the endpoints of followed jobs, patches them as the state
+// changes, and only wakes the nodes whose subset of a service is affected. Versions are hashes of the content, so they
+// stay valid when a node switches servers or a snapshot is restored.
+package routing
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/signal"
+)
+
+const (
+	// syncInterval batches changes, because every snapshot makes the state machine copy some tree nodes.
+	syncInterval = 20 * time.Millisecond
+	// sweepInterval is how often jobs without followers and nodes without calls are dropped.
+	sweepInterval = time.Minute
+)
+
+// Cache holds the services that this server's nodes follow. It is safe for concurrent use.
+type Cache struct {
+	machine *fsm.Machine
+	joined  signal.Broadcast // notified when a follower is added
+	ingress atomic.Pointer[cachedIngress]
+
+	mu        sync.Mutex // guards the fields below and everything that they refer to
+	snapshot  *fsm.Snapshot
+	jobs      map[string]*job
+	listed    map[api.ID]position
+	followers map[string]*follower // by node ID
+}
+
+// job is a job name that at least one followed name refers to. The job doesn't have to exist.
+type job struct {
+	name     string
+	views    map[*view]struct{}
+	services map[string]*service // by task; nil until the endpoints are loaded
+}
+
+// position locates an endpoint in service.endpoints.
+type position struct {
+	service *service
+	index   int
+}
+
+// New returns an empty cache. It must be the only caller of machine.TakeChanges.
+func New(machine *fsm.Machine) *Cache {
+	return &Cache{machine: machine, jobs: map[string]*job{}, listed: map[api.ID]position{},
+		followers: map[string]*follower{}}
+}
+
+// Run keeps the cache up to date and wakes the affected calls until ctx is done.
+func (c *Cache) Run(ctx context.Context) error {
+	nextSweep := time.Now().Add(sweepInterval)
+	for {
+		changed := c.machine.Watch(fsm.WatchKey{Table: fsm.TableAny})
+		c.mu.Lock()
+		if now := time.Now(); !now.Before(nextSweep) {
+			c.sweep(now)
+			nextSweep = now.Add(sweepInterval)
+		}
+		if len(c.followers) > 0 {
+			c.sync()
+		} else {
+			c.snapshot = nil
+			changed = c.joined.Wait()
+		}
+		c.mu.Unlock()
+		if !signal.Pause(ctx, syncInterval) || !signal.Wait(ctx, changed, nextSweep) {
+			return nil
+		}
+	}
+}
+
+// sync brings the cache up to date with the state.
+func (c *Cache) sync() {
+	snapshot, changed, complete := c.machine.TakeChanges()
+	c.snapshot = snapshot
+	if !complete {
+		for _, j := range c.jobs {
+			c.unload(j)
+		}
+	}
+	for _, k := range changed {
+		switch k.Table {
+		case fsm.TableAllocations:
+			row, _ := snapshot.Row(k.ID)
+			c.patch(k.ID, &row)
+		case fsm.TableNodes:
+			for row := range snapshot.NodeRows(k.Key, 0) {
+				c.patch(row.ID, &row)
+			}
+			if f := c.followers[k.Key]; f != nil {
+				f.wake()
+			}
+		case fsm.TableJobs, fsm.TableDeployments:
+			if j := c.jobs[k.Key]; j != nil {
+				c.refresh(j, k.Table)
+			}
+		}
+	}
+}
+
+// refresh handles a change to a job or its deployments.
+func (c *Cache) refresh(j *job, table fsm.Table) {
+	changed := table == fsm.TableJobs
+	for task, s := range j.services {
+		canary := c.snapshot.CanaryVersion(j.name, task)
+		changed = changed || canary != s.canary
+		s.canary = canary
+		s.layout = nil
+	}
+	if changed {
+		j.invalidate()
+	}
+}
+
+func (j *job) invalidate() {
+	for v := range j.views {
+		v.invalidate()
+	}
+}
+
+// load reads a job's endpoints from the state, and returns the number of rows that it has read.
+func (c *Cache) load(j *job) (rows int) {
+	j.services = map[string]*service{}
+	for row := range c.snapshot.JobAllRows(j.name) {
+		c.patch(row.ID, &row)
+		rows++
+	}
+	return rows
+}
+
+func (c *Cache) unload(j *job) {
+	for _, s := range j.services {
+		for i := range s.endpoints {
+			delete(c.listed, s.endpoints[i].id)
+		}
+	}
+	j.services = nil
+	j.invalidate()
+}
+
+func (c *Cache) sweep(now time.Time) {
+	for id, f := range c.followers {
+		if f.call == nil && now.Sub(f.idleSince) >= sweepInterval {
+			for _, v := range f.views {
+				c.dropView(v)
+			}
+			delete(c.followers, id)
+		}
+	}
+	for name, j := range c.jobs {
+		if len(j.views) == 0 {
+			c.unload(j)
+			delete(c.jobs, name)
+		}
+	}
+}

@@ -1,0 +1,175 @@
+package routing
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/signal"
+)
+
+// follower is what the cache remembers about a node between calls, so that unchanged names cost almost nothing.
+type follower struct {
+	location
+	edge    bool
+	views   map[string]*view
+	invalid []*view // oldest first
+
+	call       *Call // nil between calls
+	calls      uint64
+	idleSince  time.Time
+	restUntil  time.Time // see charge
+	pacedUntil time.Time // see Call.Pace
+}
+
+func (f *follower) wake() {
+	if f.call != nil {
+		select {
+		case f.call.changed <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// Call is a node's request for changes. It must only be used by one goroutine.
+type Call struct {
+	cache    *Cache
+	follower *follower
+	changed  chan struct{}
+	urgent   bool // the node is waiting for its first answer about a name
+}
+
+// Begin starts a call, which the caller must Close. If the node already has a call, that one fails with CodeBusy.
+func (c *Cache) Begin(node string) *Call {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	f := c.followers[node]
+	if f == nil {
+		f = &follower{views: map[string]*view{}}
+		c.followers[node] = f
+		c.joined.Notify()
+	}
+	f.wake()
+	f.call = &Call{cache: c, follower: f, changed: make(chan struct{}, 1)}
+	return f.call
+}
+
+// Close ends the call.
+func (c *Call) Close() {
+	c.cache.mu.Lock()
+	defer c.cache.mu.Unlock()
+	if f := c.follower; f.call == c {
+		f.call = nil
+		f.idleSince = time.Now()
+	}
+}
+
+// Changed receives a value when the node has changed, or Changes may have something to return.
+func (c *Call) Changed() <-chan struct{} { return c.changed }
+
+// Pace holds back the node's next changes for d, unless it asks for a new name.
+func (c *Call) Pace(d time.Duration) {
+	c.cache.mu.Lock()
+	defer c.cache.mu.Unlock()
+	c.follower.pacedUntil = time.Now().Add(d)
+}
+
+// inTurn waits until the time returned by turn, and then runs work. It calls both with the cache locked.
+func (c *Call) inTurn(ctx context.Context, turn func() time.Time, work func()) error {
+	c.cache.mu.Lock()
+	defer c.cache.mu.Unlock()
+	if wait := time.Until(turn()); wait > 0 {
+		c.cache.mu.Unlock()
+		signal.Pause(ctx, wait)
+		c.cache.mu.Lock()
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if c.follower.call != c {
+		return api.Errorf(api.CodeBusy, "the node has sent a newer request")
+	}
+	work()
+	return nil
+}
+
+// Subscribe replaces the names that the node follows. The caller must limit their number. If a name appears twice, the
+// first entry counts.
+func (c *Call) Subscribe(ctx context.Context, names []api.FollowedName) error {
+	f := c.follower
+	return c.inTurn(ctx, f.rested, func() {
+		f.calls++
+		cost := costPerCall + time.Duration(len(names))*costPerName
+		for _, n := range names {
+			v := f.views[n.Name]
+			if v == nil {
+				v = c.cache.addView(f, n.Name)
+				cost += costPerView
+			}
+			if v.call != f.calls && v.version != n.Version {
+				v.version = n.Version
+				v.invalidate()
+			}
+			v.call = f.calls
+			c.urgent = c.urgent || v.version == 0
+		}
+		for _, v := range f.views {
+			if v.call != f.calls {
+				c.cache.dropView(v)
+			}
+		}
+		f.invalid = slices.DeleteFunc(f.invalid, func(v *view) bool { return v.call != f.calls })
+		f.charge(cost)
+	})
+}
+
+// Changes returns the services that differ from what the node has, and the snapshot that they were derived from. It
+// waits for the node's turn, but not for changes.
+func (c *Call) Changes(ctx context.Context, node *api.Node, edge bool) (services []*api.Service,
+	snapshot *fsm.Snapshot, err error) {
+	f := c.follower
+	err = c.inTurn(ctx, c.turn, func() {
+		c.cache.sync()
+		snapshot = c.cache.snapshot
+		if at := locationOf(node); at != f.location || edge != f.edge {
+			f.location = at
+			f.edge = edge
+			for _, v := range f.views {
+				v.invalidate()
+			}
+		}
+		if len(f.invalid) > 0 {
+			services = c.cache.renderInvalid(f)
+		}
+	})
+	return services, snapshot, err
+}
+
+func (c *Call) turn() time.Time {
+	f := c.follower
+	if !c.urgent && len(f.invalid) > 0 && f.pacedUntil.After(f.rested()) {
+		return f.pacedUntil
+	}
+	return f.rested()
+}
+
+func (c *Cache) renderInvalid(f *follower) (changed []*api.Service) {
+	var total time.Duration
+	done := 0
+	for ; done < len(f.invalid) && total < maxAnswerCost; done++ {
+		v := f.invalid[done]
+		s, cost := c.render(v)
+		total += cost
+		if s.Version = versionOf(s); s.Version != v.version {
+			v.version = s.Version
+			changed = append(changed, s)
+		}
+	}
+	if f.invalid = slices.Delete(f.invalid, 0, done); len(f.invalid) > 0 {
+		f.wake()
+	}
+	f.charge(total)
+	return changed
+}

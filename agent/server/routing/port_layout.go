@@ -1,0 +1,72 @@
+package routing
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"cube/api"
+	"cube/fsm"
+)
+
+// portLayout maps a service's ports to those of its instances. They differ during a deployment that renames, renumbers
+// or removes a port. Routes switch to the new version at once, and the old instances have to keep serving them.
+type portLayout struct {
+	ports  []api.ServicePort
+	labels map[uint64][]string // by job version, the label that serves each of ports; "" if there is none
+}
+
+// newPortLayout lists the ports of the current version, followed by the port numbers that only older versions have.
+func newPortLayout(snapshot *fsm.Snapshot, s *service) *portLayout {
+	current := snapshot.ServicePorts(s.job.name, s.task)
+	l := &portLayout{ports: slices.Clone(current), labels: map[uint64][]string{}}
+	byVersion := map[uint64][]api.ServicePort{}
+	for _, version := range slices.Backward(slices.Sorted(maps.Keys(s.versions))) {
+		byVersion[version] = fsm.ServicePortsOf(snapshot.JobVersion(s.job.name, version), s.task)
+		for _, p := range byVersion[version] {
+			if p.At != 0 && !slices.ContainsFunc(l.ports, sameNumber(p)) {
+				l.ports = append(l.ports, p)
+			}
+		}
+	}
+	for version, has := range byVersion {
+		for i, p := range l.ports {
+			l.labels[version] = append(l.labels[version], servingLabel(p, has, i == 0 && len(current) == 1))
+		}
+	}
+	// Labels must be unique within a service, and no task file can use one that contains a slash.
+	for i := len(current); i < len(l.ports); i++ {
+		l.ports[i].Label = fmt.Sprintf("%s/%d", l.ports[i].Label, i)
+	}
+	return l
+}
+
+func sameNumber(p api.ServicePort) func(api.ServicePort) bool {
+	return func(other api.ServicePort) bool { return p.At != 0 && other.At == p.At && other.UDP == p.UDP }
+}
+
+// servingLabel returns which of an instance's ports serves p: the one with the same label, or else the same number. If
+// both the service and the instance have only one port, they match regardless.
+func servingLabel(p api.ServicePort, has []api.ServicePort, onlyPort bool) string {
+	if slices.ContainsFunc(has, func(o api.ServicePort) bool { return o.Label == p.Label && o.UDP == p.UDP }) {
+		return p.Label
+	}
+	if i := slices.IndexFunc(has, sameNumber(p)); i >= 0 {
+		return has[i].Label
+	}
+	if onlyPort && len(has) == 1 && has[0].UDP == p.UDP {
+		return has[0].Label
+	}
+	return ""
+}
+
+// hostPorts returns the value of api.Endpoint.Ports.
+func (l *portLayout) hostPorts(e *endpoint) []uint16 {
+	ports := make([]uint16, len(l.ports))
+	for i, label := range l.labels[e.version] {
+		if k := slices.IndexFunc(e.ports, func(b api.PortBinding) bool { return b.Label == label }); k >= 0 {
+			ports[i] = uint16(e.ports[k].Host)
+		}
+	}
+	return ports
+}

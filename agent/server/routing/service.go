@@ -1,0 +1,125 @@
+package routing
+
+import (
+	"net/netip"
+
+	"cube/api"
+)
+
+// service holds all endpoints of one task.
+type service struct {
+	job       *job
+	task      string
+	endpoints []endpoint         // in no particular order
+	versions  map[uint64]int     // number of endpoints by job version
+	canary    uint64             // see fsm.Snapshot.CanaryVersion
+	layout    *portLayout        // nil if it has to be computed again
+	views     map[*view]struct{} // the valid views of this service
+}
+
+type endpoint struct {
+	instance
+	ports []api.PortBinding // never change during an allocation's life
+}
+
+type instance struct {
+	id      api.ID
+	version uint64
+	slot    uint32
+	state   api.EndpointState
+	location
+	address netip.Addr
+	alias   netip.Addr
+}
+
+// location holds the hashes of a node's ID and datacenter, which are faster to compare than the strings.
+type location struct{ node, datacenter uint64 }
+
+func locationOf(n *api.Node) location {
+	return location{mixString(0, n.ID), mixString(0, n.Datacenter)}
+}
+
+func (l location) distance(to location) api.Distance {
+	switch {
+	case l.node == to.node:
+		return api.SameNode
+	case l.datacenter == to.datacenter:
+		return api.SameDatacenter
+	}
+	return api.OtherDatacenter
+}
+
+// serviceOf returns the service for a task of a loaded job, creating it if necessary.
+func (c *Cache) serviceOf(j *job, task string) *service {
+	s := j.services[task]
+	if s == nil {
+		s = &service{job: j, task: task, versions: map[uint64]int{}, views: map[*view]struct{}{},
+			canary: c.snapshot.CanaryVersion(j.name, task)}
+		j.services[task] = s
+	}
+	return s
+}
+
+// patch adds, replaces or removes an allocation's endpoint. The row is empty if the allocation was deleted.
+func (c *Cache) patch(id api.ID, row *api.AllocationRow) {
+	next, listed := c.instanceOf(row)
+	if at, ok := c.listed[id]; ok {
+		if at.service.endpoints[at.index].instance == next {
+			return
+		}
+		c.remove(at)
+	}
+	if listed {
+		s := c.serviceOf(c.jobs[row.Job], row.Task)
+		c.listed[id] = position{s, len(s.endpoints)}
+		s.endpoints = append(s.endpoints, endpoint{next, c.snapshot.Ports(id)})
+		s.changed(&next, 1)
+	}
+}
+
+func (c *Cache) instanceOf(row *api.AllocationRow) (_ instance, listed bool) {
+	state, listed := row.EndpointState()
+	if j := c.jobs[row.Job]; !listed || j == nil || j.services == nil {
+		return instance{}, false
+	}
+	node := c.snapshot.Node(row.Node)
+	address, err := netip.ParseAddr(node.Address)
+	if err != nil {
+		return instance{}, false
+	}
+	e := instance{id: row.ID, version: row.Version, slot: row.Slot, state: state, location: locationOf(node),
+		address: address.WithZone("")}
+	if job := c.snapshot.JobVersion(row.Job, row.Version); address.IsLoopback() && job != nil {
+		if task := job.Task(row.Task); task != nil && task.Driver == "docker" {
+			e.alias, _ = netip.ParseAddr(node.LoopbackAlias())
+		}
+	}
+	return e, true
+}
+
+func (c *Cache) remove(at position) {
+	s := at.service
+	old, last := s.endpoints[at.index], len(s.endpoints)-1
+	s.endpoints[at.index] = s.endpoints[last]
+	c.listed[s.endpoints[last].id] = at
+	delete(c.listed, old.id)
+	s.endpoints = s.endpoints[:last]
+	s.changed(&old.instance, -1)
+}
+
+// changed invalidates the views that are affected by adding (delta 1) or removing (delta -1) an endpoint.
+func (s *service) changed(e *instance, delta int) {
+	before := len(s.versions)
+	if s.versions[e.version] += delta; s.versions[e.version] == 0 {
+		delete(s.versions, e.version)
+	}
+	portsMayDiffer := len(s.versions) != before
+	if portsMayDiffer {
+		s.layout = nil
+	}
+	for v := range s.views {
+		if portsMayDiffer || v.subset.contains(e) {
+			v.invalidate()
+		}
+	}
+}

@@ -1,0 +1,34 @@
+package routing
+
+import "time"
+
+// Estimates of the CPU time that a node causes. Measuring it would punish nodes whenever the server's machine stalls.
+const (
+	costPerCall = 20 * time.Microsecond
+	costPerName = 200 * time.Nanosecond // a name in a subscription
+	costPerView = 2 * time.Microsecond  // a name that is resolved
+	costPerRow  = time.Microsecond      // an allocation that is read from the state
+	costPerRank = 20 * time.Nanosecond  // an endpoint that is considered for a subset
+	costPerPort = 300 * time.Nanosecond // a port of an endpoint in an answer
+)
+
+const (
+	// maxAnswerCost ends an answer early. It limits how long other nodes wait for the cache, and keeps an answer below
+	// 20 MB. The node gets the remaining services with its next call.
+	maxAnswerCost = 20 * time.Millisecond
+	// restFactor limits each node to a tenth of a core, whatever it asks for.
+	restFactor = 10
+	// restAllowance is how much rest a node may owe, so that ordinary requests never wait.
+	restAllowance = 100 * time.Millisecond
+)
+
+// charge makes the node wait in proportion to the work that it has caused.
+func (f *follower) charge(cost time.Duration) {
+	if now := time.Now(); f.restUntil.Before(now) {
+		f.restUntil = now
+	}
+	f.restUntil = f.restUntil.Add(restFactor * cost)
+}
+
+// rested returns when the node may cause more work.
+func (f *follower) rested() time.Time { return f.restUntil.Add(-restAllowance) }

@@ -1,0 +1,115 @@
+package client
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"cube/api"
+	"cube/internal/signal"
+)
+
+const (
+	// followSpacing limits a node to 100 requests per second, however many names its containers ask for.
+	followSpacing = 10 * time.Millisecond
+	// followRetry is the longest pause after an error. A stopping instance only gives other nodes two seconds to notice.
+	followRetry = 500 * time.Millisecond
+)
+
+// follow relays routing updates from the server to Config.Edge until ctx is done or the client should switch servers.
+// It doesn't wait for the registration, so new names can still be resolved while the cluster has no leader.
+func (s *session) follow(ctx context.Context) error {
+	for failures := 0; ; {
+		next := time.Now().Add(followSpacing)
+		err := s.followOnce(ctx)
+		switch {
+		case err == nil:
+			failures = 0
+		case api.CodeOf(err) == api.CodeNoLeader && s.established.Load() && !s.isOnlyServer(s.addr):
+			return err
+		case ctx.Err() == nil:
+			if failures++; failures == 20 {
+				s.log.Warn("failed to update routes and service names, retrying", "server", s.addr, "error", err)
+			}
+			next = time.Now().Add(backoff(followSpacing, followRetry, failures))
+		}
+		if !signal.Wait(ctx, nil, next) {
+			return ctx.Err()
+		}
+	}
+}
+
+// followOnce returns when it has applied an update or the subscription has changed.
+func (s *session) followOnce(ctx context.Context) error {
+	sub, changed := s.c.cfg.Edge.Subscription()
+	if sub == nil || !sub.Edge && len(sub.Names) == 0 {
+		signal.Wait(ctx, changed, time.Time{})
+		return nil
+	}
+	call, cancel := context.WithTimeout(ctx, pollTimeout)
+	watched := make(chan struct{})
+	go func() {
+		defer close(watched)
+		defer cancel()
+		s.watchFollow(call, sub, changed)
+	}()
+	u, err := s.conn.Follow(call, s.followRequest(sub))
+	interrupted := call.Err() != nil
+	cancel()
+	<-watched
+	if err != nil {
+		if interrupted {
+			return nil
+		}
+		return err
+	}
+	s.mu.Lock()
+	if u.Epoch == s.cluster.Epoch {
+		s.cluster.Index = max(s.cluster.Index, u.Index)
+	}
+	s.mu.Unlock()
+	err = s.c.cfg.Edge.Apply(ctx, u)
+	s.followed = err == nil
+	return err
+}
+
+// watchFollow returns when a request has ended or should be replaced. Meanwhile, it checks that the server is alive if
+// an answer is overdue or this node is an edge.
+func (s *session) watchFollow(ctx context.Context, sub *api.Subscription, changed <-chan struct{}) {
+	answerDue := slices.ContainsFunc(sub.Names, func(n api.FollowedName) bool { return n.Version == 0 })
+	if answerDue {
+		changed = nil // Otherwise, a steady stream of new names would cancel every request before its answer arrives.
+	}
+	var probe <-chan time.Time
+	if answerDue || sub.Edge {
+		probe = time.Tick(probeAfter)
+	}
+	for {
+		select {
+		case <-probe:
+			s.conn.Probe()
+		case <-changed:
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// followRequest asks for a state that is at least as new as any that the node has seen. After the first registration,
+// the client knows this better than the routing table, which may be left over from before a restore.
+func (s *session) followRequest(sub *api.Subscription) *api.FollowRequest {
+	r := &api.FollowRequest{Node: s.c.id, Incarnation: s.c.incarnation, Subscription: *sub}
+	if s.followed {
+		return r
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.registered || r.Epoch < s.cluster.Epoch || r.Epoch == s.cluster.Epoch && r.Index < s.cluster.Index {
+		r.Epoch, r.Index = s.cluster.Epoch, s.cluster.Index
+	}
+	if r.Epoch != sub.Epoch {
+		r.Ingress, r.Certificates = 0, 0
+	}
+	return r
+}

@@ -1,0 +1,33 @@
+package fsm
+
+import "cube/api"
+
+// ServicePorts returns the ports on which the current version of a task is reachable.
+func (s *Snapshot) ServicePorts(job, task string) []api.ServicePort {
+	return ServicePortsOf(s.Job(job), task)
+}
+
+// ServicePortsOf returns the ports of a task in one version of a job. It returns nil if either doesn't exist.
+func ServicePortsOf(job *api.Job, task string) (ports []api.ServicePort) {
+	if job == nil || job.Task(task) == nil {
+		return nil
+	}
+	for _, p := range job.Task(task).Ports {
+		ports = append(ports, api.ServicePort{Label: p.Label, At: uint16(p.ServicePort()),
+			UDP: p.UDP(), CloseUnhealthy: p.OnUnhealthy == api.PortClose})
+	}
+	return ports
+}
+
+// CanaryVersion returns the job version that a task's unpromoted canaries run, or 0 if it has none.
+func (s *Snapshot) CanaryVersion(job, task string) uint64 {
+	if d := s.Deployment(job); d.Unpromoted(task) {
+		return d.Version
+	}
+	return 0
+}
+
+// IsCanary reports whether an instance is a canary that has not been promoted.
+func (s *Snapshot) IsCanary(row *api.AllocationRow) bool {
+	return row.Version == s.CanaryVersion(row.Job, row.Task)
+}

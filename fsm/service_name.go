@@ -1,0 +1,88 @@
+package fsm
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"cube/api"
+)
+
+// AllSlots is the Slot of a ServiceTarget that refers to a whole task.
+const AllSlots = -1
+
+// ServiceTarget identifies the instances that a service name refers to.
+type ServiceTarget struct {
+	Job  string // includes the namespace
+	Task string
+	Slot int
+}
+
+// ParseServiceName parses a name of the form [[SLOT.]TASK.]JOB[.NAMESPACE.ns], relative to api.Zone. Task is empty if
+// the name only has a job.
+//
+// The meaning of a label depends only on its position, never on which jobs exist. This way, nobody can take over a name
+// by submitting a job in another namespace.
+func ParseServiceName(name string) (target ServiceTarget, ok bool) {
+	const maxLabels = 5
+	labels := strings.SplitN(name, ".", maxLabels)
+	if slices.ContainsFunc(labels, func(l string) bool { return api.CheckName(l) != nil }) {
+		return ServiceTarget{}, false
+	}
+	slices.Reverse(labels)
+	namespace := api.DefaultNamespace
+	if labels[0] == "ns" {
+		if len(labels) < 3 {
+			return ServiceTarget{}, false
+		}
+		namespace = labels[1]
+		labels = labels[2:]
+	}
+	target = ServiceTarget{Job: api.QualifiedName(namespace, labels[0]), Slot: AllSlots}
+	if len(labels) > 1 {
+		target.Task = labels[1]
+	}
+	if len(labels) > 2 {
+		slot, err := strconv.Atoi(labels[2])
+		if err != nil || strconv.Itoa(slot) != labels[2] || len(labels) > 3 {
+			return ServiceTarget{}, false
+		}
+		target.Slot = slot
+	}
+	return target, true
+}
+
+// ResolveService returns the task or slot that a name refers to. Only tasks with ports have names. It also resolves the
+// names of stopped jobs, because a task that is shutting down may still need the tasks that it depends on.
+func (s *Snapshot) ResolveService(name string) (target ServiceTarget, ok bool) {
+	target, ok = ParseServiceName(name)
+	job := s.Job(target.Job)
+	if !ok || job == nil || job.Periodic != nil || job.Parameterized != nil {
+		return ServiceTarget{}, false
+	}
+	if target.Task == "" {
+		target.Task = mainTask(job)
+	}
+	task := job.Task(target.Task)
+	if task == nil || len(task.Ports) == 0 || target.Slot >= job.Slots(task) {
+		return ServiceTarget{}, false
+	}
+	return target, true
+}
+
+// mainTask returns the task that has the job's name, or else the only task with ports. It returns "" if there is none.
+func mainTask(job *api.Job) (name string) {
+	if t := job.Task(api.ShortName(job.Name)); t != nil {
+		return t.Name
+	}
+	for _, t := range job.Tasks {
+		if len(t.Ports) == 0 {
+			continue
+		}
+		if name != "" {
+			return ""
+		}
+		name = t.Name
+	}
+	return name
+}
