@@ -20,6 +20,8 @@ import (
 	"cube/api/rest"
 	"cube/client"
 	"cube/client/device"
+	"cube/client/driver"
+	"cube/client/edge"
 	"cube/client/volume"
 	"cube/internal/identity"
 	"cube/internal/seal"
@@ -40,11 +42,12 @@ type Agent struct {
 	serverID string         // "" on client-only agents
 
 	pool         *gossip.Pool
-	server       *server.Server // nil on client-only agents
-	client       *client.Client // nil on server-only agents
-	connector    *Connector     // nil on server-only agents
-	notes        []string       // messages to show to the user at startup
-	knownServers peerCache      // used to rejoin the cluster after a restart
+	server       *server.Server   // nil on client-only agents
+	client       *client.Client   // nil on server-only agents
+	connector    *Connector       // nil on server-only agents
+	edge         *edge.Supervisor // nil on server-only agents and without Config.Executable
+	notes        []string         // messages to show to the user at startup
+	knownServers peerCache        // used to rejoin the cluster after a restart
 
 	membersChanged signal.Broadcast
 
@@ -158,9 +161,19 @@ func (a *Agent) open() error {
 
 func (a *Agent) newClient() error {
 	dir := filepath.Join(a.cfg.DataDir, "client")
+	var supervisor interface { // stays nil if a.edge is nil
+		client.Edge
+		client.EdgeProcess
+		driver.ServiceNames
+	}
+	if a.cfg.Executable != "" {
+		a.edge = &edge.Supervisor{}
+		supervisor = a.edge
+	}
 	drivers := a.cfg.Client.Drivers
 	if drivers == nil {
-		drivers = hostDrivers(dir, agentLabel(a.cfg.Name, a.cfg.Advertise, dir), a.cfg.Client.RawExec, a.logger)
+		drivers = hostDrivers(dir, agentLabel(a.cfg.Name, a.cfg.Advertise, dir), a.cfg.Client.RawExec, supervisor,
+			a.logger)
 	}
 	static, err := device.Static(a.cfg.Client.Devices)
 	if err != nil {
@@ -180,15 +193,18 @@ func (a *Agent) newClient() error {
 			Devices: (&device.Finder{Root: "/", Static: static}).Find,
 			Volumes: volume.New(filepath.Join(dir, "volumes"), volumes, guard),
 		},
-		Access: a.cfg.Client.Access, HostMounts: guard.Mounts,
+		Access: a.cfg.Client.Access, HostMounts: guard.Mounts, Edge: supervisor, EdgeProcess: supervisor,
 		NewIdentity: a.cfg.Client.NewIdentity, Dev: a.cfg.Dev, NewDrivers: drivers,
 		KeepImages: a.cfg.Client.KeepImages, Tuning: client.Tuning{ImageGC: a.cfg.Client.ImageGCInterval},
-		Connect: a.connector.Connect, Joined: func() bool { return a.connector.Credentials.Joined() },
+		Connect: a.connect, Joined: func() bool { return a.connector.Credentials.Joined() },
 		Servers: a.servers, ServersChanged: a.membersChanged.Wait, DecodeJob: rest.DecodeJob,
 		Logger: a.logger.Named("client"),
 	})
 	if err == nil {
 		a.connector.Credentials, err = a.openCredentials(api.RoleClient, a.client.NodeID())
+	}
+	if err == nil {
+		err = a.openEdge()
 	}
 	return err
 }
@@ -229,7 +245,7 @@ func (a *Agent) Run(ctx context.Context) error {
 			return followGossip(ctx, a.pool.Events(), &a.membersChanged)
 		})
 	}
-	err := runStages(ctx, httpAPI, clients, servers, members)
+	err := runStages(ctx, httpAPI, clients, a.edgeStage(), servers, members)
 	if a.cfg.Dev {
 		err = errors.Join(err, os.RemoveAll(a.cfg.DataDir))
 	}

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"fmt"
+	"net/netip"
 	"os"
 	"slices"
 	"strconv"
@@ -10,6 +11,7 @@ import (
 	"cube/agent/server"
 	"cube/api"
 	"cube/client/device"
+	"cube/client/edge"
 	"cube/client/volume"
 	"cube/internal/identity"
 )
@@ -28,6 +30,7 @@ type Config struct {
 	DataDir    string // contains server/ and client/, each with its own lock
 	Server     ServerConfig
 	Client     ClientConfig
+	Edge       edge.IngressSettings
 	Dev        bool // run a server and a client on loopback, with a temporary data directory
 
 	// Bind is the IP address to listen on. It defaults to all interfaces, or to Network.DefaultAddress if the machine
@@ -49,6 +52,9 @@ type Config struct {
 	Debug    bool // serve Go profiles (pprof) on the HTTP API
 
 	Network Network // defaults to the host network
+	// Executable is the cube binary to run as the edge process. If it is empty, as for agents that are embedded in tests
+	// and benchmarks, the node serves neither routes nor service names.
+	Executable string
 }
 
 // ServerConfig holds the server-specific configuration.
@@ -76,6 +82,8 @@ type ClientConfig struct {
 	Access      api.NodeAccess // namespaces that may use raw_exec and registry logins
 	Drivers     DriverFactory  // defaults to docker, plus raw_exec if enabled
 
+	ServiceRange netip.Prefix // the addresses that service names resolve to
+
 	KeepImages      bool          // never remove images
 	ImageGCInterval time.Duration // see client.Tuning.ImageGC
 }
@@ -87,6 +95,7 @@ func DevConfig() Config {
 		Bind:   "127.0.0.1",
 		Server: ServerConfig{Enabled: true},
 		Client: ClientConfig{Enabled: true, RawExec: true},
+		Edge:   edge.IngressSettings{Enabled: true},
 	}
 }
 
@@ -122,6 +131,9 @@ func (c *Config) Complete() error {
 		return fmt.Errorf("-bootstrap-expect requires -server")
 	}
 	if err := c.completeScheduler(); err != nil {
+		return err
+	}
+	if err := c.completeEdge(); err != nil {
 		return err
 	}
 	if err := c.completeAddresses(); err != nil {

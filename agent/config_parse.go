@@ -2,6 +2,7 @@ package agent
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -30,6 +31,7 @@ type configFile struct {
 	Debug      *bool       `hcl:"debug"`
 	Server     *serverFile `hcl:"server,block"`
 	Client     *clientFile `hcl:"client,block"`
+	Edge       *edgeFile   `hcl:"edge,block"`
 }
 
 type serverFile struct {
@@ -61,7 +63,8 @@ type clientFile struct {
 	Volumes  []volumeFile      `hcl:"volume,block"`
 	ImageGC  *imageGCFile      `hcl:"image_gc,block"`
 
-	Registries []registryFile `hcl:"registry,block"`
+	Registries   []registryFile `hcl:"registry,block"`
+	ServiceRange *string        `hcl:"service_range"`
 }
 
 // registryFile is the HCL form of api.RegistryAccess.
@@ -118,6 +121,9 @@ func (c *Config) loadFile(path string) error {
 			return fmt.Errorf("%s: %s: %s", path, d.Summary, d.Detail)
 		}
 		return fmt.Errorf("%s:%d:%d: %s: %s", path, d.Subject.Start.Line, d.Subject.Start.Column, d.Summary, d.Detail)
+	}
+	if err := cmp.Or(f.Edge.apply(&c.Edge), f.Client.applyServiceRange(&c.Client)); err != nil {
+		return fmt.Errorf("%s: %w", path, err)
 	}
 	return c.merge(path, &f)
 }

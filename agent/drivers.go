@@ -19,10 +19,10 @@ type DriverFactory func(driver.Owner) ([]driver.Driver, error)
 
 // hostDrivers returns a factory for the production drivers: docker, plus raw_exec if it is enabled. The docker driver
 // is always included so that a node can report that Docker isn't running.
-func hostDrivers(dataDir, label string, rawExec bool, logger hclog.Logger) DriverFactory {
+func hostDrivers(dataDir, label string, rawExec bool, names driver.ServiceNames, logger hclog.Logger) DriverFactory {
 	return func(owner driver.Owner) ([]driver.Driver, error) {
 		d, err := docker.New(docker.Config{Owner: owner, Agent: label, DataDir: filepath.Join(dataDir, "docker"),
-			Logger: logger.Named("docker")})
+			Names: names, Logger: logger.Named("docker")})
 		if err != nil {
 			return nil, err
 		}

@@ -51,6 +51,9 @@ func (a *Agent) listen() (err error) {
 }
 
 func (a *Agent) closeListeners() {
+	if a.edge != nil {
+		a.edge.Close()
+	}
 	for _, l := range append([]net.Listener{a.http, a.rpc}, a.sockets...) {
 		if l != nil {
 			l.Close() // The error can be ignored because no connections have been accepted yet.

@@ -28,7 +28,11 @@ func (a *Agent) StartupInfo() []StartupInfo {
 	if a.rpc != nil {
 		info = append(info, StartupInfo{"RPC", a.advertised(a.rpc)})
 	}
-	info = append(info, StartupInfo{"Gossip", a.gossip}, StartupInfo{"Data", a.cfg.DataDir})
+	info = append(info, StartupInfo{"Gossip", a.gossip})
+	if a.edge != nil && a.cfg.Edge.Enabled {
+		info = append(info, StartupInfo{"Edge", a.edgeAddresses()})
+	}
+	info = append(info, StartupInfo{"Data", a.cfg.DataDir})
 	if a.client != nil {
 		info = append(info, StartupInfo{"Node ID", a.client.NodeID()})
 	}

@@ -27,6 +27,7 @@ type Config struct {
 	Meta     map[string]string
 	Reserved api.Resources // Reserved is subtracted from the machine's total resources.
 	Finders
+	EdgeProcess EdgeProcess // optional
 	// Access specifies which namespaces may use raw_exec and the registry logins.
 	Access api.NodeAccess
 	// HostMounts checks the path of a configured volume and returns what to mount for it; see volume.Guard. If it is

@@ -33,6 +33,9 @@ func (c *Client) prepareStart(ctx context.Context, r *startRequest) (*driver.Con
 	if err != nil {
 		return nil, permanentFailure(err)
 	}
+	if err := c.checkEdgePorts(t, r.instance.Ports); err != nil {
+		return nil, err
+	}
 	dir, err := c.prepareDir(r, t)
 	if err != nil {
 		return nil, err

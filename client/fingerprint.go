@@ -147,6 +147,9 @@ func (c *Client) updateNode() {
 		Version: c.cfg.Version, Attributes: attributes, Meta: c.cfg.Meta, Resources: c.total, Drivers: infos,
 		Devices: devices.groups, Volumes: volumes.list, Access: c.cfg.Access, Incarnation: c.incarnation,
 	}
+	if c.cfg.EdgeProcess != nil {
+		c.cfg.EdgeProcess.Fingerprint(node)
+	}
 	if old := c.node.Load(); old == nil || !reflect.DeepEqual(old, node) {
 		c.node.Store(node)
 		if old != nil {

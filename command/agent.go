@@ -17,6 +17,7 @@ import (
 func (m *Meta) addAgentCommands() {
 	m.Agent = newAgentCommand
 	m.Supervise = newSuperviseCommand
+	m.Edge = newEdgeCommand
 	m.Recover = agent.Recover
 }
 
@@ -34,7 +35,8 @@ When the agent stops, its instances keep running. The agent reattaches to them w
 stop with the agent.
 
 The agent listens on port 5555 for the HTTP API (loopback only), 5556 for clients and other servers, and 5557 for
-gossip (TCP and UDP). If 5556 or 5557 is in use, a client uses another port.`,
+gossip (TCP and UDP). If 5556 or 5557 is in use, a client uses another port. With -edge or -dev, it also serves routes
+on ports 80 and 443, or on other ports if those are not available.`,
 		example: `
 $ cube agent -dev
 $ cube agent -server
@@ -46,6 +48,7 @@ $ cube agent -client -join 10.0.0.1`,
 				return failed(err, "reading the configuration")
 			}
 			cfg.Announce = func(message string) { fmt.Fprintln(s.Stdout, "==> "+message) }
+			cfg.Executable = "/proc/self/exe" // still this version after the file has been replaced
 			tuneGC(cfg)
 			a, err := agent.New(cfg, s.Stderr)
 			if err != nil {

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"errors"
 	"flag"
+	"strconv"
 
 	"cube/agent"
 	"cube/internal/identity"
@@ -14,6 +15,7 @@ import (
 // agentFlags holds the agent's command-line flags, which override the configuration files.
 type agentFlags struct {
 	dev, server, client bool
+	edge                *bool // nil if the flag is not set
 	cfg                 agent.Config
 	invite              string
 	join, files         stringList
@@ -25,6 +27,12 @@ func (f *agentFlags) declare(s *flag.FlagSet) {
 			"raw_exec and stores its data in a temporary directory. Ctrl-C stops all instances and deletes the data.")
 	s.BoolVar(&f.server, "server", false, "Run a server. Servers store the cluster's state and schedule instances.")
 	s.BoolVar(&f.client, "client", false, "Run a client. Clients run tasks.")
+	s.BoolFunc("edge", "Accept traffic from outside the cluster for all routes and exposed ports. Requires -client. "+
+		"Enabled by -dev, unless you pass -edge=false.", func(value string) error {
+		on, err := strconv.ParseBool(value)
+		f.edge = &on
+		return err
+	})
 	s.Var(&f.join, "join",
 		"Join a cluster through the agent at this `host`[:port]. Can be repeated. The port is the gossip port, "+
 			"5557 by default.")
@@ -72,6 +80,9 @@ func (f *agentFlags) config(getenv func(string) string) (agent.Config, error) {
 	}
 	cfg.Server.Enabled = cfg.Server.Enabled || f.server
 	cfg.Client.Enabled = cfg.Client.Enabled || f.client
+	if f.edge != nil {
+		cfg.Edge.Enabled = *f.edge
+	}
 	cfg.Client.NewIdentity = f.cfg.Client.NewIdentity
 	cfg.Join = append(cfg.Join, f.join...)
 	cfg.LogJSON = cfg.LogJSON || f.cfg.LogJSON

@@ -16,11 +16,17 @@ func commonCommands() []string { return []string{"run", "status", "logs", "stop"
 // hiddenSupervise is the command that a client starts for each raw_exec instance. It is not meant for users.
 const hiddenSupervise = "supervise"
 
+// hiddenEdge is the command that runs or stops a node's edge process. Few users need it.
+const hiddenEdge = "edge"
+
 // commands returns all commands, keyed by name.
 func (m *Meta) commands() map[string]cli.CommandFactory {
 	all := map[string]cli.CommandFactory{}
 	if m.Agent != nil {
 		all["agent"] = func() (cli.Command, error) { return m.Agent(m), nil }
+	}
+	if m.Edge != nil {
+		all[hiddenEdge] = func() (cli.Command, error) { return m.Edge(m), nil }
 	}
 	if m.Supervise != nil {
 		all[hiddenSupervise] = func() (cli.Command, error) { return m.Supervise(m), nil }
@@ -76,7 +82,7 @@ func (m *Meta) leafCommands() []*command {
 func topCommands(commands map[string]cli.CommandFactory) []string {
 	var words []string
 	for name := range commands {
-		if !strings.Contains(name, " ") && name != hiddenSupervise {
+		if !strings.Contains(name, " ") && name != hiddenSupervise && name != hiddenEdge {
 			words = append(words, name)
 		}
 	}

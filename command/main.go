@@ -67,7 +67,7 @@ func (m *Meta) main(args []string) int {
 		Version:        "Cube " + m.Version,
 		Args:           args,
 		Commands:       commands,
-		HiddenCommands: []string{hiddenSupervise},
+		HiddenCommands: []string{hiddenSupervise, hiddenEdge},
 		Autocomplete:   true,
 		HelpFunc:       topHelp(append(commonCommands(), "agent")),
 		HelpWriter:     m.Stdout,

@@ -31,8 +31,8 @@ type Meta struct {
 	Connect func(address string) (api.Cluster, error)
 	// Recover makes the stopped server in dataDir the sole voter in its cluster. It returns a human-readable summary.
 	Recover func(dataDir string) (string, error)
-	// Agent and Supervise create the agent and supervise commands. A command is not registered if its factory is nil.
-	Agent, Supervise func(*Meta) cli.Command
+	// These factories create the commands that only run on Linux. A command is not registered if its factory is nil.
+	Agent, Supervise, Edge func(*Meta) cli.Command
 	// Version is the version of this binary.
 	Version string
 }

@@ -208,11 +208,10 @@ func nodeProblems(n *api.NodeView) []string {
 		}
 		out = append(out, "driver "+name+": "+d.Reason)
 	}
-	if reason := n.Attributes["client.trouble"]; reason != "" {
-		out = append(out, reason)
-	}
-	if reason := n.Attributes["container.trouble"]; reason != "" {
-		out = append(out, reason)
+	for _, name := range []string{"client.trouble", "container.trouble", "edge.trouble", "names.trouble"} {
+		if reason := n.Attributes[name]; reason != "" {
+			out = append(out, reason)
+		}
 	}
 	if reason := n.Attributes["device.trouble"]; reason != "" {
 		out = append(out, "device not available: "+reason)

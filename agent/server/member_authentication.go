@@ -44,12 +44,15 @@ func (s *Server) memberWithKey(role api.Role, id string, publicKey []byte) (*api
 	return m, nil
 }
 
+// NodeRemoved starts the error with which servers refuse a removed node. Agents look for it, so it must not change.
+const NodeRemoved = "this node was removed from the cluster"
+
 func revokedError(role api.Role) error {
 	if role == api.RoleServer {
 		return api.Errorf(api.CodeForbidden,
 			"this server was removed from the cluster. To rejoin, delete its data directory and start it with -join")
 	}
-	return api.Errorf(api.CodeForbidden, "this node was removed from the cluster. To rejoin, restart it once with "+
+	return api.Errorf(api.CodeForbidden, NodeRemoved+". To rejoin, restart it once with "+
 		"-new-identity, which stops its old instances")
 }
 

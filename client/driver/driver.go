@@ -129,7 +129,7 @@ type Progress func(message string)
 type StartError struct {
 	Failure api.Failure // FailureStart, FailurePortTaken or FailureImage
 	Port    int         // the host port; only set with FailurePortTaken
-	Holder  api.Reason  // Holder contains a ReasonPortHolder if one of Cube's containers is using the port.
+	Holder  api.Reason  // Holder is set if one of Cube's containers or the edge is using the port.
 	// Permanent indicates that Start will keep failing until the task or the node changes. The client still retries,
 	// but only after the restart policy's max_delay.
 	Permanent bool

@@ -49,7 +49,8 @@ client/edge/web            api client/edge/table
 client/edge/dns            api client/edge/table client/edge/vip
 client/edge/stream         api client/edge/table internal/signal
 client/edge/vip            internal/atomicfile
-client/edge                client/edge/dns client/edge/stream client/edge/table client/edge/vip internal/signal
+client/edge                api client/driver client/edge/dns client/edge/stream client/edge/table client/edge/vip
+                           client/edge/web internal/atomicfile internal/seal internal/signal internal/version
 client                     api api/attach api/wording client/check client/device client/driver client/memfile
                            client/migrate internal/atomicfile internal/signal
 internal/session           api
@@ -72,9 +73,9 @@ agent/server               agent/server/auditlog agent/server/loops agent/server
                            scheduler scheduler/rollout scheduler/whatif
 agent/join                 api internal/identity
 agent                      agent/gossip agent/join agent/server api api/rest client client/device client/driver
-                           client/driver/docker client/driver/raw_exec client/volume internal/atomicfile
-                           internal/identity internal/local internal/seal internal/session internal/signal
-                           internal/version
+                           client/driver/docker client/driver/raw_exec client/edge client/edge/vip client/volume
+                           internal/atomicfile internal/identity internal/local internal/seal internal/session
+                           internal/signal internal/version
 command                    agent api api/attach api/rest api/wording internal/identity internal/seal internal/signal
                            internal/version jobspec jobspec/convert
 internal/hello

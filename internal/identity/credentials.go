@@ -3,7 +3,9 @@ package identity
 import (
 	"bytes"
 	"crypto/ecdsa"
+	"crypto/hkdf"
 	"crypto/rand"
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -117,5 +119,17 @@ func (c *Credentials) GossipKeys() []*seal.Key { return c.current.Load().gossipK
 
 // Unwrap decrypts a key that was wrapped for this agent's public key.
 func (c *Credentials) Unwrap(wrapped []byte) (*seal.Key, error) { return seal.Unwrap(wrapped, c.key) }
+
+// DeriveKey returns a key for encrypting local data. It depends only on the purpose and on this agent's private key.
+func (c *Credentials) DeriveKey(purpose string) (*seal.Key, error) {
+	secret, err := c.key.Bytes()
+	if err == nil {
+		secret, err = hkdf.Key(sha256.New, secret, nil, "cube local key: "+purpose, seal.KeySize)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return seal.ParseKey(secret)
+}
 
 func (c *Credentials) certificate() *tls.Certificate { return &c.current.Load().certificate }

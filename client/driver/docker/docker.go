@@ -42,6 +42,7 @@ type Config struct {
 	Agent string // Agent identifies the agent even if its node ID changes. If it is empty, no orphans are reported.
 	// DataDir holds the list of pulled images and links to saved output. It must not be shared with another driver.
 	DataDir string
+	Names   driver.ServiceNames // If it is nil, containers keep Docker's DNS settings.
 	Logger  hclog.Logger
 }
 
@@ -56,6 +57,7 @@ type Driver struct {
 	locks   driver.Locks
 	pulled  *pulledImages
 	alias   loopbackAlias
+	names   serviceNames
 
 	negotiating chan struct{} // This channel acts as a lock during API version negotiation.
 	negotiated  atomic.Bool
@@ -93,6 +95,7 @@ func newDriver(c Config, e engine) (*Driver, error) {
 	return &Driver{
 		owner: c.Owner, agent: c.Agent, text: api.NewIDText(c.Owner.ClusterID), engine: e, archive: archive, log: log,
 		pulled:      loadPulledImages(c.DataDir, log),
+		names:       serviceNames{server: c.Names, started: make(chan struct{}, 1)},
 		negotiating: make(chan struct{}, 1), call: callTimeout, pull: pullTimeout, sync: syncInterval,
 	}, nil
 }

@@ -122,6 +122,10 @@ func (d *Driver) run(ctx context.Context, c *driver.Config, r *startResult) erro
 		return startFailed(false, fmt.Errorf("failed to get container start time: %s", d.reason(err))).err
 	}
 	r.at = parseTime(i.State.StartedAt)
+	select {
+	case d.names.started <- struct{}{}:
+	default:
+	}
 	return nil
 }
 
@@ -160,6 +164,10 @@ func (d *Driver) create(ctx context.Context, c *driver.Config, o *options, progr
 }
 
 func (d *Driver) tryCreate(ctx context.Context, c *driver.Config, o *options, name string) (id string, err error) {
+	dns, err := d.containerDNS(ctx, c)
+	if err != nil {
+		return "", err
+	}
 	init, err := d.needsInit(ctx, c, o)
 	if err != nil {
 		return "", err
@@ -170,6 +178,7 @@ func (d *Driver) tryCreate(ctx context.Context, c *driver.Config, o *options, na
 	if err := checkHostConfig(host, c); err != nil {
 		return "", fmt.Errorf("%w: %w", errdefs.ErrInvalidArgument, err)
 	}
+	setDNS(host, dns) // after the check, because only the node may choose the DNS server
 	created, err := d.engine.ContainerCreate(ctx, d.containerConfig(c, o), host, nil, nil, name)
 	return created.ID, err
 }

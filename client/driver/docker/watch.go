@@ -153,6 +153,9 @@ func (d *Driver) Watch(ctx context.Context, ended func(driver.Handle, driver.Exi
 	defer w.group.Wait()
 	defer w.syncTimer.Stop()
 	defer cancel()
+	if d.names.server != nil {
+		w.group.Go(func() { d.watchFirewall(ctx) })
+	}
 	for ctx.Err() == nil {
 		w.follow(ctx)
 	}

@@ -58,6 +58,9 @@ func (b *Block) DNS() netip.Addr { return b.first.Next() }
 // Contains reports whether addr is one of the block's IPv4 or IPv6 addresses.
 func (b *Block) Contains(addr netip.Addr) bool { return b.Prefix().Contains(toIPv4(addr)) }
 
+// Uninstall removes the block's rules and routes from the kernel. The block stays reserved.
+func (b *Block) Uninstall() error { return errors.Join(b.deleteRoutes(), b.deleteTable()) }
+
 // CheckRange validates a service range. Callers should prefix the error with the name of the setting.
 func CheckRange(r netip.Prefix) error {
 	if !r.Addr().Is4() || !r.Masked().Addr().IsGlobalUnicast() || r.Bits() < 8 || r.Bits() > blockBits {
@@ -161,7 +164,7 @@ func (r *registry) free(match func(first netip.Addr, owner string) bool) error {
 			continue
 		}
 		b := &Block{first: first}
-		if err := errors.Join(b.deleteRoutes(), b.deleteTable(), os.RemoveAll(r.link(first))); err != nil {
+		if err := errors.Join(b.Uninstall(), os.RemoveAll(r.link(first))); err != nil {
 			return err
 		}
 		delete(r.owners, first)

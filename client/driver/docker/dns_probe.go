@@ -1,0 +1,89 @@
+package docker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"runtime"
+	"strings"
+	"time"
+
+	"github.com/miekg/dns"
+	"golang.org/x/sys/unix"
+
+	"cube/api"
+)
+
+// Together, these stay below the five seconds after which a resolver in a new container gives up on its first query.
+const (
+	probeAttempts = 3
+	probeTimeout  = 700 * time.Millisecond
+)
+
+// reaches reports whether the DNS server answers queries from the container's network namespace. It returns an error
+// if it can't tell, for example because the server doesn't answer the host either.
+func (d *Driver) reaches(ctx context.Context, id string, server netip.Addr) (bool, error) {
+	namespace, err := d.openNetworkNamespace(ctx, id)
+	if err != nil {
+		return false, err
+	}
+	defer namespace.Close()
+	for range probeAttempts {
+		reached := false
+		if err := inNamespace(namespace, func() { reached = queryZone(ctx, server) == nil }); reached || err != nil {
+			return reached, err
+		}
+		if err := queryZone(ctx, server); err != nil {
+			return false, err
+		}
+	}
+	if i, err := d.inspect(ctx, id); err != nil || !i.State.Running {
+		return false, cmp.Or(err, errors.New("the container has exited"))
+	}
+	return false, nil
+}
+
+func (d *Driver) openNetworkNamespace(ctx context.Context, id string) (*os.File, error) {
+	i, err := d.inspect(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	// The PID is meaningless if the agent runs in a container.
+	process := fmt.Sprint("/proc/", i.State.Pid)
+	if cgroups, _ := os.ReadFile(process + "/cgroup"); strings.Contains(string(cgroups), id) {
+		return os.Open(process + "/ns/net")
+	}
+	return os.Open(i.NetworkSettings.SandboxKey)
+}
+
+// inNamespace calls f on a thread that is in the given network namespace.
+func inNamespace(namespace *os.File, f func()) error {
+	result := make(chan error)
+	go func() {
+		runtime.LockOSThread() // If the thread can't return to its own namespace, it ends with this goroutine.
+		own, err := os.Open("/proc/thread-self/ns/net")
+		defer own.Close()
+		if err == nil {
+			err = unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNET)
+		}
+		if err == nil {
+			f()
+		}
+		if err != nil || unix.Setns(int(own.Fd()), unix.CLONE_NEWNET) == nil {
+			runtime.UnlockOSThread()
+		}
+		result <- err
+	}()
+	return <-result
+}
+
+// queryZone asks a question that the server can answer by itself. It opens the socket on the calling thread.
+func queryZone(ctx context.Context, server netip.Addr) error {
+	client := dns.Client{Timeout: probeTimeout}
+	question := new(dns.Msg).SetQuestion(api.Zone+".", dns.TypeSOA)
+	_, _, err := client.ExchangeContext(ctx, question, netip.AddrPortFrom(server, 53).String())
+	return err
+}

@@ -1,0 +1,119 @@
+package docker
+
+import (
+	"context"
+	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/filters"
+
+	"cube/client/driver"
+)
+
+// firewallCheckInterval is how long it can take to notice that a firewall was enabled or opened.
+const firewallCheckInterval = 10 * time.Second
+
+// firewallCheck tests whether containers can reach the node's DNS server. Host firewalls such as ufw block this by
+// default. The test needs a running container, so it also corrects the resolver of the containers that already run.
+type firewallCheck struct {
+	d       *Driver
+	passed  bool            // whether the latest test reached the server
+	usable  bool            // whether containers should use the server
+	updated map[string]bool // containers whose resolver matches usable
+}
+
+// watchFirewall runs the check until ctx is done.
+func (d *Driver) watchFirewall(ctx context.Context) {
+	f := &firewallCheck{d: d}
+	for ctx.Err() == nil {
+		if err := f.run(ctx); err != nil {
+			d.log.Debug("failed to check whether containers can reach the DNS server", "error", err)
+		}
+		started := d.names.started
+		if f.passed {
+			started = nil
+		}
+		select {
+		case <-started:
+		case <-time.After(firewallCheckInterval):
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (f *firewallCheck) run(ctx context.Context) error {
+	d := f.d
+	if err := d.negotiate(ctx); err != nil {
+		return err
+	}
+	running, err := d.list(ctx, filters.Arg("status", "running"))
+	running = slices.DeleteFunc(running, func(c container.Summary) bool {
+		return strings.HasPrefix(c.HostConfig.NetworkMode, "container:")
+	})
+	if len(running) == 0 {
+		return err
+	}
+	bridge, err := d.localBridge(ctx)
+	if bridge == "" {
+		return err
+	}
+	dns := d.names.server.ContainerDNS(ctx, running[0].Labels[labelJob], bridge)
+	if dns != nil {
+		if f.passed, err = d.anyReaches(ctx, running, dns); err != nil {
+			return err
+		}
+		problem := ""
+		if !f.passed {
+			problem = fmt.Sprintf("a firewall blocks traffic from %s to %s. To allow it, run this on the node: %s",
+				bridge, dns.Range, openCommand(bridge, dns))
+		}
+		d.names.blocked.Store(!f.passed)
+		d.names.server.SetNamesProblem(problem)
+	}
+	f.updateResolvers(ctx, running, bridge, dns != nil && f.passed)
+	return nil
+}
+
+// anyReaches tests the oldest and the newest container, so that one broken container doesn't affect the others.
+func (d *Driver) anyReaches(ctx context.Context, running []container.Summary, dns *driver.DNS) (bool, error) {
+	for _, id := range slices.Compact([]string{running[len(running)-1].ID, running[0].ID}) {
+		if reached, err := d.reaches(ctx, id, dns.Server); reached || err != nil {
+			return reached, err
+		}
+	}
+	return false, nil
+}
+
+func (f *firewallCheck) updateResolvers(ctx context.Context, running []container.Summary, bridge string, usable bool) {
+	updated := map[string]bool{}
+	for _, c := range running {
+		if updated[c.ID] = f.updated[c.ID] && f.usable == usable; updated[c.ID] {
+			continue
+		}
+		var dns *driver.DNS
+		if usable {
+			dns = f.d.names.server.ContainerDNS(ctx, c.Labels[labelJob], bridge)
+		}
+		i, err := f.d.inspect(ctx, c.ID)
+		if updated[c.ID] = err == nil; err == nil {
+			err = updateResolvConf(i.ResolvConfPath, i.HostConfig.DNS, dns)
+		}
+		if err != nil {
+			f.d.log.Debug("failed to update resolv.conf", "container", containerName(c), "error", err)
+		}
+	}
+	f.updated = updated
+	f.usable = usable
+}
+
+// openCommand returns the command that lets containers reach services, for the firewall tool that is installed.
+func openCommand(bridge string, dns *driver.DNS) string {
+	if _, err := exec.LookPath("ufw"); err == nil {
+		return fmt.Sprintf("ufw allow in on %s to %s", bridge, dns.Range)
+	}
+	return fmt.Sprintf("iptables -I INPUT -i %s -d %s -j ACCEPT", bridge, dns.Range)
+}

@@ -1,0 +1,64 @@
+package docker
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+
+	"cube/client/driver"
+)
+
+const resolvConfHeader = "# Written by Cube\n"
+
+// updateResolvConf points a running container to the given DNS server or, if that is nil, to the host's. created lists
+// the servers that the container was created with. If those are right, the file is left as Docker or the task wrote it.
+func updateResolvConf(path string, created []string, dns *driver.DNS) error {
+	f, err := os.OpenFile(path, os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	header := make([]byte, len(resolvConfHeader))
+	_, _ = f.ReadAt(header, 0) // a shorter file has no header
+	var servers []string
+	var content string
+	if dns == nil {
+		content = hostResolvConf("/etc/resolv.conf", "/run/systemd/resolve/resolv.conf")
+	} else {
+		servers = []string{dns.Server.String()}
+		content = fmt.Sprintf("nameserver %s\nsearch %s\noptions %s\n", dns.Server, strings.Join(dns.Search, " "),
+			strings.Join(dns.Options, " "))
+	}
+	if content == "" || string(header) != resolvConfHeader && slices.Equal(created, servers) {
+		return nil
+	}
+	// The file is bind-mounted into the container, which would not see a replacement.
+	n, err := f.WriteString(resolvConfHeader + content)
+	return errors.Join(err, f.Truncate(int64(n)))
+}
+
+// hostResolvConf returns the first of the files that names a server which containers can reach, without the servers
+// that they can't. It returns "" if there is no such file.
+func hostResolvConf(paths ...string) string {
+	for _, path := range paths {
+		content, _ := os.ReadFile(path) // a missing file names no server
+		var kept strings.Builder
+		found := false
+		for line := range strings.Lines(string(content)) {
+			if words := strings.Fields(line); len(words) > 1 && words[0] == "nameserver" {
+				if server, _ := netip.ParseAddr(words[1]); !server.Is4() || server.IsLoopback() {
+					continue
+				}
+				found = true
+			}
+			kept.WriteString(line)
+		}
+		if found {
+			return kept.String()
+		}
+	}
+	return ""
+}

@@ -1,0 +1,62 @@
+// Package edge implements the edge process, which serves a node's service names, routes and exposed ports, and the
+// Supervisor that controls it from the agent. See DESIGN.md for the rationale.
+package edge
+
+import (
+	"fmt"
+	"net/netip"
+	"os"
+	"syscall"
+
+	"github.com/hashicorp/go-hclog"
+
+	"cube/internal/seal"
+)
+
+// Files in Config.Dir. The edge process can only create files in workDir, and the agent never reads those.
+const (
+	socketFile     = "control.sock" // leads to the current process; all processes exit when it is deleted
+	nextSocketFile = "control.next" // leads to a process that is starting
+	tableFile      = "table"        // see savedTable; exists for as long as the node needs the process
+	logFile        = "edge.log"
+	pidFile        = "pid" // only for operators
+	workDir        = "work"
+)
+
+// Config configures a Supervisor.
+type Config struct {
+	Settings
+	Dir        string    // created on demand; its parent must exist and be private to the agent's user
+	Executable string    // calls Serve when it is run with the arguments "edge run"
+	Key        *seal.Key // encrypts the routing table on disk
+	Logger     hclog.Logger
+}
+
+// Settings are fixed for the lifetime of an edge process. If they change, the process is replaced.
+type Settings struct {
+	NodeID       string
+	Dev          bool // the process exits with the agent
+	ServiceRange netip.Prefix
+	Ingress      IngressSettings
+	LogLevel     string
+	LogJSON      bool
+}
+
+// IngressSettings describe how an edge node accepts traffic from outside the cluster.
+type IngressSettings struct {
+	Enabled        bool
+	Bind           string // IP address, or "" for all addresses of both families
+	HTTPPort       int    // 0 means port 80 if it is available, and another port otherwise
+	HTTPSPort      int    // like HTTPPort, for port 443
+	TrustedProxies []netip.Prefix
+	ProxyProtocol  bool // connections from TrustedProxies start with a PROXY protocol header
+}
+
+// buildID identifies a binary. Hashing it would slow down every start, and replacing the process needlessly is harmless.
+func buildID(executable string) (string, error) {
+	info, err := os.Stat(executable)
+	if err != nil {
+		return "", err
+	}
+	return fmt.Sprint(info.Sys().(*syscall.Stat_t).Ino, info.Size(), info.ModTime().UnixNano()), nil
+}

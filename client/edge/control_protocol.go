@@ -1,0 +1,122 @@
+package edge
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"time"
+
+	"cube/api"
+)
+
+// Each connection to the control socket carries one request and its response, in JSON. After an upgrade, the agent
+// talks to a process of the previous release, so only add to this protocol.
+const (
+	methodWatch   = "watch"   // streams a status after each change, and null as a heartbeat, until the process exits
+	methodApply   = "apply"   // returns a status
+	methodTable   = "table"   // returns a savedTable
+	methodSockets = "sockets" // see sendSockets
+	methodCheck   = "check"   // tells the process that socketFile has changed; returns a status
+)
+
+const (
+	heartbeatInterval = time.Second
+	// maxMissedHeartbeats is high enough that a process isn't killed for being busy, which would cut its connections.
+	maxMissedHeartbeats = 5
+	// callTimeout is generous because heartbeats already detect a hung process.
+	callTimeout = 30 * time.Second
+)
+
+// Descriptors that a new process inherits. It reads a startup message from standard input, writes readyMessage or an
+// error to standard output, and logs to standard error.
+const (
+	dirFD = 3 + iota
+	controlFD
+	firstSocketFD
+)
+
+const readyMessage = "ready"
+
+type startup struct {
+	Settings Settings
+	Build    string       // see buildID
+	Block    netip.Prefix // see vip.Block; invalid if the node has none
+	Sockets  []string     // keys of the descriptors from firstSocketFD on
+	Table    savedTable
+	// RequireNames makes the start fail if service names are not available, because the predecessor serves them.
+	RequireNames bool
+}
+
+type request struct {
+	Method string
+	Update *api.RoutingUpdate `json:",omitempty"`
+	Bridge string             `json:",omitempty"` // see savedTable.Bridge
+}
+
+// status is the state of an edge process. It is never modified after it has been sent.
+type status struct {
+	Sequence     uint64 // orders the statuses of one process, which arrive over different connections
+	Settings     Settings
+	Build        string
+	Subscription api.Subscription
+	DNS          netip.Addr        // invalid if service names are not available
+	NamesError   string            `json:",omitempty"`
+	PortErrors   map[string]string `json:",omitempty"` // see stream.Proxy.PortErrors
+}
+
+// withShortPath calls f with a path to dir/name that fits in a Unix socket address, which is limited to 107 bytes.
+func withShortPath(dir, name string, f func(path string) error) error {
+	d, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	return f(fmt.Sprintf("/proc/self/fd/%d/%s", d.Fd(), name))
+}
+
+// dialControl connects to the current process. The connection has a deadline of callTimeout.
+func dialControl(dir string) (conn *net.UnixConn, err error) {
+	err = withShortPath(dir, socketFile, func(path string) error {
+		conn, err = net.DialUnix("unix", nil, &net.UnixAddr{Name: path})
+		return err
+	})
+	if err == nil {
+		_ = conn.SetDeadline(time.Now().Add(callTimeout)) // only fails on a closed connection
+	}
+	return conn, err
+}
+
+// call sends a request to the current process and decodes its response into out.
+func call(ctx context.Context, dir string, r request, out any) error {
+	conn, err := dialControl(dir)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	if err := send(conn, r); err != nil {
+		return err
+	}
+	return json.NewDecoder(conn).Decode(out)
+}
+
+// send writes a request without a trailing newline. If the process left one unread, closing would reset the connection.
+func send(conn net.Conn, r request) error {
+	encoded, err := json.Marshal(r)
+	if err == nil {
+		_, err = conn.Write(encoded)
+	}
+	return err
+}
+
+// changeSocketFile calls change, and then tells the process that used to be behind socketFile about it.
+func changeSocketFile(dir string, change func() error) error {
+	if conn, err := dialControl(dir); err == nil {
+		defer conn.Close()
+		defer send(conn, request{Method: methodCheck}) // if this fails, the process notices at its next check
+	}
+	return change()
+}

@@ -1,0 +1,82 @@
+package edge
+
+import (
+	"context"
+	"encoding/json"
+	"net"
+	"time"
+
+	"cube/internal/signal"
+)
+
+// serveControl answers the agent's requests until the process exits.
+func (p *process) serveControl(l *net.UnixListener) {
+	for {
+		conn, err := l.AcceptUnix()
+		if err != nil { // probably out of descriptors
+			p.log.Warn("failed to accept a connection from the agent", "error", err)
+			signal.Pause(context.Background(), heartbeatInterval)
+			continue
+		}
+		go func() {
+			defer conn.Close()
+			if err := p.answer(conn); err != nil {
+				p.log.Debug("connection from the agent ended", "error", err)
+			}
+		}()
+	}
+}
+
+func (p *process) answer(conn *net.UnixConn) error {
+	var r request
+	if err := json.NewDecoder(conn).Decode(&r); err != nil {
+		return err
+	}
+	out := json.NewEncoder(conn)
+	switch r.Method {
+	case methodWatch:
+		return p.streamStatus(out)
+	case methodTable:
+		return out.Encode(savedTable{Update: p.table.Contents(), Bridge: *p.bridge.Load()})
+	case methodSockets:
+		return sendSockets(conn, p.sockets.open())
+	case methodCheck:
+		p.socketFileChanged.Notify()
+	case methodApply:
+		p.apply(r.Update, r.Bridge)
+	}
+	current, _, _ := p.status()
+	return out.Encode(current)
+}
+
+func (p *process) streamStatus(out *json.Encoder) error {
+	heartbeat := time.NewTicker(heartbeatInterval)
+	defer heartbeat.Stop()
+	message, requested, portsChanged := p.status()
+	for {
+		if err := out.Encode(message); err != nil {
+			return err
+		}
+		select {
+		case <-heartbeat.C:
+			p.table.Ingress() // A deadlocked table must stop the heartbeat.
+			message = nil
+			continue
+		case <-requested:
+		case <-portsChanged:
+		}
+		message, requested, portsChanged = p.status()
+	}
+}
+
+// status returns the current status, and channels that are closed when it changes other than by an update.
+func (p *process) status() (_ *status, requested, portsChanged <-chan struct{}) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.fixed.Sequence++
+	s := p.fixed
+	subscription, requested := p.table.Subscription()
+	s.Subscription = *subscription
+	s.PortErrors, portsChanged = p.streams.PortErrors()
+	return &s, requested, portsChanged
+}

@@ -1,0 +1,196 @@
+package edge
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	ossignal "os/signal"
+	"runtime/debug"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"golang.org/x/sys/unix"
+
+	"cube/api"
+	"cube/client/edge/stream"
+	"cube/client/edge/table"
+	"cube/client/edge/vip"
+	"cube/client/edge/web"
+	"cube/internal/signal"
+	"cube/internal/version"
+)
+
+const (
+	// gcPercent trades a few megabytes for less CPU time per request, since the live heap is usually tiny.
+	gcPercent = 300
+	// unusedSocketTimeout is how long an inherited socket is kept in case an exposed port still needs it.
+	unusedSocketTimeout = 10 * time.Second
+)
+
+// process is the state of the edge process. Goroutines that are not in serving run until the process exits.
+type process struct {
+	log     hclog.Logger
+	table   *table.Table
+	sockets *sockets
+	streams *stream.Proxy
+	web     *web.Proxy    // nil unless this is an edge node
+	names   *serviceNames // nil if service names are not available
+	bridge  atomic.Pointer[string]
+	serving sync.WaitGroup
+
+	ownSocket         os.FileInfo
+	socketFileChanged signal.Broadcast
+
+	mu    sync.Mutex // guards fixed.Sequence
+	fixed status     // the parts of the status that are determined at startup
+}
+
+// Serve is the main function of the edge process, and returns its exit code. It relies on the descriptors that a
+// Supervisor passes to it. The caller must exit when it returns.
+func Serve() int {
+	var in startup
+	if unix.Fchdir(dirFD) != nil || os.Chdir(workDir) != nil || json.NewDecoder(os.Stdin).Decode(&in) != nil {
+		fmt.Fprintln(os.Stderr, "Error: only the agent can start the edge process. Run 'cube agent -client -edge'")
+		return 1
+	}
+	ossignal.Ignore(unix.SIGPIPE, unix.SIGHUP)
+	_ = os.WriteFile("/proc/self/comm", []byte("cube-edge"), 0) // otherwise, top shows "exe"
+	_ = unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0)            // keep private keys out of core dumps
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(gcPercent)
+	}
+	p := &process{
+		log: hclog.New(&hclog.LoggerOptions{Name: "edge", Level: hclog.LevelFromString(in.Settings.LogLevel),
+			JSONFormat: in.Settings.LogJSON, Output: boundedLog{os.Stderr}}),
+		table: table.New(in.Settings.Ingress.Enabled), sockets: inheritSockets(in.Sockets),
+		fixed: status{Settings: in.Settings, Build: in.Build},
+	}
+	stopped, stop := stopContext(in.Settings.Dev)
+	defer stop()
+	accepting, stopAccepting := context.WithCancel(context.Background())
+	defer stopAccepting()
+	if err := p.start(accepting, &in); err != nil {
+		p.log.Error("failed to start", "error", err)
+		fmt.Print(err)
+		return 1
+	}
+	p.log.Info("started", "pid", os.Getpid(), "version", version.Number, "uid", os.Getuid())
+	fmt.Print(readyMessage)
+	os.Stdout.Close()
+	p.runUntilExit(stopped, stopAccepting)
+	return 0
+}
+
+// start begins to accept traffic. The steps that can fail come first, so that a failure doesn't affect a predecessor.
+func (p *process) start(ctx context.Context, in *startup) error {
+	control, err := p.listenControl()
+	if err != nil {
+		return err
+	}
+	ingress := in.Settings.Ingress
+	p.streams = stream.New(stream.Config{Table: p.table, Logger: p.log})
+	if ingress.Enabled {
+		p.web = web.New(web.Config{Table: p.table, Logger: p.log, HTTPSPort: ingress.HTTPSPort,
+			TrustedProxies: ingress.TrustedProxies})
+	}
+	p.bridge.Store(new(string))
+	p.apply(in.Table.Update, in.Table.Bridge)
+	if err := p.serveNames(ctx, in.Block); err != nil {
+		if in.RequireNames {
+			return err
+		}
+		p.log.Warn("service names are not available", "error", err)
+		p.fixed.NamesError = describeNamesError(err)
+	}
+	if ingress.Enabled {
+		if err := p.serveIngress(ctx, ingress, in.Sockets); err != nil {
+			return err
+		}
+	}
+	time.AfterFunc(unusedSocketTimeout, p.sockets.closeUnused)
+	go p.serveControl(control)
+	return nil
+}
+
+// listenControl listens on the socket that the agent has bound. The kernel reports the caller of listen as the peer, so
+// agents learn this process's ID without having to trust it.
+func (p *process) listenControl() (_ *net.UnixListener, err error) {
+	if p.ownSocket, err = os.Stat("../" + nextSocketFile); err != nil {
+		return nil, err
+	}
+	if err := unix.Listen(controlFD, unix.SOMAXCONN); err != nil {
+		return nil, err
+	}
+	f := os.NewFile(controlFD, socketFile)
+	defer f.Close()
+	l, err := net.FileListener(f)
+	if err != nil {
+		return nil, err
+	}
+	return l.(*net.UnixListener), nil
+}
+
+func (p *process) serveNames(ctx context.Context, prefix netip.Prefix) (err error) {
+	if !prefix.IsValid() {
+		return nil
+	}
+	block := vip.NewBlock(prefix, ".")
+	p.names, err = listenNames(namesConfig{Block: block, Table: p.table, Streams: p.streams, Sockets: p.sockets,
+		Logger: p.log, Bridge: func() string { return *p.bridge.Load() }})
+	if err != nil {
+		return err
+	}
+	p.fixed.DNS = block.DNS()
+	p.serving.Go(func() { p.names.run(ctx) })
+	return nil
+}
+
+func (p *process) serveIngress(ctx context.Context, in IngressSettings, keys []string) error {
+	var proxyFrom []netip.Prefix
+	if in.ProxyProtocol {
+		proxyFrom = in.TrustedProxies
+	}
+	servers := map[string]func(net.Listener) error{schemeHTTP: p.web.Serve, schemeHTTPS: p.web.ServeTLS}
+	for _, key := range keys {
+		scheme, address, _ := strings.Cut(key, " tcp ")
+		if servers[scheme] == nil {
+			continue
+		}
+		l, err := p.sockets.Listen(scheme, "tcp", address)
+		if err != nil {
+			return err
+		}
+		if in.ProxyProtocol {
+			l = stream.AcceptProxyHeader(l, proxyFrom)
+		}
+		go func() {
+			if err := servers[scheme](l); ctx.Err() == nil {
+				p.log.Error("listener failed, exiting so that the agent restarts the process", "error", err)
+				os.Exit(1)
+			}
+		}()
+	}
+	p.serving.Go(func() {
+		p.streams.Expose(ctx, stream.ExposeConfig{Sockets: p.sockets, Bind: in.Bind, ProxyFrom: proxyFrom})
+	})
+	return nil
+}
+
+// apply ignores a nil update and an empty bridge.
+func (p *process) apply(u *api.RoutingUpdate, bridge string) {
+	if bridge != "" {
+		p.bridge.Store(&bridge)
+	}
+	if u != nil {
+		p.table.Apply(u)
+	}
+	if p.web != nil {
+		p.web.SetReady(p.table.Ingress().Version != 0) // a new edge would answer 404 for every route
+	}
+}

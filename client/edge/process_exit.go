@@ -1,0 +1,102 @@
+package edge
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	ossignal "os/signal"
+	"sync"
+	"syscall"
+	"time"
+
+	"cube/internal/signal"
+)
+
+const (
+	// checkInterval is how long the process can outlive its data directory.
+	checkInterval = 250 * time.Millisecond
+	// stopTimeout is how long open connections get to finish when the process stops without a successor.
+	stopTimeout = 2 * time.Second
+	// replacedTimeout is how long a replaced process serves its open connections. Database pools and websockets can
+	// stay open forever, and the old binary should not.
+	replacedTimeout = 24 * time.Hour
+)
+
+// stopContext returns a context that is canceled by SIGTERM or SIGINT. If withAgent is set, it is also canceled when
+// the agent exits in any way, which closes standard input.
+func stopContext(withAgent bool) (context.Context, context.CancelFunc) {
+	ctx, stop := ossignal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
+	if withAgent {
+		go func() {
+			_, _ = io.Copy(io.Discard, os.Stdin)
+			stop()
+		}()
+	}
+	return ctx, stop
+}
+
+// socketOwner tells which process the control socket leads to.
+type socketOwner int
+
+const (
+	thisProcess socketOwner = iota
+	otherProcess
+	noProcess
+)
+
+func (p *process) socketOwner() socketOwner {
+	// The agent renames nextSocketFile to socketFile, so checking them in this order can't miss both.
+	if info, err := os.Stat("../" + nextSocketFile); err == nil && os.SameFile(info, p.ownSocket) {
+		return thisProcess
+	}
+	switch info, err := os.Stat("../" + socketFile); {
+	case errors.Is(err, os.ErrNotExist):
+		return noProcess
+	case err == nil && !os.SameFile(info, p.ownSocket):
+		return otherProcess
+	}
+	return thisProcess // a disk error is no reason to stop serving
+}
+
+// waitWhile blocks while the control socket has the given owner, or until ctx is done. It returns the latest owner.
+func (p *process) waitWhile(ctx context.Context, owner socketOwner) socketOwner {
+	for {
+		changed := p.socketFileChanged.Wait()
+		if now := p.socketOwner(); now != owner || !signal.Wait(ctx, changed, time.Now().Add(checkInterval)) {
+			return now
+		}
+	}
+}
+
+// runUntilExit waits until the process is replaced or stopped, and then lets its connections finish.
+func (p *process) runUntilExit(stopped context.Context, stopAccepting func()) {
+	replaced := p.waitWhile(stopped, thisProcess) == otherProcess
+	p.log.Info("no longer accepting connections", "pid", os.Getpid(), "replaced", replaced)
+	stopAccepting()
+	p.sockets.closeUnused()
+	ctx, cancel := context.WithTimeout(context.Background(), replacedTimeout)
+	defer cancel()
+	go func() {
+		if replaced {
+			p.waitWhile(stopped, otherProcess)
+		}
+		signal.Pause(ctx, stopTimeout)
+		cancel()
+	}()
+	var webErr error
+	var draining sync.WaitGroup
+	if p.web != nil {
+		draining.Go(func() { webErr = p.web.Shutdown(ctx) })
+	}
+	p.serving.Wait()
+	// Once the data directory is gone, another client can take the block. Its rules must stay.
+	if n := p.names; !replaced && n != nil && n.Block.Installed(n.installed) {
+		if err := n.Block.Uninstall(); err != nil {
+			p.log.Error("failed to remove the nftables table", "error", err)
+		}
+	}
+	streamErr := p.streams.Shutdown(ctx)
+	draining.Wait()
+	p.log.Info("exiting", "pid", os.Getpid(), "connections_finished", webErr == nil && streamErr == nil)
+}

@@ -1,0 +1,106 @@
+package edge
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+var errHung = fmt.Errorf("no heartbeat for %s", maxMissedHeartbeats*heartbeatInterval)
+
+// handle is the agent's view of an edge process, which does not have to be its child.
+type handle struct {
+	conn     *net.UnixConn
+	statuses *json.Decoder
+	process  *os.Process // nil if the process is in another PID namespace
+}
+
+// attach starts watching the current process and returns its status. It kills the process if it is hung.
+func attach(dir string) (*handle, *status, error) {
+	conn, err := dialControl(dir)
+	if err != nil {
+		return nil, nil, err
+	}
+	h := &handle{conn: conn, process: peerProcess(conn)}
+	h.statuses = json.NewDecoder(h)
+	var first *status
+	if err = send(conn, request{Method: methodWatch}); err == nil {
+		first, err = h.next()
+	}
+	if err != nil {
+		h.kill()
+		return nil, nil, err
+	}
+	return h, first, nil
+}
+
+func peerProcess(conn *net.UnixConn) (p *os.Process) {
+	if raw, err := conn.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) {
+			if peer, err := unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED); err == nil && peer.Pid > 0 {
+				p, _ = os.FindProcess(int(peer.Pid)) // holds a pidfd, so a reused ID is never signaled
+			}
+		})
+	}
+	return p
+}
+
+// Read counts missed heartbeats rather than elapsed time, so that a suspended machine doesn't look like a hung process.
+func (h *handle) Read(p []byte) (int, error) {
+	for range maxMissedHeartbeats {
+		_ = h.conn.SetReadDeadline(time.Now().Add(heartbeatInterval)) // Read reports a closed connection
+		if n, err := h.conn.Read(p); !errors.Is(err, os.ErrDeadlineExceeded) {
+			return n, err
+		}
+	}
+	return 0, errHung
+}
+
+// next waits for the next status. It fails if the process has exited or is hung.
+func (h *handle) next() (s *status, err error) {
+	for s == nil && err == nil {
+		err = h.statuses.Decode(&s)
+	}
+	if errors.Is(err, io.EOF) {
+		err = errors.New("it exited")
+	}
+	return s, err
+}
+
+// waitForExit waits until the process has closed its sockets, or for the timeout.
+func (h *handle) waitForExit(timeout time.Duration) {
+	_ = h.conn.SetReadDeadline(time.Now().Add(timeout))
+	_, _ = io.Copy(io.Discard, h.conn)
+}
+
+// kill ends the process if it is still running, and closes the handle.
+func (h *handle) kill() {
+	if h.process != nil && h.process.Kill() == nil {
+		h.waitForExit(stopTimeout)
+	}
+	h.conn.Close()
+}
+
+// Stop stops the edge process that uses dir, and waits until it has removed its nftables table and exited. It reports
+// whether a process was running. If an agent is using the directory, it starts a new process.
+func Stop(dir string) (running bool, err error) {
+	h, _, attachErr := attach(dir)
+	err = changeSocketFile(dir, func() error { return os.Remove(filepath.Join(dir, socketFile)) })
+	if errors.Is(err, os.ErrNotExist) {
+		err = nil
+	}
+	_ = os.Remove(filepath.Join(dir, pidFile)) // may be missing
+	if h == nil {
+		return errors.Is(attachErr, errHung), err
+	}
+	h.waitForExit(callTimeout)
+	h.kill()
+	return true, err
+}

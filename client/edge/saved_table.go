@@ -1,0 +1,104 @@
+package edge
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"os"
+	"path/filepath"
+	"time"
+
+	"cube/api"
+	"cube/internal/atomicfile"
+	"cube/internal/signal"
+)
+
+const (
+	// saveInterval limits disk writes on a busy cluster. The file is only needed if both processes have died.
+	saveInterval = 2 * time.Second
+	tableLabel   = "edge routing table"
+)
+
+// savedTable is what a new process needs to serve before any server has answered. The agent keeps it in memory, and
+// encrypted on disk because it contains private keys.
+type savedTable struct {
+	Update *api.RoutingUpdate // replaced rather than modified; can be nil
+	Bridge string             // the network interface that containers are attached to; "" if not yet known
+}
+
+// merge applies an update, and keeps only the services that are still followed.
+func (t *savedTable) merge(u *api.RoutingUpdate, followed []api.FollowedName) {
+	old := cmp.Or(t.Update, &api.RoutingUpdate{})
+	services := make(map[string]*api.Service, len(followed))
+	for _, list := range [][]*api.Service{old.Services, u.Services} {
+		for _, service := range list {
+			if service != nil {
+				services[service.Name] = service
+			}
+		}
+	}
+	merged := *u
+	merged.Ingress = cmp.Or(u.Ingress, old.Ingress)
+	merged.Certificates = cmp.Or(u.Certificates, old.Certificates)
+	merged.Services = nil
+	for _, name := range followed {
+		if service := services[name.Name]; service != nil {
+			merged.Services = append(merged.Services, service)
+		}
+	}
+	t.Update = &merged
+}
+
+// loadTable restores the table from disk. If there is one, containers may depend on the process.
+func (s *Supervisor) loadTable() {
+	content, err := os.ReadFile(filepath.Join(s.cfg.Dir, tableFile))
+	if errors.Is(err, os.ErrNotExist) {
+		return
+	}
+	s.needed = true
+	if err == nil {
+		content, err = s.cfg.Key.Open(tableLabel, content)
+	}
+	if err == nil {
+		err = json.Unmarshal(content, &s.table)
+	}
+	if err != nil {
+		s.table = savedTable{}
+		s.log.Warn("ignoring the saved routing table", "error", err)
+	}
+}
+
+// saveTable writes the table to disk whenever it has changed, and once more when ctx is done.
+func (s *Supervisor) saveTable(ctx context.Context) {
+	var saved *savedTable
+	for failing := false; ; {
+		changed, last := s.changed.Wait(), ctx.Err() != nil
+		s.mu.Lock()
+		table, started := s.table, s.status != nil
+		s.mu.Unlock()
+		if started && (saved == nil || *saved != table) {
+			err := s.writeTable(table)
+			if err == nil {
+				saved = &table
+			} else if !failing {
+				s.log.Warn("failed to save the routing table", "error", err)
+			}
+			failing = err != nil
+			signal.Pause(ctx, saveInterval)
+		} else {
+			signal.Wait(ctx, changed, time.Time{})
+		}
+		if last {
+			return
+		}
+	}
+}
+
+func (s *Supervisor) writeTable(table savedTable) error {
+	content, err := json.Marshal(table)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(filepath.Join(s.cfg.Dir, tableFile), s.cfg.Key.Seal(tableLabel, content))
+}

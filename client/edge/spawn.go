@@ -1,0 +1,137 @@
+package edge
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// makeDir creates the directory, but not its parents, so that a deleted data directory stays deleted.
+func (s *Supervisor) makeDir() error {
+	for _, dir := range []string{s.cfg.Dir, filepath.Join(s.cfg.Dir, workDir)} {
+		if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, os.ErrExist) {
+			return err
+		}
+	}
+	return os.Chmod(s.cfg.Dir, 0o711) // lets the unprivileged process check that its socket is still there
+}
+
+// spawn starts a process and, once it is serving, makes it the current one. If it fails, nothing has changed.
+func (s *Supervisor) spawn(ctx context.Context, in startup, listeners socketFiles) error {
+	if err := s.makeDir(); err != nil {
+		return err
+	}
+	next := filepath.Join(s.cfg.Dir, nextSocketFile)
+	defer os.Remove(next)
+	log, logErr := os.OpenFile(s.LogPath(), os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o600)
+	defer log.Close()
+	dir, dirErr := os.Open(s.cfg.Dir)
+	defer dir.Close()
+	control, controlErr := bindControl(s.cfg.Dir)
+	defer control.Close()
+	if err := cmp.Or(logErr, dirErr, controlErr); err != nil {
+		return err
+	}
+	_, _ = boundedLog{log}.Write(nil) // a process that crashes at startup never shortens the log
+	files := []*os.File{dir, control}
+	for key, f := range listeners {
+		in.Sockets = append(in.Sockets, key)
+		files = append(files, f)
+	}
+	// The directory in the arguments tells operators which agent the process belongs to.
+	cmd := exec.Cmd{Path: s.cfg.Executable, Args: []string{os.Args[0], "edge", "run", s.cfg.Dir}, Dir: "/",
+		Env: runtimeEnv(), Stderr: log, ExtraFiles: files, SysProcAttr: &syscall.SysProcAttr{Setsid: true}}
+	process, err := s.startAndWait(ctx, cmd, &in)
+	if err != nil {
+		return err
+	}
+	err = changeSocketFile(s.cfg.Dir, func() error { return os.Rename(next, filepath.Join(s.cfg.Dir, socketFile)) })
+	if err != nil {
+		return err // the process exits when it finds its socket gone
+	}
+	raiseFileLimit(process.Pid)
+	_ = os.WriteFile(filepath.Join(s.cfg.Dir, pidFile), []byte(strconv.Itoa(process.Pid)+"\n"), 0o600)
+	return nil
+}
+
+// startAndWait starts the command, sends it the startup message and waits until it is ready.
+func (s *Supervisor) startAndWait(ctx context.Context, cmd exec.Cmd, in *startup) (*os.Process, error) {
+	stdin, input, inErr := os.Pipe()
+	output, stdout, outErr := os.Pipe()
+	defer output.Close()
+	cmd.Stdin, cmd.Stdout = stdin, stdout
+	err := cmp.Or(inErr, outErr)
+	if err == nil {
+		err = s.startUnprivileged(&cmd)
+	}
+	stdin.Close()
+	stdout.Close()
+	if err != nil {
+		input.Close()
+		return nil, err
+	}
+	go func() { // This goroutine belongs to the process, which may outlive the Supervisor.
+		_ = cmd.Wait()
+		input.Close()
+	}()
+	deadline := time.Now().Add(callTimeout)
+	_ = errors.Join(input.SetDeadline(deadline), output.SetDeadline(deadline)) // pipes support deadlines
+	// Let a healthy process finish starting even if the agent is stopping. Killing it would leave its rules behind.
+	defer context.AfterFunc(ctx, func() { _ = output.SetDeadline(time.Now().Add(stopTimeout)) })()
+	_ = json.NewEncoder(input).Encode(in) // if this fails, the answer says why
+	answer, _ := io.ReadAll(io.LimitReader(output, 1024))
+	if string(answer) != readyMessage {
+		_ = cmd.Process.Kill() // it has usually exited
+		return nil, errors.New(cmp.Or(string(answer), "it exited or hung during startup"))
+	}
+	return cmd.Process, nil
+}
+
+// bindControl creates nextSocketFile; see process.listenControl.
+func bindControl(dir string) (*os.File, error) {
+	fd, err := unix.Socket(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return nil, err
+	}
+	f := os.NewFile(uintptr(fd), nextSocketFile)
+	err = withShortPath(dir, nextSocketFile, func(path string) error {
+		return cmp.Or(unix.Fchmod(fd, 0o600), unix.Bind(fd, &unix.SockaddrUnix{Name: path}))
+	})
+	if err != nil {
+		f.Close()
+		return nil, fmt.Errorf("failed to create a socket in %s: %w", dir, err)
+	}
+	return f, nil
+}
+
+// runtimeEnv returns the variables that the process inherits. The others may contain tokens and invitations.
+func runtimeEnv() []string {
+	env := []string{} // nil would mean all variables
+	for _, name := range []string{"GOGC", "GOMAXPROCS", "GOMEMLIMIT", "GODEBUG", "TZ"} {
+		if value, ok := os.LookupEnv(name); ok {
+			env = append(env, name+"="+value)
+		}
+	}
+	return env
+}
+
+// raiseFileLimit allows the process as many descriptors as the kernel does by default, since each proxied connection
+// needs at least two. If the agent may not do that, the process keeps the agent's hard limit.
+func raiseFileLimit(pid int) {
+	const wanted = 1 << 20
+	var limit unix.Rlimit
+	if unix.Prlimit(pid, unix.RLIMIT_NOFILE, nil, &limit) == nil && limit.Max < wanted {
+		_ = unix.Prlimit(pid, unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: wanted, Max: wanted}, nil)
+	}
+}

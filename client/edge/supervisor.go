@@ -1,0 +1,263 @@
+package edge
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"cube/internal/signal"
+)
+
+const (
+	// restartInterval is the minimum time between starts, so that a process that keeps crashing can't use up a core.
+	restartInterval = 250 * time.Millisecond
+	// retryInterval is the delay after a failed start. The cause usually needs an operator.
+	retryInterval = 5 * time.Second
+)
+
+// Supervisor starts, adopts, replaces and restarts a node's edge process. Call Open on the zero value, and then either
+// Run or Close. All other methods are safe for concurrent use.
+type Supervisor struct {
+	cfg       Config // the ports in Ingress are the ones that were opened
+	log       hclog.Logger
+	build     string
+	notes     []string
+	listeners socketFiles // HTTP and HTTPS
+	current   *handle     // nil if no process is running; only used by Open, Run and Close
+
+	removed    context.Context // canceled by NodeRemoved
+	setRemoved context.CancelFunc
+
+	// updating is held while an update is applied or a process starts, so that no process misses an update.
+	updating     sync.Mutex
+	changed      signal.Broadcast // any of the fields below has changed
+	resubscribed signal.Broadcast // see Subscription
+
+	mu            sync.Mutex // guards the fields below
+	needed        bool
+	running       bool
+	status        *status // from the latest process, even if it has died; nil if there hasn't been one
+	table         savedTable
+	startProblem  string
+	blockProblem  string // see claimBlock
+	driverProblem string // see SetNamesProblem
+}
+
+// Open adopts the running process, if any, and opens an edge node's ports. The caller must have locked the directory.
+func (s *Supervisor) Open(cfg Config) (err error) {
+	if s.build, err = buildID(cfg.Executable); err != nil {
+		return fmt.Errorf("failed to find the binary for the edge process: %w", err)
+	}
+	s.cfg = cfg
+	s.log = cfg.Logger
+	s.listeners = socketFiles{}
+	s.needed = cfg.Ingress.Enabled
+	s.removed, s.setRemoved = context.WithCancel(context.Background())
+	_ = os.Remove(filepath.Join(cfg.Dir, nextSocketFile)) // only exists if an agent died while it started a process
+	if err := s.adopt(); err != nil {
+		return err
+	}
+	if cfg.Ingress.Enabled {
+		if err := s.listenHTTP(); err != nil {
+			s.Close()
+			return err
+		}
+	} else if u := s.table.Update; u != nil { // this may have been an edge node
+		u.Ingress = nil
+		u.Certificates = nil
+	}
+	return nil
+}
+
+func (s *Supervisor) adopt() error {
+	h, first, err := attach(s.cfg.Dir)
+	if err != nil {
+		s.loadTable()
+		return nil
+	}
+	if first.Settings.NodeID != s.cfg.NodeID {
+		h.conn.Close()
+		s.log.Info("stopping the edge process of this node's previous identity")
+		_, err := Stop(s.cfg.Dir)
+		return errors.Join(err, os.RemoveAll(filepath.Join(s.cfg.Dir, tableFile)))
+	}
+	s.current = h
+	s.status = first
+	s.needed = true
+	if call(context.Background(), s.cfg.Dir, request{Method: methodTable}, &s.table) != nil {
+		s.loadTable()
+	}
+	return nil
+}
+
+// Run keeps the process running, from when it is first needed until ctx is done. It then leaves the process running if
+// this is an edge node or hasContainers returns true, except with Settings.Dev.
+func (s *Supervisor) Run(ctx context.Context, hasContainers func() bool) {
+	active, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(s.removed, cancel)()
+	var saving sync.WaitGroup
+	if !s.cfg.Dev {
+		saving.Go(func() { s.saveTable(active) })
+	}
+	s.waitFor(active, func() bool { return s.needed })
+	for active.Err() == nil {
+		next := time.Now().Add(restartInterval)
+		s.ensureProcess(active)
+		if s.current != nil {
+			s.watch(active)
+		} else {
+			next = time.Now().Add(retryInterval)
+		}
+		signal.Wait(active, nil, next)
+	}
+	saving.Wait()
+	s.Close()
+	if s.removed.Err() != nil || s.cfg.Dev || !s.cfg.Ingress.Enabled && !hasContainers() {
+		if err := s.remove(); err != nil {
+			s.log.Error("failed to stop the edge process", "error", err)
+		}
+	}
+	<-ctx.Done()
+}
+
+// NodeRemoved stops the process for good, because the node no longer belongs to the cluster. It does not block.
+func (s *Supervisor) NodeRemoved() { s.change(s.setRemoved) }
+
+// Close releases the agent's sockets without affecting the process. It can be called more than once.
+func (s *Supervisor) Close() {
+	s.listeners.close()
+	if s.current != nil {
+		s.current.conn.Close()
+	}
+}
+
+// remove stops the process and deletes its table. The log stays.
+func (s *Supervisor) remove() error {
+	_, err := Stop(s.cfg.Dir)
+	return errors.Join(err, s.releaseBlock(), os.RemoveAll(filepath.Join(s.cfg.Dir, tableFile)))
+}
+
+// ensureProcess starts a process unless an up-to-date one is running. If that fails, an outdated process stays current.
+func (s *Supervisor) ensureProcess(ctx context.Context) {
+	s.updating.Lock()
+	defer s.updating.Unlock()
+	s.mu.Lock()
+	old, table, oldProblem := s.status, s.table, s.startProblem
+	s.mu.Unlock()
+	in := startup{Settings: s.cfg.Settings, Build: s.build, Block: s.claimBlock(), Table: table}
+	var err error
+	problem := "the edge process failed to start"
+	switch {
+	case s.current == nil && !in.Block.IsValid() && !s.cfg.Ingress.Enabled: // there is nothing to serve
+	case s.current == nil:
+		err = s.start(ctx, in, s.listeners)
+	case old.Build != s.build || !reflect.DeepEqual(old.Settings, s.cfg.Settings) ||
+		in.Block.IsValid() && !in.Block.Contains(old.DNS):
+		problem = "the edge process keeps its old version and settings until the agent restarts, because its " +
+			"replacement failed to start"
+		in.RequireNames = old.DNS.IsValid()
+		err = s.replace(ctx, in)
+	}
+	if err == nil {
+		problem = ""
+	} else if problem = fmt.Sprintf("%s: %v. See %s", problem, err, s.LogPath()); problem != oldProblem {
+		s.log.Error(problem)
+	}
+	s.change(func() {
+		s.startProblem = problem
+		s.running = s.current != nil
+	})
+	s.resubscribed.Notify()
+}
+
+// replace starts a process that shares the listening sockets of the current one.
+func (s *Supervisor) replace(ctx context.Context, in startup) error {
+	if in.RequireNames && !in.Block.IsValid() {
+		return errors.New("it has no addresses for service names")
+	}
+	running := socketFiles{}
+	defer running.close()
+	if err := fetchSockets(s.cfg.Dir, running); err != nil {
+		return err
+	}
+	all := maps.Clone(s.listeners)
+	for key, f := range running {
+		if name, _, _ := strings.Cut(key, " "); name != schemeHTTP && name != schemeHTTPS {
+			all[key] = f
+		}
+	}
+	return s.start(ctx, in, all)
+}
+
+func (s *Supervisor) start(ctx context.Context, in startup, listeners socketFiles) error {
+	if err := s.spawn(ctx, in, listeners); err != nil {
+		return err
+	}
+	if s.current != nil {
+		s.current.conn.Close()
+	}
+	h, first, err := attach(s.cfg.Dir)
+	if s.current = h; err != nil {
+		return err
+	}
+	s.log.Info("started the edge process", "log", s.LogPath())
+	if first.NamesError != "" {
+		s.log.Warn(namesProblem + first.NamesError)
+	}
+	s.change(func() { s.status = first })
+	return nil
+}
+
+// watch follows the status of the current process until it dies or ctx is done.
+func (s *Supervisor) watch(ctx context.Context) {
+	h := s.current
+	defer context.AfterFunc(ctx, func() { h.conn.Close() })()
+	latest, err := h.next()
+	for ; err == nil; latest, err = h.next() {
+		s.change(func() { s.setStatus(latest) })
+		s.resubscribed.Notify()
+	}
+	s.change(func() { s.running = false })
+	if ctx.Err() == nil {
+		s.log.Warn("restarting the edge process", "reason", err, "log", s.LogPath())
+		h.kill()
+		s.current = nil
+	}
+}
+
+// setStatus records a status of the current process, unless a newer one has overtaken it. s.mu must be held.
+func (s *Supervisor) setStatus(latest *status) {
+	if latest.Sequence > s.status.Sequence {
+		s.status = latest
+	}
+}
+
+// change calls f with s.mu held, and wakes all callers of waitFor.
+func (s *Supervisor) change(f func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f()
+	s.changed.Notify()
+}
+
+// waitFor blocks until done, which is called with s.mu held, returns true, or until ctx is done.
+func (s *Supervisor) waitFor(ctx context.Context, done func() bool) {
+	for {
+		s.mu.Lock()
+		ok, changed := done(), s.changed.Wait()
+		s.mu.Unlock()
+		if ok || !signal.Wait(ctx, changed, time.Time{}) {
+			return
+		}
+	}
+}

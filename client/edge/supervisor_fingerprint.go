@@ -1,0 +1,79 @@
+package edge
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"cube/api"
+)
+
+const namesProblem = "containers on this node can't reach services by name: "
+
+// Notes returns messages to show when the agent starts.
+func (s *Supervisor) Notes() []string { return s.notes }
+
+// LogPath returns the path of the process's log.
+func (s *Supervisor) LogPath() string { return filepath.Join(s.cfg.Dir, logFile) }
+
+// Ingress returns the configured settings, with the ports that were opened.
+func (s *Supervisor) Ingress() IngressSettings { return s.cfg.Ingress }
+
+// SetNamesProblem records why a driver can't use ContainerDNS, and what to do about it. "" clears the problem.
+func (s *Supervisor) SetNamesProblem(problem string) { s.setNamesProblem(&s.driverProblem, problem) }
+
+func (s *Supervisor) setNamesProblem(field *string, problem string) {
+	s.change(func() {
+		if problem != "" && problem != *field {
+			s.log.Warn(namesProblem + problem)
+		}
+		*field = problem
+	})
+}
+
+// Fingerprint sets n.Edge, and adds an attribute to n for each kind of problem.
+func (s *Supervisor) Fingerprint(n *api.Node) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	latest := cmp.Or(s.status, &status{})
+	in := s.cfg.Ingress
+	var problems []string
+	if s.startProblem != "" {
+		problems = append(problems, s.startProblem)
+		if s.running && in.Enabled {
+			in = latest.Settings.Ingress
+		}
+	}
+	if in.Enabled {
+		n.Edge = &api.EdgeInfo{HTTPPort: in.HTTPPort, HTTPSPort: in.HTTPSPort}
+	}
+	for _, port := range slices.Sorted(maps.Keys(latest.PortErrors)) {
+		problems = append(problems, fmt.Sprintf("the edge can't expose port %s: %s", port, latest.PortErrors[port]))
+	}
+	if len(problems) > 0 {
+		n.Attributes["edge.trouble"] = fmt.Sprintf("%.500s", strings.Join(problems, "; "))
+	}
+	if problem := cmp.Or(s.driverProblem, s.blockProblem, latest.NamesError); problem != "" {
+		n.Attributes["names.trouble"] = fmt.Sprintf("%s%.500s", namesProblem, problem)
+	}
+}
+
+// UsesPort reports whether the edge accepts traffic on the given IP address and port.
+func (s *Supervisor) UsesPort(address string, port int, udp bool) bool {
+	in := s.cfg.Ingress
+	if !in.Enabled || in.Bind != "" && in.Bind != address {
+		return false
+	}
+	if !udp && (port == in.HTTPPort || port == in.HTTPSPort) {
+		return true
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	u := s.table.Update
+	return u != nil && u.Ingress != nil && slices.ContainsFunc(u.Ingress.Ports, func(p api.IngressPort) bool {
+		return p.Listen == port && p.UDP == udp
+	})
+}

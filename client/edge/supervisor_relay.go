@@ -1,0 +1,79 @@
+package edge
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"cube/api"
+	"cube/client/driver"
+	"cube/client/edge/dns"
+)
+
+// Subscription returns what the process needs from the servers, or nil if it needs nothing or is not running. The
+// channel is closed when the result changes for a reason other than Apply.
+func (s *Supervisor) Subscription() (*api.Subscription, <-chan struct{}) {
+	changed := s.resubscribed.Wait()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.running || !s.status.Subscription.Edge && len(s.status.Subscription.Names) == 0 {
+		return nil, changed
+	}
+	subscription := s.status.Subscription
+	return &subscription, changed
+}
+
+// Apply passes an update to the process. When it returns nil, the process uses the update and Subscription reflects it.
+func (s *Supervisor) Apply(ctx context.Context, u *api.RoutingUpdate) error {
+	return s.apply(ctx, request{Method: methodApply, Update: u})
+}
+
+func (s *Supervisor) apply(ctx context.Context, r request) error {
+	s.updating.Lock()
+	defer s.updating.Unlock()
+	s.mu.Lock()
+	running := s.running
+	s.mu.Unlock()
+	if !running {
+		return errors.New("the edge process is not running")
+	}
+	// Abandoning the call could leave the process with an update that the saved table lacks.
+	var latest status
+	if err := call(context.WithoutCancel(ctx), s.cfg.Dir, r, &latest); err != nil {
+		return fmt.Errorf("failed to update the edge process: %w", err)
+	}
+	s.change(func() {
+		s.setStatus(&latest)
+		if r.Update != nil {
+			s.table.merge(r.Update, latest.Subscription.Names)
+		}
+	})
+	return nil
+}
+
+// ContainerDNS returns the DNS settings for a container of the job that is attached to the given bridge interface, or
+// nil if service names are not available. If the process has not been started yet, it waits for that.
+func (s *Supervisor) ContainerDNS(ctx context.Context, job, bridge string) *driver.DNS {
+	var previous string
+	s.change(func() {
+		s.needed = true
+		previous = s.table.Bridge
+		s.table.Bridge = bridge
+	})
+	var latest *status
+	s.waitFor(ctx, func() bool {
+		if s.running {
+			latest = s.status
+		}
+		return s.running || s.startProblem != "" || s.blockProblem != "" || s.removed.Err() != nil
+	})
+	if !cmp.Or(latest, &status{}).DNS.IsValid() {
+		return nil
+	}
+	if bridge != previous {
+		_ = s.apply(ctx, request{Method: methodApply, Bridge: bridge}) // a new process gets it from the table
+	}
+	return &driver.DNS{Server: latest.DNS, Range: latest.Settings.ServiceRange, Search: dns.SearchList(job),
+		Options: dns.Options()}
+}

@@ -1,0 +1,47 @@
+package client
+
+import (
+	"fmt"
+	"slices"
+
+	"cube/api"
+	"cube/client/driver"
+)
+
+// EdgeProcess describes the node's edge process; see package client/edge. Its methods must be safe for concurrent use.
+type EdgeProcess interface {
+	// Fingerprint adds the edge's ports and problems to a new node description.
+	Fingerprint(*api.Node)
+	// UsesPort reports whether the edge accepts traffic on the given IP address and port.
+	UsesPort(address string, port int, udp bool) bool
+}
+
+// checkEdgePorts fails if an instance would take a port from the edge. Docker doesn't always notice this, for example
+// while the edge restarts, and its NAT rules would then divert the edge's traffic to the container.
+func (c *Client) checkEdgePorts(t *api.Task, ports []api.PortBinding) error {
+	for _, p := range ports {
+		if c.cfg.EdgeProcess != nil && c.cfg.EdgeProcess.UsesPort(c.cfg.Address, p.Host, isUDP(t, p.Label)) {
+			return &driver.StartError{Failure: api.FailurePortTaken, Port: p.Host,
+				Holder: "",
+				Err:    fmt.Errorf("port %d on %s is in use", p.Host, c.cfg.Address)}
+		}
+	}
+	return nil
+}
+
+func isUDP(t *api.Task, label string) bool {
+	return slices.ContainsFunc(t.Ports, func(p api.Port) bool { return p.Label == label && p.Protocol == api.PortUDP })
+}
+
+// HasContainers reports whether the client may have left containers running. Call it only after Run has returned.
+func (c *Client) HasContainers() bool {
+	if d := c.runner.drivers[api.DefaultDriver]; d == nil || !d.listed {
+		return true
+	}
+	for _, a := range c.runner.allocs {
+		if a.Driver == api.DefaultDriver && a.Stage != stageTerminal {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,57 @@
+//go:build linux
+
+package command
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"slices"
+
+	"github.com/hashicorp/cli"
+
+	"cube/agent"
+)
+
+// edgeCommand is a hidden command. Agents start 'cube edge run', and operators use 'cube edge stop'.
+type edgeCommand struct{ *command }
+
+func newEdgeCommand(m *Meta) cli.Command {
+	var dataDir string
+	return edgeCommand{&command{
+		meta: m, name: hiddenEdge, args: "stop", min: 1, max: 1, offline: true,
+		synopsis: "Stop the edge process on this machine",
+		description: `
+Stops the process that serves routes and service names on this machine, and removes its nftables rules. This process
+keeps running when its agent stops, so that restarting the agent doesn't interrupt traffic.
+
+Stop the agent first. Until it starts again, any remaining containers can't resolve names.`,
+		example: `
+$ cube edge stop -data-dir /var/lib/cube`,
+		flags: func(f *flag.FlagSet) {
+			f.StringVar(&dataDir, "data-dir", "",
+				"The agent's data `directory`. Default: /var/lib/cube for root, ~/.local/share/cube for other users.")
+		},
+		run: func(_ context.Context, s *session, args []string) error {
+			if args[0] != "stop" {
+				return fmt.Errorf("unknown command %q. For help, run 'cube edge -h'", args[0])
+			}
+			switch running, err := agent.StopEdge(dataDir); {
+			case err != nil:
+				return failed(err, "stopping the edge process")
+			case running:
+				s.print("Stopped the edge process\n")
+			default:
+				s.print("The edge process is not running\n")
+			}
+			return nil
+		},
+	}}
+}
+
+func (c edgeCommand) Run(args []string) int {
+	if slices.Index(args, "run") == 0 {
+		return agent.ServeEdge()
+	}
+	return c.command.Run(args)
+}
