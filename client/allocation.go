@@ -57,9 +57,12 @@ type allocation struct {
 	// Replacing is true while a running instance is being restarted. The new instance does not start until all old
 	// instances have been removed.
 	Replacing bool
+	// WasHealthy is set if the current instance has ever been healthy, and may therefore be receiving traffic.
+	WasHealthy bool `json:",omitempty"`
 
 	Due      time.Time // when to start (stagePending) or stop (stageStopping)
-	StopAt   time.Time `json:",omitzero"` // end of the shutdown delay; zero if there is none
+	StopAt   time.Time `json:",omitzero"` // end of the shutdown delay or connection drain; zero if there is none
+	CountAt  time.Time `json:",omitzero"` // when to count the connections next; zero if there is no drain
 	RemoveAt time.Time // when to retry removing Old[0]
 	// OrphanDeadline is when the instance will be stopped. It is only set if the servers have no record of the
 	// allocation.
@@ -106,8 +109,9 @@ type outcome struct {
 
 // transient contains the fields that are not preserved when the agent restarts.
 type transient struct {
-	busy   op   // the driver call in flight
-	queued bool // queued is true while a driver call is held back by the concurrency limit.
+	busy     op   // the driver call in flight
+	queued   bool // queued is true while a driver call is held back by the concurrency limit.
+	counting bool // a count of the connections is in flight
 	// health tracks the current instance's health checks. It is nil if there are none. A healthTracker is never
 	// modified in place.
 	health       *healthTracker
@@ -172,6 +176,8 @@ func (a *allocation) setStatus(change func(*api.AllocationStatus)) {
 	change(&s)
 	s.Message = api.LimitReason(s.Message, api.MaxStatusMessage)
 	s.Health = api.HealthOf(s.Phase, s.Health)
+	sameRun := s.Phase == api.PhaseRunning && s.Restarts == a.Status.Restarts
+	a.WasHealthy = s.Health == api.HealthHealthy || a.WasHealthy && sameRun
 	if s != a.Status {
 		s.Seq++
 		a.Status = s

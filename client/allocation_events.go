@@ -64,6 +64,8 @@ func step(a allocation, event any, p *policy, now time.Time) allocation {
 		a.restartForFile(e.File)
 	case evProbed:
 		a.probed(e, p, now)
+	case evCounted:
+		a.counted(e, now)
 	case evHook:
 		a.stepHook(e, p, now)
 	case evJobArrived:

@@ -173,7 +173,7 @@ func (r *runner) apply(c change) {
 		if w.SkipShutdownDelay {
 			a.stopNow(c.Reason)
 		} else {
-			a.stopAfter(r.policy(a).shutdownDelay(), c.Reason, time.Now())
+			a.stopGracefully(r.policy(a), c.Reason, time.Now())
 		}
 	case actionUpdate:
 		*a = update(*a, w)

@@ -41,6 +41,7 @@ func (r *runner) advance(a *allocation) {
 	r.wakeAt(a, a.maxRunDeadline(p))
 	r.wakeAt(a, a.disconnectDeadline(p))
 	r.advanceInputs(a, p, now)
+	r.advanceDrain(a, now)
 	mayStart := r.mayStart(a)
 	if r.call(a, a, now, mayStart && !a.waitsForHooks(p), true) {
 		return

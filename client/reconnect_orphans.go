@@ -75,7 +75,7 @@ func applyDirective(a allocation, v api.Directive, p *policy, restored bool, now
 	case api.DirectiveStop:
 		a.stopNow(api.NewReason(api.ReasonStopped))
 	case api.DirectiveShutdown:
-		a.stopAfter(p.shutdownDelay(), api.NewReason(api.ReasonStopped), now)
+		a.stopGracefully(p, api.NewReason(api.ReasonStopped), now)
 	default:
 		switch {
 		case !a.OrphanDeadline.IsZero(): // keep the existing deadline

@@ -10,8 +10,7 @@ import (
 // longer reported as healthy, so load balancers stop routing to it. The delay is skipped for instances that are
 // unhealthy or not running, since they receive no traffic anyway.
 func (a *allocation) stopAfter(delay time.Duration, reason api.Reason, now time.Time) {
-	runs := a.Stage == stageRunning || a.Stage == stageUnknown && a.Status.Phase == api.PhaseRunning
-	if a.StopReason == "" && runs && delay > 0 && a.Status.Health != api.HealthUnhealthy {
+	if a.mayDelayStop() && delay > 0 && a.Status.Health != api.HealthUnhealthy {
 		a.StopAt = now.Add(delay)
 		a.setStatus(func(s *api.AllocationStatus) {
 			s.Health = api.HealthUnknown
@@ -21,7 +20,13 @@ func (a *allocation) stopAfter(delay time.Duration, reason api.Reason, now time.
 	a.requestStop(reason)
 }
 
-// stopNow stops the allocation immediately, cutting short any shutdown delay in progress.
+// mayDelayStop reports whether the instance is running and has not been told to stop before.
+func (a *allocation) mayDelayStop() bool {
+	runs := a.Stage == stageRunning || a.Stage == stageUnknown && a.Status.Phase == api.PhaseRunning
+	return runs && a.StopReason == ""
+}
+
+// stopNow stops the allocation immediately, cutting short any shutdown delay or connection drain in progress.
 func (a *allocation) stopNow(reason api.Reason) {
 	if a.Stage == stageStopping && a.Due.Equal(a.StopAt) {
 		a.Due = time.Time{}

@@ -17,6 +17,7 @@ type policy struct {
 	MinHealthy       time.Duration // see api.Update and api.Task.Move
 	Memory           int64         // memory limit in MiB
 	ShutdownDelay    time.Duration
+	Drain            time.Duration  // see api.Task.DrainTimeout
 	MaxRun           time.Duration  // 0 means no limit
 	StopDisconnected time.Duration  // how long an instance may keep running on a disconnected node; 0 means forever
 	Hooks            []api.TaskPart // Hooks are listed in the order they appear in the task file.
@@ -92,7 +93,7 @@ func newPolicy(j *api.Job, t *api.Task, moved bool) *policy {
 		Restart: t.Restart, Batch: j.Type.Completes(), Checks: t.Checks, MinHealthy: t.Update.MinHealthyTime,
 		Memory:        t.Resources.Memory,
 		ShutdownDelay: t.ShutdownDelay, MaxRun: t.MaxRunDuration, StopDisconnected: t.Disconnect.StopOnClientAfter,
-		Hooks: t.Parts, HasInputs: hasInputs(t),
+		Hooks: t.Parts, HasInputs: hasInputs(t), Drain: t.DrainTimeout(),
 	}
 	if moved {
 		p.MinHealthy, _ = t.MigrateTimes()

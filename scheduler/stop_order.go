@@ -96,7 +96,7 @@ func (o *stopOrder) waitOf(job *api.Job, task string) stopWait {
 
 // timeToStop returns the maximum time it should take a healthy node to stop an instance of t.
 func timeToStop(t *api.Task) time.Duration {
-	total := stopMargin + t.ShutdownDelay + t.KillTimeout
+	total := stopMargin + max(t.ShutdownDelay, t.DrainTimeout()) + t.KillTimeout
 	for i := range t.Parts {
 		switch p := &t.Parts[i]; p.Kind {
 		case api.KindSidecar:

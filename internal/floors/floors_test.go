@@ -32,7 +32,7 @@ api/attach                 api
 internal/local
 api/rest                   api internal/identity internal/local internal/signal internal/wire
 client/driver              api
-client/driver/drivertest   api client/driver client/driver/cgroup
+client/driver/drivertest   api client/driver client/driver/cgroup internal/signal
 client/driver/transcript   api client/driver
 client/driver/cgroup       client/driver
 client/driver/docker       api client/driver client/driver/cgroup client/driver/transcript

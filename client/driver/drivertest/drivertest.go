@@ -126,6 +126,7 @@ func Run(t *testing.T, h Harness) {
 		{"exec sees the instance's environment", h.Surrounding, execSurroundings},
 		{"surroundings", h.Surrounding, surrounding},
 		{"ports", h.Ports, ports},
+		{"connections", h.Ports, connectionsAreCounted},
 		{"out of memory", h.OOM, outOfMemory},
 		{"usage", h.Counts, usageIsCounted},
 		{"usage of a stopped instance", true, usageOfTheEnded},

@@ -29,6 +29,8 @@ type Engine struct {
 	ports   map[int]bool
 	broken  string
 	waiting func(op string, key driver.Key) <-chan struct{}
+
+	connections map[api.ID]int
 }
 
 // owner holds a single client's instances.
@@ -89,7 +91,7 @@ type deadline struct {
 }
 
 func NewEngine() *Engine {
-	return &Engine{owners: map[driver.Owner]*owner{}, ports: map[int]bool{}}
+	return &Engine{owners: map[driver.Owner]*owner{}, ports: map[int]bool{}, connections: map[api.ID]int{}}
 }
 
 // Driver returns a driver for the owner's instances.

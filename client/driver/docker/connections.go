@@ -1,0 +1,38 @@
+package docker
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+
+	"cube/api"
+	"cube/client/driver"
+)
+
+// Connections implements driver.Driver. It ignores connections over the container's loopback interface, because
+// sidecars keep those open until the main container has exited.
+func (d *Driver) Connections(ctx context.Context, h driver.Handle, ports []api.PortBinding) (int, error) {
+	if err := d.negotiate(ctx); err != nil {
+		return 0, err
+	}
+	full, err := d.inspect(ctx, h.Data)
+	if isNotFound(err) || err == nil && !full.State.Running {
+		return 0, nil
+	}
+	if err != nil {
+		return 0, fmt.Errorf("failed to inspect container %.12s: %w", h.Data, err)
+	}
+	// With a remote engine, the process ID may belong to an unrelated process on this machine.
+	proc := fmt.Sprintf("/proc/%d", full.State.Pid)
+	if groups, _ := os.ReadFile(proc + "/cgroup"); !strings.Contains(string(groups), full.ID) {
+		return 0, api.Errorf(api.CodeNotSupported, "the agent cannot see the processes of container %.12s", h.Data)
+	}
+	return driver.CountConnections(ctx, proc, func(local netip.AddrPort) bool {
+		return !local.Addr().IsLoopback() &&
+			slices.ContainsFunc(ports, func(p api.PortBinding) bool { return cmp.Or(p.To, p.Host) == int(local.Port()) })
+	})
+}

@@ -1,0 +1,17 @@
+package rawexec
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+
+	"cube/api"
+	"cube/client/driver"
+)
+
+// Connections implements driver.Driver. Instances share the agent's network and listen on their host ports.
+func (d *Driver) Connections(ctx context.Context, _ driver.Handle, ports []api.PortBinding) (int, error) {
+	return driver.CountConnections(ctx, "/proc/self", func(local netip.AddrPort) bool {
+		return slices.ContainsFunc(ports, func(p api.PortBinding) bool { return p.Host == int(local.Port()) })
+	})
+}
