@@ -60,17 +60,18 @@ func (s *splitter) job(j *api.JobPlan) {
 	for _, stop := range j.Stops {
 		paired[stop.Allocation] = stop
 	}
-	for _, p := range j.Placements {
-		stop, ok := paired[p.Replaces]
-		if !ok || p.Replaces == 0 {
-			part := take(1, placementSize(&p))
-			part.Placements = append(part.Placements, p)
-			continue
+	for i := range j.Placements {
+		p := &j.Placements[i]
+		var part *api.JobPlan
+		if stop, ok := paired[p.Replaces]; ok && p.Replaces != 0 {
+			delete(paired, p.Replaces)
+			part = take(2, placementSize(p)+stopSize(&stop))
+			part.Stops = append(part.Stops, stop)
+		} else {
+			part = take(1, placementSize(p))
 		}
-		delete(paired, p.Replaces)
-		part := take(2, placementSize(&p)+stopSize(&stop))
-		part.Stops = append(part.Stops, stop)
-		part.Placements = append(part.Placements, p)
+		// A chunk's placements are consecutive, so they can share the plan's memory.
+		part.Placements = j.Placements[i-len(part.Placements) : i+1 : i+1]
 	}
 	for _, stop := range j.Stops {
 		if _, ok := paired[stop.Allocation]; ok {
