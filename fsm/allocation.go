@@ -33,6 +33,8 @@ type allocation struct {
 	health  api.HealthStatus // health is HealthUnknown unless the allocation is running.
 }
 
+func (a allocation) key() api.ID { return a.id }
+
 // position identifies an allocation's job, task, slot and node. It is immutable.
 type position struct{ job, task, slot, node uint32 }
 
@@ -68,7 +70,7 @@ type messages struct {
 }
 
 type allocationTables struct {
-	rows     *btree.BTreeG[allocation]
+	rows     keyedTree[api.ID, allocation]
 	bySlot   *btree.BTreeG[slotKey]
 	byNode   *btree.BTreeG[nodeKey]
 	messages *btree.BTreeG[messages]
@@ -79,7 +81,7 @@ type allocationTables struct {
 
 func newAllocationTables() allocationTables {
 	return allocationTables{
-		rows:   newTree(func(a, b allocation) bool { return a.id < b.id }),
+		rows:   newKeyedTree[api.ID, allocation](),
 		bySlot: newTree(slotLess), byNode: newTree(nodeLess),
 		messages: newTree(func(a, b messages) bool { return a.id < b.id }),
 		trackers: newTrackers(), surplus: newTree(slotLess),
@@ -96,7 +98,7 @@ func (t *allocationTables) get(id api.ID) (allocation, bool) {
 	if id == 0 { // Most placements replace nothing and go into an empty slot, so this is the most common lookup.
 		return allocation{}, false
 	}
-	return t.rows.Get(allocation{id: id})
+	return t.rows.Get(id)
 }
 
 // eachOfNode visits the node's allocations that were modified after the given index, in order of modification.

@@ -6,8 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tidwall/btree"
-
 	"cube/api"
 )
 
@@ -98,12 +96,11 @@ func (t *tables) eachByTask(name string, visit func(allocation) bool) {
 	slices.SortFunc(tasks, func(a, b uint32) int { return strings.Compare(t.names[a], t.names[b]) })
 	more := true
 	for _, task := range tasks {
-		var hint btree.PathHint
 		t.allocations.bySlot.Ascend(slotKey{job: j.handle, task: task}, func(k slotKey) bool {
 			if k.job != j.handle || k.task != task {
 				return false
 			}
-			a, _ := t.allocations.rows.GetHint(allocation{id: k.id}, &hint)
+			a, _ := t.allocations.rows.Get(k.id)
 			more = visit(a)
 			return more
 		})

@@ -19,9 +19,11 @@ type job struct {
 	versions []version // newest first; empty if the job was purged
 }
 
+func (j *job) key() string { return j.name }
+
 type jobTables struct {
-	rows      *btree.BTreeG[*job] // by name
-	counters  *btree.BTreeG[counters]
+	rows      keyedTree[string, *job] // by name
+	counters  keyedTree[uint32, counters]
 	completed *btree.BTreeG[completedSlots]
 	launches  launch.Table
 }
@@ -29,8 +31,8 @@ type jobTables struct {
 func newJobTables() jobTables {
 	return jobTables{
 		launches: launch.New(),
-		rows:     newTree(func(a, b *job) bool { return a.name < b.name }),
-		counters: newTree(func(a, b counters) bool { return a.job < b.job }),
+		rows:     newKeyedTree[string, *job](),
+		counters: newKeyedTree[uint32, counters](),
 		completed: newTree(func(a, b completedSlots) bool {
 			switch {
 			case a.job != b.job:
@@ -52,7 +54,7 @@ func (t *jobTables) copy() jobTables {
 
 // get returns the row for the named job, or nil if the job never existed.
 func (t *jobTables) get(name string) *job {
-	j, _ := t.rows.Get(&job{name: name})
+	j, _ := t.rows.Get(name)
 	return j
 }
 

@@ -25,8 +25,10 @@ type counters struct {
 	cpu, memory int64  // reserved by non-terminal allocations
 }
 
+func (t counters) key() uint32 { return t.job }
+
 func (t *tables) counters(job uint32) counters {
-	row, _ := t.jobs.counters.Get(counters{job: job})
+	row, _ := t.jobs.counters.Get(job)
 	row.job = job
 	return row
 }

@@ -31,7 +31,7 @@ func (t *tables) namespace(name string) *api.Namespace {
 		n.Quota = row.Quota
 	}
 	prefix := api.QualifiedName(name, "")
-	t.jobs.rows.Ascend(&job{name: prefix}, func(j *job) bool {
+	t.jobs.rows.Ascend(prefix, func(j *job) bool {
 		if j.current() == nil || api.NamespaceOf(j.name) != name {
 			return strings.HasPrefix(j.name, prefix)
 		}

@@ -6,8 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/tidwall/btree"
-
 	"cube/api"
 )
 
@@ -24,9 +22,11 @@ type nodeRow struct {
 	devices []deviceUse   // devices is copy-on-write. See syncDevices for its order.
 }
 
+func (n nodeRow) key() string { return n.id }
+
 type nodeTables struct {
-	rows  *btree.BTreeG[nodeRow] // by ID
-	order *nodeOrder             // order is replaced whenever a node is added or deleted.
+	rows  keyedTree[string, nodeRow] // by ID
+	order *nodeOrder                 // order is replaced whenever a node is added or deleted.
 	// disconnected holds the sorted handles of disconnected nodes that still have live allocations. It is
 	// copy-on-write.
 	disconnected []uint32
@@ -35,14 +35,14 @@ type nodeTables struct {
 }
 
 func newNodeTables() nodeTables {
-	return nodeTables{rows: newTree(func(a, b nodeRow) bool { return a.id < b.id }), order: &nodeOrder{}}
+	return nodeTables{rows: newKeyedTree[string, nodeRow](), order: &nodeOrder{}}
 }
 
 func (t *nodeTables) copy() nodeTables {
 	return nodeTables{rows: t.rows.Copy(), order: t.order, disconnected: t.disconnected, rebalance: t.rebalance}
 }
 
-func (t *nodeTables) get(id string) (nodeRow, bool) { return t.rows.Get(nodeRow{id: id}) }
+func (t *nodeTables) get(id string) (nodeRow, bool) { return t.rows.Get(id) }
 
 // nodeOrder maps between node handles and ordinals. It is computed lazily and shared by all snapshots with the same set
 // of nodes.
@@ -199,7 +199,7 @@ func (s *Snapshot) NodeHeld(id string) (held api.Resources, live, running int) {
 // FindNodes returns the nodes whose ID starts with the prefix, ordered by ID.
 func (s *Snapshot) FindNodes(prefix string) []*api.Node {
 	var out []*api.Node
-	s.nodes.rows.Ascend(nodeRow{id: prefix}, func(n nodeRow) bool {
+	s.nodes.rows.Ascend(prefix, func(n nodeRow) bool {
 		if !strings.HasPrefix(n.id, prefix) {
 			return false
 		}

@@ -77,7 +77,7 @@ func (t *tables) PinSecrets(j *api.Job) (*api.Job, error) {
 // VersionsHoldingOtherSecrets returns the earlier versions of a job that still have live instances, and whose secrets
 // differ from the current version's. It only scans the instances if the job's secrets have changed.
 func (s *Snapshot) VersionsHoldingOtherSecrets(name string) (out []*api.Job) {
-	j, ok := s.jobs.rows.Get(&job{name: name})
+	j, ok := s.jobs.rows.Get(name)
 	if !ok || len(j.versions) < 2 {
 		return nil
 	}

@@ -3,8 +3,6 @@ package fsm
 import (
 	"cmp"
 
-	"github.com/tidwall/btree"
-
 	"cube/api"
 )
 
@@ -56,12 +54,11 @@ func (t *allocationTables) ofSlot(job, task, slot uint32) []allocation {
 
 // eachOfJob visits the job's allocations slot by slot, oldest first. Tasks are visited in unspecified order.
 func (t *tables) eachOfJob(job uint32, visit func(allocation) bool) {
-	var hint btree.PathHint // The hint speeds up lookups because adjacent index entries usually have adjacent IDs.
 	t.allocations.bySlot.Ascend(slotKey{job: job}, func(k slotKey) bool {
 		if k.job != job {
 			return false
 		}
-		a, _ := t.allocations.rows.GetHint(allocation{id: k.id}, &hint)
+		a, _ := t.allocations.rows.Get(k.id)
 		return visit(a)
 	})
 }

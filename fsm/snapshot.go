@@ -76,11 +76,14 @@ func (t *tables) copy() tables {
 	return c
 }
 
+// treeDegree performed best in benchmarks with rows of about 100 bytes: inserts cost half as much as with degree 8, and
+// copies cost no more than with degree 64.
+const treeDegree = 32
+
 // newTree returns an empty tree with internal locking disabled, since the machine's lock protects writes and readers
-// use copies. Degree 32 performed best in benchmarks with rows of about 100 bytes: inserts cost half as much as with
-// degree 8, and copies cost no more than with degree 64.
+// use copies.
 func newTree[T any](less func(a, b T) bool) *btree.BTreeG[T] {
-	return btree.NewBTreeGOptions(less, btree.Options{NoLocks: true, Degree: 32})
+	return btree.NewBTreeGOptions(less, btree.Options{NoLocks: true, Degree: treeDegree})
 }
 
 // Index returns the index of the latest log entry in the snapshot.

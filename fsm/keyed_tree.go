@@ -1,0 +1,35 @@
+package fsm
+
+import (
+	"cmp"
+
+	"github.com/tidwall/btree"
+)
+
+// keyedTree is a copy-on-write table whose rows have a single key. The busiest tables use it because it compares keys
+// directly, whereas a tree from newTree copies two whole rows for every comparison.
+type keyedTree[K cmp.Ordered, T interface{ key() K }] struct{ rows *btree.Map[K, T] }
+
+func newKeyedTree[K cmp.Ordered, T interface{ key() K }]() keyedTree[K, T] {
+	return keyedTree[K, T]{btree.NewMap[K, T](treeDegree)}
+}
+
+func (t keyedTree[K, T]) Copy() keyedTree[K, T] { return keyedTree[K, T]{t.rows.Copy()} }
+func (t keyedTree[K, T]) Len() int              { return t.rows.Len() }
+func (t keyedTree[K, T]) Items() []T            { return t.rows.Values() }
+func (t keyedTree[K, T]) Get(key K) (T, bool)   { return t.rows.Get(key) }
+func (t keyedTree[K, T]) Set(row T)             { t.rows.Set(row.key(), row) }
+func (t keyedTree[K, T]) Delete(row T)          { t.rows.Delete(row.key()) }
+
+// Load is like Set, but faster if the row has the highest key.
+func (t keyedTree[K, T]) Load(row T) { t.rows.Load(row.key(), row) }
+
+// Scan visits the rows in key order until visit returns false.
+func (t keyedTree[K, T]) Scan(visit func(T) bool) {
+	t.rows.Scan(func(_ K, row T) bool { return visit(row) })
+}
+
+// Ascend is like Scan, but skips the keys before from.
+func (t keyedTree[K, T]) Ascend(from K, visit func(T) bool) {
+	t.rows.Ascend(from, func(_ K, row T) bool { return visit(row) })
+}
