@@ -74,7 +74,7 @@ func (e *Expose) validateNumber(t *Task) error {
 }
 
 func (e *Expose) validateOptions(t *Task) error {
-	if port, _ := t.Port(e.Port); port.UDP() && e.ProxyProtocol {
+	if t.IsUDP(e.Port) && e.ProxyProtocol {
 		return errorAt("proxy_protocol", "proxy_protocol is only supported for TCP ports")
 	}
 	if len(e.From) > maxEntries {

@@ -165,14 +165,14 @@ func typeNames() string {
 }
 
 func (c *Check) validatePort(t *Task) error {
-	switch port, _ := t.Port(c.Port); {
+	switch {
 	case c.Type == CheckExec && c.Port != "":
 		return errorAt("port", "port is not allowed in exec checks")
 	case c.Type == CheckExec:
 		return nil
 	case len(t.Ports) == 0:
 		return errorAt("port", "%s checks require a port, but the task defines none", c.Type)
-	case port.UDP() || len(t.tcpPorts()) == 0:
+	case t.IsUDP(c.Port) || len(t.tcpPorts()) == 0:
 		return errorAt("port", "%s checks require a TCP port: use an exec check for UDP", c.Type)
 	}
 	return checkPortLabel("a check", c.Port, t.tcpPorts())

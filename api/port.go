@@ -48,6 +48,12 @@ func (t *Task) canonicalizePorts() {
 	}
 }
 
+// IsUDP reports whether the task has a UDP port with the given label.
+func (t *Task) IsUDP(label string) bool {
+	p, _ := t.Port(label)
+	return p.UDP()
+}
+
 func (t *Task) tcpPorts() []Port { return slices.DeleteFunc(slices.Clone(t.Ports), Port.UDP) }
 
 // onlyLabel returns the label of the only port, or "" if there is not exactly one.

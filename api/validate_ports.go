@@ -10,7 +10,7 @@ func (t *Task) validatePorts() error {
 	if len(t.Ports) > MaxNameLength {
 		return tooMany("", "ports", MaxNameLength, len(t.Ports))
 	}
-	taken := map[int]string{}
+	taken := map[Port]string{}
 	for i, p := range t.Ports {
 		if err := CheckName(strings.ReplaceAll(strings.ToLower(p.Label), "_", "-")); err != nil {
 			return errorAt(fmt.Sprintf("port %q", p.Label), "port label %.80q %w", p.Label, err)
@@ -21,11 +21,12 @@ func (t *Task) validatePorts() error {
 		if err := cmp.Or(p.validate(), p.validateAt(t.Ports)); err != nil {
 			return in(fmt.Sprintf("port %q", p.Label), err)
 		}
-		if other, ok := taken[p.Static]; ok && p.Static != 0 {
+		hostPort := Port{Static: p.Static, Protocol: p.Protocol}
+		if other, ok := taken[hostPort]; ok && p.Static != 0 {
 			return in(fmt.Sprintf("port %q", p.Label),
 				errorAt("static", "static port %d is already used by port %q", p.Static, other))
 		}
-		taken[p.Static] = p.Label
+		taken[hostPort] = p.Label
 	}
 	return nil
 }

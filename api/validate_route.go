@@ -59,7 +59,7 @@ func (r *Route) validateOptions() error {
 	switch {
 	case r.Protocol != "" && r.Protocol != RouteH2C:
 		return notOneOf("protocol", r.Protocol, routeHTTP, RouteH2C)
-	case r.TLS != "" && CheckName(r.TLS) != nil:
+	case r.TLS != "" && checkBareSecretName(r.TLS) != nil:
 		return errorAt("tls", `invalid tls %.80q: must be "auto", "off" or the name of a certificate`, r.TLS)
 	case r.Canary != nil && !(*r.Canary >= 0 && *r.Canary <= maxPercentage):
 		return errorAt("canary", "canary must be between 0%% and 100%%, got %v%%", *r.Canary)
@@ -73,7 +73,7 @@ func (r *Route) validateDestination(t *Task) error {
 	if r.Redirect != "" {
 		return r.validateRedirect()
 	}
-	if p, _ := t.Port(r.Port); p.UDP() || len(t.Ports) > 0 && len(t.tcpPorts()) == 0 {
+	if t.IsUDP(r.Port) || len(t.Ports) > 0 && len(t.tcpPorts()) == 0 {
 		return errorAt("port", "a route requires a TCP port: use expose for UDP")
 	}
 	return checkPortLabel("a route", r.Port, t.tcpPorts())

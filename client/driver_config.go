@@ -154,6 +154,11 @@ func configure(j *api.Job, a *allocation, t *api.Task, p placement) (*driver.Con
 		Devices: devices, Volumes: volumes, Resources: t.Resources, Dir: p.dir,
 		Env: make(map[string]string, len(env)+len(t.Env)),
 	}
+	for _, port := range t.Ports {
+		if port.UDP() {
+			c.UDP = append(c.UDP, port.Label)
+		}
+	}
 	if p.env == nil {
 		for k, v := range t.Env {
 			c.Env[k] = i.text(v)

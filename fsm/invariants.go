@@ -221,8 +221,11 @@ func (c *checker) allocation(a *allocation) {
 	for _, d := range c.s.claimsOf(a.id) {
 		sum.devices[d.device] += int(d.share)
 	}
-	for _, b := range c.s.ports.of(a.id) {
-		sum.ports++
+	bindings := c.s.ports.of(a.id)
+	for i, b := range bindings {
+		if !slices.ContainsFunc(bindings[:i], func(o binding) bool { return o.host == b.host }) {
+			sum.ports++
+		}
 		held, ok := c.s.ports.held.Get(heldPort{node: a.node, port: b.host})
 		c.that(ok && held.owner == a.id, "port %d is assigned to allocation %d but is not reserved", b.host, a.id)
 	}

@@ -96,7 +96,7 @@ func (s *state) checkNode(p *api.Placement, namespace string, task *api.Task) st
 			return fmt.Sprintf("port %d is in use by another program", port.Host)
 		}
 		for _, other := range p.Ports[:i] {
-			if other.Host == port.Host {
+			if other.Host == port.Host && task.IsUDP(other.Label) == task.IsUDP(port.Label) {
 				return fmt.Sprintf("the placement requests port %d twice", port.Host)
 			}
 		}

@@ -6,7 +6,7 @@ import (
 	"cube/api"
 )
 
-// heldPort is a host port in use by a live allocation.
+// heldPort is a host port in use by a live allocation, for TCP, UDP or both.
 type heldPort struct {
 	node  uint32
 	port  uint16

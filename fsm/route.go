@@ -34,9 +34,8 @@ func routeRowOf(j *job) routeRow {
 			row.routes = append(row.routes, api.JobRoute{Job: j.name, Task: t.Name, Route: r})
 		}
 		for _, e := range t.Exposes {
-			port, _ := t.Port(e.Port)
 			row.ports = append(row.ports,
-				api.IngressPort{Expose: e, UDP: port.UDP(), Service: api.ServiceName(j.name, t.Name)})
+				api.IngressPort{Expose: e, UDP: t.IsUDP(e.Port), Service: api.ServiceName(j.name, t.Name)})
 		}
 	}
 	return row

@@ -5,7 +5,11 @@ import "cube/api"
 const maxPort = 65535
 
 func (p *parser) readPorts(b *body, t *api.Task) {
-	static := map[int]string{}
+	type hostPort struct {
+		number int
+		udp    bool
+	}
+	static := map[hostPort]string{}
 	b.each("port", 1, func(r *body) {
 		port := api.Port{Label: r.block.Labels[0]}
 		r.integer("to", &port.To, 1, maxPort)
@@ -13,10 +17,11 @@ func (p *parser) readPorts(b *body, t *api.Task) {
 		r.integer("at", &port.At, 1, maxPort)
 		r.text("protocol", &port.Protocol)
 		r.text("on_unhealthy", &port.OnUnhealthy)
-		if other, ok := static[port.Static]; ok && port.Static != 0 {
+		host := hostPort{port.Static, port.UDP()}
+		if other, ok := static[host]; ok && port.Static != 0 {
 			p.addf(r.attr("static").Expr.Range(), "static port %d is already used by port %q", port.Static, other)
 		}
-		static[port.Static] = port.Label
+		static[host] = port.Label
 		t.Ports = append(t.Ports, port)
 	})
 }

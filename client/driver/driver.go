@@ -63,6 +63,7 @@ type Network struct {
 	Address string // the node's address, on which the ports are published
 	Alias   string // secondary address to publish ports on, or ""; see api.Node.LoopbackAlias
 	Ports   []api.PortBinding
+	UDP     []string // labels of the ports that use UDP
 	// NetworkOf is the Handle.Data of the running instance whose network this sidecar or hook should join. If empty,
 	// the instance gets its own network.
 	NetworkOf string

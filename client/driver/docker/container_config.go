@@ -1,6 +1,7 @@
 package docker
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -11,6 +12,7 @@ import (
 	"github.com/docker/docker/api/types/mount"
 	"github.com/docker/go-connections/nat"
 
+	"cube/api"
 	"cube/client/driver"
 )
 
@@ -90,7 +92,7 @@ func (d *Driver) containerConfig(c *driver.Config, o *options) *container.Config
 	}
 	exposed := nat.PortSet{}
 	for _, p := range c.Ports {
-		exposed[containerPort(p.Host, p.To)] = struct{}{}
+		exposed[containerPort(c, p)] = struct{}{}
 	}
 	return &container.Config{
 		Image:        c.Image,
@@ -158,7 +160,7 @@ func portBindings(c *driver.Config) nat.PortMap {
 	}
 	m := nat.PortMap{}
 	for _, p := range c.Ports {
-		in := containerPort(p.Host, p.To)
+		in := containerPort(c, p)
 		m[in] = append(m[in], nat.PortBinding{HostIP: host, HostPort: strconv.Itoa(p.Host)})
 		if c.Alias != "" {
 			m[in] = append(m[in], nat.PortBinding{HostIP: c.Alias, HostPort: strconv.Itoa(p.Host)})
@@ -168,9 +170,10 @@ func portBindings(c *driver.Config) nat.PortMap {
 }
 
 // containerPort returns the port on which the program listens.
-func containerPort(host, to int) nat.Port {
-	if to == 0 {
-		to = host
+func containerPort(c *driver.Config, p api.PortBinding) nat.Port {
+	protocol := "/tcp"
+	if slices.Contains(c.UDP, p.Label) {
+		protocol = "/udp"
 	}
-	return nat.Port(strconv.Itoa(to) + "/tcp")
+	return nat.Port(strconv.Itoa(cmp.Or(p.To, p.Host)) + protocol)
 }
