@@ -17,7 +17,7 @@ func (s *service) readDeploy(e entry) {
 		case d.key == "update_config":
 			s.readUpdate(d)
 		case d.key == "labels":
-			s.task.pairs("meta", s.labels(d), d.line)
+			s.task.pairs("meta", s.labelsAndRoutes(d, "deploy.labels"), d.line)
 		case d.key == "placement":
 			s.readPlacement(d)
 		case d.key == "rollback_config":

@@ -16,6 +16,7 @@ type port struct {
 	label  string // preferred label; can be empty
 	static string // expression for the host port; empty for a dynamic port
 	to     int
+	udp    bool
 	line   int
 	what   string // path in the source
 	note   string
@@ -33,8 +34,9 @@ func (s *service) readPorts(e entry) {
 			s.compose.drop(item.line, what, "no target port is specified", "")
 		case item.isMap():
 			value := func(key string) string { return item.get(key).scalar() }
-			if s.isTCP(item.line, what, value("protocol")) {
-				s.addPorts(item.get("target"), value("published"), what, value("name"), value("host_ip"))
+			if p, ok := s.newPort(item.line, what, value("protocol")); ok {
+				p.label = value("name")
+				s.addPorts(p, item.get("target"), value("published"), value("host_ip"))
 			}
 		case item.isScalar():
 			spec, protocol, _ := strings.Cut(item.text, "/")
@@ -49,9 +51,8 @@ func (s *service) readPorts(e entry) {
 				// This field is actually an IPv6 address, so no published port was given.
 				published, host = "", strings.Trim(published, "[]")
 			}
-			if s.isTCP(item.line, what, protocol) {
-				s.addPorts(&tree{kind: item.kind, tag: "!!str", text: parts[last], line: item.line}, published, what,
-					"", host)
+			if p, ok := s.newPort(item.line, what, protocol); ok {
+				s.addPorts(p, &tree{kind: item.kind, tag: "!!str", text: parts[last], line: item.line}, published, host)
 			}
 		}
 	}
@@ -77,18 +78,19 @@ func fields(s string) []string {
 	return append(out, s[from:])
 }
 
-func (s *service) isTCP(line int, what, protocol string) bool {
+// newPort returns a port without a number, or false if Cube doesn't support the protocol.
+func (s *service) newPort(line int, what, protocol string) (port, bool) {
 	protocol, _ = s.resolved(protocol, 0)
-	if protocol = strings.ToLower(protocol); protocol != "" && protocol != "tcp" {
-		s.compose.drop(line, what, "Cube only publishes TCP ports, not "+short(protocol), "")
-		return false
+	if protocol = strings.ToLower(protocol); protocol != "" && protocol != "tcp" && protocol != api.PortUDP {
+		s.compose.drop(line, what, "Cube only supports TCP and UDP ports, not "+short(protocol), "")
+		return port{}, false
 	}
-	return true
+	return port{udp: protocol == api.PortUDP, line: line, what: what}, true
 }
 
-// addPorts adds a single port or every port in a range.
-func (s *service) addPorts(target *tree, published, what, name, host string) {
-	p := port{label: name, line: target.line, what: what}
+// addPorts adds a copy of p for a single port or for every port in a range.
+func (s *service) addPorts(p port, target *tree, published, host string) {
+	what := p.what
 	if host, _ := s.resolved(host, 0); host != "" && host != "0.0.0.0" && host != "::" {
 		p.note = "Compose publishes this port on " + short(host) + " only, but Cube publishes it on the node's address"
 		s.compose.warn(target.line, what, p.note, "use a firewall to restrict access")
@@ -151,31 +153,39 @@ func (s *service) readExpose(e entry) {
 		}
 		text, protocol, _ := strings.Cut(text, "/")
 		first, last, fits := portRange(text)
-		if !fits || protocol != "" && protocol != "tcp" {
-			s.drop(item.line, fmt.Sprintf("expose[%d]", i), "must be a TCP port, got "+short(item.text), "")
+		if !fits {
+			s.drop(item.line, fmt.Sprintf("expose[%d]", i), "invalid port "+short(item.text), "")
 			continue
 		}
-		for n := first; n <= last; n++ {
-			s.portIndex(n, item.line)
+		p, ok := s.newPort(item.line, s.path+".expose", protocol)
+		for p.to = first; ok && p.to <= last; p.to++ {
+			s.ensurePort(p)
 		}
 	}
 }
 
-// portIndex returns the index of the given container port in s.ports, adding the port if necessary.
+// portIndex returns the index of the given TCP port in s.ports, adding the port if necessary.
 func (s *service) portIndex(to, line int) int {
-	if i := slices.IndexFunc(s.ports, func(p port) bool { return p.to == to }); i >= 0 {
+	return s.ensurePort(port{to: to, line: line, what: s.path + ".expose"})
+}
+
+func (s *service) ensurePort(p port) int {
+	if i := slices.IndexFunc(s.ports, func(o port) bool { return o.to == p.to && o.udp == p.udp }); i >= 0 {
 		return i
 	}
-	s.ports = append(s.ports, port{to: to, line: line, what: s.path + ".expose"})
+	s.ports = append(s.ports, p)
 	return len(s.ports) - 1
 }
 
-// writePorts assigns labels to the ports, adds them to the task, and updates the checks that refer to them.
+// writePorts assigns labels to the ports, adds them to the task, and updates the checks and routes.
 func (s *service) writePorts() {
 	labels := nameSet{}
 	fixed := false
 	for i := range s.ports {
 		p := &s.ports[i]
+		if p.udp && p.label == "" {
+			p.label = portLabel("", p.to) + "-udp"
+		}
 		p.label = labels.unique(portLabel(p.label, p.to))
 		b := s.task.block("port", p.label, p.line).named(p.what)
 		if p.note != "" {
@@ -186,9 +196,12 @@ func (s *service) writePorts() {
 			b.attr("static", p.static, p.line)
 		}
 		b.attr("to", strconv.Itoa(p.to), p.line)
+		if p.udp {
+			b.attr("protocol", quote(api.PortUDP), p.line)
+		}
 	}
-	for _, check := range s.task.children {
-		if a := check.find("port"); check.key == "check" && a != nil {
+	for _, user := range s.task.children {
+		if a := user.find("port"); (user.key == "check" || user.key == "route") && a != nil {
 			if i, err := strconv.Atoi(a.value); err == nil {
 				a.value = quote(s.ports[i].label)
 			}

@@ -66,6 +66,7 @@ func (s *service) read() {
 		image := s.task.attr("image", placeholder(s.jobName(), s.name), s.task.origin)
 		s.annotate(image, s.task.origin, "image", "no image is specified", writeImage)
 	}
+	s.warnIfTraefik()
 	if r := s.task.find("resources"); r == nil || r.find("memory") == nil {
 		s.task.ensure("resources", s.task.origin).note("memory: the default limit is 128 MiB")
 		s.unlimited = append(s.unlimited, s.task.label)
@@ -220,10 +221,10 @@ func (s *service) readHosts(e entry) {
 	}
 }
 
-// readLabels copies labels to the container, because programs such as Traefik look for them there.
+// readLabels copies labels to the container, because other programs look for them there.
 func (s *service) readLabels(e entry) {
 	var labels []pair
-	for _, l := range s.labels(e) {
+	for _, l := range s.labelsAndRoutes(e, "labels") {
 		if strings.HasPrefix(l.key, "cube.") {
 			s.drop(l.line, "labels."+short(l.key), "labels that start with cube. are reserved", "")
 			continue

@@ -51,7 +51,7 @@ func (c *conversion) renderValid(values map[string]string) ([]byte, error) {
 // constraint can't do without its operator.
 func nodeToRemove(path []*node) *node {
 	optional := map[string][]string{
-		"constraint": {}, "volume": {}, "periodic": {}, "parameterized": {}, "dispatch_payload": {},
+		"route": {}, "constraint": {}, "volume": {}, "periodic": {}, "parameterized": {}, "dispatch_payload": {},
 		"affinity": {"weight"}, "spread": {"weight"}, "depends_on": {"timeout"}, "variable": {"description"},
 		"check": {"interval", "timeout", "start_period", "success_before_passing", "failures_before_critical",
 			"restart_after"},

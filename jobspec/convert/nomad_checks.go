@@ -36,6 +36,7 @@ func (t *nomadTask) readService(b *hclsyntax.Block, taken nameSet) {
 	}
 	port, _ := r.constant("port")
 	port = t.portOf(port, r.line)
+	t.readTags(r, port)
 	restarts := r.blocks("check_restart")
 	for _, c := range r.blocks("check") {
 		own := t.open(c, r.path+".check")
@@ -48,10 +49,10 @@ func (t *nomadTask) readService(b *hclsyntax.Block, taken nameSet) {
 			})
 		}
 	}
-	r.skip(strings.Fields(`name provider task tags meta canary_tags canary_meta address_mode enable_tag_override on_update
+	r.skip(strings.Fields(`name provider task meta canary_tags canary_meta address_mode enable_tag_override on_update
 		cluster tagged_addresses weights`)...)
-	r.warn(r.line, r.path, "Cube has no service registry",
-		"look up addresses with 'cube task status', or use a static port")
+	r.warn(r.line, r.path, "Cube names services after their tasks",
+		"see 'cube service' for the names that other tasks can use")
 	r.reportUnused()
 }
 
