@@ -74,6 +74,8 @@ type JobStatus struct {
 	Evaluation  *Evaluation     // most recent evaluation
 	Deployment  *DeploymentView `json:",omitempty"` // deployment of the current version
 	Launches    *LaunchStatus   `json:",omitempty"` // only set for periodic and parameterized jobs
+	Routes      []*RouteView    `json:",omitempty"`
+	Services    []*ServiceView  `json:",omitempty"` // without their instances
 	// LostSecrets explains which of the job's secrets and sensitive values can't be decrypted, and how to replace them.
 	LostSecrets []string `json:",omitempty"`
 }

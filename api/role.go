@@ -17,7 +17,7 @@ const (
 	CapSecretUse   Capability = "secret-use"   // list secrets and refer to them in jobs
 	CapSecretWrite Capability = "secret-write" // set, revert and delete secrets
 	CapSecretRead  Capability = "secret-read"  // read the values of secrets
-	CapHost        Capability = "host"         // use raw_exec and volumes that were not created for the namespace
+	CapHost        Capability = "host"         // use raw_exec, host volumes, expose and wildcard routes
 )
 
 // These capabilities affect the whole cluster. A grant that is limited to a namespace never includes them.

@@ -15,6 +15,7 @@ type Cluster interface {
 	DryRuns
 	Dispatches
 	Namespaces
+	Routing
 	Nodes
 	Admissions
 	Drains

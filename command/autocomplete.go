@@ -119,6 +119,13 @@ func predictNamespaces(m *Meta) complete.Predictor {
 	}, func(n *api.Namespace) string { return n.Name })
 }
 
+func predictRoutes(m *Meta) complete.Predictor {
+	return predictNames(m, func(ctx context.Context, c api.Cluster, q api.Query) ([]*api.RouteView, error) {
+		rows, _, err := c.ListRoutes(ctx, q)
+		return rows, err
+	}, func(v *api.RouteView) string { return v.Name })
+}
+
 // predictNodes completes node names. Once the user has typed a prefix, it also completes node IDs.
 func predictNodes(m *Meta) complete.Predictor {
 	list := func(ctx context.Context, c api.Cluster, q api.Query) ([]*api.NodeView, error) {

@@ -61,7 +61,7 @@ func (m *Meta) leafCommands() []*command {
 		newAllocStatus(m), newAllocLogs(m), newAllocStop(m),
 		newAccessGrant(m), newAccessRevoke(m), newAccessList(m), newAccessWhy(m), newAccessWhoAmI(m),
 		newAudit(m), newAuditVerify(m),
-		newSim(m), newTop(m), newClusterStatus(m), newRebalance(m),
+		newSim(m), newTop(m), newClusterStatus(m), newRebalance(m), newRoute(m), newService(m),
 		newNodeStatus(m), newNodeEligibility(m), newNodeDrain(m), newNodeRemove(m),
 		newVolumeCreate(m), newVolumeList(m), newVolumeStatus(m), newVolumeMove(m), newVolumeRelease(m),
 		newVolumeDelete(m),

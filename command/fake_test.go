@@ -26,6 +26,7 @@ type fakeCluster struct {
 	api.Admissions // nil, for the same reason
 	api.Access
 	api.Tokens
+	api.Routing
 	api.AuditLog
 	api.Secrets
 	api.Namespaces // nil: quotas are tested with real agents

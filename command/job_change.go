@@ -18,6 +18,8 @@ type runFlags struct {
 	timeout   timeoutFlag
 	check     indexFlag
 	secret    string // the secret that is being rolled out, if any
+
+	showAddresses bool // finish with the URLs and names of the jobs
 }
 
 func (o *runFlags) declareFollow(f *flag.FlagSet) {

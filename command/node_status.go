@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"strings"
 
 	"cube/api"
 )
@@ -82,10 +83,13 @@ func printNodes(s *session, f format, nodes []*api.NodeView) {
 	t.colorColumn(3, s.style.state)
 	t.colorColumn(4, s.style.state)
 	t.optional = []string{"Version", "Disk", "DC"}
-	var notes []string
+	var notes, edges []string
 	named := map[string]int{}
 	for _, n := range nodes {
 		named[n.Name]++
+		if n.Edge != nil {
+			edges = append(edges, n.Name)
+		}
 	}
 	for _, n := range nodes {
 		t.add(f.id(n.ID), n.Name, n.Datacenter, string(n.Status), eligibility(n), cpuShare(n.Held.CPU, n.Resources.CPU),
@@ -111,6 +115,9 @@ func printNodes(s *session, f format, nodes []*api.NodeView) {
 	s.printTable(f, t)
 	if len(nodes) > 1 {
 		s.print("\n" + nodesSummary(nodes) + "\n")
+	}
+	if len(edges) > 0 {
+		s.print("\nEdge nodes: " + printable(strings.Join(edges, ", ")) + "\n")
 	}
 	if len(notes) > 0 {
 		s.print("\n")

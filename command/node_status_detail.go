@@ -119,6 +119,9 @@ func printNode(s *session, f format, n *api.NodeView) {
 		address += " (from containers: " + alias + ")"
 	}
 	b.add("Address", "%s", address)
+	if e := n.Edge; e != nil {
+		b.add("Edge", "HTTP port %d, HTTPS port %d", e.HTTPPort, e.HTTPSPort)
+	}
 	b.add("Version", "%s", n.Version)
 	b.add("Status", "%s", n.Status)
 	b.addIf("Reason", n.StatusReason)

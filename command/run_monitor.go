@@ -64,6 +64,8 @@ func waitForRun(ctx context.Context, s *session, cluster api.Cluster, o *runFlag
 	err := m.run(ctx)
 	if err != nil {
 		m.troubleshoot(ctx)
+	} else if o.showAddresses && ctx.Err() == nil {
+		m.printAddresses(ctx)
 	}
 	return err
 }

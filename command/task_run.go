@@ -8,7 +8,7 @@ import (
 )
 
 func newTaskRun(m *Meta) *command {
-	var o runFlags
+	o := runFlags{showAddresses: true}
 	return &command{
 		meta: m, name: "task run", args: "<file>", min: 1, max: 1, predict: predictTaskFiles, readsInput: true,
 		namespaced: true,

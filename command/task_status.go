@@ -127,6 +127,7 @@ func printJob(s *session, f format, status *api.JobStatus, used usage) {
 		b.add("Healthy", "%d/%d", sum.Healthy, sum.Desired)
 	}
 	b.add("Submitted", "%s", f.ago(j.SubmittedAt))
+	addAddresses(&b, status)
 	s.print(b.render(s.style))
 
 	if e := status.Evaluation; e != nil && !j.Stopped {

@@ -31,3 +31,15 @@ func (s *Snapshot) CanaryVersion(job, task string) uint64 {
 func (s *Snapshot) IsCanary(row *api.AllocationRow) bool {
 	return row.Version == s.CanaryVersion(row.Job, row.Task)
 }
+
+// ServedTask returns the task whose service an instance belongs to. That is its own task, unless the current version of
+// the job has renamed it (see api.Job.RenamedIn).
+func (s *Snapshot) ServedTask(row *api.AllocationRow) string {
+	j := s.jobs.get(row.Job)
+	if v := j.version(row.Version); v != nil {
+		if t := v.job.RenamedIn(j.current(), row.Task); t != nil {
+			return t.Name
+		}
+	}
+	return row.Task
+}

@@ -20,6 +20,10 @@ task "web" {
     to = 80
   }
 
+  # Edge nodes send requests for this host to the healthy instances. With
+  # "cube agent -dev", you can open it in a browser without setting up DNS.
+  route "web.localhost" {}
+
   env {
     NODE = "${node.name}" # the node that runs the instance
   }

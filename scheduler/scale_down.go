@@ -30,6 +30,6 @@ func (c *reconciler) stopUnwanted() {
 		}
 	}
 	if removed {
-		c.stopInOrder(func(task string) bool { return c.job.Task(task) == nil }, api.NewReason(api.ReasonTaskRemoved))
+		c.stopRemoved()
 	}
 }

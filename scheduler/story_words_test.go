@@ -100,6 +100,9 @@ func taskLine(t *api.Task, words []string) error {
 		timeout, err := time.ParseDuration(cmp.Or(at(3), "0s"))
 		t.DependsOn = append(t.DependsOn, api.Dependency{Task: at(1), Condition: at(2), Timeout: timeout})
 		return err
+	case "route":
+		t.Ports = append(t.Ports, api.Port{Label: "http"})
+		t.Routes = append(t.Routes, api.NewRoute(at(1)))
 	case "sticky":
 		t.EphemeralDisk = &api.EphemeralDisk{Sticky: true}
 	case "volume":

@@ -101,8 +101,12 @@ func describeQuota(change api.Quota) string {
 		}
 		return *n
 	}
+	hosts := ""
+	if change.Hosts != nil {
+		hosts = "[" + api.Shorten(strings.Join(*change.Hosts, ","), api.MaxReason) + "]"
+	}
 	return auditFields("millicores", limit(change.CPU), "memory_mib", limit(change.Memory),
-		"instances", limit(change.Instances))
+		"instances", limit(change.Instances), "hosts", hosts)
 }
 
 // auditFields formats pairs of keys and values as key=value. It omits empty values.

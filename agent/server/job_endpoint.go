@@ -122,6 +122,12 @@ func (s *Server) Job(ctx context.Context, name string, q api.Query) (*api.JobSta
 				last.Explanations = wording.PlainExplanations(last.Explanations)
 				status.Evaluation = &last
 			}
+			if !job.Stopped && !job.Type.Completes() {
+				status.Services = serviceViews(snapshot, job)
+			}
+			if !job.Stopped && len(job.RouteClaims()) > 0 {
+				status.Routes = s.routeViews(snapshot, job, s.edgeViews(snapshot))
+			}
 			status.LostSecrets = s.lostSecrets(snapshot, job)
 			status.Launches = loops.LaunchStatus(snapshot, job, time.Now())
 			return status, nil

@@ -54,6 +54,7 @@ func (h *handler) register(r *router) {
 	h.trustRoutes(r)
 	h.volumeRoutes(r)
 	h.namespaceRoutes(r)
+	h.routingRoutes(r)
 	h.secretRoutes(r)
 	h.rebalanceRoutes(r)
 	h.allocationRoutes(r)

@@ -52,6 +52,11 @@ var (
 	routeDrain       = Route{"POST /v1/nodes/{id}/drain", api.CapNode, ScopeCluster, "node.drain"}
 	routeCancelDrain = Route{"POST /v1/nodes/{id}/drain/cancel", api.CapNode, ScopeCluster, "node.drain.cancel"}
 
+	// Routes and services
+	routeRoutes      = Route{"GET /v1/routes", api.CapRead, ScopeFiltered, "route.list"}
+	routeServices    = Route{"GET /v1/services", api.CapRead, ScopeFiltered, "service.list"}
+	routeJobServices = Route{"GET /v1/jobs/{name}/services", api.CapRead, ScopeName, "job.read"}
+
 	// Volumes
 	routeVolumes       = Route{"GET /v1/volumes", api.CapRead, ScopeFiltered, "volume.list"}
 	routeVolumeMoves   = Route{"GET /v1/volume-moves", api.CapRead, ScopeFiltered, "volume.list"}

@@ -76,8 +76,8 @@ agent                      agent/gossip agent/join agent/server api api/rest cli
                            client/driver/docker client/driver/raw_exec client/edge client/edge/vip client/volume
                            internal/atomicfile internal/identity internal/local internal/seal internal/session
                            internal/signal internal/version
-command                    agent api api/attach api/rest api/wording internal/identity internal/seal internal/signal
-                           internal/version jobspec jobspec/convert
+command                    agent api api/attach api/rest api/wording fsm internal/identity internal/seal
+                           internal/signal internal/version jobspec jobspec/convert
 internal/hello
 internal/hello/helloimage
 internal/hello/image       internal/hello/helloimage

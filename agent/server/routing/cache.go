@@ -111,6 +111,10 @@ func (c *Cache) sync() {
 func (c *Cache) refresh(j *job, table fsm.Table) {
 	changed := table == fsm.TableJobs
 	for task, s := range j.services {
+		if table == fsm.TableJobs && c.mayBeRenamed(s) {
+			c.unload(j)
+			return
+		}
 		canary := c.snapshot.CanaryVersion(j.name, task)
 		changed = changed || canary != s.canary
 		s.canary = canary
@@ -119,6 +123,17 @@ func (c *Cache) refresh(j *job, table fsm.Table) {
 	if changed {
 		j.invalidate()
 	}
+}
+
+// mayBeRenamed reports whether some of a service's endpoints could now belong to another service.
+func (c *Cache) mayBeRenamed(s *service) bool {
+	lacksTask := func(j *api.Job) bool { return j == nil || j.Task(s.task) == nil }
+	for version := range s.versions {
+		if lacksTask(c.snapshot.Job(s.job.name)) || lacksTask(c.snapshot.JobVersion(s.job.name, version)) {
+			return true
+		}
+	}
+	return false
 }
 
 func (j *job) invalidate() {

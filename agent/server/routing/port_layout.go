@@ -22,7 +22,11 @@ func newPortLayout(snapshot *fsm.Snapshot, s *service) *portLayout {
 	l := &portLayout{ports: slices.Clone(current), labels: map[uint64][]string{}}
 	byVersion := map[uint64][]api.ServicePort{}
 	for _, version := range slices.Backward(slices.Sorted(maps.Keys(s.versions))) {
-		byVersion[version] = fsm.ServicePortsOf(snapshot.JobVersion(s.job.name, version), s.task)
+		job, task := snapshot.JobVersion(s.job.name, version), s.task
+		if renamed := snapshot.Job(s.job.name).RenamedIn(job, task); renamed != nil {
+			task = renamed.Name
+		}
+		byVersion[version] = fsm.ServicePortsOf(job, task)
 		for _, p := range byVersion[version] {
 			if p.At != 0 && !slices.ContainsFunc(l.ports, sameNumber(p)) {
 				l.ports = append(l.ports, p)

@@ -70,7 +70,7 @@ func (c *Cache) patch(id api.ID, row *api.AllocationRow) {
 		c.remove(at)
 	}
 	if listed {
-		s := c.serviceOf(c.jobs[row.Job], row.Task)
+		s := c.serviceOf(c.jobs[row.Job], c.snapshot.ServedTask(row))
 		c.listed[id] = position{s, len(s.endpoints)}
 		s.endpoints = append(s.endpoints, endpoint{next, c.snapshot.Ports(id)})
 		s.changed(&next, 1)

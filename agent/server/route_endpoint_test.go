@@ -1,0 +1,85 @@
+package server
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"cube/api"
+	"cube/fsm"
+)
+
+// routedFile returns a task file that has the given block on line 4.
+func routedFile(name, block string) api.Submission {
+	return api.Submission{FileName: "f.hcl",
+		Source: fmt.Sprintf("task %q {\nimage = \"x\"\nport \"http\" { to = 80 }\n%s {}\n}\n", name, block)}
+}
+
+func TestAttackRoutesOfOtherNamespaces(t *testing.T) {
+	withTenants(t, func(t *testing.T, w tenants) {
+		const submit = "POST /v1/jobs"
+		root, eve := w.as("root"), w.granted("eve", api.RoleDeveloper, "shop")
+		stolen := routedFile("shop:site", `route "A.test/login"`)
+		eve.expect(200, "", submit, stolen)
+		eve.expect(200, "", submit, routedFile("shop:site", `route "b.test"`))
+		root.expect(200, "", submit, routedFile("hidden:site", `route "a.test"`))
+
+		seen := eve.expect(409, "another namespace", "POST /v1/jobs/shop:site/revert", api.RevertRequest{To: "1"})
+		for _, request := range []string{submit, "POST /v1/plan", "POST /v1/validate"} {
+			root.expect(409, `f.hcl:4:1: job \"hidden:site\"`, request, stolen)
+			seen += eve.expect(409, "f.hcl:4:1: host a.test is already used by another namespace", request, stolen)
+		}
+		seen += eve.expect(200, "no edge node", "GET /v1/routes", "")
+		seen += eve.expect(200, "site.shop.ns.cube.internal", "GET /v1/services", "")
+		if strings.Contains(seen, "hidden") {
+			t.Errorf("the other namespace was revealed: %s", seen)
+		}
+
+		bob := w.granted("bob", api.RoleOperator, "shop")
+		for _, block := range []string{`route "*.c.test"`, `expose "25"`} {
+			eve.expect(403, "f.hcl:4:1", submit, routedFile("shop:site", block))
+			bob.expect(200, "", submit, routedFile("shop:site", block))
+			bob.expect(200, "", submit, routedFile("shop:site", `route "b.test"`))
+			eve.expect(403, "operator", "POST /v1/jobs/shop:site/revert", api.RevertRequest{To: "previous"})
+		}
+		root.expect(200, "", "POST /v1/namespaces/shop/quota", `{"Hosts": ["b.test"]}`)
+		bob.expect(403, "f.hcl:4:1: namespace shop may not use", submit, routedFile("shop:site", `route "d.test"`))
+	})
+}
+
+func TestServiceStatusExplainsTraffic(t *testing.T) {
+	withTenants(t, func(t *testing.T, w tenants) {
+		root := w.as("root")
+		root.expect(200, "", "POST /v1/jobs", routedFile("site", "count = 2\nroute \"a.test\""))
+		w.until("placed", func(s *fsm.Snapshot) bool { return s.Summary("site").Counts.Queued == 0 })
+		for seq, step := range []struct {
+			health [2]api.HealthStatus
+			want   string
+		}{
+			{[2]api.HealthStatus{}, "false not healthy yet, false not healthy yet, waiting for"},
+			{[2]api.HealthStatus{api.HealthHealthy, api.HealthUnhealthy}, "true , false unhealthy, ."},
+			{[2]api.HealthStatus{api.HealthUnhealthy, api.HealthUnhealthy},
+				"true unhealthy, true unhealthy, all instances are unhealthy"},
+		} {
+			report := &api.Report{Node: w.worker.row.ID, Incarnation: w.worker.row.Incarnation}
+			for row := range w.machine.Snapshot().JobRows("site") {
+				report.Statuses = append(report.Statuses, api.AllocationStatus{ID: row.ID, Seq: uint64(seq + 1),
+					Phase: api.PhaseRunning, Health: step.health[row.Slot]})
+			}
+			if _, err := w.Report(t.Context(), report); err != nil {
+				t.Fatal(err)
+			}
+			services, _, err := w.JobServices(t.Context(), "site", api.Query{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			var got string
+			for _, in := range services[0].Instances {
+				got += fmt.Sprintf("%v %s, ", in.InUse, in.Reason)
+			}
+			if got += services[0].Problem + "."; !strings.HasPrefix(got, step.want) {
+				t.Errorf("got %q, want %q", got, step.want)
+			}
+		}
+	})
+}

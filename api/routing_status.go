@@ -1,0 +1,82 @@
+package api
+
+import "context"
+
+// Routing is the API for inspecting routes and services. Lists only include the caller's namespaces.
+type Routing interface {
+	// ListRoutes returns the routes sorted by name, followed by the exposed ports.
+	ListRoutes(ctx context.Context, q Query) ([]*RouteView, ReadMeta, error)
+	// ListServices returns the services sorted by job and task, without their instances.
+	ListServices(ctx context.Context, q Query) ([]*ServiceView, ReadMeta, error)
+	// JobServices returns a job's services with their instances.
+	JobServices(ctx context.Context, name string, q Query) ([]*ServiceView, ReadMeta, error)
+}
+
+// RouteView is the status of a route or an exposed port. Exactly one of Route and Expose is set.
+type RouteView struct {
+	Name      string // see RouteClaim.Name
+	Job, Task string
+	Route     *Route  `json:",omitempty"`
+	Expose    *Expose `json:",omitempty"`
+	// URL is where clients connect, such as http://example.com:8080/shop or tcp://10.0.0.1:5432. It is empty while no
+	// edge node is up.
+	URL     string `json:",omitempty"`
+	Counts  EndpointCounts
+	Edges   []EdgeView `json:",omitempty"` // sorted by name
+	Problem string     `json:",omitempty"` // what the route is waiting for
+}
+
+// EdgeView is the status of an edge node.
+type EdgeView struct {
+	Name    string
+	Address string
+	EdgeInfo
+	Status string
+}
+
+// Values for EdgeView.Status.
+const (
+	EdgeReady        = "ready"    // the edge has confirmed the latest routes
+	EdgeUpdating     = "updating" // it has not confirmed them yet
+	EdgeDraining     = "draining"
+	EdgeDisconnected = "disconnected"
+	EdgeDown         = "down"
+	EdgeUnknown      = "unknown" // only the leader knows, and another server has answered
+)
+
+// ServiceView is the status of a task that other tasks can reach by name.
+type ServiceView struct {
+	Name      string // the shortest full DNS name, such as web.cube.internal
+	Job, Task string
+	Ports     []ServicePort
+	Counts    EndpointCounts
+	Problem   string            `json:",omitempty"`
+	Instances []ServiceInstance `json:",omitempty"` // those that have not terminated, sorted by slot
+}
+
+// ServiceInstance tells whether an instance receives traffic.
+type ServiceInstance struct {
+	*Allocation
+	InUse  bool
+	Canary bool   `json:",omitempty"`
+	Reason string `json:",omitempty"` // empty for healthy endpoints
+}
+
+// EndpointCounts counts a service's instances by EndpointState. Total also includes those that are still starting.
+type EndpointCounts struct{ Healthy, Disconnected, Unhealthy, Total int }
+
+// Add counts an instance.
+func (c *EndpointCounts) Add(row *AllocationRow) {
+	if row.Wanted() {
+		c.Total++
+	}
+	switch state, listed := row.EndpointState(); {
+	case !listed:
+	case state == EndpointHealthy:
+		c.Healthy++
+	case state == EndpointDisconnected:
+		c.Disconnected++
+	default:
+		c.Unhealthy++
+	}
+}

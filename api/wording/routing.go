@@ -1,0 +1,60 @@
+package wording
+
+import (
+	"slices"
+
+	"cube/api"
+)
+
+// ServiceProblem says where traffic goes if a service has no healthy instance, and returns "" if it has one. failsOpen
+// tells whether unhealthy instances can be the last resort.
+func ServiceProblem(c api.EndpointCounts, failsOpen bool) string {
+	switch {
+	case c.Healthy > 0:
+		return ""
+	case c.Disconnected > 0:
+		return "no healthy instance is connected, so traffic goes to those on disconnected nodes"
+	case c.Unhealthy > 0 && failsOpen:
+		return "all instances are unhealthy, so traffic goes to those that were healthy before, if there are any"
+	case c.Total > 0:
+		return "waiting for an instance to become healthy"
+	}
+	return "no instances are running"
+}
+
+// EdgeProblem explains why no edge serves the latest routes, or returns "" if one does.
+func EdgeProblem(edges []api.EdgeView) string {
+	has := func(status string) bool {
+		return slices.ContainsFunc(edges, func(e api.EdgeView) bool { return e.Status == status })
+	}
+	switch {
+	case len(edges) == 0:
+		return "the cluster has no edge node. To add one, run 'cube agent -client -edge'"
+	case has(api.EdgeReady) || has(api.EdgeUnknown):
+		return ""
+	case has(api.EdgeUpdating):
+		return "waiting for the edge nodes to load the latest routes"
+	}
+	return "all edge nodes are down, disconnected or draining. See 'cube node status'"
+}
+
+// NotHealthy explains why an instance that has not terminated is not a healthy endpoint.
+func NotHealthy(a *api.Allocation) string {
+	text := "starting"
+	switch {
+	case a.Desired != api.DesiredRun:
+		text = "stopping"
+	case a.Health == api.HealthUnhealthy:
+		text = "unhealthy"
+	case a.Disconnected != nil:
+		return "its node is disconnected"
+	case a.Phase == api.PhaseRunning:
+		text = "not healthy yet"
+	case a.Restarts > 0:
+		text = "restarting"
+	}
+	if a.Message != "" {
+		text += ": " + a.Message
+	}
+	return text
+}

@@ -1,0 +1,63 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"cube/api"
+	"cube/internal/signal"
+)
+
+const (
+	// edgeWait is how long 'task run' waits for the edges to load new routes. They normally take less than a second.
+	edgeWait = 5 * time.Second
+	// edgePoll is needed because an edge's confirmation is not in the state, so it doesn't end a blocking query.
+	edgePoll = 100 * time.Millisecond
+)
+
+// addAddresses adds the job's URLs, and the addresses at which other tasks reach it.
+func addAddresses(b *block, status *api.JobStatus) {
+	for _, v := range status.Services {
+		for _, p := range v.Ports {
+			if p.At != 0 {
+				b.add("Internal", "%s:%s", v.Name, servicePortNumber(p))
+			}
+		}
+	}
+	for _, v := range status.Routes {
+		if text := cmp.Or(v.URL, v.Name); v.Problem == "" {
+			b.add("URL", "%s", text)
+		} else {
+			b.add("URL", "%s (%s)", text, v.Problem)
+		}
+	}
+}
+
+// printAddresses prints where the jobs can be reached.
+func (m *runMonitor) printAddresses(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, edgeWait)
+	defer cancel()
+	for _, name := range sortedKeys(m.jobs) {
+		var b block
+		if status := m.jobs[name].status; status != nil {
+			addAddresses(&b, m.awaitEdges(ctx, status))
+		}
+		for i, key := range b.keys {
+			m.print("    " + key + ": " + b.values[i] + "\n")
+		}
+	}
+}
+
+// awaitEdges reads the status again until the edges have the job's routes, so that a script can use the URL right away.
+// If that fails, it returns the latest status that it has.
+func (m *runMonitor) awaitEdges(ctx context.Context, status *api.JobStatus) *api.JobStatus {
+	updating := func(v *api.RouteView) bool { return countEdges(v, api.EdgeUpdating) > 0 }
+	for slices.ContainsFunc(status.Routes, updating) && signal.Pause(ctx, edgePoll) {
+		if next, _, err := m.cluster.Job(ctx, status.Job.Name, api.Query{}); err == nil {
+			status = next
+		}
+	}
+	return status
+}

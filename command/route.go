@@ -1,0 +1,154 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"cube/api"
+)
+
+func newRoute(m *Meta) *command {
+	var read readFlags
+	var detailed bool
+	return &command{
+		meta: m, name: "route", args: "[host]", max: 1, namespaced: true, predict: predictRoutes,
+		synopsis: "Show where hosts and exposed ports lead",
+		description: `
+Lists the routes and exposed ports, with the task that each one leads to, its healthy instances, and how many edge nodes
+serve it. Anything that a route is waiting for is listed below the table.
+
+With a host, a URL or a port number, shows the matching routes in detail, and the addresses of the edge nodes.`,
+		example: `
+$ cube route
+$ cube route web.example.com`,
+		flags: read.declare,
+		run: readAndShow(&read, "listing routes",
+			func(ctx context.Context, s *session, c api.Cluster, args []string) ([]*api.RouteView, error) {
+				routes, err := queryList(ctx, s, &read, c, api.CapRead, c.ListRoutes)
+				routes = slices.DeleteFunc(routes, func(v *api.RouteView) bool { return !s.inNamespace(v.Job) })
+				if detailed = len(args) > 0; detailed && err == nil {
+					return matchingRoutes(routes, args[0])
+				}
+				return routes, err
+			}, func(s *session, f format, routes []*api.RouteView) {
+				if detailed {
+					printRouteDetails(s, f, routes)
+				} else {
+					printRoutes(s, f, routes)
+				}
+			}),
+	}
+}
+
+// matchingRoutes returns the routes for a host, including the wildcards that match it, or the exposed ports with a
+// given number. It ignores paths.
+func matchingRoutes(all []*api.RouteView, arg string) ([]*api.RouteView, error) {
+	host := api.NewRoute(arg).Host
+	if u, err := url.Parse(arg); err == nil && u.Host != "" {
+		host = api.CanonicalHost(u.Hostname())
+	}
+	found := slices.DeleteFunc(all, func(v *api.RouteView) bool {
+		name, _, _ := strings.Cut(v.Name, "/")
+		return name != host && name != api.WildcardFor(host)
+	})
+	if len(found) == 0 {
+		return nil, fmt.Errorf("no route matches %.80q. To list all routes, run 'cube route'", arg)
+	}
+	return found, nil
+}
+
+func printRoutes(s *session, f format, routes []*api.RouteView) {
+	if len(routes) == 0 {
+		s.print("No routes. To add one, put this in a task: route \"web.example.com\" {}\n")
+		return
+	}
+	t := newTable("Route", "Target", "Healthy", "Edges", "URL")
+	t.optional = []string{"URL"}
+	problems := problemList{}
+	for _, v := range routes {
+		t.add(v.Name, routeTarget(v), routeHealth(v), fmt.Sprintf("%d/%d", countEdges(v, api.EdgeReady), len(v.Edges)),
+			v.URL)
+		problems.add(v.Name, v.Problem)
+	}
+	s.printTable(f, t)
+	problems.print(s)
+}
+
+func printRouteDetails(s *session, f format, routes []*api.RouteView) {
+	for i, v := range routes {
+		if i > 0 {
+			s.print("\n")
+		}
+		var b block
+		b.add("Route", "%s", v.Name)
+		b.addIf("URL", v.URL)
+		b.add("Job", "%s", v.Job)
+		b.add("Target", "%s", routeTarget(v))
+		b.addIf("Healthy", routeHealth(v))
+		b.addIf("Options", routeOptions(v))
+		b.add("Status", "%s", cmp.Or(v.Problem, "ready"))
+		s.print(b.render(s.style))
+	}
+	if edges := routes[0].Edges; len(edges) > 0 {
+		s.section("Edge nodes")
+		t := newTable("Name", "Address", "HTTP", "HTTPS", "Status")
+		t.colorColumn(4, s.style.state)
+		for _, e := range edges {
+			t.add(e.Name, e.Address, strconv.Itoa(e.HTTPPort), strconv.Itoa(e.HTTPSPort), e.Status)
+		}
+		s.printTable(f, t)
+	}
+}
+
+func routeTarget(v *api.RouteView) string {
+	switch {
+	case v.Expose != nil:
+		return taskPath(v.Job, v.Task) + " (" + v.Expose.Port + ")"
+	case v.Route.Redirect != "":
+		return "redirect to " + v.Route.Redirect
+	}
+	return taskPath(v.Job, v.Task) + " (" + v.Route.Port + ")"
+}
+
+func routeHealth(v *api.RouteView) string {
+	if v.Route != nil && v.Route.Redirect != "" {
+		return ""
+	}
+	return healthyEndpoints(v.Counts)
+}
+
+func routeOptions(v *api.RouteView) string {
+	var options []string
+	addIf := func(set bool, text string) {
+		if set {
+			options = append(options, text)
+		}
+	}
+	if e := v.Expose; e != nil {
+		addIf(e.ProxyProtocol, "proxy_protocol")
+		addIf(len(e.From) > 0, "from "+strings.Join(e.From, " "))
+	}
+	if r := v.Route; r != nil {
+		addIf(r.Protocol != "", r.Protocol)
+		addIf(r.Strip, "strip")
+		addIf(r.Sticky, "sticky")
+		if r.Canary != nil {
+			options = append(options, fmt.Sprintf("canary %v%%", *r.Canary))
+		}
+	}
+	return strings.Join(options, ", ")
+}
+
+func countEdges(v *api.RouteView, status string) (n int) {
+	for _, e := range v.Edges {
+		if e.Status == status {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,183 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"cube/api"
+	"cube/fsm"
+)
+
+func newService(m *Meta) *command {
+	var read readFlags
+	var detailed bool
+	return &command{
+		meta: m, name: "service", args: "[name]", max: 1, namespaced: true, predict: predictJobs,
+		synopsis: "Show task names and which instances get traffic",
+		description: `
+Lists the names at which tasks reach each other. Every task with a port has one.
+
+With a job, job/task or DNS name, shows which instances receive traffic, and why the others don't.`,
+		example: `
+$ cube service
+$ cube service shop/db
+$ cube service db.shop.cube.internal`,
+		flags: read.declare,
+		run: readAndShow(&read, "listing services",
+			func(ctx context.Context, s *session, c api.Cluster, args []string) ([]*api.ServiceView, error) {
+				if detailed = len(args) > 0; detailed {
+					return findServices(ctx, s, &read, c, args[0])
+				}
+				all, err := queryList(ctx, s, &read, c, api.CapRead, c.ListServices)
+				return slices.DeleteFunc(all, func(v *api.ServiceView) bool { return !s.inNamespace(v.Job) }), err
+			}, func(s *session, f format, services []*api.ServiceView) {
+				if detailed {
+					printServiceDetails(s, f, services)
+				} else {
+					printServices(s, f, services)
+				}
+			}),
+	}
+}
+
+// parseServiceArg accepts a job, job/task or DNS name. The task is empty if the name only has a job.
+func (s *session) parseServiceArg(arg string) (job, task string, err error) {
+	if arg == "" {
+		return "", "", errors.New("the name must not be empty")
+	}
+	name, absolute := strings.CutSuffix(api.CanonicalHost(arg), "."+api.Zone)
+	target, ok := fsm.ParseServiceName(name)
+	if !ok {
+		target.Job, target.Task = splitName(arg)
+	} else if absolute {
+		return target.Job, target.Task, s.checkNamespaceFlag(target.Job)
+	}
+	job, err = s.qualify(target.Job)
+	return job, target.Task, err
+}
+
+func findServices(ctx context.Context, s *session, read *readFlags, c api.Cluster,
+	arg string) ([]*api.ServiceView, error) {
+	job, task, err := s.parseServiceArg(arg)
+	if err != nil {
+		return nil, err
+	}
+	ofJob := func(ctx context.Context, q api.Query) ([]*api.ServiceView, api.ReadMeta, error) {
+		return c.JobServices(ctx, job, q)
+	}
+	found, err := query(ctx, s, read, ofJob)
+	if api.CodeOf(err) == api.CodeNotFound && task == "" {
+		// Within its job, a task is known by its bare name, so accept that too.
+		task = api.ShortName(job)
+		if job, err = jobOfService(ctx, s, read, c, job); err == nil {
+			found, err = query(ctx, s, read, ofJob)
+		}
+	}
+	found = slices.DeleteFunc(found, func(v *api.ServiceView) bool { return task != "" && v.Task != task })
+	if err == nil && len(found) == 0 {
+		err = noService(arg)
+	}
+	return found, err
+}
+
+// jobOfService returns the only job that has a task with the given name, which may include a namespace.
+func jobOfService(ctx context.Context, s *session, read *readFlags, c api.Cluster, name string) (string, error) {
+	all, err := query(ctx, s, read, c.ListServices)
+	var matches []string
+	for _, v := range all {
+		if api.QualifiedName(api.NamespaceOf(v.Job), v.Task) == name {
+			matches = append(matches, taskPath(v.Job, v.Task))
+		}
+	}
+	switch len(matches) {
+	case 0:
+		return "", cmp.Or(err, noService(name))
+	case 1:
+		job, _ := splitName(matches[0])
+		return job, nil
+	}
+	return "", fmt.Errorf("%q matches several services: %s", name, someNames(matches))
+}
+
+func noService(name string) error {
+	return fmt.Errorf("service %.80q not found. Only tasks with a port have a name. To list them, run 'cube service'",
+		name)
+}
+
+func printServices(s *session, f format, services []*api.ServiceView) {
+	if len(services) == 0 {
+		s.print("No services. Every task with a port block has one\n")
+		return
+	}
+	t := newTable("Name", "Task", "Ports", "Healthy")
+	problems := problemList{}
+	for _, v := range services {
+		t.add(v.Name, taskPath(v.Job, v.Task), servicePorts(v), healthyEndpoints(v.Counts))
+		problems.add(taskPath(v.Job, v.Task), v.Problem)
+	}
+	s.printTable(f, t)
+	problems.print(s)
+}
+
+func printServiceDetails(s *session, f format, services []*api.ServiceView) {
+	for i, v := range services {
+		if i > 0 {
+			s.print("\n")
+		}
+		var b block
+		b.add("Name", "%s", v.Name)
+		b.add("Task", "%s", taskPath(v.Job, v.Task))
+		b.add("Ports", "%s", servicePorts(v))
+		b.add("Healthy", "%s", healthyEndpoints(v.Counts))
+		b.add("Status", "%s", cmp.Or(v.Problem, "ready"))
+		s.print(b.render(s.style))
+		if len(v.Instances) == 0 {
+			continue
+		}
+		s.section("Instances")
+		t := newTable("ID", "Instance", "Node", "Address", "Traffic", "Status")
+		t.optional = []string{"ID", "Node"}
+		for _, in := range v.Instances {
+			t.add(f.id(in.ID), in.Name, in.NodeName, addresses(in.Allocation), trafficOf(in),
+				cmp.Or(in.Reason, "healthy"))
+		}
+		s.printTable(f, t)
+	}
+}
+
+func trafficOf(in api.ServiceInstance) string {
+	switch {
+	case !in.InUse:
+		return "no"
+	case in.Reason != "":
+		return "last resort"
+	case in.Canary:
+		return "canary"
+	}
+	return "yes"
+}
+
+func servicePorts(v *api.ServiceView) string {
+	var ports []string
+	for _, p := range v.Ports {
+		number := "dynamic"
+		if p.At != 0 {
+			number = servicePortNumber(p)
+		}
+		ports = append(ports, number+" ("+p.Label+")")
+	}
+	return strings.Join(ports, ", ")
+}
+
+func servicePortNumber(p api.ServicePort) string {
+	if p.UDP {
+		return fmt.Sprintf("%d/udp", p.At)
+	}
+	return fmt.Sprint(p.At)
+}
+
+func healthyEndpoints(c api.EndpointCounts) string { return fmt.Sprintf("%d/%d", c.Healthy, c.Total) }

@@ -1,0 +1,49 @@
+package scheduler
+
+import (
+	"time"
+
+	"cube/api"
+)
+
+// renameRecheck keeps the evaluation open while a renamed task starts. Any change in health wakes it earlier.
+const renameRecheck = time.Hour
+
+// stopRemoved stops the instances of tasks that are no longer in the job. If a task with routes was only renamed, its
+// old instances keep serving them until all new ones are healthy.
+func (c *reconciler) stopRemoved() {
+	reason := api.NewReason(api.ReasonTaskRemoved)
+	kept := map[string]bool{}
+	for i := range c.rows {
+		row := &c.rows[i]
+		if !row.Wanted() || c.job.Task(row.Task) != nil {
+			continue
+		}
+		if _, known := kept[row.Task]; !known {
+			kept[row.Task] = c.awaitsRenamed(row)
+		}
+		switch {
+		case !kept[row.Task]:
+		case row.NodeOrdinal < 0 || c.down(row) || c.stopsNow(row):
+			c.stop(row, reason)
+		default:
+			c.wake(time.Unix(0, c.options.Now).Add(renameRecheck))
+		}
+	}
+	c.stopInOrder(func(task string) bool { return c.job.Task(task) == nil && !kept[task] }, reason)
+}
+
+// awaitsRenamed reports whether the instance's task has a new name, under which it is not healthy yet.
+func (c *reconciler) awaitsRenamed(old *api.AllocationRow) bool {
+	t := c.state.JobVersion(old.Job, old.Version).RenamedIn(c.job, old.Task)
+	if t == nil || t.StopsFirst(c.job.Type) != "" {
+		return false
+	}
+	var counts api.EndpointCounts
+	for i := range c.rows {
+		if c.rows[i].Task == t.Name {
+			counts.Add(&c.rows[i])
+		}
+	}
+	return counts.Healthy < t.Count
+}
