@@ -105,6 +105,7 @@ internal/bench             agent api api/rest client/driver client/driver/fake i
                            internal/bench/cluster internal/bench/failover internal/bench/fleet internal/bench/micro
                            internal/bench/packing internal/bench/process internal/bench/result internal/bench/scale
                            internal/bench/watch internal/hello/helloimage
+internal/netnstest
 `
 
 // TestImports checks that packages only import packages below them in importTable.

@@ -1,0 +1,115 @@
+package dns
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"cube/internal/netnstest"
+)
+
+// upstream starts a name server that resolves every name to its own address. It has 100 records for big.example.
+func upstream(t *testing.T, ip string) (stop func()) {
+	handler := dns.HandlerFunc(func(w dns.ResponseWriter, query *dns.Msg) {
+		reply, q := new(dns.Msg).SetReply(query), query.Question[0]
+		for len(reply.Answer) == 0 || q.Name == "big.example." && len(reply.Answer) < 100 {
+			reply.Answer = append(reply.Answer, &dns.A{Hdr: header(q, 3600), A: net.ParseIP(ip)})
+		}
+		if w.LocalAddr().Network() == "udp" {
+			reply.Truncate(int(query.IsEdns0().UDPSize()))
+		}
+		w.WriteMsg(reply)
+	})
+	udp, tcp := listen(t, net.JoinHostPort(ip, "53"))
+	go dns.ActivateAndServe(nil, udp, handler)
+	go dns.ActivateAndServe(tcp, nil, handler)
+	return func() { udp.Close() }
+}
+
+// await asks again after a failure, as resolvers do, since a stalled machine can exceed queryTimeout.
+func await(t *testing.T, name, want string) {
+	t.Helper()
+	netnstest.Eventually(t, name+" gives "+want, func() error {
+		if got := describe(query(t, "udp", name, dns.TypeA)); got != want {
+			return fmt.Errorf("got %s", got)
+		}
+		return nil
+	})
+}
+
+func TestForwarding(t *testing.T) {
+	if netnstest.Rerun(t) {
+		return
+	}
+	netnstest.Sh(t, "ip address add 198.18.0.1/32 dev lo")
+	upstream(t, "198.18.0.1") // stands in for this server, which must not ask itself
+	stop := upstream(t, "127.0.0.53")
+	s := serve(t, "nameserver 198.18.0.1\nnameserver 127.0.0.53")
+	for i := range 5000 {
+		await(t, fmt.Sprint(i, ".example."), "NOERROR 127.0.0.53")
+	}
+	netnstest.Eventually(t, "a large answer is truncated over UDP and complete over TCP", func() error {
+		udp, tcp := query(t, "udp", "big.example.", dns.TypeA), query(t, "tcp", "big.example.", dns.TypeA)
+		if !udp.Truncated || len(tcp.Answer) != 100 {
+			return fmt.Errorf("got %s\nand %s", udp, tcp)
+		}
+		return nil
+	})
+
+	stop()
+	await(t, "4999.EXAMPLE.", "NOERROR 127.0.0.53")
+	await(t, "0.example.", "SERVFAIL") // The cache is bounded.
+
+	listen(t, "127.0.0.54:53") // never answers
+	upstream(t, "127.0.0.55")
+	check(t, os.WriteFile(s.config.ResolvConf, []byte("nameserver 127.0.0.54\nnameserver 127.0.0.55"), 0o600))
+	await(t, "4999.example.", "NOERROR 127.0.0.55")
+}
+
+func TestSilentUpstream(t *testing.T) {
+	if netnstest.Rerun(t) {
+		return
+	}
+	listen(t, "127.0.0.53:53")
+	serve(t, "nameserver 127.0.0.53")
+	await(t, "example.com.", "SERVFAIL")
+	await(t, "db.cube.internal.", "NOERROR 198.18.0.2")
+}
+
+func TestCacheExpiry(t *testing.T) {
+	for _, c := range []struct {
+		answer, authority string
+		seconds           uint32
+	}{
+		{answer: "a.example. 30 A 192.0.2.1", seconds: 30},
+		{answer: "a.example. 86400 A 192.0.2.1", seconds: 300},
+		{answer: "a.example. 0 A 192.0.2.1"},
+		{authority: "example. 900 SOA a. b. 1 1 1 1 900", seconds: 5},
+		{authority: "example. 900 NS a."},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r, err := dns.NewRR(c.answer + c.authority)
+			check(t, err)
+			m := &dns.Msg{Answer: []dns.RR{r}}
+			if c.answer == "" {
+				m = &dns.Msg{Ns: []dns.RR{r}}
+			}
+			cache := newCache()
+			cache.put(question{}, m)
+			for age := range c.seconds {
+				if got := cache.get(question{}); got == nil || records(got)[0].Header().Ttl != r.Header().Ttl-age {
+					t.Fatalf("%s after %d s: got %v", r, age, got)
+				}
+				time.Sleep(time.Second)
+			}
+			if cache.get(question{}) != nil {
+				t.Errorf("%s is still cached after %d s", r, c.seconds)
+			}
+		})
+	}
+}

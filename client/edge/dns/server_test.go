@@ -1,0 +1,176 @@
+package dns
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/miekg/dns"
+
+	"cube/api"
+	"cube/client/edge/table"
+	"cube/client/edge/vip"
+	"cube/internal/netnstest"
+)
+
+const serverAddress = "127.0.0.100:53"
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// newServer returns a server for which only db and db.shop exist.
+func newServer(t *testing.T, resolvConf string) *Server {
+	addresses, err := vip.NewBlock(netip.MustParsePrefix("198.18.0.0/21"), t.TempDir()).OpenAddresses()
+	check(t, err)
+	t.Cleanup(func() { addresses.Close() })
+	c := Config{Table: table.New(false), Addresses: addresses, IPv6: func() bool { return false },
+		ResolvConf: filepath.Join(t.TempDir(), "resolv.conf"), Logger: hclog.NewNullLogger()}
+	check(t, os.WriteFile(c.ResolvConf, []byte(resolvConf), 0o600))
+	c.Table.Apply(&api.RoutingUpdate{Services: []*api.Service{
+		{Name: "db", Version: 1},
+		{Name: "gone", Version: 1, Missing: true},
+		{Name: "db.shop", Version: 1, Job: "shop", Task: "db", Ports: []api.ServicePort{{Label: "sql", At: 5432}},
+			Endpoints: []api.Endpoint{{Slot: 2}, {Slot: 1, State: api.EndpointUnhealthy}, {Slot: 0}, {Slot: 2}}},
+	}})
+	return New(c)
+}
+
+func listen(t *testing.T, address string) (net.PacketConn, net.Listener) {
+	udp, udpErr := net.ListenPacket("udp", address)
+	tcp, tcpErr := net.Listen("tcp", address)
+	check(t, errors.Join(udpErr, tcpErr))
+	t.Cleanup(func() { udp.Close(); tcp.Close() })
+	return udp, tcp
+}
+
+func serve(t *testing.T, resolvConf string) *Server {
+	s := newServer(t, resolvConf)
+	udp, tcp := listen(t, serverAddress)
+	done := make(chan error)
+	go func() { done <- s.Serve(t.Context(), udp, tcp) }()
+	t.Cleanup(func() { check(t, <-done) })
+	return s
+}
+
+func query(t *testing.T, network, name string, kind uint16) *dns.Msg {
+	t.Helper()
+	client := dns.Client{Net: network, Timeout: netnstest.Patience}
+	reply, _, err := client.Exchange(new(dns.Msg).SetQuestion(name, kind), serverAddress)
+	check(t, err)
+	return reply
+}
+
+// describe returns the response code, the data of the answers, and whether there is an SOA record.
+func describe(reply *dns.Msg) string {
+	text := dns.RcodeToString[reply.Rcode]
+	for _, r := range reply.Answer {
+		text += " " + strings.TrimPrefix(r.String(), r.Header().String())
+	}
+	for _, r := range reply.Ns {
+		text += " +" + dns.TypeToString[r.Header().Rrtype]
+	}
+	return text
+}
+
+func TestRecords(t *testing.T) {
+	if netnstest.Rerun(t) {
+		return
+	}
+	serve(t, "nameserver 127.0.0.53") // Nothing listens there, so whatever is forwarded fails.
+	reverse6, _ := dns.ReverseAddr("fd63:7562:6500::198.18.0.2")
+	for _, c := range [][3]string{
+		{"A", "db.shop.cube.internal.", "NOERROR 198.18.0.2"},
+		{"A", "DB.Shop.CUBE.internal.", "NOERROR 198.18.0.2"},
+		{"A", "db.cube.internal.", "NOERROR 198.18.0.3"},
+		{"AAAA", "db.cube.internal.", "NOERROR +SOA"},
+		{"MX", "db.cube.internal.", "NOERROR +SOA"},
+		{"A", "gone.cube.internal.", "NXDOMAIN +SOA"},
+		{"A", "www.example.com.cube.internal.", "NXDOMAIN +SOA"},
+		{"A", "_.cube.internal.", "NXDOMAIN +SOA"},
+		{"A", "ns.cube.internal.", "NXDOMAIN +SOA"},
+		{"A", "db.", "NXDOMAIN"},
+		{"SRV", "_sql._tcp.db.shop.cube.internal.",
+			"NOERROR 0 1 5432 0.db.shop.cube.internal. 0 1 5432 2.db.shop.cube.internal."},
+		{"SRV", "_sql._udp.db.shop.cube.internal.", "NXDOMAIN +SOA"},
+		{"PTR", "2.0.18.198.in-addr.arpa.", "NOERROR db.shop.cube.internal."},
+		{"PTR", reverse6, "NOERROR db.shop.cube.internal."},
+		{"PTR", "9.0.18.198.in-addr.arpa.", "NXDOMAIN +SOA"},
+		{"SOA", "cube.internal.", "NOERROR ns.cube.internal. hostmaster.cube.internal. 1 3600 600 86400 1"},
+		{"AXFR", "example.com.", "REFUSED"},
+		{"A", "notcube.internal.", "SERVFAIL"},
+	} {
+		for _, network := range []string{"udp", "tcp"} {
+			if got := describe(query(t, network, c[1], dns.StringToType[c[0]])); got != c[2] {
+				t.Errorf("%s %s over %s: got %s, want %s", c[0], c[1], network, got, c[2])
+			}
+		}
+	}
+}
+
+func TestSearchList(t *testing.T) {
+	path := newServer(t, "search corp.example. . cube.internal "+strings.Repeat("long.", 45)+" lan").config.ResolvConf
+	for job, want := range map[string][]string{
+		"web":      {"web.cube.internal", "cube.internal", "corp.example", "lan"},
+		"shop:web": {"web.shop.ns.cube.internal", "shop.ns.cube.internal", "corp.example", "lan"},
+	} {
+		if got := searchList(job, path); !slices.Equal(got, want) {
+			t.Errorf("%s: got %q, want %q", job, got, want)
+		}
+	}
+}
+
+func answerFor(s *Server, client byte, name string) int {
+	q := new(dns.Msg).SetQuestion(name+"."+zone, dns.TypeA)
+	return s.answer(netip.AddrFrom4([4]byte{172, 17, 0, client}), q, new(dns.Msg).SetReply(q))
+}
+
+func TestUnreachableServersAreNotMistakenForMissingNames(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start := time.Now()
+		if got := answerFor(newServer(t, ""), 2, "new"); got != dns.RcodeServerFailure ||
+			time.Since(start) >= 5*time.Second {
+			t.Errorf("got %s after %s", dns.RcodeToString[got], time.Since(start))
+		}
+	})
+}
+
+func TestRandomNamesAreLimited(t *testing.T) {
+	for _, clients := range []int{1, 50} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newServer(t, "")
+			var wg sync.WaitGroup
+			defer wg.Wait()
+			for i := range 1000 {
+				wg.Go(func() { answerFor(s, byte(i%clients), fmt.Sprint("random", i)) })
+			}
+			synctest.Wait()
+			wg.Go(func() { answerFor(s, 200, "innocent") })
+			time.Sleep(time.Second)
+			sub, _ := s.config.Table.Subscription()
+			asked := slices.DeleteFunc(sub.Names, func(n api.FollowedName) bool { return n.Version != 0 })
+			if len(asked) > 100 {
+				t.Errorf("%d clients made the node ask for %d names in a second", clients, len(asked))
+			}
+			if clients == 1 && !slices.Contains(asked, api.FollowedName{Name: "innocent"}) {
+				t.Error("one client blocks the lookups of another")
+			}
+			if answerFor(s, 0, "db") != dns.RcodeSuccess {
+				t.Error("a known name doesn't resolve")
+			}
+		})
+	}
+}

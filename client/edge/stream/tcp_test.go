@@ -1,0 +1,188 @@
+package stream
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"io"
+	"net"
+	"os"
+	"runtime"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"cube/api"
+	"cube/client/edge/table"
+	"cube/internal/netnstest"
+)
+
+func TestLargeTransferWithHalfClose(t *testing.T) {
+	if netnstest.Rerun(t) {
+		return
+	}
+	l := newFixture(t).start(api.Expose{}).instance("[::1]:1")
+	sent := make([]byte, 16<<20)
+	rand.Read(sent)
+	for _, address := range []string{exposed, "[::1]:1883"} {
+		client, instance := dial(t, "tcp", address), accept(t, l)
+		for _, way := range [][2]net.Conn{{client, instance}, {instance, client}} {
+			go func() {
+				way[0].Write(sent)
+				way[0].(*net.TCPConn).CloseWrite()
+			}()
+			if got, err := io.ReadAll(way[1]); err != nil || !bytes.Equal(got, sent) {
+				t.Fatalf("got %d bytes (%v), which are not the %d that were sent", len(got), err, len(sent))
+			}
+		}
+	}
+}
+
+func TestRetryAndReset(t *testing.T) {
+	if netnstest.Rerun(t) {
+		return
+	}
+	f, l := newFixture(t).start(api.Expose{}), listen(t, "127.0.0.1:3")
+	f.setEndpoints(endpoint("127.0.0.1:1"), endpoint("127.0.0.1:2"), fallback("127.0.0.1:3"))
+	client, instance := dial(t, "tcp", exposed), accept(t, l)
+	transfer(t, instance, client)
+	reset(instance.(*net.TCPConn))
+	expectReset(t, client)
+}
+
+func TestClientIsHeldForFiveSeconds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		f.setEndpoints()
+		connect := func(label string, want time.Duration, succeeds bool) {
+			t.Helper()
+			start := time.Now()
+			_, err := f.connect(t.Context(), target{service: "mqtt", label: label},
+				func(*table.Backend, api.ServicePort) error { return nil })
+			if time.Since(start) != want || (err == nil) != succeeds {
+				t.Errorf("got %v after %s", err, time.Since(start))
+			}
+		}
+		connect("unknown", 0, false)
+		connect("tcp", 5*time.Second, false)
+		time.AfterFunc(3*time.Second, func() { f.setEndpoints(endpoint("127.0.0.1:1")) })
+		connect("tcp", 3*time.Second, true)
+	})
+}
+
+func TestOnlyOnUnhealthyClosesConnections(t *testing.T) {
+	if netnstest.Rerun(t) {
+		return
+	}
+	f := newFixture(t).start(api.Expose{})
+	l := f.instance("127.0.0.1:1")
+	kept, keptInstance := dial(t, "tcp", exposed), accept(t, l)
+	f.closeUnhealthy = true
+	f.setEndpoints(endpoint("127.0.0.1:1"))
+	client, instance := dial(t, "tcp", exposed), accept(t, l)
+	transfer(t, client, instance)
+
+	f.setEndpoints(unhealthy("127.0.0.1:1"))
+	expectReset(t, client)
+	expectReset(t, instance)
+	transfer(t, kept, keptInstance)
+}
+
+func TestRemovedInstanceKeepsItsConnectionsUnlessItsMachineIsDead(t *testing.T) {
+	if netnstest.Rerun(t) {
+		return
+	}
+	f := newFixture(t).start(api.Expose{})
+	l := f.instance("127.0.0.1:1")
+	kept, keptInstance := dial(t, "tcp", exposed), accept(t, l)
+
+	machine := netnstest.NewPeer(t, "lan", "ip address add 10.0.0.2/24 dev eth0")
+	netnstest.Sh(t, "ip address add 10.0.0.1/24 dev lan")
+	check(t, machine.Do(func() (err error) {
+		l, err = net.Listen("tcp", "10.0.0.2:2")
+		return err
+	}))
+	f.setEndpoints(endpoint("10.0.0.2:2"))
+	client := dial(t, "tcp", exposed)
+	transfer(t, client, accept(t, l))
+	netnstest.Sh(t, "ip neighbor replace 10.0.0.2 dev lan lladdr 02:00:00:00:00:01")
+	io.WriteString(client, "query")
+	f.setEndpoints()
+	expectReset(t, client)
+	transfer(t, kept, keptInstance)
+}
+
+func TestOneClientCannotTakeAllConnections(t *testing.T) {
+	if netnstest.Rerun(t) {
+		return
+	}
+	f := newFixture(t)
+	f.exposedTCP.max = 4
+	l := f.start(api.Expose{}).instance("127.0.0.1:1")
+	var open []net.Conn
+	for _, ip := range []string{"127.0.0.2", "127.0.0.3", "127.0.0.4", "127.0.0.5"} {
+		open = append(open, dialFrom(t, ip), accept(t, l))
+		expectRefusal(t, ip)
+	}
+	expectRefusal(t, "127.0.0.6")
+	for _, conn := range open {
+		conn.Close()
+	}
+	f.stopAccepting()
+	check(t, f.Shutdown(t.Context()))
+	if f.exposedTCP.total != 0 || len(f.exposedTCP.byClient) != 0 {
+		t.Errorf("closed connections are still counted: %v", f.exposedTCP.byClient)
+	}
+}
+
+func TestConnectionsLastUntilShutdownGivesUp(t *testing.T) {
+	if netnstest.Rerun(t) {
+		return
+	}
+	f := newFixture(t).start(api.Expose{})
+	l := f.instance("127.0.0.1:1")
+	client, instance := dial(t, "tcp", exposed), accept(t, l)
+	f.stopAccepting()
+	ctx, giveUp := context.WithCancel(t.Context())
+	done := make(chan error)
+	go func() { done <- f.Shutdown(ctx) }()
+	transfer(t, client, instance)
+	giveUp()
+	expectReset(t, client)
+	if err := <-done; !errors.Is(err, context.Canceled) {
+		t.Errorf("Shutdown returned %v", err)
+	}
+}
+
+func TestIdleConnectionsAreSmall(t *testing.T) {
+	if netnstest.Rerun(t) {
+		return
+	}
+	const n = 500
+	f := newFixture(t)
+	f.exposedTCP.max = 8 * n
+	l := f.start(api.Expose{}).instance("127.0.0.1:1")
+	usage := func() (heap, stacks, files int) {
+		runtime.GC()
+		runtime.GC() // empties the buffer pool
+		var m runtime.MemStats
+		runtime.ReadMemStats(&m)
+		open, err := os.ReadDir("/proc/self/fd")
+		check(t, err)
+		return int(m.HeapAlloc) / n, int(m.StackInuse) / n, len(open) / n
+	}
+	heapBefore, stacksBefore, _ := usage()
+	for range n {
+		client, instance := dial(t, "tcp", exposed), accept(t, l)
+		transfer(t, client, instance)
+		transfer(t, instance, client)
+	}
+	heap, stacks, files := usage()
+	t.Logf("per connection, including the test's two sockets: %d B of heap, %d B of stack, %d files",
+		heap-heapBefore, stacks-stacksBefore, files)
+	// The size of the stacks depends on the race detector.
+	if heap-heapBefore > 6500 || files > 4 {
+		t.Error("want at most 6500 B of heap and 4 files")
+	}
+}

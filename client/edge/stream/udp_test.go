@@ -1,0 +1,98 @@
+package stream
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"cube/api"
+	"cube/internal/netnstest"
+)
+
+// echoUDP starts an instance that returns each datagram with a prefix.
+func echoUDP(t *testing.T, address, prefix string) net.PacketConn {
+	conn, err := net.ListenPacket("udp", address)
+	check(t, err)
+	t.Cleanup(func() { conn.Close() })
+	go func() {
+		for data := new(buffer); ; {
+			n, from, err := conn.ReadFrom(data[:])
+			if err != nil {
+				return
+			}
+			conn.WriteTo(append([]byte(prefix), data[:n]...), from)
+		}
+	}()
+	return conn
+}
+
+func TestUDPRepliesComeFromTheAddressThatWasUsed(t *testing.T) {
+	if netnstest.Rerun(t) {
+		return
+	}
+	echoUDP(t, "[::1]:1", "a")
+	newFixture(t).start(api.Expose{}).setEndpoints(endpoint("[::1]:1"))
+	for _, address := range []string{exposed, "127.0.0.9:1883", "[::1]:1883"} {
+		client := dial(t, "udp", address)
+		for _, datagram := range []string{"hello", "", strings.Repeat("x", 60000)} {
+			io.WriteString(client, datagram)
+			expect(t, client, "a"+datagram)
+		}
+	}
+}
+
+func TestUDPFrom(t *testing.T) {
+	if netnstest.Rerun(t) {
+		return
+	}
+	echoUDP(t, "127.0.0.1:1", "")
+	f := newFixture(t).start(api.Expose{From: []string{"127.0.0.0/8"}})
+	f.setEndpoints(endpoint("127.0.0.1:1"))
+	io.WriteString(dial(t, "udp", "[::1]:1883"), "denied")
+	allowed := dial(t, "udp", exposed)
+	transfer(t, allowed, allowed)
+	f.exposedUDP.mu.Lock()
+	defer f.exposedUDP.mu.Unlock()
+	if f.exposedUDP.total != 1 {
+		t.Errorf("flows: %v", f.exposedUDP.byClient)
+	}
+}
+
+func TestUDPFlowStaysWithItsInstanceUntilThatFails(t *testing.T) {
+	if netnstest.Rerun(t) {
+		return
+	}
+	const a, b, c = "127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"
+	echoUDP(t, a, "a")
+	echoUDP(t, b, "b")
+	third := echoUDP(t, c, "c")
+	f := newFixture(t).start(api.Expose{})
+	client := dial(t, "udp", exposed)
+	f.setEndpoints(fallback(a))
+	for range 3 {
+		client.Write(nil)
+		expect(t, client, "a")
+		f.setEndpoints(fallback(a), endpoint(b))
+	}
+	movesTo := func(want string) {
+		t.Helper()
+		netnstest.Eventually(t, "the flow leads to "+want, func() error {
+			client.SetReadDeadline(time.Now().Add(200 * time.Millisecond))
+			client.Write(nil)
+			got := make([]byte, 1)
+			if _, err := client.Read(got); string(got) != want {
+				return fmt.Errorf("got %q, %v", got, err)
+			}
+			return nil
+		})
+	}
+	f.setEndpoints(endpoint(b))
+	movesTo("b")
+	f.setEndpoints(unhealthy(b), endpoint(c), fallback(a))
+	movesTo("c")
+	third.Close()
+	movesTo("a")
+}

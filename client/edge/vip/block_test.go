@@ -1,0 +1,122 @@
+package vip
+
+import (
+	"net/netip"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+
+	"cube/internal/netnstest"
+)
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func newClient(t *testing.T, registry, serviceRange string) Config {
+	return Config{Dir: t.TempDir(), Range: netip.MustParsePrefix(serviceRange), Registry: registry}
+}
+
+func someRedirect() Redirect {
+	return Redirect{Bridge: "docker0", DNS: Ports{1, 2}, Proxy: Ports{3, 4}, Proxy6: Ports{5, 6}}
+}
+
+func install(t *testing.T, c Config, wantDNS string) *Block {
+	t.Helper()
+	b, err := Claim(c)
+	check(t, err)
+	if b.DNS().String() != wantDNS {
+		t.Fatalf("got the block of %s, want that of %s", b.DNS(), wantDNS)
+	}
+	check(t, b.AddRoutes())
+	check(t, b.AddIPv6Address())
+	check(t, b.Install(someRedirect()))
+	return b
+}
+
+func TestConcurrentClaimsGetDifferentBlocks(t *testing.T) {
+	if netnstest.Rerun(t) {
+		return
+	}
+	registry := t.TempDir()
+	var wg sync.WaitGroup
+	var taken sync.Map
+	for range 8 {
+		c := newClient(t, registry, "198.18.0.0/18")
+		wg.Go(func() {
+			if b, err := Claim(c); err != nil {
+				t.Error(err)
+			} else if _, twice := taken.LoadOrStore(b.Prefix(), true); twice {
+				t.Errorf("two clients got %s", b.Prefix())
+			}
+		})
+	}
+	wg.Wait()
+	_, err := Claim(newClient(t, registry, "198.18.0.0/18"))
+	if err == nil || !strings.Contains(err.Error(), "set service_range") {
+		t.Errorf("claim in a full range: %v", err)
+	}
+}
+
+func TestBlockIsKeptUntilItsOwnerIsGone(t *testing.T) {
+	if netnstest.Rerun(t) {
+		return
+	}
+	registry := t.TempDir()
+	a, b := newClient(t, registry, DefaultRange), newClient(t, registry, DefaultRange)
+	_, err := Claim(a) // The kernel knows nothing about a, as after a reboot.
+	check(t, err)
+	install(t, b, "198.18.8.1")
+	first := install(t, a, "198.18.0.1")
+
+	check(t, os.RemoveAll(a.Dir))
+	install(t, b, "198.18.8.1")
+	if first.Installed(someRedirect()) {
+		t.Error("the table of a deleted client is still there")
+	}
+
+	check(t, os.Rename(b.Dir, b.Dir+"-moved"))
+	b.Dir += "-moved"
+	install(t, b, "198.18.8.1")
+	c := newClient(t, registry, DefaultRange)
+	install(t, c, "198.18.0.1")
+
+	c.Range = netip.MustParsePrefix("100.100.0.0/16")
+	install(t, c, "100.100.0.1")
+
+	check(t, Release(b))
+	check(t, Release(c))
+	tables, err := installedBlocks()
+	check(t, err)
+	left := netnstest.Sh(t, "ls %s; (ip route show table all; ip address) | grep -E '198.18|100.100|fd63' || true",
+		registry)
+	if len(tables) > 0 || left != "" {
+		t.Errorf("left behind: %v %s", tables, left)
+	}
+}
+
+func TestClaimAvoidsTheMachinesNetworks(t *testing.T) {
+	if netnstest.Rerun(t) {
+		return
+	}
+	netnstest.Sh(t, "ip link add vpn type bridge; ip address add 198.18.0.1/16 dev vpn")
+	install(t, newClient(t, t.TempDir(), DefaultRange), "198.19.0.1")
+}
+
+func TestInstalledNoticesOutdatedPorts(t *testing.T) {
+	if netnstest.Rerun(t) {
+		return
+	}
+	b := install(t, newClient(t, t.TempDir(), DefaultRange), "198.18.0.1")
+	r := someRedirect()
+	if !b.Installed(r) {
+		t.Error("the rules are not recognized")
+	}
+	if r.Proxy.UDP++; b.Installed(r) {
+		t.Error("rules with another port are accepted")
+	}
+}
