@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -22,18 +21,10 @@ services:
     depends_on: [db]
 `
 
-// TestTasksReachEachOther follows the converter's advice, which is also that of networking.md, and runs the same file
-// with -dev and on a node with a normal address.
+// TestTasksReachEachOther runs a converted Compose file as it is, with -dev and on a node with a normal address.
 func TestTasksReachEachOther(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "shop.hcl")
 	run(t, "", "task", "convert", "-o", file, write(t, "compose.yml", shopCompose))
-	converted, err := os.ReadFile(file)
-	advice := regexp.MustCompile(`#.* use port (\d+) at (\S+)`).FindSubmatch(converted)
-	if err != nil || advice == nil {
-		t.Fatalf("no advice in the converted file: %v\n%s", err, converted)
-	}
-	address := fmt.Sprintf("%s:%s", advice[2], advice[1])
-	file = write(t, "shop.hcl", strings.ReplaceAll(string(converted), "db:15432", address))
 	check := func(f *fleet) {
 		f.does("task", "run", "-detach", file)
 		f.comesToSay(2*time.Minute, "shop/db[0]", "task", "logs", "shop/web")

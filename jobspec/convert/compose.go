@@ -24,6 +24,7 @@ type service struct {
 	name  string
 	path  string // path in the source (services.NAME), for findings
 	body  *tree
+	job   string
 	task  *node
 	ports []port
 	kind  api.JobType
@@ -61,7 +62,7 @@ func (c *compose) readTopLevel(root *tree) {
 		case e.key == "include":
 			c.drop(e.line, "include", "external files are not read", useConfig)
 		case e.key == "networks" || e.key == "secrets" || e.key == "configs":
-			why, advice := "Cube does not support networks", "connect tasks through published ports"
+			why, advice := "Cube does not support networks", "all tasks can reach each other by name"
 			if e.key != "networks" {
 				why, advice = "", unsupported()[e.key]
 			}
@@ -110,10 +111,12 @@ func (c *compose) readServices(root, services *tree) {
 		s.task = &node{key: "task", label: name, origin: e.line, isBlock: true, what: path}
 		c.services = append(c.services, s)
 		if s.kind == api.JobService {
+			s.job = jobName
 			job.children = append(job.children, s.task)
 			continue
 		}
-		own := c.draft.block("job", jobs.unique(dnsLabel(jobName+"-"+name, name)), e.line).named(path)
+		s.job = jobs.unique(dnsLabel(jobName+"-"+name, name))
+		own := c.draft.block("job", s.job, e.line).named(path)
 		own.attr("type", quote(string(s.kind)), e.line)
 		own.children = append(own.children, s.task)
 		if s.kind == api.JobSystem {

@@ -7,10 +7,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"cube/api"
 )
 
-// findHostNames warns about service names that are used as hostnames, because Cube doesn't resolve them. Without the
-// warning, the conversion would look clean but the application would fail to connect.
+// findHostNames looks for services that are used as hostnames. Unlike Compose, Cube only forwards declared ports and
+// has no aliases, so the conversion could look clean although the application fails to connect.
 func (s *service) findHostNames() {
 	check := func(key string, t *tree) {
 		text := t.text
@@ -39,37 +41,36 @@ func (s *service) findHostNames() {
 	}
 }
 
-// findHostName records a finding if the text uses one of the other service's names as a hostname. The two services may
-// be the same.
+// findHostName checks whether the text uses one of the other service's names as a hostname. If so, it declares the
+// port, and records a finding if the name still won't work. The two services may be the same.
 func (s *service) findHostName(line int, key, text string, other *service) {
-	for _, name := range other.hostNames() {
-		var advice string
-		switch {
-		case other != s && containsHost(key, text, name):
-			advice = other.offerAddress(cmp.Or(portAfter(text, name), other.defaultPort()), line)
-			// Suggest pinning both tasks to the same node, unless one of them runs on every node.
-			if !s.kind.EveryNode() && !other.kind.EveryNode() {
-				s.task.preamble, other.task.preamble = sameNodeConstraint, sameNodeConstraint
-			}
-		case other == s && containsHost("", text, name):
-			advice = "use localhost, or ${node.address} if other tasks need to connect"
-		default:
-			continue
-		}
-		s.annotate(s.converted(key), line, short(key), "Cube does not resolve the service name "+short(name), advice)
+	variable := key
+	if other == s {
+		variable = "" // A service's own name in HOSTNAME or NODE_NAME is just a label.
+	}
+	names := other.hostNames()
+	i := slices.IndexFunc(names, func(name string) bool { return containsHost(variable, text, name) })
+	if i < 0 {
 		return
 	}
+	report := func(why, advice string) { s.annotate(s.converted(key), line, short(key), why, advice) }
+	name, inCube := names[i], other.task.label
+	if other.job != s.job {
+		inCube = api.ServiceName(other.job, other.task.label) + "." + api.Zone
+	}
+	if other == s {
+		report("a task can't listen on its own name, and only reaches itself by name once it is healthy",
+			"use localhost or 0.0.0.0, or "+inCube+" if the address is for other tasks")
+		return
+	}
+	if name != inCube {
+		report("the name "+short(name)+" does not resolve in this task", "use "+inCube)
+	}
+	other.declarePort(cmp.Or(portAfter(text, name), other.defaultPort()), line)
+	if len(other.ports) == 0 {
+		report(other.task.label+" has no ports, so other tasks can't reach it", "add a port block to "+other.task.label)
+	}
 }
-
-// sameNodeConstraint is commented out because only the user knows the name of the node.
-const sameNodeConstraint = `# ${node.address} only reaches tasks on the same node. If you have several nodes,
-# uncomment this constraint in every task that has it, and enter the same node name.
-# constraint {
-#   attribute = "node.name"
-#   value     = "NODE"
-# }
-
-`
 
 // converted returns the task file node generated from a key such as environment.DB_HOST, or the closest enclosing node.
 func (s *service) converted(key string) *node {
@@ -84,48 +85,29 @@ func (s *service) converted(key string) *node {
 	return n
 }
 
-// offerAddress returns advice on how other tasks can connect to the given container port, which is 0 if unknown. If
-// possible, it first publishes that port on a static host port.
-func (s *service) offerAddress(to, line int) string {
-	where := " if both tasks run on the same node; otherwise, use the address of the node that runs " + s.task.label
-	i := slices.IndexFunc(s.ports, func(p port) bool { return p.to == to && p.static != "" })
-	if i < 0 {
-		if to == 0 || s.task.find("count") != nil {
-			// Don't add a static port to a replicated task, because each instance would then need its own node.
-			return "give " + s.task.label + " a static port and use ${node.address}" + where
-		}
-		i = s.portIndex(to, line)
-		p := &s.ports[i]
-		p.static = s.freeStaticPort(to)
-		p.note = "port " + p.static + " is published on the node so that other tasks can connect to it"
-		s.compose.warn(s.task.origin, s.path, p.note, "use a firewall to restrict access")
+// declarePort adds the given container port unless it exists or is 0, which means unknown.
+func (s *service) declarePort(to, line int) {
+	if to == 0 || slices.ContainsFunc(s.ports, func(p port) bool { return p.to == to }) {
+		return
 	}
-	return "use port " + s.ports[i].static + " at ${node.address}" + where
+	s.portIndex(to, line)
+	s.compose.warn(s.task.origin, s.path,
+		"port "+strconv.Itoa(to)+" is published on a dynamic port of the node so that other tasks can connect to it",
+		"use a firewall to restrict access")
 }
 
-// freeStaticPort returns the preferred port if it is free and outside the dynamic port range. Otherwise, it picks a
-// different port.
-func (c *compose) freeStaticPort(preferred int) string {
-	taken := map[string]bool{}
-	for _, s := range c.services {
-		for _, p := range s.ports {
-			taken[p.static] = true
-			taken[p.byDefault] = true
-		}
-	}
-	n := preferred
-	for next := 10000 + preferred%10000; isDynamic(n) || taken[strconv.Itoa(n)]; next++ {
-		n = next
-	}
-	return strconv.Itoa(n)
-}
-
-// portAfter returns the port number that follows the given hostname in text, or 0 if there is none.
+// portAfter returns the port number that follows the given hostname in text or that its URL implies, or else 0.
 func portAfter(text, name string) int {
 	for _, m := range regexp.MustCompile(`([\w.-]+):(\d+)`).FindAllStringSubmatch(text, -1) {
 		if port, err := strconv.ParseUint(m[2], 10, 16); m[1] == name && err == nil {
 			return int(port)
 		}
+	}
+	switch {
+	case strings.Contains(text+"/", "http://"+name+"/"):
+		return 80
+	case strings.Contains(text+"/", "https://"+name+"/"):
+		return 443
 	}
 	return 0
 }

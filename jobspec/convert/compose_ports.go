@@ -20,8 +20,6 @@ type port struct {
 	line   int
 	what   string // path in the source
 	note   string
-
-	byDefault string // byDefault is set if the host port comes from a variable. It holds that variable's default value.
 }
 
 // readPorts parses ports in either the long form or the short form, [address:][published:]target[/protocol]. Port
@@ -108,7 +106,6 @@ func (s *service) addPorts(p port, target *tree, published, host string) {
 		// The published port may be a variable, unless the target is a range.
 		if n, ok := s.number(&tree{kind: target.kind, tag: "!!str", text: published, line: target.line}, what); ok {
 			p.static, p.to = n, first
-			p.byDefault, _ = s.resolved(published, 0)
 			s.ports = append(s.ports, p)
 			return
 		}
@@ -144,7 +141,7 @@ func portRange(s string) (first, last int, ok bool) {
 	return first, last, err == nil && first > 0 && last-first < api.MaxNameLength
 }
 
-// readExpose converts exposed ports to published ports, because tasks can only reach each other through host ports.
+// readExpose converts exposed ports to published ports, because tasks can only reach each other on declared ports.
 func (s *service) readExpose(e entry) {
 	for i, item := range e.value.items {
 		text, ok := s.constant(item, fmt.Sprintf("%s.expose[%d]", s.path, i))

@@ -13,7 +13,6 @@ type node struct {
 	value     string // attribute expression
 	children  []*node
 	notes     []string // comments to print above the node
-	preamble  string   // comment lines to print verbatim at the start of the block
 	origin    int      // line in the source
 	what      string   // path in the source
 	from, to  int      // line range in the most recent output
@@ -195,7 +194,7 @@ func (n *node) write(w *writer) {
 		w.put(" {}\n")
 		return
 	}
-	w.put(" {\n" + n.preamble)
+	w.put(" {\n")
 	for i, c := range n.ordered() {
 		if c.isBlock && i > 0 {
 			w.put("\n")

@@ -19,13 +19,6 @@ variable "WORKER_COUNT" {
 
 job "django-shop" {
   task "web" {
-    # ${node.address} only reaches tasks on the same node. If you have several nodes,
-    # uncomment this constraint in every task that has it, and enter the same node name.
-    # constraint {
-    #   attribute = "node.name"
-    #   value     = "NODE"
-    # }
-
     image   = "registry.example.org/shop/web:${var.TAG}"
     count   = 2
     command = "gunicorn"
@@ -39,11 +32,7 @@ job "django-shop" {
 
     # external files are not read; copy the variables from .env to env, and use sensitive variables for secrets
     env {
-      # Cube does not resolve the service name db; use port 5432 at ${node.address} if both tasks run on the same
-      # node; otherwise, use the address of the node that runs db
-      DATABASE_URL = "postgres://shop:${var.POSTGRES_PASSWORD}@db:5432/shop"
-      # Cube does not resolve the service name cache; use port 6379 at ${node.address} if both tasks run on the same
-      # node; otherwise, use the address of the node that runs cache
+      DATABASE_URL           = "postgres://shop:${var.POSTGRES_PASSWORD}@db:5432/shop"
       REDIS_URL              = "redis://cache:6379/0"
       DJANGO_SETTINGS_MODULE = "shop.settings"
     }
@@ -67,13 +56,6 @@ job "django-shop" {
   }
 
   task "worker" {
-    # ${node.address} only reaches tasks on the same node. If you have several nodes,
-    # uncomment this constraint in every task that has it, and enter the same node name.
-    # constraint {
-    #   attribute = "node.name"
-    #   value     = "NODE"
-    # }
-
     image        = "registry.example.org/shop/web:${var.TAG}"
     count        = var.WORKER_COUNT
     command      = "celery"
@@ -83,12 +65,8 @@ job "django-shop" {
 
     # external files are not read; copy the variables from .env to env, and use sensitive variables for secrets
     env {
-      C_FORCE_ROOT = "true"
-      # Cube does not resolve the service name db; use port 5432 at ${node.address} if both tasks run on the same
-      # node; otherwise, use the address of the node that runs db
-      DATABASE_URL = "postgres://shop:${var.POSTGRES_PASSWORD}@db:5432/shop"
-      # Cube does not resolve the service name cache; use port 6379 at ${node.address} if both tasks run on the same
-      # node; otherwise, use the address of the node that runs cache
+      C_FORCE_ROOT           = "true"
+      DATABASE_URL           = "postgres://shop:${var.POSTGRES_PASSWORD}@db:5432/shop"
       REDIS_URL              = "redis://cache:6379/0"
       DJANGO_SETTINGS_MODULE = "shop.settings"
     }
@@ -100,19 +78,10 @@ job "django-shop" {
   }
 
   task "db" {
-    # ${node.address} only reaches tasks on the same node. If you have several nodes,
-    # uncomment this constraint in every task that has it, and enter the same node name.
-    # constraint {
-    #   attribute = "node.name"
-    #   value     = "NODE"
-    # }
-
     image = "postgres:17"
 
-    # port 5432 is published on the node so that other tasks can connect to it
     port "postgres" {
-      static = 5432
-      to     = 5432
+      to = 5432
     }
 
     env {
@@ -138,21 +107,12 @@ job "django-shop" {
   }
 
   task "cache" {
-    # ${node.address} only reaches tasks on the same node. If you have several nodes,
-    # uncomment this constraint in every task that has it, and enter the same node name.
-    # constraint {
-    #   attribute = "node.name"
-    #   value     = "NODE"
-    # }
-
     image   = "redis:8"
     command = "redis-server"
     args    = ["--save", "", "--appendonly", "no"]
 
-    # port 6379 is published on the node so that other tasks can connect to it
     port "redis" {
-      static = 6379
-      to     = 6379
+      to = 6379
     }
 
     # memory: the default limit is 128 MiB
@@ -165,24 +125,15 @@ job "django-shop-migrate" {
   type = "batch"
 
   task "migrate" {
-    # ${node.address} only reaches tasks on the same node. If you have several nodes,
-    # uncomment this constraint in every task that has it, and enter the same node name.
-    # constraint {
-    #   attribute = "node.name"
-    #   value     = "NODE"
-    # }
-
     image   = "registry.example.org/shop/web:${var.TAG}"
     command = "python"
     args    = ["manage.py", "migrate", "--noinput"]
 
     # external files are not read; copy the variables from .env to env, and use sensitive variables for secrets
     env {
-      # Cube does not resolve the service name db; use port 5432 at ${node.address} if both tasks run on the same
-      # node; otherwise, use the address of the node that runs db
+      # the name db does not resolve in this task; use db.django-shop.cube.internal
       DATABASE_URL = "postgres://shop:${var.POSTGRES_PASSWORD}@db:5432/shop"
-      # Cube does not resolve the service name cache; use port 6379 at ${node.address} if both tasks run on the same
-      # node; otherwise, use the address of the node that runs cache
+      # the name cache does not resolve in this task; use cache.django-shop.cube.internal
       REDIS_URL              = "redis://cache:6379/0"
       DJANGO_SETTINGS_MODULE = "shop.settings"
     }

@@ -7,13 +7,6 @@ variable "UI_PORT" {
 
 job "shop" {
   task "llm" {
-    # ${node.address} only reaches tasks on the same node. If you have several nodes,
-    # uncomment this constraint in every task that has it, and enter the same node name.
-    # constraint {
-    #   attribute = "node.name"
-    #   value     = "NODE"
-    # }
-
     image = "ollama/ollama:0.11.0"
 
     port "port-11434" {
@@ -36,13 +29,6 @@ job "shop" {
   }
 
   task "webui" {
-    # ${node.address} only reaches tasks on the same node. If you have several nodes,
-    # uncomment this constraint in every task that has it, and enter the same node name.
-    # constraint {
-    #   attribute = "node.name"
-    #   value     = "NODE"
-    # }
-
     image = "open-webui:0.6"
     # services with profiles are not started by default; set count, or use 'cube task scale'
     count = 0
@@ -53,8 +39,6 @@ job "shop" {
     }
 
     env {
-      # Cube does not resolve the service name llm; use port 11434 at ${node.address} if both tasks run on the same
-      # node; otherwise, use the address of the node that runs llm
       OLLAMA_BASE_URL = "http://llm:11434"
     }
 

@@ -2,13 +2,6 @@
 
 job "shop" {
   task "rabbitmq" {
-    # ${node.address} only reaches tasks on the same node. If you have several nodes,
-    # uncomment this constraint in every task that has it, and enter the same node name.
-    # constraint {
-    #   attribute = "node.name"
-    #   value     = "NODE"
-    # }
-
     image = "rabbitmq:4-management"
 
     port "amqp" {
@@ -40,21 +33,10 @@ job "shop" {
   # ./data at /data is not mounted; add the files to the image, or add the directory to the node's configuration
   # and use a volume block
   task "consumer" {
-    # ${node.address} only reaches tasks on the same node. If you have several nodes,
-    # uncomment this constraint in every task that has it, and enter the same node name.
-    # constraint {
-    #   attribute = "node.name"
-    #   value     = "NODE"
-    # }
-
     image = "shop/consumer:9"
 
     env {
-      # Cube does not resolve the service name rabbitmq; use port 5672 at ${node.address} if both tasks run on the
-      # same node; otherwise, use the address of the node that runs rabbitmq
-      BROKER_HOST = "rabbitmq"
-      # Cube does not resolve the service name rabbitmq; use port 5672 at ${node.address} if both tasks run on the
-      # same node; otherwise, use the address of the node that runs rabbitmq
+      BROKER_HOST   = "rabbitmq"
       BROKER_URL    = "amqp://guest:guest@rabbitmq:5672/"
       CONSUMER_NAME = "consumer:1"
     }

@@ -10,19 +10,10 @@ variable "WP_TAG" {
 
 job "shop" {
   task "db" {
-    # ${node.address} only reaches tasks on the same node. If you have several nodes,
-    # uncomment this constraint in every task that has it, and enter the same node name.
-    # constraint {
-    #   attribute = "node.name"
-    #   value     = "NODE"
-    # }
-
     image = "mysql:8.4"
 
-    # port 3306 is published on the node so that other tasks can connect to it
     port "mysql" {
-      static = 3306
-      to     = 3306
+      to = 3306
     }
 
     env {
@@ -41,13 +32,6 @@ job "shop" {
   }
 
   task "wordpress" {
-    # ${node.address} only reaches tasks on the same node. If you have several nodes,
-    # uncomment this constraint in every task that has it, and enter the same node name.
-    # constraint {
-    #   attribute = "node.name"
-    #   value     = "NODE"
-    # }
-
     image = "wordpress:${var.WP_TAG}-apache"
 
     port "http" {
@@ -56,8 +40,6 @@ job "shop" {
     }
 
     env {
-      # Cube does not resolve the service name db; use port 3306 at ${node.address} if both tasks run on the same
-      # node; otherwise, use the address of the node that runs db
       WORDPRESS_DB_HOST     = "db:3306"
       WORDPRESS_DB_USER     = "wordpress"
       WORDPRESS_DB_PASSWORD = var.DB_PASSWORD
