@@ -124,7 +124,8 @@ func answerSRV(service *api.Service, label, protocol string, reply *dns.Msg) int
 	i := slices.IndexFunc(service.Ports, func(p api.ServicePort) bool {
 		return strings.EqualFold(p.Label, label) && (p.UDP && protocol == "_udp" || !p.UDP && protocol == "_tcp")
 	})
-	if i < 0 || service.Ports[i].At == 0 {
+	// A label with a slash stands for a port that only older versions of the job have.
+	if i < 0 || service.Ports[i].At == 0 || strings.Contains(label, "/") {
 		return dns.RcodeNameError
 	}
 	q := reply.Question[0]
