@@ -146,7 +146,7 @@ func (a *Agent) open() error {
 	}
 	a.server, err = server.New(server.Config{
 		Credentials: a.serverCredentials, Name: a.cfg.Name, Version: version.Number, DataDir: serverDir,
-		Listener: a.rpc, Dial: a.cfg.Network.Dial, Advertise: self.RPCAddr,
+		Listener: a.rpc, Dial: a.cfg.Network.Dial, Advertise: self.RPCAddr, ACME: a.cfg.Server.ACME,
 		Joining: len(a.cfg.Join) > 0, BootstrapExpect: a.cfg.Server.BootstrapExpect, Dev: a.cfg.Dev,
 		Membership: a.pool, Wire: server.Wire{NewWorker: rest.NewWorker, NewPeer: rest.NewPeer,
 			NewCluster:  func(rt http.RoundTripper) api.Cluster { return rest.NewTransportClient(rt) },

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cube/agent/server"
+	"cube/agent/server/certificates"
 	"cube/api"
 	"cube/client/device"
 	"cube/client/edge"
@@ -68,6 +69,8 @@ type ServerConfig struct {
 	RaftMultiplier  int                  // multiplier for Raft's timeouts; 1 is suitable for a LAN
 	GracePeriods    server.GracePeriods  // how long a disconnected node has before it is marked as down
 	AfterApply      server.AfterApply    // test hook, called with the state after every log entry
+
+	ACME certificates.Authority
 }
 
 // ClientConfig holds the client-specific configuration.

@@ -70,18 +70,11 @@ func (c *Config) merge(path string, f *configFile) error {
 			"server.disconnect_after"); err != nil {
 			return err
 		}
-		if r := s.Rebalance; r != nil {
-			b := api.DefaultRebalanceBudget()
-			b.Per = api.DefaultRebalancePer
-			if c.Server.Rebalance != nil {
-				b = *c.Server.Rebalance
-			}
-			set(&b.MaxMoves, r.MaxMoves)
-			set(&b.MinGain, r.MinGain)
-			if err := setDuration(&b.Per, r.Per, path, "server.rebalance.per"); err != nil {
-				return err
-			}
-			c.Server.Rebalance = &b
+		if err := s.Rebalance.apply(&c.Server, path); err != nil {
+			return err
+		}
+		if err := s.ACME.apply(&c.Server.ACME); err != nil {
+			return fmt.Errorf("%s: server.acme: %w", path, err)
 		}
 	}
 	if s := f.Client; s != nil {
@@ -179,5 +172,23 @@ func (f *imageGCFile) apply(c *ClientConfig, path string) error {
 	if f.Interval != nil && c.ImageGCInterval < time.Second {
 		return fmt.Errorf("%s: client.image_gc.interval must be at least 1s, got %q", path, *f.Interval)
 	}
+	return nil
+}
+
+func (r *rebalanceFile) apply(c *ServerConfig, path string) error {
+	if r == nil {
+		return nil
+	}
+	b := api.DefaultRebalanceBudget()
+	b.Per = api.DefaultRebalancePer
+	if c.Rebalance != nil {
+		b = *c.Rebalance
+	}
+	set(&b.MaxMoves, r.MaxMoves)
+	set(&b.MinGain, r.MinGain)
+	if err := setDuration(&b.Per, r.Per, path, "server.rebalance.per"); err != nil {
+		return err
+	}
+	c.Rebalance = &b
 	return nil
 }

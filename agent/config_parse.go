@@ -45,6 +45,7 @@ type serverFile struct {
 	DisconnectAfter *string  `hcl:"disconnect_after"`
 
 	Rebalance *rebalanceFile `hcl:"rebalance,block"`
+	ACME      *acmeFile      `hcl:"acme,block"`
 }
 
 // rebalanceFile is the HCL form of api.RebalanceBudget.

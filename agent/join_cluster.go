@@ -142,7 +142,7 @@ func (a *Agent) joiner(c *identity.Credentials) *join.Joiner {
 	}
 	return &join.Joiner{
 		Credentials: c, Name: a.cfg.Name, Dial: a.cfg.Network.Dial, Invitation: a.cfg.Invitation,
-		LocalInvitation: a.localInvitation,
+		LocalInvitation: a.localInvitation, Edge: a.cfg.Edge.Enabled && c.Self().Role == api.RoleClient,
 		ShowCode: func(code string) {
 			a.showedCode.Store(true)
 			a.cfg.Announce(fmt.Sprintf("Waiting to be accepted. On a server, run: %s %s", command, code))
@@ -164,8 +164,9 @@ func (a *Agent) localInvitation(ctx context.Context, addr string, role api.Role)
 	defer cancel()
 	server := rest.NewTransportClient(&http.Transport{DisableKeepAlives: true,
 		DialContext: func(context.Context, string, string) (net.Conn, error) { return conn, nil }})
-	created, err := server.InviteMachines(ctx, api.NodeInvitationRequest{Role: role, For: 5 * time.Minute},
-		api.WriteMeta{})
+	// A server's machine holds all keys anyway, so its clients may be edges.
+	request := api.NodeInvitationRequest{Role: role, For: 5 * time.Minute, Edge: role == api.RoleClient}
+	created, err := server.InviteMachines(ctx, request, api.WriteMeta{})
 	if api.CodeOf(err) == api.CodeForbidden {
 		return nil, nil
 	}

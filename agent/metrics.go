@@ -103,6 +103,13 @@ func (a *Agent) serverMetrics(p *prometheus) {
 	p.counter("cube_report_entries_total", "Number of log entries that contain node reports.", float64(m.ReportEntries))
 	p.counter("cube_snapshots_total", "Number of snapshots taken.", float64(m.Snapshots))
 	p.counter("cube_snapshot_seconds_total", "Total time spent taking snapshots.", m.SnapshotTime.Seconds())
+	c := a.server.CertificateMetrics()
+	p.gauge("cube_certificates_pending", "Number of hosts that are waiting for a new or renewed certificate.", "",
+		float64(c.Pending))
+	if !c.FirstExpiry.IsZero() {
+		p.gauge("cube_certificate_expiry_timestamp_seconds", "Earliest expiry time of any route's certificate.", "",
+			float64(c.FirstExpiry.Unix()))
+	}
 }
 
 // prometheus writes metrics to w. It ignores write errors, which mean that the reader has disconnected.

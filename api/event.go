@@ -58,6 +58,7 @@ const (
 	EventChanged
 	EventLaunched
 	EventSkipped
+	EventCertificate
 	eventTypeCount
 )
 
@@ -103,6 +104,8 @@ var eventTypes = [eventTypeCount]eventType{
 	// Launches aren't stored in the parent's timeline. They are derived from the child jobs instead.
 	EventLaunched: {"launched", TopicJob, false},
 	EventSkipped:  {"skipped", TopicJob, false}, // a scheduled launch was skipped
+
+	EventCertificate: {"certificate", TopicJob, true}, // a route's certificate was issued or needs attention
 }
 
 // EventTypes returns all event types.

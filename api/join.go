@@ -14,6 +14,7 @@ type JoinRequest struct {
 	Name       string
 	Invitation string `json:",omitempty"`
 	Ticket     []byte `json:",omitempty"` // lets the leader match this request to a code that a user enters
+	Edge       bool   `json:",omitempty"` // asks that user for MemberKey.Edge
 }
 
 // Check validates the request, which can come from anyone.
@@ -71,6 +72,7 @@ type WaitingMachine struct {
 	Role    Role
 	Address string
 	Since   time.Time
+	Edge    bool `json:",omitempty"` // accepting the machine gives it the private keys for HTTPS
 }
 
 // AcceptRequest is the body of POST /v1/trust/accept.

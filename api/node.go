@@ -219,6 +219,7 @@ type NodeView struct {
 	Load        *NodeLoad              `json:",omitempty"`
 	LastContact time.Time              // zero if the node has not contacted the current leader
 	Connected   bool                   // whether the node has a session with a server
+	EdgeAllowed bool                   `json:",omitempty"` // see MemberKey.Edge
 }
 
 // NodeRemoval contains the options for removing a node.

@@ -12,6 +12,7 @@ type NodeInvitation struct {
 	Remaining int // number of machines that can still join
 	Expires   time.Time
 	CreatedBy string
+	Edge      bool `json:",omitempty"` // see MemberKey.Edge
 }
 
 // NewNodeInvitation is the response to a NodeInvitationRequest. The secret can't be retrieved later.
@@ -26,6 +27,7 @@ type NodeInvitationRequest struct {
 	Role  Role          // defaults to RoleClient
 	Count int           // defaults to 1
 	For   time.Duration // defaults to one hour
+	Edge  bool          `json:",omitempty"` // see MemberKey.Edge
 }
 
 // Complete fills in the defaults and validates the request.

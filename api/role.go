@@ -14,8 +14,8 @@ const (
 	CapLogs        Capability = "logs"         // read the output of instances
 	CapRun         Capability = "run"          // submit, change and stop jobs
 	CapExec        Capability = "exec"         // run commands in instances
-	CapSecretUse   Capability = "secret-use"   // list secrets and refer to them in jobs
-	CapSecretWrite Capability = "secret-write" // set, revert and delete secrets
+	CapSecretUse   Capability = "secret-use"   // list secrets and certificates, and refer to them in jobs
+	CapSecretWrite Capability = "secret-write" // set, revert and delete secrets and certificates
 	CapSecretRead  Capability = "secret-read"  // read the values of secrets
 	CapHost        Capability = "host"         // use raw_exec, host volumes, expose and wildcard routes
 )

@@ -24,6 +24,8 @@ type RouteView struct {
 	Counts  EndpointCounts
 	Edges   []EdgeView `json:",omitempty"` // sorted by name
 	Problem string     `json:",omitempty"` // what the route is waiting for
+
+	Certificate *CertificateStatus `json:",omitempty"` // nil for exposed ports, and if TLS is off
 }
 
 // EdgeView is the status of an edge node.
@@ -32,6 +34,7 @@ type EdgeView struct {
 	Address string
 	EdgeInfo
 	Status string
+	Denied bool `json:",omitempty"` // the node may not receive certificates; see MemberKey.Edge
 }
 
 // Values for EdgeView.Status.

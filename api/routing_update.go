@@ -56,6 +56,7 @@ type CertificateSet struct {
 	Version      uint64
 	Certificates []ServedCertificate `json:",omitempty"`
 	Challenges   []Challenge         `json:",omitempty"`
+	Denied       bool                `json:",omitempty"` // the node may not receive certificates; see MemberKey.Edge
 }
 
 // ServedCertificate is a certificate and the hosts to serve it for.

@@ -41,6 +41,8 @@ type MemberKey struct {
 	ClusterKey []byte `json:",omitempty"` // the cluster key, encrypted for PublicKey; servers only
 	AcceptedBy string
 	AcceptedAt time.Time
+	// Edge allows a client to receive the private keys for HTTPS. Unlike Node.Edge, the node can't set it itself.
+	Edge bool `json:",omitempty"`
 	// Leaving marks a server that is to be removed from Raft and then revoked. Until then, its vote may be needed.
 	Leaving bool `json:",omitempty"`
 	Revoked bool `json:",omitempty"`

@@ -21,6 +21,7 @@ type Cluster interface {
 	Drains
 	Volumes
 	Secrets
+	Certificates
 	Rebalances
 	Allocations
 	Evaluations

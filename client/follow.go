@@ -68,6 +68,11 @@ func (s *session) followOnce(ctx context.Context) error {
 		s.cluster.Index = max(s.cluster.Index, u.Index)
 	}
 	s.mu.Unlock()
+	if c := u.Certificates; c != nil && c.Denied != s.keysDenied {
+		if s.keysDenied = c.Denied; c.Denied {
+			s.log.Warn("this edge may not serve HTTPS. To allow it, run: cube node edge -allow " + s.c.cfg.Name)
+		}
+	}
 	err = s.c.cfg.Edge.Apply(ctx, u)
 	s.followed = err == nil
 	return err

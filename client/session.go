@@ -19,6 +19,7 @@ type session struct {
 	stayUntil   time.Time
 	established atomic.Bool // the node has registered in this session
 	followed    bool        // the routing table has an update from this session; only accessed by follow
+	keysDenied  bool        // the latest value of api.CertificateSet.Denied; only used by follow
 }
 
 var errSessionEnded = errors.New("the session ended")

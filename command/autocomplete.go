@@ -169,6 +169,13 @@ func predictVolumes(m *Meta) complete.Predictor {
 	}, func(v *api.VolumeView) string { return v.Name })
 }
 
+func predictCertificates(m *Meta) complete.Predictor {
+	return predictNames(m, func(ctx context.Context, c api.Cluster, q api.Query) ([]*api.Certificate, error) {
+		rows, _, err := c.ListCertificates(ctx, q)
+		return rows, err
+	}, func(c *api.Certificate) string { return c.Name })
+}
+
 func predictSecrets(m *Meta) complete.Predictor {
 	return predictNames(m, func(ctx context.Context, c api.Cluster, q api.Query) ([]*api.Secret, error) {
 		rows, _, err := c.ListSecrets(ctx, q)

@@ -68,6 +68,7 @@ func (m *Meta) leafCommands() []*command {
 		newNodeAccept(m), newInvite(m, api.RoleClient), newServerAccept(m), newInvite(m, api.RoleServer),
 		newNamespaceList(m), newNamespaceStatus(m), newNamespaceSet(m),
 		newSecretSet(m), newSecretGet(m), newSecretList(m), newSecretHistory(m), newSecretRevert(m), newSecretDelete(m),
+		newCertificateSet(m), newCertificateList(m), newCertificateDelete(m), newCertificateRenew(m), newNodeEdge(m),
 		newServerMembers(m), newServerLeave(m),
 		newTrustStatus(m), newTrustRoot(m), newTrustRotate(m), newRevokeInvite(m), newRecoveryKey(m),
 		newEvalStatus(m), newEvents(m), newDeploymentList(m), newDeploymentStatus(m),
@@ -156,6 +157,11 @@ its own namespace.`,
 			example: `
 $ cube secret set db-password
 $ cube secret list`},
+		{meta: m, name: "certificate", synopsis: "Manage certificates for HTTPS",
+			description: `
+Cube gets and renews certificates for your routes automatically. You only need a custom certificate for a wildcard, a
+private domain, or an authority that doesn't support ACME.`,
+			example: "$ cube certificate set shop -cert fullchain.pem -key privkey.pem"},
 		{meta: m, name: "token", synopsis: "Create, list and revoke API tokens",
 			description: "A token lets a CI job, a monitoring system or a person use the cluster from another machine.",
 			example:     "$ cube token create deploy -role ci"},

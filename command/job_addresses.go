@@ -27,10 +27,11 @@ func addAddresses(b *block, status *api.JobStatus) {
 		}
 	}
 	for _, v := range status.Routes {
-		if text := cmp.Or(v.URL, v.Name); v.Problem == "" {
+		note := cmp.Or(v.Problem, httpsNote(v.Certificate))
+		if text := cmp.Or(v.URL, v.Name); note == "" {
 			b.add("URL", "%s", text)
 		} else {
-			b.add("URL", "%s (%s)", text, v.Problem)
+			b.add("URL", "%s (%s)", text, note)
 		}
 	}
 }

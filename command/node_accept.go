@@ -13,6 +13,8 @@ func newNodeAccept(m *Meta) *command {
 A new client shows a code when it starts with -join. Enter that code to add the machine to the cluster. The code only
 works for that machine, and it also proves to the machine that it has reached the right cluster.
 
+If the agent was started with -edge, accepting it also gives it the private keys for HTTPS.
+
 To add machines without entering a code for each one, use 'cube node invite'.`)
 }
 
@@ -30,6 +32,13 @@ func groupOf(role api.Role) string {
 	return "node"
 }
 
+func roleText(role api.Role, edge bool) string {
+	if edge && role == api.RoleClient {
+		return "edge client"
+	}
+	return string(role)
+}
+
 func newAccept(m *Meta, role api.Role, synopsis, description string) *command {
 	var read readFlags
 	name := groupOf(role) + " accept"
@@ -45,6 +54,10 @@ func newAccept(m *Meta, role api.Role, synopsis, description string) *command {
 			},
 			func(s *session, _ format, m *api.WaitingMachine) {
 				fmt.Fprintf(s.Stdout, "Accepted %s %s (%s)\n", m.Role, printable(m.Name), m.Address)
+				if m.Edge {
+					fmt.Fprintf(s.Stdout, "It is an edge, so it receives the private keys for HTTPS. "+
+						"To undo that: cube node edge -deny %.8s\n", m.ID)
+				}
 			}),
 	}
 }
@@ -65,7 +78,7 @@ func waitingText(ctx context.Context, cluster api.Cluster, q api.Query) string {
 			fmt.Fprintf(&b, "    and %d more\n", len(waiting)-i)
 			break
 		}
-		fmt.Fprintf(&b, "    %s (%s, from %s)\n", printable(m.Name), m.Role, m.Address)
+		fmt.Fprintf(&b, "    %s (%s, from %s)\n", printable(m.Name), roleText(m.Role, m.Edge), m.Address)
 	}
 	fmt.Fprintf(&b, "To add a machine, run 'cube %s accept' with the code that its agent shows.\n",
 		groupOf(waiting[0].Role))

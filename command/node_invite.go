@@ -27,6 +27,9 @@ $ cube %[1]s
 $ cube %[1]s -count 2 -for 24h -t '{{.Invitation}}' > invitation`, name),
 		flags: func(f *flag.FlagSet) {
 			read.declareData(f)
+			if role == api.RoleClient {
+				f.BoolVar(&request.Edge, "edge", false, "Invite edge nodes, which receive the private keys for HTTPS.")
+			}
 			f.IntVar(&request.Count, "count", 1, "`Number` of machines that can use the invitation. Default: 1.")
 			f.DurationVar(&request.For, "for", time.Hour,
 				"How long the invitation is valid, as a `duration` of up to 720h. Default: 1h.")
@@ -42,13 +45,17 @@ $ cube %[1]s -count 2 -for 24h -t '{{.Invitation}}' > invitation`, name),
 			},
 			func(s *session, f format, i *api.NewNodeInvitation) {
 				line := fmt.Sprintf("cube agent -%s -join %s", i.Role, strings.TrimSuffix(i.Join, ":5557"))
+				if i.Edge {
+					line += " -edge"
+				}
 				if i.Remaining > 1 {
 					line = "CUBE_INVITE=" + i.Invitation + " " + line
 				} else {
 					line += " -invite " + i.Invitation
 				}
 				fmt.Fprintf(s.Stdout, "Created invitation %s for %s, valid for %s. To join, run:\n\n    %s\n",
-					f.id(i.ID), countOf(i.Remaining, string(i.Role)), duration(request.For), printable(line))
+					f.id(i.ID), countOf(i.Remaining, roleText(i.Role, i.Edge)), duration(request.For),
+					printable(line))
 			}),
 	}
 }

@@ -121,6 +121,9 @@ func printNode(s *session, f format, n *api.NodeView) {
 	b.add("Address", "%s", address)
 	if e := n.Edge; e != nil {
 		b.add("Edge", "HTTP port %d, HTTPS port %d", e.HTTPPort, e.HTTPSPort)
+		if !n.EdgeAllowed {
+			b.add("HTTPS", "not allowed. If you trust the node, run 'cube node edge -allow %.8s'", n.ID)
+		}
 	}
 	b.add("Version", "%s", n.Version)
 	b.add("Status", "%s", n.Status)

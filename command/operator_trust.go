@@ -48,7 +48,8 @@ func printTrustStatus(s *session, f format, t *api.TrustStatus) {
 		s.section("Invitations")
 		rows := newTable("ID", "Role", "Uses Left", "Expires", "By")
 		for _, i := range t.Invitations {
-			rows.add(f.id(i.ID), string(i.Role), strconv.Itoa(i.Remaining), "in "+duration(i.Expires.Sub(f.now)),
+			rows.add(f.id(i.ID), roleText(i.Role, i.Edge), strconv.Itoa(i.Remaining),
+				"in "+duration(i.Expires.Sub(f.now)),
 				i.CreatedBy)
 		}
 		s.printTable(f, rows)

@@ -19,8 +19,8 @@ func newRoute(m *Meta) *command {
 		meta: m, name: "route", args: "[host]", max: 1, namespaced: true, predict: predictRoutes,
 		synopsis: "Show where hosts and exposed ports lead",
 		description: `
-Lists the routes and exposed ports, with the task that each one leads to, its healthy instances, and how many edge nodes
-serve it. Anything that a route is waiting for is listed below the table.
+Lists the routes and exposed ports, with the task that each one leads to, its healthy instances, how many edge nodes
+serve it, and how long its certificate is valid. Anything that a route is waiting for is listed below the table.
 
 With a host, a URL or a port number, shows the matching routes in detail, and the addresses of the edge nodes.`,
 		example: `
@@ -67,13 +67,16 @@ func printRoutes(s *session, f format, routes []*api.RouteView) {
 		s.print("No routes. To add one, put this in a task: route \"web.example.com\" {}\n")
 		return
 	}
-	t := newTable("Route", "Target", "Healthy", "Edges", "URL")
+	t := newTable("Route", "Target", "Healthy", "Edges", "Certificate", "URL")
 	t.optional = []string{"URL"}
 	problems := problemList{}
 	for _, v := range routes {
 		t.add(v.Name, routeTarget(v), routeHealth(v), fmt.Sprintf("%d/%d", countEdges(v, api.EdgeReady), len(v.Edges)),
-			v.URL)
+			certificateSummary(f, v.Certificate), v.URL)
 		problems.add(v.Name, v.Problem)
+		for _, problem := range httpsProblems(f, v) {
+			problems.add(v.Name, problem)
+		}
 	}
 	s.printTable(f, t)
 	problems.print(s)
@@ -92,6 +95,7 @@ func printRouteDetails(s *session, f format, routes []*api.RouteView) {
 		b.addIf("Healthy", routeHealth(v))
 		b.addIf("Options", routeOptions(v))
 		b.add("Status", "%s", cmp.Or(v.Problem, "ready"))
+		addCertificate(&b, f, v)
 		s.print(b.render(s.style))
 	}
 	if edges := routes[0].Edges; len(edges) > 0 {

@@ -53,6 +53,11 @@ const (
 	kindIssueToken           Kind = 39
 	kindRevokeTokens         Kind = 40
 	kindRenewLogin           Kind = 41
+	kindSetCertificate       Kind = 42
+	kindDeleteCertificate    Kind = 43
+	kindUpdateACME           Kind = 44
+	kindRenewCertificate     Kind = 45
+	kindSetEdgePermission    Kind = 46
 )
 
 var kindNames = [...]string{"", "init-cluster", "register-jobs", "stop-job", "stop-allocation", "register-node",
@@ -66,6 +71,7 @@ var kindNames = [...]string{"", "init-cluster", "register-jobs", "stop-job", "st
 	"set-quota",
 	"set-secret", "revert-secret", "delete-secret",
 	"issue-token", "revoke-tokens", "renew-login",
+	"set-certificate", "delete-certificate", "update-acme", "renew-certificate", "set-edge-permission",
 }
 
 func (k Kind) String() string {
@@ -135,6 +141,11 @@ func newBody(k Kind) Body {
 		kindSetSecret:            func() Body { return &SetSecret{} },
 		kindRevertSecret:         func() Body { return &RevertSecret{} },
 		kindDeleteSecret:         func() Body { return &DeleteSecret{} },
+		kindSetCertificate:       func() Body { return &SetCertificate{} },
+		kindDeleteCertificate:    func() Body { return &DeleteCertificate{} },
+		kindUpdateACME:           func() Body { return &UpdateACME{} },
+		kindRenewCertificate:     func() Body { return &RenewCertificate{} },
+		kindSetEdgePermission:    func() Body { return &SetEdgePermission{} },
 	}
 	if int(k) >= len(bodies) || bodies[k] == nil {
 		return nil
@@ -212,6 +223,16 @@ func (s *state) dispatch(c *Command) Result {
 		return s.revertSecret(b, c.Who)
 	case *DeleteSecret:
 		return s.deleteSecret(b)
+	case *SetCertificate:
+		return s.setCertificate(b, c.Who)
+	case *DeleteCertificate:
+		return s.deleteCertificate(b)
+	case *UpdateACME:
+		return s.updateACME(b)
+	case *RenewCertificate:
+		return s.renewCertificate(b)
+	case *SetEdgePermission:
+		return s.setEdgePermission(b)
 	case *TagVersion:
 		return s.tagVersion(b)
 	case *RevertJob:

@@ -45,6 +45,8 @@ type tables struct {
 	audit       AuditTail
 	deployments deployment.Table
 	timeline    timeline.Table
+
+	certificates certificateTables
 }
 
 func newTables() tables {
@@ -52,7 +54,7 @@ func newTables() tables {
 		names: make([]string, 1), routes: newRoutes(),
 		jobs: newJobTables(), nodes: newNodeTables(), allocations: newAllocationTables(), ports: newPortTables(),
 		claims: newClaims(), volumes: newVolumeTables(), trust: newTrustTables(), grants: newGrants(),
-		tokens:      newTokens(),
+		tokens: newTokens(), certificates: newCertificateTables(),
 		evaluations: newEvaluationTables(), requests: newRequestTable(), deployments: deployment.New(),
 		timeline: timeline.New(), secrets: newSecrets(),
 	}
@@ -71,6 +73,7 @@ func (t *tables) copy() tables {
 	c.secrets = t.secrets.Copy()
 	c.volumes = t.volumes.copy()
 	c.trust = t.trust.copy()
+	c.certificates = t.certificates.copy()
 	c.evaluations, c.requests, c.deployments, c.timeline = t.evaluations.copy(), t.requests.copy(),
 		t.deployments.Copy(), t.timeline.Copy()
 	return c

@@ -187,6 +187,7 @@ func restore(r io.Reader) (*state, error) {
 		{sectionQuotas, s.restoreQuota},
 		{sectionSecrets, s.restoreSecret},
 		{sectionTokens, s.restoreToken},
+		{sectionCertificates, s.certificates.restore},
 	} {
 		if err := src.section(section.tag, section.row); err != nil {
 			return nil, snapshotError(err)

@@ -53,6 +53,7 @@ const (
 	sectionQuotas
 	sectionSecrets
 	sectionTokens
+	sectionCertificates
 	sectionCount
 )
 
@@ -150,6 +151,7 @@ func (t *tables) persist(w io.Writer) (digest [sha256.Size]byte, err error) {
 	k.section(sectionQuotas, func() { t.quotas.persist(k) })
 	k.section(sectionSecrets, func() { t.persistSecrets(k) })
 	k.section(sectionTokens, func() { t.persistTokens(k) })
+	k.section(sectionCertificates, func() { t.certificates.persist(k) })
 	k.raw([]byte{sectionEnd})
 	k.sum.Sum(digest[:0])
 	if k.err == nil {

@@ -30,6 +30,7 @@ const (
 	TableSecrets                      // all secrets
 	TableTokens                       // all tokens
 	TableRoutes                       // all routes and exposed ports
+	TableCertificates                 // certificates, ACME orders, and changes to who may receive keys
 	tableCount
 )
 

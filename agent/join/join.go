@@ -28,6 +28,7 @@ var ErrWaiting = errors.New("waiting to be accepted")
 type Joiner struct {
 	Credentials *identity.Credentials
 	Name        string
+	Edge        bool // see api.JoinRequest.Edge
 	Dial        func(ctx context.Context, addr string) (net.Conn, error)
 	Invitation  *identity.Invitation // optional
 	// LocalInvitation gets an invitation from the server at addr. It returns nil, nil unless that server runs on this

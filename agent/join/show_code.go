@@ -36,7 +36,7 @@ func (j *Joiner) withCode(ctx context.Context, servers []string) error {
 			return err
 		}
 	}
-	answer, err := j.ask(ctx, servers, c.pin, api.JoinRequest{Ticket: c.Ticket})
+	answer, err := j.ask(ctx, servers, c.pin, api.JoinRequest{Ticket: c.Ticket, Edge: j.Edge})
 	switch {
 	case errors.Is(err, identity.ErrUnknownRoot):
 		c.JoinCode = nil

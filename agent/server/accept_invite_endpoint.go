@@ -34,7 +34,7 @@ func (s *Server) AcceptMachine(ctx context.Context, r api.AcceptRequest, w api.W
 		return nil, api.Errorf(api.CodeConflict, "%s (%s) wants to join as a client: run 'cube node accept %s'",
 			m.Name, m.Address, r.Code)
 	}
-	if err := s.acceptMember(m.Applicant, "", withoutRequestID(w)); err != nil {
+	if err := s.acceptMember(m.Applicant, "", m.Edge, withoutRequestID(w)); err != nil {
 		return nil, err
 	}
 	confirm()
@@ -80,7 +80,7 @@ func (s *Server) InviteMachines(ctx context.Context, r api.NodeInvitationRequest
 	}
 	secret := identity.NewInvitation(s.RootPin())
 	secret.Reusable = r.Count > 1
-	i := api.NodeInvitation{ID: secret.Hash(), Role: r.Role, Remaining: r.Count, CreatedBy: w.Who,
+	i := api.NodeInvitation{ID: secret.Hash(), Role: r.Role, Remaining: r.Count, CreatedBy: w.Who, Edge: r.Edge,
 		Expires: time.Unix(0, s.proposer.clock.now()).UTC().Add(r.For)}
 	if _, err := s.proposer.apply(&fsm.InviteMachines{Invitation: i}, withoutRequestID(w)); err != nil {
 		return nil, err

@@ -63,16 +63,29 @@ func describeCommand(body fsm.Body) (object, detail string) {
 		return "", auditFields("eligible", !b.Ineligible)
 	case *fsm.AcceptMember:
 		return b.Member.Name, auditFields("role", b.Member.Role, "id", b.Member.ID,
-			"invitation", fmt.Sprintf("%.8s", b.Invitation))
+			"invitation", fmt.Sprintf("%.8s", b.Invitation), "edge", trueOrEmpty(b.Member.Edge))
 	case *fsm.InviteMachines:
 		i := b.Invitation
-		return fmt.Sprintf("%.8s", i.ID), auditFields("role", i.Role, "count", i.Remaining)
+		return fmt.Sprintf("%.8s", i.ID), auditFields("role", i.Role, "count", i.Remaining, "edge", trueOrEmpty(i.Edge))
+	case *fsm.SetEdgePermission:
+		return "", auditFields("allowed", b.Allowed)
+	case *fsm.SetCertificate:
+		c := b.Certificate
+		return c.Name, auditFields("cert_secret", c.ChainSecret, "key_secret", c.KeySecret,
+			"hosts", strings.Join(c.Hosts, ","))
 	case *fsm.GrantRole:
 		return b.Who, describeGrant(b.GrantRequest)
 	case *fsm.RevokeRoles:
 		return b.Who, auditFields("role", b.Role, "namespace", b.Namespace)
 	}
 	return "", ""
+}
+
+func trueOrEmpty(b bool) string {
+	if b {
+		return "true"
+	}
+	return ""
 }
 
 func describeJobs(jobs []*api.Job) string {

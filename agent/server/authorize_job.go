@@ -31,7 +31,7 @@ func (s *Server) parseAuthorized(ctx context.Context, sub api.Submission) ([]*ap
 			return nil, err
 		}
 	}
-	return jobs, nil
+	return jobs, s.checkCertificates(jobs)
 }
 
 // hostCheck enforces api.CapHost for one request. Callers need it to choose what runs with access to a node's own files

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"cube/agent/server/certificates"
 	"cube/agent/server/loops"
 	"cube/agent/server/raftnode"
 	"cube/api"
@@ -38,6 +39,8 @@ type Config struct {
 
 	Membership Membership
 	Wire
+
+	ACME certificates.Authority // optional
 
 	Policy         Policy       // optional
 	RaftMultiplier int          // optional: multiplier for Raft's timeouts; defaults to 1
@@ -108,6 +111,7 @@ func (c *Config) complete() error {
 		return api.Errorf(api.CodeInvalid, "-bootstrap-expect must not be negative, got %d", c.BootstrapExpect)
 	}
 	c.ID = c.Credentials.Self().ID
+	c.ACME.Dev = c.Dev
 	if c.Name == "" {
 		c.Name = c.ID
 	}

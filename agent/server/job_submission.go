@@ -108,6 +108,9 @@ func (s *Server) ValidateJobs(ctx context.Context, sub api.Submission) (*api.Val
 	if err := s.machine.Snapshot().CheckRoutes(own...); err != nil {
 		return nil, explainRouteError(ctx, err, own...)
 	}
+	if err := s.checkCertificates(own); err != nil {
+		return nil, err
+	}
 	v := &api.Validation{}
 	for _, j := range jobs {
 		v.Jobs = append(v.Jobs, j.Redacted())

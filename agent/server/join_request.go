@@ -123,7 +123,7 @@ func (s *Server) Admit(_ context.Context, a *api.Applicant) (*api.JoinAnswer, er
 	var receipt []byte
 	switch {
 	case a.Sponsor != "":
-		err = s.acceptMember(a, "", origin{Who: "server/" + a.Sponsor})
+		err = s.acceptMember(a, "", true, origin{Who: "server/" + a.Sponsor})
 	case a.Invitation != "":
 		err = s.acceptInvited(a)
 	case a.Ticket != nil:
@@ -151,15 +151,16 @@ func (s *Server) acceptInvited(a *api.Applicant) error {
 	if err := fsm.CheckNodeInvitation(i, a.Role, time.Now()); err != nil {
 		return err
 	}
-	return s.acceptMember(a, i.ID, origin{Who: i.CreatedBy})
+	return s.acceptMember(a, i.ID, i.Edge, origin{Who: i.CreatedBy})
 }
 
-func (s *Server) acceptMember(a *api.Applicant, invitation string, o origin) error {
+func (s *Server) acceptMember(a *api.Applicant, invitation string, edge bool, o origin) error {
 	clusterKey, err := s.clusterKey()
 	if err != nil {
 		return err
 	}
-	m := api.MemberKey{ID: a.ID, Role: a.Role, Name: a.Name, PublicKey: a.PublicKey}
+	m := api.MemberKey{ID: a.ID, Role: a.Role, Name: a.Name, PublicKey: a.PublicKey,
+		Edge: edge && a.Role == api.RoleClient}
 	if err := shareClusterKey(clusterKey, &m); err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"cube/agent/server/certificates"
 	"cube/agent/server/loops"
 	"cube/agent/server/members"
 	"cube/api"
@@ -26,6 +27,10 @@ func (s *Server) loops(l *leadership) []loop {
 		&loops.Launches{State: s.loopState("launch")},
 		&loops.Rebalances{State: s.loopState("balancer"), Auto: s.cfg.Policy.Rebalance, Options: s.schedulerOptions(l)},
 		&loops.GossipKeyRotation{State: s.loopState("gossip-key"), ClusterKey: s.clusterKey},
+		&certificates.ACMELoop{State: s.loopState("acme"), Authority: s.cfg.ACME, ClusterKey: s.clusterKey,
+			AwaitEdges: s.awaitEdges},
+		&certificates.CustomLoop{State: s.loopState("certificates"), ClusterKey: s.clusterKey,
+			ReadSecret: s.currentSecret},
 		&loops.Retention{State: s.loopState("retention")},
 		&loops.Liveness{State: s.loopState("liveness"), Directory: l.directory, Roster: s.roster,
 			GracePeriods: s.cfg.GracePeriods},

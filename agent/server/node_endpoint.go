@@ -30,7 +30,7 @@ func (s *Server) ListNodes(ctx context.Context, q api.Query) ([]*api.NodeView, a
 // nodeView returns the API representation of n, including its resource usage. On the leader, it also includes the
 // node's load and last contact time.
 func (s *Server) nodeView(snapshot *fsm.Snapshot, n *api.Node) *api.NodeView {
-	v := &api.NodeView{Node: *n}
+	v := &api.NodeView{Node: *n, EdgeAllowed: snapshot.EdgeAllowed(n.ID)}
 	v.StatusReason = wording.Reason(n.StatusReason)
 	v.Held, v.Allocations, v.Running = snapshot.NodeHeld(n.ID)
 	v.DeviceUse = snapshot.NodeDevices(n.ID)

@@ -83,6 +83,7 @@ func (s *Server) followAsEdge(ctx context.Context, call *routing.Call, r *api.Fo
 	var leaderless <-chan time.Time
 	for first := true; ; first = false {
 		routes := s.machine.Watch(fsm.WatchKey{Table: fsm.TableRoutes})
+		certificates := s.machine.Watch(fsm.WatchKey{Table: fsm.TableCertificates})
 		elected := s.leader.changed.Wait()
 		u, err := s.edgeChanges(ctx, call, r, first)
 		if err != nil || len(u.Services) > 0 || u.Ingress != nil || u.Certificates != nil {
@@ -96,6 +97,7 @@ func (s *Server) followAsEdge(ctx context.Context, call *routing.Call, r *api.Fo
 		select {
 		case <-call.Changed():
 		case <-routes:
+		case <-certificates:
 		case <-elected:
 		case <-leaderless:
 			return nil, api.Errorf(api.CodeNoLeader, "this server has no known leader")
@@ -114,7 +116,7 @@ func (s *Server) edgeChanges(ctx context.Context, call *routing.Call, r *api.Fol
 	snapshot := s.machine.Snapshot()
 	node := snapshot.Node(r.Node)
 	edge := node != nil && node.Edge != nil
-	ingress, certificates := s.edgeData(snapshot, r.Node)
+	ingress, certificates := s.routing.Ingress(snapshot), s.certificatesFor(snapshot, r.Node)
 	if r.Epoch != snapshot.Epoch() {
 		r.Ingress, r.Certificates = 0, 0 // Unlike those of services, these versions are only valid within an epoch.
 	}
@@ -150,11 +152,6 @@ func (s *Server) edgeChanges(ctx context.Context, call *routing.Call, r *api.Fol
 		u.Certificates = certificates
 	}
 	return u, nil
-}
-
-// edgeData returns what an edge needs apart from services. The certificates are nil if the node must not get any.
-func (s *Server) edgeData(snapshot *fsm.Snapshot, nodeID string) (*api.Ingress, *api.CertificateSet) {
-	return s.routing.Ingress(snapshot), nil
 }
 
 // routedNames returns the services that an ingress refers to, so that a new route arrives together with its endpoints.

@@ -17,7 +17,7 @@ import (
 func (s *Server) ListRoutes(ctx context.Context, q api.Query) ([]*api.RouteView, api.ReadMeta, error) {
 	return read(ctx, s, q, lookup[[]*api.RouteView]{
 		keys: staticKeys(fsm.WatchKey{Table: fsm.TableRoutes}, fsm.WatchKey{Table: fsm.TableAllocations},
-			fsm.WatchKey{Table: fsm.TableNodes}),
+			fsm.WatchKey{Table: fsm.TableNodes}, fsm.WatchKey{Table: fsm.TableCertificates}),
 		get: func(snapshot *fsm.Snapshot) (out []*api.RouteView, _ error) {
 			edges := s.edgeViews(snapshot)
 			for j := range snapshot.RoutedJobs() {
@@ -47,7 +47,8 @@ func (s *Server) edgeViews(snapshot *fsm.Snapshot) (edges []api.EdgeView) {
 		if n.Edge == nil {
 			continue
 		}
-		e := api.EdgeView{Name: n.Name, Address: n.Address, EdgeInfo: *n.Edge, Status: api.EdgeReady}
+		e := api.EdgeView{Name: n.Name, Address: n.Address, EdgeInfo: *n.Edge, Status: api.EdgeReady,
+			Denied: !snapshot.EdgeAllowed(n.ID)}
 		switch has, ok := connected[n.ID]; {
 		case n.Status == api.NodeDown:
 			e.Status = api.EdgeDown
@@ -72,6 +73,9 @@ func (s *Server) routeViews(snapshot *fsm.Snapshot, j *api.Job, edges []api.Edge
 	add := func(t *api.Task, label string, v *api.RouteView) {
 		v.Job, v.Task = j.Name, t.Name
 		v.Edges = edges
+		if v.Route != nil && v.Route.TLS != api.RouteTLSOff {
+			v.Certificate = s.certificateStatus(snapshot, fsm.TLSHostOf(j.Name, v.Route), edges)
+		}
 		v.URL = urlOf(v)
 		v.Problem = wording.EdgeProblem(edges)
 		if port, ok := t.Port(label); ok {
@@ -104,6 +108,13 @@ func urlOf(v *api.RouteView) string {
 	if v.Expose != nil {
 		port, protocol, _ := strings.Cut(v.Name, "/")
 		return protocol + "://" + net.JoinHostPort(edge.Address, port)
+	}
+	if c := v.Certificate; c != nil && !c.NotAfter.IsZero() {
+		for _, e := range v.Edges[i:] {
+			if !e.Denied && e.Status != api.EdgeDown && e.HTTPSPort != 0 {
+				return routeURL(v.Route, "https", e.HTTPSPort, 443)
+			}
+		}
 	}
 	return routeURL(v.Route, "http", edge.HTTPPort, 80)
 }

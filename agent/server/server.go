@@ -20,6 +20,7 @@ import (
 	"github.com/hashicorp/raft"
 	"golang.org/x/sync/errgroup"
 
+	"cube/agent/server/certificates"
 	"cube/agent/server/members"
 	"cube/agent/server/raftnode"
 	"cube/agent/server/routing"
@@ -88,6 +89,7 @@ type memberTrust struct {
 	acceptor       *identity.Acceptor
 	apiConns       *apiListener
 	cachedKeys     atomic.Pointer[clusterKeys] // see Server.keys
+	edgeSets       certificates.EdgeSets
 	signer         certificateSigner
 	memberConns    memberConns
 	joinFailures   joinFailures

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"cube/agent/server/certificates"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/seal"
@@ -12,7 +13,10 @@ import (
 
 // encryptedContents lists what a snapshot's jobs would lose without its key.
 func encryptedContents(saved *fsm.Snapshot) (parts []string) {
-	var secrets, jobs []string
+	var secrets, custom, jobs []string
+	for c := range saved.CustomCertificates() {
+		custom = append(custom, c.Name)
+	}
 	for c := range saved.Secrets() {
 		secrets = append(secrets, c.Name)
 	}
@@ -27,6 +31,9 @@ func encryptedContents(saved *fsm.Snapshot) (parts []string) {
 	if len(secrets) > 0 {
 		parts = append(parts, fmt.Sprintf("its secrets (%s)", api.FirstOf(secrets, listed)))
 	}
+	if len(custom) > 0 {
+		parts = append(parts, fmt.Sprintf("its custom certificates (%s)", api.FirstOf(custom, listed)))
+	}
 	if len(jobs) > 0 {
 		parts = append(parts, fmt.Sprintf("the sensitive variables of its jobs (%s)", api.FirstOf(jobs, listed)))
 	}
@@ -36,7 +43,7 @@ func encryptedContents(saved *fsm.Snapshot) (parts []string) {
 // checkCiphertexts rejects a snapshot in which encrypted values were modified or swapped. The checksum has already
 // ruled out an accident. Values encrypted with a different key are accepted, since they are merely lost.
 func checkCiphertexts(saved *fsm.Snapshot, key *seal.Key) error {
-	var damaged []string
+	damaged := certificates.Damaged(saved, key)
 	for c := range saved.Secrets() {
 		for _, v := range c.Versions {
 			if _, err := key.Open(secretLabel+c.Name, v.Sealed); errors.Is(err, seal.ErrDamaged) {

@@ -56,6 +56,7 @@ func (h *handler) register(r *router) {
 	h.namespaceRoutes(r)
 	h.routingRoutes(r)
 	h.secretRoutes(r)
+	h.certificateRoutes(r)
 	h.rebalanceRoutes(r)
 	h.allocationRoutes(r)
 	h.evaluationRoutes(r)

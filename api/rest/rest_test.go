@@ -501,6 +501,14 @@ func TestEveryMethod(t *testing.T) {
 			return c.RevertSecret(ctx, "db", api.SecretRevert{To: 2}, w)
 		},
 		"DeleteSecret": func(c api.Cluster) (any, error) { return nil, c.DeleteSecret(ctx, "db", w) },
+		"SetCertificate": func(c api.Cluster) (any, error) {
+			return c.SetCertificate(ctx, "shop", api.CertificateRequest{Chain: "chain", Key: "key"}, w)
+		},
+		"DeleteCertificate": func(c api.Cluster) (any, error) { return nil, c.DeleteCertificate(ctx, "shop", w) },
+		"RenewCertificate":  func(c api.Cluster) (any, error) { return nil, c.RenewCertificate(ctx, "a.test", w) },
+		"SetEdgePermission": func(c api.Cluster) (any, error) {
+			return c.SetEdgePermission(ctx, "n1", api.EdgePermission{Allowed: true}, w)
+		},
 		"BeginRebalance": func(c api.Cluster) (any, error) {
 			return c.BeginRebalance(ctx,
 				api.RebalanceRequest{Budget: api.RebalanceBudget{MaxMoves: 2, Per: time.Minute, MinGain: 0.5}}, w)

@@ -79,6 +79,13 @@ var (
 	routeRevertSecret = Route{"POST /v1/secrets/{name}/revert", api.CapSecretWrite, ScopeName, "secret.revert"}
 	routeDeleteSecret = Route{"DELETE /v1/secrets/{name}", api.CapSecretWrite, ScopeName, "secret.delete"}
 
+	// Certificates
+	routeCerts      = Route{"GET /v1/certificates", api.CapSecretUse, ScopeFiltered, "certificate.list"}
+	routeSetCert    = Route{"POST /v1/certificates/{name}", api.CapSecretWrite, ScopeName, "certificate.set"}
+	routeDeleteCert = Route{"POST /v1/certificates/{name}/delete", api.CapSecretWrite, ScopeName, "certificate.delete"}
+	routeRenewCert  = Route{"POST /v1/certificates/{name}/renew", api.CapRun, ScopeFiltered, "certificate.renew"}
+	routeAllowEdge  = Route{"POST /v1/nodes/{id}/edge", api.CapNode, ScopeCluster, "node.edge"}
+
 	// Rebalances
 	routeRebalance       = Route{"GET /v1/rebalance", api.CapRead, ScopeCluster, "rebalance.read"}
 	routePlanRebalance   = Route{"POST /v1/rebalance/plan", api.CapRead, ScopeCluster, "rebalance.plan"}

@@ -18,7 +18,7 @@ func TestEveryCodeHasOneText(t *testing.T) {
 	for name, code := range constants(t, "Reason") {
 		found++
 		texts := 0
-		for _, set := range []map[api.ReasonCode]string{instanceTexts, schedulerTexts, clusterTexts} {
+		for _, set := range []map[api.ReasonCode]string{instanceTexts, schedulerTexts, clusterTexts, certificateTexts} {
 			if _, ok := set[api.ReasonCode(code)]; ok {
 				texts++
 			}

@@ -50,7 +50,8 @@ func newSite(t *testing.T, router *machine, serverFlags []string, nodeFlags ...[
 			return nil
 		})
 		node.host.sh(t, `tar -cC %s hello | docker import -c 'ENTRYPOINT ["/hello"]' - %s`, dir, helloimage.Tag)
-		invitation := strings.TrimSpace(s.does("node", "invite", "-t", "{{.Invitation}}"))
+		edge := fmt.Sprint("-edge=", slices.Contains(node.args, "-edge"))
+		invitation := strings.TrimSpace(s.does("node", "invite", edge, "-t", "{{.Invitation}}"))
 		node.args = append(node.args, "-client", "-join", server.bind, "-invite", invitation)
 		node.start(t)
 	}

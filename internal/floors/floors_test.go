@@ -67,15 +67,17 @@ agent/server/loops         agent/server/members agent/server/raftnode agent/serv
                            scheduler/rollout
 internal/identity          api internal/atomicfile internal/seal internal/signal
 agent/server/auditlog      api internal/signal
-agent/server               agent/server/auditlog agent/server/loops agent/server/members agent/server/raftnode
-                           agent/server/routing agent/server/sessions api api/wording fsm fsm/balance fsm/launch
-                           internal/identity internal/local internal/seal internal/session internal/signal jobspec
-                           scheduler scheduler/rollout scheduler/whatif
+agent/server/certificates  agent/server/loops api api/wording fsm internal/seal internal/signal internal/version
+agent/server/certificates/certtest api
+agent/server               agent/server/auditlog agent/server/certificates agent/server/loops agent/server/members
+                           agent/server/raftnode agent/server/routing agent/server/sessions api api/wording fsm
+                           fsm/balance fsm/launch internal/identity internal/local internal/seal internal/session
+                           internal/signal jobspec scheduler scheduler/rollout scheduler/whatif
 agent/join                 api internal/identity
-agent                      agent/gossip agent/join agent/server api api/rest client client/device client/driver
-                           client/driver/docker client/driver/raw_exec client/edge client/edge/vip client/volume
-                           internal/atomicfile internal/identity internal/local internal/seal internal/session
-                           internal/signal internal/version
+agent                      agent/gossip agent/join agent/server agent/server/certificates api api/rest client
+                           client/device client/driver client/driver/docker client/driver/raw_exec client/edge
+                           client/edge/vip client/volume internal/atomicfile internal/identity internal/local
+                           internal/seal internal/session internal/signal internal/version
 command                    agent api api/attach api/rest api/wording fsm internal/identity internal/seal
                            internal/signal internal/version jobspec jobspec/convert
 internal/hello

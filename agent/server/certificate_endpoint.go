@@ -1,0 +1,139 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"cube/agent/server/certificates"
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+	"cube/internal/seal"
+)
+
+// ListCertificates implements api.Certificates.
+func (s *Server) ListCertificates(ctx context.Context, q api.Query) ([]*api.Certificate, api.ReadMeta, error) {
+	return read(ctx, s, q, lookup[[]*api.Certificate]{
+		keys: staticKeys(fsm.WatchKey{Table: fsm.TableCertificates}, fsm.WatchKey{Table: fsm.TableRoutes}),
+		get: func(snapshot *fsm.Snapshot) (out []*api.Certificate, _ error) {
+			key, err := s.clusterKey()
+			if err != nil {
+				return nil, err
+			}
+			for c := range snapshot.CustomCertificates() {
+				if strings.HasPrefix(c.Name, q.Prefix) &&
+					api.PermissionsFrom(ctx).Allows(api.CapSecretUse, api.NamespaceOf(c.Name)) {
+					out = append(out, certificateView(snapshot, key, c))
+				}
+			}
+			return out, nil
+		},
+	})
+}
+
+func certificateView(snapshot *fsm.Snapshot, key *seal.Key, c *fsm.CustomCertificate) *api.Certificate {
+	problem := cmp.Or(certificates.Unusable(snapshot, key, c.Name, "", time.Now()), c.Problem)
+	return &api.Certificate{Name: c.Name, CertificateInfo: c.CertificateInfo, CertificateSecrets: c.CertificateSecrets,
+		SetAt: c.SetAt, SetBy: c.SetBy, UsedBy: snapshot.HostsUsing(c.Name), Problem: wording.Reason(problem)}
+}
+
+// SetCertificate implements api.Certificates.
+func (s *Server) SetCertificate(_ context.Context, name string, r api.CertificateRequest,
+	w api.WriteMeta) (*api.Certificate, error) {
+	name, err := api.CheckCertificateName(name)
+	if err := cmp.Or(err, s.checkWrite(w)); err != nil {
+		return nil, err
+	}
+	key, err := s.clusterKey()
+	if err != nil {
+		return nil, err
+	}
+	c, err := certificates.NewCustom(name, r, s.currentSecret, key, time.Now())
+	if err != nil {
+		return nil, api.Errorf(api.CodeInvalid, "%s", err)
+	}
+	if _, err := s.proposer.apply(&fsm.SetCertificate{Certificate: *c}, userOrigin(w)); err != nil {
+		return nil, err
+	}
+	snapshot := s.machine.Snapshot()
+	return certificateView(snapshot, key, cmp.Or(snapshot.CustomCertificate(name), c)), nil
+}
+
+// currentSecret implements certificates.SecretReader.
+func (s *Server) currentSecret(name string) ([]byte, error) {
+	key, err := s.clusterKey()
+	if err != nil {
+		return nil, err
+	}
+	c, err := findSecret(s.machine.Snapshot(), name)
+	if err != nil {
+		return nil, err
+	}
+	return openSecret(key, c.Name, &c.Versions[0])
+}
+
+// DeleteCertificate implements api.Certificates.
+func (s *Server) DeleteCertificate(_ context.Context, name string, w api.WriteMeta) error {
+	name, err := api.CheckCertificateName(name)
+	if err := cmp.Or(err, s.checkWrite(w)); err != nil {
+		return err
+	}
+	_, err = s.proposer.apply(&fsm.DeleteCertificate{Name: name}, userOrigin(w))
+	return err
+}
+
+// RenewCertificate implements api.Certificates.
+func (s *Server) RenewCertificate(ctx context.Context, host string, w api.WriteMeta) error {
+	if err := s.checkWrite(w); err != nil {
+		return err
+	}
+	hosts, permissions := s.machine.Snapshot().TLSHosts(), api.PermissionsFrom(ctx)
+	i := slices.IndexFunc(hosts, func(h fsm.TLSHost) bool { return strings.EqualFold(h.Host, host) })
+	if i < 0 || !permissions.Sees(hosts[i].Job) || hosts[i].Certificate != "" {
+		return api.Errorf(api.CodeNotFound,
+			"no route for %.260q uses an automatic certificate. To list the routes, run 'cube route'", host)
+	}
+	if err := permissions.RequireFor(api.CapRun, hosts[i].Job); err != nil {
+		return err
+	}
+	if why := s.cfg.ACME.Ineligible(hosts[i].Host); why != "" {
+		return api.Errorf(api.CodeConflict, "%s", wording.Reason(why))
+	}
+	_, err := s.proposer.apply(&fsm.RenewCertificate{Host: hosts[i].Host}, userOrigin(w))
+	return err
+}
+
+// SetEdgePermission implements api.Certificates.
+func (s *Server) SetEdgePermission(_ context.Context, id string, r api.EdgePermission,
+	w api.WriteMeta) (*api.NodeView, error) {
+	return s.writeNode(id, w, func(node string) fsm.Body {
+		return &fsm.SetEdgePermission{Node: node, Allowed: r.Allowed}
+	})
+}
+
+// checkCertificates refuses jobs with a route that names an unusable certificate.
+func (s *Server) checkCertificates(jobs []*api.Job) error {
+	for _, j := range jobs {
+		for _, claim := range j.RouteClaims() {
+			if claim.TLS == "" || claim.TLS == api.RouteTLSOff {
+				continue
+			}
+			key, err := s.clusterKey()
+			if err != nil {
+				return err
+			}
+			name := api.QualifiedName(j.Namespace(), claim.TLS)
+			if why := certificates.Unusable(s.machine.Snapshot(), key, name, claim.Host, time.Now()); why != "" {
+				path := []string{fmt.Sprintf("task %q", claim.Task), claim.Block, "tls"}
+				return errorInFile(api.CodeInvalid, j,
+					&api.FieldError{Path: path, Err: errors.New(wording.Reason(why))})
+			}
+		}
+	}
+	return nil
+}

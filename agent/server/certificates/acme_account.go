@@ -1,0 +1,82 @@
+package certificates
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/mholt/acmez/v3/acme"
+
+	"cube/fsm"
+)
+
+// signIn sets a.account. It registers the account first if necessary.
+func (a *attempt) signIn(ctx context.Context) (err error) {
+	a.loop.accountMu.Lock()
+	defer a.loop.accountMu.Unlock()
+	stored := a.loop.account()
+	if stored.RetryAfter.After(a.now()) {
+		return &postponed{stored.Problem, stored.RetryAfter}
+	}
+	if !readable(a.clusterKey, accountLabel, stored.SealedKey) {
+		// Save the key before using it, because some authorities accept an external account binding only once.
+		stored.URL = ""
+		if stored.SealedKey, err = newSealedKey(a.clusterKey, accountLabel); err != nil {
+			return err
+		}
+		if err := a.save(fsm.UpdateACME{Account: &stored}); err != nil {
+			return err
+		}
+	}
+	account := acme.Account{Location: stored.URL}
+	if account.PrivateKey, err = openKey(a.clusterKey, accountLabel, stored.SealedKey); err != nil {
+		return err
+	}
+	email := a.loop.Authority.Email
+	if email != "" {
+		account.Contact = []string{"mailto:" + email}
+	}
+	switch {
+	case stored.URL == "":
+		if account, err = a.register(ctx, account); err != nil {
+			return err
+		}
+		stored.URL, stored.Email = account.Location, email
+	case email != "" && email != stored.Email:
+		if _, err := a.client.UpdateAccount(ctx, account); err != nil { // not worth missing a renewal for
+			a.loop.Logger.Warn("failed to change the ACME account's email address", "error", err)
+		} else {
+			stored.Email = email
+		}
+	}
+	a.account = account
+	return a.save(fsm.UpdateACME{Account: &stored})
+}
+
+func (a *attempt) register(ctx context.Context, account acme.Account) (acme.Account, error) {
+	account.TermsOfServiceAgreed = true
+	if c := a.loop.Authority; c.EABKeyID != "" {
+		binding := acme.EAB{KeyID: c.EABKeyID, MACKey: c.EABKey}
+		if err := account.SetExternalAccountBinding(ctx, a.client, binding); err != nil {
+			return account, err
+		}
+	}
+	return a.client.NewAccount(ctx, account)
+}
+
+// accountIsGone reports whether err means that the authority has lost or closed the account.
+func accountIsGone(err error) bool {
+	p, _ := errors.AsType[acme.Problem](err)
+	// A failed validation has a Resource. Its text can come from whoever controls the host.
+	return p.Type == acme.ProblemTypeAccountDoesNotExist ||
+		p.Type == acme.ProblemTypeUnauthorized && p.Resource == nil && strings.Contains(p.Detail, "deactivated")
+}
+
+// forgetAccount makes the next attempt register a new account, unless another attempt already has.
+func (a *attempt) forgetAccount() error {
+	return a.loop.changeAccount(func(stored *fsm.ACMEAccount) {
+		if stored.URL == a.account.Location {
+			stored.SealedKey = nil
+		}
+	})
+}

@@ -1,0 +1,167 @@
+package certificates
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/mholt/acmez/v3/acme"
+
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+	"cube/internal/seal"
+	"cube/internal/version"
+)
+
+const (
+	attemptTimeout = 3 * time.Minute
+	// maxOutageDelay is short, because requests that don't arrive cost the authority nothing.
+	maxOutageDelay = 45 * time.Second
+	// maxOrderAge is how long to keep returning to an order that makes no progress.
+	maxOrderAge = time.Hour
+)
+
+// attempt is one try at getting a certificate for a host. While it runs, it is the only writer of the host's row.
+type attempt struct {
+	loop       *ACMELoop
+	clusterKey *seal.Key
+	job        string
+	row        fsm.ACMEHost
+
+	client   *acme.Client
+	observed observer
+	account  acme.Account // set by signIn
+	writeErr error        // the first failed write, which usually means that leadership was lost
+}
+
+// postponed is the error for an order that was not placed. It doesn't count as a failure.
+type postponed struct {
+	why   api.Reason
+	until time.Time
+}
+
+func (p *postponed) Error() string { return wording.Reason(p.why) }
+
+func (a *attempt) namespace() string { return api.NamespaceOf(a.job) }
+func (a *attempt) now() time.Time    { return a.loop.Now().UTC() }
+
+// save writes the host's row together with the given changes.
+func (a *attempt) save(update fsm.UpdateACME) error {
+	if a.writeErr == nil {
+		update.Job = a.job
+		update.Hosts = []fsm.ACMEHost{a.row}
+		a.writeErr = a.loop.Apply(&update)
+	}
+	return a.writeErr
+}
+
+// run records the outcome in the state. It only returns an error if it can't.
+func (a *attempt) run(leadership context.Context) error {
+	ctx, cancel := context.WithTimeout(leadership, attemptTimeout)
+	defer cancel()
+	a.observed.next = a.loop.transport
+	a.client = &acme.Client{Directory: a.row.Directory, UserAgent: "cube/" + version.Number,
+		PollInterval: time.Second / 2,
+		HTTPClient:   &http.Client{Transport: &a.observed, Timeout: requestTimeout}}
+	if a.now().Before(a.row.Renewal.At) {
+		if a.updateRenewal(ctx); leadership.Err() != nil {
+			return nil
+		}
+		return a.save(fsm.UpdateACME{})
+	}
+	if a.row.Progress.Since.IsZero() {
+		a.row.Progress.Since = a.now()
+	}
+	pair, info, err := a.obtain(ctx)
+	switch {
+	case leadership.Err() != nil:
+		return nil
+	case a.writeErr != nil:
+		return a.writeErr
+	case err != nil:
+		return a.recordFailure(err)
+	}
+	var event api.Reason
+	if a.row.Current == nil || a.row.Progress.Warned {
+		event = api.NewReason(api.ReasonCertificateIssued, a.row.Host)
+	}
+	a.row.Current = pair
+	a.row.Renewal = planRenewal(pair, time.Time{}, info, a.now())
+	a.row.Progress = fsm.Progress{}
+	a.loop.Logger.Info("received a certificate", "host", a.row.Host, "expires", pair.NotAfter)
+	return a.save(fsm.UpdateACME{Event: event})
+}
+
+// updateRenewal asks whether the authority wants an earlier renewal, as it does before revoking a certificate.
+func (a *attempt) updateRenewal(ctx context.Context) {
+	var info acme.RenewalInfo
+	leaf, _, err := parseChain(a.row.Current.Chain)
+	if err == nil {
+		info, err = a.client.GetRenewalInfo(ctx, leaf)
+	}
+	if err != nil {
+		a.loop.Logger.Debug("failed to get renewal information", "host", a.row.Host, "error", err)
+	}
+	a.row.Renewal = planRenewal(a.row.Current, a.row.Renewal.At, &info, a.now())
+}
+
+// recordFailure decides when to try again. It warns once per certificate, however often the attempts fail.
+func (a *attempt) recordFailure(err error) error {
+	p, now := &a.row.Progress, a.now()
+	p.RetryAfter = now.Add(a.observed.retryAfter)
+	wait, isPostponed := errors.AsType[*postponed](err)
+	switch {
+	case isPostponed:
+		p.Problem, p.NextAttempt = wait.why, wait.until
+	case a.observed.outage != nil:
+		p.Problem = api.NewReason(api.ReasonAuthorityDown, a.observed.outage)
+		p.NextAttempt = now.Add(min(max(now.Sub(p.Since)/2, time.Second), maxOutageDelay))
+	case a.observed.limited && a.observed.retryAfter > 0:
+		p.Problem = api.NewReason(api.ReasonRateLimited, detailOf(err))
+		p.NextAttempt = p.RetryAfter
+	default:
+		p.Failures++
+		p.Problem = api.NewReason(api.ReasonOrderFailed, detailOf(err))
+		p.NextAttempt = now.Add(backoff(p.Failures, a.row.Current, now))
+		if a.orderIsDead(err) {
+			p.Order, p.Challenge = nil, nil
+		}
+		if errors.Is(err, errRetryable) && p.Failures == 1 {
+			p.NextAttempt = now
+			return a.save(fsm.UpdateACME{})
+		}
+	}
+	// Most rate limits concern a single domain, and must not delay the renewals of others.
+	if a.observed.outage != nil || a.observed.limited && a.account.Location == "" {
+		if err := a.loop.pause(latest(p.NextAttempt, p.RetryAfter), p.Problem); err != nil {
+			return err
+		}
+	}
+	if p.Warned || api.HasReason(p.Problem, api.ReasonOrderLimit) {
+		return a.save(fsm.UpdateACME{})
+	}
+	p.Warned = true
+	warning := api.NewReason(api.ReasonIssueFailed, a.row.Host, p.Problem)
+	if a.row.Current != nil {
+		warning = api.NewReason(api.ReasonRenewalFailed, a.row.Host, p.Problem)
+	}
+	a.loop.Logger.Warn(wording.Reason(warning))
+	return a.save(fsm.UpdateACME{Event: warning})
+}
+
+// orderIsDead reports whether the next attempt should start over instead of resuming the order.
+func (a *attempt) orderIsDead(err error) bool {
+	problem, _ := errors.AsType[acme.Problem](err)
+	temporary := a.observed.limited || problem.Status >= 500 || errors.Is(err, context.DeadlineExceeded)
+	order := a.row.Progress.Order
+	return order == nil || !temporary || errors.Is(err, errRetryable) || a.now().Sub(order.Created) > maxOrderAge
+}
+
+// detailOf returns the authority's own explanation, if err contains one.
+func detailOf(err error) string {
+	problem, _ := errors.AsType[acme.Problem](err)
+	return cmp.Or(problem.Detail, err.Error())
+}

@@ -1,0 +1,179 @@
+package certificates
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"cube/agent/server/loops"
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/seal"
+	"cube/internal/signal"
+)
+
+const (
+	// These limit concurrent attempts. The second keeps one namespace's slow hosts from holding up the others.
+	maxAttempts, maxAttemptsPerNamespace = 12, 4
+	// passInterval lets one pass handle a burst of changes.
+	passInterval = 100 * time.Millisecond
+)
+
+// ACMELoop is the leader's loop for automatic certificates. It starts an attempt for each host that is due, and deletes
+// the certificates that are no longer needed.
+type ACMELoop struct {
+	loops.State
+	Authority  Authority
+	ClusterKey func() (*seal.Key, error)
+	// AwaitEdges returns once the edges have all challenges that are in the state, or have had enough time to get them.
+	AwaitEdges func(context.Context)
+
+	transport *http.Transport
+	accountMu sync.Mutex        // held while reading, changing and writing back the account
+	running   map[string]string // namespace by host; only used by the loop's own goroutine
+	finished  chan string       // hosts
+}
+
+// Run runs the loop until ctx is canceled or a write fails. It waits for the attempts that it has started.
+func (l *ACMELoop) Run(ctx context.Context) error {
+	l.transport = newTransport(l.Authority.Roots)
+	defer l.transport.CloseIdleConnections()
+	l.running = map[string]string{}
+	l.finished = make(chan string, maxAttempts)
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error {
+		for signal.Pause(ctx, passInterval) {
+			routes := l.Machine.Watch(fsm.WatchKey{Table: fsm.TableRoutes})
+			certificates := l.Machine.Watch(fsm.WatchKey{Table: fsm.TableCertificates})
+			next, err := l.pass(ctx, g)
+			if err != nil {
+				return err
+			}
+			select {
+			case host := <-l.finished:
+				delete(l.running, host)
+			case <-routes:
+			case <-certificates:
+			case <-time.After(next.Sub(l.Now())):
+			case <-ctx.Done():
+			}
+		}
+		return nil
+	})
+	return g.Wait()
+}
+
+func (l *ACMELoop) pass(ctx context.Context, g *errgroup.Group) (next time.Time, err error) {
+	clusterKey, err := l.ClusterKey()
+	if err != nil {
+		return next, err
+	}
+	snapshot, now := l.Machine.Snapshot(), l.Now()
+	hosts := slices.DeleteFunc(snapshot.TLSHosts(), func(h fsm.TLSHost) bool { return h.Certificate != "" })
+	if err := l.collect(snapshot, hosts, now); err != nil {
+		return next, err
+	}
+	due, next := l.due(snapshot, clusterKey, hosts, now)
+	if len(due) > 0 && len(allowedEdges(snapshot)) == 0 {
+		return now.Add(2 * time.Second), nil // in a large cluster, watching all nodes would cost more
+	}
+	busy := map[string]int{}
+	for _, namespace := range l.running {
+		busy[namespace]++
+	}
+	for _, a := range due {
+		if len(l.running) == maxAttempts || busy[a.namespace()] == maxAttemptsPerNamespace {
+			continue
+		}
+		busy[a.namespace()]++
+		l.running[a.row.Host] = a.namespace()
+		g.Go(func() error {
+			defer func() { l.finished <- a.row.Host }()
+			return a.run(ctx)
+		})
+	}
+	return next, nil
+}
+
+// due returns the attempts to start, and when to look again. Renewals come first, followed by the namespaces that have
+// placed the fewest orders.
+func (l *ACMELoop) due(snapshot *fsm.Snapshot, clusterKey *seal.Key, hosts []fsm.TLSHost,
+	now time.Time) (due []*attempt, next time.Time) {
+	next = now.Add(time.Hour)
+	account := snapshot.ACMEAccount(l.Authority.directory())
+	for _, h := range hosts {
+		if _, running := l.running[h.Host]; running || l.Authority.Ineligible(h.Host) != "" {
+			continue
+		}
+		row := l.Authority.load(snapshot, clusterKey, h.Host)
+		if at := latest(nextAttempt(&row), account.RetryAfter); at.After(now) {
+			next = earliest(next, at)
+		} else {
+			due = append(due, &attempt{loop: l, clusterKey: clusterKey, job: h.Job, row: row})
+		}
+	}
+	rank := func(a *attempt) int {
+		if scheduledRenewal(&a.row, now) {
+			return -1
+		}
+		return ordersBy(account.Orders, a.namespace())
+	}
+	slices.SortStableFunc(due, func(a, b *attempt) int {
+		return cmp.Or(rank(a)-rank(b), a.row.Progress.NextAttempt.Compare(b.row.Progress.NextAttempt))
+	})
+	return due, next
+}
+
+// collect keeps track of the rows that no route uses, and eventually deletes them.
+func (l *ACMELoop) collect(snapshot *fsm.Snapshot, hosts []fsm.TLSHost, now time.Time) error {
+	const maxRows = 50 // per log entry; the write triggers another pass
+	used := map[string]bool{}
+	for _, h := range hosts {
+		used[h.Host] = true
+	}
+	var update fsm.UpdateACME
+	for stored := range snapshot.ACMEHosts() {
+		row := *stored
+		_, running := l.running[row.Host]
+		switch marked := !row.UnusedSince.IsZero(); {
+		case running || len(update.Hosts) == maxRows:
+		case used[row.Host] && marked:
+			row.UnusedSince = time.Time{}
+			update.Hosts = append(update.Hosts, row)
+		case !used[row.Host] && !marked:
+			row.UnusedSince = now.UTC()
+			update.Hosts = append(update.Hosts, row)
+		case marked && !now.Before(deleteAt(&row)):
+			update.Delete = append(update.Delete, row.Host)
+		}
+	}
+	if len(update.Hosts)+len(update.Delete) == 0 {
+		return nil
+	}
+	return l.Apply(&update)
+}
+
+func (l *ACMELoop) account() fsm.ACMEAccount {
+	return l.Machine.Snapshot().ACMEAccount(l.Authority.directory())
+}
+
+// pause stops all requests to the authority until the given time.
+func (l *ACMELoop) pause(until time.Time, why api.Reason) error {
+	return l.changeAccount(func(a *fsm.ACMEAccount) {
+		a.RetryAfter = latest(a.RetryAfter, until)
+		a.Problem = why
+	})
+}
+
+func (l *ACMELoop) changeAccount(change func(*fsm.ACMEAccount)) error {
+	l.accountMu.Lock()
+	defer l.accountMu.Unlock()
+	account := l.account()
+	change(&account)
+	return l.Apply(&fsm.UpdateACME{Account: &account})
+}

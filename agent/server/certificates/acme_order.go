@@ -1,0 +1,202 @@
+package certificates
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/mholt/acmez/v3/acme"
+
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/signal"
+)
+
+// errRetryable marks failures after which a new order can succeed at once, for example with another challenge type.
+var errRetryable = errors.New("a new order is needed")
+
+// obtain places an order or resumes the open one, and follows it to the end.
+func (a *attempt) obtain(ctx context.Context) (*fsm.KeyPair, *acme.RenewalInfo, error) {
+	resuming := a.row.Progress.Order != nil
+	if !resuming {
+		if err := a.checkOrderLimit(); err != nil {
+			return nil, nil, err
+		}
+		if err := a.checkHost(ctx); err != nil {
+			return nil, nil, err
+		}
+	}
+	err := a.signIn(ctx)
+	if err == nil && !resuming {
+		if err = a.placeOrder(ctx); accountIsGone(err) {
+			a.writeErr = cmp.Or(a.writeErr, a.forgetAccount())
+			err = fmt.Errorf("%w: %w", errRetryable, err)
+		}
+	}
+	for step := 0; err == nil; step++ {
+		var order acme.Order
+		if order, err = a.advance(ctx); err == nil && order.Status == acme.StatusValid {
+			return a.download(ctx, order)
+		}
+		if err == nil && !signal.Pause(ctx, time.Duration(step)*time.Second) {
+			err = ctx.Err()
+		}
+	}
+	return nil, nil, err
+}
+
+func (a *attempt) checkOrderLimit() error {
+	now := a.now()
+	if at := orderAllowedAt(a.loop.account().Orders, a.namespace(), now); at.After(now) &&
+		!scheduledRenewal(&a.row, now) {
+		return &postponed{api.NewReason(api.ReasonOrderLimit, ordersPerHour), at}
+	}
+	return nil
+}
+
+func (a *attempt) placeOrder(ctx context.Context) error {
+	key, err := newSealedKey(a.clusterKey, hostLabel+a.row.Host)
+	if err != nil {
+		return err
+	}
+	a.loop.accountMu.Lock()
+	defer a.loop.accountMu.Unlock()
+	if err := a.checkOrderLimit(); err != nil { // other attempts may have reached it since the first check
+		return err
+	}
+	order, err := a.newOrder(ctx)
+	if a.observed.outage != nil {
+		return err
+	}
+	account, now := a.loop.account(), a.now()
+	if !scheduledRenewal(&a.row, now) {
+		account.Orders = append(recentOrders(account.Orders, now), fsm.RecentOrder{At: now, Namespace: a.namespace()})
+	}
+	if err == nil {
+		a.row.Progress.Order = &fsm.ACMEOrder{URL: order.Location, SealedKey: key, Created: now}
+		a.row.Progress.Problem = ""
+	}
+	return cmp.Or(a.save(fsm.UpdateACME{Account: &account}), err)
+}
+
+// newOrder names the certificate to be replaced if it can, which exempts the order from the authority's rate limits.
+func (a *attempt) newOrder(ctx context.Context) (acme.Order, error) {
+	request := acme.Order{Identifiers: []acme.Identifier{{Type: "dns", Value: a.row.Host}}}
+	if valid(&a.row, a.now()) && !a.row.Renewal.CheckAt.IsZero() {
+		if leaf, _, err := parseChain(a.row.Current.Chain); err == nil {
+			request.Replaces, _ = acme.ARIUniqueIdentifier(leaf) // the order is valid without it
+		}
+	}
+	order, err := a.client.NewOrder(ctx, a.account, request)
+	if err != nil && request.Replaces != "" && a.observed.outage == nil && !a.observed.limited {
+		request.Replaces = "" // after a restore, the certificate may have been replaced already
+		return a.client.NewOrder(ctx, a.account, request)
+	}
+	return order, err
+}
+
+// advance takes the step that the order's status calls for. Asking the authority for the status is what makes it safe
+// to resume an order at any point.
+func (a *attempt) advance(ctx context.Context) (acme.Order, error) {
+	order, err := a.client.GetOrder(ctx, a.account, acme.Order{Location: a.row.Progress.Order.URL})
+	if err != nil {
+		return order, err
+	}
+	switch order.Status {
+	case acme.StatusProcessing, acme.StatusValid:
+		return order, nil
+	case acme.StatusReady:
+		key, err := openKey(a.clusterKey, hostLabel+a.row.Host, a.row.Progress.Order.SealedKey)
+		if err != nil {
+			return order, err
+		}
+		request := &x509.CertificateRequest{DNSNames: []string{a.row.Host}}
+		csr, err := x509.CreateCertificateRequest(rand.Reader, request, key)
+		if err != nil {
+			return order, err
+		}
+		return a.client.FinalizeOrder(ctx, a.account, order, csr)
+	}
+	for _, url := range order.Authorizations { // if the order is invalid, this finds out why
+		if err := a.authorize(ctx, url); err != nil {
+			return order, err
+		}
+	}
+	if order.Status != acme.StatusPending {
+		return order, fmt.Errorf("%w: the previous one is %s", errRetryable, order.Status)
+	}
+	return order, nil
+}
+
+func (a *attempt) authorize(ctx context.Context, url string) error {
+	authorization, err := a.client.GetAuthorization(ctx, a.account, url)
+	if err == nil && authorization.Status == acme.StatusPending {
+		err = a.startChallenge(ctx, authorization.Challenges)
+	}
+	if err != nil {
+		return err
+	}
+	authorization, err = a.client.PollAuthorization(ctx, a.account, authorization)
+	if err != nil && authorization.Status != acme.StatusPending {
+		a.row.Method = otherMethod(a.row.Method)
+		return fmt.Errorf("%w: %w", errRetryable, err)
+	}
+	return err
+}
+
+func otherMethod(method string) string {
+	if method == acme.ChallengeTypeHTTP01 {
+		return acme.ChallengeTypeTLSALPN01
+	}
+	return acme.ChallengeTypeHTTP01
+}
+
+// startChallenge sends a challenge to the edges, and then asks the authority to validate it. The authority connects
+// from several places, and each connection can reach a different edge.
+func (a *attempt) startChallenge(ctx context.Context, offered []acme.Challenge) error {
+	for _, method := range []string{cmp.Or(a.row.Method, acme.ChallengeTypeTLSALPN01), otherMethod(a.row.Method)} {
+		i := slices.IndexFunc(offered, func(c acme.Challenge) bool { return c.Type == method })
+		if i < 0 {
+			continue
+		}
+		c := offered[i]
+		a.row.Method = method
+		err := a.publish(ctx, c.Token, c.KeyAuthorization)
+		if err == nil && c.Status == acme.StatusPending {
+			_, err = a.client.InitiateChallenge(ctx, a.account, c)
+		}
+		return err
+	}
+	return errors.New("the authority offers neither TLS-ALPN-01 nor HTTP-01")
+}
+
+func (a *attempt) publish(ctx context.Context, token, answer string) error {
+	a.row.Progress.Challenge = &api.Challenge{Host: a.row.Host, Token: token, KeyAuthorization: answer}
+	if err := a.save(fsm.UpdateACME{}); err != nil {
+		return err
+	}
+	a.loop.AwaitEdges(ctx)
+	return ctx.Err()
+}
+
+func (a *attempt) download(ctx context.Context, order acme.Order) (*fsm.KeyPair, *acme.RenewalInfo, error) {
+	chains, err := a.client.GetCertificateChain(ctx, a.account, order.Certificate)
+	if err != nil {
+		return nil, nil, err
+	}
+	label := hostLabel + a.row.Host
+	key, err := a.clusterKey.Open(label, a.row.Progress.Order.SealedKey)
+	if err != nil {
+		return nil, nil, err
+	}
+	pair, err := sealPair(a.clusterKey, label, chains[0].ChainPEM, key, a.now())
+	if err == nil && !pair.Covers(a.row.Host) {
+		err = errors.New("the authority sent a certificate for a different host")
+	}
+	return pair, chains[0].RenewalInfo, err
+}

@@ -1,0 +1,60 @@
+package certificates
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"net/http"
+	"strconv"
+	"time"
+)
+
+const (
+	requestTimeout = 30 * time.Second
+	maxResponse    = 256 << 10
+	maxRetryAfter  = 8 * day // the longest limits at Let's Encrypt last a week
+)
+
+func newTransport(roots *x509.CertPool) *http.Transport {
+	return &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{RootCAs: roots},
+		TLSHandshakeTimeout: requestTimeout, IdleConnTimeout: time.Minute}
+}
+
+// observer records what the ACME library's errors leave out. It serves one attempt, and one request at a time.
+type observer struct {
+	next       http.RoundTripper
+	outage     error         // set if the last request found the authority unavailable
+	limited    bool          // the authority has answered with status 429
+	retryAfter time.Duration // how long the authority has asked us to stay away
+}
+
+func (o *observer) RoundTrip(r *http.Request) (*http.Response, error) {
+	if o.retryAfter > 0 { // the library retries some requests at once
+		return nil, errors.New("the authority has asked for a pause")
+	}
+	resp, err := o.next.RoundTrip(r)
+	if o.outage = err; err != nil {
+		return nil, err
+	}
+	resp.Body = http.MaxBytesReader(nil, resp.Body, maxResponse)
+	switch resp.StatusCode {
+	case http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+		o.outage = errors.New(resp.Status)
+	case http.StatusTooManyRequests:
+		o.limited = true
+	}
+	if resp.StatusCode >= http.StatusTooManyRequests {
+		o.retryAfter = parseRetryAfter(resp.Header.Get("Retry-After"), time.Now())
+	}
+	return resp, nil
+}
+
+// parseRetryAfter accepts seconds or a date. It returns 0 for anything else.
+func parseRetryAfter(value string, now time.Time) (d time.Duration) {
+	if seconds, err := strconv.ParseUint(value, 10, 32); err == nil {
+		d = time.Duration(seconds) * time.Second
+	} else if at, err := http.ParseTime(value); err == nil {
+		d = at.Sub(now)
+	}
+	return min(max(d, 0), maxRetryAfter)
+}

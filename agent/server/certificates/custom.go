@@ -1,0 +1,73 @@
+package certificates
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/seal"
+)
+
+// SecretReader returns the current value of a secret.
+type SecretReader func(name string) ([]byte, error)
+
+// NewCustom validates a request and returns the row to store. Errors are meant for the user.
+func NewCustom(name string, r api.CertificateRequest, read SecretReader, clusterKey *seal.Key,
+	now time.Time) (*fsm.CustomCertificate, error) {
+	chain, key := []byte(r.Chain), []byte(r.Key)
+	if r.CertificateSecrets != (api.CertificateSecrets{}) {
+		if r.Chain != "" || r.Key != "" || r.ChainSecret == "" || r.KeySecret == "" {
+			return nil, errors.New("specify either a chain and a key, or a secret for each of them")
+		}
+		var chainErr, keyErr error
+		chain, chainErr = read.in(api.NamespaceOf(name), r.ChainSecret)
+		key, keyErr = read.in(api.NamespaceOf(name), r.KeySecret)
+		if err := cmp.Or(chainErr, keyErr); err != nil {
+			return nil, err
+		}
+	}
+	if max(len(chain), len(key)) > api.MaxSecretSize {
+		return nil, fmt.Errorf("the chain and the key must not exceed %d KiB each", api.MaxSecretSize>>10)
+	}
+	pair, err := sealPair(clusterKey, customLabel+name, chain, key, now)
+	if err != nil {
+		return nil, err
+	}
+	return &fsm.CustomCertificate{Name: name, KeyPair: *pair, CertificateSecrets: r.CertificateSecrets}, nil
+}
+
+func (read SecretReader) in(namespace, name string) ([]byte, error) {
+	bare := strings.TrimPrefix(name, namespace+":")
+	if strings.Contains(bare, ":") {
+		return nil, fmt.Errorf("secret %.130q is not in the certificate's namespace, %s", name, namespace)
+	}
+	return read(api.QualifiedName(namespace, bare))
+}
+
+// Unusable returns why the named custom certificate can't be used for a host, or "" if it can. If host is "", only the
+// certificate itself is checked.
+func Unusable(snapshot *fsm.Snapshot, clusterKey *seal.Key, name, host string, now time.Time) api.Reason {
+	switch c := snapshot.CustomCertificate(name); {
+	case c == nil:
+		return api.NewReason(api.ReasonCertificateUnknown, name)
+	case !readable(clusterKey, customLabel+name, c.SealedKey):
+		return api.NewReason(api.ReasonCertificateLost, name)
+	case host != "" && !c.Covers(host):
+		return api.NewReason(api.ReasonHostNotCovered, name, host, api.FirstOf(c.Hosts, 5))
+	case now.After(c.NotAfter):
+		return api.NewReason(api.ReasonCertificateExpired, name, c.NotAfter.Format(time.DateOnly))
+	}
+	return ""
+}
+
+// expiryWarning returns a warning if it is time to replace a custom certificate.
+func expiryWarning(c *fsm.CustomCertificate, now time.Time) api.Reason {
+	if c.NotAfter.Sub(now) > min(14*day, c.Lifetime()/6) {
+		return ""
+	}
+	return api.NewReason(api.ReasonCertificateExpiring, c.Name, c.NotAfter.Format(time.DateOnly))
+}

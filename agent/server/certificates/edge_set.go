@@ -1,0 +1,95 @@
+package certificates
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"sync"
+
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/seal"
+)
+
+// EdgeSets builds and caches what a server sends to edges. The zero value is ready and safe for concurrent use.
+type EdgeSets struct {
+	mu               sync.Mutex
+	builtFrom        setInputs
+	full, restricted *api.CertificateSet
+}
+
+type setInputs struct {
+	clusterKey           *seal.Key
+	epoch                uint32
+	routes, certificates uint64
+}
+
+// Get returns the set for an edge. Without permission, an edge only gets the challenges, which are no secret. The
+// version is a hash of the contents, so it is the same on all servers. The caller must not modify the result.
+func (e *EdgeSets) Get(snapshot *fsm.Snapshot, clusterKey *seal.Key, allowed bool) *api.CertificateSet {
+	inputs := setInputs{clusterKey, snapshot.Epoch(), snapshot.TableIndex(fsm.WatchKey{Table: fsm.TableRoutes}),
+		snapshot.TableIndex(fsm.WatchKey{Table: fsm.TableCertificates})}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.builtFrom != inputs {
+		e.builtFrom = inputs
+		e.full = withVersion(buildSet(snapshot, clusterKey))
+		e.restricted = withVersion(&api.CertificateSet{Challenges: e.full.Challenges, Denied: true})
+	}
+	if allowed {
+		return e.full
+	}
+	return e.restricted
+}
+
+// buildSet includes expired certificates. Without one, the edges would go back to serving the host over plain HTTP.
+func buildSet(snapshot *fsm.Snapshot, clusterKey *seal.Key) *api.CertificateSet {
+	set := &api.CertificateSet{}
+	position := map[string]int{}
+	add := func(host, label string, pair *fsm.KeyPair) {
+		if i, ok := position[label]; ok {
+			set.Certificates[i].Hosts = append(set.Certificates[i].Hosts, host)
+		} else if key, err := clusterKey.Open(label, pair.SealedKey); err == nil {
+			position[label] = len(set.Certificates)
+			set.Certificates = append(set.Certificates,
+				api.ServedCertificate{Hosts: []string{host}, Chain: pair.Chain, Key: key})
+		}
+	}
+	for _, h := range snapshot.TLSHosts() {
+		if h.Certificate != "" {
+			if c := snapshot.CustomCertificate(h.Certificate); c != nil && c.Covers(h.Host) {
+				add(h.Host, customLabel+c.Name, &c.KeyPair)
+			}
+			continue
+		}
+		row := snapshot.ACMEHost(h.Host)
+		if row.Current != nil {
+			add(h.Host, hostLabel+h.Host, row.Current)
+		}
+		if c := row.Progress.Challenge; c != nil {
+			set.Challenges = append(set.Challenges, *c)
+		}
+	}
+	return set
+}
+
+func withVersion(set *api.CertificateSet) *api.CertificateSet {
+	sum := sha256.New()
+	fmt.Fprintln(sum, set.Denied, set.Challenges)
+	for _, c := range set.Certificates {
+		fmt.Fprintln(sum, c.Hosts)
+		sum.Write(c.Chain)
+	}
+	set.Version = binary.BigEndian.Uint64(sum.Sum(nil)) | 1 // 0 means none
+	return set
+}
+
+// allowedEdges returns the ready edge nodes that may receive private keys.
+func allowedEdges(snapshot *fsm.Snapshot) (edges []*api.Node) {
+	for n := range snapshot.Nodes() {
+		if n.Edge != nil && n.Status == api.NodeReady && snapshot.EdgeAllowed(n.ID) {
+			edges = append(edges, n)
+		}
+	}
+	return edges
+}

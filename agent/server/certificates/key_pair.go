@@ -1,0 +1,151 @@
+package certificates
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/rsa"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/seal"
+)
+
+// The labels tie each encrypted key to its row.
+const (
+	accountLabel = "acme account"
+	hostLabel    = "acme host "
+	customLabel  = "certificate "
+)
+
+// RSA keys below this range are insecure. Larger ones would let one namespace use up the edges' CPU with handshakes.
+const minRSABits, maxRSABits = 2048, 4096
+
+func encodeKey(private any) ([]byte, error) {
+	der, err := x509.MarshalPKCS8PrivateKey(private)
+	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), err
+}
+
+func newSealedKey(clusterKey *seal.Key, label string) ([]byte, error) {
+	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return nil, err
+	}
+	text, err := encodeKey(private)
+	return clusterKey.Seal(label, text), err
+}
+
+// openKey decrypts the result of newSealedKey.
+func openKey(clusterKey *seal.Key, label string, sealed []byte) (*ecdsa.PrivateKey, error) {
+	text, err := clusterKey.Open(label, sealed)
+	if err != nil {
+		return nil, err
+	}
+	if block, _ := pem.Decode(text); block != nil {
+		parsed, _ := x509.ParsePKCS8PrivateKey(block.Bytes)
+		if private, ok := parsed.(*ecdsa.PrivateKey); ok {
+			return private, nil
+		}
+	}
+	return nil, seal.ErrDamaged
+}
+
+// readable reports whether a key can be decrypted. It can't after a restore without the recovery key.
+func readable(clusterKey *seal.Key, label string, sealed []byte) bool {
+	_, err := clusterKey.Open(label, sealed)
+	return err == nil
+}
+
+// parseChain returns the first certificate, and the chain without anything else that the text contained. Many files
+// hold the private key too, which must not be stored with the chain.
+func parseChain(text []byte) (leaf *x509.Certificate, chain []byte, err error) {
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if block.Type != "CERTIFICATE" {
+			continue
+		}
+		c, err := x509.ParseCertificate(block.Bytes)
+		if err != nil {
+			return nil, nil, errors.New("the chain contains an invalid certificate")
+		}
+		leaf = cmp.Or(leaf, c)
+		chain = append(chain, pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: block.Bytes})...)
+	}
+	if leaf == nil {
+		return nil, nil, errors.New("no certificate found: expected PEM data with a BEGIN CERTIFICATE line")
+	}
+	return leaf, chain, nil
+}
+
+// sealPair validates a chain and its key, and encrypts the key. Errors never quote the input, which may be a secret.
+func sealPair(clusterKey *seal.Key, label string, chain, key []byte, now time.Time) (*fsm.KeyPair, error) {
+	leaf, chain, err := parseChain(chain)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkLeaf(leaf, now); err != nil {
+		return nil, err
+	}
+	pair, err := tls.X509KeyPair(chain, key)
+	switch {
+	case err == nil:
+	case !bytes.Contains(key, []byte("PRIVATE KEY-----")):
+		return nil, errors.New("no private key found: expected PEM data with a BEGIN PRIVATE KEY line")
+	case bytes.Contains(key, []byte("ENCRYPTED")):
+		return nil, errors.New("the private key has a passphrase. To remove it, use 'openssl pkey'")
+	default:
+		return nil, errors.New("the private key does not match the certificate")
+	}
+	if key, err = encodeKey(pair.PrivateKey); err != nil {
+		return nil, err
+	}
+	info := api.CertificateInfo{NotBefore: leaf.NotBefore, NotAfter: leaf.NotAfter,
+		Issuer: api.Shorten(cmp.Or(strings.Join(leaf.Issuer.Organization, ", "), leaf.Issuer.CommonName), 64)}
+	for _, name := range leaf.DNSNames {
+		info.Hosts = append(info.Hosts, strings.ToLower(name))
+	}
+	// Deterministic encryption lets the state machine recognize a retried request.
+	return &fsm.KeyPair{CertificateInfo: info, Chain: chain, SealedKey: clusterKey.SealDeterministic(label, key)}, nil
+}
+
+func checkLeaf(leaf *x509.Certificate, now time.Time) error {
+	const clockSkew, layout = 5 * time.Minute, "2006-01-02 15:04 UTC"
+	public, isRSA := leaf.PublicKey.(*rsa.PublicKey)
+	switch {
+	case len(leaf.DNSNames) == 0:
+		return errors.New("the first certificate in the chain has no DNS names (subjectAltName)")
+	case now.After(leaf.NotAfter):
+		return fmt.Errorf("the certificate expired on %s", leaf.NotAfter.Format(layout))
+	case now.Add(clockSkew).Before(leaf.NotBefore):
+		return fmt.Errorf("the certificate is not valid until %s", leaf.NotBefore.Format(layout))
+	case isRSA && (public.N.BitLen() < minRSABits || public.N.BitLen() > maxRSABits):
+		return fmt.Errorf("an RSA key must have %d to %d bits, got %d", minRSABits, maxRSABits, public.N.BitLen())
+	}
+	return nil
+}
+
+// Damaged lists the certificates whose keys were modified or swapped. Keys that are merely lost don't count.
+func Damaged(snapshot *fsm.Snapshot, clusterKey *seal.Key) (names []string) {
+	check := func(label, name string, pair *fsm.KeyPair) {
+		if _, err := clusterKey.Open(label+name, pair.SealedKey); errors.Is(err, seal.ErrDamaged) {
+			names = append(names, fmt.Sprintf("certificate %q", name))
+		}
+	}
+	for c := range snapshot.CustomCertificates() {
+		check(customLabel, c.Name, &c.KeyPair)
+	}
+	for h := range snapshot.ACMEHosts() {
+		if h.Current != nil {
+			check(hostLabel, h.Host, h.Current)
+		}
+	}
+	return names
+}

@@ -1,0 +1,141 @@
+package certificates
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/mholt/acmez/v3/acme"
+
+	"cube/fsm"
+	"cube/internal/seal"
+)
+
+const (
+	day = 24 * time.Hour
+
+	// ordersPerHour keeps a mistake from using up the authority's rate limits. Scheduled renewals don't count.
+	ordersPerHour = 20
+	// reservedOrders is how many orders per hour a namespace can place even if others have reached the limit, as long
+	// as the total stays below twice the limit.
+	reservedOrders = 2
+	// keepUnused is how long a certificate outlives its routes. Let's Encrypt only issues five per host and week.
+	keepUnused = 30 * day
+)
+
+// load returns a host's row without the parts that no longer apply, because the authority has changed, the keys were
+// lost in a restore, or a user has asked for a new certificate.
+func (a *Authority) load(snapshot *fsm.Snapshot, clusterKey *seal.Key, host string) fsm.ACMEHost {
+	row := snapshot.ACMEHost(host)
+	if row.Directory != a.directory() {
+		row.Directory = a.directory()
+		row.Renewal = fsm.Renewal{}
+		row.Progress = fsm.Progress{}
+	}
+	if row.Current != nil && !readable(clusterKey, hostLabel+host, row.Current.SealedKey) {
+		row.Current = nil
+		row.Renewal = fsm.Renewal{}
+	}
+	if o := row.Progress.Order; o != nil && !readable(clusterKey, hostLabel+host, o.SealedKey) {
+		row.Progress = fsm.Progress{}
+	}
+	if row.Handled != row.Requested {
+		row.Handled = row.Requested
+		row.Renewal = fsm.Renewal{}
+		row.Progress.NextAttempt = time.Time{}
+	}
+	row.UnusedSince = time.Time{}
+	return row
+}
+
+func valid(row *fsm.ACMEHost, now time.Time) bool {
+	return row.Current != nil && now.Before(row.Current.NotAfter)
+}
+
+// scheduledRenewal reports whether the next order is the regular replacement of a certificate that is still valid.
+func scheduledRenewal(row *fsm.ACMEHost, now time.Time) bool {
+	return valid(row, now) && !row.Renewal.At.IsZero()
+}
+
+// nextAttempt returns when the host next needs a request to the authority.
+func nextAttempt(row *fsm.ACMEHost) time.Time {
+	at := row.Renewal.At
+	if check := row.Renewal.CheckAt; !check.IsZero() && check.Before(at) {
+		at = check
+	}
+	return latest(at, row.Progress.NextAttempt, row.Progress.RetryAfter)
+}
+
+func latest(times ...time.Time) time.Time   { return slices.MaxFunc(times, time.Time.Compare) }
+func earliest(times ...time.Time) time.Time { return slices.MinFunc(times, time.Time.Compare) }
+
+// planRenewal picks a time in the authority's suggested window (RFC 9773), or shortly before two thirds of the lifetime
+// if there is none. planned is the previous choice, if any. info is nil if the authority makes no suggestions, and
+// empty if the request for one failed.
+func planRenewal(c *fsm.KeyPair, planned time.Time, info *acme.RenewalInfo, now time.Time) fsm.Renewal {
+	life := max(c.Lifetime(), time.Second)
+	r := fsm.Renewal{At: planned}
+	if planned.IsZero() {
+		r.At = c.NotAfter.Add(-life/3 - rand.N(life/30))
+	}
+	if info != nil {
+		r.CheckAt = now.Add(6 * time.Hour)
+		if info.RetryAfter != nil {
+			r.CheckAt = now.Add(min(max(info.RetryAfter.Sub(now), time.Minute), day))
+		}
+		w := info.SuggestedWindow
+		if info.HasWindow() && (planned.Before(w.Start) || planned.After(w.End)) {
+			r.At = earliest(info.SelectedTime, c.NotAfter.Add(-life/6)) // leave time for retries
+		}
+	}
+	if planned.IsZero() { // an authority that always suggests renewing now must not cause a tight loop
+		r.At = latest(r.At, now.Add(min(max(life/500, time.Second), time.Hour)))
+	}
+	return r
+}
+
+// backoff returns the delay after a failed order: a minute, doubling up to a day. It shrinks again as the current
+// certificate nears its expiry, and stays short for a week afterward.
+func backoff(failures int, current *fsm.KeyPair, now time.Time) time.Duration {
+	delay := min(time.Minute<<min(failures-1, 11), day)
+	if current == nil || now.Sub(current.NotAfter) > 7*day {
+		return delay
+	}
+	// Let's Encrypt allows five failed validations per host and hour.
+	shortest := min(max(current.Lifetime()/30, time.Second), 15*time.Minute)
+	return min(delay, max(current.NotAfter.Sub(now).Abs()/10, shortest))
+}
+
+// recentOrders returns a copy of the orders of the last hour.
+func recentOrders(orders []fsm.RecentOrder, now time.Time) []fsm.RecentOrder {
+	return slices.DeleteFunc(slices.Clone(orders), func(o fsm.RecentOrder) bool { return now.Sub(o.At) >= time.Hour })
+}
+
+func ordersBy(orders []fsm.RecentOrder, namespace string) (n int) {
+	for _, o := range orders {
+		if o.Namespace == namespace {
+			n++
+		}
+	}
+	return n
+}
+
+// orderAllowedAt returns the first time, starting with now, at which the hourly limit lets a namespace place an order.
+func orderAllowedAt(orders []fsm.RecentOrder, namespace string, now time.Time) time.Time {
+	orders = recentOrders(orders, now)
+	for len(orders) >= 2*ordersPerHour ||
+		len(orders) >= ordersPerHour && ordersBy(orders, namespace) >= reservedOrders {
+		now = orders[0].At.Add(time.Hour)
+		orders = orders[1:]
+	}
+	return now
+}
+
+// deleteAt returns when to delete a row that no route uses. Stopping and starting a job must not reset a rate limit.
+func deleteAt(row *fsm.ACMEHost) time.Time {
+	at := latest(row.UnusedSince.Add(time.Hour), row.Progress.RetryAfter)
+	if row.Current != nil {
+		at = latest(at, earliest(row.UnusedSince.Add(keepUnused), row.Current.NotAfter))
+	}
+	return at
+}

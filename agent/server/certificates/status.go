@@ -1,0 +1,65 @@
+package certificates
+
+import (
+	"cmp"
+	"time"
+
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+	"cube/internal/seal"
+)
+
+// Status describes a host's certificate. hasEdge tells whether any edge that is up may serve HTTPS.
+func (a *Authority) Status(snapshot *fsm.Snapshot, clusterKey *seal.Key, h fsm.TLSHost, hasEdge bool,
+	now time.Time) *api.CertificateStatus {
+	if h.Certificate != "" {
+		return customStatus(snapshot, clusterKey, h, now)
+	}
+	return a.automaticStatus(snapshot, a.load(snapshot, clusterKey, h.Host), hasEdge, now)
+}
+
+func customStatus(snapshot *fsm.Snapshot, clusterKey *seal.Key, h fsm.TLSHost, now time.Time) *api.CertificateStatus {
+	status := &api.CertificateStatus{Name: h.Certificate}
+	why := Unusable(snapshot, clusterKey, h.Certificate, h.Host, now)
+	if why == "" || api.HasReason(why, api.ReasonCertificateExpired) {
+		c := snapshot.CustomCertificate(h.Certificate)
+		status.Issuer, status.NotAfter = c.Issuer, c.NotAfter
+		why = cmp.Or(why, c.Problem, expiryWarning(c, now))
+	}
+	return explained(status, why)
+}
+
+func (a *Authority) automaticStatus(snapshot *fsm.Snapshot, row fsm.ACMEHost, hasEdge bool,
+	now time.Time) *api.CertificateStatus {
+	status := &api.CertificateStatus{}
+	if c := row.Current; c != nil {
+		status.Issuer, status.NotAfter = c.Issuer, c.NotAfter
+	}
+	if why := a.Ineligible(row.Host); why != "" {
+		return explained(status, why)
+	}
+	status.RenewAt = row.Renewal.At
+	if now.Before(row.Renewal.At) {
+		return status
+	}
+	status.Since = row.Progress.Since
+	if !hasEdge {
+		return explained(status, api.NewReason(api.ReasonWaitingForEdge))
+	}
+	why, next := row.Progress.Problem, nextAttempt(&row)
+	if account := snapshot.ACMEAccount(a.directory()); account.RetryAfter.After(now) {
+		why, next = account.Problem, latest(next, account.RetryAfter)
+	}
+	if next.After(now) {
+		status.NextAttempt = next
+	}
+	return explained(status, cmp.Or(why, api.NewReason(api.ReasonOrdering)))
+}
+
+func explained(status *api.CertificateStatus, why api.Reason) *api.CertificateStatus {
+	if parts := api.ReasonParts(why); len(parts) > 0 {
+		status.Code, status.Message = parts[0].Code, wording.Reason(why)
+	}
+	return status
+}

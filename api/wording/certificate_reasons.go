@@ -1,0 +1,29 @@
+package wording
+
+import "cube/api"
+
+// certificateTexts contains the text for each code in api/reason_certificate.go.
+var certificateTexts = map[api.ReasonCode]string{
+	api.ReasonCertificateIssued:   "received a certificate for {1}",
+	api.ReasonIssueFailed:         "cannot get a certificate for {1}: {2}",
+	api.ReasonRenewalFailed:       "cannot renew the certificate for {1}: {2}",
+	api.ReasonOrdering:            "ordering a certificate",
+	api.ReasonWaitingForEdge:      "waiting for an edge node that may serve HTTPS",
+	api.ReasonACMEDev:             "-dev does not order certificates",
+	api.ReasonACMEDisabled:        "automatic certificates are disabled on the servers",
+	api.ReasonHostNotPublic:       "only public domain names get automatic certificates",
+	api.ReasonWildcardHost:        "a wildcard host needs a custom certificate: see 'cube certificate set'",
+	api.ReasonHostUnknown:         "the host has no DNS record. Point it at an edge node",
+	api.ReasonLookupFailed:        "the DNS lookup for the host failed on the leader",
+	api.ReasonHostElsewhere:       "the host points to {1}, where no edge of this cluster answers",
+	api.ReasonOrderLimit:          "the cluster has reached its limit of {1} orders per hour",
+	api.ReasonAuthorityDown:       "the certificate authority is unavailable: {1}",
+	api.ReasonRateLimited:         "rate limited by the certificate authority: {1}",
+	api.ReasonOrderFailed:         "the order failed: {1}",
+	api.ReasonCertificateUnknown:  "certificate {1} does not exist. To add it, run 'cube certificate set {1}'",
+	api.ReasonCertificateLost:     "certificate {1} was lost in a restore. Run 'cube certificate set {1}'",
+	api.ReasonCertificateExpired:  "certificate {1} expired on {2}. To replace it, run 'cube certificate set {1}'",
+	api.ReasonCertificateExpiring: "certificate {1} expires on {2}. To replace it, run 'cube certificate set {1}'",
+	api.ReasonHostNotCovered:      "certificate {1} does not cover {2}, only {3}",
+	api.ReasonSecretsUnusable:     "cannot update the certificate from its secrets: {1}",
+}

@@ -1,0 +1,89 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"time"
+
+	"cube/api"
+)
+
+func newCertificateSet(m *Meta) *command {
+	var read readFlags
+	var source certificateSource
+	return &command{
+		meta: m, name: "certificate set", args: "<name>", min: 1, max: 1, predict: predictCertificates,
+		secretArg: true, readsInput: true,
+		synopsis: "Add or replace a custom certificate",
+		description: `
+Stores a certificate and its private key. Routes in the same namespace can then use it with tls = "<name>". If you
+replace a certificate, the edges switch to the new one without closing any connections.
+
+Both must be in PEM format. Put any intermediate certificates after your own. If you name secrets instead of files, the
+certificate is updated whenever the secrets change.`,
+		example: `
+$ cube certificate set shop -cert fullchain.pem -key privkey.pem
+$ cube certificate set shop -cert-secret tls.crt -key-secret tls.key`,
+		flags: func(f *flag.FlagSet) {
+			read.declareData(f)
+			f.StringVar(&source.chainFile, "cert", "", "Read the certificate chain from this `file`.")
+			f.StringVar(&source.keyFile, "key", "", "Read the private key from this `file`.")
+			f.StringVar(&source.ChainSecret, "cert-secret", "", "Take the certificate chain from this `secret`.")
+			f.StringVar(&source.KeySecret, "key-secret", "", "Take the private key from this `secret`.")
+		},
+		run: readAndShow(&read, "setting certificate %q",
+			func(ctx context.Context, s *session, c api.Cluster, args []string) (*api.Certificate, error) {
+				name, nameErr := api.CheckCertificateName(args[0])
+				request, err := source.request()
+				if err := cmp.Or(nameErr, err); err != nil {
+					return nil, err
+				}
+				return write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.Certificate, error) {
+					return c.SetCertificate(ctx, name, request, w)
+				})
+			},
+			func(s *session, _ format, c *api.Certificate) {
+				s.print(fmt.Sprintf("Stored certificate %q for %s, valid until %s\n", c.Name,
+					printable(api.FirstOf(c.Hosts, 5)), c.NotAfter.Format(time.DateOnly)))
+				if len(c.UsedBy) == 0 {
+					s.print(fmt.Sprintf("To use it, add tls = %q to a route\n", api.ShortName(c.Name)))
+				}
+			}),
+	}
+}
+
+type certificateSource struct {
+	chainFile, keyFile string
+	api.CertificateSecrets
+}
+
+func (c *certificateSource) request() (r api.CertificateRequest, err error) {
+	switch {
+	case c.ChainSecret != "" && c.KeySecret != "" && c.chainFile+c.keyFile == "":
+		r.CertificateSecrets = c.CertificateSecrets
+	case c.chainFile != "" && c.keyFile != "" && c.ChainSecret+c.KeySecret == "":
+		if r.Chain, err = readPEMFile(c.chainFile); err == nil {
+			r.Key, err = readPEMFile(c.keyFile)
+		}
+	default:
+		err = errors.New("specify either -cert and -key, or -cert-secret and -key-secret")
+	}
+	return r, err
+}
+
+func readPEMFile(path string) (string, error) {
+	f, err := openFile(path)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", path, err)
+	}
+	defer f.Close()
+	text, err := io.ReadAll(io.LimitReader(f, api.MaxSecretSize+1))
+	if len(text) > api.MaxSecretSize {
+		return "", fmt.Errorf("%s must not exceed %d KiB", path, api.MaxSecretSize>>10)
+	}
+	return string(text), err
+}

@@ -1,0 +1,95 @@
+package command
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"cube/api"
+)
+
+// certificateSummary says how long a route's certificate is valid.
+func certificateSummary(f format, c *api.CertificateStatus) string {
+	switch {
+	case c == nil:
+		return ""
+	case c.NotAfter.IsZero() && (!c.Since.IsZero() || c.Code == api.ReasonOrdering):
+		return "pending"
+	case c.NotAfter.IsZero():
+		return "none"
+	case f.now.After(c.NotAfter):
+		return "expired"
+	}
+	return daysOrDuration(c.NotAfter.Sub(f.now)) + " left"
+}
+
+// daysOrDuration avoids months, because the lifetimes of certificates are given in days.
+func daysOrDuration(d time.Duration) string {
+	if days := int(d.Hours() / 24); days >= 2 {
+		return countOf(days, "day")
+	}
+	return duration(d)
+}
+
+func addCertificate(b *block, f format, v *api.RouteView) {
+	c := v.Certificate
+	if c == nil {
+		return
+	}
+	text := certificateSummary(f, c)
+	if !c.NotAfter.IsZero() {
+		text += " (until " + c.NotAfter.UTC().Format("2006-01-02 15:04 UTC") + ")"
+	}
+	if c.Name != "" {
+		text = c.Name + ", " + text
+	}
+	if c.RenewAt.After(f.now) {
+		text += ", renews in " + daysOrDuration(c.RenewAt.Sub(f.now))
+	}
+	b.add("Certificate", "%s", text)
+	b.addIf("Issuer", c.Issuer)
+	for _, problem := range httpsProblems(f, v) {
+		b.add("HTTPS", "%s", problem)
+	}
+}
+
+// httpsProblems says what a route's certificate is waiting for, and which edges can't serve it.
+func httpsProblems(f format, v *api.RouteView) (problems []string) {
+	c := v.Certificate
+	if c == nil || c.Name == "" && strings.HasSuffix("."+v.Route.Host, ".localhost") {
+		return nil
+	}
+	switch waiting := duration(f.now.Sub(c.Since)); {
+	case c.Message == "":
+	case c.Since.IsZero():
+		problems = append(problems, c.Message)
+	case c.NextAttempt.IsZero():
+		problems = append(problems, fmt.Sprintf("%s (waiting for %s)", c.Message, waiting))
+	default:
+		problems = append(problems, fmt.Sprintf("%s (waiting for %s, next attempt in %s)", c.Message, waiting,
+			duration(c.NextAttempt.Sub(f.now))))
+	}
+	for _, e := range v.Edges {
+		if e.Denied && e.Status != api.EdgeDown {
+			name := e.Name
+			if api.CheckName(strings.ReplaceAll(strings.ToLower(name), ".", "")) != nil {
+				name = "NODE" // The node chooses its name, and the command will be pasted into a shell.
+			}
+			problems = append(problems, fmt.Sprintf(
+				"edge %s may not serve HTTPS. If you trust it, run 'cube node edge -allow %s'", e.Name, name))
+		}
+	}
+	return problems
+}
+
+// httpsNote returns a remark for a route's URL. It is empty for hosts that nobody expects to have a certificate.
+func httpsNote(c *api.CertificateStatus) string {
+	if c == nil {
+		return ""
+	}
+	switch c.Code {
+	case "", api.ReasonHostNotPublic, api.ReasonACMEDev, api.ReasonACMEDisabled:
+		return ""
+	}
+	return "HTTPS: " + c.Message
+}

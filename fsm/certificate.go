@@ -1,0 +1,168 @@
+package fsm
+
+import (
+	"iter"
+	"time"
+
+	"github.com/tidwall/btree"
+
+	"cube/api"
+)
+
+// KeyPair is a certificate chain with its private key. The state machine only ever sees the key as ciphertext.
+type KeyPair struct {
+	api.CertificateInfo
+	Chain     []byte // PEM
+	SealedKey []byte
+}
+
+// CustomCertificate is a certificate that a user has provided. Stored rows are immutable.
+type CustomCertificate struct {
+	Name string
+	KeyPair
+	api.CertificateSecrets
+	Problem api.Reason `json:",omitempty"` // why the secrets' current values are not in use
+	Warned  bool       `json:",omitempty"` // an event has announced the expiry
+
+	// The state machine sets these fields.
+	SetAt       time.Time
+	SetBy       string
+	ModifyIndex uint64
+}
+
+// ACMEHost holds a host's automatic certificate and the progress toward the next one. Stored rows are immutable.
+type ACMEHost struct {
+	Host      string
+	Directory string   // the authority that Renewal and Progress refer to
+	Current   *KeyPair `json:",omitempty"`
+	Method    string   `json:",omitempty"` // the challenge type to try next
+	Renewal   Renewal  `json:",omitzero"`
+	Progress  Progress `json:",omitzero"`
+
+	// Requested counts the renewals that users have asked for. Handled is its value when the last attempt started.
+	Requested   uint64    `json:",omitempty"`
+	Handled     uint64    `json:",omitempty"`
+	UnusedSince time.Time `json:",omitzero"` // when the last route for the host was removed
+}
+
+// Renewal says when to replace a certificate. It is zero if the certificate has to be replaced out of turn.
+type Renewal struct {
+	At      time.Time
+	CheckAt time.Time `json:",omitzero"` // when to ask the authority whether At is still right; zero for never
+}
+
+// Progress records the attempts to get one certificate, so that a new leader can continue.
+type Progress struct {
+	Since       time.Time
+	Order       *ACMEOrder     `json:",omitempty"`
+	Challenge   *api.Challenge `json:",omitempty"` // what the edges currently answer for the host
+	Failures    int            `json:",omitempty"`
+	Problem     api.Reason     `json:",omitempty"`
+	Warned      bool           `json:",omitempty"`
+	NextAttempt time.Time      `json:",omitzero"`
+	RetryAfter  time.Time      `json:",omitzero"` // set by the authority; users can't override it
+}
+
+// ACMEOrder is an open order and the private key of the certificate that it will produce.
+type ACMEOrder struct {
+	URL       string
+	SealedKey []byte
+	Created   time.Time
+}
+
+// ACMEAccount is the cluster's account at a certificate authority.
+type ACMEAccount struct {
+	Directory  string
+	SealedKey  []byte
+	URL        string // empty until the key is registered
+	Email      string
+	Orders     []RecentOrder // oldest first
+	RetryAfter time.Time     // no requests may be sent before this time
+	Problem    api.Reason    // the reason for RetryAfter
+}
+
+// RecentOrder is an order that counts toward the hourly limit.
+type RecentOrder struct {
+	At        time.Time
+	Namespace string
+}
+
+type certificateTables struct {
+	account *ACMEAccount
+	hosts   *btree.BTreeG[*ACMEHost]
+	custom  *btree.BTreeG[*CustomCertificate]
+}
+
+func newCertificateTables() certificateTables {
+	return certificateTables{
+		hosts:  newTree(func(a, b *ACMEHost) bool { return a.Host < b.Host }),
+		custom: newTree(func(a, b *CustomCertificate) bool { return a.Name < b.Name }),
+	}
+}
+
+func (t certificateTables) copy() certificateTables {
+	t.hosts, t.custom = t.hosts.Copy(), t.custom.Copy()
+	return t
+}
+
+// ACMEAccount returns the account for the given directory. It is empty if the cluster has none there.
+func (s *Snapshot) ACMEAccount(directory string) ACMEAccount {
+	if a := s.certificates.account; a != nil && a.Directory == directory {
+		return *a
+	}
+	return ACMEAccount{Directory: directory}
+}
+
+// ACMEHost returns a copy of the host's row. It is empty if nothing has been stored for the host.
+func (t *tables) ACMEHost(host string) ACMEHost {
+	if h, ok := t.certificates.hosts.Get(&ACMEHost{Host: host}); ok {
+		return *h
+	}
+	return ACMEHost{Host: host}
+}
+
+// ACMEHosts yields all rows, ordered by host.
+func (s *Snapshot) ACMEHosts() iter.Seq[*ACMEHost] { return s.certificates.hosts.Scan }
+
+// CustomCertificate returns the named certificate, or nil.
+func (t *tables) CustomCertificate(name string) *CustomCertificate {
+	c, _ := t.certificates.custom.Get(&CustomCertificate{Name: name})
+	return c
+}
+
+// CustomCertificates yields all custom certificates, ordered by name.
+func (s *Snapshot) CustomCertificates() iter.Seq[*CustomCertificate] {
+	return s.certificates.custom.Scan
+}
+
+// certificateRow is a row in a snapshot. Exactly one field is set.
+type certificateRow struct {
+	Account *ACMEAccount       `json:",omitempty"`
+	Host    *ACMEHost          `json:",omitempty"`
+	Custom  *CustomCertificate `json:",omitempty"`
+}
+
+func (t *certificateTables) persist(k *snapshotWriter) {
+	write := func(row certificateRow) bool {
+		k.json(row)
+		return k.row()
+	}
+	if t.account != nil {
+		write(certificateRow{Account: t.account})
+	}
+	t.hosts.Scan(func(h *ACMEHost) bool { return write(certificateRow{Host: h}) })
+	t.custom.Scan(func(c *CustomCertificate) bool { return write(certificateRow{Custom: c}) })
+}
+
+func (t *certificateTables) restore(r *reader) {
+	var row certificateRow
+	r.json(&row)
+	switch {
+	case row.Account != nil:
+		t.account = row.Account
+	case row.Host != nil:
+		t.hosts.Set(row.Host)
+	case row.Custom != nil:
+		t.custom.Set(row.Custom)
+	}
+}

@@ -1,0 +1,55 @@
+package fsm
+
+import "cube/api"
+
+// TLSHost is a host that edges should serve over HTTPS. All routes for a host agree on its namespace and certificate.
+type TLSHost struct {
+	Host        string
+	Job         string // the first job with a route for the host
+	Certificate string // full name of a custom certificate, or "" for an automatic one
+}
+
+// TLSHostOf describes the host of a job's route. TLS must not be off for the route.
+func TLSHostOf(job string, r *api.Route) TLSHost {
+	h := TLSHost{Host: r.Host, Job: job}
+	if r.TLS != "" {
+		h.Certificate = api.QualifiedName(api.NamespaceOf(job), r.TLS)
+	}
+	return h
+}
+
+// TLSHosts returns a new slice with each host once, in the order of Routes.
+func (t *tables) TLSHosts() (hosts []TLSHost) {
+	seen := map[string]bool{}
+	t.routes.Scan(func(row routeRow) bool {
+		for _, r := range row.routes {
+			if seen[r.Host] || r.TLS == api.RouteTLSOff {
+				continue
+			}
+			seen[r.Host] = true
+			hosts = append(hosts, TLSHostOf(r.Job, &r.Route))
+		}
+		return true
+	})
+	return hosts
+}
+
+// HostsUsing returns the hosts whose routes name a custom certificate.
+func (t *tables) HostsUsing(certificate string) (hosts []string) {
+	for _, h := range t.TLSHosts() {
+		if h.Certificate == certificate {
+			hosts = append(hosts, h.Host)
+		}
+	}
+	return hosts
+}
+
+// UncoveredHost returns a host that would lose HTTPS if a custom certificate were replaced, or "" if there is none.
+func (t *tables) UncoveredHost(certificate string, replacement *api.CertificateInfo) string {
+	for _, host := range t.HostsUsing(certificate) {
+		if !replacement.Covers(host) {
+			return host
+		}
+	}
+	return ""
+}
