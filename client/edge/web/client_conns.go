@@ -15,7 +15,7 @@ import (
 
 // clientConns tracks the connections from clients. Unlike http.Server, it includes websockets.
 type clientConns struct {
-	limit int
+	limit func() int // can be raised while the process runs
 	log   *limitedLog
 
 	mu      sync.Mutex
@@ -49,9 +49,9 @@ func (cs *clientConns) add(ctx context.Context, conn net.Conn) context.Context {
 	defer cs.mu.Unlock()
 	cs.all[conn] = c
 	c.waiting = cs.waiting.PushBack(c)
-	if len(cs.all) > cs.limit {
+	if limit := cs.limit(); len(cs.all) > limit {
 		cs.close(cs.waiting.Front().Value.(*clientConn))
-		cs.log.log(hclog.Warn, "too many connections, closing some; raise the open file limit", "connections", cs.limit)
+		cs.log.log(hclog.Warn, "too many connections, closing some; raise the open file limit", "connections", limit)
 	}
 	return context.WithValue(ctx, clientConnKey{}, c)
 }

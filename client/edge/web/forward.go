@@ -10,8 +10,6 @@ import (
 	"sync"
 
 	"github.com/hashicorp/go-hclog"
-
-	"cube/api"
 )
 
 // forward sends the request to an instance and copies the response to the client.
@@ -78,16 +76,13 @@ func (x *exchange) rewriteResponse(res *http.Response) error {
 	x.announceClose()
 	// A deadline is expensive in HTTP/2, and a small response doesn't tie up the instance.
 	small := x.in.ProtoMajor == 2 && res.ContentLength >= 0 && res.ContentLength <= copyBufferSize
-	if !small && !x.isGRPC() {
+	res.Body = &x.response
+	if x.isGRPC() {
+		res.Body = grpcBody{res.Body, res}
+	} else if !small {
 		x.response.client = x.w
 	}
-	res.Body = &x.response
 	return nil
-}
-
-// isGRPC reports whether the request is a gRPC call. Those carry their own deadlines, and may be silent for hours.
-func (x *exchange) isGRPC() bool {
-	return x.route.Protocol == api.RouteH2C && strings.HasPrefix(x.in.Header.Get("Content-Type"), "application/grpc")
 }
 
 func (x *exchange) fail(_ http.ResponseWriter, _ *http.Request, err error) {

@@ -70,7 +70,9 @@ func trustLoopback(p *Proxy) {
 
 // listen uses an address of its own, so that no other package's test can take over a port that we closed.
 func listen(t *testing.T) net.Listener {
-	l, err := net.Listen("tcp", "127.0.173.1:0")
+	var config net.ListenConfig
+	config.SetMultipathTCP(false) // for unplug
+	l, err := config.Listen(t.Context(), "tcp", "127.0.173.1:0")
 	check(t, err)
 	t.Cleanup(func() { l.Close() })
 	return l

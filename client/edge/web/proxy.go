@@ -54,7 +54,7 @@ func New(config Config) *Proxy {
 	}
 	p := &Proxy{config: config, log: &limitedLog{logger: config.Logger}}
 	p.stopping, p.stop = context.WithCancel(context.Background())
-	p.clients = &clientConns{limit: connectionLimit(), log: p.log, all: map[net.Conn]*clientConn{}}
+	p.clients = &clientConns{limit: connectionLimit, log: p.log, all: map[net.Conn]*clientConn{}}
 	p.tls = &tls.Config{
 		GetCertificate: p.certificateFor,
 		NextProtos:     []string{"h2", "http/1.1", acmez.ACMETLS1Protocol},

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptrace"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -53,6 +54,9 @@ func (p *pool) sendH2C(out *http.Request, x *exchange) (*http.Response, error) {
 	if x.body.buffered != nil {
 		out.GetBody = x.body.open // for streams that the instance refuses with GOAWAY
 	}
+	if x.body.streamed() && x.in.ProtoMajor == 1 {
+		out.Body = x.pipeBody(ctx)
+	}
 	res, err := p.h2c.RoundTrip(out)
 	if err == nil {
 		res.Body = &h2cBody{res.Body, p, cancel}
@@ -68,6 +72,34 @@ func (p *pool) sendH2C(out *http.Request, x *exchange) (*http.Response, error) {
 		return nil, fmt.Errorf("%w: %w", errNotSent, err)
 	}
 	return nil, fmt.Errorf("%w: %w", errNoResponse, err)
+}
+
+// pipedBody is a streamed HTTP/1 body whose Close interrupts Read. Without that, the transport would not report an
+// error until the client sent more.
+type pipedBody struct {
+	*io.PipeReader
+	start func()
+}
+
+func (x *exchange) pipeBody(ctx context.Context) pipedBody {
+	r, w := io.Pipe()
+	context.AfterFunc(ctx, func() { r.Close() })
+	// An attempt that fails to connect must leave the body unread.
+	wanted := make(chan struct{})
+	x.writers.Go(func() {
+		select {
+		case <-wanted:
+			_, err := io.Copy(w, x.body.stream)
+			w.CloseWithError(err)
+		case <-ctx.Done():
+		}
+	})
+	return pipedBody{r, sync.OnceFunc(func() { close(wanted) })}
+}
+
+func (b pipedBody) Read(p []byte) (int, error) {
+	b.start()
+	return b.PipeReader.Read(p)
 }
 
 type h2cBody struct {

@@ -1,0 +1,115 @@
+package web
+
+import (
+	"context"
+	"net"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"cube/internal/memnet"
+)
+
+// inVirtualTime runs a test against an edge whose service has no instances.
+func inVirtualTime(t *testing.T, test func(*testing.T, *edge)) {
+	memnet.Bubble(t, func(t *testing.T) {
+		network := memnet.New(1)
+		t.Cleanup(network.Close)
+		plain, err := network.Host("10.0.0.1").Listen("10.0.0.1:80")
+		check(t, err)
+		secure, err := network.Host("10.0.0.1").Listen("10.0.0.1:443")
+		check(t, err)
+		e := newEdgeOn(t, plain, secure)
+		e.transport.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return network.Host("10.0.0.2").Dial(ctx, "10.0.0.1:80")
+		}
+		e.setService("web")
+		test(t, e)
+	})
+}
+
+func secondsSince(t time.Time) int { return int(time.Since(t).Round(time.Second).Seconds()) }
+
+func TestSlowloris(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, e *edge) {
+		var lifetimes []<-chan int
+		for range 5000 {
+			c := e.dial().send(getHead)
+			synctest.Wait() // The listen backlog is short.
+			began := time.Now()
+			time.AfterFunc(8*time.Second, func() { c.send("X: y\r\n") })
+			lifetimes = append(lifetimes, background(func() int {
+				c.ended()
+				return secondsSince(began)
+			}))
+		}
+		began := time.Now()
+		equal(t, "another client", e.get("http://web.test"+ReadyPath).status, 200)
+		equal(t, "its delay", secondsSince(began), 0)
+		for _, lifetime := range lifetimes {
+			equal(t, "seconds until closed", <-lifetime, 10)
+		}
+	})
+}
+
+func TestStalledClients(t *testing.T) {
+	for request, status := range map[string]int{
+		"GET / HTTP/1.1\r\nHost: x\r\n\r\n":                       404,
+		"POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 9\r\n\r\n": 404,
+		postHead + "Content-Length: 9\r\n\r\nhalf":                408,
+	} {
+		inVirtualTime(t, func(t *testing.T, e *edge) {
+			began := time.Now()
+			c := e.dial().send(request)
+			equal(t, request, c.reply().status, status)
+			equal(t, "closed", c.ended(), true)
+			equal(t, "seconds", secondsSince(began), 60)
+		})
+	}
+}
+
+func TestNoInstance(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, e *edge) {
+		var log strings.Builder
+		e.log.logger = hclog.New(&hclog.LoggerOptions{Output: &log})
+		began := time.Now()
+		var waiting []<-chan reply
+		for range 1000 {
+			waiting = append(waiting, background(func() reply { return e.post("!") }))
+			synctest.Wait()
+		}
+		time.Sleep(3 * time.Second)
+		equal(t, "one too many", e.post("!").status, 503)
+		equal(t, "seconds", secondsSince(began), 3)
+		for _, result := range waiting {
+			r := <-result
+			equal(t, "status", r.status, 503)
+			equal(t, "Retry-After", r.Get("Retry-After"), "5")
+			equal(t, "seconds", secondsSince(began), 10)
+		}
+		equal(t, "lines in the log", strings.Count(log.String(), "\n"), 1)
+	})
+}
+
+func TestShutdownWaitsForQuietClients(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, e *edge) {
+		const request = "POST " + ReadyPath + " HTTP/1.1\r\nHost: x\r\n\r\n"
+		accepted, keptAlive, gone := e.dial(), e.dial(), e.dial()
+		keptAlive.send(request).reply()
+		gone.send(request).reply()
+		began := time.Now()
+		done := background(func() error { return e.Shutdown(t.Context()) })
+		time.Sleep(4 * time.Second)
+		equal(t, "kept alive", keptAlive.send(request).reply().status, 200)
+		equal(t, "closed after the response", keptAlive.ended(), true)
+		equal(t, "seconds", secondsSince(began), 4)
+		equal(t, "idle connection closed", gone.ended(), true)
+		time.Sleep(3 * time.Second)
+		equal(t, "just accepted", accepted.send(request).reply().status, 200)
+		check(t, <-done)
+		equal(t, "seconds", secondsSince(began), 8)
+	})
+}
