@@ -47,10 +47,11 @@ check: ## check formatting, vet and the structure of the code
 	$(GO) vet $(TAGS) ./...
 	$(GO) test $(TAGS) ./internal/floors
 
-SCENARIOS ?= agent c1m c100k churn nodeloss reconnect idle watch restart failover oneshot
+SCENARIOS ?= agent c1m c100k churn nodeloss reconnect idle watch restart failover oneshot edge
 
 .PHONY: bench
 bench: build docker ## run the benchmarks of website/docs/performance.md (25 minutes), or some: SCENARIOS="c1m idle"
+	$(if $(filter edge,$(SCENARIOS)),./.ci/bench-tools)
 	$(GO) build $(TAGS) -o bin/bench ./internal/bench
 	@for scenario in $(SCENARIOS); do bin/bench $$scenario -cube $(BIN) || exit; echo; done
 

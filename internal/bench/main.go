@@ -47,6 +47,7 @@ func scenarios() []scenario {
 		{"restart", "kill and restart a server that holds a million instances", restart},
 		{"failover", "kill the leader under load 100 times, measure recovery time and check for lost writes",
 			measureFailover},
+		{"edge", "compare the CPU time of the edge process with nginx, HAProxy and CoreDNS", measureEdge},
 		{"micro", "run the hot-path microbenchmarks and print results for benchstat", measureMicro},
 		{"ci", "run scaled-down benchmarks and fail if any metric exceeds its limit", measureCI},
 		{watchersName, "", watchers},

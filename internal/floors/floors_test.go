@@ -90,6 +90,8 @@ internal/floors
 internal/e2e
 internal/bench/result
 internal/bench/process
+internal/bench/proxies     api client/edge client/edge/vip internal/bench/process internal/bench/result
+                           internal/signal
 internal/bench/packing     api internal/bench/result scheduler scheduler/schedtest
 internal/bench/failover    api internal/bench/cluster internal/bench/result
 internal/bench/micro
@@ -105,8 +107,8 @@ internal/bench/fleet       agent agent/join api api/rest client client/driver cl
                            internal/bench/process internal/identity internal/signal internal/version
 internal/bench             agent api api/rest client/driver client/driver/fake internal/bench/ci
                            internal/bench/cluster internal/bench/failover internal/bench/fleet internal/bench/micro
-                           internal/bench/packing internal/bench/process internal/bench/result internal/bench/scale
-                           internal/bench/watch internal/hello/helloimage
+                           internal/bench/packing internal/bench/process internal/bench/proxies
+                           internal/bench/result internal/bench/scale internal/bench/watch internal/hello/helloimage
 internal/netnstest
 `
 

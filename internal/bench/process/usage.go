@@ -12,6 +12,7 @@ import (
 type Usage struct {
 	CPU      time.Duration // user and system time, with 10 ms resolution
 	RSS      int64         // resident memory in bytes
+	AnonRSS  int64         // the part of RSS that is not mapped from files such as the binary
 	PeakRSS  int64         // peak resident memory in bytes
 	Threads  int
 	OpenFDs  int
@@ -66,6 +67,8 @@ func parseUsage(stat, status string) (u Usage, err error) {
 		switch key {
 		case "VmRSS":
 			u.RSS = n << 10
+		case "RssAnon":
+			u.AnonRSS = n << 10
 		case "VmHWM":
 			u.PeakRSS = n << 10
 		case "Threads":

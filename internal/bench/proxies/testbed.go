@@ -1,0 +1,207 @@
+package proxies
+
+import (
+	"cmp"
+	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"cube/api"
+	"cube/client/edge"
+	"cube/client/edge/vip"
+	"cube/internal/bench/process"
+	"cube/internal/signal"
+)
+
+const (
+	backendIP = "127.0.173.10"
+	cubeIP    = "127.0.173.11"
+	nginxIP   = "127.0.173.12"
+	haproxyIP = "127.0.173.13"
+	coreDNSIP = "127.0.173.14"
+
+	// The ports also appear in peer_configs.go.
+	httpPort  = 18080
+	httpsPort = 18443
+	tcpPort   = 18000
+	dnsPort   = 18053
+
+	host          = "bench.test"
+	service       = "web.bench"
+	serviceDomain = service + "." + api.Zone
+)
+
+// program is a running proxy or server.
+type program struct {
+	name, ip string
+	pid      int
+	dns      netip.AddrPort
+}
+
+func (p *program) address(port int) string { return p.ip + ":" + strconv.Itoa(port) }
+
+// testbed runs the programs. All proxies lead to the same backend, which is a second nginx.
+type testbed struct {
+	cfg                           Config
+	dir                           string
+	cube, nginx, haproxy, coreDNS *program
+	cleanups                      []func()
+}
+
+func (b *testbed) path(name string) string { return filepath.Join(b.dir, name) }
+
+func (b *testbed) close() {
+	for _, cleanup := range slices.Backward(b.cleanups) {
+		cleanup()
+	}
+}
+
+func (b *testbed) start(ctx context.Context) (err error) {
+	if b.dir, err = os.MkdirTemp("", "cube-bench-"); err != nil {
+		return err
+	}
+	b.cleanups = append(b.cleanups, func() { _ = os.RemoveAll(b.dir) })
+	// Go raises its own limit on open files, but children only inherit it if it is set explicitly.
+	var limit syscall.Rlimit
+	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) == nil {
+		_ = syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit)
+	}
+	keyPair, err := newKeyPair()
+	if err != nil {
+		return err
+	}
+	for name, content := range map[string]string{
+		"backend.conf": backendConfig, "nginx.conf": nginxConfig, "haproxy.cfg": haproxyConfig,
+		"Corefile": coreDNSConfig, "tls.pem": string(keyPair), "queries": serviceDomain + " A\n",
+		"small": strings.Repeat("x", 1<<10), "large": strings.Repeat("x", 1<<20),
+	} {
+		if err := os.WriteFile(b.path(name), []byte(content), 0o600); err != nil {
+			return err
+		}
+	}
+	backend := &program{name: "backend", ip: backendIP}
+	b.nginx = &program{name: "nginx", ip: nginxIP}
+	b.haproxy = &program{name: "HAProxy", ip: haproxyIP}
+	b.coreDNS = &program{name: "CoreDNS", ip: coreDNSIP}
+	b.coreDNS.dns = netip.MustParseAddrPort(b.coreDNS.address(dnsPort))
+	return cmp.Or(
+		b.startPeer(ctx, backend, httpPort, "nginx", "-p", b.dir, "-c", "backend.conf"),
+		b.startPeer(ctx, b.nginx, httpPort, "nginx", "-p", b.dir, "-c", "nginx.conf"),
+		b.startPeer(ctx, b.haproxy, httpPort, "haproxy", "-f", "haproxy.cfg"),
+		b.startPeer(ctx, b.coreDNS, dnsPort, b.cfg.CoreDNS),
+		b.startEdge(ctx, keyPair),
+	)
+}
+
+func (b *testbed) startPeer(ctx context.Context, p *program, port int, binary string, args ...string) error {
+	path, err := exec.LookPath(binary)
+	if err != nil {
+		if path, err = exec.LookPath("/usr/sbin/" + binary); err != nil {
+			return fmt.Errorf("%s is missing. Run .ci/bench-tools to install it", binary)
+		}
+	}
+	if path, err = filepath.Abs(path); err != nil {
+		return err
+	}
+	log := b.path(p.name + ".log")
+	started, err := process.Start(path, args, log, func(cmd *exec.Cmd) { cmd.Dir = b.dir })
+	if err != nil {
+		return err
+	}
+	b.cleanups = append(b.cleanups, func() { _ = started.Kill() })
+	p.pid = started.PID()
+	return p.awaitPort(ctx, port, log)
+}
+
+// startEdge starts the edge process the way an agent does, and gives it a routing table in place of the servers.
+func (b *testbed) startEdge(ctx context.Context, keyPair []byte) error {
+	binary, err := filepath.Abs(b.cfg.Cube)
+	if err != nil {
+		return err
+	}
+	var supervisor edge.Supervisor
+	err = supervisor.Open(edge.Config{Dir: b.path("edge"), Executable: binary,
+		Logger: hclog.New(&hclog.LoggerOptions{Level: hclog.Warn}),
+		Settings: edge.Settings{NodeID: "bench", Dev: true, ServiceRange: netip.MustParsePrefix(vip.DefaultRange),
+			Ingress: edge.IngressSettings{Enabled: true, Bind: cubeIP, HTTPPort: httpPort, HTTPSPort: httpsPort}}})
+	if err != nil {
+		return err
+	}
+	ctx, stop := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { supervisor.Run(ctx, func() bool { return false }) })
+	b.cleanups = append(b.cleanups, supervisor.Close, running.Wait, stop)
+	b.cube = &program{name: "Cube", ip: cubeIP}
+	if dns := supervisor.ContainerDNS(ctx, "bench", ""); dns != nil { // waits for the process
+		b.cube.dns = netip.AddrPortFrom(dns.Server, 53)
+	}
+	if err := supervisor.Apply(ctx, routingTable(keyPair)); err != nil {
+		return err
+	}
+	pid, err := os.ReadFile(b.path("edge/pid"))
+	if err != nil {
+		return err
+	}
+	if b.cube.pid, err = strconv.Atoi(strings.TrimSpace(string(pid))); err != nil {
+		return err
+	}
+	return b.cube.awaitPort(ctx, tcpPort, supervisor.LogPath())
+}
+
+func routingTable(keyPair []byte) *api.RoutingUpdate {
+	return &api.RoutingUpdate{
+		Services: []*api.Service{{Name: service, Version: 1, Job: "bench", Task: "web",
+			Ports:     []api.ServicePort{{Label: "http", At: 80}},
+			Endpoints: []api.Endpoint{{ID: 1, Address: netip.MustParseAddr(backendIP), Ports: []uint16{httpPort}}}}},
+		Ingress: &api.Ingress{Version: 1,
+			// With TLS off, plain requests are not redirected, so one route serves both ports.
+			Routes: []api.IngressRoute{
+				{Service: service, Route: api.Route{Host: host, Port: "http", TLS: api.RouteTLSOff}},
+			},
+			Ports: []api.IngressPort{{Service: service, Expose: api.Expose{Listen: tcpPort, Port: "http"}}}},
+		Certificates: &api.CertificateSet{Version: 1,
+			Certificates: []api.ServedCertificate{{Hosts: []string{host}, Chain: keyPair, Key: keyPair}}},
+	}
+}
+
+func (p *program) awaitPort(ctx context.Context, port int, log string) error {
+	for began := time.Now(); ; signal.Pause(ctx, 20*time.Millisecond) {
+		conn, err := net.Dial("tcp", p.address(port))
+		if err == nil {
+			return conn.Close()
+		}
+		if ctx.Err() != nil || time.Since(began) > 20*time.Second {
+			return fmt.Errorf("%s did not start: %w\n%s", p.name, err, process.Tail(log))
+		}
+	}
+}
+
+// newKeyPair returns a self-signed P-256 certificate followed by its key, in PEM.
+func newKeyPair() ([]byte, error) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return nil, err
+	}
+	template := &x509.Certificate{DNSNames: []string{host}, NotBefore: time.Now(), NotAfter: time.Now().Add(time.Hour)}
+	certificate, certificateErr := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	private, keyErr := x509.MarshalPKCS8PrivateKey(key)
+	return append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}),
+		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})...), cmp.Or(certificateErr, keyErr)
+}
