@@ -2,9 +2,11 @@ package web
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httputil"
 	"net/url"
@@ -170,7 +172,7 @@ func TestLoop(t *testing.T) {
 }
 
 func TestSilentConnectionsMakeRoomAtTheLimit(t *testing.T) {
-	e := newEdge(t, func(p *Proxy) {
+	e := newEdge(t, trustLoopback, func(p *Proxy) {
 		p.clients.limit = func() int { return 3 }
 		p.server.ReadHeaderTimeout = 0 // Only the limit may close connections.
 	})
@@ -183,4 +185,24 @@ func TestSilentConnectionsMakeRoomAtTheLimit(t *testing.T) {
 	equal(t, "next one closed", second.ended(), true)
 	equal(t, "refused while all are busy", e.dial().ended(), true)
 	equal(t, "busy connection", busy.send("ping\n").line(), "ping\n")
+}
+
+func TestOneAddressCannotOccupyAllConnections(t *testing.T) {
+	e := newEdge(t, func(p *Proxy) { p.clients.limit = func() int { return 4 } })
+	e.serve(echoesUpgraded)
+	e.upgrade()
+	e.upgrade()
+	equal(t, "third request", e.dial().send(getHead+"\r\n").reply().status, 429)
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 173, 2)}}
+	e.transport.DialContext = func(context.Context, string, string) (net.Conn, error) {
+		return dialer.Dial("tcp", e.plain.Addr().String())
+	}
+	e.upgrade()
+}
+
+func TestUpgradeWithStreamedBody(t *testing.T) {
+	e := newEdge(t)
+	e.serve(echoesUpgraded)
+	c := e.dial().send(getHead + "Connection: Upgrade\r\nUpgrade: echo\r\nTransfer-Encoding: chunked\r\n\r\n")
+	equal(t, "status", c.reply().status, 502)
 }

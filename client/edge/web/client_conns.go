@@ -17,6 +17,8 @@ import (
 type clientConns struct {
 	limit func() int // can be raised while the process runs
 	log   *limitedLog
+	// perClient limits the requests in flight from one address, so that it can't keep all connections busy.
+	perClient atomic.Int64
 
 	mu      sync.Mutex
 	all     map[net.Conn]*clientConn
@@ -49,7 +51,9 @@ func (cs *clientConns) add(ctx context.Context, conn net.Conn) context.Context {
 	defer cs.mu.Unlock()
 	cs.all[conn] = c
 	c.waiting = cs.waiting.PushBack(c)
-	if limit := cs.limit(); len(cs.all) > limit {
+	limit := cs.limit()
+	cs.perClient.Store(int64(limit / 2))
+	if len(cs.all) > limit {
 		cs.close(cs.waiting.Front().Value.(*clientConn))
 		cs.log.log(hclog.Warn, "too many connections, closing some; raise the open file limit", "connections", limit)
 	}
@@ -72,6 +76,16 @@ func (cs *clientConns) setState(conn net.Conn, state http.ConnState) {
 	case http.StateClosed:
 		c.cancel()
 		delete(cs.all, conn)
+	}
+}
+
+// markWaiting lets add close a connection whose request has been refused, even if the rest of it never arrives.
+func (cs *clientConns) markWaiting(c *clientConn) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	if cs.all[c.conn] != nil {
+		cs.waiting.Remove(c.waiting)
+		c.waiting = cs.waiting.PushBack(c)
 	}
 }
 

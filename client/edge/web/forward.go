@@ -14,6 +14,15 @@ import (
 
 // forward sends the request to an instance and copies the response to the client.
 func (x *exchange) forward() {
+	if !x.origin.trusted {
+		defer x.proxy.inFlight.add(x.origin.peer, -1)
+		if int64(x.proxy.inFlight.add(x.origin.peer, 1)) > x.proxy.clients.perClient.Load() {
+			x.proxy.log.log(hclog.Warn, "too many requests from one address; if it is a load balancer, add it to "+
+				"trusted_proxies", "client", x.origin.peer)
+			x.respond(http.StatusTooManyRequests)
+			return
+		}
+	}
 	defer x.finish()
 	if err := x.readBody(); err != nil {
 		x.fail(x.w, x.in, err)
@@ -47,8 +56,10 @@ func (x *exchange) rewriteRequest(r *httputil.ProxyRequest) {
 	out.URL.RawQuery = x.in.URL.RawQuery // Routes ignore the query, so there is no reason to normalize it.
 	out.Trailer = nil                    // Trailers would bypass the checks on headers.
 	delete(out.Header, "Expect")         // The server sends 100 Continue when we read the body.
-	// After an upgrade to HTTP/2, the client could send the instance requests that we never see.
-	if upgrade := out.Header["Upgrade"]; upgrade != nil && strings.Contains(strings.ToLower(upgrade[0]), "h2") {
+	// After an upgrade to HTTP/2, the client could send the instance requests that we never see. With a streamed body,
+	// two goroutines would read from the client's connection.
+	upgrade := out.Header["Upgrade"]
+	if upgrade != nil && (strings.Contains(strings.ToLower(upgrade[0]), "h2") || x.body.streamed()) {
 		delete(out.Header, "Upgrade")
 		delete(out.Header, "Connection")
 	}

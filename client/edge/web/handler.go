@@ -111,6 +111,11 @@ func (x *exchange) respondText(status int, text string) {
 	if x.in.ProtoMajor == 2 && x.in.Context().Err() != nil && !x.origin.trusted {
 		x.proxy.clients.countReset(clientOf(x.in))
 	}
+	if x.in.ProtoMajor == 1 {
+		x.proxy.clients.markWaiting(clientOf(x.in))
+	} else {
+		_ = http.NewResponseController(x.w).SetWriteDeadline(time.Now().Add(headerTimeout))
+	}
 	x.announceClose()
 	x.w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	x.w.WriteHeader(status)

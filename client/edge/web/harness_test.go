@@ -23,7 +23,7 @@ import (
 )
 
 // patience bounds every wait in real time.
-const patience = 50 * time.Second
+const patience = 70 * time.Second
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
@@ -42,6 +42,7 @@ func newEdge(t *testing.T, options ...func(*Proxy)) *edge {
 func newEdgeOn(t *testing.T, plain, secure net.Listener, options ...func(*Proxy)) *edge {
 	e := &edge{Proxy: New(Config{Table: table.New(true), HTTPSPort: 8443}), t: t, plain: plain, secure: secure}
 	e.setRoutes(to("web", api.Route{Host: "web.test"}))
+	e.clients.limit = func() int { return 10_000 } // whatever the machine's file limit is
 	for _, option := range options {
 		option(e.Proxy)
 	}

@@ -35,11 +35,14 @@ type Proxy struct {
 	server       *http.Server
 	tls          *tls.Config
 	clients      *clientConns
+	inFlight     requestCounts
 	pools        sync.Map // *table.Backend to *pool
 	buffers      bufferPool
 	routes       atomic.Pointer[routeIndex]
 	certificates atomic.Pointer[certificateIndex]
 	notReady     atomic.Bool
+
+	responseTimeout time.Duration // only tests change it
 
 	mu        sync.Mutex      // orders the start of Serve and Shutdown
 	stopping  context.Context // canceled by Shutdown
@@ -52,7 +55,7 @@ func New(config Config) *Proxy {
 	if config.Logger == nil {
 		config.Logger = hclog.NewNullLogger()
 	}
-	p := &Proxy{config: config, log: &limitedLog{logger: config.Logger}}
+	p := &Proxy{config: config, log: &limitedLog{logger: config.Logger}, responseTimeout: responseTimeout}
 	p.stopping, p.stop = context.WithCancel(context.Background())
 	p.clients = &clientConns{limit: connectionLimit, log: p.log, all: map[net.Conn]*clientConn{}}
 	p.tls = &tls.Config{

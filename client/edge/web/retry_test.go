@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"cube/api"
 )
@@ -165,4 +166,13 @@ func TestRequestWaitsForAnInstance(t *testing.T) {
 	equal(t, "another request", e.get("http://other.test").status, 404)
 	e.serve(says("late"))
 	equal(t, "response", c.reply().body, "late!")
+}
+
+func TestResponseTimeout(t *testing.T) {
+	for _, protocol := range []string{"", api.RouteH2C} {
+		e := newEdge(t, func(p *Proxy) { p.responseTimeout = time.Millisecond })
+		e.setRoutes(to("web", api.Route{Host: "web.test", Protocol: protocol}))
+		e.setService("web", endpointAt(listen(t)))
+		equal(t, "status", e.get("http://web.test").status, 504)
+	}
 }

@@ -118,8 +118,8 @@ func TestStickyCookie(t *testing.T) {
 	}
 
 	// Only the second edge hears that the instance was replaced.
-	instances[first.body].kill()
 	edges[1].setService("web", newInstance(t, says("c")).Endpoint)
+	instances[first.body].kill()
 	for _, e := range edges {
 		r := e.get("http://web.test", "Cookie: "+cookie)
 		equal(t, "status", r.status, 200)

@@ -41,7 +41,7 @@ func (p *pool) newH2CTransport() *http.Transport {
 func (p *pool) sendH2C(out *http.Request, x *exchange) (*http.Response, error) {
 	ctx, cancel := context.WithCancelCause(out.Context())
 	if !x.body.streamed() && !x.isGRPC() {
-		defer time.AfterFunc(responseTimeout, func() { cancel(errResponseTimeout) }).Stop()
+		defer time.AfterFunc(x.proxy.responseTimeout, func() { cancel(errResponseTimeout) }).Stop()
 	}
 	var sent atomic.Bool
 	out = out.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{

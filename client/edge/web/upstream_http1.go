@@ -100,7 +100,7 @@ func (c *instanceConn) roundTrip(out *http.Request, x *exchange) (*http.Response
 	} else if err := c.writeRequest(out); err != nil && !c.sent.Load() {
 		return nil, fmt.Errorf("%w: %w", errNotSent, err)
 	}
-	switch err := c.awaitResponse(x.replayable()); {
+	switch err := c.awaitResponse(x); {
 	case err == nil:
 		return c.readResponse(out)
 	case errors.Is(err, errResponseTimeout):
@@ -135,7 +135,7 @@ func (c *instanceConn) writeRequest(out *http.Request) error {
 
 // awaitResponse waits for the first byte. A machine that loses power doesn't close its connections, but unlike a slow
 // instance it stops acknowledging packets. TCP_USER_TIMEOUT would also end uploads that the instance reads slowly.
-func (c *instanceConn) awaitResponse(replayable bool) error {
+func (c *instanceConn) awaitResponse(x *exchange) error {
 	for probing := false; ; probing = true {
 		_ = c.tcp.SetReadDeadline(time.Now().Add(livenessInterval))
 		if _, err := c.reader.Peek(1); !errors.Is(err, os.ErrDeadlineExceeded) {
@@ -147,11 +147,11 @@ func (c *instanceConn) awaitResponse(replayable bool) error {
 		if lost := c.socket.unanswered(); lost >= suspectAfter {
 			c.pool.backend.Eject()
 			c.pool.closeIdle()
-			if replayable || lost >= deadAfter {
+			if x.replayable() || lost >= deadAfter {
 				return errUnreachable
 			}
 		}
-		if time.Duration(c.waited.Add(1))*livenessInterval >= responseTimeout {
+		if time.Duration(c.waited.Add(1))*livenessInterval >= x.proxy.responseTimeout {
 			return errResponseTimeout
 		}
 		if !probing {
