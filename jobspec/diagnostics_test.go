@@ -316,7 +316,7 @@ func TestSingleErrors(t *testing.T) {
 			`6:18: order = "start-first" is not allowed with a sticky ephemeral_disk, which only one instance`},
 		{inTask("ephemeral_disk {\n sticky = true\n}\nupdate { canary = 1 }"),
 			`6:19: canary is not allowed with a sticky ephemeral_disk, which only one instance can use at a time`},
-		{inTask("sticky = true"), `3:3: unknown key "sticky"; it belongs in ephemeral_disk { ... }`},
+		{inTask("sticky = true"), `3:3: unknown key "sticky"; it belongs in route or ephemeral_disk`},
 		// Devices
 		{inTask("device \"gpu\" {}"), `3:3: unknown key "device"; it belongs in resources { ... }`},
 		{inTask("share = 0.5"), `3:3: unknown key "share"; it belongs in device "name" { ... }`},

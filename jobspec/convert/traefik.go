@@ -71,7 +71,8 @@ func (t traefik) router(name string) (*traefikRouter, error) {
 		m := t.under("http.middlewares." + strings.TrimSuffix(middleware, "@docker"))
 		switch {
 		case m["redirectscheme.scheme"].value == "https":
-			r.redirectsOnly = true
+			entries := settings["entrypoints"].value
+			r.redirectsOnly = entries == "web" || entries == "http"
 		case r.path != "" && strings.TrimRight(m["stripprefix.prefixes"].value, "/") == r.path:
 			r.strip = true
 		default:
@@ -154,7 +155,7 @@ func (c *conversion) writeRoutes(task *node, t traefik, what string, portOf func
 		}
 	}
 	for _, r := range routers {
-		if !r.redirectsOnly || len(routers) == 1 {
+		if !r.redirectsOnly {
 			r.write(task, portOf(r.port, r.line), what)
 		}
 	}

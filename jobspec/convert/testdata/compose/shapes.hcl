@@ -48,6 +48,11 @@ job "shop" {
       to     = 8081
     }
 
+    port "port-53-udp" {
+      to       = 53
+      protocol = "udp"
+    }
+
     port "port-9100" {
       to = 9100
     }

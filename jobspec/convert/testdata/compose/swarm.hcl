@@ -29,6 +29,12 @@ job "shop" {
       to = 25000
     }
 
+    port "port-53-udp" {
+      static   = 53
+      to       = 53
+      protocol = "udp"
+    }
+
     # memory: the default limit is 128 MiB
     resources {}
 

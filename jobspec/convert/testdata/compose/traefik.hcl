@@ -3,6 +3,8 @@
 job "shop" {
   # /var/run/docker.sock at /var/run/docker.sock is not mounted; add the files to the image, or add the directory
   # to the node's configuration and use a volume block
+  # Cube's edge nodes serve routes on ports 80 and 443; remove this task once all of its routers have become
+  # routes
   task "traefik" {
     image   = "traefik:v3.5"
     command = "--providers.docker=true"
@@ -33,14 +35,15 @@ job "shop" {
     image = "traefik/whoami"
     count = 3
 
+    port "http" {
+      to = 80
+    }
+
+    route "whoami.localhost" {
+      port = "http"
+    }
+
     # memory: the default limit is 128 MiB
     resources {}
-
-    config {
-      labels = {
-        "traefik.enable"                   = "true"
-        "traefik.http.routers.whoami.rule" = "Host(`whoami.localhost`)"
-      }
-    }
   }
 }

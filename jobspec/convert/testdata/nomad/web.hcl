@@ -48,6 +48,10 @@ job "shop-web" {
 
     port "high" {}
 
+    route "web.example.com" {
+      port = "http"
+    }
+
     env {
       DB_URL   = "postgres://shop:${var.db_password}@db/shop"
       ADDRESS  = "${CUBE_ADDR_admin_ui}"
