@@ -1,3 +1,8 @@
 // Package e2e tests the real binary: separate processes on loopback addresses, a real Docker engine, and kill -9. It
 // compares what the servers report with what Docker reports.
+//
+// The routing tests run on machines made of Linux namespaces, each with its own Docker engine. With -v, they print the
+// measured latencies. To run the long ones at full length:
+//
+//	go test ./internal/e2e -run TestRouting -v -timeout 1h -full
 package e2e

@@ -202,12 +202,15 @@ func (m *machine) removeCgroups(t *testing.T) {
 type network string
 
 // dial connects from inside the namespace. The address must be numeric.
-func (n network) dial(ctx context.Context, protocol, address string) (conn net.Conn, err error) {
-	err = inNamespace(string(n), func() error {
-		conn, err = new(net.Dialer).DialContext(ctx, protocol, address)
-		return err
-	})
-	return conn, err
+func (n network) dial(ctx context.Context, protocol, address string) (net.Conn, error) {
+	leave, err := enterNamespace(string(n))
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+	// Leave as soon as the socket exists. Otherwise each pending connection would hold a thread.
+	dialer := net.Dialer{Control: func(string, string, syscall.RawConn) error { return leave() }}
+	return dialer.DialContext(ctx, protocol, address)
 }
 
 // connect returns a connection that has a deadline, and that is closed at the end of the test.
@@ -241,25 +244,35 @@ func (n network) listenUDP(t *testing.T, address string) (conn net.PacketConn) {
 
 // inNamespace calls do on a thread that has entered the namespace at path, such as /proc/1/ns/net.
 func inNamespace(path string, do func() error) error {
+	leave, err := enterNamespace(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(do(), leave())
+}
+
+// enterNamespace moves the calling goroutine into a namespace until it first calls leave.
+func enterNamespace(path string) (leave func() error, err error) {
+	target, err := unix.Open(path, unix.O_CLOEXEC, 0)
+	if err != nil {
+		return nil, fmt.Errorf("open %s: %w", path, err)
+	}
+	defer unix.Close(target)
+	home, err := unix.Open("/proc/thread-self/ns/"+filepath.Base(path), unix.O_CLOEXEC, 0)
+	if err != nil {
+		return nil, err
+	}
 	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
-	home, err := os.Open("/proc/thread-self/ns/" + filepath.Base(path))
-	if err != nil {
-		return err
+	leave = sync.OnceValue(func() error {
+		defer unix.Close(home)
+		if err := unix.Setns(home, 0); err != nil {
+			return err // The lock keeps other goroutines off this thread.
+		}
+		runtime.UnlockOSThread()
+		return nil
+	})
+	if err := unix.Setns(target, 0); err != nil {
+		return nil, errors.Join(err, leave())
 	}
-	defer home.Close()
-	target, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer target.Close()
-	if err := unix.Setns(int(target.Fd()), 0); err != nil {
-		return err
-	}
-	err = do()
-	if err := unix.Setns(int(home.Fd()), 0); err != nil {
-		runtime.LockOSThread() // The extra lock keeps other goroutines off this thread.
-		return err
-	}
-	return err
+	return leave, nil
 }

@@ -1,0 +1,292 @@
+package e2e
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"cube/api"
+	"cube/internal/hello/helloimage"
+)
+
+var fullLength = flag.Bool("full", false, "run the long routing tests at full length (about 25 minutes more)")
+
+// edition returns the size of a long test.
+func edition[T any](short, full T) T {
+	if *fullLength {
+		return full
+	}
+	return short
+}
+
+// routing is a site with three nodes. The first two are edges, so they forward to both local and remote instances.
+type routing struct {
+	*site
+	edges   []*process
+	journal *journal
+}
+
+func newRouting(t *testing.T, edgeFlags ...string) *routing {
+	t.Helper()
+	edgeFlags = append(edgeFlags, "-edge")
+	s := newSite(t, newRouter(t), nil, edgeFlags, edgeFlags, nil)
+	t.Cleanup(func() {
+		for _, node := range s.clients {
+			if log, err := os.ReadFile(edgeFile(node, "edge.log")); err == nil && t.Failed() {
+				t.Logf("end of the edge's log on %s:\n%s", node.name, tail(string(log), 20))
+			}
+		}
+	})
+	return &routing{site: s, edges: s.clients[:2], journal: newJournal(t, s.router)}
+}
+
+// scenario runs a subtest. Subtests share the cluster, but each has its own jobs.
+func (r *routing) scenario(name string, test func(*routing, *testing.T)) {
+	parent := r.t
+	defer func() { r.t = parent }()
+	parent.Run(name, func(t *testing.T) {
+		r.t = t
+		test(r, t)
+		jobs, _, err := r.up().ListJobs(t.Context(), api.Query{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, job := range jobs {
+			r.cube("task", "stop", "-purge", "-detach", job.Name) // an earlier purge may finish first
+		}
+	})
+}
+
+// workload describes a task that is reachable as NAME.test from outside, and as NAME:80 from inside.
+type workload struct {
+	name     string
+	count    int // default: 1
+	revision int // changing it replaces the instances
+	failures int // failed checks until an instance is unhealthy; by default, more than a stall can cause
+	args     string
+	// These are added to the blocks of the task file.
+	task, route, update string
+}
+
+func (w workload) host() string { return w.name + ".test" }
+
+func (w workload) String() string {
+	return fmt.Sprintf(`task %q {
+  image = %q
+  count = %d
+  args  = ["-listen", ":80", %s]
+  env   = { REVISION = "%d", HELLO_JOURNAL = %q }
+  port "http" { to = 80 }
+  resources {
+    cpu    = 0.05
+    memory = 256
+  }
+  spread {
+    attribute = "node.name"
+    weight    = 100
+  }
+  check "up" {
+    type     = "http"
+    port     = "http"
+    path     = "/healthz"
+    interval = "1s"
+
+    failures_before_critical = %d
+  }
+  route %q {
+    port = "http"
+    tls  = "off"
+    %s
+  }
+  update {
+    max_parallel     = 2
+    min_healthy_time = "200ms"
+    %s
+  }
+  %s
+}
+`, w.name, helloimage.Tag, max(w.count, 1), w.args, w.revision, journalAddress, cmp.Or(w.failures, 60), w.host(),
+		w.route, w.update, w.task)
+}
+
+func (r *routing) file(w workload) string { return write(r.t, w.name+".hcl", w.String()) }
+
+// deploy runs a workload and returns its instances once they serve and all older ones have stopped.
+func (r *routing) deploy(w workload) []*api.Allocation {
+	r.t.Helper()
+	r.does("task", "run", r.file(w))
+	return r.serving(w)
+}
+
+// replace rolls out a new revision.
+func (r *routing) replace(w *workload) []*api.Allocation {
+	r.t.Helper()
+	old := r.of(w.name)
+	w.revision++
+	now := r.deploy(*w)
+	for _, a := range old {
+		if includes(now, a.ID) {
+			r.t.Fatalf("%s was not replaced", a.Name)
+		}
+	}
+	return now
+}
+
+// serving waits until the workload has exactly its count of instances, and each has answered through each edge.
+func (r *routing) serving(w workload) (instances []*api.Allocation) {
+	r.t.Helper()
+	seen := map[[2]string]bool{}
+	r.eventually(w.name+" is serving", 20*time.Second, func() error {
+		if instances = r.of(w.name); len(instances) != max(w.count, 1) {
+			return fmt.Errorf("instances: %s", names(instances))
+		}
+		for _, edge := range r.outside(w, "/work?") {
+			for _, instance := range instances {
+				if instance.Health != api.HealthHealthy || instance.Desired != api.DesiredRun {
+					return fmt.Errorf("not healthy: %+v", instance)
+				}
+				a := edge.ask(http.MethodGet)
+				seen[[2]string{edge.address, a.Instance}] = true
+				if !seen[[2]string{edge.address, instance.ID}] {
+					return fmt.Errorf("no answer from %s, only %s", instance.Name, a)
+				}
+			}
+		}
+		return nil
+	})
+	return instances
+}
+
+func includes(instances []*api.Allocation, id string) bool {
+	return slices.ContainsFunc(instances, func(a *api.Allocation) bool { return a.ID == id })
+}
+
+func placedOn(instances []*api.Allocation, node string) []*api.Allocation {
+	return slices.DeleteFunc(slices.Clone(instances), func(a *api.Allocation) bool { return a.NodeName != node })
+}
+
+// outside returns one target for each edge.
+func (r *routing) outside(w workload, path string) (targets []*target) {
+	for _, edge := range r.edges {
+		targets = append(targets, &target{from: r.router.network, address: edge.bind + ":80", host: w.host(), path: path})
+	}
+	return targets
+}
+
+// direct returns a target that bypasses the edges.
+func (r *routing) direct(a *api.Allocation, path string) *target {
+	return &target{from: r.router.network, address: fmt.Sprint(a.NodeAddress, ":", a.Ports[0].Host), host: "direct",
+		path: path}
+}
+
+// calling returns a target for which the instance calls another host, using its own resolver.
+func (r *routing) calling(caller *api.Allocation, host string) *target {
+	return r.direct(caller, "/relay?to=http://"+host+"/work")
+}
+
+// responds waits until all targets answer with the status.
+func (r *routing) responds(status int, within time.Duration, targets ...*target) {
+	r.t.Helper()
+	r.eventually(fmt.Sprint(targets[0].host, targets[0].path, " returns ", status), within, func() error {
+		for _, to := range targets {
+			if a := to.ask(http.MethodGet); a.status != status {
+				return fmt.Errorf("%s", a)
+			}
+		}
+		return nil
+	})
+}
+
+// setHealth changes what the instances tell their check, and waits until the server knows.
+func (r *routing) setHealth(want api.HealthStatus, instances ...*api.Allocation) {
+	r.t.Helper()
+	path := "/healthz?status=500"
+	if want == api.HealthHealthy {
+		path = "/healthz?status=200"
+	}
+	for _, a := range instances {
+		r.direct(a, path).must(r.t, http.MethodPost)
+	}
+	for _, a := range instances {
+		r.awaitInstance(a, fmt.Sprint(want), func(now *api.Allocation) bool { return now.Health == want })
+	}
+}
+
+func (r *routing) awaitInstance(a *api.Allocation, what string, reached func(*api.Allocation) bool) {
+	r.t.Helper()
+	r.eventually(a.Name+" is "+what, 15*time.Second, func() error {
+		if now, _, err := r.up().Allocation(r.t.Context(), a.ID, api.Query{}); err != nil || !reached(now) {
+			return fmt.Errorf("%+v, %v", now, err)
+		}
+		return nil
+	})
+}
+
+// guest is a process on a machine.
+type guest struct {
+	host *machine
+	pid  string // as the machine sees it
+}
+
+func (r *routing) processOf(a *api.Allocation) guest {
+	r.t.Helper()
+	host := r.clients[slices.IndexFunc(r.clients, func(p *process) bool { return p.name == a.NodeName })].host
+	return guest{host, host.sh(r.t, "docker inspect -f {{.State.Pid}} $(docker ps -qf label=cube.alloc=%s)", a.ID)}
+}
+
+func edgeFile(node *process, name string) string {
+	return filepath.Join(node.dir, "client", "edge", name)
+}
+
+func (r *routing) edgeOn(node *process) guest {
+	r.t.Helper()
+	return guest{node.host, node.host.sh(r.t, "cat %s", edgeFile(node, "pid"))}
+}
+
+func (g guest) proc(name string) string { return g.host.path("/proc/" + g.pid + "/" + name) }
+
+func (g guest) network() network { return network(g.proc("ns/net")) }
+
+func (g guest) read(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(g.proc(name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+// kill sends SIGKILL and returns when the process is gone.
+func (g guest) kill(t *testing.T) {
+	t.Helper()
+	g.host.sh(t, "kill -9 %s; while [ -d /proc/%[1]s ]; do sleep 0.005; done", g.pid)
+}
+
+// memory returns the resident memory in KiB, without the program's code.
+func (g guest) memory(t *testing.T) int {
+	t.Helper()
+	_, rest, _ := strings.Cut(g.read(t, "status"), "RssAnon:")
+	number, _, _ := strings.Cut(rest, "kB")
+	kib, err := strconv.Atoi(strings.TrimSpace(number))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return kib
+}
+
+// measured logs a figure. Since the machine may be busy, it only fails the test at ten times the goal.
+func measured[T int | time.Duration](t *testing.T, what string, got, goal T) {
+	t.Helper()
+	t.Logf("%s: %v (goal: %v)", what, got, goal)
+	if got > 10*goal {
+		t.Errorf("%s is more than ten times the goal", what)
+	}
+}

@@ -1,0 +1,194 @@
+package e2e
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"cube/internal/signal"
+)
+
+const (
+	loadRate = 500 // requests per second
+	// loadPath takes long enough that every instance usually has a request in flight.
+	loadPath       = "/work?delay=20ms"
+	journalAddress = routerIP + ":7000"
+)
+
+// load sends requests at a fixed rate, whether or not earlier ones have been answered. Every second one is a POST.
+type load struct {
+	mu      sync.Mutex
+	answers []*answer
+}
+
+func (l *load) run(ctx context.Context, targets []*target) {
+	var requests sync.WaitGroup
+	next := time.Now()
+	for i := 0; ctx.Err() == nil; i++ {
+		requests.Go(func() {
+			a := targets[i/2%len(targets)].send([]string{http.MethodGet, http.MethodPost}[i%2], rand.Text())
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			l.answers = append(l.answers, a)
+		})
+		next = next.Add(time.Second / loadRate)
+		if time.Since(next) > 200*time.Millisecond {
+			next = time.Now() // The test itself was stalled. Catching up would send a flood instead of a steady load.
+		}
+		signal.Pause(ctx, time.Until(next))
+	}
+	requests.Wait()
+	for _, to := range targets {
+		to.closeIdle()
+	}
+}
+
+// next waits for the outcomes of at least n requests that begin from now on. Each request has a timeout.
+func (l *load) next(n int) (answers []*answer) {
+	for start, read := time.Now(), 0; len(answers) < n; time.Sleep(10 * time.Millisecond) {
+		l.mu.Lock()
+		answers = append(answers, those(l.answers[read:], func(a *answer) bool { return a.began.After(start) })...)
+		read = len(l.answers)
+		l.mu.Unlock()
+	}
+	return answers
+}
+
+// withoutLoss runs an action under load, and fails the test if any request fails.
+func (r *routing) withoutLoss(targets []*target, action func(*load)) []*answer {
+	r.t.Helper()
+	return r.underLoad(targets, action, func(*answer) bool { return false })
+}
+
+// underLoad sends requests before, during and after an action. It fails the test if a POST runs twice, or if a request
+// fails and is not excused.
+func (r *routing) underLoad(targets []*target, action func(*load), excused func(*answer) bool) []*answer {
+	r.t.Helper()
+	l := &load{}
+	ctx, stop := context.WithCancel(r.t.Context())
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer stop()
+	running.Go(func() { l.run(ctx, targets) })
+	start := time.Now()
+	l.next(loadRate / 5)
+	began := time.Now()
+	action(l)
+	ended := time.Now()
+	l.next(loadRate / 2)
+	stop()
+	rate := 1 / time.Since(start).Seconds()
+	running.Wait()
+	rate *= float64(len(l.answers))
+
+	failed := those(l.answers, hasFailed)
+	during := those(l.answers, func(a *answer) bool { return a.ended.After(began) && a.began.Before(ended) })
+	r.t.Logf("%d of %d requests failed (%.0f/s, %d during the action from %s to %s); p50 %s, p99 %s, max %s",
+		len(failed), len(l.answers), rate, len(during), began.Format("15:04:05.000"), ended.Format("15:04:05.000"),
+		latency(l.answers, 50), latency(l.answers, 99), latency(l.answers, 100))
+	if rate < loadRate/10 || len(during) == 0 {
+		r.t.Error("the action did not run under load")
+	}
+	r.checkRanOnce(l.answers)
+	for i, a := range slices.DeleteFunc(failed, excused) {
+		if i < 50 {
+			r.t.Errorf("%s; reached %v", a, r.journal.reached(a.id))
+		}
+	}
+	return l.answers
+}
+
+func (r *routing) checkRanOnce(answers []*answer) {
+	r.t.Helper()
+	r.eventually("the journal is complete", 2*time.Second, func() error {
+		// A few reports can be lost, for example while the kernel is resolving the router's MAC address.
+		missing := those(answers, func(a *answer) bool { return a.err == nil && r.journal.reached(a.id) == nil })
+		if len(missing) > len(answers)/10 {
+			return fmt.Errorf("%d requests are missing, such as %s", len(missing), missing[0])
+		}
+		return nil
+	})
+	for _, a := range answers {
+		if reached := r.journal.reached(a.id); a.method == http.MethodPost && len(reached) > 1 {
+			r.t.Errorf("%s: ran more than once, on %v", a, reached)
+		}
+	}
+}
+
+func those(answers []*answer, match func(*answer) bool) []*answer {
+	return slices.DeleteFunc(slices.Clone(answers), func(a *answer) bool { return !match(a) })
+}
+
+func hasFailed(a *answer) bool { return a.err != nil }
+
+func servedBy(instance string) func(*answer) bool {
+	return func(a *answer) bool { return a.Instance == instance }
+}
+
+// latency returns a percentile for the successful requests.
+func latency(answers []*answer, percentile int) time.Duration {
+	times := []time.Duration{0}
+	for _, a := range answers {
+		if a.err == nil {
+			times = append(times, a.took())
+		}
+	}
+	slices.Sort(times)
+	return times[(len(times)-1)*percentile/100].Round(100 * time.Microsecond)
+}
+
+// journal records which instances each request has reached, even if they never answered.
+type journal struct {
+	mu        sync.Mutex
+	instances map[string][]string // by request ID
+}
+
+func newJournal(t *testing.T, router *machine) *journal {
+	j := &journal{instances: map[string][]string{}}
+	var reading sync.WaitGroup
+	t.Cleanup(reading.Wait)
+	conn := router.listenUDP(t, journalAddress)
+	reading.Go(func() {
+		for buffer := make([]byte, 256); ; {
+			n, _, err := conn.ReadFrom(buffer)
+			if err != nil {
+				return
+			}
+			instance, id, _ := strings.Cut(strings.TrimSpace(string(buffer[:n])), " ")
+			j.mu.Lock()
+			j.instances[id] = append(j.instances[id], instance)
+			j.mu.Unlock()
+		}
+	})
+	return j
+}
+
+func (j *journal) reached(id string) []string {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.instances[id]
+}
+
+// inFlight sends a POST and returns once it has reached an instance.
+func (r *routing) inFlight(to *target) <-chan *answer {
+	r.t.Helper()
+	id, done := rand.Text(), make(chan *answer, 1)
+	go func() {
+		defer to.closeIdle()
+		done <- to.send(http.MethodPost, id)
+	}()
+	r.eventually("the request has arrived", 5*time.Second, func() error {
+		if r.journal.reached(id) == nil {
+			return errors.New("it is not in the journal")
+		}
+		return nil
+	})
+	return done
+}
