@@ -13,8 +13,9 @@ import (
 const (
 	// slowStart is how long a new instance takes to reach its full share, so that it can warm up its caches.
 	slowStart = 10 * time.Second
-	// maxWaiting limits the memory that requests use while a service has no instances.
-	maxWaiting = 1000
+	// maxWaiting limits the memory that requests use while a service has no instances. It is enough for 500
+	// requests per second to wait ten seconds.
+	maxWaiting = 5000
 	// retryPause is how long Pick waits for a new instance before it returns one that has already been tried.
 	retryPause = 250 * time.Millisecond
 )

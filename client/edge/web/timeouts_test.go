@@ -77,7 +77,7 @@ func TestNoInstance(t *testing.T) {
 		e.log.logger = hclog.New(&hclog.LoggerOptions{Output: &log})
 		began := time.Now()
 		var waiting []<-chan reply
-		for range 1000 {
+		for range 5000 {
 			waiting = append(waiting, background(func() reply { return e.post("!") }))
 			synctest.Wait()
 		}
