@@ -24,6 +24,7 @@ const (
 	ReasonPortForeign  ReasonCode = "port-foreign"  // args: maximum retry delay (the port is used outside Cube)
 	ReasonPortRetry    ReasonCode = "port-retry"    // args: a ReasonPortHolder, maximum retry delay
 	ReasonPortHolder   ReasonCode = "port-holder"   // args: container, job
+	ReasonPortEdge     ReasonCode = "port-edge"
 
 	ReasonVolumeMissing   ReasonCode = "volume-missing"    // args: volume
 	ReasonVolumeReadOnly  ReasonCode = "volume-read-only"  // args: volume

@@ -22,7 +22,7 @@ func (c *Client) checkEdgePorts(t *api.Task, ports []api.PortBinding) error {
 	for _, p := range ports {
 		if c.cfg.EdgeProcess != nil && c.cfg.EdgeProcess.UsesPort(c.cfg.Address, p.Host, isUDP(t, p.Label)) {
 			return &driver.StartError{Failure: api.FailurePortTaken, Port: p.Host,
-				Holder: "",
+				Holder: api.NewReason(api.ReasonPortEdge),
 				Err:    fmt.Errorf("port %d on %s is in use", p.Host, c.cfg.Address)}
 		}
 	}

@@ -124,6 +124,9 @@ func printDiagnosis(s *session, f format, d *api.JobDiagnosis, oneNode bool) {
 	for _, line := range evaluationLines(f, d) {
 		s.print(printable(line) + "\n")
 	}
+	for _, warning := range d.Warnings {
+		s.print(printable("Warning: "+warning) + "\n")
+	}
 	if d.Summary.Stopped {
 		s.print("The job is stopped\n")
 		return

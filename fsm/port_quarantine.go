@@ -42,7 +42,9 @@ func (t *portTables) isQuarantined(node uint32, port uint16) bool {
 // quarantinePort starts a quarantine. message is the status message of the allocation that failed to start.
 func (s *state) quarantinePort(node uint32, port uint16, message api.Reason) {
 	q := quarantine{node: node, port: port, wait: minQuarantine}
-	q.holder = api.PickReason(message, func(c api.ReasonCode) bool { return c == api.ReasonPortHolder })
+	q.holder = api.PickReason(message, func(c api.ReasonCode) bool {
+		return c == api.ReasonPortHolder || c == api.ReasonPortEdge
+	})
 	if old, ok := s.ports.quarantine.Get(q); ok {
 		s.ports.expiry.Delete(old)
 		q.wait = min(2*old.wait, maxQuarantine)

@@ -29,6 +29,7 @@ func (s *Server) ExplainJob(ctx context.Context, name string) (*api.JobDiagnosis
 		if job.Stopped {
 			return d, nil
 		}
+		d.Warnings = namesWarnings(snapshot, job)
 		for _, t := range job.Tasks {
 			diagnosis := scheduler.Diagnose(snapshot, job, t.Name, o)
 			wording.PlainDiagnosis(&diagnosis)
@@ -103,4 +104,20 @@ func problemsFirst(row api.AllocationRow) int {
 		return 1
 	}
 	return 0
+}
+
+// namesWarnings describes the first few nodes on which the job's containers can't reach services by name.
+func namesWarnings(snapshot *fsm.Snapshot, job *api.Job) (warnings []string) {
+	const limit = 5
+	seen := map[string]bool{}
+	for row := range snapshot.JobRows(job.Name) {
+		if t := job.Task(row.Task); seen[row.Node] || t == nil || t.Driver != api.DefaultDriver {
+			continue
+		}
+		seen[row.Node] = true
+		if n := snapshot.Node(row.Node); n != nil && n.Attributes["names.trouble"] != "" && len(warnings) < limit {
+			warnings = append(warnings, n.Name+": "+n.Attributes["names.trouble"])
+		}
+	}
+	return warnings
 }

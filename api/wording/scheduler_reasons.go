@@ -21,6 +21,7 @@ var schedulerTexts = map[api.ReasonCode]string{
 	api.ReasonPortForeign:     "used by a program outside Cube, retrying within {1}",
 	api.ReasonPortRetry:       "{1}, retrying within {2}",
 	api.ReasonPortHolder:      "held by container {1} of job {2}",
+	api.ReasonPortEdge:        "held by the node's edge (use a route or expose block instead of a static port)",
 	api.ReasonVolumeMissing:   "volume {1} is missing",
 	api.ReasonNamespaceDenied: "not allowed for namespace {1}",
 	api.ReasonVolumeDenied:    "namespace {2} may not use volume {1}",
