@@ -25,8 +25,7 @@ import (
 //
 // Commands that start with "cube agent" keep running until the end of the page, as if in another terminal. Commands
 // that only show a status are repeated until the output matches, because readers type more slowly than the test.
-// Everything runs in a network namespace with only a loopback interface, except curl, which needs the ports that Docker
-// publishes on this machine.
+// Each page runs on its own machine, which has Docker but no network.
 func TestDocumentation(t *testing.T) {
 	for _, page := range []string{
 		"README.md",
@@ -34,6 +33,7 @@ func TestDocumentation(t *testing.T) {
 		"website/docs/access.md",
 		"website/docs/audit.md",
 		"website/docs/authentication.md",
+		"website/docs/edge.md",
 		"website/docs/updates.md",
 		"website/docs/secrets.md",
 		"website/docs/troubleshooting.md",
@@ -53,8 +53,12 @@ func runPage(t *testing.T, page string, uid int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &reader{t: t, ns: newNamespace(t), uid: uid, dir: homeFor(t, uid), home: homeFor(t, uid)}
-	t.Cleanup(p.sweep)
+	if uid != 0 { // only root can open port 80
+		text = bytes.ReplaceAll(text, []byte("http://web.localhost"), []byte("http://web.localhost:5580"))
+	}
+	p := &reader{t: t, uid: uid, dir: homeFor(t, uid), home: homeFor(t, uid)}
+	// Agents never advertise a link-local address, so they use 127.0.0.1 as on the pages.
+	p.host = bootMachine(t, "vm").withDocker(t, "--bip", "169.254.17.1/24")
 	if err := os.Symlink(binary, filepath.Join(p.home, "cube")); err != nil {
 		t.Fatal(err)
 	}
@@ -86,33 +90,11 @@ func blocks(page string) []block {
 // reader runs the transcripts of a page.
 type reader struct {
 	t     *testing.T
-	ns    *namespace
+	host  *machine
 	uid   int
 	dir   string // working directory of the commands
 	home  string // contains the cube binary, and the data directory of agents without -data-dir
 	nodes int    // number of started clients
-}
-
-// sweep removes the containers that the agents leave running.
-func (p *reader) sweep() {
-	for _, pattern := range []string{filepath.Join(p.home, "data"), filepath.Join(p.dir, "*")} {
-		files, err := filepath.Glob(filepath.Join(pattern, "client", "node-id"))
-		if err != nil {
-			p.t.Error(err)
-		}
-		for _, file := range files {
-			node, err := os.ReadFile(file)
-			if err != nil {
-				p.t.Error(err)
-				continue
-			}
-			if left := strings.Fields(docker(p.t, "ps", "-aq", "--filter",
-				"label=cube.node="+strings.TrimSpace(string(node)))); len(left) > 0 {
-				docker(p.t, append([]string{"rm", "-f"}, left...)...)
-			}
-			removeNetworks(p.t, "cube.node="+strings.TrimSpace(string(node)))
-		}
-	}
 }
 
 func (p *reader) file(text string) {
@@ -172,14 +154,11 @@ func (p *reader) run(command string) string {
 	ctx, cancel := context.WithTimeout(p.t.Context(), 2*time.Minute)
 	defer cancel()
 	cmd := p.command("bash", "-c", command)
-	if strings.HasPrefix(command, "curl") {
-		cmd = exec.Command("bash", "-c", command)
-	}
 	p.place(cmd)
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if err := cmd.Start(); err != nil {
+	if err := p.host.start(cmd); err != nil {
 		p.t.Fatalf("$ %s: %v", command, err)
 	}
 	stop := context.AfterFunc(ctx, func() { syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) })
@@ -191,22 +170,22 @@ func (p *reader) run(command string) string {
 	return out.String()
 }
 
-// command runs in the page's network namespace. An unprivileged user gets the group of Docker's socket.
+// command runs on the page's machine. An unprivileged user gets the group of Docker's socket.
 func (p *reader) command(name string, args ...string) *exec.Cmd {
+	args = append([]string{"--chdir", p.dir, name}, args...)
 	if p.uid == 0 {
-		return p.ns.command(name, args...)
+		return p.host.command("env", args...)
 	}
 	var socket syscall.Stat_t
-	if err := syscall.Stat("/var/run/docker.sock", &socket); err != nil {
+	if err := syscall.Stat(p.host.path("/run/docker.sock"), &socket); err != nil {
 		p.t.Fatal(err)
 	}
-	return p.ns.command("setpriv", append([]string{fmt.Sprint("--reuid=", p.uid), fmt.Sprint("--regid=", p.uid),
-		fmt.Sprint("--groups=", socket.Gid), name}, args...)...)
+	return p.host.command("setpriv", append([]string{fmt.Sprint("--reuid=", p.uid), fmt.Sprint("--regid=", p.uid),
+		fmt.Sprint("--groups=", socket.Gid), "env"}, args...)...)
 }
 
 func (p *reader) place(cmd *exec.Cmd) {
-	cmd.Dir = p.dir
-	cmd.Env = append(os.Environ(), "PATH="+p.home+":"+os.Getenv("PATH"), "NO_COLOR=1", "CUBE_ADDR=",
+	cmd.Env = append(cmd.Env, "PATH="+p.home+":"+os.Getenv("PATH"), "NO_COLOR=1", "CUBE_ADDR=",
 		"HOME="+p.home, "XDG_CONFIG_HOME=",
 		"CUBE_VAR_image=cube/hello:1") // the example of 'cube task init' needs Docker Hub otherwise
 }
@@ -223,7 +202,7 @@ func (p *reader) agent(command, want string) {
 	p.place(cmd)
 	log := &lockedBuffer{}
 	cmd.Stdout, cmd.Stderr = log, log
-	if err := cmd.Start(); err != nil {
+	if err := p.host.start(cmd); err != nil {
 		p.t.Fatalf("$ %s: %v", command, err)
 	}
 	ended := make(chan struct{})
@@ -274,7 +253,6 @@ func (p *reader) agent(command, want string) {
 
 // normalize replaces values that differ between runs, so that a page can show real output.
 func normalize(s string) string {
-	host, _ := os.Hostname() // without a host name there is nothing to replace
 	for _, r := range []struct{ from, to string }{
 		{`/tmp/cube-dev-\d+|/\S*/data\b|/var/lib/cube`, "DIR"},
 		{`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d[.\d]*(Z|[+-]\d\d:\d\d)`, "TIME"},
@@ -300,7 +278,6 @@ func normalize(s string) string {
 		{`(is not healthy after \d+s|cannot pull its image): (start failed: image \S+) .*`, "$2 WHY"},
 		{` +-?\d\.\d{3}\b`, " SCORE"},
 		{`\b(uid \d+|[\w-]+)@`, "WHO@"},
-		{`\b(vm|` + regexp.QuoteMeta(host) + `)\b`, "HOST"},
 		{`[ \t]+`, " "},
 		{`-{3,}`, "---"},
 		{` +\n`, "\n"},

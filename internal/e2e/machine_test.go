@@ -166,10 +166,11 @@ func (m *machine) path(name string) string { return fmt.Sprintf("/proc/%d/root%s
 func (m *machine) apiAddress() string { return "unix://" + m.path("/run/cube/127.0.0.1:5555.sock") }
 
 // startDocker starts a Docker engine that keeps its data in memory. It doesn't wait until the engine is ready.
-func (m *machine) startDocker(t *testing.T) *lockedBuffer {
+func (m *machine) startDocker(t *testing.T, flags ...string) *lockedBuffer {
 	t.Helper()
-	return m.daemon(t, "dockerd", "--config-file", write(t, "daemon.json", "{}"), "--data-root", "/run/docker-data",
-		"--exec-opt", "native.cgroupdriver=cgroupfs", "--cgroup-parent", m.cgroup())
+	return m.daemon(t, "dockerd", append(flags,
+		"--config-file", write(t, "daemon.json", "{}"), "--data-root", "/run/docker-data",
+		"--exec-opt", "native.cgroupdriver=cgroupfs", "--cgroup-parent", m.cgroup())...)
 }
 
 func (m *machine) cgroup() string { return fmt.Sprint("/cube-e2e-", m.pid) }
