@@ -53,8 +53,8 @@ type Config struct {
 	Debug    bool // serve Go profiles (pprof) on the HTTP API
 
 	Network Network // defaults to the host network
-	// Executable is the cube binary to run as the edge process. If it is empty, as for agents that are embedded in tests
-	// and benchmarks, the node serves neither routes nor service names.
+	// Executable is the cube binary to run as the edge process. If it is empty, as for agents that are embedded in
+	// tests and benchmarks, the node serves neither routes nor service names.
 	Executable string
 }
 

@@ -52,7 +52,7 @@ type IngressSettings struct {
 	ProxyProtocol  bool // connections from TrustedProxies start with a PROXY protocol header
 }
 
-// buildID identifies a binary. Hashing it would slow down every start, and replacing the process needlessly is harmless.
+// buildID identifies a binary. Hashing would slow down every start, and a needless replacement is harmless.
 func buildID(executable string) (string, error) {
 	info, err := os.Stat(executable)
 	if err != nil {

@@ -44,7 +44,8 @@ func attach(dir string) (*handle, *status, error) {
 func peerProcess(conn *net.UnixConn) (p *os.Process) {
 	if raw, err := conn.SyscallConn(); err == nil {
 		_ = raw.Control(func(fd uintptr) {
-			if peer, err := unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED); err == nil && peer.Pid > 0 {
+			peer, err := unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
+			if err == nil && peer.Pid > 0 {
 				p, _ = os.FindProcess(int(peer.Pid)) // holds a pidfd, so a reused ID is never signaled
 			}
 		})

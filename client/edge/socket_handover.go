@@ -35,7 +35,7 @@ func duplicate(socket syscall.Conn) (*os.File, error) {
 		return nil, err
 	}
 	var copied int
-	if closed := raw.Control(func(fd uintptr) { copied, err = unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 0) }); closed != nil {
+	if raw.Control(func(fd uintptr) { copied, err = unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 0) }) != nil {
 		return nil, net.ErrClosed
 	}
 	if err != nil {

@@ -1,0 +1,35 @@
+package edge
+
+import (
+	"reflect"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+
+	"cube/api"
+	"cube/internal/seal"
+)
+
+func TestSavedTable(t *testing.T) {
+	service := func(name string, version uint64) *api.Service { return &api.Service{Name: name, Version: version} }
+	want := &api.RoutingUpdate{Index: 2, Services: []*api.Service{service("a", 1), service("b", 2)},
+		Ingress:      &api.Ingress{Version: 1},
+		Certificates: &api.CertificateSet{Certificates: []api.ServedCertificate{{Key: []byte("key")}}}}
+	followed := []api.FollowedName{{Name: "a"}, {Name: "b"}, {Name: "unanswered"}, {Name: "dropped"}}
+	var saved savedTable
+	saved.merge(&api.RoutingUpdate{Index: 1, Ingress: want.Ingress, Certificates: want.Certificates,
+		Services: []*api.Service{service("a", 1), service("b", 1), service("dropped", 1)}}, followed)
+	saved.merge(&api.RoutingUpdate{Index: 2, Services: []*api.Service{service("b", 2)}}, followed[:3])
+
+	s := &Supervisor{cfg: Config{Dir: t.TempDir(), Key: seal.NewKey()}, log: hclog.NewNullLogger()}
+	if err := s.writeTable(saved); err != nil {
+		t.Fatal(err)
+	}
+	if s.loadTable(); !reflect.DeepEqual(s.table.Update, want) {
+		t.Errorf("got %+v, want %+v", s.table.Update, want)
+	}
+	s.cfg.Key = seal.NewKey()
+	if s.loadTable(); s.table.Update != nil {
+		t.Error("a node with a new identity loaded the old table")
+	}
+}
