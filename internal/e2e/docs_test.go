@@ -34,6 +34,7 @@ func TestDocumentation(t *testing.T) {
 		"website/docs/audit.md",
 		"website/docs/authentication.md",
 		"website/docs/edge.md",
+		"website/docs/routes.md",
 		"website/docs/updates.md",
 		"website/docs/secrets.md",
 		"website/docs/troubleshooting.md",
