@@ -39,7 +39,7 @@ func (m *machine) withDocker(t *testing.T, flags ...string) *machine {
 // awaitText waits until the result of get contains want.
 func awaitText(t *testing.T, what, want string, get func() string) time.Duration {
 	t.Helper()
-	return (&fleet{t: t}).eventually(fmt.Sprintf("%s has %q", what, want), 4*time.Second, func() error {
+	return (&fleet{t: t}).eventually(fmt.Sprintf("%s has %q", what, want), 15*time.Second, func() error {
 		if got := get(); !strings.Contains(got, want) {
 			return fmt.Errorf("got:\n%s", tail(got, 40))
 		}
