@@ -17,6 +17,7 @@ type routeRow struct {
 	routes []api.JobRoute
 	ports  []api.IngressPort
 	claims []api.RouteClaim
+	bytes  int // see routeBytes
 }
 
 func newRoutes() *btree.BTreeG[routeRow] {
@@ -29,6 +30,7 @@ func routeRowOf(j *job) routeRow {
 		return row
 	}
 	row.claims = spec.RouteClaims()
+	row.bytes = routeBytes(spec)
 	for _, t := range spec.Tasks {
 		for _, r := range t.Routes {
 			row.routes = append(row.routes, api.JobRoute{Job: j.name, Task: t.Name, Route: r})
@@ -71,6 +73,9 @@ func (t *tables) CheckRoutes(jobs ...*api.Job) (err error) {
 		}
 		submitted[j.Name] = true
 		changed = changed || len(claims) > 0 && !slices.Equal(claims, held.claims)
+	}
+	if err := t.checkRouteSize(jobs); err != nil {
+		return api.Errorf(api.CodeConflict, "%w", err)
 	}
 	if !changed {
 		return nil
