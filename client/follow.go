@@ -63,19 +63,21 @@ func (s *session) followOnce(ctx context.Context) error {
 		}
 		return err
 	}
+	if err := s.c.cfg.Edge.Apply(ctx, u); err != nil {
+		return err
+	}
 	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.tableCurrent = true
 	if u.Epoch == s.cluster.Epoch {
 		s.cluster.Index = max(s.cluster.Index, u.Index)
 	}
-	s.mu.Unlock()
 	if c := u.Certificates; c != nil && c.Denied != s.keysDenied {
 		if s.keysDenied = c.Denied; c.Denied {
 			s.log.Warn("this edge may not serve HTTPS. To allow it, run: cube node edge -allow " + s.c.cfg.Name)
 		}
 	}
-	err = s.c.cfg.Edge.Apply(ctx, u)
-	s.followed = err == nil
-	return err
+	return nil
 }
 
 // watchFollow returns when a request has ended or should be replaced. Meanwhile, it checks that the server is alive if
@@ -101,16 +103,14 @@ func (s *session) watchFollow(ctx context.Context, sub *api.Subscription, change
 	}
 }
 
-// followRequest asks for a state that is at least as new as any that the node has seen. After the first registration,
-// the client knows this better than the routing table, which may be left over from before a restore.
+// followRequest asks for a state that is at least as new as any that the node has seen. A table that is left over from
+// before a restore may have an index that the servers never reach, so the registration overrules it.
 func (s *session) followRequest(sub *api.Subscription) *api.FollowRequest {
 	r := &api.FollowRequest{Node: s.c.id, Incarnation: s.c.incarnation, Subscription: *sub}
-	if s.followed {
-		return r
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.registered || r.Epoch < s.cluster.Epoch || r.Epoch == s.cluster.Epoch && r.Index < s.cluster.Index {
+	older := r.Epoch < s.cluster.Epoch || r.Epoch == s.cluster.Epoch && r.Index < s.cluster.Index
+	if older || s.registered && !s.tableCurrent {
 		r.Epoch, r.Index = s.cluster.Epoch, s.cluster.Index
 	}
 	if r.Epoch != sub.Epoch {

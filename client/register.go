@@ -50,6 +50,9 @@ func (s *session) register(ctx context.Context) error {
 			resp.Epoch, "stop_after", s.c.cfg.Tuning.OrphanAfter)
 		s.pollIndex = 0
 	}
+	if resp.Epoch < cluster.Epoch || resp.Index < cluster.Index {
+		s.tableCurrent = false
+	}
 	s.registered, s.registeredNode = true, node
 	s.mu.Unlock()
 	s.reconnected()

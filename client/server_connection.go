@@ -54,6 +54,7 @@ type link struct {
 	cluster        clusterState
 	pollIndex      uint64    // index for the next poll
 	registered     bool      // true if the node has registered since the agent started
+	tableCurrent   bool      // the routing table's index belongs to the servers' current history
 	lastMove       time.Time // when the node last followed a redirect to another server
 	registeredNode *api.Node // the node as last registered
 	// cancelPoll cancels the in-flight poll when pollIndex changes. It is nil if no poll is in flight.

@@ -18,7 +18,6 @@ type session struct {
 	// stayUntil is the earliest time at which the node may rebalance to another server. It is only accessed by poll.
 	stayUntil   time.Time
 	established atomic.Bool // the node has registered in this session
-	followed    bool        // the routing table has an update from this session; only accessed by follow
 	keysDenied  bool        // the latest value of api.CertificateSet.Denied; only used by follow
 }
 

@@ -80,12 +80,15 @@ func serviceChanges(ctx context.Context, call *routing.Call, node *api.Node, edg
 // followAsEdge also waits for changes to the ingress and the certificates. Edges are not paced.
 func (s *Server) followAsEdge(ctx context.Context, call *routing.Call, r *api.FollowRequest,
 	timeout <-chan time.Time) (*api.RoutingUpdate, error) {
+	if err := call.AdmitEdge(ctx); err != nil {
+		return nil, err
+	}
 	var leaderless <-chan time.Time
 	for first := true; ; first = false {
 		routes := s.machine.Watch(fsm.WatchKey{Table: fsm.TableRoutes})
 		certificates := s.machine.Watch(fsm.WatchKey{Table: fsm.TableCertificates})
 		elected := s.leader.changed.Wait()
-		u, err := s.edgeChanges(ctx, call, r, first)
+		u, err := s.consistentEdgeChanges(ctx, call, r, first)
 		if err != nil || len(u.Services) > 0 || u.Ingress != nil || u.Certificates != nil {
 			return u, err
 		}
@@ -109,6 +112,20 @@ func (s *Server) followAsEdge(ctx context.Context, call *routing.Call, r *api.Fo
 	}
 }
 
+// consistentEdgeChanges starts over if the routes change in the meantime. Otherwise, an edge could learn that a renamed
+// service is gone before it gets the route to the new one. It gives up soon, so that constant changes can't stall it.
+func (s *Server) consistentEdgeChanges(ctx context.Context, call *routing.Call, r *api.FollowRequest,
+	first bool) (*api.RoutingUpdate, error) {
+	routes := fsm.WatchKey{Table: fsm.TableRoutes}
+	for attempt := 0; ; attempt++ {
+		before := s.machine.Snapshot().TableIndex(routes)
+		u, err := s.edgeChanges(ctx, call, r, first || attempt > 0)
+		if err != nil || attempt == 2 || s.machine.Snapshot().TableIndex(routes) == before {
+			return u, err
+		}
+	}
+}
+
 // edgeChanges returns everything that differs from an edge's subscription. Until the node has registered as an edge, it
 // only gets services.
 func (s *Server) edgeChanges(ctx context.Context, call *routing.Call, r *api.FollowRequest,
@@ -124,7 +141,9 @@ func (s *Server) edgeChanges(ctx context.Context, call *routing.Call, r *api.Fol
 	if has.Ingress == ingress.Version^drainingBit {
 		has.Ingress = ingress.Version
 	}
-	s.registry.SetEdgeVersions(r.Node, r.Incarnation, has)
+	if edge {
+		s.registry.SetEdgeVersions(r.Node, r.Incarnation, has)
+	}
 	if edge && node.Drain != nil {
 		draining := *ingress
 		draining.Draining = true
@@ -151,6 +170,7 @@ func (s *Server) edgeChanges(ctx context.Context, call *routing.Call, r *api.Fol
 	if edge && certificates != nil && certificates.Version != r.Certificates {
 		u.Certificates = certificates
 	}
+	call.ChargeEdgeData(u)
 	return u, nil
 }
 

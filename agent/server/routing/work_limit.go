@@ -1,6 +1,11 @@
 package routing
 
-import "time"
+import (
+	"context"
+	"time"
+
+	"cube/api"
+)
 
 // Estimates of the CPU time that a node causes. Measuring it would punish nodes whenever the server's machine stalls.
 const (
@@ -10,6 +15,10 @@ const (
 	costPerRow  = time.Microsecond      // an allocation that is read from the state
 	costPerRank = 20 * time.Nanosecond  // an endpoint that is considered for a subset
 	costPerPort = 300 * time.Nanosecond // a port of an endpoint in an answer
+
+	costPerEdgeCall    = 500 * time.Microsecond // may cause a session report to the leader
+	costPerRoute       = 2 * time.Microsecond
+	costPerCertificate = 10 * time.Microsecond
 )
 
 const (
@@ -32,3 +41,20 @@ func (f *follower) charge(cost time.Duration) {
 
 // rested returns when the node may cause more work.
 func (f *follower) rested() time.Time { return f.restUntil.Add(-restAllowance) }
+
+// AdmitEdge waits for the node's turn, and charges it for the extra work of an edge's call.
+func (c *Call) AdmitEdge(ctx context.Context) error {
+	return c.inTurn(ctx, c.follower.rested, func() { c.follower.charge(costPerEdgeCall) })
+}
+
+// ChargeEdgeData charges the node for the ingress and the certificates in an update.
+func (c *Call) ChargeEdgeData(u *api.RoutingUpdate) {
+	c.cache.mu.Lock()
+	defer c.cache.mu.Unlock()
+	if u.Ingress != nil {
+		c.follower.charge(time.Duration(len(u.Ingress.Routes)+len(u.Ingress.Ports)) * costPerRoute)
+	}
+	if u.Certificates != nil {
+		c.follower.charge(time.Duration(len(u.Certificates.Certificates)) * costPerCertificate)
+	}
+}
