@@ -1,4 +1,4 @@
-// Package ci runs small benchmarks for continuous integration. They take less than a minute and fail only if a ratio
+// Package ci runs small benchmarks for continuous integration. They take about a minute and fail only if a ratio
 // exceeds its limit. Wall-clock time is too noisy, so the benchmarks track counts (allocations, bytes, reads) and CPU
 // time relative to a fixed reference workload.
 package ci
@@ -72,7 +72,8 @@ func Run(ctx context.Context, cfg Config) (*result.Result, error) {
 	for _, part := range []struct {
 		name string
 		run  func(context.Context, Config, map[string]float64) error
-	}{{"benchmarks", measureMicro}, {"instances", measureBursts}, {"watch", measureWatch}} {
+	}{{"benchmarks", measureMicro}, {"instances", measureBursts}, {"watch", measureWatch},
+		{"followers", checkFollowers}} {
 		cfg.Progress("%s", part.name)
 		if err := part.run(ctx, cfg, metrics); err != nil {
 			return nil, fmt.Errorf("%s: %w", part.name, err)

@@ -49,6 +49,8 @@ type nodes struct {
 	running errgroup.Group // the clients
 	joining chan struct{}  // a semaphore that limits concurrent joins
 	left    atomic.Int64   // clients that have stopped
+
+	followers followers
 }
 
 // start starts all nodes. They run until ctx is done. Use n.wait to block until they have stopped.
@@ -103,7 +105,7 @@ func (n *nodes) node(i int, connector *agent.Connector) (*client.Client, *fake.E
 		// Only one node writes logs. Otherwise, an error that affects every node would fill the disk.
 		logger = hclog.Default().Named(name(i))
 	}
-	c, err := client.New(client.Config{
+	cfg := client.Config{
 		Name: name(i), Datacenter: api.DefaultDatacenter, Address: fmt.Sprintf("10.%d.%d.%d", i>>16, i>>8&0xff, i&0xff),
 		Version: version.Number,
 		Meta:    map[string]string{"class": Class(i, n.cfg.Classes)}, Ephemeral: true, Machine: machine{n.cfg.Node},
@@ -111,7 +113,11 @@ func (n *nodes) node(i int, connector *agent.Connector) (*client.Client, *fake.E
 		Connect:    connector.Connect,
 		Servers:    func() []string { return n.cfg.Servers },
 		DecodeJob:  n.jobs.decode, Logger: logger,
-	})
+	}
+	if n.cfg.Following != nil {
+		n.followers.attach(&cfg, n.cfg.Following, i)
+	}
+	c, err := client.New(cfg)
 	if err != nil {
 		return nil, nil, err
 	}

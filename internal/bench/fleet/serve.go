@@ -26,9 +26,10 @@ type Config struct {
 	Invitation identity.Invitation // must have enough uses left for all nodes
 	Nodes      int                 // number of nodes
 	// First is the index of the first node. Fleets that share a cluster use different index ranges.
-	First   int
-	Classes int           // number of distinct meta.class values
-	Node    api.Resources // resources per node
+	First     int
+	Classes   int           // number of distinct meta.class values
+	Node      api.Resources // resources per node
+	Following *Following    // nil if the nodes follow no names
 }
 
 // Stats describes the state of a fleet.
@@ -43,6 +44,8 @@ type Stats struct {
 // Commands accepted by a fleet process, one per line. Each gets a single line of JSON in response.
 const (
 	cmdStats        = "stats"    // returns Stats
+	cmdArrivals     = "arrivals" // see Fleet.TakeArrivals
+	cmdEndpoints    = "names"    // see Fleet.EndpointCounts
 	cmdLiveHeap     = "live"     // cmdLiveHeap returns the live heap size in bytes.
 	cmdStartProfile = "profile " // cmdStartProfile takes a path. It starts a CPU profile and returns {}.
 	// cmdStopProfile takes a path. It stops the CPU profile, writes a heap profile and returns {}.
@@ -118,6 +121,10 @@ func (n *nodes) handleRequests(ctx context.Context, requests <-chan string, out 
 			reply = n.stats()
 		} else if text == cmdLiveHeap {
 			reply = liveHeap()
+		} else if text == cmdArrivals {
+			reply = n.followers.takeArrivals()
+		} else if text == cmdEndpoints {
+			reply = n.followers.endpointCounts()
 		} else {
 			err = fmt.Errorf("unknown request %.80q", text)
 		}

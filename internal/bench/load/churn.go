@@ -29,6 +29,7 @@ type Churn struct {
 type Round struct {
 	Due     time.Time // when the job was due to be submitted
 	Running time.Time // when all of the job's instances were running
+	Stopped Job       // the job that was due to be stopped at the same time
 }
 
 // maxInFlight limits the number of outstanding requests. If the cluster falls that far behind, the run fails.
@@ -72,7 +73,7 @@ func (c Churn) Run(ctx context.Context, d time.Duration) ([]Round, error) {
 			running, err := c.resubmit(groupCtx, start)
 			mu.Lock()
 			defer mu.Unlock()
-			rounds = append(rounds, Round{due, running})
+			rounds = append(rounds, Round{due, running, stop})
 			return err
 		})
 		if !started {

@@ -22,7 +22,12 @@ type Job struct {
 	Memory    int64   // MiB per instance
 	Class     string  // required node meta.class; empty matches any node
 	Scheduler string  // if empty, the server default is used
+	Port      bool    // the task has a dynamic port
+	Route     bool    // the port has a route
 }
+
+// Service returns the name of the job's service.
+func (j Job) Service() string { return api.ServiceName(j.Name, j.Name) }
 
 // Source returns the job's task file. For realism, it includes a constraint on a node attribute and, if Class is set,
 // another on node metadata.
@@ -36,6 +41,12 @@ func (j Job) Source() string {
 	fmt.Fprintf(&b, "  constraint {\n    attribute = \"attr.kernel.name\"\n    value     = \"linux\"\n  }\n")
 	if j.Class != "" {
 		fmt.Fprintf(&b, "  constraint {\n    attribute = \"meta.class\"\n    value     = %q\n  }\n", j.Class)
+	}
+	if j.Port {
+		b.WriteString("  port \"http\" { at = 80 }\n")
+	}
+	if j.Route {
+		fmt.Fprintf(&b, "  route \"%s.example.com\" { tls = \"off\" }\n", j.Name)
 	}
 	b.WriteString("}\n")
 	return b.String()

@@ -21,10 +21,12 @@ type Churn struct {
 	Count    int           // instances per short-lived job
 	Lifetime time.Duration // how long a short-lived job runs
 	Duration time.Duration
+
+	Followers Followers
 }
 
-// stoppedFor is how long a job stays stopped, which is long enough for all its instances to exit.
-const stoppedFor = 2 * time.Second
+// stoppedFor is how long a job stays stopped, which is long enough for all its instances to drain and exit.
+const stoppedFor = 3 * time.Second
 
 func (c Churn) ring(classes int) (jobs []load.Job, stopped int, interval time.Duration) {
 	interval = time.Second * time.Duration(c.Count) / time.Duration(c.Rate)
@@ -51,6 +53,12 @@ func (c Churn) Run(ctx context.Context, cfg Config) (_ *result.Result, err error
 	}
 	total := c.Instances
 	c.Instances -= moving
+	var followed []load.Job
+	if c.routed = c.Followers.Names > 0; c.routed {
+		c.Followers.Churning = min(max(c.Followers.Churning, 0), c.Followers.Names)
+		cfg.following = c.Followers.following(c.jobs(cfg.Classes), jobs)
+		followed = append(c.jobs(cfg.Classes), jobs...)
+	}
 	s, err := c.start(ctx, cfg, cfg.Nodes)
 	if err != nil {
 		return nil, err
@@ -62,6 +70,9 @@ func (c Churn) Run(ctx context.Context, cfg Config) (_ *result.Result, err error
 	churn := load.Churn{Jobs: jobs, Stopped: stopped, Interval: interval, Writer: s.apiClient,
 		Reader: s.c.API((s.leader + 1) % s.c.Size())}
 	if err := s.withTimeout(ctx, churn.Prepare); err != nil {
+		return nil, err
+	}
+	if _, err := s.awaitFollowers(ctx, followed); err != nil {
 		return nil, err
 	}
 	r := result.New("churn")
@@ -80,6 +91,10 @@ func (c Churn) Run(ctx context.Context, cfg Config) (_ *result.Result, err error
 	if err != nil {
 		return nil, err
 	}
+	arrivals, err := s.awaitFollowers(ctx, followed)
+	if err != nil {
+		return nil, err
+	}
 	after, before := samples[len(samples)-1], samples[0]
 	if _, err := s.verifyRunning(total); err != nil {
 		return nil, err
@@ -87,6 +102,7 @@ func (c Churn) Run(ctx context.Context, cfg Config) (_ *result.Result, err error
 	c.reportLatency(r, rounds, before, after)
 	r.AtMost("leader's share of a core", s.cpuPercent(before, after, s.leader), "%", 60)
 	s.reportOtherCPU(r, before, after)
+	c.Followers.report(r, arrivals, rounds)
 	s.reportPerMinute(r, samples, rounds)
 	return r, s.reportUsage(ctx, r, before, after, total)
 }

@@ -15,6 +15,7 @@ import (
 type Steady struct {
 	// Instances is the total instance count. Each job gets perJob instances, except that the last may get fewer.
 	Instances int
+	routed    bool // each job has a port and a route
 }
 
 // perJob is the number of instances per job.
@@ -29,7 +30,7 @@ func (st Steady) jobs(classes int) []load.Job {
 	for left := st.Instances; left > 0; left -= perJob {
 		jobs = append(jobs,
 			load.Job{Name: fmt.Sprintf("steady-%05d", len(jobs)), Count: min(perJob, left), CPU: 0.03, Memory: 100,
-				Class: fleet.Class(len(jobs), classes), Scheduler: algorithm})
+				Class: fleet.Class(len(jobs), classes), Scheduler: algorithm, Port: st.routed, Route: st.routed})
 	}
 	return jobs
 }

@@ -30,6 +30,8 @@ type Config struct {
 	Profile     string        // output directory for profiles; empty disables profiling
 	Timeout     time.Duration // maximum duration of each phase
 	Progress    func(format string, args ...any)
+
+	following *fleet.Following // set by Churn
 }
 
 // testbed is a cluster with simulated nodes.
@@ -69,7 +71,7 @@ func startTestbed(ctx context.Context, cfg Config, split ...int) (_ *testbed, er
 			return nil, err
 		}
 		f, err := fleet.Start(fleet.Config{Invitation: invitation, Servers: s.c.RPC(), Nodes: n, First: first,
-			Classes: cfg.Classes, Node: cfg.Node},
+			Classes: cfg.Classes, Node: cfg.Node, Following: cfg.following},
 			filepath.Join(s.c.Dir(), fmt.Sprintf("fleet%d.log", i+1)))
 		if err != nil {
 			return nil, err

@@ -1,0 +1,40 @@
+package ci
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"cube/internal/bench/cluster"
+	"cube/internal/bench/scale"
+)
+
+// checkFollowers runs a small churn with followed names. The run itself fails if a change doesn't reach a node.
+func checkFollowers(ctx context.Context, cfg Config, _ map[string]float64) error {
+	sc := cfg.Scale
+	sc.Cluster, sc.Progress = cfg.Cluster, cfg.Progress
+	sc.Cluster.Extra = cluster.StableLeader
+	// The run is too short for any job to be both stopped and submitted, so a stall can't reorder the two.
+	c := scale.Churn{Steady: scale.Steady{Instances: 2300}, Rate: 100, Count: 10, Lifetime: 3 * time.Second,
+		Duration: 3 * time.Second, Followers: scale.Followers{Names: 20, Churning: 18, Edges: 2}}
+	r, err := c.Run(ctx, sc)
+	if err != nil {
+		return err
+	}
+	// These values depend on timing, so they have no baseline. The times may be ten times their target. Even without any
+	// batching, a node only needs a little more than one update per change.
+	for name, limit := range map[string]float64{
+		"healthy instance to edges, p99":       15000,
+		"healthy instance to other nodes, p99": 15000,
+		"stopped job to edges, p99":            15000,
+		"stopped job to other nodes, p99":      15000,
+		"updates to other nodes per change":    2,
+	} {
+		m, _ := r.Metric(name)
+		cfg.Progress("%s: %.4g", name, m.Value)
+		if m.Value <= 0 || m.Value > limit {
+			return fmt.Errorf("%s is %.4g, but must be above 0 and at most %g", name, m.Value, limit)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,175 @@
+package fleet
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"cube/api"
+	"cube/client"
+)
+
+// Following describes which service names the nodes follow.
+type Following struct {
+	Steady, Churning               []string
+	SteadyPerNode, ChurningPerNode int // chosen at random
+	Edges                          int // The first nodes are edges, and follow up to edgeNames names of each kind.
+}
+
+const edgeNames = 200
+
+// Arrivals records when changes reached one kind of node.
+type Arrivals struct {
+	// Healthy holds the times from sending an instance's first healthy status until a follower had its endpoint.
+	Healthy []time.Duration
+	// Emptied holds, by name, when followers lost the last endpoint, in Unix nanoseconds.
+	Emptied map[string][]int64
+	Updates int
+}
+
+// FollowStats is the result of Fleet.TakeArrivals.
+type FollowStats struct{ Edges, Nodes Arrivals }
+
+// followers holds the routing tables of all nodes.
+type followers struct {
+	mu        sync.Mutex // guards the fields below and those of each follower
+	all       []*follower
+	healthyAt map[api.ID]time.Time // nil until the recording starts
+	stats     FollowStats
+}
+
+// follower is the smallest possible routing table, because thousands of real ones would need more CPU than the servers.
+type follower struct {
+	*followers
+	sub       api.Subscription
+	endpoints map[string][]api.ID
+}
+
+// attach makes node number i follow names.
+func (fs *followers) attach(cfg *client.Config, following *Following, i int) {
+	f := &follower{followers: fs, endpoints: map[string][]api.ID{}}
+	f.sub.Edge = i < following.Edges
+	r := rand.New(rand.NewPCG(uint64(i), 0))
+	pick := func(names []string, n int) {
+		if f.sub.Edge {
+			n = edgeNames
+		}
+		for _, k := range r.Perm(len(names))[:min(n, len(names))] {
+			f.sub.Names = append(f.sub.Names, api.FollowedName{Name: names[k]})
+		}
+	}
+	pick(following.Churning, following.ChurningPerNode)
+	pick(following.Steady, following.SteadyPerNode)
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	fs.all = append(fs.all, f)
+	cfg.Edge, cfg.EdgeProcess = f, f
+	connect := cfg.Connect
+	cfg.Connect = func(ctx context.Context, addr string, h client.Hello) (client.Conn, error) {
+		conn, err := connect(ctx, addr, h)
+		return reportTimer{conn, fs}, err
+	}
+}
+
+func (f *follower) UsesPort(string, int, bool) bool { return false }
+
+func (f *follower) Fingerprint(n *api.Node) {
+	if f.sub.Edge {
+		n.Edge = &api.EdgeInfo{HTTPPort: 80, HTTPSPort: 443}
+	}
+}
+
+// Subscription doesn't have to copy anything, because the client is done with the result before it calls Apply.
+func (f *follower) Subscription() (*api.Subscription, <-chan struct{}) { return &f.sub, nil }
+
+func (f *follower) Apply(_ context.Context, u *api.RoutingUpdate) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.sub.Epoch, f.sub.Index = u.Epoch, u.Index
+	if u.Ingress != nil {
+		f.sub.Ingress = u.Ingress.Version
+	}
+	if u.Certificates != nil {
+		f.sub.Certificates = u.Certificates.Version
+	}
+	arrivals := &f.stats.Nodes
+	if f.sub.Edge {
+		arrivals = &f.stats.Edges
+	}
+	arrivals.Updates++
+	for _, s := range u.Services {
+		if i := slices.IndexFunc(f.sub.Names, func(n api.FollowedName) bool { return n.Name == s.Name }); i >= 0 {
+			f.sub.Names[i].Version = s.Version
+		} else {
+			f.sub.Names = append(f.sub.Names, api.FollowedName{Name: s.Name, Version: s.Version})
+		}
+		old, ids := f.endpoints[s.Name], make([]api.ID, len(s.Endpoints))
+		for i := range s.Endpoints {
+			ids[i] = s.Endpoints[i].ID
+			if at, ok := f.healthyAt[ids[i]]; ok && !slices.Contains(old, ids[i]) {
+				arrivals.Healthy = append(arrivals.Healthy, time.Since(at))
+			}
+		}
+		if f.healthyAt != nil && len(old) > 0 && len(ids) == 0 {
+			arrivals.Emptied[s.Name] = append(arrivals.Emptied[s.Name], time.Now().UnixNano())
+		}
+		f.endpoints[s.Name] = ids
+	}
+	return nil
+}
+
+// reportTimer notes when instances are reported as healthy.
+type reportTimer struct {
+	client.Conn
+	*followers
+}
+
+func (c reportTimer) Report(ctx context.Context, r *api.Report) (*api.ReportAnswer, error) {
+	c.mu.Lock()
+	for i := range r.Statuses {
+		if s := &r.Statuses[i]; c.healthyAt != nil && s.Health == api.HealthHealthy && c.healthyAt[s.ID].IsZero() {
+			c.healthyAt[s.ID] = time.Now()
+		}
+	}
+	c.mu.Unlock()
+	return c.Conn.Report(ctx, r)
+}
+
+// takeArrivals returns what has been recorded, and starts a new recording.
+func (fs *followers) takeArrivals() FollowStats {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	taken := fs.stats
+	fs.healthyAt = map[api.ID]time.Time{}
+	fs.stats = FollowStats{Arrivals{Emptied: map[string][]int64{}}, Arrivals{Emptied: map[string][]int64{}}}
+	return taken
+}
+
+// endpointCounts returns, by name, the distinct numbers of endpoints that its followers have.
+func (fs *followers) endpointCounts() map[string][]int {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	counts := map[string][]int{}
+	for _, f := range fs.all {
+		for _, followed := range f.sub.Names {
+			if n := len(f.endpoints[followed.Name]); !slices.Contains(counts[followed.Name], n) {
+				counts[followed.Name] = append(counts[followed.Name], n)
+			}
+		}
+	}
+	return counts
+}
+
+// TakeArrivals returns what has reached the followers since the previous call. The first call starts the recording.
+func (f *Fleet) TakeArrivals() (s FollowStats, err error) {
+	err = f.call(cmdArrivals, &s)
+	return s, err
+}
+
+// EndpointCounts returns, by name, the distinct numbers of endpoints that its followers have.
+func (f *Fleet) EndpointCounts() (counts map[string][]int, err error) {
+	err = f.call(cmdEndpoints, &counts)
+	return counts, err
+}
