@@ -186,7 +186,7 @@ func (a *Agent) newClient() error {
 	a.connector = &Connector{Dial: a.cfg.Network.Dial, rejectedBy: make(chan string),
 		Worker: func() http.Handler { return withMetrics(a.metrics(), rest.NewWorkerHandler(a.client)) }}
 	guard := volume.NewGuard(privatePaths(a.cfg.DataDir), volumes)
-	a.client, err = client.New(client.Config{
+	cfg := client.Config{
 		Name: a.cfg.Name, Datacenter: a.cfg.Datacenter, Address: a.cfg.Advertise, HTTPAddr: a.http.Addr().String(),
 		Version: version.Number, DataDir: dir, Meta: a.cfg.Client.Meta, Reserved: a.cfg.Client.Reserved,
 		Finders: client.Finders{
@@ -199,7 +199,11 @@ func (a *Agent) newClient() error {
 		Connect: a.connect, Joined: func() bool { return a.connector.Credentials.Joined() },
 		Servers: a.servers, ServersChanged: a.membersChanged.Wait, DecodeJob: rest.DecodeJob,
 		Logger: a.logger.Named("client"),
-	})
+	}
+	if customize := a.cfg.Client.Customize; customize != nil {
+		customize(&cfg)
+	}
+	a.client, err = client.New(cfg)
 	if err == nil {
 		a.connector.Credentials, err = a.openCredentials(api.RoleClient, a.client.NodeID())
 	}

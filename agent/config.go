@@ -11,6 +11,7 @@ import (
 	"cube/agent/server"
 	"cube/agent/server/certificates"
 	"cube/api"
+	"cube/client"
 	"cube/client/device"
 	"cube/client/edge"
 	"cube/client/volume"
@@ -89,6 +90,9 @@ type ClientConfig struct {
 
 	KeepImages      bool          // never remove images
 	ImageGCInterval time.Duration // see client.Tuning.ImageGC
+
+	// Customize, if set, lets tests adjust the configuration that the agent has built for its client.
+	Customize func(*client.Config)
 }
 
 // DevConfig returns the configuration for `cube agent -dev`.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"net/netip"
 	"reflect"
 	"strings"
 	"testing"
@@ -15,8 +16,17 @@ import (
 
 // fill sets every field of v, so that the test notices fields that are missing from a layout.
 func fill(v reflect.Value, r *rand.Rand) {
+	if address, ok := v.Addr().Interface().(*netip.Addr); ok {
+		*address, _ = netip.ParseAddr([]string{"", "10.1.2.3", "2001:db8::1"}[r.IntN(3)])
+		return
+	}
 	switch v.Kind() {
 	case reflect.Pointer:
+		switch v.Interface().(type) {
+		case *api.Ingress, *api.CertificateSet: // sent as JSON, so no field can be missing
+			v.Set(reflect.New(v.Type().Elem()))
+			return
+		}
 		v.Set(reflect.New(v.Type().Elem()))
 		fill(v.Elem(), r)
 	case reflect.Struct:
@@ -87,6 +97,8 @@ func checkCoder[T any](t *testing.T, name string, c coder[T]) {
 func TestLayouts(t *testing.T) {
 	checkCoder(t, "poll request", pollMethod().in)
 	checkCoder(t, "poll answer", pollMethod().out)
+	checkCoder(t, "follow request", followMethod().in)
+	checkCoder(t, "routing update", followMethod().out)
 	checkCoder(t, "report", reportMethod().in)
 	checkCoder(t, "report answer", reportMethod().out)
 	checkCoder(t, "batch", deliverMethod().in)

@@ -39,6 +39,7 @@ func TestAnyLife(t *testing.T) {
 			w.step(n + 1)
 			w.progress()
 		}
+		w.checkServersAgree()
 		w.converge()
 		if w.pick("level", 3) == 0 {
 			w.rebalanceFully()

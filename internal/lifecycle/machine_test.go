@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -81,6 +82,7 @@ func (w *world) registerNode(m *machine) {
 	s := w.m.Snapshot()
 	c := &fsm.RegisterNode{Ready: w.checkInventory(m, s),
 		Node: &api.Node{ID: m.id, Name: m.id, Incarnation: m.incarnation,
+			Address:   fmt.Sprintf("10.0.%s.%d", m.id[1:], m.incarnation%256),
 			Resources: api.Resources{CPU: 1000, Memory: m.memory}, Volumes: m.volumes,
 			Drivers: map[string]api.DriverInfo{"docker": {Detected: true, Healthy: true}}}}
 	if known := s.Node(m.id); known != nil {

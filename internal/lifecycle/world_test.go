@@ -31,6 +31,7 @@ type world struct {
 	log      []entry
 	machines []*machine
 	leader   *leader
+	follower *follower
 	order    string // scheduling algorithm
 	preempt  []api.JobType
 	events   []api.Event       // events of the latest entry
@@ -71,6 +72,7 @@ func newWorld(t *rapid.T) *world {
 	w := &world{t: t, at: time.Unix(1_700_000_000, 0), launched: map[string]bool{}, written: map[writer]string{}}
 	w.m = fsm.New()
 	w.m.Observe(w)
+	w.follower = newFollower(w.m)
 	w.elect()
 	w.propose("leader/lead", &fsm.InitCluster{ClusterID: "c"}, nil)
 	for n := range machines {
@@ -173,6 +175,9 @@ func (w *world) commit() {
 	w.logEntry(e, r)
 	w.checkStopReasons(before, after)
 	w.checkMoves(after)
+	if w.index%8 < 4 { // A server's cache handles both single entries and batches.
+		w.checkEndpoints(after)
+	}
 	if order, ok := e.body.(*fsm.LaunchJob); ok {
 		w.checkLaunch(before, after, order, r)
 	}

@@ -1,0 +1,75 @@
+package routing
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"cube/api"
+)
+
+func TestNames(t *testing.T) {
+	s := newServer(t, 1)
+	p := port("http", 80)
+	s.submit("web", task("db", 2, p), task("web", 1, p), task("worker", 1))
+	s.submit("one", task("api", 1, p), task("worker", 1))
+	s.submit("two", task("a", 1, p), task("b", 1, p))
+	s.submit("shop:web", task("db", 1, p))
+	s.submit("shop:cart", task("cart", 1, p))
+	for name, want := range map[string]string{
+		"web": "web web", "db.web": "web db", "1.db.web": "web db", "one": "one api", "web.default.ns": "web web",
+		"web.shop.ns": "shop:web db", "0.db.web.shop.ns": "shop:web db",
+
+		"two": "", "worker.web": "", "db": "", "2.db.web": "", "01.db.web": "", "-1.db.web": "", "x.0.db.web": "",
+		"cart": "", "cart.shop": "", "shop:cart": "", "one.shop.ns": "", "shop.ns": "", "ns": "", "": "", ".web": "",
+		"x.0.db.web.shop.ns": "",
+	} {
+		service := s.follow(0, name).service()
+		if got := strings.TrimSpace(service.Job + " " + service.Task); got != want || service.Missing != (want == "") {
+			t.Errorf("%q leads to %+v, want %q", name, service, want)
+		}
+	}
+}
+
+func TestSlotName(t *testing.T) {
+	s := newServer(t, 1)
+	s.submit("web", task("web", 100, port("http", 80)))
+	ids := s.start(0, 100, 1)
+	if got := s.follow(0, "77.web.web").service().Endpoints; len(got) != 1 || got[0].ID != ids[77] {
+		t.Errorf("got %+v", got)
+	}
+}
+
+// Each case lists the service's ports with the host ports of an old and a new instance, in the order of their creation.
+func TestPortsDuringDeployment(t *testing.T) {
+	type ports []api.Port
+	for name, c := range map[string]struct {
+		old, next ports
+		want      string
+	}{
+		"renamed":    {ports{port("a", 80), port("b", 90)}, ports{port("b", 90), port("c", 80)}, "b:90 2 3, c:80 1 4"},
+		"renumbered": {ports{port("a", 80)}, ports{port("a", 81)}, "a:81 1 2, a/1:80 1 2"},
+		"replaced":   {ports{port("a", 80)}, ports{port("b", 81)}, "b:81 1 2, a/1:80 1 0"},
+		"added":      {ports{port("b", 80)}, ports{port("a", 90), port("b", 80)}, "a:90 0 2, b:80 1 3"},
+		"removed":    {ports{port("a", 80), port("b", 90)}, ports{port("b", 90)}, "b:90 2 3, a/1:80 1 0"},
+	} {
+		s := newServer(t, 1)
+		s.submit("web", task("web", 2, c.old...))
+		old := s.start(0, 1, 1)
+		node := s.follow(0, "web")
+		node.service()
+		s.submit("web", task("web", 2, c.next...))
+		s.start(1, 2, 1)
+		var got []string
+		for i, p := range node.service().Ports {
+			e := node.latest.Endpoints
+			got = append(got, fmt.Sprintf("%s:%d %d %d", p.Label, p.At, e[0].Ports[i]%100, e[1].Ports[i]%100))
+		}
+		if strings.Join(got, ", ") != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+		if s.report(api.HealthUnknown, old...); len(node.service().Ports) != len(c.next) {
+			t.Errorf("%s: the ports after the deployment are %v", name, node.latest.Ports)
+		}
+	}
+}
