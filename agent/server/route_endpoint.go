@@ -77,7 +77,7 @@ func (s *Server) routeViews(snapshot *fsm.Snapshot, j *api.Job, edges []api.Edge
 			v.Certificate = s.certificateStatus(snapshot, fsm.TLSHostOf(j.Name, v.Route), edges)
 		}
 		v.URL = urlOf(v)
-		v.Problem = wording.EdgeProblem(edges)
+		v.Problem = cmp.Or(wording.EdgeProblem(edges), exposeProblem(snapshot, v))
 		if port, ok := t.Port(label); ok {
 			v.Counts = counts[t.Name]
 			v.Problem = cmp.Or(v.Problem, wording.ServiceProblem(v.Counts, port.OnUnhealthy != api.PortClose))
@@ -93,6 +93,24 @@ func (s *Server) routeViews(snapshot *fsm.Snapshot, j *api.Job, edges []api.Edge
 		}
 	}
 	return out
+}
+
+// exposeProblem lists the edge nodes that failed to open an exposed port. They report this in an attribute.
+func exposeProblem(snapshot *fsm.Snapshot, v *api.RouteView) string {
+	if v.Expose == nil {
+		return ""
+	}
+	var problems []string
+	for n := range snapshot.Nodes() {
+		if n.Edge == nil || n.Status == api.NodeDown {
+			continue
+		}
+		if reason := n.Attributes["edge.expose."+v.Name]; reason != "" {
+			problems = append(problems, "node "+n.Name+" can't open the port: "+reason)
+		}
+	}
+	slices.Sort(problems)
+	return strings.Join(problems, "; ")
 }
 
 // urlOf returns the value of api.RouteView.URL. Edges can listen on different ports, so it prefers one that is ready.

@@ -52,6 +52,7 @@ func (s *Supervisor) Fingerprint(n *api.Node) {
 	}
 	for _, port := range slices.Sorted(maps.Keys(latest.PortErrors)) {
 		problems = append(problems, fmt.Sprintf("the edge can't expose port %s: %s", port, latest.PortErrors[port]))
+		n.Attributes["edge.expose."+port] = fmt.Sprintf("%.100s", latest.PortErrors[port]) // shown by 'cube route'
 	}
 	if len(problems) > 0 {
 		n.Attributes["edge.trouble"] = fmt.Sprintf("%.500s", strings.Join(problems, "; "))

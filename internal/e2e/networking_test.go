@@ -42,6 +42,25 @@ func TestTasksReachEachOther(t *testing.T) {
 	})
 }
 
+func TestRouteShowsThatAnExposedPortIsTaken(t *testing.T) {
+	s := newSite(t, newRouter(t), nil, []string{"-edge"})
+	other := s.clients[0].host.listenUDP(t, ":8125")
+	s.does("task", "run", "-detach", write(t, "stats.hcl", `task "stats" {
+		image = "cube/hello:1"
+		port "statsd" { protocol = "udp" }
+		expose "8125" {}
+		update { min_healthy_time = "1ms" }
+	}`))
+	s.comesToSay(2*time.Minute, "node n1 can't open the port: address already in use", "route")
+	other.Close()
+	s.eventually("the port is open", 30*time.Second, func() error {
+		if out := s.does("route"); strings.Contains(out, "can't open") {
+			return fmt.Errorf("got %s", out)
+		}
+		return nil
+	})
+}
+
 // TestLoopbackNodesShareAMachine publishes the same port on two nodes, and connects to both from each.
 func TestLoopbackNodesShareAMachine(t *testing.T) {
 	f := newAlone(t, "127.0.122.2")
