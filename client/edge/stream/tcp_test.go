@@ -175,7 +175,11 @@ func TestIdleConnectionsAreSmall(t *testing.T) {
 	heapBefore, stacksBefore, _ := usage()
 	for range n {
 		client, instance := dial(t, "tcp", exposed), accept(t, l)
-		transfer(t, client, instance)
+		io.WriteString(client, "?")
+		// If the machine stalls, the proxy abandons its connection attempt and makes another.
+		for _, err := instance.Read([]byte{0}); err != nil; _, err = instance.Read([]byte{0}) {
+			instance = accept(t, l)
+		}
 		transfer(t, instance, client)
 	}
 	heap, stacks, files := usage()
