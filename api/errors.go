@@ -27,6 +27,7 @@ const (
 
 	CodeUnauthenticated Code = "unauthenticated" // the credentials are missing, invalid or expired
 	CodeRoleEnded       Code = "role_ended"      // the caller lost a role mid-request; a retry uses the other roles
+	CodeNodeRemoved     Code = "node_removed"    // a removed node has tried to connect; never sent to users
 )
 
 // HTTPStatus returns the HTTP status for the code.

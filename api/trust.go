@@ -29,6 +29,10 @@ type GossipKeys struct {
 	Previous []byte `json:",omitempty"`
 	Changed  time.Time
 	Revoked  int // number of members that had been revoked when the newest key was created
+	// RevokedNodes is like Revoked, but only counts clients.
+	RevokedNodes int `json:",omitempty"`
+	// Urgent is set while the key is being replaced because a node was removed.
+	Urgent bool `json:",omitempty"`
 }
 
 // MemberKey records that a server or client was accepted into the cluster. It is separate from the Node, because nodes
@@ -43,7 +47,8 @@ type MemberKey struct {
 	AcceptedAt time.Time
 	// Edge allows a client to receive the private keys for HTTPS. Unlike Node.Edge, the node can't set it itself.
 	Edge bool `json:",omitempty"`
-	// Leaving marks a server that is to be removed from Raft and then revoked. Until then, its vote may be needed.
+	// Leaving marks a server that is being removed from Raft. It is only revoked afterwards, because the removal may
+	// need its vote.
 	Leaving bool `json:",omitempty"`
 	Revoked bool `json:",omitempty"`
 }

@@ -95,3 +95,13 @@ func (r *runner) reportReady() {
 		r.out.setReady(true)
 	}
 }
+
+// nodeRemoved stops all instances after a server has confirmed that the node was removed. They have been replaced on
+// other nodes, and nobody could stop them through the cluster anymore.
+func (r *runner) nodeRemoved() {
+	for _, a := range r.allocs {
+		if a.Stage != stageTerminal {
+			r.handle(a, evStop{Reason: api.NewReason(api.ReasonNodeRemoved)})
+		}
+	}
+}

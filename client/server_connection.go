@@ -112,6 +112,9 @@ func (l *link) serve(ctx context.Context, addr string) (time.Duration, error) {
 	conn, err := l.c.cfg.Connect(dial, addr, Hello{NodeID: l.c.id, Name: l.c.cfg.Name, Incarnation: l.c.incarnation,
 		ClusterID: l.clusterState().Cluster})
 	cancel()
+	if api.CodeOf(err) == api.CodeNodeRemoved {
+		l.runner.post(l.runner.nodeRemoved)
+	}
 	if err != nil {
 		return 0, err
 	}
@@ -142,9 +145,12 @@ func (l *link) logError(addr string, err error) {
 	repeated := l.loggedErrors[addr] == err.Error()
 	l.loggedErrors[addr] = err.Error()
 	l.mu.Unlock()
-	if repeated {
+	switch {
+	case repeated:
 		l.log.Debug("not connected to a server, retrying", "server", addr, "error", err)
-	} else {
+	case api.CodeOf(err) == api.CodeNodeRemoved:
+		l.log.Error("stopping all instances", "error", err)
+	default:
 		l.log.Warn("not connected to a server, retrying; instances will keep running", "server", addr, "error", err)
 	}
 }

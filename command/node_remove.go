@@ -16,12 +16,13 @@ func newNodeRemove(m *Meta) *command {
 		synopsis: "Remove a node and revoke its access",
 		description: `
 Removes a node from the cluster, along with the records of its instances. The machine is disconnected and can only
-rejoin as a new node, with -new-identity. Nothing is deleted on the machine.
+rejoin as a new node, with -new-identity. Its volumes are not deleted.
 
 If a new node has the same name as the old one, this command removes the old one. With -force, use the ID.
 
-To retire a running machine, drain it first. To cut off a compromised machine immediately, use -force. Cube can't
-stop the instances on it after that, and starts new ones on other nodes.`,
+To retire a running machine, drain it first. To cut off a compromised machine immediately, use -force. Cube replaces
+its instances on other nodes. The removed agent stops its own as soon as a server turns it away, but don't rely on
+that if the machine is compromised.`,
 		example: `
 $ cube node remove n2
 $ cube node remove -force 5e7e850c`,

@@ -10,10 +10,11 @@ import (
 
 // trustTables records which machines belong to the cluster. Rows are replaced, never modified.
 type trustTables struct {
-	root        *api.Trust // nil until the cluster is initialized
-	members     *btree.BTreeG[*api.MemberKey]
-	revoked     int // number of members with Revoked set
-	invitations *btree.BTreeG[*api.NodeInvitation]
+	root         *api.Trust // nil until the cluster is initialized
+	members      *btree.BTreeG[*api.MemberKey]
+	revoked      int // number of members with Revoked set
+	revokedNodes int // how many of those are clients
+	invitations  *btree.BTreeG[*api.NodeInvitation]
 }
 
 func newTrustTables() trustTables {
@@ -35,10 +36,17 @@ func (t *trustTables) member(id string) *api.MemberKey {
 
 func (t *trustTables) setMember(m *api.MemberKey) {
 	if old, replaced := t.members.Set(m); replaced && old.Revoked {
-		t.revoked--
+		t.countRevoked(old.Role, -1)
 	}
 	if m.Revoked {
-		t.revoked++
+		t.countRevoked(m.Role, 1)
+	}
+}
+
+func (t *trustTables) countRevoked(role api.Role, delta int) {
+	t.revoked += delta
+	if role == api.RoleClient {
+		t.revokedNodes += delta
 	}
 }
 
@@ -53,6 +61,12 @@ func (s *Snapshot) MemberKeys() iter.Seq[*api.MemberKey] { return s.trust.member
 
 // RevokedMembers returns the number of revoked members.
 func (s *Snapshot) RevokedMembers() int { return s.trust.revoked }
+
+// RevokedNodes returns the number of revoked clients.
+func (s *Snapshot) RevokedNodes() int { return s.trust.revokedNodes }
+
+// ActiveMembers returns the number of servers and clients that haven't been revoked.
+func (s *Snapshot) ActiveMembers() int { return s.trust.members.Len() - s.trust.revoked }
 
 // NodeInvitation returns the invitation with the given ID, or nil. It may have expired.
 func (s *Snapshot) NodeInvitation(id string) *api.NodeInvitation {

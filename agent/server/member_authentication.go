@@ -52,8 +52,8 @@ func revokedError(role api.Role) error {
 		return api.Errorf(api.CodeForbidden,
 			"this server was removed from the cluster. To rejoin, delete its data directory and start it with -join")
 	}
-	return api.Errorf(api.CodeForbidden, NodeRemoved+". To rejoin, restart it once with "+
-		"-new-identity, which stops its old instances")
+	return api.Errorf(api.CodeForbidden, "this node was removed from the cluster. To rejoin, restart it once with "+
+		"-new-identity")
 }
 
 func (s *Server) authenticateClient(ctx context.Context, p identity.Peer) error {
@@ -62,7 +62,7 @@ func (s *Server) authenticateClient(ctx context.Context, p identity.Peer) error 
 		changed := s.machine.Watch(fsm.WatchKey{Table: fsm.TableTrust})
 		m, err := s.memberWithKey(p.Role, p.ID, p.PublicKey)
 		if err != nil {
-			return err
+			return api.Errorf(api.CodeNodeRemoved, "%w", err)
 		}
 		k, err := s.keys()
 		if err == nil {

@@ -70,7 +70,7 @@ func TestAttackCertificates(t *testing.T) {
 			{"a client that asks for Raft", n1, raft, api.CodeForbidden},
 			{"a server outside the configuration", c.credentials("idle"), raft, api.CodeForbidden},
 			{"expired", expired, session.Hello{}, api.CodeUnauthenticated},
-			{"revoked", revoked, session.Hello{}, api.CodeForbidden},
+			{"revoked", revoked, session.Hello{}, api.CodeNodeRemoved},
 		} {
 			if err := m.sayHello(tc.with, tc.hello); api.CodeOf(err) != tc.want {
 				t.Errorf("%s: got %v, want code %q", tc.name, err, tc.want)

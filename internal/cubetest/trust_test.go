@@ -151,21 +151,27 @@ func TestAttackRemovedNode(t *testing.T) {
 		c := newRemote(t, 2)
 		removed, saved := c.Clients[1], c.save()
 		c.gossiping(5)
+		c.Submit(two)
+		c.Runs("web", 2, time.Minute)
+		if removed.Instances() != 1 {
+			t.Fatalf("the node runs %d instances, want 1", removed.Instances())
+		}
 		cutOff := func(when string) {
 			t.Helper()
 			if got := c.sessions(c.Servers[0]) + c.sessions(c.Servers[1]) + c.sessions(c.Servers[2]); got != 1 {
 				t.Errorf("%s: the servers have %d sessions, want 1", when, got)
 			}
 		}
-		_, err := c.Up().RemoveNode(t.Context(), removed.Name, api.NodeRemoval{}, api.WriteMeta{})
+		_, err := c.Up().RemoveNode(t.Context(), removed.Name, api.NodeRemoval{Force: true}, api.WriteMeta{})
 		removed.check(err)
 		time.Sleep(time.Second)
 		cutOff("after one second")
-		time.Sleep(3 * time.Minute)
-		old := removed.credentials().GossipKeys()[0].String()
-		if keys := c.Clients[0].credentials().GossipKeys(); len(keys) != 1 || keys[0].String() == old {
-			t.Errorf("the members have the gossip keys %v, and the removed node has %s", keys, old)
+		c.sharesNoGossipKey(removed)
+		time.Sleep(10 * time.Second)
+		if n := removed.Instances(); n != 0 {
+			t.Errorf("the removed node still runs %d instances", n)
 		}
+		c.audited("machine.connect", "this node was removed")
 		c.gossiping(4)
 		if strings.Contains(c.Clients[0].log.String(), "Suspect server") {
 			t.Error("replacing the gossip key disturbed the other node")
@@ -179,6 +185,61 @@ func TestAttackRemovedNode(t *testing.T) {
 			t.Error("the node's log does not say why it can't connect")
 		}
 	})
+}
+
+// TestAttackRemovedDuringRotation removes a node that already has the next gossip key.
+func TestAttackRemovedDuringRotation(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := newRemote(t, 2)
+		removed := c.Clients[1]
+		c.powerOff(31)
+		c.NodesReady(2, time.Minute)
+		c.Eventually("the monthly rotation has begun", time.Minute, func(context.Context) error {
+			for _, n := range c.Clients {
+				if len(n.credentials().GossipKeys()) != 2 {
+					return fmt.Errorf("%s has only one key", n.Name)
+				}
+			}
+			return nil
+		})
+		time.Sleep(15 * time.Second) // The nodes reconnect with their new certificates.
+		_, err := c.Up().RemoveNode(t.Context(), removed.Name, api.NodeRemoval{}, api.WriteMeta{})
+		removed.check(err)
+		time.Sleep(time.Second)
+		c.sharesNoGossipKey(removed)
+	})
+}
+
+// sharesNoGossipKey checks that no other agent uses or accepts any of the removed node's keys.
+func (c *Cluster) sharesNoGossipKey(removed *Agent) {
+	c.t.Helper()
+	members := map[string]*identity.Credentials{}
+	for _, a := range c.Clients {
+		members[a.Name] = a.credentials()
+	}
+	for _, a := range c.Servers {
+		credentials, err := identity.Open(filepath.Join(a.cfg.DataDir, "server"), api.RoleServer, "")
+		a.check(err)
+		members[a.Name] = credentials
+	}
+	for _, stolen := range members[removed.Name].GossipKeys() {
+		same := func(k *seal.Key) bool { return bytes.Equal(k.Bytes(), stolen.Bytes()) }
+		for name, credentials := range members {
+			if name != removed.Name && slices.ContainsFunc(credentials.GossipKeys(), same) {
+				c.t.Errorf("%s still has the removed node's gossip key %s", name, stolen)
+			}
+		}
+	}
+}
+
+// audited checks that the audit log has an entry for the action that contains the given detail.
+func (c *Cluster) audited(action, detail string) {
+	c.t.Helper()
+	page, err := c.Up().AuditEntries(c.t.Context(), api.AuditQuery{Action: action})
+	matches := func(e api.AuditEntry) bool { return strings.Contains(e.Detail, detail) }
+	if err != nil || !slices.ContainsFunc(page.Entries, matches) {
+		c.t.Errorf("no audit entry for %s with %q: %+v, %v", action, detail, page, err)
+	}
 }
 
 func TestRestoreOnNewServers(t *testing.T) {

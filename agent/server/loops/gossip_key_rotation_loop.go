@@ -14,7 +14,13 @@ const (
 	gossipKeyLifetime = 30 * 24 * time.Hour
 	// gossipKeyStep is the time between the steps of a rotation. Connected members get each change within seconds. The
 	// others get the latest keys when they reconnect, so there is no need to wait for them.
-	gossipKeyStep  = time.Minute
+	gossipKeyStep = time.Minute
+	// After a node has been removed, a step only lasts as long as it takes to send each member its new credentials.
+	// A member that falls two steps behind misses gossip until it catches up, which doesn't affect its instances.
+	// Removing a server doesn't shorten the steps, because it needs the old key to announce that it is leaving.
+	urgentStep          = 200 * time.Millisecond
+	urgentStepPerMember = 2 * time.Millisecond
+
 	gossipKeyLabel = "gossip key"
 )
 
@@ -33,22 +39,26 @@ func (g *GossipKeyRotation) pass(now time.Time) (wakeup, error) {
 	snapshot := g.Machine.Snapshot()
 	trust := *snapshot.Trust()
 	keys := &trust.Gossip
-	if due := nextRotationStep(*keys, snapshot.RevokedMembers()); now.Before(due) {
+	if due := nextRotationStep(snapshot); now.Before(due) {
 		wake.at = due
 		return wake, nil
 	}
 	switch {
 	case keys.Next != nil:
-		*keys = api.GossipKeys{Current: keys.Next, Previous: keys.Current, Revoked: keys.Revoked}
+		keys.Previous = keys.Current
+		keys.Current = keys.Next
+		keys.Next = nil
 	case keys.Previous != nil:
 		keys.Previous = nil
+		keys.Urgent = false
 	default:
 		clusterKey, err := g.ClusterKey()
 		if err != nil {
 			return wake, err
 		}
 		keys.Next = NewGossipKey(clusterKey)
-		keys.Revoked = snapshot.RevokedMembers()
+		keys.Urgent = keys.RevokedNodes != snapshot.RevokedNodes()
+		keys.Revoked, keys.RevokedNodes = snapshot.RevokedMembers(), snapshot.RevokedNodes()
 	}
 	keys.Changed = now.UTC()
 	trust.Version++
@@ -60,11 +70,15 @@ func (g *GossipKeyRotation) pass(now time.Time) (wakeup, error) {
 	return wake, err
 }
 
-func nextRotationStep(keys api.GossipKeys, revoked int) time.Time {
+func nextRotationStep(snapshot *fsm.Snapshot) time.Time {
+	keys := snapshot.Trust().Gossip
+	rotating := keys.Next != nil || keys.Previous != nil
 	switch {
-	case keys.Next != nil || keys.Previous != nil:
+	case rotating && (keys.Urgent || keys.RevokedNodes != snapshot.RevokedNodes()):
+		return keys.Changed.Add(urgentStep + time.Duration(snapshot.ActiveMembers())*urgentStepPerMember)
+	case rotating:
 		return keys.Changed.Add(gossipKeyStep)
-	case keys.Revoked != revoked:
+	case keys.Revoked != snapshot.RevokedMembers():
 		return keys.Changed
 	}
 	return keys.Changed.Add(gossipKeyLifetime)
