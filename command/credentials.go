@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 	"sync"
 
@@ -32,7 +33,13 @@ func (m *Meta) connect(address string) (api.Cluster, error) {
 	if login := chooseLogin(m.Context, logins, address); login != nil {
 		return m.loginClient(*login, cmp.Or(address, login.Address))
 	}
-	return rest.NewClient(address)
+	client, err := rest.NewClient(address)
+	if err == nil && os.Geteuid() == 0 { // Root is an administrator of every server on the machine.
+		client.AllowOtherUsers(func(user string) {
+			fmt.Fprintf(m.Stderr, "Note: this agent is run by another user, %s\n", printable(user))
+		})
+	}
+	return client, err
 }
 
 // chooseLogin returns the login to use for an address, which may be empty, or nil to use the socket. A server on this

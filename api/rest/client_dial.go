@@ -32,6 +32,8 @@ type dialer struct {
 	socket string                     // path of a socket that the user has chosen, and therefore trusts
 	tls    *tls.Config                // set if the client has a token
 	agent  atomic.Pointer[LocalAgent] // the agent at that address, if it runs on this machine
+
+	anyUser bool // accept the sockets of untrusted users; see Client.AllowOtherUsers
 }
 
 func (d *dialer) dial(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -59,10 +61,18 @@ func (d *dialer) dialLocal(ctx context.Context) (net.Conn, error) {
 		return conn, err
 	}
 	conn.Close()
+	var untrusted error
 	for _, server := range agent.Servers {
-		if conn, err := local.Dial(ctx, server); err == nil {
+		conn, err := d.dialSocket(ctx, server)
+		if err == nil {
 			return conn, nil
 		}
+		if api.CodeOf(err) == api.CodeForbidden {
+			untrusted = err
+		}
+	}
+	if untrusted != nil {
+		return nil, untrusted
 	}
 	if local.IsLocal(ctx, agent.Servers[0]) { // The server is probably shutting down, so this is worth a retry.
 		return nil, api.Errorf(api.CodeUnavailable, "%s is a client, and the socket of its server at %s is unavailable",
@@ -71,17 +81,25 @@ func (d *dialer) dialLocal(ctx context.Context) (net.Conn, error) {
 	return nil, api.Errorf(api.CodeUnauthenticated, "%s is a client, so you need to log in: %s", agent.Name, howToLogIn)
 }
 
+// dialSocket connects to the socket that is named after addr.
+func (d *dialer) dialSocket(ctx context.Context, addr string) (net.Conn, error) {
+	if d.anyUser {
+		return local.DialAnyUser(ctx, addr)
+	}
+	conn, err := local.Dial(ctx, addr)
+	if untrusted, ok := errors.AsType[*local.UntrustedError](err); ok {
+		return nil, api.Errorf(api.CodeForbidden, "%w. If you trust that user, set CUBE_ADDR=unix://%s", err,
+			untrusted.Path)
+	}
+	return conn, err
+}
+
 // greet connects to the agent's socket and finds out what kind of agent it is.
 func (d *dialer) greet(ctx context.Context) (conn net.Conn, agent LocalAgent, err error) {
 	if d.socket != "" {
 		conn, err = new(net.Dialer).DialContext(ctx, "unix", d.socket)
 	} else {
-		conn, err = local.Dial(ctx, d.host)
-	}
-	if untrusted, ok := errors.AsType[*local.UntrustedError](err); ok {
-		return nil, agent, api.Errorf(api.CodeForbidden,
-			"the agent at %s is run by another user, %s. If you trust that user, set CUBE_ADDR=unix://%s",
-			d.host, local.UserName(untrusted.UID), untrusted.Path)
+		conn, err = d.dialSocket(ctx, d.host)
 	}
 	if err != nil {
 		return nil, agent, err

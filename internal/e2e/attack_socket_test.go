@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -111,13 +112,22 @@ func TestAttackSocketOfAnotherUser(t *testing.T) {
 	root := account{t: t, ns: newNamespace(t)}
 	eve, bob := account{t, root.ns, firstTestUID + 3, nil}, account{t, root.ns, firstTestUID + 4, nil}
 	eve.startServer("impostor")
-	for _, victim := range []account{root, bob} {
-		victim.says(1, fmt.Sprint("is run by another user, ", eve.uid), "node", "status")
+	owner := fmt.Sprint("is run by another user, ", eve.uid)
+	bob.says(1, owner, "node", "status")
+	root.says(0, owner, "node", "status")
+	root.says(0, owner, "access", "grant", fmt.Sprint("unix:", bob.uid), "viewer")
+	root.says(1, "can contain secrets", "task", "run", taskFile(t, "web", "cube/hello:1"))
+	root.says(1, "can contain secrets", "node", "accept", "k7fd-29qa-xtmw")
+	set := root.command("secret", "set", "db")
+	set.Stdin = strings.NewReader("root's password")
+	if out, err := set.CombinedOutput(); err == nil || !strings.Contains(string(out), owner) {
+		t.Errorf("secret set: %v, %s", err, out)
 	}
+	eve.says(0, "No secrets", "secret", "list")
 	root.with(fmt.Sprint("SUDO_UID=", eve.uid)).says(0, "", "token", "list")
 
 	trusting := "CUBE_ADDR=unix://" + socketDirOf(eve.uid) + "/127.0.0.1:5555.sock"
-	root.with(trusting).says(0, "", "access", "grant", fmt.Sprint("unix:", bob.uid), "viewer")
+	root.with(trusting).says(0, "", "task", "run", "-detach", taskFile(t, "web", "cube/hello:1"))
 	bob.with(trusting).says(0, "impostor", "server", "members")
 }
 
@@ -127,15 +137,33 @@ func TestAttackSocketDirectory(t *testing.T) {
 	directory := func(owner int, mode os.FileMode) func() error {
 		return func() error { return errors.Join(os.Mkdir(dir, 0), os.Chmod(dir, mode), os.Chown(dir, owner, owner)) }
 	}
-	for want, plant := range map[string]func() error{
-		"it is a symbolic link":                    func() error { return os.Symlink(home, dir) },
-		"other users can write to it":              directory(victim.uid, 0o777),
-		fmt.Sprint("it belongs to ", firstTestUID): directory(firstTestUID, 0o755),
-	} {
+	link := func(owner int) func() error {
+		return func() error { return errors.Join(os.Symlink(home, dir), os.Lchown(dir, owner, owner)) }
+	}
+	replace := func(t *testing.T, plant func() error) {
 		if err := errors.Join(os.RemoveAll(dir), plant()); err != nil {
 			t.Fatal(err)
 		}
+	}
+	for want, plant := range map[string]func() error{
+		"it is a symbolic link": link(victim.uid), "other users can write to it": directory(victim.uid, 0o777),
+	} {
+		replace(t, plant)
 		victim.says(1, dir+" is not safe to use because "+want, "agent", "-server", "-data-dir", home)
+	}
+
+	// Another user who takes the name can neither block the agent nor get hold of its socket.
+	defer os.RemoveAll(dir + "-1")
+	for name, plant := range map[string]func() error{
+		"link": link(firstTestUID), "directory": directory(firstTestUID, 0o777),
+	} {
+		t.Run(name, func(t *testing.T) {
+			replace(t, plant)
+			account{t, victim.ns, victim.uid, nil}.startServer("s1")
+			if sockets, _ := filepath.Glob(dir + "/*.sock*"); len(sockets) > 0 {
+				t.Errorf("the agent created %v", sockets)
+			}
+		})
 	}
 }
 

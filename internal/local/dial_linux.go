@@ -15,26 +15,35 @@ import (
 // Dial connects to the socket of the agent on this machine that listens on addr (host:port). It returns ErrNoSocket if
 // there is none, and an *UntrustedError if the agent is run by a user who has no power over the current user.
 func Dial(ctx context.Context, addr string) (net.Conn, error) {
+	return dial(ctx, addr, func(uid int) bool { return IsOwner(uid) || controlsDocker(uid) })
+}
+
+// DialAnyUser is like Dial, but accepts any user's agent. Don't send it secrets or run anything on its behalf.
+func DialAnyUser(ctx context.Context, addr string) (net.Conn, error) {
+	return dial(ctx, addr, func(int) bool { return true })
+}
+
+func dial(ctx context.Context, addr string, trusted func(uid int) bool) (net.Conn, error) {
 	names := socketNames(ctx, addr)
 	if len(names) == 0 {
 		return nil, ErrNoSocket
 	}
-	if conn, err := dialFirst(ctx, []string{systemDir, userDir()}, names); err == nil {
+	if conn, err := dialFirst(ctx, []string{systemDir, userDir()}, names, trusted); err == nil {
 		return conn, nil
 	}
 	others, _ := filepath.Glob(userDirPrefix + "[0-9]*") // Glob only fails if the pattern is invalid.
-	return dialFirst(ctx, append(others, systemDir), names)
+	return dialFirst(ctx, append(others, systemDir), names, trusted)
 }
 
 // IsLocal reports whether addr (host:port) belongs to this machine, so that its agent would have a socket here.
 func IsLocal(ctx context.Context, addr string) bool { return len(socketNames(ctx, addr)) > 0 }
 
 // dialFirst returns a connection to the first trusted socket. An untrusted socket can't hide a trusted one.
-func dialFirst(ctx context.Context, dirs, names []string) (net.Conn, error) {
+func dialFirst(ctx context.Context, dirs, names []string, trusted func(uid int) bool) (net.Conn, error) {
 	failure := ErrNoSocket
 	for _, dir := range dirs {
 		for _, name := range names {
-			conn, err := dialTrusted(ctx, dir, name)
+			conn, err := dialTrusted(ctx, dir, name, trusted)
 			if err == nil {
 				return conn, nil
 			}
@@ -46,7 +55,7 @@ func dialFirst(ctx context.Context, dirs, names []string) (net.Conn, error) {
 	return nil, failure
 }
 
-func dialTrusted(ctx context.Context, dir, name string) (net.Conn, error) {
+func dialTrusted(ctx context.Context, dir, name string, trusted func(uid int) bool) (net.Conn, error) {
 	owner, err := dirOwner(dir)
 	if err != nil {
 		return nil, ErrNoSocket // Agents refuse to use such a directory.
@@ -63,7 +72,7 @@ func dialTrusted(ctx context.Context, dir, name string) (net.Conn, error) {
 	switch {
 	case !ok:
 		err = ErrNoSocket
-	case dir != systemDir && !IsOwner(owner) && !controlsDocker(owner):
+	case dir != systemDir && !trusted(owner):
 		err = &UntrustedError{Path: path, UID: owner}
 	case peer != owner:
 		err = &UntrustedError{Path: path, UID: peer}

@@ -19,18 +19,26 @@ const (
 )
 
 // Dir returns the current user's socket directory and creates it if necessary. It is /run/cube for root and for the
-// user who owns that directory, and /tmp/cube-UID for everyone else. Other users can enter it but not write to it.
+// user who owns that directory, and normally /tmp/cube-UID for everyone else. Other users can enter it but not write
+// to it.
 func Dir() (string, error) {
-	dir := userDir()
 	owner, err := dirOwner(systemDir)
 	canCreate := os.Geteuid() == 0 && unix.Access(filepath.Dir(systemDir), unix.W_OK) == nil
 	if canCreate || err == nil && owner == os.Geteuid() {
-		dir = systemDir
+		return systemDir, prepareDir(systemDir)
 	}
-	if err := prepareDir(dir); err != nil {
-		return "", err
+	// Anyone can take a name in /tmp. Try alternatives in a fixed order, so that all of a user's agents agree on one.
+	for dir, n := userDir(), 1; ; n++ {
+		if err := prepareDir(dir); err == nil || !belongsToOtherUser(dir) {
+			return dir, err
+		}
+		dir = fmt.Sprintf("%s-%d", userDir(), n)
 	}
-	return dir, nil
+}
+
+func belongsToOtherUser(path string) bool {
+	var info syscall.Stat_t
+	return syscall.Lstat(path, &info) == nil && int(info.Uid) != os.Geteuid()
 }
 
 func userDir() string { return userDirPrefix + strconv.Itoa(os.Geteuid()) }

@@ -16,5 +16,5 @@ type UntrustedError struct {
 }
 
 func (e *UntrustedError) Error() string {
-	return fmt.Sprintf("the socket %s belongs to another user, %s", e.Path, UserName(e.UID))
+	return fmt.Sprintf("the agent is run by another user, %s", UserName(e.UID))
 }

@@ -17,6 +17,9 @@ func Listen(string) (net.Listener, error) { return nil, errors.ErrUnsupported }
 // Dial always returns ErrNoSocket, because agents only run on Linux.
 func Dial(context.Context, string) (net.Conn, error) { return nil, ErrNoSocket }
 
+// DialAnyUser always returns ErrNoSocket, because agents only run on Linux.
+func DialAnyUser(context.Context, string) (net.Conn, error) { return nil, ErrNoSocket }
+
 // IsLocal always returns false, because agents only run on Linux.
 func IsLocal(context.Context, string) bool { return false }
 
