@@ -82,8 +82,9 @@ func (r *TokenRequest) Complete(kind TokenKind) error {
 type IssuedToken struct {
 	Token
 	Secret  string
-	Address string // host:port of a server that accepts the token
-	Cluster string // cluster ID
+	Address string   // host:port of a server that accepts the token
+	Cluster string   // cluster ID
+	Servers []string `json:",omitempty"` // host:port of all servers
 
 	// For an invitation, these are the person's earlier logins and invitations.
 	Existing []Token `json:",omitempty"` // still valid

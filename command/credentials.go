@@ -31,7 +31,7 @@ func (m *Meta) connect(address string) (api.Cluster, error) {
 		return nil, err
 	}
 	if login := chooseLogin(m.Context, logins, address); login != nil {
-		return m.loginClient(*login, cmp.Or(address, login.Address))
+		return m.loginClient(*login, address)
 	}
 	client, err := rest.NewClient(address)
 	if err == nil && os.Geteuid() == 0 { // Root is an administrator of every server on the machine.
@@ -56,10 +56,17 @@ func chooseLogin(ctx context.Context, logins []savedLogin, address string) *save
 	return cmp.Or(loginForAddress(logins, address), &logins[0])
 }
 
+// loginClient only falls back to other servers if address is empty, because some commands act on the server that
+// receives them.
 func (m *Meta) loginClient(login savedLogin, address string) (*rest.Client, error) {
 	var once sync.Once
-	return rest.NewTokenClient(address, rest.Credential{Secret: login.Token, Pin: login.Pin,
-		Rotated: func(pin string) { once.Do(func() { m.updatePin(login.Cluster, pin) }) }})
+	credential := rest.Credential{Secret: login.Token, Pin: login.Pin,
+		Rotated: func(pin string) { once.Do(func() { m.updatePin(login.Cluster, pin) }) }}
+	if address == "" {
+		address = login.Address
+		credential.Fallbacks = login.Servers
+	}
+	return rest.NewTokenClient(address, credential)
 }
 
 // tokenFromEnvironment returns the zero value if neither CUBE_TOKEN nor CUBE_TOKEN_FILE is set.

@@ -58,7 +58,8 @@ func (s *session) login(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	login := savedLogin{Address: client.Address(), Cluster: token.Cluster, Pin: invitation.Pin, Token: token.Secret}
+	login := savedLogin{Address: client.Address(), Cluster: token.Cluster, Pin: invitation.Pin, Token: token.Secret,
+		Servers: token.Servers}
 	if err := s.saveLogins(slices.Insert(withoutLogin(logins, login.Cluster), 0, login)); err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 // savedLogin is an entry in the file that 'cube login' writes. There is one per cluster, and the latest comes first.
 type savedLogin struct {
 	Address string
+	Servers []string `json:",omitempty"` // tried if Address is unreachable
 	Cluster string
 	Pin     string // unlike the pin inside the token, this one follows root rotations
 	Token   string

@@ -45,7 +45,7 @@ func (s *session) logout(ctx context.Context, args []string, force bool) error {
 			return fmt.Errorf("you are not logged in to %s. Your latest login is to %s", args[0], logins[0].Address)
 		}
 	}
-	client, err := s.loginClient(*login, login.Address)
+	client, err := s.loginClient(*login, "")
 	if err == nil {
 		err = client.Logout(ctx, api.WriteMeta{})
 	}

@@ -148,7 +148,8 @@ func (s *Server) issueToken(ctx context.Context, command *fsm.IssueToken, secret
 	}
 	snapshot := s.machine.Snapshot()
 	t.Grants = snapshot.GrantsOf(t.Subject(), t.CreatedAt)
-	return &api.IssuedToken{Token: t, Secret: secret, Address: s.cfg.Advertise, Cluster: snapshot.ClusterID()}, nil
+	return &api.IssuedToken{Token: t, Secret: secret, Address: s.cfg.Advertise, Cluster: snapshot.ClusterID(),
+		Servers: s.serverAddresses()}, nil
 }
 
 // RevokeTokens implements api.Tokens.

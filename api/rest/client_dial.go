@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -34,11 +35,14 @@ type dialer struct {
 	agent  atomic.Pointer[LocalAgent] // the agent at that address, if it runs on this machine
 
 	anyUser bool // accept the sockets of untrusted users; see Client.AllowOtherUsers
+
+	fallbacks []string     // see Credential.Fallbacks
+	lastGood  atomic.Int32 // position of the server that dialServer tries first
 }
 
 func (d *dialer) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	if d.tls != nil {
-		return dialTLS(ctx, d.host, d.tls)
+		return d.dialServer(ctx)
 	}
 	conn, err := d.dialLocal(ctx)
 	if !errors.Is(err, local.ErrNoSocket) {
@@ -52,6 +56,25 @@ func (d *dialer) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 		return conn, err
 	}
 	return nil, api.Errorf(api.CodeUnauthenticated, "you are not logged in to %s: %s", d.host, howToLogIn)
+}
+
+// dialServer connects to the first server that works. If none does, it returns the error for the client's own address.
+func (d *dialer) dialServer(ctx context.Context) (_ net.Conn, failure error) {
+	others := slices.DeleteFunc(slices.Clone(d.fallbacks), func(addr string) bool { return addr == d.host })
+	servers := append([]string{d.host}, others...)
+	first := int(d.lastGood.Load())
+	for i := range servers {
+		pos := (first + i) % len(servers)
+		conn, err := dialTLS(ctx, servers[pos], d.tls)
+		if err == nil {
+			d.lastGood.Store(int32(pos))
+			return conn, nil
+		}
+		if pos == 0 {
+			failure = err
+		}
+	}
+	return nil, failure
 }
 
 // dialLocal connects to the agent's socket or, if the agent is only a client, to one of its servers on this machine.

@@ -13,6 +13,8 @@ type Credential struct {
 	Secret  string              // a token or an invitation
 	Pin     string              // identifies the cluster's root certificate
 	Rotated func(newPin string) // optional; see identity.ClientTLS
+	// Fallbacks lists other servers (host:port) to try if the client cannot connect to its address.
+	Fallbacks []string
 }
 
 // NewTokenClient is like NewClient, but authenticates with a token. It always uses TLS, whatever the address's scheme,
@@ -28,17 +30,24 @@ func NewTokenClient(address string, credential Credential) (*Client, error) {
 	}
 	c.address = (&url.URL{Scheme: "https", Host: c.dialer.host}).String()
 	c.dialer.tls = identity.ClientTLS(credential.Pin, credential.Rotated)
-	c.http.Transport = bearerTransport{credential.Secret, c.http.Transport}
+	c.dialer.fallbacks = credential.Fallbacks
+	exact := &dialer{host: c.dialer.host, tls: c.dialer.tls}
+	c.http.Transport = bearerTransport{secret: credential.Secret, next: c.http.Transport,
+		exact: &http.Transport{DialContext: exact.dial, DisableKeepAlives: true}}
 	return c, nil
 }
 
 type bearerTransport struct {
 	secret string
 	next   http.RoundTripper
+	exact  http.RoundTripper // never falls back to another server
 }
 
 func (t bearerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	r.Header.Set("Authorization", "Bearer "+t.secret)
+	if r.URL.Path == routeLeave.path() { // This request removes whichever server receives it.
+		return t.exact.RoundTrip(r)
+	}
 	return t.next.RoundTrip(r)
 }

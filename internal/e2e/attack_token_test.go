@@ -217,9 +217,38 @@ func (c tokenCluster) login(t *testing.T) {
 	laptop.says(1, "https://"+tokenServer+":5556", "access", "whoami")
 	laptop.startServer("laptop")
 
-	expect(0, "Logged out", "logout")
+	// If the saved address is down, the login uses another server, unless the command is meant for a specific one.
+	const down = "127.0.131.9"
+	file := filepath.Join(config, "cube", "logins.json")
+	saved, _ := os.ReadFile(file)
+	moved := strings.Replace(string(saved), "https://"+tokenServer, "https://"+down, 1)
+	if err := os.WriteFile(file, []byte(moved), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	expect(1, "cannot connect", "access", "whoami", "-address", down)
+	client, err := rest.NewTokenClient(down, c.credentialWithFallback(t))
+	if err == nil {
+		_, err = client.WhoAmI(t.Context())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := client.Leave(t.Context()); api.CodeOf(err) != api.CodeUnavailable {
+		t.Errorf("another server was asked to leave: %v", err)
+	}
+
+	expect(0, "Logged out of https://"+down, "logout")
 	expect(0, "Not logged in", "logout")
 	expect(1, "no valid token", "token", "revoke", "alice")
+}
+
+func (c tokenCluster) credentialWithFallback(t *testing.T) rest.Credential {
+	token := c.token("fallback", "viewer")
+	pin, err := identity.TokenPin(token)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return rest.Credential{Secret: token, Pin: pin, Fallbacks: []string{tokenServer + ":5556"}}
 }
 
 // nodeCertificate checks that a node's key gives no access to the API, either directly or over a session.
