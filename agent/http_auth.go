@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
+	"cube/internal/identity"
 	"cube/internal/local"
 )
 
@@ -21,7 +22,7 @@ type authenticator struct {
 	server   leadership
 	tokens   tokenVerifier
 	next     http.Handler
-	failures failureCounter
+	failures identity.Attempts
 }
 
 func (a *authenticator) ServeHTTP(w http.ResponseWriter, r *http.Request) {

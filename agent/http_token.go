@@ -39,8 +39,8 @@ func (a *authenticator) serveWithToken(w http.ResponseWriter, r *http.Request) {
 	}
 	if err != nil || token.Kind == api.TokenInvitation && !rest.IsLogin(r) {
 		a.recordFailure(r, "invalid token")
-		if a.failures.add(a.source(r), time.Now()) > freeFailures {
-			signal.Pause(r.Context(), failureDelay)
+		if a.failures.Add(a.source(r), time.Now()) > identity.FreeFailures {
+			signal.Pause(r.Context(), identity.FailureDelay)
 		}
 		writeUnauthenticated(w, api.AuthenticationRequired())
 		return

@@ -70,14 +70,17 @@ func (s *Server) serve(ctx context.Context, raw net.Conn, handler session.Handle
 func (s *Server) serveMember(ctx context.Context, conn *identity.Conn, handler session.Handler) {
 	s.noteForeignClient(conn)
 	in, err := session.Accept(ctx, conn, func(h session.Hello) error {
-		if err := s.authenticateMember(ctx, conn.Peer, h); err != nil {
+		err := s.authenticateMember(ctx, conn.Peer, h)
+		if err == nil {
+			err = s.checkClientCluster(h, conn.RemoteAddr())
+		}
+		if err == nil {
+			err = s.admit(h)
+		}
+		if err != nil {
 			s.noteRefusal("connect", conn.RemoteAddr(), err)
-			return err
 		}
-		if err := s.checkClientCluster(h, conn.RemoteAddr()); err != nil {
-			return err
-		}
-		return s.admit(h)
+		return err
 	})
 	if err != nil {
 		s.logger.Debug("rejected a connection", "from", conn.RemoteAddr(), "error", err)

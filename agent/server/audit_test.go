@@ -34,6 +34,18 @@ func (m *member) wantAudit(want string) {
 	}
 }
 
+// refusalCount returns the number of refusals in the server's audit log.
+func (m *member) refusalCount() (n int) {
+	page, err := m.audit.refusals.Search(m.cluster.t.Context(), api.AuditQuery{Limit: api.MaxAuditLimit})
+	if err != nil {
+		m.cluster.t.Fatal(err)
+	}
+	for _, e := range page.Entries {
+		n += e.Count
+	}
+	return n
+}
+
 // fillAudit commits n entries.
 func (m *member) fillAudit(n int) {
 	for i := range n {

@@ -49,6 +49,7 @@ func TestAttackEveryRouteWithEveryRole(t *testing.T) {
 				if role != "" {
 					w.granted("eve", role, scope)
 				}
+				denied := 0
 				for _, r := range rest.Routes() {
 					if r == rest.RouteMetrics {
 						continue // served by the agent
@@ -59,6 +60,9 @@ func TestAttackEveryRouteWithEveryRole(t *testing.T) {
 						allowed := r.Scope == rest.ScopeCaller || role.Has(r.Capability) && !foreign
 						before := w.machine.Snapshot().AuditTail().Head
 						status, text := u.send(request, body)
+						if status == 403 {
+							denied++
+						}
 						refused := status == 403 && strings.Contains(text, "cube access grant eve ")
 						// Objects that are looked up by ID appear not to exist.
 						unseen := foreign && r.Scope == rest.ScopeFiltered &&
@@ -70,6 +74,9 @@ func TestAttackEveryRouteWithEveryRole(t *testing.T) {
 								text)
 						}
 					}
+				}
+				if got := w.refusalCount(); got != denied {
+					t.Errorf("%s in %q: %d of %d refusals were audited", role, scope, got, denied)
 				}
 			})
 		}

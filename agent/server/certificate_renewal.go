@@ -121,3 +121,21 @@ func (s *Server) sendCredentials(ctx context.Context, c *memberConn, k *clusterK
 	c.renewal = newRenewal(k.trust.Version, time.Now().Add(identity.Lifetime))
 	return nil
 }
+
+// auditRenewal records that a member has used its key to get a new certificate. Connected members never need to, so
+// the machine has either been away or its key was stolen. The renewal doesn't depend on the entry, because it has to
+// work without a leader.
+func (s *Server) auditRenewal(ctx context.Context, m *api.MemberKey, conn *identity.Conn) {
+	if s.renewals.Add(m.ID, time.Now()) > 1 {
+		return // A compromised node must not be able to flood the log.
+	}
+	e := &api.AuditEntry{Who: string(m.Role) + "/" + m.ID, Method: api.AuthCertificate, Action: "machine.renew",
+		From: hostOf(conn.RemoteAddr()), Object: m.Name}
+	if late := time.Since(conn.Peer.Expires); late > 0 {
+		e.Detail = auditFields("late", late.Round(time.Minute).String())
+	}
+	if err := s.recordChange(ctx, e); err != nil {
+		s.logger.Warn("cannot record a renewed certificate in the audit log", "member", m.Name, "from", e.From,
+			"detail", e.Detail, "error", err)
+	}
+}

@@ -17,9 +17,6 @@ const (
 	maxWaitingPerAddress = 10
 	// waitingRetention is how long a machine stays on the list after its last request. Machines ask every second.
 	waitingRetention = 30 * time.Second
-
-	freeJoinFailures = 10 // per address and minute
-	joinFailureDelay = time.Second
 )
 
 // waitingMachines lists the machines that are waiting to be accepted. It is only kept in the leader's memory, because
@@ -103,34 +100,4 @@ func (w *waitingMachines) list(now time.Time) []api.WaitingMachine {
 		return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.ID, b.ID))
 	})
 	return out
-}
-
-// joinFailures slows down addresses that keep sending invalid invitations. It doesn't block them, because a legitimate
-// machine may share the address. It is safe for concurrent use.
-type joinFailures struct {
-	mu        sync.Mutex
-	byAddress map[string]int
-	reset     time.Time
-}
-
-func (f *joinFailures) add(address string, now time.Time) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if !now.Before(f.reset) {
-		f.byAddress = map[string]int{}
-		f.reset = now.Add(time.Minute)
-	}
-	if f.byAddress[address] > 0 || len(f.byAddress) < maxWaiting {
-		f.byAddress[address]++
-	}
-}
-
-// delay returns how long to wait before handling a request from the address.
-func (f *joinFailures) delay(address string, now time.Time) time.Duration {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if now.Before(f.reset) && f.byAddress[address] >= freeJoinFailures {
-		return joinFailureDelay
-	}
-	return 0
 }

@@ -28,19 +28,20 @@ func (s *Server) serveJoin(ctx context.Context, conn *identity.Conn) {
 	if json.NewDecoder(io.LimitReader(conn, maxJoinRequest)).Decode(&a.JoinRequest) != nil {
 		return
 	}
-	if a.Invitation != "" && !signal.Pause(ctx, s.joinFailures.delay(a.Address, time.Now())) {
-		return
-	}
+	member, _ := s.memberWithKey(a.Role, a.ID, a.PublicKey)
 	answer, err := s.join(ctx, a)
 	if err != nil {
-		if api.CodeOf(err) == api.CodeForbidden {
-			s.joinFailures.add(a.Address, time.Now())
+		if api.CodeOf(err) == api.CodeForbidden && s.joinFailures.Add(a.Address, time.Now()) > identity.FreeFailures {
+			signal.Pause(ctx, identity.FailureDelay)
 		}
 		s.noteRefusal("join", conn.RemoteAddr(), err)
 		answer = &api.JoinAnswer{Error: errorForStranger(err)}
 	}
 	conn.SetDeadline(time.Now().Add(joinIOTimeout))
 	_ = json.NewEncoder(conn).Encode(answer) // the machine asks again if this fails
+	if member != nil && answer.Credentials != nil && answer.Receipt == nil {
+		s.auditRenewal(ctx, member, conn)
+	}
 }
 
 // errorForStranger hides errors that could reveal details about the cluster.

@@ -67,15 +67,15 @@ func TestAttackInvitations(t *testing.T) {
 		wantCode(t, use(5, api.RoleClient, expired), api.CodeForbidden)
 
 		index, start := leader.machine.Snapshot().Index(), time.Now()
-		for range freeJoinFailures + 5 {
+		for range identity.FreeFailures + 5 {
 			wantCode(t, use(6, api.RoleClient, identity.NewInvitation(once.Pin)), api.CodeForbidden)
 		}
-		if took := time.Since(start); took < 5*joinFailureDelay || leader.machine.Snapshot().Index() != index {
+		if took := time.Since(start); took < 5*identity.FailureDelay || leader.machine.Snapshot().Index() != index {
 			t.Errorf("guesses took only %s, or were written to the log", took)
 		}
 		page, err := servers[0].audit.refusals.Search(t.Context(), api.AuditQuery{Action: "machine.join", Limit: 100})
 		if err != nil || !slices.ContainsFunc(page.Entries, func(e api.AuditEntry) bool {
-			return e.From == ip(200) && e.Count >= freeJoinFailures
+			return e.From == ip(200) && e.Count >= identity.FreeFailures
 		}) {
 			t.Errorf("the audit log doesn't count the guesses: %+v, %v", page, err)
 		}

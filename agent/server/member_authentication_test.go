@@ -53,6 +53,7 @@ func TestAttackCertificates(t *testing.T) {
 			m.revokeMember(revoked.Self().ID, api.WriteMeta{})); err != nil {
 			t.Fatal(err)
 		}
+		time.Sleep(time.Minute) // The revocation causes a new gossip key to be written.
 		raft := session.Hello{Protocol: session.Raft}
 		for _, tc := range []struct {
 			name  string
@@ -72,8 +73,12 @@ func TestAttackCertificates(t *testing.T) {
 			{"expired", expired, session.Hello{}, api.CodeUnauthenticated},
 			{"revoked", revoked, session.Hello{}, api.CodeNodeRemoved},
 		} {
+			before, index := m.refusalCount(), m.machine.Snapshot().Index()
 			if err := m.sayHello(tc.with, tc.hello); api.CodeOf(err) != tc.want {
 				t.Errorf("%s: got %v, want code %q", tc.name, err, tc.want)
+			}
+			if tc.want != "" && (m.refusalCount() != before+1 || m.machine.Snapshot().Index() != index) {
+				t.Errorf("%s: the refusal was not audited, or something was written", tc.name)
 			}
 		}
 		renew := func(c *identity.Credentials) error {
@@ -82,6 +87,12 @@ func TestAttackCertificates(t *testing.T) {
 		wantCode(t, renew(revoked), api.CodeForbidden)
 		wantCode(t, renew(expired), "")
 		wantCode(t, m.sayHello(expired, session.Hello{}), "")
+		wantCode(t, renew(expired), "")
+		time.Sleep(time.Second)
+		text := m.as("root").expect(200, "late=168h", "GET /v1/audit?action=machine.renew", "")
+		if strings.Count(text, "machine.renew") != 1 {
+			t.Errorf("want one entry for both renewals, got %s", text)
+		}
 	})
 }
 

@@ -92,8 +92,9 @@ type memberTrust struct {
 	edgeSets       certificates.EdgeSets
 	signer         certificateSigner
 	memberConns    memberConns
-	joinFailures   joinFailures
-	forwardedJoins chan struct{} // a semaphore
+	joinFailures   identity.Attempts // by address
+	renewals       identity.Attempts // by member ID; see auditRenewal
+	forwardedJoins chan struct{}     // a semaphore
 }
 
 var (

@@ -1,0 +1,38 @@
+package identity
+
+import (
+	"sync"
+	"time"
+)
+
+// After FreeFailures invalid tokens or invitations within a minute, an address has to wait FailureDelay for each
+// further refusal. Valid credentials are never delayed, so nobody can lock out others who share the address.
+const (
+	FreeFailures = 10
+	FailureDelay = time.Second
+)
+
+// maxSources bounds the memory that strangers can use. It is twice the number of nodes in a large cluster.
+const maxSources = 10_000
+
+// Attempts counts attempts per source and minute. The zero value is ready to use, and safe for concurrent use.
+type Attempts struct {
+	mu     sync.Mutex
+	since  time.Time
+	counts map[string]int
+}
+
+// Add records an attempt and returns the source's count for the current minute.
+func (a *Attempts) Add(source string, now time.Time) int {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if now.Sub(a.since) > time.Minute {
+		a.since = now
+		a.counts = map[string]int{}
+	}
+	if a.counts[source] == 0 && len(a.counts) >= maxSources {
+		source = "" // All further sources share a counter.
+	}
+	a.counts[source]++
+	return a.counts[source]
+}
