@@ -55,6 +55,7 @@ type Agent struct {
 	foundingKey       *seal.Key                // nil unless the server is new and has -bootstrap-expect
 	founding          atomic.Bool              // whether to gossip with foundingKey
 	showedCode        atomic.Bool              // whether the agent is waiting to be accepted
+	clockBehind       atomic.Bool              // see checkClock
 	discovered        atomic.Pointer[[]string] // RPC addresses of servers found without gossip
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"time"
 
 	"cube/api"
 	"cube/internal/identity"
@@ -53,4 +54,13 @@ func (a *Agent) loadJoinSecrets() (err error) {
 		a.foundingKey, err = loadFoundingKey(a.cfg.Server.FoundingKeyFile)
 	}
 	return err
+}
+
+// checkClock warns once if the agent's certificate seems to have been issued in the future. This happens when a machine
+// without a real-time clock reboots, or when its clock is set back.
+func (a *Agent) checkClock() {
+	behind := time.Until(a.credentials().Self().Expires) - identity.Lifetime
+	if warned := a.clockBehind.Swap(behind > time.Hour); behind > time.Hour && !warned {
+		a.logger.Warn("this machine's clock is behind the servers' clocks", "by", behind.Round(time.Minute))
+	}
 }

@@ -40,6 +40,7 @@ func (a *Agent) joinAsServer(ctx context.Context) error {
 	})
 	// A server that returns with a new address needs gossip to be found, but its gossip key may be outdated.
 	for err == nil && signal.Pause(ctx, rejoinInterval) {
+		a.checkClock()
 		if _, _, known := a.server.LeaderInfo(); known || len(a.pool.Servers()) > 1 {
 			continue
 		}
@@ -72,6 +73,7 @@ func (a *Agent) joinAsClient(ctx context.Context) error {
 		}
 	}
 	for {
+		a.checkClock()
 		select {
 		case addr := <-a.connector.rejectedBy:
 			if err := a.retryJoin(ctx, j.Credentials, func() error { return attempt(addr) }); err != nil {
@@ -128,9 +130,6 @@ func (a *Agent) retryJoin(ctx context.Context, c *identity.Credentials, attempt 
 func (a *Agent) joined(c *identity.Credentials) {
 	if a.showedCode.Swap(false) {
 		a.cfg.Announce("This machine has been accepted into the cluster")
-	}
-	if behind := time.Until(c.Self().Expires) - identity.Lifetime; behind > time.Hour {
-		a.logger.Warn("this machine's clock is behind the servers' clocks", "by", behind.Round(time.Minute))
 	}
 	a.membersChanged.Notify()
 }
