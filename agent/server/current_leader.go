@@ -19,10 +19,12 @@ type leaderView struct {
 	id    string
 	addr  string
 	since time.Time // when this leader was first seen, or when the last one was lost
+	seen  bool      // whether there has been a leader since this server started
 }
 
 func (v *leaderView) set(id, addr string) {
 	v.mu.Lock()
+	v.seen = v.seen || id != ""
 	same := v.id == id && v.addr == addr && !v.since.IsZero()
 	if !same {
 		v.id, v.addr, v.since = id, addr, time.Now()
@@ -37,6 +39,13 @@ func (v *leaderView) get() (id, addr string, since time.Time) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.id, v.addr, v.since
+}
+
+// seenWithin reports whether there is a leader, or was one less than d ago.
+func (v *leaderView) seenWithin(d time.Duration) bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.id != "" || v.seen && time.Since(v.since) < d
 }
 
 // LeaderInfo returns the current leader. The second result is true if this server is the leader and is ready to serve

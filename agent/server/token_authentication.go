@@ -17,17 +17,21 @@ const (
 	// loginRenewalInterval limits the log entries that a login token causes by being used.
 	loginRenewalInterval = 24 * time.Hour
 	catchUpPollInterval  = 10 * time.Millisecond
+	// maxTokenStaleness is how long a server without a leader keeps accepting tokens, which may have been revoked in
+	// the meantime. It is long enough for alerts to fire and for a first look at the outage.
+	maxTokenStaleness = 15 * time.Minute
 )
 
 // Authenticate returns the token or invitation with the given secret. All invalid secrets get the same error.
 func (s *Server) Authenticate(ctx context.Context, secret string) (api.Token, error) {
 	hash := identity.HashToken(secret)
-	if t, ok := s.tokenWithHash(hash); ok {
+	if t, ok := s.tokenWithHash(hash); ok && s.leader.seenWithin(maxTokenStaleness) {
 		return t, nil
 	}
 	// The token may be so new that this server hasn't applied it yet.
 	if !s.catchUpWithLeader(ctx) {
-		return api.Token{}, api.Errorf(api.CodeNoLeader, "this server cannot verify credentials right now: try again")
+		return api.Token{}, api.Errorf(api.CodeNoLeader,
+			"this server cannot verify credentials right now: try again, or run the command as root on a server")
 	}
 	if t, ok := s.tokenWithHash(hash); ok {
 		return t, nil
@@ -63,10 +67,11 @@ func (s *Server) catchUpWithLeader(ctx context.Context) bool {
 	return ok
 }
 
-// TokenValid reports whether a token is still valid, as far as this server knows.
+// TokenValid reports whether a token is still valid, as far as this server knows. It returns false if the server
+// has been without a leader for too long to tell.
 func (s *Server) TokenValid(id string) bool {
 	_, valid := s.machine.Snapshot().Token(id, time.Now())
-	return valid
+	return valid && s.leader.seenWithin(maxTokenStaleness)
 }
 
 // UseToken must be called right before a request is served. It checks the token again, because the server that

@@ -218,3 +218,33 @@ func TestAttackTokenOutlivesItsCreator(t *testing.T) {
 		}
 	})
 }
+
+func TestAttackRevokedTokenOnIsolatedServer(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := New(t, 3, 0)
+		c.Leader()
+		isolated := c.Servers[2]
+		thief := c.withToken(isolated, c.serviceToken("stolen", 0))
+		read := func(who string, client *rest.Client, want api.Code) {
+			t.Helper()
+			if _, _, err := client.ListJobs(t.Context(), api.Query{Stale: true}); api.CodeOf(err) != want {
+				t.Errorf("%s: got %v, want code %q", who, err, want)
+			}
+		}
+		read("before the outage", thief, "")
+		for _, other := range c.Servers[:2] {
+			c.Net.Cut(isolated.IP, other.IP)
+			c.Net.Cut(other.IP, isolated.IP)
+		}
+		time.Sleep(time.Minute)
+		_, err := c.Servers[0].API().RevokeTokens(t.Context(), "stolen", api.WriteMeta{})
+		isolated.check(err)
+		read("early in the outage", thief, "")
+		time.Sleep(15 * time.Minute)
+		read("late in the outage", thief, api.CodeNoLeader)
+		read("root", isolated.API(), "")
+		c.Net.Heal()
+		time.Sleep(time.Minute)
+		read("after the outage", thief, api.CodeUnauthenticated)
+	})
+}
