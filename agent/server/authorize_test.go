@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -284,5 +285,21 @@ func TestAttackOldHostVersion(t *testing.T) {
 		fail("the submitter may not use")
 		submit(operator, "v5")
 		fail(`"Status":"reverted"`)
+	})
+}
+
+func TestAttackHoldingAllEventStreams(t *testing.T) {
+	withTenants(t, func(t *testing.T, w tenants) {
+		eve, bob := w.granted("eve", api.RoleViewer, "shop"), w.granted("bob", api.RoleViewer, "shop")
+		ctx, cancel := context.WithCancel(api.WithPermissions(t.Context(), w.Permissions(callerNamed("eve"))))
+		for range defaultJournalLimits().readers {
+			go w.Events(ctx, api.EventRequest{Follow: true}, func(api.EventBatch) error { return nil })
+		}
+		synctest.Wait()
+		eve.expect(429, "eve already has 16 event streams", "GET /v1/events", "")
+		bob.expect(200, "", "GET /v1/events", "")
+		cancel()
+		synctest.Wait()
+		eve.expect(200, "", "GET /v1/events", "")
 	})
 }

@@ -35,6 +35,8 @@ const (
 	eventBatch = 256
 	// eventScan is the number of events that a reader scans before releasing the lock.
 	eventScan = 1024
+	// maxReadersPerCaller keeps one person or token from using up all streams. It doesn't apply to owners.
+	maxReadersPerCaller = 16
 )
 
 // journal is an in-memory ring buffer of recent events. It implements fsm.Observer and is safe for concurrent use.
@@ -52,11 +54,12 @@ type journal struct {
 	evictedIndex uint64 // events up to this index may have been evicted
 	latest       uint64 // last applied index
 	readers      int
+	readersOf    map[string]int // by api.Permissions.Who
 }
 
 // newJournal returns an empty journal. The snapshot callback provides the state used to look up names.
 func newJournal(limits journalLimits, snapshot func() *fsm.Snapshot) *journal {
-	return &journal{limits: limits, snapshot: snapshot}
+	return &journal{limits: limits, snapshot: snapshot, readersOf: map[string]int{}}
 }
 
 // Applied implements fsm.Observer.
@@ -169,33 +172,42 @@ func (j *journal) filter(p *api.Permissions, r *api.EventRequest) (func(*api.Eve
 	}, nil
 }
 
-func (j *journal) addReader() error {
+func (j *journal) addReader(p *api.Permissions) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.readers >= j.limits.readers {
 		return api.Errorf(api.CodeBusy,
 			"too many event subscribers on this server (%d): try another server", j.readers)
 	}
+	if !p.Owner && j.readersOf[p.Who] >= maxReadersPerCaller {
+		return api.Errorf(api.CodeBusy, "%s already has %d event streams on this server: close one first", p.Who,
+			maxReadersPerCaller)
+	}
 	j.readers++
+	j.readersOf[p.Who]++
 	return nil
 }
 
-func (j *journal) removeReader() {
+func (j *journal) removeReader(p *api.Permissions) {
 	j.mu.Lock()
+	defer j.mu.Unlock()
 	j.readers--
-	j.mu.Unlock()
+	if j.readersOf[p.Who]--; j.readersOf[p.Who] == 0 {
+		delete(j.readersOf, p.Who)
+	}
 }
 
 // Events is like api.Events.Events, but r.Node must be a full ID.
 func (j *journal) Events(ctx context.Context, r api.EventRequest, send func(api.EventBatch) error) error {
-	match, err := j.filter(api.PermissionsFrom(ctx), &r)
+	p := api.PermissionsFrom(ctx)
+	match, err := j.filter(p, &r)
 	if err != nil {
 		return err
 	}
-	if err := j.addReader(); err != nil {
+	if err := j.addReader(p); err != nil {
 		return err
 	}
-	defer j.removeReader()
+	defer j.removeReader(p)
 	after := uint64(0)
 	if r.After != nil {
 		after = *r.After
