@@ -18,6 +18,7 @@ const (
 
 	ReasonNamespaceDenied ReasonCode = "namespace-denied" // args: namespace
 	ReasonVolumeDenied    ReasonCode = "volume-denied"    // args: volume, namespace
+	ReasonVolumeOnHost    ReasonCode = "volume-on-host"   // args: volume
 
 	ReasonPortHeld     ReasonCode = "port-held"     // the port is in use by another instance
 	ReasonPortReserved ReasonCode = "port-reserved" // the port is reserved for a higher-priority job

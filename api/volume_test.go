@@ -62,16 +62,16 @@ func TestCheckVolumes(t *testing.T) {
 		NewReason(ReasonVolumeMissing, "c"):   {Source: "c"},
 		NewReason(ReasonVolumeReadOnly, "b"):  {Source: "b", Access: AccessMultiWriter},
 	} {
-		if got := n.LacksVolume(DefaultNamespace, &r); got != want {
+		if got := n.LacksVolume(&Job{}, &r); got != want {
 			t.Errorf("%+v: got %q, want %q", r, got, want)
 		}
 	}
-	if n.LacksVolume(DefaultNamespace, &VolumeRequest{Source: "b", Access: AccessMultiReader}) != "" {
+	if n.LacksVolume(&Job{}, &VolumeRequest{Source: "b", Access: AccessMultiReader}) != "" {
 		t.Error("a read-only volume is not available to readers")
 	}
 	for i, want := range []string{AccessMultiWriter, AccessMultiReader, AccessSingleWriter} {
 		if v := n.Volumes[i]; v.Access() != want ||
-			n.LacksVolume(DefaultNamespace, &VolumeRequest{Source: v.Name, Access: want}) != "" {
+			n.LacksVolume(&Job{}, &VolumeRequest{Source: v.Name, Access: want}) != "" {
 			t.Errorf("volume %s has access %s, want %s", v.Name, v.Access(), want)
 		}
 	}

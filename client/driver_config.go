@@ -141,7 +141,7 @@ func configure(j *api.Job, a *allocation, t *api.Task, p placement) (*driver.Con
 	if err != nil {
 		return nil, err
 	}
-	volumes, err := driverVolumes(api.NamespaceOf(a.Job), t, n)
+	volumes, err := driverVolumes(j, t, n)
 	if err != nil {
 		return nil, err
 	}
@@ -228,11 +228,11 @@ func driverDevices(a *allocation, n *api.Node) ([]driver.Device, error) {
 
 // driverVolumes returns the task's volumes. It returns an error if a volume no longer exists on the node or the
 // requested access mode is no longer allowed.
-func driverVolumes(namespace string, t *api.Task, n *api.Node) ([]driver.Volume, error) {
+func driverVolumes(j *api.Job, t *api.Task, n *api.Node) ([]driver.Volume, error) {
 	var out []driver.Volume
 	for i := range t.Volumes {
 		v := &t.Volumes[i]
-		if reason := n.LacksVolume(namespace, v); reason != "" {
+		if reason := n.LacksVolume(j, v); reason != "" {
 			return nil, fmt.Errorf("on node %s: %s", n.Name, wording.Reason(reason))
 		}
 		out = append(out, driver.Volume{Name: v.Name, Path: n.Volume(v.Source).Path, Destination: v.Destination,

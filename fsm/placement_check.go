@@ -32,7 +32,7 @@ func (s *state) checkPlacement(j *job, p *api.Placement, stops map[api.ID]bool) 
 			return 0, reason
 		}
 	}
-	if reason := s.checkNode(p, api.NamespaceOf(j.name), planned.job.Task(p.Task)); reason != "" {
+	if reason := s.checkNode(p, planned.job, planned.job.Task(p.Task)); reason != "" {
 		return 0, reason
 	}
 	if reason := s.checkQuota(j, p); reason != "" {
@@ -70,7 +70,7 @@ func (s *state) checkSlot(j *job, task uint32, p *api.Placement, stops map[api.I
 }
 
 // checkNode returns a rejection reason if the node cannot run the instance.
-func (s *state) checkNode(p *api.Placement, namespace string, task *api.Task) string {
+func (s *state) checkNode(p *api.Placement, j *api.Job, task *api.Task) string {
 	n, ok := s.nodes.get(p.Node)
 	switch {
 	case !ok:
@@ -101,7 +101,7 @@ func (s *state) checkNode(p *api.Placement, namespace string, task *api.Task) st
 			}
 		}
 	}
-	if reason := s.checkVolumes(n.node, n.handle, namespace, task); reason != "" {
+	if reason := s.checkVolumes(n.node, n.handle, j, task); reason != "" {
 		return reason
 	}
 	return s.checkDevices(n.node, n.devices, task, p)

@@ -8,14 +8,14 @@ import (
 // always retained while it has live allocations.
 
 // checkVolumes returns a rejection reason if the task cannot use the node's volumes.
-func (t *tables) checkVolumes(n *api.Node, node uint32, namespace string, task *api.Task) string {
+func (t *tables) checkVolumes(n *api.Node, node uint32, j *api.Job, task *api.Task) string {
 	if len(task.Volumes) == 0 {
 		return ""
 	}
 	held := t.volumeUsers(node)
 	for i := range task.Volumes {
 		v := &task.Volumes[i]
-		if reason := n.LacksVolume(namespace, v); reason != "" {
+		if reason := n.LacksVolume(j, v); reason != "" {
 			return reason
 		}
 		if hold := held[v.Source]; !hold.Allows(v.Access) {

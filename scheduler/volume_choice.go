@@ -31,7 +31,7 @@ func (r *request) newVolumeChoice(volume string) *volumeChoice {
 		if v := n.Volume(volume); v == nil || v.Shared || !r.allowed.has(node) {
 			continue
 		}
-		if n.LacksVolume(r.job.Namespace(), &r.task.Volumes[i]) == "" || slices.Contains(n.MovingVolumes, volume) {
+		if n.LacksVolume(r.job, &r.task.Volumes[i]) == "" || slices.Contains(n.MovingVolumes, volume) {
 			c.classify(r, node)
 		}
 	}

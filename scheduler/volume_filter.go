@@ -9,17 +9,17 @@ import (
 // requireVolume adds two filters for a volume request. The first checks that the node has the volume. The second checks
 // that the request does not conflict with the volume's current users.
 func (r *request) requireVolume(wanted api.VolumeRequest) {
-	namespace := r.job.Namespace()
+	job := r.job
 	r.addFixed(
-		fmt.Sprintf("volume %s %s %s", namespace, wanted.Source, wanted.Access),
+		fmt.Sprintf("volume %s %t %s %s", job.Namespace(), job.NoHostVolumes, wanted.Source, wanted.Access),
 		filter{Filter: api.Filter{Kind: api.FilterVolume, Name: wanted.Source}},
-		func(n *api.Node) bool { return n.LacksVolume(namespace, &wanted) == "" },
-		func(n *api.Node) api.Reason { return n.LacksVolume(namespace, &wanted) },
+		func(n *api.Node) bool { return n.LacksVolume(job, &wanted) == "" },
+		func(n *api.Node) api.Reason { return n.LacksVolume(job, &wanted) },
 	)
 	r.others = append(r.others, filter{
 		Filter:  api.Filter{Kind: api.FilterFreeVolume, Name: wanted.Source},
 		wanted:  api.NewReason(api.ReasonVolumeAccess, wanted.Access),
-		applies: func(node int) bool { return r.view.nodes[node].LacksVolume(namespace, &wanted) == "" },
+		applies: func(node int) bool { return r.view.nodes[node].LacksVolume(job, &wanted) == "" },
 		passes:  func(node int) bool { return r.view.volumes(node)[wanted.Source].Allows(wanted.Access) },
 		seen: func(node int) api.Reason {
 			held := r.view.volumes(node)[wanted.Source]

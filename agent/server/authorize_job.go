@@ -30,8 +30,29 @@ func (s *Server) parseAuthorized(ctx context.Context, sub api.Submission) ([]*ap
 		if err := check.currentVersion(j.Name); err != nil {
 			return nil, err
 		}
+		if err := s.authorizePriority(check.permissions, j); err != nil {
+			return nil, err
+		}
+		j.NoHostVolumes = !check.exempt(j.Name)
 	}
 	return jobs, s.checkCertificates(jobs)
+}
+
+// authorizePriority keeps one namespace from preempting another's ordinary jobs. A job may keep a priority that it
+// already has, so that CI can deploy it. Callers who can stop every job anyway are not restricted.
+func (s *Server) authorizePriority(p *api.Permissions, j *api.Job) error {
+	limit := api.DefaultPriority
+	if current := s.machine.Snapshot().Job(j.Name); current != nil && current.Type == j.Type {
+		limit = max(limit, current.Priority)
+	}
+	if j.Priority <= limit || !slices.Contains(s.cfg.Policy.Preempt, j.Type) ||
+		p.Allows(api.CapRun, api.AllNamespaces) {
+		return nil
+	}
+	if err := p.RequireFor(api.CapHost, j.Name); err != nil {
+		return fmt.Errorf("job %q could preempt other namespaces with a priority above %d: %w", j.Name, limit, err)
+	}
+	return nil
 }
 
 // hostCheck enforces api.CapHost for one request. Callers need it to choose what runs with access to a node's own files
@@ -62,8 +83,8 @@ func (c *hostCheck) currentVersion(name string) error {
 	return nil
 }
 
-// newVersion checks a version that is about to be submitted. Its volumes must already exist. Otherwise, the job could
-// wait for a host directory of that name to appear.
+// newVersion checks a version that is about to be submitted. Its volumes must already exist, since there is no
+// other way to tell whether they are host volumes.
 func (c *hostCheck) newVersion(j *api.Job) error {
 	if c.exempt(j.Name) {
 		return nil

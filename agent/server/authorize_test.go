@@ -303,3 +303,45 @@ func TestAttackHoldingAllEventStreams(t *testing.T) {
 		eve.expect(200, "", "GET /v1/events", "")
 	})
 }
+
+// TestAttackHostVolumeWithSameName submits jobs that wait for a node on which their volume is a host directory.
+func TestAttackHostVolumeWithSameName(t *testing.T) {
+	withTenants(t, func(t *testing.T, w tenants) {
+		for name, role := range map[string]api.AccessRole{"eve": api.RoleDeveloper, "bob": api.RoleOperator} {
+			j := tenantJob("shop:"+name, 1, "shop-data")
+			j.Datacenters = []string{"later"}
+			w.granted(name, role, "shop").expect(200, "", "POST /v1/jobs", api.Submission{Job: j})
+		}
+		n := w.cluster.node(2)
+		n.row.Datacenter = "later"
+		n.row.Volumes = []api.NodeVolume{{Name: "shop-data", Path: "/root", Namespaces: api.NamespaceList{"shop"}}}
+		n.connect(w.member)
+		n.register(w.member)
+		w.as("eve").send("POST /v1/jobs/shop:eve/restart", "{}")
+		time.Sleep(10 * time.Second)
+		for job, want := range map[string]int{"shop:eve": 0, "shop:bob": 1} {
+			if got := len(allocationsOfJob(w.machine.Snapshot(), job)); got != want {
+				t.Errorf("%s has %d instances, want %d", job, got, want)
+			}
+		}
+	})
+}
+
+func TestAttackPreemptingOtherNamespaces(t *testing.T) {
+	withTenants(t, func(t *testing.T, w tenants) {
+		developer, operator := w.granted("eve", api.RoleDeveloper, "shop"), w.granted("bob", api.RoleOperator, "shop")
+		submit := func(u apiUser, priority, status int) {
+			t.Helper()
+			j := tenantJob("shop:api", 1)
+			j.Priority = priority
+			u.expect(status, "", "POST /v1/jobs", api.Submission{Job: j})
+		}
+		submit(developer, 60, 403)
+		submit(operator, 70, 200)
+		submit(developer, 70, 200)
+		submit(developer, 71, 403)
+		submit(operator, 50, 200)
+		developer.expect(403, "priority above 50", "POST /v1/jobs/shop:api/revert", api.RevertRequest{To: "1"})
+		submit(w.granted("carol", api.RoleDeveloper, api.AllNamespaces), 100, 200)
+	})
+}

@@ -73,6 +73,9 @@ func (s *Server) RevertJob(ctx context.Context, name string, r api.RevertRequest
 	}
 	snapshot := s.machine.Snapshot()
 	if target := snapshot.RevertTarget(name, r.To); target != nil {
+		if err := s.authorizePriority(check.permissions, target); err != nil {
+			return nil, err
+		}
 		if err := checkNodeAccess(snapshot, target); err != nil {
 			return nil, err
 		}

@@ -25,6 +25,7 @@ var schedulerTexts = map[api.ReasonCode]string{
 	api.ReasonVolumeMissing:   "volume {1} is missing",
 	api.ReasonNamespaceDenied: "not allowed for namespace {1}",
 	api.ReasonVolumeDenied:    "namespace {2} may not use volume {1}",
+	api.ReasonVolumeOnHost:    "{1} is a host volume, which the submitter of this version may not use",
 	api.ReasonVolumeReadOnly:  "volume {1} is read-only",
 	api.ReasonVolumeOneWriter: "volume {1} allows only one writer",
 	api.ReasonVolumeAccess:    "{1}",

@@ -123,7 +123,7 @@ func (w *world) checkClaims(s *fsm.Snapshot, job *api.Job, a *api.Placement, p *
 		}
 	}
 	for i := range t.Volumes {
-		if lack := s.Node(a.Node).LacksVolume(api.DefaultNamespace, &t.Volumes[i]); lack != "" {
+		if lack := s.Node(a.Node).LacksVolume(&api.Job{}, &t.Volumes[i]); lack != "" {
 			w.fatalf("%s[%d] was placed on %s: %s", t.Name, a.Slot, a.Node, lack)
 		}
 	}
