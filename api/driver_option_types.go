@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -70,6 +71,20 @@ func (o DriverOption) check(v any) error {
 	}
 	if !ok {
 		return fmt.Errorf("must be a %s, got %.80q", o.Kind, fmt.Sprint(v))
+	}
+	if o.Name == "labels" {
+		return checkLabels(v)
+	}
+	return nil
+}
+
+// checkLabels protects the labels by which a client recognizes its containers.
+func checkLabels(v any) error {
+	labels, _ := OptionStringMap(v)
+	for _, key := range sortedKeys(labels) {
+		if strings.HasPrefix(key, "cube.") {
+			return fmt.Errorf("must not use the reserved prefix 'cube.', got %.80q", key)
+		}
 	}
 	return nil
 }

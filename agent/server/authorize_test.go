@@ -345,3 +345,14 @@ func TestAttackPreemptingOtherNamespaces(t *testing.T) {
 		submit(w.granted("carol", api.RoleDeveloper, api.AllNamespaces), 100, 200)
 	})
 }
+
+func TestAttackReservedLabel(t *testing.T) {
+	withTenants(t, func(t *testing.T, w tenants) {
+		source := "task \"a\" {\nimage = \"a:1\"\nconfig {\nlabels = { \"cube.job\" = \"b\" }\n}\n}\n"
+		text := w.as("root").expect(400, "reserved prefix", "POST /v1/jobs",
+			api.Submission{FileName: "a.hcl", Source: source})
+		if !strings.Contains(text, "a.hcl:4") {
+			t.Errorf("the error doesn't name the line: %s", text)
+		}
+	})
+}

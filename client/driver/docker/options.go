@@ -59,11 +59,6 @@ func (o *options) set(key string, value any) (err error) {
 		o.init = &on
 	case "labels":
 		o.labels, _ = api.OptionStringMap(value)
-		for _, k := range slices.Sorted(maps.Keys(o.labels)) {
-			if strings.HasPrefix(k, "cube.") {
-				return api.Errorf(api.CodeInvalid, "must not use the reserved prefix 'cube.', got %q", k)
-			}
-		}
 	case "log_max_size":
 		text, _ := value.(string)
 		if o.logMaxSize, err = api.ParseBytes(text); err == nil && o.logMaxSize < 1024 {
