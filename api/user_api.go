@@ -52,6 +52,8 @@ type Submission struct {
 type Registered struct {
 	Jobs  []RegisteredJob // in file order
 	Index uint64
+	// OutdatedSecrets lists the secrets whose current value a submitted job doesn't use, because it was rolled back.
+	OutdatedSecrets []string `json:",omitempty"`
 }
 
 // RegisteredJob is the result for a single job in a submission.

@@ -145,7 +145,7 @@ func changeSecret(ctx context.Context, s *session, o *runFlags, action, name str
 	}
 	o.secret = c.Name
 	if err = waitForRun(ctx, s, cluster, o, &c.Registered); errors.Is(err, exitCode(exitNotPlaced)) {
-		s.print(fmt.Sprintf("\nThe next 'cube task run' will also use version %d of the secret.\n"+
+		s.print(fmt.Sprintf("\nVersion %d is still the current value, so new jobs will use it.\n"+
 			"To undo the change: cube secret revert %s\n", c.Version, printable(s.hintName(c.Name))))
 	}
 	return err

@@ -3,6 +3,7 @@ package command
 import (
 	"context"
 	"flag"
+	"fmt"
 
 	"cube/api"
 )
@@ -44,6 +45,10 @@ $ cube task run -var version=1.28 web.hcl`,
 			})
 			if err != nil {
 				return failed(err, "running %q", args[0])
+			}
+			for _, name := range registered.OutdatedSecrets {
+				fmt.Fprintf(s.Stderr, "Warning: using an earlier value of secret %q, because the current one was "+
+					"rolled back. To try again, run 'cube secret set %s'\n", name, printable(s.hintName(name)))
 			}
 			if o.detach {
 				printEvaluations(s, registered)

@@ -55,6 +55,7 @@ func (s *state) revertFailed(d *api.Deployment) {
 		d.Reason = api.JoinReasons(d.Reason, api.NewReason(api.ReasonRevertRouteLost, refusal.Claim.Name))
 		return
 	}
+	s.noteRolledBackSecrets(current, &spec)
 	d.Status, d.RevertedTo = api.DeploymentReverted, row.next
 	spec.SubmittedBy, spec.Origin = d.By, api.NewReason(api.ReasonRolledBack, spec.Version, d.Version, d.Reason)
 	// Store the deployment first. If it were still active, registering the new version would cancel it.

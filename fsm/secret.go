@@ -16,6 +16,9 @@ type Secret struct {
 	Name     string
 	Last     uint64          // the last version number used; preserved when the secret is deleted
 	Versions []SecretVersion // newest first; empty if the secret was deleted
+	// RolledBack lists the jobs that failed with the current version and went back to an earlier one. They keep that
+	// one until the secret is set again.
+	RolledBack []string `json:",omitempty"`
 }
 
 // SecretVersion is one value of a secret.
@@ -56,7 +59,8 @@ func (s *Snapshot) Secrets() iter.Seq[*Secret] {
 	}
 }
 
-// PinSecrets returns the job with the current version of each secret that it uses. It fails if a secret is missing.
+// PinSecrets returns the job with the current version of each secret that it uses, except as described for
+// Secret.RolledBack. It fails if a secret is missing.
 func (t *tables) PinSecrets(j *api.Job) (*api.Job, error) {
 	versions := j.SecretVersions()
 	if len(versions) == 0 {
@@ -69,9 +73,18 @@ func (t *tables) PinSecrets(j *api.Job) (*api.Job, error) {
 				"job %q uses secret %q, which does not exist. To create it, run 'cube secret set %s'", j.Name, name,
 				name)
 		}
-		versions[name] = c.Last
+		versions[name] = t.secretVersionFor(j.Name, c)
 	}
 	return j.WithSecretVersions(versions), nil
+}
+
+func (t *tables) secretVersionFor(job string, c *Secret) uint64 {
+	if current := t.jobs.get(job).current(); current != nil && slices.Contains(c.RolledBack, job) {
+		if v, err := c.Version(current.SecretVersions()[c.Name]); err == nil {
+			return v.Version
+		}
+	}
+	return c.Last
 }
 
 // VersionsHoldingOtherSecrets returns the earlier versions of a job that still have live instances, and whose secrets

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"maps"
 	"slices"
 
 	"cube/api"
@@ -46,6 +47,8 @@ func (s *state) setSecret(name string, v SecretVersion) Result {
 		}
 		c = &Secret{Name: name, Last: v.Version, Versions: kept}
 		s.putSecret(c)
+	} else if len(c.RolledBack) > 0 {
+		s.putSecret(&Secret{Name: name, Last: c.Last, Versions: c.Versions})
 	}
 	r := s.done()
 	r.Registered = []RegisteredJob{{Name: name, Version: c.Last, Changed: changed}}
@@ -61,6 +64,24 @@ func (s *state) setSecret(name string, v SecretVersion) Result {
 		}
 	}
 	return r
+}
+
+// noteRolledBackSecrets updates Secret.RolledBack if new secrets are the only possible cause of a failed deployment.
+func (s *state) noteRolledBackSecrets(failed, stable *api.Job) {
+	tried, working := failed.SecretVersions(), stable.SecretVersions()
+	if len(tried) == 0 || !api.SameExceptSecrets(failed, stable) {
+		return
+	}
+	for _, name := range slices.Sorted(maps.Keys(tried)) {
+		c, err := s.Secret(name)
+		if err != nil || tried[name] != c.Last || working[name] == c.Last ||
+			slices.Contains(c.RolledBack, failed.Name) {
+			continue
+		}
+		next := *c
+		next.RolledBack = append(slices.Clone(c.RolledBack), failed.Name)
+		s.putSecret(&next)
+	}
 }
 
 // rolloutHalted reports whether a new version would resume a deployment that is paused, or that has failed to roll out

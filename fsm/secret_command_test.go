@@ -61,6 +61,11 @@ func TestSecretRotation(t *testing.T) {
 	equal(t, "without auto_revert", c.judge(api.StepFail, "broken").Status, api.DeploymentReverted)
 	equal(t, "after the revert", c.pinned("web"), 1)
 	c.judge(api.StepSucceed, "")
+	equal(t, "the same file retries the bad value", c.register(web).Changed, false)
+	web.Tasks[0].Image = "newer"
+	c.register(web)
+	equal(t, "after an unrelated change", c.pinned("web"), 1)
+	c.judge(api.StepSucceed, "")
 	equal(t, "setting the value again changes the secret", c.setSecret("bad")[0].Changed, false)
 	equal(t, "setting the value again retries", c.pinned("web"), 2)
 

@@ -33,6 +33,9 @@ func (s *Server) RegisterJobs(ctx context.Context, sub api.Submission, w api.Wri
 		return nil, err
 	}
 	out, err := s.writeJobs(&fsm.RegisterJobs{Jobs: jobs, CheckIndex: sub.CheckIndex}, w)
+	if err == nil {
+		out.OutdatedSecrets = outdatedSecrets(s.machine.Snapshot(), out.Jobs)
+	}
 	return out, explainRouteError(ctx, err, jobs...)
 }
 

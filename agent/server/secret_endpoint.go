@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 
 	"cube/api"
@@ -190,4 +191,22 @@ func (s *Server) DeleteSecret(ctx context.Context, name string, w api.WriteMeta)
 	}
 	_, err = s.proposer.apply(&fsm.DeleteSecret{Name: name}, userOrigin(w))
 	return err
+}
+
+// outdatedSecrets returns the value for api.Registered.OutdatedSecrets.
+func outdatedSecrets(snapshot *fsm.Snapshot, jobs []api.RegisteredJob) (names []string) {
+	for _, registered := range jobs {
+		j := snapshot.JobVersion(registered.Name, registered.Version)
+		if j == nil {
+			continue
+		}
+		for name, version := range j.SecretVersions() {
+			c, err := snapshot.Secret(name)
+			if err == nil && version != c.Last && slices.Contains(c.RolledBack, j.Name) {
+				names = append(names, name)
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }

@@ -291,6 +291,7 @@ func TestAttackRotationToBadSecret(t *testing.T) {
 	t.Log(f.setSecret(2, "port", "not a port"))
 	f.comesToSay(patience, "web (uses version 1)", "secret", "list")
 	f.comesToSay(patience, "successful", "deployment", "status", "web")
+	f.says(0, `using an earlier value of secret "shop:port"`, "task", "run", "-timeout=2m", file)
 	after := f.agree("shop:web", 2, patience)
 	if !slices.Contains(after, before[0]) && !slices.Contains(after, before[1]) {
 		t.Errorf("the bad value took down both instances: %v, %v", before, after)
