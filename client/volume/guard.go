@@ -35,11 +35,12 @@ func (g *Guard) Mounts(v driver.Volume) ([]driver.Volume, error) {
 		return nil, err
 	}
 	// Docker before version 25 leaves nested mounts writable, and write access to /sys/fs/cgroup is enough to get root.
-	v.NonRecursive = v.Path == "/" || v.ReadOnly && isSystem(v.Path)
-	if v.Path == "/" {
+	byEntry := mountedByEntry(v.Path)
+	v.NonRecursive = byEntry || v.Path == "/dev" || v.ReadOnly && isSystem(v.Path)
+	v.Path = resolve(v.Path)
+	if byEntry {
 		return h.safeEntries(v), nil
 	}
-	v.Path = resolve(v.Path)
 	return []driver.Volume{v}, nil
 }
 
@@ -63,11 +64,11 @@ func (g *Guard) filter(volumes []api.NodeVolume) (safe []api.NodeVolume, problem
 }
 
 func (g *Guard) check(h *host, path string) error {
-	if path == "/" {
+	if mountedByEntry(path) {
 		return nil // see safeEntries
 	}
 	real := resolve(path)
-	if dir := exposed(real, h.private); dir != "" {
+	if dir := exposed(real, h.privateFor(path)); dir != "" {
 		return fmt.Errorf("%s would expose Cube's own files in %s: choose another directory", path, dir)
 	}
 	unnamed := slices.DeleteFunc([]string{"/etc", "/proc", "/sys"}, func(dir string) bool { return within(path, dir) })
@@ -87,7 +88,7 @@ func (g *Guard) check(h *host, path string) error {
 func (g *Guard) checkParents(h *host, path string) error {
 	for _, outer := range g.static {
 		writable := resolve(outer.Path)
-		if outer.ReadOnly || outer.System || exposed(writable, h.private) != "" {
+		if outer.ReadOnly || outer.System || exposed(writable, h.privateFor(outer.Path)) != "" {
 			continue // Tasks either can't write to this volume, or are trusted with the whole host.
 		}
 		for _, start := range []string{path, resolve(path)} {

@@ -76,3 +76,47 @@ func TestSystemPathsDefaultToReadOnly(t *testing.T) {
 		}
 	}
 }
+
+func TestTmpVolumeOnlyWithoutAgentFiles(t *testing.T) {
+	sockets, err := os.MkdirTemp("/tmp", "sockets-")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer os.RemoveAll(sockets)
+	g, h := NewGuard(nil, []api.NodeVolume{{Name: "tmp", Path: "/tmp"}}), &host{private: []string{sockets + "*"}}
+	if err := g.check(h, "/tmp"); err != nil {
+		t.Error(err)
+	}
+	if g.check(h, sockets) == nil || g.check(h, "/tmp/nested") == nil {
+		t.Error("allowed the socket directory, or a path that tasks could redirect")
+	}
+	if err := os.WriteFile(filepath.Join(sockets, "agent.sock"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if g.check(h, "/tmp") == nil {
+		t.Error("allowed /tmp although it contains a socket")
+	}
+}
+
+func TestDevVolumeRequiresSeparateShm(t *testing.T) {
+	g, h := NewGuard(nil, nil), &host{private: []string{"/dev/shm/files-*"}, mounts: []hostMount{{point: "/dev"}}}
+	if g.check(h, "/dev") == nil {
+		t.Error("allowed /dev although the secret files are part of it")
+	}
+	h.mounts = append(h.mounts, hostMount{point: "/dev/shm"})
+	if err := g.check(h, "/dev"); err != nil || g.check(h, "/dev/shm") == nil {
+		t.Errorf("want /dev without /dev/shm, got %v", err)
+	}
+}
+
+func TestRunVolumeOmitsSockets(t *testing.T) {
+	mounts, err := NewGuard([]string{"/run/cube", "/run/cube-files-*"}, nil).Mounts(driver.Volume{Path: "/var/run"})
+	if err != nil || len(mounts) == 0 {
+		t.Fatalf("got %v, %v", mounts, err)
+	}
+	for _, m := range mounts {
+		if dir := exposed(m.Path, append(engineSockets(), "/run/cube", "/run/cube-files-*")); dir != "" {
+			t.Errorf("%s exposes %s", m.Path, dir)
+		}
+	}
+}

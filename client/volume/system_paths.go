@@ -15,8 +15,30 @@ const engineData = "/var/lib/docker"
 
 // isSystem reports whether write access to path would give a task control of the host.
 func isSystem(path string) bool {
-	return path == "/" || path == "/etc" || within(path, "/proc") || within(path, "/sys") ||
-		within(path, engineData) || slices.Contains(engineSockets(), path)
+	return mountedByEntry(path) || path == "/dev" || path == "/etc" || within(path, "/proc") ||
+		within(path, "/sys") || within(path, engineData) || slices.Contains(engineSockets(), path)
+}
+
+// mountedByEntry reports whether path is a standard directory that contains Cube's own files; see safeEntries. Only
+// root can write to these directories, so nobody can replace an entry with a link while it is being mounted.
+func mountedByEntry(path string) bool {
+	return slices.Contains([]string{"/", "/run", "/var", "/var/lib", "/var/run"}, path)
+}
+
+// privateFor returns the directories that a volume at exactly this path must not overlap with.
+func (h *host) privateFor(path string) []string {
+	return slices.DeleteFunc(slices.Clone(h.private), func(dir string) bool {
+		switch path {
+		case "/dev": // It is mounted without nested mounts such as /dev/shm.
+			return slices.ContainsFunc(h.mounts, func(m hostMount) bool {
+				return strings.HasPrefix(m.point, "/dev/") && within(dir, m.point)
+			})
+		case "/tmp": // Only development agents and those that don't run as root keep files here.
+			files, _ := filepath.Glob(filepath.Join(dir, "*"))
+			return strings.HasSuffix(dir, "*") && len(files) == 0
+		}
+		return false
+	})
 }
 
 // engineSockets returns the paths at which the container engine may be listening.
@@ -29,11 +51,11 @@ func engineSockets() []string {
 	return sockets
 }
 
-// safeEntries returns a mount for each entry in v's directory, leaving out Cube's and Docker's own files. It is
-// used for the root directory. Mounting the whole directory and covering parts of it would not be safe, because an
-// image can use symbolic links to divert the covering mounts.
+// safeEntries returns a mount for each entry in v's directory, leaving out Cube's and Docker's own files. Mounting
+// the whole directory and covering parts of it would not be safe, because an image can use symbolic links to divert the
+// covering mounts.
 func (h *host) safeEntries(v driver.Volume) (mounts []driver.Volume) {
-	hidden := append(slices.Clone(h.private), resolve(engineData))
+	hidden := append(slices.Clone(h.private), resolve(engineData), "/run/docker", "/run/containerd")
 	for _, socket := range engineSockets() {
 		hidden = append(hidden, resolve(socket))
 	}
@@ -44,7 +66,7 @@ func (h *host) safeEntries(v driver.Volume) (mounts []driver.Volume) {
 		entry.Destination = filepath.Join(v.Destination, e.Name())
 		info, err := os.Stat(entry.Path)
 		volatile := slices.ContainsFunc([]string{"/dev", "/proc", "/run", "/sys", "/tmp"},
-			func(dir string) bool { return overlap(entry.Path, dir) })
+			func(dir string) bool { return overlap(entry.Path, dir) && !within(v.Path, dir) })
 		switch {
 		case err != nil, volatile, !info.IsDir() && !info.Mode().IsRegular():
 		case e.Type()&fs.ModeSymlink != 0 && v.Path != "/": // Only follow links such as /bin, which belong to root.

@@ -19,7 +19,7 @@ func TestAttackHostVolumes(t *testing.T) {
 	f := newAlone(t, "127.0.140.1")
 	config := ""
 	for name, path := range map[string]string{"root": "/", "sys": "/sys", "engine": "/var/run/docker.sock",
-		"sockets": "/run/cube", "server": f.servers[0].dir} {
+		"lib": "/var/lib", "dev": "/dev", "sockets": "/run/cube", "server": f.servers[0].dir} {
 		config += fmt.Sprintf("volume %q {\npath = %q\nnamespaces = [\"ops\"]\n}\n", name, path)
 	}
 	f.join("n2", "127.0.140.2", "-config", write(t, "client.hcl", "client {\n"+config+"}\n"))
@@ -27,10 +27,10 @@ func TestAttackHostVolumes(t *testing.T) {
 	f.comesToSay(time.Minute, f.servers[0].dir+" would expose Cube's own files", "node", "status", "n2")
 
 	var mounts []string
-	for _, name := range []string{"engine", "root", "sys"} {
+	for _, name := range []string{"dev", "engine", "lib", "root", "sys"} {
 		mounts = append(mounts, fmt.Sprintf("volume %q {\ndestination = \"/v/%[1]s\"\nread_only = true\n}", name))
 	}
-	f.says(1, `task.hcl:3:1: namespace default may not use volume "engine"`,
+	f.says(1, `task.hcl:3:1: namespace default may not use volume "dev"`,
 		"run", taskFile(t, "agent", "cube/hello:1", mounts...))
 	f.does("run", "-timeout", "2m", "-namespace", "ops", taskFile(t, "agent", "cube/hello:1", mounts...))
 	hello := func(code int, want string, args ...string) string {
@@ -39,11 +39,17 @@ func TestAttackHostVolumes(t *testing.T) {
 			"-exit-after", "0s"}, args...)...)
 	}
 	hello(0, "CUBE_NAMESPACE=ops", "-print", "/proc/self/environ")
+	hello(0, " /v/lib/", "-print", "/proc/self/mounts")
+	hello(1, "no such file", "-print", "/v/lib/docker")
+	hello(0, "", "-print", "/v/dev/null")
 	hello(0, "root:", "-print", "/v/root/etc/passwd")
 	for _, path := range []string{"/run/cube", "/var/run/docker.sock", "/proc/1", f.servers[0].dir + "/server"} {
 		hello(1, "no such file", "-print", "/v/root"+path)
 	}
 	for line := range strings.Lines(hello(0, " /v/engine ", "-print", "/proc/self/mounts")) {
+		if strings.Contains(line, " /v/dev/shm") {
+			t.Errorf("secret files are reachable: %s", line)
+		}
 		if strings.Contains(line, " /v/") && !strings.HasPrefix(strings.Fields(line)[3], "ro") {
 			t.Errorf("writable mount: %s", line)
 		}
