@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -137,4 +138,51 @@ func (c *Cluster) refused(id, command string) {
 	if code != 127 || api.CodeOf(err) != api.CodeInvalid {
 		c.t.Errorf("%s: %d, %v", command, code, err)
 	}
+}
+
+// endlessInput counts the bytes that are read from it. It only ends at endlessLimit, so that a failing test finishes.
+type endlessInput struct{ read atomic.Int64 }
+
+const endlessLimit = 64 << 20
+
+func (e *endlessInput) Read(p []byte) (int, error) {
+	if e.read.Add(int64(len(p))) > endlessLimit {
+		return 0, io.EOF
+	}
+	return len(p), nil
+}
+
+// TestAttackEndlessExecOutput has a node send output that nobody reads. The servers must not buffer it, and other
+// commands on the same session must keep working.
+func TestAttackEndlessExecOutput(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := New(t, 3, 1)
+		c.NodesReady(1, time.Minute)
+		c.Submit(two)
+		allocs := c.Runs("web", 2, time.Minute)
+		run := func(ctx context.Context, s *Agent, in io.Reader, out io.Writer) error {
+			conn, err := s.API().Exec(ctx, allocs[0].ID, api.ExecRequest{Command: []string{"cat"}, Stdin: true})
+			if err == nil {
+				_, err = (&attach.Client{Stdin: in, Stdout: out, Stderr: io.Discard}).Run(ctx, conn)
+			}
+			return err
+		}
+		for _, s := range c.Servers {
+			var flood endlessInput
+			unread, stalled := io.Pipe()
+			done := make(chan error)
+			go func() { done <- run(t.Context(), s, &flood, stalled) }()
+			time.Sleep(10 * time.Second)
+			if n := flood.read.Load(); n == 0 || n > endlessLimit/4 {
+				t.Errorf("through %s: %d bytes are in flight", s.Name, n)
+			}
+			var out bytes.Buffer
+			if err := run(t.Context(), s, strings.NewReader("hello"), &out); err != nil || out.String() != "hello" {
+				t.Errorf("another command through %s: %q, %v", s.Name, &out, err)
+			}
+			unread.Close()
+			<-done
+		}
+		c.same("after the flood", allocs)
+	})
 }

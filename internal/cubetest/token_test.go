@@ -31,7 +31,12 @@ func (b bearer) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		conn, err := b.c.Net.Host("10.0.9.9").Dial(ctx, b.address)
-		return tls.Client(conn, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"http/1.1"}}), err
+		if err != nil {
+			return nil, err
+		}
+		// With a lazy handshake, one goroutine would wait for a mutex, which stops virtual time.
+		secure := tls.Client(conn, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"http/1.1"}})
+		return secure, secure.HandshakeContext(ctx)
 	}
 	return (&http.Transport{DisableKeepAlives: true, DialContext: dial}).RoundTrip(r)
 }
@@ -107,6 +112,8 @@ func TestAttackInvalidTokens(t *testing.T) {
 		if _, err := c.withToken(s, valid).WhoAmI(t.Context()); err != nil || time.Since(start) >= time.Second {
 			t.Errorf("valid token: %v after %s", err, time.Since(start))
 		}
+		c.audited("authenticate", "invalid token")
+		c.audited("authenticate", "no credentials")
 		if delayed < 100 {
 			t.Errorf("only %d guesses were delayed", delayed)
 		}
@@ -246,5 +253,37 @@ func TestAttackRevokedTokenOnIsolatedServer(t *testing.T) {
 		c.Net.Heal()
 		time.Sleep(time.Minute)
 		read("after the outage", thief, api.CodeUnauthenticated)
+	})
+}
+
+// TestAttackTokenTiming checks that a refusal takes the same round trips and delays, whatever is wrong with the token.
+// Virtual time doesn't include CPU time, but that only depends on the token's hash.
+func TestAttackTokenTiming(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := New(t, 3, 0)
+		c.Leader()
+		valid := c.serviceToken("valid", 0)
+		secrets := map[string]string{"one byte off": valid[:40] + "u" + valid[41:],
+			"expired": c.serviceToken("expired", time.Second), "revoked": c.serviceToken("revoked", 0)}
+		c.revokeTokens("revoked")
+		const latency = 5 * time.Millisecond
+		c.Net.SetLatency(latency, 0)
+		time.Sleep(time.Minute)
+		for _, s := range c.Servers {
+			measure := func(secret string) time.Duration {
+				start := time.Now()
+				if _, err := c.withToken(s, secret).WhoAmI(t.Context()); api.CodeOf(err) != api.CodeUnauthenticated {
+					t.Fatalf("got %v", err)
+				}
+				return time.Since(start)
+			}
+			measure("opens the connection to the leader")
+			want := measure("garbage")
+			for name, secret := range secrets {
+				if got := measure(secret); (got - want).Abs() >= latency {
+					t.Errorf("%s on %s took %s, but garbage took %s", name, s.Name, got, want)
+				}
+			}
+		}
 	})
 }

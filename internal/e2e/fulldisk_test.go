@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -125,4 +126,54 @@ func TestLeaderDiskFull(t *testing.T) {
 	for i := range f.servers {
 		f.eventually(f.servers[i].name+" has all acknowledged jobs", 30*time.Second, func() error { return has(i) })
 	}
+}
+
+// TestAttackAuditDiskFull fills a disk that only holds the audit log.
+func TestAttackAuditDiskFull(t *testing.T) {
+	disk := smallDisk(t, 1)
+	f := newAlone(t, "127.0.178.1")
+	server := f.servers[0]
+	server.end(t, syscall.SIGTERM)
+	audit := filepath.Join(server.dir, "server", "audit")
+	if err := errors.Join(os.MkdirAll(audit, 0o700), os.CopyFS(disk, os.DirFS(audit)), os.RemoveAll(audit),
+		os.Symlink(disk, audit)); err != nil {
+		t.Fatal(err)
+	}
+	server.start(t)
+	f.comesToSay(time.Minute, "No secrets", "secret", "list")
+	f.setSecret(0, "db", "hunter2")
+	f.does("run", "-timeout=2m", taskFile(t, "web", "cube/hello:1"))
+
+	fill := filepath.Join(disk, "fill")
+	exhaust(t, fill)
+	const refusal = "cannot write its audit log"
+	download := func(path string) error {
+		body, err := f.api(0).Download(t.Context(), path)
+		if err != nil {
+			return err
+		}
+		return body.Close()
+	}
+	// The file's last block has room for a few more entries.
+	f.eventually("reading a secret is refused", time.Minute, func() error {
+		if err := download("/v1/secrets/db/value"); !strings.Contains(fmt.Sprint(err), refusal) {
+			return fmt.Errorf("got %v", err)
+		}
+		return nil
+	})
+	_, execErr := f.api(0).Exec(t.Context(), f.of("web")[0].ID, api.ExecRequest{Command: []string{"/hello"}})
+	for what, err := range map[string]error{"exec": execErr, "snapshot": download("/v1/operator/snapshot")} {
+		if !strings.Contains(fmt.Sprint(err), refusal) {
+			t.Errorf("%s: got %v", what, err)
+		}
+	}
+	f.does("task", "scale", "-detach", "web", "2")
+	f.agree("web", 2, 2*time.Minute)
+
+	if err := os.Remove(fill); err != nil {
+		t.Fatal(err)
+	}
+	f.comesToSay(time.Minute, "hunter2", "secret", "get", "db")
+	f.says(0, "job.scale", "audit")
+	f.does("audit", "verify")
 }

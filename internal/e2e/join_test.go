@@ -138,5 +138,7 @@ func TestAttackServerPort(t *testing.T) {
 	if _, cached := resuming.ClientSessionCache.Get(identity.ServerName); cached {
 		t.Error("the server issued a session ticket")
 	}
+	f.comesToSay(time.Minute, "TLS handshake failed", "audit", "-json")
+	f.comesToSay(time.Minute, "no valid certificate", "audit", "-json")
 	f.says(0, "1 server, 1 client", "operator", "trust", "status")
 }
