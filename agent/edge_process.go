@@ -9,10 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"syscall"
 
-	"cube/agent/server"
 	"cube/api"
 	"cube/client"
 	"cube/client/edge"
@@ -53,7 +51,7 @@ func (a *Agent) edgeStage() stage {
 // doesn't keep serving old routes with the cluster's certificates.
 func (a *Agent) connect(ctx context.Context, addr string, h client.Hello) (client.Conn, error) {
 	conn, err := a.connector.Connect(ctx, addr, h)
-	if a.edge != nil && api.CodeOf(err) == api.CodeForbidden && strings.Contains(err.Error(), server.NodeRemoved) {
+	if a.edge != nil && api.CodeOf(err) == api.CodeNodeRemoved {
 		a.edge.NodeRemoved()
 	}
 	return conn, err

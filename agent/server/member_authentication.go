@@ -44,9 +44,6 @@ func (s *Server) memberWithKey(role api.Role, id string, publicKey []byte) (*api
 	return m, nil
 }
 
-// NodeRemoved starts the error with which servers refuse a removed node. Agents look for it, so it must not change.
-const NodeRemoved = "this node was removed from the cluster"
-
 func revokedError(role api.Role) error {
 	if role == api.RoleServer {
 		return api.Errorf(api.CodeForbidden,
