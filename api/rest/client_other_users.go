@@ -56,7 +56,7 @@ func mayContainSecrets(r *http.Request) bool {
 		routeDeleteVolume, routeReleaseVolume, routeMoveVolume, routeCancelMove, routeSetQuota, routeRevertSecret,
 		routeDeleteSecret, routePlanRebalance, routeBeginRebalance, routeCancelRebalance, routeRemovePeer, routeLeave,
 		routeInvite, routeUninvite, routeRotateRoot, routeGrant, routeRevoke, routeCreateToken, routeRevokeToken,
-		routeInviteUser,
+		routeInviteUser, routeDeleteCert, routeRenewCert, routeAllowEdge,
 	} {
 		harmless.Handle(route.Pattern, http.NotFoundHandler())
 	}
