@@ -134,7 +134,7 @@ func TestAttackImpostor(t *testing.T) {
 		wantCode(t, err, api.CodeNotFound)
 
 		// The attacker accepts the machine without knowing its code.
-		wantCode(t, fake.acceptMember(stolen.Applicant, "", origin{}), "")
+		wantCode(t, fake.acceptMember(stolen.Applicant, "", false, origin{}), "")
 		stolen.receipt = stolen.Ticket
 		wantCode(t, j.Join(t.Context(), []string{fake.cfg.Advertise}), api.CodeForbidden)
 		if j.Credentials.Joined() {
@@ -160,4 +160,28 @@ func TestAttackJoinFlood(t *testing.T) {
 			t.Errorf("kept %d requests from %d addresses, want %d for less than a minute", got, addresses, want)
 		}
 	}
+}
+
+func TestEdgePermissionIsGrantedOnAccept(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := newCluster(t)
+		m := leaderOf(c.start(1, "s1", t.TempDir(), nil))
+		time.Sleep(time.Second) // the server gets its certificate
+		for n, asks := range []bool{true, false} {
+			var code string
+			j, servers := c.applicant(n, api.RoleClient, &code), []string{m.cfg.Advertise}
+			j.Edge = asks
+			if err := j.Join(t.Context(), servers); !errors.Is(err, join.ErrWaiting) {
+				t.Fatal(err)
+			}
+			shown, err := m.AcceptMachine(t.Context(), api.AcceptRequest{Code: code}, api.WriteMeta{})
+			j.Edge = true // asking afterward must have no effect
+			if err := errors.Join(err, j.Join(t.Context(), servers)); err != nil {
+				t.Fatal(err)
+			}
+			if allowed := m.machine.Snapshot().EdgeAllowed(shown.ID); shown.Edge != asks || allowed != asks {
+				t.Errorf("asked %v, but shown as %v and stored as %v", asks, shown.Edge, allowed)
+			}
+		}
+	})
 }

@@ -1,0 +1,367 @@
+package e2e
+
+import (
+	"context"
+	"crypto/ecdsa"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"cube/agent/server/certificates"
+	"cube/agent/server/certificates/certtest"
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/hello/helloimage"
+	"cube/internal/seal"
+	"cube/internal/signal"
+)
+
+const httpsEdge1, httpsEdge2 = "127.0.176.4", "127.0.176.5"
+
+// httpsFleet is a cluster of three servers and two edges that gets its certificates from Pebble.
+type httpsFleet struct {
+	*fleet
+	ca   *pebble
+	zone *pebbleZone
+}
+
+func TestHTTPS(t *testing.T) {
+	f := newHTTPSFleet(t)
+	f.firstCertificateAndPermission()
+	f.indirectHosts()
+	f.renewalsAndOutage()
+	f.leaderDiesDuringOrders()
+	f.keysStaySecretAndSurviveRestore()
+	f.authorityChanges()
+}
+
+func newHTTPSFleet(t *testing.T) *httpsFleet {
+	f := &httpsFleet{fleet: &fleet{t: t}, ca: newPebble(t), zone: newPebbleZone(t)}
+	for i := 1; i <= 3; i++ {
+		p := &process{name: fmt.Sprint("s", i), bind: fmt.Sprint("127.0.176.", i), log: &lockedBuffer{},
+			dir: t.TempDir(), args: []string{"-server", "-bootstrap-expect", "3", "-join", "127.0.176.1",
+				"-join", "127.0.176.2", "-config", stableLeader(t), "-config", f.ca.config}}
+		f.servers = append(f.servers, p)
+		p.start(t)
+	}
+	t.Cleanup(func() {
+		f.close()
+		for _, p := range f.clients {
+			if out, err := exec.Command(binary, "edge", "stop", "-data-dir", p.dir).CombinedOutput(); err != nil {
+				t.Errorf("stop the edge of %s: %s", p.name, out)
+			}
+		}
+	})
+	f.learnID()
+	f.eventually("all servers vote", 20*time.Second, f.voters)
+	edge := write(t, "edge.hcl", fmt.Sprintf("edge {\nhttp_port = %d\nhttps_port = %d\n}\n", pebbleHTTPPort,
+		pebbleTLSPort))
+	f.join("n1", httpsEdge1, "-config", edge, "-invite",
+		strings.TrimSpace(f.does("node", "invite", "-edge", "-t", "{{.Invitation}}")))
+	// This one is invited as an ordinary node, and only claims to be an edge.
+	f.join("n2", httpsEdge2, "-config", edge, "-invite",
+		strings.TrimSpace(f.does("node", "invite", "-t", "{{.Invitation}}")))
+	return f
+}
+
+// route submits a job without instances, which is named after the host's first label.
+func (f *httpsFleet) route(host, settings string, addresses ...string) {
+	if len(addresses) > 0 {
+		f.zone.point(host, addresses...)
+	}
+	name, _, _ := strings.Cut(host, ".")
+	f.does("task", "run", "-detach", write(f.t, "site.hcl", fmt.Sprintf(
+		"task %q {\ncount = 0\nimage = %q\nport \"http\" {}\nroute %q {\n%s\n}\n}\n", name, helloimage.Tag, host,
+		settings)))
+}
+
+func (f *httpsFleet) dialTLS(edge, host string) (*tls.Conn, error) {
+	return tls.DialWithDialer(&net.Dialer{Timeout: patience}, "tcp", net.JoinHostPort(edge, fmt.Sprint(pebbleTLSPort)),
+		&tls.Config{ServerName: host, RootCAs: f.ca.roots})
+}
+
+// handshake verifies the chain that an edge serves and returns its serial number.
+func (f *httpsFleet) handshake(edge, host string) (string, error) {
+	conn, err := f.dialTLS(edge, host)
+	if err != nil {
+		return "", err
+	}
+	defer conn.Close()
+	return conn.ConnectionState().PeerCertificates[0].SerialNumber.String(), nil
+}
+
+// served waits until both edges serve the same valid certificate, other than the one with the given serial number.
+func (f *httpsFleet) served(host, not string) (serial string) {
+	f.t.Helper()
+	f.eventually("both edges serve "+host, 20*time.Second, func() error {
+		one, err1 := f.handshake(httpsEdge1, host)
+		two, err2 := f.handshake(httpsEdge2, host)
+		if serial = one; one != two || one == not {
+			return fmt.Errorf("serial numbers %q and %q: %v", one, two, errors.Join(err1, err2))
+		}
+		return err1
+	})
+	return serial
+}
+
+func (f *httpsFleet) notServed(edge, host string) {
+	f.t.Helper()
+	f.eventually(edge+" has no certificate for "+host, 10*time.Second, func() error {
+		if _, err := f.handshake(edge, host); err == nil || !strings.Contains(err.Error(), "remote error") {
+			return fmt.Errorf("got %v, want a TLS alert", err)
+		}
+		return nil
+	})
+}
+
+func (f *httpsFleet) wantOrders(host string, want int) {
+	f.t.Helper()
+	if got := f.ca.ordersFor(host); got != want {
+		f.t.Errorf("%d orders for %s, want %d", got, host, want)
+	}
+}
+
+func (f *httpsFleet) until(what string, ok func() bool) {
+	f.t.Helper()
+	f.eventually(what, 20*time.Second, func() error {
+		if !ok() {
+			return errors.New("not yet")
+		}
+		return nil
+	})
+}
+
+func (f *httpsFleet) firstCertificateAndPermission() {
+	f.route("web.test", "", httpsEdge1)
+	f.comesToSay(20*time.Second, "https://web.test:18443", "route", "web.test")
+	f.until("n1 has the certificate", func() bool { _, err := f.handshake(httpsEdge1, "web.test"); return err == nil })
+	const advice = "cube node edge -allow n2"
+	f.comesToSay(10*time.Second, advice, "route")
+	f.until("n2 logs what to do", func() bool { return strings.Contains(f.clients[1].log.String(), advice) })
+	f.notServed(httpsEdge2, "web.test")
+	f.does("node", "edge", "-allow", "n2")
+	f.served("web.test", "")
+	f.does("node", "edge", "-deny", "n2")
+	f.notServed(httpsEdge2, "web.test")
+	f.does("node", "edge", "-allow", "n2")
+
+	f.does("task", "stop", "web")
+	f.notServed(httpsEdge1, "web.test")
+	f.route("web.test", "")
+	f.served("web.test", "")
+	f.wantOrders("web.test", 1)
+	f.does("task", "scale", "web", "1")
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true,
+		DialTLSContext: func(context.Context, string, string) (net.Conn, error) {
+			return f.dialTLS(httpsEdge2, "web.test")
+		}}}
+	f.until("the instance answers over HTTPS", func() bool {
+		resp, err := client.Get("https://web.test/")
+		return err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK
+	})
+}
+
+// indirectHosts covers names that don't resolve to an edge's own address. Each load balancer forwards only one port, so
+// only one challenge type can succeed.
+func (f *httpsFleet) indirectHosts() {
+	const onlyTLS, onlyHTTP, stranger = "127.0.176.8", "127.0.176.9", "127.0.176.10"
+	balancePort(f.t, onlyTLS, pebbleTLSPort, httpsEdge1, httpsEdge2)
+	balancePort(f.t, onlyHTTP, pebbleHTTPPort, httpsEdge1, httpsEdge2)
+	l, err := net.Listen("tcp", net.JoinHostPort(stranger, fmt.Sprint(pebbleHTTPPort)))
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	defer l.Close()
+	go http.Serve(l, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprint(w, filepath.Base(r.URL.Path))
+	}))
+	f.route("elsewhere.test", "", stranger)
+	f.route("missing.test", "")
+	f.route("alpn.test", "", onlyTLS)
+	f.route("http.test", "", onlyHTTP)
+	f.route("fallback.test", "", onlyHTTP, httpsEdge1) // passes the host check, but then fails TLS-ALPN-01
+	for host, orders := range map[string]int{"alpn.test": 1, "http.test": 1, "fallback.test": 2} {
+		f.served(host, "")
+		f.wantOrders(host, orders)
+	}
+	f.comesToSay(10*time.Second, "points to "+stranger, "route")
+	f.comesToSay(10*time.Second, "has no DNS record", "route", "missing.test")
+	f.t.Log(f.does("route"), f.does("route", "missing.test"), f.does("route", "web.test"))
+	f.wantOrders("elsewhere.test", 0)
+	f.wantOrders("missing.test", 0)
+	f.zone.point("missing.test", httpsEdge2)
+	f.served("missing.test", "")
+}
+
+func (f *httpsFleet) renewalsAndOutage() {
+	ctx, stop := context.WithCancel(f.t.Context())
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	defer stop()
+	for _, edge := range []string{httpsEdge1, httpsEdge2} {
+		clients.Go(func() {
+			n := 0
+			for ; signal.Pause(ctx, 10*time.Millisecond); n++ {
+				if _, err := f.handshake(edge, "web.test"); err != nil {
+					f.t.Errorf("handshake %d with %s: %v", n, edge, err)
+					return
+				}
+			}
+			f.t.Logf("%d handshakes with %s", n, edge)
+		})
+	}
+	serial := f.served("web.test", "")
+	f.ca.renewNow.Store(true)
+	f.does("certificate", "renew", "web.test")
+	for range 11 { // the requested renewal and ten scheduled ones
+		serial = f.served("web.test", serial)
+	}
+
+	var dropped atomic.Int32
+	f.ca.inject(func(_ http.ResponseWriter, r *http.Request) bool {
+		if strings.Contains(r.URL.Path, "/renewalInfo/") { // a renewal that is just finishing must schedule the next
+			return false
+		}
+		dropped.Add(1)
+		panic(http.ErrAbortHandler)
+	})
+	f.until("several attempts have failed", func() bool { return dropped.Load() >= 12 })
+	f.comesToSay(10*time.Second, "the certificate authority is unavailable", "route", "web.test")
+	serial = f.served("web.test", "")
+	f.ca.renewNow.Store(false)
+	f.ca.fault.Store(nil)
+	f.served("web.test", serial)
+	if timeline := f.does("task", "timeline", "web"); strings.Count(timeline, "cannot renew") != 1 {
+		f.t.Errorf("want exactly one warning:\n%s", timeline)
+	}
+}
+
+// leaderDiesDuringOrders kills the leader while one host is rate limited and another has just passed its challenge.
+func (f *httpsFleet) leaderDiesDuringOrders() {
+	f.ca.inject(func(w http.ResponseWriter, r *http.Request) bool {
+		if r.URL.Path != "/order-plz" {
+			return false
+		}
+		w.Header().Set("Retry-After", "20")
+		w.Header().Set("Content-Type", "application/problem+json")
+		w.WriteHeader(http.StatusTooManyRequests)
+		fmt.Fprint(w, `{"type": "urn:ietf:params:acme:error:rateLimited", "detail": "too many certificates"}`)
+		return true
+	})
+	limitedUntil := time.Now().Add(20 * time.Second)
+	f.route("limited.test", "", httpsEdge1)
+	f.comesToSay(10*time.Second, "too many certificates", "route", "limited.test")
+	f.does("certificate", "renew", "limited.test") // must not override the limit
+
+	var finalizing atomic.Bool
+	f.ca.inject(func(_ http.ResponseWriter, r *http.Request) bool {
+		if !strings.HasPrefix(r.URL.Path, "/finalize-order/") {
+			return false
+		}
+		finalizing.Store(true)
+		<-r.Context().Done()
+		return true
+	})
+	f.route("resumed.test", "", httpsEdge2)
+	f.until("the leader tries to finalize the order", finalizing.Load)
+	leader := f.leader()
+	leader.end(f.t, syscall.SIGKILL)
+	f.ca.fault.Store(nil)
+	f.served("resumed.test", "")
+	f.wantOrders("resumed.test", 1)
+	leader.start(f.t)
+
+	f.until("the rate-limited host is ordered", func() bool { return f.ca.ordersFor("limited.test") > 0 })
+	if early := time.Until(limitedUntil); early > 0 {
+		f.t.Errorf("the order came %s before the end of Retry-After", early)
+	}
+	f.served("limited.test", "")
+	f.eventually("all servers vote", 20*time.Second, f.voters)
+}
+
+func (f *httpsFleet) keysStaySecretAndSurviveRestore() {
+	pair := certtest.SelfSigned(f.t, 1000*time.Hour, "*.custom.test")
+	f.ca.roots.AppendCertsFromPEM([]byte(pair.Chain))
+	combined := write(f.t, "combined.pem", pair.Chain+pair.Key)
+	f.does("certificate", "set", "mine", "-cert", combined, "-key", combined)
+	f.route("shop.custom.test", `tls = "mine"`)
+	f.served("shop.custom.test", "")
+	f.says(0, "shop.custom.test", "certificate", "list")
+	f.says(0, "certificate.set", "audit")
+
+	snapshot := filepath.Join(f.t.TempDir(), "cube.snap")
+	f.does("operator", "snapshot", "save", snapshot)
+	places := map[string]string{"output": f.does("route", "-json") + f.does("certificate", "list", "-json")}
+	readTree(places, snapshot)
+	for _, p := range slices.Concat(f.servers, f.clients) {
+		readTree(places, p.dir)
+		places["the log of "+p.name] = p.log.String()
+	}
+	for _, c := range f.certificatesIn(places[snapshot]) {
+		parsed, err := tls.X509KeyPair(c.Chain, c.Key)
+		if err != nil {
+			f.t.Fatal(err)
+		}
+		raw, _ := parsed.PrivateKey.(*ecdsa.PrivateKey).Bytes()
+		line := strings.Split(string(c.Key), "\n")[2]
+		for place, data := range places {
+			if reveals(data, string(raw)) || reveals(data, line) {
+				f.t.Errorf("%s contains the private key for %s", place, c.Hosts)
+			}
+		}
+	}
+
+	saved := f.served("web.test", "")
+	f.does("certificate", "renew", "web.test")
+	newer := f.served("web.test", saved)
+	f.does("task", "stop", "shop")
+	f.does("certificate", "delete", "mine")
+	f.notServed(httpsEdge1, "shop.custom.test")
+	f.does("operator", "snapshot", "restore", "-yes", snapshot)
+	f.served("shop.custom.test", "")
+	if f.served("web.test", newer) != saved {
+		f.t.Error("the snapshot's certificate did not return")
+	}
+}
+
+// certificatesIn decrypts a snapshot with the recovery key.
+func (f *httpsFleet) certificatesIn(snapshot string) []api.ServedCertificate {
+	recovery, err := f.up().RecoveryKey(f.t.Context())
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	state := fsm.New()
+	key, err := seal.ParseRecoveryKey(recovery.Key)
+	if err := errors.Join(err, state.Restore(strings.NewReader(snapshot))); err != nil {
+		f.t.Fatal(err)
+	}
+	found := new(certificates.EdgeSets).Get(state.Snapshot(), key, true).Certificates
+	if len(found) != 8 {
+		f.t.Fatalf("the snapshot has %d certificates, want 8", len(found))
+	}
+	return found
+}
+
+func (f *httpsFleet) authorityChanges() {
+	for _, s := range f.servers {
+		s.end(f.t, syscall.SIGKILL)
+	}
+	f.served("web.test", "")
+	f.ca = newPebble(f.t)
+	for _, s := range f.servers {
+		s.args[len(s.args)-1] = f.ca.config
+		s.start(f.t)
+	}
+	f.served("web.test", "")
+}

@@ -1,0 +1,162 @@
+package e2e
+
+import (
+	"bytes"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/json"
+	"encoding/pem"
+	"fmt"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/letsencrypt/pebble/v2/ca"
+	"github.com/letsencrypt/pebble/v2/db"
+	"github.com/letsencrypt/pebble/v2/va"
+	"github.com/letsencrypt/pebble/v2/wfe"
+	"github.com/miekg/dns"
+)
+
+const (
+	pebbleHTTPPort, pebbleTLSPort = 18080, 18443
+	pebbleResolver                = "127.0.176.53:18053"
+	// pebbleLifetime outlasts the test even on a slow machine. Renewals are triggered with pebble.renewNow.
+	pebbleLifetime = 15 * time.Minute
+)
+
+// pebble is Let's Encrypt's test authority, behind a handler that counts orders and injects faults.
+type pebble struct {
+	roots  *x509.CertPool
+	config string // for the servers
+	next   http.Handler
+
+	renewNow atomic.Bool // suggest renewing new certificates at once
+	// fault, if set, sees each request first and reports whether it has answered it.
+	fault  atomic.Pointer[func(http.ResponseWriter, *http.Request) bool]
+	orders lockedBuffer // the payloads of all requests for an order that reached Pebble
+}
+
+func newPebble(t *testing.T) *pebble {
+	t.Setenv("PEBBLE_VA_NOSLEEP", "1")
+	t.Setenv("PEBBLE_AUTHZREUSE", "0")
+	t.Setenv("PEBBLE_WFE_NONCEREJECT", "0") // retries would look like additional orders
+	logger, store := log.New(io.Discard, "", 0), db.NewMemoryStore()
+	binding := base64.RawURLEncoding.EncodeToString(bytes.Repeat([]byte{0xfb}, 32))
+	if err := store.AddExternalAccountKeyByID("cube", binding); err != nil {
+		t.Fatal(err)
+	}
+	issuer := ca.New(logger, store, "", "ecdsa", 0, 1,
+		map[string]ca.Profile{"default": {ValidityPeriod: uint64(pebbleLifetime.Seconds())}})
+	validator := va.New(logger, pebbleHTTPPort, pebbleTLSPort, false, pebbleResolver, store)
+	front := wfe.New(logger, store, validator, issuer, []string{"pebble.test"}, false, true, 0, 0)
+	p := &pebble{roots: x509.NewCertPool(), next: front.Handler()}
+	p.roots.AddCert(issuer.GetRootCert(0).Cert)
+	server := httptest.NewTLSServer(p)
+	t.Cleanup(server.Close)
+	root := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	p.config = write(t, "acme.hcl", fmt.Sprintf(`server {
+  acme {
+    directory    = "%s/dir"
+    ca_file      = %q
+    resolvers    = [%q]
+    eab_key_id   = "cube"
+    eab_key_file = %q
+  }
+}`, server.URL, write(t, "root.pem", string(root)), pebbleResolver, write(t, "eab", binding+"\n")))
+	return p
+}
+
+func (p *pebble) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	body, _ := io.ReadAll(r.Body)
+	r.Body = io.NopCloser(bytes.NewReader(body))
+	if fault := p.fault.Load(); fault != nil && (*fault)(w, r) {
+		return
+	}
+	if strings.Contains(r.URL.Path, "/renewalInfo/") { // Pebble's own window would span the whole lifetime
+		start := time.Now().Add(pebbleLifetime)
+		if p.renewNow.Load() {
+			start = time.Now().Add(-time.Hour)
+		}
+		w.Header().Set("Content-Type", "application/json")
+		fmt.Fprintf(w, `{"suggestedWindow": {"start": %q, "end": %q}}`, start.Format(time.RFC3339),
+			start.Add(time.Minute).Format(time.RFC3339))
+		return
+	}
+	var signed struct{ Payload string }
+	if r.URL.Path == "/order-plz" && json.Unmarshal(body, &signed) == nil {
+		payload, _ := base64.RawURLEncoding.DecodeString(signed.Payload)
+		p.orders.Write(payload)
+	}
+	p.next.ServeHTTP(w, r)
+}
+
+func (p *pebble) inject(fault func(http.ResponseWriter, *http.Request) bool) { p.fault.Store(&fault) }
+
+func (p *pebble) ordersFor(host string) int { return strings.Count(p.orders.String(), `"`+host+`"`) }
+
+// pebbleZone is the DNS server for Pebble and Cube's servers.
+type pebbleZone struct{ records sync.Map }
+
+func newPebbleZone(t *testing.T) *pebbleZone {
+	z := &pebbleZone{}
+	for _, protocol := range []string{"udp", "tcp"} {
+		started := make(chan error, 2)
+		s := &dns.Server{Addr: pebbleResolver, Net: protocol, Handler: z, NotifyStartedFunc: func() { started <- nil }}
+		go func() { started <- s.ListenAndServe() }()
+		if err := <-started; err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { s.Shutdown() })
+	}
+	return z
+}
+
+// point sets a host's addresses. Pebble only connects to the first.
+func (z *pebbleZone) point(host string, addresses ...string) { z.records.Store(host+".", addresses) }
+
+func (z *pebbleZone) ServeDNS(w dns.ResponseWriter, r *dns.Msg) {
+	reply, q := new(dns.Msg).SetReply(r), r.Question[0]
+	reply.Authoritative = true
+	if addresses, ok := z.records.Load(q.Name); !ok {
+		reply.Rcode = dns.RcodeNameError
+	} else if q.Qtype == dns.TypeA {
+		for _, a := range addresses.([]string) {
+			reply.Answer = append(reply.Answer,
+				&dns.A{Hdr: dns.RR_Header{Name: q.Name, Rrtype: dns.TypeA, Class: dns.ClassINET}, A: net.ParseIP(a)})
+		}
+	}
+	w.WriteMsg(reply)
+}
+
+// balancePort forwards one port of an address to the targets in turn, like a cloud's load balancer.
+func balancePort(t *testing.T, address string, port int, targets ...string) {
+	l, err := net.Listen("tcp", net.JoinHostPort(address, fmt.Sprint(port)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	go func() {
+		for i := 0; ; i++ {
+			in, err := l.Accept()
+			if err != nil {
+				return
+			}
+			target := net.JoinHostPort(targets[i%len(targets)], fmt.Sprint(port))
+			go func() {
+				defer in.Close()
+				if out, err := net.Dial("tcp", target); err == nil {
+					go func() { io.Copy(out, in); out.Close() }()
+					io.Copy(in, out)
+				}
+			}()
+		}
+	}()
+}
