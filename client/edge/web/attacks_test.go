@@ -188,7 +188,7 @@ func TestSilentConnectionsMakeRoomAtTheLimit(t *testing.T) {
 }
 
 func TestOneAddressCannotOccupyAllConnections(t *testing.T) {
-	e := newEdge(t, func(p *Proxy) { p.clients.limit = func() int { return 4 } })
+	e := newEdge(t, func(p *Proxy) { p.clients.limit = func() int { return 3 } })
 	e.serve(echoesUpgraded)
 	e.upgrade()
 	e.upgrade()
