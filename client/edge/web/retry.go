@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"strings"
 	"time"
 
 	"cube/api"
@@ -31,6 +32,29 @@ var (
 // RoundTrip tries instances until one responds or another attempt would be unsafe. Attempts that sent nothing put no
 // load on an instance, so only instanceWait limits them.
 func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
+	res, err := x.sendToService(out)
+	if errors.Is(err, errUnavailable) && x.followRename() {
+		return x.sendToService(out)
+	}
+	return res, err
+}
+
+// followRename switches to the latest version of the route if it now leads to another task of the same job. This
+// happens if the task is renamed while the request is in progress.
+func (x *exchange) followRename() bool {
+	latest, _ := x.proxy.currentRoutes().match(canonicalHost(x.in.Host), x.in.URL.Path)
+	if latest == nil || latest.Pattern() != x.route.Pattern() {
+		return false
+	}
+	oldTask, oldJob, _ := strings.Cut(x.route.Service, ".")
+	if task, job, _ := strings.Cut(latest.Service, "."); job != oldJob || task == oldTask {
+		return false
+	}
+	x.route = latest
+	return true
+}
+
+func (x *exchange) sendToService(out *http.Request) (*http.Response, error) {
 	ctx := out.Context()
 	pick := table.Request{Port: x.route.Port, Canary: x.route.Canary, Deadline: time.Now().Add(instanceWait)}
 	service, err := x.lookup(ctx)
@@ -41,7 +65,7 @@ func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 	var last error
 	for replays := 0; ctx.Err() == nil; {
 		if out.Body, err = x.body.open(); err != nil {
-			return nil, last
+			return nil, cmp.Or(last, err)
 		}
 		backend, err := service.Pick(ctx, pick)
 		if err != nil {

@@ -176,3 +176,17 @@ func TestResponseTimeout(t *testing.T) {
 		equal(t, "status", e.get("http://web.test").status, 504)
 	}
 }
+
+func TestRequestFollowsARenamedTask(t *testing.T) {
+	for service, want := range map[string]int{"new.shop": 200, "new.blog": 503} {
+		e := newEdge(t)
+		e.setRoutes(to("old.shop", api.Route{Host: "web.test"}))
+		c := e.dial().send("POST / HTTP/1.1\r\nHost: web.test\r\nContent-Length: 1\r\nExpect: 100-continue\r\n\r\n")
+		equal(t, "status", c.reply().status, 100)
+		e.setRoutes(to(service, api.Route{Host: "web.test"}))
+		e.setService(service, endpointAt(newInstance(t, says("new")).server.Listener))
+		gone := &api.Service{Name: "old.shop", Version: 1, Missing: true}
+		e.config.Table.Apply(&api.RoutingUpdate{Services: []*api.Service{gone}})
+		equal(t, service, c.send("!").reply().status, want)
+	}
+}
