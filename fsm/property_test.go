@@ -231,9 +231,6 @@ func (h *history) launches() {
 func (h *history) jobs() (out []*api.Job) {
 	for range 1 + h.n(2, "jobs") {
 		j := testJob(h.name("job", 3), pick(h, []api.JobType{api.JobService, api.JobBatch}, "type"), 1+h.n(5, "count"))
-		if h.n(4, "routed") == 0 {
-			routed(pick(h, []string{"a.test", "a.test/x", "*.test", "25"}, "route"))(j.Tasks[0])
-		}
 		if h.n(3, "kept") == 0 {
 			j.Tasks[0].Disconnect.LostAfter = time.Hour
 		}
@@ -263,6 +260,9 @@ func (h *history) jobs() (out []*api.Job) {
 		case 1:
 			j.Tasks[0].Devices = []api.DeviceRequest{{Type: "fpga", Count: 1, Share: 1000},
 				{Type: "gpu", Count: 1 + h.n(2, "count"), Share: 1000}}
+		}
+		if h.n(4, "routed") == 0 && !j.Launches() { // validation refuses routes in jobs that launch others
+			routed(pick(h, []string{"a.test", "a.test/x", "*.test", "25"}, "route"))(j.Tasks[0])
 		}
 		out = append(out, j)
 	}

@@ -280,9 +280,9 @@ func TestAttackOldHostVersion(t *testing.T) {
 			developer.expect(403, "version 1 of job", request, "evil")
 		}
 		submit(developer, "v3")
-		fail("the submitter may not use")
+		fail("the submitter is not allowed")
 		developer.expect(200, "", "POST /v1/jobs/shop:app/revert", api.RevertRequest{To: "2"})
-		fail("the submitter may not use")
+		fail("the submitter is not allowed")
 		submit(operator, "v5")
 		fail(`"Status":"reverted"`)
 	})

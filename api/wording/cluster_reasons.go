@@ -28,7 +28,7 @@ var clusterTexts = map[api.ReasonCode]string{
 	api.ReasonFailedOnRequest: "marked as failed",
 	api.ReasonRevertedOnce:    "not rolled back: this version is itself a rollback",
 	api.ReasonSameAsBefore:    "not rolled back: this was a restart, so the previous version is identical",
-	api.ReasonRevertForbidden: "not rolled back: the submitter may not use the stable version's driver, volumes or routes",
+	api.ReasonRevertForbidden: "not rolled back: the submitter is not allowed to run the stable version",
 	api.ReasonRevertRouteLost: "not rolled back: the stable version uses {1}, which is no longer available",
 	api.ReasonNoStableVersion: "not rolled back: there is no stable version",
 	api.ReasonSuperseded:      "replaced by version {1}",
