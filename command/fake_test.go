@@ -27,6 +27,7 @@ type fakeCluster struct {
 	api.Access
 	api.Tokens
 	api.Routing
+	api.Certificates
 	api.AuditLog
 	api.Secrets
 	api.Namespaces // nil: quotas are tested with real agents
