@@ -214,7 +214,7 @@ func TestGoldenHistory(t *testing.T) {
 		"deployment": deploymentStory, "timeline": timelineStory, "retry": retryStory, "drain": drainStory,
 		"restart": restartStory,
 		"launch":  launchStory, "rebalance": rebalanceStory, "dispatch": dispatchStory, "disconnect": disconnectStory,
-		"eligibility": eligibilityStory, "secret": secretStory,
+		"eligibility": eligibilityStory, "secret": secretStory, "certificate": certificateStory,
 	} {
 		t.Run(name, func(t *testing.T) {
 			file := filepath.Join("testdata", name)

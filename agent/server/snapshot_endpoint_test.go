@@ -212,7 +212,7 @@ func TestRestoreNewerSnapshot(t *testing.T) {
 		m.leadsAfter(first)
 		for _, snapshot := range [][]byte{old.saved(), monday} {
 			m.restore(snapshot)
-			wantCode(t, m.sayHello(revoked, session.Hello{}), api.CodeForbidden)
+			wantCode(t, m.sayHello(revoked, session.Hello{}), api.CodeNodeRemoved)
 			wantCode(t, m.sayHello(added, session.Hello{}), "")
 			wantCode(t, added.VerifyServer(m.cfg.Credentials.Self()), "")
 		}

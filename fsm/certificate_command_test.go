@@ -1,0 +1,38 @@
+package fsm
+
+import (
+	"testing"
+
+	"cube/api"
+)
+
+// certificateStory has the leader's loops write rows that users have changed since the loops read them.
+func certificateStory(t failer) *cluster {
+	c := newCluster(t)
+	c.ok(submitRouted("web", "a.test"))
+	c.ok(&RenewCertificate{Host: "a.test"})
+	c.ok(&UpdateACME{Account: &ACMEAccount{Directory: "https://ca.test/dir", SealedKey: []byte("account")},
+		Hosts: []ACMEHost{{Host: "a.test", Current: &KeyPair{Chain: []byte("chain"), SealedKey: []byte("key")}}},
+		Job:   "web", Event: api.NewReason(api.ReasonCertificateIssued, "a.test")})
+
+	set := func(name, chain string, ifIndex uint64) uint64 {
+		row := CustomCertificate{Name: name, KeyPair: KeyPair{Chain: []byte(chain)}}
+		return c.ok(&SetCertificate{Certificate: row, IfIndex: ifIndex}).Index
+	}
+	replaced, deleted := set("replaced", "old", 0), set("deleted", "old", 0)
+	set("replaced", "new", 0)
+	c.ok(&DeleteCertificate{Name: "deleted"})
+	set("replaced", "stale", replaced)
+	set("deleted", "stale", deleted)
+	return c
+}
+
+func TestCertificateLoopsKeepUsersChanges(t *testing.T) {
+	s := certificateStory(t).m.Snapshot()
+	if h := s.ACMEHost("a.test"); h.Requested == h.Handled {
+		t.Error("the request for a renewal was lost")
+	}
+	if string(s.CustomCertificate("replaced").Chain) != "new" || s.CustomCertificate("deleted") != nil {
+		t.Error("a stale update was applied")
+	}
+}
