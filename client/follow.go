@@ -12,7 +12,7 @@ import (
 const (
 	// followSpacing limits a node to 100 requests per second, however many names its containers ask for.
 	followSpacing = 10 * time.Millisecond
-	// followRetry is the longest pause after an error. A stopping instance only gives other nodes two seconds to notice.
+	// followRetry is the longest pause after an error. A stopping instance gives other nodes two seconds to notice.
 	followRetry = 500 * time.Millisecond
 )
 

@@ -121,6 +121,7 @@ func wideLines(s source) (wide []int) {
 
 var smallPackages = exceptions{
 	"agent/server/auditlog":   "stores the audit log in a file format of its own",
+	"agent/server/routing":    "is the server's side of the protocol for following services",
 	"api/cron":                "parses a format of its own",
 	"client/check":            "speaks HTTP, TCP and gRPC to instances",
 	"client/volume":           "stores volumes in a file format of its own",

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// subsetSize is enough to balance the load of one node. It keeps a change in a large service from waking every node.
+	// subsetSize is enough to balance one node's load. It keeps a change in a large service from waking every node.
 	subsetSize = 32
 	// edgeSubsetSize is much larger because a few edges have to spread all outside traffic.
 	edgeSubsetSize = 4096

@@ -14,7 +14,7 @@ func (r *Registry) SetEdgeVersions(node string, incarnation uint64, versions api
 	}
 }
 
-// EdgeVersions returns what an edge has acknowledged in its newest session, or zeros if it hasn't acknowledged anything.
+// EdgeVersions returns what an edge has acknowledged in its newest session, or zeros if there is nothing yet.
 func (d *Directory) EdgeVersions(node string, incarnation uint64) (versions api.EdgeVersions) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

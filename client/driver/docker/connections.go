@@ -33,6 +33,8 @@ func (d *Driver) Connections(ctx context.Context, h driver.Handle, ports []api.P
 	}
 	return driver.CountConnections(ctx, proc, func(local netip.AddrPort) bool {
 		return !local.Addr().IsLoopback() &&
-			slices.ContainsFunc(ports, func(p api.PortBinding) bool { return cmp.Or(p.To, p.Host) == int(local.Port()) })
+			slices.ContainsFunc(ports, func(p api.PortBinding) bool {
+				return cmp.Or(p.To, p.Host) == int(local.Port())
+			})
 	})
 }

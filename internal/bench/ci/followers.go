@@ -21,7 +21,7 @@ func checkFollowers(ctx context.Context, cfg Config, _ map[string]float64) error
 	if err != nil {
 		return err
 	}
-	// These values depend on timing, so they have no baseline. The times may be ten times their target. Even without any
+	// These values depend on timing, so they have no baseline. The times may be ten times their target. Even without
 	// batching, a node only needs a little more than one update per change.
 	for name, limit := range map[string]float64{
 		"healthy instance to edges, p99":       15000,
