@@ -142,6 +142,27 @@ func TestCertificatesAfterRestore(t *testing.T) {
 	})
 }
 
+func TestNoOrderWithoutEdge(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		m := leaderOf(newCluster(t).start(1, "s1", t.TempDir(), func(c *Config) {
+			c.ACME.Directory = "https://127.0.0.1:1/dir"
+			c.ACME.SkipHostCheck = true
+		}))
+		expiry := time.Now().Add(certificateMonth).Truncate(time.Second)
+		m.serveCustom(certtest.SelfSigned(t, certificateMonth, "a.test"))
+		wantCode(t, m.submitTLSRoute("shop", "b.test", "auto"), "")
+		time.Sleep(time.Minute)
+		if p := m.machine.Snapshot().ACMEHost("b.test").Progress; !p.Since.IsZero() {
+			t.Errorf("the leader made an attempt: %+v", p)
+		}
+		m.as("root").expect(200, string(api.ReasonWaitingForEdge), "GET /v1/routes", "")
+		if got := m.CertificateMetrics(); got.Pending != 1 || !got.FirstExpiry.Equal(expiry) {
+			t.Errorf("got the metrics %+v, want one pending host and an expiry at %s", got, expiry)
+		}
+		m.granted("eve", api.RoleAdmin, "other").expect(404, "", "POST /v1/certificates/b.test/renew", "{}")
+	})
+}
+
 func TestChallengeWaitsForEdges(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c := newCluster(t)
