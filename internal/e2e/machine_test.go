@@ -177,6 +177,7 @@ func (m *machine) cgroup() string { return fmt.Sprint("/cube-e2e-", m.pid) }
 
 // removeCgroups removes the only trace that the containers of a halted machine leave behind.
 func (m *machine) removeCgroups(t *testing.T) {
+	retry := time.Tick(10 * time.Millisecond)
 	version1, _ := filepath.Glob("/sys/fs/cgroup/*" + m.cgroup()) // the pattern is valid
 	for _, root := range append(version1, "/sys/fs/cgroup"+m.cgroup()) {
 		var dirs []string
@@ -190,7 +191,7 @@ func (m *machine) removeCgroups(t *testing.T) {
 			// A cgroup can stay busy for a moment after its last process was reaped.
 			err := unix.Rmdir(dir)
 			for start := time.Now(); err == unix.EBUSY && time.Since(start) < patience; err = unix.Rmdir(dir) {
-				time.Sleep(10 * time.Millisecond)
+				<-retry
 			}
 			if err != nil && err != unix.ENOENT {
 				t.Errorf("remove %s: %v", dir, err)
@@ -230,7 +231,9 @@ func (n network) connect(t *testing.T, protocol, address string) net.Conn {
 func (n network) listenUDP(t *testing.T, address string) (conn net.PacketConn) {
 	t.Helper()
 	config := net.ListenConfig{Control: func(_, _ string, raw syscall.RawConn) (err error) {
-		raw.Control(func(fd uintptr) { err = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, 64<<20) })
+		raw.Control(func(fd uintptr) {
+			err = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, 64<<20)
+		})
 		return err
 	}}
 	if err := inNamespace(string(n), func() (err error) {

@@ -166,13 +166,13 @@ func (r *routing) rapidReset(t *testing.T, to *target) {
 		t.Fatal(err)
 	}
 	resets := uint32(0)
-	for ; err == nil; resets++ {
+	for pace := time.Tick(10 * time.Millisecond); err == nil; resets++ {
 		stream := 3 + 2*resets
 		if err = request(stream); err == nil {
 			err = framer.WriteRSTStream(stream, http2.ErrCodeCancel)
 		}
 		if resets%100 == 0 {
-			time.Sleep(10 * time.Millisecond)
+			<-pace
 		}
 	}
 	t.Logf("after %d resets: %v", resets, err)

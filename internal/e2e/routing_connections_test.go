@@ -104,12 +104,13 @@ func (r *routing) streamDuringDrain(t *testing.T) {
 	}
 	input, response := open()
 	talk := func(d time.Duration) {
+		pace := time.Tick(d / 5)
 		for range 5 {
-			time.Sleep(d / 5)
+			<-pace
 			echoes(t, input, response.Body)
 		}
 	}
-	talk(edition(0, 10*time.Minute))
+	talk(edition(time.Millisecond, 10*time.Minute))
 
 	r.does("node", "drain", "-detach", old.NodeName)
 	r.awaitInstance(old, "told to stop", func(now *api.Allocation) bool { return now.Desired == api.DesiredStop })

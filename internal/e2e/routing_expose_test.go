@@ -96,7 +96,8 @@ func seesClient(t *testing.T, conn net.Conn, want string) {
 
 func (r *routing) proxyProtocol(t *testing.T, edge *process, w workload) {
 	client := &net.TCPAddr{IP: net.IPv4(203, 0, 113, 9), Port: 4711}
-	header, err := proxyproto.HeaderProxyFromAddrs(2, client, &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 1}).Format()
+	public := &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 80}
+	header, err := proxyproto.HeaderProxyFromAddrs(2, client, public).Format()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -32,6 +32,7 @@ type routing struct {
 	*site
 	edges   []*process
 	journal *journal
+	rate    int // of the load, in requests per second
 }
 
 func newRouting(t *testing.T, edgeFlags ...string) *routing {
@@ -45,7 +46,7 @@ func newRouting(t *testing.T, edgeFlags ...string) *routing {
 			}
 		}
 	})
-	return &routing{site: s, edges: s.clients[:2], journal: newJournal(t, s.router)}
+	return &routing{site: s, edges: s.clients[:2], journal: newJournal(t, s.router), rate: loadRate}
 }
 
 // scenario runs a subtest. Subtests share the cluster, but each has its own jobs.
@@ -54,15 +55,19 @@ func (r *routing) scenario(name string, test func(*routing, *testing.T)) {
 	defer func() { r.t = parent }()
 	parent.Run(name, func(t *testing.T) {
 		r.t = t
+		defer r.purgeJobs()
 		test(r, t)
-		jobs, _, err := r.up().ListJobs(t.Context(), api.Query{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, job := range jobs {
-			r.cube("task", "stop", "-purge", "-detach", job.Name) // an earlier purge may finish first
-		}
 	})
+}
+
+func (r *routing) purgeJobs() {
+	jobs, _, err := r.up().ListJobs(r.t.Context(), api.Query{})
+	if err != nil {
+		r.t.Error(err)
+	}
+	for _, job := range jobs {
+		r.cube("task", "stop", "-purge", "-detach", job.Name) // an earlier purge may finish first
+	}
 }
 
 // workload describes a task that is reachable as NAME.test from outside, and as NAME:80 from inside.
@@ -176,7 +181,8 @@ func placedOn(instances []*api.Allocation, node string) []*api.Allocation {
 // outside returns one target for each edge.
 func (r *routing) outside(w workload, path string) (targets []*target) {
 	for _, edge := range r.edges {
-		targets = append(targets, &target{from: r.router.network, address: edge.bind + ":80", host: w.host(), path: path})
+		targets = append(targets,
+			&target{from: r.router.network, address: edge.bind + ":80", host: w.host(), path: path})
 	}
 	return targets
 }

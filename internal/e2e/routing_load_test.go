@@ -24,6 +24,9 @@ const (
 
 // load sends requests at a fixed rate, whether or not earlier ones have been answered. Every second one is a POST.
 type load struct {
+	rate     int
+	answered signal.Broadcast
+
 	mu      sync.Mutex
 	answers []*answer
 }
@@ -37,8 +40,9 @@ func (l *load) run(ctx context.Context, targets []*target) {
 			l.mu.Lock()
 			defer l.mu.Unlock()
 			l.answers = append(l.answers, a)
+			l.answered.Notify()
 		})
-		next = next.Add(time.Second / loadRate)
+		next = next.Add(time.Second / time.Duration(l.rate))
 		if time.Since(next) > 200*time.Millisecond {
 			next = time.Now() // The test itself was stalled. Catching up would send a flood instead of a steady load.
 		}
@@ -52,7 +56,8 @@ func (l *load) run(ctx context.Context, targets []*target) {
 
 // next waits for the outcomes of at least n requests that begin from now on. Each request has a timeout.
 func (l *load) next(n int) (answers []*answer) {
-	for start, read := time.Now(), 0; len(answers) < n; time.Sleep(10 * time.Millisecond) {
+	for start, read := time.Now(), 0; len(answers) < n; {
+		<-l.answered.Wait()
 		l.mu.Lock()
 		answers = append(answers, those(l.answers[read:], func(a *answer) bool { return a.began.After(start) })...)
 		read = len(l.answers)
@@ -71,7 +76,7 @@ func (r *routing) withoutLoss(targets []*target, action func(*load)) []*answer {
 // fails and is not excused.
 func (r *routing) underLoad(targets []*target, action func(*load), excused func(*answer) bool) []*answer {
 	r.t.Helper()
-	l := &load{}
+	l := &load{rate: r.rate}
 	ctx, stop := context.WithCancel(r.t.Context())
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -93,7 +98,8 @@ func (r *routing) underLoad(targets []*target, action func(*load), excused func(
 	r.t.Logf("%d of %d requests failed (%.0f/s, %d during the action from %s to %s); p50 %s, p99 %s, max %s",
 		len(failed), len(l.answers), rate, len(during), began.Format("15:04:05.000"), ended.Format("15:04:05.000"),
 		latency(l.answers, 50), latency(l.answers, 99), latency(l.answers, 100))
-	if rate < loadRate/10 || len(during) == 0 {
+	// A single stall can take up most of a short action.
+	if len(during) == 0 || ended.Sub(began) > 15*time.Second && rate < float64(r.rate)/10 {
 		r.t.Error("the action did not run under load")
 	}
 	r.checkRanOnce(l.answers)

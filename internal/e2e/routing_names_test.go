@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"os"
 	"os/exec"
 	"strings"
 	"sync"
@@ -58,6 +57,9 @@ func (r *routing) callsDuringUpdate(t *testing.T) {
 	for _, to := range targets {
 		to.path += "&delay=" + slowAnswer
 	}
+	// Each call opens two new connections. At the full rate, that alone can saturate two busy cores.
+	r.rate = edition(loadRate/2, loadRate)
+	defer func() { r.rate = loadRate }()
 	answers := r.withoutLoss(targets, func(*load) { instances = append(instances, r.replace(&w)...) })
 	if stray := those(answers, func(a *answer) bool { return !includes(instances, a.Instance) }); len(stray) > 0 {
 		t.Errorf("not answered by api: %s", stray[0])
@@ -212,13 +214,14 @@ func (r *routing) randomNames(t *testing.T) {
 	before, start := edge.memory(t), time.Now()
 	var asked atomic.Int64
 	var queries sync.WaitGroup
+	pace := time.Tick(time.Millisecond) // The kernel would drop most of a burst.
 	for i := range 1000 {
 		queries.Go(func() {
 			if query(fmt.Sprintf("random%d.cube.internal.", i), 5*time.Second) == dns.RcodeNameError {
 				asked.Add(1)
 			}
 		})
-		time.Sleep(time.Millisecond) // Otherwise the kernel drops most of them.
+		<-pace
 	}
 	r.resolve(instances[1], "noisy")
 	queries.Wait()
@@ -240,9 +243,7 @@ func TestRoutingBesideNodeSoftware(t *testing.T) {
 			node.end(t, syscall.SIGTERM)
 			node.host.sh(t, "%s edge stop -data-dir %s", binary, node.dir)
 			startUpstreamDNS(t, node.host, listen, "192.0.2.53")
-			if err := os.WriteFile(node.host.path("/run/resolv.test"), []byte("nameserver 127.0.0.53\n"), 0); err != nil {
-				t.Fatal(err)
-			}
+			node.host.sh(t, "echo nameserver 127.0.0.53 >/run/resolv.test")
 			node.start(t)
 			r.awaitNodes()
 			caller := r.deploy(workload{name: node.name, task: on(node.name)})[0]
