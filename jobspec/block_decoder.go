@@ -344,7 +344,8 @@ func (b *body) locate(path []string) (rng hcl.Range, left []string) {
 			return a.Expr.Range(), path[i:]
 		}
 		inner := slices.IndexFunc(here.Body.Blocks, func(c *hclsyntax.Block) bool {
-			return step == c.Type || len(c.Labels) == 1 && step == pathStep(c)
+			return step == c.Type ||
+				len(c.Labels) == 1 && strings.HasPrefix(step, c.Type) && step == b.p.pathStep(c)
 		})
 		if inner < 0 {
 			return here.DefRange(), path[i:]
@@ -355,9 +356,9 @@ func (b *body) locate(path []string) (rng hcl.Range, left []string) {
 }
 
 // pathStep returns the name of a labeled block in an api.FieldError path.
-func pathStep(block *hclsyntax.Block) string {
+func (p *parser) pathStep(block *hclsyntax.Block) string {
 	if block.Type == "route" {
-		route := api.NewRoute(block.Labels[0])
+		route := api.NewRoute(readRoutePattern(p.open(block, block.Type)))
 		return route.Block()
 	}
 	return fmt.Sprintf("%s %q", block.Type, block.Labels[0])

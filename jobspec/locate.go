@@ -8,11 +8,12 @@ func Locate(j *api.Job, path []string) string {
 	if j.Source == nil || len(path) == 0 {
 		return ""
 	}
-	p := newParser([]byte(j.Source.HCL), j.Source.FileName, nil)
+	p := newParser([]byte(j.Source.HCL), j.Source.FileName, j.Source.Variables)
 	root := p.parse()
 	if root == nil {
 		return ""
 	}
+	p.readVariables(root) // Routes are identified by their hosts, which can come from variables.
 	for _, block := range root.Blocks {
 		if len(block.Labels) != 1 || api.ResolveName(j.Namespace(), block.Labels[0]) != j.Name {
 			continue

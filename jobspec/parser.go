@@ -57,11 +57,8 @@ func (p *parser) position(r hcl.Range) string {
 	return fmt.Sprintf("%s:%d:%d", p.file, r.Start.Line, r.Start.Column)
 }
 
-// readFile reads the file's top-level blocks. Variables and locals are read before the jobs that use them.
-func (p *parser) readFile(root *hclsyntax.Body) []*api.Job {
-	file := &body{p: p, block: &hclsyntax.Block{Body: root}, title: "a task file"}
-	file.blocks = []string{"task", "job", "variable", "locals"}
-	file.finish()
+// readVariables declares the variables and locals, so that expressions can be evaluated.
+func (p *parser) readVariables(root *hclsyntax.Body) {
 	for _, b := range root.Blocks {
 		switch b.Type {
 		case "variable":
@@ -75,6 +72,14 @@ func (p *parser) readFile(root *hclsyntax.Body) []*api.Job {
 	}
 	p.declared = true
 	p.setVariables()
+}
+
+// readFile reads the file's top-level blocks. Variables and locals are read before the jobs that use them.
+func (p *parser) readFile(root *hclsyntax.Body) []*api.Job {
+	file := &body{p: p, block: &hclsyntax.Block{Body: root}, title: "a task file"}
+	file.blocks = []string{"task", "job", "variable", "locals"}
+	file.finish()
+	p.readVariables(root)
 	if p.exhausted {
 		return nil
 	}

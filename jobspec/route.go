@@ -11,9 +11,7 @@ import (
 
 func readRoutes(b *body, t *api.Task) {
 	b.each("route", 1, func(r *body) {
-		const inLabel = `; write the host and path in the label, as in route "example.com/shop"`
-		r.hints = map[string]string{"host": inLabel, "path": inLabel}
-		route := api.NewRoute(r.block.Labels[0])
+		route := api.NewRoute(readRoutePattern(r))
 		r.text("port", &route.Port)
 		r.text("protocol", &route.Protocol)
 		r.text("tls", &route.TLS)
@@ -25,6 +23,26 @@ func readRoutes(b *body, t *api.Task) {
 		r.stringMap("request_headers", &route.RequestHeaders, 0)
 		t.Routes = append(t.Routes, route)
 	})
+}
+
+// readRoutePattern returns a route's host and path. Labels can't contain variables, so they can also be set as keys.
+func readRoutePattern(r *body) string {
+	label := r.block.Labels[0]
+	if r.attr("host") == nil {
+		r.hints["path"] = `; set host too, or write both in the label, as in route "example.com/shop"`
+		return label
+	}
+	if strings.ContainsAny(label, "./") {
+		r.p.addf(r.block.LabelRanges[0], `host is set, so the label must be a plain name, as in route "main"`)
+	}
+	var host, path string
+	if r.text("host", &host) && strings.Contains(host, "/") {
+		r.p.addf(r.attr("host").Expr.Range(), "invalid host %.80q: it must not include a scheme or a path", host)
+	}
+	if r.text("path", &path) && path != "" && path[0] != '/' {
+		r.p.addf(r.attr("path").Expr.Range(), "invalid path %.80q: it must start with /", path)
+	}
+	return host + path
 }
 
 func readExposes(b *body, t *api.Task) {

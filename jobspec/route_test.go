@@ -59,6 +59,10 @@ func TestBadRoutesAreRefusedWithTheirLine(t *testing.T) {
 		{route("a.test/.well-known/acme-challenge"), "reserved"},
 		{with(`port = "htp"`), "not defined"},
 		{with(`path = "/x"`), "in the label"},
+		{with(`host = "b.test"`), "plain name"},
+		{`route "main" { host = "" }` + httpPort, "use a name such as"},
+		{`route "main" { host = "a_b.test" }` + httpPort, "only lowercase letters"},
+		{`route "main" { host = "https://a.test" }` + httpPort, "scheme"},
 		{with(`protocol = "grpc"`), "http, h2c"},
 		{with(`tls = "other:cert"`), "invalid tls"},
 		{with(`strip = true`), "requires a path"},
@@ -92,6 +96,38 @@ func TestBadRoutesAreRefusedWithTheirLine(t *testing.T) {
 		if text := fmt.Sprint(err); !strings.HasPrefix(text, "f.hcl:3:") || !strings.Contains(text, c[1]) {
 			t.Errorf("%.100s\ngot %v, want %q on line 3", c[0], err, c[1])
 		}
+	}
+}
+
+func TestRouteFromVariables(t *testing.T) {
+	src := []byte(`task "web" {
+  image = "x"
+  route "main" {
+    host = local.host
+    path = var.path
+  }
+  port "http" { to = 80 }
+}
+locals { host = "www.${var.domain}" }
+variable "domain" {}
+variable "path" {}
+variable "password" { sensitive = true }
+`)
+	vars := map[string]string{"domain": "A.test", "path": "/shop/", "password": "x"}
+	f, err := Parse(src, "f.hcl", vars)
+	if err != nil {
+		t.Fatal(err)
+	}
+	j := f.Jobs[0]
+	if !api.SpecEqual(j, mustParseWeb(t, `route "www.a.test/shop" {}`+httpPort)) {
+		t.Errorf("got %+v", j.Tasks[0].Routes)
+	}
+	if got := Locate(j, j.RouteClaims()[0].Errorf("taken").Field.Path); got != "f.hcl:3:3" {
+		t.Errorf("a server would report a conflict at %q", got)
+	}
+	vars["path"] = "shop"
+	if _, err := Parse(src, "f.hcl", vars); !strings.HasPrefix(fmt.Sprint(err), "f.hcl:5:12: invalid path") {
+		t.Errorf("got %v", err)
 	}
 }
 
