@@ -62,6 +62,9 @@ const (
 	EndpointDisconnected
 	// The instance is failing its checks. An edge only uses it if it has seen it healthy before.
 	EndpointUnhealthy
+	// The instance is starting or unhealthy, but gets connections anyway. Only a slot's name has such endpoints,
+	// because replicas may have to reach each other before they can pass their checks.
+	EndpointUnready
 )
 
 // Distance tells how far an endpoint is from the node that asked for it.

@@ -86,7 +86,7 @@ func TestCacheThatFellBehindStartsOver(t *testing.T) {
 	for range 70 {
 		s.report(api.HealthHealthy, ids[1:]...)
 	}
-	if got := node.service().Endpoints; len(got) != 0 {
+	if got := node.service().Endpoints; len(got) != 1 || got[0].State != api.EndpointUnready {
 		t.Errorf("got %+v", got)
 	}
 }

@@ -83,11 +83,15 @@ func (s *server) start(from, to, nodes int) (ids []api.ID) {
 }
 
 func (s *server) report(health api.HealthStatus, ids ...api.ID) {
+	s.reportPhase(api.PhaseRunning, health, ids...)
+}
+
+func (s *server) reportPhase(phase api.Phase, health api.HealthStatus, ids ...api.ID) {
 	var reports []fsm.NodeReport
 	for _, id := range ids {
 		row, _ := s.machine.Snapshot().Row(id)
 		reports = append(reports, fsm.NodeReport{Node: row.Node,
-			Statuses: []api.AllocationStatus{{ID: id, Seq: row.Seq + 1, Phase: api.PhaseRunning, Health: health}}})
+			Statuses: []api.AllocationStatus{{ID: id, Seq: row.Seq + 1, Phase: phase, Health: health}}})
 	}
 	s.apply(&fsm.UpdateStatuses{Reports: reports})
 }

@@ -6,7 +6,7 @@ import (
 	"cube/api"
 )
 
-// service holds all endpoints of one task.
+// service holds all endpoints of one task, including the starting instances that only their slot names lead to.
 type service struct {
 	job       *job
 	task      string
@@ -79,6 +79,9 @@ func (c *Cache) patch(id api.ID, row *api.AllocationRow) {
 
 func (c *Cache) instanceOf(row *api.AllocationRow) (_ instance, listed bool) {
 	state, listed := row.EndpointState()
+	if !listed && row.Wanted() && row.Phase == api.PhaseRunning {
+		state, listed = api.EndpointUnready, true
+	}
 	if j := c.jobs[row.Job]; !listed || j == nil || j.services == nil {
 		return instance{}, false
 	}

@@ -43,6 +43,9 @@ func newSubset(s *service, slot int, from location, edge bool) subset {
 	all, healthy, canaries := newLowest(size), newLowest(size/2), newLowest(edgeCanaries)
 	for i := range s.endpoints {
 		e := &s.endpoints[i].instance
+		if e.state == api.EndpointUnready {
+			continue
+		}
 		rank := sub.rank(e)
 		all.add(rank)
 		if e.state == api.EndpointHealthy {
@@ -68,6 +71,9 @@ func (s *subset) rank(e *instance) uint64 {
 func (s *subset) contains(e *instance) bool {
 	if s.slot != fsm.AllSlots {
 		return int(e.slot) == s.slot
+	}
+	if e.state == api.EndpointUnready {
+		return false
 	}
 	rank := s.rank(e)
 	return rank <= s.anyUpTo ||

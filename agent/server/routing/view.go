@@ -88,8 +88,12 @@ func (c *Cache) render(v *view) (*api.Service, time.Duration) {
 	out.Endpoints = slices.Grow(out.Endpoints, min(len(s.endpoints), subsetSize))
 	for i := range s.endpoints {
 		if e := &s.endpoints[i]; v.subset.contains(&e.instance) {
+			state := e.state
+			if target.Slot != fsm.AllSlots && state == api.EndpointUnhealthy {
+				state = api.EndpointUnready
+			}
 			out.Endpoints = append(out.Endpoints, api.Endpoint{ID: e.id, Slot: e.slot, Address: e.address,
-				Alias: e.alias, Ports: s.layout.hostPorts(e), State: e.state,
+				Alias: e.alias, Ports: s.layout.hostPorts(e), State: state,
 				Distance: v.follower.distance(e.location), Canary: e.version == s.canary})
 		}
 	}

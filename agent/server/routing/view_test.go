@@ -40,6 +40,28 @@ func TestSlotName(t *testing.T) {
 	}
 }
 
+func TestOnlySlotNamesLeadToUnreadyInstances(t *testing.T) {
+	s := newServer(t, 2)
+	s.submit("web", task("web", 100, port("http", 80)))
+	ids := s.start(0, 100, 1)
+	slot, all := s.follow(0, "0.web.web"), s.follow(1, "web")
+	for _, health := range []api.HealthStatus{api.HealthUnhealthy, api.HealthUnknown} {
+		s.report(health, ids[:100-subsetSize]...)
+		if got := slot.service().Endpoints; len(got) != 1 || got[0].State != api.EndpointUnready {
+			t.Errorf("%v: the slot has %+v", health, got)
+		}
+		if n := all.count(func(e api.Endpoint) bool { return e.State == api.EndpointUnready }); n != 0 {
+			t.Errorf("%v: the task has %d unready endpoints", health, n)
+		}
+	}
+	if n := len(all.service().Endpoints); n != subsetSize {
+		t.Errorf("starting instances have reduced the subset to %d", n)
+	}
+	if s.reportPhase(api.PhaseFailed, api.HealthUnknown, ids[0]); len(slot.service().Endpoints) != 0 {
+		t.Errorf("the slot still has %+v", slot.latest.Endpoints)
+	}
+}
+
 // Each case lists the service's ports with the host ports of an old and a new instance, in the order of their creation.
 func TestPortsDuringDeployment(t *testing.T) {
 	type ports []api.Port
@@ -68,7 +90,7 @@ func TestPortsDuringDeployment(t *testing.T) {
 		if strings.Join(got, ", ") != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
-		if s.report(api.HealthUnknown, old...); len(node.service().Ports) != len(c.next) {
+		if s.reportPhase(api.PhaseFailed, api.HealthUnknown, old...); len(node.service().Ports) != len(c.next) {
 			t.Errorf("%s: the ports after the deployment are %v", name, node.latest.Ports)
 		}
 	}

@@ -134,7 +134,7 @@ func answerSRV(service *api.Service, label, protocol string, reply *dns.Msg) int
 	}
 	var slots []uint32
 	for _, e := range service.Endpoints {
-		if e.State != api.EndpointUnhealthy {
+		if e.State < api.EndpointUnhealthy {
 			slots = append(slots, e.Slot)
 		}
 	}

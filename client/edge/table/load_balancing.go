@@ -136,7 +136,7 @@ func (b *Backend) penalty(r *Request, wantCanary bool, now time.Time) (p int) {
 	switch b.state {
 	case api.EndpointDisconnected:
 		p += penaltyDisconnected
-	case api.EndpointUnhealthy:
+	case api.EndpointUnhealthy, api.EndpointUnready:
 		p += penaltyUnhealthy
 	}
 	return p

@@ -64,6 +64,12 @@ func TestPreferredInstances(t *testing.T) {
 	wantUsed(t, s, Request{Tried: all[:4]})
 }
 
+func TestUnreadyInstanceIsUsedUnlessAnotherIsHealthy(t *testing.T) {
+	table, unready := New(false), api.Endpoint{ID: 2, State: api.EndpointUnready}
+	wantUsed(t, setWeb(t, table, unready), Request{}, 2)
+	wantUsed(t, setWeb(t, table, api.Endpoint{ID: 1}, unready), Request{}, 1)
+}
+
 func TestFailOpenOnlyUsesFormerlyHealthyInstances(t *testing.T) {
 	table := New(false)
 	setWeb(t, table, api.Endpoint{ID: 1})
