@@ -45,11 +45,12 @@ type follower struct {
 	*followers
 	sub       api.Subscription
 	endpoints map[string][]api.ID
+	started   chan struct{} // closed by followers.start
 }
 
 // attach makes node number i follow names.
 func (fs *followers) attach(cfg *client.Config, following *Following, i int) {
-	f := &follower{followers: fs, endpoints: map[string][]api.ID{}}
+	f := &follower{followers: fs, endpoints: map[string][]api.ID{}, started: make(chan struct{})}
 	f.sub.Edge = i < following.Edges
 	r := rand.New(rand.NewPCG(uint64(i), 0))
 	pick := func(names []string, n int) {
@@ -82,7 +83,27 @@ func (f *follower) Fingerprint(n *api.Node) {
 }
 
 // Subscription doesn't have to copy anything, because the client is done with the result before it calls Apply.
-func (f *follower) Subscription() (*api.Subscription, <-chan struct{}) { return &f.sub, nil }
+func (f *follower) Subscription() (*api.Subscription, <-chan struct{}) {
+	select {
+	case <-f.started:
+		return &f.sub, nil
+	default:
+		return nil, f.started
+	}
+}
+
+// startInterval spreads out the first answers, which are the largest. Decoding all of them at once would starve this
+// process until its sessions time out.
+const startInterval = 2 * time.Millisecond
+
+// start makes the nodes follow their names, one after another. It must only be called once.
+func (fs *followers) start() {
+	tick := time.Tick(startInterval)
+	for _, f := range fs.all {
+		close(f.started)
+		<-tick
+	}
+}
 
 func (f *follower) Apply(_ context.Context, u *api.RoutingUpdate) error {
 	f.mu.Lock()
@@ -161,6 +182,9 @@ func (fs *followers) endpointCounts() map[string][]int {
 	}
 	return counts
 }
+
+// StartFollowing makes the nodes follow the names in Config.Following. It must only be called once.
+func (f *Fleet) StartFollowing() error { return f.call(cmdFollow, &struct{}{}) }
 
 // TakeArrivals returns what has reached the followers since the previous call. The first call starts the recording.
 func (f *Fleet) TakeArrivals() (s FollowStats, err error) {

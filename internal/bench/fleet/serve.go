@@ -44,6 +44,7 @@ type Stats struct {
 // Commands accepted by a fleet process, one per line. Each gets a single line of JSON in response.
 const (
 	cmdStats        = "stats"    // returns Stats
+	cmdFollow       = "follow"   // see Fleet.StartFollowing
 	cmdArrivals     = "arrivals" // see Fleet.TakeArrivals
 	cmdEndpoints    = "names"    // see Fleet.EndpointCounts
 	cmdLiveHeap     = "live"     // cmdLiveHeap returns the live heap size in bytes.
@@ -121,6 +122,8 @@ func (n *nodes) handleRequests(ctx context.Context, requests <-chan string, out 
 			reply = n.stats()
 		} else if text == cmdLiveHeap {
 			reply = liveHeap()
+		} else if text == cmdFollow {
+			n.followers.start()
 		} else if text == cmdArrivals {
 			reply = n.followers.takeArrivals()
 		} else if text == cmdEndpoints {

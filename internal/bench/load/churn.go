@@ -58,18 +58,31 @@ func (c Churn) Run(ctx context.Context, d time.Duration) ([]Round, error) {
 	var mu sync.Mutex
 	var rounds []Round
 	began, ticks := time.Now(), int(d/c.Interval)
+	// In a slow cluster, a submission could overtake the job's stop, and the job would never run again.
+	busy := make([]chan struct{}, len(c.Jobs))
+	inOrder := func(job int, step func() error) bool {
+		previous, done := busy[job%len(busy)], make(chan struct{})
+		busy[job%len(busy)] = done
+		return g.TryGo(func() error {
+			defer close(done)
+			if previous != nil {
+				<-previous
+			}
+			return step()
+		})
+	}
 	for i := range ticks {
 		due := began.Add(time.Duration(i) * c.Interval)
 		if !sleepUntil(groupCtx, due) {
 			break
 		}
 		stop, start := c.Jobs[(i+c.Stopped)%len(c.Jobs)], c.Jobs[i%len(c.Jobs)]
-		started := g.TryGo(func() error {
+		started := inOrder(i+c.Stopped, func() error {
 			if _, err := c.Writer.StopJob(groupCtx, stop.Name, api.StopRequest{}, api.WriteMeta{}); err != nil {
 				return fmt.Errorf("failed to stop %s: %w", stop.Name, err)
 			}
 			return nil
-		}) && g.TryGo(func() error {
+		}) && inOrder(i, func() error {
 			running, err := c.resubmit(groupCtx, start)
 			mu.Lock()
 			defer mu.Unlock()

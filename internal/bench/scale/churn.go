@@ -72,7 +72,7 @@ func (c Churn) Run(ctx context.Context, cfg Config) (_ *result.Result, err error
 	if err := s.withTimeout(ctx, churn.Prepare); err != nil {
 		return nil, err
 	}
-	if _, err := s.awaitFollowers(ctx, followed); err != nil {
+	if err := s.startFollowers(ctx, followed); err != nil {
 		return nil, err
 	}
 	r := result.New("churn")

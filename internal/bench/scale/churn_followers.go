@@ -36,6 +36,15 @@ func (f Followers) following(steady, churning []load.Job) *fleet.Following {
 	return out
 }
 
+// startFollowers returns when every node has the endpoints of its names.
+func (s *testbed) startFollowers(ctx context.Context, jobs []load.Job) error {
+	if err := s.fleets[0].StartFollowing(); err != nil {
+		return err
+	}
+	_, err := s.awaitFollowers(ctx, jobs)
+	return err
+}
+
 // awaitFollowers waits until all followers agree with the servers, so that a change that never arrives fails the run.
 // It returns what has arrived since the previous call.
 func (s *testbed) awaitFollowers(ctx context.Context, jobs []load.Job) (fleet.FollowStats, error) {
