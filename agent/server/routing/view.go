@@ -85,7 +85,7 @@ func (c *Cache) render(v *view) (*api.Service, time.Duration) {
 		s.layout = newPortLayout(c.snapshot, s)
 	}
 	out := &api.Service{Name: v.name, Job: target.Job, Task: target.Task, Ports: s.layout.ports}
-	out.Endpoints = slices.Grow(out.Endpoints, min(len(s.endpoints), subsetSize))
+	out.Endpoints = make([]api.Endpoint, 0, min(len(s.endpoints), subsetSize))
 	for i := range s.endpoints {
 		if e := &s.endpoints[i]; v.subset.contains(&e.instance) {
 			state := e.state
