@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -97,7 +98,10 @@ func portProblem(err error) string {
 // openPort adds the sockets for a port to s.listeners, or none of them if it fails.
 func (s *Supervisor) openPort(scheme string, port int, running socketFiles) error {
 	hosts := []string{s.cfg.Ingress.Bind}
-	if hosts[0] == "127.0.0.1" {
+	if s.cfg.Dev && strings.HasPrefix(hosts[0], "127.") && hosts[0] != "127.0.0.1" {
+		hosts = append(hosts, "127.0.0.1") // .localhost names lead here, whatever the agent's address is
+	}
+	if slices.Contains(hosts, "127.0.0.1") {
 		hosts = append(hosts, "::1") // browsers try this address first for localhost
 	}
 	opened := socketFiles{}

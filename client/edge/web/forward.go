@@ -110,7 +110,8 @@ func (x *exchange) fail(_ http.ResponseWriter, _ *http.Request, err error) {
 		status = http.StatusGatewayTimeout
 	}
 	if status >= http.StatusInternalServerError && x.in.Context().Err() == nil {
-		x.proxy.log.log(hclog.Warn, "request failed", "route", x.route.Pattern(), "status", status, "error", err)
+		x.proxy.log.log(hclog.Warn, "request failed", "route", x.route.Pattern(), "service", x.route.Service,
+			"port", x.route.Port, "status", status, "error", err)
 	}
 	x.respond(status)
 }
