@@ -46,6 +46,9 @@ func addCertificate(b *block, f format, v *api.RouteView) {
 	if c.RenewAt.After(f.now) {
 		text += ", renews in " + daysOrDuration(c.RenewAt.Sub(f.now))
 	}
+	if plainLocalhost(v) {
+		text += " (HTTPS on .localhost needs a custom certificate: see 'cube certificate set')"
+	}
 	b.add("Certificate", "%s", text)
 	b.addIf("Issuer", c.Issuer)
 	for _, problem := range httpsProblems(f, v) {
@@ -53,10 +56,15 @@ func addCertificate(b *block, f format, v *api.RouteView) {
 	}
 }
 
+// plainLocalhost reports whether a route with TLS enabled is for a .localhost name and has no custom certificate.
+func plainLocalhost(v *api.RouteView) bool {
+	return v.Certificate.Name == "" && strings.HasSuffix("."+v.Route.Host, ".localhost")
+}
+
 // httpsProblems says what a route's certificate is waiting for, and which edges can't serve it.
 func httpsProblems(f format, v *api.RouteView) (problems []string) {
 	c := v.Certificate
-	if c == nil || c.Name == "" && strings.HasSuffix("."+v.Route.Host, ".localhost") {
+	if c == nil || plainLocalhost(v) {
 		return nil
 	}
 	switch waiting := duration(f.now.Sub(c.Since)); {

@@ -3,6 +3,7 @@ package command
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -44,6 +45,9 @@ func (m *runMonitor) printAddresses(ctx context.Context) {
 		var b block
 		if status := m.jobs[name].status; status != nil {
 			addAddresses(&b, m.awaitEdges(ctx, status))
+		}
+		if len(m.jobs) > 1 && len(b.keys) > 0 {
+			m.print(fmt.Sprintf("==> Addresses of job %q\n", name))
 		}
 		for i, key := range b.keys {
 			m.print("    " + key + ": " + b.values[i] + "\n")

@@ -15,6 +15,7 @@ import (
 func newRoute(m *Meta) *command {
 	var read readFlags
 	var detailed bool
+	unchecked := uncheckedTasks{}
 	return &command{
 		meta: m, name: "route", args: "[host]", max: 1, namespaced: true, predict: predictRoutes,
 		synopsis: "Show where hosts and exposed ports lead",
@@ -32,12 +33,15 @@ $ cube route web.example.com`,
 				routes, err := queryList(ctx, s, &read, c, api.CapRead, c.ListRoutes)
 				routes = slices.DeleteFunc(routes, func(v *api.RouteView) bool { return !s.inNamespace(v.Job) })
 				if detailed = len(args) > 0; detailed && err == nil {
-					return matchingRoutes(routes, args[0])
+					routes, err = matchingRoutes(routes, args[0])
+					for _, v := range routes {
+						unchecked.load(ctx, c, v.Job)
+					}
 				}
 				return routes, err
 			}, func(s *session, f format, routes []*api.RouteView) {
 				if detailed {
-					printRouteDetails(s, f, routes)
+					printRouteDetails(s, f, routes, unchecked)
 				} else {
 					printRoutes(s, f, routes)
 				}
@@ -69,6 +73,7 @@ func printRoutes(s *session, f format, routes []*api.RouteView) {
 	}
 	t := newTable("Route", "Target", "Healthy", "Edges", "Certificate", "URL")
 	t.optional = []string{"URL"}
+	t.blank = "-"
 	problems := problemList{}
 	for _, v := range routes {
 		t.add(v.Name, routeTarget(v), routeHealth(v), fmt.Sprintf("%d/%d", countEdges(v, api.EdgeReady), len(v.Edges)),
@@ -82,7 +87,7 @@ func printRoutes(s *session, f format, routes []*api.RouteView) {
 	problems.print(s)
 }
 
-func printRouteDetails(s *session, f format, routes []*api.RouteView) {
+func printRouteDetails(s *session, f format, routes []*api.RouteView, unchecked uncheckedTasks) {
 	for i, v := range routes {
 		if i > 0 {
 			s.print("\n")
@@ -95,6 +100,7 @@ func printRouteDetails(s *session, f format, routes []*api.RouteView) {
 		b.addIf("Healthy", routeHealth(v))
 		b.addIf("Options", routeOptions(v))
 		b.add("Status", "%s", cmp.Or(v.Problem, "ready"))
+		b.addIf("Note", unchecked.note(v.Job, v.Task, routePort(v)))
 		addCertificate(&b, f, v)
 		s.print(b.render(s.style))
 	}
@@ -109,14 +115,19 @@ func printRouteDetails(s *session, f format, routes []*api.RouteView) {
 	}
 }
 
+// routePort returns the label of the task's port, or "" for a redirect.
+func routePort(v *api.RouteView) string {
+	if v.Expose != nil {
+		return v.Expose.Port
+	}
+	return v.Route.Port
+}
+
 func routeTarget(v *api.RouteView) string {
-	switch {
-	case v.Expose != nil:
-		return taskPath(v.Job, v.Task) + " (" + v.Expose.Port + ")"
-	case v.Route.Redirect != "":
+	if v.Route != nil && v.Route.Redirect != "" {
 		return "redirect to " + v.Route.Redirect
 	}
-	return taskPath(v.Job, v.Task) + " (" + v.Route.Port + ")"
+	return taskPath(v.Job, v.Task) + " (" + routePort(v) + ")"
 }
 
 func routeHealth(v *api.RouteView) string {

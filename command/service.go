@@ -15,6 +15,7 @@ import (
 func newService(m *Meta) *command {
 	var read readFlags
 	var detailed bool
+	unchecked := uncheckedTasks{}
 	return &command{
 		meta: m, name: "service", args: "[name]", max: 1, namespaced: true, predict: predictJobs,
 		synopsis: "Show task names and which instances get traffic",
@@ -30,13 +31,17 @@ $ cube service db.shop.cube.internal`,
 		run: readAndShow(&read, "listing services",
 			func(ctx context.Context, s *session, c api.Cluster, args []string) ([]*api.ServiceView, error) {
 				if detailed = len(args) > 0; detailed {
-					return findServices(ctx, s, &read, c, args[0])
+					found, err := findServices(ctx, s, &read, c, args[0])
+					if err == nil {
+						unchecked.load(ctx, c, found[0].Job)
+					}
+					return found, err
 				}
 				all, err := queryList(ctx, s, &read, c, api.CapRead, c.ListServices)
 				return slices.DeleteFunc(all, func(v *api.ServiceView) bool { return !s.inNamespace(v.Job) }), err
 			}, func(s *session, f format, services []*api.ServiceView) {
 				if detailed {
-					printServiceDetails(s, f, services)
+					printServiceDetails(s, f, services, unchecked)
 				} else {
 					printServices(s, f, services)
 				}
@@ -123,7 +128,7 @@ func printServices(s *session, f format, services []*api.ServiceView) {
 	problems.print(s)
 }
 
-func printServiceDetails(s *session, f format, services []*api.ServiceView) {
+func printServiceDetails(s *session, f format, services []*api.ServiceView, unchecked uncheckedTasks) {
 	for i, v := range services {
 		if i > 0 {
 			s.print("\n")
@@ -134,6 +139,11 @@ func printServiceDetails(s *session, f format, services []*api.ServiceView) {
 		b.add("Ports", "%s", servicePorts(v))
 		b.add("Healthy", "%s", healthyEndpoints(v.Counts))
 		b.add("Status", "%s", cmp.Or(v.Problem, "ready"))
+		var labels []string
+		for _, p := range v.Ports {
+			labels = append(labels, p.Label)
+		}
+		b.addIf("Note", unchecked.note(v.Job, v.Task, labels...))
 		s.print(b.render(s.style))
 		if len(v.Instances) == 0 {
 			continue

@@ -41,6 +41,7 @@ func (v *variableFlags) submission(s *session, path string) (api.Submission, err
 		return api.Submission{}, err
 	}
 	sub := api.Submission{Source: string(source), FileName: name, Variables: values, Namespace: s.general.namespace}
+	s.warnAboutRoutes(sub)
 	return sub, s.checkFileNamespaces(sub)
 }
 

@@ -9,16 +9,21 @@ import (
 	"cube/api"
 )
 
+const portByLabel = `use the label of a port block, as in port = "http"`
+
 func readRoutes(b *body, t *api.Task) {
 	b.each("route", 1, func(r *body) {
 		route := api.NewRoute(readRoutePattern(r))
-		r.text("port", &route.Port)
+		r.textOr("port", &route.Port, portByLabel)
 		r.text("protocol", &route.Protocol)
-		r.text("tls", &route.TLS)
+		r.textOr("tls", &route.TLS, `use "auto", "off" or the name of a certificate`)
 		r.boolean("strip", &route.Strip)
 		r.boolean("sticky", &route.Sticky)
 		route.Canary = r.percentage("canary")
-		r.text("redirect", &route.Redirect)
+		if r.text("redirect", &route.Redirect) && route.Redirect != "" && !strings.Contains(route.Redirect, "://") {
+			r.p.addf(r.attr("redirect").Expr.Range(), "invalid redirect %.80q: must start with http:// or https://",
+				route.Redirect)
+		}
 		r.stringMap("headers", &route.Headers, 0)
 		r.stringMap("request_headers", &route.RequestHeaders, 0)
 		t.Routes = append(t.Routes, route)
@@ -53,7 +58,7 @@ func readExposes(b *body, t *api.Task) {
 			r.p.addf(r.block.LabelRanges[0], `expose requires a port number, as in expose "5432", got %.40q`, label)
 		}
 		e := api.Expose{Listen: number}
-		r.text("port", &e.Port)
+		r.textOr("port", &e.Port, portByLabel)
 		r.boolean("proxy_protocol", &e.ProxyProtocol)
 		r.stringList("from", &e.From, 0)
 		if a := r.attr("from"); a != nil && len(e.From) == 0 && !r.hasErrors() {
@@ -61,6 +66,17 @@ func readExposes(b *body, t *api.Task) {
 		}
 		t.Exposes = append(t.Exposes, e)
 	})
+}
+
+// textOr is like text, but adds advice to the error for a value that is not a string.
+func (b *body) textOr(name string, to *string, advice string) {
+	switch v, rng, ok := b.value(name, 0); {
+	case !ok:
+	case v.Type() == cty.String:
+		*to = v.AsString()
+	default:
+		b.p.addf(rng, "%s must be a string, not %s; %s", name, typeName(v.Type()), advice)
+	}
 }
 
 // percentage reads a value such as "5%". It refuses plain numbers, because canary = 1 in an update block is a count.

@@ -130,8 +130,11 @@ func (s *Server) checkCertificates(jobs []*api.Job) error {
 			name := api.QualifiedName(j.Namespace(), claim.TLS)
 			if why := certificates.Unusable(s.machine.Snapshot(), key, name, claim.Host, time.Now()); why != "" {
 				path := []string{fmt.Sprintf("task %q", claim.Task), claim.Block, "tls"}
-				return errorInFile(api.CodeInvalid, j,
-					&api.FieldError{Path: path, Err: errors.New(wording.Reason(why))})
+				message := wording.Reason(why)
+				if api.HasReason(why, api.ReasonCertificateUnknown) {
+					message += ". For an automatic certificate, which is the default, remove tls"
+				}
+				return errorInFile(api.CodeInvalid, j, &api.FieldError{Path: path, Err: errors.New(message)})
 			}
 		}
 	}

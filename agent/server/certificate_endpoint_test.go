@@ -57,7 +57,8 @@ func TestCustomCertificateRefusals(t *testing.T) {
 		m.serveCustom(api.CertificateRequest{Chain: good.Key + good.Chain, Key: good.Chain + good.Key})
 		for want, r := range map[string]api.CertificateRequest{
 			"does not match":       {Chain: good.Chain, Key: other.Key},
-			"no certificate found": {Chain: good.Key, Key: good.Chain},
+			"no certificate found": {Chain: good.Key, Key: good.Key},
+			"are swapped":          {Chain: good.Key, Key: good.Chain},
 			"no private key found": {Chain: good.Chain},
 			"expired on":           certtest.SelfSigned(t, -time.Hour, "a.test"),
 			"not valid until":      certtest.SelfSigned(t, 4*certificateMonth, "a.test"),
@@ -74,6 +75,7 @@ func TestCustomCertificateRefusals(t *testing.T) {
 		wantWords(t, m.submitTLSRoute("", "b.test", "site"), "site.hcl:5:")
 		wantWords(t, m.submitTLSRoute("", "b.test", "site"), "does not cover b.test")
 		wantWords(t, m.submitTLSRoute("shop", "b.test", "site"), "certificate shop:site does not exist")
+		wantWords(t, m.submitTLSRoute("", "b.test", "letsencrypt"), "remove tls")
 		m.granted("eve", api.RoleAdmin, "shop").expect(200, "[]", "GET /v1/certificates", "")
 
 		time.Sleep(5 * time.Minute)

@@ -87,6 +87,10 @@ func parseChain(text []byte) (leaf *x509.Certificate, chain []byte, err error) {
 
 // sealPair validates a chain and its key, and encrypts the key. Errors never quote the input, which may be a secret.
 func sealPair(clusterKey *seal.Key, label string, chain, key []byte, now time.Time) (*fsm.KeyPair, error) {
+	begin := []byte("BEGIN CERTIFICATE-")
+	if bytes.Contains(chain, []byte("PRIVATE KEY-")) && !bytes.Contains(chain, begin) && bytes.Contains(key, begin) {
+		return nil, errors.New("the certificate and the private key are swapped")
+	}
 	leaf, chain, err := parseChain(chain)
 	if err != nil {
 		return nil, err
