@@ -24,7 +24,7 @@ func (w tenants) requestFor(r rest.Route, namespace string) (request string, bod
 	a := w.instanceOf(name)
 	request = strings.NewReplacer("allocations/{id}", "allocations/"+a.ID, "deployments/{id}", "deployments/"+name,
 		"evaluations/{id}", "evaluations/"+a.Evaluation, "volumes/{name}", "volumes/"+namespace+"-data",
-		"namespaces/{name}", "namespaces/"+namespace, "{name}", name,
+		"namespaces/{name}", "namespaces/"+namespace, "{name}/renew", namespace+".test/renew", "{name}", name,
 		"/usage", "/usage?job="+name).Replace(r.Pattern)
 	namespaced = request != r.Pattern
 	body = "{}"
@@ -184,6 +184,9 @@ func TestAttackNamespacePrefix(t *testing.T) {
 
 		// The capabilities of one grant must not combine with the namespace of another.
 		w.granted("eve", api.RoleViewer, "shop")
+		if err := w.submitTLSRoute("shop", "shop.test", "auto"); err != nil {
+			t.Fatal(err)
+		}
 		for _, r := range rest.Routes() {
 			request, body, namespaced := w.requestFor(r, "shop")
 			if namespaced && !api.RoleViewer.Has(r.Capability) && r.Action != "volume.move.cancel" {
