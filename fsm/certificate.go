@@ -45,7 +45,7 @@ type ACMEHost struct {
 	UnusedSince time.Time `json:",omitzero"` // when the last route for the host was removed
 }
 
-// Renewal says when to replace a certificate. It is zero if the certificate has to be replaced out of turn.
+// Renewal says when to replace a certificate. At is zero if the certificate has to be replaced out of turn.
 type Renewal struct {
 	At      time.Time
 	CheckAt time.Time `json:",omitzero"` // when to ask the authority whether At is still right; zero for never

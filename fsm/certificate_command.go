@@ -41,6 +41,9 @@ func (s *state) setCertificate(b *SetCertificate, who string) Result {
 	if b.IfIndex != 0 && (old == nil || old.ModifyIndex != b.IfIndex) {
 		return s.done()
 	}
+	if err := s.CheckRoomForCustom(&c); err != nil {
+		return refused(s.index, err)
+	}
 	if b.IfIndex == 0 {
 		if host := s.UncoveredHost(c.Name, &c.CertificateInfo); host != "" {
 			return refused(s.index, api.Errorf(api.CodeConflict,

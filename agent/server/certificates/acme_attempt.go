@@ -34,6 +34,7 @@ type attempt struct {
 	client   *acme.Client
 	observed observer
 	account  acme.Account // set by signIn
+	issued   bool         // the authority has issued the order's certificate
 	writeErr error        // the first failed write, which usually means that leadership was lost
 }
 
@@ -112,6 +113,9 @@ func (a *attempt) updateRenewal(ctx context.Context) {
 func (a *attempt) recordFailure(err error) error {
 	p, now := &a.row.Progress, a.now()
 	p.RetryAfter = now.Add(a.observed.retryAfter)
+	if p.Order != nil && now.Sub(p.Order.Created) > maxOrderAge { // an outage may only affect this order
+		p.Order, p.Challenge = nil, nil
+	}
 	wait, isPostponed := errors.AsType[*postponed](err)
 	switch {
 	case isPostponed:
@@ -156,8 +160,8 @@ func (a *attempt) recordFailure(err error) error {
 func (a *attempt) orderIsDead(err error) bool {
 	problem, _ := errors.AsType[acme.Problem](err)
 	temporary := a.observed.limited || problem.Status >= 500 || errors.Is(err, context.DeadlineExceeded)
-	order := a.row.Progress.Order
-	return order == nil || !temporary || errors.Is(err, errRetryable) || a.now().Sub(order.Created) > maxOrderAge
+	// Starting over after each failed download would use up the host's certificates for the week within minutes.
+	return a.row.Progress.Order == nil || !temporary && !a.issued || errors.Is(err, errRetryable)
 }
 
 // detailOf returns the authority's own explanation, if err contains one.

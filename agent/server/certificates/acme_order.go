@@ -41,6 +41,7 @@ func (a *attempt) obtain(ctx context.Context) (*fsm.KeyPair, *acme.RenewalInfo, 
 	for step := 0; err == nil; step++ {
 		var order acme.Order
 		if order, err = a.advance(ctx); err == nil && order.Status == acme.StatusValid {
+			a.issued = true
 			return a.download(ctx, order)
 		}
 		if err == nil && !signal.Pause(ctx, time.Duration(step)*time.Second) {
@@ -55,6 +56,9 @@ func (a *attempt) checkOrderLimit() error {
 	if at := orderAllowedAt(a.loop.account().Orders, a.namespace(), now); at.After(now) &&
 		!scheduledRenewal(&a.row, now) {
 		return &postponed{api.NewReason(api.ReasonOrderLimit, ordersPerHour), at}
+	}
+	if a.row.Current == nil {
+		return a.loop.Machine.Snapshot().CheckRoomForAutomatic(a.namespace())
 	}
 	return nil
 }

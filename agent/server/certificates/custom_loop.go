@@ -55,7 +55,10 @@ func (l *CustomLoop) refresh(snapshot *fsm.Snapshot, old *fsm.CustomCertificate)
 	if samePair(&c.KeyPair, &old.KeyPair) && c.Problem == old.Problem && update.Event == "" {
 		return nil
 	}
-	return l.Apply(update)
+	if err := l.Apply(update); api.CodeOf(err) != api.CodeConflict {
+		return err
+	}
+	return nil // Another certificate has just taken the room. The next pass reports that.
 }
 
 // followSecrets copies the secrets' values into c if they are usable. The chain and the key are set one after the
@@ -63,6 +66,9 @@ func (l *CustomLoop) refresh(snapshot *fsm.Snapshot, old *fsm.CustomCertificate)
 func (l *CustomLoop) followSecrets(snapshot *fsm.Snapshot, clusterKey *seal.Key, c *fsm.CustomCertificate) {
 	request := api.CertificateRequest{CertificateSecrets: c.CertificateSecrets}
 	next, err := NewCustom(c.Name, request, l.ReadSecret, clusterKey, l.Now())
+	if err == nil && !samePair(&c.KeyPair, &next.KeyPair) {
+		err = snapshot.CheckRoomForCustom(next)
+	}
 	if err != nil {
 		c.Problem = api.NewReason(api.ReasonSecretsUnusable, err)
 		return

@@ -41,7 +41,7 @@ func (a *Authority) load(snapshot *fsm.Snapshot, clusterKey *seal.Key, host stri
 	}
 	if row.Handled != row.Requested {
 		row.Handled = row.Requested
-		row.Renewal = fsm.Renewal{}
+		row.Renewal.At = time.Time{} // CheckAt stays, so that the order still names the certificate that it replaces
 		row.Progress.NextAttempt = time.Time{}
 	}
 	row.UnusedSince = time.Time{}
