@@ -2,8 +2,10 @@ package stream
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"net/netip"
+	"os"
 	"sync"
 	"time"
 
@@ -23,6 +25,15 @@ func connectionLimit() int {
 	files := unix.Rlimit{Cur: 1024}
 	_ = unix.Getrlimit(unix.RLIMIT_NOFILE, &files)
 	return int(min(files.Cur/8, maxConnections))
+}
+
+// flowLimit lets internal and exposed UDP flows have a third of the machine's ephemeral ports each. Every flow holds
+// one, and if a flood took them all, no program on the machine could send a DNS query.
+func flowLimit() int {
+	first, last := 32768, 60999 // the kernel's default
+	text, _ := os.ReadFile("/proc/sys/net/ipv4/ip_local_port_range")
+	_, _ = fmt.Sscan(string(text), &first, &last)
+	return (last - first + 1) / 3
 }
 
 // limit counts open connections. One client can have a quarter of them.

@@ -57,13 +57,14 @@ type Proxy struct {
 // New returns a proxy. The caller must call Shutdown.
 func New(c Config) *Proxy {
 	n := connectionLimit()
+	flows := min(n/2, flowLimit())
 	p := &Proxy{
 		config:      c,
 		buffers:     sync.Pool{New: func() any { return new(buffer) }},
 		internalTCP: newLimit(n, c.Logger),
-		internalUDP: newLimit(n/2, c.Logger),
+		internalUDP: newLimit(flows, c.Logger),
 		exposedTCP:  newLimit(n, c.Logger),
-		exposedUDP:  newLimit(n/2, c.Logger),
+		exposedUDP:  newLimit(flows, c.Logger),
 	}
 	p.aborted, p.abort = context.WithCancel(context.Background())
 	return p

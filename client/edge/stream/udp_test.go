@@ -96,3 +96,20 @@ func TestUDPFlowStaysWithItsInstanceUntilThatFails(t *testing.T) {
 	third.Close()
 	movesTo("a")
 }
+
+func TestUDPFloodLeavesPortsForOtherPrograms(t *testing.T) {
+	if netnstest.Rerun(t) {
+		return
+	}
+	netnstest.Sh(t, "echo 40000 40029 > /proc/sys/net/ipv4/ip_local_port_range")
+	echoUDP(t, "127.0.0.1:1", "")
+	newFixture(t).start(api.Expose{}).setEndpoints(endpoint("127.0.0.1:1"))
+	established := dial(t, "udp", exposed)
+	for i := range byte(100) {
+		transfer(t, established, established) // The proxy has now read all earlier datagrams.
+		dialer := net.Dialer{LocalAddr: &net.UDPAddr{IP: net.IPv4(127, 0, 1, i), Port: 2}}
+		conn, err := dialer.Dial("udp", exposed)
+		keep(t, conn, err).Write(nil)
+	}
+	dial(t, "udp", "127.0.0.1:53")
+}
