@@ -52,7 +52,7 @@ func New(c Config) *Server {
 // closes both sockets.
 func (s *Server) Serve(ctx context.Context, udp net.PacketConn, tcp net.Listener) error {
 	group, ctx := errgroup.WithContext(ctx)
-	for _, server := range []*dns.Server{{PacketConn: udp, UDPSize: maxUDPSize}, {Listener: tcp}} {
+	for _, server := range []*dns.Server{{PacketConn: udp, UDPSize: maxUDPSize}, {Listener: deadlineListener{tcp}}} {
 		server.Handler = dns.HandlerFunc(s.handle)
 		server.NotifyStartedFunc = func() { // Shutdown has no effect before this point.
 			group.Go(func() error {
