@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"os"
 	"runtime"
@@ -32,8 +33,7 @@ func (d *Driver) reaches(ctx context.Context, id string, server netip.Addr) (boo
 	}
 	defer namespace.Close()
 	for range probeAttempts {
-		reached := false
-		if err := inNamespace(namespace, func() { reached = queryZone(ctx, server) == nil }); reached || err != nil {
+		if reached, err := probeFrom(ctx, namespace, server); reached || err != nil {
 			return reached, err
 		}
 		if err := queryZone(ctx, server); err != nil {
@@ -44,6 +44,19 @@ func (d *Driver) reaches(ctx context.Context, id string, server netip.Addr) (boo
 		return false, cmp.Or(err, errors.New("the container has exited"))
 	}
 	return false, nil
+}
+
+// probeFrom sends one query from a network namespace. Failing to open the socket is an error and says nothing about the
+// firewall. Otherwise, a container could turn off names for the whole node by using up its own ports.
+func probeFrom(ctx context.Context, namespace *os.File, server netip.Addr) (reached bool, err error) {
+	var failure error
+	if err := inNamespace(namespace, func() { failure = queryZone(ctx, server) }); err != nil {
+		return false, err
+	}
+	if op, ok := errors.AsType[*net.OpError](failure); ok && op.Op == "dial" {
+		return false, failure
+	}
+	return failure == nil, nil
 }
 
 func (d *Driver) openNetworkNamespace(ctx context.Context, id string) (*os.File, error) {

@@ -2,6 +2,7 @@ package docker
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os/exec"
 	"slices"
@@ -80,12 +81,15 @@ func (f *firewallCheck) run(ctx context.Context) error {
 
 // anyReaches tests the oldest and the newest container, so that one broken container doesn't affect the others.
 func (d *Driver) anyReaches(ctx context.Context, running []container.Summary, dns *driver.DNS) (bool, error) {
+	var unknown error
 	for _, id := range slices.Compact([]string{running[len(running)-1].ID, running[0].ID}) {
-		if reached, err := d.reaches(ctx, id, dns.Server); reached || err != nil {
-			return reached, err
+		reached, err := d.reaches(ctx, id, dns.Server)
+		if reached {
+			return true, nil
 		}
+		unknown = errors.Join(unknown, err)
 	}
-	return false, nil
+	return false, unknown
 }
 
 func (f *firewallCheck) updateResolvers(ctx context.Context, running []container.Summary, bridge string, usable bool) {
@@ -100,7 +104,7 @@ func (f *firewallCheck) updateResolvers(ctx context.Context, running []container
 		}
 		i, err := f.d.inspect(ctx, c.ID)
 		if updated[c.ID] = err == nil; err == nil {
-			err = updateResolvConf(i.ResolvConfPath, i.HostConfig.DNS, dns)
+			err = updateResolvConf(c.ID, i.ResolvConfPath, i.HostConfig.DNS, dns)
 		}
 		if err != nil {
 			f.d.log.Debug("failed to update resolv.conf", "container", containerName(c), "error", err)

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/sys/unix"
+
 	"cube/client/driver"
 )
 
@@ -15,8 +17,13 @@ const resolvConfHeader = "# Written by Cube\n"
 
 // updateResolvConf points a running container to the given DNS server or, if that is nil, to the host's. created lists
 // the servers that the container was created with. If those are right, the file is left as Docker or the task wrote it.
-func updateResolvConf(path string, created []string, dns *driver.DNS) error {
-	f, err := os.OpenFile(path, os.O_RDWR, 0)
+func updateResolvConf(id, path string, created []string, dns *driver.DNS) error {
+	// If something is mounted at /etc/resolv.conf, Docker reports the source of that mount instead of its own file.
+	if !strings.Contains(path, "/"+id+"/") {
+		return nil
+	}
+	// Without O_NONBLOCK, the container could stall this call by taking a lease on the file.
+	f, err := os.OpenFile(path, os.O_RDWR|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
 	if err != nil {
 		return err
 	}
