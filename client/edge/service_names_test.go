@@ -43,6 +43,13 @@ func newNamesMachine(t *testing.T) *namesMachine {
 	netnstest.Sh(t, `ip link add docker0 up type bridge mcast_snooping 0
 		ip link set veth0 master docker0
 		ip address add 172.17.0.1/16 dev docker0`)
+	// The kernel activates a bridge in the background, and drops datagrams that wait too long for that.
+	netnstest.Eventually(t, "the container reaches the host", func() error {
+		if _, err := m.dial(m.container, "tcp", "172.17.0.1", "1"); !errors.Is(err, syscall.ECONNREFUSED) {
+			return fmt.Errorf("got %v, want a refusal", err)
+		}
+		return nil
+	})
 	return m
 }
 

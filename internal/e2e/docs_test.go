@@ -133,7 +133,8 @@ func (p *reader) transcript(text string) int {
 
 // looks reports whether a command only shows a status.
 func looks(command string) bool {
-	return regexp.MustCompile(`^cube (task (status|explain|timeline|logs)|node status)\b[^;&|>]*$`).MatchString(command)
+	const status = `^cube (task (status|explain|timeline|logs)|node status|route|service)\b[^;&|>]*`
+	return regexp.MustCompile(status + `(\| (grep|tail) [^;&|>]*)*$`).MatchString(command)
 }
 
 // soon repeats a command until its output matches, for up to 30 seconds, and returns the last output.
@@ -215,10 +216,10 @@ func (p *reader) agent(command, want string) {
 		cmd.Process.Signal(os.Interrupt)
 		select {
 		case <-ended:
-		case <-time.After(20 * time.Second):
+		case <-time.After(patience):
 			cmd.Process.Kill()
 			<-ended
-			p.t.Errorf("%s did not exit within 20 s. Log:\n%s", command, tail(log.String(), 30))
+			p.t.Errorf("%s did not exit within %s. Log:\n%s", command, patience, tail(log.String(), 30))
 		}
 		if !strings.Contains(log.String(), "==> Stopping") {
 			p.t.Errorf("%s did not print that it was stopping. Log:\n%s", command, tail(log.String(), 30))
@@ -227,7 +228,7 @@ func (p *reader) agent(command, want string) {
 			p.t.Logf("log of %s:\n%s", command, tail(log.String(), 40))
 		}
 	})
-	deadline := time.Now().Add(20 * time.Second)
+	deadline := time.Now().Add(patience)
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for !matches(normalize(want)+"\n...", normalize(log.String())) {

@@ -23,7 +23,7 @@ func TestRoutingAroundFailedInstances(t *testing.T) {
 // death is the period in which an instance was killed.
 type death struct {
 	instance string
-	from, to time.Time
+	period
 }
 
 func (r *routing) killUnderLoad(l *load, a *api.Allocation) death {
@@ -35,7 +35,7 @@ func (r *routing) killUnderLoad(l *load, a *api.Allocation) death {
 		}
 		return nil
 	})
-	d := death{instance: a.ID, from: time.Now()}
+	d := death{instance: a.ID, period: period{from: time.Now()}}
 	victim.kill(r.t)
 	d.to = time.Now()
 	r.t.Logf("killed %s on %s at %s", a.ID, a.NodeName, d.to.Format("15:04:05.000"))
@@ -47,7 +47,7 @@ func (r *routing) killUnderLoad(l *load, a *api.Allocation) death {
 func (r *routing) lostIn(d death, a *answer) bool {
 	reached := r.journal.reached(a.id)
 	return a.method == http.MethodPost && a.status == http.StatusBadGateway &&
-		a.began.Before(d.to) && a.ended.After(d.from) && (reached == nil || reached[0] == d.instance)
+		d.overlaps(a) && (reached == nil || reached[0] == d.instance)
 }
 
 // killedInstances kills each instance in turn, and keeps up the load while they restart.
@@ -106,7 +106,7 @@ func (r *routing) allUnhealthy(*testing.T) {
 // TestRoutingAfterPowerLoss removes a node that gets no chance to close its connections. An edge can't tell that from a
 // slow answer, so each open connection can cost one POST.
 func TestRoutingAfterPowerLoss(t *testing.T) {
-	r := newRouting(t)
+	r := newRoutingWith(t, nil, nil) // The server has to notice the loss.
 	w := workload{name: "web", count: 6}
 	node := r.clients[2]
 	lost := placedOn(r.deploy(w), node.name)
@@ -199,9 +199,7 @@ func TestRoutingDuringAgentRestart(t *testing.T) {
 	w := workload{name: "web", count: 3}
 	r.deploy(w)
 	node := r.edges[0]
-	// The node may be marked as down on a slow machine, but the caller has to stay.
-	const stay = "disconnect {\nlost_after = \"10m\"\nreplace = false\n}"
-	caller := r.deploy(workload{name: "caller", task: on(node.name) + stay})[0]
+	caller := r.deploy(workload{name: "caller", task: on(node.name)})[0]
 	byName := r.calling(caller, w.name)
 	byName.must(t, http.MethodGet)
 	upgraded := filepath.Join(homeFor(t, 0), "cube")

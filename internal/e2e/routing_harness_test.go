@@ -35,10 +35,17 @@ type routing struct {
 	rate    int // of the load, in requests per second
 }
 
+// newRouting starts a site whose server doesn't give up on a node because the machine stalls.
 func newRouting(t *testing.T, edgeFlags ...string) *routing {
 	t.Helper()
+	config := write(t, "grace.hcl", "server {\n  node_grace = \"5m\"\n  disconnect_after = \"5m\"\n}\n")
+	return newRoutingWith(t, []string{"-config", config}, edgeFlags)
+}
+
+func newRoutingWith(t *testing.T, serverFlags, edgeFlags []string) *routing {
+	t.Helper()
 	edgeFlags = append(edgeFlags, "-edge")
-	s := newSite(t, newRouter(t), nil, edgeFlags, edgeFlags, nil)
+	s := newSite(t, newRouter(t), serverFlags, edgeFlags, edgeFlags, nil)
 	t.Cleanup(func() {
 		for _, node := range s.clients {
 			if log, err := os.ReadFile(edgeFile(node, "edge.log")); err == nil && t.Failed() {

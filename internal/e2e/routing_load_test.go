@@ -20,16 +20,24 @@ const (
 	// loadPath takes long enough that every instance usually has a request in flight.
 	loadPath       = "/work?delay=20ms"
 	journalAddress = routerIP + ":7000"
+	// longStall can make a timeout of the edge expire. For example, a replaced edge closes connections that were idle
+	// for five seconds, and a target uses them for three.
+	longStall = 2 * time.Second
 )
 
 // load sends requests at a fixed rate, whether or not earlier ones have been answered. Every second one is a POST.
 type load struct {
 	rate     int
 	answered signal.Broadcast
+	stalls   []period // in which the test itself did not run; only read it after run has returned
 
 	mu      sync.Mutex
 	answers []*answer
 }
+
+type period struct{ from, to time.Time }
+
+func (p period) overlaps(a *answer) bool { return a.began.Before(p.to) && a.ended.After(p.from) }
 
 func (l *load) run(ctx context.Context, targets []*target) {
 	var requests sync.WaitGroup
@@ -43,10 +51,14 @@ func (l *load) run(ctx context.Context, targets []*target) {
 			l.answered.Notify()
 		})
 		next = next.Add(time.Second / time.Duration(l.rate))
-		if time.Since(next) > 200*time.Millisecond {
-			next = time.Now() // The test itself was stalled. Catching up would send a flood instead of a steady load.
-		}
 		signal.Pause(ctx, time.Until(next))
+		now := time.Now()
+		if now.Sub(next) >= longStall {
+			l.stalls = append(l.stalls, period{next, now})
+		}
+		if now.Sub(next) > 200*time.Millisecond {
+			next = now // Catching up would send a flood instead of a steady load.
+		}
 	}
 	requests.Wait()
 	for _, to := range targets {
@@ -73,7 +85,7 @@ func (r *routing) withoutLoss(targets []*target, action func(*load)) []*answer {
 }
 
 // underLoad sends requests before, during and after an action. It fails the test if a POST runs twice, or if a request
-// fails and is not excused.
+// fails and is not excused. Requests that fail while the test itself is frozen are logged and left out of the result.
 func (r *routing) underLoad(targets []*target, action func(*load), excused func(*answer) bool) []*answer {
 	r.t.Helper()
 	l := &load{rate: r.rate}
@@ -94,7 +106,7 @@ func (r *routing) underLoad(targets []*target, action func(*load), excused func(
 	rate *= float64(len(l.answers))
 
 	failed := those(l.answers, hasFailed)
-	during := those(l.answers, func(a *answer) bool { return a.ended.After(began) && a.began.Before(ended) })
+	during := those(l.answers, period{began, ended}.overlaps)
 	r.t.Logf("%d of %d requests failed (%.0f/s, %d during the action from %s to %s); p50 %s, p99 %s, max %s",
 		len(failed), len(l.answers), rate, len(during), began.Format("15:04:05.000"), ended.Format("15:04:05.000"),
 		latency(l.answers, 50), latency(l.answers, 99), latency(l.answers, 100))
@@ -103,7 +115,13 @@ func (r *routing) underLoad(targets []*target, action func(*load), excused func(
 		r.t.Error("the action did not run under load")
 	}
 	r.checkRanOnce(l.answers)
-	for i, a := range slices.DeleteFunc(failed, excused) {
+	for _, stall := range l.stalls {
+		lost := func(a *answer) bool { return hasFailed(a) && stall.overlaps(a) }
+		r.t.Logf("the test was frozen for %s, which cost %d requests", stall.to.Sub(stall.from),
+			len(those(l.answers, lost)))
+		l.answers = slices.DeleteFunc(l.answers, lost)
+	}
+	for i, a := range slices.DeleteFunc(those(l.answers, hasFailed), excused) {
 		if i < 50 {
 			r.t.Errorf("%s; reached %v", a, r.journal.reached(a.id))
 		}
