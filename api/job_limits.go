@@ -11,8 +11,6 @@ const (
 	MaxJobRoutes       = 300     // routes and exposed ports in a job; every edge node holds all of them
 	MinPriority        = 1
 	MaxPriority        = 100
-	MinDynamicPort     = 20000 // first dynamic host port
-	MaxDynamicPort     = 32000 // last dynamic host port
 	MaxExplanationSize = 4 << 10
 	MinMemory          = 6 // Docker requires at least 6 MiB.
 )

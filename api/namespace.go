@@ -74,7 +74,7 @@ func CheckQualifiedName(name string) error {
 // CheckJobName validates the name of a job. Callers should prefix the error with the name.
 func CheckJobName(name string) error {
 	if ShortName(name) == "ns" {
-		return fmt.Errorf("is reserved because ns marks the namespace in DNS names: choose another name")
+		return fmt.Errorf("is reserved for namespaces in DNS names: choose another name")
 	}
 	return CheckQualifiedName(name)
 }

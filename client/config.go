@@ -91,7 +91,7 @@ type Tuning struct {
 
 func (t Tuning) withDefaults() Tuning {
 	if t.OrphanAfter == 0 {
-		t.OrphanAfter = 10 * time.Minute
+		t.OrphanAfter = defaultOrphanAfter
 	}
 	if t.LoadInterval == 0 {
 		t.LoadInterval = 10 * time.Second

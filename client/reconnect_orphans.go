@@ -9,6 +9,9 @@ import (
 	"cube/api/wording"
 )
 
+// defaultOrphanAfter is the default for Tuning.OrphanAfter.
+const defaultOrphanAfter = 10 * time.Minute
+
 // pendingStops tracks the stops that the servers requested in response to the inventory.
 type pendingStops struct {
 	allocs  map[api.ID]struct{} // allocations that must terminate before the node is ready

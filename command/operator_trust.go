@@ -16,7 +16,7 @@ func readTrustStatus(ctx context.Context, _ *session, c api.Cluster, _ []string)
 func newTrustStatus(m *Meta) *command {
 	var read readFlags
 	return &command{
-		meta: m, name: "operator trust status", synopsis: "Show the root, members and invitations",
+		meta: m, name: "operator trust status", synopsis: "Show the root CA, members and invitations",
 		description: `
 Shows the cluster's root and which machines can connect. An offline member can return at any time, so remove the
 machines that you no longer own.`,

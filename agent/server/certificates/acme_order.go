@@ -200,7 +200,7 @@ func (a *attempt) download(ctx context.Context, order acme.Order) (*fsm.KeyPair,
 	}
 	pair, err := sealPair(a.clusterKey, label, chains[0].ChainPEM, key, a.now())
 	if err == nil && !pair.Covers(a.row.Host) {
-		err = errors.New("the authority sent a certificate for a different host")
+		err = errors.New("the CA returned a certificate for a different host")
 	}
 	return pair, chains[0].RenewalInfo, err
 }
