@@ -113,6 +113,9 @@ type AllocationStatus struct {
 	Message    Reason // what the instance is waiting for, or why it exited
 	StartedAt  int64  // last start time in Unix milliseconds (node's clock)
 	FinishedAt int64  // last exit time in Unix milliseconds (node's clock)
+	// ProvenVersion is the latest job version with whose files the instance has stayed healthy for min_healthy_time. It
+	// is 0 unless the task is Reloadable.
+	ProvenVersion uint64 `json:",omitempty"`
 }
 
 // MaxStatusMessage is the maximum length of AllocationStatus.Message in bytes.
@@ -145,6 +148,7 @@ type AllocationRow struct {
 	Desired           Desired
 	SkipShutdownDelay bool // stop without waiting for the task's ShutdownDelay
 	Disconnected      bool // the node is disconnected; Phase and Health are the last known values
+	Reloading         bool // the node has yet to report that the instance is healthy with its new files
 	Phase             Phase
 	Health            HealthStatus
 	Failure           Failure
@@ -152,6 +156,7 @@ type AllocationRow struct {
 	Seq               uint64
 	Held              Resources // resources reserved on the node until the allocation is terminal
 	CreatedAt         int64     // Unix nanoseconds (leader's clock)
+	ReloadedAt        int64     // when the latest reload began, like CreatedAt; 0 if there was none
 	CreateIndex       uint64
 	ModifyIndex       uint64
 }

@@ -118,6 +118,7 @@ type transient struct {
 	wake         time.Time // when the runner's timer for this allocation fires; zero if not set
 	disconnected time.Time // when the node lost its connection to the servers; zero while it is connected
 	data         dataState
+	reload       reloadState
 }
 
 // next returns the next driver call to make for the allocation. If no call is due, it returns the time at which to

@@ -30,9 +30,10 @@ type (
 		Handle driver.Handle
 		Err    error
 	}
-	evFileChanged struct{ File string } // a template has changed in a way that requires a restart
-	evJobArrived  struct{}              // the job specification has arrived
-	evTick        struct{}              // a timer has fired
+	evFileChanged struct{ File string }    // a template has changed in a way that requires a restart
+	evReloaded    struct{ Version uint64 } // the files of this job version have been written and signaled
+	evJobArrived  struct{}                 // the job specification has arrived
+	evTick        struct{}                 // a timer has fired
 )
 
 // step is a pure function that applies an event and returns the allocation's new state. The stage is changed only here
@@ -62,6 +63,8 @@ func step(a allocation, event any, p *policy, now time.Time) allocation {
 		a.removed(e, now)
 	case evFileChanged:
 		a.restartForFile(e.File)
+	case evReloaded:
+		a.reload = reloadState{version: e.Version}
 	case evProbed:
 		a.probed(e, p, now)
 	case evCounted:
@@ -78,6 +81,7 @@ func step(a allocation, event any, p *policy, now time.Time) allocation {
 		a.checkDeadlines(p, now)
 	}
 	a.updateHealth(event, p, now)
+	a.updateReload(p, now)
 	return a
 }
 

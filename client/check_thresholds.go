@@ -11,6 +11,7 @@ import (
 // checkState tracks the results of a single health check.
 type checkState struct {
 	due      time.Time // when to probe next
+	began    time.Time // when the latest completed probe began
 	inFlight bool      // a probe is running or queued
 	passed   int       // consecutive successes
 	failed   int       // consecutive failures
@@ -45,17 +46,22 @@ func (a *allocation) dueChecks(p *policy, now time.Time) (due []int, wake time.T
 	a.trackHealth(p, now)
 	if a.health == nil {
 		if a.Status.Health != api.HealthHealthy {
-			wake = a.healthyAt(p)
+			return nil, a.healthyAt(p)
 		}
-		return nil, wake
+		return nil, a.reloadEnd(p)
 	}
 	t := *a.health
 	t.checks = slices.Clone(t.checks)
 	for i := range t.checks {
-		switch c := &t.checks[i]; {
+		c := &t.checks[i]
+		at := c.due
+		if end := a.reloadEnd(p); c.began.Before(end) { // Don't make the update wait for a long interval.
+			at = api.Earliest(at, end)
+		}
+		switch {
 		case c.inFlight:
-		case now.Before(c.due):
-			wake = api.Earliest(wake, c.due)
+		case now.Before(at):
+			wake = api.Earliest(wake, at)
 		default:
 			c.inFlight = true
 			due = append(due, i)
@@ -115,6 +121,7 @@ func (a *allocation) probed(e evProbed, p *policy, now time.Time) {
 	c := &t.checks[e.Check]
 	starting := now.Before(time.UnixMilli(a.Status.StartedAt).Add(check.StartPeriod))
 	c.record(check, e.Failure, starting)
+	c.began = e.Began
 
 	if slices.ContainsFunc(t.checks, func(c checkState) bool { return c.health != api.HealthHealthy }) {
 		t.passingSince = time.Time{}

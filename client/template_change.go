@@ -102,14 +102,18 @@ func (r *runner) refresh(a *allocation, s *inputState) {
 				s.version = 0
 				s.retryAt = time.Now().Add(refreshRetry)
 			}
-			switch a := r.allocs[main.ID]; {
-			case a == nil:
+			a := r.allocs[main.ID]
+			if a == nil {
 				r.removeFiles(main.ID)
-			case restart != "" && a.key() == main.key():
-				r.handle(a, evFileChanged{File: restart})
-			default:
-				r.markDirty(a)
+				return
 			}
+			if restart != "" && a.key() == main.key() {
+				r.handle(a, evFileChanged{File: restart})
+			}
+			if err == nil && a.reload.version != main.Version && request.spec.task(main.Task).Reloadable() {
+				r.handleIfChanged(a, evReloaded{Version: main.Version})
+			}
+			r.markDirty(a)
 		})
 	})
 }

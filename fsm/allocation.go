@@ -18,6 +18,7 @@ type allocation struct {
 	modify     uint64 // index of the latest change
 	createdAt  int64  // state time, Unix nanoseconds
 	modifiedAt int64  // state time, Unix nanoseconds
+	reloadedAt int64  // state time, Unix nanoseconds; 0 if the allocation was never reloaded
 	seq        uint64
 	started    int64 // node's clock, Unix milliseconds
 	finished   int64 // node's clock, Unix milliseconds
@@ -31,6 +32,8 @@ type allocation struct {
 	failure api.Failure
 	signal  uint8
 	health  api.HealthStatus // health is HealthUnknown unless the allocation is running.
+
+	reloading bool // see api.AllocationRow.Reloading
 }
 
 func (a allocation) key() api.ID { return a.id }
@@ -42,6 +45,9 @@ func (a *allocation) live() bool { return !a.phase.Terminal() }
 
 // wanted reports whether the instance should be running (see api.AllocationRow.Wanted).
 func (a *allocation) wanted() bool { return a.live() && a.desired == api.DesiredRun }
+
+// proven reports whether an update can move on from the instance (see api.AllocationRow.Proven).
+func (a *allocation) proven() bool { return a.health == api.HealthHealthy && !a.reloading }
 
 // nodeKey orders a node's allocations by modify index so that polls only read the rows that have changed.
 type nodeKey struct {
@@ -163,7 +169,7 @@ func (s *state) change(j *job, old, a allocation) {
 		t.degraded = s.index
 	}
 	if ended || a.phase == api.PhaseRunning && old.phase != api.PhaseRunning || a.health == api.HealthHealthy &&
-		old.health != a.health {
+		!old.proven() {
 		t.progress = s.index
 		s.jobProgressed(t.open)
 	}
@@ -254,6 +260,8 @@ func (t *tables) persistAllocations(k *snapshotWriter) {
 		k.Uint8(uint8(a.health))
 		k.Uint8(uint8(a.failure))
 		k.Uint8(a.signal)
+		k.Bool(a.reloading)
+		k.Varint(a.reloadedAt)
 		text := t.messages(a.id)
 		k.String(text.message)
 		k.String(text.reason)
@@ -281,7 +289,7 @@ func (l *loader) restoreAllocation(r *reader) {
 		exit: int32(r.Varint()), desiredState: desiredState{desired: api.Desired(r.Uint8()),
 			skipShutdownDelay: r.Bool()},
 		phase: api.Phase(r.Uint8()), health: api.HealthStatus(r.Uint8()), failure: api.Failure(r.Uint8()),
-		signal: r.Uint8()}
+		signal: r.Uint8(), reloading: r.Bool(), reloadedAt: r.Varint()}
 	text := messages{id: a.id, message: r.String(), reason: r.String()}
 	const boundSize = 5
 	ports := wire.Slice[binding](r.Count(boundSize))

@@ -18,7 +18,7 @@ func (t *tables) row(a *allocation) api.AllocationRow {
 		Phase:        a.phase,
 		Health:       a.health, Failure: a.failure,
 		Restarts: a.restarts, Seq: a.seq, Held: a.held, CreatedAt: a.createdAt, CreateIndex: a.create,
-		ModifyIndex: a.modify,
+		ModifyIndex: a.modify, Reloading: a.reloading, ReloadedAt: a.reloadedAt,
 	}
 }
 

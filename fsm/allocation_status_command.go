@@ -56,6 +56,7 @@ func (s *state) applyStatus(old allocation, st *api.AllocationStatus) {
 	a.signal = st.Signal
 	a.started = st.StartedAt
 	a.finished = st.FinishedAt
+	a.reloading = a.reloading && st.ProvenVersion != uint64(a.version)
 	text := s.messages(a.id)
 	if message := api.LimitReason(st.Message, api.MaxStatusMessage); message != text.message {
 		text.message = message
@@ -98,6 +99,7 @@ func encodeReports(reports []NodeReport) []byte {
 			w.Uvarint(uint64(st.Restarts))
 			w.Varint(int64(st.ExitCode))
 			w.Uvarint(uint64(st.Port))
+			w.Uvarint(st.ProvenVersion)
 		}
 		lastStart := int64(0)
 		for i := range r.Statuses {
@@ -113,9 +115,9 @@ func encodeReports(reports []NodeReport) []byte {
 	return w.B
 }
 
-// statusSize is the minimum size of an encoded status in bytes: the ID, eight small fields, two timestamps and the
+// statusSize is the minimum size of an encoded status in bytes: the ID, nine small fields, two timestamps and the
 // message length.
-const statusSize = 1 + 8 + 2 + 1
+const statusSize = 1 + 9 + 2 + 1
 
 func decodeReports(raw []byte) ([]NodeReport, error) {
 	r := newReader(raw)
@@ -134,6 +136,7 @@ func decodeReports(raw []byte) ([]NodeReport, error) {
 			st.Failure, st.Signal = api.Failure(r.Uint8()), r.Uint8()
 			st.Seq, st.Restarts = r.Uvarint(), r.Uvarint32()
 			st.ExitCode, st.Port = int32(r.Varint()), r.Uvarint16()
+			st.ProvenVersion = r.Uvarint()
 		}
 		lastStart := int64(0)
 		for k := range statuses {

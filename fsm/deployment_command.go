@@ -110,7 +110,7 @@ func (s *state) deploymentInputs(d *api.Deployment, who string) deployment.Input
 		Healthy: func(task string) (n int) {
 			s.eachOfJob(j.handle, func(a allocation) bool {
 				if s.names[a.task] == task && uint64(a.version) == d.Version && a.live() &&
-					a.desired == api.DesiredRun && a.health == api.HealthHealthy {
+					a.desired == api.DesiredRun && a.proven() {
 					n++
 				}
 				return true

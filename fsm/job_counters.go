@@ -79,7 +79,7 @@ func (t *counters) countLive(j *job, a allocation, by int32) {
 	t.wanted += by
 	if current := j.current(); current != nil && uint64(a.version) == current.Version {
 		t.current += by
-		if a.health == api.HealthHealthy {
+		if a.proven() {
 			t.currentHealthy += by
 		}
 	}

@@ -139,6 +139,12 @@ func (s *state) updateInPlace(j *job, id api.ID) bool {
 	}
 	a := old
 	a.version = uint32(current.job.Version)
+	name := s.names[a.task]
+	before := j.version(uint64(old.version)).job.Task(name) // A version is kept while it has live allocations.
+	if !current.job.Type.Completes() && api.NeedsReload(before, current.job.Task(name)) {
+		a.reloading = true
+		a.reloadedAt = s.now
+	}
 	s.change(j, old, a)
 	return true
 }

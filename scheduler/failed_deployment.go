@@ -48,5 +48,5 @@ func (c *reconciler) fillInPrevious(before *request, s *slot) {
 
 // outdated reports whether the instance is from an older job version and its task has since changed. row may be nil.
 func (c *reconciler) outdated(r *request, row *api.AllocationRow) bool {
-	return row != nil && row.Version != c.job.Version && !c.unchanged(r, row)
+	return row != nil && row.Version != c.job.Version && (!c.unchanged(r, row) || c.needsReload(r, row))
 }

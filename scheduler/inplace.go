@@ -3,18 +3,23 @@ package scheduler
 import "cube/api"
 
 // updateInPlace updates instances from older job versions to the current version without restarting them. An instance
-// qualifies if its configuration is unchanged and it can stay on its node. The rest must be replaced.
+// qualifies if its configuration is unchanged and it can stay on its node. The rest must be replaced. Reloads are
+// only noted here, and carried out by the rolling update.
 func (c *reconciler) updateInPlace(r *request) {
 	for _, rows := range c.heldSlots(r.task) {
 		for i := range rows {
 			row := &rows[i]
-			if !row.Wanted() {
+			switch {
+			case !row.Wanted():
 				continue
-			}
-			if row.Version != c.job.Version {
-				if !c.unchanged(r, row) || !r.canStayOn(row.NodeOrdinal) || !c.takeBudget() {
-					continue
-				}
+			case row.Version == c.job.Version:
+			case !c.unchanged(r, row) || !r.canStayOn(row.NodeOrdinal):
+				continue
+			case c.defersReload(r, row):
+				set(&r.awaitsReload, row.ID, true)
+			case !c.takeBudget():
+				continue
+			default:
 				c.result.InPlace = append(c.result.InPlace, row.ID)
 				row.Version = c.job.Version // This only modifies our copy of the row.
 			}

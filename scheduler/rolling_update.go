@@ -64,7 +64,7 @@ func (c *reconciler) updateProgress(slots []slot) (p updateProgress) {
 			p.current++
 			p.unready = true
 			p.busy = append(p.busy, i)
-		case older && s.last.Health == api.HealthHealthy:
+		case older && s.last.Proven():
 			p.healthy = append(p.healthy, i)
 		case older:
 			p.unhealthy = append(p.unhealthy, i)
@@ -97,7 +97,7 @@ func (c *reconciler) oldIsStopping(s *slot) bool {
 // minimize disruption to healthy ones.
 func (c *reconciler) replaceOlder(r *request, slots []slot, p *updateProgress) {
 	next := firstFree(r.task.Update.MaxParallel, len(p.busy), p.unhealthy, p.healthy)
-	c.replaceInOrder(r, slots, next)
+	c.replaceInOrder(r, slots, c.reload(r, slots, next))
 	if waits := append(p.busy, next...); len(waits) > 0 {
 		c.waitInUpdate(c.waitsFor(r.task, &slots[waits[0]]))
 	} else {

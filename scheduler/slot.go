@@ -16,9 +16,9 @@ const (
 	// slotPrevious means the slot needs an instance of the previous version because the deployment is on hold.
 	slotPrevious
 	slotWaiting  // the slot is vacant until the task's dependencies are ready
-	slotStarting // the instance is up to date but not healthy
+	slotStarting // the instance is up to date, but is not healthy or is still reloading
 	slotHealthy  // the instance is up to date and healthy
-	slotOutdated // the instance runs an older version and must be replaced
+	slotOutdated // the instance runs an older version and must be replaced or reloaded
 	slotStopping // the instance is stopping
 	slotFailed   // the instance failed and will not be rescheduled
 	slotRetry    // the instance failed and will be rescheduled later
@@ -151,7 +151,7 @@ func (c *reconciler) holderState(row *api.AllocationRow) slotState {
 	switch {
 	case row.Version != c.job.Version:
 		return slotOutdated
-	case row.Health == api.HealthHealthy:
+	case row.Proven():
 		return slotHealthy
 	}
 	return slotStarting

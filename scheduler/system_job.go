@@ -55,7 +55,7 @@ func (c *reconciler) slotOfNode(r *request, number uint32, rows []api.Allocation
 	open := s.node >= 0 && r.feasible.has(s.node)
 	switch s.state {
 	case slotVacant, slotFailed, slotRetry, slotOutdated:
-		if !open {
+		if !open && !r.awaitsReload[s.last.ID] {
 			s.state = slotIgnored
 		}
 	case slotStopping:

@@ -28,6 +28,10 @@ type request struct {
 	hosts []bool
 	// unchanged memoizes reconciler.unchanged by job version.
 	unchanged map[uint64]bool
+	// needsReload memoizes reconciler.needsReload by job version.
+	needsReload map[uint64]bool
+	// awaitsReload holds the outdated instances that the rolling update reloads instead of replacing them.
+	awaitsReload map[api.ID]bool
 	// before is the request for the previous version of the task. It is set only while the deployment is on hold.
 	before  *request
 	waits   bool        // the task has to wait for its dependencies

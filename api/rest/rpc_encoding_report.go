@@ -29,12 +29,13 @@ func (w *layoutWriter) report(p *api.Report) {
 		w.Uvarint(uint64(s.Port))
 		w.String(s.Message)
 		w.Varint(s.FinishedAt)
+		w.Uvarint(s.ProvenVersion)
 	}
 }
 
 func (r *layoutReader) report(p *api.Report) {
 	p.Node, p.Incarnation, p.Ready, p.Load = r.String(), r.Uvarint(), r.Bool(), r.load()
-	p.Statuses = wire.Slice[api.AllocationStatus](r.Count(12))
+	p.Statuses = wire.Slice[api.AllocationStatus](r.Count(13))
 	last, started := api.ID(0), int64(0)
 	for i := range p.Statuses {
 		s := &p.Statuses[i]
@@ -44,6 +45,7 @@ func (r *layoutReader) report(p *api.Report) {
 		s.Phase, s.Health = api.Phase(r.Uint8()), api.HealthStatus(r.Uint8())
 		s.Failure, s.ExitCode = api.Failure(r.Uint8()), int32(r.Varint())
 		s.Signal, s.Port, s.Message, s.FinishedAt = r.Uint8(), r.Uvarint16(), r.String(), r.Varint()
+		s.ProvenVersion = r.Uvarint()
 	}
 }
 

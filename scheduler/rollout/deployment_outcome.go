@@ -95,6 +95,7 @@ type count struct {
 }
 
 func (j *assessment) count(c *count, row *api.AllocationRow) {
+	row.CreatedAt = max(row.CreatedAt, row.ReloadedAt) // For all deadlines, a reload counts as a placement.
 	ours, wanted := row.Version == j.d.Version, row.Wanted()
 	if placed := time.Unix(0, row.CreatedAt); ours && placed.After(c.newest) {
 		c.newest = placed
@@ -108,7 +109,7 @@ func (j *assessment) count(c *count, row *api.AllocationRow) {
 	case wanted:
 		c.Placed++
 		c.running[row.Slot] = c.running[row.Slot] || row.Phase == api.PhaseRunning
-		if row.Health == api.HealthHealthy {
+		if row.Proven() {
 			c.Healthy++
 			c.extra[row.Slot] = c.extra[row.Slot] || c.healthy[row.Slot]
 			c.healthy[row.Slot] = true

@@ -30,6 +30,7 @@ func Plan(s State, jobs []*api.Job, o scheduler.Options) *api.Forecast {
 	}
 	now := time.Unix(0, o.Now)
 	o.MaxPlacements = 0
+	o.ReloadAtOnce = true
 	first := scheduler.Schedule(p.draft, p.evaluations(names), o)
 	for i := range first.Jobs {
 		p.classify(&first.Jobs[i])

@@ -42,6 +42,7 @@ func Simulate(s State, steps []Step, o scheduler.Options) (*api.Simulation, erro
 		}
 	}
 	o.MaxPlacements, o.Cache = 0, &scheduler.Cache{}
+	o.ReloadAtOnce = true
 	first := scheduler.Schedule(m.draft, m.evaluations(m.changed), o)
 	m.applyPreemptions(first)
 	for i := range first.Jobs {

@@ -128,7 +128,8 @@ func (f *future) startAndStop(job string) (changed bool) {
 func (f *future) becomeHealthy(job string) (changed bool) {
 	version := f.Job(job).Version
 	for _, i := range f.instances[job] {
-		if i.Wanted() && i.Version == version && i.Health != api.HealthHealthy {
+		if i.Wanted() && i.Version == version && !i.Proven() {
+			i.Reloading = false
 			i.Health = api.HealthHealthy
 			changed = true
 		}

@@ -1,0 +1,55 @@
+package client
+
+import (
+	"slices"
+	"time"
+
+	"cube/api"
+)
+
+// reloadState tracks whether an instance stays healthy after its files have changed. It is not persisted. An agent that
+// restarts refreshes all files, which starts the wait again.
+type reloadState struct {
+	version uint64    // job version whose files have been written and signaled
+	since   time.Time // since when the instance has run with those files and without a failure; zero while it fails
+}
+
+// reloading reports whether the instance has its version's files, but has yet to prove that it is healthy with them.
+func (a *allocation) reloading() bool {
+	return a.reload.version == a.Version && a.Status.ProvenVersion != a.Version
+}
+
+// reloadEnd returns when the instance will have run with its new files for min_healthy_time. It returns the zero time
+// if the instance is failing or isn't reloading.
+func (a *allocation) reloadEnd(p *policy) time.Time {
+	if !a.reloading() || a.reload.since.IsZero() {
+		return time.Time{}
+	}
+	return a.reload.since.Add(p.MinHealthy)
+}
+
+// updateReload sets Status.ProvenVersion once min_healthy_time is over and every check has passed after that. A single
+// failed probe starts the wait again, because it can take several to make the instance unhealthy.
+func (a *allocation) updateReload(p *policy, now time.Time) {
+	if !a.reloading() || p == nil {
+		return
+	}
+	var checks []checkState
+	if a.health != nil {
+		checks = a.health.checks
+	}
+	if a.Stage != stageRunning || a.Status.Health == api.HealthUnhealthy ||
+		slices.ContainsFunc(checks, func(c checkState) bool { return c.output != "" }) {
+		a.reload.since = time.Time{}
+		return
+	}
+	if a.reload.since.IsZero() {
+		a.reload.since = now
+	}
+	end := a.reloadEnd(p)
+	probed := len(checks) == len(p.Checks) &&
+		!slices.ContainsFunc(checks, func(c checkState) bool { return c.began.Before(end) })
+	if a.Status.Health == api.HealthHealthy && !now.Before(end) && probed {
+		a.setStatus(func(s *api.AllocationStatus) { s.ProvenVersion = a.Version })
+	}
+}

@@ -1,0 +1,44 @@
+package scheduler
+
+import "cube/api"
+
+// A reload is an in-place update that changes the files of a running instance (see api.NeedsReload). The instance is
+// outdated until the rolling update reaches its slot. It then counts as starting until its node reports that it has
+// stayed healthy.
+
+// needsReload reports whether an instance that can be updated in place would get different files. Batch jobs have no
+// health to wait for. The result is cached per version.
+func (c *reconciler) needsReload(r *request, row *api.AllocationRow) bool {
+	if c.job.Type.Completes() {
+		return false
+	}
+	needs, known := r.needsReload[row.Version]
+	if !known {
+		needs = api.NeedsReload(c.state.JobVersion(c.job.Name, row.Version).Task(r.task.Name), r.task)
+		set(&r.needsReload, row.Version, needs)
+	}
+	return needs
+}
+
+// defersReload reports whether an in-place update is left to the rolling update. A disconnected instance doesn't wait
+// for its turn, because the deployment could not finish without it.
+func (c *reconciler) defersReload(r *request, row *api.AllocationRow) bool {
+	return !c.options.ReloadAtOnce && c.needsReload(r, row) &&
+		(!row.Disconnected || c.state.Deployment(c.job.Name).OnHold(r.task.Name))
+}
+
+// reload reloads the instances in the given slots. It returns the slots whose instances must be replaced instead.
+func (c *reconciler) reload(r *request, slots []slot, next []int) (rest []int) {
+	for _, i := range next {
+		switch s := &slots[i]; {
+		case !r.awaitsReload[s.last.ID]:
+			rest = append(rest, i)
+		case c.takeBudget():
+			c.result.InPlace = append(c.result.InPlace, s.last.ID)
+			s.last.Version = c.job.Version
+			s.last.Reloading = true
+			s.state = slotStarting
+		}
+	}
+	return rest
+}
