@@ -17,7 +17,7 @@ func TestAttackForbiddenAssignment(t *testing.T) {
 		}
 		a := &allocation{}
 		a.Job = job
-		if _, err := configure(&api.Job{}, a, task, placement{node: node}); (err == nil) != allowed {
+		if _, err := configure(&api.Job{Name: job}, a, task, placement{node: node}); (err == nil) != allowed {
 			t.Errorf("volume for %s: %v", job, err)
 		}
 	}
