@@ -20,37 +20,37 @@ const (
 
 // AuditEntry records who did what. It never contains request bodies, secret values or tokens.
 type AuditEntry struct {
-	Seq     uint64 // position in the chain, starting at 1; each server numbers its refusals separately
-	Index   uint64 `json:",omitempty"` // Raft index; 0 for refusals
+	Seq     uint64 // position in the chain, starting at 1; denied requests are numbered per server
+	Index   uint64 `json:",omitempty"` // Raft index; 0 for denied requests
 	At      time.Time
 	Who     string     `json:",omitempty"` // "" if the caller is unknown
 	Method  AuthMethod `json:",omitempty"`
 	TokenID string     `json:",omitempty"`
 	From    string     `json:",omitempty"`
 	Action  string     // such as job.stop
-	Object  string     `json:",omitempty"` // several names are separated by spaces
+	Object  string     `json:",omitempty"` // multiple names are separated by spaces
 	Detail  string     `json:",omitempty"`
 	Result  AuditResult
 	Error   Code   `json:",omitempty"` // set if Result is AuditFailed
-	Server  string `json:",omitempty"` // the server that refused the request
-	Count   int    `json:",omitempty"` // number of identical refusals; At is the time of the first
+	Server  string `json:",omitempty"` // the server that denied the request
+	Count   int    `json:",omitempty"` // number of identical denied requests; At refers to the first
 	Prev    string `json:",omitempty"` // Hash of the previous entry
 	Hash    string `json:",omitempty"`
 }
 
-// NewAuditEntry describes a request by c.
+// NewAuditEntry returns an audit entry for a request made by c.
 func NewAuditEntry(c Caller, action, object string) AuditEntry {
 	return AuditEntry{Who: c.Name, Method: c.Method, TokenID: c.TokenID, From: c.From, Action: action, Object: object}
 }
 
 type auditKey struct{}
 
-// WithAudit returns a context that carries the description of a request.
+// WithAudit returns a context that carries the request's audit entry.
 func WithAudit(ctx context.Context, e AuditEntry) context.Context {
 	return context.WithValue(ctx, auditKey{}, &e)
 }
 
-// AuditFrom returns the description of a request, which must not be modified. It returns nil for ordinary reads and for
+// AuditFrom returns the request's audit entry, which must not be modified. It returns nil for ordinary reads and for
 // calls from within the process.
 func AuditFrom(ctx context.Context) *AuditEntry {
 	e, _ := ctx.Value(auditKey{}).(*AuditEntry)
@@ -64,7 +64,7 @@ func WithAuditObject(ctx context.Context, object *atomic.Pointer[string]) contex
 	return context.WithValue(ctx, auditObjectKey{}, object)
 }
 
-// SetAuditObject names the object of a request in case it is denied. Use it if the name is not in the request's path.
+// SetAuditObject sets the object name to log if the request is denied. Use it if the name is not in the request's path.
 func SetAuditObject(ctx context.Context, name string) {
 	if object, ok := ctx.Value(auditObjectKey{}).(*atomic.Pointer[string]); ok {
 		object.Store(&name)
@@ -84,8 +84,8 @@ type AuditQuery struct {
 	Object       string // prefix of a name
 	Result       AuditResult
 	Since, Until time.Time
-	// After selects the first entries that follow this Seq, without refusals. If it is nil, the most recent entries
-	// are selected.
+	// After selects the first entries that follow this Seq, excluding denied requests. If it is nil, the most recent
+	// entries are selected.
 	After *uint64
 	Limit int // default: DefaultAuditLimit
 }
@@ -151,17 +151,17 @@ type AuditLog interface {
 	VerifyAudit(ctx context.Context) (*AuditVerification, error)
 }
 
-// AccessPeer contains the calls between servers for access control and auditing. Followers answer all of them except
+// AccessPeer contains the server-to-server RPCs for access control and auditing. Followers handle all of them except
 // CommitAudit.
 type AccessPeer interface {
 	// LookupUser finds an account on the server's machine by name or user ID.
 	LookupUser(ctx context.Context, name *string) (*LocalUser, error)
 	// CommitAudit adds an entry to the audit log and returns the new head.
 	CommitAudit(ctx context.Context, e *AuditEntry) (*AuditHead, error)
-	// AuditLines returns some of the oldest lines in the server's files that follow the given Seq.
+	// AuditLines returns a batch of the oldest lines in the server's audit files that follow the given Seq.
 	AuditLines(ctx context.Context, after *uint64) (*[]string, error)
-	// Refusals returns the requests that the server has refused.
+	// Refusals returns the requests that the server has denied.
 	Refusals(ctx context.Context, q *AuditQuery) (*AuditPage, error)
-	// VerifyAuditCopy checks the server's files, which must include the given head.
+	// VerifyAuditCopy checks the server's audit files, which must include the given head.
 	VerifyAuditCopy(ctx context.Context, head *AuditHead) (*AuditCopy, error)
 }

@@ -2,7 +2,7 @@ package api
 
 import "context"
 
-// AuthMethod is the way in which a caller has proven who they are.
+// AuthMethod is the method used to authenticate a caller.
 type AuthMethod string
 
 const (

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Certificates is the API for the certificates that edges serve. Names include the namespace, as in "shop:wildcard".
-// No method returns a private key.
+// Certificates is the API for the certificates that edge nodes serve. Names include the namespace, as in
+// "shop:wildcard". No method returns a private key.
 type Certificates interface {
 	// ListCertificates returns the custom certificates that the caller may see, sorted by name.
 	ListCertificates(ctx context.Context, q Query) ([]*Certificate, ReadMeta, error)
@@ -16,9 +16,9 @@ type Certificates interface {
 	SetCertificate(ctx context.Context, name string, r CertificateRequest, w WriteMeta) (*Certificate, error)
 	// DeleteCertificate deletes a custom certificate. It returns CodeConflict if a route uses it.
 	DeleteCertificate(ctx context.Context, name string, w WriteMeta) error
-	// RenewCertificate asks for a new automatic certificate for a host. It doesn't wait for the result.
+	// RenewCertificate requests a new automatic certificate for a host. It doesn't wait for the result.
 	RenewCertificate(ctx context.Context, host string, w WriteMeta) error
-	// SetEdgePermission determines whether a node may receive private keys. See MemberKey.Edge.
+	// SetEdgePermission sets whether a node may receive private keys. See MemberKey.Edge.
 	SetEdgePermission(ctx context.Context, node string, r EdgePermission, w WriteMeta) (*NodeView, error)
 }
 
@@ -42,7 +42,7 @@ func (c *CertificateInfo) Covers(host string) bool {
 // Lifetime returns the length of the validity period.
 func (c *CertificateInfo) Lifetime() time.Duration { return c.NotAfter.Sub(c.NotBefore) }
 
-// CertificateSecrets names the secrets that a certificate follows. They are in the certificate's namespace.
+// CertificateSecrets names the secrets that a certificate is loaded from. They are in the certificate's namespace.
 type CertificateSecrets struct {
 	ChainSecret string `json:",omitempty"`
 	KeySecret   string `json:",omitempty"`
@@ -55,14 +55,14 @@ type CertificateRequest struct {
 	CertificateSecrets
 }
 
-// Certificate describes a custom certificate, which is one that a user has provided.
+// Certificate describes a custom (user-provided) certificate.
 type Certificate struct {
 	Name string
 	CertificateInfo
 	CertificateSecrets
 	SetAt   time.Time
 	SetBy   string
-	UsedBy  []string `json:",omitempty"` // hosts
+	UsedBy  []string `json:",omitempty"` // hosts that use the certificate
 	Problem string   `json:",omitempty"`
 }
 
@@ -73,7 +73,8 @@ type CertificateStatus struct {
 	NotAfter time.Time `json:",omitzero"` // zero if there is no certificate to serve
 	RenewAt  time.Time `json:",omitzero"`
 
-	// Code and Message say why the certificate is missing or needs attention. They are empty if all is well.
+	// Code and Message explain why the certificate is missing or needs attention. They are empty if there is no
+	// problem.
 	Code        ReasonCode `json:",omitempty"`
 	Message     string     `json:",omitempty"`
 	Since       time.Time  `json:",omitzero"` // when Cube started trying to get or renew the certificate

@@ -78,7 +78,7 @@ func (o DriverOption) check(v any) error {
 	return nil
 }
 
-// checkLabels protects the labels by which a client recognizes its containers.
+// checkLabels rejects the reserved labels that a client uses to identify its containers.
 func checkLabels(v any) error {
 	labels, _ := OptionStringMap(v)
 	for _, key := range sortedKeys(labels) {

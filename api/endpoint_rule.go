@@ -3,8 +3,8 @@ package api
 // EndpointState decides whether an instance is listed in its service, and in which state.
 //
 // An instance is listed from the moment its health is known until it exits or is told to stop. Health is unknown after
-// every start or restart, until the checks pass and min_healthy_time is over. Unhealthy instances stay listed, so that
-// a node can fall back to those that it has seen healthy.
+// every start or restart, until the checks pass and min_healthy_time has elapsed. Unhealthy instances stay listed, so
+// that a node can fall back to instances that it previously saw as healthy.
 func (r *AllocationRow) EndpointState() (state EndpointState, listed bool) {
 	switch {
 	case r.Desired != DesiredRun || r.Phase != PhaseRunning || r.Health == HealthUnknown:

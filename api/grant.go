@@ -10,7 +10,7 @@ import (
 // AllNamespaces is the Namespace of a grant that applies to the whole cluster.
 const AllNamespaces = ""
 
-// Grant gives a role to a person, a robot's token or a server's local user. Grants only add rights.
+// Grant gives a role to a user, a service token or a server's local user. Grants only add permissions.
 type Grant struct {
 	Subject   string // matches Caller.Subject
 	Who       string // the subject as users type it: alice, token:ci or unix:bob@s1
@@ -21,7 +21,7 @@ type Grant struct {
 	At        time.Time
 }
 
-// Expired reports whether the grant has ended at the given time.
+// Expired reports whether the grant has expired at the given time.
 func (g *Grant) Expired(now time.Time) bool { return !g.Expires.IsZero() && !now.Before(g.Expires) }
 
 // Allows reports whether the grant includes c in a namespace, which may be AllNamespaces.
@@ -47,7 +47,7 @@ func (c Caller) Grantee() string {
 	return strings.TrimPrefix(c.Subject, "user:")
 }
 
-// maxGrantDuration keeps expiry times far away from an overflow.
+// maxGrantDuration prevents expiration times from overflowing.
 const maxGrantDuration = 10 * 365 * 24 * time.Hour
 
 // GrantRequest creates a grant, or replaces the expiry time of an existing one.
@@ -58,7 +58,7 @@ type GrantRequest struct {
 	For       time.Duration `json:",omitempty"` // default: permanent
 }
 
-// Check validates everything but Who, which only a server can resolve.
+// Check validates all fields except Who, which only a server can resolve.
 func (r *GrantRequest) Check() error {
 	if r.For < 0 || r.For > maxGrantDuration {
 		return Errorf(CodeInvalid, "the duration of a grant must be positive and at most 10 years, got %s",
@@ -84,7 +84,7 @@ type RevokeRequest struct {
 	Namespace string     `json:",omitempty"`
 }
 
-// Check validates everything but Who.
+// Check validates all fields except Who.
 func (r *RevokeRequest) Check() error {
 	if err := r.Role.Check(); r.Role != "" && err != nil {
 		return err
@@ -110,7 +110,7 @@ type AccessQuery struct {
 	Namespace  string // may be AllNamespaces
 }
 
-// Check validates everything but Who.
+// Check validates all fields except Who.
 func (q *AccessQuery) Check() error {
 	if err := q.Capability.Check(); err != nil {
 		return err
@@ -153,7 +153,7 @@ type Access interface {
 	GrantRole(ctx context.Context, r GrantRequest, w WriteMeta) (*Grant, error)
 	// RevokeRoles returns CodeNotFound if no grant matches.
 	RevokeRoles(ctx context.Context, r RevokeRequest, w WriteMeta) (*Revocation, error)
-	// ExplainAccess requires CapAccess, unless callers ask about themselves.
+	// ExplainAccess requires CapAccess, unless callers query their own access.
 	ExplainAccess(ctx context.Context, q AccessQuery) (*AccessDecision, error)
 	WhoAmI(ctx context.Context) (*CallerInfo, error)
 }

@@ -28,7 +28,7 @@ const (
 	minInterval   = time.Second
 	maxPercentage = 100
 
-	maxRouteHeaders = 8 << 10 // bytes; many web servers refuse larger headers
+	maxRouteHeaders = 8 << 10 // bytes; many web servers reject larger headers
 )
 
 // The default ports of an agent's HTTP API, RPC and gossip listeners.

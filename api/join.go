@@ -7,17 +7,17 @@ import (
 	"time"
 )
 
-// JoinRequest asks for a certificate. A machine that is already a member sets neither Invitation nor Ticket.
+// JoinRequest requests a member certificate. A machine that is already a member sets neither Invitation nor Ticket.
 type JoinRequest struct {
 	ID         string
 	Role       Role
 	Name       string
 	Invitation string `json:",omitempty"`
 	Ticket     []byte `json:",omitempty"` // lets the leader match this request to a code that a user enters
-	Edge       bool   `json:",omitempty"` // asks that user for MemberKey.Edge
+	Edge       bool   `json:",omitempty"` // requests the edge permission; see MemberKey.Edge
 }
 
-// Check validates the request, which can come from anyone.
+// Check validates the request, which may come from an unauthenticated sender.
 func (r *JoinRequest) Check() error {
 	const idBytes, maxName, maxProof = 16, 128, 128
 	id, _ := hex.DecodeString(r.ID)
@@ -49,20 +49,20 @@ type Applicant struct {
 }
 
 // JoinAnswer is the response to a JoinRequest. If all fields are empty, the machine has not been accepted yet and
-// should ask again.
+// should retry.
 type JoinAnswer struct {
 	Credentials *MemberCredentials `json:",omitempty"`
 	Receipt     []byte             `json:",omitempty"` // proves that a user has entered the machine's code
 	Error       *Error             `json:",omitempty"`
 }
 
-// MethodCredentials is the call with which a server sends new MemberCredentials to a client, encoded as JSON.
+// MethodCredentials is the RPC that a server uses to send new MemberCredentials to a client, encoded as JSON.
 const MethodCredentials = "credentials"
 
 // MemberCredentials is everything that a member needs to talk to the cluster, apart from its private key.
 type MemberCredentials struct {
 	Chain      [][]byte // the member's certificate, followed by Trust.Chain
-	GossipKeys [][]byte // the first key is the one to encrypt with
+	GossipKeys [][]byte // the first key is used for encryption
 }
 
 // WaitingMachine is a machine that has asked to join. Only its address has been verified.

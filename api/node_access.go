@@ -9,7 +9,7 @@ import (
 	"github.com/distribution/reference"
 )
 
-// NamespaceList lists the namespaces that may use something on a node. An empty list means only the default namespace,
+// NamespaceList lists the namespaces that may use a resource on a node. An empty list means only the default namespace,
 // and the entry "*" means all namespaces.
 type NamespaceList []string
 
@@ -36,13 +36,14 @@ func (l NamespaceList) Check() error {
 	return nil
 }
 
-// NodeAccess specifies which namespaces may use a node's drivers and registry logins. Each volume has its own list.
+// NodeAccess specifies which namespaces may use a node's drivers and registry credentials. Each volume has its own
+// list.
 type NodeAccess struct {
 	RawExec    NamespaceList    `json:",omitempty"` // applies to all drivers that use the node's file system
 	Registries []RegistryAccess `json:",omitempty"`
 }
 
-// RegistryAccess reserves images, and the node's login for them, for the listed namespaces.
+// RegistryAccess restricts a set of images, and the node's registry credentials for them, to the listed namespaces.
 type RegistryAccess struct {
 	Prefix     string        // a registry with an optional path, such as ghcr.io or docker.io/acme
 	Namespaces NamespaceList `json:",omitempty"`
@@ -91,7 +92,7 @@ func (a *NodeAccess) AllowsImage(namespace, image string) bool {
 	return r.Prefix == "" || r.Namespaces.Allows(namespace)
 }
 
-// AllowsLogin reports whether the namespace may use the node's registry login for the image.
+// AllowsLogin reports whether the namespace may use the node's registry credentials for the image.
 func (a *NodeAccess) AllowsLogin(namespace, image string) bool {
 	return a.registryOf(image).Namespaces.Allows(namespace)
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Permissions holds the rights that a caller had when a request arrived. It is immutable. The zero value allows
+// Permissions holds the permissions that a caller had when a request arrived. It is immutable. The zero value allows
 // nothing.
 type Permissions struct {
 	Who    string // see Caller.Grantee
@@ -24,7 +24,7 @@ func WithPermissions(ctx context.Context, p *Permissions) context.Context {
 }
 
 // PermissionsFrom returns the permissions of a request. Without WithPermissions, owners and calls from within the
-// process may do everything, and other callers nothing.
+// process have full access, and all other callers have none.
 func PermissionsFrom(ctx context.Context) *Permissions {
 	if p, ok := ctx.Value(permissionsKey{}).(*Permissions); ok {
 		return p
@@ -43,7 +43,7 @@ func (p *Permissions) AllowsAnywhere(c Capability) bool {
 	return p.Owner || slices.ContainsFunc(p.Grants, func(g Grant) bool { return g.Allows(c, g.Namespace) })
 }
 
-// Sees reports whether the caller may know about the object with the given name, such as shop:web or shop:web[2].
+// Sees reports whether the caller may view the object with the given name, such as shop:web or shop:web[2].
 func (p *Permissions) Sees(name string) bool {
 	if p.Owner {
 		return true
@@ -55,7 +55,8 @@ func (p *Permissions) Sees(name string) bool {
 // SeesAll reports whether responses can be sent without filtering.
 func (p *Permissions) SeesAll() bool { return p.Allows(CapRead, AllNamespaces) }
 
-// Require is like Allows, but returns a CodeForbidden error that says what is missing and how to get it.
+// Require is like Allows, but returns a CodeForbidden error that explains which capability is missing and how to get
+// it.
 func (p *Permissions) Require(c Capability, namespace string) error {
 	if p.Allows(c, namespace) {
 		return nil
@@ -77,7 +78,7 @@ func (p *Permissions) Require(c Capability, namespace string) error {
 		"'cube access grant %s %s%s'", p.Who, c, inNamespace(namespace), p.roles(), ask, p.Who, suggested, flag)
 }
 
-// NamespaceHint says how to select a namespace in which the caller has c. It returns "" if there is none, or if the
+// NamespaceHint explains how to select a namespace in which the caller has c. It returns "" if there is none, or if the
 // default namespace works.
 func (p *Permissions) NamespaceHint(c Capability) string {
 	i := slices.IndexFunc(p.Grants, func(g Grant) bool { return g.Allows(c, g.Namespace) })
@@ -155,7 +156,7 @@ func (p *Permissions) NextExpiry() (first time.Time) {
 	return first
 }
 
-// Key returns a string that is only equal for callers who get the same response to the same read.
+// Key returns a key that two callers share only if they would get the same response to the same read.
 func (p *Permissions) Key() string {
 	if p.Owner {
 		return ""

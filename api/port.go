@@ -10,7 +10,7 @@ type Port struct {
 	Label  string
 	To     int `json:",omitempty"` // port in the container; defaults to the host port
 	Static int `json:",omitempty"` // host port; 0 requests a dynamic port
-	At     int `json:",omitempty"` // port that other tasks connect to; defaults to To, or else Static
+	At     int `json:",omitempty"` // port that other tasks connect to; defaults to To, then Static
 
 	Protocol    string `json:",omitempty"` // PortUDP, or "" for TCP
 	OnUnhealthy string `json:",omitempty"` // PortClose, or "" to keep connections open

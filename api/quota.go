@@ -22,7 +22,7 @@ type Namespace struct {
 	Blocked []string `json:",omitempty"` // jobs that are waiting for quota
 }
 
-// Quota limits what the instances in a namespace may reserve in total. A nil field means no limit.
+// Quota limits the total resources that a namespace's instances may reserve. A nil field means no limit.
 type Quota struct {
 	CPU       *int64 `json:",omitempty"` // thousandths of a core
 	Memory    *int64 `json:",omitempty"` // MiB
@@ -62,7 +62,8 @@ func (q Quota) With(change Quota) Quota {
 	return Quota{pick(q.CPU, change.CPU), pick(q.Memory, change.Memory), pick(q.Instances, change.Instances), hosts}
 }
 
-// QuotaUsage is the total that a set of non-terminal instances has reserved. It uses the same units as Quota.
+// QuotaUsage is the total amount of resources reserved by a set of non-terminal instances. It uses the same units as
+// Quota.
 type QuotaUsage struct{ CPU, Memory, Instances int64 }
 
 // Add returns the sum of u and o.

@@ -27,8 +27,8 @@ type ReasonPart struct {
 // as a Docker error can be arbitrarily long.
 const MaxReasonArg = 384
 
-// Reasons can come from a compromised node. These limits bound the work that one can cause, and are far above what Cube
-// itself produces.
+// Reasons can come from a compromised node. These limits bound the cost of processing a reason, and are far above what
+// Cube itself produces.
 const (
 	MaxReasonDepth = 6 // levels of nested reasons
 	maxReasonPart  = 16 << 10

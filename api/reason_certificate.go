@@ -1,6 +1,6 @@
 package api
 
-// Reason codes for the certificates that edges serve.
+// Reason codes for the certificates that edge nodes serve.
 const (
 	ReasonCertificateIssued   ReasonCode = "certificate-issued" // args: host
 	ReasonIssueFailed         ReasonCode = "issue-failed"       // args: host, reason
@@ -16,8 +16,8 @@ const (
 	ReasonHostElsewhere       ReasonCode = "host-elsewhere"       // args: address
 	ReasonOrderLimit          ReasonCode = "order-limit"          // args: orders per hour
 	ReasonAuthorityDown       ReasonCode = "authority-down"       // args: error
-	ReasonRateLimited         ReasonCode = "rate-limited"         // args: the authority's message
-	ReasonOrderFailed         ReasonCode = "order-failed"         // args: the authority's message
+	ReasonRateLimited         ReasonCode = "rate-limited"         // args: the CA's message
+	ReasonOrderFailed         ReasonCode = "order-failed"         // args: the CA's message
 	ReasonCertificateUnknown  ReasonCode = "certificate-unknown"  // args: name
 	ReasonCertificateLost     ReasonCode = "certificate-lost"     // args: name
 	ReasonCertificateExpired  ReasonCode = "certificate-expired"  // args: name, date

@@ -51,7 +51,7 @@ const (
 	ReasonDataFetching   ReasonCode = "data-fetching"    // args: node, bytes, percentage
 	ReasonDataWaiting    ReasonCode = "data-waiting"     // args: node, error
 
-	// What a stopping instance is waiting for.
+	// Reason codes that describe what a stopping instance is waiting for.
 	ReasonLeavingRotation ReasonCode = "leaving-rotation"
 	ReasonConnectionsLeft ReasonCode = "connections-left" // args: number of open connections
 )

@@ -47,7 +47,7 @@ func (c Capability) Roles() []AccessRole {
 	return slices.DeleteFunc(AccessRoles(), func(r AccessRole) bool { return !r.Has(c) })
 }
 
-// AccessRole is a named set of capabilities. It is unrelated to Role, which tells servers and clients apart.
+// AccessRole is a named set of capabilities. It is unrelated to Role, which distinguishes servers from clients.
 type AccessRole string
 
 const (

@@ -13,7 +13,7 @@ type Route struct {
 	Path string `json:",omitempty"` // prefix of whole segments, such as "/shop"; "" matches every path
 	Port string `json:",omitempty"` // port label; "" only for redirects
 
-	Protocol string `json:",omitempty"` // what the instances speak: RouteH2C, or "" for HTTP/1.1
+	Protocol string `json:",omitempty"` // backend protocol: RouteH2C, or "" for HTTP/1.1
 	TLS      string `json:",omitempty"` // RouteTLSOff, the name of a certificate, or "" to get one automatically
 	Strip    bool   `json:",omitempty"` // remove Path from the request and send it in X-Forwarded-Prefix
 	Sticky   bool   `json:",omitempty"` // use a cookie to keep each client on one instance

@@ -13,7 +13,7 @@ type RouteClaim struct {
 	Block     string // the block that makes the claim, as in FieldError.Path
 }
 
-// RouteClaims returns what the job needs for its routes and exposed ports.
+// RouteClaims returns the claims for the job's routes and exposed ports.
 func (j *Job) RouteClaims() (claims []RouteClaim) {
 	for _, t := range j.Tasks {
 		for _, r := range t.Routes {
@@ -27,13 +27,13 @@ func (j *Job) RouteClaims() (claims []RouteClaim) {
 	return claims
 }
 
-// Errorf returns a *RouteError that refuses the claim.
+// Errorf returns a *RouteError that rejects the claim.
 func (c RouteClaim) Errorf(format string, args ...any) *RouteError {
 	path := []string{fmt.Sprintf("task %q", c.Task), c.Block, ""}
 	return &RouteError{Claim: c, Field: &FieldError{path, fmt.Errorf(format, args...)}}
 }
 
-// RouteError explains why a claim is refused.
+// RouteError explains why a claim was rejected.
 type RouteError struct {
 	Claim RouteClaim
 	Owner string // the job that holds a conflicting claim, if any; Field mentions it
@@ -77,8 +77,8 @@ func (c RouteClaim) ConflictWith(held RouteClaim) (err *RouteError) {
 // the same host. Paths of one host share cookies and a certificate, so they can't be isolated from each other.
 type RouteClaimSet struct {
 	byName, byHost map[string]RouteClaim
-	// byWildcard has claims for the hosts that a wildcard would match. It keeps two from different namespaces, which is
-	// enough to find one outside any given namespace.
+	// byWildcard holds the claims for the hosts that a wildcard would match. It keeps two claims from different
+	// namespaces, which is enough to find one outside any given namespace.
 	byWildcard map[string][]RouteClaim
 }
 

@@ -40,11 +40,11 @@ type EdgeView struct {
 // Values for EdgeView.Status.
 const (
 	EdgeReady        = "ready"    // the edge has confirmed the latest routes
-	EdgeUpdating     = "updating" // it has not confirmed them yet
+	EdgeUpdating     = "updating" // the edge has not confirmed them yet
 	EdgeDraining     = "draining"
 	EdgeDisconnected = "disconnected"
 	EdgeDown         = "down"
-	EdgeUnknown      = "unknown" // only the leader knows, and another server has answered
+	EdgeUnknown      = "unknown" // the response came from a follower; only the leader tracks this
 )
 
 // ServiceView is the status of a task that other tasks can reach by name.
@@ -54,10 +54,10 @@ type ServiceView struct {
 	Ports     []ServicePort
 	Counts    EndpointCounts
 	Problem   string            `json:",omitempty"`
-	Instances []ServiceInstance `json:",omitempty"` // those that have not terminated, sorted by slot
+	Instances []ServiceInstance `json:",omitempty"` // non-terminal instances, sorted by slot
 }
 
-// ServiceInstance tells whether an instance receives traffic.
+// ServiceInstance describes whether an instance receives traffic.
 type ServiceInstance struct {
 	*Allocation
 	InUse  bool

@@ -21,7 +21,7 @@ type FollowedName struct {
 // MaxFollowedNames limits the names that a node follows, not counting those that the ingress refers to.
 const MaxFollowedNames = 1000
 
-// RoutingUpdate contains everything that differs from a Subscription. Receivers must not modify it.
+// RoutingUpdate contains the changes since the versions in a Subscription. Receivers must not modify it.
 type RoutingUpdate struct {
 	Epoch        uint32
 	Index        uint64
@@ -35,7 +35,7 @@ type Ingress struct {
 	Version  uint64
 	Routes   []IngressRoute `json:",omitempty"`
 	Ports    []IngressPort  `json:",omitempty"`
-	Draining bool           `json:",omitempty"` // the node that receives this is draining or drained
+	Draining bool           `json:",omitempty"` // the receiving node is draining or drained
 }
 
 // IngressRoute is a route together with its destination.

@@ -107,10 +107,10 @@ type SecretQuery struct {
 	Index      uint64 // the latest index that the node has seen
 }
 
-// SecretAnswer holds everything that an allocation needs in decrypted form. It must never be logged or saved.
+// SecretAnswer holds an allocation's decrypted secrets and sensitive values. It must never be logged or saved.
 type SecretAnswer struct {
-	Inputs map[string]Inputs // by the name of the sidecar or hook; "" for the main container
-	Values map[string][]byte // by the name of the secret, without the namespace
+	Inputs map[string]Inputs // keyed by sidecar or hook name; "" for the main container
+	Values map[string][]byte // keyed by secret name, without the namespace
 	// Substituted is set if a secret's current version was used because the job's version is lost or deleted.
 	Substituted bool
 }

@@ -10,13 +10,13 @@ const maxSecretReferences = 256
 
 // SecretReference is a ${secret("name")} placeholder in an environment variable or template.
 type SecretReference struct {
-	Name string // without a namespace, because a job can only use secrets from its own
+	Name string // unqualified, because a job can only use secrets in its own namespace
 	// JSON is set if the placeholder has passed through jsonencode, which escapes its quotes. The value then has to be
 	// escaped as well.
 	JSON bool
 }
 
-// SecretPlaceholder returns the text that stands for a secret until an instance starts.
+// SecretPlaceholder returns the text that represents a secret until an instance starts.
 func SecretPlaceholder(name string) string { return `${secret("` + name + `")}` }
 
 // ParseSecretReference parses the text between the braces of a placeholder. It does not validate the secret's name.
@@ -38,7 +38,7 @@ func CheckSecretReference(name string) error {
 	return checkBareSecretName(name)
 }
 
-// secretsIn returns the names of the secrets that the text refers to, including repetitions.
+// secretsIn returns the names of the secrets that the text refers to, including duplicates.
 func secretsIn(text string) (names []string) {
 	Interpolate(text, func(name string) (string, bool) {
 		if ref, ok := ParseSecretReference(name); ok {

@@ -18,7 +18,8 @@ func JobDomain(job string) string {
 	return name + "." + namespace + ".ns"
 }
 
-// Service is what a name leads to, as seen from one node. Servers derive it from the allocations and never store it.
+// Service holds the ports and endpoints that a service name resolves to, as seen from one node. Servers derive it from
+// the allocations and never store it.
 type Service struct {
 	// Name is relative to Zone and in lower case. It names a job ("web"), a task ("db.web") or a slot ("0.db.web").
 	Name string
@@ -52,22 +53,22 @@ type Endpoint struct {
 	Canary   bool `json:",omitempty"` // not yet promoted
 }
 
-// EndpointState determines when an endpoint receives traffic. Each state is only used if the earlier ones have no
-// endpoint to offer.
+// EndpointState determines when an endpoint receives traffic. Endpoints in a given state are only used if none are
+// available in an earlier state.
 type EndpointState uint8
 
 const (
 	EndpointHealthy EndpointState = iota
 	// The instance was healthy when its node lost contact with the servers. Other nodes may still reach it.
 	EndpointDisconnected
-	// The instance is failing its checks. An edge only uses it if it has seen it healthy before.
+	// The instance is failing its checks. An edge only uses the instance if it previously saw it as healthy.
 	EndpointUnhealthy
-	// The instance is starting or unhealthy, but gets connections anyway. Only a slot's name has such endpoints,
+	// The instance is starting or unhealthy, but receives connections anyway. Only slot names have such endpoints,
 	// because replicas may have to reach each other before they can pass their checks.
 	EndpointUnready
 )
 
-// Distance tells how far an endpoint is from the node that asked for it.
+// Distance indicates how far an endpoint is from the node that requested it.
 type Distance uint8
 
 const (

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// TokenKind says who holds a token and how it expires.
+// TokenKind specifies who holds a token and how it expires.
 type TokenKind string
 
 const (
@@ -33,7 +33,7 @@ type Token struct {
 	CreatedAt time.Time
 	Expires   time.Time
 	Grants    []Grant `json:",omitempty"` // the holder's current roles; only set in responses
-	// Offer is the role that an invitation grants when it is used. Until then, the person doesn't have the role.
+	// Offer is the role that an invitation grants when it is used. Until then, the user doesn't have the role.
 	Offer *Grant `json:",omitempty"`
 }
 
@@ -51,7 +51,7 @@ func (t *Token) Holder() string { return strings.TrimPrefix(t.Subject(), "user:"
 // Expired reports whether the token is no longer valid at the given time.
 func (t *Token) Expired(now time.Time) bool { return !now.Before(t.Expires) }
 
-// TokenRequest creates a service token or invites a person. The person gets the role when they log in.
+// TokenRequest creates a service token or invites a user. The user gets the role when they log in.
 type TokenRequest struct {
 	Name      string
 	Role      AccessRole    `json:",omitempty"` // optional for a person who already has a role
@@ -86,12 +86,12 @@ type IssuedToken struct {
 	Cluster string   // cluster ID
 	Servers []string `json:",omitempty"` // host:port of all servers
 
-	// For an invitation, these are the person's earlier logins and invitations.
+	// For an invitation, these are the user's earlier logins and invitations.
 	Existing []Token `json:",omitempty"` // still valid
 	Revoked  []Token `json:",omitempty"` // revoked because the person had no role
 }
 
-// Tokens is the API for managing the credentials of people and services.
+// Tokens is the API for managing the credentials of users and services.
 type Tokens interface {
 	// ListTokens returns the tokens and invitations that have not expired. Query.Prefix filters by name.
 	ListTokens(ctx context.Context, q Query) ([]Token, ReadMeta, error)

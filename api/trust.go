@@ -8,12 +8,12 @@ import (
 // Trust holds the cluster's root certificate and gossip keys. All private keys in it are encrypted with the cluster
 // key.
 type Trust struct {
-	// Version increases with every change. A member whose credentials have a lower version gets new ones.
+	// Version increases with every change. A member whose credentials have a lower version gets new credentials.
 	Version uint64
 
 	Root []byte // current root certificate, self-signed, in DER
-	// Chain holds a certificate for each recent root, newest first, each signed by the next. It lets a member that only
-	// knows an old root verify the current one.
+	// Chain holds a certificate for each recent root CA, newest first, each signed by the next. It lets a member that
+	// only trusts an old root CA verify the current one.
 	Chain       [][]byte
 	RootKey     []byte
 	RootCreated time.Time
@@ -53,7 +53,7 @@ type MemberKey struct {
 	Revoked bool `json:",omitempty"`
 }
 
-// TrustStatus describes the cluster's root and members. It contains no secrets.
+// TrustStatus describes the cluster's root CA and members. It contains no secrets.
 type TrustStatus struct {
 	RootPin          string
 	RootCertificate  string // PEM
@@ -76,8 +76,8 @@ type RestoreOptions struct {
 
 // Admissions is the API for managing which machines belong to the cluster.
 type Admissions interface {
-	// AcceptMachine admits the waiting machine that shows the given code. It returns CodeNotFound if there is none, and
-	// CodeConflict if the machine asks for a different role.
+	// AcceptMachine admits the waiting machine that displays the given code. It returns CodeNotFound if there is none,
+	// and CodeConflict if the machine requested a different role.
 	AcceptMachine(ctx context.Context, r AcceptRequest, w WriteMeta) (*WaitingMachine, error)
 	// WaitingMachines lists the machines that are waiting to be accepted. It never blocks.
 	WaitingMachines(ctx context.Context, q Query) ([]WaitingMachine, ReadMeta, error)
@@ -85,7 +85,7 @@ type Admissions interface {
 	RevokeNodeInvitation(ctx context.Context, id string, w WriteMeta) (*NodeInvitation, error)
 
 	TrustStatus(ctx context.Context, q Query) (*TrustStatus, ReadMeta, error)
-	// RotateRoot replaces the root. It does not wait for members to renew their certificates.
+	// RotateRoot replaces the root CA. It does not wait for members to renew their certificates.
 	RotateRoot(ctx context.Context, w WriteMeta) (*TrustStatus, error)
 	RecoveryKey(ctx context.Context) (*RecoveryKey, error)
 }

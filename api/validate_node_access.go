@@ -6,8 +6,8 @@ import (
 	"iter"
 )
 
-// CheckNodeAccess returns a FieldError if the job needs a volume, driver or image that the nodes have, but that none of
-// them allows its namespace to use. Anything that is missing may appear later, so that is not an error.
+// CheckNodeAccess returns a FieldError if the job needs a volume, driver or image that exists in the cluster, but that
+// no node allows the job's namespace to use. A missing resource is not an error, because it may be added later.
 func (j *Job) CheckNodeAccess(nodes iter.Seq2[*Node, Resources]) error {
 	for _, t := range j.Tasks {
 		if err := t.checkNodeAccess(j.Namespace(), nodes); err != nil {

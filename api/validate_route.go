@@ -99,7 +99,7 @@ func (r *Route) validateRedirect() error {
 	return nil
 }
 
-// checkRouteHeaders refuses headers that could split a message or change where it ends.
+// checkRouteHeaders rejects headers that could split a message or change where it ends.
 func checkRouteHeaders(key string, headers map[string]string) error {
 	reserved := []string{"connection", "content-length", "http2-settings", "keep-alive", "proxy-authenticate",
 		"proxy-authorization", "proxy-connection", "te", "trailer", "transfer-encoding", "upgrade",

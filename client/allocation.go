@@ -111,7 +111,7 @@ type outcome struct {
 type transient struct {
 	busy     op   // the driver call in flight
 	queued   bool // queued is true while a driver call is held back by the concurrency limit.
-	counting bool // a count of the connections is in flight
+	counting bool // a connection count is in flight
 	// health tracks the current instance's health checks. It is nil if there are none. A healthTracker is never
 	// modified in place.
 	health       *healthTracker

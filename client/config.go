@@ -31,7 +31,7 @@ type Config struct {
 	// Access specifies which namespaces may use raw_exec and the registry logins.
 	Access api.NodeAccess
 	// HostMounts checks the path of a configured volume and returns what to mount for it; see volume.Guard. If it is
-	// nil, paths are mounted as they are.
+	// nil, paths are mounted unchanged.
 	HostMounts func(driver.Volume) ([]driver.Volume, error)
 
 	// NewIdentity gives the node a new ID and lets it join any cluster; see previousIdentity.
@@ -125,10 +125,10 @@ type Volumes interface {
 	Receive(api.VolumeChange, io.Reader) error
 }
 
-// Edge is the node's routing table. The client only relays between it and the servers.
+// Edge is the node's routing table. The client only relays updates between the table and the servers.
 type Edge interface {
-	// Subscription returns what to ask the servers for, or nil if there is nothing. The channel is closed when the
-	// subscription changes for any reason other than Apply.
+	// Subscription returns the routing data to request from the servers, or nil if none is needed. The channel is
+	// closed when the subscription changes for any reason other than Apply.
 	Subscription() (*api.Subscription, <-chan struct{})
 	// Apply merges an update into the table. If it succeeds, the next Subscription reflects the update.
 	Apply(context.Context, *api.RoutingUpdate) error

@@ -8,10 +8,11 @@ import (
 )
 
 const (
-	// rotationDelay is how long other nodes may take to learn that an instance is stopping. It is twice the longest
-	// time for which a busy server holds back their updates.
+	// rotationDelay is how long other nodes may take to learn that an instance is stopping. It is twice the maximum
+	// time that a busy server delays routing updates.
 	rotationDelay = 2 * time.Second
-	// countInterval is how often a stopping instance's connections are counted. Each new number is a Raft write.
+	// countInterval is how often a stopping instance's connections are counted. Each change in the count causes a Raft
+	// write.
 	countInterval = time.Second
 )
 
@@ -21,8 +22,9 @@ type evCounted struct {
 	Err  error
 }
 
-// stopGracefully stops the allocation once its shutdown delay is over and its connections have drained. The servers
-// have already taken it out of rotation. StopAt becomes the deadline, and a count of zero cuts the wait short.
+// stopGracefully stops the allocation once its shutdown delay has elapsed and its connections have drained. The servers
+// have already taken it out of rotation. StopAt becomes the deadline, and a connection count of zero ends the wait
+// early.
 func (a *allocation) stopGracefully(p *policy, reason api.Reason, now time.Time) {
 	delay := p.shutdownDelay()
 	if a.Status.Health == api.HealthUnhealthy {
@@ -47,7 +49,8 @@ func (a *allocation) draining(now time.Time) bool {
 	return a.Stage == stageStopping && !a.CountAt.IsZero() && a.Due.Equal(a.StopAt) && now.Before(a.StopAt)
 }
 
-// counted handles the result of a count. If the connections can't be counted, the instance waits until its deadline.
+// counted handles the result of a connection count. If the connections can't be counted, the instance waits until its
+// deadline.
 func (a *allocation) counted(e evCounted, now time.Time) {
 	a.counting = false
 	a.CountAt = now.Add(countInterval)
@@ -61,8 +64,8 @@ func (a *allocation) counted(e evCounted, now time.Time) {
 	}
 }
 
-// advanceDrain counts a draining instance's connections when that is due. Unlike other driver calls, a count that hangs
-// doesn't hold up the stop.
+// advanceDrain counts a draining instance's connections when the next count is due. Unlike other driver calls, a count
+// that hangs doesn't delay stopping the instance.
 func (r *runner) advanceDrain(a *allocation, now time.Time) {
 	if !a.draining(now) || a.counting || r.drivers[a.Driver] == nil {
 		return

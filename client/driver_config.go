@@ -54,7 +54,7 @@ func permanentFailure(err error) error {
 	return &driver.StartError{Failure: api.FailureStart, Permanent: true, Err: err}
 }
 
-// placement holds what the node contributes to the configuration of an instance.
+// placement holds the node-specific parts of an instance's configuration.
 type placement struct {
 	node       *api.Node
 	owner      driver.Owner

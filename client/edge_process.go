@@ -16,8 +16,8 @@ type EdgeProcess interface {
 	UsesPort(address string, port int, udp bool) bool
 }
 
-// checkEdgePorts fails if an instance would take a port from the edge. Docker doesn't always notice this, for example
-// while the edge restarts, and its NAT rules would then divert the edge's traffic to the container.
+// checkEdgePorts returns an error if an instance's port conflicts with the edge process. Docker doesn't always detect
+// this, for example while the edge restarts, and its NAT rules would then divert the edge's traffic to the container.
 func (c *Client) checkEdgePorts(t *api.Task, ports []api.PortBinding) error {
 	for _, p := range ports {
 		if c.cfg.EdgeProcess != nil && c.cfg.EdgeProcess.UsesPort(c.cfg.Address, p.Host, isUDP(t, p.Label)) {

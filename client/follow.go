@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// followSpacing limits a node to 100 requests per second, however many names its containers ask for.
+	// followSpacing limits a node to 100 requests per second, regardless of how many names its containers look up.
 	followSpacing = 10 * time.Millisecond
-	// followRetry is the longest pause after an error. A stopping instance gives other nodes two seconds to notice.
+	// followRetry is the maximum backoff after an error. A stopping instance gives other nodes two seconds to notice.
 	followRetry = 500 * time.Millisecond
 )
 
@@ -39,7 +39,7 @@ func (s *session) follow(ctx context.Context) error {
 	}
 }
 
-// followOnce returns when it has applied an update or the subscription has changed.
+// followOnce sends a single Follow request. It returns when it has applied an update or the subscription has changed.
 func (s *session) followOnce(ctx context.Context) error {
 	sub, changed := s.c.cfg.Edge.Subscription()
 	if sub == nil || !sub.Edge && len(sub.Names) == 0 {
@@ -80,12 +80,12 @@ func (s *session) followOnce(ctx context.Context) error {
 	return nil
 }
 
-// watchFollow returns when a request has ended or should be replaced. Meanwhile, it checks that the server is alive if
-// an answer is overdue or this node is an edge.
+// watchFollow blocks until a request has ended or should be replaced. Meanwhile, it checks that the server is alive if
+// a response is overdue or this node is an edge.
 func (s *session) watchFollow(ctx context.Context, sub *api.Subscription, changed <-chan struct{}) {
 	answerDue := slices.ContainsFunc(sub.Names, func(n api.FollowedName) bool { return n.Version == 0 })
 	if answerDue {
-		changed = nil // Otherwise, a steady stream of new names would cancel every request before its answer arrives.
+		changed = nil // Otherwise, a steady stream of new names would cancel every request before its response arrives.
 	}
 	var probe <-chan time.Time
 	if answerDue || sub.Edge {
@@ -103,8 +103,8 @@ func (s *session) watchFollow(ctx context.Context, sub *api.Subscription, change
 	}
 }
 
-// followRequest asks for a state that is at least as new as any that the node has seen. A table that is left over from
-// before a restore may have an index that the servers never reach, so the registration overrules it.
+// followRequest builds a request for a state that is at least as new as any that the node has seen. A table that is
+// left over from before a restore may have an index that the servers never reach, so the registration takes precedence.
 func (s *session) followRequest(sub *api.Subscription) *api.FollowRequest {
 	r := &api.FollowRequest{Node: s.c.id, Incarnation: s.c.incarnation, Subscription: *sub}
 	s.mu.Lock()

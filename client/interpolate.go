@@ -6,7 +6,7 @@ import (
 	"cube/api"
 )
 
-// maxRendered limits the text that an interpolator produces. The scheduler doesn't account for this memory.
+// maxRendered limits the size of the text that an interpolator produces. The scheduler doesn't account for this memory.
 const maxRendered = 8 << 20
 
 var errRenderedTooLarge = fmt.Errorf("the task's settings and templates exceed %d MiB after expanding variables",
@@ -25,7 +25,7 @@ func (i *interpolator) tooLarge() bool { return i.size > maxRendered }
 func (i *interpolator) text(s string) string {
 	i.size += len(s)
 	out, unknown := api.Interpolate(s, func(name string) (string, bool) {
-		if i.tooLarge() { // A single string can expand to hundreds of megabytes, so don't wait for its end.
+		if i.tooLarge() { // A single string can expand to hundreds of megabytes, so stop early.
 			return "", true
 		}
 		value, ok := i.lookup(name)

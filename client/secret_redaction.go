@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// Values shorter than minRedacted occur by chance, and masking them in a well-known message would give them away.
+	// Values shorter than minRedacted occur by chance, and masking them in a well-known message would reveal them.
 	minRedacted = 6
 	// minRedactedPrefix is how much of a value must be left in truncated output for it to be recognized.
 	minRedactedPrefix = 16

@@ -16,7 +16,7 @@ import (
 // secretQueryTimeout is longer than a server waits for its state to catch up.
 const secretQueryTimeout = 10 * time.Second
 
-// cachedSecrets is a server's answer, together with the job version for which it was requested.
+// cachedSecrets is a server's response, together with the job version for which it was requested.
 type cachedSecrets struct {
 	*api.SecretAnswer
 	version uint64
@@ -24,8 +24,8 @@ type cachedSecrets struct {
 	previous *api.SecretAnswer
 }
 
-// awaitSecrets returns the allocation's decrypted values. It waits for as long as no server can provide them, so that
-// an outage doesn't use up the instance's restarts.
+// awaitSecrets returns the allocation's decrypted values. It blocks until a server can provide them, so that an outage
+// doesn't use up the instance's restart attempts.
 func (c *Client) awaitSecrets(ctx context.Context, r *startRequest) (*api.SecretAnswer, error) {
 	var previous *api.SecretAnswer
 	if cached := r.inputs.secrets.Load(); cached != nil {

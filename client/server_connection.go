@@ -95,7 +95,7 @@ func (l *link) run(ctx context.Context) {
 			}
 			lastTried = addr
 			l.logError(addr, err)
-			if time.Since(start) >= stableSession { // a dial that timed out has waited long enough too
+			if time.Since(start) >= stableSession { // no extra backoff is needed after a dial timeout
 				failures = 0
 			}
 			if lasted >= stableSession {

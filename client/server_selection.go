@@ -14,7 +14,7 @@ var (
 	errLeaderBusy = errors.New("the leader is offloading its nodes to other servers")
 )
 
-// maxGossipCandidates keeps a compromised node from burying the real servers under made-up ones.
+// maxGossipCandidates prevents a compromised node from flooding the server list with fake entries.
 const maxGossipCandidates = 3
 
 // candidates returns a shuffled list of servers to try. Servers discovered through gossip come first, followed by those

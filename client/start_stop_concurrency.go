@@ -11,7 +11,8 @@ import (
 const maxStops = 64
 
 // gate limits concurrency for one kind of operation. Once the limit is reached, further allocations are queued.
-// However, each namespace can always use an eighth of the limit, so that slow operations in one don't block the others.
+// However, each namespace can always use an eighth of the limit, so that slow operations in one namespace don't block
+// the others.
 type gate struct {
 	limit    int
 	inFlight int

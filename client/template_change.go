@@ -191,7 +191,7 @@ func (a *allocation) restartForFile(file string) {
 	})
 }
 
-// removeFiles forgets an allocation's secrets and deletes its files.
+// removeFiles discards an allocation's secrets and deletes its files.
 func (r *runner) removeFiles(id api.ID) {
 	delete(r.inputs, id)
 	r.ops.Go(func() {

@@ -10,12 +10,12 @@ import (
 	"cube/client/memfile"
 )
 
-// rendered holds a container's files with all values filled in, and what is needed to render its environment.
+// rendered holds a container's files with all values filled in, and the data needed to render its environment.
 type rendered struct {
 	files  []api.Template // Data is the content of the file
 	dir    *memfile.Dir   // nil if there are no files
 	mounts []driver.Volume
-	// substituted is set if the files may contain other versions of secrets than the job asks for.
+	// substituted is set if the files may contain different secret versions than the job specifies.
 	substituted bool
 
 	inputs    api.Inputs
@@ -131,5 +131,5 @@ func (out *rendered) writeForStart() error {
 			return err
 		}
 	}
-	return out.dir.FlushSignals(func(string) error { return nil }) // they were meant for the previous instance
+	return out.dir.FlushSignals(func(string) error { return nil }) // drop signals for the previous instance
 }

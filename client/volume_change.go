@@ -68,11 +68,11 @@ func (c *Client) registerVolumes() {
 	c.link.registerIfChanged(c.describe())
 }
 
-// checkNameUnmounted keeps a new volume from taking the name of a removed one that is still mounted. The servers would
-// mistake a host directory for the new volume, and let users without api.CapHost run commands in the instance.
+// checkNameUnmounted prevents a new volume from reusing the name of a removed one that is still mounted. The servers
+// would mistake a host directory for the new volume, and let users without api.CapHost run commands in the instance.
 func (c *Client) checkNameUnmounted(ctx context.Context, name string) error {
 	if c.describe().Volume(name) != nil {
-		return nil // The store tells retries from conflicts.
+		return nil // The store distinguishes retries from conflicts.
 	}
 	started := func(a allocation) bool { return a.Stage != stagePending && a.Stage != stageTerminal }
 	mounted := false

@@ -12,22 +12,23 @@ import (
 	"cube/internal/signal"
 )
 
-// Authority knows the grants and keeps the audit log.
+// Authority looks up permissions and maintains the audit log.
 type Authority interface {
-	// Permissions returns the caller's current rights.
+	// Permissions returns the caller's current permissions.
 	Permissions(api.Caller) *api.Permissions
 	// GrantsChanged returns a channel that is closed when any grant changes.
 	GrantsChanged() <-chan struct{}
 	// RecordAccess returns nil once the entry is committed and on disk.
 	RecordAccess(context.Context, api.AuditEntry) error
-	// RecordRefusal counts a refused request. It does not block.
+	// RecordRefusal records a denied request. It does not block.
 	RecordRefusal(api.AuditEntry)
 }
 
-// watchAfter is the age at which a request starts watching its caller's grants. Most requests end long before.
+// watchAfter is how long a request runs before it starts watching its caller's grants. Most requests finish much
+// sooner.
 const watchAfter = 250 * time.Millisecond
 
-// Guard passes a request to next only if the route allows it. If the caller loses any right while the request is
+// Guard passes a request to next only if the route allows it. If the caller loses any permission while the request is
 // running, its context is canceled. This ends event streams, logs, exec sessions and blocking queries.
 func Guard(a Authority, route Route, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -55,7 +56,7 @@ func serveRestricted(a Authority, route Route, caller api.Caller, next http.Hand
 		if name := object.Load(); name != nil {
 			e.Object = *name
 		}
-		e.Detail, _, _ = strings.Cut(message, ". ") // without the advice
+		e.Detail, _, _ = strings.Cut(message, ". ") // omit the hint
 		a.RecordRefusal(e)
 	}}
 	p := a.Permissions(caller)
@@ -81,8 +82,8 @@ func serveRestricted(a Authority, route Route, caller api.Caller, next http.Hand
 	next.ServeHTTP(w, r)
 }
 
-// revocableBody fails once the request is canceled. Otherwise, a caller could keep an upload open and finish it long
-// after losing the right to it.
+// revocableBody is a request body that fails once the request is canceled. Otherwise, a caller could keep an upload
+// open and finish it long after losing permission.
 type revocableBody struct {
 	io.ReadCloser
 	ctx context.Context
@@ -118,7 +119,8 @@ func (r Route) auditEntry(req *http.Request) api.AuditEntry {
 	return api.NewAuditEntry(caller, r.Action, param(req, r.parameter()))
 }
 
-// refusalRecorder lets writeError report refusals to the audit log, including those that an endpoint decides.
+// refusalRecorder lets writeError report denied requests to the audit log, including those denied by the endpoint
+// itself.
 type refusalRecorder struct {
 	http.ResponseWriter
 	record func(message string)

@@ -222,5 +222,5 @@ func (c *Client) connectionError(ctx context.Context, err error) error {
 	return api.Errorf(api.CodeUnavailable, "failed to connect to the Cube agent at %s: %w", c.address, err)
 }
 
-// noRedirects keeps a node from steering a server's requests. The API itself never redirects.
+// noRedirects prevents a node from redirecting a server's requests. The API itself never redirects.
 func noRedirects(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }

@@ -20,14 +20,14 @@ import (
 
 const (
 	dialTimeout = 5 * time.Second
-	// handshakeTimeout allows for a client agent that has to fail over before it can pass the connection on.
+	// handshakeTimeout allows for a client agent that has to fail over before it can forward the connection.
 	handshakeTimeout = 20 * time.Second
 
 	howToLogIn = "run 'cube access invite' on a server and then 'cube login' here, or set CUBE_TOKEN"
 )
 
 // dialer connects a Client to a server whose identity is known. Requests can contain secrets and any user can listen on
-// a free port, so it never returns a plain TCP connection.
+// a free port, so the dialer never returns a plain TCP connection.
 type dialer struct {
 	host   string                     // host:port; "" if socket is set
 	socket string                     // path of a socket that the user has chosen, and therefore trusts
@@ -37,7 +37,7 @@ type dialer struct {
 	anyUser bool // accept the sockets of untrusted users; see Client.AllowOtherUsers
 
 	fallbacks []string     // see Credential.Fallbacks
-	lastGood  atomic.Int32 // position of the server that dialServer tries first
+	lastGood  atomic.Int32 // index of the server that dialServer tries first
 }
 
 func (d *dialer) dial(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -58,7 +58,8 @@ func (d *dialer) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	return nil, api.Errorf(api.CodeUnauthenticated, "you are not logged in to %s: %s", d.host, howToLogIn)
 }
 
-// dialServer connects to the first server that works. If none does, it returns the error for the client's own address.
+// dialServer connects to the first available server. If all fail, it returns the error for the client's primary
+// address.
 func (d *dialer) dialServer(ctx context.Context) (_ net.Conn, failure error) {
 	others := slices.DeleteFunc(slices.Clone(d.fallbacks), func(addr string) bool { return addr == d.host })
 	servers := append([]string{d.host}, others...)
@@ -117,7 +118,7 @@ func (d *dialer) dialSocket(ctx context.Context, addr string) (net.Conn, error) 
 	return conn, err
 }
 
-// greet connects to the agent's socket and finds out what kind of agent it is.
+// greet connects to the agent's socket and determines what kind of agent it is.
 func (d *dialer) greet(ctx context.Context) (conn net.Conn, agent LocalAgent, err error) {
 	if d.socket != "" {
 		conn, err = new(net.Dialer).DialContext(ctx, "unix", d.socket)
@@ -135,7 +136,7 @@ func (d *dialer) greet(ctx context.Context) (conn net.Conn, agent LocalAgent, er
 	return conn, agent, nil
 }
 
-// probe returns nil if an agent is listening on the TCP address. It sends nothing of value.
+// probe returns nil if an agent is listening on the TCP address. It sends no sensitive data.
 func (d *dialer) probe(ctx context.Context) error {
 	conn, err := dialTCP(ctx, d.host)
 	if err != nil {

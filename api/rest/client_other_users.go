@@ -43,8 +43,8 @@ func (t *otherUserTransport) RoundTrip(r *http.Request) (*http.Response, error) 
 	return t.untrusted.RoundTrip(r)
 }
 
-// mayContainSecrets returns false for requests that only consist of names and options. New routes count as secret
-// until they are listed here.
+// mayContainSecrets returns false for requests that only consist of names and options. New routes are assumed to
+// contain secrets until they are listed here.
 func mayContainSecrets(r *http.Request) bool {
 	if r.Method == http.MethodGet {
 		return false

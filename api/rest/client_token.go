@@ -8,7 +8,7 @@ import (
 	"cube/internal/identity"
 )
 
-// Credential is a secret together with the means to verify the servers that may see it.
+// Credential is a secret together with the information needed to verify a server before sending it the secret.
 type Credential struct {
 	Secret  string              // a token or an invitation
 	Pin     string              // identifies the cluster's root certificate
@@ -17,9 +17,9 @@ type Credential struct {
 	Fallbacks []string
 }
 
-// NewTokenClient is like NewClient, but authenticates with a token. It always uses TLS, whatever the address's scheme,
-// and only sends requests to a server of the credential's cluster. The default port is 5556, because port 5555 is
-// normally not reachable from other machines.
+// NewTokenClient is like NewClient, but authenticates with a token. It always uses TLS, regardless of the address's
+// scheme, and only sends requests to a server of the credential's cluster. The default port is 5556, because port 5555
+// is normally not reachable from other machines.
 func NewTokenClient(address string, credential Credential) (*Client, error) {
 	c, err := newClient(address, "5556")
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 // PathLocalAgent returns a LocalAgent. It is only served on an agent's Unix socket.
 const PathLocalAgent = "/v1/agent"
 
-// greetingTimeout limits the first exchange on a new connection. It is generous because an agent opens its sockets
-// before it loads its state.
+// greetingTimeout is the timeout for the first exchange on a new connection. It is generous because an agent opens its
+// sockets before it loads its state.
 const greetingTimeout = 2 * time.Minute
 
 // LocalAgent describes the agent behind a Unix socket.

@@ -36,7 +36,7 @@ type encodedRead func(context.Context, api.Query) (response, error)
 // readKey identifies requests that can share a read. Their wait times may differ.
 type readKey struct {
 	path, prefix string
-	permissions  string // results are filtered, so callers with different rights must not share them
+	permissions  string // results are filtered, so callers with different permissions must not share them
 	index        uint64
 	stale        bool
 }

@@ -18,7 +18,7 @@ type Route struct {
 	Action     string // name in the audit log
 }
 
-// Scope says in which namespace a caller needs the capability of a route.
+// Scope specifies the namespace in which a caller must have a route's capability.
 type Scope int
 
 const (
@@ -82,7 +82,7 @@ func (r *router) add(route Route, h http.HandlerFunc) {
 // handleAudited registers a handler that discloses something sensitive. The handler only runs once the request is in
 // the audit log.
 func (r *router) handleAudited(route Route, h http.HandlerFunc) {
-	// Recording brings a lagging server up to date, so check again: it may just have learned of a revocation.
+	// Writing the audit entry brings a lagging server up to date, so check again in case a grant was revoked.
 	rechecked := Guard(r.authority, route, h)
 	r.add(route, r.writes.limit(func(w http.ResponseWriter, req *http.Request) {
 		if err := r.authority.RecordAccess(req.Context(), route.auditEntry(req)); err != nil {

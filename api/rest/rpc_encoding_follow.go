@@ -9,7 +9,7 @@ import (
 	"cube/internal/wire"
 )
 
-// maxServiceName fits the longest DNS name, even if each of its bytes is escaped.
+// maxServiceName is large enough for the longest DNS name, even if each of its bytes is escaped.
 const maxServiceName = 1024
 
 func encodeFollowRequest(f *api.FollowRequest) []byte {
@@ -43,7 +43,8 @@ func decodeFollowRequest(b []byte) (*api.FollowRequest, error) {
 	return f, r.done()
 }
 
-// encodeRoutingUpdate uses JSON for the ingress and the certificates, since they rarely change and only edges get them.
+// encodeRoutingUpdate encodes an update. It uses JSON for the ingress and the certificates, since they rarely change
+// and only edge nodes receive them.
 func encodeRoutingUpdate(u *api.RoutingUpdate) ([]byte, error) {
 	w := newLayoutWriter(32 + 256*len(u.Services))
 	w.Uvarint(uint64(u.Epoch))

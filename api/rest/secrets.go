@@ -24,7 +24,8 @@ func (h *handler) secretRoutes(r *router) {
 	}))
 }
 
-// setSecret takes the value as the raw body. This allows binary values, and no parser can quote them in an error.
+// setSecret reads the value from the raw request body. This allows binary values, and keeps them out of parser error
+// messages.
 func (h *handler) setSecret(ctx context.Context, r *http.Request, m api.WriteMeta) (*api.SecretChange, error) {
 	value, err := io.ReadAll(io.LimitReader(r.Body, api.MaxSecretSize+1))
 	if err != nil {
@@ -33,7 +34,8 @@ func (h *handler) setSecret(ctx context.Context, r *http.Request, m api.WriteMet
 	return h.cluster.SetSecret(ctx, param(r, "name"), value, m)
 }
 
-// secretValue doesn't use the read helper, because a value must never be shared between requests or cached.
+// secretValue serves a secret's value. It doesn't use the read helper, because a value must never be shared between
+// requests or cached.
 func (h *handler) secretValue(w http.ResponseWriter, r *http.Request) {
 	text := cmp.Or(r.URL.Query().Get("version"), "0")
 	version, err := strconv.ParseUint(text, 10, 64)

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// writesPerSecond holds one caller's audit entries to about 350 MB a day.
+	// writesPerSecond limits one caller's audit entries to about 350 MB a day.
 	writesPerSecond = 10
 	// writeBurst is enough to redeploy every job or dispatch a large batch without waiting.
 	writeBurst = 10_000
@@ -18,7 +18,7 @@ const (
 // writeLimiter is a token bucket per caller for requests that can add to the audit log. The zero value is ready to use.
 type writeLimiter struct {
 	mu sync.Mutex
-	// fullAt is when each subject's bucket will be full again. Callers can't create subjects, so the map stays small.
+	// fullAt is when each subject's bucket will be full again. Callers can't create subjects, so the map remains small.
 	fullAt map[string]time.Time
 }
 

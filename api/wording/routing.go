@@ -6,8 +6,8 @@ import (
 	"cube/api"
 )
 
-// ServiceProblem says where traffic goes if a service has no healthy instance, and returns "" if it has one. failsOpen
-// tells whether unhealthy instances can be the last resort.
+// ServiceProblem describes where traffic goes if a service has no healthy instance, and returns "" if it has one.
+// failsOpen specifies whether unhealthy instances can be used as a last resort.
 func ServiceProblem(c api.EndpointCounts, failsOpen bool) string {
 	switch {
 	case c.Healthy > 0:

@@ -18,6 +18,7 @@ type ServiceNames interface {
 	// ContainerDNS returns the settings for a container of the job on the given bridge interface. It returns nil if the
 	// server is not available or ctx is done.
 	ContainerDNS(ctx context.Context, job, bridge string) *DNS
-	// SetNamesProblem reports why containers can't reach the server, and what to do about it. "" means that they can.
+	// SetNamesProblem reports why containers can't reach the server, and how to fix it. An empty string clears the
+	// problem.
 	SetNamesProblem(string)
 }

@@ -176,8 +176,8 @@ type Driver interface {
 	// Usage returns the current resource usage of a running instance. It returns CodeConflict if the instance is not
 	// running, and CodeNotSupported if this node cannot measure usage.
 	Usage(ctx context.Context, h Handle) (Usage, error)
-	// Connections returns the number of established TCP connections to an instance's ports. It returns
-	// CodeNotSupported if this node cannot see them.
+	// Connections returns the number of established TCP connections to an instance's ports. It returns CodeNotSupported
+	// if this node cannot count them.
 	Connections(ctx context.Context, h Handle, ports []api.PortBinding) (int, error)
 	// Exec runs a command in a running instance. It returns the exit code after the command has exited and all of its
 	// output has been written. If the command was terminated by a signal, the code is 128 plus the signal number.

@@ -14,7 +14,8 @@ func (s *Supervisor) blockConfig() vip.Config {
 	return vip.Config{Dir: s.cfg.Dir, Range: s.cfg.ServiceRange}
 }
 
-// claimBlock reserves the node's part of the service range. If that fails, it records why and returns the zero value.
+// claimBlock reserves the node's part of the service range. If that fails, it records the reason and returns the zero
+// value.
 func (s *Supervisor) claimBlock() (prefix netip.Prefix) {
 	var block *vip.Block
 	err := s.makeDir()
@@ -34,7 +35,7 @@ func (s *Supervisor) claimBlock() (prefix netip.Prefix) {
 	return prefix
 }
 
-// describeNamesError adds a remedy to the kernel's errors.
+// describeNamesError adds a suggested fix to kernel errors.
 func describeNamesError(err error) string {
 	var errno syscall.Errno
 	errors.As(err, &errno)
@@ -47,7 +48,7 @@ func describeNamesError(err error) string {
 	return err.Error()
 }
 
-// releaseBlock also removes the rules of a process that was killed.
+// releaseBlock releases the node's address block and removes any nftables rules left behind by a killed process.
 func (s *Supervisor) releaseBlock() error {
 	s.mu.Lock()
 	claimed := s.needed && s.blockProblem == ""

@@ -15,8 +15,8 @@ import (
 
 // Files in Config.Dir. The edge process can only create files in workDir, and the agent never reads those.
 const (
-	socketFile     = "control.sock" // leads to the current process; all processes exit when it is deleted
-	nextSocketFile = "control.next" // leads to a process that is starting
+	socketFile     = "control.sock" // points to the current process; all processes exit when it is deleted
+	nextSocketFile = "control.next" // points to a process that is starting
 	tableFile      = "table"        // see savedTable; exists for as long as the node needs the process
 	logFile        = "edge.log"
 	pidFile        = "pid" // only for operators
@@ -52,7 +52,8 @@ type IngressSettings struct {
 	ProxyProtocol  bool // connections from TrustedProxies start with a PROXY protocol header
 }
 
-// buildID identifies a binary. Hashing would slow down every start, and a needless replacement is harmless.
+// buildID identifies a binary. Hashing the file would slow down every start, and replacing the process unnecessarily is
+// harmless.
 func buildID(executable string) (string, error) {
 	info, err := os.Stat(executable)
 	if err != nil {

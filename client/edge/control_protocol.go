@@ -13,7 +13,7 @@ import (
 )
 
 // Each connection to the control socket carries one request and its response, in JSON. After an upgrade, the agent
-// talks to a process of the previous release, so only add to this protocol.
+// talks to a process of the previous release, so changes to this protocol must be backward compatible.
 const (
 	methodWatch   = "watch"   // streams a status after each change, and null as a heartbeat, until the process exits
 	methodApply   = "apply"   // returns a status
@@ -24,14 +24,14 @@ const (
 
 const (
 	heartbeatInterval = time.Second
-	// maxMissedHeartbeats is high enough that a process isn't killed for being busy, which would cut its connections.
+	// maxMissedHeartbeats is high enough that a process isn't killed for being busy, which would drop its connections.
 	maxMissedHeartbeats = 5
 	// callTimeout is generous because heartbeats already detect a hung process.
 	callTimeout = 30 * time.Second
 )
 
-// Descriptors that a new process inherits. It reads a startup message from standard input, writes readyMessage or an
-// error to standard output, and logs to standard error.
+// File descriptors that a new process inherits. It reads a startup message from standard input, writes readyMessage or
+// an error to standard output, and logs to standard error.
 const (
 	dirFD = 3 + iota
 	controlFD
@@ -46,7 +46,7 @@ type startup struct {
 	Block    netip.Prefix // see vip.Block; invalid if the node has none
 	Sockets  []string     // keys of the descriptors from firstSocketFD on
 	Table    savedTable
-	// RequireNames makes the start fail if service names are not available, because the predecessor serves them.
+	// RequireNames makes startup fail if service names are not available, because the previous process is serving them.
 	RequireNames bool
 }
 
@@ -112,7 +112,7 @@ func send(conn net.Conn, r request) error {
 	return err
 }
 
-// changeSocketFile calls change, and then tells the process that used to be behind socketFile about it.
+// changeSocketFile calls change, and then notifies the process that was previously listening on socketFile.
 func changeSocketFile(dir string, change func() error) error {
 	if conn, err := dialControl(dir); err == nil {
 		defer conn.Close()

@@ -9,11 +9,11 @@ import (
 	"cube/internal/signal"
 )
 
-// serveControl answers the agent's requests until the process exits.
+// serveControl handles the agent's requests until the process exits.
 func (p *process) serveControl(l *net.UnixListener) {
 	for {
 		conn, err := l.AcceptUnix()
-		if err != nil { // probably out of descriptors
+		if err != nil { // probably out of file descriptors
 			p.log.Warn("failed to accept a connection from the agent", "error", err)
 			signal.Pause(context.Background(), heartbeatInterval)
 			continue
@@ -69,7 +69,7 @@ func (p *process) streamStatus(out *json.Encoder) error {
 	}
 }
 
-// status returns the current status, and channels that are closed when it changes other than by an update.
+// status returns the current status, and channels that are closed when it changes for any reason other than an update.
 func (p *process) status() (_ *status, requested, portsChanged <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

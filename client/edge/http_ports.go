@@ -24,8 +24,9 @@ const (
 	schemeHTTPS = "https"
 )
 
-// listenHTTP opens the HTTP and HTTPS ports, or takes them from the running process, and records them in the settings.
-// The agent keeps these sockets open, so that connections wait in the kernel while the process restarts.
+// listenHTTP opens the HTTP and HTTPS ports, or takes them over from the running process, and records them in the
+// settings. The agent keeps these sockets open, so that connections are queued in the kernel while the process
+// restarts.
 func (s *Supervisor) listenHTTP() (err error) {
 	running := socketFiles{}
 	defer running.close()
@@ -75,7 +76,7 @@ func (s *Supervisor) choosePort(scheme string, configured, standard int, running
 // fallbackPorts returns the port that is saved in the file, followed by 5580, 5680, ... for port 80, or 5543, 5643, ...
 // for port 443. They are predictable, below the dynamic ports, and less likely than 8080 to be needed by a task.
 func fallbackPorts(standard int, file string) (ports []int) {
-	text, _ := os.ReadFile(file) // usually missing
+	text, _ := os.ReadFile(file) // the file usually doesn't exist
 	if port, _ := strconv.Atoi(string(text)); port > 0 {
 		ports = append(ports, port)
 	}
@@ -125,7 +126,8 @@ func (s socketFiles) shareOrListen(key, address string, port int) (*os.File, err
 	if f := s[key]; f != nil {
 		return duplicate(f)
 	}
-	// If the bind address has changed, the old and new sockets may overlap. The kernel allows that if both agree.
+	// If the bind address has changed, the old and new sockets may overlap. The kernel allows this if both sockets opt
+	// in.
 	var config net.ListenConfig
 	for other, f := range s {
 		if strings.HasSuffix(other, ":"+strconv.Itoa(port)) {
@@ -146,5 +148,5 @@ func (s socketFiles) shareOrListen(key, address string, port int) (*os.File, err
 }
 
 func setReusePort(fd uintptr, value int) {
-	_ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_REUSEPORT, value) // a failure shows when binding
+	_ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_REUSEPORT, value) // any failure surfaces in bind
 }

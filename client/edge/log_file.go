@@ -8,7 +8,7 @@ import (
 // maxLogSize is the size at which the older half of the log is discarded.
 const maxLogSize = 4 << 20
 
-// boundedLog writes to a file that is open for reading and appending. It shortens the file in place instead of rotating
+// boundedLog writes to a file that is open for reading and appending. It trims the file in place instead of rotating
 // it, because the same file receives crash reports from the runtime and the output of replaced processes.
 type boundedLog struct{ file *os.File }
 

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// unprivilegedID is the user and group of the process if the agent runs as root. Distributions don't assign this ID.
-// The user nobody would not do, because other programs that run as nobody could kill the process.
+// unprivilegedID is the UID and GID of the edge process if the agent runs as root. Distributions don't assign this ID.
+// The "nobody" user is unsuitable, because other programs that run as that user could kill the process.
 const unprivilegedID = 65531
 
 // startUnprivileged starts the command with only the capabilities that it needs to maintain its nftables table and to
@@ -39,8 +39,9 @@ func (s *Supervisor) startUnprivileged(cmd *exec.Cmd) error {
 	return startWithoutNewPrivileges(cmd)
 }
 
-// chownFiles gives a directory and the files in it to the unprivileged user. They belong to root after the data
-// directory has been restored from a backup. It follows no links, and skips files that have a second name.
+// chownFiles changes the owner of a directory and its files to the unprivileged user. They belong to root after the
+// data directory has been restored from a backup. It doesn't follow symlinks, and skips files that have multiple hard
+// links.
 func chownFiles(dir string) error {
 	entries, _ := os.ReadDir(dir) // the process reports files that it can't use
 	for _, e := range entries {
@@ -57,10 +58,11 @@ func chownFiles(dir string) error {
 	return os.Lchown(dir, unprivilegedID, unprivilegedID)
 }
 
-// permitted returns those of the capabilities that the agent has. Root lacks some when it runs in a container.
+// permitted returns the subset of the given capabilities that the agent has. Root lacks some when it runs in a
+// container.
 func permitted(capabilities ...uintptr) (have []uintptr) {
 	var sets [2]unix.CapUserData
-	_ = unix.Capget(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &sets[0]) // on failure, none
+	_ = unix.Capget(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &sets[0]) // empty on failure
 	for _, c := range capabilities {
 		if sets[c/32].Permitted&(1<<(c%32)) != 0 {
 			have = append(have, c)

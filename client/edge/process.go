@@ -87,7 +87,8 @@ func Serve() int {
 	return 0
 }
 
-// start begins to accept traffic. The steps that can fail come first, so that a failure doesn't affect a predecessor.
+// start begins accepting traffic. The steps that can fail come first, so that a failure doesn't affect the previous
+// process.
 func (p *process) start(ctx context.Context, in *startup) error {
 	control, err := p.listenControl()
 	if err != nil {
@@ -182,7 +183,7 @@ func (p *process) serveIngress(ctx context.Context, in IngressSettings, keys []s
 	return nil
 }
 
-// apply ignores a nil update and an empty bridge.
+// apply applies a routing update and sets the bridge interface. A nil update or an empty bridge is ignored.
 func (p *process) apply(u *api.RoutingUpdate, bridge string) {
 	if bridge != "" {
 		p.bridge.Store(&bridge)

@@ -19,7 +19,7 @@ const (
 	// stopTimeout is how long open connections get to finish when the process stops without a successor.
 	stopTimeout = 2 * time.Second
 	// replacedTimeout is how long a replaced process serves its open connections. Database pools and websockets can
-	// stay open forever, and the old binary should not.
+	// stay open forever, but the old binary must eventually exit.
 	replacedTimeout = 24 * time.Hour
 )
 
@@ -36,7 +36,7 @@ func stopContext(withAgent bool) (context.Context, context.CancelFunc) {
 	return ctx, stop
 }
 
-// socketOwner tells which process the control socket leads to.
+// socketOwner identifies which process the control socket points to.
 type socketOwner int
 
 const (
@@ -56,7 +56,7 @@ func (p *process) socketOwner() socketOwner {
 	case err == nil && !os.SameFile(info, p.ownSocket):
 		return otherProcess
 	}
-	return thisProcess // a disk error is no reason to stop serving
+	return thisProcess // keep serving despite disk errors
 }
 
 // waitWhile blocks while the control socket has the given owner, or until ctx is done. It returns the latest owner.
@@ -90,7 +90,7 @@ func (p *process) runUntilExit(stopped context.Context, stopAccepting func()) {
 		draining.Go(func() { webErr = p.web.Shutdown(ctx) })
 	}
 	p.serving.Wait()
-	// Once the data directory is gone, another client can take the block. Its rules must stay.
+	// Once the data directory is gone, another client can claim the address block. Don't remove that client's rules.
 	if n := p.names; !replaced && n != nil && n.Block.Installed(n.installed) {
 		if err := n.Block.Uninstall(); err != nil {
 			p.log.Error("failed to remove the nftables table", "error", err)

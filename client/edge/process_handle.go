@@ -46,14 +46,15 @@ func peerProcess(conn *net.UnixConn) (p *os.Process) {
 		_ = raw.Control(func(fd uintptr) {
 			peer, err := unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
 			if err == nil && peer.Pid > 0 {
-				p, _ = os.FindProcess(int(peer.Pid)) // holds a pidfd, so a reused ID is never signaled
+				p, _ = os.FindProcess(int(peer.Pid)) // holds a pidfd, so a reused PID is never signaled
 			}
 		})
 	}
 	return p
 }
 
-// Read counts missed heartbeats rather than elapsed time, so that a suspended machine doesn't look like a hung process.
+// Read reads from the control connection. It counts missed heartbeats rather than elapsed time, so that a suspended
+// machine doesn't look like a hung process.
 func (h *handle) Read(p []byte) (int, error) {
 	for range maxMissedHeartbeats {
 		_ = h.conn.SetReadDeadline(time.Now().Add(heartbeatInterval)) // Read reports a closed connection
@@ -75,13 +76,13 @@ func (h *handle) next() (s *status, err error) {
 	return s, err
 }
 
-// waitForExit waits until the process has closed its sockets, or for the timeout.
+// waitForExit waits until the process has closed its sockets, or the timeout expires.
 func (h *handle) waitForExit(timeout time.Duration) {
 	_ = h.conn.SetReadDeadline(time.Now().Add(timeout))
 	_, _ = io.Copy(io.Discard, h.conn)
 }
 
-// kill ends the process if it is still running, and closes the handle.
+// kill terminates the process if it is still running, and closes the handle.
 func (h *handle) kill() {
 	if h.process != nil && h.process.Kill() == nil {
 		h.waitForExit(stopTimeout)
@@ -90,7 +91,7 @@ func (h *handle) kill() {
 }
 
 // Stop stops the edge process that uses dir, and waits until it has removed its nftables table and exited. It reports
-// whether a process was running. If an agent is using the directory, it starts a new process.
+// whether a process was running. If an agent is using the directory, the agent starts a new process.
 func Stop(dir string) (running bool, err error) {
 	h, _, attachErr := attach(dir)
 	err = changeSocketFile(dir, func() error { return os.Remove(filepath.Join(dir, socketFile)) })

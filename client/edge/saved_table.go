@@ -15,13 +15,14 @@ import (
 )
 
 const (
-	// saveInterval limits disk writes on a busy cluster. The file is only needed if both processes have died.
+	// saveInterval limits disk writes on a busy cluster. The file is only needed if both the agent and the edge process
+	// have died.
 	saveInterval = 2 * time.Second
 	tableLabel   = "edge routing table"
 )
 
-// savedTable is what a new process needs to serve before any server has answered. The agent keeps it in memory, and
-// encrypted on disk because it contains private keys.
+// savedTable holds the state that a new process needs to serve traffic before it hears from a server. The agent keeps
+// it in memory, and encrypted on disk because it contains private keys.
 type savedTable struct {
 	Update *api.RoutingUpdate // replaced rather than modified; can be nil
 	Bridge string             // the network interface that containers are attached to; "" if not yet known
@@ -50,7 +51,7 @@ func (t *savedTable) merge(u *api.RoutingUpdate, followed []api.FollowedName) {
 	t.Update = &merged
 }
 
-// loadTable restores the table from disk. If there is one, containers may depend on the process.
+// loadTable restores the table from disk. If a saved table exists, containers may depend on the edge process.
 func (s *Supervisor) loadTable() {
 	content, err := os.ReadFile(filepath.Join(s.cfg.Dir, tableFile))
 	if errors.Is(err, os.ErrNotExist) {

@@ -105,7 +105,7 @@ func (n *serviceNames) run(ctx context.Context) {
 	}
 }
 
-// reconcile creates whichever routes, sockets and rules are missing.
+// reconcile creates any missing routes, sockets and rules.
 func (n *serviceNames) reconcile() error {
 	bridge := defaultBridge
 	if n.Bridge != nil {

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// socketKey identifies a listening socket. A successor that asks for the same key shares the socket with its
-// predecessor, so the kernel never refuses a connection or drops a datagram in between.
+// socketKey identifies a listening socket. A new process that requests the same key shares the socket with its
+// predecessor, so the kernel never refuses a connection or drops a datagram during the handover.
 func socketKey(name, network, address string) string { return name + " " + network + " " + address }
 
 // socketFiles holds listening sockets by key. The files must come from os.NewFile. Those from package net switch to
@@ -47,7 +47,7 @@ func duplicate(socket syscall.Conn) (*os.File, error) {
 // sockets implements stream.Sockets for the edge process.
 type sockets struct {
 	mu        sync.Mutex  // guards the fields below
-	inherited socketFiles // not yet asked for
+	inherited socketFiles // not yet claimed
 	used      map[string]syscall.Conn
 }
 
@@ -84,7 +84,7 @@ func takeSocket[T any](s *sockets, key string, inherit func(*os.File) (T, error)
 	return socket, err
 }
 
-// closeUnused closes the inherited sockets that nothing has asked for.
+// closeUnused closes the inherited sockets that were never claimed.
 func (s *sockets) closeUnused() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -43,7 +43,7 @@ func (s *Supervisor) spawn(ctx context.Context, in startup, listeners socketFile
 	if err := cmp.Or(logErr, dirErr, controlErr); err != nil {
 		return err
 	}
-	_, _ = boundedLog{log}.Write(nil) // a process that crashes at startup never shortens the log
+	_, _ = boundedLog{log}.Write(nil) // a process that crashes at startup never trims the log
 	files := []*os.File{dir, control}
 	for key, f := range listeners {
 		in.Sockets = append(in.Sockets, key)
@@ -89,10 +89,10 @@ func (s *Supervisor) startAndWait(ctx context.Context, cmd exec.Cmd, in *startup
 	_ = errors.Join(input.SetDeadline(deadline), output.SetDeadline(deadline)) // pipes support deadlines
 	// Let a healthy process finish starting even if the agent is stopping. Killing it would leave its rules behind.
 	defer context.AfterFunc(ctx, func() { _ = output.SetDeadline(time.Now().Add(stopTimeout)) })()
-	_ = json.NewEncoder(input).Encode(in) // if this fails, the answer says why
+	_ = json.NewEncoder(input).Encode(in) // if this fails, the response has the error
 	answer, _ := io.ReadAll(io.LimitReader(output, 1024))
 	if string(answer) != readyMessage {
-		_ = cmd.Process.Kill() // it has usually exited
+		_ = cmd.Process.Kill() // the process has usually exited already
 		return nil, errors.New(cmp.Or(string(answer), "it exited or hung during startup"))
 	}
 	return cmd.Process, nil
@@ -115,7 +115,8 @@ func bindControl(dir string) (*os.File, error) {
 	return f, nil
 }
 
-// runtimeEnv returns the variables that the process inherits. The others may contain tokens and invitations.
+// runtimeEnv returns the environment variables that the process inherits. All others are dropped because they may
+// contain tokens and invitations.
 func runtimeEnv() []string {
 	env := []string{} // nil would mean all variables
 	for _, name := range []string{"GOGC", "GOMAXPROCS", "GOMEMLIMIT", "GODEBUG", "TZ"} {
@@ -126,8 +127,8 @@ func runtimeEnv() []string {
 	return env
 }
 
-// raiseFileLimit allows the process as many descriptors as the kernel does by default, since each proxied connection
-// needs at least two. If the agent may not do that, the process keeps the agent's hard limit.
+// raiseFileLimit raises the process's file descriptor limit to the kernel's default maximum, since each proxied
+// connection needs at least two. If the agent lacks permission, the process keeps the agent's hard limit.
 func raiseFileLimit(pid int) {
 	const wanted = 1 << 20
 	var limit unix.Rlimit

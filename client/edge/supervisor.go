@@ -18,9 +18,10 @@ import (
 )
 
 const (
-	// restartInterval is the minimum time between starts, so that a process that keeps crashing can't use up a core.
+	// restartInterval is the minimum time between starts, so that a process that keeps crashing can't saturate a CPU
+	// core.
 	restartInterval = 250 * time.Millisecond
-	// retryInterval is the delay after a failed start. The cause usually needs an operator.
+	// retryInterval is the delay after a failed start. The cause usually requires operator intervention.
 	retryInterval = 5 * time.Second
 )
 
@@ -39,7 +40,7 @@ type Supervisor struct {
 
 	// updating is held while an update is applied or a process starts, so that no process misses an update.
 	updating     sync.Mutex
-	changed      signal.Broadcast // any of the fields below has changed
+	changed      signal.Broadcast // notified when any field below changes
 	resubscribed signal.Broadcast // see Subscription
 
 	mu            sync.Mutex // guards the fields below
@@ -62,7 +63,7 @@ func (s *Supervisor) Open(cfg Config) (err error) {
 	s.listeners = socketFiles{}
 	s.needed = cfg.Ingress.Enabled
 	s.removed, s.setRemoved = context.WithCancel(context.Background())
-	_ = os.Remove(filepath.Join(cfg.Dir, nextSocketFile)) // only exists if an agent died while it started a process
+	_ = os.Remove(filepath.Join(cfg.Dir, nextSocketFile)) // only exists if an agent died while starting a process
 	if err := s.adopt(); err != nil {
 		return err
 	}
@@ -130,7 +131,7 @@ func (s *Supervisor) Run(ctx context.Context, hasContainers func() bool) {
 	<-ctx.Done()
 }
 
-// NodeRemoved stops the process for good, because the node no longer belongs to the cluster. It does not block.
+// NodeRemoved stops the process permanently, because the node no longer belongs to the cluster. It does not block.
 func (s *Supervisor) NodeRemoved() { s.change(s.setRemoved) }
 
 // Close releases the agent's sockets without affecting the process. It can be called more than once.
@@ -141,7 +142,7 @@ func (s *Supervisor) Close() {
 	}
 }
 
-// remove stops the process and deletes its table. The log stays.
+// remove stops the process and deletes its table. The log is kept.
 func (s *Supervisor) remove() error {
 	_, err := Stop(s.cfg.Dir)
 	return errors.Join(err, s.releaseBlock(), os.RemoveAll(filepath.Join(s.cfg.Dir, tableFile)))
@@ -235,7 +236,7 @@ func (s *Supervisor) watch(ctx context.Context) {
 	}
 }
 
-// setStatus records a status of the current process, unless a newer one has overtaken it. s.mu must be held.
+// setStatus records a status of the current process, unless a newer one has already been recorded. s.mu must be held.
 func (s *Supervisor) setStatus(latest *status) {
 	if latest.Sequence > s.status.Sequence {
 		s.status = latest

@@ -22,7 +22,7 @@ func (s *Supervisor) LogPath() string { return filepath.Join(s.cfg.Dir, logFile)
 // Ingress returns the configured settings, with the ports that were opened.
 func (s *Supervisor) Ingress() IngressSettings { return s.cfg.Ingress }
 
-// SetNamesProblem records why a driver can't use ContainerDNS, and what to do about it. "" clears the problem.
+// SetNamesProblem records why a driver can't use ContainerDNS, and how to fix it. An empty string clears the problem.
 func (s *Supervisor) SetNamesProblem(problem string) { s.setNamesProblem(&s.driverProblem, problem) }
 
 func (s *Supervisor) setNamesProblem(field *string, problem string) {

@@ -11,8 +11,8 @@ import (
 	"cube/client/edge/dns"
 )
 
-// Subscription returns what the process needs from the servers, or nil if it needs nothing or is not running. The
-// channel is closed when the result changes for a reason other than Apply.
+// Subscription returns the routing data that the process needs from the servers, or nil if it needs nothing or is not
+// running. The channel is closed when the result changes for a reason other than Apply.
 func (s *Supervisor) Subscription() (*api.Subscription, <-chan struct{}) {
 	changed := s.resubscribed.Wait()
 	s.mu.Lock()
@@ -53,7 +53,7 @@ func (s *Supervisor) apply(ctx context.Context, r request) error {
 }
 
 // ContainerDNS returns the DNS settings for a container of the job that is attached to the given bridge interface, or
-// nil if service names are not available. If the process has not been started yet, it waits for that.
+// nil if service names are not available. If the process has not been started yet, ContainerDNS waits for it to start.
 func (s *Supervisor) ContainerDNS(ctx context.Context, job, bridge string) *driver.DNS {
 	var previous string
 	s.change(func() {

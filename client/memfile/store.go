@@ -2,7 +2,7 @@
 // the host already has, so the agent needs no privileges and the files survive an agent restart.
 //
 // The layout is cube-files-NODE-RANDOM/ALLOCATION/CONTAINER/. The agent owns all directories and nobody else can write
-// to them, so a task can't plant a link for the agent to follow.
+// to them, so a task can't plant a symlink for the agent to follow.
 package memfile
 
 import (
@@ -34,7 +34,7 @@ type Store struct {
 func New(node string) *Store { return &Store{prefix: "cube-files-" + node + "-"} }
 
 // find returns the node's directory, or "" if there is none. Any user can create a directory with a matching name in
-// /dev/shm, so the name alone proves nothing.
+// /dev/shm, so the name alone can't be trusted.
 func (s *Store) find() string {
 	for _, mount := range mountPoints {
 		matches, _ := filepath.Glob(filepath.Join(mount, s.prefix+"*")) // the pattern is valid
@@ -93,8 +93,8 @@ func (s *Store) Remove(id api.ID) error {
 	return err
 }
 
-// Mounted is the reader of files that are mounted into a container. Such files are readable by every user in the
-// container. Users on the host can't reach them, because only the agent can enter the parent directory.
+// Mounted is the reader value for files that are mounted into a container. Such files are readable by every user in the
+// container. Users on the host can't access them, because only the agent can enter the parent directory.
 const Mounted = -1
 
 // Dir holds the files of one container or process.

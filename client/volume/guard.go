@@ -18,8 +18,8 @@ type Guard struct {
 	static  []api.NodeVolume
 }
 
-// NewGuard returns a Guard for the given configured volumes. private lists the directories that must stay unreachable.
-// The last element of each can be a pattern.
+// NewGuard returns a Guard for the given configured volumes. private lists the directories that must remain
+// inaccessible to tasks. The last element of each can be a pattern.
 func NewGuard(private []string, static []api.NodeVolume) *Guard { return &Guard{private, static} }
 
 // Mounts checks a volume's path and returns the mounts for it, with symbolic links resolved.
@@ -83,7 +83,7 @@ func (g *Guard) check(h *host, path string) error {
 	return g.checkParents(h, path)
 }
 
-// checkParents rejects a path that leads through a writable volume. A task could replace part of such a path with a
+// checkParents rejects a path that passes through a writable volume. A task could replace part of such a path with a
 // symbolic link just before Docker mounts it.
 func (g *Guard) checkParents(h *host, path string) error {
 	for _, outer := range g.static {

@@ -14,7 +14,7 @@ type host struct {
 	mounts  []hostMount
 }
 
-// hostMount means that the directory root of a file system is mounted at point.
+// hostMount describes a mount. root is the directory within the file system, and point is the mount point.
 type hostMount struct{ device, root, point string }
 
 func inspectHost(private []string) (*host, error) {

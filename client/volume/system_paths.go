@@ -29,7 +29,7 @@ func mountedByEntry(path string) bool {
 func (h *host) privateFor(path string) []string {
 	return slices.DeleteFunc(slices.Clone(h.private), func(dir string) bool {
 		switch path {
-		case "/dev": // It is mounted without nested mounts such as /dev/shm.
+		case "/dev": // /dev is mounted without nested mounts such as /dev/shm.
 			return slices.ContainsFunc(h.mounts, func(m hostMount) bool {
 				return strings.HasPrefix(m.point, "/dev/") && within(dir, m.point)
 			})
@@ -59,7 +59,7 @@ func (h *host) safeEntries(v driver.Volume) (mounts []driver.Volume) {
 	for _, socket := range engineSockets() {
 		hidden = append(hidden, resolve(socket))
 	}
-	entries, _ := os.ReadDir(v.Path) // Whatever the agent can't read is left out.
+	entries, _ := os.ReadDir(v.Path) // Unreadable entries are skipped.
 	for _, e := range entries {
 		entry := v
 		entry.Path = resolve(filepath.Join(v.Path, e.Name()))

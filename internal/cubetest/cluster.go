@@ -31,7 +31,7 @@ type Cluster struct {
 
 	t            *testing.T
 	stateChecker *stateChecker
-	foundingKey  string // path
+	foundingKey  string // path of the key file
 }
 
 // Agent is a cluster member, which may be running or stopped.

@@ -64,7 +64,7 @@ func (s socket) Accept() (net.Conn, error) {
 
 type socketConn struct{ net.Conn }
 
-// The in-memory network has no users, so connections from userHost stand for the user UserUID.
+// The in-memory network has no users, so connections from userHost are attributed to the user UserUID.
 const (
 	UserUID  = 61234
 	userHost = "10.9.9.9"

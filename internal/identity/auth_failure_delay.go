@@ -6,13 +6,14 @@ import (
 )
 
 // After FreeFailures invalid tokens or invitations within a minute, an address has to wait FailureDelay for each
-// further refusal. Valid credentials are never delayed, so nobody can lock out others who share the address.
+// subsequent rejection. Valid credentials are never delayed, so an attacker can't lock out users who share the address.
 const (
 	FreeFailures = 10
 	FailureDelay = time.Second
 )
 
-// maxSources bounds the memory that strangers can use. It is twice the number of nodes in a large cluster.
+// maxSources bounds the memory that unauthenticated clients can use. It is twice the number of nodes in a large
+// cluster.
 const maxSources = 10_000
 
 // Attempts counts attempts per source and minute. The zero value is ready to use, and safe for concurrent use.

@@ -1,6 +1,5 @@
-// Package identity establishes who is at the other end of a connection between machines. It issues and verifies
-// certificates, stores an agent's credentials, and implements the codes and invitations that new machines join with.
-// See DESIGN.md for the rationale.
+// Package identity authenticates connections between machines. It issues and verifies certificates, stores an agent's
+// credentials, and implements the codes and invitations that new machines use to join. See DESIGN.md for the rationale.
 package identity
 
 import (
@@ -35,7 +34,7 @@ const (
 // textEncoding is Crockford's Base32, which omits letters that are easy to misread.
 var textEncoding = base32.NewEncoding("0123456789abcdefghjkmnpqrstvwxyz").WithPadding(base32.NoPadding)
 
-// Subject is what a certificate says about its owner.
+// Subject is the identity encoded in a certificate.
 type Subject struct {
 	Cluster string
 	Role    api.Role

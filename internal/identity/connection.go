@@ -25,7 +25,7 @@ func baseTLS(protocol string) *tls.Config {
 		NextProtos: []string{protocol},
 		// Each connection must prove its identity again, because the member may have been revoked.
 		SessionTicketsDisabled: true,
-		// Servers are verified by their root's pin or their ID, not by host name and system roots.
+		// Servers are verified by their root CA's pin or their ID, not by host name and the system trust store.
 		InsecureSkipVerify: true,
 		// Small records only help browsers render pages sooner, and each one costs a system call.
 		DynamicRecordSizingDisabled: true,
@@ -42,7 +42,7 @@ type Conn struct {
 	closed chan struct{}
 }
 
-// handshake closes the connection if it fails.
+// handshake performs the TLS handshake and closes the connection if it fails.
 func handshake(ctx context.Context, conn *tls.Conn) (*Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
@@ -72,7 +72,7 @@ func (c *Conn) Closed() <-chan struct{} { return c.closed }
 // Connect starts TLS on an outgoing connection, and returns it if verify accepts the peer. Otherwise, it closes conn.
 //
 // The peer is verified after the handshake, so it sees this agent's certificate, but nothing else. This lets a new
-// cluster tell its operator about clients that still belong to the old one.
+// cluster warn its operator about clients that still belong to the old one.
 func (c *Credentials) Connect(ctx context.Context, conn net.Conn, protocol string,
 	verify func(Peer) error) (*Conn, error) {
 	config := baseTLS(protocol)

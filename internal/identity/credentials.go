@@ -103,7 +103,7 @@ func (c *Credentials) Install(m *api.MemberCredentials) error {
 	return err
 }
 
-// Self returns this agent as others see it.
+// Self returns this agent's identity as seen by its peers.
 func (c *Credentials) Self() Peer { return c.current.Load().self }
 
 // Joined reports whether a cluster has issued a certificate to this agent. The certificate may have expired.
@@ -114,7 +114,8 @@ func (c *Credentials) VerifyServer(p Peer) error {
 	return p.VerifyServer(c.Self().RootPin(), time.Now())
 }
 
-// GossipKeys returns the gossip keys, starting with the one to encrypt with. It returns nil until the agent has joined.
+// GossipKeys returns the gossip keys, starting with the key used for encryption. It returns nil until the agent has
+// joined.
 func (c *Credentials) GossipKeys() []*seal.Key { return c.current.Load().gossipKeys }
 
 // Unwrap decrypts a key that was wrapped for this agent's public key.

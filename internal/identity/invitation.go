@@ -14,22 +14,22 @@ const (
 	secretBytes      = 16
 )
 
-// Invitation lets its holder both verify a cluster and get into it. Its text form is cube1-PIN-SECRET.
+// Invitation lets its holder both verify a cluster and join it. Its text form is cube1-PIN-SECRET.
 type Invitation struct {
-	Pin    string // identifies the root; verify the server with it before sending the secret
+	Pin    string // identifies the root CA; verify the server with it before sending the secret
 	Secret string
 	// Reusable marks an invitation that remains valid after its first use, and so must not be put on a command line.
 	Reusable bool
 }
 
-// NewInvitation returns a random invitation to the cluster with the given root pin.
+// NewInvitation returns a random invitation to the cluster with the given root CA pin.
 func NewInvitation(pin string) Invitation {
 	var secret [secretBytes]byte
 	rand.Read(secret[:]) // never fails
 	return Invitation{Pin: pin, Secret: textEncoding.EncodeToString(secret[:])}
 }
 
-// ParseInvitation is the inverse of Invitation.String. The error does not quote the text.
+// ParseInvitation is the inverse of Invitation.String. The error does not include the input.
 func ParseInvitation(text string) (Invitation, error) {
 	text, reusable := strings.CutSuffix(strings.TrimSpace(text), reusableSuffix)
 	parts := strings.Split(text, "-")
@@ -53,7 +53,7 @@ func (i Invitation) String() string {
 	return text
 }
 
-// Hash returns what the servers store in place of the secret.
+// Hash returns the hash that the servers store in place of the secret.
 func (i Invitation) Hash() string {
 	sum := sha256.Sum256([]byte(i.Secret))
 	return hex.EncodeToString(sum[:])

@@ -22,16 +22,17 @@ const (
 // JoinCode lets a new machine and a cluster verify each other, with the help of a user who copies twelve characters
 // from one to the other.
 //
-// The code is a hash of the cluster's root, the machine's key and role, and a random receipt. It therefore can't admit
-// any other machine. The machine sends a ticket, which is the receipt encrypted with the code. A server can only return
-// the receipt after a user has entered the code there, so an impostor can't pretend to have accepted the machine.
+// The code is a hash of the cluster's root CA, the machine's key and role, and a random receipt. It therefore can't
+// admit any other machine. The machine sends a ticket, which is the receipt encrypted with the code. A server can only
+// return the receipt after a user has entered the code there, so an impostor can't pretend to have accepted the
+// machine.
 type JoinCode struct {
 	Text    string // to show to the user
 	Ticket  []byte // to send to the server
 	receipt []byte
 }
 
-// NewJoinCode returns a random code for joining the cluster with the given root pin.
+// NewJoinCode returns a random code for joining the cluster with the given root CA pin.
 func NewJoinCode(pin string, role api.Role, publicKey []byte) (*JoinCode, error) {
 	c := &JoinCode{receipt: make([]byte, sha256.Size)}
 	rand.Read(c.receipt) // never fails
@@ -59,7 +60,7 @@ type EnteredCode struct {
 	key       []byte
 }
 
-// EnterCode parses a code for the cluster with the given root pin. It ignores case and dashes, and corrects letters
+// EnterCode parses a code for the cluster with the given root CA pin. It ignores case and dashes, and corrects letters
 // that look like digits.
 func EnterCode(text, pin string) (*EnteredCode, error) {
 	code := strings.NewReplacer("-", "", " ", "", "o", "0", "i", "1", "l", "1").Replace(strings.ToLower(text))

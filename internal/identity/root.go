@@ -27,7 +27,7 @@ type Root struct {
 	chain       [][]byte
 }
 
-// OpenRoot decrypts the root in t. The error wraps seal.ErrWrongKey if t belongs to another cluster.
+// OpenRoot decrypts the root CA in t. The error wraps seal.ErrWrongKey if t belongs to another cluster.
 func OpenRoot(t *api.Trust, clusterKey *seal.Key) (*Root, error) {
 	der, err := clusterKey.Open(rootKeyLabel, t.RootKey)
 	if err != nil {
@@ -43,14 +43,15 @@ func OpenRoot(t *api.Trust, clusterKey *seal.Key) (*Root, error) {
 	return r, nil
 }
 
-// WithNewRoot returns the next version of t, with a new root. If t already has a root, that root signs the new one.
+// WithNewRoot returns the next version of t, with a new root CA. If t already has a root CA, the old CA signs the new
+// one.
 func WithNewRoot(t api.Trust, clusterKey *seal.Key, now time.Time) (api.Trust, error) {
 	key, err := newKey()
 	if err != nil {
 		return t, err
 	}
-	// Roots never expire (RFC 5280, section 4.1.2.5). Otherwise, a long outage or a wrong clock could lock out every
-	// member at once.
+	// Root certificates never expire (RFC 5280, section 4.1.2.5). Otherwise, a long outage or a wrong clock could lock
+	// out every member at once.
 	template := &x509.Certificate{
 		Subject:   pkix.Name{CommonName: "Cube root " + rand.Text()[:8]},
 		NotBefore: time.Unix(0, 0).Add(-backdate), NotAfter: time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC),
@@ -83,11 +84,11 @@ func WithNewRoot(t api.Trust, clusterKey *seal.Key, now time.Time) (api.Trust, e
 	return t, nil
 }
 
-// Pin returns a hash of the root's public key, which is all that is needed to verify the cluster's certificates.
+// Pin returns a hash of the root CA's public key, which is all that is needed to verify the cluster's certificates.
 func (r *Root) Pin() string { return pinOf(r.certificate) }
 
-// Issue signs a certificate for the given public key and returns it followed by the root's chain. The IP addresses are
-// only needed by third-party tools that connect to a server.
+// Issue signs a certificate for the given public key and returns it followed by the root CA's chain. The IP addresses
+// are only needed by third-party tools that connect to a server.
 func (r *Root) Issue(s Subject, publicKey []byte, now time.Time, addresses ...net.IP) ([][]byte, error) {
 	key, err := ParsePublicKey(publicKey)
 	if err != nil {
@@ -102,7 +103,7 @@ func (r *Root) Issue(s Subject, publicKey []byte, now time.Time, addresses ...ne
 	return append([][]byte{leaf}, r.chain...), nil
 }
 
-// Signed reports whether p's certificate was signed by this root or by one that it has replaced.
+// Signed reports whether p's certificate was signed by this root CA or by one that it has replaced.
 func (r *Root) Signed(p Peer) bool {
 	if p.chain[0].CheckSignatureFrom(r.certificate) == nil {
 		return true

@@ -18,7 +18,8 @@ const tokenPattern = `cube_[0-9a-z]{26}_[0-9a-z]{60}`
 
 var tokenRegexp = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(tokenPattern) })
 
-// NewToken returns a random API token. It includes the root's pin, so its holder needs nothing else to verify a server.
+// NewToken returns a random API token. It includes the root CA's pin, so its holder needs nothing else to verify a
+// server.
 func NewToken(pin string) string {
 	var secret [32]byte
 	rand.Read(secret[:]) // never fails
@@ -29,7 +30,7 @@ func withChecksum(text string) string {
 	return fmt.Sprintf("%s%08x", text, crc32.ChecksumIEEE([]byte(text)))
 }
 
-// TokenPin returns the root pin in a token. The error does not quote the token.
+// TokenPin returns the root CA pin in a token. The error does not include the token.
 func TokenPin(token string) (string, error) {
 	if token == "" || tokenRegexp().FindString(token) != token || withChecksum(token[:len(token)-8]) != token {
 		return "", errors.New("invalid token: copy the whole text, starting with cube_")
@@ -37,7 +38,7 @@ func TokenPin(token string) (string, error) {
 	return strings.Split(token, "_")[1], nil
 }
 
-// HashToken returns what the servers store in place of a token. Tokens are random, so a fast hash is enough.
+// HashToken returns the hash that the servers store in place of a token. Tokens are random, so a fast hash is enough.
 func HashToken(token string) string {
 	sum := sha256.Sum256([]byte(token))
 	return hex.EncodeToString(sum[:])

@@ -11,11 +11,11 @@ import (
 	"cube/api"
 )
 
-// ErrUnknownRoot means that a certificate was not signed by the expected root or by one of its successors.
+// ErrUnknownRoot means that a certificate was not signed by the expected root CA or by one of its successors.
 var ErrUnknownRoot = errors.New("its certificate was not signed by this cluster")
 
 // Peer is the other end of a TLS connection. The handshake only proves that the peer owns PublicKey. Everything else is
-// a claim until it has been checked with VerifyServer or against the list of members.
+// untrusted until it has been checked with VerifyServer or against the list of members.
 type Peer struct {
 	Subject
 	PublicKey []byte
@@ -31,7 +31,7 @@ func newPeer(chain []*x509.Certificate) (Peer, error) {
 	return Peer{subjectOf(leaf), leaf.RawSubjectPublicKeyInfo, leaf.NotAfter, chain}, nil
 }
 
-// RootPin returns the pin of the root that signed the peer's certificate, or "" if the certificate is self-signed.
+// RootPin returns the pin of the root CA that signed the peer's certificate, or "" if the certificate is self-signed.
 func (p Peer) RootPin() string {
 	if len(p.chain) < 2 {
 		return ""
@@ -39,7 +39,7 @@ func (p Peer) RootPin() string {
 	return pinOf(p.chain[1])
 }
 
-// VerifyServer checks that the peer is a server of the cluster whose current or former root has the given pin. It
+// VerifyServer checks that the peer is a server of the cluster whose current or former root CA has the given pin. It
 // accepts certificates that aren't valid yet, because machines without a real-time clock start in 1970.
 func (p Peer) VerifyServer(pin string, now time.Time) error {
 	root := slices.IndexFunc(p.chain, func(c *x509.Certificate) bool { return pinOf(c) == pin })
@@ -62,8 +62,8 @@ func (p Peer) VerifyServer(pin string, now time.Time) error {
 	return nil
 }
 
-// ClientTLS returns a configuration for HTTPS requests to a server of the cluster with the given root pin. If the root
-// has been rotated since, the optional callback receives the new pin, which the caller should use from then on.
+// ClientTLS returns a configuration for HTTPS requests to a server of the cluster with the given root CA pin. If the CA
+// has since been rotated, the optional callback receives the new pin, which the caller should use from then on.
 func ClientTLS(pin string, rotated func(newPin string)) *tls.Config {
 	c := baseTLS(ProtocolHTTP)
 	c.VerifyConnection = func(state tls.ConnectionState) error {

@@ -13,7 +13,7 @@ import (
 )
 
 // Dial connects to the socket of the agent on this machine that listens on addr (host:port). It returns ErrNoSocket if
-// there is none, and an *UntrustedError if the agent is run by a user who has no power over the current user.
+// there is none, and an *UntrustedError if the agent is run by another, unprivileged user.
 func Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return dial(ctx, addr, func(uid int) bool { return IsOwner(uid) || controlsDocker(uid) })
 }
@@ -87,7 +87,7 @@ func dialTrusted(ctx context.Context, dir, name string, trusted func(uid int) bo
 func isBusy(err error) bool { return errors.Is(err, syscall.EAGAIN) }
 
 // controlsDocker reports whether uid is in the group that can use root's Docker daemon. Such a user can become root at
-// any time and has nothing to gain from posing as an agent.
+// any time and has nothing to gain from impersonating an agent.
 func controlsDocker(uid int) bool {
 	var socket syscall.Stat_t
 	if syscall.Stat("/var/run/docker.sock", &socket) != nil || socket.Uid != 0 || socket.Mode&syscall.S_IWGRP == 0 {

@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// Only root can create systemDir. It may hand it to a service account, as systemd's RuntimeDirectory does.
+	// Only root can create systemDir. It may transfer ownership to a service account, as systemd's RuntimeDirectory
+	// does.
 	systemDir     = "/run/cube"
 	userDirPrefix = "/tmp/cube-"
 )
@@ -27,7 +28,8 @@ func Dir() (string, error) {
 	if canCreate || err == nil && owner == os.Geteuid() {
 		return systemDir, prepareDir(systemDir)
 	}
-	// Anyone can take a name in /tmp. Try alternatives in a fixed order, so that all of a user's agents agree on one.
+	// Any user can claim a name in /tmp. Try alternatives in a fixed order, so that all of a user's agents agree on
+	// one.
 	for dir, n := userDir(), 1; ; n++ {
 		if err := prepareDir(dir); err == nil || !belongsToOtherUser(dir) {
 			return dir, err

@@ -8,8 +8,8 @@ import (
 // ErrNoSocket is returned by Dial if the address belongs to another machine or no agent is listening on it.
 var ErrNoSocket = errors.New("no agent on this machine has that address")
 
-// UntrustedError is returned by Dial if the only socket for the address belongs to another, unprivileged user. Any
-// user can create such a socket and pose as an agent.
+// UntrustedError is returned by Dial if the only socket for the address belongs to another, unprivileged user. Any user
+// can create such a socket and impersonate an agent.
 type UntrustedError struct {
 	Path string
 	UID  int

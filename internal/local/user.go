@@ -19,7 +19,8 @@ func PeerUID(c net.Conn) (uid int, ok bool) {
 	return 0, false
 }
 
-// IsOwner reports whether uid controls this process anyway: it is root, the current user, or the user who ran sudo.
+// IsOwner reports whether uid already controls this process, meaning that it is root, the current user, or the user who
+// ran sudo.
 func IsOwner(uid int) bool {
 	return uid == 0 || uid == os.Geteuid() || os.Getenv("SUDO_UID") == strconv.Itoa(uid)
 }

@@ -51,7 +51,7 @@ func Sh(t *testing.T, format string, args ...any) string {
 	return string(out)
 }
 
-// Eventually waits until check succeeds. It is for changes that the kernel doesn't announce.
+// Eventually waits until check succeeds. It is for changes that the kernel doesn't send notifications for.
 func Eventually(t *testing.T, what string, check func() error) {
 	t.Helper()
 	deadline := time.Now().Add(Patience)
@@ -63,7 +63,7 @@ func Eventually(t *testing.T, what string, check func() error) {
 	}
 }
 
-// Peer is another network namespace, such as a container's. A nil Peer stands for the test's own namespace.
+// Peer is another network namespace, such as a container's. A nil Peer represents the test's own namespace.
 type Peer struct{ namespace *os.File }
 
 // NewPeer creates a namespace whose eth0 is connected to a new interface called link, and runs a script in it.

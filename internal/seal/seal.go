@@ -64,8 +64,8 @@ func (k *Key) Bytes() []byte { return bytes.Clone(k.raw) }
 // String returns only the key's ID, so that logging a key by mistake does not reveal it.
 func (k *Key) String() string { return fmt.Sprintf("key %x", k.id) }
 
-// Seal encrypts plaintext. The label says what the data is, such as "secret db@3". Open requires the same label, so an
-// attacker can't put one ciphertext in the place of another.
+// Seal encrypts plaintext. The label identifies the data, such as "secret db@3". Open requires the same label, so an
+// attacker can't substitute one ciphertext for another.
 func (k *Key) Seal(label string, plaintext []byte) []byte {
 	out := make([]byte, headerSize, len(plaintext)+Overhead)
 	copy(out, k.id)

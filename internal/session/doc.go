@@ -1,6 +1,6 @@
 // Package session implements the connections between agents on port 5556.
 //
-// Connections are encrypted and authenticated by package identity before they get here.
+// Connections are encrypted and authenticated by package identity before they reach this package.
 //
 // Each connection starts with a handshake that identifies the protocol (Raft or RPC), the cluster, the sender and the
 // target server. Raft connections are then handed over to Raft. RPC connections become a Session, on which both sides

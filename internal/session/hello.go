@@ -24,7 +24,7 @@ type Hello struct {
 	Sender      string // ID of the server or node
 	Incarnation uint64 // changes each time the sender starts
 	Target      string // target server ID; "" matches any server
-	// TargetAddress, if set, must be the address that the target server advertises. It detects a relay in between.
+	// TargetAddress, if set, must be the address that the target server advertises. It detects relayed connections.
 	TargetAddress string
 	Name          string // sender's name, for use in messages
 

@@ -72,7 +72,7 @@ func (d *Driver) labels(c *driver.Config, o *options) map[string]string {
 	l[labelSlot] = strconv.FormatUint(uint64(c.Slot), 10)
 	l[labelVersion] = strconv.FormatUint(c.Version, 10)
 	l[labelRestarts] = strconv.FormatUint(uint64(c.Key.Restarts), 10)
-	l[labelPart], l[labelRun] = "", "" // otherwise, Docker would take them from the image
+	l[labelPart], l[labelRun] = "", "" // otherwise, Docker would inherit them from the image
 	if c.Key.Part != "" {
 		l[labelPart], l[labelRun] = c.Key.Part, strconv.FormatUint(uint64(c.Key.Of), 10)
 	}

@@ -23,8 +23,8 @@ type serviceNames struct {
 	started chan struct{}          // signals that a container has started
 }
 
-// containerDNS returns the resolver settings for a new container, or nil if it should keep Docker's. A server that the
-// container can't reach would also take external names away from it.
+// containerDNS returns the resolver settings for a new container, or nil if it should keep Docker's defaults. An
+// unreachable DNS server would also break resolution of external names.
 func (d *Driver) containerDNS(ctx context.Context, c *driver.Config) (*driver.DNS, error) {
 	// A container that joins the network of another one shares its resolv.conf.
 	if d.names.server == nil || c.NetworkOf != "" || d.names.blocked.Load() {
@@ -45,8 +45,8 @@ func setDNS(h *container.HostConfig, dns *driver.DNS) {
 	}
 }
 
-// localBridge returns the interface of Docker's default network. If that is not in the agent's network namespace, it
-// reports the problem and returns "".
+// localBridge returns the interface of Docker's default network. If the interface is not in the agent's network
+// namespace, it reports the problem and returns "".
 func (d *Driver) localBridge(ctx context.Context) (string, error) {
 	if known := d.names.bridge.Load(); known != nil {
 		return *known, nil
@@ -89,7 +89,7 @@ func hasInterface(name string, subnets []network.IPAMConfig) bool {
 	if err != nil {
 		return false
 	}
-	addresses, _ := device.Addrs() // an interface that has disappeared has none
+	addresses, _ := device.Addrs() // a deleted interface has no addresses
 	for _, address := range addresses {
 		own, _ := netip.ParsePrefix(address.String())
 		for _, s := range subnets {

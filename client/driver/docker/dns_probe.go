@@ -18,7 +18,8 @@ import (
 	"cube/api"
 )
 
-// Together, these stay below the five seconds after which a resolver in a new container gives up on its first query.
+// Together, these values stay below the five seconds after which a resolver in a new container gives up on its first
+// query.
 const (
 	probeAttempts = 3
 	probeTimeout  = 700 * time.Millisecond
@@ -72,7 +73,7 @@ func (d *Driver) openNetworkNamespace(ctx context.Context, id string) (*os.File,
 	return os.Open(i.NetworkSettings.SandboxKey)
 }
 
-// inNamespace calls f on a thread that is in the given network namespace.
+// inNamespace calls f on a thread that runs in the given network namespace.
 func inNamespace(namespace *os.File, f func()) error {
 	result := make(chan error)
 	go func() {
@@ -93,7 +94,7 @@ func inNamespace(namespace *os.File, f func()) error {
 	return <-result
 }
 
-// queryZone asks a question that the server can answer by itself. It opens the socket on the calling thread.
+// queryZone sends a query that the DNS server can answer without forwarding. It opens the socket on the calling thread.
 func queryZone(ctx context.Context, server netip.Addr) error {
 	client := dns.Client{Timeout: probeTimeout}
 	question := new(dns.Msg).SetQuestion(api.Zone+".", dns.TypeSOA)

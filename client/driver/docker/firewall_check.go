@@ -15,11 +15,12 @@ import (
 	"cube/client/driver"
 )
 
-// firewallCheckInterval is how long it can take to notice that a firewall was enabled or opened.
+// firewallCheckInterval is the maximum time to detect that a firewall was enabled or opened.
 const firewallCheckInterval = 10 * time.Second
 
 // firewallCheck tests whether containers can reach the node's DNS server. Host firewalls such as ufw block this by
-// default. The test needs a running container, so it also corrects the resolver of the containers that already run.
+// default. The test needs a running container, so it also updates the resolver settings of containers that are already
+// running.
 type firewallCheck struct {
 	d       *Driver
 	passed  bool            // whether the latest test reached the server

@@ -19,7 +19,7 @@ var allowedHostFields = [...]string{"CapDrop", "CPUShares", "DeviceRequests", "D
 	"RestartPolicy", "SecurityOpt", "Tmpfs"}
 
 // checkHostConfig is the last check before a container is created. It returns an error if h grants more access to the
-// host than the client has approved in c, so that a mistake in a driver option can't open up the host.
+// host than the client has approved in c, so that a mistake in a driver option can't expose the host.
 func checkHostConfig(h *container.HostConfig, c *driver.Config) error {
 	value := reflect.ValueOf(h).Elem()
 	for _, f := range reflect.VisibleFields(value.Type()) {

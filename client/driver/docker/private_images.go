@@ -59,7 +59,7 @@ func (d *Driver) checkImage(ctx context.Context, c *driver.Config, name string, 
 		if !mayBePrivate(ctx, name, len(i.RepoDigests) > 0, ours) {
 			return nil
 		}
-		// A pull would prove nothing, because Docker can answer it from its cache.
+		// A pull would prove nothing, because Docker can serve it from its cache.
 		if _, err := d.engine.DistributionInspect(ctx, name, ""); err != nil {
 			return withLoginHint(c, name, pullError(name, err, d.reason(err)))
 		}
@@ -77,7 +77,7 @@ func hasName(known []string, name string) bool {
 }
 
 // mayBePrivate reports whether an image on the node could have required a login. Images that were built locally look
-// like Docker Hub images, so for those names it takes more evidence.
+// like Docker Hub images, so those names require additional checks.
 func mayBePrivate(ctx context.Context, name string, hasDigest, pulledByCube bool) bool {
 	named, err := reference.ParseNormalizedNamed(name)
 	switch {

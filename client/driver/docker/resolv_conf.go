@@ -42,16 +42,16 @@ func updateResolvConf(id, path string, created []string, dns *driver.DNS) error 
 	if content == "" || string(header) != resolvConfHeader && slices.Equal(created, servers) {
 		return nil
 	}
-	// The file is bind-mounted into the container, which would not see a replacement.
+	// The file is bind-mounted into the container, so it must be updated in place.
 	n, err := f.WriteString(resolvConfHeader + content)
 	return errors.Join(err, f.Truncate(int64(n)))
 }
 
-// hostResolvConf returns the first of the files that names a server which containers can reach, without the servers
-// that they can't. It returns "" if there is no such file.
+// hostResolvConf returns the contents of the first file that lists a name server reachable from containers, with
+// unreachable servers removed. It returns "" if there is no such file.
 func hostResolvConf(paths ...string) string {
 	for _, path := range paths {
-		content, _ := os.ReadFile(path) // a missing file names no server
+		content, _ := os.ReadFile(path) // a missing file is treated as empty
 		var kept strings.Builder
 		found := false
 		for line := range strings.Lines(string(content)) {

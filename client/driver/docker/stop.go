@@ -32,7 +32,7 @@ func (d *Driver) Stop(ctx context.Context, h driver.Handle, signal string, timeo
 	}
 	err := d.kill(ctx, h.Data, signal)
 	if errdefs.IsInvalidArgument(err) || strings.Contains(strings.ToLower(fmt.Sprint(err)), "invalid signal") {
-		// If the image names an invalid stop signal, Docker refuses to send any signal but this one.
+		// If the image specifies an invalid stop signal, Docker refuses to send any signal except SIGKILL.
 		err = d.kill(ctx, h.Data, "SIGKILL")
 	}
 	if err != nil {

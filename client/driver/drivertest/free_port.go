@@ -8,7 +8,7 @@ import (
 )
 
 // FreePort returns an unused port. It is below both the kernel's ephemeral ports and Cube's dynamic ports, so other
-// tests won't be given it before the caller uses it.
+// tests won't be assigned it before the caller uses it.
 func FreePort(t testing.TB) int {
 	t.Helper()
 	for range 100 {

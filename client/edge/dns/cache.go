@@ -11,7 +11,7 @@ import (
 const (
 	// cacheEntries limits the cache to about 6 MB, because answers over maxUDPSize are not cached.
 	cacheEntries = 4096
-	// There is no command to flush the cache, so answers expire after these seconds even if their TTL is longer.
+	// There is no command to flush the cache, so answers expire after this many seconds even if their TTL is longer.
 	maxCacheTTL         = 300
 	maxNegativeCacheTTL = 5
 )
@@ -26,7 +26,7 @@ type cacheEntry struct {
 }
 
 func newCache() *cache {
-	entries, _ := lru.New(cacheEntries) // It only fails if the size isn't positive.
+	entries, _ := lru.New(cacheEntries) // This only fails if the size isn't positive.
 	return &cache{entries}
 }
 

@@ -12,11 +12,11 @@ import (
 	"github.com/miekg/dns"
 )
 
-// retryInterval is how long to wait for a name server before also asking the next one.
+// retryInterval is how long to wait for a name server before also querying the next one.
 const retryInterval = time.Second
 
-// question is everything that is sent upstream. The client's EDNS options are left out, so that one container can't
-// influence the answers that others get from the cache.
+// question holds the parts of a query that are sent upstream. The client's EDNS options are left out, so that one
+// container can't influence the answers that other containers get from the cache.
 type question struct {
 	name             string // in lower case
 	kind             uint16
@@ -53,8 +53,8 @@ type forwarder struct {
 	fallback atomic.Pointer[fallback]
 }
 
-// fallback is the server to ask first while those before it are down. It expires because the order can matter: the
-// first server may know private names that the others don't.
+// fallback is the server to query first while those before it are down. It expires because the order can matter: the
+// first server may resolve private names that the others can't.
 type fallback struct {
 	server int
 	until  time.Time
@@ -80,7 +80,7 @@ func (f *forwarder) resolve(q question) *dns.Msg {
 	if fallback := f.fallback.Load(); fallback != nil && time.Now().Before(fallback.until) {
 		first = fallback.server
 	}
-	attempts := max(2, len(f.servers)) // A single server is asked twice, in case a packet was lost.
+	attempts := max(2, len(f.servers)) // A single server is queried twice, in case a packet was lost.
 	results := make(chan result, attempts)
 	for started, failed := 0, 0; failed < attempts; {
 		if started < attempts {
@@ -110,7 +110,7 @@ func ask(ctx context.Context, server string, q question) *dns.Msg {
 	query.CheckingDisabled = q.checkingDisabled
 	query.AuthenticatedData = true
 	answer, err := exchange(ctx, "udp", server, query)
-	if err == nil && answer.Rcode == dns.RcodeFormatError { // The server doesn't know EDNS (RFC 6891, section 7).
+	if err == nil && answer.Rcode == dns.RcodeFormatError { // The server doesn't support EDNS (RFC 6891, section 7).
 		query.Extra = nil
 		answer, err = exchange(ctx, "udp", server, query)
 	}
@@ -128,7 +128,8 @@ func ask(ctx context.Context, server string, q question) *dns.Msg {
 	return answer
 }
 
-// exchange uses a new socket for each query, because a random port makes answers harder to forge (RFC 5452).
+// exchange sends a query and returns the response. It uses a new socket for each query, because a random port makes
+// answers harder to forge (RFC 5452).
 func exchange(ctx context.Context, network, server string, query *dns.Msg) (*dns.Msg, error) {
 	client := dns.Client{Net: network, Timeout: queryTimeout}
 	conn, err := client.DialContext(ctx, server)

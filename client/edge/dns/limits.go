@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// Each new name is a question to the servers. A node asks at most 100 in any second, including the burst.
+	// Each new name triggers a request to the servers. A node sends at most 100 requests in any second, including the
+	// burst.
 	nodeNameRate, nodeNameBurst     = 80, 20
 	clientNameRate, clientNameBurst = 20, 40
 	// Each forwarded query holds sockets until it is answered.
@@ -21,7 +22,7 @@ const (
 	maxClients = 1024
 )
 
-// limits keeps one container from using up what all of them share. Known names and cached answers are not limited.
+// limits prevents a single container from exhausting shared resources. Known names and cached answers are not limited.
 type limits struct {
 	node    quota
 	logging rate.Sometimes
@@ -36,7 +37,7 @@ type quota struct {
 }
 
 func newLimits() *limits {
-	clients, _ := simplelru.NewLRU(maxClients, nil) // It only fails if the size isn't positive.
+	clients, _ := simplelru.NewLRU(maxClients, nil) // This only fails if the size isn't positive.
 	return &limits{clients: clients, logging: rate.Sometimes{Interval: time.Minute},
 		node: quota{rate.NewLimiter(nodeNameRate, nodeNameBurst), semaphore.NewWeighted(nodeForwards)}}
 }
@@ -52,7 +53,8 @@ func (l *limits) of(client netip.Addr) quota {
 	return q.(quota)
 }
 
-// waitForNewName fails immediately if the client's turn would come after the deadline of ctx.
+// waitForNewName waits until the rate limit allows the client to look up a new name. It fails immediately if the wait
+// would exceed the deadline of ctx.
 func (l *limits) waitForNewName(ctx context.Context, client netip.Addr) error {
 	if err := l.of(client).names.Wait(ctx); err != nil {
 		return err

@@ -14,9 +14,9 @@ import (
 
 const (
 	resolvConf = "/etc/resolv.conf"
-	// reloadInterval is how long it can take to notice that DHCP or a VPN has changed the name servers.
+	// reloadInterval is the maximum time to detect that DHCP or a VPN has changed the name servers.
 	reloadInterval = time.Second
-	// maxSearchLength is the room for domains in a line of 255 bytes. musl ignores longer lines entirely.
+	// maxSearchLength is the space available for search domains in a 255-byte line. musl ignores longer lines entirely.
 	maxSearchLength = 255 - len("search \n")
 )
 
@@ -42,7 +42,8 @@ func searchList(job, path string) []string {
 	return list
 }
 
-// Options returns the resolver options for containers. With them, a name that contains a dot is first tried as it is.
+// Options returns the resolver options for containers. With these options, a name that contains a dot is first tried as
+// an absolute name.
 func Options() []string { return []string{"ndots:1"} }
 
 // upstreams tracks the name servers in the node's resolv.conf.
@@ -79,7 +80,7 @@ func (u *upstreams) read() (servers []string) {
 		return nil
 	}
 	for _, server := range config.Servers {
-		// The node may list this server too, so that its own programs can use the names.
+		// The node may list this server too, so that its own programs can resolve service names.
 		if addr, err := netip.ParseAddr(server); err == nil && !u.ours(addr) {
 			servers = append(servers, netip.AddrPortFrom(addr, 53).String())
 		}

@@ -1,5 +1,5 @@
-// Package dns is the DNS server for a node's containers. It answers for the names of services, and forwards all other
-// queries to the node's own name servers.
+// Package dns is the DNS server for a node's containers. It resolves service names, and forwards all other queries to
+// the node's own name servers.
 package dns
 
 import (
@@ -35,7 +35,7 @@ type Config struct {
 	Logger     hclog.Logger
 }
 
-// Server answers DNS queries. It serves everyone who can reach its sockets.
+// Server answers DNS queries. It serves any client that can reach its sockets.
 type Server struct {
 	config    Config
 	limits    *limits
@@ -99,8 +99,8 @@ func (s *Server) answer(client netip.Addr, query, reply *dns.Msg) int {
 	case name == zone || strings.HasSuffix(name, "."+zone):
 		return authoritative(reply, zone, s.answerInZone(client, name, reply))
 	case dns.CountLabel(name) == 1 && (q.Qtype == dns.TypeA || q.Qtype == dns.TypeAAAA):
-		// Resolvers try the bare name after the search list. Answering it would lead every namespace to the default
-		// one.
+		// Resolvers try the bare name after the search list. Answering it would send clients in every namespace to the
+		// default namespace.
 		return dns.RcodeNameError
 	}
 	if addr := parseReverseName(name); s.config.Addresses.Contains(addr) {

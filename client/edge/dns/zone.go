@@ -22,15 +22,15 @@ const (
 
 	// TTLs, in seconds.
 	addressTTL  = 60 // the address of a name doesn't change
-	srvTTL      = 5  // the list of instances does
+	srvTTL      = 5  // the list of instances can change
 	negativeTTL = 1  // the job may be submitted at any moment
 
 	// queryTimeout is shorter than the 5 seconds after which resolvers give up.
 	queryTimeout = 4 * time.Second
 )
 
-// authoritative completes a reply for one of our own names. Resolvers only cache an empty reply if it has an SOA
-// record.
+// authoritative completes a reply for a name in this server's zone. Resolvers only cache an empty reply if it has an
+// SOA record.
 func authoritative(reply *dns.Msg, apex string, rcode int) int {
 	reply.Authoritative = rcode != dns.RcodeServerFailure
 	if reply.Authoritative && len(reply.Answer) == 0 {
@@ -91,8 +91,8 @@ func (s *Server) lookup(client netip.Addr, name string) (*table.Service, error) 
 	return s.config.Table.Lookup(ctx, name)
 }
 
-// wellFormed reports whether name has the form [[SLOT.]TASK.]JOB[.NAMESPACE.ns]. This keeps most of the names that
-// resolvers build from the search list, such as www.example.com.cube.internal, away from the servers.
+// wellFormed reports whether name has the form [[SLOT.]TASK.]JOB[.NAMESPACE.ns]. This prevents most of the names that
+// resolvers build from the search list, such as www.example.com.cube.internal, from being looked up on the servers.
 func wellFormed(name string) bool {
 	labels := strings.Split(name, ".")
 	if slices.ContainsFunc(labels, func(label string) bool { return api.CheckName(label) != nil }) {
@@ -124,7 +124,7 @@ func answerSRV(service *api.Service, label, protocol string, reply *dns.Msg) int
 	i := slices.IndexFunc(service.Ports, func(p api.ServicePort) bool {
 		return strings.EqualFold(p.Label, label) && (p.UDP && protocol == "_udp" || !p.UDP && protocol == "_tcp")
 	})
-	// A label with a slash stands for a port that only older versions of the job have.
+	// A label with a slash represents a port that only older versions of the job have.
 	if i < 0 || service.Ports[i].At == 0 || strings.Contains(label, "/") {
 		return dns.RcodeNameError
 	}
@@ -157,7 +157,7 @@ func (s *Server) answerReverse(addr netip.Addr, reply *dns.Msg) int {
 	return dns.RcodeSuccess
 }
 
-// parseReverseName returns the address that a name in in-addr.arpa or ip6.arpa stands for, or the zero value.
+// parseReverseName returns the address that a name in in-addr.arpa or ip6.arpa represents, or the zero value.
 func parseReverseName(name string) (addr netip.Addr) {
 	reverse := func(name, separator string) string {
 		labels := strings.Split(name, ".")

@@ -17,7 +17,7 @@ import (
 	"cube/api"
 )
 
-// listenInterval is how often a port that couldn't be opened is tried again.
+// listenInterval is how often to retry a port that couldn't be opened.
 const listenInterval = time.Second
 
 var errNotAllowed = errors.New("the address is not listed in from")
@@ -56,8 +56,8 @@ func (p *Proxy) Expose(ctx context.Context, c ExposeConfig) {
 	}
 }
 
-// PortErrors returns why exposed ports aren't open, with keys such as "1883/tcp". The map must not be modified. The
-// channel is closed when the result changes.
+// PortErrors returns the errors for exposed ports that failed to open, with keys such as "1883/tcp". The map must not
+// be modified. The channel is closed when the result changes.
 func (p *Proxy) PortErrors() (map[string]string, <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -102,7 +102,7 @@ func newPortRule(spec api.IngressPort) *portRule {
 	r := &portRule{target: target{service: spec.Service, label: spec.Port, udp: spec.UDP},
 		proxyProtocol: spec.ProxyProtocol}
 	for _, text := range spec.From {
-		network, _ := netip.ParsePrefix(text) // An invalid network matches nobody.
+		network, _ := netip.ParsePrefix(text) // An invalid network matches nothing.
 		r.from = append(r.from, network)
 	}
 	return r

@@ -76,7 +76,7 @@ func (l *limit) acquire(client netip.Addr) (release func(), err error) {
 	}, nil
 }
 
-// subscriber returns the address under which an outside client is counted. With IPv6, everyone has at least a /64.
+// subscriber returns the address under which an external client is counted. With IPv6, each client has at least a /64.
 func subscriber(client netip.Addr) netip.Addr {
 	if client.Is4() {
 		return client

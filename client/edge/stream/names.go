@@ -7,7 +7,8 @@ import (
 	"sync"
 )
 
-// Destinations tells which service the sender of redirected traffic wanted. See vip.Conntrack and vip.Addresses.
+// Destinations looks up the service that redirected traffic was originally sent to. See vip.Conntrack and
+// vip.Addresses.
 type Destinations interface {
 	TCPDestination(*net.TCPConn) (netip.AddrPort, error)
 	UDPDestination(client, local netip.AddrPort) (netip.AddrPort, error)

@@ -41,7 +41,7 @@ type Config struct {
 type Proxy struct {
 	config  Config
 	buffers sync.Pool // of *buffer
-	// The limits are separate so that a flood from outside, or of forged datagrams, can't block the rest.
+	// The limits are separate so that a flood of external traffic or spoofed datagrams can't block other traffic.
 	internalTCP, internalUDP, exposedTCP, exposedUDP *limit
 
 	aborted context.Context // canceled when Shutdown stops waiting
@@ -70,8 +70,8 @@ func New(c Config) *Proxy {
 	return p
 }
 
-// Shutdown waits for the open TCP connections to end. If ctx is done first, it resets them and returns the error of
-// ctx. The contexts passed to Expose and ServeNames must already be canceled.
+// Shutdown waits for the open TCP connections to end. If ctx is done first, it resets them and returns ctx.Err(). The
+// contexts passed to Expose and ServeNames must already be canceled.
 func (p *Proxy) Shutdown(ctx context.Context) error {
 	p.mu.Lock()
 	p.shuttingDown = true

@@ -37,13 +37,13 @@ func checkHeader(h *proxyproto.Header) error {
 	return nil
 }
 
-// origin describes a connection as the client made it.
+// origin describes the client's original connection.
 type origin struct {
 	source, destination net.Addr
 	data                []byte // read along with the PROXY header
 }
 
-// readHeader replaces the addresses with those in the PROXY header. Health checks send a header without any.
+// readHeader replaces the addresses with those in the PROXY header. Health checks send a header without addresses.
 func (o *origin) readHeader(conn net.Conn) error {
 	_ = conn.SetReadDeadline(time.Now().Add(headerTimeout))
 	r := bufio.NewReader(conn)

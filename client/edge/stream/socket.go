@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// buffer fits the largest UDP datagram.
+// buffer is large enough for the largest UDP datagram.
 type buffer [64 << 10]byte
 
 // reader reads from a socket without holding a buffer while it waits. This keeps idle connections small.
@@ -23,7 +23,7 @@ type reader struct {
 }
 
 func (p *Proxy) newReader(conn syscall.Conn) *reader {
-	raw, _ := conn.SyscallConn() // It only fails for a nil connection.
+	raw, _ := conn.SyscallConn() // This only fails for a nil connection.
 	return &reader{conn: raw, pool: &p.buffers}
 }
 
@@ -73,8 +73,8 @@ func ipOf(addr net.Addr) netip.Addr {
 // plain returns addr in the form that netip.Prefix can match.
 func plain(addr netip.Addr) netip.Addr { return addr.Unmap().WithZone("") }
 
-// requestLocalAddress makes the kernel report where each datagram was sent. On a machine with several addresses, the
-// reply must come from the same one, or the client ignores it.
+// requestLocalAddress makes the kernel report each datagram's destination address. On a machine with several addresses,
+// the reply must come from the same address, or the client ignores it.
 func requestLocalAddress(conn *net.UDPConn) {
 	if conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Is4() {
 		setOption(conn, unix.IPPROTO_IP, unix.IP_PKTINFO, 1)

@@ -21,7 +21,7 @@ func (t target) matches(port api.ServicePort) bool {
 	return port.UDP == t.udp && (port.Label == t.label || t.at != 0 && port.At == t.at)
 }
 
-// connect calls dial for one instance after another until it succeeds, for up to holdTime. The caller must release the
+// connect calls dial for each instance in turn until it succeeds, for up to holdTime. The caller must release the
 // backend.
 func (p *Proxy) connect(ctx context.Context, t target, dial func(*table.Backend, api.ServicePort) error,
 ) (*table.Backend, error) {

@@ -16,10 +16,10 @@ import (
 	"cube/client/edge/table"
 )
 
-// deadPeerTimeout is how long a connection lasts once there is reason to believe that one side is gone.
+// deadPeerTimeout is how long a connection stays open after one side appears to be dead.
 const deadPeerTimeout = 10 * time.Second
 
-// connection is a client's TCP connection and the matching one to an instance.
+// connection pairs a client's TCP connection with the upstream connection to an instance.
 type connection struct {
 	proxy            *Proxy
 	client, instance *net.TCPConn
@@ -40,7 +40,7 @@ func (c *connection) start(open func(*connection) error) {
 		return
 	}
 	c.when(c.proxy.aborted, c.reset)
-	// Dialing has grown this goroutine's stack, so new ones are cheaper to keep.
+	// Dialing has grown this goroutine's stack, so relaying on new goroutines uses less memory.
 	c.proxy.running.Go(func() { c.relay(c.instance, c.client) })
 	c.proxy.running.Go(func() { c.relay(c.client, c.instance) })
 }
@@ -119,7 +119,7 @@ func (c *connection) relay(dst, src *net.TCPConn) {
 	}
 }
 
-// copy is like io.Copy, which would hold a pipe, and so two more file descriptors, even while src is idle.
+// copy is like io.Copy, but doesn't hold a pipe (two extra file descriptors) while src is idle.
 func (c *connection) copy(dst, src *net.TCPConn) error {
 	r := c.proxy.newReader(src)
 	defer r.release()
@@ -142,7 +142,7 @@ func (c *connection) copy(dst, src *net.TCPConn) error {
 	}
 }
 
-// spliceQueued moves data inside the kernel until src has no more.
+// spliceQueued moves data inside the kernel until src has no more data queued.
 func spliceQueued(dst, src *net.TCPConn, raw syscall.RawConn) error {
 	for {
 		var queued uint32

@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// flowTimeout ends a flow without traffic in either direction. Protocols that keep a session through NAT send
-	// something at least every 30 seconds.
+	// flowTimeout is how long a flow may be idle in both directions. Protocols that keep a NAT session alive send a
+	// packet at least every 30 seconds.
 	flowTimeout = time.Minute
 	// routeInterval is how often a flow's target is checked. A client may reuse its port for another service, and the
 	// settings of an exposed port may change.
@@ -118,7 +118,8 @@ func (u *udpProxy) send(f *flow, datagram []byte) {
 	}
 }
 
-// write drops the datagram if the socket's buffer is full, because waiting would hold up all other flows.
+// write sends a datagram to the instance. It drops the datagram if the socket's buffer is full, because waiting would
+// block all other flows.
 func (f *flow) write(datagram []byte) {
 	_ = f.instance.SetReadDeadline(time.Now().Add(flowTimeout))
 	raw, err := f.instance.SyscallConn()
@@ -126,7 +127,7 @@ func (f *flow) write(datagram []byte) {
 		_ = raw.Control(func(fd uintptr) { _, err = unix.Write(int(fd), datagram) })
 	}
 	if errors.Is(err, unix.ECONNREFUSED) {
-		_ = f.instance.Close() // The kernel reports the error only once, and the reader has to learn of it.
+		_ = f.instance.Close() // The kernel reports the error only once, so close the socket to notify the reader.
 	}
 }
 
@@ -166,7 +167,7 @@ func (u *udpProxy) run(ctx context.Context, f *flow) {
 	if unhealthy := backend.Unhealthy(); unhealthy.Err() == nil {
 		defer context.AfterFunc(unhealthy, detach)()
 	} else {
-		defer time.AfterFunc(holdTime, detach).Stop() // It was the last resort, so look for a better one soon.
+		defer time.AfterFunc(holdTime, detach).Stop() // This backend was a last resort, so look for a better one soon.
 	}
 	if err := u.relayReplies(f, instance); ctx.Err() == nil && !errors.Is(err, os.ErrDeadlineExceeded) {
 		backend.Eject()

@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// connectTimeout is short because a dead machine doesn't answer at all, and another instance can take the request.
+	// connectTimeout is short because a dead machine doesn't respond at all, and another instance can handle the
+	// request.
 	connectTimeout = time.Second
 	// A backend that can't be reached is ejected for minEjection. The time doubles with each further failure.
 	minEjection = time.Second
@@ -31,7 +32,7 @@ type Backend struct {
 	state        api.EndpointState
 	distance     api.Distance
 	canary       bool
-	usable       bool      // false if the instance is unhealthy and must not even be the last resort
+	usable       bool      // false if the instance is unhealthy and can't be used even as a last resort
 	healthyAt    time.Time // beginning of the slow start
 	unhealthy    event
 	ejection     time.Duration
@@ -65,14 +66,14 @@ func (b *Backend) update(e api.Endpoint, port api.ServicePort, now time.Time) {
 	b.canary = e.Canary
 }
 
-// Release ends a use that began with Service.Pick.
+// Release releases a backend that was returned by Service.Pick.
 func (b *Backend) Release() {
 	b.active.Add(-1)
 	b.service.active.Add(-1)
 }
 
 // Removed returns a context that is canceled when the backend leaves the table. Its idle connections should then be
-// closed, because a stopping instance waits for that.
+// closed, because a stopping instance waits for them to close.
 func (b *Backend) Removed() context.Context { return b.removed.Context }
 
 // Unhealthy returns a context that is canceled as soon as the instance is unhealthy.
@@ -99,7 +100,7 @@ func (b *Backend) Dial(ctx context.Context) (*net.TCPConn, error) {
 	return conn, nil
 }
 
-// Eject makes Service.Pick avoid the backend for a while. Other nodes and the servers are not told.
+// Eject makes Service.Pick avoid the backend for a while. Other nodes and the servers are not notified.
 func (b *Backend) Eject() {
 	now := time.Now()
 	b.service.mu.Lock()

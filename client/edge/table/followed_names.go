@@ -11,7 +11,7 @@ import (
 	"cube/api"
 )
 
-// followFor is how long a name is followed after its last use. After that, the next lookup has to ask a server.
+// followFor is how long a name is followed after its last use. After that, the next lookup has to query a server.
 const followFor = 10 * time.Minute
 
 var (
@@ -47,7 +47,7 @@ func (t *Table) Lookup(ctx context.Context, name string) (*Service, error) {
 	return s, nil
 }
 
-// Known reports whether Lookup can answer without asking a server.
+// Known reports whether Lookup can answer without querying a server.
 func (t *Table) Known(name string) bool {
 	s := t.find(name, time.Now())
 	return s != nil && s.Spec().Version != 0
@@ -74,8 +74,8 @@ func (t *Table) follow(name string, now time.Time) *Service {
 	return t.ensure(name, now)
 }
 
-// evict drops the least recently used name. Names that lead nowhere go first, so that a container that asks for random
-// names can't push out the real ones.
+// evict drops the least recently used name. Names that don't resolve are evicted first, so that a container that looks
+// up random names can't evict valid ones.
 func (t *Table) evict() bool {
 	rank := func(s *Service) int {
 		if spec := s.Spec(); spec.Version == 0 || spec.Missing {
@@ -117,7 +117,8 @@ func (t *Table) drop(s *Service) {
 	s.update(&api.Service{Name: name, Missing: true}, time.Time{})
 }
 
-// Subscription returns what to ask the servers for, with sorted names. The channel is closed when Lookup adds a name.
+// Subscription returns the routing data to request from the servers, with sorted names. The channel is closed when
+// Lookup adds a name.
 func (t *Table) Subscription() (*api.Subscription, <-chan struct{}) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()

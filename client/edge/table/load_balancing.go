@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// slowStart is how long a new instance takes to reach its full share, so that it can warm up its caches.
+	// slowStart is how long a new instance takes to reach its full share of traffic, so that it can warm up its caches.
 	slowStart = 10 * time.Second
 	// maxWaiting limits the memory that requests use while a service has no instances. It is enough for 500
 	// requests per second to wait ten seconds.
@@ -23,7 +23,7 @@ const (
 // ErrNoInstance means that no instance became available in time.
 var ErrNoInstance = errors.New("no healthy instance")
 
-// Request describes what to pick a backend for.
+// Request holds the criteria for picking a backend.
 type Request struct {
 	Port     string     // port label
 	Sticky   api.ID     // the instance to use while it is healthy and reachable
@@ -34,7 +34,7 @@ type Request struct {
 }
 
 // Pick chooses a backend. The caller must call its Release method. If the only candidates have already been tried, Pick
-// returns one of them after a pause. It fails with ErrNoInstance, ErrNotFound, ErrOverloaded or the error of ctx.
+// returns one of them after a pause. It fails with ErrNoInstance, ErrNotFound, ErrOverloaded or ctx.Err().
 func (s *Service) Pick(ctx context.Context, r Request) (*Backend, error) {
 	if b := s.choose(&r); b != nil {
 		return b, nil
@@ -65,8 +65,8 @@ func (s *Service) Pick(ctx context.Context, r Request) (*Backend, error) {
 	}
 }
 
-// choose draws two of the best-ranked backends and takes the less busy one (Mitzenmacher, "The Power of Two Choices in
-// Randomized Load Balancing"). It returns nil if there is no candidate.
+// choose picks two of the best-ranked backends at random and returns the less busy one (Mitzenmacher, "The Power of Two
+// Choices in Randomized Load Balancing"). It returns nil if there is no candidate.
 func (s *Service) choose(r *Request) *Backend {
 	now := time.Now()
 	s.mu.Lock()
@@ -142,7 +142,8 @@ func (b *Backend) penalty(r *Request, wantCanary bool, now time.Time) (p int) {
 	return p
 }
 
-// draw returns a random backend. One that is still in its slow start is likely to be put back, up to three times.
+// draw returns a random backend. If the backend is still in slow start, the draw is likely to be repeated, up to three
+// times.
 func draw(backends []*Backend, now time.Time) *Backend {
 	for attempt := 0; ; attempt++ {
 		b := backends[rand.IntN(len(backends))]

@@ -11,12 +11,12 @@ import (
 	"cube/internal/signal"
 )
 
-// Service is a followed name and this node's experience with its instances.
+// Service holds a followed service name and this node's local state for its instances.
 type Service struct {
 	spec     atomic.Pointer[api.Service]
 	usedAt   atomic.Int64  // Unix nanoseconds
 	active   atomic.Int64  // requests and connections in flight
-	waiting  atomic.Int64  // calls of Pick that are waiting for an instance
+	waiting  atomic.Int64  // calls to Pick that are waiting for an instance
 	answered chan struct{} // closed by the first update
 	answer   func()
 	changed  signal.Broadcast
@@ -79,8 +79,9 @@ func (s *Service) update(spec *api.Service, now time.Time) {
 	s.changed.Notify()
 }
 
-// addressOf prefers a loopback node's alias if this machine has it. Connections to the loopback address go through
-// docker-proxy, which accepts them even if the container is dead, so a POST could not be retried.
+// addressOf returns the address to dial for an endpoint. It prefers a loopback node's alias if this machine has it.
+// Connections to the loopback address go through docker-proxy, which accepts them even if the container is dead, so a
+// POST could not be retried.
 func addressOf(e api.Endpoint) netip.Addr {
 	if e.Alias.IsValid() {
 		if c, err := net.ListenUDP("udp", &net.UDPAddr{IP: e.Alias.AsSlice()}); err == nil {

@@ -18,10 +18,10 @@ import (
 const (
 	reserved = 2 // the block's first address and the DNS server
 	capacity = blockSize - reserved
-	// recordSize divides the sector size, so a power failure can't leave half a record.
+	// recordSize divides the sector size, so a power failure can't leave a partial record.
 	recordSize = 256
 	timeSize   = 8
-	// touchInterval limits how often the last use of an address is written.
+	// touchInterval limits how often an address's last-used time is written to disk.
 	touchInterval = time.Minute
 )
 
@@ -40,8 +40,8 @@ func (r *record) name() []byte {
 // Addresses assigns the addresses of a block to names. A name keeps its address until the block is full and the name is
 // the least recently used one.
 //
-// It is safe for concurrent use, even by several processes, as happens during an upgrade. That is why each lookup reads
-// the file, which takes about a microsecond.
+// Addresses is safe for concurrent use, even by several processes, as happens during an upgrade. To support this, each
+// lookup reads the file, which takes about a microsecond.
 type Addresses struct {
 	*Block
 	file     *os.File

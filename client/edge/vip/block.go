@@ -1,4 +1,4 @@
-// Package vip gives each service name a constant virtual IP address, and makes the kernel deliver the traffic for these
+// Package vip gives each service name a stable virtual IP address, and makes the kernel deliver the traffic for these
 // addresses to the edge process. The addresses are only valid on this machine. The package needs CAP_NET_ADMIN.
 package vip
 
@@ -33,10 +33,11 @@ const (
 
 // Config identifies a client.
 type Config struct {
-	// Dir is an existing directory in the client's data directory. Once it is deleted, others may take the block.
+	// Dir is an existing directory in the client's data directory. Once it is deleted, other clients may claim the
+	// block.
 	Dir   string
 	Range netip.Prefix
-	// Registry is the directory that records who owns which block. Only tests need to set it.
+	// Registry is the directory that records which client owns which block. Only tests need to set it.
 	Registry string
 }
 
@@ -95,7 +96,7 @@ func Claim(c Config) (*Block, error) {
 	return r.reserve(c.Range)
 }
 
-// Release removes the client's rules and routes, and gives up its block. The client's edge process must have stopped.
+// Release removes the client's rules and routes, and releases its block. The client's edge process must have stopped.
 func Release(c Config) error {
 	r, err := openRegistry(c)
 	if err != nil {
@@ -172,8 +173,8 @@ func (r *registry) free(match func(first netip.Addr, owner string) bool) error {
 	return nil
 }
 
-// reserve prefers the block that the caller had before, because its containers still use that DNS address. This matters
-// if the data directory was moved, or wasn't mounted while another client started.
+// reserve reserves a block for the client. It prefers the client's previous block, because its containers still use
+// that DNS address. This matters if the data directory was moved, or wasn't mounted while another client started.
 func (r *registry) reserve(within netip.Prefix) (*Block, error) {
 	memo := filepath.Join(r.caller, "address-block")
 	text, _ := os.ReadFile(memo)

@@ -49,7 +49,8 @@ func (c *Conntrack) TCPDestination(conn *net.TCPConn) (netip.AddrPort, error) {
 	if !local.Addr().Is4() {
 		return c.destination(tuple{unix.IPPROTO_TCP, local, conn.RemoteAddr().(*net.TCPAddr).AddrPort()})
 	}
-	// The socket option is faster than netlink. Package unix has no getter for a sockaddr_in, but this type fits one.
+	// The socket option is faster than netlink. Package unix has no getter for a sockaddr_in, but this type is large
+	// enough to hold one.
 	var option *unix.IPv6Mreq
 	raw, err := conn.SyscallConn()
 	if err != nil {
@@ -87,8 +88,9 @@ func (c *Conntrack) execute(op netlink.HeaderType, flags netlink.HeaderFlags, bo
 	return c.conn.Execute(netlink.Message{Header: netlink.Header{Type: op, Flags: netlink.Request | flags}, Data: body})
 }
 
-// deleteStaleFlows deletes the entries that lead to the sockets of a previous process, or were made while the table was
-// missing. NAT rules only see the first packet of a flow, so a UDP client that keeps sending would never recover.
+// deleteStaleFlows deletes the conntrack entries that point to the sockets of a previous process, or were created while
+// the nftables table was missing. NAT rules only see the first packet of a flow, so a UDP client that keeps sending
+// would never recover.
 func (b *Block) deleteStaleFlows(r Redirect) error {
 	c, err := OpenConntrack()
 	if err != nil {
@@ -115,7 +117,7 @@ func (b *Block) deleteStaleFlows(r Redirect) error {
 func (b *Block) stale(r Redirect, original tuple, socket netip.AddrPort) bool {
 	switch {
 	case original.protocol == unix.IPPROTO_TCP:
-		return socket == original.destination // A previous process may still be serving the redirected ones.
+		return socket == original.destination // A previous process may still be serving the redirected connections.
 	case original.protocol != unix.IPPROTO_UDP:
 		return false
 	case original.destination == netip.AddrPortFrom(b.DNS(), 53):

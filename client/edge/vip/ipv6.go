@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// IPv6 returns the IPv6 address that leads to the same service as the IPv4 address addr. It embeds addr in the unique
+// IPv6 returns the IPv6 address that maps to the same service as the IPv4 address addr. It embeds addr in the unique
 // local network fd63:7562:6500::/96, so both families share one registry and one address file.
 func IPv6(addr netip.Addr) netip.Addr {
 	a := addr.As4()

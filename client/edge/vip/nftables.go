@@ -14,7 +14,7 @@ import (
 
 const (
 	tablePrefix = "cube-"
-	// natPriority comes before Docker's rules, which would claim port 53 if a container published it.
+	// natPriority places the NAT rules before Docker's, which would claim port 53 if a container published it.
 	natPriority = -110
 )
 
@@ -113,7 +113,7 @@ func (b *Block) chains(r Redirect) []chain {
 		to(netip.PrefixFrom(local, 32)).protocol(unix.IPPROTO_TCP).port(53).dnat(local, r.DNS.TCP),
 		to(v4).protocol(unix.IPPROTO_TCP).dnat(local, r.Proxy.TCP),
 		to(v4).protocol(unix.IPPROTO_UDP).dnat(local, r.Proxy.UDP),
-		to(v4).protocol(unix.IPPROTO_ICMP).dnat(local, 0), // People try ping first.
+		to(v4).protocol(unix.IPPROTO_ICMP).dnat(local, 0), // Users often test with ping.
 	}
 	if r.Proxy6 != (Ports{}) {
 		nat = append(nat,

@@ -39,7 +39,8 @@ func (b *Block) deleteRoutes() error {
 	return nil
 }
 
-// routes uses a local route instead of an interface address, which other programs might mistake for the machine's own.
+// routes returns the block's routes. It uses a local route instead of an interface address, which other programs might
+// mistake for the machine's own.
 func (b *Block) routes() [][]byte {
 	route := func(to netip.Prefix, table, scope, kind byte) []byte {
 		rtmsg := [unix.SizeofRtMsg]byte{unix.AF_INET, byte(to.Bits()), 4: table, unix.RTPROT_STATIC, scope, kind}
@@ -84,6 +85,6 @@ func rtnetlink(kind netlink.HeaderType, flags netlink.HeaderFlags, bodies [][]by
 func encode(header []byte, attributes func(*netlink.AttributeEncoder)) []byte {
 	e := netlink.NewAttributeEncoder()
 	attributes(e)
-	encoded, _ := e.Encode() // It only fails for attributes over 64 KiB.
+	encoded, _ := e.Encode() // This only fails for attributes over 64 KiB.
 	return append(header, encoded...)
 }

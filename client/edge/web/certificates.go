@@ -22,7 +22,8 @@ type certificateIndex struct {
 	challenges map[string]*certificate // for TLS-ALPN-01
 }
 
-// certificate is parsed on first use, so that renewing one of thousands doesn't delay handshakes.
+// certificate is a TLS certificate that is parsed on first use, so that renewing one of thousands of certificates
+// doesn't delay handshakes.
 type certificate struct {
 	load func() (*tls.Certificate, error)
 }
@@ -65,7 +66,7 @@ func (index *certificateIndex) covers(serverName, host string) bool {
 	return c != nil && (serverName == host || c == index.find(canonicalHost(serverName)))
 }
 
-// keyAuthorization returns the answer to an HTTP-01 challenge, or "". Unknown tokens are routed like any other path,
+// keyAuthorization returns the response to an HTTP-01 challenge, or "". Unknown tokens are routed like any other path,
 // since an instance may run its own ACME client.
 func (index *certificateIndex) keyAuthorization(host, path string) string {
 	if token, ok := strings.CutPrefix(path, challengePath); ok {
@@ -86,7 +87,7 @@ func (p *Proxy) certificateFor(hello *tls.ClientHelloInfo) (*tls.Certificate, er
 		c = index.challenges[host]
 	}
 	if c == nil {
-		return nil, nil // crypto/tls sends the alert unrecognized_name.
+		return nil, nil // crypto/tls sends the unrecognized_name alert.
 	}
 	pair, err := c.load()
 	if err != nil {

@@ -42,8 +42,8 @@ type clientConnKey struct{}
 
 func clientOf(r *http.Request) *clientConn { return r.Context().Value(clientConnKey{}).(*clientConn) }
 
-// add registers a new connection. At the limit, it closes the one that has gone longest without a request, so that
-// silent connections can't lock out real clients. If all others are busy, that is the new one.
+// add registers a new connection. At the limit, it closes the one that has gone longest without a request, so that idle
+// connections can't lock out legitimate clients. If all others are busy, it closes the new connection.
 func (cs *clientConns) add(ctx context.Context, conn net.Conn) context.Context {
 	c := &clientConn{conn: conn}
 	ctx, c.cancel = context.WithCancel(ctx)
@@ -79,7 +79,7 @@ func (cs *clientConns) setState(conn net.Conn, state http.ConnState) {
 	}
 }
 
-// markWaiting lets add close a connection whose request has been refused, even if the rest of it never arrives.
+// markWaiting lets add close a connection whose request has been rejected, even if the rest of it never arrives.
 func (cs *clientConns) markWaiting(c *clientConn) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
@@ -89,7 +89,7 @@ func (cs *clientConns) markWaiting(c *clientConn) {
 	}
 }
 
-// close requires cs.mu.
+// close closes a client connection. cs.mu must be held.
 func (cs *clientConns) close(c *clientConn) {
 	cs.waiting.Remove(c.waiting)
 	delete(cs.all, c.conn)
@@ -101,7 +101,7 @@ func (cs *clientConns) close(c *clientConn) {
 	c.cancel()
 }
 
-// endUpgrade forgets a hijacked connection, since http.Server doesn't report when those end.
+// endUpgrade stops tracking a hijacked connection, since http.Server doesn't report when those end.
 func (cs *clientConns) endUpgrade(c *clientConn) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()

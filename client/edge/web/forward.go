@@ -39,7 +39,7 @@ func (x *exchange) forward() {
 	reverse.ServeHTTP(x.w, x.in)
 }
 
-// finish also runs when ReverseProxy aborts a response with a panic.
+// finish cleans up after a request. It also runs when ReverseProxy aborts a response with a panic.
 func (x *exchange) finish() {
 	if x.body.stream != nil {
 		x.body.stream.detach()
@@ -82,7 +82,7 @@ func (x *exchange) rewriteResponse(res *http.Response) error {
 		return nil
 	}
 	if res.Header["Content-Type"] == nil {
-		x.w.Header()["Content-Type"] = nil // Otherwise the server guesses one.
+		x.w.Header()["Content-Type"] = nil // Otherwise the server guesses the content type.
 	}
 	x.announceClose()
 	// A deadline is expensive in HTTP/2, and a small response doesn't tie up the instance.

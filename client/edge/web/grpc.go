@@ -8,13 +8,13 @@ import (
 	"cube/api"
 )
 
-// isGRPC reports whether the request is a gRPC call. Those carry their own deadlines, and may be silent for hours.
+// isGRPC reports whether the request is a gRPC call. Such calls carry their own deadlines, and may be idle for hours.
 func (x *exchange) isGRPC() bool {
 	return x.route.Protocol == api.RouteH2C && strings.HasPrefix(x.in.Header.Get("Content-Type"), "application/grpc")
 }
 
-// grpcBody ends a broken response with the status UNAVAILABLE, which makes clients reconnect. They would report a reset
-// stream as INTERNAL and give up.
+// grpcBody ends a broken response with the status UNAVAILABLE, which makes clients reconnect. Otherwise, they would
+// report a reset stream as INTERNAL and give up.
 type grpcBody struct {
 	io.ReadCloser
 	response *http.Response

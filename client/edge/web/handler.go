@@ -12,7 +12,7 @@ import (
 )
 
 // ReadyPath is the health check for load balancers. On any host, it returns 200, or 503 if the proxy is not ready or
-// its node is draining. Shutdown doesn't affect it, because a successor may be serving the same sockets.
+// its node is draining. Shutdown doesn't affect it, because a replacement process may be serving the same sockets.
 const ReadyPath = "/.well-known/cube/ready"
 
 // exchange is one request and its response.
@@ -36,7 +36,7 @@ func (p *Proxy) handle(w http.ResponseWriter, r *http.Request) {
 	if r.ProtoMajor == 2 {
 		clientOf(r).http2.Store(true)
 	} else if r.ContentLength != 0 {
-		// The server reads the body even if the request is refused.
+		// The server reads the body even if the request is rejected.
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(idleTimeout))
 	}
 	host := canonicalHost(r.Host)

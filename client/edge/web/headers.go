@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// origin tells where a request came from.
+// origin describes where a request came from.
 type origin struct {
 	peer    netip.Addr // the other end of the connection
 	trusted bool       // the peer is a trusted proxy
@@ -30,7 +30,7 @@ func (p *Proxy) trusts(addr netip.Addr) bool {
 }
 
 // forwardedFor returns the client's address, followed by the trusted proxies that the request passed through. Earlier
-// entries are dropped, because the client could have made them up.
+// entries are dropped, because the client could have forged them.
 func (x *exchange) forwardedFor() string {
 	chain := x.origin.peer.String()
 	if !x.origin.trusted {
@@ -57,7 +57,7 @@ func parseForwarded(entry string) netip.Addr {
 	return withPort.Addr()
 }
 
-// setForwardingHeaders replaces whatever the client claims about itself.
+// setForwardingHeaders sets the forwarding headers, replacing any values supplied by the client.
 func (x *exchange) setForwardingHeaders(h http.Header) {
 	for name := range h {
 		if isUnsafeHeader(name) || !x.origin.trusted && isProxyHeader(name) {

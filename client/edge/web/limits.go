@@ -11,7 +11,7 @@ import (
 const (
 	headerTimeout   = 10 * time.Second // for the TLS handshake, and again for the request header
 	idleTimeout     = 60 * time.Second // between requests, and for a client that stalls in the middle of a body
-	instanceWait    = 10 * time.Second // long enough to bridge the restart of a single instance
+	instanceWait    = 10 * time.Second // long enough to cover the restart of a single instance
 	responseTimeout = 60 * time.Second // from the end of the request to the response header
 	// Closing an idle connection races with the client's next request. After shutdownGrace, that request is unlikely.
 	shutdownGrace = 5 * time.Second
@@ -33,7 +33,7 @@ const (
 // instances, and the rest is for DNS and TCP traffic.
 func connectionLimit() int { return fileLimit() / 3 }
 
-// refusal returns the status for a request that must not be forwarded, or 0.
+// refusal returns the HTTP status code for a request that must not be forwarded, or 0.
 func refusal(r *http.Request) int {
 	fields, hops := 0, 0
 	for _, values := range r.Header {

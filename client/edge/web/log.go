@@ -23,7 +23,7 @@ type logHistory struct {
 	suppressed int
 }
 
-// log takes a constant message. Everything that varies belongs in args.
+// log writes a rate-limited message. The message must be constant; pass variable data in args.
 func (l *limitedLog) log(level hclog.Level, message string, args ...any) {
 	now := time.Now()
 	l.mu.Lock()
@@ -44,7 +44,7 @@ func (l *limitedLog) log(level hclog.Level, message string, args ...any) {
 	l.logger.Log(level, message, args...)
 }
 
-// Write receives the log of net/http. On the Internet, most of it is about port scanners.
+// Write receives the error log of net/http. On a public address, most entries are caused by port scanners.
 func (l *limitedLog) Write(p []byte) (int, error) {
 	switch line := strings.TrimSpace(string(p)); {
 	case strings.HasPrefix(line, "http: panic"), strings.HasPrefix(line, "http2: panic"):

@@ -15,9 +15,9 @@ import (
 	"cube/client/edge/table"
 )
 
-// reuseFor is how long an idle connection to an instance is used. A POST is lost if the instance closes the connection
-// just as we send it, so this must be shorter than any server's keep-alive timeout (gunicorn: 2 s, Node.js: 5 s). A
-// busy route reuses its connections much sooner, and a quiet one can afford new ones.
+// reuseFor is how long an idle connection to an instance can be reused. A POST is lost if the instance closes the
+// connection just as we send it, so this must be shorter than any server's keep-alive timeout (gunicorn: 2 s, Node.js:
+// 5 s). A busy route reuses its connections much sooner, and a quiet one can afford new ones.
 const reuseFor = 750 * time.Millisecond
 
 // pool holds the connections to one backend.
@@ -30,7 +30,7 @@ type pool struct {
 
 	mu       sync.Mutex
 	idle     []*instanceConn // most recently used last
-	sweeping bool            // a call of sweep is scheduled
+	sweeping bool            // a call to sweep is scheduled
 }
 
 func (p *Proxy) poolFor(b *table.Backend) *pool {
@@ -55,7 +55,7 @@ func (p *Proxy) closePools() {
 	}
 }
 
-// close closes idle connections now, and busy ones after their requests.
+// close closes idle connections now, and busy ones after their requests finish.
 func (p *pool) close() {
 	p.closed.Store(true)
 	p.closeIdle()

@@ -23,8 +23,8 @@ import (
 type Config struct {
 	Table     *table.Table
 	Logger    hclog.Logger
-	HTTPSPort int // the port that plain requests are redirected to; if 0, they are not redirected
-	// TrustedProxies are the load balancers whose X-Forwarded headers are believed.
+	HTTPSPort int // the port that HTTP requests are redirected to; if 0, they are not redirected
+	// TrustedProxies are the load balancers whose X-Forwarded headers are trusted.
 	TrustedProxies []netip.Prefix
 }
 
@@ -42,7 +42,7 @@ type Proxy struct {
 	certificates atomic.Pointer[certificateIndex]
 	notReady     atomic.Bool
 
-	responseTimeout time.Duration // only tests change it
+	responseTimeout time.Duration // overridden in tests
 
 	mu        sync.Mutex      // orders the start of Serve and Shutdown
 	stopping  context.Context // canceled by Shutdown
@@ -74,7 +74,7 @@ func New(config Config) *Proxy {
 		HTTP2: &http.HTTP2Config{MaxConcurrentStreams: maxStreams, MaxReadFrameSize: maxFrameBytes,
 			WriteByteTimeout: idleTimeout},
 
-		DisableGeneralOptionsHandler: true, // It would read a request body without a timeout.
+		DisableGeneralOptionsHandler: true, // The built-in handler would read a request body without a timeout.
 	}
 	p.server.Protocols.SetHTTP1(true)
 	p.server.Protocols.SetHTTP2(true)
@@ -107,8 +107,8 @@ func (p *Proxy) ServeTLS(l net.Listener) error { return p.Serve(tls.NewListener(
 func (p *Proxy) SetReady(ready bool) { p.notReady.Store(!ready) }
 
 // Shutdown closes the listeners and waits for all connections to end, including websockets. Each client is asked to
-// reconnect in its next response, and idle clients get five seconds to send another request. If ctx ends first,
-// Shutdown closes the remaining connections and returns the error of ctx.
+// reconnect in its next response, and idle clients get five seconds to send another request. If ctx is done first,
+// Shutdown closes the remaining connections and returns ctx.Err().
 func (p *Proxy) Shutdown(ctx context.Context) error {
 	p.mu.Lock()
 	p.stop()

@@ -32,7 +32,7 @@ func (x *exchange) readBody() (err error) {
 
 func (b *requestBody) streamed() bool { return b.stream != nil && b.buffered == nil }
 
-// open returns the body for another attempt. It fails if part of a streamed body is gone.
+// open returns the body for another attempt. It fails if part of a streamed body has already been consumed.
 func (b *requestBody) open() (io.ReadCloser, error) {
 	if b.stream == nil {
 		return nil, nil

@@ -11,10 +11,10 @@ type requestCounts struct {
 	byClient map[netip.Addr]int
 }
 
-// add returns the new count.
+// add adjusts a client's request count and returns the new count.
 func (c *requestCounts) add(client netip.Addr, delta int) int {
 	if client.Is6() {
-		client = netip.PrefixFrom(client, 64).Masked().Addr() // Everyone has at least a /64.
+		client = netip.PrefixFrom(client, 64).Masked().Addr() // Each IPv6 client has at least a /64.
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -20,7 +20,7 @@ func (b *responseBody) Read(p []byte) (int, error) {
 	if b.client == nil {
 		return b.source.Read(p)
 	}
-	// The time spent waiting for the instance is not the client's fault.
+	// The time spent waiting for the instance doesn't count toward the client's timeout.
 	control := http.NewResponseController(b.client)
 	_ = control.SetWriteDeadline(time.Time{})
 	n, err := b.source.Read(p)
@@ -28,7 +28,7 @@ func (b *responseBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Close can be called more than once, and on the zero value.
+// Close closes the body and releases the backend. It can be called more than once, and on the zero value.
 func (b *responseBody) Close() error {
 	if b.backend == nil {
 		return nil

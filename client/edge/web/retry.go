@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// maxReplays limits how many more instances a request can reach. It may be what crashed the first one.
+	// maxReplays limits how many times a request is replayed, because the request itself may have crashed the first
+	// instance.
 	maxReplays = 2
 	// Each request to an instance pays off one unit of debt, so at most a fifth of them are replayed in the long run.
 	replayCost    = 5
@@ -39,7 +40,7 @@ func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
 	return res, err
 }
 
-// followRename switches to the latest version of the route if it now leads to another task of the same job. This
+// followRename switches to the latest version of the route if it now points to another task of the same job. This
 // happens if the task is renamed while the request is in progress.
 func (x *exchange) followRename() bool {
 	latest, _ := x.proxy.currentRoutes().match(canonicalHost(x.in.Host), x.in.URL.Path)
@@ -150,7 +151,7 @@ func (x *exchange) replayable() bool {
 }
 
 // admitReplay charges the retry budget, which keeps an overloaded service from getting even more requests. The budget
-// doesn't apply to a dead instance, since that loses all of its requests at once.
+// doesn't apply to a dead instance, since all of its requests fail at once.
 func (p *pool) admitReplay(ctx context.Context) bool {
 	if ctx.Err() != nil {
 		return false
@@ -169,7 +170,8 @@ func (p *pool) probeDead() bool {
 		return true
 	}
 	defer conn.Close()
-	// A process that is being killed may close its listener last, and docker-proxy accepts for a dead container.
+	// A process that is being killed may close its listener last, and docker-proxy accepts connections for a dead
+	// container.
 	_ = conn.SetReadDeadline(time.Now().Add(250 * time.Millisecond))
 	_, err = conn.Read(make([]byte, 1))
 	return err != nil && !errors.Is(err, os.ErrDeadlineExceeded)

@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// socket asks the kernel about a TCP connection. It is not safe for concurrent use.
+// socket queries the kernel for the state of a TCP connection. It is not safe for concurrent use.
 type socket struct {
 	raw   syscall.RawConn
-	read  func(fd uintptr) // made once, since quiet runs for every request
+	read  func(fd uintptr) // allocated once, since quiet runs for every request
 	empty bool
 }
 

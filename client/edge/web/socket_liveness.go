@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// unanswered returns how many retransmissions or keep-alive probes in a row have not been acknowledged.
+// unanswered returns the number of consecutive unacknowledged retransmissions or keep-alive probes.
 func (s *socket) unanswered() (n int) {
 	_ = s.raw.Control(func(fd uintptr) {
 		if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {

@@ -22,7 +22,8 @@ func cookieValue(service string, id api.ID) string {
 	return hex.EncodeToString(sum[:12])
 }
 
-// cookieName differs between services, because several can share a host.
+// cookieName returns the name of the sticky cookie. Each service has its own, because several services can share a
+// host.
 func cookieName(service string) string { return "sticky_" + cookieValue(service, 0)[:8] }
 
 // stickyInstance returns the instance that the request's cookie refers to, or 0.

@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// h2cDeadAfter is how long a machine may be silent before its h2c connections are closed. One connection carries many
-// streams, so it has to survive a few lost packets.
+// h2cDeadAfter is how long a machine may be unresponsive before its h2c connections are closed. One connection carries
+// many streams, so it has to survive a few lost packets.
 const h2cDeadAfter = 5 * time.Second
 
 func (p *pool) newH2CTransport() *http.Transport {
@@ -28,7 +28,7 @@ func (p *pool) newH2CTransport() *http.Transport {
 			if err != nil {
 				return nil, err
 			}
-			// HTTP/2 pings are not an option, because gRPC servers disconnect clients that send many.
+			// HTTP/2 pings are not an option, because gRPC servers disconnect clients that send too many.
 			probeEverySecond(conn)
 			newSocket(conn).setUserTimeout(h2cDeadAfter)
 			return conn, nil

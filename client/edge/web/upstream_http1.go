@@ -17,18 +17,18 @@ import (
 )
 
 const (
-	// While a request waits for its response, we check this often whether the instance's machine is still there.
+	// livenessInterval is how often to check that the instance's machine is alive while waiting for a response.
 	livenessInterval = time.Second
-	// After suspectAfter unanswered packets in a row, the backend is ejected and replayable requests go elsewhere. The
-	// others have nothing to gain from that, so they wait for deadAfter packets (about six seconds).
+	// After suspectAfter unanswered packets in a row, the backend is ejected and replayable requests are retried on
+	// another backend. Other requests can't be retried, so they wait for deadAfter packets (about six seconds).
 	suspectAfter = 2
 	deadAfter    = 5
 )
 
 var errUnreachable = errors.New("the machine stopped responding")
 
-// instanceConn is an HTTP/1.1 connection to an instance. We don't use http.Transport, because it doesn't say whether a
-// failed request was sent, retries on its own, and passes each request through two more goroutines.
+// instanceConn is an HTTP/1.1 connection to an instance. We don't use http.Transport, because it doesn't report whether
+// a failed request was sent, retries on its own, and passes each request through two more goroutines.
 type instanceConn struct {
 	tcp         *net.TCPConn
 	socket      *socket
@@ -107,7 +107,7 @@ func (c *instanceConn) roundTrip(out *http.Request, x *exchange) (*http.Response
 		return nil, err
 	default:
 		if c.respondedAt.IsZero() && !errors.Is(err, net.ErrClosed) {
-			c.pool.backend.Eject() // This is how a dead container looks behind docker-proxy.
+			c.pool.backend.Eject() // This indicates a dead container behind docker-proxy.
 		}
 		return nil, fmt.Errorf("%w: %w", errNoResponse, err)
 	}
@@ -133,8 +133,9 @@ func (c *instanceConn) writeRequest(out *http.Request) error {
 	return err
 }
 
-// awaitResponse waits for the first byte. A machine that loses power doesn't close its connections, but unlike a slow
-// instance it stops acknowledging packets. TCP_USER_TIMEOUT would also end uploads that the instance reads slowly.
+// awaitResponse waits for the first byte of the response. A machine that loses power doesn't close its connections, but
+// unlike a slow instance it stops acknowledging packets. TCP_USER_TIMEOUT would also abort uploads that the instance
+// reads slowly.
 func (c *instanceConn) awaitResponse(x *exchange) error {
 	for probing := false; ; probing = true {
 		_ = c.tcp.SetReadDeadline(time.Now().Add(livenessInterval))
@@ -160,7 +161,7 @@ func (c *instanceConn) awaitResponse(x *exchange) error {
 	}
 }
 
-// readResponse passes on informational responses, such as 103 Early Hints, and returns the final one.
+// readResponse forwards informational responses, such as 103 Early Hints, and returns the final one.
 func (c *instanceConn) readResponse(out *http.Request) (*http.Response, error) {
 	c.respondedAt = time.Now()
 	_ = c.tcp.SetReadDeadline(c.respondedAt.Add(responseTimeout))
@@ -184,7 +185,7 @@ func (c *instanceConn) readResponse(out *http.Request) (*http.Response, error) {
 // http1Body returns its connection to the pool once it has been read completely.
 type http1Body struct {
 	source    io.Reader
-	conn      *instanceConn // nil after the end
+	conn      *instanceConn // nil once the body is finished
 	stop      func() bool   // stops watching for the request's cancellation
 	keepAlive bool
 }
@@ -195,7 +196,7 @@ func (b *http1Body) Read(p []byte) (int, error) {
 		return 0, io.EOF
 	}
 	n, err := b.source.Read(p)
-	// Extra bytes would become the response to somebody else's request.
+	// Extra bytes would become the response to another client's request.
 	if err == io.EOF && b.keepAlive && c.wroteAll.Load() && c.reader.Buffered() == 0 && b.stop() {
 		b.conn = nil
 		c.pool.put(c)

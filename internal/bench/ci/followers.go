@@ -9,7 +9,8 @@ import (
 	"cube/internal/bench/scale"
 )
 
-// checkFollowers runs a small churn with followed names. The run itself fails if a change doesn't reach a node.
+// checkFollowers runs a small churn benchmark in which nodes follow service names. The run itself fails if a change
+// doesn't reach a node.
 func checkFollowers(ctx context.Context, cfg Config, _ map[string]float64) error {
 	sc := cfg.Scale
 	sc.Cluster, sc.Progress = cfg.Cluster, cfg.Progress

@@ -40,7 +40,7 @@ type followers struct {
 	stats     FollowStats
 }
 
-// follower is the smallest possible routing table, because thousands of real ones would need more CPU than the servers.
+// follower is a minimal routing table, because thousands of real ones would need more CPU than the servers.
 type follower struct {
 	*followers
 	sub       api.Subscription
@@ -82,7 +82,8 @@ func (f *follower) Fingerprint(n *api.Node) {
 	}
 }
 
-// Subscription doesn't have to copy anything, because the client is done with the result before it calls Apply.
+// Subscription returns the current subscription without copying it, because the client is done with the result before
+// it calls Apply.
 func (f *follower) Subscription() (*api.Subscription, <-chan struct{}) {
 	select {
 	case <-f.started:
@@ -92,8 +93,8 @@ func (f *follower) Subscription() (*api.Subscription, <-chan struct{}) {
 	}
 }
 
-// startInterval spreads out the first answers, which are the largest. Decoding all of them at once would starve this
-// process until its sessions time out.
+// startInterval spreads out the initial responses, which are the largest. Decoding all of them at once would starve
+// this process until its sessions time out.
 const startInterval = 2 * time.Millisecond
 
 // start makes the nodes follow their names, one after another. It must only be called once.
@@ -141,7 +142,7 @@ func (f *follower) Apply(_ context.Context, u *api.RoutingUpdate) error {
 	return nil
 }
 
-// reportTimer notes when instances are reported as healthy.
+// reportTimer records when instances are reported as healthy.
 type reportTimer struct {
 	client.Conn
 	*followers
@@ -158,7 +159,7 @@ func (c reportTimer) Report(ctx context.Context, r *api.Report) (*api.ReportAnsw
 	return c.Conn.Report(ctx, r)
 }
 
-// takeArrivals returns what has been recorded, and starts a new recording.
+// takeArrivals returns the recorded arrivals, and starts a new recording.
 func (fs *followers) takeArrivals() FollowStats {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
@@ -168,7 +169,7 @@ func (fs *followers) takeArrivals() FollowStats {
 	return taken
 }
 
-// endpointCounts returns, by name, the distinct numbers of endpoints that its followers have.
+// endpointCounts returns, for each name, the distinct endpoint counts among its followers.
 func (fs *followers) endpointCounts() map[string][]int {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
@@ -186,13 +187,14 @@ func (fs *followers) endpointCounts() map[string][]int {
 // StartFollowing makes the nodes follow the names in Config.Following. It must only be called once.
 func (f *Fleet) StartFollowing() error { return f.call(cmdFollow, &struct{}{}) }
 
-// TakeArrivals returns what has reached the followers since the previous call. The first call starts the recording.
+// TakeArrivals returns the updates that have reached the followers since the previous call. The first call starts the
+// recording.
 func (f *Fleet) TakeArrivals() (s FollowStats, err error) {
 	err = f.call(cmdArrivals, &s)
 	return s, err
 }
 
-// EndpointCounts returns, by name, the distinct numbers of endpoints that its followers have.
+// EndpointCounts returns, for each name, the distinct endpoint counts among its followers.
 func (f *Fleet) EndpointCounts() (counts map[string][]int, err error) {
 	err = f.call(cmdEndpoints, &counts)
 	return counts, err

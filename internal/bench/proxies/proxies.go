@@ -1,5 +1,5 @@
-// Package proxies compares the edge process with nginx, HAProxy and CoreDNS. The programs take turns on the same work,
-// and are judged by their CPU time, which depends much less on the machine's other load than throughput does.
+// Package proxies compares the edge process with nginx, HAProxy and CoreDNS. The programs run the same workload in turn
+// and are compared by CPU time, which depends much less on the machine's other load than throughput does.
 package proxies
 
 import (
@@ -20,7 +20,7 @@ import (
 type Config struct {
 	Cube, CoreDNS string  // paths of the binaries
 	Rounds        int     // at least 1
-	Scale         float64 // factor for the operations per round
+	Scale         float64 // multiplier for the operations per round
 	Only          string  // selects the workloads whose name contains it
 	Progress      func(format string, args ...any)
 }
@@ -106,7 +106,7 @@ func (b *testbed) compare(ctx context.Context, w workload, r *result.Result) err
 	return nil
 }
 
-// cpuTime reads the clock of clock_getcpuclockid(3), since /proc only counts in steps of 10 ms.
+// cpuTime returns a process's CPU time. It uses clock_getcpuclockid(3), since /proc only has a resolution of 10 ms.
 func (p *program) cpuTime() (time.Duration, error) {
 	var t unix.Timespec
 	if err := unix.ClockGettime(int32(^p.pid<<3|2), &t); err != nil {

@@ -57,7 +57,7 @@ type program struct {
 
 func (p *program) address(port int) string { return p.ip + ":" + strconv.Itoa(port) }
 
-// testbed runs the programs. All proxies lead to the same backend, which is a second nginx.
+// testbed runs the programs. All proxies forward to the same backend, which is a second nginx.
 type testbed struct {
 	cfg                           Config
 	dir                           string

@@ -19,7 +19,7 @@ type Followers struct {
 	Edges    int
 }
 
-// routeEvery gives one in this many short-lived jobs a route, so that the ingress changes too.
+// routeEvery adds a route to every nth short-lived job, so that the ingress changes too.
 const routeEvery = 50
 
 // following returns the fleet's configuration, and gives the short-lived jobs their ports and routes.
@@ -36,7 +36,7 @@ func (f Followers) following(steady, churning []load.Job) *fleet.Following {
 	return out
 }
 
-// startFollowers returns when every node has the endpoints of its names.
+// startFollowers starts the followers and waits until every node has the endpoints of its names.
 func (s *testbed) startFollowers(ctx context.Context, jobs []load.Job) error {
 	if err := s.fleets[0].StartFollowing(); err != nil {
 		return err
@@ -46,7 +46,7 @@ func (s *testbed) startFollowers(ctx context.Context, jobs []load.Job) error {
 }
 
 // awaitFollowers waits until all followers agree with the servers, so that a change that never arrives fails the run.
-// It returns what has arrived since the previous call.
+// It returns the updates that have arrived since the previous call.
 func (s *testbed) awaitFollowers(ctx context.Context, jobs []load.Job) (fleet.FollowStats, error) {
 	const subsetSize = 32
 	err := s.withTimeout(ctx, func(ctx context.Context) error {
