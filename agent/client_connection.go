@@ -46,7 +46,7 @@ func (c *Connector) Connect(ctx context.Context, addr string, h client.Hello) (c
 	if api.CodeOf(err) == api.CodeUnauthenticated {
 		select {
 		case c.rejectedBy <- addr:
-		default: // the agent is already getting a certificate
+		default: // the agent is already requesting a certificate
 		}
 	}
 	if err != nil {

@@ -93,7 +93,7 @@ func (f *acmeFile) loadBinding(a *certificates.Authority) error {
 	if err != nil {
 		return fmt.Errorf("eab_key_file: %w", err)
 	}
-	// Authorities hand out their keys in both base64 alphabets, with and without padding.
+	// CAs issue EAB keys in both base64 alphabets, with and without padding.
 	key := strings.NewReplacer("+", "-", "/", "_", "=", "").Replace(strings.TrimSpace(string(text)))
 	if raw, err := base64.RawURLEncoding.DecodeString(key); err != nil || len(raw) == 0 {
 		return fmt.Errorf("eab_key_file: %s must contain only the base64-encoded key", f.EABKeyFile)

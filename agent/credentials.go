@@ -10,7 +10,7 @@ import (
 	"cube/internal/identity"
 )
 
-// credentials returns the credentials that the agent gossips with.
+// credentials returns the credentials that the agent uses for gossip.
 func (a *Agent) credentials() *identity.Credentials {
 	if a.serverCredentials != nil {
 		return a.serverCredentials
@@ -31,7 +31,8 @@ func (a *Agent) openCredentials(role api.Role, id string) (*identity.Credentials
 	return identity.Open(dir, role, id)
 }
 
-// loadJoinSecrets reads the invitation and the founding key. A member needs neither, so its files can be deleted.
+// loadJoinSecrets reads the invitation and the founding key. An agent that has joined needs neither, so the files can
+// be deleted.
 func (a *Agent) loadJoinSecrets() (err error) {
 	if a.credentials().Joined() {
 		return nil

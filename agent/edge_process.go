@@ -18,7 +18,7 @@ import (
 
 func edgeDir(dataDir string) string { return filepath.Join(dataDir, "client", "edge") }
 
-// openEdge must be called after the client has locked its directory.
+// openEdge configures the edge process supervisor. It must be called after the client has locked its directory.
 func (a *Agent) openEdge() error {
 	if a.edge == nil {
 		return nil
@@ -36,7 +36,7 @@ func (a *Agent) openEdge() error {
 	return err
 }
 
-// edgeStage must be stopped after the client.
+// edgeStage returns the stage that supervises the edge process. This stage must be stopped after the client.
 func (a *Agent) edgeStage() stage {
 	if a.edge == nil {
 		return nil
@@ -57,7 +57,7 @@ func (a *Agent) connect(ctx context.Context, addr string, h client.Hello) (clien
 	return conn, err
 }
 
-// edgeAddresses returns the edge's line in the banner.
+// edgeAddresses returns the edge's line in the startup banner.
 func (a *Agent) edgeAddresses() string {
 	in := a.edge.Ingress()
 	address := func(port int) string { return net.JoinHostPort(cmp.Or(in.Bind, "*"), strconv.Itoa(port)) }

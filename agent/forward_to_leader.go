@@ -15,8 +15,8 @@ import (
 
 const (
 	headerHops = "X-Cube-Hops"
-	// A request is forwarded at most twice: to the leader and, if that has just changed, to its successor. Any more
-	// hops indicate a forwarding loop between two servers.
+	// A request is forwarded at most twice: to the leader and, if the leader has just changed, to its successor. Any
+	// more hops indicate a forwarding loop between two servers.
 	maxHops = 2
 
 	// electionWait is how long to wait for a leader when handling a request to list the Raft peers. After that, the

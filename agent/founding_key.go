@@ -15,8 +15,9 @@ import (
 	"cube/internal/seal"
 )
 
-// Servers that start a cluster together with -bootstrap-expect have nobody to accept them. They recognize each other by
-// a shared founding key instead, which serves as their gossip key until the cluster exists. After that, it is useless.
+// Servers that start a cluster together with -bootstrap-expect have no existing cluster to accept them. They recognize
+// each other by a shared founding key instead, which serves as their gossip key until the cluster exists. After that,
+// the key grants no access.
 
 const minFoundingKey = 20 // characters
 
@@ -74,7 +75,7 @@ func (a *Agent) gossipKeys() []*seal.Key {
 // enables the founding key. Checking first prevents new servers from founding a second cluster next to an existing one.
 func (a *Agent) foundExistingCluster(discovered []string) bool {
 	founders := a.pool.Servers()
-	// The first leader announces the cluster a moment before the other founders learn about it.
+	// The first leader announces the cluster a moment before the other founding servers learn about it.
 	existing := len(discovered) > 0 && !slices.ContainsFunc(discovered, func(addr string) bool {
 		return addr != a.advertised(a.rpc) && slices.Contains(founders, addr)
 	})

@@ -12,18 +12,18 @@ import (
 	"cube/internal/identity"
 )
 
-// restrictAccess applies to all callers of the HTTP API. It refuses requests from other websites, including those
-// that use DNS rebinding. It keeps out the routes and headers that agents use among themselves. It also enforces a size
-// limit and a read timeout on request bodies.
+// restrictAccess is middleware for all HTTP API requests. It rejects requests from other websites, including those that
+// use DNS rebinding. It blocks the internal routes and headers used between agents. It also enforces a size limit and a
+// read timeout on request bodies.
 func restrictAccess(next http.Handler, name string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		// Strangers don't get to keep connections open. A valid token removes this header.
+		// Disable keep-alive for unauthenticated clients. A valid token removes this header.
 		if _, isLocal := localPeerFrom(r.Context()); !isLocal {
 			w.Header().Set("Connection", "close")
 		}
 		// Work on a copy: net/http needs the original body to close the connection without losing the response.
 		r = r.WithContext(r.Context())
-		// Limit the body first, because net/http reads the rest of it even if the request is refused.
+		// Limit the body first, because net/http reads the rest of it even if the request is rejected.
 		if r.Method == http.MethodPut {
 			r.Body = newTimedBody(w, r.Body, true)
 		} else if r.ContentLength != 0 {

@@ -54,7 +54,7 @@ func isHealthCheck(r *http.Request) bool {
 	return r.Method == http.MethodGet && r.URL.Path == "/v1/health"
 }
 
-// authenticateSession identifies the sender of API requests that arrive over a session. A server either names the
+// authenticateSession identifies the sender of API requests that arrive over a session. A server either identifies the
 // caller it has authenticated or acts on its own behalf. Nodes have no access to the API.
 func authenticateSession(sender func(context.Context) (api.Role, string), record func(api.AuditEntry),
 	next http.Handler) http.Handler {

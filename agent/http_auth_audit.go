@@ -7,8 +7,8 @@ import (
 	"cube/api"
 )
 
-// recordFailure adds a failed authentication to the audit log. The entry contains nothing that the sender has chosen,
-// so repeated failures are merged into one line.
+// recordFailure adds a failed authentication to the audit log. The entry contains no sender-controlled data, so
+// repeated failures are merged into one line.
 func (a *authenticator) recordFailure(r *http.Request, detail string) {
 	a.tokens.RecordRefusal(api.AuditEntry{Action: "authenticate", From: a.source(r), Detail: detail})
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // listenLocal opens the Unix sockets for the HTTP API. The first one is named after the HTTP address. Servers also name
-// sockets after their RPC addresses, because those are what other agents know.
+// sockets after their RPC addresses, because other agents only know those addresses.
 func (a *Agent) listenLocal() error {
 	addrs := []string{a.http.Addr().String()}
 	if a.rpc != nil {

@@ -19,7 +19,7 @@ const tlsHandshakeRecord = 0x16 // first byte of every TLS connection
 // because any local user could be listening there.
 type splitListener struct {
 	net.Listener
-	// onTLS returns the connection to serve, or nil if it has dealt with the connection itself.
+	// onTLS returns the connection to serve, or nil if it has handled the connection itself.
 	onTLS    func(context.Context, net.Conn) net.Conn
 	accepted chan acceptResult
 	ctx      context.Context // canceled by Close
@@ -47,7 +47,8 @@ func newSplitListener(inner net.Listener, onTLS func(context.Context, net.Conn) 
 	return l
 }
 
-// classify waits for the first byte. Each connection has its own goroutine, so a silent one doesn't hold up the others.
+// classify detects TLS from a connection's first byte. Each connection has its own goroutine, so an idle connection
+// doesn't block the others.
 func (l *splitListener) classify(raw net.Conn) {
 	defer context.AfterFunc(l.ctx, func() { raw.Close() })()
 	first := make([]byte, 1)
@@ -104,7 +105,7 @@ func (a *Agent) httpIsLoopback() bool {
 	return ok && addr.IP.IsLoopback()
 }
 
-// requireTLS refuses requests that arrive over plain TCP.
+// requireTLS rejects requests that arrive over plain TCP.
 func requireTLS(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if _, isLocal := localPeerFrom(r.Context()); r.TLS == nil && !isLocal {

@@ -16,7 +16,7 @@ import (
 // tokenCheckInterval is how long an open request can outlive its token.
 const tokenCheckInterval = time.Second
 
-// tokenVerifier is the part of the server that knows the tokens.
+// tokenVerifier is the part of the server that validates tokens.
 type tokenVerifier interface {
 	ClusterID() string
 	Authenticate(ctx context.Context, secret string) (api.Token, error)
@@ -50,7 +50,7 @@ func (a *authenticator) serveWithToken(w http.ResponseWriter, r *http.Request) {
 		Name: token.Holder(), Subject: token.Subject(), Method: api.AuthToken, TokenID: token.ID, From: a.source(r),
 	}))
 	defer cancel()
-	if !rest.IsLogin(r) && !rest.IsLogout(r) { // These two revoke their own credential.
+	if !rest.IsLogin(r) && !rest.IsLogout(r) { // Login and logout revoke their own credential.
 		watch := time.AfterFunc(tokenCheckInterval, func() { a.abortWhenInvalid(ctx, cancel, token.ID) })
 		defer watch.Stop()
 	}
@@ -71,7 +71,7 @@ func (a *authenticator) abortWhenInvalid(ctx context.Context, cancel context.Can
 	cancel()
 }
 
-// recheckToken runs on the server that finally serves a request; see Server.UseToken.
+// recheckToken validates the token again on the server that ultimately handles the request; see Server.UseToken.
 func recheckToken(tokens tokenVerifier, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if caller, _ := api.CallerFrom(r.Context()); caller.Method == api.AuthToken {

@@ -25,7 +25,7 @@ const (
 	rejoinInterval = 4 * time.Second
 )
 
-// joinAsServer gets the server's first certificate, unless it founds the cluster. It then runs until ctx is done.
+// joinAsServer gets the server's first certificate, unless it bootstraps the cluster. It then runs until ctx is done.
 func (a *Agent) joinAsServer(ctx context.Context) error {
 	j := a.joiner(a.serverCredentials)
 	err := a.retryJoin(ctx, j.Credentials, func() error {
@@ -149,10 +149,11 @@ func (a *Agent) joiner(c *identity.Credentials) *join.Joiner {
 	}
 }
 
-// localInvitation implements join.Joiner.LocalInvitation. The server sees from the socket which user runs this agent.
+// localInvitation implements join.Joiner.LocalInvitation. The server identifies this agent's user from the socket's
+// peer credentials.
 func (a *Agent) localInvitation(ctx context.Context, addr string, role api.Role) (*identity.Invitation, error) {
 	if a.showedCode.Load() {
-		return nil, nil // asking again every second would only fill the audit log with refusals
+		return nil, nil // retrying every second would only fill the audit log with denied requests
 	}
 	conn, err := a.cfg.Network.DialLocal(ctx, addr)
 	if err != nil {
@@ -176,8 +177,8 @@ func (a *Agent) localInvitation(ctx context.Context, addr string, role api.Role)
 	return &invitation, err
 }
 
-// joinAddresses returns the gossip addresses to contact. A client with a new identity ignores the servers that it used
-// to know, since it may be switching clusters.
+// joinAddresses returns the gossip addresses to contact. A client with a new identity ignores its cached server
+// addresses, since it may be switching clusters.
 func (a *Agent) joinAddresses() []string {
 	if !a.credentials().Joined() && len(a.cfg.Join) > 0 {
 		return a.cfg.Join
@@ -185,7 +186,7 @@ func (a *Agent) joinAddresses() []string {
 	return append(a.knownServers.load(), a.cfg.Join...)
 }
 
-// discoverServers finds servers without gossip and makes them known to the client.
+// discoverServers finds servers without gossip and passes their addresses to the client.
 func (a *Agent) discoverServers(ctx context.Context) []string {
 	servers := a.pool.DiscoverServers(ctx, a.joinAddresses())
 	if old := a.discovered.Swap(&servers); old == nil || !slices.Equal(*old, servers) {

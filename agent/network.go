@@ -17,7 +17,8 @@ type Network interface {
 	Dial(ctx context.Context, addr string) (net.Conn, error)
 	// ListenLocal opens the Unix socket that is named after addr. Its connections work with local.PeerUID.
 	ListenLocal(addr string) (net.Listener, error)
-	// DialLocal connects to such a socket. It fails unless a trusted user on this machine owns it; see local.Dial.
+	// DialLocal connects to a socket opened by ListenLocal. It fails unless a trusted user on this machine owns it; see
+	// local.Dial.
 	DialLocal(ctx context.Context, addr string) (net.Conn, error)
 	// Gossip returns the gossip transport for addr, or nil to use memberlist's default transport.
 	Gossip(addr string) (memberlist.NodeAwareTransport, error)

@@ -48,7 +48,7 @@ $ cube agent -client -join 10.0.0.1`,
 				return failed(err, "reading the configuration")
 			}
 			cfg.Announce = func(message string) { fmt.Fprintln(s.Stdout, "==> "+message) }
-			cfg.Executable = "/proc/self/exe" // still this version after the file has been replaced
+			cfg.Executable = "/proc/self/exe" // refers to the running binary even if the file is replaced
 			tuneGC(cfg)
 			a, err := agent.New(cfg, s.Stderr)
 			if err != nil {

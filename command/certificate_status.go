@@ -8,7 +8,7 @@ import (
 	"cube/api"
 )
 
-// certificateSummary says how long a route's certificate is valid.
+// certificateSummary describes how long a route's certificate is valid.
 func certificateSummary(f format, c *api.CertificateStatus) string {
 	switch {
 	case c == nil:
@@ -23,7 +23,7 @@ func certificateSummary(f format, c *api.CertificateStatus) string {
 	return daysOrDuration(c.NotAfter.Sub(f.now)) + " left"
 }
 
-// daysOrDuration avoids months, because the lifetimes of certificates are given in days.
+// daysOrDuration formats a duration. It avoids months, because certificate lifetimes are given in days.
 func daysOrDuration(d time.Duration) string {
 	if days := int(d.Hours() / 24); days >= 2 {
 		return countOf(days, "day")
@@ -90,7 +90,7 @@ func httpsProblems(f format, v *api.RouteView) (problems []string) {
 	return problems
 }
 
-// httpsNote returns a remark for a route's URL. It is empty for hosts that nobody expects to have a certificate.
+// httpsNote returns a note for a route's URL. It is empty for hosts that are not expected to have a certificate.
 func httpsNote(c *api.CertificateStatus) string {
 	if c == nil {
 		return ""

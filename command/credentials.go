@@ -17,7 +17,8 @@ import (
 
 const maxSecretInput = 4 << 10 // bytes to read for a token or an invitation
 
-// connect returns a client that uses the first of these: a token from the environment, a saved login, or the socket.
+// connect returns a client that uses the first available credential: a token from the environment, a saved login, or
+// the local socket.
 func (m *Meta) connect(address string) (api.Cluster, error) {
 	credential, err := m.tokenFromEnvironment()
 	if err != nil {
@@ -42,9 +43,9 @@ func (m *Meta) connect(address string) (api.Cluster, error) {
 	return client, err
 }
 
-// chooseLogin returns the login to use for an address, which may be empty, or nil to use the socket. A server on this
-// machine takes precedence over logins to other clusters. Otherwise, commands meant for 'cube agent -dev' could end up
-// in production.
+// chooseLogin returns the login to use for an address, which may be empty, or nil to use the local socket. A server on
+// this machine takes precedence over logins to other clusters. Otherwise, commands meant for 'cube agent -dev' could
+// end up in production.
 func chooseLogin(ctx context.Context, logins []savedLogin, address string) *savedLogin {
 	if len(logins) == 0 || strings.HasPrefix(address, "unix://") {
 		return nil
@@ -52,12 +53,13 @@ func chooseLogin(ctx context.Context, logins []savedLogin, address string) *save
 	if cluster, isLocal := rest.LocalCluster(ctx, address); isLocal {
 		return findLogin(logins, func(l savedLogin) bool { return l.Cluster == cluster })
 	}
-	// An unknown address may be another server of the latest cluster. If it isn't, the token is not sent.
+	// An unknown address may be another server in the cluster of the most recent login. If it isn't, the token is not
+	// sent.
 	return cmp.Or(loginForAddress(logins, address), &logins[0])
 }
 
-// loginClient only falls back to other servers if address is empty, because some commands act on the server that
-// receives them.
+// loginClient returns a client for a saved login. It only falls back to other servers if address is empty, because some
+// commands act on the server that receives them.
 func (m *Meta) loginClient(login savedLogin, address string) (*rest.Client, error) {
 	var once sync.Once
 	credential := rest.Credential{Secret: login.Token, Pin: login.Pin,

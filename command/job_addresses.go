@@ -14,7 +14,8 @@ import (
 const (
 	// edgeWait is how long 'task run' waits for the edges to load new routes. They normally take less than a second.
 	edgeWait = 5 * time.Second
-	// edgePoll is needed because an edge's confirmation is not in the state, so it doesn't end a blocking query.
+	// edgePoll is the polling interval for the edges' status. Polling is needed because an edge's confirmation is not
+	// in the state, so it doesn't end a blocking query.
 	edgePoll = 100 * time.Millisecond
 )
 

@@ -17,11 +17,11 @@ type savedLogin struct {
 	Address string
 	Servers []string `json:",omitempty"` // tried if Address is unreachable
 	Cluster string
-	Pin     string // unlike the pin inside the token, this one follows root rotations
+	Pin     string // unlike the pin inside the token, this one follows root CA rotations
 	Token   string
 }
 
-// loginFile returns the path of the file, or "" if the user has no home directory.
+// loginFile returns the path of the login file, or "" if the user has no home directory.
 func (m *Meta) loginFile() string {
 	for _, dir := range [][2]string{{"XDG_CONFIG_HOME", ""}, {"APPDATA", ""}, {"HOME", ".config"}} {
 		if base := m.Getenv(dir[0]); filepath.IsAbs(base) {
@@ -46,7 +46,7 @@ func (m *Meta) loadLogins() (logins []savedLogin, err error) {
 	return logins, nil
 }
 
-// saveLogins atomically replaces the file. Only its owner can read it.
+// saveLogins atomically replaces the login file. Only its owner can read it.
 func (m *Meta) saveLogins(logins []savedLogin) error {
 	path := m.loginFile()
 	if path == "" {
@@ -65,7 +65,8 @@ func (m *Meta) saveLogins(logins []savedLogin) error {
 	return nil
 }
 
-// updatePin stops trusting a cluster's previous root. Errors are ignored, because the next command tries again.
+// updatePin saves a cluster's new pin, so that its previous root CA is no longer trusted. Errors are ignored, because
+// the next command tries again.
 func (m *Meta) updatePin(cluster, pin string) {
 	logins, _ := m.loadLogins()
 	if login := findLogin(logins, func(l savedLogin) bool { return l.Cluster == cluster }); login != nil {
@@ -81,7 +82,7 @@ func findLogin(logins []savedLogin, match func(savedLogin) bool) *savedLogin {
 	return nil
 }
 
-// loginForAddress finds a login by its address, however that is spelled.
+// loginForAddress finds a login by its address, treating equivalent addresses as equal.
 func loginForAddress(logins []savedLogin, address string) *savedLogin {
 	c, err := rest.NewTokenClient(address, rest.Credential{})
 	if err != nil || address == "" {

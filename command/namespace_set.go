@@ -94,7 +94,7 @@ func parseCoreLimit(text string) (milli int64, ok bool) {
 	return int64(math.Round(cores * 1000)), err == nil && (cores == 0 || cores >= 0.001 && cores <= math.MaxInt32)
 }
 
-// parseMemoryLimit rejects sizes below 1 MiB, which usually mean that the unit is missing.
+// parseMemoryLimit parses a memory quota. It rejects sizes below 1 MiB, which usually mean that the unit is missing.
 func parseMemoryLimit(text string) (mib int64, ok bool) {
 	size, err := api.ParseBytes(text)
 	return size >> 20, err == nil && (size == 0 || size >= 1<<20)

@@ -94,7 +94,8 @@ func (m *runMonitor) onUpdate(ctx context.Context, job string) {
 	}
 }
 
-// adviseOnSecret says how long the wait can take and how to end it, as soon as an instance fails with a new value.
+// adviseOnSecret explains how long the wait can take and how to end it, as soon as an instance fails with a new secret
+// value.
 func (m *runMonitor) adviseOnSecret(c *runCondition) {
 	if m.secret == "" || m.advised || c.status == nil || !c.deploying() {
 		return

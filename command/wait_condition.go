@@ -54,5 +54,5 @@ func isTransient(err error) bool {
 	return true
 }
 
-// isOutage is like isTransient, but excludes errors that say nothing about the connection to the servers.
+// isOutage is like isTransient, but excludes errors that are unrelated to the connection to the servers.
 func isOutage(err error) bool { return isTransient(err) && api.CodeOf(err) != api.CodeRoleEnded }

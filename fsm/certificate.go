@@ -33,13 +33,13 @@ type CustomCertificate struct {
 // ACMEHost holds a host's automatic certificate and the progress toward the next one. Stored rows are immutable.
 type ACMEHost struct {
 	Host      string
-	Directory string   // the authority that Renewal and Progress refer to
+	Directory string   // the CA that Renewal and Progress refer to
 	Current   *KeyPair `json:",omitempty"`
 	Method    string   `json:",omitempty"` // the challenge type to try next
 	Renewal   Renewal  `json:",omitzero"`
 	Progress  Progress `json:",omitzero"`
 
-	// Requested counts the renewals that users have asked for. Handled is its value when the last attempt started.
+	// Requested counts the renewals that users have requested. Handled is its value when the last attempt started.
 	Requested   uint64    `json:",omitempty"`
 	Handled     uint64    `json:",omitempty"`
 	UnusedSince time.Time `json:",omitzero"` // when the last route for the host was removed
@@ -48,19 +48,19 @@ type ACMEHost struct {
 // Renewal says when to replace a certificate. At is zero if the certificate has to be replaced out of turn.
 type Renewal struct {
 	At      time.Time
-	CheckAt time.Time `json:",omitzero"` // when to ask the authority whether At is still right; zero for never
+	CheckAt time.Time `json:",omitzero"` // when to ask the CA whether At is still valid; zero for never
 }
 
 // Progress records the attempts to get one certificate, so that a new leader can continue.
 type Progress struct {
 	Since       time.Time
 	Order       *ACMEOrder     `json:",omitempty"`
-	Challenge   *api.Challenge `json:",omitempty"` // what the edges currently answer for the host
+	Challenge   *api.Challenge `json:",omitempty"` // the challenge that the edges serve for the host
 	Failures    int            `json:",omitempty"`
 	Problem     api.Reason     `json:",omitempty"`
 	Warned      bool           `json:",omitempty"`
 	NextAttempt time.Time      `json:",omitzero"`
-	RetryAfter  time.Time      `json:",omitzero"` // set by the authority; users can't override it
+	RetryAfter  time.Time      `json:",omitzero"` // set by the CA; users can't override it
 }
 
 // ACMEOrder is an open order and the private key of the certificate that it will produce.
@@ -70,7 +70,7 @@ type ACMEOrder struct {
 	Created   time.Time
 }
 
-// ACMEAccount is the cluster's account at a certificate authority.
+// ACMEAccount is the cluster's account with a certificate authority.
 type ACMEAccount struct {
 	Directory  string
 	SealedKey  []byte

@@ -9,8 +9,8 @@ import (
 // SetCertificate creates or replaces a custom certificate.
 type SetCertificate struct {
 	Certificate CustomCertificate
-	// IfIndex, if set, makes the command do nothing unless the row has this ModifyIndex. It keeps the leader's loop
-	// from undoing a user's change.
+	// IfIndex, if set, makes the command a no-op unless the row has this ModifyIndex. It keeps the leader's loop from
+	// undoing a user's change.
 	IfIndex uint64     `json:",omitempty"`
 	Event   api.Reason `json:",omitempty"` // for the timelines of the jobs that use the certificate
 }
@@ -87,7 +87,7 @@ func (s *state) updateACME(b *UpdateACME) Result {
 		s.certificates.account = b.Account
 	}
 	for _, h := range b.Hosts {
-		h.Requested = s.ACMEHost(h.Host).Requested // a user may have asked since the leader read the row
+		h.Requested = s.ACMEHost(h.Host).Requested // a user may have requested a renewal since the leader read the row
 		s.certificates.hosts.Set(&h)
 	}
 	for _, host := range b.Delete {

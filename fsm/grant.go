@@ -35,7 +35,7 @@ func (s *state) grantRole(b *GrantRole) Result {
 	return s.done()
 }
 
-// putGrant stores g. It also deletes expired grants, which keeps the table from growing without a loop of its own.
+// putGrant stores g. It also deletes expired grants, which bounds the table's size without a separate cleanup loop.
 func (s *state) putGrant(g api.Grant) {
 	for _, old := range s.grants.Items() {
 		if old.Expired(s.time()) {
@@ -46,7 +46,7 @@ func (s *state) putGrant(g api.Grant) {
 	s.touch(WatchKey{Table: TableGrants})
 }
 
-// RevokeRoles deletes the selected grants of the given subjects, and the invitations that offer them. People who are
+// RevokeRoles deletes the selected grants of the given subjects, and the invitations that offer them. Users who are
 // left without a role are logged out.
 type RevokeRoles struct {
 	Subjects []string

@@ -57,8 +57,9 @@ func (s *state) indexRoutes(j *job) bool {
 	return existed
 }
 
-// CheckRoutes reports whether the jobs can have their routes and exposed ports if they are submitted together. One of
-// them may take what another gives up. The error wraps an *api.RouteError, which can name a job in another namespace.
+// CheckRoutes reports whether the jobs can claim their routes and exposed ports if they are submitted together. One job
+// may claim a route or port that another releases. The error wraps an *api.RouteError, which can name a job in another
+// namespace.
 func (t *tables) CheckRoutes(jobs ...*api.Job) (err error) {
 	var wanted api.RouteClaimSet
 	submitted, changed := map[string]bool{}, false

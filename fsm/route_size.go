@@ -6,8 +6,8 @@ import (
 	"cube/api"
 )
 
-// Edges receive all routes in one message. If that became too large to send, they would get no more updates at all. The
-// lower limit keeps one namespace from using up the space of the others.
+// Edges receive all routes in one message. If the message became too large to send, they would get no more updates at
+// all. The lower limit keeps one namespace from exhausting the space for all namespaces.
 const (
 	maxRouteBytes          = 16 << 20
 	maxNamespaceRouteBytes = 4 << 20

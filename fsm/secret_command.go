@@ -181,7 +181,7 @@ func (s *state) deleteSecret(b *DeleteSecret) Result {
 	return s.done()
 }
 
-// needsSecret reports whether the job may start an instance that uses the secret without being submitted again.
+// needsSecret reports whether the job might start an instance that uses the secret without being submitted again.
 func (s *state) needsSecret(j *job, name string) bool {
 	current := j.current()
 	done := current.Stopped || current.Type == api.JobBatch && !current.Launches() && s.finished(j.name)

@@ -21,8 +21,8 @@ type ServiceTarget struct {
 // ParseServiceName parses a name of the form [[SLOT.]TASK.]JOB[.NAMESPACE.ns], relative to api.Zone. Task is empty if
 // the name only has a job.
 //
-// The meaning of a label depends only on its position, never on which jobs exist. This way, nobody can take over a name
-// by submitting a job in another namespace.
+// The meaning of a label depends only on its position, never on which jobs exist. This way, a name can't be hijacked by
+// submitting a job in another namespace.
 func ParseServiceName(name string) (target ServiceTarget, ok bool) {
 	const maxLabels = 5
 	labels := strings.SplitN(name, ".", maxLabels)

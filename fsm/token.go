@@ -27,7 +27,7 @@ func tokenKey(id string) StoredToken { return StoredToken{Token: api.Token{ID: i
 type IssueToken struct {
 	Token      StoredToken
 	Grant      *GrantRole `json:",omitempty"` // for a service token
-	Invitation string     `json:",omitempty"` // for a login token, the ID of the invitation that it uses up
+	Invitation string     `json:",omitempty"` // for a login token, the ID of the invitation that it consumes
 }
 
 func (*IssueToken) kind() Kind { return kindIssueToken }
@@ -71,8 +71,8 @@ func (s *state) issueToken(b *IssueToken) Result {
 	return s.done()
 }
 
-// logOutIfNoRole deletes the logins and invitations of a person who has no role, so that they can't pick up a role that
-// is later given to the same name.
+// logOutIfNoRole deletes the logins and invitations of a user who has no role, so that they can't inherit a role that
+// is later granted to the same name.
 func (s *state) logOutIfNoRole(subject string) {
 	if len(unexpiredGrants(s.grantsOf(subject), s.time())) > 0 {
 		return
@@ -85,7 +85,7 @@ func (s *state) logOutIfNoRole(subject string) {
 }
 
 // RevokeTokens deletes the tokens of a subject. They are selected when the entry is applied, so a concurrent login
-// can't escape.
+// can't avoid revocation.
 type RevokeTokens struct {
 	Subject string
 	ID      string `json:",omitempty"` // default: all of them
@@ -120,7 +120,8 @@ func (s *state) putToken(t StoredToken) {
 	s.touch(WatchKey{Table: TableTokens})
 }
 
-// deleteToken also deletes the grants of a service token. People keep theirs, because they can log in again.
+// deleteToken deletes a token and, for a service token, its grants. Users keep their grants, because they can log in
+// again.
 func (s *state) deleteToken(t StoredToken) {
 	s.tokens.Delete(t)
 	if t.Kind == api.TokenService {

@@ -50,7 +50,7 @@ func (t *trustTables) countRevoked(role api.Role, delta int) {
 	}
 }
 
-// Trust returns the cluster's root and gossip keys, or nil if the cluster is not initialized yet.
+// Trust returns the cluster's root CA and gossip keys, or nil if the cluster is not initialized yet.
 func (s *Snapshot) Trust() *api.Trust { return s.trust.root }
 
 // MemberKey returns the key of the server or client with the given ID, or nil if it was never accepted.

@@ -44,7 +44,7 @@ func (s *state) replaceTrust(t *TrustState) {
 	s.touch(WatchKey{Table: TableTrust})
 }
 
-// SetTrust replaces the root or the gossip keys. The version must be one higher than the current one, so that
+// SetTrust replaces the root CA or the gossip keys. The version must be one higher than the current one, so that
 // concurrent rotations can't overwrite each other.
 type SetTrust struct{ Trust api.Trust }
 
@@ -87,7 +87,7 @@ func (s *state) acceptMember(b *AcceptMember, who string) Result {
 	return s.done()
 }
 
-// RevokeMember revokes a machine's key for good. It does nothing if the ID is unknown.
+// RevokeMember permanently revokes a machine's key. It does nothing if the ID is unknown.
 type RevokeMember struct {
 	ID    string
 	Later bool `json:",omitempty"` // only set api.MemberKey.Leaving

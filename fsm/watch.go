@@ -23,7 +23,7 @@ const (
 	TableDeployments                  // all deployments for a job; Key: job name
 	TableRebalance                    // the latest rebalance
 	TableVolumes                      // volume moves and releases
-	TableTrust                        // the root, member keys and invitations
+	TableTrust                        // the root CA, member keys and invitations
 	TableGrants                       // all grants
 	TableAudit                        // the audit log
 	TableQuotas                       // the limits of all namespaces

@@ -30,7 +30,8 @@ func readRoutes(b *body, t *api.Task) {
 	})
 }
 
-// readRoutePattern returns a route's host and path. Labels can't contain variables, so they can also be set as keys.
+// readRoutePattern returns a route's host and path. Labels can't contain variables, so the host and path can also be
+// set as keys.
 func readRoutePattern(r *body) string {
 	label := r.block.Labels[0]
 	if r.attr("host") == nil {

@@ -35,14 +35,15 @@ func (e *expression) deferSecret(call *hclsyntax.FunctionCallExpr) {
 
 // readTemplates reads the secret and template blocks of a task, sidecar or hook. t provides the driver and the mounts.
 func (p *parser) readTemplates(b *body, t *api.Task) (list []api.Template) {
-	// add reads the keys that both blocks have. pathKey is the block's name for the destination.
+	// add reads the keys that secret and template blocks share. pathKey is the block's name for the destination.
 	add := func(r *body, f api.Template, pathKey string) {
 		r.text("change_mode", &f.ChangeMode)
 		r.text("change_signal", &f.ChangeSignal)
 		if r.finish(); r.hasErrors() {
 			return
 		}
-		// The list is checked again with the task. Comparing only the first few keeps a huge file from being slow.
+		// The list is checked again with the task. Comparing only the first few entries keeps parsing fast for very
+		// large files.
 		const compared = 64
 		var fault *api.FieldError
 		if errors.As(t.CheckTemplate(f, list[:min(len(list), compared)]), &fault) {

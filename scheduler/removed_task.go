@@ -10,7 +10,7 @@ import (
 const renameRecheck = time.Hour
 
 // stopRemoved stops the instances of tasks that are no longer in the job. If a task with routes was only renamed, its
-// old instances keep serving them until all new ones are healthy.
+// old instances keep serving the routes until all new instances are healthy.
 func (c *reconciler) stopRemoved() {
 	reason := api.NewReason(api.ReasonTaskRemoved)
 	kept := map[string]bool{}
@@ -33,7 +33,7 @@ func (c *reconciler) stopRemoved() {
 	c.stopInOrder(func(task string) bool { return c.job.Task(task) == nil && !kept[task] }, reason)
 }
 
-// awaitsRenamed reports whether the instance's task has a new name, under which it is not healthy yet.
+// awaitsRenamed reports whether the instance's task has been renamed and the new task is not healthy yet.
 func (c *reconciler) awaitsRenamed(old *api.AllocationRow) bool {
 	t := c.state.JobVersion(old.Job, old.Version).RenamedIn(c.job, old.Task)
 	if t == nil || t.StopsFirst(c.job.Type) != "" {

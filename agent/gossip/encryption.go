@@ -19,7 +19,7 @@ import (
 const (
 	packetLabel = "gossip packet"
 
-	// The first byte on a stream says what follows.
+	// The first byte on a stream identifies the stream's type.
 	streamEncrypted = 'E'
 	streamDiscovery = '?'
 

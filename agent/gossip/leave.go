@@ -19,7 +19,7 @@ func (p *Pool) Leave(ctx context.Context) (err error) {
 		alone := p.isAlone()
 		message := leaveMessage{name: memberName(p.self), incarnation: p.incarnation, sent: make(chan struct{})}
 		p.leaveMessages.QueueBroadcast(message)
-		// A broadcast can miss a member, and state syncs don't carry this message, so tell the servers directly too.
+		// A broadcast can miss a member, and state syncs don't carry this message, so notify the servers directly too.
 		for _, addr := range p.otherServers() {
 			_ = p.list.SendToAddress(memberlist.Address{Addr: addr}, message.Message()) // best effort
 		}

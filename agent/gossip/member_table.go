@@ -153,8 +153,8 @@ func (t *memberTable) members(cluster string) []api.Member {
 	return out
 }
 
-// servers returns the sorted RPC addresses of the live servers. Anyone can ask for these, so it avoids copying and
-// sorting all members.
+// servers returns the sorted RPC addresses of the live servers. It serves unauthenticated requests, so it avoids
+// copying and sorting all members.
 func (t *memberTable) servers(cluster string) (addrs []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -58,7 +58,7 @@ type Config struct {
 	Self      api.Member // Role and ID are required; Status and GossipAddr are ignored
 	Bind      string     // host:port for TCP and UDP; port 0 picks a free port
 	Advertise string     // host:port advertised to other members; defaults to the bound address and port
-	// Keys returns the gossip keys, starting with the one to encrypt with. Without a key, the pool stays silent.
+	// Keys returns the gossip keys, starting with the one to encrypt with. Without a key, the pool sends no messages.
 	Keys        func() []*seal.Key
 	KeysChanged func() <-chan struct{} // returns a channel that is closed when the keys change
 	Joined      func() bool            // reports whether the agent belongs to a cluster that others can join

@@ -15,7 +15,7 @@ import (
 const maxDiscoveryAnswer = 1024
 
 // DiscoverServers asks the agents at the given gossip addresses for the RPC addresses of their servers, and returns the
-// first answer that names any. It needs no gossip key, which lets a new machine join through any member. The answer is
+// first non-empty response. It needs no gossip key, which lets a new machine join through any member. The response is
 // not authenticated, so the caller must verify the servers.
 func (p *Pool) DiscoverServers(ctx context.Context, addrs []string) []string {
 	targets, failed := resolve(ctx, addrs)

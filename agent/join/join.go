@@ -21,7 +21,7 @@ const (
 	maxAnswer      = 64 << 10
 )
 
-// ErrWaiting means that nobody has entered the machine's code yet.
+// ErrWaiting means that nobody has entered the machine's join code yet.
 var ErrWaiting = errors.New("waiting to be accepted")
 
 // Joiner gets a certificate for a server or client. It is not safe for concurrent use.
@@ -32,9 +32,9 @@ type Joiner struct {
 	Dial        func(ctx context.Context, addr string) (net.Conn, error)
 	Invitation  *identity.Invitation // optional
 	// LocalInvitation gets an invitation from the server at addr. It returns nil, nil unless that server runs on this
-	// machine and lets this user add machines.
+	// machine and allows this user to add machines.
 	LocalInvitation func(ctx context.Context, addr string, role api.Role) (*identity.Invitation, error)
-	// ShowCode is called with each new code.
+	// ShowCode is called with each new join code.
 	ShowCode func(code string)
 
 	code shownCode
@@ -44,7 +44,7 @@ type Joiner struct {
 // error is Permanent.
 func (j *Joiner) Join(ctx context.Context, servers []string) error {
 	if j.Credentials.Joined() {
-		// A restored cluster may not know this machine anymore. In that case, it has to join again.
+		// A restored cluster may not have a record of this machine. In that case, the machine has to join again.
 		err := j.Renew(ctx, servers)
 		if api.CodeOf(err) != api.CodeUnauthenticated && !errors.Is(err, identity.ErrUnknownRoot) {
 			return err
@@ -97,8 +97,8 @@ func (j *Joiner) WithInvitation(ctx context.Context, servers []string, i identit
 	return j.Credentials.Install(answer.Credentials)
 }
 
-// ask sends the request to each server in turn until one of them gives a definite answer. If the error is nil, the
-// answer contains credentials. The error only wraps ErrUnknownRoot if no server failed for another reason.
+// ask sends the request to each server in turn until one of them returns a definitive response. If the error is nil,
+// the response contains credentials. The error only wraps ErrUnknownRoot if no server failed for another reason.
 func (j *Joiner) ask(ctx context.Context, servers []string, pin string, r api.JoinRequest) (*api.JoinAnswer, error) {
 	self := j.Credentials.Self()
 	r.Role, r.ID = self.Role, self.ID

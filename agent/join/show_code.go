@@ -11,23 +11,24 @@ import (
 )
 
 const (
-	// codeLifetime is how long a code is shown before it is replaced. It limits the time available to guess the code.
+	// codeLifetime is how long a join code is shown before it is replaced. It limits the time available to guess the
+	// code.
 	codeLifetime = 10 * time.Minute
-	// maxRootChanges is how often the cluster's root may be replaced by an unrelated one while a machine waits. An
-	// operator may recreate a cluster once or twice, but more changes suggest an attack.
+	// maxRootChanges is how many times the cluster's root CA may be replaced by an unrelated one while a machine waits.
+	// An operator may recreate a cluster once or twice, but more changes suggest an attack.
 	maxRootChanges = 3
 )
 
-// shownCode is the code that the machine is currently waiting with.
+// shownCode is the join code that the machine displays while it waits to be accepted.
 type shownCode struct {
 	*identity.JoinCode // nil if there is none
 	pin                string
-	latestPin          string // differs from pin after the root has been rotated
+	latestPin          string // differs from pin after the root CA has been rotated
 	expires            time.Time
 	rootChanges        int
 }
 
-// withCode asks to be accepted by a user. It returns ErrWaiting until that has happened.
+// withCode joins with a join code. It returns ErrWaiting until a user accepts the machine.
 func (j *Joiner) withCode(ctx context.Context, servers []string) error {
 	c := &j.code
 	fresh := c.JoinCode == nil || c.latestPin != c.pin || time.Now().After(c.expires)
@@ -44,7 +45,7 @@ func (j *Joiner) withCode(ctx context.Context, servers []string) error {
 			return intercepted("the server's root certificate keeps changing")
 		}
 	case fresh && errors.Is(err, ErrWaiting):
-		j.ShowCode(c.Text) // only now would the leader recognize the code
+		j.ShowCode(c.Text) // the leader doesn't recognize the code before this point
 	case fresh && err != nil:
 		c.JoinCode = nil
 	}
@@ -61,8 +62,8 @@ func (j *Joiner) withCode(ctx context.Context, servers []string) error {
 	return j.Credentials.Install(answer.Credentials)
 }
 
-// newCode creates a code for the root of the first server that responds. The root is not trusted until the code has
-// been confirmed.
+// newCode creates a join code for the root CA of the first server that responds. The root CA is not trusted until the
+// code has been confirmed.
 func (j *Joiner) newCode(ctx context.Context, servers []string) error {
 	failure := errors.New("no known servers")
 	for _, addr := range servers {

@@ -15,7 +15,7 @@ import (
 	"cube/internal/signal"
 )
 
-// These limits keep a compromised node from using up a server's memory.
+// These limits keep a compromised node from exhausting a server's memory.
 const (
 	maxNodeSessions  = 8        // a node needs one, but broken connections take a while to time out
 	maxNodeCallBytes = 16 << 20 // three times the size of the largest inventory
@@ -52,7 +52,7 @@ func (s *Server) serve(ctx context.Context, raw net.Conn, handler session.Handle
 	switch {
 	case err != nil:
 		s.logger.Debug("TLS handshake failed", "from", raw.RemoteAddr(), "error", err)
-		if ctx.Err() == nil && !errors.Is(err, io.EOF) { // TCP health checks hang up without sending anything
+		if ctx.Err() == nil && !errors.Is(err, io.EOF) { // TCP health checks disconnect without sending anything
 			// The error contains the source port, which would keep repeated attempts from being counted together.
 			s.RecordRefusal(api.AuditEntry{Action: "machine.connect", From: hostOf(raw.RemoteAddr()),
 				Detail: "TLS handshake failed"})

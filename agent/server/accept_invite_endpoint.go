@@ -42,7 +42,8 @@ func (s *Server) AcceptMachine(ctx context.Context, r api.AcceptRequest, w api.W
 	return &view, nil
 }
 
-// authorizeAdmission reserves servers for administrators, because a server holds all keys and secrets.
+// authorizeAdmission checks that the caller may add a machine. Only administrators can add servers, because a server
+// holds all keys and secrets.
 func authorizeAdmission(ctx context.Context, role api.Role) error {
 	needs := api.CapNode
 	if role == api.RoleServer {

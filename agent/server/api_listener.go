@@ -9,7 +9,7 @@ import (
 	"cube/internal/identity"
 )
 
-// APIListener returns the TLS connections on the RPC port that ask for the HTTP API. Their senders have not been
+// APIListener returns the TLS connections on the RPC port that ask for the HTTP API. The clients have not been
 // authenticated. The caller must serve or close the listener.
 func (s *Server) APIListener() net.Listener { return s.apiConns }
 

@@ -41,8 +41,8 @@ func auditEntryFor(body fsm.Body, o origin) *api.AuditEntry {
 	return &e
 }
 
-// describeCommand selects what the audit log shows of a command. Nothing else is recorded, so new commands and fields
-// cannot leak secrets into it.
+// describeCommand selects the command fields to include in the audit log. Nothing else is recorded, so new commands and
+// fields cannot leak secrets into the log.
 func describeCommand(body fsm.Body) (object, detail string) {
 	switch b := body.(type) {
 	case *fsm.RegisterJobs:

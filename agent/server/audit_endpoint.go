@@ -16,7 +16,8 @@ import (
 // auditVerifyTimeout is long enough to read and hash a million entries on a slow machine.
 const auditVerifyTimeout = time.Minute
 
-// AuditEntries implements api.AuditLog. It merges this server's copy of the log with the refusals of all servers.
+// AuditEntries implements api.AuditLog. It merges this server's copy of the log with the denied requests of all
+// servers.
 func (s *Server) AuditEntries(ctx context.Context, q api.AuditQuery) (*api.AuditPage, error) {
 	if err := q.Check(); err != nil {
 		return nil, err
@@ -97,7 +98,7 @@ func (s *Server) VerifyAudit(ctx context.Context) (*api.AuditVerification, error
 	return &api.AuditVerification{Head: head, Servers: copies}, nil
 }
 
-// VerifyAuditCopy implements api.AccessPeer. The head comes from the leader, so it doesn't help an attacker to rewrite
+// VerifyAuditCopy implements api.AccessPeer. The head comes from the leader, so an attacker gains nothing by rewriting
 // this server's state along with its files.
 func (s *Server) VerifyAuditCopy(ctx context.Context, head *api.AuditHead) (*api.AuditCopy, error) {
 	tail, err := s.awaitAuditFiles(ctx, head.Seq)

@@ -17,14 +17,14 @@ const (
 	// auditWriteInterval batches writes to the audit files, so that they don't compete with Raft for the disk.
 	auditWriteInterval = 200 * time.Millisecond
 	// auditFetchPatience is how long a leader waits for unreachable servers that may have the entries it lacks. It
-	// refuses exec and snapshots in the meantime.
+	// rejects exec and snapshot requests in the meantime.
 	auditFetchPatience = time.Minute
 	auditFetchBytes    = 2 << 20
 	// peerCallTimeout limits calls to other servers that a user is waiting for.
 	peerCallTimeout = 5 * time.Second
 )
 
-// errAuditBehind means that the entries that the files need next are not in this server's state.
+// errAuditBehind means that the next entries for the audit files are not in this server's state.
 var errAuditBehind = errors.New("it is still catching up with the other servers")
 
 // auditFiles is this server's copy of the audit log.
@@ -38,15 +38,15 @@ type auditFiles struct {
 
 func newAuditFiles(cfg *Config) *auditFiles {
 	dir := filepath.Join(cfg.DataDir, "audit")
-	// A file takes about 3 MiB, which is small enough to read in one piece.
+	// A file is about 3 MiB, which is small enough to read into memory.
 	entries := auditlog.Layout{Dir: dir, Name: "audit", PerFile: 10_000, Keep: 100, MinAge: 30 * 24 * time.Hour}
 	refusals := auditlog.Layout{Dir: dir, Name: "denied", PerFile: 10_000, Keep: 10}
 	return &auditFiles{layout: entries, writer: auditlog.Writer{Layout: entries, NoSync: cfg.Dev},
 		refusals: auditlog.NewRefusals(auditlog.Writer{Layout: refusals, NoSync: cfg.Dev})}
 }
 
-// write appends the entries of tail that the files lack, and returns the Seq at which the files ended before. Unless
-// skip is set, it returns errAuditBehind rather than leave a gap.
+// write appends the entries of tail that are missing from the files, and returns the Seq at which the files previously
+// ended. Unless skip is set, it returns errAuditBehind rather than leave a gap.
 func (f *auditFiles) write(tail fsm.AuditTail, skip bool) (uint64, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

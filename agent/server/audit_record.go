@@ -7,10 +7,10 @@ import (
 	"cube/fsm"
 )
 
-// RecordAccess adds e to the audit log before something sensitive is disclosed. It fails unless the entry is both
-// committed and in this server's files.
+// RecordAccess adds e to the audit log before sensitive data is disclosed. It fails unless the entry is both committed
+// and in this server's files.
 func (s *Server) RecordAccess(ctx context.Context, e api.AuditEntry) error {
-	// Check the disk first, so that the log doesn't show each refused attempt as allowed.
+	// Check the disk first, so that the log doesn't show each rejected attempt as allowed.
 	_, err := s.awaitAuditFiles(ctx, 0)
 	if err == nil {
 		var head *api.AuditHead
@@ -69,7 +69,7 @@ func (s *Server) CommitAudit(_ context.Context, e *api.AuditEntry) (*api.AuditHe
 	return &head, nil
 }
 
-// RecordRefusal counts a request or connection that this server has refused. It does not block.
+// RecordRefusal counts a request or connection that this server has rejected. It does not block.
 func (s *Server) RecordRefusal(e api.AuditEntry) {
 	e.Server = s.cfg.Name
 	e.Object = auditText(e.Object, maxAuditText)

@@ -11,7 +11,7 @@ import (
 )
 
 // parseAuthorized parses a submission and checks that the caller may run every job in it. The check cannot happen any
-// earlier, because only the parsed file tells which namespaces, drivers and volumes it uses.
+// earlier, because only the parsed file shows which namespaces, drivers and volumes it uses.
 func (s *Server) parseAuthorized(ctx context.Context, sub api.Submission) ([]*api.Job, error) {
 	jobs, err := s.parseSubmission(ctx, sub)
 	if err != nil {
@@ -55,8 +55,8 @@ func (s *Server) authorizePriority(p *api.Permissions, j *api.Job) error {
 	return nil
 }
 
-// hostCheck enforces api.CapHost for one request. Callers need it to choose what runs with access to a node's own files
-// or processes.
+// hostCheck enforces api.CapHost for one request. Callers need this capability to control code that runs with access to
+// a node's own files or processes.
 type hostCheck struct {
 	permissions *api.Permissions
 	snapshot    func() *fsm.Snapshot
@@ -102,8 +102,8 @@ func (c *hostCheck) newVersion(j *api.Job) error {
 	return cmp.Or(c.tasks(j.Name, j.Tasks...), c.routes(j))
 }
 
-// routes refuses exposed ports, which are opened on the edge nodes themselves, and wildcards, which take a whole domain
-// from the other namespaces.
+// routes requires the host capability for exposed ports, which are opened on the edge nodes themselves, and for
+// wildcard hosts, which make a whole domain unavailable to other namespaces.
 func (c *hostCheck) routes(j *api.Job) error {
 	for _, claim := range j.RouteClaims() {
 		switch {
@@ -116,8 +116,8 @@ func (c *hostCheck) routes(j *api.Job) error {
 	return nil
 }
 
-// secretUsers checks the jobs that use a secret. Its value can decide what they do, for example as part of a script.
-// Old versions count too, because they get the current value if theirs has been deleted.
+// secretUsers checks the jobs that use a secret. The secret's value can control their behavior, for example as part of
+// a script. Old versions are also checked, because they get the current value if theirs has been deleted.
 func (c *hostCheck) secretUsers(secret string) error {
 	if c.exempt(secret) {
 		return nil
@@ -129,7 +129,7 @@ func (c *hostCheck) secretUsers(secret string) error {
 		}
 		_, rollsOut := j.SecretVersions()[secret]
 		versions := snapshot.Versions(j.Name)
-		// If the rollout fails, it can start the latest stable version.
+		// If the rollout fails, it can revert to the latest stable version.
 		stable := slices.IndexFunc(versions, func(v *api.Job) bool { return v.Stable })
 		for i, v := range versions {
 			if _, uses := v.SecretVersions()[secret]; uses || rollsOut && i == stable {

@@ -9,7 +9,7 @@ import (
 
 func seesVolume(p *api.Permissions, v *api.NodeVolume) bool { return seesAnyOf(p, v.Namespaces) }
 
-// seesVolumeView is like seesVolume. If the volume no longer exists, only its users tell whose it was.
+// seesVolumeView is like seesVolume. If the volume no longer exists, ownership is inferred from the jobs that used it.
 func seesVolumeView(p *api.Permissions, v *api.VolumeView) bool {
 	return p.SeesAll() || !v.Gone && seesVolume(p, &v.NodeVolume) || slices.ContainsFunc(volumeJobs(v), p.Sees)
 }
@@ -26,7 +26,7 @@ func volumeJobs(v *api.VolumeView) (jobs []string) {
 }
 
 // authorizeVolumeChange checks that the caller may delete, move or release v. A volume that was created for a namespace
-// belongs to those who can run jobs there. All others are part of their node.
+// is managed by users who can run jobs in that namespace. All other volumes are treated as part of their node.
 func authorizeVolumeChange(p *api.Permissions, v *api.VolumeView) error {
 	switch {
 	case p.Allows(api.CapNode, api.AllNamespaces):

@@ -116,7 +116,7 @@ func (s *Server) SetEdgePermission(_ context.Context, id string, r api.EdgePermi
 	})
 }
 
-// checkCertificates refuses jobs with a route that names an unusable certificate.
+// checkCertificates rejects jobs with a route that references an unusable certificate.
 func (s *Server) checkCertificates(jobs []*api.Job) error {
 	for _, j := range jobs {
 		for _, claim := range j.RouteClaims() {

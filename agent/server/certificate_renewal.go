@@ -28,7 +28,8 @@ func newRenewal(version uint64, expires time.Time) renewal {
 	return renewal{version, expires.Round(0).Add(-identity.Lifetime/2 - rand.N(identity.Lifetime/6))}
 }
 
-// due returns false if this server's state is older than the certificate, so that nobody goes back to an old root.
+// due reports whether the certificate needs to be renewed. It returns false if this server's state is older than the
+// certificate, so that no member reverts to an old root CA.
 func (r renewal) due(k *clusterKeys) bool {
 	return r.version < k.trust.Version || r.version == k.trust.Version && time.Now().After(r.at)
 }
@@ -75,7 +76,7 @@ func (s *Server) ownAddresses() []net.IP {
 	return addresses
 }
 
-// renewClientCertificate sends the client new credentials in the background if they are due. Servers decide when to
+// renewClientCertificate sends the client new credentials in the background if a renewal is due. Servers decide when to
 // renew, so a client's clock doesn't matter. A failed renewal is retried at the next check.
 func (s *Server) renewClientCertificate(ctx context.Context, c *memberConn) {
 	if c.renewing.Swap(true) {
@@ -98,7 +99,8 @@ func (s *Server) renewClientCertificate(ctx context.Context, c *memberConn) {
 }
 
 func (s *Server) sendCredentials(ctx context.Context, c *memberConn, k *clusterKeys) error {
-	// Look up the member after the keys, or it could get the gossip key that was created because of its revocation.
+	// Look up the member after the keys, or a revoked member could get the gossip key that was created because of its
+	// revocation.
 	m, _ := s.memberWithKey(c.Peer.Role, c.Peer.ID, c.Peer.PublicKey)
 	if m == nil {
 		return errNotMember
@@ -122,9 +124,9 @@ func (s *Server) sendCredentials(ctx context.Context, c *memberConn, k *clusterK
 	return nil
 }
 
-// auditRenewal records that a member has used its key to get a new certificate. Connected members never need to, so
-// the machine has either been away or its key was stolen. The renewal doesn't depend on the entry, because it has to
-// work without a leader.
+// auditRenewal records that a member has used its key to get a new certificate. Connected members never need to, so the
+// machine was either offline or its key was stolen. The renewal doesn't depend on the entry, because it has to work
+// without a leader.
 func (s *Server) auditRenewal(ctx context.Context, m *api.MemberKey, conn *identity.Conn) {
 	if s.renewals.Add(m.ID, time.Now()) > 1 {
 		return // A compromised node must not be able to flood the log.

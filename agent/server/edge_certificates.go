@@ -16,8 +16,9 @@ const (
 	challengePoll = 50 * time.Millisecond
 )
 
-// certificatesFor returns what to send to a node that claims to be an edge. Any node can claim that, so private keys
-// depend on the permission in its membership. The result is nil while this server can't decrypt anything.
+// certificatesFor returns the certificates to send to a node that claims to be an edge. Any node can claim that, so
+// private keys are only included if its member record has the edge permission. The result is nil while this server
+// can't decrypt anything.
 func (s *Server) certificatesFor(snapshot *fsm.Snapshot, nodeID string) *api.CertificateSet {
 	key, err := s.clusterKey()
 	if err != nil {
@@ -27,7 +28,7 @@ func (s *Server) certificatesFor(snapshot *fsm.Snapshot, nodeID string) *api.Cer
 }
 
 // awaitEdges implements certificates.ACMELoop.AwaitEdges. It also waits for edges that are ready but not connected,
-// which is how all of them look to a new leader.
+// because all edges initially appear disconnected to a new leader.
 func (s *Server) awaitEdges(ctx context.Context) {
 	deadline := time.Now().Add(challengeWait)
 	recent := map[uint64]bool{} // other orders keep changing the set, and any version from now on will do
@@ -67,7 +68,7 @@ func (s *Server) certificateStatus(snapshot *fsm.Snapshot, h fsm.TLSHost, edges 
 	return s.cfg.ACME.Status(snapshot, key, h, hasEdge, time.Now())
 }
 
-// CertificateMetrics summarizes the certificates that routes use. It names no hosts, because all namespaces can read
+// CertificateMetrics summarizes the certificates that routes use. It omits host names, because all namespaces can read
 // the metrics.
 type CertificateMetrics struct {
 	FirstExpiry time.Time // zero if there are no certificates

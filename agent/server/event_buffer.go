@@ -35,7 +35,7 @@ const (
 	eventBatch = 256
 	// eventScan is the number of events that a reader scans before releasing the lock.
 	eventScan = 1024
-	// maxReadersPerCaller keeps one person or token from using up all streams. It doesn't apply to owners.
+	// maxReadersPerCaller keeps one user or token from exhausting all streams. It doesn't apply to owners.
 	maxReadersPerCaller = 16
 )
 

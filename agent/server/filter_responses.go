@@ -56,7 +56,8 @@ func seesAnyOf(p *api.Permissions, list api.NamespaceList) bool {
 	return p.SeesAll() || slices.ContainsFunc(p.Grants, func(g api.Grant) bool { return list.Allows(g.Namespace) })
 }
 
-// filterNamespaces replaces names instead of removing them, because an empty list stands for the default namespace.
+// filterNamespaces hides the namespaces that the caller cannot see. It replaces names instead of removing them, because
+// an empty list means the default namespace.
 func filterNamespaces(p *api.Permissions, list api.NamespaceList) api.NamespaceList {
 	list = slices.Clone(list)
 	for i, namespace := range list {

@@ -11,7 +11,7 @@ import (
 	"cube/fsm"
 )
 
-// Permissions returns the caller's rights according to this server's state.
+// Permissions returns the caller's permissions according to this server's state.
 func (s *Server) Permissions(c api.Caller) *api.Permissions {
 	if c.Owner {
 		return &api.Permissions{Who: c.Grantee(), Owner: true}

@@ -30,7 +30,8 @@ func (s *Server) resolveGrantee(ctx context.Context, who string) (api.Caller, er
 		"unknown prefix %.20q: use NAME for a person, token:NAME for a token or unix:NAME for a local user", kind+":")
 }
 
-// resolveLocalUser asks the server that has the account, since user IDs differ from machine to machine.
+// resolveLocalUser looks up a Unix user on the server that has the account, since user IDs differ from machine to
+// machine.
 func (s *Server) resolveLocalUser(ctx context.Context, text string) (api.Caller, error) {
 	name, server := text, ""
 	if at := strings.LastIndexByte(text, '@'); at >= 0 {
@@ -62,8 +63,8 @@ func (s *Server) resolveLocalUser(ctx context.Context, text string) (api.Caller,
 	return api.LocalCaller(*u, ids[0], server), nil
 }
 
-// LookupUser implements api.AccessPeer. A number is accepted even without an entry in /etc/passwd, which doesn't list
-// users from a directory service.
+// LookupUser implements api.AccessPeer. A numeric user ID is accepted even without an entry in /etc/passwd, which
+// doesn't list users from a directory service.
 func (s *Server) LookupUser(_ context.Context, name *string) (*api.LocalUser, error) {
 	id := *name
 	if u, err := user.Lookup(*name); err == nil {

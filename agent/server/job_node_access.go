@@ -7,8 +7,8 @@ import (
 	"cube/fsm"
 )
 
-// checkNodeAccess rejects jobs that no node allows to run. It only provides an early error: the scheduler and the
-// clients enforce the nodes' lists.
+// checkNodeAccess rejects jobs that are not allowed to run on any node. It only provides an early error: the scheduler
+// and the clients enforce the nodes' allowlists.
 func checkNodeAccess(snapshot *fsm.Snapshot, jobs ...*api.Job) error {
 	for _, j := range jobs {
 		var field *api.FieldError

@@ -11,16 +11,16 @@ import (
 	"cube/internal/identity"
 )
 
-// Anyone can ask to join, so everything that a server remembers about such requests is bounded.
+// Join requests are unauthenticated, so all state that a server keeps for them is bounded.
 const (
 	maxWaiting           = 1000
 	maxWaitingPerAddress = 10
-	// waitingRetention is how long a machine stays on the list after its last request. Machines ask every second.
+	// waitingRetention is how long a machine stays on the list after its last request. Machines retry every second.
 	waitingRetention = 30 * time.Second
 )
 
 // waitingMachines lists the machines that are waiting to be accepted. It is only kept in the leader's memory, because
-// the machines keep asking. It is safe for concurrent use.
+// the machines keep retrying. It is safe for concurrent use.
 type waitingMachines struct {
 	mu    sync.Mutex
 	byKey map[string]*waitingMachine
@@ -68,7 +68,7 @@ func (w *waitingMachines) add(a *api.Applicant, now time.Time) (receipt []byte, 
 	return nil, nil
 }
 
-// find returns the machine with the given code, or nil. The caller must call confirm once the machine is a member.
+// find returns the machine with the given join code, or nil. The caller must call confirm once the machine is a member.
 func (w *waitingMachines) find(code *identity.EnteredCode, now time.Time) (found *waitingMachine, confirm func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

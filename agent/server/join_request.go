@@ -15,11 +15,11 @@ import (
 const (
 	joinIOTimeout  = 5 * time.Second
 	maxJoinRequest = 4 << 10
-	// maxForwardedJoins limits how many requests from strangers a server passes on to the leader at a time.
+	// maxForwardedJoins limits how many unauthenticated join requests a server forwards to the leader at a time.
 	maxForwardedJoins = 256
 )
 
-// serveJoin answers the single request on a connection from a machine that may not be a member.
+// serveJoin handles the single request on a connection from a machine that may not be a member.
 func (s *Server) serveJoin(ctx context.Context, conn *identity.Conn) {
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
@@ -38,7 +38,7 @@ func (s *Server) serveJoin(ctx context.Context, conn *identity.Conn) {
 		answer = &api.JoinAnswer{Error: errorForStranger(err)}
 	}
 	conn.SetDeadline(time.Now().Add(joinIOTimeout))
-	_ = json.NewEncoder(conn).Encode(answer) // the machine asks again if this fails
+	_ = json.NewEncoder(conn).Encode(answer) // the machine retries if this fails
 	if member != nil && answer.Credentials != nil && answer.Receipt == nil {
 		s.auditRenewal(ctx, member, conn)
 	}
@@ -97,8 +97,8 @@ func (s *Server) checkApplicant(a *api.Applicant) error {
 	return a.Check()
 }
 
-// renewMember issues credentials if the applicant's key belongs to a member. Its certificate is not checked, so that a
-// machine can return after any length of time.
+// renewMember issues credentials if the requester's key belongs to a member. Its certificate is not checked, so that a
+// machine can rejoin after any length of time.
 func (s *Server) renewMember(a *api.Applicant) (*api.JoinAnswer, error) {
 	k, err := s.keys()
 	if err != nil {
@@ -145,9 +145,10 @@ func (s *Server) Admit(_ context.Context, a *api.Applicant) (*api.JoinAnswer, er
 
 func (s *Server) acceptInvited(a *api.Applicant) error {
 	if m, err := s.memberWithKey(a.Role, a.ID, a.PublicKey); m != nil || err != nil {
-		return err // the machine has used the invitation already, but missed the answer
+		return err // the machine has already used the invitation, but missed the response
 	}
-	// The state machine checks the invitation too. Checking it here keeps strangers from writing to the log.
+	// The state machine checks the invitation too. Checking it here keeps unauthenticated clients from writing to the
+	// Raft log.
 	i := s.machine.Snapshot().NodeInvitation(identity.Invitation{Secret: a.Invitation}.Hash())
 	if err := fsm.CheckNodeInvitation(i, a.Role, time.Now()); err != nil {
 		return err

@@ -68,7 +68,8 @@ func (s *Server) Exec(ctx context.Context, id string, r api.ExecRequest) (io.Rea
 	return worker.Exec(ctx, row.ID, r)
 }
 
-// recordExec audits the program, but not its arguments or environment, which often contain passwords.
+// recordExec records the program name in the audit log, but not its arguments or environment, which often contain
+// passwords.
 func (s *Server) recordExec(ctx context.Context, row api.AllocationRow, r api.ExecRequest) error {
 	request := api.AuditFrom(ctx)
 	if request == nil {

@@ -16,11 +16,11 @@ import (
 // memberWait is how long a follower waits to learn about a client that the leader has just accepted.
 const memberWait = 2 * time.Second
 
-// errNotMember is the answer to all strangers, whatever is wrong with their certificates.
+// errNotMember is returned to all non-members, regardless of what is wrong with their certificates.
 var errNotMember = api.Errorf(api.CodeUnauthenticated,
 	"this machine has no valid certificate for the cluster and must join it first")
 
-// authenticateMember checks that the peer is a member of the cluster, and is who its hello claims it is.
+// authenticateMember checks that the peer is a member of the cluster, and matches the identity in its hello message.
 func (s *Server) authenticateMember(ctx context.Context, p identity.Peer, h session.Hello) error {
 	if h.Role != p.Role || h.Sender != p.ID {
 		return api.Errorf(api.CodeForbidden, "the certificate belongs to %.6s %.8s, not to %s %.8s", p.Role, p.ID,
@@ -97,7 +97,7 @@ func (s *Server) authenticateServer(p identity.Peer) error {
 	return nil
 }
 
-// checkInConfiguration refuses servers that are not in the Raft configuration, unless this server has no leader. In
+// checkInConfiguration rejects servers that are not in the Raft configuration, unless this server has no leader. In
 // that case, its configuration may be out of date.
 func (s *Server) checkInConfiguration(id string) error {
 	if _, leader := s.node.LeaderWithID(); leader == "" || s.isPeer(id) {
@@ -106,7 +106,8 @@ func (s *Server) checkInConfiguration(id string) error {
 	return notPeer(id)
 }
 
-// isPeer includes the leader, because a new server hears from it before it receives the configuration.
+// isPeer reports whether a server is a Raft peer. The leader always counts, because it contacts a new server before
+// that server receives the configuration.
 func (s *Server) isPeer(id string) bool {
 	_, leader := s.node.LeaderWithID()
 	return string(leader) == id || s.inConfiguration(id)
@@ -116,10 +117,10 @@ func notPeer(id string) error {
 	return api.Errorf(api.CodeForbidden, "server %.8s is not in the cluster's Raft configuration", id)
 }
 
-// noteRefusal records that a machine was refused. action is "connect" or "join".
+// noteRefusal records that a machine was rejected. action is "connect" or "join".
 func (s *Server) noteRefusal(action string, from net.Addr, err error) {
 	s.logger.Debug("refused a machine", "action", action, "from", from, "error", err)
-	if !api.NothingWritten(err) || api.CodeOf(err) == api.CodeBusy { // waiting for a leader is not a refusal
+	if !api.NothingWritten(err) || api.CodeOf(err) == api.CodeBusy { // waiting for a leader is not a denied request
 		s.RecordRefusal(api.AuditEntry{Action: "machine." + action, From: hostOf(from), Detail: err.Error()})
 	}
 }

@@ -96,7 +96,7 @@ func (s *Server) watchMembers(ctx context.Context) error {
 // checkConnection disconnects the member if it has been revoked, and otherwise renews its certificate if necessary.
 func (s *Server) checkConnection(ctx context.Context, c *memberConn) {
 	m, err := s.memberWithKey(c.Peer.Role, c.Peer.ID, c.Peer.PublicKey)
-	if m == nil && c.Peer.Role == api.RoleServer { // it may have been let in while there was no leader
+	if m == nil && c.Peer.Role == api.RoleServer { // it may have been admitted while there was no leader
 		err = cmp.Or(s.authenticateServer(c.Peer), s.checkInConfiguration(c.Peer.ID))
 	}
 	switch {
@@ -105,8 +105,8 @@ func (s *Server) checkConnection(ctx context.Context, c *memberConn) {
 	case c.Peer.Role == api.RoleClient, err != nil && c.session == nil:
 		c.Close()
 	case err != nil && !c.revoked.Swap(true):
-		// A server that is leaving still waits for the response to that request. Keep the session open for as long as
-		// it may wait. New requests are refused by onlyFromPeer.
+		// A server that is leaving still waits for the response to its leave request. Keep the session open for as long
+		// as it may wait. New requests are rejected by onlyFromPeer.
 		s.memberConns.tasks.Go(func() {
 			signal.Wait(ctx, c.Closed(), time.Now().Add(leaveTimeout))
 			c.Close()
@@ -114,8 +114,8 @@ func (s *Server) checkConnection(ctx context.Context, c *memberConn) {
 	}
 }
 
-// onlyFromPeer wraps the handler of a session with the given server. Servers can do anything, so each request checks
-// that the sender is still part of the cluster.
+// onlyFromPeer wraps the handler of a session with the given server. Servers have full privileges, so each request
+// checks that the sender is still part of the cluster.
 func (s *Server) onlyFromPeer(id string, next session.Handler) session.Handler {
 	h := next
 	h.Call = func(ctx context.Context, method string, body []byte) ([]byte, error) {

@@ -77,7 +77,8 @@ func serviceChanges(ctx context.Context, call *routing.Call, node *api.Node, edg
 	return &api.RoutingUpdate{Epoch: snapshot.Epoch(), Index: snapshot.Index(), Services: services}, nil
 }
 
-// followAsEdge also waits for changes to the ingress and the certificates. Edges are not paced.
+// followAsEdge serves a Follow call from an edge, which also waits for changes to the ingress and the certificates.
+// Edges are not paced.
 func (s *Server) followAsEdge(ctx context.Context, call *routing.Call, r *api.FollowRequest,
 	timeout <-chan time.Time) (*api.RoutingUpdate, error) {
 	if err := call.AdmitEdge(ctx); err != nil {
@@ -112,8 +113,9 @@ func (s *Server) followAsEdge(ctx context.Context, call *routing.Call, r *api.Fo
 	}
 }
 
-// consistentEdgeChanges starts over if the routes change in the meantime. Otherwise, an edge could learn that a renamed
-// service is gone before it gets the route to the new one. It gives up soon, so that constant changes can't stall it.
+// consistentEdgeChanges is like edgeChanges, but starts over if the routes change in the meantime. Otherwise, an edge
+// could learn that a renamed service is gone before it gets the route to the new one. It gives up after a few attempts,
+// so that constant changes can't stall it.
 func (s *Server) consistentEdgeChanges(ctx context.Context, call *routing.Call, r *api.FollowRequest,
 	first bool) (*api.RoutingUpdate, error) {
 	routes := fsm.WatchKey{Table: fsm.TableRoutes}

@@ -16,7 +16,7 @@ func (s *Server) findNode(snapshot *fsm.Snapshot, text string) (*api.Node, error
 }
 
 // findNodeToRemove is like findNode, except that if several nodes share a name, it picks the node that was replaced.
-// With force, it does not guess, because the user may be trying to cut off the live one.
+// With force, it does not guess, because the user may be trying to revoke the live node.
 func (s *Server) findNodeToRemove(snapshot *fsm.Snapshot, text string, force bool) (*api.Node, error) {
 	return matchNode(snapshot, text, func(named []*api.Node) []*api.Node {
 		current := s.currentNodes(named)
@@ -43,7 +43,8 @@ func matchNode(snapshot *fsm.Snapshot, text string, choose func([]*api.Node) []*
 	switch {
 	case len(found) > 0 && len(text) >= shortID && slices.ContainsFunc(snapshot.FindNodes(text),
 		func(n *api.Node) bool { return n.Name != text }):
-		// Nodes choose their own names, so one could use this to receive a volume that is meant for another.
+		// Nodes choose their own names, so a malicious node could use this to receive a volume that is meant for
+		// another.
 		return nil, api.Errorf(api.CodeAmbiguous, "%q is one node's name and another node's ID: use a full ID", text)
 	case len(found) > 1:
 		found = choose(found)

@@ -10,7 +10,7 @@ import (
 	"cube/internal/seal"
 )
 
-// AllocationSecrets implements api.Dispatcher. Any server that knows a leader can answer from its local state.
+// AllocationSecrets implements api.Dispatcher. Any server that has a leader can respond from its local state.
 func (s *Server) AllocationSecrets(ctx context.Context, q *api.SecretQuery) (*api.SecretAnswer, error) {
 	if _, _, known := s.LeaderInfo(); !known || s.machine.Snapshot().Epoch() != q.Epoch {
 		return nil, api.Errorf(api.CodeUnavailable, "server %s may have stale state", s.cfg.Name)
@@ -21,7 +21,7 @@ func (s *Server) AllocationSecrets(ctx context.Context, q *api.SecretQuery) (*ap
 	snapshot := s.machine.Snapshot()
 	row, ok := snapshot.Row(q.Allocation)
 	if !ok || row.Node != q.Node || !row.Live() {
-		// Use one answer for all three cases, so that a node learns nothing about other nodes.
+		// Return the same error for all three cases, so that a node learns nothing about other nodes.
 		return nil, api.Errorf(api.CodeNotFound, "secrets are only available for this node's active instances")
 	}
 	job := snapshot.JobVersion(row.Job, row.Version)
@@ -59,7 +59,7 @@ func (s *Server) AllocationSecrets(ctx context.Context, q *api.SecretQuery) (*ap
 	return answer, nil
 }
 
-// maxTaskSecrets keeps an answer well below the size limit for messages between agents.
+// maxTaskSecrets keeps a response well below the size limit for messages between agents.
 const maxTaskSecrets = 2 << 20
 
 // pinnedValue decrypts a version of a secret. If that version is lost or deleted, it returns the current value instead.

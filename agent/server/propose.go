@@ -65,8 +65,8 @@ func (p *proposer) begin(body fsm.Body, o origin) proposal {
 	return proposal{future: p.raft.Apply(b, enqueueTimeout)}
 }
 
-// pauseRequests rejects the commands of users until resume is called, and waits until earlier ones have been applied. A
-// restore would otherwise drop revocations and audit entries that are committed while it prepares the snapshot.
+// pauseRequests rejects user commands until resume is called, and waits until earlier ones have been applied. A restore
+// would otherwise drop revocations and audit entries that are committed while it prepares the snapshot.
 func (p *proposer) pauseRequests() (resume func(), err error) {
 	p.requests.Lock()
 	if err := p.raft.Barrier(enqueueTimeout).Error(); err != nil {

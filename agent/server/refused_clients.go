@@ -47,7 +47,7 @@ type refusal struct {
 	at     time.Time
 }
 
-// add records a refused connection attempt and reports whether to log it.
+// add records a rejected connection attempt and reports whether to log it.
 func (r *refusedClients) add(c api.RefusedClient, now time.Time) (log bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -114,8 +114,8 @@ func (s *Server) checkClientCluster(h session.Hello, from net.Addr) error {
 	return api.Errorf(api.CodeForbidden, "%w. If -join is correct, %s", err, HowToJoin)
 }
 
-// noteForeignClient adds the peer to the refused list if its certificate names another cluster. Such a client doesn't
-// trust this server, so it disconnects without sending a hello.
+// noteForeignClient adds the peer to the refused list if its certificate belongs to another cluster. Such a client
+// doesn't trust this server, so it disconnects without sending a hello.
 func (s *Server) noteForeignClient(conn *identity.Conn) {
 	if p := conn.Peer; p.RootPin() != "" && p.Cluster != "" && p.Cluster != s.cfg.Credentials.Self().Cluster {
 		_ = s.checkClientCluster(session.Hello{Role: p.Role, Sender: p.ID, Name: p.Name, ClusterID: p.Cluster},

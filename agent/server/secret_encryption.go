@@ -10,8 +10,8 @@ import (
 	"cube/internal/seal"
 )
 
-// Secrets and sensitive values are encrypted before they enter the log. The label ties each ciphertext to its secret,
-// or to its place in a job.
+// Secrets and sensitive values are encrypted before they enter the Raft log. The label binds each ciphertext to its
+// secret, or to its place in a job.
 const (
 	secretLabel    = "secret "
 	sensitiveLabel = "sensitive "
@@ -37,7 +37,7 @@ func whyUnreadable(err error) string {
 	return "is damaged"
 }
 
-// sealJobs replaces each job with a copy whose sensitive values are encrypted. A value that already is a ciphertext is
+// sealJobs replaces each job with a copy whose sensitive values are encrypted. A value that is already ciphertext is
 // encrypted again, so submitting a job can't be used to decrypt anything.
 func (s *Server) sealJobs(jobs []*api.Job) error {
 	for i, j := range jobs {

@@ -96,7 +96,7 @@ func (s *Server) RestoreSnapshot(ctx context.Context, r io.Reader, o api.Restore
 	defer resume()
 	meta, err := s.raiseEpoch(f, o, w.Who)
 	if api.CodeOf(err) == api.CodeConflict {
-		return err // the CLI turns this error into a question
+		return err // the CLI turns this error into a confirmation prompt
 	}
 	if err != nil {
 		return fmt.Errorf("failed to restore snapshot: %w. Nothing was changed", err)

@@ -41,7 +41,7 @@ func encryptedContents(saved *fsm.Snapshot) (parts []string) {
 }
 
 // checkCiphertexts rejects a snapshot in which encrypted values were modified or swapped. The checksum has already
-// ruled out an accident. Values encrypted with a different key are accepted, since they are merely lost.
+// ruled out accidental corruption. Values encrypted with a different key are accepted, since they are merely lost.
 func checkCiphertexts(saved *fsm.Snapshot, key *seal.Key) error {
 	damaged := certificates.Damaged(saved, key)
 	for c := range saved.Secrets() {
@@ -76,7 +76,7 @@ func (s *Server) lostSecrets(snapshot *fsm.Snapshot, j *api.Job) (problems []str
 	}
 	key, err := s.clusterKey()
 	if err != nil {
-		return nil // This server is still joining. That says nothing about the job.
+		return nil // This server is still joining, which is not a problem with the job.
 	}
 	for name, version := range j.SecretVersions() {
 		if _, err := snapshot.Secret(name); err != nil {

@@ -16,8 +16,8 @@ import (
 // from those entries, and only a higher version replaces them.
 const lostTrustVersions = 1 << 20
 
-// trustAfterRestore decides which root and members the cluster has once the given snapshot is restored. It also returns
-// the cluster key that applies from then on.
+// trustAfterRestore decides which root CA and members the cluster has once the given snapshot is restored. It also
+// returns the cluster key that applies from then on.
 func (s *Server) trustAfterRestore(saved *fsm.Snapshot, o api.RestoreOptions) (*fsm.TrustState, *seal.Key, error) {
 	clusterKey, err := s.clusterKey()
 	if err != nil {
@@ -38,7 +38,7 @@ func (s *Server) trustAfterRestore(saved *fsm.Snapshot, o api.RestoreOptions) (*
 			"recovery key, %s", lostWithoutKey(saved))
 	}
 	next.Trust.Version = max(current.Trust.Version, saved.TrustState().Trust.Version) + lostTrustVersions
-	// The clock keeps the version rising even if other servers have restored the same snapshot before.
+	// The clock keeps the version increasing even if other servers have restored the same snapshot before.
 	next.Trust.Version = max(next.Trust.Version, uint64(time.Now().UnixMicro()))
 	return next, clusterKey, nil
 }
@@ -52,8 +52,8 @@ func lostWithoutKey(saved *fsm.Snapshot) string {
 	return lost
 }
 
-// mergeTrust adds what a snapshot of the same cluster knows to the current state, without undoing any revocation. The
-// snapshot can be the newer of the two, for example if an older one was restored first.
+// mergeTrust merges the trust data from a snapshot of the same cluster into the current state, without undoing any
+// revocation. The snapshot can be the newer of the two, for example if an older one was restored first.
 func mergeTrust(current, saved *fsm.TrustState) {
 	if slices.ContainsFunc(saved.Trust.Chain, func(c []byte) bool { return bytes.Equal(c, current.Trust.Chain[0]) }) {
 		saved.Trust.Version, saved.Trust.Gossip = current.Trust.Version, current.Trust.Gossip
@@ -74,7 +74,7 @@ func mergeTrust(current, saved *fsm.TrustState) {
 	}
 }
 
-// adoptTrust combines the root and clients of a snapshot with the servers of the current cluster.
+// adoptTrust combines the root CA and clients of a snapshot with the servers of the current cluster.
 func adoptTrust(saved *fsm.Snapshot, current *fsm.TrustState, recoveryKey string) (*fsm.TrustState, *seal.Key, error) {
 	clusterKey, err := seal.ParseRecoveryKey(recoveryKey)
 	if err == nil {
@@ -102,7 +102,7 @@ func adoptTrust(saved *fsm.Snapshot, current *fsm.TrustState, recoveryKey string
 	return next, clusterKey, nil
 }
 
-// trustAfterRecovery revokes the servers that were given up when this one was made the only voter.
+// trustAfterRecovery revokes the servers that were dropped when this one was made the only voter.
 func (s *Server) trustAfterRecovery() *fsm.TrustState {
 	next := s.machine.Snapshot().TrustState()
 	next.Trust.Version += lostTrustVersions

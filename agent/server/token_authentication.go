@@ -13,12 +13,12 @@ import (
 )
 
 const (
-	tokenIDLength = 16 // A token's ID is the beginning of its hash.
-	// loginRenewalInterval limits the log entries that a login token causes by being used.
+	tokenIDLength = 16 // A token's ID is a prefix of its hash.
+	// loginRenewalInterval limits how often using a login token writes a log entry.
 	loginRenewalInterval = 24 * time.Hour
 	catchUpPollInterval  = 10 * time.Millisecond
 	// maxTokenStaleness is how long a server without a leader keeps accepting tokens, which may have been revoked in
-	// the meantime. It is long enough for alerts to fire and for a first look at the outage.
+	// the meantime. It is long enough for alerts to fire and for operators to start investigating the outage.
 	maxTokenStaleness = 15 * time.Minute
 )
 
@@ -74,8 +74,9 @@ func (s *Server) TokenValid(id string) bool {
 	return valid && s.leader.seenWithin(maxTokenStaleness)
 }
 
-// UseToken must be called right before a request is served. It checks the token again, because the server that
-// authenticated the request may have missed a revocation. On the leader, it also keeps a login from expiring.
+// UseToken revalidates a token. It must be called right before a request is served. It checks the token again,
+// because the server that authenticated the request may have missed a revocation. On the leader, it also keeps a login
+// from expiring.
 func (s *Server) UseToken(id string) error {
 	t, valid := s.machine.Snapshot().Token(id, time.Now())
 	if !valid {
@@ -89,8 +90,9 @@ func (s *Server) UseToken(id string) error {
 	return nil
 }
 
-// tokensAfterRestore keeps the current tokens, so that a restore can't undo a revocation. A new cluster takes over the
-// snapshot's tokens, except for invitations, which may have been used since.
+// tokensAfterRestore returns the tokens that apply after a restore. It keeps the current tokens, so that a restore
+// can't undo a revocation. A new cluster inherits the snapshot's tokens, except for invitations, which may have been
+// used since.
 func tokensAfterRestore(current, saved *fsm.Snapshot) []fsm.StoredToken {
 	if current.ClusterID() == saved.ClusterID() {
 		return current.Tokens(time.Now())

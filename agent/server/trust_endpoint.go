@@ -10,7 +10,7 @@ import (
 	"cube/internal/identity"
 )
 
-// RootPin returns the pin of the cluster's root, or "" if this server has not joined a cluster yet.
+// RootPin returns the pin of the cluster's root CA, or "" if this server has not joined a cluster yet.
 func (s *Server) RootPin() string { return s.cfg.Credentials.Self().RootPin() }
 
 // TrustStatus implements api.Admissions. It ignores q.Stale, because only the leader knows which nodes are connected.

@@ -82,7 +82,7 @@ func (t traefik) router(name string) (*traefikRouter, error) {
 	return r, r.readService(t.under("http.services"), strings.TrimSuffix(settings["service"].value, "@docker"))
 }
 
-// readRule accepts one or more hosts, optionally followed by a path prefix.
+// readRule parses a router rule that consists of one or more hosts, optionally followed by a path prefix.
 func (r *traefikRouter) readRule(rule string) error {
 	const (
 		name  = "`[\\w.-]+`"

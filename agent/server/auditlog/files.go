@@ -23,7 +23,8 @@ type Layout struct {
 	Dir, Name string
 	PerFile   uint64 // entries in a full file
 	Keep      uint64 // number of full files to retain
-	// MinAge protects further files until they reach this age, so that a flood of entries cannot erase recent history.
+	// MinAge protects additional files from deletion until they reach this age, so that a flood of entries cannot erase
+	// recent history.
 	MinAge time.Duration
 }
 
@@ -157,7 +158,8 @@ func (w *Writer) Append(lines []string, head api.AuditHead) error {
 	return nil
 }
 
-// write opens the file each time, so that entries never go to a file that has been deleted or replaced.
+// write appends to a file. It reopens the file on every call, so that entries never go to a file that has been deleted
+// or replaced.
 func (w *Writer) write(file uint64, lines []string) error {
 	if err := os.Mkdir(w.Dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err

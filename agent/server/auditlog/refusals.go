@@ -10,24 +10,25 @@ import (
 )
 
 const (
-	// maxPending is the number of different refusals between two writes. It applies separately to known and unknown
-	// callers, so that strangers cannot hide what users are trying. Further refusals are only counted.
+	// maxPending is the maximum number of distinct denied requests buffered between writes. It applies separately to
+	// authenticated and anonymous callers, so that anonymous traffic cannot crowd out the entries for authenticated
+	// users. Requests over the limit are only counted.
 	maxPending = 100
-	// Refusals are written after minDelay. The delay doubles while they keep coming, so that even a constant flood
-	// takes days to push older entries out of the files.
+	// Denied requests are written after minDelay. The delay doubles while they keep coming, so that even a constant
+	// flood takes days to push older entries out of the files.
 	minDelay = 5 * time.Second
 	maxDelay = 10 * time.Minute
 )
 
-// Refusals is one server's chain of refused requests. It is not replicated, because strangers must not be able to write
-// to the Raft log. It is safe for concurrent use.
+// Refusals is one server's hash chain of denied requests. It is not replicated, because unauthenticated clients must
+// not be able to write to the Raft log. It is safe for concurrent use.
 type Refusals struct {
 	added chan struct{}
 
 	mu       sync.Mutex // guards the next three fields; never held during I/O
 	pending  []api.AuditEntry
 	position map[api.AuditEntry]int // index in pending, by entry without time and count
-	distinct map[bool]int           // number of pending entries, by whether the caller is known
+	distinct map[bool]int           // number of pending entries, by whether the caller is authenticated
 
 	writing sync.Mutex // guards the fields below
 	files   Writer
@@ -41,7 +42,7 @@ func NewRefusals(files Writer) *Refusals {
 		distinct: map[bool]int{}}
 }
 
-// Add counts a refusal. It never waits for the disk.
+// Add counts a denied request. It never waits for the disk.
 func (r *Refusals) Add(e api.AuditEntry) {
 	e.Result = api.AuditDenied
 	known := e.Who != ""
@@ -69,11 +70,11 @@ func (r *Refusals) Add(e api.AuditEntry) {
 	}
 }
 
-// Flush writes the pending refusals and returns the head of the chain.
+// Flush writes the pending denied requests and returns the head of the chain.
 func (r *Refusals) Flush() (api.AuditHead, error) {
 	r.writing.Lock()
 	defer r.writing.Unlock()
-	// Retry a failed write first. Until it succeeds, new refusals stay in pending, whose size is limited.
+	// Retry a failed write first. Until it succeeds, new denied requests stay in pending, whose size is limited.
 	err := r.files.Append(r.lines, r.head)
 	if err != nil {
 		return r.head, err
@@ -100,7 +101,7 @@ func (r *Refusals) take() []api.AuditEntry {
 	return pending
 }
 
-// Run writes refusals until ctx is done, and once more before it returns.
+// Run writes denied requests until ctx is done, and once more before it returns.
 func (r *Refusals) Run(ctx context.Context, failed func(error)) {
 	var delay time.Duration
 	for ctx.Err() == nil {
@@ -120,7 +121,7 @@ func (r *Refusals) Run(ctx context.Context, failed func(error)) {
 	}
 }
 
-// Search is like Layout.Search, and includes the pending refusals.
+// Search is like Layout.Search, and includes the pending denied requests.
 func (r *Refusals) Search(ctx context.Context, q api.AuditQuery) (*api.AuditPage, error) {
 	head, err := r.Flush()
 	if err != nil {

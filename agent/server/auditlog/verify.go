@@ -24,8 +24,9 @@ func (l Layout) damage(seq uint64, problem string) *Damage {
 // Verify checks that the files contain an unbroken chain from the oldest retained entry to the entry last. It returns a
 // *Damage if they don't.
 //
-// trusted maps sequence numbers to hashes from another source and must include last. Without it, anyone could edit an
-// entry and recompute the hashes that follow. newest returns the current end of the chain, which may grow meanwhile.
+// trusted maps sequence numbers to hashes from another source and must include last. Without these hashes, anyone could
+// edit an entry and recompute the hashes that follow. newest returns the current end of the chain, which may grow
+// during verification.
 func (l Layout) Verify(ctx context.Context, last uint64, trusted map[uint64]string, newest func() uint64) error {
 	files, err := l.files()
 	if err != nil {

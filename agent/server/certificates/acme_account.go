@@ -19,7 +19,7 @@ func (a *attempt) signIn(ctx context.Context) (err error) {
 		return &postponed{stored.Problem, stored.RetryAfter}
 	}
 	if !readable(a.clusterKey, accountLabel, stored.SealedKey) {
-		// Save the key before using it, because some authorities accept an external account binding only once.
+		// Save the key before using it, because some CAs accept an external account binding only once.
 		stored.URL = ""
 		if stored.SealedKey, err = newSealedKey(a.clusterKey, accountLabel); err != nil {
 			return err
@@ -43,7 +43,7 @@ func (a *attempt) signIn(ctx context.Context) (err error) {
 		}
 		stored.URL, stored.Email = account.Location, email
 	case email != "" && email != stored.Email:
-		if _, err := a.client.UpdateAccount(ctx, account); err != nil { // not worth missing a renewal for
+		if _, err := a.client.UpdateAccount(ctx, account); err != nil { // this failure must not block a renewal
 			a.loop.Logger.Warn("failed to change the ACME account's email address", "error", err)
 		} else {
 			stored.Email = email
@@ -64,10 +64,10 @@ func (a *attempt) register(ctx context.Context, account acme.Account) (acme.Acco
 	return a.client.NewAccount(ctx, account)
 }
 
-// accountIsGone reports whether err means that the authority has lost or closed the account.
+// accountIsGone reports whether err means that the CA has lost or closed the account.
 func accountIsGone(err error) bool {
 	p, _ := errors.AsType[acme.Problem](err)
-	// A failed validation has a Resource. Its text can come from whoever controls the host.
+	// A failed validation has a Resource. Its error message can come from whoever controls the host.
 	return p.Type == acme.ProblemTypeAccountDoesNotExist ||
 		p.Type == acme.ProblemTypeUnauthorized && p.Resource == nil && strings.Contains(p.Detail, "deactivated")
 }

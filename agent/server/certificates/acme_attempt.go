@@ -18,13 +18,14 @@ import (
 
 const (
 	attemptTimeout = 3 * time.Minute
-	// maxOutageDelay is short, because requests that don't arrive cost the authority nothing.
+	// maxOutageDelay is short, because requests that never reach the CA add no load to it.
 	maxOutageDelay = 45 * time.Second
-	// maxOrderAge is how long to keep returning to an order that makes no progress.
+	// maxOrderAge is how long to keep resuming an order that makes no progress.
 	maxOrderAge = time.Hour
 )
 
-// attempt is one try at getting a certificate for a host. While it runs, it is the only writer of the host's row.
+// attempt is a single attempt to obtain a certificate for a host. While it runs, it is the only writer of the host's
+// row.
 type attempt struct {
 	loop       *ACMELoop
 	clusterKey *seal.Key
@@ -59,7 +60,8 @@ func (a *attempt) save(update fsm.UpdateACME) error {
 	return a.writeErr
 }
 
-// run records the outcome in the state. It only returns an error if it can't.
+// run performs the attempt and records the outcome in the state. It only returns an error if the outcome can't be
+// saved.
 func (a *attempt) run(leadership context.Context) error {
 	ctx, cancel := context.WithTimeout(leadership, attemptTimeout)
 	defer cancel()
@@ -96,7 +98,7 @@ func (a *attempt) run(leadership context.Context) error {
 	return a.save(fsm.UpdateACME{Event: event})
 }
 
-// updateRenewal asks whether the authority wants an earlier renewal, as it does before revoking a certificate.
+// updateRenewal asks whether the CA wants an earlier renewal, as it does before revoking a certificate.
 func (a *attempt) updateRenewal(ctx context.Context) {
 	var info acme.RenewalInfo
 	leaf, _, err := parseChain(a.row.Current.Chain)
@@ -109,7 +111,8 @@ func (a *attempt) updateRenewal(ctx context.Context) {
 	a.row.Renewal = planRenewal(a.row.Current, a.row.Renewal.At, &info, a.now())
 }
 
-// recordFailure decides when to try again. It warns once per certificate, however often the attempts fail.
+// recordFailure records a failed attempt and schedules a retry. It warns once per certificate, however often the
+// attempts fail.
 func (a *attempt) recordFailure(err error) error {
 	p, now := &a.row.Progress, a.now()
 	p.RetryAfter = now.Add(a.observed.retryAfter)
@@ -138,7 +141,7 @@ func (a *attempt) recordFailure(err error) error {
 			return a.save(fsm.UpdateACME{})
 		}
 	}
-	// Most rate limits concern a single domain, and must not delay the renewals of others.
+	// Most rate limits apply to a single domain, and must not delay renewals for other domains.
 	if a.observed.outage != nil || a.observed.limited && a.account.Location == "" {
 		if err := a.loop.pause(latest(p.NextAttempt, p.RetryAfter), p.Problem); err != nil {
 			return err
@@ -164,7 +167,7 @@ func (a *attempt) orderIsDead(err error) bool {
 	return a.row.Progress.Order == nil || !temporary && !a.issued || errors.Is(err, errRetryable)
 }
 
-// detailOf returns the authority's own explanation, if err contains one.
+// detailOf returns the CA's own explanation, if err contains one.
 func detailOf(err error) string {
 	problem, _ := errors.AsType[acme.Problem](err)
 	return cmp.Or(problem.Detail, err.Error())

@@ -18,7 +18,8 @@ import (
 )
 
 const (
-	// These limit concurrent attempts. The second keeps one namespace's slow hosts from holding up the others.
+	// Limits on concurrent attempts. The per-namespace limit keeps one namespace's slow hosts from blocking other
+	// namespaces.
 	maxAttempts, maxAttemptsPerNamespace = 12, 4
 	// passInterval lets one pass handle a burst of changes.
 	passInterval = 100 * time.Millisecond
@@ -100,7 +101,7 @@ func (l *ACMELoop) pass(ctx context.Context, g *errgroup.Group) (next time.Time,
 	return next, nil
 }
 
-// due returns the attempts to start, and when to look again. Renewals come first, followed by the namespaces that have
+// due returns the attempts to start, and when to check again. Renewals come first, followed by the namespaces that have
 // placed the fewest orders.
 func (l *ACMELoop) due(snapshot *fsm.Snapshot, clusterKey *seal.Key, hosts []fsm.TLSHost,
 	now time.Time) (due []*attempt, next time.Time) {
@@ -129,7 +130,7 @@ func (l *ACMELoop) due(snapshot *fsm.Snapshot, clusterKey *seal.Key, hosts []fsm
 	return due, next
 }
 
-// collect keeps track of the rows that no route uses, and eventually deletes them.
+// collect tracks the rows that no route uses, and eventually deletes them.
 func (l *ACMELoop) collect(snapshot *fsm.Snapshot, hosts []fsm.TLSHost, now time.Time) error {
 	const maxRows = 50 // per log entry; the write triggers another pass
 	used := map[string]bool{}
@@ -162,7 +163,7 @@ func (l *ACMELoop) account() fsm.ACMEAccount {
 	return l.Machine.Snapshot().ACMEAccount(l.Authority.directory())
 }
 
-// pause stops all requests to the authority until the given time.
+// pause stops all requests to the CA until the given time.
 func (l *ACMELoop) pause(until time.Time, why api.Reason) error {
 	return l.changeAccount(func(a *fsm.ACMEAccount) {
 		a.RetryAfter = latest(a.RetryAfter, until)

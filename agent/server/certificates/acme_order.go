@@ -17,10 +17,10 @@ import (
 	"cube/internal/signal"
 )
 
-// errRetryable marks failures after which a new order can succeed at once, for example with another challenge type.
+// errRetryable marks failures after which a new order can succeed immediately, for example with another challenge type.
 var errRetryable = errors.New("a new order is needed")
 
-// obtain places an order or resumes the open one, and follows it to the end.
+// obtain places an order or resumes the open one, and drives it to completion.
 func (a *attempt) obtain(ctx context.Context) (*fsm.KeyPair, *acme.RenewalInfo, error) {
 	resuming := a.row.Progress.Order != nil
 	if !resuming {
@@ -88,7 +88,8 @@ func (a *attempt) placeOrder(ctx context.Context) error {
 	return cmp.Or(a.save(fsm.UpdateACME{Account: &account}), err)
 }
 
-// newOrder names the certificate to be replaced if it can, which exempts the order from the authority's rate limits.
+// newOrder creates an order. If possible, it identifies the certificate being replaced, which exempts the order from
+// the CA's rate limits.
 func (a *attempt) newOrder(ctx context.Context) (acme.Order, error) {
 	request := acme.Order{Identifiers: []acme.Identifier{{Type: "dns", Value: a.row.Host}}}
 	if valid(&a.row, a.now()) && !a.row.Renewal.CheckAt.IsZero() {
@@ -104,8 +105,8 @@ func (a *attempt) newOrder(ctx context.Context) (acme.Order, error) {
 	return order, err
 }
 
-// advance takes the step that the order's status calls for. Asking the authority for the status is what makes it safe
-// to resume an order at any point.
+// advance performs the next step for the order's status. Asking the CA for the status is what makes it safe to resume
+// an order at any point.
 func (a *attempt) advance(ctx context.Context) (acme.Order, error) {
 	order, err := a.client.GetOrder(ctx, a.account, acme.Order{Location: a.row.Progress.Order.URL})
 	if err != nil {
@@ -160,8 +161,8 @@ func otherMethod(method string) string {
 	return acme.ChallengeTypeHTTP01
 }
 
-// startChallenge sends a challenge to the edges, and then asks the authority to validate it. The authority connects
-// from several places, and each connection can reach a different edge.
+// startChallenge sends a challenge to the edges, and then asks the CA to validate it. The CA connects from several
+// locations, and each connection can reach a different edge.
 func (a *attempt) startChallenge(ctx context.Context, offered []acme.Challenge) error {
 	for _, method := range []string{cmp.Or(a.row.Method, acme.ChallengeTypeTLSALPN01), otherMethod(a.row.Method)} {
 		i := slices.IndexFunc(offered, func(c acme.Challenge) bool { return c.Type == method })

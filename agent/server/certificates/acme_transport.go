@@ -20,16 +20,17 @@ func newTransport(roots *x509.CertPool) *http.Transport {
 		TLSHandshakeTimeout: requestTimeout, IdleConnTimeout: time.Minute}
 }
 
-// observer records what the ACME library's errors leave out. It serves one attempt, and one request at a time.
+// observer records response details that the ACME library omits from its errors. It serves one attempt, and one request
+// at a time.
 type observer struct {
 	next       http.RoundTripper
-	outage     error         // set if the last request found the authority unavailable
-	limited    bool          // the authority has answered with status 429
-	retryAfter time.Duration // how long the authority has asked us to stay away
+	outage     error         // set if the last request found the CA unavailable
+	limited    bool          // the CA responded with status 429
+	retryAfter time.Duration // how long the CA has asked us to wait before retrying
 }
 
 func (o *observer) RoundTrip(r *http.Request) (*http.Response, error) {
-	if o.retryAfter > 0 { // the library retries some requests at once
+	if o.retryAfter > 0 { // the library retries some requests immediately
 		return nil, errors.New("the authority has asked for a pause")
 	}
 	resp, err := o.next.RoundTrip(r)
@@ -49,7 +50,7 @@ func (o *observer) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
-// parseRetryAfter accepts seconds or a date. It returns 0 for anything else.
+// parseRetryAfter parses a Retry-After header given in seconds or as a date. It returns 0 for anything else.
 func parseRetryAfter(value string, now time.Time) (d time.Duration) {
 	if seconds, err := strconv.ParseUint(value, 10, 32); err == nil {
 		d = time.Duration(seconds) * time.Second

@@ -20,14 +20,14 @@ type Authority struct {
 	Disabled  bool
 	Dev       bool           // like Disabled, with a different explanation
 	Directory string         // URL
-	Roots     *x509.CertPool // for connections to the authority; nil uses the system's
+	Roots     *x509.CertPool // for connections to the CA; nil uses the system roots
 	Email     string
 
 	EABKeyID string // external account binding
 	EABKey   string // base64url without padding
 
 	SkipHostCheck bool
-	Resolvers     []string // ip:port of the DNS servers for the host check; nil uses the system's
+	Resolvers     []string // ip:port of the DNS servers for the host check; nil uses the system resolver
 }
 
 func (a *Authority) directory() string { return cmp.Or(a.Directory, letsEncrypt) }
@@ -50,7 +50,8 @@ func (a *Authority) Ineligible(host string) api.Reason {
 	return ""
 }
 
-// publicName rules out reserved names (RFC 2606, 6761, 6762, 8375) and those that are common in private networks.
+// publicName reports whether a host name is public. It excludes reserved names (RFC 2606, 6761, 6762, 8375) and those
+// that are common in private networks.
 func publicName(host string) bool {
 	return strings.Contains(host, ".") && !inDomain(host, "example", "example.com", "example.net", "example.org",
 		"test", "invalid", "internal", "local", "localdomain", "arpa", "onion", "alt", "lan", "home", "corp",

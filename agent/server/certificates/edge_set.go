@@ -24,8 +24,9 @@ type setInputs struct {
 	routes, certificates uint64
 }
 
-// Get returns the set for an edge. Without permission, an edge only gets the challenges, which are no secret. The
-// version is a hash of the contents, so it is the same on all servers. The caller must not modify the result.
+// Get returns the certificate set for an edge. Without permission, an edge only gets the challenges, which are not
+// secret. The version is a hash of the contents, so it is the same on all servers. The caller must not modify the
+// result.
 func (e *EdgeSets) Get(snapshot *fsm.Snapshot, clusterKey *seal.Key, allowed bool) *api.CertificateSet {
 	inputs := setInputs{clusterKey, snapshot.Epoch(), snapshot.TableIndex(fsm.WatchKey{Table: fsm.TableRoutes}),
 		snapshot.TableIndex(fsm.WatchKey{Table: fsm.TableCertificates})}
@@ -42,7 +43,8 @@ func (e *EdgeSets) Get(snapshot *fsm.Snapshot, clusterKey *seal.Key, allowed boo
 	return e.restricted
 }
 
-// buildSet includes expired certificates. Without one, the edges would go back to serving the host over plain HTTP.
+// buildSet builds the certificate set for an edge. It includes expired certificates. Without a certificate, the edges
+// would fall back to serving the host over plain HTTP.
 func buildSet(snapshot *fsm.Snapshot, clusterKey *seal.Key) *api.CertificateSet {
 	set := &api.CertificateSet{}
 	position := map[string]int{}

@@ -17,8 +17,8 @@ const (
 	maxAddresses  = 8
 )
 
-// checkHost postpones the order unless the host leads to one of the cluster's edges, because failed validations count
-// toward the authority's rate limits. Renewals skip the check, so that it can never cause a certificate to expire.
+// checkHost postpones the order unless the host points to one of the cluster's edges, because failed validations count
+// toward the CA's rate limits. Renewals skip the check, so that it can never cause a certificate to expire.
 func (a *attempt) checkHost(ctx context.Context) error {
 	if a.loop.Authority.SkipHostCheck || valid(&a.row, a.now()) {
 		return nil
@@ -33,8 +33,8 @@ func (a *attempt) checkHost(ctx context.Context) error {
 	if slices.ContainsFunc(edges, func(n *api.Node) bool { return slices.Contains(addresses, addressOf(n)) }) {
 		return nil
 	}
-	// An edge behind NAT or a load balancer doesn't know its public address. Give the edges a challenge of our own,
-	// and see whether the host answers it.
+	// An edge behind NAT or a load balancer doesn't know its public address. Give the edges a test challenge, and check
+	// whether the host serves it.
 	if a.row.Progress.Challenge == nil {
 		if err := a.publish(ctx, rand.Text(), rand.Text()); err != nil {
 			return err
@@ -45,13 +45,14 @@ func (a *attempt) checkHost(ctx context.Context) error {
 	if method == "" {
 		return a.checkLater(api.NewReason(api.ReasonHostElsewhere, addresses[0]))
 	}
-	if a.row.Progress.Failures == 0 { // otherwise, go by what the authority has seen
+	if a.row.Progress.Failures == 0 { // otherwise, rely on the CA's validation result
 		a.row.Method = method
 	}
 	return nil
 }
 
-// checkLater retries often at first, when somebody is probably creating the DNS record.
+// checkLater schedules another host check. Checks are frequent at first, when the user is probably creating the DNS
+// record.
 func (a *attempt) checkLater(why api.Reason) error {
 	now := a.now()
 	return &postponed{why, now.Add(min(max(now.Sub(a.row.Progress.Since)/10, 5*time.Second), 5*time.Minute))}
@@ -62,7 +63,7 @@ func addressOf(n *api.Node) netip.Addr {
 	return address
 }
 
-// resolve asks each server in turn until one has an address. Without servers, it uses the system's resolver.
+// resolve queries each DNS server in turn until one returns an address. Without servers, it uses the system's resolver.
 func resolve(ctx context.Context, servers []string, host string) (addresses []netip.Addr, err error) {
 	for i := range max(1, len(servers)) {
 		resolver := &net.Resolver{PreferGo: true}

@@ -31,8 +31,8 @@ type probeTarget struct {
 	tls     bool
 }
 
-// probeTargets returns the standard ports and the edges' ports at each address. It leaves out link-local addresses,
-// where clouds run their metadata services, and loopback addresses unless the edge itself has one.
+// probeTargets returns the standard ports and the edges' ports at each address. It excludes link-local addresses, where
+// cloud providers run their metadata services, and loopback addresses unless the edge itself has one.
 func probeTargets(addresses []netip.Addr, edges []*api.Node) (targets []probeTarget) {
 	add := func(address netip.Addr, port int, tls bool) {
 		if t := (probeTarget{netip.AddrPortFrom(address, uint16(port)), tls}); !slices.Contains(targets, t) {
@@ -54,7 +54,7 @@ func probeTargets(addresses []netip.Addr, edges []*api.Node) (targets []probeTar
 
 // probe returns the best challenge type over which any target answers c, or "" if none does.
 //
-// Whoever controls the host's DNS records chooses the addresses. To keep them from exploring the servers' network, the
+// Whoever controls the host's DNS records chooses the addresses. To keep them from scanning the servers' network, the
 // request is fixed, redirects are not followed, and all failures look the same and take the same time.
 func probe(ctx context.Context, targets []probeTarget, c *api.Challenge) string {
 	ctx, cancel := context.WithTimeout(ctx, probeTime)

@@ -20,14 +20,14 @@ import (
 	"cube/internal/seal"
 )
 
-// The labels tie each encrypted key to its row.
+// The labels bind each encrypted key to its row.
 const (
 	accountLabel = "acme account"
 	hostLabel    = "acme host "
 	customLabel  = "certificate "
 )
 
-// RSA keys below this range are insecure. Larger ones would let one namespace use up the edges' CPU with handshakes.
+// RSA keys below this range are insecure. Larger ones would let one namespace exhaust the edges' CPU with handshakes.
 const minRSABits, maxRSABits = 2048, 4096
 
 func encodeKey(private any) ([]byte, error) {
@@ -59,14 +59,14 @@ func openKey(clusterKey *seal.Key, label string, sealed []byte) (*ecdsa.PrivateK
 	return nil, seal.ErrDamaged
 }
 
-// readable reports whether a key can be decrypted. It can't after a restore without the recovery key.
+// readable reports whether a key can be decrypted. Decryption fails after a restore without the recovery key.
 func readable(clusterKey *seal.Key, label string, sealed []byte) bool {
 	_, err := clusterKey.Open(label, sealed)
 	return err == nil
 }
 
-// parseChain returns the first certificate, and the chain without anything else that the text contained. Many files
-// hold the private key too, which must not be stored with the chain.
+// parseChain returns the first certificate, and the chain with all other content removed. Many files hold the private
+// key too, which must not be stored with the chain.
 func parseChain(text []byte) (leaf *x509.Certificate, chain []byte, err error) {
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type != "CERTIFICATE" {
@@ -136,7 +136,7 @@ func checkLeaf(leaf *x509.Certificate, now time.Time) error {
 	return nil
 }
 
-// Damaged lists the certificates whose keys were modified or swapped. Keys that are merely lost don't count.
+// Damaged lists the certificates whose keys were modified or swapped. Keys that are merely lost are not included.
 func Damaged(snapshot *fsm.Snapshot, clusterKey *seal.Key) (names []string) {
 	check := func(label, name string, pair *fsm.KeyPair) {
 		if _, err := clusterKey.Open(label+name, pair.SealedKey); errors.Is(err, seal.ErrDamaged) {

@@ -14,17 +14,18 @@ import (
 const (
 	day = 24 * time.Hour
 
-	// ordersPerHour keeps a mistake from using up the authority's rate limits. Scheduled renewals don't count.
+	// ordersPerHour keeps a misconfiguration from exhausting the CA's rate limits. Scheduled renewals don't count.
 	ordersPerHour = 20
 	// reservedOrders is how many orders per hour a namespace can place even if others have reached the limit, as long
 	// as the total stays below twice the limit.
 	reservedOrders = 2
-	// keepUnused is how long a certificate outlives its routes. Let's Encrypt only issues five per host and week.
+	// keepUnused is how long a certificate outlives its routes. Let's Encrypt only issues five certificates per host
+	// per week.
 	keepUnused = 30 * day
 )
 
-// load returns a host's row without the parts that no longer apply, because the authority has changed, the keys were
-// lost in a restore, or a user has asked for a new certificate.
+// load returns a host's row without the parts that no longer apply, because the CA has changed, the keys were lost in a
+// restore, or a user has asked for a new certificate.
 func (a *Authority) load(snapshot *fsm.Snapshot, clusterKey *seal.Key, host string) fsm.ACMEHost {
 	row := snapshot.ACMEHost(host)
 	if row.Directory != a.directory() {
@@ -57,7 +58,7 @@ func scheduledRenewal(row *fsm.ACMEHost, now time.Time) bool {
 	return valid(row, now) && !row.Renewal.At.IsZero()
 }
 
-// nextAttempt returns when the host next needs a request to the authority.
+// nextAttempt returns when the host next needs a request to the CA.
 func nextAttempt(row *fsm.ACMEHost) time.Time {
 	at := row.Renewal.At
 	if check := row.Renewal.CheckAt; !check.IsZero() && check.Before(at) {
@@ -69,9 +70,9 @@ func nextAttempt(row *fsm.ACMEHost) time.Time {
 func latest(times ...time.Time) time.Time   { return slices.MaxFunc(times, time.Time.Compare) }
 func earliest(times ...time.Time) time.Time { return slices.MinFunc(times, time.Time.Compare) }
 
-// planRenewal picks a time in the authority's suggested window (RFC 9773), or shortly before two thirds of the lifetime
-// if there is none. planned is the previous choice, if any. info is nil if the authority makes no suggestions, and
-// empty if the request for one failed.
+// planRenewal picks a time in the CA's suggested window (RFC 9773), or shortly before two thirds of the lifetime if
+// there is none. planned is the previous choice, if any. info is nil if the CA doesn't provide renewal information, and
+// empty if the request for it failed.
 func planRenewal(c *fsm.KeyPair, planned time.Time, info *acme.RenewalInfo, now time.Time) fsm.Renewal {
 	life := max(c.Lifetime(), time.Second)
 	r := fsm.Renewal{At: planned}
@@ -88,7 +89,7 @@ func planRenewal(c *fsm.KeyPair, planned time.Time, info *acme.RenewalInfo, now 
 			r.At = earliest(info.SelectedTime, c.NotAfter.Add(-life/6)) // leave time for retries
 		}
 	}
-	if planned.IsZero() { // an authority that always suggests renewing now must not cause a tight loop
+	if planned.IsZero() { // a CA that always suggests renewing now must not cause a tight loop
 		r.At = latest(r.At, now.Add(min(max(life/500, time.Second), time.Hour)))
 	}
 	return r
@@ -101,12 +102,12 @@ func backoff(failures int, current *fsm.KeyPair, now time.Time) time.Duration {
 	if current == nil || now.Sub(current.NotAfter) > 7*day {
 		return delay
 	}
-	// Let's Encrypt allows five failed validations per host and hour.
+	// Let's Encrypt allows five failed validations per host per hour.
 	shortest := min(max(current.Lifetime()/30, time.Second), 15*time.Minute)
 	return min(delay, max(current.NotAfter.Sub(now).Abs()/10, shortest))
 }
 
-// recentOrders returns a copy of the orders of the last hour.
+// recentOrders returns a copy of the orders placed in the last hour.
 func recentOrders(orders []fsm.RecentOrder, now time.Time) []fsm.RecentOrder {
 	return slices.DeleteFunc(slices.Clone(orders), func(o fsm.RecentOrder) bool { return now.Sub(o.At) >= time.Hour })
 }
@@ -120,7 +121,7 @@ func ordersBy(orders []fsm.RecentOrder, namespace string) (n int) {
 	return n
 }
 
-// orderAllowedAt returns the first time, starting with now, at which the hourly limit lets a namespace place an order.
+// orderAllowedAt returns the earliest time, not before now, at which the hourly limit lets a namespace place an order.
 func orderAllowedAt(orders []fsm.RecentOrder, namespace string, now time.Time) time.Time {
 	orders = recentOrders(orders, now)
 	for len(orders) >= 2*ordersPerHour ||

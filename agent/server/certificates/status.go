@@ -10,7 +10,7 @@ import (
 	"cube/internal/seal"
 )
 
-// Status describes a host's certificate. hasEdge tells whether any edge that is up may serve HTTPS.
+// Status describes a host's certificate. hasEdge indicates whether any live edge may serve HTTPS.
 func (a *Authority) Status(snapshot *fsm.Snapshot, clusterKey *seal.Key, h fsm.TLSHost, hasEdge bool,
 	now time.Time) *api.CertificateStatus {
 	if h.Certificate != "" {

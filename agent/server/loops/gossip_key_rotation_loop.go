@@ -63,7 +63,7 @@ func (g *GossipKeyRotation) pass(now time.Time) (wakeup, error) {
 	keys.Changed = now.UTC()
 	trust.Version++
 	err := g.Apply(&fsm.SetTrust{Trust: trust})
-	if api.CodeOf(err) == api.CodeBusy { // most likely, the root was rotated at the same time
+	if api.CodeOf(err) == api.CodeBusy { // most likely, the root CA was rotated at the same time
 		wake.at = now.Add(time.Second)
 		return wake, nil
 	}

@@ -1,4 +1,4 @@
-// Package routing tells nodes where the services that they follow are running.
+// Package routing sends nodes the endpoints of the services that they follow.
 //
 // Each server derives this from its own state. It caches the endpoints of followed jobs, patches them as the state
 // changes, and only wakes the nodes whose subset of a service is affected. Versions are hashes of the content, so they

@@ -10,7 +10,7 @@ import (
 	"cube/internal/signal"
 )
 
-// follower is what the cache remembers about a node between calls, so that unchanged names cost almost nothing.
+// follower is the state that the cache keeps for a node between calls, so that unchanged names cost almost nothing.
 type follower struct {
 	location
 	edge    bool
@@ -38,7 +38,7 @@ type Call struct {
 	cache    *Cache
 	follower *follower
 	changed  chan struct{}
-	urgent   bool // the node is waiting for its first answer about a name
+	urgent   bool // the node is waiting for its first response about a name
 }
 
 // Begin starts a call, which the caller must Close. If the node already has a call, that one fails with CodeBusy.
@@ -69,7 +69,7 @@ func (c *Call) Close() {
 // Changed receives a value when the node has changed, or Changes may have something to return.
 func (c *Call) Changed() <-chan struct{} { return c.changed }
 
-// Pace holds back the node's next changes for d, unless it asks for a new name.
+// Pace delays the node's next changes for d, unless it asks for a new name.
 func (c *Call) Pace(d time.Duration) {
 	c.cache.mu.Lock()
 	defer c.cache.mu.Unlock()
@@ -95,8 +95,8 @@ func (c *Call) inTurn(ctx context.Context, turn func() time.Time, work func()) e
 	return nil
 }
 
-// Subscribe replaces the names that the node follows. The caller must limit their number. If a name appears twice, the
-// first entry counts.
+// Subscribe replaces the names that the node follows. The caller must limit the number of names. If a name appears
+// twice, the first entry is used.
 func (c *Call) Subscribe(ctx context.Context, names []api.FollowedName) error {
 	f := c.follower
 	return c.inTurn(ctx, f.rested, func() {

@@ -10,7 +10,7 @@ import (
 )
 
 // portLayout maps a service's ports to those of its instances. They differ during a deployment that renames, renumbers
-// or removes a port. Routes switch to the new version at once, and the old instances have to keep serving them.
+// or removes a port. Routes switch to the new version immediately, and the old instances have to keep serving them.
 type portLayout struct {
 	ports  []api.ServicePort
 	labels map[uint64][]string // by job version, the label that serves each of ports; "" if there is none

@@ -6,7 +6,8 @@ import (
 	"cube/api"
 )
 
-// service holds all endpoints of one task, including the starting instances that only their slot names lead to.
+// service holds all endpoints of one task, including the starting instances that are only reachable by their slot
+// names.
 type service struct {
 	job       *job
 	task      string

@@ -11,10 +11,10 @@ import (
 const (
 	// subsetSize is enough to balance one node's load. It keeps a change in a large service from waking every node.
 	subsetSize = 32
-	// edgeSubsetSize is much larger because a few edges have to spread all outside traffic.
+	// edgeSubsetSize is much larger because a few edges have to spread all external traffic.
 	edgeSubsetSize = 4096
-	// edgeCanaries is how many healthy canaries an edge always gets, so that it can give them a route's share. Other
-	// nodes get canaries like any instance. A canary that was in every subset would be overloaded.
+	// edgeCanaries is how many healthy canaries an edge always gets, so that it can give them their share of a route's
+	// traffic. Other nodes get canaries like any other instance. A canary that was in every subset would be overloaded.
 	edgeCanaries = 32
 )
 

@@ -9,7 +9,8 @@ import (
 	"cube/fsm"
 )
 
-// view is one name as seen by one node. It doesn't keep the endpoints, only enough to tell when they change.
+// view is one name as seen by one node. It doesn't store the endpoints, only enough information to detect when they
+// change.
 type view struct {
 	name     string
 	follower *follower
@@ -36,7 +37,8 @@ func (c *Cache) addView(f *follower, name string) *view {
 	return v
 }
 
-// dropView leaves a loaded job to the next sweep, so that a node can't make the server load it again and again.
+// dropView removes a view. It leaves a loaded job for the next sweep, so that a node can't make the server reload the
+// job repeatedly.
 func (c *Cache) dropView(v *view) {
 	v.detach()
 	delete(v.follower.views, v.name)

@@ -7,14 +7,15 @@ import (
 	"cube/api"
 )
 
-// Estimates of the CPU time that a node causes. Measuring it would punish nodes whenever the server's machine stalls.
+// Estimates of the CPU time spent on a node's requests. Measuring the actual time would penalize nodes whenever the
+// server's machine stalls.
 const (
 	costPerCall = 20 * time.Microsecond
 	costPerName = 200 * time.Nanosecond // a name in a subscription
 	costPerView = 2 * time.Microsecond  // a name that is resolved
 	costPerRow  = time.Microsecond      // an allocation that is read from the state
 	costPerRank = 20 * time.Nanosecond  // an endpoint that is considered for a subset
-	costPerPort = 300 * time.Nanosecond // a port of an endpoint in an answer
+	costPerPort = 300 * time.Nanosecond // a port of an endpoint in a response
 
 	costPerEdgeCall    = 500 * time.Microsecond // may cause a session report to the leader
 	costPerRoute       = 2 * time.Microsecond
@@ -22,16 +23,17 @@ const (
 )
 
 const (
-	// maxAnswerCost ends an answer early. It limits how long other nodes wait for the cache, and keeps an answer below
-	// 20 MB. The node gets the remaining services with its next call.
+	// maxAnswerCost is the cost at which a response is truncated. It limits how long other nodes wait for the cache,
+	// and keeps a response below 20 MB. The node gets the remaining services with its next call.
 	maxAnswerCost = 20 * time.Millisecond
-	// restFactor limits each node to a tenth of a core, whatever it asks for.
+	// restFactor limits each node to a tenth of a core, regardless of what it requests.
 	restFactor = 10
-	// restAllowance is how much rest a node may owe, so that ordinary requests never wait.
+	// restAllowance is how much delay a node can accumulate before it is throttled, so that ordinary requests never
+	// wait.
 	restAllowance = 100 * time.Millisecond
 )
 
-// charge makes the node wait in proportion to the work that it has caused.
+// charge throttles the node in proportion to the work that it has caused.
 func (f *follower) charge(cost time.Duration) {
 	if now := time.Now(); f.restUntil.Before(now) {
 		f.restUntil = now
@@ -39,7 +41,7 @@ func (f *follower) charge(cost time.Duration) {
 	f.restUntil = f.restUntil.Add(restFactor * cost)
 }
 
-// rested returns when the node may cause more work.
+// rested returns the time at which the node is no longer throttled.
 func (f *follower) rested() time.Time { return f.restUntil.Add(-restAllowance) }
 
 // AdmitEdge waits for the node's turn, and charges it for the extra work of an edge's call.

@@ -2,7 +2,7 @@ package sessions
 
 import "cube/api"
 
-// SetEdgeVersions records what an edge has acknowledged. Changes are reported to the leader immediately.
+// SetEdgeVersions records the versions that an edge has acknowledged. Changes are reported to the leader immediately.
 func (r *Registry) SetEdgeVersions(node string, incarnation uint64, versions api.EdgeVersions) {
 	key := nodeIncarnation{node, incarnation}
 	r.mu.Lock()
@@ -14,7 +14,8 @@ func (r *Registry) SetEdgeVersions(node string, incarnation uint64, versions api
 	}
 }
 
-// EdgeVersions returns what an edge has acknowledged in its newest session, or zeros if there is nothing yet.
+// EdgeVersions returns the versions that an edge has acknowledged in its newest session, or zeros if there are none
+// yet.
 func (d *Directory) EdgeVersions(node string, incarnation uint64) (versions api.EdgeVersions) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
