@@ -18,13 +18,6 @@ import (
 	"cube/internal/identity"
 )
 
-// Default ports.
-const (
-	DefaultHTTPPort   = 5555 // The HTTP API listens on loopback by default.
-	DefaultRPCPort    = 5556 // sessions and Raft
-	DefaultGossipPort = 5557 // TCP and UDP
-)
-
 // Config holds the agent configuration. Call Complete to fill in defaults for unset fields.
 type Config struct {
 	Name       string // display name; defaults to the host name

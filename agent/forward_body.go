@@ -10,6 +10,10 @@ import (
 	"cube/api"
 )
 
+// maxForwardBody limits the size of request bodies, which are buffered in memory for retries. The largest
+// legitimate bodies are node inventories, at about a third of this limit. Snapshots are streamed and never retried.
+const maxForwardBody = 16 << 20
+
 // replayBody buffers a request body in memory so that the request can be retried. PUT bodies (snapshots) are streamed
 // instead and can only be sent once.
 type replayBody struct {

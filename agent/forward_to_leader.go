@@ -22,9 +22,6 @@ const (
 	// electionWait is how long to wait for a leader when handling a request to list the Raft peers. After that, the
 	// request is served locally so that users can diagnose why there is no leader.
 	electionWait = 2 * time.Second
-	// maxForwardBody limits the size of request bodies, which are buffered in memory for retries. The largest
-	// legitimate bodies are node inventories, at about a third of this limit. Snapshots are streamed and never retried.
-	maxForwardBody = 16 << 20
 )
 
 // leadership lets the forwarder find and reach the current leader.

@@ -21,10 +21,7 @@ import (
 )
 
 const (
-	headerTimeout = 5 * time.Second // timeout for reading request headers
-	// Timeout for reading a request body; for snapshot uploads, it resets after each read.
-	bodyTimeout    = 60 * time.Second
-	maxPostBytes   = 4 << 20 // upper limit for POST bodies; routes can set lower limits
+	headerTimeout  = 5 * time.Second // timeout for reading request headers
 	idleTimeout    = 2 * time.Minute
 	maxHeaderBytes = 64 << 10
 )

@@ -8,6 +8,13 @@ import (
 	"syscall"
 )
 
+// Default ports.
+const (
+	DefaultHTTPPort   = 5555 // The HTTP API listens on loopback by default.
+	DefaultRPCPort    = 5556 // sessions and Raft
+	DefaultGossipPort = 5557 // TCP and UDP
+)
+
 // listen opens the agent's listeners. If a port is in use, clients and -dev agents fall back to another port and print
 // a notice. Regular servers fail instead, because their address is recorded in the Raft configuration.
 func (a *Agent) listen() (err error) {

@@ -7,6 +7,9 @@ import (
 	"time"
 )
 
+// bodyTimeout is the timeout for reading a request body; for snapshot uploads, it resets after each read.
+const bodyTimeout = 60 * time.Second
+
 // timedBody wraps a request body and enforces bodyTimeout, either on the body as a whole or, if perRead is set, on each
 // read.
 type timedBody struct {

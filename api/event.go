@@ -253,14 +253,11 @@ type Events interface {
 	// an error if the callback fails or ctx is done. Any server can serve the request from its local state. If the
 	// consumer falls too far behind, Events returns CodeTooOld.
 	Events(ctx context.Context, r EventRequest, take func(EventBatch) error) error
-	// JobTimeline returns the job's most recent events, oldest first, up to a limit of MaxTimelineEntries. For a
+	// JobTimeline returns the job's most recent events, oldest first, up to timeline.MaxEntries. For a
 	// periodic or parameterized job, the timeline also covers any child jobs that still exist. If the most recent
 	// scheduled launch was skipped, that is included too.
 	JobTimeline(ctx context.Context, name string, q Query) ([]*EventView, ReadMeta, error)
 }
-
-// MaxTimelineEntries is the maximum number of entries in a job's timeline.
-const MaxTimelineEntries = 100
 
 // EventHeartbeat is the maximum time between two batches in a stream. If there are no events, an empty batch is sent to
 // report the index.

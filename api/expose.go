@@ -7,6 +7,12 @@ import (
 	"slices"
 )
 
+// The default ports of an agent's HTTP API, RPC and gossip listeners.
+const (
+	firstAgentPort = 5555
+	lastAgentPort  = 5557
+)
+
 // Expose opens a TCP or UDP port on every edge node and forwards it to a task.
 type Expose struct {
 	Listen        int      // port number on the edge nodes

@@ -30,9 +30,3 @@ const (
 
 	maxRouteHeaders = 8 << 10 // bytes; many web servers reject larger headers
 )
-
-// The default ports of an agent's HTTP API, RPC and gossip listeners.
-const (
-	firstAgentPort = 5555
-	lastAgentPort  = 5557
-)

@@ -6,11 +6,8 @@ import (
 	"strconv"
 )
 
-// Limits on a job's history.
-const (
-	KeptVersions = 10 // number of versions that are always kept, including the current one
-	MaxTags      = 10 // maximum number of tags per job; tagged versions are always kept
-)
+// MaxTags is the maximum number of tags per job. Tagged versions are always kept.
+const MaxTags = 10
 
 // Special names that can be used in place of a version number or tag.
 const (

@@ -8,6 +8,9 @@ import (
 	"cube/api"
 )
 
+// pollTimeout must outlast a long poll, which takes about a minute if nothing changes.
+const pollTimeout = 3 * time.Minute
+
 // poll keeps polling for new assignments until the session ends.
 func (s *session) poll(ctx context.Context) error {
 	var r retrier

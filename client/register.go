@@ -3,9 +3,13 @@ package client
 import (
 	"context"
 	"reflect"
+	"time"
 
 	"cube/api"
 )
+
+// registerTimeout allows time for a leader election followed by a Raft commit.
+const registerTimeout = 15 * time.Second
 
 func (s *session) registerWithRetry(ctx context.Context) error {
 	var r retrier

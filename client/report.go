@@ -9,6 +9,9 @@ import (
 	"cube/internal/signal"
 )
 
+// reportTimeout allows time for a Raft commit on a busy cluster.
+const reportTimeout = 30 * time.Second
+
 // report sends status updates as they occur. Between updates, it reports the node's load. The server sets the minimum
 // interval between reports.
 func (s *session) report(ctx context.Context) error {

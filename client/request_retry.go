@@ -7,6 +7,10 @@ import (
 	"cube/api"
 )
 
+// leaderlessTimeout is how long the client stays connected to a server that has no leader, if there are other
+// servers to try.
+const leaderlessTimeout = 3 * time.Second
+
 // isTemporary reports whether a request that failed with err is worth retrying on the same server.
 func isTemporary(err error) bool {
 	switch api.CodeOf(err) {

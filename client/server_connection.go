@@ -14,26 +14,11 @@ import (
 )
 
 const (
-	connectTimeout  = 5 * time.Second
-	registerTimeout = 15 * time.Second // registerTimeout allows time for a leader election followed by a Raft commit.
-	reportTimeout   = 30 * time.Second // reportTimeout allows time for a Raft commit on a busy cluster.
-	// pollTimeout must outlast a long poll, which takes about a minute if nothing changes.
-	pollTimeout = 3 * time.Minute
+	connectTimeout = 5 * time.Second
 
 	// Retries use exponential backoff with full jitter, from retryBase up to retryCeiling.
 	retryBase    = 100 * time.Millisecond
 	retryCeiling = 5 * time.Second
-	// leaderlessTimeout is how long the client stays connected to a server that has no leader, if there are other
-	// servers to try.
-	leaderlessTimeout = 3 * time.Second
-	// minSession is the minimum time the client stays connected before rebalancing away from a server with too many
-	// nodes. Random jitter can make the actual time up to twice as long.
-	minSession = 5 * time.Minute
-	// probeAfter is how long to wait for a response before pinging the server. Most requests complete in milliseconds.
-	probeAfter = time.Second
-	// gossipDelay is how long the client waits before reacting to a gossip change, so that bursts of changes are
-	// coalesced.
-	gossipDelay = time.Second
 	// stableSession is how long a session must have lasted for the client to reconnect without backoff.
 	stableSession = 5 * time.Second
 )

@@ -7,6 +7,10 @@ import (
 	"time"
 )
 
+// minSession is the minimum time the client stays connected before rebalancing away from a server with too many
+// nodes. Random jitter can make the actual time up to twice as long.
+const minSession = 5 * time.Minute
+
 // Each node picks a server at random. If a server ends up with more than its share of nodes, it asks some of them to
 // switch to another server. The leader does the same when it is busy.
 var (

@@ -10,6 +10,14 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
+const (
+	// probeAfter is how long to wait for a response before pinging the server. Most requests complete in milliseconds.
+	probeAfter = time.Second
+	// gossipDelay is how long the client waits before reacting to a gossip change, so that bursts of changes are
+	// coalesced.
+	gossipDelay = time.Second
+)
+
 // session is a connection to one server.
 type session struct {
 	*link

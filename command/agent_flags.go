@@ -3,13 +3,10 @@
 package command
 
 import (
-	"cmp"
-	"errors"
 	"flag"
 	"strconv"
 
 	"cube/agent"
-	"cube/internal/identity"
 )
 
 // agentFlags holds the agent's command-line flags, which override the configuration files.
@@ -65,55 +62,4 @@ func (f *agentFlags) declare(s *flag.FlagSet) {
 	s.BoolVar(&f.cfg.Client.NewIdentity, "new-identity", false,
 		"Register this client as a new node. Use this flag once after cloning a machine or when switching clusters. "+
 			"The old node's instances on this machine are stopped, and its volumes are kept.")
-}
-
-// config merges the configuration files with the command-line flags.
-func (f *agentFlags) config(getenv func(string) string) (agent.Config, error) {
-	var cfg agent.Config
-	if f.dev {
-		cfg = agent.DevConfig()
-	}
-	for _, path := range f.files {
-		if err := cfg.LoadConfig(path); err != nil {
-			return cfg, err
-		}
-	}
-	cfg.Server.Enabled = cfg.Server.Enabled || f.server
-	cfg.Client.Enabled = cfg.Client.Enabled || f.client
-	if f.edge != nil {
-		cfg.Edge.Enabled = *f.edge
-	}
-	cfg.Client.NewIdentity = f.cfg.Client.NewIdentity
-	cfg.Join = append(cfg.Join, f.join...)
-	cfg.LogJSON = cfg.LogJSON || f.cfg.LogJSON
-	cfg.Server.FoundingKeyFile = cmp.Or(f.cfg.Server.FoundingKeyFile, getenv("CUBE_FOUNDING_KEY"),
-		cfg.Server.FoundingKeyFile)
-	if f.cfg.Server.BootstrapExpect != 0 {
-		cfg.Server.BootstrapExpect = f.cfg.Server.BootstrapExpect
-	}
-	for _, s := range []struct{ to, from *string }{
-		{&cfg.Bind, &f.cfg.Bind}, {&cfg.Advertise, &f.cfg.Advertise}, {&cfg.HTTP, &f.cfg.HTTP},
-		{&cfg.Name, &f.cfg.Name}, {&cfg.InviteFile, &f.cfg.InviteFile},
-		{&cfg.Datacenter, &f.cfg.Datacenter}, {&cfg.DataDir, &f.cfg.DataDir}, {&cfg.LogLevel, &f.cfg.LogLevel},
-	} {
-		if *s.from != "" {
-			*s.to = *s.from
-		}
-	}
-	var err error
-	cfg.Invitation, err = f.invitation(getenv)
-	return cfg, err
-}
-
-func (f *agentFlags) invitation(getenv func(string) string) (*identity.Invitation, error) {
-	text := cmp.Or(f.invite, getenv("CUBE_INVITE"))
-	if text == "" {
-		return nil, nil
-	}
-	invitation, err := identity.ParseInvitation(text)
-	if invitation.Reusable && f.invite != "" {
-		return nil, errors.New("this invitation can be used more than once, and other users can see command-line " +
-			"arguments. Pass it with CUBE_INVITE or -invite-file instead")
-	}
-	return &invitation, err
 }

@@ -10,6 +10,7 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
+	"cube/fsm/timeline"
 )
 
 // recorder is an Observer that stores all events.
@@ -253,7 +254,7 @@ func TestCrashLoopTimelineIsBounded(t *testing.T) {
 		}
 	}
 	got := c.timeline("web")
-	if len(got) > api.MaxTimelineEntries {
+	if len(got) > timeline.MaxEntries {
 		t.Fatalf("%d moments", len(got))
 	}
 	if last := got[len(got)-1]; !strings.HasPrefix(last, "web[39] restarted: exit code 10") {

@@ -9,6 +9,7 @@ import (
 
 	"cube/api"
 	"cube/fsm/deployment"
+	"cube/fsm/timeline"
 )
 
 // devices checks each device's counters against the claims held by live allocations.
@@ -497,7 +498,7 @@ func (c *checker) timelines() {
 		return true
 	})
 	c.s.jobs.rows.Scan(func(j *job) bool {
-		c.that(rows[j.name] <= api.MaxTimelineEntries, "job %q has too many timeline entries: %d", j.name, rows[j.name])
+		c.that(rows[j.name] <= timeline.MaxEntries, "job %q has too many timeline entries: %d", j.name, rows[j.name])
 		return true
 	})
 }

@@ -1,9 +1,7 @@
 package fsm
 
-import "cube/api"
-
 // keptVersions is the number of recent versions that are kept even if nothing uses them.
-const keptVersions = api.KeptVersions
+const keptVersions = 10
 
 // dropVersions removes old versions from j, which must not have been stored yet. It keeps the most recent versions, the
 // last stable version, and any version that is tagged or has live allocations.

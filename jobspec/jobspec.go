@@ -118,7 +118,7 @@ func Format(src []byte, fileName string) ([]byte, error) {
 	return hclwrite.Format(src), nil
 }
 
-//go:embed sample.hcl
+//go:embed task_init_example.hcl
 var sample string
 
 // Sample returns a commented example task file.

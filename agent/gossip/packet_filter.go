@@ -45,12 +45,6 @@ const (
 	msgError        = 13
 )
 
-const (
-	maxStates     = 100_000  // maximum number of members in a state exchange
-	maxStateBytes = 64 << 20 // maximum size of a state exchange, enough for 100,000 members with full metadata
-	versionFields = 6        // length of a member's version list
-)
-
 func newFilteredTransport(inner memberlist.NodeAwareTransport, keys keyring,
 	servers func() []string) *filteredTransport {
 	ctx, cancel := context.WithCancel(context.Background())

@@ -12,6 +12,12 @@ import (
 	"github.com/hashicorp/go-msgpack/v2/codec"
 )
 
+const (
+	maxStates     = 100_000  // maximum number of members in a state exchange
+	maxStateBytes = 64 << 20 // maximum size of a state exchange, enough for 100,000 members with full metadata
+	versionFields = 6        // length of a member's version list
+)
+
 // checkedConn wraps a stream and validates the first message before returning any data.
 type checkedConn struct {
 	net.Conn

@@ -11,6 +11,12 @@ import (
 	"cube/internal/identity"
 )
 
+const (
+	maxJoinRequest = 4 << 10
+	// maxForwardedJoins limits how many unauthenticated join requests a server forwards to the leader at a time.
+	maxForwardedJoins = 256
+)
+
 // Join requests are unauthenticated, so all state that a server keeps for them is bounded.
 const (
 	maxWaiting           = 1000

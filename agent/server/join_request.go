@@ -12,12 +12,7 @@ import (
 	"cube/internal/signal"
 )
 
-const (
-	joinIOTimeout  = 5 * time.Second
-	maxJoinRequest = 4 << 10
-	// maxForwardedJoins limits how many unauthenticated join requests a server forwards to the leader at a time.
-	maxForwardedJoins = 256
-)
+const joinIOTimeout = 5 * time.Second
 
 // serveJoin handles the single request on a connection from a machine that may not be a member.
 func (s *Server) serveJoin(ctx context.Context, conn *identity.Conn) {

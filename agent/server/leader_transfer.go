@@ -6,6 +6,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+// transferTimeout is the timeout for transferring leadership during shutdown. If the transfer fails, the remaining
+// servers hold a normal election.
+const transferTimeout = 2 * time.Second
+
 // transferLeadership hands off leadership to another voter. It is a no-op if this server isn't the leader or is the
 // only voter.
 func (s *Server) transferLeadership() {

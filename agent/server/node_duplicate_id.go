@@ -9,6 +9,9 @@ import (
 	"cube/internal/signal"
 )
 
+// pingTimeout is how long to wait for a ping response from an existing agent with the same node ID.
+const pingTimeout = 3 * time.Second
+
 // checkIdentity rejects a node whose ID is already in use by another running agent. This usually means that the data
 // directory was copied.
 func (s *Server) checkIdentity(ctx context.Context, l *leadership, known, claimed *api.Node) error {

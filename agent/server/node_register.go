@@ -3,16 +3,12 @@ package server
 import (
 	"context"
 	"encoding/json"
-	"time"
 
 	"cube/api"
 	"cube/fsm"
 )
 
 const (
-	// pingTimeout is how long to wait for a ping response from an existing agent with the same node ID.
-	pingTimeout = 3 * time.Second
-
 	maxInventory = 100_000 // maximum number of instances per node
 	maxNodeBytes = 1 << 20
 	nodeIDLength = 32 // hexadecimal digits

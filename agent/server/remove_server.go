@@ -14,6 +14,10 @@ import (
 	"cube/internal/signal"
 )
 
+// leaveTimeout is the timeout for leaving the cluster, including the leadership transfer and the configuration
+// change.
+const leaveTimeout = 15 * time.Second
+
 // RemovePeer implements api.Operator. id may be a server ID, a unique ID prefix or an address.
 func (s *Server) RemovePeer(_ context.Context, id string, w api.WriteMeta) error {
 	if _, err := s.currentLeadership(); err != nil {

@@ -31,14 +31,9 @@ import (
 	"cube/internal/session"
 )
 
-const (
-	// shutdownTimeout is how long to wait for goroutines to exit during shutdown. After a disk failure, some of them
-	// may be blocked on I/O forever.
-	shutdownTimeout = 5 * time.Second
-	// transferTimeout is the timeout for transferring leadership during shutdown. If the transfer fails, the remaining
-	// servers hold a normal election.
-	transferTimeout = 2 * time.Second
-)
+// shutdownTimeout is how long to wait for goroutines to exit during shutdown. After a disk failure, some of them
+// may be blocked on I/O forever.
+const shutdownTimeout = 5 * time.Second
 
 // Server is a Cube server. It implements api.Cluster, api.Dispatcher and api.Peer. All methods are safe for concurrent
 // use.

@@ -22,12 +22,6 @@ const (
 	maxSkippedEpochs = 4093
 	// restoreTimeout is the timeout for restoring a snapshot into Raft.
 	restoreTimeout = time.Minute
-	// leaveTimeout is the timeout for leaving the cluster, including the leadership transfer and the configuration
-	// change.
-	leaveTimeout = 15 * time.Second
-	// statusTimeout is the timeout for querying another server's health. It is short because the request is
-	// interactive, and a server that slow is unhealthy anyway.
-	statusTimeout = time.Second
 )
 
 // SaveSnapshot implements api.Operator.

@@ -15,6 +15,10 @@ import (
 	"cube/scheduler"
 )
 
+// statusTimeout is the timeout for querying another server's health. It is short because the request is
+// interactive, and a server that slow is unhealthy anyway.
+const statusTimeout = time.Second
+
 // ClusterStatus implements api.Operator. It queries the health of every server.
 func (s *Server) ClusterStatus(ctx context.Context, q api.Query) (*api.ClusterStatus, api.ReadMeta, error) {
 	var connected func(string) bool

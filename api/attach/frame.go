@@ -26,9 +26,6 @@ const (
 	headerBytes = 5
 	// maxPayload is the maximum size of a frame's payload in bytes.
 	maxPayload = 32 << 10
-	// window is the maximum number of input bytes that can be sent but not yet read by the command. It is large enough
-	// to saturate a fast connection.
-	window = 256 << 10
 )
 
 var errProtocol = errors.New("protocol error on the connection to the command")

@@ -7,6 +7,10 @@ import (
 	"sync"
 )
 
+// window is the maximum number of input bytes that can be sent but not yet read by the command. It is large enough
+// to saturate a fast connection.
+const window = 256 << 10
+
 // input buffers the command's standard input. Flow control bounds the buffer to the window size, so the connection's
 // read loop never blocks on the command.
 type input struct {

@@ -22,13 +22,8 @@ const (
 	methodCheck   = "check"   // tells the process that socketFile has changed; returns a status
 )
 
-const (
-	heartbeatInterval = time.Second
-	// maxMissedHeartbeats is high enough that a process isn't killed for being busy, which would drop its connections.
-	maxMissedHeartbeats = 5
-	// callTimeout is generous because heartbeats already detect a hung process.
-	callTimeout = 30 * time.Second
-)
+// callTimeout is generous because heartbeats already detect a hung process.
+const callTimeout = 30 * time.Second
 
 // File descriptors that a new process inherits. It reads a startup message from standard input, writes readyMessage or
 // an error to standard output, and logs to standard error.

@@ -3,7 +3,6 @@ package edge
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"os"
@@ -12,8 +11,6 @@ import (
 
 	"golang.org/x/sys/unix"
 )
-
-var errHung = fmt.Errorf("no heartbeat for %s", maxMissedHeartbeats*heartbeatInterval)
 
 // handle is the agent's view of an edge process, which does not have to be its child.
 type handle struct {
@@ -51,29 +48,6 @@ func peerProcess(conn *net.UnixConn) (p *os.Process) {
 		})
 	}
 	return p
-}
-
-// Read reads from the control connection. It counts missed heartbeats rather than elapsed time, so that a suspended
-// machine doesn't look like a hung process.
-func (h *handle) Read(p []byte) (int, error) {
-	for range maxMissedHeartbeats {
-		_ = h.conn.SetReadDeadline(time.Now().Add(heartbeatInterval)) // Read reports a closed connection
-		if n, err := h.conn.Read(p); !errors.Is(err, os.ErrDeadlineExceeded) {
-			return n, err
-		}
-	}
-	return 0, errHung
-}
-
-// next waits for the next status. It fails if the process has exited or is hung.
-func (h *handle) next() (s *status, err error) {
-	for s == nil && err == nil {
-		err = h.statuses.Decode(&s)
-	}
-	if errors.Is(err, io.EOF) {
-		err = errors.New("it exited")
-	}
-	return s, err
 }
 
 // waitForExit waits until the process has closed its sockets, or the timeout expires.

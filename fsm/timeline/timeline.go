@@ -8,6 +8,9 @@ import (
 	"cube/api"
 )
 
+// MaxEntries is the maximum number of entries in a job's timeline.
+const MaxEntries = 100
+
 // Table holds the timeline rows for all jobs. Stored rows are immutable: to change one, store a new copy. Use New to
 // create a Table.
 type Table struct {
@@ -126,7 +129,7 @@ func (t *Table) store(m *api.TimelineEntry) {
 func (t *Table) grow(job string) {
 	n, _ := t.counts.Get(count{job: job})
 	n.job = job
-	if n.rows++; n.rows > api.MaxTimelineEntries {
+	if n.rows++; n.rows > MaxEntries {
 		n.rows--
 		var oldest row
 		t.rows.Ascend(row{job: job}, func(r row) bool { oldest = r; return false })

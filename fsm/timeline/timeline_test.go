@@ -128,7 +128,7 @@ func TestBounds(t *testing.T) {
 		})
 		for _, job := range []string{"db", "web"} {
 			rows := tab.Of(job)
-			if len(rows) > api.MaxTimelineEntries || !slices.Equal(rows, again.Of(job)) {
+			if len(rows) > MaxEntries || !slices.Equal(rows, again.Of(job)) {
 				t.Fatalf("%d rows of %s, %d again", len(rows), job, len(again.Of(job)))
 			}
 			for i := 1; i < len(rows); i++ {

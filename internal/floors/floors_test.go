@@ -63,7 +63,7 @@ agent/server/routing       api fsm internal/signal
 agent/server/members       api internal/signal
 agent/server/sessions      api fsm internal/signal
 agent/server/loops         agent/server/members agent/server/raftnode agent/server/sessions api api/wording fsm
-                           fsm/balance fsm/deployment fsm/launch internal/seal internal/signal scheduler
+                           fsm/balance fsm/deployment fsm/launch fsm/timeline internal/seal internal/signal scheduler
                            scheduler/rollout
 internal/identity          api internal/atomicfile internal/seal internal/signal
 agent/server/auditlog      api internal/signal

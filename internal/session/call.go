@@ -9,10 +9,6 @@ import (
 	"cube/api"
 )
 
-// maxIncomingCalls limits the number of concurrent calls handled per session. Nodes only make a few, but a server
-// forwards hundreds when all of its nodes register at once.
-const maxIncomingCalls = 8192
-
 const (
 	callOverhead    = 8 << 10 // bytes for the goroutine that handles a call
 	maxPendingPongs = 8

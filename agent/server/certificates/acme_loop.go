@@ -130,35 +130,6 @@ func (l *ACMELoop) due(snapshot *fsm.Snapshot, clusterKey *seal.Key, hosts []fsm
 	return due, next
 }
 
-// collect tracks the rows that no route uses, and eventually deletes them.
-func (l *ACMELoop) collect(snapshot *fsm.Snapshot, hosts []fsm.TLSHost, now time.Time) error {
-	const maxRows = 50 // per log entry; the write triggers another pass
-	used := map[string]bool{}
-	for _, h := range hosts {
-		used[h.Host] = true
-	}
-	var update fsm.UpdateACME
-	for stored := range snapshot.ACMEHosts() {
-		row := *stored
-		_, running := l.running[row.Host]
-		switch marked := !row.UnusedSince.IsZero(); {
-		case running || len(update.Hosts) == maxRows:
-		case used[row.Host] && marked:
-			row.UnusedSince = time.Time{}
-			update.Hosts = append(update.Hosts, row)
-		case !used[row.Host] && !marked:
-			row.UnusedSince = now.UTC()
-			update.Hosts = append(update.Hosts, row)
-		case marked && !now.Before(deleteAt(&row)):
-			update.Delete = append(update.Delete, row.Host)
-		}
-	}
-	if len(update.Hosts)+len(update.Delete) == 0 {
-		return nil
-	}
-	return l.Apply(&update)
-}
-
 func (l *ACMELoop) account() fsm.ACMEAccount {
 	return l.Machine.Snapshot().ACMEAccount(l.Authority.directory())
 }

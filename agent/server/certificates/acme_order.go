@@ -51,18 +51,6 @@ func (a *attempt) obtain(ctx context.Context) (*fsm.KeyPair, *acme.RenewalInfo, 
 	return nil, nil, err
 }
 
-func (a *attempt) checkOrderLimit() error {
-	now := a.now()
-	if at := orderAllowedAt(a.loop.account().Orders, a.namespace(), now); at.After(now) &&
-		!scheduledRenewal(&a.row, now) {
-		return &postponed{api.NewReason(api.ReasonOrderLimit, ordersPerHour), at}
-	}
-	if a.row.Current == nil {
-		return a.loop.Machine.Snapshot().CheckRoomForAutomatic(a.namespace())
-	}
-	return nil
-}
-
 func (a *attempt) placeOrder(ctx context.Context) error {
 	key, err := newSealedKey(a.clusterKey, hostLabel+a.row.Host)
 	if err != nil {

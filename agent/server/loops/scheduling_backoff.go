@@ -7,6 +7,16 @@ import (
 	"cube/fsm"
 )
 
+const (
+	// retryInterval is how long the scheduler waits before retrying a job that hasn't changed since its last plan.
+	retryInterval = time.Second
+	// rejectionsBeforeBackoff is the number of consecutive rejected plans after which the scheduler backs off, up to
+	// maxBackoff. Repeated rejections mean that the scheduler and the state machine disagree, so retrying quickly won't
+	// help.
+	rejectionsBeforeBackoff = 3
+	maxBackoff              = 30 * time.Second
+)
+
 // pacer throttles scheduling retries for jobs that haven't changed. It is not safe for concurrent use.
 type pacer struct{ jobs map[string]attempt }
 

@@ -20,14 +20,6 @@ const (
 	// they delay subsequent writes.
 	entryChanges = 1000
 	entryBytes   = 256 << 10
-
-	// retryInterval is how long the scheduler waits before retrying a job that hasn't changed since its last plan.
-	retryInterval = time.Second
-	// rejectionsBeforeBackoff is the number of consecutive rejected plans after which the scheduler backs off, up to
-	// maxBackoff. Repeated rejections mean that the scheduler and the state machine disagree, so retrying quickly won't
-	// help.
-	rejectionsBeforeBackoff = 3
-	maxBackoff              = 30 * time.Second
 )
 
 // Scheduling turns pending evaluations into committed plans, one plan at a time.

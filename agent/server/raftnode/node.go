@@ -24,9 +24,6 @@ const (
 	// markerInterval is how often the marker is updated. The marker only has to detect major data loss, so it is
 	// allowed to lag behind.
 	markerInterval = 30 * time.Second
-	// snapshotRetry is how long to wait before retrying a failed snapshot. Failures are usually caused by a full disk
-	// or an uncommitted configuration change.
-	snapshotRetry = time.Minute
 	// leadershipChanges is the buffer size of the leadership notification channel. Raft blocks if the buffer fills up.
 	leadershipChanges = 64
 )

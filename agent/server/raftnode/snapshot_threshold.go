@@ -1,9 +1,6 @@
 package raftnode
 
-import (
-	"math/rand/v2"
-	"time"
-)
+import "math/rand/v2"
 
 // A snapshot is triggered once the log has grown by the size of the previous snapshot, clamped to these bounds. We
 // count bytes rather than entries because entry sizes vary by a factor of 1000. When the state is small, snapshots are
@@ -12,11 +9,6 @@ import (
 const (
 	minSnapshotBytes = 16 << 20
 	maxSnapshotBytes = 64 << 20
-	// throttleInterval is how long the snapshot writer runs before sleeping for the same amount of time. Snapshots
-	// aren't urgent, and writing a million allocations would otherwise tie up a core for seconds.
-	throttleInterval = 5 * time.Millisecond
-	// maxPause caps the sleep time so that a slow disk write doesn't cause an equally long pause.
-	maxPause = 10 * throttleInterval
 )
 
 // setLimit sets the snapshot threshold based on the size of the previous snapshot.

@@ -10,6 +10,13 @@ import (
 	"cube/fsm"
 )
 
+// throttleInterval is how long the snapshot writer runs before sleeping for the same amount of time. Snapshots
+// aren't urgent, and writing a million allocations would otherwise tie up a core for seconds.
+const throttleInterval = 5 * time.Millisecond
+
+// maxPause caps the sleep time so that a slow disk write doesn't cause an equally long pause.
+const maxPause = 10 * throttleInterval
+
 // persister writes a snapshot.
 type persister struct {
 	snapshot *fsm.Snapshot

@@ -10,6 +10,10 @@ import (
 	"cube/internal/signal"
 )
 
+// snapshotRetry is how long to wait before retrying a failed snapshot. Failures are usually caused by a full disk
+// or an uncommitted configuration change.
+const snapshotRetry = time.Minute
+
 func (n *Node) takeSnapshots(ctx context.Context, took func(time.Duration)) error {
 	for {
 		select {

@@ -16,14 +16,6 @@ const serverTimeout = 10 * time.Second
 // takes one round trip.
 const InitialReportTimeout = 3 * time.Second
 
-const (
-	// offloadThreshold is the number of connected nodes at which the leader starts redirecting its nodes to the
-	// followers. Below that, serving nodes costs the leader very little, and a node may well be on the same machine.
-	offloadThreshold = 300
-	// OffloadDelay is how long to wait after an election before moving sessions away from the leader.
-	OffloadDelay = 5 * time.Second
-)
-
 // Directory is the leader's view of all node sessions, built from the servers' reports. It is recreated after every
 // election.
 type Directory struct {

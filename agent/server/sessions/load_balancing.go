@@ -2,6 +2,14 @@ package sessions
 
 import "time"
 
+const (
+	// offloadThreshold is the number of connected nodes at which the leader starts redirecting its nodes to the
+	// followers. Below that, serving nodes costs the leader very little, and a node may well be on the same machine.
+	offloadThreshold = 300
+	// OffloadDelay is how long to wait after an election before moving sessions away from the leader.
+	OffloadDelay = 5 * time.Second
+)
+
 // fairShare returns the target number of sessions per live server. offloadLeader is true if the cluster is so large
 // that the leader shouldn't hold any sessions. The caller must hold d.mu.
 func (d *Directory) fairShare(now time.Time) (share float64, offloadLeader bool) {

@@ -15,12 +15,8 @@ import (
 	"cube/internal/signal"
 )
 
-const (
-	// holdTime is how long a client waits for a healthy instance. It covers a quick restart.
-	holdTime = 5 * time.Second
-	// errorPause keeps a loop from spinning while the process is out of file descriptors or memory.
-	errorPause = 50 * time.Millisecond
-)
+// errorPause keeps a loop from spinning while the process is out of file descriptors or memory.
+const errorPause = 50 * time.Millisecond
 
 var errNoPort = errors.New("the service has no such port")
 

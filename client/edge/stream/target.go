@@ -9,6 +9,9 @@ import (
 	"cube/client/edge/table"
 )
 
+// holdTime is how long a client waits for a healthy instance. It covers a quick restart.
+const holdTime = 5 * time.Second
+
 // target is a port of a service. Containers choose it by number, and exposed ports by label.
 type target struct {
 	service string

@@ -4,16 +4,9 @@ import (
 	"io"
 	"net/http"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
-
-	"cube/api"
 )
-
-// ReadyPath is the health check for load balancers. On any host, it returns 200, or 503 if the proxy is not ready or
-// its node is draining. Shutdown doesn't affect it, because a replacement process may be serving the same sockets.
-const ReadyPath = "/.well-known/cube/ready"
 
 // exchange is one request and its response.
 type exchange struct {
@@ -55,51 +48,6 @@ func (p *Proxy) handle(w http.ResponseWriter, r *http.Request) {
 	default:
 		x.followRoute(host, certificates)
 	}
-}
-
-func (p *Proxy) readiness() int {
-	if p.notReady.Load() || p.config.Table.Ingress().Draining {
-		return http.StatusServiceUnavailable
-	}
-	return http.StatusOK
-}
-
-func (x *exchange) followRoute(host string, certificates *certificateIndex) {
-	x.route, x.rest = x.proxy.currentRoutes().match(host, x.in.URL.Path)
-	if x.route == nil {
-		x.respond(http.StatusNotFound)
-		return
-	}
-	var ok bool
-	x.escapedRest, ok = escapedRest(x.in.URL, x.rest)
-	port := x.proxy.config.HTTPSPort
-	switch {
-	case !ok:
-		x.respond(http.StatusBadRequest)
-	case !x.origin.https && port != 0 && x.route.TLS != api.RouteTLSOff && certificates.find(host) != nil:
-		// Behind a load balancer, clients connect to its port rather than ours.
-		if port != 443 && !x.origin.trusted {
-			host += ":" + strconv.Itoa(port)
-		}
-		x.redirect("https://"+host, x.in.URL.EscapedPath())
-	case x.route.Redirect != "":
-		applyHeaderRules(x.w.Header(), x.route.Headers)
-		x.redirect(x.route.Redirect, x.escapedRest)
-	default:
-		x.forward()
-	}
-}
-
-// redirect uses status 308, which tells clients to keep the method and body.
-func (x *exchange) redirect(target, path string) {
-	if path != "" {
-		target = strings.TrimSuffix(target, "/") + path
-	}
-	if query := x.in.URL.RawQuery; query != "" {
-		target += "?" + query
-	}
-	x.w.Header().Set("Location", target)
-	x.respond(http.StatusPermanentRedirect)
 }
 
 // respond sends a response that reveals nothing about the cluster.

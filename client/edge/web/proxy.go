@@ -103,9 +103,6 @@ func (p *Proxy) Serve(l net.Listener) error {
 // ServeTLS is like Serve for HTTPS. The listener must return unencrypted connections.
 func (p *Proxy) ServeTLS(l net.Listener) error { return p.Serve(tls.NewListener(l, p.tls)) }
 
-// SetReady sets whether ReadyPath reports success. Requests are served either way.
-func (p *Proxy) SetReady(ready bool) { p.notReady.Store(!ready) }
-
 // Shutdown closes the listeners and waits for all connections to end, including websockets. Each client is asked to
 // reconnect in its next response, and idle clients get five seconds to send another request. If ctx is done first,
 // Shutdown closes the remaining connections and returns ctx.Err().

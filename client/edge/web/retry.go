@@ -21,6 +21,7 @@ const (
 	// Each request to an instance pays off one unit of debt, so at most a fifth of them are replayed in the long run.
 	replayCost    = 5
 	maxReplayDebt = 100 * replayCost
+	instanceWait  = 10 * time.Second // long enough to cover the restart of a single instance
 )
 
 var (

@@ -1,16 +1,14 @@
 package agent
 
 import (
-	"net"
 	"net/http"
-	"net/url"
-	"slices"
 	"strings"
 
 	"cube/api"
 	"cube/api/rest"
-	"cube/internal/identity"
 )
+
+const maxPostBytes = 4 << 20 // upper limit for POST bodies; routes can set lower limits
 
 // restrictAccess is middleware for all HTTP API requests. It rejects requests from other websites, including those that
 // use DNS rebinding. It blocks the internal routes and headers used between agents. It also enforces a size limit and a
@@ -63,32 +61,4 @@ func isInternalRoute(path string) bool {
 		}
 	}
 	return false
-}
-
-// isLocalHost reports whether a Host header refers to this machine: an IP address, localhost, cube or the agent's name.
-func isLocalHost(host, name string) bool {
-	if h, _, err := net.SplitHostPort(host); err == nil {
-		host = h
-	}
-	host = strings.Trim(host, "[]")
-	return host == "" || host == "localhost" || host == "cube" || strings.EqualFold(host, name) ||
-		net.ParseIP(host) != nil
-}
-
-// askedForCubeServer reports whether the TLS client expects a Cube server. Such clients can use any DNS name for it.
-// Browsers always send the page's host name instead.
-func askedForCubeServer(r *http.Request) bool {
-	return r.TLS != nil && r.TLS.ServerName == identity.ServerName
-}
-
-// isCrossOrigin reports whether a browser sent r for a page from another origin. Unlike http.CrossOriginProtection, it
-// also covers GET requests, which include images and WebSockets.
-func isCrossOrigin(r *http.Request) bool {
-	if site := r.Header.Get("Sec-Fetch-Site"); site != "" && site != "same-origin" && site != "none" {
-		return true
-	}
-	return slices.ContainsFunc(slices.Concat(r.Header["Origin"], r.Header["Referer"]), func(page string) bool {
-		u, err := url.Parse(page)
-		return err != nil || u.Host == "" || u.Host != r.Host
-	})
 }

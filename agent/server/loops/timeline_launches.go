@@ -8,6 +8,7 @@ import (
 	"cube/api/wording"
 	"cube/fsm"
 	"cube/fsm/launch"
+	"cube/fsm/timeline"
 )
 
 // Timeline returns a job's events, oldest first. For periodic and parameterized jobs, it includes their launches and
@@ -19,7 +20,7 @@ func Timeline(snapshot *fsm.Snapshot, name string) []*api.EventView {
 		slices.SortStableFunc(entries, func(a, b *api.TimelineEntry) int {
 			return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(a.Index, b.Index))
 		})
-		entries = entries[max(0, len(entries)-api.MaxTimelineEntries):]
+		entries = entries[max(0, len(entries)-timeline.MaxEntries):]
 	}
 	out := []*api.EventView{}
 	for _, m := range entries {
@@ -28,7 +29,7 @@ func Timeline(snapshot *fsm.Snapshot, name string) []*api.EventView {
 	return out
 }
 
-// launchEvents returns a job's most recent launches, oldest first, up to api.MaxTimelineEntries.
+// launchEvents returns a job's most recent launches, oldest first, up to timeline.MaxEntries.
 func launchEvents(snapshot *fsm.Snapshot, job *api.Job) (out []*api.TimelineEntry) {
 	add := func(e api.Event) {
 		m := e.TimelineEntry()
@@ -40,7 +41,7 @@ func launchEvents(snapshot *fsm.Snapshot, job *api.Job) (out []*api.TimelineEntr
 	snapshot.Launches().Each(job.Name, func(child string) bool {
 		versions := snapshot.Versions(child)
 		add(launch.LaunchedEvent(versions[len(versions)-1]))
-		return len(out) < api.MaxTimelineEntries
+		return len(out) < timeline.MaxEntries
 	})
 	slices.Reverse(out)
 	return out

@@ -11,18 +11,7 @@ import (
 	"cube/internal/seal"
 )
 
-const (
-	day = 24 * time.Hour
-
-	// ordersPerHour keeps a misconfiguration from exhausting the CA's rate limits. Scheduled renewals don't count.
-	ordersPerHour = 20
-	// reservedOrders is how many orders per hour a namespace can place even if others have reached the limit, as long
-	// as the total stays below twice the limit.
-	reservedOrders = 2
-	// keepUnused is how long a certificate outlives its routes. Let's Encrypt only issues five certificates per host
-	// per week.
-	keepUnused = 30 * day
-)
+const day = 24 * time.Hour
 
 // load returns a host's row without the parts that no longer apply, because the CA has changed, the keys were lost in a
 // restore, or a user has asked for a new certificate.
@@ -105,38 +94,4 @@ func backoff(failures int, current *fsm.KeyPair, now time.Time) time.Duration {
 	// Let's Encrypt allows five failed validations per host per hour.
 	shortest := min(max(current.Lifetime()/30, time.Second), 15*time.Minute)
 	return min(delay, max(current.NotAfter.Sub(now).Abs()/10, shortest))
-}
-
-// recentOrders returns a copy of the orders placed in the last hour.
-func recentOrders(orders []fsm.RecentOrder, now time.Time) []fsm.RecentOrder {
-	return slices.DeleteFunc(slices.Clone(orders), func(o fsm.RecentOrder) bool { return now.Sub(o.At) >= time.Hour })
-}
-
-func ordersBy(orders []fsm.RecentOrder, namespace string) (n int) {
-	for _, o := range orders {
-		if o.Namespace == namespace {
-			n++
-		}
-	}
-	return n
-}
-
-// orderAllowedAt returns the earliest time, not before now, at which the hourly limit lets a namespace place an order.
-func orderAllowedAt(orders []fsm.RecentOrder, namespace string, now time.Time) time.Time {
-	orders = recentOrders(orders, now)
-	for len(orders) >= 2*ordersPerHour ||
-		len(orders) >= ordersPerHour && ordersBy(orders, namespace) >= reservedOrders {
-		now = orders[0].At.Add(time.Hour)
-		orders = orders[1:]
-	}
-	return now
-}
-
-// deleteAt returns when to delete a row that no route uses. Stopping and starting a job must not reset a rate limit.
-func deleteAt(row *fsm.ACMEHost) time.Time {
-	at := latest(row.UnusedSince.Add(time.Hour), row.Progress.RetryAfter)
-	if row.Current != nil {
-		at = latest(at, earliest(row.UnusedSince.Add(keepUnused), row.Current.NotAfter))
-	}
-	return at
 }

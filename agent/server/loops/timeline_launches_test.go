@@ -11,6 +11,7 @@ import (
 	"cube/api"
 	"cube/fsm"
 	order "cube/fsm/launch"
+	"cube/fsm/timeline"
 )
 
 // told returns a job's timeline with times of day, oldest first.
@@ -122,7 +123,7 @@ func TestTimelineOfParameterizedJob(t *testing.T) {
 		}
 
 		var last []string
-		for n := range api.MaxTimelineEntries + 20 {
+		for n := range timeline.MaxEntries + 20 {
 			time.Sleep(time.Second)
 			if name := c.ask(api.DispatchRequest{ID: fmt.Sprint(n)}); n >= 20 {
 				last = append(last, name)
@@ -133,7 +134,7 @@ func TestTimelineOfParameterizedJob(t *testing.T) {
 			got = append(got, strings.Fields(e.Text)[1])
 		}
 		if !slices.Equal(got, last) {
-			t.Errorf("last %d events:\n%v\nwant\n%v", api.MaxTimelineEntries, got, last)
+			t.Errorf("last %d events:\n%v\nwant\n%v", timeline.MaxEntries, got, last)
 		}
 	})
 }

@@ -1,0 +1,39 @@
+package agent
+
+import (
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"cube/internal/identity"
+)
+
+// isLocalHost reports whether a Host header refers to this machine: an IP address, localhost, cube or the agent's name.
+func isLocalHost(host, name string) bool {
+	if h, _, err := net.SplitHostPort(host); err == nil {
+		host = h
+	}
+	host = strings.Trim(host, "[]")
+	return host == "" || host == "localhost" || host == "cube" || strings.EqualFold(host, name) ||
+		net.ParseIP(host) != nil
+}
+
+// askedForCubeServer reports whether the TLS client expects a Cube server. Such clients can use any DNS name for it.
+// Browsers always send the page's host name instead.
+func askedForCubeServer(r *http.Request) bool {
+	return r.TLS != nil && r.TLS.ServerName == identity.ServerName
+}
+
+// isCrossOrigin reports whether a browser sent r for a page from another origin. Unlike http.CrossOriginProtection, it
+// also covers GET requests, which include images and WebSockets.
+func isCrossOrigin(r *http.Request) bool {
+	if site := r.Header.Get("Sec-Fetch-Site"); site != "" && site != "same-origin" && site != "none" {
+		return true
+	}
+	return slices.ContainsFunc(slices.Concat(r.Header["Origin"], r.Header["Referer"]), func(page string) bool {
+		u, err := url.Parse(page)
+		return err != nil || u.Host == "" || u.Host != r.Host
+	})
+}

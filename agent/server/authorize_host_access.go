@@ -1,0 +1,170 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"cube/api"
+	"cube/fsm"
+)
+
+// hostCheck enforces api.CapHost for one request. Callers need this capability to control code that runs with access to
+// a node's own files or processes.
+type hostCheck struct {
+	permissions *api.Permissions
+	snapshot    func() *fsm.Snapshot
+	volumes     map[string]map[string]bool // cache for volumesOf
+}
+
+func (s *Server) newHostCheck(ctx context.Context) *hostCheck {
+	return &hostCheck{permissions: api.PermissionsFrom(ctx), snapshot: s.machine.Snapshot}
+}
+
+func (c *hostCheck) exempt(job string) bool {
+	namespace := api.NamespaceOf(job)
+	return c.permissions.Allows(api.CapHost, namespace)
+}
+
+// currentVersion checks the current version of a job, if the job exists.
+func (c *hostCheck) currentVersion(name string) error {
+	if c.exempt(name) {
+		return nil
+	}
+	if j := c.snapshot().Job(name); j != nil {
+		return c.tasks(name, j.Tasks...)
+	}
+	return nil
+}
+
+// newVersion checks a version that is about to be submitted. Its volumes must already exist, since there is no
+// other way to tell whether they are host volumes.
+func (c *hostCheck) newVersion(j *api.Job) error {
+	if c.exempt(j.Name) {
+		return nil
+	}
+	namespace := api.NamespaceOf(j.Name)
+	for _, t := range j.Tasks {
+		for _, v := range t.Volumes {
+			if _, exists := c.volumesOf(namespace)[v.Source]; !exists {
+				return api.Errorf(api.CodeForbidden, "job %[1]q uses volume %[2]s, which was not created for "+
+					"namespace %[3]s. Run 'cube volume create -namespace %[3]s %[2]s' first",
+					j.Name, v.Source, namespace)
+			}
+		}
+	}
+	return cmp.Or(c.tasks(j.Name, j.Tasks...), c.routes(j))
+}
+
+// routes requires the host capability for exposed ports, which are opened on the edge nodes themselves, and for
+// wildcard hosts, which make a whole domain unavailable to other namespaces.
+func (c *hostCheck) routes(j *api.Job) error {
+	for _, claim := range j.RouteClaims() {
+		switch {
+		case claim.Host == "":
+			return claim.Errorf("%w", c.refusal(j.Name, "expose"))
+		case api.IsWildcardHost(claim.Host):
+			return claim.Errorf("%w", c.refusal(j.Name, "a wildcard host"))
+		}
+	}
+	return nil
+}
+
+// secretUsers checks the jobs that use a secret. The secret's value can control their behavior, for example as part of
+// a script. Old versions are also checked, because they get the current value if theirs has been deleted.
+func (c *hostCheck) secretUsers(secret string) error {
+	if c.exempt(secret) {
+		return nil
+	}
+	snapshot := c.snapshot()
+	for j := range snapshot.Jobs() {
+		if api.NamespaceOf(j.Name) != api.NamespaceOf(secret) {
+			continue
+		}
+		_, rollsOut := j.SecretVersions()[secret]
+		versions := snapshot.Versions(j.Name)
+		// If the rollout fails, it can revert to the latest stable version.
+		stable := slices.IndexFunc(versions, func(v *api.Job) bool { return v.Stable })
+		for i, v := range versions {
+			if _, uses := v.SecretVersions()[secret]; uses || rollsOut && i == stable {
+				if err := c.tasks(j.Name, v.Tasks...); err != nil {
+					return fmt.Errorf("version %d of %w", v.Version, err)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// instance checks the version that an instance is running.
+func (c *hostCheck) instance(row api.AllocationRow) error {
+	if c.exempt(row.Job) {
+		return nil
+	}
+	j := c.snapshot().JobVersion(row.Job, row.Version)
+	if j == nil || j.Task(row.Task) == nil {
+		return jobNotFound(row.Job)
+	}
+	t, n := j.Task(row.Task), c.snapshot().Node(row.Node)
+	if api.TraitsOf(t.Driver).HostFiles {
+		return c.refusal(j.Name, "the "+t.Driver+" driver")
+	}
+	for _, v := range t.Volumes {
+		// A directory stays mounted after it has been removed from the node's configuration.
+		if n == nil || n.Volume(v.Source) == nil || n.Volume(v.Source).Made == nil {
+			return c.refusal(j.Name, "the host volume "+v.Source)
+		}
+	}
+	return nil
+}
+
+// forbiddenVersions returns the versions of a job that the caller could not submit.
+func (c *hostCheck) forbiddenVersions(name string) (versions []uint64) {
+	for _, j := range c.snapshot().Versions(name) {
+		if c.newVersion(j) != nil {
+			versions = append(versions, j.Version)
+		}
+	}
+	return versions
+}
+
+func (c *hostCheck) tasks(job string, tasks ...*api.Task) error {
+	namespace := api.NamespaceOf(job)
+	for _, t := range tasks {
+		if api.TraitsOf(t.Driver).HostFiles {
+			return c.refusal(job, "the "+t.Driver+" driver")
+		}
+		for _, v := range t.Volumes {
+			if c.volumesOf(namespace)[v.Source] {
+				return c.refusal(job, "the host volume "+v.Source)
+			}
+		}
+	}
+	return nil
+}
+
+func (c *hostCheck) refusal(job, what string) error {
+	return fmt.Errorf("job %q uses %s: %w", job, what, c.permissions.RequireFor(api.CapHost, job))
+}
+
+// volumesOf returns the names of the volumes that a namespace can use. The value is true if any node defines a volume
+// of that name in its configuration.
+func (c *hostCheck) volumesOf(namespace string) map[string]bool {
+	if names, ok := c.volumes[namespace]; ok {
+		return names
+	}
+	names := map[string]bool{}
+	for n := range c.snapshot().Nodes() {
+		for i := range n.Volumes {
+			if v := &n.Volumes[i]; v.Namespaces.Allows(namespace) {
+				names[v.Name] = names[v.Name] || v.Made == nil
+			}
+		}
+	}
+	if c.volumes == nil {
+		c.volumes = map[string]map[string]bool{}
+	}
+	c.volumes[namespace] = names
+	return names
+}

@@ -1,0 +1,54 @@
+package certificates
+
+import (
+	"slices"
+	"time"
+
+	"cube/api"
+	"cube/fsm"
+)
+
+const (
+	// ordersPerHour keeps a misconfiguration from exhausting the CA's rate limits. Scheduled renewals don't count.
+	ordersPerHour = 20
+	// reservedOrders is how many orders per hour a namespace can place even if others have reached the limit, as long
+	// as the total stays below twice the limit.
+	reservedOrders = 2
+)
+
+// recentOrders returns a copy of the orders placed in the last hour.
+func recentOrders(orders []fsm.RecentOrder, now time.Time) []fsm.RecentOrder {
+	return slices.DeleteFunc(slices.Clone(orders), func(o fsm.RecentOrder) bool { return now.Sub(o.At) >= time.Hour })
+}
+
+func ordersBy(orders []fsm.RecentOrder, namespace string) (n int) {
+	for _, o := range orders {
+		if o.Namespace == namespace {
+			n++
+		}
+	}
+	return n
+}
+
+// orderAllowedAt returns the earliest time, not before now, at which the hourly limit lets a namespace place an order.
+func orderAllowedAt(orders []fsm.RecentOrder, namespace string, now time.Time) time.Time {
+	orders = recentOrders(orders, now)
+	for len(orders) >= 2*ordersPerHour ||
+		len(orders) >= ordersPerHour && ordersBy(orders, namespace) >= reservedOrders {
+		now = orders[0].At.Add(time.Hour)
+		orders = orders[1:]
+	}
+	return now
+}
+
+func (a *attempt) checkOrderLimit() error {
+	now := a.now()
+	if at := orderAllowedAt(a.loop.account().Orders, a.namespace(), now); at.After(now) &&
+		!scheduledRenewal(&a.row, now) {
+		return &postponed{api.NewReason(api.ReasonOrderLimit, ordersPerHour), at}
+	}
+	if a.row.Current == nil {
+		return a.loop.Machine.Snapshot().CheckRoomForAutomatic(a.namespace())
+	}
+	return nil
+}

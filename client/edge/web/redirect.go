@@ -1,0 +1,47 @@
+package web
+
+import (
+	"net/http"
+	"strconv"
+	"strings"
+
+	"cube/api"
+)
+
+func (x *exchange) followRoute(host string, certificates *certificateIndex) {
+	x.route, x.rest = x.proxy.currentRoutes().match(host, x.in.URL.Path)
+	if x.route == nil {
+		x.respond(http.StatusNotFound)
+		return
+	}
+	var ok bool
+	x.escapedRest, ok = escapedRest(x.in.URL, x.rest)
+	port := x.proxy.config.HTTPSPort
+	switch {
+	case !ok:
+		x.respond(http.StatusBadRequest)
+	case !x.origin.https && port != 0 && x.route.TLS != api.RouteTLSOff && certificates.find(host) != nil:
+		// Behind a load balancer, clients connect to its port rather than ours.
+		if port != 443 && !x.origin.trusted {
+			host += ":" + strconv.Itoa(port)
+		}
+		x.redirect("https://"+host, x.in.URL.EscapedPath())
+	case x.route.Redirect != "":
+		applyHeaderRules(x.w.Header(), x.route.Headers)
+		x.redirect(x.route.Redirect, x.escapedRest)
+	default:
+		x.forward()
+	}
+}
+
+// redirect uses status 308, which tells clients to keep the method and body.
+func (x *exchange) redirect(target, path string) {
+	if path != "" {
+		target = strings.TrimSuffix(target, "/") + path
+	}
+	if query := x.in.URL.RawQuery; query != "" {
+		target += "?" + query
+	}
+	x.w.Header().Set("Location", target)
+	x.respond(http.StatusPermanentRedirect)
+}
