@@ -2,6 +2,9 @@ module cube
 
 go 1.26.0
 
+// Some npm packages contain Go files.
+ignore ./website/ui/node_modules
+
 require (
 	charm.land/bubbletea/v2 v2.1.1
 	github.com/agext/levenshtein v1.2.1

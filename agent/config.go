@@ -46,6 +46,8 @@ type Config struct {
 	LogJSON  bool
 	Debug    bool // serve Go profiles (pprof) on the HTTP API
 
+	DisableUI bool // don't serve the web UI; the documentation is always served
+
 	Network Network // defaults to the host network
 	// Executable is the cube binary to run as the edge process. If it is empty, as for agents that are embedded in
 	// tests and benchmarks, the node serves neither routes nor service names.

@@ -53,6 +53,9 @@ func (c *Config) merge(path string, f *configFile) error {
 	set(&c.LogLevel, f.LogLevel)
 	set(&c.LogJSON, f.LogJSON)
 	set(&c.Debug, f.Debug)
+	if f.UI != nil {
+		c.DisableUI = !*f.UI
+	}
 	c.Join = append(c.Join, f.Join...)
 	if s := f.Server; s != nil {
 		c.Server.Enabled = s.Enabled == nil || *s.Enabled

@@ -29,6 +29,7 @@ type configFile struct {
 	LogLevel   *string     `hcl:"log_level"`
 	LogJSON    *bool       `hcl:"log_json"`
 	Debug      *bool       `hcl:"debug"`
+	UI         *bool       `hcl:"ui"`
 	Server     *serverFile `hcl:"server,block"`
 	Client     *clientFile `hcl:"client,block"`
 	Edge       *edgeFile   `hcl:"edge,block"`

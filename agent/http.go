@@ -18,6 +18,7 @@ import (
 	"cube/api"
 	"cube/api/rest"
 	"cube/internal/session"
+	"cube/website"
 )
 
 const (
@@ -43,6 +44,7 @@ func (a *Agent) serveAPI(ctx context.Context) error {
 	if !a.httpIsLoopback() {
 		h = requireTLS(h)
 	}
+	h = withWebsite(website.New(!a.cfg.DisableUI), !a.httpIsLoopback(), h)
 	return serveHTTP(ctx, listeners, restrictAccess(h, a.cfg.Name), a.logger.Named("http"))
 }
 

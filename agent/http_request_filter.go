@@ -32,7 +32,7 @@ func restrictAccess(next http.Handler, name string) http.Handler {
 			rest.WriteError(w, api.Errorf(api.CodeForbidden,
 				"host name %.80q is not allowed: use localhost or an IP address", r.Host))
 			return
-		case isCrossOrigin(r):
+		case isCrossOrigin(r) && !followsLinkToWebsite(r):
 			rest.WriteError(w, api.Errorf(api.CodeForbidden, "cross-origin requests are not allowed"))
 			return
 		case hasTokenInURL(r):

@@ -108,10 +108,15 @@ func (a *Agent) httpIsLoopback() bool {
 // requireTLS rejects requests that arrive over plain TCP.
 func requireTLS(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if _, isLocal := localPeerFrom(r.Context()); r.TLS == nil && !isLocal {
+		if isPlainTCP(r) {
 			rest.WriteError(w, api.Errorf(api.CodeInvalid, "this address requires TLS: use https://"))
 			return
 		}
 		next.ServeHTTP(w, r)
 	})
+}
+
+func isPlainTCP(r *http.Request) bool {
+	_, isLocal := localPeerFrom(r.Context())
+	return r.TLS == nil && !isLocal
 }

@@ -26,6 +26,9 @@ func (f *agentFlags) config(getenv func(string) string) (agent.Config, error) {
 	if f.edge != nil {
 		cfg.Edge.Enabled = *f.edge
 	}
+	if f.ui != nil {
+		cfg.DisableUI = !*f.ui
+	}
 	cfg.Client.NewIdentity = f.cfg.Client.NewIdentity
 	cfg.Join = append(cfg.Join, f.join...)
 	cfg.LogJSON = cfg.LogJSON || f.cfg.LogJSON

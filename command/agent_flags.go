@@ -12,7 +12,7 @@ import (
 // agentFlags holds the agent's command-line flags, which override the configuration files.
 type agentFlags struct {
 	dev, server, client bool
-	edge                *bool // nil if the flag is not set
+	edge, ui            *bool // nil if the flag is not set
 	cfg                 agent.Config
 	invite              string
 	join, files         stringList
@@ -30,6 +30,12 @@ func (f *agentFlags) declare(s *flag.FlagSet) {
 		f.edge = &on
 		return err
 	})
+	s.BoolFunc("ui", "Serve the web UI at /ui/ on the HTTP address. Enabled unless you pass -ui=false.",
+		func(value string) error {
+			on, err := strconv.ParseBool(value)
+			f.ui = &on
+			return err
+		})
 	s.Var(&f.join, "join",
 		"Join a cluster through the agent at this `host`[:port]. Can be repeated. The port is the gossip port, "+
 			"5557 by default.")

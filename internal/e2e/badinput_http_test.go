@@ -195,7 +195,7 @@ func badRequests() []badRequest {
 func badPaths() []badRequest {
 	var out []badRequest
 	for path, want := range map[string]string{
-		"/": "unknown route GET /", "/v1": "unknown route GET /v1", "/v2/jobs": "unknown route GET /v2/jobs",
+		"/uix": "unknown route GET /uix", "/v1": "unknown route GET /v1", "/v2/jobs": "unknown route GET /v2/jobs",
 		"/v1/jobs/": "unknown route GET",
 		"//v1/jobs": "unknown route GET //v1/jobs", "/v1//jobs": "unknown route GET",
 		"/v1/../v1/jobs": "unknown route GET",

@@ -74,10 +74,11 @@ agent/server               agent/server/auditlog agent/server/certificates agent
                            fsm/balance fsm/launch internal/identity internal/local internal/seal internal/session
                            internal/signal jobspec scheduler scheduler/rollout scheduler/whatif
 agent/join                 api internal/identity
+website
 agent                      agent/gossip agent/join agent/server agent/server/certificates api api/rest client
                            client/device client/driver client/driver/docker client/driver/raw_exec client/edge
                            client/edge/vip client/volume internal/atomicfile internal/identity internal/local
-                           internal/seal internal/session internal/signal internal/version
+                           internal/seal internal/session internal/signal internal/version website
 command                    agent api api/attach api/rest api/wording fsm internal/identity internal/seal
                            internal/signal internal/version jobspec jobspec/convert
 internal/hello

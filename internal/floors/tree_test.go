@@ -47,7 +47,8 @@ var parseTree = sync.OnceValues(func() ([]source, error) {
 			return err
 		}
 		name := d.Name()
-		if d.IsDir() && path != root && (strings.HasPrefix(name, ".") || name == "testdata" || name == "bin") {
+		skip := strings.HasPrefix(name, ".") || name == "testdata" || name == "bin" || name == "node_modules"
+		if d.IsDir() && path != root && skip {
 			return fs.SkipDir
 		}
 		if !d.IsDir() && strings.HasSuffix(name, ".go") {

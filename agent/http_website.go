@@ -1,0 +1,38 @@
+package agent
+
+import (
+	"net/http"
+
+	"cube/website"
+)
+
+// withWebsite serves the web UI's files and the documentation to everyone, and passes all other requests to next.
+//
+// If the API requires TLS, so does the UI: a page that was loaded over plain HTTP would send its token the same way.
+// The documentation stays readable without TLS, so that nobody has to accept a certificate to find out how to trust it.
+func withWebsite(site http.Handler, apiRequiresTLS bool, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case !website.Serves(r.URL.Path):
+			next.ServeHTTP(w, r)
+		case apiRequiresTLS && isPlainTCP(r) && website.IsUI(r.URL.Path):
+			http.Redirect(w, r, "https://"+r.Host+r.URL.RequestURI(), http.StatusTemporaryRedirect)
+		default:
+			if r.ContentLength == 0 {
+				w.Header().Del("Connection") // A page needs several files; see restrictAccess.
+			}
+			site.ServeHTTP(w, r)
+		}
+	})
+}
+
+// followsLinkToWebsite reports whether r loads a page of the UI or the documentation into a tab of its own. Other
+// websites may link to those pages, except for the terminal, which starts a process as soon as it opens.
+func followsLinkToWebsite(r *http.Request) bool {
+	if r.Method != http.MethodGet || !website.Serves(r.URL.Path) || website.IsTerminal(r.URL.Path) {
+		return false
+	}
+	// Browsers only send Sec-Fetch-Dest to HTTPS and loopback addresses.
+	destination := r.Header.Get("Sec-Fetch-Dest")
+	return destination == "document" || destination == "" && r.Header.Get("Origin") == ""
+}

@@ -1,0 +1,106 @@
+package website
+
+import (
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"crypto/sha256"
+	"fmt"
+	"net/http"
+	"path"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+)
+
+// resource is a response that never changes while the agent runs.
+type resource struct {
+	contentType    string
+	hash           string
+	plain, gzipped []byte
+}
+
+// resourceCache holds the resources that have been requested. Failures aren't cached, so requests for made-up names
+// can't make it grow.
+type resourceCache struct {
+	mu     sync.Mutex
+	byName map[string]*resource
+}
+
+// get returns the resource with the given file name. It calls load only if the resource isn't cached.
+func (c *resourceCache) get(name string, load func() ([]byte, error)) (*resource, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if cached, ok := c.byName[name]; ok {
+		return cached, nil
+	}
+	body, err := load()
+	if err != nil {
+		return nil, err
+	}
+	if c.byName == nil {
+		c.byName = map[string]*resource{}
+	}
+	c.byName[name] = newResource(name, body)
+	return c.byName[name], nil
+}
+
+func newResource(name string, body []byte) *resource {
+	// The level is valid and the writer is a buffer, so none of these calls can fail.
+	var compressed bytes.Buffer
+	z, _ := gzip.NewWriterLevel(&compressed, gzip.BestCompression)
+	_, _ = z.Write(body)
+	_ = z.Close()
+	hash := sha256.Sum256(body)
+	return &resource{
+		contentType: contentType(name), hash: fmt.Sprintf("%x", hash[:12]), plain: body, gzipped: compressed.Bytes(),
+	}
+}
+
+// ServeHTTP makes browsers revalidate their copy on every use, because file names stay the same across upgrades.
+func (f *resource) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	h := w.Header()
+	h.Set("Content-Type", f.contentType)
+	h.Set("Cache-Control", "no-cache")
+	h.Set("Vary", "Accept-Encoding")
+	body, tag := f.plain, f.hash
+	if acceptsGzip(r) {
+		h.Set("Content-Encoding", "gzip")
+		body, tag = f.gzipped, f.hash+"-gzip"
+	}
+	h.Set("ETag", `"`+tag+`"`)
+	h.Set("Content-Length", strconv.Itoa(len(body))) // ServeContent leaves it out for encoded content.
+	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(body))
+}
+
+func acceptsGzip(r *http.Request) bool {
+	for choice := range strings.SplitSeq(r.Header.Get("Accept-Encoding"), ",") {
+		if coding, weight, _ := strings.Cut(strings.ReplaceAll(choice, " ", ""), ";q="); coding == "gzip" {
+			q, _ := strconv.ParseFloat(cmp.Or(weight, "1"), 64) // An invalid weight counts as 0.
+			return q > 0
+		}
+	}
+	return false
+}
+
+// contentType doesn't use package mime, whose answers depend on the machine's /etc/mime.types.
+func contentType(name string) string {
+	switch path.Ext(name) {
+	case ".html":
+		return "text/html; charset=utf-8"
+	case ".css":
+		return "text/css; charset=utf-8"
+	case ".js":
+		return "text/javascript; charset=utf-8"
+	case ".txt":
+		return "text/plain; charset=utf-8"
+	case ".json":
+		return "application/json"
+	case ".svg":
+		return "image/svg+xml"
+	case ".png":
+		return "image/png"
+	}
+	return "application/octet-stream"
+}

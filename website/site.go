@@ -1,0 +1,52 @@
+// Package website serves the web UI at /ui/ and the documentation at /docs from files that are built into the binary.
+// Everything here is public: it contains no data from the cluster, so nobody needs a token to read it.
+//
+// The UI's source is in ui/. Its build output in dist/ is committed, so building Cube only requires Go.
+package website
+
+import (
+	"embed"
+	"io/fs"
+	"net/http"
+	"strings"
+)
+
+//go:embed docs dist
+var embedded embed.FS
+
+// Site is the handler for all paths that Serves accepts. It prepares each response when it is first requested, so an
+// agent that nobody visits spends neither time nor memory on it.
+type Site struct {
+	files     fs.FS
+	ui        bool
+	resources resourceCache
+}
+
+// New returns the site. If ui is false, it only serves the documentation.
+func New(ui bool) *Site { return &Site{files: embedded, ui: ui} }
+
+// Serves reports whether path belongs to the site rather than to the API.
+func Serves(path string) bool { return path == "/" || IsUI(path) || isUnder(path, "/docs") }
+
+// IsUI reports whether path belongs to the web UI. Unlike the documentation, the UI handles tokens.
+func IsUI(path string) bool { return isUnder(path, "/ui") }
+
+// IsTerminal reports whether path is the page that opens a terminal in an instance.
+func IsTerminal(path string) bool { return strings.HasPrefix(path, "/ui/exec/") }
+
+func isUnder(path, dir string) bool { return path == dir || strings.HasPrefix(path, dir+"/") }
+
+func (s *Site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	setSecurityHeaders(w.Header(), r.URL.Path)
+	switch {
+	case r.Method != http.MethodGet && r.Method != http.MethodHead:
+		w.Header().Set("Allow", "GET, HEAD")
+		http.Error(w, "This page only supports GET and HEAD.", http.StatusMethodNotAllowed)
+	case IsUI(r.URL.Path):
+		s.serveUI(w, r)
+	case r.URL.Path == "/" && s.ui:
+		http.Redirect(w, r, "/ui/", http.StatusFound)
+	default:
+		http.NotFound(w, r)
+	}
+}

@@ -1,0 +1,46 @@
+package website
+
+import (
+	"io/fs"
+	"net/http"
+	"path"
+	"strings"
+)
+
+func (s *Site) serveUI(w http.ResponseWriter, r *http.Request) {
+	switch {
+	case !s.ui:
+		http.Error(w, "The web UI is turned off on this agent. The documentation is at /docs.", http.StatusNotFound)
+	case r.URL.Path == "/ui":
+		http.Redirect(w, r, "/ui/", http.StatusFound)
+	default:
+		s.serveFile(w, r, uiFile(r.URL.Path))
+	}
+}
+
+// uiFile returns the file that answers a path below /ui/, or "" if there is none. The UI routes in the browser, so all
+// of its pages share one document. A missing asset must not get that document: browsers would report a MIME type error
+// instead of the real problem.
+func uiFile(urlPath string) string {
+	name := strings.TrimPrefix(urlPath, "/ui/")
+	isTopLevelFile := !strings.Contains(name, "/") && path.Ext(name) != ""
+	switch {
+	case IsTerminal(urlPath):
+		return "dist/exec.html"
+	case !isTopLevelFile && !strings.HasPrefix(name, "assets/"):
+		return "dist/index.html"
+	case path.Ext(name) == ".html":
+		return "" // Each document is only served at the paths that have its security policy.
+	}
+	return "dist/" + name
+}
+
+// serveFile serves an embedded file. Names with ".." are invalid in an fs.FS, so they are not found.
+func (s *Site) serveFile(w http.ResponseWriter, r *http.Request, name string) {
+	file, err := s.resources.get(name, func() ([]byte, error) { return fs.ReadFile(s.files, name) })
+	if err != nil {
+		http.NotFound(w, r)
+		return
+	}
+	file.ServeHTTP(w, r)
+}
