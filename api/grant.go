@@ -144,6 +144,8 @@ func (p *Permissions) Explain(c Capability, namespace string) *AccessDecision {
 type CallerInfo struct {
 	Caller
 	Grants []Grant
+	// Capabilities lists what the caller may do in each namespace. The key AllNamespaces applies to the whole cluster.
+	Capabilities map[string][]Capability
 }
 
 // Access is the API for managing grants.

@@ -43,6 +43,18 @@ func (p *Permissions) AllowsAnywhere(c Capability) bool {
 	return p.Owner || slices.ContainsFunc(p.Grants, func(g Grant) bool { return g.Allows(c, g.Namespace) })
 }
 
+// ByNamespace returns the caller's capabilities in each namespace for which there is a grant, and in AllNamespaces.
+func (p *Permissions) ByNamespace() map[string][]Capability {
+	held := map[string][]Capability{AllNamespaces: nil}
+	for _, g := range p.Grants {
+		held[g.Namespace] = nil
+	}
+	for namespace := range held {
+		held[namespace] = slices.DeleteFunc(Capabilities(), func(c Capability) bool { return !p.Allows(c, namespace) })
+	}
+	return held
+}
+
 // Sees reports whether the caller may view the object with the given name, such as shop:web or shop:web[2].
 func (p *Permissions) Sees(name string) bool {
 	if p.Owner {

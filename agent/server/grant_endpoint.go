@@ -144,5 +144,6 @@ func (s *Server) ExplainAccess(ctx context.Context, q api.AccessQuery) (d *api.A
 // WhoAmI implements api.Access.
 func (s *Server) WhoAmI(ctx context.Context) (*api.CallerInfo, error) {
 	caller, _ := api.CallerFrom(ctx)
-	return &api.CallerInfo{Caller: caller, Grants: api.PermissionsFrom(ctx).Grants}, nil
+	p := api.PermissionsFrom(ctx)
+	return &api.CallerInfo{Caller: caller, Grants: p.Grants, Capabilities: p.ByNamespace()}, nil
 }

@@ -1,0 +1,1 @@
+import{a,d as t,l as n,u as r}from"./index.js";var i=r(`<dialog aria-label="Search"></dialog>`);function e(r,e){var o=i();a(o,()=>a=>a.showModal()),t(`close`,o,function(...a){e.onclose?.apply(this,a)}),n(r,o)}export{e as default};

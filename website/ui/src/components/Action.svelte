@@ -1,0 +1,102 @@
+<!--
+  A button that changes the cluster. If it has content, it first shows that content in a dialog and asks for
+  confirmation. A disabled button stays focusable and explains why it can't be used.
+-->
+<script lang="ts">
+  import type { Snippet } from 'svelte';
+  import { denial, type Capability } from '../lib/access.svelte';
+  import { sentence } from '../lib/format';
+  import { socket } from '../lib/socket.svelte';
+  import { toast } from '../lib/toast.svelte';
+  import Failure from './Failure.svelte';
+
+  interface Props {
+    label: string;
+    needs: Capability;
+    /** The job that the action changes. Without it, the capability is required for all namespaces. */
+    job?: string;
+    /** Another reason why the action is unavailable. */
+    disabled?: string;
+    /** Classes for the button: primary, danger, small or quiet. */
+    look?: string;
+    /** The dialog's title, and the label of its confirm button. */
+    title?: string;
+    confirm?: string;
+    onopen?: () => void;
+    /** Performs the action and returns a message for the user. */
+    run: () => Promise<string>;
+    children?: Snippet;
+  }
+  let { label, needs, job, disabled = '', look = '', title, confirm, onopen, run, children }: Props = $props();
+
+  const id = $props.id();
+  let dialog = $state<HTMLDialogElement>();
+  let open = $state(false);
+  let running = $state(false);
+  let error = $state<Error>();
+
+  const offline = $derived(socket.state === 'disconnected' ? 'Not available while disconnected' : '');
+  const obstacle = $derived(offline || denial(needs, job) || disabled);
+
+  function click() {
+    if (obstacle) return toast(obstacle);
+    if (!children) return perform();
+    onopen?.();
+    error = undefined;
+    open = true;
+  }
+
+  async function perform() {
+    if (running || offline) return;
+    running = true;
+    try {
+      toast(await run());
+      dialog?.close();
+    } catch (e) {
+      error = e as Error;
+      if (!open) toast(sentence(error.message));
+    } finally {
+      running = false;
+    }
+  }
+
+  function submit(event: SubmitEvent) {
+    event.preventDefault();
+    perform();
+  }
+</script>
+
+<button type="button" class={look} aria-disabled={!!obstacle || running} title={obstacle || undefined} onclick={click}>
+  {label}
+</button>
+
+{#if open}
+  <dialog bind:this={dialog} aria-labelledby={id} onclose={() => (open = false)} {@attach (d) => d.showModal()}>
+    <form class="stack" onsubmit={submit}>
+      <h2 {id}>{title ?? label}</h2>
+      {@render children?.()}
+      {#if error}<Failure {error} />{/if}
+      <div class="buttons row">
+        <button type="button" onclick={() => dialog?.close()}>Cancel</button>
+        <button class={['primary', { danger: look.includes('danger') }]} aria-disabled={running || !!offline}>
+          {confirm ?? label}
+        </button>
+      </div>
+    </form>
+  </dialog>
+{/if}
+
+<style>
+  dialog {
+    font-weight: 400;
+    text-align: left;
+    white-space: normal;
+  }
+  h2 {
+    font-size: 1.125rem;
+  }
+  .buttons {
+    justify-content: end;
+    margin-top: var(--space-2);
+  }
+</style>

@@ -1,0 +1,14 @@
+<!-- A message from the API. Commands in it, such as 'cube task run', are shown as code. -->
+<script lang="ts">
+  let { text }: { text: string } = $props();
+</script>
+
+{#each text.split(/'(cube [^']+)'/) as part, i}{#if i % 2}<code>{part}</code>{:else}{part}{/if}{/each}
+
+<style>
+  code {
+    padding: 1px 5px;
+    border-radius: 5px;
+    background: color-mix(in srgb, var(--text) 7%, transparent);
+  }
+</style>

@@ -1,0 +1,18 @@
+<!-- A time relative to now, such as "3m ago" or "in 2h". The tooltip has the exact time. -->
+<script lang="ts">
+  import { now } from '../lib/clock';
+  import { duration, isSet } from '../lib/format';
+
+  let { at }: { at?: string } = $props();
+
+  function relative(age: number): string {
+    if (Math.abs(age) < 3000) return 'just now'; // allows for small differences between clocks
+    return age > 0 ? `${duration(age)} ago` : `in ${duration(-age)}`;
+  }
+</script>
+
+{#if isSet(at)}
+  <time class="nowrap" datetime={at} title={new Date(at).toLocaleString()}>{relative(now() - Date.parse(at))}</time>
+{:else}
+  <span class="muted">never</span>
+{/if}

@@ -1,0 +1,23 @@
+// What the signed-in user may do. The UI only uses this to explain disabled buttons. The servers check every request.
+
+export type Capability = 'read' | 'logs' | 'run' | 'exec' | 'node' | 'operator';
+
+/** See api.CallerInfo. */
+export interface CallerInfo {
+  Name: string;
+  Capabilities: Record<string, string[]> | null;
+}
+
+export const access = $state<{ caller?: CallerInfo }>({});
+
+/** Returns the namespace of a name such as shop:web. */
+export const namespaceOf = (name: string) => (name.includes(':') ? name.slice(0, name.indexOf(':')) : 'default');
+
+/** Explains why the user can't use a capability on a job, or on the cluster if there is no job. Empty if they can. */
+export function denial(capability: Capability, job?: string): string {
+  if (!access.caller) return 'Waiting for the cluster';
+  const held = access.caller.Capabilities ?? {};
+  const namespace = job === undefined ? '' : namespaceOf(job);
+  if (held['']?.includes(capability) || held[namespace]?.includes(capability)) return '';
+  return `You need the "${capability}" capability in ${namespace ? `namespace ${namespace}` : 'all namespaces'}`;
+}

@@ -1,0 +1,62 @@
+// Single requests to the HTTP API. Data that should stay up to date comes from live.svelte.ts instead.
+import { session } from './session.svelte';
+
+/** An error response from the API. The code "unreachable" means that there was no response. */
+export class ApiError extends Error {
+  constructor(
+    readonly code: string,
+    message: string,
+    readonly details: unknown[] = [],
+  ) {
+    super(message);
+  }
+}
+
+// This is longer than a server waits for a leader, so that the server's own explanation arrives first.
+const timeoutMs = 30_000;
+
+/** Sends a request and returns the decoded response. It throws an ApiError on failure. */
+export async function request<T>(method: string, path: string, body?: unknown, signal?: AbortSignal): Promise<T> {
+  const timeout = AbortSignal.timeout(timeoutMs);
+  let response: Response;
+  let text: string;
+  try {
+    response = await fetch(path, {
+      method,
+      headers: { Authorization: `Bearer ${session.token}`, 'Content-Type': 'application/json' },
+      body: body === undefined ? undefined : JSON.stringify(body),
+      signal: signal ? AbortSignal.any([signal, timeout]) : timeout,
+    });
+    text = await response.text();
+  } catch {
+    throw new ApiError('unreachable', 'the agent did not respond');
+  }
+  if (response.ok) return text ? JSON.parse(text) : (undefined as T);
+  if (response.status === 401) session.expire();
+  throw parseError(response, text);
+}
+
+function parseError(response: Response, text: string): ApiError {
+  try {
+    const e = JSON.parse(text);
+    return new ApiError(e.Code, e.Message, e.Details);
+  } catch {
+    return new ApiError('unavailable', `unexpected response with status ${response.status}`); // from a proxy
+  }
+}
+
+export const get = <T>(path: string, signal?: AbortSignal) => request<T>('GET', path, undefined, signal);
+export const post = <T>(path: string, body: unknown = {}, signal?: AbortSignal) =>
+  request<T>('POST', path, body, signal);
+
+/** Escapes a name for use in a path. The colon after a namespace stays readable. */
+export const segment = (name: string) => encodeURIComponent(name).replaceAll('%3A', ':');
+
+/** Appends query parameters to a path, omitting those without a value. */
+export function withQuery(path: string, parameters: Record<string, string | number | boolean | undefined>): string {
+  const query = new URLSearchParams();
+  for (const [key, value] of Object.entries(parameters)) {
+    if (value !== undefined && value !== '' && value !== false) query.set(key, String(value));
+  }
+  return query.size > 0 ? `${path}?${query}` : path;
+}

@@ -1,0 +1,41 @@
+const integer = new Intl.NumberFormat('en');
+const decimal = new Intl.NumberFormat('en', { maximumFractionDigits: 1 });
+const precise = new Intl.NumberFormat('en', { maximumFractionDigits: 2 });
+
+export const number = (n: number) => integer.format(n);
+
+/** Formats a count with its noun, such as "1 node" or "5,000 nodes". */
+export const plural = (n: number, noun: string, nouns = `${noun}s`) => `${number(n)} ${n === 1 ? noun : nouns}`;
+
+/** Formats CPU, which the API reports in thousandths of a core. */
+export const cores = (milli: number) => `${precise.format(milli / 1000)} ${milli === 1000 ? 'core' : 'cores'}`;
+
+export function mebibytes(mib: number): string {
+  if (mib >= 1 << 20) return `${decimal.format(mib / (1 << 20))} TiB`;
+  return mib >= 1024 ? `${decimal.format(mib / 1024)} GiB` : `${number(mib)} MiB`;
+}
+
+export const percent = (part: number, total: number) => (total > 0 ? Math.round((100 * part) / total) : 0);
+
+/** Formats a duration in its largest unit, such as "45s" or "3h". */
+export function duration(ms: number): string {
+  const seconds = Math.max(0, Math.round(ms / 1000));
+  if (seconds < 60) return `${seconds}s`;
+  if (seconds < 3600) return `${Math.floor(seconds / 60)}m`;
+  return seconds < 172_800 ? `${Math.floor(seconds / 3600)}h` : `${Math.floor(seconds / 86_400)}d`;
+}
+
+/** Formats the local time of day, such as 14:02:11. */
+export const timeOfDay = (at: string | number) => new Date(at).toLocaleTimeString('en-GB');
+
+/** Reports whether a time from the API is set. Go encodes an unset time as the year 1. */
+export const isSet = (at?: string): at is string => !!at && !at.startsWith('0001-');
+
+/** Capitalizes a message from the API. Messages that start with a name such as web[2] are left alone. */
+export const sentence = (text: string) => text.replace(/^[a-z](?=[a-z']*(?:[ ,]|$))/, (c) => c.toUpperCase());
+
+export const shortID = (id: string) => id.slice(0, 8);
+
+/** Quotes an argument for a shell if necessary. */
+export const shellQuote = (text: string) =>
+  /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;

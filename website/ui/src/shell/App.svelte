@@ -1,0 +1,38 @@
+<script lang="ts">
+  import { router } from '../lib/router.svelte';
+  import { session } from '../lib/session.svelte';
+  import { toasts } from '../lib/toast.svelte';
+  import Shell from './Shell.svelte';
+  import SignIn from './SignIn.svelte';
+</script>
+
+<svelte:window onpopstate={router.onPopState} onclick={router.onClick} />
+
+{#if session.token}
+  {#key session.token}<Shell />{/key}
+{:else}
+  <SignIn />
+{/if}
+
+<div class="toasts" role="status">
+  {#if toasts.text}<p>{toasts.text}</p>{/if}
+</div>
+
+<style>
+  .toasts {
+    position: fixed;
+    inset: auto var(--space-4) var(--space-5);
+    z-index: 3;
+    display: grid;
+    justify-items: center;
+    pointer-events: none;
+  }
+  p {
+    max-width: 560px;
+    padding: 10px var(--space-4);
+    border-radius: var(--radius-small);
+    background: var(--text);
+    box-shadow: var(--shadow-raised);
+    color: var(--bg);
+  }
+</style>

@@ -1,0 +1,37 @@
+<!-- Warns that the data on screen may be out of date, and says how old it is. -->
+<script lang="ts">
+  import Notice from '../components/Notice.svelte';
+  import { now } from '../lib/clock';
+  import { duration, sentence, timeOfDay } from '../lib/format';
+  import { unconfirmed } from '../lib/live.svelte';
+  import { socket } from '../lib/socket.svelte';
+
+  const disconnected = $derived(socket.state === 'disconnected');
+  const asOf = $derived(Math.min(socket.heardAt, ...unconfirmed.values()));
+</script>
+
+<div class="bar">
+  {#if disconnected}
+    <Notice tone="error">
+      <strong role="alert">Disconnected.</strong>
+      {#if socket.error}{sentence(socket.error.message)}.{/if}
+      {#if asOf}Showing data as of {timeOfDay(asOf)} ({duration(now() - asOf)} ago).{/if}
+      {socket.retryAt > now() ? `Retrying in ${duration(socket.retryAt - now())}.` : 'Retrying.'}
+      {#snippet actions()}<button class="small" onclick={() => socket.connect()}>Retry now</button>{/snippet}
+    </Notice>
+  {:else if unconfirmed.size > 0}
+    <Notice tone="warning">
+      <strong role="alert">No leader is responding.</strong>
+      Showing data as of {timeOfDay(asOf)} ({duration(now() - asOf)} ago). Instances keep running.
+    </Notice>
+  {/if}
+</div>
+
+<style>
+  .bar:has(:global(*)) {
+    position: sticky;
+    top: var(--space-2);
+    z-index: 2;
+    margin-bottom: var(--space-5);
+  }
+</style>
