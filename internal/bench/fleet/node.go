@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -106,9 +107,9 @@ func (n *nodes) node(i int, connector *agent.Connector) (*client.Client, *fake.E
 		logger = hclog.Default().Named(name(i))
 	}
 	cfg := client.Config{
-		Name: name(i), Datacenter: api.DefaultDatacenter, Address: fmt.Sprintf("10.%d.%d.%d", i>>16, i>>8&0xff, i&0xff),
-		Version: version.Number,
-		Meta:    map[string]string{"class": Class(i, n.cfg.Classes)}, Ephemeral: true, Machine: machine{n.cfg.Node},
+		Name: name(i), Datacenter: cmp.Or(n.cfg.Datacenter, api.DefaultDatacenter),
+		Address: fmt.Sprintf("10.%d.%d.%d", i>>16, i>>8&0xff, i&0xff), Version: version.Number,
+		Meta: map[string]string{"class": Class(i, n.cfg.Classes)}, Ephemeral: true, Machine: machine{n.cfg.Node},
 		NewDrivers: func(o driver.Owner) ([]driver.Driver, error) { return []driver.Driver{engine.Driver(o)}, nil },
 		Connect:    connector.Connect,
 		Servers:    func() []string { return n.cfg.Servers },

@@ -26,10 +26,11 @@ type Config struct {
 	Invitation identity.Invitation // must have enough uses left for all nodes
 	Nodes      int                 // number of nodes
 	// First is the index of the first node. Fleets that share a cluster use different index ranges.
-	First     int
-	Classes   int           // number of distinct meta.class values
-	Node      api.Resources // resources per node
-	Following *Following    // nil if the nodes follow no names
+	First      int
+	Datacenter string        // defaults to api.DefaultDatacenter
+	Classes    int           // number of distinct meta.class values
+	Node       api.Resources // resources per node
+	Following  *Following    // nil if the nodes follow no names
 }
 
 // Stats describes the state of a fleet.
