@@ -35,10 +35,9 @@ type encodedRead func(context.Context, api.Query) (response, error)
 
 // readKey identifies requests that can share a read. Their wait times may differ.
 type readKey struct {
-	path, prefix string
-	permissions  string // results are filtered, so callers with different permissions must not share them
-	index        uint64
-	stale        bool
+	selection   string // the path and the query parameters
+	permissions string // results are filtered, so callers with different permissions must not share them
+	index       uint64
 }
 
 // sharedReads coalesces identical requests into a single read. If ten thousand clients are waiting for the same change,
@@ -86,9 +85,9 @@ func (r *sharedRead) join() <-chan struct{} {
 
 // do performs a read or joins an identical one. A blocking query returns when the data changes or its wait time
 // expires.
-func (s *sharedReads) do(ctx context.Context, path string, q api.Query, read encodedRead) (response, error) {
+func (s *sharedReads) do(ctx context.Context, selection string, q api.Query, read encodedRead) (response, error) {
 	p := api.PermissionsFrom(ctx)
-	r, done := s.joinOrStart(readKey{path, q.Prefix, p.Key(), q.Index, q.Stale}, p, q, read)
+	r, done := s.joinOrStart(readKey{selection, p.Key(), q.Index}, p, q, read)
 	var timeout <-chan time.Time
 	if q.Index > 0 {
 		wait := q.Wait
@@ -105,7 +104,7 @@ func (s *sharedReads) do(ctx context.Context, path string, q api.Query, read enc
 	case <-timeout:
 		s.leave(r)
 		q.Index = 0 // The wait timed out, so fetch the current data with a non-blocking read.
-		return s.do(ctx, path, q, read)
+		return s.do(ctx, selection, q, read)
 	case <-ctx.Done():
 		s.leave(r)
 		if cause := context.Cause(ctx); api.CodeOf(cause) == api.CodeRoleEnded {

@@ -34,7 +34,7 @@ func read[T any](h *handler, key string, f readFunc[T]) http.HandlerFunc {
 			body, err := encodeJSON(v)
 			return response{body, meta}, err
 		}
-		a, err := h.reads.do(r.Context(), r.URL.EscapedPath(), q, encoded)
+		a, err := h.reads.do(r.Context(), selection(r.URL), q, encoded)
 		var p *panicError
 		switch {
 		case errors.As(err, &p):
@@ -45,6 +45,15 @@ func read[T any](h *handler, key string, f readFunc[T]) http.HandlerFunc {
 			a.send(w)
 		}
 	}
+}
+
+// selection returns the parts of a URL that decide what a read returns: the path and all query parameters except those
+// that only say when to answer.
+func selection(u *url.URL) string {
+	v := u.Query()
+	v.Del("index")
+	v.Del("wait")
+	return u.EscapedPath() + "?" + v.Encode()
 }
 
 // readAll returns a handler for a read endpoint that has no path parameter.
