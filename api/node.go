@@ -207,6 +207,8 @@ type NodeLoad struct {
 // NodeView is the API representation of a node. It combines the replicated fields with data known only to the leader.
 type NodeView struct {
 	Node
+	State       NodeState `json:",omitempty"`
+	Problems    []string  `json:",omitempty"` // one sentence for each problem with the node
 	Held        Resources // resources reserved by the node's allocations
 	Running     int       // number of running instances
 	Allocations int       // number of non-terminal allocations

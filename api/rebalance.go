@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"fmt"
 	"time"
 )
 
@@ -124,6 +123,7 @@ func (r *RebalanceRequest) Check() error {
 
 // RebalancePlan is a preview of a rebalance.
 type RebalancePlan struct {
+	Summary   string        // one line, such as "2 moves"
 	Algorithm string        // default scheduling algorithm
 	Moves     []PlannedMove // sorted by gain, highest first
 	// More indicates that running another rebalance might move additional instances.
@@ -156,26 +156,6 @@ type Levels struct {
 type SkipCount struct {
 	Instances int
 	Why       string
-}
-
-// Summary returns a one-line summary of the plan.
-func (p *RebalancePlan) Summary() string {
-	switch {
-	case len(p.Moves) == 0 && p.Looked == 0:
-		return "Nothing to move: no instances can be moved"
-	case len(p.Moves) == 0:
-		return fmt.Sprintf("Nothing to move: no instance would benefit enough from moving (%d checked)", p.Looked)
-	case len(p.Moves) == 1:
-		return "1 move" + p.more()
-	}
-	return fmt.Sprintf("%d moves%s", len(p.Moves), p.more())
-}
-
-func (p *RebalancePlan) more() string {
-	if p.More {
-		return ". To move more instances, rebalance again afterward"
-	}
-	return ""
 }
 
 // RebalanceStatus is the progress or result of the latest rebalance.

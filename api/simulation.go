@@ -1,13 +1,12 @@
 package api
 
-import (
-	"cmp"
-	"fmt"
-	"strings"
-)
+import "cmp"
 
 // MaxAssumptions is the maximum number of assumptions in one simulation.
 const MaxAssumptions = 100
+
+// MaxDestinations is the maximum length of Simulation.Destinations.
+const MaxDestinations = 20
 
 // Assumption is a hypothetical change to the cluster. Exactly one field is set.
 type Assumption struct {
@@ -55,11 +54,15 @@ func (r *SimulationRequest) Check() error {
 // Missing.
 type Simulation struct {
 	Totals
+	Summary string   // one sentence that says whether everything would fit
+	Notes   []string `json:",omitempty"` // sentences about what the result leaves out
 	// Jobs lists the affected jobs. Jobs with missing instances come first, and ties are broken by name.
-	Jobs   []JobOutcome  `json:",omitempty"`
-	Nodes  []NodeOutcome `json:",omitempty"` // most heavily used nodes after the change, plus lost or drained nodes
-	Before Fill          // resources across all ready, eligible nodes
-	After  Fill
+	Jobs  []JobOutcome  `json:",omitempty"`
+	Nodes []NodeOutcome `json:",omitempty"` // most heavily used nodes after the change, plus lost or drained nodes
+	// Destinations lists up to MaxDestinations nodes that receive instances, starting with the one that receives most.
+	Destinations []NodeOutcome `json:",omitempty"`
+	Before       Fill          // resources across all ready, eligible nodes
+	After        Fill
 	// Skipped is the number of blocked jobs that could use the freed resources but were not evaluated.
 	Skipped int    `json:",omitempty"`
 	Index   uint64 // Raft index of the state that the simulation is based on
@@ -106,6 +109,8 @@ type JobOutcome struct {
 type TaskOutcome struct {
 	Task string
 	Totals
+	Summary     string       // the totals in words, such as "1 not placed, 3 moved"
+	Reasons     []string     `json:",omitempty"` // Preempted and Explanation as sentences
 	From        []NodeCount  `json:",omitempty"` // source nodes, sorted by instance count
 	To          []NodeCount  `json:",omitempty"` // destination nodes
 	Preempted   []Reason     `json:",omitempty"` // a sample of the preempted instances and the jobs preempting them
@@ -145,31 +150,3 @@ func (f *Fill) Fullest() (percent float64, resource string) {
 
 // Fits reports whether all instances can be placed.
 func (s *Simulation) Fits() bool { return s.Missing == 0 }
-
-// Summary returns a one-sentence summary of the simulation.
-func (s *Simulation) Summary() string {
-	var parts []string
-	noun := " instance"
-	for _, p := range []struct {
-		n    int
-		what string
-	}{{s.Missing, "not placed"}, {s.Moved, "moved"}, {s.Replaced, "replaced"}, {s.InPlace, "updated in place"},
-		{s.Placed, "added"}, {s.Stopped, "stopped"}, {s.Evicted, "preempted"}} {
-		if p.n == 0 {
-			continue
-		}
-		if noun != "" && p.n > 1 {
-			noun += "s"
-		}
-		parts = append(parts, fmt.Sprintf("%d%s %s", p.n, noun, p.what))
-		noun = "" // only the first count includes the noun: "2 instances moved, 1 added"
-	}
-	changes := strings.Join(parts, ", ")
-	switch {
-	case s.Missing > 0:
-		return "Not everything would fit: " + changes
-	case changes == "":
-		return "Everything would fit: no instances are affected"
-	}
-	return "Everything would fit: " + changes
-}

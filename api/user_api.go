@@ -94,6 +94,9 @@ type Jobs interface {
 // Nodes is the API for querying and managing nodes.
 type Nodes interface {
 	ListNodes(ctx context.Context, q Query) ([]*NodeView, ReadMeta, error)
+	// NodeMap returns a compact summary of all nodes. If job is not "", it also counts that job's instances on each
+	// node. A blocking query returns when a node or an instance changes.
+	NodeMap(ctx context.Context, job string, q Query) (*NodeMap, ReadMeta, error)
 	Node(ctx context.Context, id string, q Query) (*NodeView, ReadMeta, error)
 	NodeAllocations(ctx context.Context, id string, q Query) ([]*Allocation, ReadMeta, error)
 	SetNodeEligibility(ctx context.Context, id string, r EligibilityRequest, w WriteMeta) (*NodeView, error)

@@ -345,6 +345,7 @@ func (c *fakeCluster) Simulate(_ context.Context, r api.SimulationRequest, q api
 		return nil, api.ReadMeta{}, err
 	}
 	c.do(func() { c.asks = r })
+	wording.PlainSimulation(c.sim)
 	return c.sim, c.readMeta(q), nil
 }
 
@@ -685,6 +686,10 @@ func (c *fakeCluster) Node(_ context.Context, id string, q api.Query) (*api.Node
 	return n, c.readMeta(q), err
 }
 
+func (c *fakeCluster) NodeMap(context.Context, string, api.Query) (*api.NodeMap, api.ReadMeta, error) {
+	return nil, api.ReadMeta{}, api.Errorf(api.CodeNotSupported, "no command reads the node map")
+}
+
 func (c *fakeCluster) RefusedClients(context.Context, api.Query) ([]api.RefusedClient, api.ReadMeta, error) {
 	return nil, api.ReadMeta{}, nil
 }
@@ -768,6 +773,7 @@ func (c *fakeCluster) PlanRebalance(_ context.Context, r api.RebalanceRequest) (
 			{Name: "n4", Arrive: 2, Before: of(0), After: of(400)}}
 		p.Before, p.After = api.Levels{Fullest: 81, Used: 1}, api.Levels{Fullest: 60, Emptiest: 40, Used: 2}
 	}
+	p.Summary = wording.RebalancePlan(p)
 	return p, nil
 }
 

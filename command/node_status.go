@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/api/wording"
 )
 
 func newNodeStatus(m *Meta) *command {
@@ -108,7 +109,7 @@ func printNodes(s *session, f format, nodes []*api.NodeView) {
 		case n.Ineligible && n.EligibilityBy+n.EligibilityReason != "":
 			notes = append(notes, printable(name+": "+eligibilityText(f, n)))
 		}
-		for _, problem := range nodeProblems(n) {
+		for _, problem := range wording.NodeProblems(&n.Node, !n.Connected) {
 			notes = append(notes, printable(name+": "+problem))
 		}
 	}
@@ -195,36 +196,4 @@ func eligibilityText(f format, n *api.NodeView) string {
 		text += ": " + n.EligibilityReason
 	}
 	return text
-}
-
-// nodeProblems lists any problems with the node.
-func nodeProblems(n *api.NodeView) []string {
-	var out []string
-	if n.StatusReason != "" && n.Status != api.NodeReady {
-		out = append(out, string(n.Status)+": "+n.StatusReason)
-	}
-	if n.Status == api.NodeReady && !n.Connected {
-		out = append(out,
-			"disconnected from the servers. Its instances keep running but will be replaced if the node goes down")
-	}
-	for _, name := range sortedKeys(n.Drivers) {
-		d := n.Drivers[name]
-		// Ignore drivers that are not installed, except for docker, the default driver.
-		if d.Healthy || d.Reason == "" || !d.Detected && name != api.DefaultDriver {
-			continue
-		}
-		out = append(out, "driver "+name+": "+d.Reason)
-	}
-	for _, name := range []string{"client.trouble", "container.trouble", "edge.trouble", "names.trouble"} {
-		if reason := n.Attributes[name]; reason != "" {
-			out = append(out, reason)
-		}
-	}
-	if reason := n.Attributes["device.trouble"]; reason != "" {
-		out = append(out, "device not available: "+reason)
-	}
-	if reason := n.Attributes["volume.trouble"]; reason != "" {
-		out = append(out, "volume not available: "+reason)
-	}
-	return out
 }

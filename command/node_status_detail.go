@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/wording"
 )
 
 const (
@@ -137,7 +138,7 @@ func printNode(s *session, f format, n *api.NodeView) {
 	b.add("Last Contact", "%s", f.ago(n.LastContact))
 	b.add("Running", "%d of %s", n.Running, countOf(n.Allocations, "instance"))
 	s.print(b.render(s.style))
-	if list := nodeProblems(n); len(list) > 0 {
+	if list := wording.NodeProblems(&n.Node, !n.Connected); len(list) > 0 {
 		s.section("Problems")
 		for _, line := range list {
 			s.print(printable(line) + "\n")

@@ -31,7 +31,7 @@ func planRebalance(ctx context.Context, s *session, cluster api.Cluster, read *r
 }
 
 func printRebalancePlan(s *session, all bool, p *api.RebalancePlan) {
-	s.print(s.style.heading(p.Summary()) + "\n")
+	s.print(s.style.heading(p.Summary) + "\n")
 	if len(p.Moves) > 0 {
 		s.section("Moves")
 		t := newTable("Instance", "From", "To", "Gain", "Reason")

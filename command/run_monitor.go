@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/api/wording"
 )
 
 // runMonitor waits for submitted jobs to be running. If they fail to start, it prints troubleshooting information.
@@ -226,7 +227,7 @@ func (m *runMonitor) driverProblems(ctx context.Context) []string {
 	}
 	var out []string
 	for _, n := range nodes {
-		for _, problem := range nodeProblems(n) {
+		for _, problem := range wording.NodeProblems(&n.Node, !n.Connected) {
 			out = append(out, printable(n.Name+": "+problem))
 		}
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/posener/complete"
 
 	"cube/api"
-	"cube/api/wording"
 )
 
 // maxShownJobs is the maximum number of jobs listed in a simulation unless -verbose is set.
@@ -138,17 +137,13 @@ func printSimulation(s *session, all bool, sim *api.Simulation) {
 	if !sim.Fits() {
 		paint = red
 	}
-	s.print(s.style.paint(paint, sim.Summary()) + "\n")
+	s.print(s.style.paint(paint, sim.Summary) + "\n")
 	if len(sim.Jobs) > 0 {
 		s.section("Jobs")
 		printOutcomes(s, all, sim)
 	}
-	if sim.Waiting > 0 {
-		s.print(fmt.Sprintf("\nAlready waiting for capacity: %s\n", countOf(sim.Waiting, "instance")))
-	}
-	if sim.Skipped > 0 {
-		s.print(fmt.Sprintf("\nNot simulated: %s waiting for capacity, which may take up some of the free resources\n",
-			countOf(sim.Skipped, "job")))
+	for _, note := range sim.Notes {
+		s.print("\n" + note + "\n")
 	}
 	s.section("Nodes")
 	t := newTable("Node", "CPU", "Memory", "Disk", "Leaving", "Arriving")
@@ -179,7 +174,7 @@ func printOutcomes(s *session, all bool, sim *api.Simulation) {
 			continue
 		}
 		if j.Message != "" {
-			why = append(why, printable(j.Name+": "+wording.Reason(j.Message)))
+			why = append(why, j.Name+": "+j.Message)
 		}
 		for k := range j.Tasks {
 			task := &j.Tasks[k]
@@ -187,16 +182,8 @@ func printOutcomes(s *session, all bool, sim *api.Simulation) {
 			if len(j.Tasks) > 1 || task.Task != api.ShortName(j.Name) {
 				name += "/" + task.Task
 			}
-			t.add(name, totalsText(&task.Totals), nodeCounts(task.From), nodeCounts(task.To))
-			for _, preempted := range task.Preempted {
-				why = append(why, printable(wording.Reason(preempted)))
-			}
-			if more := task.Evicted - len(task.Preempted); more > 0 {
-				why = append(why, fmt.Sprintf("and %d more", more))
-			}
-			if task.Explanation != nil {
-				why = append(why, explainAll([]api.Explanation{*task.Explanation})...)
-			}
+			t.add(name, task.Summary, nodeCounts(task.From), nodeCounts(task.To))
+			why = append(why, task.Reasons...)
 		}
 	}
 	s.printTable(format{}, t)
@@ -207,23 +194,8 @@ func printOutcomes(s *session, all bool, sim *api.Simulation) {
 		s.print("\n")
 	}
 	for _, line := range why {
-		s.print(s.style.paint(yellow, line) + "\n")
+		s.print(s.style.paint(yellow, printable(line)) + "\n")
 	}
-}
-
-// totalsText summarizes the effect on a task's instances.
-func totalsText(t *api.Totals) string {
-	var parts []string
-	for _, p := range []struct {
-		n    int
-		what string
-	}{{t.Missing, "not placed"}, {t.Moved, "moved"}, {t.Replaced, "replaced"}, {t.InPlace, "updated in place"},
-		{t.Placed, "new"}, {t.Stopped, "stopped"}} {
-		if p.n > 0 {
-			parts = append(parts, fmt.Sprintf("%d %s", p.n, p.what))
-		}
-	}
-	return strings.Join(parts, ", ")
 }
 
 // usageCells formats the change in reserved CPU, memory and disk, such as "12% -> 93%".

@@ -30,35 +30,41 @@ func (s *Server) ListNodes(ctx context.Context, q api.Query) ([]*api.NodeView, a
 // nodeView returns the API representation of n, including its resource usage. On the leader, it also includes the
 // node's load and last contact time.
 func (s *Server) nodeView(snapshot *fsm.Snapshot, n *api.Node) *api.NodeView {
-	v := &api.NodeView{Node: *n, EdgeAllowed: snapshot.EdgeAllowed(n.ID)}
+	v := &api.NodeView{Node: *n, State: n.State(), EdgeAllowed: snapshot.EdgeAllowed(n.ID)}
 	v.StatusReason = wording.Reason(n.StatusReason)
 	v.Held, v.Allocations, v.Running = snapshot.NodeHeld(n.ID)
 	v.DeviceUse = snapshot.NodeDevices(n.ID)
 	if len(n.Volumes) > 0 {
 		v.VolumeUse = snapshot.NodeVolumes(n.ID)
 	}
-	if t := s.leadership.Load(); t != nil {
+	t := s.leadership.Load()
+	if t != nil {
 		c := t.directory.Contact(n.ID, time.Now())
 		v.Load, v.LastContact, v.Connected = t.directory.Load(n.ID), c.LastSeen, c.Connected
 	}
+	v.Problems = wording.NodeProblems(n, t != nil && !v.Connected)
 	return v
 }
 
 // nodeKeys returns a lookup.keys function for queries about the given node.
-func (s *Server) nodeKeys(id string, table fsm.Table) func(*fsm.Snapshot) ([]fsm.WatchKey, error) {
+func (s *Server) nodeKeys(id string, tables ...fsm.Table) func(*fsm.Snapshot) ([]fsm.WatchKey, error) {
 	return func(snapshot *fsm.Snapshot) ([]fsm.WatchKey, error) {
 		n, err := s.findNode(snapshot, id)
 		if err != nil {
 			return nil, err
 		}
-		return []fsm.WatchKey{{Table: table, Key: n.ID}}, nil
+		keys := make([]fsm.WatchKey, len(tables))
+		for i, table := range tables {
+			keys[i] = fsm.WatchKey{Table: table, Key: n.ID}
+		}
+		return keys, nil
 	}
 }
 
 // Node implements api.Nodes.
 func (s *Server) Node(ctx context.Context, id string, q api.Query) (*api.NodeView, api.ReadMeta, error) {
 	return read(ctx, s, q, lookup[*api.NodeView]{
-		keys: s.nodeKeys(id, fsm.TableNodes),
+		keys: s.nodeKeys(id, fsm.TableNodes, fsm.TableNodeAllocations),
 		get: func(snapshot *fsm.Snapshot) (*api.NodeView, error) {
 			n, err := s.findNode(snapshot, id)
 			if err != nil {

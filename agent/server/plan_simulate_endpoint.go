@@ -93,13 +93,7 @@ func (s *Server) Simulate(ctx context.Context, r api.SimulationRequest,
 		if err != nil {
 			return nil, err
 		}
-		for i := range found.Jobs {
-			job := &found.Jobs[i]
-			job.Message = wording.Reason(job.Message)
-			for k := range job.Tasks {
-				job.Tasks[k].Explanation = wording.PlainExplanation(job.Tasks[k].Explanation)
-			}
-		}
+		wording.PlainSimulation(found)
 		return found, nil
 	}
 	if q.Stale {

@@ -93,6 +93,11 @@ func TestPlanExplainAndSimulate(t *testing.T) {
 				m.machine.Snapshot().Index() != before {
 				t.Fatalf("got simulation %+v with %+v, %v", sim, meta, err)
 			}
+			task := sim.Jobs[0].Tasks[0]
+			if sim.Summary != "Not everything would fit: 1 instance not placed" || task.Summary != "1 not placed" ||
+				len(task.Reasons) != 1 || !strings.Contains(task.Reasons[0], "the only node is not ready") {
+				t.Errorf("got the sentences %q, %q and %q", sim.Summary, task.Summary, task.Reasons)
+			}
 		}
 		for _, of := range []struct {
 			code    api.Code

@@ -2,6 +2,7 @@ package rest
 
 import (
 	"context"
+	"net/http"
 
 	"cube/api"
 )
@@ -14,6 +15,7 @@ type eligibilityBody struct {
 
 func (h *handler) nodeRoutes(r *router) {
 	r.handle(routeNodes, listAll(h, h.cluster.ListNodes))
+	r.handle(routeNodeMap, h.nodeMap)
 	r.handle(routeNode, read(h, "id", h.cluster.Node))
 	r.handle(routeNodeAllocs, list(h, "id", h.cluster.NodeAllocations))
 	r.handle(routeEligibility, writeBody("id", h.setEligibility))
@@ -23,6 +25,13 @@ func (h *handler) nodeRoutes(r *router) {
 	r.handle(routeCancelDrain, writeOptions("id", h.cluster.CancelDrain))
 	r.handle(routeRefused, listAll(h, h.cluster.RefusedClients))
 	r.handle(routeUsage, h.usage)
+}
+
+func (h *handler) nodeMap(w http.ResponseWriter, r *http.Request) {
+	job := api.CanonicalName(r.URL.Query().Get("job"))
+	readAll(h, func(ctx context.Context, q api.Query) (*api.NodeMap, api.ReadMeta, error) {
+		return h.cluster.NodeMap(ctx, job, q)
+	})(w, r)
 }
 
 func (h *handler) setEligibility(ctx context.Context, id string, in eligibilityBody,
@@ -36,6 +45,13 @@ func (h *handler) setEligibility(ctx context.Context, id string, in eligibilityB
 // ListNodes implements api.Nodes.
 func (c *Client) ListNodes(ctx context.Context, q api.Query) ([]*api.NodeView, api.ReadMeta, error) {
 	return get[[]*api.NodeView](ctx, c, routeNodes.path(), q)
+}
+
+// NodeMap implements api.Nodes.
+func (c *Client) NodeMap(ctx context.Context, job string, q api.Query) (*api.NodeMap, api.ReadMeta, error) {
+	v := queryValues(q)
+	v.Set("job", job)
+	return get[*api.NodeMap](ctx, c, routeNodeMap.path()+"?"+v.Encode(), api.Query{})
 }
 
 // Node implements api.Nodes.

@@ -170,6 +170,9 @@ func (e *echo) JobEvaluations(_ context.Context, name string,
 func (e *echo) ListNodes(_ context.Context, q api.Query) ([]*api.NodeView, api.ReadMeta, error) {
 	return []*api.NodeView{{Node: api.Node{ID: "n1"}, Running: 4}}, e.meta(q), e.err
 }
+func (e *echo) NodeMap(_ context.Context, job string, q api.Query) (*api.NodeMap, api.ReadMeta, error) {
+	return &api.NodeMap{Name: []string{"node of " + job}, JobInstances: []int{2}}, e.meta(q), e.err
+}
 func (e *echo) Node(_ context.Context, id string, q api.Query) (*api.NodeView, api.ReadMeta, error) {
 	return &api.NodeView{Node: api.Node{ID: id, Resources: api.Resources{CPU: 4000}}, Load: &api.NodeLoad{CPU: 5}},
 		e.meta(q), e.err
@@ -374,6 +377,7 @@ func TestEveryMethod(t *testing.T) {
 			v, m, err := c.Node(ctx, "n1", q)
 			return v, m, err
 		},
+		"NodeMap":   func(c api.Cluster) (any, api.ReadMeta, error) { return c.NodeMap(ctx, "shop:web", q) },
 		"NodeDrain": func(c api.Cluster) (any, api.ReadMeta, error) { return c.NodeDrain(ctx, "n1", q) },
 		"Rebalance": func(c api.Cluster) (any, api.ReadMeta, error) { return c.Rebalance(ctx, q) },
 		"NodeAllocations": func(c api.Cluster) (any, api.ReadMeta, error) {

@@ -43,6 +43,7 @@ var (
 
 	// Nodes
 	routeNodes       = Route{"GET /v1/nodes", api.CapRead, ScopeFiltered, "node.list"}
+	routeNodeMap     = Route{"GET /v1/map", api.CapRead, ScopeFiltered, "node.list"}
 	routeNode        = Route{"GET /v1/nodes/{id}", api.CapRead, ScopeFiltered, "node.read"}
 	routeNodeAllocs  = Route{"GET /v1/nodes/{id}/allocations", api.CapRead, ScopeFiltered, "node.read"}
 	routeDrainStatus = Route{"GET /v1/nodes/{id}/drain", api.CapRead, ScopeFiltered, "node.read"}

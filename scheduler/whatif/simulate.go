@@ -183,4 +183,17 @@ func (m *simulation) fill(p *api.Plan, before []api.Resources, out *api.Simulati
 		return cmp.Or(cmp.Compare(min(len(b.Gone), 1), min(len(a.Gone), 1)), cmp.Compare(y, x))
 	})
 	out.Nodes = nodes[:min(len(nodes), len(m.gone)+maxListed)]
+	out.Destinations = destinations(nodes)
+}
+
+// destinations returns the nodes that receive the most instances.
+func destinations(nodes []api.NodeOutcome) []api.NodeOutcome {
+	var out []api.NodeOutcome
+	for i := range nodes {
+		if nodes[i].Arrive > 0 {
+			out = append(out, nodes[i])
+		}
+	}
+	slices.SortStableFunc(out, func(a, b api.NodeOutcome) int { return cmp.Compare(b.Arrive, a.Arrive) })
+	return out[:min(len(out), api.MaxDestinations)]
 }

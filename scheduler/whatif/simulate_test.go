@@ -83,7 +83,8 @@ func (c *cluster) step(words []string) Step {
 
 func describe(s *api.Simulation) string {
 	var b strings.Builder
-	fmt.Fprintln(&b, s.Summary())
+	wording.PlainSimulation(s)
+	fmt.Fprintln(&b, s.Summary)
 	for _, j := range s.Jobs {
 		for _, t := range j.Tasks {
 			fmt.Fprintf(&b, "%s: moved %d, new %d, in place %d, replaced %d, stopped %d, missing %d, waiting %d; "+
@@ -124,6 +125,19 @@ func TestDependenciesAreMet(t *testing.T) {
 	f := Plan(c.machine.Snapshot(), []*api.Job{job}, c.options())
 	if got := f.Jobs[0].Tasks[1]; got.Place != 1 || got.Explanation != nil {
 		t.Errorf("the plan: %+v", got)
+	}
+}
+
+func TestDestinationsAreTheNodesThatReceiveMost(t *testing.T) {
+	var nodes []api.NodeOutcome
+	for arrive := range 30 {
+		nodes = append(nodes, api.NodeOutcome{Arrive: arrive})
+	}
+	if got := destinations(nodes); len(got) != api.MaxDestinations || got[0].Arrive != 29 || got[19].Arrive != 10 {
+		t.Errorf("got %+v", got)
+	}
+	if got := destinations(nodes[:2]); len(got) != 1 {
+		t.Errorf("got %+v, want only the node that receives an instance", got)
 	}
 }
 

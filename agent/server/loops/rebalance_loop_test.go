@@ -265,7 +265,7 @@ func TestRebalanceOnRequest(t *testing.T) {
 		r.sleep(72 * time.Hour)
 		r.want("without a request")
 		plan, moves := PlanRebalance(r.Machine.Snapshot(), api.DefaultRebalanceBudget(), r.Options(time.Now()))
-		if plan.Summary() != "2 moves" || plan.Before.Used != 1 || plan.After.Used != 2 ||
+		if plan.Summary != "2 moves" || plan.Before.Used != 1 || plan.After.Used != 2 ||
 			plan.After.Fullest != plan.After.Emptiest {
 			t.Errorf("unexpected plan: %+v", plan)
 		}

@@ -51,6 +51,7 @@ func PlanRebalance(s *fsm.Snapshot, b api.RebalanceBudget, o scheduler.Options) 
 			Name: api.InstanceName(f.Row.Job, f.Row.Task, f.Row.Slot),
 			From: from.Name, To: to.Name, Gain: f.Gain, Why: wording.Reason(f.Why)})
 	}
+	p.Summary = wording.RebalancePlan(p)
 	p.Before = utilization(fills, nodes, func(n *api.NodeOutcome) *api.Fill { return &n.Before })
 	p.After = utilization(fills, nodes, func(n *api.NodeOutcome) *api.Fill { return &n.After })
 	for _, n := range fills {

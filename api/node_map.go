@@ -1,0 +1,60 @@
+package api
+
+// NodeState combines a node's status and eligibility in one word.
+type NodeState string
+
+// A node that is initializing or down has its NodeStatus as its state.
+const (
+	NodeStateReady      NodeState = "ready"
+	NodeStateDraining   NodeState = "draining"
+	NodeStateDrained    NodeState = "drained"
+	NodeStateIneligible NodeState = "ineligible"
+)
+
+// State returns the most important fact about whether the node can run instances.
+func (n *Node) State() NodeState {
+	switch {
+	case n.Status != NodeReady:
+		return NodeState(n.Status)
+	case n.Drain.Active():
+		return NodeStateDraining
+	case n.Drain != nil:
+		return NodeStateDrained
+	case n.Ineligible:
+		return NodeStateIneligible
+	}
+	return NodeStateReady
+}
+
+// NodeMap is a compact summary of all nodes, sorted by name. Each field has one entry per node. Columns compress much
+// better than rows, because similar values are next to each other.
+type NodeMap struct {
+	Name []string
+	// ID is "" unless another node has the same name. IDs are random, so they would be larger than all other columns
+	// together.
+	ID         []string
+	Datacenter []string
+	Version    []string
+	State      []NodeState
+	Problem    []string // the node's first problem, or ""
+	Total      ResourceColumns
+	Held       ResourceColumns // reserved by instances in all namespaces
+	Instances  []int           // number of non-terminal instances in all namespaces
+	// JobInstances is the number of non-terminal instances of the requested job. It is nil if no job was requested.
+	JobInstances []int `json:",omitempty"`
+}
+
+// ResourceColumns is a list of Resources, stored as one column per resource.
+type ResourceColumns struct{ CPU, Memory, Disk []int64 }
+
+// NewResourceColumns returns columns for n entries.
+func NewResourceColumns(n int) ResourceColumns {
+	return ResourceColumns{make([]int64, n), make([]int64, n), make([]int64, n)}
+}
+
+// Set stores r as entry i.
+func (c *ResourceColumns) Set(i int, r Resources) {
+	c.CPU[i] = r.CPU
+	c.Memory[i] = r.Memory
+	c.Disk[i] = r.Disk
+}

@@ -1,0 +1,40 @@
+package wording
+
+import (
+	"maps"
+	"slices"
+
+	"cube/api"
+)
+
+// NodeProblems lists any problems with the node. disconnected means that the node is known to have no session.
+func NodeProblems(n *api.Node, disconnected bool) []string {
+	var out []string
+	if n.StatusReason != "" && n.Status != api.NodeReady {
+		out = append(out, string(n.Status)+": "+Reason(n.StatusReason))
+	}
+	if n.Status == api.NodeReady && disconnected {
+		out = append(out,
+			"disconnected from the servers. Its instances keep running but will be replaced if the node goes down")
+	}
+	for _, name := range slices.Sorted(maps.Keys(n.Drivers)) {
+		d := n.Drivers[name]
+		// Ignore drivers that are not installed, except for docker, the default driver.
+		if d.Healthy || d.Reason == "" || !d.Detected && name != api.DefaultDriver {
+			continue
+		}
+		out = append(out, "driver "+name+": "+d.Reason)
+	}
+	for _, name := range []string{"client.trouble", "container.trouble", "edge.trouble", "names.trouble"} {
+		if reason := n.Attributes[name]; reason != "" {
+			out = append(out, reason)
+		}
+	}
+	if reason := n.Attributes["device.trouble"]; reason != "" {
+		out = append(out, "device not available: "+reason)
+	}
+	if reason := n.Attributes["volume.trouble"]; reason != "" {
+		out = append(out, "volume not available: "+reason)
+	}
+	return out
+}

@@ -1,0 +1,84 @@
+package wording
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"cube/api"
+)
+
+// PlainSimulation replaces the codes in s with English text, and fills in its summaries, notes and reasons.
+func PlainSimulation(s *api.Simulation) {
+	s.Summary = simulationSummary(s)
+	s.Notes = nil
+	if s.Waiting > 0 {
+		s.Notes = append(s.Notes, "Already waiting for capacity: "+count(s.Waiting, "instance"))
+	}
+	if s.Skipped > 0 {
+		s.Notes = append(s.Notes, "Not simulated: "+count(s.Skipped, "job")+
+			" waiting for capacity, which may take up some of the free resources")
+	}
+	for i := range s.Jobs {
+		job := &s.Jobs[i]
+		job.Message = Reason(job.Message)
+		for k := range job.Tasks {
+			plainTaskOutcome(&job.Tasks[k])
+		}
+	}
+}
+
+func plainTaskOutcome(t *api.TaskOutcome) {
+	t.Summary = taskSummary(&t.Totals)
+	t.Reasons = nil
+	for i := range t.Preempted {
+		t.Preempted[i] = Reason(t.Preempted[i])
+		t.Reasons = append(t.Reasons, t.Preempted[i])
+	}
+	if more := t.Evicted - len(t.Preempted); more > 0 {
+		t.Reasons = append(t.Reasons, fmt.Sprintf("and %d more", more))
+	}
+	if t.Explanation != nil {
+		t.Reasons = append(t.Reasons, Explanation(t.Explanation, time.Time{})...)
+		t.Explanation = PlainExplanation(t.Explanation)
+	}
+}
+
+// outcomeCount is the number of instances with one outcome.
+type outcomeCount struct {
+	n    int
+	what string
+}
+
+func simulationSummary(s *api.Simulation) string {
+	var parts []string
+	for _, p := range []outcomeCount{{s.Missing, "not placed"}, {s.Moved, "moved"}, {s.Replaced, "replaced"},
+		{s.InPlace, "updated in place"}, {s.Placed, "added"}, {s.Stopped, "stopped"}, {s.Evicted, "preempted"}} {
+		switch {
+		case p.n == 0:
+		case len(parts) == 0: // only the first count includes the noun: "2 instances moved, 1 added"
+			parts = append(parts, count(p.n, "instance")+" "+p.what)
+		default:
+			parts = append(parts, fmt.Sprintf("%d %s", p.n, p.what))
+		}
+	}
+	changes := strings.Join(parts, ", ")
+	switch {
+	case !s.Fits():
+		return "Not everything would fit: " + changes
+	case changes == "":
+		return "Everything would fit: no instances are affected"
+	}
+	return "Everything would fit: " + changes
+}
+
+func taskSummary(t *api.Totals) string {
+	var parts []string
+	for _, p := range []outcomeCount{{t.Missing, "not placed"}, {t.Moved, "moved"}, {t.Replaced, "replaced"},
+		{t.InPlace, "updated in place"}, {t.Placed, "new"}, {t.Stopped, "stopped"}} {
+		if p.n > 0 {
+			parts = append(parts, fmt.Sprintf("%d %s", p.n, p.what))
+		}
+	}
+	return strings.Join(parts, ", ")
+}
