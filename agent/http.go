@@ -15,6 +15,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sync/errgroup"
 
+	"cube/agent/server"
+	"cube/agent/watch"
 	"cube/api"
 	"cube/api/rest"
 	"cube/internal/session"
@@ -84,7 +86,23 @@ func (a *Agent) newAuthenticator() *authenticator {
 	if a.client != nil {
 		self.Node = a.client.NodeID()
 	}
-	return &authenticator{serverID: a.serverID, self: self, server: a.server, tokens: a.server, next: a.routes()}
+	return &authenticator{serverID: a.serverID, self: self, server: a.server, tokens: a.server,
+		next: a.withWatch(a.routes())}
+}
+
+// withWatch serves /v1/watch on top of routes.
+func (a *Agent) withWatch(routes http.Handler) http.Handler {
+	paced := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		routes.ServeHTTP(w, r.WithContext(server.WithPacedEvents(r.Context())))
+	})
+	hub := rest.Guard(a.server, rest.RouteWatch, watch.New(paced, a.server))
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method+" "+r.URL.Path == rest.RouteWatch.Pattern {
+			hub.ServeHTTP(w, r)
+			return
+		}
+		routes.ServeHTTP(w, r)
+	})
 }
 
 // routes returns a server's handler for authenticated requests. It serves them locally or forwards them to the leader.

@@ -9,6 +9,7 @@ import (
 	"cube/api/rest"
 	"cube/internal/identity"
 	"cube/internal/local"
+	"cube/internal/signal"
 )
 
 // headerCaller carries the api.Caller of a request that one server forwards to another.
@@ -23,6 +24,8 @@ type authenticator struct {
 	tokens   tokenVerifier
 	next     http.Handler
 	failures identity.Attempts
+
+	anonymousSockets signal.Slots // by source
 }
 
 func (a *authenticator) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -32,6 +35,8 @@ func (a *authenticator) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		self := a.self
 		self.Cluster = a.tokens.ClusterID()
 		rest.WriteLocalAgent(w, self)
+	case rest.IsWebSocket(r):
+		a.serveWebSocket(w, r)
 	case len(r.Header["Authorization"]) > 0:
 		a.serveWithToken(w, r)
 	case isLocal:

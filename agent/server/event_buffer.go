@@ -37,6 +37,8 @@ const (
 	eventScan = 1024
 	// maxReadersPerCaller keeps one user or token from exhausting all streams. It doesn't apply to owners.
 	maxReadersPerCaller = 16
+	// pacedInterval allows a paced reader about 1,000 events a second; see WithPacedEvents.
+	pacedInterval = 250 * time.Millisecond
 )
 
 // journal is an in-memory ring buffer of recent events. It implements fsm.Observer and is safe for concurrent use.
@@ -172,6 +174,23 @@ func (j *journal) filter(p *api.Permissions, r *api.EventRequest) (func(*api.Eve
 	}, nil
 }
 
+type pacedEventsKey struct{}
+
+// WithPacedEvents returns a context for event streams that people read, such as those of the web UI. Such a stream gets
+// one batch per pacedInterval at most, so its cost is bounded however busy the cluster is. In return, it doesn't count
+// against the limits on readers. The caller must limit the number of these streams.
+func WithPacedEvents(ctx context.Context) context.Context {
+	return context.WithValue(ctx, pacedEventsKey{}, true)
+}
+
+// admit registers a reader, which must call pause after each batch and release at the end.
+func (j *journal) admit(ctx context.Context, p *api.Permissions) (pause, release func(), err error) {
+	if ctx.Value(pacedEventsKey{}) != nil {
+		return func() { signal.Pause(ctx, pacedInterval) }, func() {}, nil
+	}
+	return func() {}, func() { j.removeReader(p) }, j.addReader(p)
+}
+
 func (j *journal) addReader(p *api.Permissions) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -204,10 +223,11 @@ func (j *journal) Events(ctx context.Context, r api.EventRequest, send func(api.
 	if err != nil {
 		return err
 	}
-	if err := j.addReader(p); err != nil {
+	pause, release, err := j.admit(ctx, p)
+	if err != nil {
 		return err
 	}
-	defer j.removeReader(p)
+	defer release()
 	after := uint64(0)
 	if r.After != nil {
 		after = *r.After
@@ -235,11 +255,14 @@ func (j *journal) Events(ctx context.Context, r api.EventRequest, send func(api.
 			beat = false
 			heartbeatTimer.Reset(api.EventHeartbeat)
 		}
+		if !more && !r.Follow {
+			return nil
+		}
+		if len(events) > 0 || !more {
+			pause()
+		}
 		if more {
 			continue
-		}
-		if !r.Follow {
-			return nil
 		}
 		select {
 		case <-appended:

@@ -34,10 +34,13 @@ const (
 )
 
 // Routes returns all routes of the API.
-func Routes() []Route {
+func Routes() []Route { return append(describeRoutes().routes, RouteMetrics, RouteWatch) }
+
+// describeRoutes returns a router that can be inspected, but can't serve requests.
+func describeRoutes() *router {
 	r := &router{mux: chi.NewRouter()}
 	(&handler{cluster: &Client{}}).register(r)
-	return append(r.routes, RouteMetrics)
+	return r
 }
 
 // path returns the route's path with the parameters replaced by the given values.
@@ -63,6 +66,7 @@ type router struct {
 	mux       *chi.Mux
 	authority Authority
 	routes    []Route
+	audited   []string // patterns of the routes that were registered with handleAudited
 	writes    writeLimiter
 }
 
@@ -82,6 +86,7 @@ func (r *router) add(route Route, h http.HandlerFunc) {
 // handleAudited registers a handler that discloses something sensitive. The handler only runs once the request is in
 // the audit log.
 func (r *router) handleAudited(route Route, h http.HandlerFunc) {
+	r.audited = append(r.audited, route.Pattern)
 	// Writing the audit entry brings a lagging server up to date, so check again in case a grant was revoked.
 	rechecked := Guard(r.authority, route, h)
 	r.add(route, r.writes.limit(func(w http.ResponseWriter, req *http.Request) {

@@ -133,5 +133,6 @@ var (
 
 	// The agent serves these routes itself, behind Guard.
 	RouteMetrics  = Route{"GET /v1/metrics", api.CapRead, ScopeFiltered, "cluster.metrics"}
+	RouteWatch    = Route{"GET /v1/watch", "", ScopeCaller, "cluster.watch"}
 	RouteProfiles = Route{"GET /debug/pprof/", api.CapOperator, ScopeCluster, "server.profile"}
 )

@@ -75,8 +75,9 @@ agent/server               agent/server/auditlog agent/server/certificates agent
                            internal/signal jobspec scheduler scheduler/rollout scheduler/whatif
 agent/join                 api internal/identity
 website
-agent                      agent/gossip agent/join agent/server agent/server/certificates api api/rest client
-                           client/device client/driver client/driver/docker client/driver/raw_exec client/edge
+agent/watch                api api/rest internal/signal
+agent                      agent/gossip agent/join agent/server agent/server/certificates agent/watch api api/rest
+                           client client/device client/driver client/driver/docker client/driver/raw_exec client/edge
                            client/edge/vip client/volume internal/atomicfile internal/identity internal/local
                            internal/seal internal/session internal/signal internal/version website
 command                    agent api api/attach api/rest api/wording fsm internal/identity internal/seal

@@ -1,0 +1,31 @@
+package agent
+
+import (
+	"net/http"
+
+	"cube/api"
+	"cube/api/rest"
+)
+
+// Limits for WebSockets that haven't sent their token yet. Browsers send it right away, so they barely count.
+const (
+	maxAnonymousSockets          = 512
+	maxAnonymousSocketsPerSource = 128
+)
+
+// serveWebSocket serves a WebSocket as if the token in its first message had been in the Authorization header.
+func (a *authenticator) serveWebSocket(w http.ResponseWriter, r *http.Request) {
+	source := a.source(r)
+	if !a.anonymousSockets.TryAcquire(source, maxAnonymousSocketsPerSource, maxAnonymousSockets) {
+		rest.WriteError(w, api.Errorf(api.CodeBusy, "too many WebSockets are waiting to authenticate: try again later"))
+		return
+	}
+	socket, token, err := rest.AcceptWebSocket(w, r)
+	a.anonymousSockets.Release(source)
+	if err != nil {
+		a.recordFailure(r, "no credentials")
+		return
+	}
+	r.Header.Set("Authorization", "Bearer "+token)
+	socket.Serve(http.HandlerFunc(a.serveWithToken), r)
+}

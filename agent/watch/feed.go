@@ -1,0 +1,149 @@
+package watch
+
+import (
+	"bytes"
+	"context"
+	"net/url"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"cube/api"
+	"cube/api/rest"
+	"cube/internal/signal"
+)
+
+const (
+	readInterval = time.Second     // minimum time between two reads; people can't follow anything faster
+	mapInterval  = 2 * time.Second // replaces readInterval for the map, which covers every node
+	pollInterval = 3 * time.Second // for routes that don't block
+	// refusedInterval applies after errors that are unlikely to go away. Each denied request is audited.
+	refusedInterval = 15 * time.Second
+	// blockFor limits each blocking query, because some responses change without a new index.
+	blockFor = 10 * time.Second
+	// electionWait is how long to wait for a new leader before falling back to stale reads. Most elections are faster,
+	// and users shouldn't see a warning for those.
+	electionWait = time.Second
+)
+
+// feed repeats one read and holds the latest result.
+type feed struct {
+	hub    *Hub
+	caller api.Caller
+	target *url.URL
+
+	latest  atomic.Pointer[result] // nil until the first read returns; only written by run
+	changed signal.Broadcast
+
+	cancel      context.CancelFunc
+	running     sync.WaitGroup
+	subscribers int // guarded by Hub.mu
+}
+
+// result is the outcome of a read. It is immutable.
+type result struct {
+	body    *body // nil if the read failed
+	stale   bool
+	code    api.Code
+	failure string
+}
+
+func (r *result) message(id uint32) message {
+	if r.body == nil {
+		return message{Sub: id, Error: &api.Error{Code: r.code, Message: r.failure}}
+	}
+	return message{Sub: id, Body: r.body.plain, gzipped: r.body.gzipped, Stale: r.stale}
+}
+
+func (f *feed) run(ctx context.Context) {
+	defer f.publish(result{code: api.CodeUnavailable}) // releases the last body
+	for ctx.Err() == nil {
+		f.runUntilLeaderChanges(ctx)
+	}
+}
+
+// runUntilLeaderChanges repeats the read. It gives up as soon as the leader changes, because a request that is waiting
+// for a failed leader would take many seconds to time out.
+func (f *feed) runUntilLeaderChanges(ctx context.Context) {
+	changed := f.hub.leadership.LeaderChanged()
+	_, _, hasLeader := f.hub.leadership.LeaderInfo()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() { // ends with ctx
+		signal.Wait(ctx, changed, time.Time{})
+		cancel()
+	}()
+	if latest := f.latest.Load(); !hasLeader && latest != nil && !latest.stale {
+		signal.Pause(ctx, electionWait)
+	}
+	var index uint64
+	for ctx.Err() == nil {
+		started := time.Now()
+		r, next := f.read(ctx, index, !hasLeader)
+		if hasLeader && lostLeader(r.code) {
+			// The leader is unreachable, but Raft still knows it. Try it again next time, without blocking.
+			r, _ = f.read(ctx, 0, true)
+		}
+		if r.body != nil || ctx.Err() == nil && r.code != api.CodeRoleEnded {
+			f.publish(r)
+		}
+		signal.Pause(ctx, f.pause(r.code, next != index, time.Since(started)))
+		index = next
+	}
+}
+
+func lostLeader(c api.Code) bool {
+	return c == api.CodeNoLeader || c == api.CodeNotLeader || c == api.CodeUnavailable
+}
+
+// pause returns how long to wait after a read.
+func (f *feed) pause(failure api.Code, newIndex bool, took time.Duration) time.Duration {
+	switch {
+	case failure == api.CodeForbidden || failure == api.CodeInvalid || failure == api.CodeTooLarge:
+		return refusedInterval
+	case f.target.Path == "/v1/map":
+		return mapInterval
+	case failure == "" && !newIndex:
+		return max(readInterval, pollInterval-took)
+	}
+	return readInterval
+}
+
+// read makes one request and returns its result and index. The caller must publish a result that has a body.
+func (f *feed) read(ctx context.Context, index uint64, stale bool) (result, uint64) {
+	target := *f.target
+	query := target.Query()
+	query.Set("index", strconv.FormatUint(index, 10))
+	query.Set("wait", blockFor.String())
+	if stale {
+		query.Set("stale", "true")
+	}
+	target.RawQuery = query.Encode()
+	var buffer bytes.Buffer
+	header, err := f.hub.get(ctx, f.caller, &target, contentTypeJSON, func(p []byte) error {
+		if buffer.Len()+len(p) > maxBodySize {
+			return api.Errorf(api.CodeTooLarge, "the response is too large to watch: the limit is %d MiB",
+				maxBodySize>>20)
+		}
+		buffer.Write(p)
+		return nil
+	})
+	if err != nil {
+		return result{code: api.CodeOf(err), failure: err.Error()}, 0
+	}
+	index, _ = strconv.ParseUint(header.Get(rest.HeaderIndex), 10, 64) // Routes that don't block may omit it.
+	return result{body: f.hub.bodies.acquire(buffer.Bytes()), stale: stale}, index
+}
+
+// publish replaces the latest result and wakes the subscribers, unless nothing has changed.
+func (f *feed) publish(r result) {
+	previous := f.latest.Load()
+	if previous != nil && previous.body != nil {
+		f.hub.bodies.release(previous.body)
+	}
+	if previous == nil || *previous != r {
+		f.latest.Store(&r)
+		f.changed.Notify()
+	}
+}

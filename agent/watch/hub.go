@@ -1,0 +1,106 @@
+// Package watch serves GET /v1/watch, the WebSocket that carries all live data for one tab of the web UI. Blocking
+// queries won't do, because a browser opens only six connections to a server for all its tabs. The protocol is
+// described in website/docs/api.md.
+//
+// The package knows nothing about jobs, nodes or roles. Each subscription is an ordinary GET request to the server's
+// own handler, which authorizes it and forwards it to the leader.
+//
+// Each socket has a goroutine that reads, one for heartbeats, and one for each subscription. Identical subscriptions to
+// a read share a feed, whose goroutine is stopped by the last subscriber.
+package watch
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"sync"
+
+	"cube/api"
+	"cube/api/rest"
+	"cube/internal/signal"
+)
+
+const (
+	maxSockets          = 1024 // A socket with a few subscriptions takes about 100 kB.
+	maxSocketsPerCaller = 256
+)
+
+// Leadership tells the hub whether reads can be confirmed.
+type Leadership interface {
+	LeaderInfo() (leader api.Leader, self, known bool)
+	LeaderChanged() <-chan struct{} // closed when the result of LeaderInfo may have changed
+}
+
+// Hub is the handler for rest.RouteWatch. It must be wrapped in rest.Guard.
+type Hub struct {
+	routes     http.Handler
+	leadership Leadership
+	watchable  func() rest.WatchableRoutes
+	sockets    signal.Slots
+	bodies     bodyStore
+
+	mu    sync.Mutex // guards feeds and their subscriber counts
+	feeds map[feedKey]*feed
+}
+
+// feedKey identifies subscriptions that can share a feed. A feed makes its requests as the caller, so it is only shared
+// by tabs that use the same token. Below that, the server coalesces reads and bodyStore deduplicates the results.
+type feedKey struct {
+	caller      api.Caller
+	permissions string // a new socket must not receive a body that was read before a role was revoked
+	target      string
+}
+
+// New returns a hub that sends its requests to routes, with an api.Caller in their context.
+func New(routes http.Handler, l Leadership) *Hub {
+	return &Hub{routes: routes, leadership: l, watchable: sync.OnceValue(rest.NewWatchableRoutes),
+		feeds: map[feedKey]*feed{}}
+}
+
+func (h *Hub) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	conn, err := rest.WebSocketFrom(r)
+	if err != nil {
+		rest.WriteError(w, err)
+		return
+	}
+	caller, _ := api.CallerFrom(r.Context())
+	if !h.sockets.TryAcquire(caller.Subject, maxSocketsPerCaller, maxSockets) {
+		rest.WriteError(w, api.Errorf(api.CodeBusy,
+			"too many tabs are connected to this server: close some, or use another server"))
+		return
+	}
+	defer h.sockets.Release(caller.Subject)
+	newSocket(h, conn, caller, api.PermissionsFrom(r.Context())).serve(r.Context())
+}
+
+// join returns the feed for k and starts it if necessary. The caller must call leave.
+func (h *Hub) join(k feedKey, target *url.URL) *feed {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	f := h.feeds[k]
+	if f == nil {
+		// The feed may outlive the socket that started it, so it has its own context.
+		ctx, cancel := context.WithCancel(context.Background())
+		f = &feed{hub: h, caller: k.caller, target: target, cancel: cancel}
+		f.running.Go(func() { f.run(ctx) })
+		h.feeds[k] = f
+	}
+	f.subscribers++
+	return f
+}
+
+// leave ends a subscription. The last subscriber stops the feed and waits for it.
+func (h *Hub) leave(k feedKey) {
+	h.mu.Lock()
+	f := h.feeds[k]
+	f.subscribers--
+	last := f.subscribers == 0
+	if last {
+		delete(h.feeds, k)
+	}
+	h.mu.Unlock()
+	if last {
+		f.cancel()
+		f.running.Wait()
+	}
+}

@@ -1,0 +1,192 @@
+package watch
+
+import (
+	"context"
+	"encoding/json"
+	"net/url"
+	"time"
+
+	"github.com/coder/websocket"
+	"golang.org/x/sync/errgroup"
+
+	"cube/api"
+	"cube/api/rest"
+	"cube/internal/signal"
+)
+
+const (
+	maxSubscriptions  = 16
+	maxRequestSize    = 16 << 10 // enough for /v1/usage with a screenful of instance IDs
+	heartbeatInterval = 5 * time.Second
+	writeTimeout      = 30 * time.Second // A client that doesn't accept a message for this long is disconnected.
+)
+
+// request is a message from the client. It starts or replaces a subscription, or cancels it if Path is empty.
+type request struct {
+	Sub    uint32
+	Path   string
+	Stream bool
+}
+
+// message is a message to the client. The zero value is a heartbeat.
+type message struct {
+	Sub   uint32            `json:",omitempty"`
+	Body  json.RawMessage   `json:",omitempty"`
+	Stale bool              `json:",omitempty"`
+	Lines []json.RawMessage `json:",omitempty"`
+	End   bool              `json:",omitempty"`
+	Error *api.Error        `json:",omitempty"`
+
+	gzipped []byte // a body that follows the JSON in a binary message
+}
+
+// socket serves one client. It has no send queue: subscriptions take turns writing, so a slow client slows down its own
+// subscriptions instead of using memory.
+type socket struct {
+	hub         *Hub
+	conn        *rest.WebSocket
+	caller      api.Caller
+	permissions *api.Permissions
+	writing     chan struct{} // holds a value during a write
+	workers     errgroup.Group
+
+	subscriptions map[uint32]subscription // only used by the goroutine that reads
+}
+
+type subscription struct {
+	ctx    context.Context // done once the subscription has ended
+	cancel context.CancelFunc
+}
+
+func newSocket(h *Hub, conn *rest.WebSocket, caller api.Caller, p *api.Permissions) *socket {
+	s := &socket{hub: h, conn: conn, caller: caller, permissions: p, writing: make(chan struct{}, 1),
+		subscriptions: map[uint32]subscription{}}
+	// Canceled subscriptions take a moment to stop. The limit keeps a client from piling them up.
+	s.workers.SetLimit(2 * maxSubscriptions)
+	conn.SetReadLimit(maxRequestSize)
+	return s
+}
+
+// serve handles requests until the client disconnects or breaks the protocol, or ctx is done.
+func (s *socket) serve(ctx context.Context) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	s.send(ctx, message{})
+	s.workers.Go(func() error {
+		for signal.Pause(ctx, heartbeatInterval) {
+			s.send(ctx, message{})
+		}
+		s.conn.Fail(closeReason(ctx)) // This also ends the loop below.
+		return nil
+	})
+	for ctx.Err() == nil {
+		var r request
+		err := s.conn.ReadJSON(context.Background(), &r)
+		if err == nil && r.Sub == 0 {
+			err = api.Errorf(api.CodeInvalid, "invalid message: Sub must be a positive number")
+		}
+		if err != nil {
+			cancel(err)
+			break
+		}
+		s.handle(ctx, r)
+	}
+	cancel(nil)
+	s.workers.Wait()
+}
+
+func closeReason(ctx context.Context) error {
+	if cause := context.Cause(ctx); cause != context.Canceled {
+		return cause
+	}
+	return api.Errorf(api.CodeUnavailable, "the server is shutting down")
+}
+
+func (s *socket) handle(ctx context.Context, r request) {
+	for id, sub := range s.subscriptions {
+		if id == r.Sub || sub.ctx.Err() != nil {
+			sub.cancel()
+			delete(s.subscriptions, id)
+		}
+	}
+	if r.Path == "" {
+		return
+	}
+	target, err := s.hub.watchable().Parse(r.Path)
+	if err == nil && len(s.subscriptions) >= maxSubscriptions {
+		err = api.Errorf(api.CodeBusy, "a socket can have at most %d subscriptions", maxSubscriptions)
+	}
+	if err != nil {
+		s.send(ctx, message{Sub: r.Sub, Error: asError(err)})
+		return
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	s.subscriptions[r.Sub] = subscription{ctx, cancel}
+	s.workers.Go(func() error {
+		defer cancel()
+		if r.Stream {
+			s.stream(ctx, r.Sub, target)
+		} else {
+			s.follow(ctx, r.Sub, target)
+		}
+		return nil
+	})
+}
+
+// follow sends a feed's latest result whenever it changes. A slow client skips the results in between.
+func (s *socket) follow(ctx context.Context, id uint32, target *url.URL) {
+	key := feedKey{s.caller, s.permissions.Key(), target.RequestURI()}
+	f := s.hub.join(key, target)
+	defer s.hub.leave(key)
+	var sent *result
+	for {
+		changed := f.changed.Wait()
+		if latest := f.latest.Load(); latest != sent {
+			s.send(ctx, latest.message(id))
+			sent = latest
+		}
+		if !signal.Wait(ctx, changed, time.Time{}) {
+			return
+		}
+	}
+}
+
+// send writes m, unless ctx is done first. If the write fails, it closes the connection, which ends serve.
+func (s *socket) send(ctx context.Context, m message) {
+	select {
+	case s.writing <- struct{}{}:
+		defer func() { <-s.writing }()
+	case <-ctx.Done():
+	}
+	if ctx.Err() == nil && s.write(m) != nil {
+		s.conn.CloseNow()
+	}
+}
+
+func (s *socket) write(m message) error {
+	encoded, err := json.Marshal(m)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), writeTimeout)
+	defer cancel()
+	if m.gzipped == nil {
+		return s.conn.Write(ctx, websocket.MessageText, encoded)
+	}
+	w, err := s.conn.Writer(ctx, websocket.MessageBinary)
+	if err != nil {
+		return err
+	}
+	for _, part := range [][]byte{append(encoded, '\n'), m.gzipped} {
+		if _, err := w.Write(part); err != nil {
+			return err
+		}
+	}
+	return w.Close()
+}
+
+func asError(err error) *api.Error {
+	if err == nil {
+		return nil
+	}
+	return &api.Error{Code: api.CodeOf(err), Message: err.Error()}
+}

@@ -1,0 +1,40 @@
+package rest
+
+import (
+	"cmp"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/go-chi/chi/v5"
+
+	"cube/api"
+)
+
+// WatchableRoutes decides which paths a client of RouteWatch may subscribe to: all GET routes of NewHandler, except
+// those that disclose something sensitive. Each such disclosure must be a deliberate request with its own audit entry.
+type WatchableRoutes struct{ routes *router }
+
+// NewWatchableRoutes builds the routing table. The result is safe for concurrent use.
+func NewWatchableRoutes() WatchableRoutes { return WatchableRoutes{describeRoutes()} }
+
+// Parse returns the URL to request for a path with an optional query, or an error if it can't be watched.
+func (w WatchableRoutes) Parse(path string) (*url.URL, error) {
+	u, err := url.ParseRequestURI(path)
+	if err == nil {
+		// Check the form in which the URL would be forwarded, so that the leader can't pick a different route.
+		u, err = url.ParseRequestURI(u.RequestURI())
+	}
+	if err == nil {
+		_, err = url.ParseQuery(u.RawQuery)
+	}
+	if err != nil || !strings.HasPrefix(path, "/v1/") {
+		return nil, api.Errorf(api.CodeInvalid, "invalid path %.80q: use a path such as /v1/jobs", path)
+	}
+	pattern := w.routes.mux.Find(chi.NewRouteContext(), http.MethodGet, cmp.Or(u.RawPath, u.Path))
+	if pattern == "" || slices.Contains(w.routes.audited, http.MethodGet+" "+pattern) {
+		return nil, api.Errorf(api.CodeInvalid, "%.80q cannot be watched", u.Path)
+	}
+	return u, nil
+}
