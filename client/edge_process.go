@@ -10,7 +10,7 @@ import (
 
 // EdgeProcess describes the node's edge process; see package client/edge. Its methods must be safe for concurrent use.
 type EdgeProcess interface {
-	// Fingerprint adds the edge's ports and problems to a new node description.
+	// Fingerprint records the edge's ports and any errors in the node's description.
 	Fingerprint(*api.Node)
 	// UsesPort reports whether the edge accepts traffic on the given IP address and port.
 	UsesPort(address string, port int, udp bool) bool

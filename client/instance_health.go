@@ -19,17 +19,9 @@ type healthTracker struct {
 	reported      time.Time // when check output was last copied to the status
 }
 
-const (
-	// outputInterval throttles status updates in which only a check's output has changed, because each update is a Raft
-	// write.
-	outputInterval = 10 * time.Second
-	// These constants dampen flapping. Each time an instance becomes unhealthy again, its checks must pass for longer
-	// before it is considered healthy. This delay grows from flapDelay to flapMaxDelay, which limits a flapping check
-	// to two status updates per minute. The delay is reset if no failure occurs during the flapReset period.
-	flapDelay    = 5 * time.Second
-	flapMaxDelay = time.Minute
-	flapReset    = 10 * time.Minute
-)
+// outputInterval throttles status updates in which only a check's output has changed, because each update is a Raft
+// write.
+const outputInterval = 10 * time.Second
 
 // healthyAt returns the time at which the instance will become healthy, assuming no failures. If the task has checks,
 // one of them must also pass at or after that time. healthyAt returns the zero time while waiting for a check or
@@ -71,14 +63,6 @@ func (a *allocation) sidecarsRunningSince(p *policy) (since time.Time, ok bool) 
 		}
 	}
 	return since, true
-}
-
-// recoveryDelay returns how long all checks must pass before the instance is healthy again.
-func (t *healthTracker) recoveryDelay() time.Duration {
-	if t.flaps < 2 {
-		return 0
-	}
-	return backoff(flapDelay, flapMaxDelay, t.flaps-2)
 }
 
 // updateHealth recomputes the instance's health status. An instance with checks only becomes healthy on a passing
@@ -141,18 +125,4 @@ func (a *allocation) sidecarFailure() api.Reason {
 		}
 	}
 	return ""
-}
-
-// recordUnhealthy records that the instance became unhealthy.
-func (a *allocation) recordUnhealthy(now time.Time) {
-	if a.health == nil {
-		return // flapping is only tracked for instances with checks
-	}
-	t := *a.health
-	if now.Sub(t.lastUnhealthy) > flapReset {
-		t.flaps = 0
-	}
-	t.lastUnhealthy = now
-	t.flaps++
-	a.health = &t
 }

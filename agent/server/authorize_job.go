@@ -24,7 +24,7 @@ func (s *Server) parseAuthorized(ctx context.Context, sub api.Submission) ([]*ap
 		if err := check.newVersion(j); err != nil {
 			return nil, explainRouteError(ctx, err, j)
 		}
-		// A new version inherits the sticky disks of the current one, and can be made to revert to it.
+		// Also authorize the current version: the new one inherits its sticky disks, and the job can be reverted to it.
 		if err := check.currentVersion(j.Name); err != nil {
 			return nil, err
 		}

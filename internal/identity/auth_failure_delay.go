@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// After FreeFailures invalid tokens or invitations within a minute, an address has to wait FailureDelay for each
-// subsequent rejection. Valid credentials are never delayed, so an attacker can't lock out users who share the address.
+// After FreeFailures invalid tokens or invitations from one address within a minute, each further rejection is delayed
+// by FailureDelay. Valid credentials are never delayed, so an attacker can't lock out users who share the address.
 const (
 	FreeFailures = 10
 	FailureDelay = time.Second

@@ -58,7 +58,7 @@ func (a *attempt) placeOrder(ctx context.Context) error {
 	}
 	a.loop.accountMu.Lock()
 	defer a.loop.accountMu.Unlock()
-	if err := a.checkOrderLimit(); err != nil { // other attempts may have reached it since the first check
+	if err := a.checkOrderLimit(); err != nil { // other attempts may have hit the limit since the first check
 		return err
 	}
 	order, err := a.newOrder(ctx)

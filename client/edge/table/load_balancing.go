@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	"cube/api"
@@ -82,64 +81,6 @@ func (s *Service) choose(r *Request) *Backend {
 	b.active.Add(1)
 	s.active.Add(1)
 	return b
-}
-
-// bestRanked appends the backends with the lowest penalty to best. In a large service, it stops once best is full of
-// backends without a penalty, so it starts at a random position.
-func bestRanked(best, all []*Backend, r *Request, now time.Time) []*Backend {
-	wantCanary := r.Canary != nil && rand.Float64()*100 < *r.Canary
-	lowest, start := 0, rand.IntN(max(1, len(all)))
-	for i := range all {
-		b := all[(start+i)%len(all)]
-		if !b.usable || slices.Contains(r.Tried, b) {
-			continue
-		}
-		switch p := b.penalty(r, wantCanary, now); {
-		case b.ID == r.Sticky && p < penaltyDisconnected:
-			return append(best[:0], b)
-		case len(best) == 0 || p < lowest:
-			lowest = p
-			best = append(best[:0], b)
-		case p == lowest && len(best) < cap(best):
-			best = append(best, b)
-		case lowest == 0 && r.Sticky == 0 && len(best) == cap(best):
-			return best
-		}
-	}
-	return best
-}
-
-// Each penalty outweighs the sum of those above it. Since an ejection is only a penalty, it never leaves a service
-// without backends.
-const (
-	penaltyOtherNode = 1 << iota
-	penaltyOtherDatacenter
-	penaltyOtherVersion
-	penaltyDisconnected
-	penaltyEjected
-	penaltyUnhealthy
-)
-
-func (b *Backend) penalty(r *Request, wantCanary bool, now time.Time) (p int) {
-	switch {
-	case b.distance == api.OtherDatacenter:
-		p += penaltyOtherDatacenter
-	case b.distance != api.SameNode && r.Local:
-		p += penaltyOtherNode
-	}
-	if r.Canary != nil && b.canary != wantCanary {
-		p += penaltyOtherVersion
-	}
-	if now.Before(b.ejectedUntil) {
-		p += penaltyEjected
-	}
-	switch b.state {
-	case api.EndpointDisconnected:
-		p += penaltyDisconnected
-	case api.EndpointUnhealthy, api.EndpointUnready:
-		p += penaltyUnhealthy
-	}
-	return p
 }
 
 // draw returns a random backend. If the backend is still in slow start, the draw is likely to be repeated, up to three
