@@ -1,0 +1,54 @@
+<script lang="ts">
+  import Card from '../../components/Card.svelte';
+  import Meter from '../../components/Meter.svelte';
+  import { cores, mebibytes, percent } from '../../lib/format';
+  import type { ClusterStatus } from './status';
+
+  let { status }: { status: ClusterStatus } = $props();
+
+  const resources = [
+    ['CPU', cores],
+    ['Memory', mebibytes],
+  ] as const;
+</script>
+
+{#snippet bar(label: string, value: number, total: number, tone?: 'idle')}
+  <div class="bar small">
+    <span class="muted">{label}</span>
+    <Meter {value} {total} {tone} />
+    <span class="percent">{percent(value, total)}%</span>
+  </div>
+{/snippet}
+
+<Card title="Capacity">
+  {#if status.Nodes.Ready === 0}
+    <p class="muted">No nodes are ready.</p>
+  {:else}
+    <div class="stack">
+      {#each resources as [name, format]}
+        {@const held = status.Capacity.Held[name]}
+        {@const total = status.Capacity.Total[name]}
+        <div class="stack tight">
+          <div class="row apart">
+            <h3>{name}</h3>
+            <span class="muted small">{format(Math.max(0, total - held))} of {format(total)} available</span>
+          </div>
+          {@render bar('Reserved', held, total)}
+          {#if status.Used && status.UsedOf}{@render bar('In use', status.Used[name], status.UsedOf[name], 'idle')}{/if}
+        </div>
+      {/each}
+    </div>
+  {/if}
+</Card>
+
+<style>
+  .bar {
+    display: grid;
+    grid-template-columns: 64px minmax(0, 1fr) 36px;
+    align-items: center;
+    gap: var(--space-2);
+  }
+  .percent {
+    text-align: right;
+  }
+</style>

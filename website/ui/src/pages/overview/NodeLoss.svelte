@@ -1,0 +1,37 @@
+<script lang="ts">
+  import Card from '../../components/Card.svelte';
+  import Status from '../../components/Status.svelte';
+  import { withQuery } from '../../lib/api';
+  import { sentence } from '../../lib/format';
+  import type { NodeLossCheck } from './status';
+
+  let { check, nodes }: { check?: NodeLossCheck; nodes: number } = $props();
+
+  const verdicts = {
+    yes: { status: 'Everything fits', tone: 'ok' },
+    no: { status: 'At risk', tone: 'warning' },
+    unknown: { status: 'Partly checked', tone: 'idle' },
+  } as const;
+  const worst = $derived(check?.Critical?.[0]?.Name ?? check?.WorstLoss?.Name);
+</script>
+
+<Card title="If a node fails">
+  {#snippet actions()}
+    {#if nodes > 1 && check?.Nodes}<Status pill {...verdicts[check.Tolerated]} />{/if}
+  {/snippet}
+  {#if nodes <= 1}
+    <p class="muted">
+      With two or more nodes, Cube moves instances off a machine that fails.
+      <a href="/docs/add-a-machine">Add a machine</a>
+    </p>
+  {:else if !check?.Nodes}
+    <p class="muted">No instances would have to move.</p>
+  {:else}
+    <div class="stack">
+      <p>{sentence(check.Summary)}</p>
+      {#if worst}
+        <div><a class="button small" href={withQuery('/ui/sim', { down: worst })}>Simulate losing {worst}</a></div>
+      {/if}
+    </div>
+  {/if}
+</Card>

@@ -1,0 +1,131 @@
+<script lang="ts">
+  import Card from '../../components/Card.svelte';
+  import Icon from '../../components/Icon.svelte';
+  import Prose from '../../components/Prose.svelte';
+  import { number, plural, sentence } from '../../lib/format';
+  import { unconfirmed } from '../../lib/live.svelte';
+  import { jobURL, nodeURL } from '../../lib/router.svelte';
+  import { socket } from '../../lib/socket.svelte';
+  import type { ClusterStatus, Problem } from './status';
+
+  let { status }: { status: ClusterStatus } = $props();
+
+  const problems = $derived(status.Problems ?? []);
+  const total = $derived(problems.length + (status.MoreProblems ?? 0));
+  const outdated = $derived(socket.state !== 'live' || unconfirmed.size > 0);
+
+  function pageOf({ Kind, Name }: Problem): string {
+    if (Kind === 'job') return jobURL(Name);
+    if (Kind === 'node') return nodeURL(Name);
+    return Kind === 'server' ? '/ui/nodes?tab=servers' : '/ui/routes';
+  }
+</script>
+
+{#if total === 0}
+  <Card>
+    <div class="fine">
+      <span class={['badge', outdated ? 'warning' : 'ok']}><Icon name={outdated ? 'busy' : 'check'} size={20} /></span>
+      <div>
+        <h2>{outdated ? 'No problems at the last update' : 'No problems'}</h2>
+        <p class="muted">
+          {plural(status.Phases.Running, 'instance')} running on {plural(status.Nodes.Total, 'node')}.
+        </p>
+      </div>
+    </div>
+  </Card>
+{:else}
+  <Card title="{plural(total, 'problem needs', 'problems need')} attention" flush>
+    <ul class="plain-list">
+      {#each problems as problem}
+        <li data-row>
+          <span class={['badge', problem.Severity]}>
+            <Icon name={problem.Severity} size={18} /><span class="visually-hidden">{problem.Severity}</span>
+          </span>
+          <div class="stack tight">
+            <h3>{sentence(problem.Kind)} <a href={pageOf(problem)}>{problem.Name}</a>: {problem.Summary}</h3>
+            <dl class="facts">
+              {#if problem.Reason}
+                <dt>Cause</dt>
+                <dd><Prose text={sentence(problem.Reason)} /></dd>
+              {/if}
+              {#if problem.Hint}
+                <dt>Fix</dt>
+                <dd><Prose text={sentence(problem.Hint)} /></dd>
+              {/if}
+            </dl>
+          </div>
+          {#if problem.Kind === 'job'}
+            <div class="links row">
+              <a class="button small" href={jobURL(problem.Name, 'why')} data-key="w">Why</a>
+              <a class="button small" href={jobURL(problem.Name, 'logs')} data-key="l">Logs</a>
+              <a class="button small" href={jobURL(problem.Name, 'file')}>Edit</a>
+            </div>
+          {/if}
+        </li>
+      {/each}
+    </ul>
+    {#if status.MoreProblems}
+      <p class="more muted">
+        {number(status.MoreProblems)} more are not shown. See <a href="/ui/jobs">jobs</a> and
+        <a href="/ui/nodes">nodes</a>.
+      </p>
+    {/if}
+  </Card>
+{/if}
+
+<style>
+  .fine {
+    display: flex;
+    align-items: center;
+    gap: var(--space-4);
+  }
+  li {
+    display: grid;
+    grid-template-columns: auto minmax(0, 1fr) auto;
+    align-items: start;
+    gap: var(--space-2) var(--space-4);
+  }
+  li,
+  .more {
+    padding: var(--space-4) var(--padding);
+    border-top: 1px solid var(--border);
+  }
+  dl.facts {
+    grid-template-columns: 44px minmax(0, 1fr);
+    gap: 2px var(--space-2);
+  }
+  .badge {
+    display: grid;
+    flex: none;
+    place-items: center;
+    width: 36px;
+    height: 36px;
+    border-radius: 50%;
+  }
+  .ok {
+    background: var(--ok-soft);
+    color: var(--ok);
+  }
+  .warning {
+    background: var(--warning-soft);
+    color: var(--warning);
+  }
+  .error {
+    background: var(--error-soft);
+    color: var(--error);
+  }
+  @media (max-width: 720px) {
+    li {
+      grid-template-columns: auto minmax(0, 1fr);
+      column-gap: var(--space-2);
+    }
+    li .badge {
+      width: 21px;
+      height: 21px;
+      background: none;
+    }
+    .links {
+      grid-column: 2;
+    }
+  }
+</style>

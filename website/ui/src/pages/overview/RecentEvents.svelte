@@ -1,0 +1,67 @@
+<script lang="ts">
+  import { onMount } from 'svelte';
+  import Card from '../../components/Card.svelte';
+  import Load from '../../components/Load.svelte';
+  import Time from '../../components/Time.svelte';
+  import { sentence } from '../../lib/format';
+  import { Live, stream } from '../../lib/live.svelte';
+  import { jobURL } from '../../lib/router.svelte';
+  import type { EventView } from '../../lib/types';
+
+  const shown = 8;
+  const events = new Live<EventView[]>();
+
+  onMount(() => {
+    let received: EventView[] = [];
+    return stream<EventView>({
+      path() {
+        received = []; // each connection starts with the latest events again
+        return `/v1/events?follow&tail=${shown}&topic=job&topic=deployment&topic=node`;
+      },
+      lines(lines) {
+        received = [...received, ...lines.filter((line) => line.Text)].slice(-shown);
+        events.data = received.toReversed();
+      },
+      end: (error) => (events.error = error),
+    });
+  });
+</script>
+
+<Card title="Recent events">
+  {#snippet actions()}<a class="small" href="/ui/events">All events</a>{/snippet}
+  <Load of={events}>
+    {#snippet children(list)}
+      {#if list.length === 0}
+        <p class="muted">Nothing has happened yet.</p>
+      {:else}
+        <ol class="plain-list">
+          {#each list as event}
+            <li>
+              <p>
+                {#if event.Job}
+                  <a href={jobURL(event.Job, 'timeline')}>{event.Job}</a>: {event.Text}
+                {:else}
+                  {sentence(event.Text ?? '')}
+                {/if}
+              </p>
+              <span class="muted small"><Time at={event.At} /></span>
+            </li>
+          {/each}
+        </ol>
+      {/if}
+    {/snippet}
+  </Load>
+</Card>
+
+<style>
+  li {
+    display: grid;
+    grid-template-columns: minmax(0, 1fr) auto;
+    align-items: baseline;
+    gap: var(--space-4);
+    padding: 10px 0;
+  }
+  li + li {
+    border-top: 1px solid var(--border);
+  }
+</style>

@@ -1,0 +1,36 @@
+import type { Fill } from '../../lib/types';
+
+export interface Problem {
+  Kind: 'job' | 'node' | 'server' | 'route';
+  Name: string;
+  Severity: 'error' | 'warning';
+  Summary: string;
+  Reason?: string;
+  Hint?: string;
+}
+
+export interface NodeLossCheck {
+  Tolerated: 'yes' | 'no' | 'unknown';
+  Nodes: number;
+  Summary: string;
+  Critical?: { ID: string; Name: string; Missing: number }[];
+  WorstLoss?: { Name: string };
+}
+
+/** The response of GET /v1/status. */
+export interface ClusterStatus {
+  Leader: string;
+  Voters: number;
+  Healthy: number;
+  Spare: number;
+  Nodes: Record<'Total' | 'Ready' | 'Ineligible' | 'Initializing' | 'Down', number>;
+  Jobs: Record<'Total' | 'Running' | 'Pending' | 'Degraded' | 'Failed' | 'Complete' | 'Stopped', number> &
+    Partial<Record<'Waiting' | 'Updating' | 'UpdateStuck' | 'UpdateFailed', number>>;
+  Phases: Record<'Queued' | 'Pending' | 'Preparing' | 'Running' | 'Failed' | 'Lost', number>;
+  Capacity: Fill;
+  Used?: { CPU: number; Memory: number };
+  UsedOf?: { CPU: number; Memory: number };
+  Problems?: Problem[];
+  MoreProblems?: number;
+  NodeLossCheck?: NodeLossCheck;
+}
