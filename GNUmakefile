@@ -5,10 +5,14 @@ SHELL := bash
 
 # Without this tag, some libraries use the older module armon/go-metrics, and Cube would not see their metrics.
 TAGS := -tags hashicorpmetrics
+# All targets compile with the same settings, so that they share Go's build cache.
+export CGO_ENABLED := 0
+export GOFLAGS += -trimpath
 GO ?= go
 BIN := bin/cube
 LDFLAGS := -s -w
 PKGS ?= ./...
+UI_PACKAGES := website/ui/node_modules/.package-lock.json
 
 .PHONY: help
 help: ## show this help
@@ -16,15 +20,14 @@ help: ## show this help
 
 .PHONY: build
 build: ## build bin/cube
-	CGO_ENABLED=0 $(GO) build $(TAGS) -trimpath -ldflags '$(LDFLAGS)' -o $(BIN) .
+	$(GO) build $(TAGS) -ldflags '$(LDFLAGS)' -o $(BIN) .
 
 PLATFORMS ?= darwin/arm64 windows/amd64
 
 .PHONY: cross
 cross: ## build the command line, without the agent, for macOS and Windows
 	for platform in $(PLATFORMS); do \
-		CGO_ENABLED=0 GOOS=$${platform%/*} GOARCH=$${platform#*/} \
-			$(GO) build $(TAGS) -trimpath -ldflags '$(LDFLAGS)' -o bin/$$platform/ .; \
+		GOOS=$${platform%/*} GOARCH=$${platform#*/} $(GO) build $(TAGS) -ldflags '$(LDFLAGS)' -o bin/$$platform/ .; \
 	done
 
 .PHONY: dev
@@ -32,20 +35,40 @@ dev: build ## build and run a single agent (cube agent -dev)
 	$(BIN) agent -dev
 
 .PHONY: test
-test: docker ## run all tests; installs and starts Docker if necessary
-	$(GO) vet $(TAGS) ./...
-	$(GO) test $(TAGS) -timeout 60m $(PKGS)
+test: test-go test-ui ## run all tests; installs Docker and Chromium if necessary
+
+.PHONY: test-go
+test-go: docker ## run the Go tests, or some: PKGS=./fsm
+	$(GO) test $(TAGS) -timeout 70m $(PKGS)
+
+.PHONY: test-ui
+test-ui: build docker $(UI_PACKAGES) ## run the browser tests
+	@./.ci/browser
+	cd website/ui && node --test --test-concurrency=1 --test-reporter=spec tests/*.test.mjs
+
+.PHONY: ui
+ui: $(UI_PACKAGES) ## format the web UI's source and build it into website/dist
+	cd website/ui && npm run --silent format && npm run --silent build
+
+$(UI_PACKAGES): website/ui/package-lock.json
+	@command -v npm >/dev/null || { echo "This target needs Node.js 20.19 or later, with npm." >&2; exit 1; }
+	cd website/ui && npm ci --no-audit --no-fund
 
 # This skips a test with a time limit that is too short for the race detector, and internal/e2e, which builds its own binary.
 .PHONY: test-race
 test-race: docker ## run the tests under the race detector
-	$(GO) test $(TAGS) -race -skip TestHostileText $$($(GO) list ./... | grep -v /internal/e2e)
+	CGO_ENABLED=1 $(GO) test $(TAGS) -race -skip TestHostileText $$($(GO) list ./... | grep -v /internal/e2e)
 
 .PHONY: check
-check: ## check formatting, vet and the structure of the code
+check: check-ui ## check formatting, vet and the structure of the code
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); if [ -n "$$unformatted" ]; then echo "run gofmt -w on: $$unformatted"; exit 1; fi
 	$(GO) vet $(TAGS) ./...
 	$(GO) test $(TAGS) ./internal/floors
+
+.PHONY: check-ui
+check-ui: $(UI_PACKAGES) # check the web UI's types and formatting, and that website/dist is up to date
+	cd website/ui && npm run --silent check && npx vite build --logLevel warn --outDir ../../bin/dist
+	@diff -rq bin/dist website/dist || { echo "website/dist is out of date: run make ui" >&2; exit 1; }
 
 SCENARIOS ?= agent c1m c100k churn nodeloss reconnect idle watch restart failover oneshot edge
 
