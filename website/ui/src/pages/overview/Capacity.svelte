@@ -26,8 +26,8 @@
   {:else}
     <div class="stack">
       {#each resources as [name, format]}
-        {@const held = status.Capacity.Held[name]}
-        {@const total = status.Capacity.Total[name]}
+        {const held = $derived(status.Capacity.Held[name])}
+        {const total = $derived(status.Capacity.Total[name])}
         <div class="stack tight">
           <div class="row apart">
             <h3>{name}</h3>
