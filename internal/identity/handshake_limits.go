@@ -18,8 +18,8 @@ const maxPending = 6000
 // When a server fails, thousands of nodes connect to the others at once. Their handshakes must not starve Raft, so each
 // protocol can use at most half of the CPUs. The limits are separate so that servers never queue behind clients.
 type Acceptor struct {
-	configs map[string]*tls.Config   // by protocol
-	cpus    map[string]chan struct{} // a semaphore for each protocol
+	configs map[string]*tls.Config     // by protocol
+	cpus    map[string]*handshakeQueue // by protocol
 
 	mu      sync.Mutex
 	pending list.List // of net.Conn, oldest first
@@ -27,10 +27,10 @@ type Acceptor struct {
 
 // NewAcceptor returns an Acceptor that presents the given credentials.
 func NewAcceptor(c *Credentials) *Acceptor {
-	a := &Acceptor{configs: map[string]*tls.Config{}, cpus: map[string]chan struct{}{}}
+	a := &Acceptor{configs: map[string]*tls.Config{}, cpus: map[string]*handshakeQueue{}}
 	for _, protocol := range []string{ProtocolClient, ProtocolServer, ProtocolJoin, ProtocolHTTP} {
 		a.configs[protocol] = c.ServerTLS(protocol)
-		a.cpus[protocol] = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
+		a.cpus[protocol] = &handshakeQueue{free: max(1, runtime.GOMAXPROCS(0)/2)}
 	}
 	return a
 }
@@ -72,31 +72,36 @@ func (a *Acceptor) track(conn net.Conn) (done func()) {
 // can't delay anyone else.
 type throttledConn struct {
 	net.Conn
-	cpus chan struct{} // nil unless the connection is being throttled
+	cpus *handshakeQueue // nil unless the connection holds the semaphore
+	ctx  context.Context // ends with the handshake; nil until its first turn
 }
 
-func (c *throttledConn) throttle(ctx context.Context, cpus chan struct{}) error {
-	select {
-	case cpus <- struct{}{}:
-		c.cpus = cpus
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
+func (c *throttledConn) throttle(ctx context.Context, cpus *handshakeQueue) error {
+	if err := cpus.acquire(ctx, c.ctx != nil); err != nil {
+		return err
 	}
+	c.cpus = cpus
+	c.ctx = ctx
+	return nil
 }
 
 func (c *throttledConn) unthrottle() {
 	if c.cpus != nil {
-		<-c.cpus
+		c.cpus.release()
 		c.cpus = nil
 	}
 }
 
 // Read releases the semaphore while it blocks. Writes don't need to, because a handshake fits in the socket's buffer.
 func (c *throttledConn) Read(p []byte) (int, error) {
-	if c.cpus != nil {
-		<-c.cpus
-		defer func() { c.cpus <- struct{}{} }()
+	cpus := c.cpus
+	if cpus == nil {
+		return c.Conn.Read(p)
 	}
-	return c.Conn.Read(p)
+	c.unthrottle()
+	n, err := c.Conn.Read(p)
+	if err != nil {
+		return n, err
+	}
+	return n, c.throttle(c.ctx, cpus)
 }

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -156,6 +157,46 @@ func TestAttackIdleHandshakes(t *testing.T) {
 		time.Sleep(handshakeTimeout + time.Second)
 		if pending.Load() != 0 {
 			t.Errorf("%d handshakes did not time out", pending.Load())
+		}
+	})
+}
+
+// slowConn makes each write take as long as a handshake does on an overloaded server.
+type slowConn struct{ net.Conn }
+
+func (c slowConn) Write(p []byte) (int, error) {
+	time.Sleep(250 * time.Millisecond)
+	return c.Conn.Write(p)
+}
+
+// TestReconnectStorm checks that a server recovers when more nodes connect than it can serve within the timeout.
+func TestReconnectStorm(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		const nodes, workTime = 100, 100 * 250 * time.Millisecond
+		root, n := roots(1)[0], memnet.New(1)
+		defer n.Close()
+		acceptor, host := NewAcceptor(root.member(api.RoleServer)), n.Host("10.0.0.1")
+		acceptor.cpus[ProtocolClient].free = 1
+		listener, client := must(host.Listen(":5556")), root.member(api.RoleClient)
+		start := time.Now()
+		var connected atomic.Int64
+		var all sync.WaitGroup
+		for range nodes {
+			time.Sleep(handshakeTimeout / nodes)
+			all.Go(func() {
+				for time.Since(start) < 2*workTime {
+					out := must(host.Dial(t.Context(), "10.0.0.1:5556"))
+					go client.Connect(t.Context(), out, ProtocolClient, client.VerifyServer)
+					if _, err := acceptor.Accept(t.Context(), slowConn{must(listener.Accept())}); err == nil {
+						connected.Add(1)
+						return
+					}
+				}
+			})
+		}
+		all.Wait()
+		if connected.Load() != nodes {
+			t.Errorf("%d of %d nodes connected within %s", connected.Load(), nodes, 2*workTime)
 		}
 	})
 }
