@@ -44,6 +44,11 @@ type JobForecast struct {
 	Diff        *Diff
 	Tasks       []TaskForecast `json:",omitempty"` // Tasks is sorted by name and includes tasks that would be removed.
 	Message     Reason         `json:",omitempty"` // other notes from the scheduler
+
+	// Summary describes the job's version, such as "new" or "no changes to version 3".
+	Summary string
+	// ScaleWarning is set if the submission would undo the most recent 'cube task scale'.
+	ScaleWarning string `json:",omitempty"`
 }
 
 // Effects that a change can have on a task's running instances.
@@ -70,6 +75,11 @@ type TaskForecast struct {
 	Stuck       bool         `json:",omitempty"` // the update would not finish; Explanation says why
 	Nodes       []NodeCount  `json:",omitempty"` // where new instances and replacements would run
 	Explanation *Explanation `json:",omitempty"` // why some instances would not fit
+
+	// The remaining fields describe the ones above in words.
+	Summary    string   // such as "2 replaced, 1 new; on n1 (2), n2"
+	GapWarning string   `json:",omitempty"`
+	Obstacles  []string `json:",omitempty"` // why instances would not be placed, or would have to wait
 }
 
 // Gap describes the downtime expected when an update stops instances before their replacements are running.

@@ -61,8 +61,19 @@ func (c Code) HTTPStatus() int {
 type Error struct {
 	Code    Code
 	Message string
+	// Details lists the problems in Message that have a position in a task file, in source order.
+	Details []ErrorDetail `json:",omitempty"`
 
 	cause error // The cause is kept for errors.Is and errors.As. It is not sent over the network.
+}
+
+// ErrorDetail is a problem at a position in a task file. Lines and columns start at 1. Column and Length count Unicode
+// code points.
+type ErrorDetail struct {
+	File         string
+	Line, Column int
+	Length       int    // never extends past the end of the line; 0 if there is no text to mark
+	Message      string // a single line, without the position
 }
 
 // Errorf returns an Error with the given code and a formatted message. Like fmt.Errorf, it supports wrapping errors
@@ -92,6 +103,14 @@ func CodeOf(err error) Code {
 		return e.Code
 	}
 	return CodeInternal
+}
+
+// DetailsOf returns the details of the first Error in err's chain, or nil if there is none.
+func DetailsOf(err error) []ErrorDetail {
+	if e, ok := errors.AsType[*Error](err); ok {
+		return e.Details
+	}
+	return nil
 }
 
 // NothingWritten reports whether err guarantees that nothing was written, so that the caller can safely retry.

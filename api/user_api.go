@@ -11,6 +11,7 @@ import (
 // concurrent use.
 type Cluster interface {
 	Jobs
+	TaskFiles
 	History
 	DryRuns
 	Dispatches

@@ -30,6 +30,7 @@ type fakeCluster struct {
 	api.Certificates
 	api.AuditLog
 	api.Secrets
+	api.TaskFiles
 	api.Namespaces // nil: quotas are tested with real agents
 
 	mu       sync.Mutex
@@ -322,6 +323,7 @@ func (c *fakeCluster) PlanJobs(_ context.Context, s api.Submission) (*api.Foreca
 		return nil, err
 	}
 	c.do(func() { c.submitted = s })
+	wording.PlainForecast(c.forecast)
 	return c.forecast, nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/posener/complete"
 
 	"cube/api"
+	"cube/api/wording"
 )
 
 // maxShownJobs is the maximum number of jobs listed in a simulation unless -verbose is set.
@@ -182,7 +183,7 @@ func printOutcomes(s *session, all bool, sim *api.Simulation) {
 			if len(j.Tasks) > 1 || task.Task != api.ShortName(j.Name) {
 				name += "/" + task.Task
 			}
-			t.add(name, task.Summary, nodeCounts(task.From), nodeCounts(task.To))
+			t.add(name, task.Summary, wording.NodeCounts(task.From), wording.NodeCounts(task.To))
 			why = append(why, task.Reasons...)
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"cube/api"
-	"cube/api/wording"
 )
 
 // Exit codes for 'cube task plan'. Scripts use them to decide whether to submit the file.
@@ -79,10 +78,13 @@ func printForecast(s *session, f *api.Forecast, what string) {
 			s.print("\n")
 		}
 		if !j.Changed {
-			s.print(fmt.Sprintf("= job %q: no changes to version %d\n", j.Name, j.Version))
+			s.print(fmt.Sprintf("= job %q: %s\n", j.Name, printable(j.Summary)))
 			continue
 		}
-		printDiff(s, j.Diff, 0, changeNote(j))
+		printDiff(s, j.Diff, 0, " ("+printable(j.Summary)+")")
+		if j.ScaleWarning != "" {
+			s.print("\n" + s.style.paint(yellow, printable(j.ScaleWarning)) + "\n")
+		}
 		printEffects(s, j)
 	}
 	if f.Changes() {
@@ -91,97 +93,25 @@ func printForecast(s *session, f *api.Forecast, what string) {
 	}
 }
 
-// changeNote returns the version note that follows the job's name in the diff.
-func changeNote(j *api.JobForecast) string {
-	switch {
-	case j.ModifyIndex == 0:
-		return " (new)"
-	case j.Starts:
-		return fmt.Sprintf(" (currently stopped, starts as version %d)", j.Version)
-	}
-	return fmt.Sprintf(" (version %d)", j.Version)
-}
-
 // printEffects prints the planned changes to each task's instances, along with any placement failures.
 func printEffects(s *session, j *api.JobForecast) {
 	s.section("Instances")
 	for i := range j.Tasks {
 		t := &j.Tasks[i]
-		s.print(printable(t.Task+": "+effects(t)) + "\n")
+		s.print(printable(t.Task+": "+t.Summary) + "\n")
 		if t.RollOut != "" {
 			s.print("    " + printable(t.RollOut) + "\n")
 		}
-		if t.Gap != nil {
-			s.print("    " + s.style.paint(yellow, printable(gapNote(t))) + "\n")
+		if t.GapWarning != "" {
+			s.print("    " + s.style.paint(yellow, printable(t.GapWarning)) + "\n")
 		}
-		if t.Explanation != nil {
-			for _, line := range explainAll([]api.Explanation{*t.Explanation}) {
-				s.print(s.style.paint(yellow, line) + "\n")
-			}
+		for _, line := range t.Obstacles {
+			s.print(s.style.paint(yellow, printable(line)) + "\n")
 		}
 	}
 	if j.Message != "" {
-		s.print(printable(wording.Reason(j.Message)) + "\n")
+		s.print(printable(j.Message) + "\n")
 	}
-}
-
-// gapNote returns a warning that describes the downtime an update would cause and the reason for it.
-func gapNote(t *api.TaskForecast) string {
-	why := wording.Reason(t.Gap.Reason)
-	if t.Gap.Instances >= t.Wanted {
-		return "Expect a gap: " + t.Task + " is down until a new instance is ready, because " + why
-	}
-	return fmt.Sprintf("Expect a gap: %d of %d instances will be down at a time, because %s", t.Gap.Instances, t.Wanted,
-		why)
-}
-
-func effects(t *api.TaskForecast) string {
-	if t.Stuck {
-		return fmt.Sprintf("%d to replace, but the update would get stuck", t.Replace)
-	}
-	var parts []string
-	add := func(n int, what string) {
-		if n > 0 {
-			parts = append(parts, fmt.Sprintf("%d %s", n, what))
-		}
-	}
-	add(t.Keep, "unchanged")
-	add(t.InPlace, "updated in place (no restart)")
-	add(t.Replace, "replaced")
-	add(t.Place, "new")
-	add(t.Stop, "stopped")
-	switch {
-	case len(parts) == 0 && t.Explanation != nil:
-		return "no instances can be placed"
-	case len(parts) == 0:
-		return "no changes"
-	}
-	text := strings.Join(parts, ", ")
-	if len(t.Nodes) > 0 {
-		text += "; on " + nodeCounts(t.Nodes)
-	}
-	return text
-}
-
-// nodeCounts formats the number of instances per node. Long lists are abbreviated.
-func nodeCounts(nodes []api.NodeCount) string {
-	const shown = 8
-	var parts []string
-	rest := 0
-	for i, n := range nodes {
-		switch {
-		case i >= shown:
-			rest += n.Count
-		case n.Count == 1:
-			parts = append(parts, n.Node)
-		default:
-			parts = append(parts, fmt.Sprintf("%s (%d)", n.Node, n.Count))
-		}
-	}
-	if len(nodes) > shown {
-		parts = append(parts, fmt.Sprintf("%s (%d)", countOf(len(nodes)-shown, "more node"), rest))
-	}
-	return strings.Join(parts, ", ")
 }
 
 // shellQuote shell-quotes word if necessary.

@@ -55,9 +55,10 @@ func (v *variableFlags) collect(m *Meta, source []byte) (map[string]string, erro
 			environment[strings.TrimPrefix(name, variablePrefix)] = value
 		}
 	}
-	for _, name := range jobspec.Declared(source) {
-		if value, ok := environment[name]; ok {
-			all[name] = value
+	declared, _ := jobspec.Declared(source, "") // Syntax errors are reported when the file is parsed.
+	for _, variable := range declared {
+		if value, ok := environment[variable.Name]; ok {
+			all[variable.Name] = value
 		}
 	}
 	for _, path := range v.files {

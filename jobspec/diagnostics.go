@@ -89,12 +89,14 @@ func (p *problems) err() error {
 	list := p.sorted()
 	code := api.CodeNotSupported
 	var b strings.Builder
+	var details []api.ErrorDetail
 	for i, one := range list {
 		if one.code != api.CodeNotSupported {
 			code = api.CodeInvalid
 		}
 		if i < maxProblems {
 			p.write(&b, one)
+			details = append(details, p.detail(one.rng, one.text))
 		}
 	}
 	if n := len(list) - maxProblems; p.full() {
@@ -102,7 +104,18 @@ func (p *problems) err() error {
 	} else if n > 0 {
 		fmt.Fprintf(&b, "and %d more\n", n)
 	}
-	return &api.Error{Code: code, Message: strings.TrimSuffix(b.String(), "\n")}
+	return &api.Error{Code: code, Message: strings.TrimSuffix(b.String(), "\n"), Details: details}
+}
+
+// detail describes an error for editors. HCL counts columns in grapheme clusters, which editors don't agree on, so the
+// column and the length are recounted in code points.
+func (p *problems) detail(rng hcl.Range, text string) api.ErrorDetail {
+	start := min(rng.Start.Byte, len(p.src))
+	end := min(max(start, rng.End.Byte), len(p.src))
+	marked, _, _ := bytes.Cut(p.src[start:end], []byte("\n"))
+	at := p.at(start).Start
+	return api.ErrorDetail{File: p.file, Line: at.Line, Column: at.Column,
+		Length: utf8.RuneCount(bytes.TrimSuffix(marked, []byte("\r"))), Message: sanitize(api.Shorten(text, maxText))}
 }
 
 // write formats an error, followed by the source line with carets under the offending text.

@@ -6,6 +6,7 @@
 package jobspec
 
 import (
+	"cmp"
 	_ "embed"
 	"slices"
 
@@ -51,23 +52,16 @@ func ParseIn(namespace string, src []byte, fileName string, vars map[string]stri
 	return file, nil
 }
 
-// Diagnostic describes an error at a specific position in a task file.
-type Diagnostic struct {
-	Line, Column int
-	Text         string // single-line message, excluding the position
-}
-
-// Diagnostics returns the errors that Parse would report, in source order. It is intended for programs that generate
-// task files and need structured errors.
-func Diagnostics(src []byte, fileName string, vars map[string]string) []Diagnostic {
+// Diagnostics returns all of a file's errors, in source order, whereas Parse only reports the first few. It is intended
+// for programs that generate task files.
+func Diagnostics(src []byte, fileName string, vars map[string]string) []api.ErrorDetail {
 	p := newParser(src, fileName, vars)
 	if body := p.parse(); body != nil {
 		p.readFile(body)
 	}
-	var out []Diagnostic
+	var out []api.ErrorDetail
 	for _, one := range p.sorted() {
-		out = append(out, Diagnostic{one.rng.Start.Line, one.rng.Start.Column,
-			sanitize(api.Shorten(one.text, maxText))})
+		out = append(out, p.detail(one.rng, one.text))
 	}
 	return out
 }
@@ -81,21 +75,23 @@ func Syntax(src []byte, fileName string) (*hclsyntax.Body, error) {
 	return nil, p.err()
 }
 
-// Declared returns the sorted names of the variables that a task file declares. It returns nil if the text is not valid
-// HCL.
-func Declared(src []byte) []string {
-	body := newParser(src, "", nil).parse()
+// Declared returns the variables that a task file declares, in source order. It only fails if src is not valid HCL, so
+// that callers can ask for the values before they parse the file.
+func Declared(src []byte, fileName string) ([]api.Variable, error) {
+	p := newParser(src, fileName, nil)
+	body := p.parse()
 	if body == nil {
-		return nil
+		return nil, p.err()
 	}
-	var names []string
-	for _, b := range body.Blocks {
-		if b.Type == "variable" && len(b.Labels) == 1 {
-			names = append(names, b.Labels[0])
-		}
+	p.readVariables(body)
+	out := []api.Variable{}
+	for name, v := range p.variables {
+		at := p.detail(v.rng, "")
+		out = append(out, api.Variable{Name: name, Description: v.description, Type: typeName(v.typ),
+			Default: v.defaultText, Sensitive: v.sensitive, Line: at.Line, Column: at.Column})
 	}
-	slices.Sort(names)
-	return slices.Compact(names)
+	slices.SortFunc(out, func(a, b api.Variable) int { return cmp.Compare(a.Line, b.Line) })
+	return out, nil
 }
 
 // IsNomad reports whether src looks like a Nomad job, that is, a job that contains a group block.

@@ -2,16 +2,17 @@ package jobspec
 
 import "cube/api"
 
-// Locate returns the position of a field in the job's task file, such as web.hcl:7:3. path is an api.FieldError path.
-// The result is "" if the job has no task file or the file does not contain the field.
-func Locate(j *api.Job, path []string) string {
+// Locate finds the field that an error refers to in the job's task file. It returns nil if the job has no task file or
+// the file does not contain the field.
+func Locate(j *api.Job, field *api.FieldError) *api.ErrorDetail {
+	path := field.Path
 	if j.Source == nil || len(path) == 0 {
-		return ""
+		return nil
 	}
 	p := newParser([]byte(j.Source.HCL), j.Source.FileName, j.Source.Variables)
 	root := p.parse()
 	if root == nil {
-		return ""
+		return nil
 	}
 	p.readVariables(root) // Routes are identified by their hosts, which can come from variables.
 	for _, block := range root.Blocks {
@@ -23,8 +24,8 @@ func Locate(j *api.Job, path []string) string {
 			inner = path[1:]
 		}
 		if rng, _ := p.open(block, "").locate(inner); rng != block.DefRange() {
-			return p.position(rng)
+			return new(p.detail(rng, field.Err.Error()))
 		}
 	}
-	return ""
+	return nil
 }

@@ -112,9 +112,10 @@ func FuzzParse(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, src []byte, value string) {
 		vars := variablesOf(src)
-		for _, name := range Declared(src) {
-			if vars[name] == "" {
-				vars[name] = value
+		declared, _ := Declared(src, "f.hcl")
+		for _, v := range declared {
+			if vars[v.Name] == "" {
+				vars[v.Name] = value
 			}
 		}
 		file, err := Parse(src, "f.hcl", vars)
@@ -191,17 +192,6 @@ task "t" {
 			!strings.HasPrefix(err.Error(), want) {
 			t.Errorf("%q: %v; want %s", src, err, want)
 		}
-	}
-}
-
-func TestDeclared(t *testing.T) {
-	got := Declared([]byte("variable \"b\" {}\nvariable \"a\" { type = number }\nvariable \"a\" {}\ntask \"t\" { " +
-		"nonsense = 1 }\n"))
-	if strings.Join(got, " ") != "a b" {
-		t.Errorf("declared: %q", got)
-	}
-	if got := Declared([]byte("variable \"a\" {}\n((((")); got != nil {
-		t.Errorf("a broken file declares %q", got)
 	}
 }
 

@@ -125,8 +125,8 @@ variable "password" { sensitive = true }
 	if !api.SpecEqual(j, mustParseWeb(t, `route "www.a.test/shop" {}`+httpPort)) {
 		t.Errorf("got %+v", j.Tasks[0].Routes)
 	}
-	if got := Locate(j, j.RouteClaims()[0].Errorf("taken").Field.Path); got != "f.hcl:3:3" {
-		t.Errorf("a server would report a conflict at %q", got)
+	if got := Locate(j, j.RouteClaims()[0].Errorf("taken").Field); got == nil || got.Line != 3 || got.Column != 3 {
+		t.Errorf("a server would report a conflict at %+v", got)
 	}
 	vars["path"] = "shop"
 	if _, err := Parse(src, "f.hcl", vars); !strings.HasPrefix(fmt.Sprint(err), "f.hcl:5:12: invalid path") {

@@ -23,6 +23,8 @@ type variable struct {
 	rng          hcl.Range
 	typ          cty.Type  // declared type; cty.NilType if there is none
 	defaultValue cty.Value // default value; cty.NilVal if there is none
+	defaultText  string    // the default value as written
+	description  string
 	sensitive    bool
 	value        cty.Value
 	missing      bool // true if the value is missing or invalid and the error has been reported
@@ -54,10 +56,10 @@ func (p *parser) declareVariable(block *hclsyntax.Block) {
 	if a := b.attr("type"); a != nil {
 		v.typ = p.declaredType(a.Expr)
 	}
-	var description string
-	b.text("description", &description)
+	b.text("description", &v.description)
 	b.boolean("sensitive", &v.sensitive)
 	if a := b.attr("default"); a != nil {
+		v.defaultText = string(a.Expr.Range().SliceBytes(p.src))
 		p.declareDefault(v, name, a)
 	}
 	b.finish()

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"runtime"
 	"slices"
@@ -15,6 +16,8 @@ const (
 	// maxFileName limits the length of the file name stored with each job version. It matches the maximum path length
 	// on Linux.
 	maxFileName = 4 << 10
+	// unnamedFile stands in for a missing file name, since error messages start with the name.
+	unnamedFile = "<source>"
 )
 
 // parseLimiter limits concurrent parsing, which is the most CPU-intensive kind of request.
@@ -46,28 +49,31 @@ func (g *parseLimiter) acquire(ctx context.Context) (release func(), err error) 
 	return func() { <-g.running; <-g.admitted }, nil
 }
 
+// beginParse checks a file's size and waits for a free parser, which the caller must release when done.
+func (s *Server) beginParse(ctx context.Context, source, fileName string) (release func(), err error) {
+	if len(fileName) > maxFileName {
+		return nil, api.Errorf(api.CodeTooLarge, "the file name must not exceed %d bytes, got %d", maxFileName,
+			len(fileName))
+	}
+	if len(source) > api.MaxSourceBytes {
+		return nil, api.Errorf(api.CodeTooLarge, "%s must not exceed %d bytes, got %d", fileName, api.MaxSourceBytes,
+			len(source))
+	}
+	return s.parseLimiter.acquire(ctx)
+}
+
 // parseSubmission parses and validates sub and returns its jobs in canonical form.
 func (s *Server) parseSubmission(ctx context.Context, sub api.Submission) ([]*api.Job, error) {
 	if (sub.Source == "") == (sub.Job == nil) {
 		return nil, api.Errorf(api.CodeInvalid, "the request must include either a non-empty source or a job")
-	}
-	if len(sub.Source) > api.MaxSourceBytes {
-		return nil, api.Errorf(api.CodeTooLarge, "%s must not exceed %d bytes, got %d", sub.FileName,
-			api.MaxSourceBytes, len(sub.Source))
-	}
-	if len(sub.FileName) > maxFileName {
-		return nil, api.Errorf(api.CodeTooLarge, "the file name must not exceed %d bytes, got %d", maxFileName,
-			len(sub.FileName))
 	}
 	if sub.Namespace != "" {
 		if err := api.CheckNamespace(sub.Namespace); err != nil {
 			return nil, err
 		}
 	}
-	if sub.FileName == "" {
-		sub.FileName = "<source>" // Use a placeholder, since error messages are prefixed with the file name.
-	}
-	release, err := s.parseLimiter.acquire(ctx)
+	sub.FileName = cmp.Or(sub.FileName, unnamedFile)
+	release, err := s.beginParse(ctx, sub.Source, sub.FileName)
 	if err != nil {
 		return nil, err
 	}
@@ -90,10 +96,13 @@ func (s *Server) parseSubmission(ctx context.Context, sub api.Submission) ([]*ap
 
 // errorInFile prefixes an error with its position in the job's task file, or with its path if there is no file.
 func errorInFile(code api.Code, j *api.Job, field *api.FieldError) error {
-	if position := jobspec.Locate(j, field.Path); position != "" {
-		return api.Errorf(code, "%s: %w", position, field.Err)
+	at := jobspec.Locate(j, field)
+	if at == nil {
+		return api.Errorf(code, "job %q: %w", j.Name, field)
 	}
-	return api.Errorf(code, "job %q: %w", j.Name, field)
+	err := api.Errorf(code, "%s:%d:%d: %w", at.File, at.Line, at.Column, field.Err)
+	err.Details = []api.ErrorDetail{*at}
+	return err
 }
 
 func (s *Server) ValidateJobs(ctx context.Context, sub api.Submission) (*api.Validation, error) {

@@ -54,15 +54,9 @@ func (s *Server) PlanJobs(ctx context.Context, sub api.Submission) (*api.Forecas
 			return nil, err
 		}
 		f := whatif.Plan(snapshot, jobs, o)
-		for i := range f.Jobs {
-			job := &f.Jobs[i]
-			job.Message = wording.Reason(job.Message)
-			for k := range job.Tasks {
-				job.Tasks[k].Explanation = wording.PlainExplanation(job.Tasks[k].Explanation)
-				if gap := job.Tasks[k].Gap; gap != nil {
-					gap.Reason = wording.Reason(gap.Reason)
-				}
-			}
+		wording.PlainForecast(f)
+		for i, j := range jobs {
+			f.Jobs[i].ScaleWarning = wording.ScaleWarning(snapshot.Job(j.Name), j)
 		}
 		return f, nil
 	})

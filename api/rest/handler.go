@@ -48,6 +48,7 @@ func NewHandler(c api.Cluster, a Authority, logger hclog.Logger) http.Handler {
 
 func (h *handler) register(r *router) {
 	h.jobRoutes(r)
+	h.taskFileRoutes(r)
 	h.historyRoutes(r)
 	h.planRoutes(r)
 	h.nodeRoutes(r)

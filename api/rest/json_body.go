@@ -140,7 +140,7 @@ func writeError(w http.ResponseWriter, err error) {
 	if recorder, ok := w.(*refusalRecorder); ok && code == api.CodeForbidden {
 		recorder.record(err.Error())
 	}
-	writeStatus(w, code.HTTPStatus(), &api.Error{Code: code, Message: err.Error()})
+	writeStatus(w, code.HTTPStatus(), &api.Error{Code: code, Message: err.Error(), Details: api.DetailsOf(err)})
 }
 
 func writeStatus(w http.ResponseWriter, status int, e *api.Error) {

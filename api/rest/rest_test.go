@@ -26,6 +26,7 @@ type echo struct {
 	api.Admissions // nil: tested with real agents in internal/cubetest
 	api.Tokens     // nil: tested in internal/cubetest
 	api.Access     // nil: tested with a real server
+	api.TaskFiles  // nil: tested in internal/cubetest
 	api.AuditLog
 
 	err   error

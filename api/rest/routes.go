@@ -9,6 +9,8 @@ var (
 	routeJobs        = Route{"GET /v1/jobs", api.CapRead, ScopeFiltered, "job.list"}
 	routeSubmit      = Route{"POST /v1/jobs", api.CapRun, ScopeFiltered, "job.submit"}
 	routeValidate    = Route{"POST /v1/validate", api.CapRead, ScopeFiltered, "job.validate"}
+	routeFormat      = Route{"POST /v1/fmt", api.CapRead, ScopeFiltered, "job.format"}
+	routeVariables   = Route{"POST /v1/variables", api.CapRead, ScopeFiltered, "job.variables"}
 	routePlan        = Route{"POST /v1/plan", api.CapRun, ScopeFiltered, "job.plan"}
 	routeSimulate    = Route{"POST /v1/simulate", api.CapRead, ScopeCluster, "cluster.simulate"}
 	routeJob         = Route{"GET /v1/jobs/{name}", api.CapRead, ScopeName, "job.read"}

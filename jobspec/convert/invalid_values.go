@@ -28,15 +28,15 @@ func (c *conversion) renderValid(values map[string]string) ([]byte, error) {
 			path := c.draft.at(f.Line)
 			if len(path) == 0 {
 				return nil, api.Errorf(api.CodeInvalid, "%s: nothing in this file could be converted: %s",
-					c.FileName, c.firstDropped(f.Text))
+					c.FileName, c.firstDropped(f.Message))
 			}
 			value := path[len(path)-1]
-			if value.toggleQuotes(f.Text) || c.replaceImage(path, f.Text) {
+			if value.toggleQuotes(f.Message) || c.replaceImage(path, f.Message) {
 				continue
 			}
 			n := nodeToRemove(path)
 			if !removed[n] {
-				c.drop(n.origin, title(path), value.reason(f.Text), "")
+				c.drop(n.origin, title(path), value.reason(f.Message), "")
 			}
 			removed[n] = true
 		}

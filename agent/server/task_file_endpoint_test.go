@@ -1,0 +1,40 @@
+package server
+
+import (
+	"strings"
+	"testing"
+
+	"cube/api"
+)
+
+// An editor sends these requests whenever the user pauses.
+func TestEditingIsNotAudited(t *testing.T) {
+	withTenants(t, func(t *testing.T, w tenants) {
+		eve := w.granted("eve", api.RoleDeveloper, "shop")
+		before := w.machine.Snapshot().AuditTail().Head
+		for source, status := range map[string]int{`task "shop:a" { image = "x" }`: 200, `task "shop:a" {`: 400} {
+			for _, route := range []string{"variables", "validate", "plan", "fmt"} {
+				eve.expect(status, "", "POST /v1/"+route, api.TaskFile{Source: source})
+			}
+		}
+		if after := w.machine.Snapshot().AuditTail().Head; after != before || w.refusalCount() != 0 {
+			t.Errorf("the audit log grew from %+v to %+v, with %d refusals", before, after, w.refusalCount())
+		}
+		eve.expect(413, "must not exceed", "POST /v1/fmt",
+			api.TaskFile{Source: strings.Repeat(" ", api.MaxSourceBytes+1)})
+	})
+}
+
+func TestPlanWarnsAboutManualScaling(t *testing.T) {
+	withTenants(t, func(t *testing.T, w tenants) {
+		w.granted("ada", api.RoleDeveloper, "shop").expect(200, "", "POST /v1/jobs/shop:web/scale", `{"Count": 5}`)
+		root := w.as("root")
+		root.expect(200, `"ScaleWarning":"ada scaled web from 3 to 5 by hand. This file sets the count to 3"`,
+			"POST /v1/plan", api.Submission{Job: tenantJob("shop:web", 3)})
+		plan := root.expect(200, `"Summary":"version 2"`, "POST /v1/plan",
+			api.Submission{Job: tenantJob("shop:web", 5)})
+		if strings.Contains(plan, "ScaleWarning") {
+			t.Errorf("a file with the scaled count got a warning: %s", plan)
+		}
+	})
+}

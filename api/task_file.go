@@ -1,0 +1,29 @@
+package api
+
+import "context"
+
+// TaskFiles is the API for editors. Its methods only need a file to be valid HCL, not a valid task file, and don't read
+// the cluster's state.
+type TaskFiles interface {
+	// FormatFile returns the file as 'cube task fmt' would write it.
+	FormatFile(ctx context.Context, f TaskFile) (*TaskFile, error)
+	// FileVariables returns the variables that the file declares, in source order.
+	FileVariables(ctx context.Context, f TaskFile) ([]Variable, error)
+}
+
+// TaskFile is the text of a task file.
+type TaskFile struct {
+	Source   string
+	FileName string `json:",omitempty"` // only used in errors
+}
+
+// Variable is a variable declared in a task file.
+type Variable struct {
+	Name        string
+	Description string `json:",omitempty"`
+	Type        string // in words, such as "a list of strings"
+	Default     string `json:",omitempty"` // as written in the file; "" if the variable needs a value
+	Sensitive   bool   `json:",omitempty"`
+	// Line and Column are the position of the name. Errors about the variable's value have the same position.
+	Line, Column int
+}

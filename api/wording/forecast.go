@@ -1,0 +1,127 @@
+package wording
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"cube/api"
+)
+
+// PlainForecast replaces the codes in f with English text and adds the summaries and warnings.
+func PlainForecast(f *api.Forecast) {
+	for i := range f.Jobs {
+		j := &f.Jobs[i]
+		j.Message = Reason(j.Message)
+		j.Summary = versionSummary(j)
+		for k := range j.Tasks {
+			plainTaskForecast(&j.Tasks[k])
+		}
+	}
+}
+
+func plainTaskForecast(t *api.TaskForecast) {
+	t.Summary = effects(t)
+	if t.Gap != nil {
+		t.GapWarning = gapWarning(t)
+		t.Gap.Reason = Reason(t.Gap.Reason)
+	}
+	if t.Explanation != nil {
+		t.Obstacles = Explanation(t.Explanation, time.Time{})
+		t.Explanation = PlainExplanation(t.Explanation)
+	}
+}
+
+// ScaleWarning returns a warning if submitting next would undo the most recent scaling of current, and "" otherwise.
+// current is nil if the job doesn't exist yet.
+func ScaleWarning(current, next *api.Job) string {
+	if current == nil || current.Scaled == nil {
+		return ""
+	}
+	parts := api.ReasonParts(current.Scaled.What)
+	if len(parts) == 0 {
+		return ""
+	}
+	name := arguments(parts[0].Args).text(1)
+	before, after := current.Task(name), next.Task(name)
+	if before == nil || after == nil || before.Count == after.Count {
+		return ""
+	}
+	who := current.Scaled.By
+	if who == "" {
+		who = "Someone"
+	}
+	return fmt.Sprintf("%s scaled %s by hand. This file sets the count to %d", who, Reason(current.Scaled.What),
+		after.Count)
+}
+
+func versionSummary(j *api.JobForecast) string {
+	switch {
+	case !j.Changed:
+		return fmt.Sprintf("no changes to version %d", j.Version)
+	case j.ModifyIndex == 0:
+		return "new"
+	case j.Starts:
+		return fmt.Sprintf("currently stopped, starts as version %d", j.Version)
+	}
+	return fmt.Sprintf("version %d", j.Version)
+}
+
+// gapWarning returns a warning that describes the downtime an update would cause and the reason for it.
+func gapWarning(t *api.TaskForecast) string {
+	why := Reason(t.Gap.Reason)
+	if t.Gap.Instances >= t.Wanted {
+		return "Expect a gap: " + t.Task + " is down until a new instance is ready, because " + why
+	}
+	return fmt.Sprintf("Expect a gap: %d of %d instances will be down at a time, because %s", t.Gap.Instances, t.Wanted,
+		why)
+}
+
+func effects(t *api.TaskForecast) string {
+	if t.Stuck {
+		return fmt.Sprintf("%d to replace, but the update would get stuck", t.Replace)
+	}
+	var parts []string
+	add := func(n int, what string) {
+		if n > 0 {
+			parts = append(parts, fmt.Sprintf("%d %s", n, what))
+		}
+	}
+	add(t.Keep, "unchanged")
+	add(t.InPlace, "updated in place (no restart)")
+	add(t.Replace, "replaced")
+	add(t.Place, "new")
+	add(t.Stop, "stopped")
+	switch {
+	case len(parts) == 0 && t.Explanation != nil:
+		return "no instances can be placed"
+	case len(parts) == 0:
+		return "no changes"
+	}
+	text := strings.Join(parts, ", ")
+	if len(t.Nodes) > 0 {
+		text += "; on " + NodeCounts(t.Nodes)
+	}
+	return text
+}
+
+// NodeCounts formats the number of instances per node. Long lists are abbreviated.
+func NodeCounts(nodes []api.NodeCount) string {
+	const shown = 8
+	var parts []string
+	rest := 0
+	for i, n := range nodes {
+		switch {
+		case i >= shown:
+			rest += n.Count
+		case n.Count == 1:
+			parts = append(parts, n.Node)
+		default:
+			parts = append(parts, fmt.Sprintf("%s (%d)", n.Node, n.Count))
+		}
+	}
+	if len(nodes) > shown {
+		parts = append(parts, fmt.Sprintf("%s (%d)", count(len(nodes)-shown, "more node"), rest))
+	}
+	return strings.Join(parts, ", ")
+}
