@@ -172,7 +172,7 @@ func (c slowConn) Write(p []byte) (int, error) {
 // TestReconnectStorm checks that a server recovers when more nodes connect than it can serve within the timeout.
 func TestReconnectStorm(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		const nodes, workTime = 100, 100 * 250 * time.Millisecond
+		const nodes, workTime = 200, 200 * 250 * time.Millisecond
 		root, n := roots(1)[0], memnet.New(1)
 		defer n.Close()
 		acceptor, host := NewAcceptor(root.member(api.RoleServer)), n.Host("10.0.0.1")
