@@ -2,26 +2,29 @@ package api
 
 // ClusterStatus is a summary of the cluster's health.
 type ClusterStatus struct {
-	Cluster       string // cluster ID
-	Leader        string // leader's name; "" if there is no leader
-	Servers       []ServerStatus
-	Voters        int
-	Healthy       int // healthy voters
-	Spare         int // number of additional voters that can fail without losing quorum
-	Nodes         NodeCounts
-	Refused       []RefusedClient `json:",omitempty"`
-	Capacity      Fill            // total resources across ready, eligible nodes
-	Devices       []DeviceFill    `json:",omitempty"` // devices on ready, eligible nodes, by type
-	Jobs          JobCounts
-	Phases        PhaseCounts  // instance counts across all jobs
-	Blocked       []WaitingJob `json:",omitempty"` // blocked jobs, highest priority first; at most MaxBlocked
-	More          int          `json:",omitempty"` // number of blocked jobs that are not listed
+	Cluster  string // cluster ID
+	Leader   string // leader's name; "" if there is no leader
+	Servers  []ServerStatus
+	Voters   int
+	Healthy  int // healthy voters
+	Spare    int // number of additional voters that can fail without losing quorum
+	Nodes    NodeCounts
+	Refused  []RefusedClient `json:",omitempty"`
+	Capacity Fill            // total resources across ready, eligible nodes
+	Devices  []DeviceFill    `json:",omitempty"` // devices on ready, eligible nodes, by type
+	Jobs     JobCounts
+	Phases   PhaseCounts // instance counts across all jobs
+	// Used is the measured load of the ready nodes, including programs outside of Cube, and UsedOf is the size of those
+	// machines. Both are nil unless the leader responded and has received measurements.
+	Used, UsedOf  *MachineLoad `json:",omitempty"`
+	Problems      []Problem    // worst first; at most MaxProblems
+	MoreProblems  int          // number of problems that are not listed
 	NodeLossCheck *NodeLossCheck
 	Index         uint64 // Raft index at which the status was read
 }
 
-// MaxBlocked is the maximum number of blocked jobs in a ClusterStatus.
-const MaxBlocked = 10
+// MachineLoad is an amount of CPU, in thousandths of a core, and of memory, in MiB.
+type MachineLoad struct{ CPU, Memory int64 }
 
 // ServerStatus is the status of one server in the Raft configuration.
 type ServerStatus struct {
@@ -31,7 +34,7 @@ type ServerStatus struct {
 	Voter    bool
 	Leader   bool
 	Healthy  bool   // whether the server is reachable and knows who the leader is
-	Trouble  string `json:",omitempty"` // why the server is not healthy
+	Trouble  string `json:",omitempty"` // why the server did not respond
 	Index    uint64 // last applied Raft index
 	Behind   uint64 // number of log entries by which this server lags the responding server
 }
@@ -61,10 +64,4 @@ type JobCounts struct {
 type DeviceFill struct {
 	Type        string
 	Held, Total int
-}
-
-// WaitingJob is a blocked job.
-type WaitingJob struct {
-	Name string
-	Why  string // one-line summary of what the job is waiting for
 }

@@ -15,6 +15,7 @@ const MaxCriticalNodes = 10
 // placed and ignores the capacity needed by queued instances.
 type NodeLossCheck struct {
 	Tolerated string
+	Summary   string     // the result in one line
 	Nodes     int        // number of nodes with instances that would have to move
 	Checked   int        // number of nodes that were checked
 	Failing   int        // number of checked nodes whose loss would leave instances unplaced

@@ -33,6 +33,7 @@ type Cluster interface {
 	Tokens
 	Deployments
 	Operator
+	Searcher
 }
 
 // Submission is the body of a `task run` request: either HCL source with its variables, or a job. Exactly one of Source
@@ -135,8 +136,9 @@ type Operator interface {
 	Leader(ctx context.Context) (*Leader, error)
 	Members(ctx context.Context) ([]Member, error)
 	RaftPeers(ctx context.Context) ([]RaftPeer, error)
-	// ClusterStatus returns a summary of the cluster's health. It ignores all query options except Stale, which lets
-	// any server answer from its own state.
+	// ClusterStatus returns a summary of the cluster's health. A blocking query returns after a few seconds at the
+	// latest, because load and connections change without a new index. In a large cluster, the problems of jobs and the
+	// node-loss check can lag behind the rest.
 	ClusterStatus(ctx context.Context, q Query) (*ClusterStatus, ReadMeta, error)
 	RemovePeer(ctx context.Context, id string, w WriteMeta) error
 	// Leave tells the receiving server to transfer leadership, leave the Raft configuration and shut down.

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"cube/api"
-	"cube/api/wording"
 )
 
 func newClusterStatus(m *Meta) *command {
@@ -16,8 +15,8 @@ func newClusterStatus(m *Meta) *command {
 		meta: m, name: "cluster status",
 		synopsis: "Show cluster health",
 		description: `
-Shows the servers, nodes, jobs, reserved resources and blocked jobs. Also shows how many servers the cluster can lose,
-and whether it can lose any one node and still run everything.
+Shows the servers, nodes, jobs and reserved resources, and explains the worst problems. Also shows how many servers the
+cluster can lose, and whether it can lose any one node and still run everything.
 
 Cube simulates the loss of each node with the real scheduler, unless there is clearly enough free capacity. In a large
 cluster that is nearly full, it only checks the fullest nodes, so the answer can be "unknown". To see what would
@@ -56,12 +55,12 @@ func printCluster(s *session, f format, c *api.ClusterStatus) {
 			paint = red
 		}
 		s.print("\nCan lose any one node: " +
-			s.style.paint(paint, printable(wording.NodeLossCheck(c.NodeLossCheck))) + "\n")
+			s.style.paint(paint, printable(c.NodeLossCheck.Summary)) + "\n")
 	}
 	s.print(refusedText(f, c.Refused))
 	printReserved(s, f, c)
 	printServers(s, f, c)
-	printBlocked(s, c)
+	printProblems(s, c)
 }
 
 func printReserved(s *session, f format, c *api.ClusterStatus) {
@@ -97,27 +96,29 @@ func printServers(s *session, f format, c *api.ClusterStatus) {
 			behind, server.Version)
 	}
 	s.printTable(f, t)
-	for i := range c.Servers {
-		if server := &c.Servers[i]; server.Trouble != "" {
-			s.print(printable(server.Name+": "+server.Trouble) + "\n")
-		}
-	}
 }
 
-func printBlocked(s *session, c *api.ClusterStatus) {
-	if len(c.Blocked) == 0 {
+func printProblems(s *session, c *api.ClusterStatus) {
+	if len(c.Problems) == 0 {
 		return
 	}
-	s.section("Blocked")
-	for _, j := range c.Blocked {
-		why := j.Why
-		if !strings.HasPrefix(why, j.Name) {
-			why = j.Name + ": " + why
+	s.section("Problems")
+	for _, p := range c.Problems {
+		paint, headline := yellow, p.Summary
+		if p.Severity == api.SeverityError {
+			paint = red
 		}
-		s.print(s.style.paint(yellow, printable(why)) + "\n")
+		if p.Name != "" {
+			headline = p.Name + ": " + headline
+		}
+		s.print(s.style.paint(paint, printable(headline)) + "\n  " + printable(p.Reason) + "\n")
+		if p.Hint != "" {
+			s.print("  " + printable(p.Hint) + "\n")
+		}
 	}
-	if c.More > 0 {
-		s.print(fmt.Sprintf("and %s. To see them all, run 'cube status'\n", countOf(c.More, "more job")))
+	if c.MoreProblems > 0 {
+		s.print(fmt.Sprintf("and %s. See 'cube status' and 'cube node status'\n",
+			countOf(c.MoreProblems, "more problem")))
 	}
 }
 

@@ -22,20 +22,22 @@ func someCluster() *api.ClusterStatus {
 		Devices: []api.DeviceFill{{Type: "gpu", Held: 1500, Total: 8000}},
 		Jobs:    api.JobCounts{Total: 7, Running: 4, Pending: 1, Degraded: 1, Stopped: 1},
 		Phases:  api.PhaseCounts{Running: 31, Queued: 2, Failed: 1, Pending: 1},
-		Blocked: []api.WaitingJob{
-			{
-				Name: "web",
-				Why: "web: 2 of 6 instances not placed: not enough memory on all 4 nodes (1 GiB requested, 96 to 128 " +
-					"MiB free, most available on n2)",
-			},
-			{Name: "shop", Why: "cart: waiting for db to be healthy (0 of 1)"},
+		Problems: []api.Problem{
+			{Kind: api.ProblemJob, Name: "web", Severity: api.SeverityError, Summary: "2 of 6 instances not placed",
+				Reason: "No node can run task web: not enough memory on all 4 nodes (1 GiB requested, 96 to 128 MiB " +
+					"free, most available on n2).",
+				Hint: "It would fit on n2 if the task requested at most 128 MiB of memory."},
+			{Kind: api.ProblemServer, Name: "s3", Severity: api.SeverityWarning, Summary: "Server is unhealthy",
+				Reason: "Its health check failed: no response within 1s."},
 		},
-		More: 3,
+		MoreProblems: 3,
 		NodeLossCheck: &api.NodeLossCheck{
 			Tolerated: api.ToleratedNo,
-			Nodes:     4,
-			Checked:   4,
-			Failing:   1,
+			Summary: "no. Without n2, 2 instances would not fit (web[3]: not enough memory); " +
+				"1 of 4 nodes are critical",
+			Nodes:   4,
+			Checked: 4,
+			Failing: 1,
 			Critical: []api.NodeLoss{
 				{Name: "n2", Missing: 2, Instance: "web[3]", Lacks: api.Filter{Kind: api.FilterMemory}},
 			},

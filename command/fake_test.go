@@ -29,6 +29,7 @@ type fakeCluster struct {
 	api.Routing
 	api.Certificates
 	api.AuditLog
+	api.Searcher
 	api.Secrets
 	api.TaskFiles
 	api.Namespaces // nil: quotas are tested with real agents

@@ -2,32 +2,24 @@ package server
 
 import (
 	"cmp"
-	"math"
 	"slices"
-	"strings"
-	"time"
 
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
-	"cube/scheduler"
-	"cube/scheduler/whatif"
 )
 
-// maxSimulations caps the number of simulations used to check whether the cluster can survive the loss of any single
-// node. Each takes 3 to 8 ms in a large, full cluster. None are needed if there is enough spare capacity.
-const maxSimulations = 250
-
-// clusterStatus summarizes the cluster's nodes, capacity, jobs and blocked placements. The optional connected callback
-// reports whether a node has a session.
+// clusterStatus summarizes the cluster's nodes, capacity and jobs without looking at individual instances. The optional
+// connected callback reports whether a node has a session.
 func clusterStatus(p *api.Permissions, s *fsm.Snapshot, connected func(node string) bool,
-	o scheduler.Options) *api.ClusterStatus {
+	loads map[string]api.NodeLoad) *api.ClusterStatus {
 	out := &api.ClusterStatus{Cluster: s.ClusterID(), Index: s.Index()}
 	devices := map[string]*api.DeviceFill{}
 	for n, held := range s.Nodes() {
-		countNode(&out.Nodes, n, connected)
+		countNode(out, n, connected)
 		if n.Ready() {
 			out.Capacity.Held, out.Capacity.Total = out.Capacity.Held.Add(held), out.Capacity.Total.Add(n.Resources)
+			addLoad(out, loads[n.ID])
 			if len(n.Devices) > 0 {
 				addDevices(devices, s.NodeDevices(n.ID))
 			}
@@ -45,21 +37,30 @@ func clusterStatus(p *api.Permissions, s *fsm.Snapshot, connected func(node stri
 		countJob(&out.Jobs, &summary)
 		addPhases(&out.Phases, &summary.Counts)
 	}
-	blocked := slices.DeleteFunc(s.Waiting(api.EvalBlocked, math.MaxInt),
-		func(e *api.Evaluation) bool { return !p.Sees(e.Job) })
-	out.More = max(0, len(blocked)-api.MaxBlocked)
-	for _, e := range blocked[:len(blocked)-out.More] {
-		out.Blocked = append(out.Blocked, api.WaitingJob{Name: e.Job, Why: blockedBy(e)})
-	}
-	out.NodeLossCheck = filterNodeLoss(p, whatif.CheckNodeLoss(s, maxSimulations, o))
+	slices.SortFunc(out.Problems, func(a, b api.Problem) int { return cmp.Compare(a.Name, b.Name) })
 	return out
 }
 
-func countNode(c *api.NodeCounts, n *api.Node, connected func(string) bool) {
+func addLoad(out *api.ClusterStatus, load api.NodeLoad) {
+	if load.MemoryTotal == 0 {
+		return // not measured yet
+	}
+	if out.Used == nil {
+		out.Used, out.UsedOf = &api.MachineLoad{}, &api.MachineLoad{}
+	}
+	out.Used.CPU += load.CPU
+	out.Used.Memory += load.Memory
+	out.UsedOf.CPU += load.CPUTotal
+	out.UsedOf.Memory += load.MemoryTotal
+}
+
+func countNode(out *api.ClusterStatus, n *api.Node, connected func(string) bool) {
+	c := &out.Nodes
 	c.Total++
 	switch {
 	case n.Status == api.NodeDown:
 		c.Down++
+		out.Problems = append(out.Problems, wording.NodeDownProblem(n))
 		return
 	case n.Status == api.NodeInitializing:
 		c.Initializing++
@@ -71,6 +72,7 @@ func countNode(c *api.NodeCounts, n *api.Node, connected func(string) bool) {
 	}
 	if connected != nil && !connected(n.ID) {
 		c.Disconnected++
+		out.Problems = append(out.Problems, wording.NodeDisconnectedProblem(n))
 	}
 }
 
@@ -121,14 +123,4 @@ func addPhases(to, from *api.PhaseCounts) {
 	to.Complete += from.Complete
 	to.Failed += from.Failed
 	to.Lost += from.Lost
-}
-
-// blockedBy returns a one-line explanation of why an evaluation is blocked.
-func blockedBy(e *api.Evaluation) string {
-	for i := range e.Explanations {
-		if lines := wording.Explanation(&e.Explanations[i], time.Time{}); len(lines) > 0 {
-			return strings.Join(lines, "; ")
-		}
-	}
-	return wording.Reason(e.Message)
 }

@@ -106,7 +106,9 @@ func filterVolumes(p *api.Permissions, volumes []*api.VolumeView) []*api.VolumeV
 	return volumes
 }
 
-func filterNodeLoss(p *api.Permissions, check *api.NodeLossCheck) *api.NodeLossCheck {
+func filterNodeLoss(p *api.Permissions, shared *api.NodeLossCheck) *api.NodeLossCheck {
+	check := new(*shared)
+	check.Critical = slices.Clone(check.Critical)
 	for i := range check.Critical {
 		if loss := &check.Critical[i]; !p.Sees(loss.Instance) {
 			loss.Instance = api.HiddenName

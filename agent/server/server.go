@@ -60,6 +60,7 @@ type Server struct {
 	parseLimiter *parseLimiter
 	specs        *specCache
 	images       *imageIndex
+	status       *statusCache
 	metrics      *counters
 
 	upgrade      rulesUpgrade
@@ -107,6 +108,7 @@ func New(cfg Config) (*Server, error) {
 	}
 	s := &Server{
 		cfg:          cfg,
+		status:       newStatusCache(),
 		logger:       cfg.Logger,
 		machine:      fsm.New(),
 		registry:     sessions.NewRegistry(),

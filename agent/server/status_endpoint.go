@@ -11,30 +11,33 @@ import (
 	"github.com/hashicorp/raft"
 
 	"cube/api"
+	"cube/api/wording"
 	"cube/fsm"
-	"cube/scheduler"
 )
 
 // statusTimeout is the timeout for querying another server's health. It is short because the request is
 // interactive, and a server that slow is unhealthy anyway.
 const statusTimeout = time.Second
 
+// statusRefresh is the longest time that a query for the cluster status blocks. See api.Operator.
+const statusRefresh = 2 * time.Second
+
 // ClusterStatus implements api.Operator. It queries the health of every server.
 func (s *Server) ClusterStatus(ctx context.Context, q api.Query) (*api.ClusterStatus, api.ReadMeta, error) {
-	var connected func(string) bool
-	if t := s.leadership.Load(); t != nil {
-		connected = func(node string) bool { return t.directory.Contact(node, time.Now()).Connected }
-	}
-	compute := func(snapshot *fsm.Snapshot, o scheduler.Options) (*api.ClusterStatus, error) {
-		return clusterStatus(api.PermissionsFrom(ctx), snapshot, connected, o), nil
-	}
-	var out *api.ClusterStatus
-	var err error
-	if q.Stale {
-		out, err = onServer(ctx, s, nil, compute)
-	} else {
-		out, err = onLeader(ctx, s, compute)
-	}
+	q.Wait = min(cmp.Or(q.Wait, statusRefresh), statusRefresh)
+	out, meta, err := read(ctx, s, q, lookup[*api.ClusterStatus]{
+		keys: staticKeys(fsm.WatchKey{Table: fsm.TableAny}),
+		get: func(snapshot *fsm.Snapshot) (*api.ClusterStatus, error) {
+			var connected func(string) bool
+			var loads map[string]api.NodeLoad
+			if t := s.leadership.Load(); t != nil {
+				connected = func(node string) bool { return t.directory.Contact(node, time.Now()).Connected }
+				loads = t.directory.Loads(time.Now())
+			}
+			out := clusterStatus(api.PermissionsFrom(ctx), snapshot, connected, loads)
+			return out, s.addFindings(ctx, out, snapshot, options(s.cfg.Policy, loads, s.proposer.clock.now()))
+		},
+	})
 	if err != nil {
 		return nil, api.ReadMeta{}, err
 	}
@@ -55,7 +58,9 @@ func (s *Server) ClusterStatus(ctx context.Context, q api.Query) (*api.ClusterSt
 		}
 	}
 	out.Spare = max(0, out.Healthy-out.Voters/2-1)
-	return out, api.ReadMeta{Index: max(1, out.Index), Stale: q.Stale}, nil
+	out.Problems = append(out.Problems, wording.ServerProblems(out)...)
+	keepWorstProblems(out)
+	return out, meta, nil
 }
 
 // serverStatuses queries the health of all servers concurrently.
@@ -79,6 +84,9 @@ func (s *Server) serverStatuses(ctx context.Context, leader string) []api.Server
 			switch {
 			case errors.Is(err, context.DeadlineExceeded):
 				status.Trouble = "no response within " + statusTimeout.String()
+			case api.CodeOf(err) == api.CodeNoLeader: // It responds, but is not healthy.
+			case api.CodeOf(err) == api.CodeUnavailable:
+				status.Trouble = "cannot connect to " + status.Address // The error's advice is meant for the CLI.
 			case err != nil:
 				status.Trouble = err.Error()
 			default:

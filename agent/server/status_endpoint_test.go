@@ -2,7 +2,6 @@ package server
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -49,7 +48,9 @@ func TestClusterStatus(t *testing.T) {
 	do(&fsm.SetEligibility{Node: "n1", Ineligible: true})
 	do(&fsm.NodesDown{Nodes: []string{"n2"}})
 
-	got := clusterStatus(owner, m.Snapshot(), func(node string) bool { return node != "n1" }, scheduler.Options{})
+	load := api.NodeLoad{CPU: 1, CPUTotal: 2, Memory: 3, MemoryTotal: 4}
+	got := clusterStatus(owner, m.Snapshot(), func(node string) bool { return node != "n1" },
+		map[string]api.NodeLoad{"n0": load, "n2": load})
 	if want := (api.NodeCounts{Total: 4, Ready: 1, Ineligible: 1, Initializing: 1, Down: 1,
 		Disconnected: 1}); got.Nodes != want {
 		t.Errorf("got nodes %+v, want %+v", got.Nodes, want)
@@ -64,14 +65,13 @@ func TestClusterStatus(t *testing.T) {
 	if len(got.Devices) != 1 || got.Devices[0].Type != "gpu" || got.Devices[0].Total != api.WholeDevice {
 		t.Errorf("got devices %+v", got.Devices)
 	}
-	if len(got.Blocked) != api.MaxBlocked || got.More != 2 || got.Blocked[0].Name != "big00" ||
-		!strings.Contains(got.Blocked[0].Why, "big00: 1 of 1 instance not placed: ") {
-		t.Errorf("got blocked jobs %+v and %d more", got.Blocked, got.More)
+	if got.Phases.Queued < 12 || len(got.Problems) != 2 || got.Problems[0].Summary != "Node is disconnected" {
+		t.Errorf("got phases %+v and problems %+v", got.Phases, got.Problems)
 	}
-	if got.NodeLossCheck == nil || got.NodeLossCheck.Tolerated == "" || got.Phases.Queued < 12 {
-		t.Errorf("got node-loss check %+v and phases %+v", got.NodeLossCheck, got.Phases)
+	if *got.Used != (api.MachineLoad{CPU: 1, Memory: 3}) || *got.UsedOf != (api.MachineLoad{CPU: 2, Memory: 4}) {
+		t.Errorf("got load %+v of %+v, want only that of the ready node", got.Used, got.UsedOf)
 	}
-	if unknown := clusterStatus(owner, m.Snapshot(), nil, scheduler.Options{}); unknown.Nodes.Disconnected != 0 {
+	if unknown := clusterStatus(owner, m.Snapshot(), nil, nil); unknown.Nodes.Disconnected != 0 || unknown.Used != nil {
 		t.Errorf("got %d disconnected nodes without information about sessions", unknown.Nodes.Disconnected)
 	}
 }

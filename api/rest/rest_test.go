@@ -28,6 +28,7 @@ type echo struct {
 	api.Access     // nil: tested with a real server
 	api.TaskFiles  // nil: tested in internal/cubetest
 	api.AuditLog
+	api.Searcher
 
 	err   error
 	query api.Query

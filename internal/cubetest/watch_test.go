@@ -1,6 +1,7 @@
 package cubetest
 
 import (
+	"crypto/rand"
 	"fmt"
 	"net/http"
 	"slices"
@@ -286,5 +287,42 @@ func TestAttackWatchWithManySockets(t *testing.T) {
 		}
 		c.openTab(s, token).shows(0, "error=busy", time.Second)
 		c.openTab(s, c.serviceToken("other", 0), "/v1/jobs").shows(1, "body=[]", time.Second)
+	})
+}
+
+func TestWatchWithSlowClient(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := New(t, 1, 0)
+		s, token := c.Leader(), c.serviceToken("ui", 0)
+		submit := func(version int) { // random values, so that a few bodies fill the connection's buffer
+			var env strings.Builder
+			for i := range 100 {
+				value := make([]byte, 300)
+				rand.Read(value)
+				fmt.Fprintf(&env, "V%d = \"%x\"\n", i, value)
+			}
+			c.Submit(fmt.Sprintf("task \"web\" {\n image = \"x:%d\"\n count = 0\n env {\n%s}\n}\n", version, &env))
+		}
+		submit(0)
+		fast, slow, stalled := c.openTab(s, token, "/v1/jobs/web"), c.connectTab(s), c.connectTab(s)
+		for _, tab := range []*tab{slow, stalled} {
+			tab.send(`{"Token":%q}`, token)
+			for sub := 1; sub <= 16; sub++ {
+				tab.send(`{"Sub":%d,"Path":"/v1/jobs/web"}`, sub)
+			}
+		}
+		for version := 1; version <= 10; version++ {
+			submit(version)
+			fast.shows(1, fmt.Sprintf(`"x:%d"`, version), 2*time.Second)
+		}
+		go slow.record()
+		for sub := 1; sub <= 16; sub++ {
+			if slow.shows(sub, `"x:10"`, time.Second); len(slow.received(sub)) > 3 {
+				t.Errorf("%d bodies were queued for subscription %d", len(slow.received(sub)), sub)
+			}
+		}
+		time.Sleep(time.Minute)
+		go stalled.record()
+		stalled.closes(time.Second)
 	})
 }

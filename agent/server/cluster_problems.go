@@ -1,0 +1,136 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"cube/agent/server/loops"
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+	"cube/scheduler"
+	"cube/scheduler/whatif"
+)
+
+// maxSimulations caps the number of simulations used to check whether the cluster can survive the loss of any single
+// node. Each takes 3 to 8 ms in a large, full cluster. None are needed if there is enough spare capacity.
+const maxSimulations = 250
+
+// ownedProblem is a problem that only those who can see its owner may read.
+type ownedProblem struct {
+	api.Problem
+	owner    string // name of a job or instance
+	priority int
+}
+
+// statusCache holds the parts of the cluster status that look at every instance. They are computed for all namespaces
+// and filtered for each caller, so their cost doesn't depend on the number of callers.
+type statusCache struct {
+	nodeLoss *throttled[*api.NodeLossCheck]
+	problems *throttled[[]ownedProblem]
+	fineJobs map[string]uint64 // see jobInspector; only used while problems is being computed
+}
+
+func newStatusCache() *statusCache {
+	return &statusCache{nodeLoss: newThrottled[*api.NodeLossCheck](), problems: newThrottled[[]ownedProblem]()}
+}
+
+// addFindings adds the node-loss check and the problems of jobs, drains and routes to a status.
+func (s *Server) addFindings(ctx context.Context, out *api.ClusterStatus, snapshot *fsm.Snapshot,
+	o scheduler.Options) error {
+	p, mayLag := api.PermissionsFrom(ctx), isLarge(snapshot)
+	loss, err := s.status.nodeLoss.get(ctx, snapshot.Index(), mayLag, func() *api.NodeLossCheck {
+		return whatif.CheckNodeLoss(snapshot, maxSimulations, o)
+	})
+	if err != nil {
+		return err
+	}
+	out.NodeLossCheck = filterNodeLoss(p, loss)
+	out.NodeLossCheck.Summary = wording.NodeLossCheck(out.NodeLossCheck)
+	problems, err := s.status.problems.get(ctx, snapshot.Index(), mayLag, func() []ownedProblem {
+		jobs := &jobInspector{Snapshot: snapshot, options: o, now: time.Now(), wasFine: s.status.fineJobs,
+			fine: map[string]uint64{}}
+		s.status.fineJobs = jobs.fine
+		return slices.Concat(jobs.problems(), drainProblems(snapshot), s.routeProblems(snapshot))
+	})
+	for _, problem := range problems {
+		if p.Sees(problem.owner) {
+			out.Problems = append(out.Problems, problem.Problem)
+		}
+	}
+	return err
+}
+
+// isLarge reports whether the findings can take more than a few milliseconds. If not, they are always up to date.
+func isLarge(s *fsm.Snapshot) bool {
+	const nodeCost, jobCost, limit = 50, 5, 5000 // relative to the cost of an instance
+	cost := 0
+	for n := range s.Nodes() {
+		_, live, _ := s.NodeHeld(n.ID)
+		if cost += nodeCost + live; cost > limit {
+			return true
+		}
+	}
+	for range s.Jobs() {
+		if cost += jobCost; cost > limit {
+			return true
+		}
+	}
+	return false
+}
+
+func drainProblems(s *fsm.Snapshot) (found []ownedProblem) {
+	for n := range s.Nodes() {
+		if !n.Drain.Active() || n.Status == api.NodeDown {
+			continue
+		}
+		left := loops.DrainStatus(s, n).Left
+		if at := slices.IndexFunc(left, func(i api.DrainingInstance) bool { return i.Stuck }); at >= 0 {
+			found = append(found, ownedProblem{Problem: wording.StuckDrainProblem(n, &left[at]), owner: left[at].Name})
+		}
+	}
+	return found
+}
+
+// routeProblems ignores routes without healthy instances, because their job already has a problem.
+func (s *Server) routeProblems(snapshot *fsm.Snapshot) (found []ownedProblem) {
+	edges := s.edgeViews(snapshot)
+	served := slices.ContainsFunc(edges, func(e api.EdgeView) bool {
+		return e.Status == api.EdgeReady || e.Status == api.EdgeUpdating || e.Status == api.EdgeUnknown
+	})
+	for j := range snapshot.RoutedJobs() {
+		add := func(p api.Problem) { found = append(found, ownedProblem{Problem: p, owner: j.Name}) }
+		for _, t := range j.Tasks {
+			for _, r := range t.Routes {
+				if !served {
+					add(wording.NoEdgeProblem(r.Pattern(), j.Name, edges))
+				} else if r.TLS != api.RouteTLSOff {
+					certificate := s.certificateStatus(snapshot, fsm.TLSHostOf(j.Name, &r), edges)
+					if p, ok := wording.CertificateProblem(r.Pattern(), certificate, time.Now()); ok {
+						add(p)
+					}
+				}
+			}
+			for _, e := range t.Exposes {
+				if !served {
+					add(wording.NoEdgeProblem(e.Name(t), j.Name, edges))
+				}
+			}
+		}
+	}
+	return found
+}
+
+// keepWorstProblems sorts the problems of a status and truncates the list.
+func keepWorstProblems(c *api.ClusterStatus) {
+	severities := []api.Severity{api.SeverityError, api.SeverityWarning}
+	kinds := []api.ProblemKind{api.ProblemServer, api.ProblemJob, api.ProblemNode, api.ProblemRoute}
+	slices.SortStableFunc(c.Problems, func(a, b api.Problem) int {
+		return cmp.Or(slices.Index(severities, a.Severity)-slices.Index(severities, b.Severity),
+			slices.Index(kinds, a.Kind)-slices.Index(kinds, b.Kind))
+	})
+	c.MoreProblems = max(0, len(c.Problems)-api.MaxProblems)
+	c.Problems = append([]api.Problem{}, c.Problems[:len(c.Problems)-c.MoreProblems]...)
+}

@@ -1,0 +1,54 @@
+package server
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// resultLifetime is how long a result is reused while the state doesn't change. It also depends on the clock and on
+	// connections.
+	resultLifetime = time.Second
+	// restRatio is how long to reuse a result, as a multiple of the time it took. It limits the work to 5% of a core.
+	restRatio = 20
+)
+
+// throttled holds the result of a computation whose cost grows with the cluster.
+type throttled[T any] struct {
+	computing chan struct{} // holds a value during a computation
+	latest    atomic.Pointer[timedResult[T]]
+}
+
+type timedResult[T any] struct {
+	value T
+	index uint64
+	at    time.Time
+	took  time.Duration
+}
+
+func newThrottled[T any]() *throttled[T] { return &throttled[T]{computing: make(chan struct{}, 1)} }
+
+// get returns the result for the state at index. If mayLag is set, it can be for an earlier state. Calls to compute
+// never overlap. The result is shared and must not be modified.
+func (t *throttled[T]) get(ctx context.Context, index uint64, mayLag bool, compute func() T) (v T, err error) {
+	if r := t.latest.Load(); r != nil && mayLag && len(t.computing) > 0 {
+		return r.value, nil
+	}
+	select {
+	case t.computing <- struct{}{}:
+		defer func() { <-t.computing }()
+	case <-ctx.Done():
+		return v, ctx.Err()
+	}
+	if r := t.latest.Load(); r != nil {
+		age := time.Since(r.at)
+		if r.index == index && age < resultLifetime || mayLag && age < restRatio*r.took {
+			return r.value, nil
+		}
+	}
+	start := time.Now()
+	v = compute()
+	t.latest.Store(&timedResult[T]{value: v, index: index, at: time.Now(), took: time.Since(start)})
+	return v, nil
+}

@@ -1,0 +1,26 @@
+package api
+
+import "context"
+
+// MaxSearchResults is the maximum number of search results of each kind.
+const MaxSearchResults = 10
+
+// MaxSearchText is the maximum length of a search text in bytes.
+const MaxSearchText = 256
+
+// Searcher is the API for finding objects by name.
+type Searcher interface {
+	// Search finds jobs, nodes and routes whose name contains the text, ignoring case. It finds instances by the
+	// beginning of their name, once the text includes the bracket, and nodes and instances by an ID prefix of at least
+	// four digits. Results are grouped by kind, best match first. Search ignores all query options except Stale.
+	Search(ctx context.Context, text string, q Query) ([]SearchResult, ReadMeta, error)
+}
+
+// SearchResult is an object that matches a search.
+type SearchResult struct {
+	Kind   string // "job", "node", "instance" or "route"
+	Name   string
+	ID     string `json:",omitempty"` // for nodes and instances
+	Job    string `json:",omitempty"` // for instances and routes
+	Status string `json:",omitempty"` // the status of a job or node, or the phase of an instance
+}

@@ -1,0 +1,104 @@
+package wording
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"cube/api"
+)
+
+// NodeDownProblem describes a node that is down.
+func NodeDownProblem(n *api.Node) api.Problem {
+	p := api.Problem{Kind: api.ProblemNode, Name: n.Name, Severity: api.SeverityError, Summary: "Node is down",
+		Reason: "The servers can't reach it: " + cmp.Or(Reason(n.StatusReason), "connection lost") + ".",
+		Hint: fmt.Sprintf("Check the machine and its Cube agent. If it is gone for good, run 'cube node remove %s'.",
+			n.Name)}
+	if n.Drain != nil && !n.Drain.Active() {
+		p.Severity = api.SeverityWarning // It was drained first, so this is probably maintenance.
+	}
+	return p
+}
+
+// NodeDisconnectedProblem describes a node that has lost its connection, but is not down yet.
+func NodeDisconnectedProblem(n *api.Node) api.Problem {
+	return api.Problem{Kind: api.ProblemNode, Name: n.Name, Severity: api.SeverityWarning,
+		Summary: "Node is disconnected",
+		Reason:  "It has lost its connection to the servers. Unless it reconnects soon, it will be marked as down.",
+		Hint:    "Check the machine's network and its Cube agent."}
+}
+
+// StuckDrainProblem describes a drain that is waiting for an instance that cannot move.
+func StuckDrainProblem(n *api.Node, stuck *api.DrainingInstance) api.Problem {
+	return api.Problem{Kind: api.ProblemNode, Name: n.Name, Severity: api.SeverityWarning, Summary: "Drain is stuck",
+		Reason: "An instance can't move: " + stuck.Waits + ".",
+		Hint: fmt.Sprintf("Unless it can move by %s, it will be stopped. To cancel the drain, run "+
+			"'cube node drain -cancel %s'.", n.Drain.Deadline.UTC().Format("2006-01-02 15:04 MST"), n.Name)}
+}
+
+// ServerProblems describes the unreachable servers in a status, and the lack of a leader.
+func ServerProblems(c *api.ClusterStatus) (problems []api.Problem) {
+	var missing []string
+	for _, s := range c.Servers {
+		if s.Healthy || s.Trouble == "" && c.Leader == "" {
+			continue
+		}
+		missing = append(missing, s.Name)
+		p := api.Problem{Kind: api.ProblemServer, Name: s.Name, Severity: api.SeverityWarning,
+			Summary: "Server is unhealthy",
+			Reason:  "Its health check failed: " + cmp.Or(s.Trouble, "it doesn't know the leader") + ".",
+			Hint: fmt.Sprintf("Check the machine and its Cube agent. If it is gone for good, run "+
+				"'cube operator raft remove-peer %s'.", s.Name)}
+		if s.Voter && c.Spare == 0 {
+			p.Reason += " If another server fails, the cluster will stop accepting changes."
+		}
+		problems = append(problems, p)
+	}
+	if c.Leader != "" {
+		return problems
+	}
+	p := api.Problem{Kind: api.ProblemServer, Severity: api.SeverityError, Summary: "The cluster has no leader",
+		Reason: "The servers are electing one.",
+		Hint:   "Running instances are not affected, but nothing can be changed."}
+	if len(missing) > 0 {
+		p.Reason = fmt.Sprintf("Electing a leader takes %d of %s. Not responding: %s.", c.Voters/2+1,
+			count(c.Voters, "server"), strings.Join(missing, ", "))
+		p.Hint += " Start the missing servers. If they are lost, see 'cube operator raft recover -h'."
+	}
+	return []api.Problem{p}
+}
+
+// NoEdgeProblem describes a route or exposed port that no edge node serves.
+func NoEdgeProblem(route, job string, edges []api.EdgeView) api.Problem {
+	p := api.Problem{Kind: api.ProblemRoute, Name: route, Severity: api.SeverityWarning,
+		Summary: "Not reachable from outside",
+		Reason:  "Traffic for job " + job + " enters through an edge node, and the cluster has none.",
+		Hint:    "Start the agent with -edge on a node that your users can reach."}
+	if len(edges) > 0 {
+		p.Severity = api.SeverityError
+		p.Reason = "Traffic for job " + job + " enters through an edge node, and all of them are down, disconnected " +
+			"or draining."
+		p.Hint = "To see what is wrong, run 'cube node status " + edges[0].Name + "'."
+	}
+	return p
+}
+
+// CertificateProblem describes a route's certificate. ok is false if it needs no attention.
+func CertificateProblem(route string, c *api.CertificateStatus, now time.Time) (_ api.Problem, ok bool) {
+	switch c.Code {
+	case "", api.ReasonOrdering, api.ReasonACMEDev, api.ReasonACMEDisabled, api.ReasonHostNotPublic:
+		return api.Problem{}, false
+	}
+	p := api.Problem{Kind: api.ProblemRoute, Name: route, Severity: api.SeverityError, Summary: "No certificate",
+		Reason: "HTTPS doesn't work: " + c.Message + ".", Hint: "For details, run 'cube route'."}
+	switch {
+	case c.NotAfter.After(now):
+		p.Severity = api.SeverityWarning
+		p.Summary = "Certificate needs attention"
+		p.Reason = "HTTPS works until " + c.NotAfter.UTC().Format(time.DateOnly) + ": " + c.Message + "."
+	case !c.NotAfter.IsZero():
+		p.Summary = "Certificate has expired"
+	}
+	return p, true
+}

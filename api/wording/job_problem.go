@@ -1,0 +1,209 @@
+package wording
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"cube/api"
+)
+
+func jobProblem(job string, severity api.Severity, summary, reason, hint string) api.Problem {
+	return api.Problem{Kind: api.ProblemJob, Name: job, Severity: severity, Summary: summary,
+		Reason: strings.TrimSuffix(reason, ".") + ".", Hint: hint}
+}
+
+// NotPlacedProblem describes a task with instances that the scheduler could not place. nearest is the node that comes
+// closest to fitting, or nil if there is none.
+func NotPlacedProblem(j *api.Job, e *api.Explanation, nearest *api.NodeDiagnosis) api.Problem {
+	missing := e.Wanted - e.Placed
+	p := jobProblem(j.Name, api.SeverityError, fmt.Sprintf("%d of %s not placed", missing, count(e.Wanted, "instance")),
+		whyNotPlaced(e), "")
+	if j.Type.Completes() || !e.NoNodeFits() && !e.GaveUp {
+		p.Severity = api.SeverityWarning // It is normal for batch jobs and dependent tasks to wait.
+	}
+	switch {
+	case api.HasReason(e.Note, api.ReasonNoNodes):
+		p.Severity = api.SeverityError
+		p.Hint = "Add a machine to run it on. 'cube node invite' prints the command to run there."
+	case missing <= 0:
+		p.Summary = "Waiting to change its instances"
+	case nearest != nil:
+		p.Hint = whatWouldFit(nearest)
+	}
+	return p
+}
+
+func whyNotPlaced(e *api.Explanation) string {
+	note := Reason(e.Note)
+	if e.Retry != nil {
+		note = strings.TrimSuffix(Retry(e.Retry, time.Time{})+"; "+note, "; ")
+	}
+	if len(e.Filters) == 0 {
+		return "Task " + e.Task + " is blocked: " + cmp.Or(note, "the scheduler has not placed it yet")
+	}
+	reasons := make([]string, len(e.Filters))
+	for i := range e.Filters {
+		reasons[i] = filterCount(e, i)
+	}
+	return strings.TrimSuffix("No node can run task "+e.Task+": "+strings.Join(append(reasons, note), "; "), "; ")
+}
+
+// whatWouldFit is like remedy, but names the amounts to request, so that readers don't have to subtract.
+func whatWouldFit(nearest *api.NodeDiagnosis) string {
+	var limits, conditions []string
+	var others api.NodeDiagnosis
+	for _, f := range nearest.Failures {
+		switch {
+		case !f.Kind.Numeric():
+			others.Failures = append(others.Failures, f)
+		case f.Least > 0:
+			limits = append(limits, exactAmount(f.Filter, f.Least))
+		default:
+			conditions = append(conditions, "if it had "+exactAmount(f.Filter, f.Need)+" free")
+		}
+	}
+	if len(limits) > 0 {
+		conditions = append(conditions, "if the task requested at most "+strings.Join(limits, " and "))
+	}
+	if other := remedy(&others); other != "" {
+		conditions = append(conditions, other)
+	}
+	if len(conditions) == 0 {
+		return ""
+	}
+	action := "Change the task file and run it again, or add a suitable node."
+	switch first := nearest.Failures[0].Kind; {
+	case first == api.FilterReady || first == api.FilterDriver:
+		action = "To see what is wrong with the node, run 'cube node status " + nearest.Name + "'."
+	case first == api.FilterQuota:
+		action = "To see what uses the quota, run 'cube namespace status " + nearest.Failures[0].Name + "'."
+	case len(others.Failures) == 0:
+		action = "Lower the resources in the task file, stop other jobs, or add a node with enough capacity."
+	}
+	return "It would fit on " + nearest.Name + " " + strings.Join(conditions, ", and ") + ". " + action
+}
+
+// exactAmount doesn't round, because a request for the rounded amount might not fit.
+func exactAmount(f api.Filter, n int64) string {
+	if f.Kind == api.FilterMemory || f.Kind == api.FilterDisk {
+		return fmt.Sprintf("%d MiB of %s", n, resource(f))
+	}
+	return formatAmount(f.Kind, n) + " " + resource(f)
+}
+
+// FailingInstances describes the instances of a job that have the same kind of problem, using one as the example.
+type FailingInstances struct {
+	Count, Desired int
+	Row            api.AllocationRow
+	Status         api.AllocationStatus
+	Node           string // name of the example's node
+}
+
+func (f *FailingInstances) describe(severity api.Severity, state, verb, detail, hint string) api.Problem {
+	name := api.InstanceName(f.Row.Job, f.Row.Task, f.Row.Slot)
+	reason := fmt.Sprintf("Instance %s on %s %s", name, f.Node, verb)
+	if detail != "" {
+		reason += ": " + detail
+	}
+	summary := fmt.Sprintf("%d of %s %s", f.Count, count(max(f.Count, f.Desired), "instance"), state)
+	return jobProblem(f.Row.Job, severity, summary, reason, hint)
+}
+
+// FailureProblem describes instances that cannot start, keep exiting or have failed. t is their task.
+func FailureProblem(f *FailingInstances, t *api.Task) api.Problem {
+	logs := "'cube task logs " + f.Row.Job + "'"
+	state, verb, severity := "crashing", "has been restarted "+count(int(f.Row.Restarts), "time"), api.SeverityError
+	switch {
+	case f.Row.Phase == api.PhaseFailed:
+		state, verb = "failed", "has failed"
+	case f.Row.Restarts <= 1:
+		state, verb, severity = "restarted", "has exited", api.SeverityWarning
+	}
+	// The message is cleared when an instance runs again, but the cause of its last exit is kept.
+	message := ""
+	if f.Row.Phase != api.PhaseRunning && !api.HasReason(f.Status.Message, api.ReasonProgress) {
+		message = Reason(f.Status.Message)
+	}
+	switch f.Row.Failure {
+	case api.FailureImage:
+		return f.describe(api.SeverityError, "cannot pull the image", "cannot start", message, fmt.Sprintf(
+			"Check the name and tag of the image %s. If it is private, the node needs credentials for the registry.",
+			t.Image))
+	case api.FailureStart, api.FailurePortTaken:
+		return f.describe(api.SeverityError, "cannot start", "is not running", message,
+			"Fix the error in the task file or on the node, then run the job again.")
+	case api.FailureOOM:
+		return f.describe(api.SeverityError, "out of memory", verb, cmp.Or(message, "out of memory"), fmt.Sprintf(
+			"Task %s is limited to %s. Raise memory in its resources block and run the job again.", t.Name,
+			api.FormatMiB(t.Resources.Memory)))
+	case api.FailureCheck:
+		return f.describe(severity, state, verb, cmp.Or(message, "its health check failed"), checkHint(f.Row.Job))
+	case api.FailureTimeout:
+		return f.describe(severity, state, verb, cmp.Or(message, "it ran for too long"),
+			"Raise max_run_duration, or find out why it is slow with "+logs+".")
+	}
+	hint := "The program's output usually says why: run " + logs + "."
+	if f.Status.ExitCode == 0 && api.HasReason(f.Status.Message, api.ReasonServiceExit) {
+		hint = `If the program is meant to finish, set type = "batch". To see its output, run ` + logs + "."
+	}
+	exit := api.ExitText(int(f.Status.ExitCode), int(f.Status.Signal))
+	return f.describe(severity, state, verb, cmp.Or(message, exit), hint)
+}
+
+// UnhealthyProblem describes running instances whose checks fail.
+func UnhealthyProblem(f *FailingInstances) api.Problem {
+	severity := api.SeverityWarning
+	if f.Count >= f.Desired {
+		severity = api.SeverityError
+	}
+	return f.describe(severity, "unhealthy", "is failing its health check", Reason(f.Status.Message),
+		checkHint(f.Row.Job))
+}
+
+// SlowStartProblem describes instances that are taking unusually long to start or to become healthy.
+func SlowStartProblem(f *FailingInstances) api.Problem {
+	if f.Row.Phase == api.PhaseRunning {
+		return f.describe(api.SeverityWarning, "not healthy yet", "has not passed its health check yet",
+			Reason(f.Status.Message), checkHint(f.Row.Job))
+	}
+	return f.describe(api.SeverityWarning, "slow to start", "has not started yet", Reason(f.Status.Message), "")
+}
+
+func checkHint(job string) string {
+	return "Make sure that the check uses the right port and path. To see the program's output, run " +
+		"'cube task logs " + job + "'."
+}
+
+// DeploymentProblem describes a deployment that has failed, is paused, or else is waiting for promotion.
+func DeploymentProblem(d *api.Deployment) api.Problem {
+	update := fmt.Sprintf("Update to version %d", d.Version)
+	command := func(verb string) string { return "'cube deployment " + verb + " " + d.Job + "'" }
+	switch d.Status {
+	case api.DeploymentFailed:
+		return jobProblem(d.Job, api.SeverityError, update+" failed", "The deployment stopped: "+Reason(d.Reason),
+			"To try again, run "+command("resume")+". "+revertHint(d.Job))
+	case api.DeploymentPaused:
+		return jobProblem(d.Job, api.SeverityWarning, update+" is paused", "It was paused by "+cmp.Or(d.By, "a user"),
+			"To continue, run "+command("resume")+".")
+	}
+	return jobProblem(d.Job, api.SeverityWarning, update+" is waiting for promotion", "All canaries are healthy",
+		"To update the other instances, run "+command("promote")+".")
+}
+
+// DuringUpdate adds to a job's problem that it has stopped an update, if the job's status says so.
+func DuringUpdate(p api.Problem, s *api.JobSummary) api.Problem {
+	outcome := map[string]string{api.JobUpdateFailed: "failed", api.JobUpdateStuck: "is stuck"}[s.Status]
+	if outcome != "" {
+		p.Severity = api.SeverityError
+		p.Summary = fmt.Sprintf("Update to version %d %s: %s", s.Version, outcome,
+			strings.ToLower(p.Summary[:1])+p.Summary[1:])
+		p.Hint = strings.TrimSpace(p.Hint + " " + revertHint(s.Name))
+	}
+	return p
+}
+
+func revertHint(job string) string {
+	return "To go back to the last stable version, run 'cube task revert " + job + "'."
+}

@@ -1,0 +1,42 @@
+package wording
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"cube/api"
+)
+
+// TestProblems covers what in-memory clusters can't produce. The other problems are tested in internal/cubetest.
+func TestProblems(t *testing.T) {
+	now := time.Date(2026, 3, 1, 0, 0, 0, 0, time.UTC)
+	instances := func(failure api.Failure, message api.Reason) *FailingInstances {
+		return &FailingInstances{Count: 1, Desired: 3, Node: "n1", Status: api.AllocationStatus{Message: message},
+			Row: api.AllocationRow{Job: "web", Task: "web", Slot: 2, Failure: failure}}
+	}
+	certificate := func(notAfter time.Time) api.Problem {
+		p, _ := CertificateProblem("a.example", &api.CertificateStatus{Code: api.ReasonHostUnknown, Message: "no DNS",
+			NotAfter: notAfter}, now)
+		return p
+	}
+	for want, p := range map[string]api.Problem{
+		"error|1 of 3 instances cannot pull the image|Instance web[2] on n1 cannot start: not found.|Check the name " +
+			"and tag of the image ngnix:1.": FailureProblem(
+			instances(api.FailureImage, api.NewReason(api.ReasonDriver, "not found")), &api.Task{Image: "ngnix:1"}),
+		"warning|1 of 3 instances unhealthy|Instance web[2] on n1 is failing its health check: check http: " +
+			"status 500.|": UnhealthyProblem(
+			instances(api.FailureNone, api.NewReason(api.ReasonCheck, "http", "status 500"))),
+		"warning|Update to version 2 is paused|It was paused by anna.|To continue, run 'cube deployment " +
+			"resume web'.": DeploymentProblem(
+			&api.Deployment{Job: "web", Version: 2, Status: api.DeploymentPaused, By: "anna"}),
+		"error|No certificate|HTTPS doesn't work: no DNS.":                  certificate(time.Time{}),
+		"error|Certificate has expired|":                                    certificate(now.AddDate(0, 0, -1)),
+		"warning|Certificate needs attention|HTTPS works until 2026-03-02:": certificate(now.AddDate(0, 0, 1)),
+	} {
+		got := strings.Join([]string{string(p.Severity), p.Summary, p.Reason, p.Hint}, "|")
+		if !strings.HasPrefix(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
