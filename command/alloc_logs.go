@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"cube/api"
+	"cube/api/logmerge"
 )
 
 func newAllocLogs(m *Meta) *command {
@@ -33,21 +34,21 @@ $ cube alloc logs -part proxy 3afe8858`,
 			}
 			to := io.WriteCloser(nopCloser{s.Stdout})
 			if s.isTerminal() {
-				to = &lineSplitter{onLine: func(line []byte) error {
+				to = &logmerge.Splitter{OnLine: func(line []byte, _ int) error {
 					_, err := io.WriteString(s.Stdout, printableColors(string(line))+"\n")
 					return err
 				}}
 			}
-			out := &logFollower{session: s, cluster: cluster, id: args[0], name: args[0], request: request, to: to,
-				resume: resumeFromEnd}
+			out := &logmerge.Follower{Source: cluster, ID: args[0], Name: args[0], Request: request, To: to,
+				Notify: (&logPrinter{session: s}).Notify}
 			if request.Follow {
 				// Check that the allocation exists first. Otherwise, the log follower would retry forever.
 				if _, _, err = cluster.Allocation(ctx, args[0], api.Query{}); err == nil {
-					err = out.follow(ctx)
+					err = out.Follow(ctx)
 				}
 			} else {
 				var streamErr error
-				streamErr, err = out.copy(ctx)
+				streamErr, err = out.Copy(ctx)
 				err = errors.Join(streamErr, err)
 			}
 			// Ctrl-C is the normal way to stop following.

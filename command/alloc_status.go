@@ -97,7 +97,7 @@ func otherAllocations(ctx context.Context, cluster api.Cluster, read *readFlags,
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(all), func(o *api.Allocation) bool {
-		return slotOf(o) != slotOf(a) || o.ID == a.ID
+		return o.SlotKey() != a.SlotKey() || o.ID == a.ID
 	})
 }
 

@@ -116,7 +116,7 @@ func (o *eventFlags) show(ctx context.Context, s *session, cluster api.Cluster, 
 		if err == nil && !shown && !o.json && !o.follow {
 			s.print("No matching events in this server's event buffer\n")
 		}
-		if !o.follow || r.After == nil || !isTransient(err) || ctx.Err() != nil {
+		if !o.follow || r.After == nil || !api.IsTransient(err) || ctx.Err() != nil {
 			return err
 		}
 		if !warned {

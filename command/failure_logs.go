@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"cube/api"
+	"cube/api/logmerge"
 )
 
 const (
@@ -38,7 +39,7 @@ type lastOutput struct {
 func newestFailing(allocs []*api.Allocation, now time.Time) (shown []*api.Allocation, more int) {
 	newest := map[string]*api.Allocation{} // keyed by task name
 	for len(allocs) > 0 {
-		end := slices.IndexFunc(allocs, func(a *api.Allocation) bool { return slotOf(a) != slotOf(allocs[0]) })
+		end := slices.IndexFunc(allocs, func(a *api.Allocation) bool { return a.SlotKey() != allocs[0].SlotKey() })
 		if end < 0 {
 			end = len(allocs)
 		}
@@ -66,7 +67,7 @@ func failingInSlot(slot []*api.Allocation, now time.Time) *api.Allocation {
 	})
 	for i, a := range slot {
 		switch {
-		case (i == 0 || a.Phase == api.PhaseFailed) && isFailing(a, now) && mayHaveLogs(a, a.Part):
+		case (i == 0 || a.Phase == api.PhaseFailed) && isFailing(a, now) && logmerge.MayHaveLogs(a, a.Part):
 			return a
 		case a.Phase == api.PhaseComplete || a.Phase == api.PhaseRunning && a.Health == api.HealthHealthy:
 			return nil
@@ -162,7 +163,7 @@ func isFailing(a *api.Allocation, now time.Time) bool {
 func failingInstances(allocs []*api.Allocation, now time.Time) []*api.Allocation {
 	var out []*api.Allocation
 	for _, a := range allocs {
-		if isFailing(a, now) && mayHaveLogs(a, a.Part) {
+		if isFailing(a, now) && logmerge.MayHaveLogs(a, a.Part) {
 			out = append(out, a)
 		}
 	}

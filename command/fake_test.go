@@ -582,7 +582,7 @@ func (c *fakeCluster) status(name string) *api.JobStatus {
 			cmp.Compare(b.CreateIndex, a.CreateIndex))
 	})
 	occupied := 0
-	for _, a := range onePerSlot(s.Allocations, j.Version) {
+	for _, a := range api.OnePerSlot(s.Allocations, j.Version) {
 		if !a.Phase.Terminal() || a.Desired == api.DesiredRun {
 			occupied++
 		}

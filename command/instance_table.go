@@ -33,7 +33,7 @@ func printInstances(s *session, f format, allocs []*api.Allocation, withHealth b
 	var notes []string
 	var current *api.Allocation
 	for _, a := range allocs {
-		name, head := a.Name, current == nil || slotOf(a) != slotOf(current)
+		name, head := a.Name, current == nil || a.SlotKey() != current.SlotKey()
 		if head {
 			current = a
 		} else {
@@ -83,15 +83,15 @@ func instanceNote(a *api.Allocation) string {
 // currentInstances returns the instances to show by default and the number that were hidden. It includes the current
 // and previous instance in each slot. Terminal instances are hidden if their slot has been removed from the job.
 func currentInstances(status *api.JobStatus) (shown []*api.Allocation, hidden int) {
-	seen := map[slotKey]int{}
+	seen := map[api.SlotKey]int{}
 	for _, a := range status.Allocations {
 		task := status.Job.Task(a.Task)
 		current := task != nil && a.Slot < status.Job.Slots(task)
-		if a.Phase.Terminal() && (!current || seen[slotOf(a)] > 1) {
+		if a.Phase.Terminal() && (!current || seen[a.SlotKey()] > 1) {
 			hidden++
 			continue
 		}
-		seen[slotOf(a)]++
+		seen[a.SlotKey()]++
 		shown = append(shown, a)
 	}
 	return shown, hidden

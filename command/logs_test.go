@@ -1,17 +1,16 @@
 package command
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"cube/api"
+	"cube/api/logmerge"
 )
 
 func TestLogsMergeInstancesLineByLine(t *testing.T) {
@@ -192,46 +191,6 @@ func TestAllocLogsAreUnchanged(t *testing.T) {
 	})
 }
 
-func TestLineSplitter(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var out bytes.Buffer
-		m := newLogMerger(&out, followDelay, time.Now)
-		a, b := m.open(t.Context(), "a | "), m.open(t.Context(), "b | ")
-		done := make(chan error)
-		go func() { done <- m.run(t.Context()) }()
-		for _, w := range []struct {
-			to   *logStream
-			text string
-		}{{a, "- one "}, {b, "- x\n- y"}, {a, "line\n- \n"}, {b, "z"}} {
-			if n, err := w.to.Write([]byte(w.text)); n != len(w.text) || err != nil {
-				t.Fatalf("wrote %d of %q: %v", n, w.text, err)
-			}
-		}
-		synctest.Wait()
-		a.Close()
-		b.Close()
-		m.finish()
-		if err := <-done; err != nil {
-			t.Fatal(err)
-		}
-		if got, want := out.String(), "a | one line\nb | x\na | \nb | yz\n"; got != want &&
-			got != "a | one line\na | \nb | x\nb | yz\n" {
-			t.Errorf("got %q, want %q", got, want)
-		}
-	})
-}
-
-func TestEndlessLineIsWritten(t *testing.T) {
-	out := 0
-	w := &lineSplitter{onLine: func(line []byte) error { out += len(line); return nil }}
-	for range 5 {
-		w.Write(bytes.Repeat([]byte("x"), maxLogLine/4))
-	}
-	if out < maxLogLine {
-		t.Errorf("only %d bytes were written", out)
-	}
-}
-
 // TestLogsAreSortedByTime reads three instances. One node answers late, and the lines of one instance have no
 // timestamps.
 func TestLogsAreSortedByTime(t *testing.T) {
@@ -325,41 +284,6 @@ func TestLogsWithUnreachableNode(t *testing.T) {
 	})
 }
 
-// TestSlowReaderCostsNoMemory writes to a merger that nobody reads.
-func TestSlowReaderCostsNoMemory(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithCancel(t.Context())
-		out, in := io.Pipe()
-		m := newLogMerger(in, followDelay, time.Now)
-		line := []byte("- " + strings.Repeat("x", 1000) + "\n")
-		var streams sync.WaitGroup
-		var taken [3]int
-		for n := range taken {
-			s := m.open(ctx, "")
-			streams.Go(func() {
-				for {
-					if _, err := s.Write(line); err != nil {
-						return
-					}
-					taken[n]++
-				}
-			})
-		}
-		done := make(chan error)
-		go func() { done <- m.run(ctx) }()
-		time.Sleep(time.Hour)
-		for n, lines := range taken {
-			if lines > mergeBuffer/1000+2 {
-				t.Errorf("%d lines of stream %d were taken that nobody has read", lines, n)
-			}
-		}
-		cancel()
-		streams.Wait()
-		out.Close()
-		<-done
-	})
-}
-
 func TestSince(t *testing.T) {
 	now := time.Date(2026, 11, 23, 10, 30, 0, 0, time.FixedZone("CET", 3600))
 	for text, want := range map[string]string{
@@ -400,7 +324,7 @@ func TestEndedStreamsDoNotCountTowardTheLimit(t *testing.T) {
 		c.do(func() { c.jobs["web"] = job })
 		c.scripts.Go(func() {
 			defer p.interrupt()
-			for i := range maxLogStreams + 1 {
+			for i := range logmerge.MaxInstances + 1 {
 				id := c.place(job, "web", 0, node, nil)
 				c.logStdout(id, fmt.Sprint("run ", i))
 				c.phase(id, api.PhaseRunning, "")
@@ -409,7 +333,7 @@ func TestEndedStreamsDoNotCountTowardTheLimit(t *testing.T) {
 			}
 		})
 		p.cube(0, "logs", "-f", "web")
-		p.shows(fmt.Sprint("run ", maxLogStreams))
+		p.shows(fmt.Sprint("run ", logmerge.MaxInstances))
 	})
 }
 

@@ -117,7 +117,7 @@ func (m *monitor) wait(ctx context.Context, conditions map[string]condition,
 // reportConnection prints a message when the connection to the servers is lost or restored. It reports whether the
 // servers are currently unreachable.
 func (m *monitor) reportConnection(offline bool, err error) bool {
-	now := isOutage(err)
+	now := api.IsOutage(err)
 	switch {
 	case now && !offline:
 		m.screen.log(false, "Servers unreachable, retrying: "+printable(err.Error()))

@@ -61,7 +61,7 @@ func followRebalance(ctx context.Context, s *session, cluster api.Cluster, start
 				"Detached. To check rebalance progress, run 'cube rebalance -status'. "+
 					"To cancel it, run 'cube rebalance -cancel'")
 			return nil
-		case err != nil && !isTransient(err):
+		case err != nil && !api.IsTransient(err):
 			return failed(err, "reading rebalance status")
 		}
 		offline = m.reportConnection(offline, err)

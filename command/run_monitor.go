@@ -141,7 +141,7 @@ func (m *runMonitor) troubleshoot(ctx context.Context) {
 		noNodes = noNodes || c.noNodes
 		retrying = retrying || c.retrying()
 		if c.status != nil {
-			failing = append(failing, failingInstances(onePerSlot(c.status.Allocations, c.version), m.Now())...)
+			failing = append(failing, failingInstances(api.OnePerSlot(c.status.Allocations, c.version), m.Now())...)
 			failing = append(failing, c.abandoned()...)
 		}
 	}

@@ -126,7 +126,7 @@ func followDispatch(ctx context.Context, s *session, cluster api.Cluster, o *run
 	m.screen.log(true, text)
 	err := m.run(ctx)
 	if status := m.jobs[job.Name].status; err != nil && status != nil {
-		printTails(ctx, s, cluster, failingInstances(onePerSlot(status.Allocations, status.Job.Version), s.Now()))
+		printTails(ctx, s, cluster, failingInstances(api.OnePerSlot(status.Allocations, status.Job.Version), s.Now()))
 	}
 	return err
 }

@@ -100,7 +100,7 @@ func (s *session) instanceFor(ctx context.Context, cluster api.Cluster, name str
 	job, task := splitName(name)
 	status, _, err := cluster.Job(ctx, job, api.Query{})
 	if err == nil {
-		status, err = onlyTask(status, task)
+		status, err = status.OnlyTask(task)
 	}
 	if err != nil {
 		return nil, err

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"flag"
+
+	"cube/api/logmerge"
 )
 
 func newTaskLogs(m *Meta) *command {
@@ -35,28 +37,26 @@ $ cube task logs web -part proxy`,
 			if err != nil {
 				return err
 			}
-			request.Timestamps = true // Always request timestamps, because they are needed to sort the lines.
 			cluster, err := s.cluster()
 			if err != nil {
 				return err
 			}
 			job, task := splitName(args[0])
-			l := &logReader{
-				session: s, cluster: cluster, request: request, job: job, task: task, instance: instance,
-				merger: newLogMerger(s.Stdout, mergeTimeout, s.Now), attached: map[string]bool{},
+			reader, err := logmerge.Open(ctx, cluster, logmerge.Request{LogRequest: request, Job: job, Task: task,
+				Instance: instance, RetryOutages: true, HintName: s.hintName, Now: s.Now})
+			if err == nil {
+				out := &logPrinter{session: s, job: job, follow: request.Follow, escape: s.isTerminal(),
+					timestamps: o.timestamps, prefixes: map[string]string{}}
+				out.alignNames(reader.Instances())
+				err = reader.Run(ctx, out)
 			}
-			l.merger.escape, l.merger.timestamps = s.isTerminal(), o.timestamps
-			if request.Follow {
-				l.merger.maxDelay = followDelay
+			switch {
+			case err == nil || ctx.Err() != nil: // Ctrl-C is the normal way to stop following
+				return nil
+			case errors.Is(err, logmerge.ErrIncomplete):
+				return exitCode(exitError)
 			}
-			if err := l.run(ctx); err != nil && ctx.Err() == nil { // Ctrl-C is the normal way to stop following
-				var code exitCode
-				if errors.As(err, &code) {
-					return code
-				}
-				return failed(err, "reading logs for %q", args[0])
-			}
-			return nil
+			return failed(err, "reading logs for %q", args[0])
 		},
 	}
 }

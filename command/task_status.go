@@ -76,7 +76,7 @@ func jobDetail(ctx context.Context, s *session, cluster api.Cluster, read *readF
 	status, err := query(ctx, s, read, func(ctx context.Context, q api.Query) (*api.JobStatus, api.ReadMeta, error) {
 		status, meta, err := cluster.Job(ctx, job, q)
 		if err == nil {
-			status, err = onlyTask(status, task)
+			status, err = status.OnlyTask(task)
 		}
 		return status, meta, err
 	})

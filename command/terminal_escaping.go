@@ -84,7 +84,7 @@ func colorLength(s string) int {
 	return 0
 }
 
-// escapeIf returns a writer that escapes control characters if w is a terminal. Unlike a lineSplitter, it doesn't wait
+// escapeIf returns a writer that escapes control characters if w is a terminal. Unlike a Splitter, it doesn't wait
 // for the end of a line, so prompts and progress bars still work.
 func escapeIf(terminal bool, w io.Writer) io.WriteCloser {
 	if !terminal {

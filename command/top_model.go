@@ -214,7 +214,7 @@ func (m *topModel) failed(err error) bool {
 	m.lastError = ""
 	if err != nil {
 		m.lastError = err.Error()
-		if isOutage(err) {
+		if api.IsOutage(err) {
 			m.lastError = "Servers unreachable, retrying: " + m.lastError
 		}
 	}

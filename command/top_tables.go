@@ -167,12 +167,12 @@ func (d *topData) instanceTable(f format, used usage, p topScope) *topTable {
 		t.title = "Instances on " + p.name
 	}
 	// When listing a job's instances, the servers return each slot's current instance first.
-	seen := map[slotKey]bool{}
+	seen := map[api.SlotKey]bool{}
 	for _, a := range d.Instances {
-		if a.Phase.Terminal() && (p.job == "" || seen[slotOf(a)]) {
+		if a.Phase.Terminal() && (p.job == "" || seen[a.SlotKey()]) {
 			continue
 		}
-		seen[slotOf(a)] = true
+		seen[a.SlotKey()] = true
 		row := topRow{key: a.ID}
 		if i := used.byAlloc[a.ID]; i != nil {
 			row.cpu, row.memory = i.CPU, i.Memory

@@ -181,7 +181,7 @@ func followVolumeMove(ctx context.Context, m *monitor, cluster api.Cluster, move
 		switch {
 		case ctx.Err() != nil, !move.Undecided() && meta.Index == index:
 			return nil
-		case err != nil && !isTransient(err):
+		case err != nil && !api.IsTransient(err):
 			return err
 		}
 		index = meta.Index // After an error the index is 0, so the next query returns immediately.

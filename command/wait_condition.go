@@ -43,16 +43,3 @@ func metOutcome(format string, args ...any) outcome {
 func unmetOutcome(summary string, reasons ...string) outcome {
 	return outcome{state: unmet, summary: summary, reasons: reasons}
 }
-
-// isTransient reports whether a request that failed with err is worth retrying.
-func isTransient(err error) bool {
-	switch api.CodeOf(err) {
-	case "", api.CodeNotFound, api.CodeInvalid, api.CodeForbidden, api.CodeAmbiguous, api.CodeNotSupported,
-		api.CodeIncompatible, api.CodeUnauthenticated:
-		return false
-	}
-	return true
-}
-
-// isOutage is like isTransient, but excludes errors that are unrelated to the connection to the servers.
-func isOutage(err error) bool { return isTransient(err) && api.CodeOf(err) != api.CodeRoleEnded }

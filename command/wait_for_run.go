@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/logmerge"
 )
 
 const (
@@ -44,7 +45,7 @@ func newRunCondition(r api.RegisteredJob, now time.Time) *runCondition {
 
 func (c *runCondition) observe(status *api.JobStatus, err error, now time.Time) {
 	if err != nil {
-		if !isTransient(err) {
+		if !api.IsTransient(err) {
 			c.readErr = err
 		}
 		return
@@ -183,7 +184,7 @@ func (c *runCondition) count() (ready, starting, failing int) {
 // instances returns the job's current allocations, one per slot. It must match how the servers count instances.
 func (c *runCondition) instances() []*api.Allocation {
 	job := c.status.Job
-	return slices.DeleteFunc(onePerSlot(c.status.Allocations, c.version), func(a *api.Allocation) bool {
+	return slices.DeleteFunc(api.OnePerSlot(c.status.Allocations, c.version), func(a *api.Allocation) bool {
 		task := job.Task(a.Task)
 		return task == nil || a.Slot >= job.Slots(task) ||
 			a.Phase.Terminal() && (a.Desired == api.DesiredStop || a.Phase == api.PhaseLost && job.Type.EveryNode())
@@ -228,9 +229,9 @@ func (c *runCondition) retiring() (out []*api.Allocation) {
 
 // abandoned returns the new instances that crashed and were later stopped when their deployment failed.
 func (c *runCondition) abandoned() []*api.Allocation {
-	return slices.DeleteFunc(onePerSlot(c.status.Allocations, c.version), func(a *api.Allocation) bool {
+	return slices.DeleteFunc(api.OnePerSlot(c.status.Allocations, c.version), func(a *api.Allocation) bool {
 		return a.JobVersion != c.version || a.Desired != api.DesiredStop || a.Phase == api.PhaseFailed ||
-			a.Replaces == "" || a.Restarts == 0 || !mayHaveLogs(a, a.Part)
+			a.Replaces == "" || a.Restarts == 0 || !logmerge.MayHaveLogs(a, a.Part)
 	})
 }
 

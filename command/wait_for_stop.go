@@ -24,7 +24,7 @@ func newStopCondition(allocation, what string) *stopCondition {
 
 func (c *stopCondition) observe(status *api.JobStatus, err error, _ time.Time) {
 	if err != nil {
-		if !isTransient(err) {
+		if !api.IsTransient(err) {
 			c.readErr = err
 		}
 		return

@@ -17,6 +17,7 @@ func (h *handler) allocationRoutes(r *router) {
 			return h.cluster.Logs(ctx, param(r, "id"), req)
 		})
 	})
+	r.handle(routeJobLogs, h.jobLogs)
 	r.handle(routeExec, func(w http.ResponseWriter, r *http.Request) {
 		serveExec(w, r, func(ctx context.Context, req api.ExecRequest) (io.ReadWriteCloser, error) {
 			return h.cluster.Exec(ctx, param(r, "id"), req)

@@ -27,6 +27,8 @@ type handler struct {
 	cluster api.Cluster
 	logger  hclog.Logger
 	reads   sharedReads
+
+	logStreams logStreamCounter
 }
 
 // NewHandler returns a handler that serves the HTTP API for c. It covers all routes under /v1 except /v1/metrics and

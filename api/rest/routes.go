@@ -40,6 +40,7 @@ var (
 	routeAlloc     = Route{"GET /v1/allocations/{id}", api.CapRead, ScopeFiltered, "instance.read"}
 	routeStopAlloc = Route{"POST /v1/allocations/{id}/stop", api.CapRun, ScopeFiltered, "instance.stop"}
 	routeLogs      = Route{"GET /v1/allocations/{id}/logs", api.CapLogs, ScopeFiltered, "instance.logs"}
+	routeJobLogs   = Route{"GET /v1/jobs/{name}/logs", api.CapLogs, ScopeName, "job.logs"}
 	routeExec      = Route{"POST /v1/allocations/{id}/exec", api.CapExec, ScopeFiltered, "instance.exec"}
 	routeUsage     = Route{"GET /v1/usage", api.CapRead, ScopeFiltered, "instance.usage"}
 

@@ -29,8 +29,9 @@ scheduler/whatif           api scheduler scheduler/preempt
 jobspec                    api
 jobspec/convert            api jobspec
 api/attach                 api
+api/logmerge               api internal/signal
 internal/local
-api/rest                   api internal/identity internal/local internal/signal internal/wire
+api/rest                   api api/logmerge internal/identity internal/local internal/signal internal/wire
 client/driver              api
 client/driver/drivertest   api client/driver client/driver/cgroup internal/signal
 client/driver/transcript   api client/driver
@@ -80,8 +81,8 @@ agent                      agent/gossip agent/join agent/server agent/server/cer
                            client client/device client/driver client/driver/docker client/driver/raw_exec client/edge
                            client/edge/vip client/volume internal/atomicfile internal/identity internal/local
                            internal/seal internal/session internal/signal internal/version website
-command                    agent api api/attach api/rest api/wording fsm internal/identity internal/seal
-                           internal/signal internal/version jobspec jobspec/convert
+command                    agent api api/attach api/logmerge api/rest api/wording fsm internal/identity
+                           internal/seal internal/signal internal/version jobspec jobspec/convert
 internal/hello
 internal/hello/helloimage
 internal/hello/image       internal/hello/helloimage
@@ -207,7 +208,7 @@ func TestPurePackages(t *testing.T) {
 func pure(pkg string) bool {
 	top, _, _ := strings.Cut(pkg, "/")
 	return slices.Contains([]string{"api", "fsm", "scheduler", "jobspec"}, top) &&
-		pkg != "api/rest" && pkg != "api/attach"
+		pkg != "api/rest" && pkg != "api/attach" && pkg != "api/logmerge"
 }
 
 // TestSleeps finds tests that sleep in real time. Such tests are slow, and they fail on slow machines.

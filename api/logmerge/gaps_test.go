@@ -1,4 +1,4 @@
-package command
+package logmerge
 
 import (
 	"io"
@@ -25,7 +25,7 @@ func TestGapDuringInterruption(t *testing.T) {
 	line := func(second int64) []byte { return append(api.AppendLogTime(nil, time.Unix(second, 0)), "text\n"...) }
 	for oldest, want := range map[int64]int{1: 0, 2: 1} {
 		gaps := 0
-		s := newLogMerger(io.Discard, 0, time.Now).open(t.Context(), "")
+		s := newMerger(printer{io.Discard}, 0, time.Now).open(t.Context(), nil)
 		s.gap = func() { gaps++ }
 		s.Write(line(1))
 		s.resume(api.LogRequest{})
@@ -37,11 +37,11 @@ func TestGapDuringInterruption(t *testing.T) {
 }
 
 func TestResumeAfterLinesOutOfOrder(t *testing.T) {
-	s := newLogMerger(io.Discard, 0, time.Now).open(t.Context(), "")
+	s := newMerger(printer{io.Discard}, 0, time.Now).open(t.Context(), nil)
 	s.gap = func() { t.Error("reported a gap") }
 	send := func(micros ...int64) {
 		for _, at := range micros {
-			s.enqueue(append(api.AppendLogTime(nil, time.UnixMicro(1e15+at)), "line"...))
+			s.enqueue(append(api.AppendLogTime(nil, time.UnixMicro(1e15+at)), "line"...), 0)
 		}
 	}
 	send(1, 3, 2)

@@ -1,8 +1,7 @@
-package command
+package logmerge
 
 import (
 	"context"
-	"io"
 	"slices"
 	"sync"
 	"time"
@@ -20,36 +19,36 @@ const (
 	// mergeBuffer is the buffer size per instance, in bytes. A full buffer applies backpressure to the node, which
 	// bounds memory use when the output is consumed slowly.
 	mergeBuffer = 64 << 10
+	// mergeLines limits the number of lines in the buffer, because even empty lines use memory.
+	mergeLines = 4096
 )
 
-// logMerger merges the logs from several instances in timestamp order. It holds each line back until every other stream
+// merger merges the logs from several instances in timestamp order. It holds each line back until every other stream
 // has either produced a later line or ended, but no longer than maxDelay. Lines that arrive late can appear out of
 // order, but the order within each instance is always preserved.
-type logMerger struct {
-	out        io.Writer
-	escape     bool // escape control characters, except color codes
-	timestamps bool // show timestamps
-	maxDelay   time.Duration
-	now        func() time.Time
+type merger struct {
+	out      Output
+	maxDelay time.Duration
+	now      func() time.Time
 
 	mu      sync.Mutex // guards the fields below and each stream's queue
-	streams []*logStream
+	streams []*stream
 	closed  bool
 	changed chan struct{} // This channel wakes the merge loop when a stream changes.
 }
 
-func newLogMerger(out io.Writer, hold time.Duration, now func() time.Time) *logMerger {
-	return &logMerger{out: out, maxDelay: hold, now: now, changed: make(chan struct{}, 1)}
+func newMerger(out Output, hold time.Duration, now func() time.Time) *merger {
+	return &merger{out: out, maxDelay: hold, now: now, changed: make(chan struct{}, 1)}
 }
 
-// logStream is one instance's input to a logMerger. It must only be written to by a single goroutine.
-type logStream struct {
-	lineSplitter
-	merger  *logMerger
-	ctx     context.Context // Canceling ctx unblocks a writer that is waiting for space in the queue.
-	prefix  string
-	gap     func()        // gap is called if the node deleted log lines while the stream was disconnected.
-	notFull chan struct{} // signaled when a line is removed from the queue
+// stream is one instance's input to a merger. It must only be written to by a single goroutine.
+type stream struct {
+	Splitter
+	merger   *merger
+	ctx      context.Context // Canceling ctx unblocks a writer that is waiting for space in the queue.
+	instance *api.Allocation
+	gap      func()        // gap is called if the node deleted log lines while the stream was disconnected.
+	notFull  chan struct{} // signaled when a line is removed from the queue
 
 	// Only the writing goroutine uses these fields.
 	seen     bool      // at least one line has arrived
@@ -61,31 +60,31 @@ type logStream struct {
 	late     []time.Time // timestamps of older lines that arrived after the latest one
 	skipLate []time.Time // late lines that may be sent again after reconnecting
 
-	queue []logLine // guarded by merge.mu
-	bytes int       // queue size in bytes
-	order time.Time // order is the sort key of the last queued line. It never decreases.
+	queue []queuedLine // guarded by merger.mu
+	bytes int          // queue size in bytes
+	order time.Time    // order is the sort key of the last queued line. It never decreases.
 	ended bool
 }
 
-// logLine is a line queued for output.
-type logLine struct {
-	text    string    // includes the timestamp if timestamps are shown
+// queuedLine is a line queued for output.
+type queuedLine struct {
+	Line
 	order   time.Time // sort key
 	arrived time.Time
 }
 
-// open adds a stream whose lines are printed with the given prefix. Lines with equal timestamps are printed in the
-// order in which their streams were opened.
-func (m *logMerger) open(ctx context.Context, prefix string) *logStream {
-	s := &logStream{merger: m, ctx: ctx, prefix: prefix, notFull: make(chan struct{}, 1)}
-	s.onLine = s.enqueue
+// open adds an instance's stream. Lines with equal timestamps are written in the order in which their streams were
+// opened.
+func (m *merger) open(ctx context.Context, instance *api.Allocation) *stream {
+	s := &stream{merger: m, ctx: ctx, instance: instance, notFull: make(chan struct{}, 1)}
+	s.OnLine = s.enqueue
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.streams = append(m.streams, s)
 	return s
 }
 
-func (m *logMerger) signal() {
+func (m *merger) signal() {
 	select {
 	case m.changed <- struct{}{}:
 	default:
@@ -93,7 +92,7 @@ func (m *logMerger) signal() {
 }
 
 // finish tells the merger that no more streams will be opened.
-func (m *logMerger) finish() {
+func (m *merger) finish() {
 	m.mu.Lock()
 	m.closed = true
 	m.mu.Unlock()
@@ -102,20 +101,16 @@ func (m *logMerger) finish() {
 
 // run writes the merged lines. It returns once m.finish has been called and all streams are drained. It returns early
 // if ctx is canceled or a write fails.
-func (m *logMerger) run(ctx context.Context) error {
+func (m *merger) run(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
-		line, prefix, wait, done := m.next(m.now())
+		line, wait, done := m.next(m.now())
 		switch {
 		case done:
 			return nil
 		case line != nil:
-			text := line.text
-			if m.escape {
-				text = printableColors(text)
-			}
-			if _, err := io.WriteString(m.out, prefix+text+"\n"); err != nil {
+			if err := m.out.Line(line.Line); err != nil {
 				return err
 			}
 			continue
@@ -123,6 +118,9 @@ func (m *logMerger) run(ctx context.Context) error {
 			timer.Reset(wait)
 		default:
 			timer.Stop()
+		}
+		if err := m.out.Flush(); err != nil {
+			return err
 		}
 		select {
 		case <-m.changed:
@@ -135,11 +133,11 @@ func (m *logMerger) run(ctx context.Context) error {
 
 // next dequeues the next line to write. If no line is ready, it returns the delay before the next attempt. A zero delay
 // means that the caller should block until a stream changes.
-func (m *logMerger) next(now time.Time) (line *logLine, prefix string, wait time.Duration, done bool) {
+func (m *merger) next(now time.Time) (line *queuedLine, wait time.Duration, done bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.streams = slices.DeleteFunc(m.streams, func(s *logStream) bool { return s.ended && len(s.queue) == 0 })
-	var first *logStream
+	m.streams = slices.DeleteFunc(m.streams, func(s *stream) bool { return s.ended && len(s.queue) == 0 })
+	var first *stream
 	all, full, oldest := true, false, now
 	for _, s := range m.streams {
 		if len(s.queue) == 0 {
@@ -149,29 +147,32 @@ func (m *logMerger) next(now time.Time) (line *logLine, prefix string, wait time
 		if first == nil || s.queue[0].order.Before(first.queue[0].order) {
 			first = s
 		}
-		full = full || s.bytes >= mergeBuffer
+		full = full || s.full()
 		if s.queue[0].arrived.Before(oldest) {
 			oldest = s.queue[0].arrived
 		}
 	}
 	if first == nil {
-		return nil, "", 0, m.closed && len(m.streams) == 0
+		return nil, 0, m.closed && len(m.streams) == 0
 	}
 	if waited := now.Sub(oldest); !all && !full && waited < m.maxDelay {
-		return nil, "", m.maxDelay - waited, false
+		return nil, m.maxDelay - waited, false
 	}
 	l := first.queue[0]
-	first.queue[0] = logLine{}
-	first.queue, first.bytes = first.queue[1:], first.bytes-len(l.text)
+	first.queue[0] = queuedLine{}
+	first.queue, first.bytes = first.queue[1:], first.bytes-len(l.Text)
 	select {
 	case first.notFull <- struct{}{}:
 	default:
 	}
-	return &l, first.prefix, 0, false
+	return &l, 0, false
 }
 
+// full reports whether the queue is full. The caller must hold merger.mu.
+func (s *stream) full() bool { return s.bytes >= mergeBuffer || len(s.queue) >= mergeLines }
+
 // enqueue adds a line to the queue. It blocks while the queue is full.
-func (s *logStream) enqueue(line []byte) error {
+func (s *stream) enqueue(line []byte, omitted int) error {
 	at, text := api.CutLogTime(string(line))
 	if len(s.skipLate) > 0 && at.Equal(s.skipLate[0]) {
 		s.skipLate = s.skipLate[1:]
@@ -188,16 +189,13 @@ func (s *logStream) enqueue(line []byte) error {
 	}
 	s.seen, s.skip, s.untimed = true, 0, s.untimed || at.IsZero()
 	s.advance(at)
-	if s.merger.timestamps {
-		text = string(api.AppendLogTime(nil, at)) + text
-	}
 	for {
 		s.merger.mu.Lock()
-		if s.bytes < mergeBuffer {
+		if !s.full() {
 			if at.After(s.order) {
 				s.order = at
 			}
-			s.queue = append(s.queue, logLine{text, s.order, s.merger.now()})
+			s.queue = append(s.queue, queuedLine{Line{s.instance, at, text, omitted}, s.order, s.merger.now()})
 			s.bytes += len(text)
 			s.merger.mu.Unlock()
 			s.merger.signal()
@@ -214,7 +212,7 @@ func (s *logStream) enqueue(line []byte) error {
 
 // advance records where to resume. Docker reads stdout and stderr concurrently, so a line can be slightly older than
 // the one before it. Resuming from such a line would repeat the newer one.
-func (s *logStream) advance(at time.Time) {
+func (s *stream) advance(at time.Time) {
 	s.skipLate = nil
 	switch {
 	case at.Equal(s.last):
@@ -229,8 +227,8 @@ func (s *logStream) advance(at time.Time) {
 
 // resume returns a request that picks up after the last line received. The second result is false if the lines have no
 // timestamps, in which case some may be skipped.
-func (s *logStream) resume(r api.LogRequest) (next api.LogRequest, lossless bool) {
-	s.partial = nil // the partial line will be sent again
+func (s *stream) resume(r api.LogRequest) (next api.LogRequest, lossless bool) {
+	s.discard() // the partial line will be sent again
 	switch {
 	case s.untimed:
 		r.Tail = 0
@@ -245,8 +243,8 @@ func (s *logStream) resume(r api.LogRequest) (next api.LogRequest, lossless bool
 }
 
 // Close marks the end of the instance's log.
-func (s *logStream) Close() error {
-	err := s.lineSplitter.Close()
+func (s *stream) Close() error {
+	err := s.Splitter.Close()
 	s.merger.mu.Lock()
 	s.ended = true
 	s.merger.mu.Unlock()

@@ -1,0 +1,61 @@
+package logmerge
+
+import (
+	"slices"
+
+	"cube/api"
+)
+
+// selectAllocs returns the allocations whose logs should be shown. Unless an instance was requested, it skips
+// terminal allocations whose slots have been removed from the job.
+func (r *Reader) selectAllocs(status *api.JobStatus) []*api.Allocation {
+	if r.request.Instance >= 0 {
+		return status.Allocations
+	}
+	return slices.DeleteFunc(slices.Clone(status.Allocations), func(a *api.Allocation) bool {
+		task := status.Job.Task(a.Task)
+		return a.Phase.Terminal() && (task == nil || a.Slot >= status.Job.Slots(task))
+	})
+}
+
+// replaced returns the allocations that terminated after the request's Since time.
+func (r *Reader) replaced(status *api.JobStatus) []*api.Allocation {
+	if r.request.Since.IsZero() {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(status.Allocations), func(a *api.Allocation) bool {
+		return !a.Phase.Terminal() || a.FinishedAt.Before(r.request.Since)
+	})
+}
+
+// MayHaveLogs reports whether an instance may have logs. Hooks and sidecars can write before the main container starts.
+func MayHaveLogs(a *api.Allocation, part string) bool {
+	return !a.StartedAt.IsZero() || part != "" && (a.Phase != api.PhasePending || a.Restarts > 0)
+}
+
+// allocsToFollow returns all running allocations. For slots with no running allocation, it includes the most recent
+// one.
+func allocsToFollow(allocs []*api.Allocation, part string) []*api.Allocation {
+	var out []*api.Allocation
+	have := map[api.SlotKey]bool{}
+	for _, live := range []bool{true, false} {
+		for _, a := range allocs {
+			if !MayHaveLogs(a, part) || a.Phase.Terminal() == live || !live && have[a.SlotKey()] {
+				continue
+			}
+			have[a.SlotKey()] = true
+			out = append(out, a)
+		}
+	}
+	return out
+}
+
+// jobFinished reports whether the job has finished and all of its instances have exited.
+func jobFinished(status *api.JobStatus) bool {
+	switch {
+	case status.Job.Stopped, status.Summary.Status == api.JobComplete, status.Summary.Status == api.JobFailed:
+	default:
+		return false
+	}
+	return !slices.ContainsFunc(status.Allocations, func(a *api.Allocation) bool { return !a.Phase.Terminal() })
+}

@@ -1,0 +1,25 @@
+package logmerge
+
+// Notice tells the reader of a log about the streams themselves, such as an instance that has ended.
+type Notice struct {
+	Kind     NoticeKind
+	ID, Name string // the instance, if the notice is about one
+	Message  string // may contain control characters from a node
+}
+
+// NoticeKind identifies a notice. The values are part of the HTTP API.
+type NoticeKind string
+
+const (
+	NoticeLatestRun   NoticeKind = "latest_run"   // the job is periodic or parameterized, so its latest run is shown
+	NoticeNoInstances NoticeKind = "no_instances" // no instance has started yet
+	NoticeLimit       NoticeKind = "limit"        // there are more than MaxInstances instances
+	NoticeOutage      NoticeKind = "outage"       // the servers are unreachable, so new instances aren't picked up
+	NoticeAttached    NoticeKind = "attached"     // the instance's lines follow
+	NoticeInterrupted NoticeKind = "interrupted"  // the instance's stream was interrupted and is being retried
+	NoticeResumed     NoticeKind = "resumed"      // an interrupted stream has reconnected
+	NoticeGap         NoticeKind = "gap"          // lines were rotated out before they could be read
+	NoticeFailed      NoticeKind = "failed"       // the instance's logs cannot be read
+	NoticeEnded       NoticeKind = "ended"        // the instance has ended
+	NoticeLost        NoticeKind = "lost"         // the instance ended while its stream was interrupted
+)

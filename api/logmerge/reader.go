@@ -1,0 +1,292 @@
+package logmerge
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"cube/api"
+	"cube/internal/signal"
+)
+
+// MaxInstances limits the number of instances that are read at the same time, since each needs its own connection.
+const MaxInstances = 256
+
+// ErrIncomplete means that the logs of some instances could not be read. Each of them was reported in a notice.
+var ErrIncomplete = errors.New("the logs of some instances could not be read")
+
+// Source is the part of api.Cluster that provides the logs.
+type Source interface {
+	Job(ctx context.Context, name string, q api.Query) (*api.JobStatus, api.ReadMeta, error)
+	Allocation(ctx context.Context, id string, q api.Query) (*api.Allocation, api.ReadMeta, error)
+	Logs(ctx context.Context, id string, r api.LogRequest) (io.ReadCloser, error)
+}
+
+// Output receives the merged logs.
+type Output interface {
+	// Line and Flush are called from a single goroutine. Flush is called before waiting for more lines.
+	Line(Line) error
+	Flush() error
+	// Notify can be called concurrently with all methods. A notice can overtake lines that are still being sorted.
+	Notify(Notice)
+}
+
+// Line is a line of an instance's output.
+type Line struct {
+	Instance *api.Allocation
+	Time     time.Time // zero if unknown
+	Text     string
+	Omitted  int // number of bytes that were dropped because of Request.MaxLine
+}
+
+// Request selects the logs to merge.
+type Request struct {
+	api.LogRequest // applies to each instance
+	Job            string
+	Task           string // "" for all
+	Instance       int    // instance number, or -1 for all
+	MaxLine        int    // if positive, the number of bytes to keep of each line
+
+	// RetryOutages keeps following while the job can't be read. It only helps if the source can reach other servers.
+	RetryOutages bool
+	// HintName returns the name by which the user refers to a job in commands.
+	HintName func(job string) string
+	Now      func() time.Time
+}
+
+// Reader merges the logs from all of a job's instances into a single stream.
+type Reader struct {
+	source  Source
+	request Request // For a periodic or parameterized job, request.Job is its latest run.
+	isChild bool
+	initial *api.JobStatus
+	index   uint64 // index of the initial status
+
+	// The fields below are set by Run and only accessed by its goroutine.
+	merger      *merger
+	attached    map[string]bool // allocations whose logs are being shown
+	limitWarned bool            // true once NoticeLimit has been sent
+
+	streams sync.WaitGroup
+	ended   atomic.Int32 // number of followed streams that have ended
+	missing atomic.Int32 // number of instances whose logs could not be read
+
+	out   Output
+	abort context.CancelCauseFunc // ends all streams and makes Run return the cause
+}
+
+// Open looks up the instances. It returns CodeNotFound if the job, task or instance doesn't exist.
+func Open(ctx context.Context, source Source, request Request) (*Reader, error) {
+	request.Timestamps = true // They are needed to sort the lines.
+	r := &Reader{source: source, request: request, attached: map[string]bool{}}
+	var err error
+	r.initial, r.index, err = r.status(ctx, 0)
+	if err == nil && r.initial.Job.Launches() {
+		r.initial, r.index, err = r.latestChild(ctx, r.initial)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if request.Instance >= 0 && len(r.initial.Allocations) == 0 {
+		return nil, api.Errorf(api.CodeNotFound, "job %q has no instance %d", r.request.Job, request.Instance)
+	}
+	return r, nil
+}
+
+// latestChild returns the newest child of a periodic or parameterized job. The parent job has no instances of its own,
+// so logs are read from its latest run.
+func (r *Reader) latestChild(ctx context.Context, parent *api.JobStatus) (*api.JobStatus, uint64, error) {
+	if parent.Launches == nil || len(parent.Launches.Children) == 0 {
+		return nil, 0, api.Errorf(api.CodeNotFound, "job %q has not run yet. To run it now: cube task dispatch %s",
+			r.request.Job, r.request.HintName(r.request.Job))
+	}
+	r.request.Job = parent.Launches.Children[0].Name
+	r.isChild = true
+	return r.status(ctx, 0)
+}
+
+// Instances returns the instances that matched the request when the reader was opened. Don't call it after Run.
+func (r *Reader) Instances() []*api.Allocation { return r.initial.Allocations }
+
+// Run writes the logs to out. When following, it returns once the job has finished. It must only be called once.
+func (r *Reader) Run(ctx context.Context, out Output) error {
+	r.out = out
+	if r.isChild {
+		out.Notify(Notice{Kind: NoticeLatestRun, Message: "Showing the latest run, " + r.request.Job})
+	}
+	r.merger = newMerger(out, mergeTimeout, r.request.Now)
+	if r.request.Follow {
+		r.merger.maxDelay = followDelay
+	}
+	ctx, r.abort = context.WithCancelCause(ctx)
+	defer r.abort(nil)
+	written := make(chan error, 1)
+	go func() {
+		written <- r.merger.run(ctx)
+		r.abort(nil)
+	}()
+	status := r.initial
+	r.initial = nil // The status of a large job must not stay in memory for as long as the stream.
+	var err error
+	if r.request.Follow {
+		err = r.followAll(ctx, status)
+	} else {
+		r.showOnce(ctx, status)
+	}
+	if err != nil {
+		r.abort(err)
+	}
+	r.streams.Wait()
+	r.merger.finish()
+	err = errors.Join(<-written, err)
+	if cause := context.Cause(ctx); cause != nil && !errors.Is(cause, context.Canceled) {
+		return cause
+	}
+	if err == nil && !r.request.Follow && r.missing.Load() > 0 {
+		return ErrIncomplete
+	}
+	return err
+}
+
+// followAll streams logs from all instances, including any that start later, until the job finishes.
+func (r *Reader) followAll(ctx context.Context, status *api.JobStatus) error {
+	request, index := r.request.LogRequest, r.index
+	for first := true; ; first = false {
+		r.attach(ctx, append(allocsToFollow(r.selectAllocs(status), request.Part), r.replaced(status)...), request,
+			r.follow)
+		if first {
+			r.notifyIfEmpty()
+		}
+		if jobFinished(status) {
+			return nil
+		}
+		request.Tail = -1 // show the full log for instances that start later
+		var err error
+		if status, index, err = r.next(ctx, index); err != nil {
+			return err
+		}
+	}
+}
+
+// showOnce shows the logs without following them.
+func (r *Reader) showOnce(ctx context.Context, status *api.JobStatus) {
+	// Include all non-terminal instances. During an update or after a failed one, an older instance in the slot may
+	// still be serving traffic.
+	live := slices.DeleteFunc(slices.Clone(status.Allocations), func(a *api.Allocation) bool {
+		return a.Phase.Terminal()
+	})
+	latest := api.OnePerSlot(r.selectAllocs(status), status.Job.Version)
+	r.attach(ctx, slices.Concat(latest, live, r.replaced(status)), r.request.LogRequest,
+		func(ctx context.Context, a *api.Allocation, f *Follower) {
+			streamErr, err := f.Copy(ctx)
+			r.reportMissing(ctx, a, f, errors.Join(streamErr, err))
+		})
+	r.notifyIfEmpty()
+}
+
+func (r *Reader) notifyIfEmpty() {
+	if len(r.attached) == 0 {
+		r.out.Notify(Notice{Kind: NoticeNoInstances, Message: "No instances have started yet"})
+	}
+}
+
+// attach starts a log stream for each allocation that doesn't have one yet.
+func (r *Reader) attach(ctx context.Context, allocs []*api.Allocation, request api.LogRequest,
+	show func(context.Context, *api.Allocation, *Follower)) {
+	// Open all streams before reading from any. Otherwise, the merger could write the first instance's lines without
+	// waiting for the others.
+	opened := make(chan struct{})
+	defer close(opened)
+	for _, a := range allocs {
+		if r.attached[a.ID] || !MayHaveLogs(a, request.Part) {
+			continue
+		}
+		if len(r.attached)-int(r.ended.Load()) >= MaxInstances {
+			if !r.limitWarned {
+				r.out.Notify(Notice{Kind: NoticeLimit,
+					Message: fmt.Sprintf("Showing only the first %d instances", MaxInstances)})
+			}
+			r.limitWarned = true
+			return
+		}
+		r.attached[a.ID] = true
+		to := r.merger.open(ctx, a)
+		if r.request.MaxLine > 0 {
+			to.Limit = r.request.MaxLine + len(api.AppendLogTime(nil, time.Unix(1, 0)))
+		}
+		f := &Follower{Source: r.source, ID: a.ID, Name: a.Name, Request: request, To: to, Notify: r.out.Notify,
+			resume: to.resume}
+		to.gap = f.notifyGap
+		f.notify(NoticeAttached, "%s (%.8s) on %s", a.Name, a.ID, a.NodeName)
+		r.streams.Go(func() {
+			<-opened
+			show(ctx, a, f)
+			r.reportMissing(ctx, a, f, to.Close())
+		})
+	}
+}
+
+// next is like the status method, but can retry while the servers are unreachable.
+func (r *Reader) next(ctx context.Context, index uint64) (*api.JobStatus, uint64, error) {
+	for warned := false; ; warned = true {
+		status, now, err := r.status(ctx, index)
+		if !r.request.RetryOutages || !api.IsTransient(err) || ctx.Err() != nil {
+			return status, now, err
+		}
+		if !warned && api.IsOutage(err) {
+			r.out.Notify(Notice{Kind: NoticeOutage, Message: "Servers unreachable, retrying: " + err.Error()})
+		}
+		if !signal.Pause(ctx, retryPause) {
+			return nil, 0, ctx.Err()
+		}
+		index = 0 // Reset the index so that the retry returns immediately.
+	}
+}
+
+// status runs a blocking query for the job and filters the result by task and instance.
+func (r *Reader) status(ctx context.Context, index uint64) (*api.JobStatus, uint64, error) {
+	status, meta, err := r.source.Job(ctx, r.request.Job, api.Query{Index: index})
+	if err == nil {
+		status, err = status.OnlyTask(r.request.Task)
+	}
+	if err != nil {
+		return nil, 0, err
+	}
+	if r.request.Instance >= 0 {
+		one := *status
+		one.Allocations = slices.DeleteFunc(slices.Clone(status.Allocations), func(a *api.Allocation) bool {
+			return a.Slot != r.request.Instance
+		})
+		status = &one
+	}
+	return status, meta.Index, nil
+}
+
+// follow streams a single instance's logs until the instance exits. Errors do not affect the other streams.
+func (r *Reader) follow(ctx context.Context, a *api.Allocation, f *Follower) {
+	err := f.Follow(ctx)
+	r.ended.Add(1)
+	r.reportMissing(ctx, a, f, err)
+	if err == nil && ctx.Err() == nil && !a.Phase.Terminal() && !f.endReported {
+		f.notify(NoticeEnded, "%s (%.8s) has ended", a.Name, a.ID)
+	}
+}
+
+// reportMissing warns that some or all of an instance's logs could not be read.
+func (r *Reader) reportMissing(ctx context.Context, a *api.Allocation, f *Follower, err error) {
+	deleted := a.Phase.Terminal() && api.CodeOf(err) == api.CodeNotFound // the logs were garbage collected
+	if err == nil || ctx.Err() != nil || deleted {
+		return
+	}
+	if code := api.CodeOf(err); code == api.CodeForbidden || code == api.CodeUnauthenticated {
+		r.abort(err) // the other instances would fail in the same way
+		return
+	}
+	r.missing.Add(1)
+	f.notify(NoticeFailed, "Error reading logs for %s (%.8s): %s", a.Name, a.ID, err)
+}

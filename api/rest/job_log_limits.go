@@ -1,0 +1,93 @@
+package rest
+
+import (
+	"context"
+	"io"
+	"sync"
+	"time"
+
+	"cube/api"
+	"cube/api/logmerge"
+	"cube/internal/signal"
+)
+
+const (
+	// A single request for a job's logs opens a stream to each instance, and a slow reader lets each of them fill about
+	// 400 KiB of buffers. No caller can use up the server's share.
+	maxLogStreams          = 8 * logmerge.MaxInstances
+	maxLogStreamsPerCaller = 4 * logmerge.MaxInstances
+
+	// Each read of a job lists all of its instances, so larger jobs are read less often.
+	jobReadPause            = 100 * time.Millisecond
+	jobReadPausePerInstance = 100 * time.Microsecond
+)
+
+// limitedLogSource limits the load that a request for a job's logs puts on the server.
+type limitedLogSource struct {
+	logmerge.Source
+	open     *logStreamCounter
+	nextRead time.Time
+}
+
+func (s *limitedLogSource) Job(ctx context.Context, name string, q api.Query) (*api.JobStatus, api.ReadMeta, error) {
+	if q.Index > 0 && !signal.Pause(ctx, time.Until(s.nextRead)) {
+		return nil, api.ReadMeta{}, ctx.Err()
+	}
+	status, meta, err := s.Source.Job(ctx, name, q)
+	if err == nil {
+		s.nextRead = time.Now().Add(jobReadPause + time.Duration(len(status.Allocations))*jobReadPausePerInstance)
+	}
+	return status, meta, err
+}
+
+func (s *limitedLogSource) Logs(ctx context.Context, id string, r api.LogRequest) (io.ReadCloser, error) {
+	caller, _ := api.CallerFrom(ctx)
+	release, err := s.open.acquire(caller.Subject)
+	if err != nil {
+		return nil, err
+	}
+	body, err := s.Source.Logs(ctx, id, r)
+	if err != nil {
+		release()
+		return nil, err
+	}
+	return countedLogStream{body, release}, nil
+}
+
+type countedLogStream struct {
+	io.ReadCloser
+	release func()
+}
+
+func (s countedLogStream) Close() error {
+	s.release()
+	return s.ReadCloser.Close()
+}
+
+// logStreamCounter counts the streams that a server has opened to merge logs.
+type logStreamCounter struct {
+	mu       sync.Mutex
+	total    int
+	byCaller map[string]int
+}
+
+func (c *logStreamCounter) acquire(caller string) (release func(), err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.total >= maxLogStreams || c.byCaller[caller] >= maxLogStreamsPerCaller {
+		return nil, api.Errorf(api.CodeBusy, "too many logs are open: close some, or select fewer instances")
+	}
+	if c.byCaller == nil {
+		c.byCaller = map[string]int{}
+	}
+	c.total++
+	c.byCaller[caller]++
+	return sync.OnceFunc(func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.total--
+		if c.byCaller[caller]--; c.byCaller[caller] == 0 {
+			delete(c.byCaller, caller)
+		}
+	}), nil
+}

@@ -1,0 +1,72 @@
+package command
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/charmbracelet/x/ansi"
+
+	"cube/api"
+	"cube/api/logmerge"
+)
+
+// logPrinter prints log lines to standard output and notices to standard error.
+type logPrinter struct {
+	*session
+	job        string
+	follow     bool
+	escape     bool // escape control characters, except color codes
+	timestamps bool
+	padding    int               // width of the longest instance name
+	prefixes   map[string]string // by instance name
+}
+
+func (p *logPrinter) alignNames(allocs []*api.Allocation) {
+	for _, a := range allocs {
+		p.padding = max(p.padding, ansi.StringWidth(a.Name))
+	}
+}
+
+// Line implements logmerge.Output.
+func (p *logPrinter) Line(l logmerge.Line) error {
+	text := l.Text
+	if p.timestamps {
+		text = string(api.AppendLogTime(nil, l.Time)) + text
+	}
+	if p.escape {
+		text = printableColors(text)
+	}
+	prefix, ok := p.prefixes[l.Instance.Name]
+	if !ok {
+		name := printable(l.Instance.Name)
+		prefix = p.style.instance(l.Instance.Slot,
+			name+strings.Repeat(" ", max(0, p.padding-ansi.StringWidth(name)))+" | ")
+		p.prefixes[l.Instance.Name] = prefix
+	}
+	_, err := io.WriteString(p.Stdout, prefix+text+"\n")
+	return err
+}
+
+// Flush implements logmerge.Output.
+func (p *logPrinter) Flush() error { return nil }
+
+// Notify implements logmerge.Output.
+func (p *logPrinter) Notify(n logmerge.Notice) {
+	hint := ""
+	switch n.Kind {
+	case logmerge.NoticeAttached, logmerge.NoticeResumed:
+		return // the lines speak for themselves
+	case logmerge.NoticeNoInstances:
+		if p.follow {
+			return
+		}
+	case logmerge.NoticeLatestRun:
+		hint = fmt.Sprintf(". To see all runs, run 'cube task status %s'", p.hintName(p.job))
+	case logmerge.NoticeLimit:
+		hint = ". Use -instance to select a different instance"
+	case logmerge.NoticeLost:
+		hint = fmt.Sprintf(". To see its final output, run 'cube alloc logs %s'", format{}.id(n.ID))
+	}
+	fmt.Fprintln(p.Stderr, printable(n.Message)+hint)
+}
