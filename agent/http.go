@@ -87,7 +87,7 @@ func (a *Agent) newAuthenticator() *authenticator {
 		self.Node = a.client.NodeID()
 	}
 	return &authenticator{serverID: a.serverID, self: self, server: a.server, tokens: a.server,
-		next: a.withWatch(a.routes())}
+		next: a.withWatch(rest.WithExecWebSocket(a.server, a.routes()))}
 }
 
 // withWatch serves /v1/watch on top of routes.

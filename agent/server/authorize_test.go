@@ -52,7 +52,7 @@ func TestAttackEveryRouteWithEveryRole(t *testing.T) {
 				}
 				denied := 0
 				for _, r := range rest.Routes() {
-					if r == rest.RouteMetrics {
+					if r == rest.RouteMetrics || r == rest.RouteExecWebSocket {
 						continue // served by the agent
 					}
 					for _, namespace := range []string{"hidden", "shop"} {
@@ -189,7 +189,8 @@ func TestAttackNamespacePrefix(t *testing.T) {
 		}
 		for _, r := range rest.Routes() {
 			request, body, namespaced := w.requestFor(r, "shop")
-			if namespaced && !api.RoleViewer.Has(r.Capability) && r.Action != "volume.move.cancel" {
+			if namespaced && !api.RoleViewer.Has(r.Capability) && r.Action != "volume.move.cancel" &&
+				r != rest.RouteExecWebSocket {
 				u.expect(403, "", request, body)
 			}
 		}

@@ -32,6 +32,10 @@ func WantsUpgrade(r *http.Request) (protocol string, ok bool) {
 
 // upgrade switches r's connection to the given protocol and splices it to stream.
 func upgrade(w http.ResponseWriter, r *http.Request, protocol string, stream io.ReadWriteCloser) {
+	if s, err := WebSocketFrom(r); err == nil { // see WithExecWebSocket
+		s.relayExec(r.Context(), stream)
+		return
+	}
 	conn, buffered, err := http.NewResponseController(w).Hijack()
 	if err != nil {
 		stream.Close()

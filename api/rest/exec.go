@@ -52,12 +52,12 @@ func requestExec(ctx context.Context, h *http.Client, url string, r api.ExecRequ
 	if err != nil {
 		return nil, fmt.Errorf("failed to create exec request: %w", err)
 	}
-	req.Header = http.Header{
-		"Content-Type": {"application/json"},
-		"Connection":   {"Upgrade"},
-		"Upgrade":      {protocolExec},
-	}
+	req.Header = execHeader()
 	return h.Do(req)
+}
+
+func execHeader() http.Header {
+	return http.Header{"Content-Type": {"application/json"}, "Connection": {"Upgrade"}, "Upgrade": {protocolExec}}
 }
 
 // upgraded returns the connection from a successful upgrade response, or an error for any other response.

@@ -32,7 +32,7 @@ type handler struct {
 }
 
 // NewHandler returns a handler that serves the HTTP API for c. It covers all routes under /v1 except /v1/metrics and
-// /v1/watch, which the agent serves itself. Requests must carry an api.Caller in their context.
+// the WebSockets, which the agent serves itself. Requests must carry an api.Caller in their context.
 func NewHandler(c api.Cluster, a Authority, logger hclog.Logger) http.Handler {
 	h := &handler{cluster: c, logger: logger}
 	r := chi.NewRouter()

@@ -34,7 +34,9 @@ const (
 )
 
 // Routes returns all routes of the API.
-func Routes() []Route { return append(describeRoutes().routes, RouteMetrics, RouteWatch) }
+func Routes() []Route {
+	return append(describeRoutes().routes, RouteMetrics, RouteWatch, RouteExecWebSocket)
+}
 
 // describeRoutes returns a router that can be inspected, but can't serve requests.
 func describeRoutes() *router {

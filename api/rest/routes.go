@@ -139,4 +139,6 @@ var (
 	RouteMetrics  = Route{"GET /v1/metrics", api.CapRead, ScopeFiltered, "cluster.metrics"}
 	RouteWatch    = Route{"GET /v1/watch", "", ScopeCaller, "cluster.watch"}
 	RouteProfiles = Route{"GET /debug/pprof/", api.CapOperator, ScopeCluster, "server.profile"}
+
+	RouteExecWebSocket = Route{"GET /v1/allocations/{id}/exec", api.CapExec, ScopeFiltered, "instance.exec"}
 )

@@ -31,7 +31,7 @@ jobspec/convert            api jobspec
 api/attach                 api
 api/logmerge               api internal/signal
 internal/local
-api/rest                   api api/logmerge internal/identity internal/local internal/signal internal/wire
+api/rest                   api api/attach api/logmerge internal/identity internal/local internal/signal internal/wire
 client/driver              api
 client/driver/drivertest   api client/driver client/driver/cgroup internal/signal
 client/driver/transcript   api client/driver
