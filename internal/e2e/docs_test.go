@@ -12,9 +12,12 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
+
+	"cube/internal/hello/helloimage"
 )
 
 // TestDocumentation runs the transcripts in the user guides and compares their output with the page. It uses two kinds
@@ -23,8 +26,9 @@ import (
 //	```hcl        a task file; "# NAME" in its first line puts it into the directory the commands run in
 //	```console    "$ command" and its output; a line "..." stands for any lines
 //
-// Commands that start with "cube agent" keep running until the end of the page, as if in another terminal. Commands
-// that only show a status are repeated until the output matches, because readers type more slowly than the test.
+// Commands that start with "cube agent" keep running until the end of the page, as if in another terminal. If a
+// transcript begins with "^C", the page's first agent is stopped. Commands that only show a status are repeated until
+// the output matches, because readers type more slowly than the test.
 // Each page runs on its own machine, which has Docker but no network.
 func TestDocumentation(t *testing.T) {
 	for _, page := range []string{
@@ -41,7 +45,10 @@ func TestDocumentation(t *testing.T) {
 		"website/docs/namespaces.md",
 		"website/docs/nodes.md",
 		"website/docs/operating.md",
-		"website/docs/security.md",
+		"website/docs/add-a-machine.md",
+		"website/docs/recovery.md",
+		"website/docs/scheduled-jobs.md",
+		"website/docs/web-app.md",
 	} {
 		t.Run(filepath.Base(page), func(t *testing.T) { runPage(t, page, 0) })
 	}
@@ -63,6 +70,7 @@ func runPage(t *testing.T, page string, uid int) {
 	if err := os.Symlink(binary, filepath.Join(p.home, "cube")); err != nil {
 		t.Fatal(err)
 	}
+	p.standInForImages(string(text))
 	ran := 0
 	for _, b := range blocks(string(text)) {
 		switch b.language {
@@ -74,6 +82,17 @@ func runPage(t *testing.T, page string, uid int) {
 	}
 	if ran == 0 {
 		t.Error("no transcript on this page")
+	}
+}
+
+// standInForImages provides the images from Docker Hub that a page runs, because the machine has no network. Each is
+// really the hello program, listening on the same port. This tests Cube's part of the page, but not the image's.
+func (p *reader) standInForImages(page string) {
+	for image, port := range map[string]int{"postgres:18": 5432, "adminer:5": 8080} {
+		if strings.Contains(page, image) {
+			p.host.sh(p.t, `docker commit -c 'CMD ["-listen", ":%d"]' $(docker create %s) %s`,
+				port, helloimage.Tag, image)
+		}
 	}
 }
 
@@ -96,6 +115,8 @@ type reader struct {
 	dir   string // working directory of the commands
 	home  string // contains the cube binary, and the data directory of agents without -data-dir
 	nodes int    // number of started clients
+
+	stopAgent []func() // in the order in which the agents were started
 }
 
 func (p *reader) file(text string) {
@@ -112,6 +133,9 @@ func (p *reader) file(text string) {
 
 func (p *reader) transcript(text string) int {
 	p.t.Helper()
+	if strings.HasPrefix(text, "^C\n") {
+		p.stopAgent[0]()
+	}
 	steps := strings.Split("\n"+text, "\n$ ")[1:]
 	for _, step := range steps {
 		command, want, _ := strings.Cut(step, "\n")
@@ -212,7 +236,7 @@ func (p *reader) agent(command, want string) {
 		cmd.Wait() // the log shows why it exited
 		close(ended)
 	}()
-	p.t.Cleanup(func() {
+	stop := sync.OnceFunc(func() {
 		cmd.Process.Signal(os.Interrupt)
 		select {
 		case <-ended:
@@ -224,6 +248,10 @@ func (p *reader) agent(command, want string) {
 		if !strings.Contains(log.String(), "==> Stopping") {
 			p.t.Errorf("%s did not print that it was stopping. Log:\n%s", command, tail(log.String(), 30))
 		}
+	})
+	p.stopAgent = append(p.stopAgent, stop)
+	p.t.Cleanup(func() {
+		stop()
 		if p.t.Failed() {
 			p.t.Logf("log of %s:\n%s", command, tail(log.String(), 40))
 		}
