@@ -37,7 +37,9 @@ func TestUIRequiresTLSBeyondLoopback(t *testing.T) {
 	if got := w.Header().Get("Location"); got != "https://10.0.0.1:5555/ui/jobs?q=web" {
 		t.Errorf("got %d, redirected to %q", w.Code, got)
 	}
-	for url, want := range map[string]string{"https://10.0.0.1/ui/": "200", "http://10.0.0.1/v1/jobs": "400"} {
+	for url, want := range map[string]string{
+		"https://10.0.0.1/ui/": "200", "http://10.0.0.1/docs/nodes": "200", "http://10.0.0.1/v1/jobs": "400",
+	} {
 		if got := send(h, overTCP, "GET", url); got[:3] != want {
 			t.Errorf("%s: got %.200s, want %s", url, got, want)
 		}
@@ -47,6 +49,7 @@ func TestUIRequiresTLSBeyondLoopback(t *testing.T) {
 func TestAttackLinksFromOtherWebsites(t *testing.T) {
 	for _, c := range []struct{ method, path, header, want string }{
 		{"GET", "/ui/jobs", "Sec-Fetch-Dest: document", "200"},
+		{"GET", "/docs/nodes", "Sec-Fetch-Dest: document", "200"},
 		{"GET", "/ui/jobs", "Accept: text/html", "200"},
 		{"GET", "/ui/jobs", "Sec-Fetch-Dest: iframe", "403"},
 		{"GET", "/ui/jobs", "Origin: http://evil.test", "403"},

@@ -1,6 +1,7 @@
 // Package website serves the web UI at /ui/ and the documentation at /docs from files that are built into the binary.
 // Everything here is public: it contains no data from the cluster, so nobody needs a token to read it.
 //
+// The documentation's source is the Markdown in docs/, and its HTML, CSS and JavaScript are in layout/.
 // The UI's source is in ui/. Its build output in dist/ is committed, so building Cube only requires Go.
 package website
 
@@ -9,9 +10,10 @@ import (
 	"io/fs"
 	"net/http"
 	"strings"
+	"sync"
 )
 
-//go:embed docs dist
+//go:embed docs/*.md layout dist ui/src/styles/tokens.css
 var embedded embed.FS
 
 // Site is the handler for all paths that Serves accepts. It prepares each response when it is first requested, so an
@@ -19,11 +21,15 @@ var embedded embed.FS
 type Site struct {
 	files     fs.FS
 	ui        bool
+	docs      func() (*documentation, error)
 	resources resourceCache
 }
 
 // New returns the site. If ui is false, it only serves the documentation.
-func New(ui bool) *Site { return &Site{files: embedded, ui: ui} }
+func New(ui bool) *Site {
+	docs := sync.OnceValues(func() (*documentation, error) { return loadDocumentation(embedded) })
+	return &Site{files: embedded, ui: ui, docs: docs}
+}
 
 // Serves reports whether path belongs to the site rather than to the API.
 func Serves(path string) bool { return path == "/" || IsUI(path) || isUnder(path, "/docs") }
@@ -46,7 +52,9 @@ func (s *Site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.serveUI(w, r)
 	case r.URL.Path == "/" && s.ui:
 		http.Redirect(w, r, "/ui/", http.StatusFound)
+	case r.URL.Path == "/":
+		http.Redirect(w, r, "/docs", http.StatusFound)
 	default:
-		http.NotFound(w, r)
+		s.serveDocs(w, r)
 	}
 }

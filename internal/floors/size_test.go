@@ -128,7 +128,6 @@ var smallPackages = exceptions{
 	"internal/bench/failover": "is a scenario, and each has its own package",
 	"internal/bench/load":     "acts as the users of a cluster, which package scale builds",
 	"scheduler/whatif":        "answers questions about changes that nobody has made, on copies",
-	"website":                 "embeds the files in its directory",
 	"internal/bench/packing":  "is a scenario, and each has its own package",
 }
 

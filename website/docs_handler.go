@@ -1,0 +1,110 @@
+package website
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+)
+
+// view is the input of the templates in layout/pages.html.
+type view struct {
+	Title   string
+	UI      bool // whether this agent serves the web UI
+	Groups  []group
+	Page    *page
+	Query   string
+	Results []searchResult
+}
+
+// docsAsset returns the file for a path below /docs/assets/. The documentation shares the UI's colors and icon, but has
+// its own URLs for them because the UI may be turned off or require TLS.
+func docsAsset(urlPath string) string {
+	switch name := strings.TrimPrefix(urlPath, "/docs/assets/"); name {
+	case "docs.css", "docs.js":
+		return "layout/" + name
+	case "tokens.css":
+		return "ui/src/styles/tokens.css"
+	case "icon.svg":
+		return "dist/icon.svg"
+	}
+	return ""
+}
+
+func (s *Site) serveDocs(w http.ResponseWriter, r *http.Request) {
+	if file := docsAsset(r.URL.Path); file != "" {
+		s.serveFile(w, r, file)
+		return
+	}
+	d, err := s.docs()
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+		return
+	}
+	// People also try the file's name, or add a slash.
+	canonical := strings.TrimSuffix(strings.TrimSuffix(r.URL.Path, "/"), ".md")
+	p := d.byURL[canonical]
+	switch {
+	case canonical == "/docs/search":
+		s.serveSearch(w, r, d)
+	case canonical == "/docs":
+		s.servePage(w, r, d, "start", view{Title: "Documentation"})
+	case p == nil:
+		s.serveUncached(w, http.StatusNotFound, d, "missing", view{Title: "Page not found"})
+	case canonical != r.URL.Path:
+		http.Redirect(w, r, canonical, http.StatusFound)
+	default:
+		s.servePage(w, r, d, "article", view{Title: p.Title, Page: p})
+	}
+}
+
+func (s *Site) serveSearch(w http.ResponseWriter, r *http.Request, d *documentation) {
+	query := strings.TrimSpace(r.URL.Query().Get("q"))
+	if len(query) > maxQueryBytes {
+		http.Error(w, fmt.Sprintf("The query must be at most %d bytes long.", maxQueryBytes), http.StatusBadRequest)
+		return
+	}
+	results := d.index.search(query)
+	w.Header().Set("Vary", "Accept")
+	if strings.Contains(r.Header.Get("Accept"), "application/json") {
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(results) // This only fails if the browser is gone.
+		return
+	}
+	s.serveUncached(w, http.StatusOK, d, "search", view{Title: "Search", Query: query, Results: results})
+}
+
+func (s *Site) servePage(w http.ResponseWriter, r *http.Request, d *documentation, template string, v view) {
+	name := template + ".html"
+	if v.Page != nil {
+		name = v.Page.URL + ".html"
+	}
+	file, err := s.resources.get(name, func() ([]byte, error) { return s.execute(d, template, v) })
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+		return
+	}
+	file.ServeHTTP(w, r)
+}
+
+func (s *Site) serveUncached(w http.ResponseWriter, status int, d *documentation, template string, v view) {
+	body, err := s.execute(d, template, v)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+		return
+	}
+	w.Header().Set("Content-Type", contentType(".html"))
+	w.WriteHeader(status)
+	_, _ = w.Write(body) // This only fails if the browser is gone.
+}
+
+func (s *Site) execute(d *documentation, template string, v view) ([]byte, error) {
+	v.UI = s.ui
+	v.Groups = d.groups
+	var out bytes.Buffer
+	if err := d.layout.ExecuteTemplate(&out, template, v); err != nil {
+		return nil, fmt.Errorf("failed to render the page: %w", err)
+	}
+	return out.Bytes(), nil
+}

@@ -1,0 +1,167 @@
+package website
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"html/template"
+	"path"
+	"strings"
+	"unicode"
+
+	"github.com/yuin/goldmark"
+	"github.com/yuin/goldmark/ast"
+	"github.com/yuin/goldmark/extension"
+	extast "github.com/yuin/goldmark/extension/ast"
+	"github.com/yuin/goldmark/renderer/html"
+	"github.com/yuin/goldmark/text"
+	"github.com/yuin/goldmark/util"
+)
+
+// section is a heading and everything up to the next heading.
+type section struct {
+	Level   int
+	Anchor  string
+	Heading string
+	text    string // without markup
+}
+
+// markdown renders the files in docs/. They are written for GitHub, so their links and anchors must work in both
+// places.
+type markdown struct{ goldmark.Markdown }
+
+func newMarkdown() markdown {
+	// The CSP forbids style attributes. Raw HTML is safe because the only input is our own documentation.
+	table := extension.NewTable(extension.WithTableCellAlignMethod(extension.TableCellAlignAttribute))
+	return markdown{goldmark.New(
+		goldmark.WithExtensions(table, extension.DefinitionList), goldmark.WithRendererOptions(html.WithUnsafe()))}
+}
+
+// render sets the title, sections and body of p. The source comes from the file docs/NAME.md.
+func (m markdown) render(p *page, name string, source []byte) {
+	root := m.Parser().Parse(text.NewReader(source))
+	p.Sections = anchorSections(root, source)
+	p.Title = p.Sections[0].Heading
+	for _, n := range descendants(root) {
+		switch n := n.(type) {
+		case *ast.Heading:
+			linkToItself(n)
+		case *ast.Link:
+			resolveLink(n, name, source)
+		case *ast.FencedCodeBlock:
+			code := codeBlock(string(n.Language(source)), string(n.Lines().Value(source)))
+			n.Parent().ReplaceChild(n.Parent(), n, rawHTML(code))
+		case *extast.Table:
+			// With tabindex, a table that is wider than the screen can be scrolled with the keyboard.
+			n.Parent().InsertBefore(n.Parent(), n, rawHTML(`<div class="table" tabindex="0">`))
+			n.Parent().InsertAfter(n.Parent(), n, rawHTML("</div>\n"))
+		}
+	}
+	var body strings.Builder
+	_ = m.Renderer().Render(&body, source, root) // Writing to a strings.Builder can't fail.
+	p.Body = template.HTML(body.String())
+}
+
+// anchorSections gives each heading the ID that GitHub gives it, and returns the sections.
+func anchorSections(root ast.Node, source []byte) []section {
+	sections := []section{{}}
+	uses := map[string]int{}
+	for n := root.FirstChild(); n != nil; n = n.NextSibling() {
+		heading, ok := n.(*ast.Heading)
+		if !ok {
+			sections[len(sections)-1].text += plainText(n, source) + " "
+			continue
+		}
+		s := section{Level: heading.Level, Heading: plainText(n, source)}
+		s.Anchor = slug(s.Heading)
+		if uses[s.Anchor]++; uses[s.Anchor] > 1 {
+			s.Anchor = fmt.Sprint(s.Anchor, "-", uses[s.Anchor]-1)
+		}
+		heading.SetAttributeString("id", s.Anchor)
+		sections = append(sections, s)
+	}
+	return sections[min(1, len(sections)-1):] // Pages begin with their title, so nothing precedes the first heading.
+}
+
+func slug(heading string) string {
+	return strings.Map(func(r rune) rune {
+		switch {
+		case r == ' ':
+			return '-'
+		case r == '-' || r == '_' || unicode.In(r, unicode.Letter, unicode.Number, unicode.Mark):
+			return unicode.ToLower(r)
+		}
+		return -1
+	}, heading)
+}
+
+func linkToItself(h *ast.Heading) {
+	if id, ok := h.AttributeString("id"); ok && h.Level > 1 {
+		h.InsertBefore(h, h.FirstChild(), rawHTML(fmt.Sprintf(`<a href="#%s">`, id)))
+		h.AppendChild(h, rawHTML("</a>"))
+	}
+}
+
+// resolveLink points a link between files at the corresponding page. The source code isn't part of the site, so links
+// to it are replaced by the file's name.
+func resolveLink(link *ast.Link, from string, source []byte) {
+	if bytes.Contains(link.Destination, []byte("://")) {
+		return
+	}
+	file, anchor, _ := strings.Cut(string(link.Destination), "#")
+	if strings.HasPrefix(file, "../") {
+		name := sourceFile(plainText(link, source), path.Join("website/docs", file))
+		link.Parent().ReplaceChild(link.Parent(), link, rawHTML(name))
+		return
+	}
+	name := cmp.Or(strings.TrimSuffix(file, ".md"), from)
+	url := strings.TrimSuffix("/docs/"+name+"#"+anchor, "#")
+	if command, ok := commandURL(anchor); ok && name == commandsPage {
+		url = command
+	}
+	link.Destination = []byte(url)
+}
+
+func sourceFile(label, file string) string {
+	code := "<code>" + template.HTMLEscapeString(file) + "</code>"
+	if strings.ContainsAny(label, "/.") { // The label is already a file name.
+		return code
+	}
+	return template.HTMLEscapeString(label) + " (" + code + ")"
+}
+
+func plainText(root ast.Node, source []byte) string {
+	var out []byte
+	for _, n := range descendants(root) {
+		if n.Type() == ast.TypeBlock {
+			out = append(out, ' ')
+		}
+		switch n := n.(type) {
+		case *ast.FencedCodeBlock:
+			out = append(out, n.Lines().Value(source)...)
+		case *ast.AutoLink:
+			out = append(out, n.Label(source)...)
+		case *ast.Text:
+			out = append(out, util.UnescapePunctuations(n.Value(source))...)
+			if n.SoftLineBreak() {
+				out = append(out, ' ')
+			}
+		}
+	}
+	return strings.Join(strings.Fields(string(out)), " ")
+}
+
+// descendants returns root and all nodes below it. Unlike with ast.Walk, the caller can replace nodes as it goes.
+func descendants(root ast.Node) []ast.Node {
+	nodes := []ast.Node{root}
+	for n := root.FirstChild(); n != nil; n = n.NextSibling() {
+		nodes = append(nodes, descendants(n)...)
+	}
+	return nodes
+}
+
+func rawHTML(markup string) ast.Node {
+	n := ast.NewString([]byte(markup))
+	n.SetCode(true) // goldmark writes such strings without escaping them.
+	return n
+}

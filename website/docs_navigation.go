@@ -1,0 +1,63 @@
+package website
+
+// navigation lists every page in docs/, in reading order. The sidebar, the start page and the links to the previous and
+// next page are all built from it. It is a function so that nothing is allocated until somebody opens the docs.
+func navigation() []group {
+	return []group{
+		{Title: "Start here", entries: []entry{
+			{"getting-started", "Getting started", "Start a cluster and run your first task in ten minutes."},
+			{"comparison", "Is Cube right for you?", "How it compares to Kubernetes, Nomad, Swarm, Compose and Kamal."},
+			{"converting", "From Compose or Nomad", "Convert the files that you already have."},
+			{"from-traefik", "From Traefik", "Replace labels and ingress rules with routes."},
+		}},
+		{Title: "Guides", entries: []entry{
+			{"web-app", "Deploy a web app", "Run an app with a database, a password and a host name."},
+			{"scheduled-jobs", "Run a cron job", "Run batch jobs on a schedule or on demand."},
+			{"updates", "Update safely", "Roll out a new version without downtime, and roll it back."},
+			{"add-a-machine", "Add a machine", "Join a client or a server, by hand or automatically."},
+			{"recovery", "Recover from a lost server", "Back up the cluster, and restore it after a failure."},
+			{"troubleshooting", "Troubleshooting", "Find out why a task isn't running."},
+		}},
+		{Title: "Tasks", entries: []entry{
+			{"networking", "Connecting tasks", "Reach other tasks by name."},
+			{"volumes", "Volumes", "Keep data across updates and reboots."},
+			{"secrets", "Secrets", "Give passwords and keys to tasks."},
+			{"drivers", "Drivers", "Run Docker containers or plain processes."},
+		}},
+		{Title: "Web traffic", entries: []entry{
+			{"routes", "Routes", "Publish a task under a host name."},
+			{"https", "HTTPS", "Use automatic or custom certificates."},
+			{"edge", "Edge nodes", "Choose the machines that accept outside traffic."},
+		}},
+		{Title: "Operations", entries: []entry{
+			{"operating", "Operating a cluster", "Start, upgrade and monitor the agents."},
+			{"nodes", "Nodes", "Drain, replace and remove machines."},
+			{"capacity", "Capacity", "See what fits, and simulate a failure."},
+			{"namespaces", "Namespaces", "Share a cluster between teams."},
+		}},
+		{Title: "Security", entries: []entry{
+			{"security", "Security model", "What Cube does and doesn't protect against."},
+			{"authentication", "Authentication", "Sign in as a person or a program."},
+			{"access", "Access control", "Grant and revoke roles."},
+			{"audit", "Audit log", "See who changed what."},
+		}},
+		{Title: "Reference", entries: []entry{
+			{"task-file", "Task files", "Every block and key."},
+			{commandsPage, "Commands", "Every command and option."},
+			{"configuration", "Agent configuration", "Every setting of servers and clients."},
+			{"api", "HTTP API", "Every route, and who may call it."},
+			{"performance", "Performance", "Benchmarks and server sizes."},
+			{"architecture", "Architecture", "How the code is organized."},
+		}},
+	}
+}
+
+// group is a heading in the navigation, with the pages below it.
+type group struct {
+	Title   string
+	Pages   []*page
+	entries []entry
+}
+
+// entry describes the page docs/NAME.md.
+type entry struct{ name, label, summary string }

@@ -1,0 +1,181 @@
+package website
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+const (
+	maxQueryBytes = 200 // Anyone can search, so a query must be cheap.
+	maxResults    = 20
+	maxPerPage    = 3 // Otherwise, one long page can push out all the others.
+	snippetWords  = 30
+)
+
+// searchResult is a section that matches a query. The UI's palette reads it as JSON.
+type searchResult struct {
+	Title   string // of the page
+	Section string // empty for the top of the page
+	URL     string
+	Snippet string
+}
+
+// searchIndex holds the words of every section. The documentation is small enough to scan for each query.
+type searchIndex []indexedSection
+
+type indexedSection struct {
+	page                 *page
+	section              section
+	title, heading, text string // as returned by normalize
+}
+
+func newSearchIndex(pages []*page) (index searchIndex) {
+	for _, p := range pages {
+		title := normalize(p.Title + " " + p.Label)
+		for _, s := range p.Sections {
+			indexed := indexedSection{p, s, title, normalize(s.Heading), normalize(s.text)}
+			if s.Level == 1 {
+				indexed.heading = title
+				indexed.text += normalize(p.Summary)
+			}
+			index = append(index, indexed)
+		}
+	}
+	return index
+}
+
+// normalize returns the words of text in lower case, with a space before and after each. Searching the result for
+// " word" finds all words with that prefix.
+func normalize(text string) string {
+	words := strings.FieldsFunc(strings.ToLower(text), func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsNumber(r)
+	})
+	return " " + strings.Join(words, " ") + " "
+}
+
+// searchTerms returns the word prefixes to look for. It drops filler words and plural endings, so that "how do I add
+// machines" finds "Add a machine".
+func searchTerms(query string) (terms []string) {
+	const filler = " a an the to of in on for and or is are do does how what i my can with "
+	for _, word := range strings.Fields(normalize(query)) {
+		if strings.Contains(filler, " "+word+" ") {
+			continue
+		}
+		if len(word) > 3 && word != "https" {
+			word = strings.TrimSuffix(word, "s")
+		}
+		terms = append(terms, " "+word)
+	}
+	slices.Sort(terms)
+	return slices.Compact(terms)
+}
+
+// search returns the best sections that contain all words of the query. The result is never nil.
+func (index searchIndex) search(query string) []searchResult {
+	terms, phrase := searchTerms(query), normalize(query)
+	type match struct {
+		*indexedSection
+		score float64
+	}
+	var matches []match
+	for i := range index {
+		if score := index[i].score(terms, phrase); score > 0 {
+			matches = append(matches, match{&index[i], score})
+		}
+	}
+	slices.SortStableFunc(matches, func(a, b match) int { return cmp.Compare(b.score, a.score) })
+	results := []searchResult{}
+	perPage := map[*page]int{}
+	for _, m := range matches {
+		if perPage[m.page]++; perPage[m.page] > maxPerPage || len(results) == maxResults {
+			continue
+		}
+		r := searchResult{Title: m.page.Title, URL: m.page.URL, Snippet: snippet(m.section.text, terms)}
+		if m.section.Level > 1 {
+			r.Section = m.section.Heading
+			r.URL += "#" + m.section.Anchor
+		}
+		results = append(results, r)
+	}
+	return results
+}
+
+// score ranks a match in the page's title above one in a heading, and that above one in the text. It returns 0 if a
+// term is missing.
+func (s *indexedSection) score(terms []string, phrase string) (total float64) {
+	inSection := false
+	for _, term := range terms {
+		score := float64(min(strings.Count(s.text, term), 4))
+		if strings.Contains(s.heading, term) {
+			// The fewer other words a heading has, the more likely the section is about this one.
+			score += 8 + 8/float64(strings.Count(s.section.Heading, " ")+1)
+			if s.section.Level == 1 {
+				score += 5
+			}
+		}
+		inSection = inSection || score > 0
+		if strings.Contains(s.title, term) {
+			score += 2
+		}
+		if score == 0 {
+			return 0
+		}
+		total += score
+	}
+	if !inSection {
+		return 0 // The top of the page already stands for its title.
+	}
+	if len(terms) > 1 && strings.Contains(s.heading+s.text, phrase) {
+		total += 8
+	}
+	if s.page.Parent != nil {
+		total *= 0.8 // A guide is a better answer than the many commands that share its noun.
+	}
+	return total
+}
+
+// snippet returns the first passage of text that contains as many terms as possible.
+func snippet(text string, terms []string) string {
+	words := strings.Fields(text)
+	best, most := 0, 0
+	for start := 0; start < len(words) && most < len(terms); start += snippetWords / 3 {
+		passage := normalize(strings.Join(words[start:min(start+snippetWords*2/3, len(words))], " "))
+		if n := countTerms(passage, terms); n > most {
+			best, most = start, n
+		}
+	}
+	passage := strings.Join(words[best:min(best+snippetWords, len(words))], " ")
+	if best > 0 {
+		passage = "… " + passage
+	}
+	if best+snippetWords < len(words) {
+		passage += " …"
+	}
+	return passage
+}
+
+func countTerms(normalized string, terms []string) (n int) {
+	for _, term := range terms {
+		if strings.Contains(normalized, term) {
+			n++
+		}
+	}
+	return n
+}
+
+// snippetWord is a word of a snippet on the results page.
+type snippetWord struct {
+	Text    string
+	Matches bool
+}
+
+// Words splits the snippet so that the results page can mark the words that match the query.
+func (r searchResult) Words(query string) (words []snippetWord) {
+	terms := searchTerms(query)
+	for _, word := range strings.Fields(r.Snippet) {
+		words = append(words, snippetWord{word, countTerms(normalize(word), terms) > 0})
+	}
+	return words
+}
