@@ -11,7 +11,7 @@
   import Counts from './overview/Counts.svelte';
   import NodeLoss from './overview/NodeLoss.svelte';
   import Problems from './overview/Problems.svelte';
-  import RecentEvents from './overview/RecentEvents.svelte';
+  import RecentEvents from '../components/RecentEvents.svelte';
   import type { ClusterStatus } from './overview/status';
 
   const status = watch<ClusterStatus>(() => '/v1/status');

@@ -6,8 +6,8 @@ import { program } from './programs.mjs';
 
 /**
  * Adds nodes to a cluster and waits until they are ready. They are named node-00000, node-00001 and so on, starting at
- * `first`, have meta.class values from class_0 up, and run any Docker image. The result has their `names`, and `kill`
- * takes all of them down at once. Otherwise, they end with the test process.
+ * `first`, have meta.class values from class_0 up, and run tasks with `driver = "fake"`. The result has their `names`,
+ * and `kill` takes all of them down at once. Otherwise, they end with the test process.
  */
 export async function addSimulatedNodes(cluster, count, options = {}) {
   const { first = 0, classes = 1, datacenter = '', CPU = 4000, Memory = 8192, Disk = 100_000 } = options;

@@ -1,12 +1,16 @@
+<!-- The latest events of the cluster, or of one node and its instances. -->
 <script lang="ts">
   import { onMount } from 'svelte';
-  import Card from '../../components/Card.svelte';
-  import Load from '../../components/Load.svelte';
-  import Time from '../../components/Time.svelte';
-  import { sentence } from '../../lib/format';
-  import { Live, stream } from '../../lib/live.svelte';
-  import { jobURL } from '../../lib/router.svelte';
-  import type { EventView } from '../../lib/types';
+  import Card from './Card.svelte';
+  import Load from './Load.svelte';
+  import Time from './Time.svelte';
+  import { withQuery } from '../lib/api';
+  import { sentence } from '../lib/format';
+  import { Live, stream } from '../lib/live.svelte';
+  import { jobURL } from '../lib/router.svelte';
+  import type { EventView } from '../lib/types';
+
+  let { node }: { node?: string } = $props();
 
   const shown = 8;
   const events = new Live<EventView[]>();
@@ -16,7 +20,8 @@
     return stream<EventView>({
       path() {
         received = []; // each connection starts with the latest events again
-        return `/v1/events?follow&tail=${shown}&topic=job&topic=deployment&topic=node`;
+        const filter = node ? `topic=allocation&node=${encodeURIComponent(node)}` : 'topic=job&topic=deployment';
+        return `/v1/events?follow&tail=${shown}&topic=node&${filter}`;
       },
       lines(lines) {
         received = [...received, ...lines.filter((line) => line.Text)].slice(-shown);
@@ -28,7 +33,7 @@
 </script>
 
 <Card title="Recent events">
-  {#snippet actions()}<a class="small" href="/ui/events">All events</a>{/snippet}
+  {#snippet actions()}<a class="small" href={withQuery('/ui/events', { node })}>All events</a>{/snippet}
   <Load of={events}>
     {#snippet children(list)}
       {#if list.length === 0}

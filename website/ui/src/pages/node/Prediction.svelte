@@ -1,0 +1,28 @@
+<!-- What would happen to a node's instances if it failed or were drained. -->
+<script lang="ts">
+  import Result from '../../components/Result.svelte';
+  import { denial } from '../../lib/access.svelte';
+  import { compute } from '../../lib/compute.svelte';
+  import { simulate } from '../sim/simulation';
+  import Verdict from '../sim/Verdict.svelte';
+  import type { NodeView } from './types';
+
+  let { change, node }: { change: 'down' | 'drain'; node: NodeView } = $props();
+
+  const id = $derived(node.ID);
+  // Simulations are expensive, so they are only repeated if the number of instances changes.
+  const instances = $derived(node.Allocations);
+  const denied = $derived(denial('read'));
+  const simulation = compute((signal) => {
+    void instances;
+    return denied ? undefined : simulate([{ kind: change, target: id }], signal);
+  });
+</script>
+
+{#if denied}
+  <p class="muted">{denied} to simulate this.</p>
+{:else}
+  <Result of={simulation}>
+    {#snippet children(data)}<Verdict simulation={data} maxReasons={2} />{/snippet}
+  </Result>
+{/if}

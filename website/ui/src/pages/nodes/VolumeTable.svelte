@@ -1,0 +1,73 @@
+<script lang="ts" module>
+  /** See api.VolumeView. */
+  export interface VolumeView {
+    Name: string;
+    Path: string;
+    ReadOnly?: boolean;
+    Shared?: boolean;
+    SingleWriter?: boolean;
+    NodeID: string;
+    NodeName: string;
+    NodeStatus: string;
+    Gone?: boolean;
+    Claims?: { Allocation: string; Name: string; Job: string }[];
+    Move?: { FromName: string; ToName: string; Copied: number; Total: number };
+  }
+</script>
+
+<script lang="ts">
+  import Status from '../../components/Status.svelte';
+  import { percent } from '../../lib/format';
+  import { jobURL, nodeURL } from '../../lib/router.svelte';
+
+  let { volumes }: { volumes: VolumeView[] } = $props();
+
+  const maxUsers = 3;
+</script>
+
+<table>
+  <thead><tr><th>Volume</th><th>Node</th><th>Status</th><th>Used by</th><th>Path</th></tr></thead>
+  <tbody>
+    {#each volumes as { Claims = [], Move, ...volume } (`${volume.NodeID}/${volume.Name}`)}
+      <tr data-row>
+        <th scope="row">
+          {volume.Name}
+          {#if volume.ReadOnly}<span class="tag">read-only</span>{/if}
+          {#if volume.SingleWriter}<span class="tag">single writer</span>{/if}
+          {#if volume.Shared}<span class="tag">shared</span>{/if}
+        </th>
+        <td data-label="Node">
+          {#if volume.NodeStatus}<a href={nodeURL(volume.NodeID)}>{volume.NodeName}</a>{:else}{volume.NodeName}{/if}
+        </td>
+        <td>
+          {#if Move}
+            <Status tone="busy" status="moving to {Move.ToName}, {percent(Move.Copied, Move.Total)}%" />
+          {:else if !volume.NodeStatus || volume.NodeStatus === 'down'}
+            <Status tone="error" status="node {volume.NodeStatus || 'removed'}" />
+          {:else if volume.Gone}
+            <Status tone="error" status="missing" />
+          {:else}
+            <Status tone={Claims.length > 0 ? 'ok' : 'idle'} status={Claims.length > 0 ? 'in use' : 'unused'} />
+          {/if}
+        </td>
+        <td>
+          {#each Claims.slice(0, maxUsers) as claim (claim.Allocation)}<a class="user" href={jobURL(claim.Job)}>
+              {claim.Name}
+            </a>{/each}{#if Claims.length > maxUsers}and {Claims.length - maxUsers} more{/if}
+        </td>
+        <td class="path wide mono muted">{volume.Path}</td>
+      </tr>
+    {/each}
+  </tbody>
+</table>
+
+<style>
+  .user {
+    display: inline-block;
+    min-height: 24px;
+    margin-right: var(--space-2);
+  }
+  .path {
+    overflow-wrap: anywhere;
+  }
+</style>

@@ -1,0 +1,23 @@
+<!-- Says whether everything would fit and, if not, why. -->
+<script lang="ts">
+  import Notice from '../../components/Notice.svelte';
+  import Prose from '../../components/Prose.svelte';
+  import { plural } from '../../lib/format';
+  import { tasksOf, type Simulation } from './simulation';
+
+  let { simulation, maxReasons }: { simulation: Simulation; maxReasons: number } = $props();
+
+  const reasons = $derived([
+    ...(simulation.Jobs ?? []).flatMap((job) => (job.Message ? [`${job.Name}: ${job.Message}`] : [])),
+    ...tasksOf(simulation).flatMap((task) => task.Reasons ?? []),
+  ]);
+</script>
+
+<Notice tone={simulation.Missing > 0 ? 'error' : 'ok'}>
+  <div class="stack tight">
+    <strong>{simulation.Summary}</strong>
+    {#each reasons.slice(0, maxReasons) as reason}<p><Prose text={reason} /></p>{/each}
+    {#if reasons.length > maxReasons}<p class="muted">And {plural(reasons.length - maxReasons, 'more reason')}</p>{/if}
+    {#each simulation.Notes ?? [] as note}<p class="muted">{note}</p>{/each}
+  </div>
+</Notice>
