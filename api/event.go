@@ -213,6 +213,7 @@ type EventView struct {
 	Job        string    `json:",omitempty"`
 	Task       string    `json:",omitempty"`
 	Instances  string    `json:",omitempty"` // web[1] or web[0..11]; "" if there are too many to list
+	Slots      []Span    `json:",omitempty"` // the instance numbers in Instances
 	Count      int       `json:",omitempty"` // number of events, if more than one
 	Version    uint64    `json:",omitempty"`
 	Nodes      []string  `json:",omitempty"` // node names

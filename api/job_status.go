@@ -18,6 +18,12 @@ const (
 	JobUpdateFailed = "update-failed" // the update failed and was not reverted
 )
 
+// JobStatuses returns all job statuses, worst first.
+func JobStatuses() []string {
+	return []string{JobFailed, JobUpdateFailed, JobDegraded, JobUpdateStuck, JobPending, JobUpdatePaused, JobUpdating,
+		JobRunning, JobWaiting, JobComplete, JobDead}
+}
+
 // DeriveStatus computes the job's status from the summary's other fields. The caller passes in the number of
 // non-terminal allocations and whether the job has an open evaluation.
 func (s *JobSummary) DeriveStatus(j *Job, live int, open bool) string {

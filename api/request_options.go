@@ -11,6 +11,8 @@ type Query struct {
 	// Stale allows any server to answer, not just the leader. The data may then be out of date.
 	Stale  bool
 	Prefix string // Prefix limits a list to the items whose ID or name starts with this string.
+	// Offset and Limit select a page of a list. Only the methods that mention them support them.
+	Offset, Limit int
 	// Awake is an optional callback that is invoked when the query stops blocking, just before the data is read. Until
 	// then, identical requests can join the query and share its result. Awake is not sent over the network.
 	Awake func()
@@ -19,6 +21,9 @@ type Query struct {
 const (
 	DefaultWait = 5 * time.Minute
 	MaxWait     = 10 * time.Minute
+
+	DefaultPageSize = 50
+	MaxPageSize     = 10_000 // 10,000 allocations are about 6 MB of JSON
 )
 
 // ReadMeta is the metadata returned by read requests.

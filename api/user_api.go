@@ -12,6 +12,7 @@ import (
 type Cluster interface {
 	Jobs
 	TaskFiles
+	JobBrowser
 	History
 	DryRuns
 	Dispatches
@@ -100,6 +101,7 @@ type Nodes interface {
 	// node. A blocking query returns when a node or an instance changes.
 	NodeMap(ctx context.Context, job string, q Query) (*NodeMap, ReadMeta, error)
 	Node(ctx context.Context, id string, q Query) (*NodeView, ReadMeta, error)
+	// NodeAllocations is paged like Allocations.ListAllocations.
 	NodeAllocations(ctx context.Context, id string, q Query) ([]*Allocation, ReadMeta, error)
 	SetNodeEligibility(ctx context.Context, id string, r EligibilityRequest, w WriteMeta) (*NodeView, error)
 	// RemoveNode deletes a node, revokes its key and returns its last known state. If the node has been replaced by a
@@ -113,6 +115,7 @@ type Nodes interface {
 
 // Allocations is the API for querying and managing allocations.
 type Allocations interface {
+	// ListAllocations returns CodeInvalid if there are more than MaxPageSize allocations and Query.Limit is not set.
 	ListAllocations(ctx context.Context, q Query) ([]*Allocation, ReadMeta, error)
 	Allocation(ctx context.Context, id string, q Query) (*Allocation, ReadMeta, error)
 	StopAllocation(ctx context.Context, id string, r StopRequest, w WriteMeta) (*EvaluationView, error)

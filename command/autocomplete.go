@@ -150,6 +150,7 @@ func predictPeers(m *Meta) complete.Predictor {
 
 func predictAllocations(m *Meta) complete.Predictor {
 	return predictNames(m, func(ctx context.Context, c api.Cluster, q api.Query) ([]*api.Allocation, error) {
+		q.Limit = api.MaxPageSize
 		rows, _, err := c.ListAllocations(ctx, q)
 		return rows, err
 	}, func(a *api.Allocation) string { return a.ID })

@@ -27,6 +27,7 @@ type fakeCluster struct {
 	api.Access
 	api.Tokens
 	api.Routing
+	api.JobBrowser
 	api.Certificates
 	api.AuditLog
 	api.Searcher

@@ -48,7 +48,7 @@ func printInstances(s *session, f format, allocs []*api.Allocation, withHealth b
 			row = append(row, devices(f, a))
 		}
 		t.add(row...)
-		if note := instanceNote(a); note != "" && (head || a.JobVersion > current.JobVersion) {
+		if note := a.Note(); note != "" && (head || a.JobVersion > current.JobVersion) {
 			notes = append(notes, printable(a.Name+": "+note))
 		}
 	}
@@ -65,19 +65,6 @@ func printInstances(s *session, f format, allocs []*api.Allocation, withHealth b
 func prioritizeInstanceColumns(t *table) {
 	t.noTruncate = []string{"Instance", "Status", "Address"}
 	t.optional = []string{"Desired", "Version", "CPU", "Memory", "Age", "Devices", "Restarts", "ID", "Node", "Health"}
-}
-
-// instanceNote explains why an instance is stopping or not running.
-func instanceNote(a *api.Allocation) string {
-	switch {
-	case a.Phase == api.PhaseComplete:
-		return ""
-	case a.Desired == api.DesiredStop && a.DesiredReason != "":
-		return a.DesiredReason
-	case a.Message != "" && (a.Phase != api.PhaseRunning || a.Restarts > 0 || a.Health != api.HealthHealthy):
-		return a.Message
-	}
-	return ""
 }
 
 // currentInstances returns the instances to show by default and the number that were hidden. It includes the current

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -140,16 +139,15 @@ func printDiagnosis(s *session, f format, d *api.JobDiagnosis, oneNode bool) {
 		case oneNode:
 			printNodeFilters(s, t)
 		case len(t.Nodes) > maxListedNodes && !f.verbose:
-			printNodeGroups(s, f, t)
+			printNodeGroups(s, t)
 		default:
 			printCandidates(s, f, t)
 		}
 		if limit := t.Limit; limit != "" && !oneNode {
 			s.print(printable(limit) + "\n")
 		}
-		if t.Nearest >= 0 && t.Nearest < len(t.Nodes) {
-			n := &t.Nodes[t.Nearest]
-			s.print(printable("Closest match: "+n.Name+", "+n.Remedy) + "\n")
+		if closest := wording.ClosestMatch(t); closest != "" {
+			s.print(printable(closest) + "\n")
 		}
 		if t.Advice != "" {
 			s.print(printable("Note: "+t.Advice) + "\n")
@@ -225,31 +223,11 @@ func scoreText(n *api.NodeDiagnosis, everyNode bool) string {
 
 // fitLine describes a node that can run an instance or is already hosting one.
 func fitLine(n *api.NodeDiagnosis, algorithm string) string {
-	text := n.Name + ": " + fitText(n, algorithm)
+	text := n.Name + ": " + wording.Fit(n, algorithm)
 	if algorithm != "" {
 		text += fmt.Sprintf(", score %.3f, %s running", n.Score.Total, countOf(n.Instances, "instance"))
 	}
 	return text
-}
-
-// fitText describes a feasible node, with a score breakdown if affinities or spreads apply. algorithm is empty for
-// system jobs.
-func fitText(n *api.NodeDiagnosis, algorithm string) string {
-	sc := n.Score
-	if algorithm == "" && n.Instances > 0 {
-		return "already has an instance"
-	}
-	if sc.Affinity == 0 && sc.Spread == 0 {
-		return "fits"
-	}
-	text := fmt.Sprintf("fits (%s %.3f", algorithm, sc.Algorithm)
-	if sc.Affinity != 0 {
-		text += fmt.Sprintf(", affinity %+.3f", sc.Affinity)
-	}
-	if sc.Spread != 0 {
-		text += fmt.Sprintf(", spread %+.3f", sc.Spread)
-	}
-	return text + ")"
 }
 
 // printCandidates lists all nodes from best to worst, with one line per failed filter.
@@ -259,14 +237,8 @@ func printCandidates(s *session, f format, t *api.TaskDiagnosis) {
 	if every {
 		table = newTable("Node", "Instances", "Fits", "Reason")
 	}
-	for _, n := range bestFirst(t.Nodes) {
-		why := []string{}
-		for i := range n.Failures {
-			why = append(why, wording.Failure(&n.Failures[i], f.now))
-		}
-		if n.Score != nil {
-			why = append(why, fitText(&n, t.Algorithm))
-		}
+	for _, n := range t.BestFirst() {
+		why := wording.Candidate(&n, t.Algorithm, f.now).Reasons
 		table.add(n.Name, fmt.Sprint(n.Instances), scoreText(&n, every), why[0])
 		for _, more := range why[1:] {
 			table.rows = append(table.rows, []string{"", "", "", printable(more)})
@@ -275,47 +247,24 @@ func printCandidates(s *session, f format, t *api.TaskDiagnosis) {
 	s.printTable(f, table)
 }
 
-func bestFirst(nodes []api.NodeDiagnosis) []api.NodeDiagnosis {
-	out := slices.Clone(nodes)
-	slices.SortStableFunc(out, func(a, b api.NodeDiagnosis) int {
-		if a.Score != nil && b.Score != nil {
-			return cmp.Or(cmp.Compare(b.Score.Total, a.Score.Total), cmp.Compare(a.Name, b.Name))
-		}
-		return cmp.Or(cmp.Compare(len(a.Failures), len(b.Failures)), cmp.Compare(a.Name, b.Name))
-	})
-	return out
-}
-
-// printNodeGroups lists the best nodes and groups the others by the filters that rule them out, with an example for
-// each group.
-func printNodeGroups(s *session, f format, t *api.TaskDiagnosis) {
+// printNodeGroups lists the best nodes and groups the others by the filters that rule them out.
+func printNodeGroups(s *session, t *api.TaskDiagnosis) {
 	const best = 5
-	counts, examples := map[string]int{}, map[string]string{}
-	fit := 0
-	for _, n := range bestFirst(t.Nodes) {
-		var filters, failures []string
-		for i := range n.Failures {
-			filters = append(filters, wording.Filter(n.Failures[i].Filter))
-			failures = append(failures, wording.Failure(&n.Failures[i], f.now))
-		}
-		if n.Score != nil {
-			if fit++; fit <= best {
-				s.print(printable(fitLine(&n, t.Algorithm)) + "\n")
-			}
-			continue
-		}
-		key := strings.Join(filters, ", ")
-		if counts[key]++; counts[key] == 1 {
-			examples[key] = n.Name + ": " + strings.Join(failures, "; ")
+	nodes, fit := t.BestFirst(), 0
+	for ; fit < len(nodes) && nodes[fit].Score != nil; fit++ {
+		if fit < best {
+			s.print(printable(fitLine(&nodes[fit], t.Algorithm)) + "\n")
 		}
 	}
 	if fit > best {
 		s.print(fmt.Sprintf("and %s\n", countOf(fit-best, "more node")))
 	}
-	keys := sortedKeys(counts)
-	slices.SortStableFunc(keys, func(a, b string) int { return cmp.Compare(counts[b], counts[a]) })
-	for _, key := range keys {
-		line := fmt.Sprintf("%s ruled out, for example %s", countOf(counts[key], "node"), examples[key])
+	for _, g := range wording.NodeGroups(nodes) {
+		names := strings.Join(g.Examples, ", ")
+		if g.Nodes > len(g.Examples) {
+			names += ", ..."
+		}
+		line := fmt.Sprintf("%s ruled out (%s): %s", countOf(g.Nodes, "node"), names, strings.Join(g.Reasons, "; "))
 		s.print(printable(line) + "\n")
 	}
 }
@@ -355,35 +304,10 @@ func printReasons(s *session, f format, t *api.TaskDiagnosis) {
 	table.colorColumn(4, s.style.state)
 	for _, r := range t.Instances {
 		table.add(r.Name, f.id(r.Allocation), r.Node, fmt.Sprint(r.JobVersion), r.Phase.String(), f.ago(r.At),
-			f.id(r.Evaluation), placementReason(f, &r))
+			f.id(r.Evaluation), wording.PlacedBecause(&r, f.id))
 	}
 	s.printTable(f, table)
 	if t.More > 0 {
 		s.print(fmt.Sprintf("and %s\n", countOf(t.More, "more running instance")))
 	}
-}
-
-// placementReason explains why an instance was placed. If the instance is not running, it also describes the problem.
-func placementReason(f format, r *api.InstanceReason) string {
-	text := cmp.Or(r.CauseText, causeOf(r), "unknown: the evaluation was deleted")
-	if r.Replaces != "" {
-		text += " (replaces " + f.id(r.Replaces) + ")"
-	}
-	if r.Message != "" {
-		text = r.Message + "; placed because: " + text
-	}
-	return text
-}
-
-// causeOf describes what triggered an evaluation, including the name of the node involved.
-func causeOf(r *api.InstanceReason) string {
-	text := wording.Cause(r.Cause)
-	if r.CauseNode == "" {
-		return text
-	}
-	if r.Cause == api.CauseDrain {
-		// A drain only triggers placements while it is in progress, so describe the node as draining.
-		return "node " + r.CauseNode + " is draining"
-	}
-	return strings.Replace(text, "a node", "node "+r.CauseNode, 1)
 }

@@ -129,8 +129,8 @@ func TestExplainGroupsManyNodes(t *testing.T) {
 	task.Nearest = -1
 	p.cube(0, "task", "explain", "web")
 	p.shows("f0: fits (binpack 0.250, affinity +0.250), score 0.500, 0 instances running\n", "and 2 more nodes\n",
-		"11 nodes ruled out, for example m1: not enough memory (512 MiB requested, 256 MiB free)\n",
-		"1 node ruled out, for example n3: not ready (down)\n")
+		"11 nodes ruled out (m1, m11, m13, ...): not enough memory (512 MiB requested, 256 MiB free)\n",
+		"1 node ruled out (n3): not ready (down)\n")
 	if n := strings.Count(p.stdout.String(), "\n"); n > 24 {
 		t.Errorf("30 nodes take %d lines", n)
 	}

@@ -21,6 +21,26 @@ func allocations(snapshot *fsm.Snapshot, rows iter.Seq[api.AllocationRow]) []*ap
 	return out
 }
 
+// allocationPage is like allocations, but returns only the rows that q selects. Without a limit, it refuses to return
+// more than api.MaxPageSize rows. It doesn't truncate the list, because the caller would take it for complete.
+func allocationPage(snapshot *fsm.Snapshot, rows iter.Seq[api.AllocationRow], q api.Query) ([]*api.Allocation, error) {
+	var page []api.AllocationRow
+	for row := range rows {
+		switch {
+		case q.Offset > 0:
+			q.Offset--
+			continue
+		case len(page) == api.MaxPageSize:
+			return nil, api.Errorf(api.CodeInvalid,
+				"there are more than %d instances: read them in pages with ?limit= and ?offset=", api.MaxPageSize)
+		}
+		if page = append(page, row); len(page) == q.Limit {
+			break
+		}
+	}
+	return allocations(snapshot, slices.Values(page)), nil
+}
+
 // allocationsOfJob returns a job's allocations, sorted by task and instance number, current first.
 func allocationsOfJob(snapshot *fsm.Snapshot, job string) []*api.Allocation {
 	rows := slices.SortedFunc(snapshot.JobAllRows(job), func(a, b api.AllocationRow) int {
@@ -42,15 +62,15 @@ func (s *Server) ListAllocations(ctx context.Context, q api.Query) ([]*api.Alloc
 		keys: staticKeys(fsm.WatchKey{Table: fsm.TableAllocations}),
 		get: func(snapshot *fsm.Snapshot) ([]*api.Allocation, error) {
 			if q.Prefix == "" {
-				return allocations(snapshot, visibleRows(p, snapshot.Rows())), nil
+				return allocationPage(snapshot, visibleRows(p, snapshot.Rows()), q)
 			}
-			out := []*api.Allocation{}
-			for _, id := range matchAllocations(p, snapshot, q.Prefix) {
-				if a, ok := allocationView(snapshot, id); ok {
-					out = append(out, a)
+			return allocationPage(snapshot, func(yield func(api.AllocationRow) bool) {
+				for _, id := range matchAllocations(p, snapshot, q.Prefix) {
+					if row, ok := snapshot.Row(id); ok && !yield(row) {
+						return
+					}
 				}
-			}
-			return out, nil
+			}, q)
 		},
 	})
 }

@@ -11,7 +11,7 @@ import (
 // JobTimeline implements api.Events.
 func (s *Server) JobTimeline(ctx context.Context, name string, q api.Query) ([]*api.EventView, api.ReadMeta, error) {
 	return read(ctx, s, q, lookup[[]*api.EventView]{
-		keys: jobKeys(name, fsm.TableJobs, fsm.TableJobAllocations, fsm.TableJobEvaluations),
+		keys: jobStatusKeys(name),
 		get: func(snapshot *fsm.Snapshot) ([]*api.EventView, error) {
 			return loops.Timeline(snapshot, name), nil
 		},

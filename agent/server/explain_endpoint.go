@@ -33,7 +33,7 @@ func (s *Server) ExplainJob(ctx context.Context, name string) (*api.JobDiagnosis
 		for _, t := range job.Tasks {
 			diagnosis := scheduler.Diagnose(snapshot, job, t.Name, o)
 			wording.PlainDiagnosis(&diagnosis)
-			diagnosis.Instances, diagnosis.More = instanceReasons(snapshot, name, t.Name)
+			diagnosis.Instances, diagnosis.More = instanceReasons(snapshot, name, t.Name, nil, api.MaxExplained)
 			d.Tasks = append(d.Tasks, diagnosis)
 		}
 		return d, nil
@@ -41,32 +41,12 @@ func (s *Server) ExplainJob(ctx context.Context, name string) (*api.JobDiagnosis
 }
 
 // instanceReasons explains why each of a task's instances was placed on its node, including failed instances that
-// haven't been replaced. The list is truncated to api.MaxExplained entries; the second result is the number omitted.
-func instanceReasons(snapshot *fsm.Snapshot, job, task string) (out []api.InstanceReason, more int) {
-	var rows []api.AllocationRow
-	latest := map[uint32]api.AllocationRow{}
-	for row := range snapshot.JobRows(job) {
-		if row.Task != task {
-			continue
-		}
-		if row.Live() {
-			rows = append(rows, row)
-		}
-		// Find the latest allocation in each slot, comparing versions before IDs. This way, a failed replacement stays
-		// in the list until the instance it was meant to replace is updated to a later version.
-		if last := latest[row.Slot]; cmp.Or(cmp.Compare(row.Version, last.Version), cmp.Compare(row.ID, last.ID)) > 0 {
-			latest[row.Slot] = row
-		}
-	}
-	for _, slot := range slices.Sorted(maps.Keys(latest)) {
-		if row := latest[slot]; row.Phase == api.PhaseFailed && row.Desired == api.DesiredRun {
-			rows = append(rows, row)
-		}
-	}
-	slices.SortStableFunc(rows, func(a, b api.AllocationRow) int {
-		return cmp.Compare(problemsFirst(a), problemsFirst(b))
-	})
-	for _, row := range rows[:min(len(rows), api.MaxExplained)] {
+// haven't been replaced. If only is not nil, it selects one slot. The second result is the number of instances that
+// were omitted because of the limit.
+func instanceReasons(snapshot *fsm.Snapshot, job, task string, only *int,
+	limit int) (out []api.InstanceReason, more int) {
+	rows := rowsToExplain(snapshot, job, task, only)
+	for _, row := range rows[:min(len(rows), limit)] {
 		a, ok := allocationView(snapshot, row.ID)
 		if !ok {
 			continue
@@ -96,6 +76,33 @@ func instanceReasons(snapshot *fsm.Snapshot, job, task string) (out []api.Instan
 		out = append(out, r)
 	}
 	return out, len(rows) - len(out)
+}
+
+// rowsToExplain returns the rows for instanceReasons, starting with those that are not running.
+func rowsToExplain(snapshot *fsm.Snapshot, job, task string, only *int) (rows []api.AllocationRow) {
+	latest := map[uint32]api.AllocationRow{}
+	for row := range snapshot.JobRows(job) {
+		if row.Task != task || only != nil && int(row.Slot) != *only {
+			continue
+		}
+		if row.Live() {
+			rows = append(rows, row)
+		}
+		// Find the latest allocation in each slot, comparing versions before IDs. This way, a failed replacement stays
+		// in the list until the instance it was meant to replace is updated to a later version.
+		if last := latest[row.Slot]; cmp.Or(cmp.Compare(row.Version, last.Version), cmp.Compare(row.ID, last.ID)) > 0 {
+			latest[row.Slot] = row
+		}
+	}
+	for _, slot := range slices.Sorted(maps.Keys(latest)) {
+		if row := latest[slot]; row.Phase == api.PhaseFailed && row.Desired == api.DesiredRun {
+			rows = append(rows, row)
+		}
+	}
+	slices.SortStableFunc(rows, func(a, b api.AllocationRow) int {
+		return cmp.Compare(problemsFirst(a), problemsFirst(b))
+	})
+	return rows
 }
 
 // problemsFirst returns a sort key that puts running instances last, since users are most interested in problems.

@@ -78,8 +78,7 @@ func (s *Server) DispatchJob(ctx context.Context, name string, r api.DispatchReq
 func (s *Server) ListJobs(ctx context.Context, q api.Query) ([]*api.JobSummary, api.ReadMeta, error) {
 	p := api.PermissionsFrom(ctx)
 	return read(ctx, s, q, lookup[[]*api.JobSummary]{
-		keys: staticKeys(fsm.WatchKey{Table: fsm.TableJobs}, fsm.WatchKey{Table: fsm.TableAllocations},
-			fsm.WatchKey{Table: fsm.TableDeployments}, fsm.WatchKey{Table: fsm.TableEvaluations}),
+		keys: staticKeys(anyJobKeys()...),
 		get: func(snapshot *fsm.Snapshot) ([]*api.JobSummary, error) {
 			out := []*api.JobSummary{}
 			for j := range snapshot.Jobs() {

@@ -84,7 +84,7 @@ func (s *Server) NodeAllocations(ctx context.Context, id string, q api.Query) ([
 			if err != nil {
 				return nil, err
 			}
-			return allocations(snapshot, visibleRows(api.PermissionsFrom(ctx), snapshot.NodeRows(n.ID, 0))), nil
+			return allocationPage(snapshot, visibleRows(api.PermissionsFrom(ctx), snapshot.NodeRows(n.ID, 0)), q)
 		},
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/api/wording"
 	"cube/fsm"
 )
 
@@ -41,6 +42,34 @@ func (s *Server) JobHistory(ctx context.Context, name string, q api.Query) ([]*a
 				out = append(out, r)
 			}
 			return out, nil
+		},
+	})
+}
+
+// JobChanges implements api.JobBrowser.
+func (s *Server) JobChanges(ctx context.Context, name string, q api.Query) (*api.ChangePage, api.ReadMeta, error) {
+	return read(ctx, s, q, lookup[*api.ChangePage]{
+		keys: jobKeys(name, fsm.TableJobs, fsm.TableDeployments),
+		get: func(snapshot *fsm.Snapshot) (*api.ChangePage, error) {
+			deployments := map[uint64]api.DeploymentStatus{}
+			snapshot.Deployments().Each(func(d *api.Deployment) bool {
+				if d.Job == name {
+					deployments[d.Version] = d.Status
+				}
+				return true
+			})
+			versions := snapshot.Versions(name)
+			page := &api.ChangePage{Versions: []api.VersionChange{}, Total: len(versions)}
+			for i, j := range pageOf(versions, q) {
+				c := api.VersionChange{Version: j.Version, SubmittedAt: j.SubmittedAt, SubmittedBy: j.SubmittedBy,
+					Origin: wording.Reason(j.Provenance()), Stable: j.Stable, Stopped: j.Stopped, Tags: j.Tags,
+					Scaled: jobView(j).Scaled, Deployment: deployments[j.Version]}
+				if older := q.Offset + i + 1; older < len(versions) {
+					c.Diff = api.DiffJobs(versions[older], j)
+				}
+				page.Versions = append(page.Versions, c)
+			}
+			return page, nil
 		},
 	})
 }

@@ -107,6 +107,12 @@ func queryValues(q api.Query) url.Values {
 	if q.Prefix != "" {
 		v.Set("prefix", q.Prefix)
 	}
+	if q.Offset > 0 {
+		v.Set("offset", strconv.Itoa(q.Offset))
+	}
+	if q.Limit > 0 {
+		v.Set("limit", strconv.Itoa(q.Limit))
+	}
 	return v
 }
 

@@ -51,6 +51,7 @@ func NewHandler(c api.Cluster, a Authority, logger hclog.Logger) http.Handler {
 func (h *handler) register(r *router) {
 	h.jobRoutes(r)
 	h.taskFileRoutes(r)
+	h.jobBrowsingRoutes(r)
 	h.historyRoutes(r)
 	h.planRoutes(r)
 	h.nodeRoutes(r)

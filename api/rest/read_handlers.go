@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -94,7 +95,23 @@ func parseQuery(v url.Values) (api.Query, error) {
 		}
 		q.Wait = min(d, api.MaxWait)
 	}
-	return q, nil
+	var err error
+	if q.Offset, err = parseCount(v, "offset"); err != nil {
+		return q, err
+	}
+	if q.Limit, err = parseCount(v, "limit"); q.Limit > api.MaxPageSize {
+		return q, api.Errorf(api.CodeInvalid, "limit must be at most %d, got %d", api.MaxPageSize, q.Limit)
+	}
+	return q, err
+}
+
+// parseCount parses a query parameter that is a whole number. It returns 0 if the parameter is not set.
+func parseCount(v url.Values, name string) (int, error) {
+	n, err := strconv.ParseUint(cmp.Or(v.Get(name), "0"), 10, 31)
+	if err != nil {
+		return 0, api.Errorf(api.CodeInvalid, "%s must be a non-negative integer, got %.40q", name, v.Get(name))
+	}
+	return int(n), nil
 }
 
 // isSet reports whether a boolean query parameter is enabled. For example, it returns true for ?stale and ?stale=true,

@@ -29,6 +29,7 @@ type echo struct {
 	api.TaskFiles  // nil: tested in internal/cubetest
 	api.AuditLog
 	api.Searcher
+	api.JobBrowser
 
 	err   error
 	query api.Query

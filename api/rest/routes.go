@@ -28,6 +28,14 @@ var (
 	routeTagJob      = Route{"POST /v1/jobs/{name}/tag", api.CapRun, ScopeName, "job.tag"}
 	routeDispatchJob = Route{"POST /v1/jobs/{name}/dispatch", api.CapRun, ScopeName, "job.dispatch"}
 
+	// Jobs, in pages that fit on a screen
+	routeJobSummaries = Route{"GET /v1/job-summaries", api.CapRead, ScopeFiltered, "job.list"}
+	routeJobOverview  = Route{"GET /v1/jobs/{name}/overview", api.CapRead, ScopeName, "job.read"}
+	routeJobInstances = Route{"GET /v1/jobs/{name}/instances", api.CapRead, ScopeName, "job.read"}
+	routeJobLanes     = Route{"GET /v1/jobs/{name}/lanes", api.CapRead, ScopeName, "job.read"}
+	routeJobPlacement = Route{"GET /v1/jobs/{name}/placement", api.CapRead, ScopeName, "job.read"}
+	routeJobChanges   = Route{"GET /v1/jobs/{name}/changes", api.CapRead, ScopeName, "job.read"}
+
 	// Deployments and evaluations
 	routeDeployments     = Route{"GET /v1/deployments", api.CapRead, ScopeFiltered, "deployment.list"}
 	routeDeployment      = Route{"GET /v1/deployments/{id}", api.CapRead, ScopeFiltered, "deployment.read"}

@@ -24,6 +24,7 @@ func Event(m *api.TimelineEntry, ids api.IDText, name func(id string) string) *a
 	}
 	if m.Task != "" && m.Incomplete&api.GapSlots == 0 {
 		v.Instances = instances(m)
+		v.Slots = m.Slots
 	}
 	for _, id := range m.Nodes {
 		v.Nodes = append(v.Nodes, name(id))

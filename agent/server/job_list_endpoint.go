@@ -1,0 +1,145 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"cube/api"
+	"cube/fsm"
+)
+
+// anyJobKeys watches everything that the status of any job depends on.
+func anyJobKeys() []fsm.WatchKey {
+	return []fsm.WatchKey{{Table: fsm.TableJobs}, {Table: fsm.TableAllocations}, {Table: fsm.TableDeployments},
+		{Table: fsm.TableEvaluations}}
+}
+
+// problemRefresh is the longest that a query for a job's problem blocks. Some problems begin or end only because time
+// passes.
+const problemRefresh = 30 * time.Second
+
+// listedJob is what it takes to filter and sort a job.
+type listedJob struct {
+	job     *api.Job
+	status  string
+	problem *api.Problem
+}
+
+// JobSummaries implements api.JobBrowser.
+func (s *Server) JobSummaries(ctx context.Context, f api.JobFilter, q api.Query) (*api.JobPage, api.ReadMeta, error) {
+	p := api.PermissionsFrom(ctx)
+	q.Wait = min(cmp.Or(q.Wait, problemRefresh), problemRefresh)
+	return read(ctx, s, q, lookup[*api.JobPage]{
+		keys: staticKeys(anyJobKeys()...),
+		get: func(snapshot *fsm.Snapshot) (*api.JobPage, error) {
+			page := &api.JobPage{Jobs: []api.JobRow{}, Statuses: map[string]int{}}
+			search := strings.ToLower(f.Search) // Job names are lowercase.
+			inspector := s.newJobInspector(snapshot)
+			inspector.diagnoses = maxDiagnoses // Diagnoses are only needed for hints.
+			var matches []listedJob
+			for j := range snapshot.Jobs() {
+				if !p.Sees(j.Name) || !strings.Contains(j.Name, search) || listedUnder(snapshot, j) != f.Parent {
+					continue
+				}
+				l := listJob(inspector, j)
+				page.Statuses[l.status]++
+				if l.problem != nil {
+					page.Problems++
+				}
+				if f.Status == "" || f.Status == l.status || f.Status == api.FilterProblems && l.problem != nil {
+					matches = append(matches, l)
+				}
+			}
+			sortJobs(matches, f.Sort)
+			page.Total = len(matches)
+			for _, l := range pageOf(matches, q) {
+				page.Jobs = append(page.Jobs, jobRow(snapshot, l.job, l.problem))
+			}
+			return page, nil
+		},
+	})
+}
+
+// listedUnder returns the job's parent. If the parent was purged, the job moves to the main list so that it can still
+// be found.
+func listedUnder(snapshot *fsm.Snapshot, j *api.Job) string {
+	if j.Parent == "" || snapshot.Job(j.Parent) == nil {
+		return ""
+	}
+	return j.Parent
+}
+
+func listJob(in *jobInspector, j *api.Job) listedJob {
+	summary := in.Summary(j.Name)
+	l := listedJob{job: j, status: summary.Status}
+	// Most jobs are entirely healthy, and their counters are enough to tell.
+	if summary.Status != api.JobRunning || summary.Healthy < summary.Desired {
+		if l.problem = problemOf(in, j); l.problem != nil {
+			l.problem.Hint = ""
+		}
+	}
+	return l
+}
+
+func (s *Server) newJobInspector(snapshot *fsm.Snapshot) *jobInspector {
+	return &jobInspector{Snapshot: snapshot, options: options(s.cfg.Policy, nil, s.proposer.clock.now()),
+		now: time.Now(), fine: map[string]uint64{}}
+}
+
+// problemOf returns nil if nothing is wrong. A job that launches others is judged by its last run.
+func problemOf(in *jobInspector, j *api.Job) *api.Problem {
+	if last := lastRun(in.Snapshot, j); last != nil && !j.Stopped {
+		j = in.Job(last.Name)
+	}
+	if p, ok := in.problem(j); ok {
+		return &p
+	}
+	return nil
+}
+
+// sortJobs sorts jobs that are already sorted by name.
+func sortJobs(jobs []listedJob, order string) {
+	statuses := api.JobStatuses()
+	switch order {
+	case api.SortName:
+	case api.SortSubmitted:
+		slices.SortStableFunc(jobs, func(a, b listedJob) int { return b.job.SubmittedAt.Compare(a.job.SubmittedAt) })
+	default:
+		slices.SortStableFunc(jobs, func(a, b listedJob) int {
+			return cmp.Or(b.urgency()-a.urgency(), slices.Index(statuses, a.status)-slices.Index(statuses, b.status))
+		})
+	}
+}
+
+func (l listedJob) urgency() int {
+	switch {
+	case l.problem == nil:
+		return 0
+	case l.problem.Severity == api.SeverityWarning:
+		return 1
+	}
+	return 2
+}
+
+// lastRun returns the job that j launched most recently, or nil if there is none.
+func lastRun(snapshot *fsm.Snapshot, j *api.Job) (last *api.JobSummary) {
+	if j.Launches() {
+		snapshot.Launches().Each(j.Name, func(child string) bool {
+			summary := snapshot.Summary(child)
+			last = &summary
+			return false
+		})
+	}
+	return last
+}
+
+func jobRow(snapshot *fsm.Snapshot, j *api.Job, problem *api.Problem) api.JobRow {
+	row := api.JobRow{JobSummary: snapshot.Summary(j.Name), Problem: problem, LastRun: lastRun(snapshot, j)}
+	if j.Periodic != nil && !j.Stopped {
+		row.NextRun, _ = j.Periodic.Next(time.Now()) // If the time zone is unknown here, there is no time to show.
+	}
+	return row
+}

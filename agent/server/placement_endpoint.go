@@ -1,0 +1,107 @@
+package server
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+	"cube/scheduler"
+)
+
+// JobPlacement implements api.JobBrowser.
+func (s *Server) JobPlacement(ctx context.Context, name string, f api.InstanceFilter,
+	q api.Query) (*api.PlacementReport, api.ReadMeta, error) {
+	own := jobKeys(name, fsm.TableJobs, fsm.TableJobEvaluations)
+	return read(ctx, s, q, lookup[*api.PlacementReport]{
+		keys: func(snapshot *fsm.Snapshot) ([]fsm.WatchKey, error) {
+			keys, err := own(snapshot)
+			// Instances of any job take up capacity.
+			return append(keys, fsm.WatchKey{Table: fsm.TableNodes}, fsm.WatchKey{Table: fsm.TableAllocations}), err
+		},
+		get: func(*fsm.Snapshot) (*api.PlacementReport, error) {
+			var loads map[string]api.NodeLoad // Only the leader knows them.
+			if t, err := s.currentLeadership(); err == nil {
+				loads = t.directory.Loads(time.Now())
+			}
+			return onServer(ctx, s, loads, func(snapshot *fsm.Snapshot,
+				o scheduler.Options) (*api.PlacementReport, error) {
+				return placement(snapshot, name, f, o)
+			})
+		},
+	})
+}
+
+func placement(snapshot *fsm.Snapshot, name string, f api.InstanceFilter,
+	o scheduler.Options) (*api.PlacementReport, error) {
+	job := snapshot.Job(name)
+	switch {
+	case job == nil:
+		return nil, jobNotFound(name)
+	case job.Stopped:
+		return &api.PlacementReport{Summary: "The job is stopped"}, nil
+	}
+	task, notPlaced := taskToExplain(snapshot, job, f.Task)
+	if task == nil {
+		return nil, api.Errorf(api.CodeNotFound, "job %.80q has no task %.80q", name, f.Task)
+	}
+	d := scheduler.Diagnose(snapshot, job, task.Name, o)
+	wording.PlainDiagnosis(&d)
+	p := &api.PlacementReport{Task: task.Name, NotPlaced: notPlaced, Algorithm: d.Algorithm, Nodes: len(d.Nodes),
+		Closest: wording.ClosestMatch(&d)}
+	if d.Nearest >= 0 {
+		p.Fix = wording.SmallerResources(task, &d.Nodes[d.Nearest])
+	}
+	p.Notes = slices.DeleteFunc(append([]string{d.Limit, d.Advice}, namesWarnings(snapshot, job)...),
+		func(note string) bool { return note == "" })
+	addCandidates(p, &d, nodesNamed(snapshot, f.Node))
+	p.Summary = wording.FitSummary(&d, p.Fit)
+
+	const shortID = 8
+	reasons, more := instanceReasons(snapshot, name, task.Name, f.Slot, api.MaxCandidates)
+	p.More = more
+	for _, r := range reasons {
+		p.Instances = append(p.Instances, api.PlacedInstance{Name: r.Name, ID: r.Allocation, Node: r.Node,
+			Version: r.JobVersion, At: r.At,
+			Reason: wording.PlacedBecause(&r, func(id string) string { return id[:shortID] })})
+	}
+	return p, nil
+}
+
+// taskToExplain returns the named task, and why the scheduler could not place all of its instances. Without a name, it
+// picks the task that people most likely have questions about.
+func taskToExplain(snapshot *fsm.Snapshot, job *api.Job, name string) (*api.Task, []string) {
+	if e := snapshot.Open(job.Name); e != nil {
+		for i := range e.Explanations {
+			x := &e.Explanations[i]
+			lines := wording.Explanation(x, time.Time{})
+			if t := job.Task(x.Task); t != nil && len(lines) > 0 && (name == "" || name == x.Task) {
+				return t, lines
+			}
+		}
+	}
+	if name == "" {
+		return job.Tasks[0], nil
+	}
+	return job.Task(name), nil
+}
+
+// addCandidates groups all nodes, and lists the best of the selected ones. If selected is nil, all nodes are selected.
+func addCandidates(p *api.PlacementReport, d *api.TaskDiagnosis, selected map[string]bool) {
+	nodes := d.BestFirst()
+	groups := wording.NodeGroups(nodes)
+	p.Groups = groups[:min(len(groups), api.MaxCandidates)]
+	for i := range nodes {
+		if nodes[i].Score != nil {
+			p.Fit++
+		}
+		if selected != nil && !selected[nodes[i].ID] {
+			continue
+		}
+		if p.Matches++; p.Matches <= api.MaxCandidates {
+			p.Candidates = append(p.Candidates, wording.Candidate(&nodes[i], d.Algorithm, time.Time{}))
+		}
+	}
+}

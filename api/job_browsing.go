@@ -1,0 +1,181 @@
+package api
+
+import (
+	"context"
+	"time"
+)
+
+// JobBrowser is the API for showing jobs on a screen. Unlike the responses of Jobs, its responses stay small no matter
+// how many jobs, instances and nodes there are, and they contain finished sentences. All methods support blocking
+// queries. Lists are paged with Query.Offset and Query.Limit, which defaults to DefaultPageSize.
+type JobBrowser interface {
+	// JobSummaries returns a page of the job list.
+	JobSummaries(ctx context.Context, f JobFilter, q Query) (*JobPage, ReadMeta, error)
+	// JobOverview returns a job's status without its instances.
+	JobOverview(ctx context.Context, name string, q Query) (*JobOverview, ReadMeta, error)
+	// JobInstances returns a page of a job's instances, including those that have not been placed.
+	JobInstances(ctx context.Context, name string, f InstanceFilter, q Query) (*InstancePage, ReadMeta, error)
+	// JobLanes returns a page of a job's slots, each with the instances that have run in it.
+	JobLanes(ctx context.Context, name string, f InstanceFilter, q Query) (*LanePage, ReadMeta, error)
+	// JobPlacement is like DryRuns.ExplainJob, but covers one task and groups the nodes.
+	JobPlacement(ctx context.Context, name string, f InstanceFilter, q Query) (*PlacementReport, ReadMeta, error)
+	// JobChanges returns a page of a job's versions, newest first, without their specifications.
+	JobChanges(ctx context.Context, name string, q Query) (*ChangePage, ReadMeta, error)
+}
+
+// Sort orders. Ties are broken by name.
+const (
+	SortStatus    = "status" // worst first; the default
+	SortName      = "name"
+	SortSubmitted = "submitted" // newest first; only for jobs
+)
+
+// FilterProblems is a value for JobFilter.Status that selects all jobs that need attention.
+const FilterProblems = "problems"
+
+// JobFilter selects and sorts jobs. Empty fields match everything.
+type JobFilter struct {
+	Status string // a job status or FilterProblems
+	Search string // part of the name; case is ignored
+	// Parent selects the jobs that this job launched. Without it, launched jobs are left out, because there can be tens
+	// of thousands of them.
+	Parent string
+	Sort   string
+}
+
+// JobPage is a page of the job list.
+type JobPage struct {
+	Jobs  []JobRow
+	Total int // number of jobs that match the filter
+	// Statuses counts the jobs by status, and Problems counts those that need attention. Both ignore JobFilter.Status.
+	Statuses map[string]int
+	Problems int
+}
+
+// JobRow is a job in a JobPage.
+type JobRow struct {
+	JobSummary
+	// Problem is what is wrong with the job or its last run. Its Hint is only set in a JobOverview.
+	Problem *Problem    `json:",omitempty"`
+	NextRun time.Time   `json:",omitzero"`  // only set for periodic jobs
+	LastRun *JobSummary `json:",omitempty"` // the job that this job launched most recently
+}
+
+// JobOverview is the status of a job without its instances.
+type JobOverview struct {
+	JobRow
+	SubmittedBy   string          `json:",omitempty"`
+	Origin        string          `json:",omitempty"` // file name, or how the version was derived from another one
+	Tasks         []TaskOverview  // sorted by name; includes removed tasks that still have instances
+	Deployment    *DeploymentView `json:",omitempty"` // deployment of the current version
+	RevertTo      uint64          `json:",omitempty"` // the version that a revert goes back to by default, if any
+	Addresses     []JobAddress    `json:",omitempty"`
+	Periodic      *Periodic       `json:",omitempty"`
+	Parameterized *Parameterized  `json:",omitempty"`
+	Warnings      []string        `json:",omitempty"` // such as lost secrets or a skipped launch
+}
+
+// MaxShownSlots is the number of slots up to which a JobOverview lists each of them. Larger jobs only have counts.
+const MaxShownSlots = 200
+
+// TaskOverview summarizes the slots of a task.
+type TaskOverview struct {
+	Name    string
+	Count   int                   // the task's count; 0 if it runs on every node or was removed
+	Runs    string                `json:",omitempty"` // the image or the command
+	Removed bool                  `json:",omitempty"`
+	States  map[InstanceState]int // number of slots by the state of their current instance
+	Slots   []SlotState           `json:",omitempty"` // see MaxShownSlots
+}
+
+// SlotState is the state of a slot's current instance.
+type SlotState struct {
+	Slot  int
+	State InstanceState
+}
+
+// JobAddress is an address at which a job can be reached.
+type JobAddress struct {
+	Name    string // the route's pattern or the exposed port
+	URL     string `json:",omitempty"` // see RouteView.URL
+	Problem string `json:",omitempty"`
+}
+
+// InstanceFilter selects and sorts the instances of a job. Empty fields match everything.
+type InstanceFilter struct {
+	Task  string
+	Slot  *int
+	State InstanceState
+	Node  string // part of the node's name; a complete name selects only that node
+	Sort  string
+}
+
+// InstancePage is a page of a job's instances. While an instance is being replaced, its slot appears twice.
+type InstancePage struct {
+	Instances []Instance
+	Total     int                   // number of instances that match the filter
+	States    map[InstanceState]int // number of instances by state, ignoring InstanceFilter.State
+}
+
+// Instance is a row in an InstancePage. If it has not been placed, only the first four fields are set.
+type Instance struct {
+	Name      string
+	Task      string
+	Slot      int
+	State     InstanceState
+	ID        string    `json:",omitempty"` // allocation ID
+	Node      string    `json:",omitempty"` // node name
+	Version   uint64    `json:",omitempty"`
+	Restarts  int       `json:",omitempty"`
+	Message   string    `json:",omitempty"` // why the instance is stopping or not running
+	Addresses []string  `json:",omitempty"` // host and port
+	Reserved  Resources `json:",omitzero"`
+	CreatedAt time.Time `json:",omitzero"`
+}
+
+// LanePage is a page of a job's slots, sorted like an InstancePage.
+type LanePage struct {
+	Lanes []Lane
+	Total int // number of slots that match the filter
+}
+
+// Lane is the history of a slot. The servers keep the last three terminated instances of each slot.
+type Lane struct {
+	Name      string
+	Task      string
+	Slot      int
+	State     InstanceState  // state of the current instance
+	Instances []LaneInstance // oldest first
+}
+
+// LaneInstance is the lifetime of an instance. All times come from the leader's clock.
+type LaneInstance struct {
+	ID       string
+	Node     string
+	Version  uint64
+	State    InstanceState
+	Restarts int    `json:",omitempty"`
+	Message  string `json:",omitempty"` // why the instance is stopping or not running
+	From     time.Time
+	Until    time.Time `json:",omitzero"` // zero until the instance has terminated
+}
+
+// ChangePage is a page of a job's versions.
+type ChangePage struct {
+	Versions []VersionChange
+	Total    int
+}
+
+// VersionChange describes who created a version and what it changed.
+type VersionChange struct {
+	Version     uint64
+	SubmittedAt time.Time
+	SubmittedBy string           `json:",omitempty"`
+	Origin      string           `json:",omitempty"` // see JobOverview.Origin
+	Stable      bool             `json:",omitempty"`
+	Stopped     bool             `json:",omitempty"`
+	Tags        []string         `json:",omitempty"`
+	Scaled      *Scaling         `json:",omitempty"`
+	Deployment  DeploymentStatus `json:",omitempty"` // status of the version's deployment, if it is still known
+	Diff        *Diff            `json:",omitempty"` // see Revision.Diff
+}
