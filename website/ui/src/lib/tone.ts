@@ -3,8 +3,17 @@ export type Tone = 'ok' | 'warning' | 'error' | 'busy' | 'idle';
 
 const statuses: Record<Tone, string[]> = {
   ok: ['running', 'healthy', 'ready', 'successful'],
-  warning: ['paused', 'update-paused', 'update-stuck', 'draining', 'ineligible', 'disconnected', 'reverted'],
-  error: ['failed', 'degraded', 'unhealthy', 'update-failed', 'down', 'lost'],
+  warning: [
+    'paused',
+    'update-paused',
+    'update-stuck',
+    'draining',
+    'ineligible',
+    'disconnected',
+    'reverted',
+    'unplaced',
+  ],
+  error: ['failed', 'failing', 'degraded', 'unhealthy', 'update-failed', 'down', 'lost'],
   busy: ['pending', 'preparing', 'starting', 'stopping', 'updating', 'initializing'],
   idle: [],
 };

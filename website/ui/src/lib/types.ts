@@ -23,6 +23,7 @@ export interface EventView {
   Job?: string;
   Task?: string;
   Instances?: string;
+  Slots?: { From: number; To: number }[];
   Count?: number;
   Version?: number;
   Nodes?: string[];

@@ -1,0 +1,93 @@
+<!-- One job: whether it runs, which version, and what is wrong. The tabs have the details. -->
+<script lang="ts">
+  import Card from '../components/Card.svelte';
+  import Empty from '../components/Empty.svelte';
+  import Lazy from '../components/Lazy.svelte';
+  import Load from '../components/Load.svelte';
+  import Notice from '../components/Notice.svelte';
+  import Page from '../components/Page.svelte';
+  import Prose from '../components/Prose.svelte';
+  import Status from '../components/Status.svelte';
+  import Tabs from '../components/Tabs.svelte';
+  import Time from '../components/Time.svelte';
+  import { shellQuote } from '../lib/format';
+  import { watch } from '../lib/live.svelte';
+  import { jobURL } from '../lib/router.svelte';
+  import Deployment from './job/Deployment.svelte';
+  import JobActions from './job/JobActions.svelte';
+  import JobFacts from './job/JobFacts.svelte';
+  import { jobPath } from './job/paths';
+  import { tabsOf } from './job/tabs';
+  import type { JobOverview } from './job/types';
+
+  let { name, tab }: { name: string; tab: string } = $props();
+
+  const overview = watch<JobOverview>(() => jobPath(name, 'overview'));
+  const job = $derived(overview.data);
+  const launches = $derived(!!(job?.Periodic || job?.Parameterized));
+  const tabs = $derived(tabsOf(launches));
+  const current = $derived(tabs.find((t) => t.path === tab) ?? tabs[0]);
+  const load = $derived(current.load);
+
+  const failing = $derived(job?.Tasks.some(({ States }) => States.failed || States.failing || States.unhealthy));
+  const parent = $derived(
+    job?.Parent ? { label: job.Parent, href: jobURL(job.Parent) } : { label: 'Jobs', href: '/ui/jobs' },
+  );
+</script>
+
+<Page title={name} {parent} command={job && `cube task ${current.command} ${shellQuote(name)}`}>
+  {#snippet badge()}
+    {#if job}<Status status={job.Status} pill />{/if}
+  {/snippet}
+  {#snippet subtitle()}
+    {#if job}
+      Version {job.Version} of a {job.Periodic ? 'periodic' : job.Type} job, submitted <Time at={job.SubmittedAt} />
+      {#if job.SubmittedBy}by {job.SubmittedBy}{/if}
+    {/if}
+  {/snippet}
+  {#snippet actions()}
+    {#if job}<JobActions {job} />{/if}
+  {/snippet}
+
+  {#if overview.error?.code === 'not_found'}
+    <Card>
+      <Empty title="This job doesn't exist" icon="search">
+        <p>It may have been purged, or the name may be misspelled.</p>
+        <a class="button" href="/ui/jobs">Show all jobs</a>
+      </Empty>
+    </Card>
+  {:else}
+    <Load of={overview}>
+      {#snippet children(job)}
+        {#if job.Problem}
+          <Notice tone={job.Problem.Severity}>
+            <p><strong>{job.Problem.Summary}.</strong> <Prose text={job.Problem.Reason} /></p>
+            <!-- The other tabs need the space, and Why has better advice. -->
+            {#if job.Problem.Hint && !current.path}<p class="muted"><Prose text={job.Problem.Hint} /></p>{/if}
+            {#snippet actions()}
+              {#if job.LastRun}
+                <a class="button small" href={jobURL(job.LastRun.Name)}>Open the last run</a>
+              {:else if failing}
+                {#if tab !== 'logs'}<a class="button small" href={jobURL(name, 'logs')}>Show the logs</a>{/if}
+              {:else if tab !== 'why' && (job.Counts.Queued > 0 || job.Status === 'update-stuck')}
+                <a class="button small" href={jobURL(name, 'why')}>See why</a>
+              {/if}
+            {/snippet}
+          </Notice>
+        {/if}
+        {#each job.Warnings ?? [] as warning}<Notice tone="warning"><Prose text={warning} /></Notice>{/each}
+        <Card flush>
+          <JobFacts {job} />
+          {#if job.Deployment && !job.Stopped && job.Deployment.Status !== 'successful'}
+            <Deployment {job} deployment={job.Deployment} />
+          {/if}
+        </Card>
+        <Tabs
+          label="Job"
+          tabs={tabs.map((t) => ({ label: t.label, key: t.key, href: jobURL(name, t.path), current: t === current }))}
+        />
+        <Lazy {load} {name} {job} />
+      {/snippet}
+    </Load>
+  {/if}
+</Page>

@@ -1,0 +1,105 @@
+<!-- The nodes that suit a task best or, if none fits, those that miss by the least. -->
+<script lang="ts">
+  import Card from '../../components/Card.svelte';
+  import Empty from '../../components/Empty.svelte';
+  import Icon from '../../components/Icon.svelte';
+  import Meter from '../../components/Meter.svelte';
+  import { number, percent, plural, sentence } from '../../lib/format';
+  import { nodeURL } from '../../lib/router.svelte';
+  import SearchField from './SearchField.svelte';
+  import type { PlacementReport } from './types';
+
+  let { report }: { report: PlacementReport } = $props();
+
+  const candidates = $derived(report.Candidates ?? []);
+  const scored = $derived(report.Fit > 0 && !!report.Algorithm);
+</script>
+
+<Card title={report.Fit > 0 ? 'Best nodes' : 'Closest nodes'} flush>
+  {#snippet actions()}<SearchField label="Check a node" param="node" />{/snippet}
+  {#if candidates.length > 0}
+    <table>
+      <thead>
+        <tr>
+          <th>Node</th>
+          <th>Result</th>
+          <th>{scored ? `Score (${report.Algorithm})` : 'Free, of what is requested'}</th>
+          <th class="number">Instances</th>
+        </tr>
+      </thead>
+      <tbody>
+        {#each candidates as node}
+          {const fits = $derived(node.Score !== undefined)}
+          <tr data-row>
+            <th scope="row"><a href={nodeURL(node.Name)}>{node.Name}</a></th>
+            <td class="wide result">
+              {#each node.Reasons as reason}
+                <div class={['reason', { fits }]}>
+                  <Icon name={fits ? 'check' : 'close'} size={14} /><span>{sentence(reason)}</span>
+                </div>
+              {/each}
+              {#if node.Remedy}<div class="remedy muted small">It would fit {node.Remedy}.</div>{/if}
+            </td>
+            <td class="wide">
+              {#if scored && fits}{node.Score!.toFixed(3)}{/if}
+              {const shortages = $derived((!scored && node.Shortages) || [])}
+              {#each shortages as { Resource, Need, Free }}
+                <div class="shortage small">
+                  <Meter value={Free} total={Need} tone="warning" />
+                  <!-- A node that lacks something must not be rounded up to 100%. -->
+                  <span class="nowrap">
+                    {Math.min(99, percent(Math.max(0, Free), Need))}%
+                    <span class="muted">{Resource === 'cpu' ? 'CPU' : Resource}</span>
+                  </span>
+                </div>
+              {/each}
+            </td>
+            <td class="number" data-label="Instances">{number(node.Instances)}</td>
+          </tr>
+        {/each}
+      </tbody>
+    </table>
+    {#if report.Matches > candidates.length}
+      <p class="more muted small">
+        {plural(report.Matches - candidates.length, 'more node')} not shown. To check one, enter its name.
+      </p>
+    {/if}
+  {:else}
+    <Empty title="No node has this name" icon="search" />
+  {/if}
+</Card>
+
+<style>
+  .result {
+    width: 52%;
+    overflow-wrap: anywhere;
+  }
+  .reason {
+    display: flex;
+    gap: var(--space-2);
+    color: var(--error);
+  }
+  .reason.fits {
+    color: var(--ok);
+  }
+  .reason :global(svg) {
+    margin-top: 4px;
+  }
+  .reason span {
+    color: var(--text);
+  }
+  .remedy {
+    margin-left: 22px;
+  }
+  .shortage {
+    display: grid;
+    grid-template-columns: 96px auto;
+    align-items: center;
+    justify-content: start;
+    gap: var(--space-3);
+  }
+  .more {
+    padding: var(--space-3) var(--padding);
+    border-top: 1px solid var(--border);
+  }
+</style>

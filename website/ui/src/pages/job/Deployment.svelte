@@ -1,0 +1,99 @@
+<!-- The progress of a deployment that has not succeeded yet, and the buttons that steer it. -->
+<script lang="ts">
+  import Action from '../../components/Action.svelte';
+  import Meter from '../../components/Meter.svelte';
+  import Prose from '../../components/Prose.svelte';
+  import Status from '../../components/Status.svelte';
+  import Time from '../../components/Time.svelte';
+  import { post } from '../../lib/api';
+  import { isSet, number, sentence } from '../../lib/format';
+  import type { DeploymentView, JobOverview } from './types';
+
+  let { job, deployment }: { job: JobOverview; deployment: DeploymentView } = $props();
+
+  const tasks = $derived(deployment.Tasks ?? []);
+  const healthy = $derived(tasks.reduce((sum, t) => sum + t.Healthy, 0));
+  const desired = $derived(tasks.reduce((sum, t) => sum + t.Desired, 0));
+  const running = $derived(deployment.Status === 'running');
+  const active = $derived(running || deployment.Status === 'paused');
+  const canaries = $derived(tasks.filter((t) => t.Canaries && !t.Promoted));
+  const common = $derived({ needs: 'run', job: job.Name, look: 'small' } as const);
+
+  const steer = (Action: string, done: string) => async () => {
+    await post(`/v1/deployments/${deployment.ID}`, { Action });
+    return done;
+  };
+</script>
+
+<!-- A dialog that is still open when the next deployment starts must not act on that one. -->
+{#key deployment.ID}
+  <div class="deployment stack tight" role="group" aria-label="Deployment">
+    <div class="row apart">
+      <div class="row">
+        <h2>Deployment of version {deployment.Version}</h2>
+        <Status status={running ? 'in progress' : deployment.Status} tone={running ? 'busy' : undefined} pill />
+      </div>
+      <div class="row">
+        {#if running && canaries.length > 0}
+          <Action
+            {...common}
+            label="Promote"
+            look="small primary"
+            title="Promote version {deployment.Version}?"
+            disabled={canaries.some((t) => t.Healthy < t.Canaries!) ? 'The canaries are not healthy yet' : ''}
+            run={steer('promote', 'Promoted the canaries')}
+          >
+            <p>Cube replaces all remaining instances with the version that the canaries run.</p>
+          </Action>
+        {/if}
+        {#if active || deployment.Status === 'failed'}
+          <Action
+            {...common}
+            label={running ? 'Pause' : active ? 'Resume' : 'Retry'}
+            run={running ? steer('pause', 'Paused the deployment') : steer('resume', 'Resumed the deployment')}
+          />
+        {/if}
+        {#if active}
+          <Action
+            {...common}
+            label="Mark as failed"
+            look="small danger"
+            title="Mark the deployment as failed?"
+            run={steer('fail', 'Marked the deployment as failed')}
+          >
+            <p>
+              No more instances are replaced. With <code>auto_revert</code>, the job returns to its last stable version.
+            </p>
+          </Action>
+        {/if}
+      </div>
+    </div>
+    <div class="progress">
+      <Meter value={healthy} total={desired} tone={running ? 'accent' : active ? 'warning' : 'error'} />
+      <span class="small">{number(healthy)} of {number(desired)} healthy</span>
+    </div>
+    <p class="muted small">
+      {#if deployment.Reason}
+        <Prose text={sentence(deployment.Reason)} />.
+      {/if}
+      {#if active && isSet(deployment.Deadline)}Without progress, it fails <Time at={deployment.Deadline} />.{/if}
+    </p>
+  </div>
+{/key}
+
+<style>
+  .deployment {
+    gap: var(--space-2);
+    padding: var(--space-4) var(--padding);
+    border-top: 1px solid var(--border);
+  }
+  h2 {
+    font-size: inherit;
+  }
+  .progress {
+    display: grid;
+    grid-template-columns: minmax(0, 1fr) auto;
+    align-items: center;
+    gap: var(--space-4);
+  }
+</style>

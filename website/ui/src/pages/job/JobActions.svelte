@@ -1,0 +1,127 @@
+<!-- The buttons that change a job. -->
+<script lang="ts">
+  import Action from '../../components/Action.svelte';
+  import { post } from '../../lib/api';
+  import { plural } from '../../lib/format';
+  import { jobURL } from '../../lib/router.svelte';
+  import { jobPath } from './paths';
+  import RunNow from './RunNow.svelte';
+  import type { JobOverview } from './types';
+
+  let { job }: { job: JobOverview } = $props();
+
+  // A dialog refers to the job as it was when the dialog opened. If somebody else changes the job in the meantime, the
+  // servers refuse the request.
+  let seen = $state.raw<JobOverview>();
+  let task = $state('');
+  let count = $state(0);
+
+  const tasks = $derived(job.Tasks.filter((t) => !t.Removed));
+  const launches = $derived(!!(job.Periodic || job.Parameterized));
+  const everyNode = $derived(job.Type === 'system' || job.Type === 'sysbatch');
+  const deploying = $derived(['running', 'paused'].includes(job.Deployment?.Status ?? ''));
+  const countOf = (name: string) => seen?.Tasks.find((t) => t.Name === name)?.Count ?? 0;
+
+  function onopen() {
+    seen = job;
+    task = '';
+  }
+  const common = $derived({ needs: 'run', job: job.Name, onopen } as const);
+
+  function scaleTask(name: string) {
+    task = name;
+    count = countOf(name);
+  }
+
+  function openScale() {
+    onopen();
+    scaleTask(tasks[0].Name);
+  }
+
+  async function change(route: string, body: object, done: string) {
+    await post(jobPath(job.Name, route), { ...body, CheckIndex: seen!.ModifyIndex });
+    return done;
+  }
+
+  async function stop() {
+    await post(jobPath(job.Name, 'stop'));
+    return `Stopping ${job.Name}`;
+  }
+</script>
+
+{#if launches && !job.Stopped}<RunNow {job} />{/if}
+<a class="button" href={jobURL(job.Name, 'file')}>Edit</a>
+
+{#if !job.Stopped && !everyNode}
+  <Action
+    {...common}
+    label="Scale"
+    title="Scale {job.Name}"
+    onopen={openScale}
+    run={() => change('scale', { Task: task, Count: count }, `Scaled ${task} to ${plural(count, 'instance')}`)}
+  >
+    {#if tasks.length > 1}
+      <label class="field">
+        Task
+        <select value={task} onchange={(event) => scaleTask(event.currentTarget.value)}>
+          {#each tasks as { Name } (Name)}<option>{Name}</option>{/each}
+        </select>
+      </label>
+    {/if}
+    <label class="field">Instances<input type="number" min="0" max="100000" required bind:value={count} /></label>
+    <p class="muted">
+      The count is {countOf(task)} now. The next time you submit the task file, the count in the file applies again.
+    </p>
+  </Action>
+{/if}
+
+{#if !job.Stopped && !launches}
+  <Action
+    {...common}
+    label="Restart"
+    title="Restart {job.Name}?"
+    disabled={deploying ? 'A deployment is already replacing the instances' : ''}
+    run={() => change('restart', { Task: task }, `Restarting ${task || job.Name}`)}
+  >
+    <p>Cube replaces the instances with new ones. The task's <code>update</code> block sets the pace.</p>
+    {#if tasks.length > 1}
+      <label class="field">
+        Task
+        <select bind:value={task}>
+          <option value="">All tasks</option>
+          {#each tasks as { Name } (Name)}<option>{Name}</option>{/each}
+        </select>
+      </label>
+    {/if}
+  </Action>
+{/if}
+
+{#if !job.Stopped}
+  <Action
+    {...common}
+    label="Revert"
+    title="Revert {job.Name} to version {seen?.RevertTo}?"
+    disabled={job.RevertTo ? '' : 'There is no earlier stable version. Choose one under Versions.'}
+    run={() => change('revert', { To: `${seen!.RevertTo}` }, `Reverting to version ${seen!.RevertTo}`)}
+  >
+    <p>This is the latest stable version that differs from the current one. Cube deploys it as a new version.</p>
+  </Action>
+{/if}
+
+<!-- Stop and Start are one button, so that it keeps the focus. -->
+<Action
+  {...common}
+  label={job.Stopped ? 'Start' : 'Stop'}
+  look={job.Stopped ? 'primary' : 'danger'}
+  title="{seen?.Stopped ? 'Start' : 'Stop'} {job.Name}?"
+  confirm={seen?.Stopped ? 'Start' : 'Stop'}
+  run={() => (seen!.Stopped ? change('revert', { To: 'current' }, `Starting ${job.Name}`) : stop())}
+>
+  {#if seen?.Stopped}
+    <p>Cube runs the job again as it was before it was stopped.</p>
+  {:else if launches}
+    <p>No more runs will start. You can start the job again later.</p>
+  {:else}
+    <p>This stops {plural(job.Desired, 'instance')}. Volumes and versions are kept, so you can start the job again.</p>
+  {/if}
+</Action>

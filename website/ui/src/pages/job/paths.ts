@@ -1,0 +1,16 @@
+import { segment, withQuery } from '../../lib/api';
+import { jobURL, router } from '../../lib/router.svelte';
+
+/** Returns the API path of something that belongs to a job. */
+export const jobPath = (job: string, route: string, query: Parameters<typeof withQuery>[1] = {}) =>
+  withQuery(`/v1/jobs/${segment(job)}/${route}`, query);
+
+/** Returns the URL of a tab that is narrowed down to one instance. */
+export const instanceURL = (job: string, tab: string, task: string, slot: number) =>
+  withQuery(jobURL(job, tab), { task, instance: slot });
+
+/** The task and instance that the current URL selects. */
+export const selection = () => ({ task: router.param('task'), instance: router.param('instance') });
+
+/** Changes a filter and returns to the first page. */
+export const setFilter = (changes: Record<string, string | undefined>) => router.set({ ...changes, page: undefined });

@@ -1,0 +1,31 @@
+import { toneOf } from '../../lib/tone';
+import type { Counts, JobSummary } from './types';
+
+/** The states of instances, worst first. See api.InstanceStates. */
+export const instanceStates = [
+  ...['failed', 'lost', 'failing', 'unhealthy', 'unplaced', 'disconnected'],
+  ...['starting', 'stopping', 'running', 'complete', 'stopped'],
+];
+
+/** Returns the states that occur, worst first, with their counts. */
+export const present = (counts: Counts) =>
+  instanceStates.filter((state) => counts[state] > 0).map((state) => ({ state, count: counts[state] }));
+
+export const total = (counts: Counts) => Object.values(counts).reduce((a, b) => a + b, 0);
+
+export function fillOf(state: string): string {
+  const tone = state === 'complete' ? 'ok' : toneOf(state);
+  return `var(--${tone === 'busy' ? 'accent' : tone}-fill)`;
+}
+
+/** Approximates the states of a job's instances from its summary, which the servers can produce without a scan. */
+export const statesOf = ({ Counts: c, Healthy }: JobSummary): Counts => ({
+  failed: c.Failed,
+  lost: c.Lost,
+  unplaced: c.Queued,
+  starting: c.Pending + c.Preparing + c.Running - Healthy,
+  running: Healthy,
+  complete: c.Complete,
+});
+
+export const runsToCompletion = (job: JobSummary) => job.Type === 'batch' || job.Type === 'sysbatch';

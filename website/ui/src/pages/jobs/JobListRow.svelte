@@ -1,0 +1,98 @@
+<script lang="ts">
+  import Status from '../../components/Status.svelte';
+  import Time from '../../components/Time.svelte';
+  import { number } from '../../lib/format';
+  import { jobURL } from '../../lib/router.svelte';
+  import StateBar from '../job/StateBar.svelte';
+  import { runsToCompletion, statesOf } from '../job/states';
+  import type { JobRow } from '../job/types';
+
+  let { job }: { job: JobRow } = $props();
+
+  const launches = $derived(job.Status === 'waiting');
+  const done = $derived(runsToCompletion(job) ? job.Counts.Complete : job.Healthy);
+</script>
+
+<tr data-row>
+  <th scope="row">
+    <a href={jobURL(job.Name)}>{job.Name}</a>
+    {#if job.Problem}
+      <p class="problem muted small" title={job.Problem.Reason}>
+        <span class={job.Problem.Severity}>{job.Problem.Summary}.</span>
+        {job.Problem.Reason}
+      </p>
+    {/if}
+  </th>
+  <td><Status status={job.Status} /></td>
+  <td class="wide small">
+    {#if launches}
+      <div>
+        {#if job.NextRun}Next run <Time at={job.NextRun} />{:else}Runs on request{/if}
+      </div>
+      {#if job.LastRun}<div class="row muted">Last run <Status status={job.LastRun.Status} /></div>{/if}
+    {:else if job.Desired > 0}
+      <div class="instances">
+        <StateBar states={statesOf(job)} />
+        <span class="nowrap">
+          {number(done)}/{number(job.Desired)}
+          <span class="muted">{runsToCompletion(job) ? 'complete' : 'healthy'}</span>
+        </span>
+      </div>
+    {/if}
+  </td>
+  <td class="muted">{job.NextRun ? 'periodic' : job.Type}</td>
+  <td class="muted nowrap">v{job.Version} · <Time at={job.SubmittedAt} /></td>
+  <td class="number nowrap">
+    {#if !launches}
+      <a class="button quiet small" href={jobURL(job.Name, 'logs')} data-key="l">Logs</a>
+      <a class="button quiet small" href={jobURL(job.Name, 'why')} data-key="w">Why</a>
+    {/if}
+    <a class="button quiet small" href={jobURL(job.Name, 'timeline')} data-key="t">Timeline</a>
+  </td>
+</tr>
+
+<style>
+  th {
+    width: 34%;
+    overflow-wrap: anywhere;
+  }
+  th a {
+    display: inline-block;
+    min-height: 24px;
+    line-height: 24px;
+  }
+  .problem {
+    display: -webkit-box;
+    overflow: hidden;
+    font-weight: 400;
+    -webkit-box-orient: vertical;
+    -webkit-line-clamp: 2;
+    line-clamp: 2;
+  }
+  .error {
+    color: var(--error);
+  }
+  .warning {
+    color: var(--warning);
+  }
+  .instances {
+    display: grid;
+    grid-template-columns: 96px auto;
+    align-items: center;
+    justify-content: start;
+    gap: var(--space-3);
+  }
+  @media (max-width: 1000px) {
+    td:last-child {
+      display: none;
+    }
+  }
+  @media (max-width: 720px) {
+    th {
+      flex: 1 1 60%;
+    }
+    tr {
+      align-items: baseline;
+    }
+  }
+</style>
