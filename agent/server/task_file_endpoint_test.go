@@ -38,3 +38,16 @@ func TestPlanWarnsAboutManualScaling(t *testing.T) {
 		}
 	})
 }
+
+// An editor only needs the newest version, and each one contains a whole file.
+func TestVersionsCanBeLimited(t *testing.T) {
+	withTenants(t, func(t *testing.T, w tenants) {
+		w.register(tenantJob("shop:web", 1))
+		root := w.as("root")
+		root.expect(200, `"Version":1,`, "GET /v1/jobs/shop:web/versions", "")
+		newest := root.expect(200, `"Version":2,`, "GET /v1/jobs/shop:web/versions?limit=1", "")
+		if strings.Contains(newest, `"Version":1,`) {
+			t.Errorf("got more than one version: %s", newest)
+		}
+	})
+}

@@ -16,8 +16,12 @@ func (s *Server) JobVersions(ctx context.Context, name string, q api.Query) ([]*
 	return read(ctx, s, q, lookup[[]*api.Job]{
 		keys: jobKeys(name, fsm.TableJobs),
 		get: func(snapshot *fsm.Snapshot) ([]*api.Job, error) {
+			versions := snapshot.Versions(name)
+			if q.Limit > 0 {
+				versions = pageOf(versions, q)
+			}
 			out := []*api.Job{}
-			for _, j := range snapshot.Versions(name) {
+			for _, j := range versions {
 				out = append(out, jobView(j))
 			}
 			slices.SortFunc(out, func(a, b *api.Job) int { return compareIDs(api.ID(b.Version), api.ID(a.Version)) })
