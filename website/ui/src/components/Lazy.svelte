@@ -5,7 +5,9 @@
 
   let { load, ...props }: { load: () => Promise<{ default: Component<any> }>; [prop: string]: unknown } = $props();
 
-  const loading = $derived(load());
+  // With spread props, reading load depends on all of them. Without this step, any change would recreate the component.
+  const loader = $derived(load);
+  const loading = $derived(loader());
 </script>
 
 {#await loading}

@@ -1,0 +1,40 @@
+<!-- The editor for an existing job. Jobs without a task file are only shown. -->
+<script lang="ts">
+  import { untrack } from 'svelte';
+  import Card from '../components/Card.svelte';
+  import Notice from '../components/Notice.svelte';
+  import { namespaceOf } from '../lib/access.svelte';
+  import { jobURL } from '../lib/router.svelte';
+  import { baseOf, Draft } from './draft.svelte';
+  import Editor from './Editor.svelte';
+  import type { Job } from './types';
+
+  let { job }: { job: Job } = $props();
+
+  const draft = untrack(() => new Draft(job.Name, baseOf(job), namespaceOf(job.Name)));
+
+  // A draft stays open even if somebody has since submitted the job as JSON.
+  const editable = $derived(!job.Parent && (!!job.Source || draft.edited));
+</script>
+
+{#if editable}
+  <Editor {draft} {job} />
+{:else}
+  <div class="stack">
+    <Notice>
+      {#if job.Parent}
+        <p>This job was launched by <a href={jobURL(job.Parent, 'file')}>{job.Parent}</a>. Edit that job instead.</p>
+      {:else}
+        <p>This job was submitted as JSON, so there is no task file to edit.</p>
+      {/if}
+    </Notice>
+    <Card title="Version {job.Version}"><pre>{job.Source?.HCL ?? JSON.stringify(job, null, 2)}</pre></Card>
+  </div>
+{/if}
+
+<style>
+  pre {
+    overflow-wrap: anywhere;
+    white-space: pre-wrap;
+  }
+</style>
