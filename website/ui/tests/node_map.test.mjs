@@ -90,9 +90,11 @@ test('the what-if picture shows at most 20 nodes and sums up the rest', async (t
   const picture = page.getByRole('img', { name: 'Flow of instances' });
   const labels = await picture.locator('text').allTextContents();
   assert.equal(labels.filter((label) => label.startsWith('node-')).length, 20);
-  assert.equal(labels.filter((label) => /other nodes?$/.test(label)).length, 2);
+  assert.equal(labels.filter((label) => /^\d+ others$/.test(label)).length, 2);
   const ribbons = await picture.locator('title').allTextContents();
-  const arriving = ribbons.map((text) => Number(/^(?:web|cache) → .*node.*: (\d+)/.exec(text)?.[1] ?? 0));
+  const arriving = ribbons.map((text) =>
+    Number(/^(?:web|cache) → (?:node-\d+|\d+ others): (\d+)/.exec(text)?.[1] ?? 0),
+  );
   assert.equal(
     arriving.reduce((a, b) => a + b),
     simulation.Moved,

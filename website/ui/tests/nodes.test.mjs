@@ -96,7 +96,7 @@ test('what if shows the same as cube sim', async (t) => {
   // The exit code is 1 because db can't run anywhere else.
   const cli = (...args) => cluster.cube('sim', ...args).then(assert.fail, (error) => error.stdout);
   const simulation = JSON.parse(await cli('-json', 'node-down', 'n1'));
-  const printed = await cli('node-down', 'n1');
+  const printed = (await cli('node-down', 'n1')).replaceAll(/'(cube .*?)'/g, '$1'); // the page shows these as code
   const verdict = page.getByRole('main').getByRole('status');
   await verdict.getByText(simulation.Summary).waitFor();
   const lines = (await verdict.innerText()).split('\n').filter(Boolean);
@@ -203,7 +203,7 @@ test('a killed node appears on the overview, and the timeline says what moved an
   t.diagnostic(`the overview showed the problem ${Date.now() - downAt} ms after the API`);
 
   await problem.getByRole('link', { name: 'n2' }).click();
-  await page.getByText(/^Down: /).waitFor();
+  await page.getByText('This node is down: ').waitFor();
   assert.equal(await button(page, 'Drain').getAttribute('title'), 'The node is down');
   await checkPage(page, 'node-down');
 

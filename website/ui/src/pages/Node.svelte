@@ -52,9 +52,9 @@
     <Load of={live}>
       {#snippet children(node)}
         {#each node.Problems ?? [] as problem, i}
-          {const down = $derived(node.Status === 'down' && i === 0)}
+          {const down = $derived(node.Status === 'down' && !!node.StatusReason && i === 0)}
           <Notice tone={down ? 'error' : 'warning'}>
-            <Prose text={sentence(problem)} />
+            <Prose text={down ? `This node is ${problem}` : sentence(problem)} />
             {#if down}<span class="muted">(<Time at={node.StatusAt} />)</span>{/if}
           </Notice>
         {/each}

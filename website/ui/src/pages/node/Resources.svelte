@@ -37,7 +37,7 @@
               <span class="muted">Usage is unknown</span>
             {/if}
           </div>
-          <Meter value={load?.[resource] ?? 0} total={machine} tone="ok" />
+          <Meter value={load?.[resource] ?? 0} total={machine} />
         </div>
       </div>
     </Card>

@@ -43,6 +43,7 @@ export interface NodeView {
   Status: string;
   State: string;
   StatusAt: string;
+  StatusReason?: string;
   Problems?: string[];
   Ineligible: boolean;
   EligibilityAt?: string;

@@ -141,6 +141,7 @@
     border-radius: 18%;
     outline: 2px solid var(--text);
     outline-offset: 1px;
+    pointer-events: none;
   }
   .cursor.large {
     border-radius: 10px;

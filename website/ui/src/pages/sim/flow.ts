@@ -43,13 +43,13 @@ const newBox = (column: number, label: string, tone: FlowTone, detail = ''): Box
 });
 
 /** Makes boxes for the names with the highest counts. The other names share one box. */
-function boxesFor(counts: [string, number][], limit: number, noun: string, make: (name: string) => Box) {
+function boxesFor(counts: [string, number][], limit: number, make: (name: string) => Box) {
   const totals = new Map<string, number>();
   for (const [name, count] of counts) totals.set(name, (totals.get(name) ?? 0) + count);
   const names = [...totals.keys()].sort((a, b) => totals.get(b)! - totals.get(a)!);
   const boxes = new Map(names.slice(0, limit).map((name) => [name, make(name)]));
   if (names.length > limit) {
-    const others = { ...make(names[limit]), detail: '', label: plural(names.length - limit, `other ${noun}`) };
+    const others = { ...make(names[limit]), detail: '', label: plural(names.length - limit, 'other') };
     for (const name of names.slice(limit)) boxes.set(name, others);
   }
   return boxes;
@@ -79,20 +79,17 @@ function connect(simulation: Simulation) {
     tasks.flatMap((t) => t[side] ?? []).map((n): [string, number] => [n.Node, n.Count]);
   const named = (nodes: NodeOutcome[] | undefined, name: string) => nodes?.find((node) => node.Name === name);
 
-  const sources = boxesFor(counts('From'), maxSources, 'node', (name) => {
+  const sources = boxesFor(counts('From'), maxSources, (name) => {
     const gone = named(simulation.Nodes, name)?.Gone;
     return newBox(0, name, gone === 'down' ? 'error' : 'warning', gone);
   });
   // Among nodes with equal counts, prefer those whose reservations the simulation lists.
   const listed = (simulation.Destinations ?? []).map((node): [string, number] => [node.Name, 0]);
-  const destinations = boxesFor(
-    [...listed, ...counts('To')],
-    maxNodes - Math.min(maxSources, sources.size),
-    'node',
-    (name) => newBox(2, name, 'ok', fillChange(named(simulation.Destinations, name))),
+  const destinations = boxesFor([...listed, ...counts('To')], maxNodes - Math.min(maxSources, sources.size), (name) =>
+    newBox(2, name, 'ok', fillChange(named(simulation.Destinations, name))),
   );
   const sizes = tasks.map((t): [string, number] => [t.name, sum(t.To) + t.Missing + t.Stopped]);
-  const middle = boxesFor(sizes, maxTasks, 'task', (name) => newBox(1, name, 'accent'));
+  const middle = boxesFor(sizes, maxTasks, (name) => newBox(1, name, 'accent'));
   const added = newBox(0, 'New', 'accent');
   const removed = newBox(0, 'No longer needed', 'idle');
   const stopped = newBox(2, 'Stopped', 'idle');
