@@ -26,7 +26,8 @@ function remember(path: string, body: unknown) {
 /** Drops all remembered responses, so that the next user who signs in doesn't see them. */
 export const forgetResponses = () => recent.clear();
 
-const temporary = ['no_leader', 'not_leader', 'unavailable', 'unknown', 'busy'];
+const noLeader = ['no_leader', 'not_leader'];
+const temporary = [...noLeader, 'unavailable', 'unknown', 'busy'];
 const withoutQuery = (path = '') => path.split('?')[0];
 
 /**
@@ -39,12 +40,12 @@ export function watch<T>(getPath: () => string | undefined): Live<T> {
   let previous: string | undefined;
 
   function receive(path: string, message: Message) {
-    const isTemporary = temporary.includes(message.Error?.Code ?? '');
-    if (!message.Stale && !isTemporary) unconfirmed.delete(path);
+    const code = message.Error?.Code ?? '';
+    if (!message.Stale && !noLeader.includes(code)) unconfirmed.delete(path);
     else if (!unconfirmed.has(path)) unconfirmed.set(path, Date.now());
 
     live.error = message.Error && new ApiError(message.Error.Code, message.Error.Message);
-    if (isTemporary) return;
+    if (temporary.includes(code)) return;
     live.data = message.Body as T;
     remember(path, message.Body);
   }

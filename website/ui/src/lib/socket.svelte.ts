@@ -48,6 +48,8 @@ class Socket {
     };
     document.addEventListener('visibilitychange', onVisibilityChange, stopped);
     window.addEventListener('online', () => this.connect(), stopped);
+    // Don't wait for the heartbeats to stop. If the agent is on this machine, the retry succeeds anyway.
+    window.addEventListener('offline', () => this.#socket && this.#retry(), stopped);
     this.connect();
     return () => {
       stopped.abort();

@@ -3,11 +3,16 @@
   import Notice from '../components/Notice.svelte';
   import { now } from '../lib/clock';
   import { duration, sentence, timeOfDay } from '../lib/format';
-  import { unconfirmed } from '../lib/live.svelte';
+  import { unconfirmed, watch } from '../lib/live.svelte';
   import { socket } from '../lib/socket.svelte';
 
   const disconnected = $derived(socket.state === 'disconnected');
   const asOf = $derived(Math.min(socket.heardAt, ...unconfirmed.values()));
+
+  const status = watch<{ Problems: { Kind: string; Name: string; Reason: string }[] }>(() =>
+    unconfirmed.size > 0 ? '/v1/status' : undefined,
+  );
+  const cause = $derived(status.data?.Problems.find((p) => p.Kind === 'server' && !p.Name)?.Reason);
 </script>
 
 <div class="bar">
@@ -22,7 +27,7 @@
   {:else if unconfirmed.size > 0}
     <Notice tone="warning">
       <strong role="alert">No leader is responding.</strong>
-      Showing data as of {timeOfDay(asOf)} ({duration(now() - asOf)} ago). Instances keep running.
+      Showing data as of {timeOfDay(asOf)} ({duration(now() - asOf)} ago). Instances keep running. {cause}
     </Notice>
   {/if}
 </div>

@@ -1,0 +1,28 @@
+<!-- The table cells that say where the traffic of a route or service goes. -->
+<script lang="ts">
+  import Status from '../../components/Status.svelte';
+  import { number } from '../../lib/format';
+  import { jobURL } from '../../lib/router.svelte';
+  import type { RouteView, ServiceView } from './routing';
+
+  let { of, redirect }: { of: RouteView | ServiceView; redirect?: string } = $props();
+
+  const { Healthy, Total } = $derived(of.Counts);
+</script>
+
+<td data-label="Job">
+  <a href={jobURL(of.Job)}>{of.Job}</a>
+  {#if of.Task !== of.Job.split(':').at(-1)}<span class="muted">/ {of.Task}</span>{/if}
+</td>
+<td>
+  {#if redirect}
+    <span class="muted">Redirects to {redirect}</span>
+  {:else if Total === 0}
+    <Status status="No instances" tone="idle" />
+  {:else}
+    <Status
+      status="{number(Healthy)} of {number(Total)} healthy"
+      tone={Healthy === Total ? 'ok' : Healthy > 0 ? 'warning' : 'error'}
+    />
+  {/if}
+</td>
