@@ -1,7 +1,7 @@
 <script lang="ts">
+  import Toasts from '../components/Toasts.svelte';
   import { router } from '../lib/router.svelte';
   import { session } from '../lib/session.svelte';
-  import { toasts } from '../lib/toast.svelte';
   import Shell from './Shell.svelte';
   import SignIn from './SignIn.svelte';
 </script>
@@ -14,25 +14,4 @@
   <SignIn />
 {/if}
 
-<div class="toasts" role="status">
-  {#if toasts.text}<p>{toasts.text}</p>{/if}
-</div>
-
-<style>
-  .toasts {
-    position: fixed;
-    inset: auto var(--space-4) var(--space-5);
-    z-index: 3;
-    display: grid;
-    justify-items: center;
-    pointer-events: none;
-  }
-  p {
-    max-width: 560px;
-    padding: 10px var(--space-4);
-    border-radius: var(--radius-small);
-    background: var(--text);
-    box-shadow: var(--shadow-raised);
-    color: var(--bg);
-  }
-</style>
+<Toasts />

@@ -1,0 +1,203 @@
+import assert from 'node:assert/strict';
+import fs from 'node:fs/promises';
+import { after, test } from 'node:test';
+import { checkPage, open } from './harness/browser.mjs';
+import { eventually, patience, startCluster } from './harness/cluster.mjs';
+
+const busySeconds = Number(process.env.UI_TEST_LOG_SECONDS ?? 10);
+
+const cluster = await startCluster({ clients: 1 });
+after(() => cluster.stop());
+
+const task = (name, script, count = 1) => `
+task "${name}" {
+  driver  = "raw_exec"
+  count   = ${count}
+  command = "/bin/sh"
+  args    = ["-c", ${JSON.stringify(`${script}; exec sleep 600`)}]
+  resources {
+    cpu    = 0.1
+    memory = 64
+  }
+}`;
+
+/** A script that prints numbered lines in bursts, ten times a second. */
+const counter = (burst) =>
+  `n=0; while [ $n -lt ${burst * 6000} ]; do n=$((n+1)); echo "request $n"; [ $((n%${burst})) = 0 ] && sleep 0.1; done`;
+
+const log = (page) => page.getByRole('log', { name: 'Log lines' });
+const visibleLines = (page) => log(page).locator('.line .text').allTextContents();
+const lineCount = async (page) => {
+  const count = /([\d,]+) lines?\b/;
+  return Number((await page.getByText(count).textContent()).match(count)[1].replace(',', ''));
+};
+
+async function save(page) {
+  const [download] = await Promise.all([
+    page.waitForEvent('download'),
+    page.getByRole('button', { name: 'Save' }).click(),
+  ]);
+  const text = await fs.readFile(await download.path(), 'utf8');
+  return [...text.matchAll(/^(\S+) (\S+) \| (.*)$/gm)].map(([, time, instance, text]) => ({ time, instance, text }));
+}
+
+/** Checks that the lines are sorted by time, and that no instance's counter has skipped or repeated a number. */
+function assertComplete(lines, instances) {
+  assert.equal(new Set(lines.map((l) => l.instance)).size, instances);
+  const last = new Map();
+  lines.forEach(({ time, instance, text }, i) => {
+    assert.ok(i === 0 || lines[i - 1].time <= time, `line ${i} is out of order`);
+    const n = Number(text.split(' ')[1]);
+    assert.equal(n, (last.get(instance) ?? n - 1) + 1, `${instance} at ${time}: ${text}`);
+    last.set(instance, n);
+  });
+}
+
+test('five instances write 1,000 lines a second', async (t) => {
+  await cluster.run(task('busy', counter(20), 5));
+  t.after(() => cluster.api('/v1/jobs/busy/stop', {}));
+  const page = await open(t, cluster, '/ui/jobs/busy/logs');
+  const wanted = Math.min(50_000, busySeconds * 1000);
+  const until = Date.now() + busySeconds * 1000;
+  await eventually(
+    `there are ${wanted} lines`,
+    async () => Date.now() > until && (await lineCount(page)) >= wanted,
+    patience + busySeconds * 5000,
+  );
+
+  // Processor time rather than elapsed time, so that other work on the machine doesn't count.
+  const devTools = await page.context().newCDPSession(page);
+  await devTools.send('Performance.enable', { timeDomain: 'threadTicks' });
+  const metric = async (name) =>
+    (await devTools.send('Performance.getMetrics')).metrics.find((m) => m.name === name).value;
+  const heap = await metric('JSHeapUsedSize');
+  const filter = page.getByRole('searchbox', { name: 'Filter lines' });
+  await filter.focus();
+  const costs = [];
+  for (const key of 'request 7') {
+    const before = await metric('TaskDuration');
+    await page.keyboard.press(key);
+    await page.evaluate(() => new Promise((done) => requestAnimationFrame(() => setTimeout(done))));
+    costs.push(Math.round(1000 * ((await metric('TaskDuration')) - before)));
+  }
+  t.diagnostic(`${Math.round(heap / 1e6)} MB of heap, ms per key: ${costs}`);
+  assert.ok(heap < 150e6, `the heap is ${heap} bytes`);
+  assert.ok(costs.toSorted((a, b) => a - b)[costs.length >> 1] < 100, `ms per key: ${costs}`);
+  assert.equal(new URL(page.url()).searchParams.get('filter'), 'request 7');
+  assert.ok((await lineCount(page)) >= wanted, 'filtering has dropped lines');
+  await filter.clear();
+
+  const follow = (pressed) => page.getByRole('button', { name: 'Follow', pressed });
+  await log(page).hover();
+  await page.mouse.wheel(0, -2000);
+  await follow(false).waitFor();
+  await eventually('the view stays in place while more lines arrive', async () => {
+    const [shown, scrolled] = [await visibleLines(page), await log(page).evaluate((l) => l.scrollHeight - l.scrollTop)];
+    await eventually('more lines arrive', () =>
+      log(page).evaluate((l, n) => l.scrollHeight - l.scrollTop > n, scrolled),
+    );
+    assert.deepEqual(await visibleLines(page), shown);
+    return shown.length > 10 && shown.length < 100;
+  });
+  await log(page).press('End');
+  await follow(true).waitFor();
+  assertComplete(await save(page), 5);
+});
+
+test('the logs resume after the server restarts', async (t) => {
+  await cluster.run(task('steady', counter(2), 2));
+  t.after(() => cluster.api('/v1/jobs/steady/stop', {}));
+  const page = await open(t, cluster, '/ui/jobs/steady/logs');
+  await eventually('there are lines', async () => (await lineCount(page)) > 20);
+  const { server } = cluster;
+  await server.kill();
+  await page.getByText('disconnected', { exact: true }).last().waitFor();
+  await server.start();
+  const restarted = new Date().toISOString();
+  const lines = await eventually('both instances have new lines', async () => {
+    const lines = await save(page);
+    return new Set(lines.filter((l) => l.time > restarted).map((l) => l.instance)).size === 2 && lines;
+  });
+  assertComplete(lines, 2);
+});
+
+test('a new instance is picked up, and only the newest 50,000 lines are kept', async (t) => {
+  await cluster.submit(task('flood', 'seq 1 50100', 0));
+  const page = await open(t, cluster, '/ui/jobs/flood/logs');
+  await page.getByRole('heading', { name: 'No instances have started' }).waitFor();
+  await checkPage(page, 'logs-empty');
+  await cluster.api('/v1/jobs/flood/scale', { Task: 'flood', Count: 1 });
+  await log(page).getByText('50100', { exact: true }).waitFor();
+  await page.getByText('50,000 lines. Older lines were dropped.').waitFor();
+  await log(page).press('Home');
+  await eventually('the oldest line is shown', async () => (await visibleLines(page))[0] === '101');
+  await cluster.api('/v1/jobs/flood/stop', {});
+  await page.getByText('job finished').waitFor();
+});
+
+test('the task, instance, stream and filter are in the URL', async (t) => {
+  const web = `for page in / /cart /checkout; do printf 'GET %s \\033[32m200\\033[0m\\n' $page; sleep 0.1; done`;
+  const error = `echo "error: the database refused the connection" >&2`;
+  await cluster.run(`job "shop" {${task('web', `${web}; ${error}`, 3)}${task('worker', 'echo waiting for orders')}\n}`);
+  const page = await open(t, cluster, '/ui/jobs/shop/logs');
+  const shows = (text) => page.getByText(text, { exact: true }).waitFor();
+  await shows('13 lines');
+  await checkPage(page, 'logs');
+  await page.getByRole('combobox', { name: 'Task' }).selectOption('web');
+  await shows('12 lines');
+  await page.getByRole('searchbox', { name: 'Filter lines' }).fill('DATABASE');
+  await shows('3 of 12 lines');
+  await page.getByRole('spinbutton', { name: 'Instance number' }).fill('2');
+  await shows('1 of 4 lines');
+  await page.getByRole('combobox', { name: 'Output' }).selectOption('stderr');
+  await shows('1 of 1 line');
+  await page.reload();
+  await shows('1 of 1 line');
+  assert.match(await log(page).textContent(), /shop\/web\[2\]\s+error: the database/);
+  assert.equal(await log(page).locator('mark').textContent(), 'database');
+  await page.getByRole('spinbutton', { name: 'Instance number' }).fill('9');
+  await page.getByRole('alert').getByText('has no instance 9').waitFor();
+
+  const denied = await open(t, cluster, '/ui/jobs/shop/logs', { token: await cluster.token('ci') });
+  await denied.getByRole('alert').getByText('(forbidden)').waitFor();
+});
+
+test('hostile output is shown as text', async (t) => {
+  const html = `<img src=x onerror=alert(1)><script>alert(1)</script><a href=//evil.test>link</a>`;
+  const script = [
+    `echo '${html}'`,
+    String.raw`printf '\033]0;title\007\033]8;;http://evil.test\007\033[2J\033[8mhidden\r\000 \342\200\256 \377\n'`,
+    String.raw`printf '\033[1;31mred\033[0m plain\n'`,
+    String.raw`for i in $(seq 1000); do printf '\033[31ma\033[32mb'; done; echo`,
+    String.raw`head -c 1048576 /dev/zero | tr '\0' x; echo`,
+    'echo the end',
+  ].join('; ');
+  await cluster.run(task('hostile', script));
+  const page = await open(t, cluster, '/ui/jobs/hostile/logs');
+  await log(page).getByText('the end').waitFor();
+  assert.deepEqual(await visibleLines(page), [
+    html,
+    String.raw`\x1b]0;title\x07\x1b]8;;http://evil.test\x07\x1b[2Jhidden\x0d\x00 \u202e ` + '\ufffd',
+    'red plain',
+    'ab'.repeat(1000),
+    `${'x'.repeat(16_384)}1,032,192 more bytes not shown`,
+    'the end',
+  ]);
+  assert.equal(await log(page).locator('img, script, a').count(), 0);
+  const color = (locator) => locator.evaluate((e) => getComputedStyle(e).color);
+  assert.notEqual(
+    await color(log(page).getByText('red', { exact: true })),
+    await color(log(page).getByText('the end')),
+  );
+  await checkPage(page, 'logs-hostile');
+
+  await page.getByRole('button', { name: 'Wrap' }).click();
+  await eventually('the wrapped lines fit, and the last one is in view', () =>
+    log(page).evaluate((list) => {
+      const last = [...list.querySelectorAll('.line')].at(-1);
+      const gap = list.getBoundingClientRect().bottom - last.getBoundingClientRect().bottom;
+      return list.scrollWidth <= list.clientWidth && last.textContent.includes('the end') && Math.abs(gap) < 2;
+    }),
+  );
+  await checkPage(page, 'logs-wrapped');
+});
