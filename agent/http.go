@@ -124,8 +124,9 @@ func (a *Agent) routes() http.Handler {
 // internal RPCs and relays requests to nodes.
 func sessionHandler(s serverAPI, routes http.Handler) session.Handler {
 	internal := chi.NewRouter()
-	internal.Handle("/v1/relay/{node}/*", relay(s))
-	internal.Handle("/v1/dispatch/ephemeral-disk/*", rest.NewMigrationHandler(s, sender))
+	internal.Handle("/v1/relay/{node}/*", auditNodeRequests(s.RecordRefusal, "relay", relay(s)))
+	internal.Handle("/v1/dispatch/ephemeral-disk/*",
+		auditNodeRequests(s.RecordRefusal, "ephemeral-disk", rest.NewMigrationHandler(s, sender)))
 	routes = authenticateSession(sender, s.RecordRefusal, routes)
 	internal.Mount("/", routes)
 	// If chi doesn't recognize the HTTP method, let the main handler reject the request.
@@ -137,7 +138,8 @@ func sessionHandler(s serverAPI, routes http.Handler) session.Handler {
 		}
 		internal.ServeHTTP(w, r)
 	}
-	return session.Handler{HTTP: http.HandlerFunc(dispatch), Call: rest.NewRPCHandler(s, s, sender)}
+	calls := auditNodeCalls(s.RecordRefusal, rest.NewRPCHandler(s, s, sender))
+	return session.Handler{HTTP: http.HandlerFunc(dispatch), Call: calls}
 }
 
 // withMetrics serves /v1/metrics locally rather than forwarding it to the leader. All other requests are passed to the

@@ -20,6 +20,10 @@ func (s *Server) AllocationSecrets(ctx context.Context, q *api.SecretQuery) (*ap
 	}
 	snapshot := s.machine.Snapshot()
 	row, ok := snapshot.Row(q.Allocation)
+	if ok && row.Node != q.Node {
+		s.RecordRefusal(api.AuditEntry{Who: "client/" + q.Node, Method: api.AuthCertificate, Action: "machine.call",
+			Object: "secrets", Detail: "the instance belongs to another node"})
+	}
 	if !ok || row.Node != q.Node || !row.Live() {
 		// Return the same error for all three cases, so that a node learns nothing about other nodes.
 		return nil, api.Errorf(api.CodeNotFound, "secrets are only available for this node's active instances")

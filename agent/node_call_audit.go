@@ -1,0 +1,53 @@
+package agent
+
+import (
+	"context"
+	"net/http"
+
+	"cube/api"
+	"cube/api/rest"
+)
+
+// A node that makes requests for other machines has probably been compromised, so operators need to know. The entries
+// contain nothing that the node chooses, so repeated attempts are merged into one line.
+
+// auditNodeCalls records the RPCs that nodes are not allowed to make.
+func auditNodeCalls(record func(api.AuditEntry), next rest.CallFunc) rest.CallFunc {
+	return func(ctx context.Context, method string, body []byte) ([]byte, error) {
+		answer, err := next(ctx, method, body)
+		if api.CodeOf(err) == api.CodeForbidden { // unknown methods have a different code
+			recordNodeCall(ctx, record, method)
+		}
+		return answer, err
+	}
+}
+
+// auditNodeRequests is like auditNodeCalls for an internal HTTP route.
+func auditNodeRequests(record func(api.AuditEntry), route string, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if role, _ := sender(r.Context()); role != api.RoleServer { // relayed requests need the original writer
+			w = forbiddenWatcher{w, func() { recordNodeCall(r.Context(), record, route) }}
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+func recordNodeCall(ctx context.Context, record func(api.AuditEntry), call string) {
+	if role, id := sender(ctx); role != api.RoleServer {
+		record(api.AuditEntry{Who: string(role) + "/" + id, Method: api.AuthCertificate, Action: "machine.call",
+			Object: call, Detail: "nodes can only make requests for themselves"})
+	}
+}
+
+// forbiddenWatcher calls a function before it sends status 403.
+type forbiddenWatcher struct {
+	http.ResponseWriter
+	forbidden func()
+}
+
+func (w forbiddenWatcher) WriteHeader(status int) {
+	if status == http.StatusForbidden {
+		w.forbidden()
+	}
+	w.ResponseWriter.WriteHeader(status)
+}
