@@ -42,9 +42,13 @@ $ cube certificate set shop -cert-secret tls.crt -key-secret tls.key`,
 				if err := cmp.Or(nameErr, err); err != nil {
 					return nil, err
 				}
-				return write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.Certificate, error) {
+				stored, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.Certificate, error) {
 					return c.SetCertificate(ctx, name, request, w)
 				})
+				if api.CodeOf(err) == api.CodeInvalid && source.chainFile != "" { // the server only sees the contents
+					err = fmt.Errorf("%w (-cert %s, -key %s)", err, source.chainFile, source.keyFile)
+				}
+				return stored, err
 			},
 			func(s *session, _ format, c *api.Certificate) {
 				s.print(fmt.Sprintf("Stored certificate %q for %s, valid until %s\n", c.Name,
