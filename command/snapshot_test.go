@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 	"testing/iotest"
@@ -42,6 +43,49 @@ func TestSnapshotSaveAndRestore(t *testing.T) {
 	}
 	p.cube(1, "operator", "snapshot", "restore", "-yes", t.TempDir())
 	p.complains("is a directory")
+}
+
+// otherCluster can't decrypt any snapshot.
+type otherCluster struct{ *fakeCluster }
+
+const lostWithoutKey = "without its recovery key, you will lose its secrets (db)"
+
+func (c otherCluster) RestoreSnapshot(ctx context.Context, r io.Reader, o api.RestoreOptions, w api.WriteMeta) error {
+	if !o.WithoutKey {
+		io.Copy(io.Discard, r)
+		return api.Errorf(api.CodeConflict, lostWithoutKey)
+	}
+	return c.fakeCluster.RestoreSnapshot(ctx, r, o, w)
+}
+
+func TestRestoreWithoutKeyAsksFirst(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "cube.snap")
+	if err := os.WriteFile(file, []byte("everything"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	const warning = "Warning: " + lostWithoutKey + ". If you have the key, use -recovery-key.\n" +
+		"Restore the snapshot without the key? [y/N] "
+	for _, c := range []struct {
+		flags, typed   string
+		code           int
+		want, restored string
+	}{
+		{"", "y\nn\n", 1, warning, ""},
+		{"", "y\n\n", 1, warning, ""},
+		{"", "y\ny\n", 0, warning + "Restored snapshot", "everything"},
+		{"-yes", "y\n", 1, lostWithoutKey + ". Use -recovery-key, or -without-recovery-key", ""},
+		{"-yes -without-recovery-key", "", 0, "Restored snapshot", "everything"},
+	} {
+		cluster := otherCluster{newFakeCluster()}
+		p := newTerminal(t, cluster)
+		p.columns, p.rows = 80, 24
+		p.meta.Stdin = iotest.OneByteReader(strings.NewReader(c.typed)) // a terminal never delivers two lines at once
+		p.cube(c.code, append(strings.Fields("operator snapshot restore "+c.flags), file)...)
+		out := p.stdout.String() + p.stderr.String()
+		if !strings.Contains(out, c.want) || string(cluster.restored) != c.restored {
+			t.Errorf("%+v: restored %q, and printed:\n%s", c, cluster.restored, out)
+		}
+	}
 }
 
 func TestSnapshotToStandardOutput(t *testing.T) {

@@ -6,7 +6,9 @@ import (
 	"encoding/base64"
 	"strings"
 	"testing"
+	"time"
 
+	"cube/agent/server/certificates/certtest"
 	"cube/api"
 	"cube/internal/memnet"
 )
@@ -21,16 +23,23 @@ func wantWords(t *testing.T, err error, words string) {
 func TestAttackSwappedCiphertext(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		m, _, _ := placeConfidential(t)
+		for _, name := range []string{"site", "stolen"} {
+			m.as("root").expect(200, "", "POST /v1/certificates/"+name, certtest.SelfSigned(t, time.Hour, "a.test"))
+		}
 		state := m.machine.Snapshot()
+		privateKey := func(name string) string {
+			return base64.StdEncoding.EncodeToString(state.CustomCertificate(name).SealedKey)
+		}
 		ciphertext := func(name string) string {
 			c, _ := state.Secret(name)
 			return base64.StdEncoding.EncodeToString(c.Versions[0].Sealed)
 		}
-		for victim, want := range map[string]string{
-			ciphertext("db"):                       `secret "db" version 1`,
-			state.Job("web").Tasks[0].Env["TOKEN"]: "web/web env TOKEN",
+		for want, swap := range map[string][2]string{
+			`secret "db" version 1`:      {ciphertext("db"), ciphertext("other")},
+			"web/web env TOKEN":          {state.Job("web").Tasks[0].Env["TOKEN"], ciphertext("other")},
+			`decrypt certificate "site"`: {privateKey("site"), privateKey("stolen")},
 		} {
-			forged := bytes.Replace(m.saved(), []byte(victim), []byte(ciphertext("other")), 1)
+			forged := bytes.Replace(m.saved(), []byte(swap[0]), []byte(swap[1]), 1)
 			end := len(forged) - sha256.Size
 			sum := sha256.Sum256(forged[:end])
 			copy(forged[end:], sum[:])
