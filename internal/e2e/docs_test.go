@@ -38,6 +38,7 @@ func TestDocumentation(t *testing.T) {
 		"website/docs/audit.md",
 		"website/docs/authentication.md",
 		"website/docs/edge.md",
+		"website/docs/https.md",
 		"website/docs/routes.md",
 		"website/docs/updates.md",
 		"website/docs/secrets.md",
