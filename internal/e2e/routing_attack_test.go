@@ -39,10 +39,16 @@ func TestRoutingUnderAttack(t *testing.T) {
 	} {
 		t.Run(attack.name, func(t *testing.T) {
 			r.t = t
-			r.withoutLoss(r.outside(w, loadPath), func(l *load) {
+			var began time.Time
+			answers := r.withoutLoss(r.outside(w, loadPath), func(l *load) {
+				began = time.Now()
 				attack.run(r, t, r.outside(w, "/work?")[0])
 				l.next(1)
 			})
+			if attack.name == "slow headers" { // Idle connections must not slow anyone down.
+				before := those(answers, func(a *answer) bool { return a.ended.Before(began) })
+				measured(t, "p99 of other clients", p99WithoutStalls(t, answers), 2*p99WithoutStalls(t, before))
+			}
 		})
 	}
 	r.t = t

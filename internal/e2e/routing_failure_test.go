@@ -162,7 +162,7 @@ func TestRoutingWithoutServers(t *testing.T) {
 	r.edgeOn(r.edges[0]).kill(t)
 	killed := time.Now()
 	r.responds(http.StatusOK, 3*time.Second, r.outside(w, "/work?")[0], byName)
-	t.Logf("the edge was back after %s (goal: 1s)", time.Since(killed))
+	measured(t, "time until the edge was back", time.Since(killed), time.Second)
 
 	r.withoutLoss(append(r.outside(w, loadPath), byName), func(*load) {
 		r.servers[0].start(t)

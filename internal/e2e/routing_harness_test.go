@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"cmp"
+	"crypto/tls"
 	"flag"
 	"fmt"
 	"net/http"
@@ -84,6 +85,7 @@ type workload struct {
 	revision int // changing it replaces the instances
 	failures int // failed checks until an instance is unhealthy; by default, more than a stall can cause
 	args     string
+	tls      *tls.Config // for its clients; if set, the route uses the certificate that is named after the workload
 	// These are added to the blocks of the task file.
 	task, route, update string
 }
@@ -91,6 +93,10 @@ type workload struct {
 func (w workload) host() string { return w.name + ".test" }
 
 func (w workload) String() string {
+	certificate := "off"
+	if w.tls != nil {
+		certificate = w.name
+	}
 	return fmt.Sprintf(`task %q {
   image = %q
   count = %d
@@ -115,7 +121,7 @@ func (w workload) String() string {
   }
   route %q {
     port = "http"
-    tls  = "off"
+    tls  = %q
     %s
   }
   update {
@@ -126,7 +132,7 @@ func (w workload) String() string {
   %s
 }
 `, w.name, helloimage.Tag, max(w.count, 1), w.args, w.revision, journalAddress, cmp.Or(w.failures, 60), w.host(),
-		w.route, w.update, w.task)
+		certificate, w.route, w.update, w.task)
 }
 
 func (r *routing) file(w workload) string { return write(r.t, w.name+".hcl", w.String()) }
@@ -187,9 +193,13 @@ func placedOn(instances []*api.Allocation, node string) []*api.Allocation {
 
 // outside returns one target for each edge.
 func (r *routing) outside(w workload, path string) (targets []*target) {
+	port := ":80"
+	if w.tls != nil {
+		port = ":443"
+	}
 	for _, edge := range r.edges {
 		targets = append(targets,
-			&target{from: r.router.network, address: edge.bind + ":80", host: w.host(), path: path})
+			&target{from: r.router.network, address: edge.bind + port, host: w.host(), path: path, tls: w.tls})
 	}
 	return targets
 }

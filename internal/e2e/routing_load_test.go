@@ -23,6 +23,8 @@ const (
 	// longStall can make a timeout of the edge expire. For example, a replaced edge closes connections that were idle
 	// for five seconds, and a target uses them for three.
 	longStall = 2 * time.Second
+	// shortStall is only long enough to distort latencies.
+	shortStall = 100 * time.Millisecond
 )
 
 // load sends requests at a fixed rate, whether or not earlier ones have been answered. Every second one is a POST.
@@ -53,7 +55,7 @@ func (l *load) run(ctx context.Context, targets []*target) {
 		next = next.Add(time.Second / time.Duration(l.rate))
 		signal.Pause(ctx, time.Until(next))
 		now := time.Now()
-		if now.Sub(next) >= longStall {
+		if now.Sub(next) >= shortStall {
 			l.stalls = append(l.stalls, period{next, now})
 		}
 		if now.Sub(next) > 200*time.Millisecond {
@@ -116,6 +118,12 @@ func (r *routing) underLoad(targets []*target, action func(*load), excused func(
 	}
 	r.checkRanOnce(l.answers)
 	for _, stall := range l.stalls {
+		for _, a := range those(l.answers, stall.overlaps) {
+			a.stalled = true
+		}
+		if stall.to.Sub(stall.from) < longStall {
+			continue
+		}
 		lost := func(a *answer) bool { return hasFailed(a) && stall.overlaps(a) }
 		r.t.Logf("the test was frozen for %s, which cost %d requests", stall.to.Sub(stall.from),
 			len(those(l.answers, lost)))
@@ -166,6 +174,17 @@ func latency(answers []*answer, percentile int) time.Duration {
 	}
 	slices.Sort(times)
 	return times[(len(times)-1)*percentile/100].Round(100 * time.Microsecond)
+}
+
+// p99WithoutStalls leaves out the requests during which the whole machine was slow, rather than the edge.
+func p99WithoutStalls(t *testing.T, answers []*answer) time.Duration {
+	t.Helper()
+	usable := those(answers, func(a *answer) bool { return !a.stalled })
+	if len(usable) == 0 {
+		t.Logf("the test was held up during all %d requests", len(answers))
+		usable = answers
+	}
+	return latency(usable, 99)
 }
 
 // journal records which instances each request has reached, even if they never answered.

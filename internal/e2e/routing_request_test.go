@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"crypto/rand"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -21,8 +22,9 @@ import (
 type target struct {
 	from          network
 	address, host string
-	path          string // must contain "?"
-	header        string // additional lines, each ending with CRLF
+	path          string      // must contain "?"
+	header        string      // additional lines, each ending with CRLF
+	tls           *tls.Config // nil for plain HTTP
 
 	mu   sync.Mutex
 	idle []*keptConn // most recently used last
@@ -42,6 +44,7 @@ type answer struct {
 	text                string
 	cookie              string
 	err                 error // nil only for status 200 with the right content
+	stalled             bool  // the test itself was held up during the request
 
 	// The instance reports these for /work.
 	Instance, ID, Body string
@@ -130,6 +133,9 @@ func (to *target) connection() (*keptConn, error) {
 			opened, err := to.from.dial(context.Background(), "tcp", to.address)
 			if err != nil {
 				return nil, err
+			}
+			if to.tls != nil {
+				opened = tls.Client(opened, to.tls)
 			}
 			conn = &keptConn{opened, bufio.NewReader(opened), start}
 		}

@@ -1,6 +1,8 @@
 package e2e
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"math"
 	"net/http"
@@ -9,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"cube/agent/server/certificates/certtest"
 	"cube/api"
 )
 
@@ -23,7 +26,8 @@ func TestRoutingDuringUpdates(t *testing.T) {
 	r := newRouting(t)
 	r.scenario("graceful program", rollOut(workload{name: "graceful", count: 6}, "20ms"))
 	r.scenario("abrupt program", rollOut(workload{name: "abrupt", count: 6, args: abrupt}, slowAnswer))
-	r.scenario("single instance", rollOut(workload{name: "single", args: abrupt}, "20ms"))
+	r.scenario("single instance", (*routing).singleInstance)
+	r.scenario("HTTPS", (*routing).rollOutOverTLS)
 	r.scenario("stop first", (*routing).stopFirst)
 	r.scenario("scale", (*routing).scaleDownAndUp)
 	r.scenario("bad version", (*routing).badVersion)
@@ -37,6 +41,24 @@ func rollOut(w workload, delay string) func(*routing, *testing.T) {
 		r.deploy(w)
 		r.withoutLoss(r.outside(w, "/work?delay="+delay), func(*load) { r.replace(&w) })
 	}
+}
+
+// singleInstance checks that requests don't wait for the replacement, because the old instance serves until then.
+func (r *routing) singleInstance(t *testing.T) {
+	w := workload{name: "single", args: abrupt}
+	r.deploy(w)
+	answers := r.withoutLoss(r.outside(w, loadPath), func(*load) { r.replace(&w) })
+	measured(t, "p99", p99WithoutStalls(t, answers), 200*time.Millisecond)
+}
+
+func (r *routing) rollOutOverTLS(t *testing.T) {
+	w := workload{name: "secure", count: 2, args: abrupt}
+	pair := certtest.SelfSigned(t, 1000*time.Hour, w.host())
+	r.does("certificate", "set", w.name, "-cert", write(t, "cert.pem", pair.Chain),
+		"-key", write(t, "key.pem", pair.Key))
+	w.tls = &tls.Config{ServerName: w.host(), RootCAs: x509.NewCertPool()}
+	w.tls.RootCAs.AppendCertsFromPEM([]byte(pair.Chain))
+	rollOut(w, slowAnswer)(r, t)
 }
 
 // stopFirst leaves a gap without any instance, during which requests have to wait.
