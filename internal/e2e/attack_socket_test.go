@@ -3,6 +3,7 @@ package e2e
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -11,6 +12,11 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"cube/api"
+	"cube/internal/identity"
+	"cube/internal/seal"
+	"cube/internal/session"
 )
 
 // firstTestUID and the following IDs are not expected to belong to an account.
@@ -172,7 +178,7 @@ func TestAttackAPIFromContainer(t *testing.T) {
 	// Docker doesn't report the gateway until it has been restarted once. It is the subnet's first address.
 	subnet := strings.TrimSpace(docker(t, "network", "inspect", "bridge", "-f", "{{(index .IPAM.Config 0).Subnet}}"))
 	gateway := netip.MustParsePrefix(subnet).Masked().Addr().Next().String()
-	p := &process{name: "s1", bind: "127.0.130.1", dir: t.TempDir(), log: &lockedBuffer{},
+	p := &process{name: "s1", bind: gateway, dir: t.TempDir(), log: &lockedBuffer{},
 		args: []string{"-server", "-http", "0.0.0.0:15130"}}
 	p.start(t)
 	defer p.end(t, syscall.SIGINT)
@@ -189,7 +195,8 @@ func TestAttackAPIFromContainer(t *testing.T) {
 		{"bridge", "unix:///run/cube/0.0.0.0:15130.sock", "", "cannot connect"},
 		{"bridge", address, "", "you are not logged in"},
 		{"host", "127.0.0.1:15130", "", "you are not logged in"},
-		{"host", "127.0.130.1:5556", "", "you are not logged in"},
+		{"bridge", gateway + ":5556", "", "you are not logged in"},
+		{"host", gateway + ":5556", "", "you are not logged in"},
 		{"bridge", address, token, "token:ci"},
 	} {
 		out, _ := exec.Command("docker", "run", "--rm", "--user", "0", "--network", c.network, "-v", binary+":/cube:ro",
@@ -199,6 +206,7 @@ func TestAttackAPIFromContainer(t *testing.T) {
 			t.Errorf("%+v: got %s", c, out)
 		}
 	}
+	attackFromBridge(t, p)
 	for request, want := range map[string]string{
 		get("/v1/jobs", "Authorization: Bearer "+token): `400 {"Code":"invalid","Message":"this address requires TLS`,
 		get("/v1/health", "Host: evil.test"):            "403 ",
@@ -206,5 +214,40 @@ func TestAttackAPIFromContainer(t *testing.T) {
 		if got := overTCP(t, address, nil, request); !strings.HasPrefix(got, want) {
 			t.Errorf("got %s, want %s", got, want)
 		}
+	}
+}
+
+// attackFromBridge uses the ports for members from inside a container, which has no key.
+func attackFromBridge(t *testing.T, server *process) {
+	id := strings.TrimSpace(docker(t, "run", "-d", "--network", "bridge", "cube/hello:1"))
+	defer docker(t, "rm", "-f", id)
+	inside := network("/proc/" + strings.TrimSpace(docker(t, "inspect", "-f", "{{.State.Pid}}", id)) + "/ns/net")
+	stranger := newKey(t, api.RoleClient)
+	conn, err := stranger.Connect(t.Context(), inside.connect(t, "tcp", server.bind+":5556"), identity.ProtocolClient,
+		anyPeer)
+	if err == nil {
+		_, err = session.Dial(t.Context(), conn, session.Hello{Role: api.RoleClient, Sender: stranger.Self().ID})
+	}
+	wantCode(t, "a session", err, api.CodeUnauthenticated)
+
+	gossip := server.bind + ":5557"
+	stream := inside.connect(t, "tcp", gossip)
+	io.WriteString(stream, pack(t, 6, map[string]any{"Nodes": 0, "UserStateLen": 0, "Join": true}))
+	if members, err := io.ReadAll(stream); len(members) > 0 || os.IsTimeout(err) {
+		t.Errorf("asked for the members in clear: got %q, %v", members, err)
+	}
+	ping := []byte(pack(t, 0, map[string]any{"SeqNo": 1}))
+	udp := inside.connect(t, "udp", gossip)
+	for _, packet := range [][]byte{ping, seal.NewKey().Seal("gossip packet", ping)} {
+		if _, err := udp.Write(packet); err != nil {
+			t.Fatal(err)
+		}
+	}
+	// The same ping is answered if it has the right key. Any answer to the others would have arrived before that.
+	pong(t, inside.connect(t, "udp", gossip),
+		stealKey(t, server, api.RoleServer).GossipKeys()[0].Seal("gossip packet", ping))
+	udp.SetReadDeadline(time.Now().Add(100 * time.Millisecond))
+	if n, err := udp.Read(make([]byte, 1<<16)); !os.IsTimeout(err) {
+		t.Errorf("a ping without the key: got %d bytes, %v", n, err)
 	}
 }

@@ -24,7 +24,6 @@ import (
 	"cube/api"
 	"cube/api/rest"
 	"cube/internal/identity"
-	"cube/internal/session"
 )
 
 // overTCP sends a raw request, with TLS unless config is nil, and returns the status and body.
@@ -63,7 +62,16 @@ func TestAttackTokens(t *testing.T) {
 	t.Run("leaks", c.leaks)
 	t.Run("streams", c.streams)
 	t.Run("login", c.login)
-	t.Run("node certificate", c.nodeCertificate)
+	t.Run("invitations", c.invitations)
+	t.Run("intercepted join", c.interceptedJoin)
+	t.Run("join flood", c.joinFlood)
+	t.Run("unfinished handshakes", c.unfinishedHandshakes)
+	t.Run("copied key", c.copiedKey)
+	t.Run("node certificate", c.nodeCertificate) // stops n2
+	t.Run("false identity", c.falseIdentity)
+	t.Run("calls for another node", c.callsForAnotherNode)
+	t.Run("expired and removed", c.expiredAndRemoved)
+	t.Run("Raft from outside", c.raftFromOutside)
 }
 
 func (c tokenCluster) token(name, role string) string {
@@ -253,39 +261,18 @@ func (c tokenCluster) credentialWithFallback(t *testing.T) rest.Credential {
 
 // nodeCertificate checks that a node's key gives no access to the API, either directly or over a session.
 func (c tokenCluster) nodeCertificate(t *testing.T) {
-	id := strings.TrimSpace(c.does("node", "status", "-t", `{{range .}}{{if eq .Name "n2"}}{{.ID}}{{end}}{{end}}`))
 	c.clients[0].end(t, syscall.SIGINT)
-	stolen, err := identity.Open(filepath.Join(c.clients[0].dir, "client"), api.RoleClient, id)
-	if err != nil {
-		t.Fatal(err)
-	}
-	connect := func(protocol string) net.Conn {
-		conn, err := net.Dial("tcp", tokenServer+":5556")
-		if err == nil {
-			conn, err = stolen.Connect(t.Context(), conn, protocol, func(identity.Peer) error { return nil })
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		return conn
-	}
-	resp, body := exchangeOn(t, connect(identity.ProtocolHTTP), get("/v1/nodes"))
+	stolen := stealKey(t, c.clients[0], api.RoleClient)
+	resp, body := exchangeOn(t, connectAs(t, stolen, identity.ProtocolHTTP), get("/v1/nodes"))
 	if resp == nil || resp.StatusCode != http.StatusUnauthorized {
 		t.Errorf("HTTPS with a node's certificate: %q", body)
 	}
-	s, err := session.Dial(t.Context(), connect(identity.ProtocolClient), session.Hello{
-		Protocol: session.RPC, ClusterID: c.id, Role: api.RoleClient, Sender: id, Incarnation: 1,
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer s.Close()
-	go s.Serve(t.Context(), session.Handler{HTTP: http.NotFoundHandler()})
+	s := openSession(t, stolen)
 	for _, path := range []string{"/v1/nodes", "/v1/operator/snapshot", "/v1/metrics", "/debug/pprof/heap"} {
 		_, err := rest.NewTransportClient(s.Transport()).Download(t.Context(), path)
 		if api.CodeOf(err) != api.CodeUnauthenticated {
 			t.Errorf("%s on a node's session: %v", path, err)
 		}
 	}
-	c.comesToSay(2*time.Minute, "client/"+id, "audit", "-json")
+	c.comesToSay(2*time.Minute, "client/"+stolen.Self().ID, "audit", "-json")
 }

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"context"
-	"crypto/ecdsa"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -10,6 +9,7 @@ import (
 	"net/http"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -18,12 +18,8 @@ import (
 	"testing"
 	"time"
 
-	"cube/agent/server/certificates"
 	"cube/agent/server/certificates/certtest"
-	"cube/api"
-	"cube/fsm"
 	"cube/internal/hello/helloimage"
-	"cube/internal/seal"
 	"cube/internal/signal"
 )
 
@@ -34,6 +30,12 @@ type httpsFleet struct {
 	*fleet
 	ca   *pebble
 	zone *pebbleZone
+
+	traffic *lockedBuffer
+	debug   []string   // flags that make an agent log and show as much as it can
+	retired []*process // servers that were replaced
+	// n1 joins with an invitation on its command line, and n2 with a reusable one in its environment.
+	singleUse, reusable string
 }
 
 func TestHTTPS(t *testing.T) {
@@ -42,19 +44,17 @@ func TestHTTPS(t *testing.T) {
 	f.indirectHosts()
 	f.renewalsAndOutage()
 	f.leaderDiesDuringOrders()
-	f.keysStaySecretAndSurviveRestore()
+	f.customCertificateAndRestore()
+	f.restoreOnNewServers()
+	f.keysStaySecret()
 	f.authorityChanges()
 }
 
 func newHTTPSFleet(t *testing.T) *httpsFleet {
-	f := &httpsFleet{fleet: &fleet{t: t}, ca: newPebble(t), zone: newPebbleZone(t)}
-	for i := 1; i <= 3; i++ {
-		p := &process{name: fmt.Sprint("s", i), bind: fmt.Sprint("127.0.176.", i), log: &lockedBuffer{},
-			dir: t.TempDir(), args: []string{"-server", "-bootstrap-expect", "3", "-join", "127.0.176.1",
-				"-join", "127.0.176.2", "-config", stableLeader(t), "-config", f.ca.config}}
-		f.servers = append(f.servers, p)
-		p.start(t)
-	}
+	f := &httpsFleet{fleet: &fleet{t: t}, ca: newPebble(t, false), zone: newPebbleZone(t),
+		traffic: capture(t, httpsEdge1),
+		debug:   []string{"-log-level=trace", "-config", write(t, "debug.hcl", "debug = true\n")}}
+	f.startServers("s")
 	t.Cleanup(func() {
 		f.close()
 		for _, p := range f.clients {
@@ -67,12 +67,29 @@ func newHTTPSFleet(t *testing.T) *httpsFleet {
 	f.eventually("all servers vote", 20*time.Second, f.voters)
 	edge := write(t, "edge.hcl", fmt.Sprintf("edge {\nhttp_port = %d\nhttps_port = %d\n}\n", pebbleHTTPPort,
 		pebbleTLSPort))
-	f.join("n1", httpsEdge1, "-config", edge, "-invite",
-		strings.TrimSpace(f.does("node", "invite", "-edge", "-t", "{{.Invitation}}")))
+	flags := append([]string{"-client", "-join", f.servers[0].bind, "-config", edge}, f.debug...)
+	f.singleUse = strings.TrimSpace(f.does("node", "invite", "-edge", "-t", "{{.Invitation}}"))
+	f.elsewhere("n1", httpsEdge1, slices.Concat(flags, []string{"-invite", f.singleUse})...)
 	// This one is invited as an ordinary node, and only claims to be an edge.
-	f.join("n2", httpsEdge2, "-config", edge, "-invite",
-		strings.TrimSpace(f.does("node", "invite", "-t", "{{.Invitation}}")))
+	f.reusable = strings.TrimSpace(f.does("node", "invite", "-count", "2", "-t", "{{.Invitation}}"))
+	t.Setenv("CUBE_INVITE", f.reusable)
+	f.elsewhere("n2", httpsEdge2, flags...)
+	t.Setenv("CUBE_INVITE", "")
+	f.eventually("both nodes are ready", 20*time.Second, func() error { return f.nodesReady(2) })
 	return f
+}
+
+// startServers starts three servers with empty data directories. They found a new cluster.
+func (f *httpsFleet) startServers(prefix string) {
+	f.retired = append(f.retired, f.servers...)
+	f.servers = nil
+	for i := 1; i <= 3; i++ {
+		p := &process{name: fmt.Sprint(prefix, i), bind: fmt.Sprint("127.0.176.", i), log: &lockedBuffer{},
+			dir: f.t.TempDir(), args: slices.Concat(f.debug, []string{"-server", "-bootstrap-expect", "3",
+				"-join", "127.0.176.1", "-join", "127.0.176.2", "-config", stableLeader(f.t), "-config", f.ca.config})}
+		f.servers = append(f.servers, p)
+		p.start(f.t)
+	}
 }
 
 // route submits a job without instances, which is named after the host's first label.
@@ -129,6 +146,25 @@ func (f *httpsFleet) wantOrders(host string, want int) {
 	f.t.Helper()
 	if got := f.ca.ordersFor(host); got != want {
 		f.t.Errorf("%d orders for %s, want %d", got, host, want)
+	}
+}
+
+// showsValidity compares the output of 'cube route' with the certificate that an edge serves. remaining is a pattern.
+func (f *httpsFleet) showsValidity(host, remaining string) {
+	f.t.Helper()
+	conn, err := f.dialTLS(httpsEdge1, host)
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	defer conn.Close()
+	until := conn.ConnectionState().PeerCertificates[0].NotAfter.UTC().Format("2006-01-02 15:04 UTC")
+	for pattern, out := range map[string]string{
+		host + `.* ` + remaining + ` left`:                             f.does("route"),
+		`Certificate.* ` + remaining + ` left \(until ` + until + `\)`: f.does("route", host),
+	} {
+		if !regexp.MustCompile(pattern).MatchString(out) {
+			f.t.Errorf("want %s in:\n%s", pattern, out)
+		}
 	}
 }
 
@@ -197,7 +233,7 @@ func (f *httpsFleet) indirectHosts() {
 	}
 	f.comesToSay(10*time.Second, "points to "+stranger, "route")
 	f.comesToSay(10*time.Second, "has no DNS record", "route", "missing.test")
-	f.t.Log(f.does("route"), f.does("route", "missing.test"), f.does("route", "web.test"))
+	f.showsValidity("web.test", `\d+m\S*`)
 	f.wantOrders("elsewhere.test", 0)
 	f.wantOrders("missing.test", 0)
 	f.zone.point("missing.test", httpsEdge2)
@@ -290,38 +326,21 @@ func (f *httpsFleet) leaderDiesDuringOrders() {
 	f.eventually("all servers vote", 20*time.Second, f.voters)
 }
 
-func (f *httpsFleet) keysStaySecretAndSurviveRestore() {
+func (f *httpsFleet) customCertificateAndRestore() {
 	pair := certtest.SelfSigned(f.t, 1000*time.Hour, "*.custom.test")
 	f.ca.roots.AppendCertsFromPEM([]byte(pair.Chain))
 	combined := write(f.t, "combined.pem", pair.Chain+pair.Key)
+	other := write(f.t, "other.pem", certtest.SelfSigned(f.t, time.Hour, "*.custom.test").Key)
+	f.says(1, "does not match the certificate (-cert "+combined+", -key "+other+")",
+		"certificate", "set", "mine", "-cert", combined, "-key", other)
 	f.does("certificate", "set", "mine", "-cert", combined, "-key", combined)
 	f.route("shop.custom.test", `tls = "mine"`)
 	f.served("shop.custom.test", "")
+	f.showsValidity("shop.custom.test", "41 days")
 	f.says(0, "shop.custom.test", "certificate", "list")
 	f.says(0, "certificate.set", "audit")
 
-	snapshot := filepath.Join(f.t.TempDir(), "cube.snap")
-	f.does("operator", "snapshot", "save", snapshot)
-	places := map[string]string{"output": f.does("route", "-json") + f.does("certificate", "list", "-json")}
-	readTree(places, snapshot)
-	for _, p := range slices.Concat(f.servers, f.clients) {
-		readTree(places, p.dir)
-		places["the log of "+p.name] = p.log.String()
-	}
-	for _, c := range f.certificatesIn(places[snapshot]) {
-		parsed, err := tls.X509KeyPair(c.Chain, c.Key)
-		if err != nil {
-			f.t.Fatal(err)
-		}
-		raw, _ := parsed.PrivateKey.(*ecdsa.PrivateKey).Bytes()
-		line := strings.Split(string(c.Key), "\n")[2]
-		for place, data := range places {
-			if reveals(data, string(raw)) || reveals(data, line) {
-				f.t.Errorf("%s contains the private key for %s", place, c.Hosts)
-			}
-		}
-	}
-
+	snapshot := f.saveSnapshot()
 	saved := f.served("web.test", "")
 	f.does("certificate", "renew", "web.test")
 	newer := f.served("web.test", saved)
@@ -335,22 +354,56 @@ func (f *httpsFleet) keysStaySecretAndSurviveRestore() {
 	}
 }
 
-// certificatesIn decrypts a snapshot with the recovery key.
-func (f *httpsFleet) certificatesIn(snapshot string) []api.ServedCertificate {
-	recovery, err := f.up().RecoveryKey(f.t.Context())
-	if err != nil {
-		f.t.Fatal(err)
+// restoreOnNewServers loses all servers. The nodes can't use the sockets of the new ones, and nobody accepts them.
+func (f *httpsFleet) restoreOnNewServers() {
+	const password = "kept across the restore"
+	f.setSecret(0, "db", password)
+	f.does("task", "run", write(f.t, "app.hcl", fmt.Sprintf(
+		"task \"app\" {\nimage = %q\nsecret \"db\" {}\nupdate { min_healthy_time = \"0s\" }\n}\n", helloimage.Tag)))
+	for _, node := range f.clients {
+		f.t.Cleanup(func() { clearMemory(node) })
 	}
-	state := fsm.New()
-	key, err := seal.ParseRecoveryKey(recovery.Key)
-	if err := errors.Join(err, state.Restore(strings.NewReader(snapshot))); err != nil {
-		f.t.Fatal(err)
+	serials := map[string]string{}
+	for _, host := range []string{"web.test", "alpn.test", "resumed.test", "shop.custom.test"} {
+		serials[host] = f.served(host, "")
 	}
-	found := new(certificates.EdgeSets).Get(state.Snapshot(), key, true).Certificates
-	if len(found) != 8 {
-		f.t.Fatalf("the snapshot has %d certificates, want 8", len(found))
+	containers, orders := f.running(), f.ca.requestsTo("/order-plz")
+	key, snapshot := write(f.t, "key", f.does("operator", "recovery-key")), f.saveSnapshot()
+	for _, s := range f.servers {
+		s.end(f.t, syscall.SIGKILL)
 	}
-	return found
+	f.startServers("new")
+	f.eventually("the new servers vote", 20*time.Second, f.voters)
+	f.says(1, "its secrets (db) and its custom certificates (mine)",
+		"operator", "snapshot", "restore", "-yes", snapshot)
+	f.does("operator", "snapshot", "restore", "-yes", "-recovery-key", key, snapshot)
+	f.eventually("the old nodes are back", time.Minute, func() error { return f.nodesReady(2) })
+
+	// A new instance and an edge that has dropped its certificates can only get their secrets from the new servers.
+	f.does("task", "scale", "app", "2")
+	f.comesToSay(20*time.Second, password, slices.Insert(execHello("app", "-print=/secrets/db"), 2, "-instance=1")...)
+	f.does("node", "edge", "-deny", "n2")
+	f.notServed(httpsEdge2, "web.test")
+	f.does("node", "edge", "-allow", "n2")
+	for host, serial := range serials {
+		if f.served(host, "") != serial {
+			f.t.Errorf("%s has a different certificate", host)
+		}
+	}
+	if now := f.running(); len(containers) != 2 || !slices.Contains(now, containers[0]) ||
+		!slices.Contains(now, containers[1]) {
+		f.t.Errorf("want the containers of web and app to keep running: %v, then %v", containers, now)
+	}
+
+	// This renewal shows that the new leader has started to order certificates, and that it has the old account.
+	f.does("certificate", "renew", "resumed.test")
+	f.served("resumed.test", serials["resumed.test"])
+	if got := f.ca.requestsTo("/order-plz") - orders; got != 1 {
+		f.t.Errorf("%d orders since the restore, want only the requested one", got)
+	}
+	if got := f.ca.requestsTo("/sign-me-up"); got != 1 {
+		f.t.Errorf("%d accounts were registered, want 1", got)
+	}
 }
 
 func (f *httpsFleet) authorityChanges() {
@@ -358,7 +411,7 @@ func (f *httpsFleet) authorityChanges() {
 		s.end(f.t, syscall.SIGKILL)
 	}
 	f.served("web.test", "")
-	f.ca = newPebble(f.t)
+	f.ca = newPebble(f.t, true)
 	for _, s := range f.servers {
 		s.args[len(s.args)-1] = f.ca.config
 		s.start(f.t)

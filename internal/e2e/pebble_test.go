@@ -34,43 +34,50 @@ const (
 
 // pebble is Let's Encrypt's test authority, behind a handler that counts orders and injects faults.
 type pebble struct {
-	roots  *x509.CertPool
-	config string // for the servers
-	next   http.Handler
+	roots     *x509.CertPool
+	config    string // for the servers
+	directory string
+	next      http.Handler
 
 	renewNow atomic.Bool // suggest renewing new certificates at once
 	// fault, if set, sees each request first and reports whether it has answered it.
-	fault  atomic.Pointer[func(http.ResponseWriter, *http.Request) bool]
-	orders lockedBuffer // the payloads of all requests for an order that reached Pebble
+	fault    atomic.Pointer[func(http.ResponseWriter, *http.Request) bool]
+	orders   lockedBuffer // the payloads of all requests for an order that reached Pebble
+	received lockedBuffer // the paths and payloads of all requests that reached Pebble
 }
 
-func newPebble(t *testing.T) *pebble {
+// newPebble starts an authority. Like Let's Encrypt, it lets anyone register, unless it requires an external account.
+func newPebble(t *testing.T, externalAccount bool) *pebble {
 	t.Setenv("PEBBLE_VA_NOSLEEP", "1")
 	t.Setenv("PEBBLE_AUTHZREUSE", "0")
 	t.Setenv("PEBBLE_WFE_NONCEREJECT", "0") // retries would look like additional orders
 	logger, store := log.New(io.Discard, "", 0), db.NewMemoryStore()
-	binding := base64.RawURLEncoding.EncodeToString(bytes.Repeat([]byte{0xfb}, 32))
-	if err := store.AddExternalAccountKeyByID("cube", binding); err != nil {
-		t.Fatal(err)
+	account := ""
+	if externalAccount {
+		key := base64.RawURLEncoding.EncodeToString(bytes.Repeat([]byte{0xfb}, 32))
+		if err := store.AddExternalAccountKeyByID("cube", key); err != nil {
+			t.Fatal(err)
+		}
+		account = fmt.Sprintf("eab_key_id = \"cube\"\neab_key_file = %q", write(t, "eab", key+"\n"))
 	}
 	issuer := ca.New(logger, store, "", "ecdsa", 0, 1,
 		map[string]ca.Profile{"default": {ValidityPeriod: uint64(pebbleLifetime.Seconds())}})
 	validator := va.New(logger, pebbleHTTPPort, pebbleTLSPort, false, pebbleResolver, store)
-	front := wfe.New(logger, store, validator, issuer, []string{"pebble.test"}, false, true, 0, 0)
+	front := wfe.New(logger, store, validator, issuer, []string{"pebble.test"}, false, externalAccount, 0, 0)
 	p := &pebble{roots: x509.NewCertPool(), next: front.Handler()}
 	p.roots.AddCert(issuer.GetRootCert(0).Cert)
 	server := httptest.NewTLSServer(p)
 	t.Cleanup(server.Close)
 	root := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	p.directory = server.URL + "/dir"
 	p.config = write(t, "acme.hcl", fmt.Sprintf(`server {
   acme {
-    directory    = "%s/dir"
-    ca_file      = %q
-    resolvers    = [%q]
-    eab_key_id   = "cube"
-    eab_key_file = %q
+    directory = %q
+    ca_file   = %q
+    resolvers = [%q]
+    %s
   }
-}`, server.URL, write(t, "root.pem", string(root)), pebbleResolver, write(t, "eab", binding+"\n")))
+}`, p.directory, write(t, "root.pem", string(root)), pebbleResolver, account))
 	return p
 }
 
@@ -91,8 +98,10 @@ func (p *pebble) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	var signed struct{ Payload string }
-	if r.URL.Path == "/order-plz" && json.Unmarshal(body, &signed) == nil {
-		payload, _ := base64.RawURLEncoding.DecodeString(signed.Payload)
+	_ = json.Unmarshal(body, &signed) // GET requests have no payload
+	payload, _ := base64.RawURLEncoding.DecodeString(signed.Payload)
+	fmt.Fprintln(&p.received, r.URL.Path, string(payload))
+	if r.URL.Path == "/order-plz" {
 		p.orders.Write(payload)
 	}
 	p.next.ServeHTTP(w, r)
@@ -101,6 +110,8 @@ func (p *pebble) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (p *pebble) inject(fault func(http.ResponseWriter, *http.Request) bool) { p.fault.Store(&fault) }
 
 func (p *pebble) ordersFor(host string) int { return strings.Count(p.orders.String(), `"`+host+`"`) }
+
+func (p *pebble) requestsTo(path string) int { return strings.Count(p.received.String(), path+" ") }
 
 // pebbleZone is the DNS server for Pebble and Cube's servers.
 type pebbleZone struct{ records sync.Map }

@@ -2,9 +2,12 @@ package e2e
 
 import (
 	"bytes"
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"
+	"errors"
+	"io"
 	"io/fs"
 	"net"
 	"os"
@@ -14,6 +17,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"cube/api/rest"
 )
 
 // reveals reports whether data contains the value or its unsalted hash, in clear, in hex or in base64.
@@ -51,6 +56,26 @@ func readTree(places map[string]string, dir string) {
 		}
 		return nil
 	})
+}
+
+// diagnostics returns the paths of an agent's metrics and profiles.
+func diagnostics() []string {
+	return []string{"/v1/metrics", "/debug/pprof/heap?debug=1", "/debug/pprof/goroutine?debug=2",
+		"/debug/pprof/trace?seconds=0.1"}
+}
+
+func download(t *testing.T, from *rest.Client, path string) string {
+	t.Helper()
+	body, err := from.Download(t.Context(), path)
+	if err != nil {
+		t.Fatalf("download %s: %v", path, err)
+	}
+	defer body.Close()
+	content, err := io.ReadAll(body)
+	if err != nil || len(content) == 0 {
+		t.Fatalf("read %d bytes from %s: %v", len(content), path, err)
+	}
+	return string(content)
 }
 
 // processArguments returns the command lines of all processes on this machine.
@@ -94,4 +119,21 @@ func capture(t *testing.T, address string) *lockedBuffer {
 		}
 	}()
 	return packets
+}
+
+// captured returns all packets up to now. It sends a last one in clear to an address of the network, and waits for it.
+func (f *fleet) captured(packets *lockedBuffer, address string) (all string) {
+	f.t.Helper()
+	last := rand.Text()
+	f.eventually("a packet in clear is captured", patience, func() error {
+		if conn, err := net.Dial("udp", address+":9"); err == nil {
+			conn.Write([]byte(last))
+			conn.Close()
+		}
+		if all = packets.String(); !reveals(all, last) {
+			return errors.New("not yet")
+		}
+		return nil
+	})
+	return all
 }

@@ -4,9 +4,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -183,17 +181,8 @@ func TestAttackSearchForPlantedSecrets(t *testing.T) {
 		"secret history -json live"} {
 		places["command output"] += f.does(strings.Fields(command)...)
 	}
-	for _, path := range []string{"/v1/metrics", "/v1/allocations", "/debug/pprof/heap?debug=1",
-		"/debug/pprof/goroutine?debug=2", "/debug/pprof/trace?seconds=0.1"} {
-		body, err := f.up().Download(t.Context(), path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		content, err := io.ReadAll(body)
-		if body.Close(); err != nil || len(content) == 0 {
-			t.Fatalf("read %d bytes from %s: %v", len(content), path, err)
-		}
-		places[path] = string(content)
+	for _, path := range append(diagnostics(), "/v1/allocations") {
+		places[path] = download(t, f.up(), path)
 	}
 	places["audit log"] = f.says(0, "secret.get", "audit", "-json")
 	snapshot := filepath.Join(t.TempDir(), "cube.snap")
@@ -218,16 +207,7 @@ func TestAttackSearchForPlantedSecrets(t *testing.T) {
 		readTree(places, p.dir)
 		places["log of "+p.name] = p.log.String()
 	}
-	f.eventually("a packet in clear is captured", patience, func() error {
-		if conn, err := net.Dial("udp", "127.0.145.9:9"); err == nil {
-			conn.Write([]byte("end " + control))
-			conn.Close()
-		}
-		if places["traffic"] = traffic.String(); !strings.Contains(places["traffic"], "end "+control) {
-			return errors.New("not yet")
-		}
-		return nil
-	})
+	places["traffic"] = f.captured(traffic, "127.0.145.9")
 	if size := len(places["traffic"]); size < 10*len(plantedTasks) {
 		t.Errorf("only %d bytes of traffic were captured", size)
 	}
