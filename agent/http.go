@@ -47,7 +47,11 @@ func (a *Agent) serveAPI(ctx context.Context) error {
 		h = requireTLS(h)
 	}
 	h = withWebsite(website.New(!a.cfg.DisableUI), !a.httpIsLoopback(), h)
-	return serveHTTP(ctx, listeners, restrictAccess(h, a.cfg.Name), a.logger.Named("http"))
+	h = restrictAccess(h, a.cfg.Name)
+	if a.server != nil {
+		h = acceptEdges(a.server.UIHostFor, h)
+	}
+	return serveHTTP(ctx, listeners, h, a.logger.Named("http"))
 }
 
 // serveHTTP serves h until ctx is done, then waits up to one second for in-flight requests to finish.
@@ -83,6 +87,9 @@ func serveHTTP(ctx context.Context, listeners []net.Listener, h http.Handler, lo
 
 func (a *Agent) newAuthenticator() *authenticator {
 	self := rest.LocalAgent{Name: a.cfg.Name}
+	if a.httpIsLoopback() && !a.cfg.DisableUI {
+		self.UI = a.http.Addr().String()
+	}
 	if a.client != nil {
 		self.Node = a.client.NodeID()
 	}

@@ -15,6 +15,9 @@ import (
 	"cube/internal/signal"
 )
 
+// headerClientOnly tells the UI's sign-in page not to ask for a code, which root on this node could read.
+const headerClientOnly = "X-Cube-Client-Only"
+
 // clientAPI is the HTTP API of a client-only agent. It never makes requests on behalf of users: if it could, root on
 // any node would control the cluster. Instead, it tells the CLI where the servers are, and passes TLS
 // connections to a server without being able to read them.
@@ -50,6 +53,7 @@ func (c *clientAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case isHealthCheck(r):
 		_, connected := c.current()
+		w.Header().Set(headerClientOnly, "true")
 		rest.WriteHealthStatus(w, connected)
 	case isLocal && r.URL.Path == rest.PathLocalAgent:
 		c.describe(w, r)

@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
+	"cube/website"
 )
 
 const maxPostBytes = 4 << 20 // upper limit for POST bodies; routes can set lower limits
@@ -28,11 +29,11 @@ func restrictAccess(next http.Handler, name string) http.Handler {
 			r.Body = http.MaxBytesReader(w, newTimedBody(w, r.Body, false), maxPostBytes)
 		}
 		switch {
-		case !isLocalHost(r.Host, name) && !askedForCubeServer(r):
+		case !isLocalHost(r.Host, name) && !askedForCubeServer(r) && !cameThroughEdge(r):
 			rest.WriteError(w, api.Errorf(api.CodeForbidden,
 				"host name %.80q is not allowed: use localhost or an IP address", r.Host))
 			return
-		case isCrossOrigin(r) && !followsLinkToWebsite(r):
+		case rest.IsCrossOrigin(r) && !website.FollowsLink(r):
 			rest.WriteError(w, api.Errorf(api.CodeForbidden, "cross-origin requests are not allowed"))
 			return
 		case hasTokenInURL(r):

@@ -20,6 +20,7 @@ const tokenCheckInterval = time.Second
 type tokenVerifier interface {
 	ClusterID() string
 	Authenticate(ctx context.Context, secret string) (api.Token, error)
+	AuthenticateCode(ctx context.Context, code string) (api.Token, error)
 	TokenValid(id string) bool
 	UseToken(id string) error
 	RecordRefusal(api.AuditEntry)
@@ -32,12 +33,16 @@ func (a *authenticator) serveWithToken(w http.ResponseWriter, r *http.Request) {
 	if !strings.EqualFold(scheme, "Bearer") {
 		secret = ""
 	}
-	token, err := a.tokens.Authenticate(r.Context(), strings.TrimSpace(secret))
+	authenticate := a.tokens.Authenticate
+	if rest.IsSignIn(r) {
+		authenticate = a.tokens.AuthenticateCode
+	}
+	token, err := authenticate(r.Context(), strings.TrimSpace(secret))
 	if api.CodeOf(err) == api.CodeNoLeader {
 		rest.WriteError(w, err)
 		return
 	}
-	if err != nil || token.Kind == api.TokenInvitation && !rest.IsLogin(r) {
+	if err != nil || !acceptedFor(r, token) {
 		a.recordFailure(r, "invalid token")
 		if a.failures.Add(a.source(r), time.Now()) > identity.FreeFailures {
 			signal.Pause(r.Context(), identity.FailureDelay)
@@ -46,15 +51,22 @@ func (a *authenticator) serveWithToken(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Del("Connection") // see restrictAccess
-	ctx, cancel := context.WithCancel(api.WithCaller(r.Context(), api.Caller{
-		Name: token.Holder(), Subject: token.Subject(), Method: api.AuthToken, TokenID: token.ID, From: a.source(r),
-	}))
+	ctx, cancel := context.WithCancel(api.WithCaller(r.Context(), token.Caller(a.source(r))))
 	defer cancel()
-	if !rest.IsLogin(r) && !rest.IsLogout(r) { // Login and logout revoke their own credential.
+	if !rest.IsLogin(r) && !rest.IsSignIn(r) && !rest.IsLogout(r) { // These revoke their own credential.
 		watch := time.AfterFunc(tokenCheckInterval, func() { a.abortWhenInvalid(ctx, cancel, token.ID) })
 		defer watch.Stop()
 	}
 	a.next.ServeHTTP(w, r.WithContext(ctx))
+}
+
+// acceptedFor reports whether a valid token is the right kind for r. The UI's host name is reachable from the Internet
+// and edges can read its traffic, so it doesn't accept tokens that last longer than a browser's.
+func acceptedFor(r *http.Request, token api.Token) bool {
+	if cameThroughEdge(r) {
+		return token.ForBrowser()
+	}
+	return token.Kind != api.TokenInvitation || rest.IsLogin(r)
 }
 
 // abortWhenInvalid ends a request once its token is revoked or expires. It closes the connection, because canceling the

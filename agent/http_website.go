@@ -25,14 +25,3 @@ func withWebsite(site http.Handler, apiRequiresTLS bool, next http.Handler) http
 		}
 	})
 }
-
-// followsLinkToWebsite reports whether r loads a page of the UI or the documentation into a tab of its own. Other
-// websites may link to those pages, except for the terminal, which starts a process as soon as it opens.
-func followsLinkToWebsite(r *http.Request) bool {
-	if r.Method != http.MethodGet || !website.Serves(r.URL.Path) || website.IsTerminal(r.URL.Path) {
-		return false
-	}
-	// Browsers only send Sec-Fetch-Dest to HTTPS and loopback addresses.
-	destination := r.Header.Get("Sec-Fetch-Dest")
-	return destination == "document" || destination == "" && r.Header.Get("Origin") == ""
-}

@@ -25,6 +25,10 @@ func (a *Agent) StartupInfo() []StartupInfo {
 	}
 	info := []StartupInfo{{"Version", version.Number}, {"Name", a.cfg.Name}, {"Role", role},
 		{"HTTP API", scheme + a.http.Addr().String()}}
+	if !a.cfg.DisableUI {
+		info = append(info, StartupInfo{"Web UI", "run 'cube ui'"})
+	}
+	info = append(info, StartupInfo{"Docs", commandAddress(a.http.Addr().String()) + "/docs"})
 	if a.rpc != nil {
 		info = append(info, StartupInfo{"RPC", a.advertised(a.rpc)})
 	}

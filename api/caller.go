@@ -20,8 +20,10 @@ type Caller struct {
 	TokenID string `json:",omitempty"` // set if Method is AuthToken
 	From    string `json:",omitempty"` // source IP address, or the server's name if Method is AuthSocket
 	// Owner is true for callers who are administrators without a grant: servers, and root and the agent's user on a
-	// server's own machine.
+	// server's own machine and in their browsers.
 	Owner bool `json:",omitempty"`
+	// Browser is true if the token is a browser token, which can't be used to get other credentials.
+	Browser bool `json:",omitempty"`
 }
 
 type callerKey struct{}

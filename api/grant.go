@@ -41,7 +41,7 @@ func inNamespace(namespace string) string {
 
 // Grantee returns the name under which roles are granted to the caller.
 func (c Caller) Grantee() string {
-	if c.Method == AuthSocket {
+	if c.Method == AuthSocket || strings.HasPrefix(c.Subject, "unix:") { // a local user's browser has a token
 		return "unix:" + c.Name
 	}
 	return strings.TrimPrefix(c.Subject, "user:")

@@ -14,8 +14,9 @@ type Routing interface {
 
 // RouteView is the status of a route or an exposed port. Exactly one of Route and Expose is set.
 type RouteView struct {
-	Name      string // see RouteClaim.Name
-	Job, Task string
+	Name      string  // see RouteClaim.Name
+	Job, Task string  // empty if UI is set
+	UI        bool    `json:",omitempty"` // the route leads to the web UI; see UIHost
 	Route     *Route  `json:",omitempty"`
 	Expose    *Expose `json:",omitempty"`
 	// URL is where clients connect, such as http://example.com:8080/shop or tcp://10.0.0.1:5432. It is empty while no

@@ -36,6 +36,7 @@ type Ingress struct {
 	Routes   []IngressRoute `json:",omitempty"`
 	Ports    []IngressPort  `json:",omitempty"`
 	Draining bool           `json:",omitempty"` // the receiving node is draining or drained
+	UIHost   string         `json:",omitempty"` // see UIHost.Host
 }
 
 // IngressRoute is a route together with its destination.
@@ -57,6 +58,7 @@ type CertificateSet struct {
 	Certificates []ServedCertificate `json:",omitempty"`
 	Challenges   []Challenge         `json:",omitempty"`
 	Denied       bool                `json:",omitempty"` // the node may not receive certificates; see MemberKey.Edge
+	UI           *UIBackend          `json:",omitempty"` // nil if Denied is set or the UI has no host name
 }
 
 // ServedCertificate is a certificate and the hosts to serve it for.

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"strings"
 	"time"
 )
 
@@ -13,6 +12,8 @@ const (
 	TokenService    TokenKind = "service"    // for CI jobs and monitoring; expires at a fixed time
 	TokenLogin      TokenKind = "login"      // for a person; expires when it has not been used for LoginLifetime
 	TokenInvitation TokenKind = "invitation" // can only be exchanged for a login token, once
+	TokenCode       TokenKind = "code"       // can only be exchanged for a browser token, once
+	TokenBrowser    TokenKind = "browser"    // for the web UI; expires after BrowserLifetime
 )
 
 // Token lifetimes.
@@ -35,18 +36,40 @@ type Token struct {
 	Grants    []Grant `json:",omitempty"` // the holder's current roles; only set in responses
 	// Offer is the role that an invitation grants when it is used. Until then, the user doesn't have the role.
 	Offer *Grant `json:",omitempty"`
+
+	// Callers can create a code for their own browser. The code and its browser token then act as that caller.
+	ActsAs string `json:",omitempty"` // see Caller.Subject
+	Owner  bool   `json:",omitempty"` // see Caller.Owner
+	Parent string `json:",omitempty"` // ID of the caller's token, if any; this token is only valid while that one is
 }
 
 // Subject returns the Caller.Subject of the token's holder.
 func (t *Token) Subject() string {
-	if t.Kind == TokenService {
+	switch {
+	case t.ActsAs != "":
+		return t.ActsAs
+	case t.Kind == TokenService:
 		return "token:" + t.Name
 	}
 	return "user:" + t.Name
 }
 
 // Holder returns the name under which the token's holder appears in grants and in the audit log.
-func (t *Token) Holder() string { return strings.TrimPrefix(t.Subject(), "user:") }
+func (t *Token) Holder() string {
+	if t.Kind == TokenService {
+		return t.Subject()
+	}
+	return t.Name
+}
+
+// Caller returns the identity of a request that carries the token.
+func (t *Token) Caller(from string) Caller {
+	return Caller{Name: t.Holder(), Subject: t.Subject(), Method: AuthToken, TokenID: t.ID, From: from, Owner: t.Owner,
+		Browser: t.Kind == TokenBrowser}
+}
+
+// ForBrowser reports whether the token is a browser token, or a code that can be exchanged for one.
+func (t *Token) ForBrowser() bool { return t.Kind == TokenBrowser || t.Kind == TokenCode }
 
 // Expired reports whether the token is no longer valid at the given time.
 func (t *Token) Expired(now time.Time) bool { return !now.Before(t.Expires) }
@@ -57,6 +80,7 @@ type TokenRequest struct {
 	Role      AccessRole    `json:",omitempty"` // optional for a person who already has a role
 	Namespace string        `json:",omitempty"` // default: all namespaces
 	For       time.Duration `json:",omitempty"` // default: 90 days for a token, 1 hour for an invitation
+	Browser   bool          `json:",omitempty"` // invite the user with a code for the web UI
 }
 
 // Complete fills in the default lifetime and validates the name and lifetime.
@@ -64,6 +88,9 @@ func (r *TokenRequest) Complete(kind TokenKind) error {
 	lifetime, limit := defaultTokenLifetime, maxTokenLifetime
 	if kind == TokenInvitation {
 		lifetime, limit = defaultUserInvitation, maxUserInvitation
+	}
+	if r.Browser && kind != TokenInvitation {
+		return Errorf(CodeInvalid, "only invitations can be for a browser")
 	}
 	if r.For == 0 {
 		r.For = lifetime
@@ -85,6 +112,8 @@ type IssuedToken struct {
 	Address string   // host:port of a server that accepts the token
 	Cluster string   // cluster ID
 	Servers []string `json:",omitempty"` // host:port of all servers
+	Pin     string   // identifies the root CA that has signed the servers' certificates
+	UI      string   `json:",omitempty"` // URL of the UI's own host name, if it has one
 
 	// For an invitation, these are the user's earlier logins and invitations.
 	Existing []Token `json:",omitempty"` // still valid
@@ -102,6 +131,10 @@ type Tokens interface {
 	InviteUser(ctx context.Context, r TokenRequest, w WriteMeta) (*IssuedToken, error)
 	// Login exchanges the invitation that the caller has authenticated with for a login token.
 	Login(ctx context.Context, w WriteMeta) (*IssuedToken, error)
+	// CreateCode returns a code with which a browser can sign in as the caller.
+	CreateCode(ctx context.Context, r CodeRequest, w WriteMeta) (*IssuedToken, error)
+	// SignIn exchanges the code that the caller has authenticated with for a browser token.
+	SignIn(ctx context.Context, w WriteMeta) (*IssuedToken, error)
 	// Logout revokes the token that the caller has authenticated with.
 	Logout(ctx context.Context, w WriteMeta) error
 }

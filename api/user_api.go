@@ -18,6 +18,7 @@ type Cluster interface {
 	Dispatches
 	Namespaces
 	Routing
+	UIHosts
 	Nodes
 	Admissions
 	Drains

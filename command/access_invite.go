@@ -20,11 +20,14 @@ Prints a 'cube login' command for a person to run. The command works once, and g
 privately, because anyone who runs it gets all of that person's roles. If the person has no role yet, earlier logins and
 invitations with the same name are revoked.
 
-To let someone log in again or from a second machine, omit -role. The -for flag limits the invitation, not the role.`,
+To let someone log in again or from a second machine, omit -role. The -for flag limits the invitation, not the role.
+
+With -browser, prints a code for the web UI's sign-in page instead, so that the person doesn't need the CLI.`,
 		example: "$ cube access invite alice -role developer -namespace shop",
 		flags: func(f *flag.FlagSet) {
 			read.declareData(f)
 			declareTokenFlags(f, &request, "1h")
+			f.BoolVar(&request.Browser, "browser", false, "Print a code for the web UI instead of a command.")
 		},
 		run: readAndShow(&read, "inviting %q",
 			func(ctx context.Context, s *session, c api.Cluster, args []string) (*api.IssuedToken, error) {
@@ -38,6 +41,10 @@ To let someone log in again or from a second machine, omit -role. The -for flag 
 			},
 			func(s *session, f format, t *api.IssuedToken) {
 				printEarlierTokens(s, f, t)
+				if t.Kind == api.TokenCode {
+					s.printCode(fmt.Sprintf("Created a code for %s (%s)", printable(t.Name), tokenRoles(t.Token)), t)
+					return
+				}
 				fmt.Fprintf(s.Stderr, "Invited %s (%s). This command works once, within %s:\n", printable(t.Name),
 					tokenRoles(t.Token), duration(t.Expires.Sub(t.CreatedAt)))
 				server := strings.TrimSuffix(printable(t.Address), ":5556")

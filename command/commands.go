@@ -75,6 +75,7 @@ func (m *Meta) leafCommands() []*command {
 		newRaftListPeers(m), newRaftRemovePeer(m), newRaftRecover(m),
 		newSnapshotSave(m), newSnapshotRestore(m),
 		newTokenCreate(m), newTokenList(m), newTokenRevoke(m), newAccessInvite(m), newLogin(m), newLogout(m),
+		newUI(m), newUIHost(m),
 		newVersion(m),
 	)
 }

@@ -28,6 +28,7 @@ type fakeCluster struct {
 	api.Tokens
 	api.Routing
 	api.JobBrowser
+	api.UIHosts
 	api.Certificates
 	api.AuditLog
 	api.Searcher

@@ -35,7 +35,9 @@ $ cube route web.example.com`,
 				if detailed = len(args) > 0; detailed && err == nil {
 					routes, err = matchingRoutes(routes, args[0])
 					for _, v := range routes {
-						unchecked.load(ctx, c, v.Job)
+						if !v.UI {
+							unchecked.load(ctx, c, v.Job)
+						}
 					}
 				}
 				return routes, err
@@ -95,7 +97,7 @@ func printRouteDetails(s *session, f format, routes []*api.RouteView, unchecked 
 		var b block
 		b.add("Route", "%s", v.Name)
 		b.addIf("URL", v.URL)
-		b.add("Job", "%s", v.Job)
+		b.addIf("Job", v.Job)
 		b.add("Target", "%s", routeTarget(v))
 		b.addIf("Healthy", routeHealth(v))
 		b.addIf("Options", routeOptions(v))
@@ -124,6 +126,9 @@ func routePort(v *api.RouteView) string {
 }
 
 func routeTarget(v *api.RouteView) string {
+	if v.UI {
+		return "web UI"
+	}
 	if v.Route != nil && v.Route.Redirect != "" {
 		return "redirect to " + v.Route.Redirect
 	}
@@ -131,7 +136,7 @@ func routeTarget(v *api.RouteView) string {
 }
 
 func routeHealth(v *api.RouteView) string {
-	if v.Route != nil && v.Route.Redirect != "" {
+	if v.UI || v.Route != nil && v.Route.Redirect != "" {
 		return ""
 	}
 	return healthyEndpoints(v.Counts)

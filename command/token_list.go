@@ -16,7 +16,7 @@ func newTokenList(m *Meta) *command {
 	return &command{
 		meta: m, name: "token list",
 		synopsis:    "List tokens, logins and unused invitations",
-		description: "Lists the valid credentials of all services and people. Their secrets can't be shown.",
+		description: "Lists the valid credentials of all services, people and browsers. Their secrets can't be shown.",
 		example:     "$ cube token list",
 		flags:       read.declare,
 		run: readAndShow(&read, "listing tokens",
@@ -44,6 +44,9 @@ func printTokens(s *session, f format, tokens []api.Token) {
 
 // tokenRoles lists the roles that a token gives access to.
 func tokenRoles(t api.Token) string {
+	if t.Owner {
+		return "admin in all namespaces"
+	}
 	var roles []string
 	for _, g := range t.Grants {
 		roles = append(roles, printable(g.Summary()))

@@ -88,6 +88,7 @@ type RecentOrder struct {
 }
 
 type certificateTables struct {
+	ui      api.UIHost // the only host with a certificate that no job defines
 	account *ACMEAccount
 	hosts   *btree.BTreeG[*ACMEHost]
 	custom  *btree.BTreeG[*CustomCertificate]
@@ -137,6 +138,7 @@ func (s *Snapshot) CustomCertificates() iter.Seq[*CustomCertificate] {
 
 // certificateRow is a row in a snapshot. Exactly one field is set.
 type certificateRow struct {
+	UI      *api.UIHost        `json:",omitempty"`
 	Account *ACMEAccount       `json:",omitempty"`
 	Host    *ACMEHost          `json:",omitempty"`
 	Custom  *CustomCertificate `json:",omitempty"`
@@ -146,6 +148,9 @@ func (t *certificateTables) persist(k *snapshotWriter) {
 	write := func(row certificateRow) bool {
 		k.json(row)
 		return k.row()
+	}
+	if t.ui.Host != "" {
+		write(certificateRow{UI: &t.ui})
 	}
 	if t.account != nil {
 		write(certificateRow{Account: t.account})
@@ -158,6 +163,8 @@ func (t *certificateTables) restore(r *reader) {
 	var row certificateRow
 	r.json(&row)
 	switch {
+	case row.UI != nil:
+		t.ui = *row.UI
 	case row.Account != nil:
 		t.account = row.Account
 	case row.Host != nil:

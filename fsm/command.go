@@ -58,6 +58,7 @@ const (
 	kindUpdateACME           Kind = 44
 	kindRenewCertificate     Kind = 45
 	kindSetEdgePermission    Kind = 46
+	kindSetUIHost            Kind = 47
 )
 
 var kindNames = [...]string{"", "init-cluster", "register-jobs", "stop-job", "stop-allocation", "register-node",
@@ -72,6 +73,7 @@ var kindNames = [...]string{"", "init-cluster", "register-jobs", "stop-job", "st
 	"set-secret", "revert-secret", "delete-secret",
 	"issue-token", "revoke-tokens", "renew-login",
 	"set-certificate", "delete-certificate", "update-acme", "renew-certificate", "set-edge-permission",
+	"set-ui-host",
 }
 
 func (k Kind) String() string {
@@ -146,6 +148,7 @@ func newBody(k Kind) Body {
 		kindUpdateACME:           func() Body { return &UpdateACME{} },
 		kindRenewCertificate:     func() Body { return &RenewCertificate{} },
 		kindSetEdgePermission:    func() Body { return &SetEdgePermission{} },
+		kindSetUIHost:            func() Body { return &SetUIHost{} },
 	}
 	if int(k) >= len(bodies) || bodies[k] == nil {
 		return nil
@@ -233,6 +236,8 @@ func (s *state) dispatch(c *Command) Result {
 		return s.renewCertificate(b)
 	case *SetEdgePermission:
 		return s.setEdgePermission(b)
+	case *SetUIHost:
+		return s.setUIHost(b)
 	case *TagVersion:
 		return s.tagVersion(b)
 	case *RevertJob:

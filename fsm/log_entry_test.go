@@ -158,6 +158,7 @@ func everyCommand() []*Command {
 		&UpdateACME{Hosts: []ACMEHost{{Host: "a.test"}}, Delete: []string{"b.test"}},
 		&RenewCertificate{Host: "a.test"},
 		&SetEdgePermission{Node: "n1", Allowed: true},
+		&SetUIHost{api.UIHost{Host: "cube.test"}},
 		&SetQuota{Namespace: "shop", Change: api.Quota{CPU: new(int64)}},
 		&RaiseRules{Version: 1}, &RaiseEpoch{Above: 1}, &RemoveNode{Node: "n1", Force: true},
 		&SetTrust{Trust: api.Trust{Version: 2}}, &AcceptMember{Invitation: "i"}, &RevokeMember{ID: "n1"},

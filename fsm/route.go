@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"iter"
 	"reflect"
 	"slices"
@@ -69,7 +70,7 @@ func (t *tables) CheckRoutes(jobs ...*api.Job) (err error) {
 		if err := t.checkAllowedHosts(claims, held.claims); err != nil {
 			return api.Errorf(api.CodeForbidden, "%w", err)
 		}
-		if err := wanted.Add(claims...); err != nil {
+		if err := cmp.Or(t.checkUIHost(claims), wanted.Add(claims...)); err != nil {
 			return api.Errorf(api.CodeConflict, "%w", err)
 		}
 		submitted[j.Name] = true
@@ -130,7 +131,7 @@ func (s *Snapshot) RoutedJobs() iter.Seq[*api.Job] {
 // Ingress builds the list of all routes and exposed ports. Its version is the index of TableRoutes, so callers can tell
 // whether it has changed without building it.
 func (s *Snapshot) Ingress() *api.Ingress {
-	out := &api.Ingress{Version: s.TableIndex(WatchKey{Table: TableRoutes})}
+	out := &api.Ingress{Version: s.TableIndex(WatchKey{Table: TableRoutes}), UIHost: s.UIHost().Host}
 	s.routes.Scan(func(row routeRow) bool {
 		for _, r := range row.routes {
 			route := api.IngressRoute{Route: r.Route}

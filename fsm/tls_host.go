@@ -5,7 +5,7 @@ import "cube/api"
 // TLSHost is a host that edges should serve over HTTPS. All routes for a host agree on its namespace and certificate.
 type TLSHost struct {
 	Host        string
-	Job         string // the first job with a route for the host
+	Job         string // the first job with a route for the host; "" for the UI's host
 	Certificate string // full name of a custom certificate, or "" for an automatic one
 }
 
@@ -18,8 +18,11 @@ func TLSHostOf(job string, r *api.Route) TLSHost {
 	return h
 }
 
-// TLSHosts returns a new slice with each host once, in the order of Routes.
+// TLSHosts returns a new slice with each host once: the UI's host, then the others in the order of Routes.
 func (t *tables) TLSHosts() (hosts []TLSHost) {
+	if ui := t.UIHost(); ui.Host != "" {
+		hosts = append(hosts, TLSHost{Host: ui.Host, Certificate: ui.Certificate})
+	}
 	seen := map[string]bool{}
 	t.routes.Scan(func(row routeRow) bool {
 		for _, r := range row.routes {

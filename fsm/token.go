@@ -27,7 +27,7 @@ func tokenKey(id string) StoredToken { return StoredToken{Token: api.Token{ID: i
 type IssueToken struct {
 	Token      StoredToken
 	Grant      *GrantRole `json:",omitempty"` // for a service token
-	Invitation string     `json:",omitempty"` // for a login token, the ID of the invitation that it consumes
+	Invitation string     `json:",omitempty"` // ID of the invitation or code that the token replaces
 }
 
 func (*IssueToken) kind() Kind { return kindIssueToken }
@@ -39,9 +39,9 @@ func (s *state) issueToken(b *IssueToken) Result {
 	for _, old := range s.tokens.Items() {
 		sameHolder := old.Kind == t.Kind && old.Name == t.Name
 		switch {
-		case old.Expired(s.time()), sameHolder && t.RequestID != "" && old.RequestID == t.RequestID:
+		case !s.tokenValid(old, s.time()), sameHolder && t.RequestID != "" && old.RequestID == t.RequestID:
 			obsolete = append(obsolete, old)
-		case old.ID == b.Invitation && old.Kind == api.TokenInvitation:
+		case old.ID == b.Invitation && old.Kind == exchangedFor(t.Kind):
 			obsolete = append(obsolete, old)
 			invitation = &old
 		case sameHolder && t.Kind == api.TokenService:
@@ -49,18 +49,13 @@ func (s *state) issueToken(b *IssueToken) Result {
 				"the name is in use: choose another, or run 'cube token revoke %s' first", t.Name))
 		}
 	}
-	if t.Kind == api.TokenLogin && invitation == nil {
+	if exchangedFor(t.Kind) != "" && invitation == nil {
 		return refused(s.index, api.AuthenticationRequired())
 	}
 	for _, old := range obsolete {
 		s.deleteToken(old)
 	}
-	if t.Kind == api.TokenService {
-		s.deleteGrants(t.Subject()) // A new token must not inherit roles along with its name.
-	}
-	if t.Kind == api.TokenInvitation {
-		s.logOutIfNoRole(t.Subject()) // The name may now belong to someone else.
-	}
+	s.prepareSubject(t)
 	s.putToken(t)
 	if invitation != nil && invitation.Offer != nil {
 		s.putGrant(*invitation.Offer)
@@ -69,6 +64,30 @@ func (s *state) issueToken(b *IssueToken) Result {
 		return s.grantRole(b.Grant)
 	}
 	return s.done()
+}
+
+// exchangedFor returns what must be given up for a token of the given kind, or "" if nothing.
+func exchangedFor(kind api.TokenKind) api.TokenKind {
+	switch kind {
+	case api.TokenLogin:
+		return api.TokenInvitation
+	case api.TokenBrowser:
+		return api.TokenCode
+	}
+	return ""
+}
+
+// prepareSubject removes what the subject of a new token must not keep.
+func (s *state) prepareSubject(t StoredToken) {
+	switch {
+	case t.Kind == api.TokenService:
+		s.deleteGrants(t.Subject()) // A new token must not inherit roles along with its name.
+	case t.Kind == api.TokenInvitation, t.Offer != nil:
+		s.logOutIfNoRole(t.Subject()) // The name may now belong to someone else.
+	}
+	if t.ForBrowser() {
+		s.makeRoomForBrowser(t)
+	}
 }
 
 // logOutIfNoRole deletes the logins and invitations of a user who has no role, so that they can't inherit a role that
@@ -142,12 +161,12 @@ func (s *state) replaceTokens(tokens []StoredToken) {
 // Token returns the token with the given ID, and whether it is valid at the given time.
 func (s *Snapshot) Token(id string, now time.Time) (StoredToken, bool) {
 	t, ok := s.tokens.Get(tokenKey(id))
-	return t, ok && !t.Expired(now)
+	return t, ok && s.tokenValid(t, now)
 }
 
 // Tokens returns all tokens that are valid at the given time.
 func (s *Snapshot) Tokens(now time.Time) []StoredToken {
-	return slices.DeleteFunc(s.tokens.Items(), func(t StoredToken) bool { return t.Expired(now) })
+	return slices.DeleteFunc(s.tokens.Items(), func(t StoredToken) bool { return !s.tokenValid(t, now) })
 }
 
 func (t *tables) persistTokens(k *snapshotWriter) {

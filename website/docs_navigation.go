@@ -31,6 +31,7 @@ func navigation() []group {
 		}},
 		{Title: "Operations", entries: []entry{
 			{"operating", "Operating a cluster", "Start, upgrade and monitor the agents."},
+			{"ui", "Web UI", "See and manage the cluster in a browser."},
 			{"nodes", "Nodes", "Drain, replace and remove machines."},
 			{"capacity", "Capacity", "See what fits, and simulate a failure."},
 			{"namespaces", "Namespaces", "Share a cluster between teams."},

@@ -40,6 +40,17 @@ func IsUI(path string) bool { return isUnder(path, "/ui") }
 // IsTerminal reports whether path is the page that opens a terminal in an instance.
 func IsTerminal(path string) bool { return strings.HasPrefix(path, "/ui/exec/") }
 
+// FollowsLink reports whether r loads a page of the UI or the documentation into a tab of its own. Other
+// websites may link to those pages, except for the terminal, which starts a process as soon as it opens.
+func FollowsLink(r *http.Request) bool {
+	if r.Method != http.MethodGet || !Serves(r.URL.Path) || IsTerminal(r.URL.Path) {
+		return false
+	}
+	// Browsers only send Sec-Fetch-Dest to HTTPS and loopback addresses.
+	destination := r.Header.Get("Sec-Fetch-Dest")
+	return destination == "document" || destination == "" && r.Header.Get("Origin") == ""
+}
+
 func isUnder(path, dir string) bool { return path == dir || strings.HasPrefix(path, dir+"/") }
 
 func (s *Site) ServeHTTP(w http.ResponseWriter, r *http.Request) {

@@ -98,7 +98,11 @@ func (s *Server) RenewCertificate(ctx context.Context, host string, w api.WriteM
 		return api.Errorf(api.CodeNotFound,
 			"no route for %.260q uses an automatic certificate. To list the routes, run 'cube route'", host)
 	}
-	if err := permissions.RequireFor(api.CapRun, hosts[i].Job); err != nil {
+	needs := api.CapRun
+	if hosts[i].Job == "" { // the UI's host
+		needs = api.CapOperator
+	}
+	if err := permissions.RequireFor(needs, hosts[i].Job); err != nil {
 		return err
 	}
 	if why := s.cfg.ACME.Ineligible(hosts[i].Host); why != "" {

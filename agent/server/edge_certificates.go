@@ -24,7 +24,11 @@ func (s *Server) certificatesFor(snapshot *fsm.Snapshot, nodeID string) *api.Cer
 	if err != nil {
 		return nil
 	}
-	return s.edgeSets.Get(snapshot, key, snapshot.EdgeAllowed(nodeID))
+	set := s.edgeSets.Get(snapshot, key, snapshot.EdgeAllowed(nodeID))
+	if set.Denied || snapshot.UIHost().Host == "" {
+		return set
+	}
+	return s.withUIBackend(*set, key, nodeID)
 }
 
 // awaitEdges implements certificates.ACMELoop.AwaitEdges. It also waits for edges that are ready but not connected,

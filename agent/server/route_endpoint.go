@@ -20,6 +20,9 @@ func (s *Server) ListRoutes(ctx context.Context, q api.Query) ([]*api.RouteView,
 			fsm.WatchKey{Table: fsm.TableNodes}, fsm.WatchKey{Table: fsm.TableCertificates}),
 		get: func(snapshot *fsm.Snapshot) (out []*api.RouteView, _ error) {
 			edges := s.edgeViews(snapshot)
+			if snapshot.UIHost().Host != "" {
+				out = append(out, s.uiRouteView(snapshot, edges))
+			}
 			for j := range snapshot.RoutedJobs() {
 				if api.PermissionsFrom(ctx).Sees(j.Name) {
 					out = append(out, s.routeViews(snapshot, j, edges)...)
@@ -129,12 +132,16 @@ func urlOf(v *api.RouteView) string {
 	}
 	if c := v.Certificate; c != nil && !c.NotAfter.IsZero() {
 		for _, e := range v.Edges[i:] {
-			if !e.Denied && e.Status != api.EdgeDown && e.HTTPSPort != 0 {
+			if servesHTTPS(e) {
 				return routeURL(v.Route, "https", e.HTTPSPort, 443)
 			}
 		}
 	}
 	return routeURL(v.Route, "http", edge.HTTPPort, 80)
+}
+
+func servesHTTPS(e api.EdgeView) bool {
+	return !e.Denied && e.Status != api.EdgeDown && e.HTTPSPort != 0
 }
 
 func routeURL(r *api.Route, scheme string, port, defaultPort int) string {

@@ -24,7 +24,23 @@ const (
 
 // Authenticate returns the token or invitation with the given secret. All invalid secrets get the same error.
 func (s *Server) Authenticate(ctx context.Context, secret string) (api.Token, error) {
-	hash := identity.HashToken(secret)
+	t, err := s.authenticateHash(ctx, identity.HashToken(secret))
+	if t.Kind == api.TokenCode {
+		return api.Token{}, api.AuthenticationRequired()
+	}
+	return t, err
+}
+
+// AuthenticateCode is like Authenticate, but only accepts the codes that browsers sign in with.
+func (s *Server) AuthenticateCode(ctx context.Context, code string) (api.Token, error) {
+	t, err := s.authenticateHash(ctx, identity.HashSignInCode(code))
+	if err == nil && t.Kind != api.TokenCode {
+		return api.Token{}, api.AuthenticationRequired()
+	}
+	return t, err
+}
+
+func (s *Server) authenticateHash(ctx context.Context, hash string) (api.Token, error) {
 	if t, ok := s.tokenWithHash(hash); ok && s.leader.seenWithin(maxTokenStaleness) {
 		return t, nil
 	}
@@ -92,11 +108,12 @@ func (s *Server) UseToken(id string) error {
 
 // tokensAfterRestore returns the tokens that apply after a restore. It keeps the current tokens, so that a restore
 // can't undo a revocation. A new cluster inherits the snapshot's tokens, except for invitations, which may have been
-// used since.
+// used since, and browsers, whose users may have signed out.
 func tokensAfterRestore(current, saved *fsm.Snapshot) []fsm.StoredToken {
 	if current.ClusterID() == saved.ClusterID() {
 		return current.Tokens(time.Now())
 	}
-	isInvitation := func(t fsm.StoredToken) bool { return t.Kind == api.TokenInvitation }
-	return slices.DeleteFunc(saved.Tokens(time.Now()), isInvitation)
+	return slices.DeleteFunc(saved.Tokens(time.Now()), func(t fsm.StoredToken) bool {
+		return t.Kind == api.TokenInvitation || t.ForBrowser()
+	})
 }

@@ -64,8 +64,11 @@ func (s *Server) InviteUser(ctx context.Context, r api.TokenRequest, w api.Write
 	if api.PermissionsFrom(ctx).MayGrant(api.Grant{}) != nil {
 		return nil, api.Errorf(api.CodeForbidden, "only administrators whose role doesn't expire can invite people")
 	}
-	secret := identity.NewInvitation(s.RootPin()).String()
-	t := s.newToken(api.TokenInvitation, r.Name, secret, r.For, w)
+	kind, secret := api.TokenInvitation, identity.NewInvitation(s.RootPin()).String()
+	if r.Browser {
+		kind, secret = api.TokenCode, identity.NewSignInCode()
+	}
+	t := s.newToken(kind, r.Name, secret, r.For, w)
 	before := s.machine.Snapshot()
 	if r.Role != "" || r.Namespace != "" {
 		offer, err := s.newGrant(ctx, api.GrantRequest{Who: t.Holder(), Role: r.Role, Namespace: r.Namespace}, w)
@@ -122,6 +125,9 @@ func (s *Server) Login(ctx context.Context, w api.WriteMeta) (*api.IssuedToken, 
 func (s *Server) newToken(kind api.TokenKind, name, secret string, lifetime time.Duration,
 	w api.WriteMeta) fsm.StoredToken {
 	hash := identity.HashToken(secret)
+	if kind == api.TokenCode {
+		hash = identity.HashSignInCode(secret)
+	}
 	now := time.Now().UTC()
 	return fsm.StoredToken{Hash: hash, RequestID: w.RequestID, Token: api.Token{
 		ID: hash[:tokenIDLength], Kind: kind, Name: name, CreatedBy: w.Who, CreatedAt: now, Expires: now.Add(lifetime),
@@ -136,7 +142,7 @@ func (s *Server) issueToken(ctx context.Context, command *fsm.IssueToken, secret
 			"new tokens must be audited, but server %s cannot write its audit log: %w", s.cfg.Name, err)
 	}
 	t := command.Token.Token
-	detail := auditFields("id", t.ID)
+	detail := auditFields("id", t.ID, "parent", t.Parent)
 	if command.Grant != nil {
 		detail += " " + describeGrant(command.Grant.GrantRequest)
 	}
@@ -149,7 +155,7 @@ func (s *Server) issueToken(ctx context.Context, command *fsm.IssueToken, secret
 	snapshot := s.machine.Snapshot()
 	t.Grants = snapshot.GrantsOf(t.Subject(), t.CreatedAt)
 	return &api.IssuedToken{Token: t, Secret: secret, Address: s.cfg.Advertise, Cluster: snapshot.ClusterID(),
-		Servers: s.serverAddresses()}, nil
+		Servers: s.serverAddresses(), Pin: s.RootPin(), UI: s.uiURL(snapshot)}, nil
 }
 
 // RevokeTokens implements api.Tokens.

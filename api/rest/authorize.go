@@ -37,6 +37,10 @@ func Guard(a Authority, route Route, next http.Handler) http.Handler {
 			r = r.WithContext(api.WithAudit(r.Context(), route.auditEntry(r)))
 		}
 		switch {
+		case caller.Browser && route.deniedToBrowsers():
+			a.RecordRefusal(route.auditEntry(r))
+			writeError(w, api.Errorf(api.CodeForbidden,
+				"a browser cannot manage credentials, machines or servers: use the cube command"))
 		case caller.Owner:
 			next.ServeHTTP(w, r)
 		case !known:

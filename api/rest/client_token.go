@@ -51,3 +51,8 @@ func (t bearerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	return t.next.RoundTrip(r)
 }
+
+// WithToken returns a transport that adds a token to each request. next must verify the server.
+func WithToken(next http.RoundTripper, secret string) http.RoundTripper {
+	return bearerTransport{secret: secret, next: next, exact: next}
+}

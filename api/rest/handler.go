@@ -69,6 +69,7 @@ func (h *handler) register(r *router) {
 	h.operatorRoutes(r)
 	h.grantRoutes(r)
 	h.tokenRoutes(r)
+	h.browserRoutes(r)
 	h.auditRoutes(r)
 }
 

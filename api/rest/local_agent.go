@@ -22,6 +22,7 @@ type LocalAgent struct {
 	Name    string
 	Node    string `json:",omitempty"` // "" if the agent doesn't run a client
 	Cluster string `json:",omitempty"` // cluster ID; only set by servers
+	UI      string `json:",omitempty"` // host:port of the web UI; only set by servers that serve it on loopback
 	// Servers is only set by client-only agents, which don't serve the API themselves. It contains RPC addresses,
 	// starting with the server that the client is connected to.
 	Servers []string `json:",omitempty"`

@@ -25,6 +25,7 @@ import (
 type echo struct {
 	api.Admissions // nil: tested with real agents in internal/cubetest
 	api.Tokens     // nil: tested in internal/cubetest
+	api.UIHosts    // nil: tested in internal/e2e
 	api.Access     // nil: tested with a real server
 	api.TaskFiles  // nil: tested in internal/cubetest
 	api.AuditLog

@@ -143,6 +143,11 @@ var (
 	routeLogin       = Route{"POST /v1/access/login", "", ScopeCaller, "access.login"}
 	routeLogout      = Route{"POST /v1/access/logout", "", ScopeCaller, "access.logout"}
 
+	// The web UI
+	routeCreateCode = Route{"POST /v1/access/codes", api.CapRead, ScopeFiltered, "access.code"}
+	routeSignIn     = Route{"POST /v1/access/sign-in", "", ScopeCaller, "access.sign-in"}
+	routeSetUIHost  = Route{"POST /v1/operator/ui-host", api.CapOperator, ScopeCluster, "ui.host"}
+
 	// The agent serves these routes itself, behind Guard.
 	RouteMetrics  = Route{"GET /v1/metrics", api.CapRead, ScopeFiltered, "cluster.metrics"}
 	RouteWatch    = Route{"GET /v1/watch", "", ScopeCaller, "cluster.watch"}

@@ -50,6 +50,7 @@ func TestDocumentation(t *testing.T) {
 		"website/docs/recovery.md",
 		"website/docs/scheduled-jobs.md",
 		"website/docs/web-app.md",
+		"website/docs/ui.md",
 	} {
 		t.Run(filepath.Base(page), func(t *testing.T) { runPage(t, page, 0) })
 	}
@@ -298,6 +299,7 @@ func normalize(s string) string {
 		{`\b[\d.]+ (KiB|MiB|GiB)`, "SIZE"},
 		{`\b[\d.]+/\d+(  | [^GM])`, "CORES "},
 		{`(cube login \S+) cube1-\S+`, "$1 INVITATION"},
+		{`\b\w{4}(-\w{4}){3}\b`, "CODE"},
 		{`0\.1\.0(-dev)?`, "VERSION"},
 		{`\(\d+ bytes\)`, "(BYTES)"},
 		{`\b(in|for) \d+(ms|s|m)\b`, "$1 AGE"},

@@ -46,7 +46,7 @@ client/migrate             api api/wording internal/signal
 internal/atomicfile
 client/memfile             api
 client/edge/table          api internal/signal
-client/edge/web            api client/edge/table
+client/edge/web            api api/rest client/edge/table
 client/edge/dns            api client/edge/table client/edge/vip
 client/edge/stream         api client/edge/table internal/signal
 client/edge/vip            internal/atomicfile
@@ -82,7 +82,7 @@ agent                      agent/gossip agent/join agent/server agent/server/cer
                            client/edge/vip client/volume internal/atomicfile internal/identity internal/local
                            internal/seal internal/session internal/signal internal/version website
 command                    agent api api/attach api/logmerge api/rest api/wording fsm internal/identity
-                           internal/seal internal/signal internal/version jobspec jobspec/convert
+                           internal/seal internal/signal internal/version jobspec jobspec/convert website
 internal/hello
 internal/hello/helloimage
 internal/hello/image       internal/hello/helloimage

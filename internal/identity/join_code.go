@@ -63,13 +63,17 @@ type EnteredCode struct {
 // EnterCode parses a code for the cluster with the given root CA pin. It ignores case and dashes, and corrects letters
 // that look like digits.
 func EnterCode(text, pin string) (*EnteredCode, error) {
-	code := strings.NewReplacer("-", "", " ", "", "o", "0", "i", "1", "l", "1").Replace(strings.ToLower(text))
+	code := canonicalCode(text)
 	if len(code) != codeLength {
 		return nil, api.Errorf(api.CodeInvalid,
 			"invalid code: enter the code that the new machine's agent shows, such as k7fd-29qa-xtmw")
 	}
 	key, err := pbkdf2.Key(sha256.New, code, []byte(pin), codeRounds, sha256.Size)
 	return &EnteredCode{code: code, pin: pin, key: key}, err
+}
+
+func canonicalCode(text string) string {
+	return strings.NewReplacer("-", "", " ", "", "o", "0", "i", "1", "l", "1").Replace(strings.ToLower(text))
 }
 
 // Match reports whether the code belongs to the given applicant and, if so, returns the receipt to send to it.

@@ -53,6 +53,9 @@ func (p *Proxy) closePools() {
 	for _, found := range p.pools.Range {
 		found.(*pool).close()
 	}
+	if t := p.ui.Load(); t != nil {
+		t.CloseIdleConnections()
+	}
 }
 
 // close closes idle connections now, and busy ones after their requests finish.

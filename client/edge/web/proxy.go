@@ -40,6 +40,7 @@ type Proxy struct {
 	buffers      bufferPool
 	routes       atomic.Pointer[routeIndex]
 	certificates atomic.Pointer[certificateIndex]
+	ui           atomic.Pointer[uiTransport]
 	notReady     atomic.Bool
 
 	responseTimeout time.Duration // overridden in tests

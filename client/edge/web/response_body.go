@@ -11,8 +11,8 @@ import (
 // responseBody is a response on its way to the client. It counts as load on the backend until it is closed.
 type responseBody struct {
 	source  io.ReadCloser
-	backend *table.Backend
-	cancel  func()
+	backend *table.Backend      // nil if the response comes from a server
+	cancel  func()              // nil once the body is closed
 	client  http.ResponseWriter // if set, the client has idleTimeout to accept the result of each Read
 }
 
@@ -30,11 +30,13 @@ func (b *responseBody) Read(p []byte) (int, error) {
 
 // Close closes the body and releases the backend. It can be called more than once, and on the zero value.
 func (b *responseBody) Close() error {
-	if b.backend == nil {
+	if b.cancel == nil {
 		return nil
 	}
 	defer b.cancel()
-	b.backend.Release()
-	b.backend = nil
+	b.cancel = nil
+	if b.backend != nil {
+		b.backend.Release()
+	}
 	return b.source.Close()
 }

@@ -34,6 +34,9 @@ var (
 // RoundTrip tries instances until one responds or another attempt would be unsafe. Attempts that sent nothing put no
 // load on an instance, so only instanceWait limits them.
 func (x *exchange) RoundTrip(out *http.Request) (*http.Response, error) {
+	if x.route.ui {
+		return x.sendToServers(out)
+	}
 	res, err := x.sendToService(out)
 	if errors.Is(err, errUnavailable) && x.followRename() {
 		return x.sendToService(out)

@@ -17,6 +17,7 @@ type routeIndex struct {
 
 type route struct {
 	*api.IngressRoute
+	ui      bool // see uiRoute
 	cookies atomic.Pointer[cookieIndex]
 }
 
@@ -32,6 +33,9 @@ func (p *Proxy) currentRoutes() *routeIndex {
 	}
 	for _, routes := range index.byHost {
 		slices.SortStableFunc(routes, func(a, b *route) int { return len(b.Path) - len(a.Path) })
+	}
+	if host := ingress.UIHost; host != "" {
+		index.byHost[host] = []*route{uiRoute(host)}
 	}
 	p.routes.Store(index)
 	return index

@@ -3,8 +3,6 @@ package agent
 import (
 	"net"
 	"net/http"
-	"net/url"
-	"slices"
 	"strings"
 
 	"cube/internal/identity"
@@ -24,16 +22,4 @@ func isLocalHost(host, name string) bool {
 // Browsers always send the page's host name instead.
 func askedForCubeServer(r *http.Request) bool {
 	return r.TLS != nil && r.TLS.ServerName == identity.ServerName
-}
-
-// isCrossOrigin reports whether a browser sent r for a page from another origin. Unlike http.CrossOriginProtection, it
-// also covers GET requests, which include images and WebSockets.
-func isCrossOrigin(r *http.Request) bool {
-	if site := r.Header.Get("Sec-Fetch-Site"); site != "" && site != "same-origin" && site != "none" {
-		return true
-	}
-	return slices.ContainsFunc(slices.Concat(r.Header["Origin"], r.Header["Referer"]), func(page string) bool {
-		u, err := url.Parse(page)
-		return err != nil || u.Host == "" || u.Host != r.Host
-	})
 }

@@ -1,0 +1,51 @@
+package agent
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"strings"
+	"time"
+
+	"cube/api"
+	"cube/api/rest"
+)
+
+type throughEdgeKey struct{}
+
+// acceptEdges is middleware for the requests that edges pass on for the UI's host name. It replaces the edge's address
+// with the browser's, so that the audit log and the limits on failed attempts apply to the right machine. uiHostFor
+// returns "" for an invalid key.
+func acceptEdges(uiHostFor func(edgeKey string) string, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		key := r.Header.Get(rest.HeaderEdgeKey)
+		if key == "" {
+			next.ServeHTTP(w, r)
+			return
+		}
+		r.Header.Del(rest.HeaderEdgeKey)
+		first, _, _ := strings.Cut(r.Header.Get("X-Forwarded-For"), ",")
+		browser, err := netip.ParseAddr(first)
+		if err != nil || r.TLS == nil || !isForUIHost(r, uiHostFor(key)) {
+			w.Header().Set("Connection", "close")                         // see restrictAccess
+			_ = http.NewResponseController(w).SetReadDeadline(time.Now()) // Otherwise net/http waits for the body.
+			rest.WriteError(w, api.Errorf(api.CodeForbidden, "this request is not from or for the web UI's host"))
+			return
+		}
+		r = r.WithContext(context.WithValue(r.Context(), throughEdgeKey{}, true))
+		r.RemoteAddr = net.JoinHostPort(browser.String(), "0")
+		next.ServeHTTP(w, r)
+	})
+}
+
+// isForUIHost reports whether r names exactly the UI's host. Any port is allowed, since a load balancer may change it.
+func isForUIHost(r *http.Request, uiHost string) bool {
+	host := api.CanonicalHost((&url.URL{Host: r.Host}).Hostname())
+	origin := r.Header.Get("Origin")
+	return uiHost != "" && host == uiHost && (origin == "" || origin == "https://"+r.Host)
+}
+
+// cameThroughEdge reports whether acceptEdges has verified that r is for the UI's host name.
+func cameThroughEdge(r *http.Request) bool { return r.Context().Value(throughEdgeKey{}) != nil }

@@ -1,0 +1,42 @@
+package api
+
+import "context"
+
+// UIHost is the host name under which edge nodes serve the web UI. The zero value means that there is none.
+type UIHost struct {
+	Host        string
+	Certificate string `json:",omitempty"` // name of a custom certificate; default: an automatic one
+}
+
+// Complete canonicalizes and validates the names.
+func (u *UIHost) Complete() (err error) {
+	if *u == (UIHost{}) {
+		return nil
+	}
+	u.Host = CanonicalHost(u.Host)
+	if err := checkHost(u.Host); err != nil {
+		return Errorf(CodeInvalid, "invalid host %.80q: %w", u.Host, err)
+	}
+	if IsWildcardHost(u.Host) {
+		return Errorf(CodeInvalid, "invalid host %.80q: the web UI can't use a wildcard", u.Host)
+	}
+	if u.Certificate != "" {
+		u.Certificate, err = CheckCertificateName(u.Certificate)
+	}
+	return err
+}
+
+// UIBackend tells an edge how to pass requests for the UI's host to the servers.
+type UIBackend struct {
+	Servers []string // host:port
+	Pin     string   // identifies the root CA that has signed the servers' certificates
+	// Key proves to a server that a request comes from this edge. It grants no access to the API.
+	Key string
+}
+
+// UIHosts is the API for giving the web UI a host name. Routing.ListRoutes shows the result.
+type UIHosts interface {
+	// SetUIHost returns CodeConflict if a job has a route for the host. If it replaces or removes a host, all browsers
+	// are signed out.
+	SetUIHost(ctx context.Context, u UIHost, w WriteMeta) (*UIHost, error)
+}

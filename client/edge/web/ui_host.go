@@ -1,0 +1,65 @@
+package web
+
+import (
+	"fmt"
+	"net/http"
+
+	"cube/api"
+	"cube/api/rest"
+)
+
+// strictTransport keeps browsers on HTTPS for a year. It omits includeSubDomains, because those hosts may be routes
+// without TLS.
+const strictTransport = "max-age=31536000"
+
+// uiRoute returns the route for the web UI's host, which leads to the servers instead of a service.
+func uiRoute(host string) *route {
+	return &route{ui: true, IngressRoute: &api.IngressRoute{Route: api.Route{Host: host,
+		Headers: map[string]string{"Strict-Transport-Security": strictTransport}}}}
+}
+
+// uiTransport holds the connections to the servers.
+type uiTransport struct {
+	source *api.UIBackend
+	*http.Transport
+}
+
+// currentUITransport returns nil unless this edge may serve the UI.
+func (p *Proxy) currentUITransport() *uiTransport {
+	backend := p.config.Table.Certificates().UI
+	if backend == nil || len(backend.Servers) == 0 {
+		return nil
+	}
+	if t := p.ui.Load(); t != nil && t.source == backend {
+		return t
+	}
+	t := &uiTransport{backend, rest.NewServerTransport(backend.Pin, backend.Servers)}
+	t.ResponseHeaderTimeout = p.responseTimeout
+	if old := p.ui.Swap(t); old != nil {
+		old.CloseIdleConnections()
+	}
+	return t
+}
+
+// sendToServers passes a request for the UI's host to a server. The server authenticates the user. The edge's key only
+// tells it that it can believe the host name and the client's address.
+func (x *exchange) sendToServers(out *http.Request) (res *http.Response, err error) {
+	t := x.proxy.currentUITransport()
+	switch {
+	case !x.origin.https:
+		return nil, fmt.Errorf("%w: the web UI requires HTTPS, and this edge has no certificate for it", errUnavailable)
+	case t == nil:
+		return nil, fmt.Errorf("%w: this edge may not serve the web UI", errUnavailable)
+	}
+	if out.Body, err = x.body.open(); err != nil {
+		return nil, err
+	}
+	out.URL.Scheme = "http" // The transport adds TLS.
+	out.URL.Host = "cube"
+	out.Header.Set(rest.HeaderEdgeKey, t.source.Key)
+	if res, err = t.RoundTrip(out); err != nil {
+		return nil, fmt.Errorf("failed to reach a server: %w", err)
+	}
+	x.response = responseBody{source: res.Body, cancel: func() {}}
+	return res, nil
+}

@@ -1,0 +1,114 @@
+package command
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"os"
+	"os/exec"
+	"runtime"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// hasDisplay reports whether a browser that starts on this machine would appear in front of the user.
+func (m *Meta) hasDisplay() bool {
+	if m.Getenv("SSH_CONNECTION") != "" {
+		return false
+	}
+	return runtime.GOOS == "darwin" || runtime.GOOS == "windows" ||
+		m.Getenv("DISPLAY") != "" || m.Getenv("WAYLAND_DISPLAY") != ""
+}
+
+// openBrowser opens a link that contains a secret. On Linux and macOS, every user can read the arguments of a process,
+// so the link must not become one.
+func openBrowser(ctx context.Context, link string) error {
+	switch runtime.GOOS {
+	case "windows":
+		return exec.CommandContext(ctx, "rundll32", "url.dll,FileProtocolHandler", link).Run()
+	case "darwin":
+		script := exec.CommandContext(ctx, "osascript", "-")
+		script.Stdin = strings.NewReader("open location " + strconv.Quote(link))
+		return script.Run()
+	}
+	return openThroughRedirect(ctx, link)
+}
+
+// openThroughRedirect opens a temporary address that redirects to link, but only for processes of this user. It returns
+// once the browser has been there. A private HTML file would be simpler, but browsers from Snap can't read it.
+func openThroughRedirect(ctx context.Context, link string) error {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return err
+	}
+	path := "/" + rand.Text() // Web pages also connect as this user, but they can't read the arguments.
+	done := make(chan struct{}, 1)
+	server := &http.Server{ReadHeaderTimeout: 5 * time.Second}
+	server.SetKeepAlivesEnabled(false)
+	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != path || !isOwnConnection(r.RemoteAddr, l.Addr().String()) {
+			http.Error(w, "To sign in, open the link that 'cube ui' has printed.", http.StatusForbidden)
+			return
+		}
+		w.Header().Set("Location", link)
+		w.Header().Set("Cache-Control", "no-store")
+		w.Header().Set("Content-Length", "0")
+		w.WriteHeader(http.StatusSeeOther)
+		_ = http.NewResponseController(w).Flush() // If this fails, the user still has the printed link.
+		select {
+		case done <- struct{}{}:
+		default:
+		}
+	})
+	go server.Serve(l)
+	defer server.Close()
+
+	// xdg-open may not exit before the browser does, so the browser must not depend on this process or its terminal.
+	opener := exec.Command("xdg-open", "http://"+l.Addr().String()+path)
+	detach(opener)
+	if err := opener.Start(); err != nil {
+		return err
+	}
+	failed := make(chan error, 1)
+	go func() {
+		if err := opener.Wait(); err != nil {
+			failed <- fmt.Errorf("xdg-open: %w", err)
+		}
+	}()
+	select {
+	case <-done:
+		return nil
+	case err := <-failed:
+		return err
+	case <-ctx.Done():
+		return errors.New("it did not ask for the page")
+	}
+}
+
+// isOwnConnection reports whether the client's end of an IPv4 connection on this machine belongs to this user.
+func isOwnConnection(client, server string) bool {
+	const established = "01"                 // Linux reports root as the owner of connections that have been closed.
+	table, _ := os.ReadFile("/proc/net/tcp") // Without the table, no connection is trusted.
+	for line := range strings.Lines(string(table)) {
+		f := strings.Fields(line)
+		if len(f) > 7 && f[1] == procAddress(client) && f[2] == procAddress(server) && f[3] == established {
+			return f[7] == strconv.Itoa(os.Geteuid())
+		}
+	}
+	return false
+}
+
+// procAddress formats an address like /proc/net/tcp does.
+func procAddress(address string) string {
+	a, err := netip.ParseAddrPort(address)
+	if err != nil || !a.Addr().Is4() {
+		return ""
+	}
+	return fmt.Sprintf("%08X:%04X", binary.NativeEndian.Uint32(a.Addr().AsSlice()), a.Port())
+}

@@ -1,0 +1,166 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"net"
+	"net/url"
+	"os/signal"
+	"strings"
+	"syscall"
+
+	"cube/api"
+	"cube/api/rest"
+)
+
+type uiOptions struct {
+	node        string
+	print, code bool
+	port        int
+	request     api.CodeRequest
+}
+
+func newUI(m *Meta) *command {
+	var o uiOptions
+	return &command{
+		meta: m, name: "ui", args: "[job]", max: 1, jobArg: true, predict: predictJobs,
+		synopsis: "Open the web UI in your browser",
+		description: `
+Opens the web UI and signs you in with your current name and roles, for 12 hours. The link that it prints works once,
+within a minute.
+
+On a server's machine, the browser connects to the agent and the command exits. Anywhere else, the command keeps running
+and passes the browser's requests to the servers. Stopping it signs the browser out.
+
+To sign in on a phone or on a page that is already open, use -code.`,
+		example: `
+$ cube ui
+$ cube ui web
+$ cube ui -node n1
+$ cube ui -code`,
+		flags: o.declare,
+		run: func(ctx context.Context, s *session, args []string) error {
+			page, err := o.page(args)
+			if err != nil {
+				return err
+			}
+			return s.openUI(ctx, o, page)
+		},
+	}
+}
+
+func (o *uiOptions) declare(f *flag.FlagSet) {
+	f.StringVar(&o.node, "node", "", "Open the page of the node with this `name`.")
+	f.BoolVar(&o.print, "print", false, "Print the link, but don't open a browser.")
+	f.BoolVar(&o.code, "code", false, "Only print a code to type into the sign-in page.")
+	f.IntVar(&o.port, "port", 0, "Keep running and serve the UI on this loopback `port`, even on a server's machine.")
+	f.Var((*lifetimeFlag)(&o.request.For), "for", "Let the link or code work for this `duration`, "+
+		"up to 10m. Default: 1m.")
+}
+
+// page validates the options and returns the path to open.
+func (o *uiOptions) page(args []string) (string, error) {
+	switch {
+	case len(args) > 0 && o.node != "":
+		return "", errors.New("specify either a job or -node")
+	case o.code && (len(args) > 0 || o.node != "" || o.port != 0):
+		return "", errors.New("-code cannot be combined with a job, -node or -port")
+	case o.port < 0 || o.port > 65535:
+		return "", fmt.Errorf("-port must be between 1 and 65535, got %d", o.port)
+	case len(args) > 0:
+		job, _ := splitName(args[0])
+		return "/ui/jobs/" + url.PathEscape(job), nil
+	case o.node != "":
+		return "/ui/nodes/" + url.PathEscape(o.node), nil
+	}
+	return "/ui/", nil
+}
+
+func (s *session) openUI(ctx context.Context, o uiOptions, page string) error {
+	cluster, err := s.cluster()
+	if err != nil {
+		return err
+	}
+	code, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.IssuedToken, error) {
+		return cluster.CreateCode(ctx, o.request, w)
+	})
+	if err != nil {
+		return failed(err, "signing in")
+	}
+	if o.code {
+		s.printCode("Created a code for "+printable(code.Name), code)
+		return nil
+	}
+	var direct string
+	servers := code.Servers
+	if client, ok := cluster.(*rest.Client); ok {
+		direct = client.LocalUI(ctx, code.Cluster)
+		// Behind NAT, this may be the only address that works.
+		if address := client.TLSAddress(); address != "" {
+			servers = append([]string{address}, servers...)
+		}
+	}
+	if direct != "" && o.port == 0 {
+		s.showLink(ctx, o, direct, page, code)
+		return nil
+	}
+	l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", o.port))
+	if err != nil {
+		return failed(err, "serving the web UI")
+	}
+	if !signal.Ignored(syscall.SIGHUP) { // Closing the terminal must also sign the browser out.
+		var stop context.CancelFunc
+		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
+		defer stop()
+	}
+	proxy := newUIProxy(rest.NewServerTransport(code.Pin, append(servers, code.Address)))
+	return proxy.run(ctx, l, s.Stderr, func() {
+		s.showLink(ctx, o, l.Addr().String(), page, code)
+		fmt.Fprintln(s.Stderr, "Keep this command running while you use the UI. Press Ctrl-C to sign out")
+	})
+}
+
+// showLink prints the link that signs a browser in, and opens it if it can. The code goes after the #, which browsers
+// don't send to any server.
+func (s *session) showLink(ctx context.Context, o uiOptions, address, page string, code *api.IssuedToken) {
+	link := "http://" + address + page + "#code=" + url.QueryEscape(code.Secret)
+	lifetime := code.Expires.Sub(code.CreatedAt)
+	fmt.Fprintf(s.Stderr, "This link signs you in as %s. It works once, within %s:\n", printable(code.Name),
+		duration(lifetime))
+	fmt.Fprintln(s.Stdout, printable(link))
+	switch {
+	case o.print:
+	case !s.hasDisplay():
+		fmt.Fprintln(s.Stderr, printable(remoteBrowserHint(address, code.UI)))
+	case s.Getenv("SUDO_USER") != "":
+		fmt.Fprintln(s.Stderr, "Open it in your browser. Cube doesn't start a browser under sudo")
+	default:
+		ctx, cancel := context.WithTimeout(ctx, lifetime)
+		defer cancel()
+		if err := openBrowser(ctx, link); err != nil {
+			fmt.Fprintf(s.Stderr, "Could not open a browser (%s). Open the link yourself\n", printable(err.Error()))
+		}
+	}
+}
+
+func remoteBrowserHint(address, uiURL string) string {
+	if uiURL != "" {
+		return "There is no browser here. Open " + uiURL + " on your own computer, and enter the code after #code="
+	}
+	forward := strings.TrimPrefix(address, "127.0.0.1:") + ":" + address
+	return "There is no browser here. On your own computer, run 'ssh -N -L " + forward + " THIS-MACHINE' and open " +
+		"the link. If it has expired by then, get a new code with 'cube ui -code'"
+}
+
+// printCode prints a code for the sign-in page. Only the code goes to standard output.
+func (s *session) printCode(intro string, code *api.IssuedToken) {
+	where := "on the web UI's sign-in page"
+	if code.UI != "" {
+		where = "at " + printable(code.UI)
+	}
+	fmt.Fprintf(s.Stderr, "%s. Enter it %s. It works once, within %s:\n", intro, where,
+		duration(code.Expires.Sub(code.CreatedAt)))
+	fmt.Fprintln(s.Stdout, printable(code.Secret))
+}

@@ -1,0 +1,119 @@
+package command
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+	"sync"
+	"time"
+
+	"cube/api"
+	"cube/api/rest"
+	"cube/website"
+)
+
+// signOutTimeout is how long Ctrl-C waits for the servers. It allows for one server that doesn't answer.
+const signOutTimeout = 8 * time.Second
+
+// uiProxy serves the web UI to a browser that can't verify the servers' certificates itself. Any user of the machine
+// can connect to it, so it has no credentials of its own: each request needs the browser's token.
+type uiProxy struct {
+	files   http.Handler // from this binary, so that the UI still loads while no server answers
+	servers *http.Transport
+	forward http.Handler
+
+	mu     sync.Mutex
+	issued []string // the tokens of the browsers that have signed in through this proxy; only used to revoke them
+}
+
+func newUIProxy(servers *http.Transport) *uiProxy {
+	p := &uiProxy{files: website.New(true), servers: servers}
+	p.forward = &httputil.ReverseProxy{
+		Transport: servers,
+		Rewrite: func(r *httputil.ProxyRequest) {
+			r.Out.URL.Scheme = "http" // The transport adds TLS.
+			r.Out.URL.Host = "cube"
+			r.Out.Header.Del("Cookie") // Browsers send the cookies of every other program on this machine.
+		},
+		ModifyResponse: p.noteSignIn,
+		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
+			rest.WriteError(w, api.Errorf(api.CodeUnavailable, "cannot reach any server: %w", err))
+		},
+		ErrorLog: log.New(io.Discard, "", 0), // A response that is cut off already shows up in the browser.
+	}
+	return p
+}
+
+// run serves l until ctx is done. It calls started once browsers can connect.
+func (p *uiProxy) run(ctx context.Context, l net.Listener, warnings io.Writer, started func()) error {
+	server := &http.Server{Handler: p, ReadHeaderTimeout: 5 * time.Second, IdleTimeout: 2 * time.Minute,
+		BaseContext: func(net.Listener) context.Context { return ctx }}
+	defer server.Close()
+	stopped := make(chan error, 1)
+	go func() { stopped <- server.Serve(l) }()
+	started()
+	select {
+	case err := <-stopped:
+		return failed(err, "serving the web UI")
+	case <-ctx.Done():
+	}
+	// Open tabs keep reconnecting, and would send their token to whoever listens on the port next.
+	if err := p.signOut(context.WithoutCancel(ctx)); err != nil {
+		fmt.Fprintf(warnings, "Warning: could not sign out, so close the UI's tabs: %s\n", printable(err.Error()))
+	}
+	return nil
+}
+
+func (p *uiProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	switch host := (&url.URL{Host: r.Host}).Hostname(); {
+	case host != "127.0.0.1" && host != "localhost": // Another name means DNS rebinding.
+		rest.WriteError(w, api.Errorf(api.CodeForbidden, "host name %.80q is not allowed: use 127.0.0.1", r.Host))
+	case rest.IsCrossOrigin(r) && !website.FollowsLink(r):
+		rest.WriteError(w, api.Errorf(api.CodeForbidden, "cross-origin requests are not allowed"))
+	case website.Serves(r.URL.Path):
+		p.files.ServeHTTP(w, r)
+	default:
+		p.forward.ServeHTTP(w, r)
+	}
+}
+
+func (p *uiProxy) noteSignIn(resp *http.Response) error {
+	if !rest.IsSignIn(resp.Request) || resp.StatusCode != http.StatusOK {
+		return nil
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	if err != nil {
+		return err
+	}
+	resp.Body = io.NopCloser(bytes.NewReader(body))
+	var token api.IssuedToken
+	if err := json.Unmarshal(body, &token); err != nil {
+		return err
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.issued = append(p.issued, token.Secret)
+	return nil
+}
+
+func (p *uiProxy) signOut(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, signOutTimeout)
+	defer cancel()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, secret := range p.issued {
+		err := rest.NewTransportClient(rest.WithToken(p.servers, secret)).Logout(ctx, api.WriteMeta{})
+		if err != nil && api.CodeOf(err) != api.CodeUnauthenticated { // The user may have signed out already.
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,41 @@
+package fsm
+
+import (
+	"slices"
+
+	"cube/api"
+)
+
+// SetUIHost sets or removes the web UI's host name.
+type SetUIHost struct{ api.UIHost }
+
+func (*SetUIHost) kind() Kind { return kindSetUIHost }
+
+func (s *state) setUIHost(b *SetUIHost) Result {
+	for _, row := range s.routes.Items() {
+		if slices.ContainsFunc(row.routes, func(r api.JobRoute) bool { return r.Host == b.Host }) {
+			return refused(s.index, api.Errorf(api.CodeConflict,
+				"job %q has a route for %s, and the web UI can't share a host: choose another host", row.job, b.Host))
+		}
+	}
+	if old := s.UIHost().Host; old != "" && old != b.Host {
+		s.signOutBrowsers() // A job can now claim the old host, and open tabs would send their tokens to it.
+	}
+	s.certificates.ui = b.UIHost
+	s.touch(WatchKey{Table: TableRoutes})
+	return s.done()
+}
+
+// UIHost returns the web UI's host name.
+func (t *tables) UIHost() api.UIHost { return t.certificates.ui }
+
+// checkUIHost rejects claims for the UI's host. A page from the same origin could read the tokens of the UI's users.
+// Wildcards are allowed, because edges never route the UI's host to a job.
+func (t *tables) checkUIHost(claims []api.RouteClaim) error {
+	for _, c := range claims {
+		if c.Host != "" && c.Host == t.UIHost().Host {
+			return c.Errorf("%s is reserved for the web UI: choose another host", c.Host)
+		}
+	}
+	return nil
+}
