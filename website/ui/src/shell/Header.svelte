@@ -4,6 +4,7 @@
   import { unconfirmed } from '../lib/live.svelte';
   import { preferences, type Theme } from '../lib/preferences.svelte';
   import { router } from '../lib/router.svelte';
+  import { session } from '../lib/session.svelte';
   import { socket } from '../lib/socket.svelte';
   import { sections } from './pages';
 
@@ -47,6 +48,7 @@
         {/each}
       </div>
       <button onclick={help}>Keyboard shortcuts</button>
+      <button onclick={() => session.signOut()}>Sign out</button>
     </div>
   </div>
 </header>

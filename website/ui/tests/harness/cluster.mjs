@@ -114,10 +114,10 @@ class Cluster {
   }
 
   /** Calls the API as an administrator. With a body, the method is POST. */
-  async api(route, body) {
+  async api(route, body, token = this.adminToken) {
     const response = await fetch(this.server.url + route, {
       method: body === undefined ? 'GET' : 'POST',
-      headers: { Authorization: `Bearer ${this.adminToken}`, 'Content-Type': 'application/json' },
+      headers: { Authorization: `Bearer ${token}`, 'Content-Type': 'application/json' },
       body: JSON.stringify(body),
       signal: AbortSignal.timeout(patience),
     });
