@@ -89,7 +89,7 @@ test('a job that does not fit: the overview says why, and Why names the nearest 
   const closest = 'Closest match: node-00020, if the task requested 1000 MiB less memory';
   await page.getByText(closest).waitFor();
   assert.ok((await cluster.cube('task', 'explain', 'analytics')).includes(closest));
-  const nodes = await rowNames(page);
+  const nodes = await page.getByRole('rowheader').getByRole('link').allInnerTexts();
   assert.deepEqual([nodes.length, nodes[0]], [20, 'node-00020']);
   await checkPage(page, 'job-why');
 
@@ -138,7 +138,12 @@ test('a crashing instance is explained in the list, on its page and in the timel
     .filter({ hasText: /mailer\[\d\] failed.*out of memory/ })
     .first()
     .waitFor();
-  await page.locator('figure .incident').first().waitFor();
+  const trackOf = (selector) =>
+    page
+      .locator(selector)
+      .first()
+      .evaluate((e) => e.style.getPropertyValue('--track'));
+  assert.equal(await trackOf('figure .incident'), await trackOf('figure .tracks .error'));
   await checkPage(page, 'job-timeline');
   await page.getByRole('button', { name: 'Problems' }).click();
   await page.getByRole('listitem').filter({ hasText: 'submitted' }).first().waitFor({ state: 'detached' });
@@ -215,7 +220,7 @@ test('scale, restart, revert, stop and start', async (t) => {
   await confirm(page, 'Stop');
   await until('web', 'has stopped', (j) => j.Status === 'stopped');
   await confirm(page, 'Start');
-  await link(page, '2 running').waitFor();
+  await link(page, '3 running').waitFor();
 });
 
 test('pause, resume, promote and fail a deployment', async (t) => {
@@ -224,7 +229,7 @@ test('pause, resume, promote and fail a deployment', async (t) => {
   await deployed('shop', 1);
   await cluster.submit(source(200));
   const page = await open(t, cluster, '/ui/jobs/shop');
-  await page.getByText('Update to version 2 is waiting for promotion').waitFor();
+  await page.getByRole('group', { name: 'Deployment' }).getByText('waiting for promotion').waitFor();
   await checkPage(page, 'job-deployment');
 
   await button(page, 'Pause').click();
@@ -261,7 +266,7 @@ test('runs are listed under the job that launched them', async (t) => {
 
   await page.goto(`${cluster.server.url}/ui/jobs/resize`);
   await button(page, 'Run now').click();
-  await page.getByLabel('size').fill('800');
+  await page.getByRole('textbox', { name: 'size' }).fill('800');
   await page.getByLabel('Payload').fill('größer');
   await button(page, 'Run').click();
   const { Job } = await cluster.api(`/v1/jobs/${await row(page, 'resize-').getByRole('link').first().innerText()}`);
@@ -277,7 +282,7 @@ test('runs are listed under the job that launched them', async (t) => {
 });
 
 test('a viewer is told which capability each button needs', async (t) => {
-  const page = await open(t, cluster, '/ui/jobs/shop', { token: await cluster.token('viewer') });
+  const page = await open(t, cluster, '/ui/jobs/mailer', { token: await cluster.token('viewer') });
   const needs = (name, capability) =>
     button(page, name)
       .and(page.getByTitle(`You need the "${capability}" capability`))

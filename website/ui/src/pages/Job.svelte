@@ -29,7 +29,10 @@
   const current = $derived(tabs.find((t) => t.path === tab) ?? tabs[0]);
   const load = $derived(current.load);
 
-  const failing = $derived(job?.Tasks.some(({ States }) => States.failed || States.failing || States.unhealthy));
+  const failing = $derived(
+    job?.Status === 'update-failed' ||
+      job?.Tasks.some(({ States }) => States.failed || States.failing || States.unhealthy),
+  );
   const parent = $derived(
     job?.Parent ? { label: job.Parent, href: jobURL(job.Parent) } : { label: 'Jobs', href: '/ui/jobs' },
   );

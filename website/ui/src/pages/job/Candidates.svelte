@@ -7,11 +7,20 @@
   import { number, percent, plural, sentence } from '../../lib/format';
   import { nodeURL } from '../../lib/router.svelte';
   import SearchField from './SearchField.svelte';
-  import type { PlacementReport } from './types';
+  import type { Candidate, PlacementReport } from './types';
 
   let { report }: { report: PlacementReport } = $props();
 
   const candidates = $derived(report.Candidates ?? []);
+  // Identical machines are common, and twenty identical rows would hide the ones that differ.
+  const rows = $derived.by(() => {
+    const rows = new Map<string, Candidate[]>();
+    for (const node of candidates) {
+      const key = JSON.stringify([node.Reasons, node.Remedy, node.Score, node.Instances]);
+      rows.set(key, [...(rows.get(key) ?? []), node]);
+    }
+    return rows;
+  });
   const scored = $derived(report.Fit > 0 && !!report.Algorithm);
 </script>
 
@@ -23,15 +32,20 @@
         <tr>
           <th>Node</th>
           <th>Result</th>
-          <th>{scored ? `Score (${report.Algorithm})` : 'Free, of what is requested'}</th>
+          <th>{scored ? `Score (${report.Algorithm})` : 'Share available'}</th>
           <th class="number">Instances</th>
         </tr>
       </thead>
       <tbody>
-        {#each candidates as node}
+        {#each rows.values() as nodes}
+          {const node = $derived(nodes[0])}
           {const fits = $derived(node.Score !== undefined)}
           <tr data-row>
-            <th scope="row"><a href={nodeURL(node.Name)}>{node.Name}</a></th>
+            <th scope="row">
+              <div class="names">
+                {#each nodes as { Name }}<a href={nodeURL(Name)}>{Name}</a>{/each}
+              </div>
+            </th>
             <td class="wide result">
               {#each node.Reasons as reason}
                 <div class={['reason', { fits }]}>
@@ -70,8 +84,18 @@
 </Card>
 
 <style>
+  .names {
+    display: flex;
+    flex-wrap: wrap;
+    column-gap: var(--space-3);
+    font-weight: 500;
+    line-height: 24px;
+  }
+  .names a {
+    min-width: 24px;
+  }
   .result {
-    width: 52%;
+    width: 42%;
     overflow-wrap: anywhere;
   }
   .reason {

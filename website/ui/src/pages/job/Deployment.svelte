@@ -33,6 +33,10 @@
         <h2>Deployment of version {deployment.Version}</h2>
         <Status status={running ? 'in progress' : deployment.Status} tone={running ? 'busy' : undefined} pill />
       </div>
+      <div class="progress">
+        <Meter value={healthy} total={desired} tone={running ? 'accent' : active ? 'warning' : 'error'} />
+        <span class="small">{number(healthy)}/{number(desired)} healthy</span>
+      </div>
       <div class="row">
         {#if running && canaries.length > 0}
           <Action
@@ -68,10 +72,6 @@
         {/if}
       </div>
     </div>
-    <div class="progress">
-      <Meter value={healthy} total={desired} tone={running ? 'accent' : active ? 'warning' : 'error'} />
-      <span class="small">{number(healthy)} of {number(desired)} healthy</span>
-    </div>
     <p class="muted small">
       {#if deployment.Reason}
         <Prose text={sentence(deployment.Reason)} />.
@@ -83,17 +83,20 @@
 
 <style>
   .deployment {
-    gap: var(--space-2);
-    padding: var(--space-4) var(--padding);
+    padding: var(--space-3) var(--padding);
     border-top: 1px solid var(--border);
+  }
+  .apart {
+    column-gap: var(--space-5);
   }
   h2 {
     font-size: inherit;
   }
   .progress {
     display: grid;
+    flex: 1 1 200px;
     grid-template-columns: minmax(0, 1fr) auto;
     align-items: center;
-    gap: var(--space-4);
+    gap: var(--space-3);
   }
 </style>

@@ -45,8 +45,10 @@
     {/if}
   </th>
   <td class="state">
-    <Status status={instance.State} />
-    {#if instance.Restarts}<span class="detail nowrap">· {plural(instance.Restarts, 'restart')}</span>{/if}
+    <div class="row">
+      <Status status={instance.State} />
+      {#if instance.Restarts}<span class="tag">{plural(instance.Restarts, 'restart')}</span>{/if}
+    </div>
     {#if instance.Message}
       <div class="detail">{instance.Message}</div>
     {:else if instance.CreatedAt}

@@ -37,7 +37,7 @@
       {#if job.Periodic || job.Parameterized}
         <dd class="muted">{task.Count ? number(task.Count) : 'One on every node'} per run</dd>
       {:else}
-        <dd class="strip">
+        <dd class={['strip', { short: task.Slots }]}>
           {#if task.Slots}
             <span class="slots" aria-hidden="true">
               {#each task.Slots as { Slot, State } (Slot)}
@@ -120,6 +120,11 @@
     grid-template-columns: minmax(0, 1fr) fit-content(50%);
     align-items: center;
     gap: var(--space-2) var(--space-5);
+  }
+  .short {
+    display: flex;
+    flex-wrap: wrap;
+    column-gap: var(--space-4);
   }
   .slots,
   .states {

@@ -41,6 +41,12 @@
     });
   }
 
+  /** An event only has the ID of its last instance. The others are recognized by their version and lifetime. */
+  function happenedTo(event: EventView, { ID, Version, From, Until }: LaneInstance): boolean {
+    if (!event.Count) return event.Allocation === ID;
+    return event.Version === Version && time(From) <= time(event.At) && time(event.Since ?? event.At) <= time(Until);
+  }
+
   function tooltip({ Version, Node, From, Until, State, Message }: LaneInstance): string {
     const period = Until ? `${timeOfDay(From)} to ${timeOfDay(Until)}` : `since ${timeOfDay(From)}`;
     return `Version ${Version} on ${Node}, ${period}\n${State}${Message ? `: ${Message}` : ''}`;
@@ -87,8 +93,7 @@
           {/each}
           {#if lane.State === 'unplaced'}<span class="bar unplaced"><span>unplaced</span></span>{/if}
           {#each incidents.filter((e) => names(e, lane.Task, lane.Slot)) as incident}
-            {const at = $derived(time(incident.At))}
-            {const bar = $derived(bars.find((b) => time(b.instance.From) <= at && at <= time(b.instance.Until)))}
+            {const bar = $derived(bars.findLast((b) => happenedTo(incident, b.instance)))}
             <span class="incident" style:left="{x(incident.At)}%" style:--track={bar?.track ?? 0} title={incident.Text}>
               <Icon name="close" size={10} />
             </span>
@@ -160,7 +165,8 @@
     display: grid;
     grid-template-columns: var(--label) minmax(0, 1fr);
     align-items: center;
-    padding: 3px 0;
+    padding: 6px 0;
+    border-bottom: 1px solid var(--border);
   }
   .lane a {
     overflow: hidden;
@@ -195,6 +201,7 @@
     display: block;
     overflow: hidden;
     text-indent: var(--space-3);
+    text-overflow: ellipsis;
     white-space: nowrap;
   }
   .bar b {

@@ -49,8 +49,7 @@
                 </p>
                 {#if version.Scaled}
                   <p class="muted small">
-                    Scaled {version.Scaled.What}
-                    <Time at={version.Scaled.At} /> by {version.Scaled.By}
+                    Scaled {version.Scaled.What} by {version.Scaled.By}, <Time at={version.Scaled.At} />
                   </p>
                 {/if}
               </div>
