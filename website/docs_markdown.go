@@ -52,6 +52,7 @@ func (m markdown) render(p *page, name string, source []byte) {
 			code := codeBlock(string(n.Language(source)), string(n.Lines().Value(source)))
 			n.Parent().ReplaceChild(n.Parent(), n, rawHTML(code))
 		case *extast.Table:
+			labelCells(n, source)
 			// With tabindex, a table that is wider than the screen can be scrolled with the keyboard.
 			n.Parent().InsertBefore(n.Parent(), n, rawHTML(`<div class="table" tabindex="0">`))
 			n.Parent().InsertAfter(n.Parent(), n, rawHTML("</div>\n"))
@@ -99,6 +100,17 @@ func linkToItself(h *ast.Heading) {
 	if id, ok := h.AttributeString("id"); ok && h.Level > 1 {
 		h.InsertBefore(h, h.FirstChild(), rawHTML(fmt.Sprintf(`<a href="#%s">`, id)))
 		h.AppendChild(h, rawHTML("</a>"))
+	}
+}
+
+// labelCells copies each column's header to its cells, because a phone shows the cells of a row below each other.
+func labelCells(table *extast.Table, source []byte) {
+	for row := table.FirstChild().NextSibling(); row != nil; row = row.NextSibling() {
+		header := table.FirstChild().FirstChild()
+		for cell := row.FirstChild(); cell != nil && header != nil; cell = cell.NextSibling() {
+			cell.SetAttributeString("data-label", plainText(header, source))
+			header = header.NextSibling()
+		}
 	}
 }
 

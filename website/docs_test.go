@@ -88,6 +88,7 @@ func TestMarkdown(t *testing.T) {
 		"[a](commands.md#cube-task-run)":   `href="/docs/commands/task-run"`,
 		"[http.go](../../agent/http.go)":   `<p><code>agent/http.go</code></p>`,
 		"[design](../../fsm/DESIGN.md)":    `<p>design (<code>fsm/DESIGN.md</code>)</p>`,
+		"| A | B |\n|-|-|\n| 1 | 2 |":      `<td data-label="B">2</td>`,
 
 		"```hcl agent\njob \"a\" {\n```": `<span class="keyword">job</span> <span class="string">&#34;a&#34;</span> {`,
 		"```hcl\nn = 2 # <b>\n```": `<span class="key">n</span> = <span class="number">2</span> ` +
