@@ -52,9 +52,12 @@ export async function newContext(t, options = {}) {
 /** Opens a path such as /ui/jobs in a new profile, signed in as an administrator unless a token is given. */
 export async function open(t, cluster, url, { token = cluster.adminToken, agent = cluster.server, ...options } = {}) {
   const context = await newContext(t, options);
-  await context.addInitScript((token) => {
-    if (location.protocol.startsWith('http')) sessionStorage.setItem('cube.token', token);
-  }, token);
+  await context.addInitScript(
+    (token) => {
+      if (location.protocol.startsWith('http')) sessionStorage.setItem('cube.token', token);
+    },
+    await cluster.browserToken(token),
+  );
   const page = await context.newPage();
   await page.goto(agent.url + url);
   return page;

@@ -141,6 +141,12 @@ class Cluster {
     return (await this.cube('token', 'create', `${role}-${++this.#tokens}`, '-role', role, ...scope)).trim();
   }
 
+  /** Returns a browser token for the holder of another token, by the same requests as `cube ui` and the UI. */
+  async browserToken(token) {
+    const code = await this.api('/v1/access/codes', {}, token);
+    return (await this.api('/v1/access/sign-in', {}, code.Secret)).Secret;
+  }
+
   async leader() {
     const { Name } = await this.api('/v1/leader');
     return this.servers.find((s) => s.name === Name);
