@@ -228,12 +228,10 @@ test('the first node joins with the command and the code', async (t) => {
   const agent = await empty.addClient();
   const [, code] = await eventually('the agent shows a code', () => /cube node accept (\S+)/.exec(agent.log));
   await page.getByText('n1 is waiting to join as').waitFor();
-  await button(page, 'Accept').click();
-  await page.getByLabel('Code').fill('aaaa-aaaa-aaaa');
-  await page.keyboard.press('Enter');
-  await page.getByRole('dialog').getByRole('alert').waitFor();
+  await button(page, 'Add a node').first().click();
+  await page.getByRole('dialog').getByText('cube node accept CODE').waitFor();
   await checkPage(page, 'nodes-accept');
-  await page.getByLabel('Code').fill(code);
-  await page.keyboard.press('Enter');
+  await page.keyboard.press('Escape');
+  await empty.cube('node', 'accept', code);
   await page.getByRole('application').getByText('ready').waitFor();
 });

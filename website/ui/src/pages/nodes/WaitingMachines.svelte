@@ -1,8 +1,17 @@
 <script lang="ts">
+  import Command from '../../components/Command.svelte';
   import Notice from '../../components/Notice.svelte';
   import { watch } from '../../lib/live.svelte';
   import { plural } from '../../lib/format';
-  import AddMachine, { type WaitingMachine } from './AddMachine.svelte';
+
+  /** See api.WaitingMachine. */
+  interface WaitingMachine {
+    ID: string;
+    Name: string;
+    Role: 'client' | 'server';
+    Address: string;
+    Edge?: boolean;
+  }
 
   // Anyone who can reach a server can add to this list.
   const maxShown = 3;
@@ -13,8 +22,8 @@
 {#each machines.slice(0, maxShown) as machine (machine.ID)}
   <Notice>
     <strong>{machine.Name}</strong> is waiting to join as {machine.Edge ? 'an edge' : 'a'}
-    {machine.Role}, from {machine.Address}
-    {#snippet actions()}<AddMachine role={machine.Role} waiting={machine} look="small" />{/snippet}
+    {machine.Role}, from {machine.Address}. Accept it with the code that its agent shows.
+    {#snippet actions()}<Command command="cube {machine.Role === 'client' ? 'node' : 'server'} accept CODE" />{/snippet}
   </Notice>
 {/each}
 {#if machines.length > maxShown}

@@ -11,11 +11,17 @@
 </script>
 
 <td data-label="Job">
-  <a href={jobURL(of.Job)}>{of.Job}</a>
-  {#if of.Task !== of.Job.split(':').at(-1)}<span class="muted">/ {of.Task}</span>{/if}
+  {#if of.Job}
+    <a href={jobURL(of.Job)}>{of.Job}</a>
+    {#if of.Task !== of.Job.split(':').at(-1)}<span class="muted">/ {of.Task}</span>{/if}
+  {:else}
+    <span class="muted">None</span>
+  {/if}
 </td>
 <td>
-  {#if redirect}
+  {#if 'UI' in of}
+    <span class="muted">Serves this UI</span>
+  {:else if redirect}
     <span class="muted">Redirects to {redirect}</span>
   {:else if Total === 0}
     <Status status="No instances" tone="idle" />

@@ -25,6 +25,7 @@ export interface RouteView {
   Name: string;
   Job: string;
   Task: string;
+  UI?: true;
   Route?: { Redirect?: string };
   URL?: string;
   Counts: EndpointCounts;
