@@ -76,9 +76,12 @@ func (f *httpsFleet) keysStaySecret() {
 	// These controls show that each place was read, and that it holds what it should.
 	controls := map[string]string{snapshot: "web.test", "command output": "web.test", "audit log": "recovery",
 		"requests to the authority": "web.test", "process arguments": httpsEdge2, "traffic": identity.ProtocolServer}
-	for _, p := range slices.Concat(f.retired, f.servers) {
-		controls[filepath.Join(p.dir, "server", "raft.db")] = "web.test"
-		controls["log of "+p.name] = "DEBUG"
+	// A Raft log only has the hosts for which those servers have ordered a certificate.
+	for host, servers := range map[string][]*process{"web.test": f.retired, "resumed.test": f.servers} {
+		for _, p := range servers {
+			controls[filepath.Join(p.dir, "server", "raft.db")] = host
+			controls["log of "+p.name] = "DEBUG"
+		}
 	}
 	for _, p := range slices.Concat(f.servers, f.clients) {
 		controls[p.name+"/v1/metrics"] = "cube_build_info"
