@@ -1,7 +1,7 @@
 // What holds for all pages: URLs restore them, they adapt to the screen, and they stay within their budgets.
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { checkPage, loaded, newContext, open } from './harness/browser.mjs';
+import { checkPage, loaded, open } from './harness/browser.mjs';
 import { startCluster } from './harness/cluster.mjs';
 import { startShop } from './harness/shop.mjs';
 
@@ -43,4 +43,84 @@ test('the first load is small', async (t) => {
   t.diagnostic(`${sizes.length} requests, ${bytes} bytes`);
   assert.ok(bytes > 10_000 && bytes < 90_000, `${bytes} bytes`);
   assert.ok(sizes.length <= 15, `${sizes.length} requests`);
+});
+
+// Each URL has filters or a tab, and some text that only shows if they are applied.
+const views = [
+  ['/ui/', 'analytics'],
+  ['/ui/jobs?search=mail', 'mailer'],
+  ['/ui/jobs/web', 'web[2]'],
+  ['/ui/jobs/web/logs?instance=1', 'web[1]'],
+  ['/ui/jobs/web/timeline', 'submitted'],
+  ['/ui/jobs/analytics/why', 'not enough memory'],
+  ['/ui/jobs/web/versions', 'Version 1'],
+  ['/ui/jobs/web/file', 'test.hcl'],
+  ['/ui/nodes?color=memory', 'n3'],
+  ['/ui/nodes?tab=table&search=n2', 'n2'],
+  ['/ui/nodes?tab=servers', 's1'],
+  ['/ui/nodes/n1', 'raw_exec'],
+  ['/ui/routes?tab=services', 'web.cube.internal'],
+  ['/ui/events?topic=node', 'is ready'],
+  ['/ui/sim?down=n1', 'n1 fails'],
+  ['/ui/run', 'Plan'],
+];
+
+/** Waits for a view and returns its selected tabs and the values of its controls. */
+async function readView(page, text) {
+  await page.getByRole('main').getByText(text).filter({ visible: true }).first().waitFor();
+  await loaded(page);
+  return page.evaluate(() => ({
+    url: location.href,
+    tabs: [...document.querySelectorAll('[aria-current]')].map((e) => e.textContent),
+    controls: [...document.querySelectorAll('main :is(input, select)')].map((e) => e.value),
+  }));
+}
+
+test('every view survives Reload and Back, and fits at 200% zoom', async (t) => {
+  // At 200%, a window of 1280 pixels is 640 CSS pixels wide.
+  const options = { viewport: { width: 640, height: 400 }, deviceScaleFactor: 2, colorScheme: 'dark' };
+  const page = await open(t, cluster, '/ui/', options);
+  for (const [url, text] of views) {
+    await page.goto(cluster.server.url + url);
+    const first = await readView(page, text);
+    const overflow = await page.evaluate(() => document.documentElement.scrollWidth - innerWidth);
+    assert.ok(overflow <= 0, `${url} is ${overflow} px too wide`);
+
+    await page.reload();
+    assert.deepEqual(await readView(page, text), first, 'after Reload');
+
+    const elsewhere = url.startsWith('/ui/routes') ? 'Events' : 'Routes';
+    await page.getByRole('navigation', { name: 'Main' }).getByRole('link', { name: elsewhere }).click();
+    await page.getByRole('heading', { name: elsewhere, level: 1 }).waitFor();
+    await page.goBack();
+    assert.deepEqual(await readView(page, text), first, 'after Back');
+  }
+});
+
+test('the heap does not grow during 500 navigations', async (t) => {
+  const page = await open(t, cluster, '/ui/');
+  const urls = ['/ui/', '/ui/jobs', '/ui/jobs/web', '/ui/nodes', '/ui/events'];
+  const navigate = (count) =>
+    page.evaluate(
+      async ([urls, count]) => {
+        for (let i = 0; i < count; i++) {
+          history.replaceState(null, '', urls[i % urls.length]);
+          dispatchEvent(new PopStateEvent('popstate'));
+          do await new Promise(requestAnimationFrame);
+          while (!document.querySelector('h1') || document.querySelector('[data-loading]'));
+        }
+      },
+      [urls, count],
+    );
+  const devtools = await page.context().newCDPSession(page);
+  async function heap() {
+    await devtools.send('HeapProfiler.collectGarbage');
+    return (await devtools.send('Runtime.getHeapUsage')).usedSize;
+  }
+  await navigate(150); // Compiled code is part of the heap, so let it settle first.
+  const before = await heap();
+  await navigate(500);
+  const after = await heap();
+  t.diagnostic(`${before} bytes before, ${after} bytes after`);
+  assert.ok(after <= 1.1 * before, `the heap grew from ${before} to ${after} bytes`);
 });
