@@ -5,18 +5,15 @@ import NotFound from './NotFound.svelte';
 const loaders = {
   overview: async () => ({ default: Overview }),
   notFound: async () => ({ default: NotFound }),
-  jobs: () => page('Jobs'),
-  job: () => page('Job'),
-  nodes: () => page('Nodes'),
-  node: () => page('Node'),
-  routes: () => page('Routes'),
-  events: () => page('Events'),
-  run: () => page('Run'),
-  sim: () => page('Sim'),
+  jobs: () => import('../pages/Jobs.svelte'),
+  job: () => import('../pages/Job.svelte'),
+  nodes: () => import('../pages/Nodes.svelte'),
+  node: () => import('../pages/Node.svelte'),
+  routes: () => import('../pages/Routes.svelte'),
+  events: () => import('../pages/Events.svelte'),
+  run: () => import('../pages/Run.svelte'),
+  sim: () => import('../pages/Sim.svelte'),
 };
-
-const files = import.meta.glob<any>(['../pages/*.svelte', '!../pages/Overview.svelte']);
-const page = (name: string) => files[`../pages/${name}.svelte`]();
 
 /** Returns the loader and the props of the page at a path below /ui. */
 export function pageAt([section = '', name = '', tab = '']: string[]) {
