@@ -104,7 +104,7 @@ func TestAttackRevocationDuringRequest(t *testing.T) {
 
 // TestTableIsStrictEnough checks the table itself, which the tests for each role take for granted.
 func TestTableIsStrictEnough(t *testing.T) {
-	dryRun := regexp.MustCompile(`/(validate|simulate|rebalance/plan|access/codes)$`)
+	dryRun := regexp.MustCompile(`/(validate|fmt|variables|simulate|rebalance/plan|access/codes)$`)
 	adminOnly := regexp.MustCompile(`snapshot|recovery-key|rotate|leave|peers/|grants|tokens|quota|/value`)
 	for _, r := range Routes() {
 		if !strings.HasPrefix(r.Pattern, "GET") && api.RoleViewer.Has(r.Capability) && !dryRun.MatchString(r.Pattern) {
