@@ -50,7 +50,7 @@
       {/each}
       <dt>Volumes</dt>
       {#each node.Volumes ?? [] as volume (volume.Name)}
-        {const { Readers = 0, Writers = 0 } = $derived(node.VolumeUse?.[volume.Name] ?? {})}
+        {const { Readers, Writers } = $derived(node.VolumeUse?.[volume.Name] ?? { Readers: 0, Writers: 0 })}
         <dd>
           <div class="row">
             {volume.Name}
