@@ -270,7 +270,8 @@ test('runs are listed under the job that launched them', async (t) => {
   await page.getByLabel('Payload').fill('größer');
   await button(page, 'Run').click();
   const { Job } = await cluster.api(`/v1/jobs/${await row(page, 'resize-').getByRole('link').first().innerText()}`);
-  assert.deepEqual(Job.Dispatched, { Meta: { size: '800' }, Payload: Buffer.from('größer').toString('base64') });
+  assert.deepEqual(Job.Dispatched.Meta, { size: '800' });
+  assert.equal(Buffer.from(Job.Dispatched.Payload, 'base64').toString(), 'größer');
 
   await page.goto(`${cluster.server.url}/ui/jobs`);
   await row(page, 'backup').getByText('Next run in').waitFor();
