@@ -11,7 +11,6 @@ import (
 	"slices"
 
 	"github.com/hashicorp/hcl/v2/hclsyntax"
-	"github.com/hashicorp/hcl/v2/hclwrite"
 
 	"cube/api"
 )
@@ -104,15 +103,6 @@ func IsNomad(src []byte) bool {
 	})
 }
 
-// Format formats a task file without changing its meaning. It returns an error if src is not valid HCL but performs no
-// other validation.
-func Format(src []byte, fileName string) ([]byte, error) {
-	p := newParser(src, fileName, nil)
-	if p.parse() == nil {
-		return nil, p.err()
-	}
-	return hclwrite.Format(src), nil
-}
 
 //go:embed task_init_example.hcl
 var sample string

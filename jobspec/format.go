@@ -1,0 +1,43 @@
+package jobspec
+
+import (
+	"io"
+
+	"github.com/hashicorp/hcl/v2"
+	"github.com/hashicorp/hcl/v2/hclwrite"
+
+	"cube/api"
+)
+
+// maxFormatted limits the output of Format. Equals signs are aligned with the longest key, so one huge key followed by
+// many short ones would turn a small file into gigabytes of spaces.
+const maxFormatted = 4 * api.MaxSourceBytes
+
+// Format formats a task file without changing its meaning. It returns an error if src is not valid HCL or the result
+// would be too large, but performs no other validation.
+func Format(src []byte, fileName string) ([]byte, error) {
+	p := newParser(src, fileName, nil)
+	if p.parse() == nil {
+		return nil, p.err()
+	}
+	// Only a parsed file can be written to a stream. It is just used for measuring, because parsing can move tokens.
+	file, diags := hclwrite.ParseConfig(src, fileName, hcl.InitialPos)
+	if diags.HasErrors() {
+		return nil, api.Errorf(api.CodeInvalid, "%w", diags)
+	}
+	if _, err := file.WriteTo(&limitedDiscard{remaining: maxFormatted}); err != nil {
+		return nil, api.Errorf(api.CodeTooLarge, "%s would be larger than %d MiB after formatting: use shorter keys",
+			fileName, maxFormatted>>20)
+	}
+	return hclwrite.Format(src), nil
+}
+
+// limitedDiscard is a writer that discards its input and fails once it has received too much.
+type limitedDiscard struct{ remaining int }
+
+func (w *limitedDiscard) Write(p []byte) (int, error) {
+	if w.remaining -= len(p); w.remaining < 0 {
+		return 0, io.ErrShortWrite
+	}
+	return len(p), nil
+}
