@@ -15,13 +15,16 @@ const (
 
 // serveWebSocket serves a WebSocket as if the token in its first message had been in the Authorization header.
 func (a *authenticator) serveWebSocket(w http.ResponseWriter, r *http.Request) {
-	source := a.source(r)
-	if !a.anonymousSockets.TryAcquire(source, maxAnonymousSocketsPerSource, maxAnonymousSockets) {
+	source, slots := a.source(r), &a.anonymousSockets
+	if cameThroughEdge(r) { // The internet must not be able to lock out those who connect directly.
+		slots = &a.anonymousEdgeSockets
+	}
+	if !slots.TryAcquire(source, maxAnonymousSocketsPerSource, maxAnonymousSockets) {
 		rest.WriteError(w, api.Errorf(api.CodeBusy, "too many WebSockets are waiting to authenticate: try again later"))
 		return
 	}
 	socket, token, err := rest.AcceptWebSocket(w, r)
-	a.anonymousSockets.Release(source)
+	slots.Release(source)
 	if err != nil {
 		a.recordFailure(r, "no credentials")
 		return

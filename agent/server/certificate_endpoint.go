@@ -100,6 +100,9 @@ func (s *Server) RenewCertificate(ctx context.Context, host string, w api.WriteM
 	}
 	needs := api.CapRun
 	if hosts[i].Job == "" { // the UI's host
+		if caller, _ := api.CallerFrom(ctx); caller.Browser {
+			return api.Errorf(api.CodeForbidden, "a browser cannot renew this certificate: use the CLI")
+		}
 		needs = api.CapOperator
 	}
 	if err := permissions.RequireFor(needs, hosts[i].Job); err != nil {

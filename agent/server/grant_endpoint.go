@@ -131,6 +131,9 @@ func (s *Server) ExplainAccess(ctx context.Context, q api.AccessQuery) (d *api.A
 	}
 	about, _ := api.CallerFrom(ctx)
 	if own := about.Grantee(); q.Who != own && q.Who+"@"+about.From != own {
+		if about.Browser {
+			return nil, api.Errorf(api.CodeForbidden, "a browser can only check its own access: use 'cube access why'")
+		}
 		if err := api.PermissionsFrom(ctx).Require(api.CapAccess, api.AllNamespaces); err != nil {
 			return nil, err
 		}
