@@ -20,6 +20,9 @@ test('the overview says why a job is not running and how to fix it', async (t) =
     .getByText(/code 3/)
     .waitFor();
   await checkPage(page, 'overview');
+  await problem('analytics').getByRole('link', { name: 'Why' }).click();
+  await page.getByText('What would make it fit').waitFor();
+  await checkPage(page, 'overview-why');
 });
 
 test('the overview of an empty cluster says how to add a node', async (t) => {

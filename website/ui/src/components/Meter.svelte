@@ -6,7 +6,7 @@
     value: number;
     total: number;
     /** By default, the bar turns amber and then red as it fills up. */
-    tone?: 'accent' | 'ok' | 'warning' | 'error' | 'idle';
+    tone?: 'accent' | 'ok' | 'warning' | 'error' | 'idle' | 'neutral';
   }
   let { value, total, tone }: Props = $props();
 

@@ -7,7 +7,8 @@
 
 <style>
   code {
-    padding: 1px 5px;
+    display: inline-block;
+    padding: 0 5px;
     border-radius: 5px;
     background: color-mix(in srgb, var(--text) 7%, transparent);
   }

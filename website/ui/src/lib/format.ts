@@ -32,7 +32,7 @@ export const timeOfDay = (at: string | number) => new Date(at).toLocaleTimeStrin
 export const isSet = (at?: string): at is string => !!at && !at.startsWith('0001-');
 
 /** Capitalizes a message from the API. Messages that start with a name such as web[2] are left alone. */
-export const sentence = (text: string) => text.replace(/^[a-z](?=[a-z']*(?:[ ,]|$))/, (c) => c.toUpperCase());
+export const sentence = (text: string) => text.replace(/^[a-z](?=[a-z']*(?:[ ,]|\. |\.?$))/, (c) => c.toUpperCase());
 
 export const shortID = (id: string) => id.slice(0, 8);
 

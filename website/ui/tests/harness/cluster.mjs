@@ -133,7 +133,8 @@ class Cluster {
 
   /** Submits a task file and waits until all of its instances are running. */
   async run(source) {
-    await this.cube('task', 'run', await this.write('test.hcl', source));
+    await this.write('test.hcl', source);
+    await this.cube('task', 'run', 'test.hcl');
   }
 
   async token(role, namespace) {

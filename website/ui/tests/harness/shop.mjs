@@ -18,7 +18,7 @@ export async function startShop() {
 ${more}}
 `;
   try {
-    await cluster.run(service('web', 3, '"4GiB"') + service('search', 1, '"8GiB"'));
+    await cluster.run(service('web', 3, 256) + service('search', 1, 512));
     await cluster.submit(service('analytics', 1, '"4TiB"'));
     await cluster.submit(service('mailer', 1, 64, '  args = ["-exit-after", "100ms", "-exit-code", "3"]\n'));
     await eventually('both problems are known', async () => (await cluster.api('/v1/status')).Problems.length === 2);

@@ -12,7 +12,7 @@
   ] as const;
 </script>
 
-{#snippet bar(label: string, value: number, total: number, tone?: 'idle')}
+{#snippet bar(label: string, value: number, total: number, tone?: 'neutral')}
   <div class="bar small">
     <span class="muted">{label}</span>
     <Meter {value} {total} {tone} />
@@ -34,7 +34,7 @@
             <span class="muted small">{format(Math.max(0, total - held))} of {format(total)} available</span>
           </div>
           {@render bar('Reserved', held, total)}
-          {#if status.Used && status.UsedOf}{@render bar('In use', status.Used[name], status.UsedOf[name], 'idle')}{/if}
+          {#if status.Used && status.UsedOf}{@render bar('In use', status.Used[name], status.UsedOf[name], 'neutral')}{/if}
         </div>
       {/each}
     </div>

@@ -15,17 +15,17 @@
   const worst = $derived(check?.Critical?.[0]?.Name ?? check?.WorstLoss?.Name);
 </script>
 
-<Card title="If a node fails">
+<Card title="Can the cluster lose a node?">
   {#snippet actions()}
     {#if nodes > 1 && check?.Nodes}<Status pill {...verdicts[check.Tolerated]} />{/if}
   {/snippet}
   {#if nodes <= 1}
     <p class="muted">
-      With two or more nodes, Cube moves instances off a machine that fails.
+      Not yet. With two or more nodes, Cube moves instances off a machine that fails.
       <a href="/docs/add-a-machine">Add a machine</a>
     </p>
   {:else if !check?.Nodes}
-    <p class="muted">No instances would have to move.</p>
+    <p class="muted">Yes. No instances would have to move.</p>
   {:else}
     <div class="stack">
       <p>{sentence(check.Summary)}</p>
