@@ -103,7 +103,6 @@ func IsNomad(src []byte) bool {
 	})
 }
 
-
 //go:embed task_init_example.hcl
 var sample string
 

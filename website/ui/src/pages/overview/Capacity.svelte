@@ -34,7 +34,12 @@
             <span class="muted small">{format(Math.max(0, total - held))} of {format(total)} available</span>
           </div>
           {@render bar('Reserved', held, total)}
-          {#if status.Used && status.UsedOf}{@render bar('In use', status.Used[name], status.UsedOf[name], 'neutral')}{/if}
+          {#if status.Used && status.UsedOf}{@render bar(
+              'In use',
+              status.Used[name],
+              status.UsedOf[name],
+              'neutral',
+            )}{/if}
         </div>
       {/each}
     </div>
