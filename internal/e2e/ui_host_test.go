@@ -32,7 +32,7 @@ type uiHostFleet struct {
 }
 
 func TestUIHost(t *testing.T) {
-	ca, zone := newPebble(t), newPebbleZone(t)
+	ca, zone := newPebble(t, false), newPebbleZone(t)
 	f := uiHostFleet{fleet: newAlone(t, uiServer, "-config", ca.config),
 		url: fmt.Sprintf("https://%s:%d", uiHost, pebbleTLSPort)}
 	edge := f.join("n2", uiEdge, "-config", write(t, "edge.hcl",
