@@ -31,7 +31,7 @@
         <div class="stack tight">
           <div class="row apart">
             <h3>{name}</h3>
-            <span class="muted small">{format(Math.max(0, total - held))} of {format(total)} available</span>
+            <span class="muted small">{format(held)} of {format(total)} reserved</span>
           </div>
           {@render bar('Reserved', held, total)}
           {#if status.Used && status.UsedOf}{@render bar(

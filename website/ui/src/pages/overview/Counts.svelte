@@ -42,7 +42,7 @@
           failed: phases.Failed,
           lost: phases.Lost,
           'not placed': phases.Queued,
-          starting: phases.Pending + phases.Preparing,
+          'starting or restarting': phases.Pending + phases.Preparing,
         }),
       },
       {

@@ -7,17 +7,12 @@
 
   let { check, nodes }: { check?: NodeLossCheck; nodes: number } = $props();
 
-  const verdicts = {
-    yes: { status: 'Everything fits', tone: 'ok' },
-    no: { status: 'At risk', tone: 'warning' },
-    unknown: { status: 'Partly checked', tone: 'idle' },
-  } as const;
   const worst = $derived(check?.Critical?.[0]?.Name ?? check?.WorstLoss?.Name);
 </script>
 
 <Card title="Can the cluster lose a node?">
   {#snippet actions()}
-    {#if nodes > 1 && check?.Nodes}<Status pill {...verdicts[check.Tolerated]} />{/if}
+    {#if nodes > 1 && check?.Tolerated === 'no'}<Status pill status="At risk" tone="warning" />{/if}
   {/snippet}
   {#if nodes <= 1}
     <p class="muted">
