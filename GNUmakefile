@@ -82,6 +82,11 @@ bench: build docker ## run the benchmarks of website/docs/performance.md (25 min
 ratios: build ## run small benchmarks, which fail if a ratio exceeds its limit
 	$(GO) run $(TAGS) ./internal/bench ci -cube $(BIN)
 
+.PHONY: size
+size: build ## fail if the binary exceeds 40 MB, or the web UI's files exceed 1.5 MB
+	@binary=$$(wc -c <$(BIN)); ui=$$(find website/dist -type f -exec cat {} + | wc -c); \
+		echo "binary: $$binary bytes, web UI: $$ui bytes"; [ $$binary -le 40000000 ] && [ $$ui -le 1500000 ]
+
 .PHONY: quickstart
 quickstart: build ## build Cube, start an agent and run an example task
 	./.ci/quickstart $(BIN)

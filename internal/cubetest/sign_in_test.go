@@ -94,7 +94,7 @@ func TestAttackCodes(t *testing.T) {
 		}
 
 		expired := c.codeFor(c.Up())
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute + time.Second) // Failures are counted per minute, so those below start a new count.
 		orphan := c.codeFor(c.withToken(s, c.serviceToken("gone", 0)))
 		c.revokeTokens("gone")
 		browser := c.issued(c.withToken(s, c.codeFor(c.Up())).SignIn(ctx, api.WriteMeta{}))

@@ -232,6 +232,6 @@ test('the first node joins with the command and the code', async (t) => {
   await page.getByRole('dialog').getByText('cube node accept CODE').waitFor();
   await checkPage(page, 'nodes-accept');
   await page.keyboard.press('Escape');
-  await empty.cube('node', 'accept', code);
+  await empty.api('/v1/trust/accept', { Code: code }); // The CLI would need the socket.
   await page.getByRole('application').getByText('ready').waitFor();
 });
