@@ -115,15 +115,28 @@ test('the heap does not grow during 500 navigations', async (t) => {
       },
       [urls, count],
     );
-  const devtools = await page.context().newCDPSession(page);
-  async function heap() {
-    await devtools.send('HeapProfiler.collectGarbage');
-    return (await devtools.send('Runtime.getHeapUsage')).usedSize;
-  }
-  await navigate(150); // Compiled code is part of the heap, so let it settle first.
-  const before = await heap();
+  await navigate(50); // loads the pages and fills the caches
+  const before = await heapSize(page);
   await navigate(500);
-  const after = await heap();
-  t.diagnostic(`${before} bytes before, ${after} bytes after`);
-  assert.ok(after <= 1.1 * before, `the heap grew from ${before} to ${after} bytes`);
+  const after = await heapSize(page);
+  const growth = after.values - before.values;
+  t.diagnostic(`a heap of ${before.values + before.code} bytes grew by ${growth}`);
+  assert.ok(growth <= 0.1 * (before.values + before.code), `the heap grew by ${growth} bytes`);
 });
+
+/** Returns the size of the JavaScript heap. Code is counted separately, because it grows as V8 optimizes it. */
+async function heapSize(page) {
+  const devtools = await page.context().newCDPSession(page);
+  let text = '';
+  devtools.on('HeapProfiler.addHeapSnapshotChunk', ({ chunk }) => (text += chunk));
+  await devtools.send('HeapProfiler.takeHeapSnapshot');
+  await devtools.detach();
+  const { snapshot, nodes } = JSON.parse(text);
+  const { node_fields: fields, node_types: types } = snapshot.meta;
+  const size = { values: 0, code: 0 };
+  for (let i = 0; i < nodes.length; i += fields.length) {
+    const type = types[0][nodes[i + fields.indexOf('type')]];
+    if (type !== 'native') size[type === 'code' ? 'code' : 'values'] += nodes[i + fields.indexOf('self_size')];
+  }
+  return size;
+}
