@@ -67,6 +67,7 @@
   }
 
   function onscroll() {
+    if (!list) return; // The browser can deliver a last event after the list has been removed.
     const y = list.scrollTop;
     if (y === lastScrollTop) return; // our own scrolling, or sideways
     const atEnd = y + list.clientHeight >= list.scrollHeight - 2;
