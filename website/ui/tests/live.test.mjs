@@ -59,6 +59,7 @@ test('an offline tab keeps its data and catches up', async (t) => {
   await routes.getByText(/Disconnected\.\s+Showing data as of/).waitFor();
   await addRoute('meanwhile');
   await checkPage(routes, 'disconnected');
+  await routes.getByText(/\(([3-5]\ds|\dm) ago\)/).waitFor(); // long enough for the retries to back off
   assert.equal(await route(routes, 'before').count(), 1);
   assert.equal(await route(routes, 'meanwhile').count(), 0);
 
