@@ -40,7 +40,7 @@ func (a *Agent) StartupInfo() []StartupInfo {
 	if a.client != nil {
 		info = append(info, StartupInfo{"Node ID", a.client.NodeID()})
 	}
-	return append(info, StartupInfo{"Docs", commandAddress(a.http.Addr().String()) + "/docs"})
+	return info
 }
 
 // Notes returns warnings and hints to show to the user when the agent starts.
