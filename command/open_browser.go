@@ -87,7 +87,7 @@ func openThroughRedirect(ctx context.Context, link string) error {
 	case err := <-failed:
 		return err
 	case <-ctx.Done():
-		return errors.New("it did not ask for the page")
+		return errors.New("timed out waiting for it to load the page")
 	}
 }
 

@@ -64,7 +64,7 @@ func (p *uiProxy) run(ctx context.Context, l net.Listener, warnings io.Writer, s
 		return failed(err, "serving the web UI")
 	case <-ctx.Done():
 	}
-	// Open tabs keep reconnecting, and would send their token to whoever listens on the port next.
+	// Open tabs keep reconnecting, and would send their token to the next program that uses the port.
 	if err := p.signOut(context.WithoutCancel(ctx)); err != nil {
 		fmt.Fprintf(warnings, "Warning: could not sign out, so close the UI's tabs: %s\n", printable(err.Error()))
 	}
