@@ -37,7 +37,7 @@ type Config struct {
 	HTTP      string   // host:port of the HTTP API; see completeAddresses for the default
 	Join      []string // host[:port] of one or more cluster members
 
-	Invitation *identity.Invitation // lets the agent join without being accepted
+	Invitation *identity.Invitation // lets the agent join without manual approval
 	InviteFile string               // where to read Invitation from if it is nil
 	// Announce shows the user a message that needs their attention. By default, the message is logged.
 	Announce func(message string)

@@ -18,7 +18,7 @@ import (
 	"cube/client/device"
 )
 
-// card is a fake network with one address, on which some ports are in use.
+// card is a fake network with a single address and some ports already in use.
 type card struct {
 	Network
 	own    string

@@ -31,8 +31,8 @@ func (a *Agent) openCredentials(role api.Role, id string) (*identity.Credentials
 	return identity.Open(dir, role, id)
 }
 
-// loadJoinSecrets reads the invitation and the founding key. An agent that has joined needs neither, so the files can
-// be deleted.
+// loadJoinSecrets reads the invitation and the founding key. Neither is needed once the agent has joined, so the files
+// can be deleted then.
 func (a *Agent) loadJoinSecrets() (err error) {
 	if a.credentials().Joined() {
 		return nil

@@ -18,7 +18,7 @@ import (
 	"cube/api/rest"
 )
 
-// servers is a fake leadership. Tests change its leader and set a handler for the requests to each server.
+// servers is a fake implementation of leadership. Tests can change the leader and set each server's request handler.
 type servers struct {
 	mu       sync.Mutex
 	leader   string // "" for none, "self" for this one
@@ -190,15 +190,16 @@ func TestForwardRetriesBubble(t *testing.T) {
 	})
 }
 
-// TestLongPollSurvivesElectionBubble checks that the time limit for a new leader starts when the old leader is lost, no
-// matter how long the request has been waiting for changes, and whether the old leader was this server or another one.
+// TestLongPollSurvivesElectionBubble checks that the timeout for electing a new leader starts when the old leader is
+// lost. It must not matter how long the request has been blocked, or whether the old leader was this server or another
+// one.
 func TestLongPollSurvivesElectionBubble(t *testing.T) {
 	for _, first := range []string{"self", "b"} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newServers(first)
 			poll := func(w http.ResponseWriter, r *http.Request) {
 				w.Header().Set("X-Content-Type-Options", "nosniff")
-				time.Sleep(time.Minute) // no changes; after that, this server loses leadership
+				time.Sleep(time.Minute) // block for a while, then lose leadership
 				s.lead("")
 				time.AfterFunc(3*time.Second, func() { s.lead("c") })
 				rest.WriteError(w, api.Errorf(api.CodeNotLeader, "not any more"))

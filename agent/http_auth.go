@@ -25,7 +25,7 @@ type authenticator struct {
 	next     http.Handler
 	failures identity.Attempts
 
-	anonymousSockets, anonymousEdgeSockets signal.Slots // by source
+	anonymousSockets, anonymousEdgeSockets signal.Slots // counted per source
 }
 
 func (a *authenticator) ServeHTTP(w http.ResponseWriter, r *http.Request) {

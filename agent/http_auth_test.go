@@ -13,7 +13,7 @@ import (
 	"cube/api/rest"
 )
 
-// echoCaller responds with the request's caller and its token, which must never get this far.
+// echoCaller responds with the request's caller and token. The token should always have been stripped by this point.
 func echoCaller(w http.ResponseWriter, r *http.Request) {
 	c, _ := api.CallerFrom(r.Context())
 	fmt.Fprintf(w, "%s owner=%v%s", c.Name, c.Owner, r.Header.Get("Authorization"))

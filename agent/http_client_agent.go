@@ -15,7 +15,7 @@ import (
 	"cube/internal/signal"
 )
 
-// headerClientOnly tells the UI's sign-in page not to ask for a code, which root on this node could read.
+// headerClientOnly tells the UI's sign-in page not to ask for a code, because root on this node could read it.
 const headerClientOnly = "X-Cube-Client-Only"
 
 // clientAPI is the HTTP API of a client-only agent. It never makes requests on behalf of users: if it could, root on

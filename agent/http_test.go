@@ -130,8 +130,8 @@ func TestInvalidBody(t *testing.T) {
 	}
 }
 
-// TestLargeBodyIsRejected checks that a follower rejects a body that is too large. Followers keep bodies in memory to
-// forward them.
+// TestLargeBodyIsRejected checks that a follower rejects oversized bodies, since it has to buffer them in memory for
+// forwarding.
 func TestLargeBodyIsRejected(t *testing.T) {
 	s := newServers("b")
 	s.handlers["b"] = roundTrip(func(*http.Request) (*http.Response, error) {

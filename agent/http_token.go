@@ -53,7 +53,7 @@ func (a *authenticator) serveWithToken(w http.ResponseWriter, r *http.Request) {
 	w.Header().Del("Connection") // see restrictAccess
 	ctx, cancel := context.WithCancel(api.WithCaller(r.Context(), token.Caller(a.source(r))))
 	defer cancel()
-	if !rest.IsLogin(r) && !rest.IsSignIn(r) && !rest.IsLogout(r) { // These revoke their own credential.
+	if !rest.IsLogin(r) && !rest.IsSignIn(r) && !rest.IsLogout(r) { // These revoke the token they use.
 		watch := time.AfterFunc(tokenCheckInterval, func() { a.abortWhenInvalid(ctx, cancel, token.ID) })
 		defer watch.Stop()
 	}
@@ -61,7 +61,7 @@ func (a *authenticator) serveWithToken(w http.ResponseWriter, r *http.Request) {
 }
 
 // acceptedFor reports whether a valid token is the right kind for r. The UI's host name is reachable from the Internet
-// and edges can read its traffic, so it doesn't accept tokens that last longer than a browser's.
+// and edges can read its traffic, so only short-lived browser tokens are accepted there.
 func acceptedFor(r *http.Request, token api.Token) bool {
 	if cameThroughEdge(r) {
 		return token.ForBrowser()
@@ -97,7 +97,7 @@ func recheckToken(tokens tokenVerifier, next http.Handler) http.Handler {
 	})
 }
 
-// hasTokenInURL reports whether r has a token where proxies and shell histories would record it.
+// hasTokenInURL reports whether r has a token in its URL, where proxies and shell histories would record it.
 func hasTokenInURL(r *http.Request) bool {
 	return identity.ContainsToken(r.URL.Path) || identity.ContainsToken(r.URL.RawQuery)
 }

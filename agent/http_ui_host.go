@@ -40,7 +40,8 @@ func acceptEdges(uiHostFor func(edgeKey string) string, next http.Handler) http.
 	})
 }
 
-// isForUIHost reports whether r names exactly the UI's host. Any port is allowed, since a load balancer may change it.
+// isForUIHost reports whether r is addressed to the UI's host name. Any port is allowed, since a load balancer may
+// change it.
 func isForUIHost(r *http.Request, uiHost string) bool {
 	host := api.CanonicalHost((&url.URL{Host: r.Host}).Hostname())
 	origin := r.Header.Get("Origin")

@@ -8,8 +8,8 @@ import (
 
 // withWebsite serves the web UI's files and the documentation to everyone, and passes all other requests to next.
 //
-// If the API requires TLS, so does the UI: a page that was loaded over plain HTTP would send its token the same way.
-// The documentation stays readable without TLS, so that nobody has to accept a certificate to find out how to trust it.
+// If the API requires TLS, so does the UI: a page that was loaded over plain HTTP would also send its token
+// unencrypted. The documentation is available without TLS because it explains how to trust the certificate.
 func withWebsite(site http.Handler, apiRequiresTLS bool, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {

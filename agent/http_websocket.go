@@ -7,7 +7,8 @@ import (
 	"cube/api/rest"
 )
 
-// Limits for WebSockets that haven't sent their token yet. Browsers send it right away, so they barely count.
+// Limits for WebSockets that haven't sent their token yet. Browsers send it right away, so they only hold a slot
+// briefly.
 const (
 	maxAnonymousSockets          = 512
 	maxAnonymousSocketsPerSource = 128
@@ -16,7 +17,7 @@ const (
 // serveWebSocket serves a WebSocket as if the token in its first message had been in the Authorization header.
 func (a *authenticator) serveWebSocket(w http.ResponseWriter, r *http.Request) {
 	source, slots := a.source(r), &a.anonymousSockets
-	if cameThroughEdge(r) { // The internet must not be able to lock out those who connect directly.
+	if cameThroughEdge(r) { // Traffic from the internet must not lock out users who connect directly.
 		slots = &a.anonymousEdgeSockets
 	}
 	if !slots.TryAcquire(source, maxAnonymousSocketsPerSource, maxAnonymousSockets) {

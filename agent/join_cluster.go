@@ -38,7 +38,7 @@ func (a *Agent) joinAsServer(ctx context.Context) error {
 		}
 		return j.Join(ctx, servers)
 	})
-	// A server that returns with a new address needs gossip to be found, but its gossip key may be outdated.
+	// A server that restarts with a new address can only be found through gossip, but its gossip key may be outdated.
 	for err == nil && signal.Pause(ctx, rejoinInterval) {
 		a.checkClock()
 		if _, _, known := a.server.LeaderInfo(); known || len(a.pool.Servers()) > 1 {
@@ -164,7 +164,7 @@ func (a *Agent) localInvitation(ctx context.Context, addr string, role api.Role)
 	defer cancel()
 	server := rest.NewTransportClient(&http.Transport{DisableKeepAlives: true,
 		DialContext: func(context.Context, string, string) (net.Conn, error) { return conn, nil }})
-	// A server's machine holds all keys anyway, so its clients may be edges.
+	// A server's machine already holds all keys, so clients on that machine are allowed to be edges.
 	request := api.NodeInvitationRequest{Role: role, For: 5 * time.Minute, Edge: role == api.RoleClient}
 	created, err := server.InviteMachines(ctx, request, api.WriteMeta{})
 	if api.CodeOf(err) == api.CodeForbidden {

@@ -8,8 +8,8 @@ import (
 	"cube/api/rest"
 )
 
-// A node that makes requests for other machines has probably been compromised, so operators need to know. The entries
-// contain nothing that the node chooses, so repeated attempts are merged into one line.
+// A node that makes requests on behalf of other machines has probably been compromised, so operators need to know. The
+// entries contain nothing that the node chooses, so repeated attempts are merged into one line.
 
 // auditNodeCalls records the RPCs that nodes are not allowed to make.
 func auditNodeCalls(record func(api.AuditEntry), next rest.CallFunc) rest.CallFunc {

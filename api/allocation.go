@@ -156,7 +156,7 @@ type AllocationRow struct {
 	Seq               uint64
 	Held              Resources // resources reserved on the node until the allocation is terminal
 	CreatedAt         int64     // Unix nanoseconds (leader's clock)
-	ReloadedAt        int64     // when the latest reload began, like CreatedAt; 0 if there was none
+	ReloadedAt        int64     // start of the latest reload, in Unix nanoseconds; 0 if there was none
 	CreateIndex       uint64
 	ModifyIndex       uint64
 }

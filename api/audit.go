@@ -20,7 +20,7 @@ const (
 
 // AuditEntry records who did what. It never contains request bodies, secret values or tokens.
 type AuditEntry struct {
-	Seq     uint64 // position in the chain, starting at 1; denied requests are numbered per server
+	Seq     uint64 // position in the chain, starting at 1; each server numbers denials separately
 	Index   uint64 `json:",omitempty"` // Raft index; 0 for denied requests
 	At      time.Time
 	Who     string     `json:",omitempty"` // "" if the caller is unknown
@@ -33,7 +33,7 @@ type AuditEntry struct {
 	Result  AuditResult
 	Error   Code   `json:",omitempty"` // set if Result is AuditFailed
 	Server  string `json:",omitempty"` // the server that denied the request
-	Count   int    `json:",omitempty"` // number of identical denied requests; At refers to the first
+	Count   int    `json:",omitempty"` // number of identical denied requests; At is the time of the first one
 	Prev    string `json:",omitempty"` // Hash of the previous entry
 	Hash    string `json:",omitempty"`
 }

@@ -19,8 +19,8 @@ type Caller struct {
 	Method  AuthMethod
 	TokenID string `json:",omitempty"` // set if Method is AuthToken
 	From    string `json:",omitempty"` // source IP address, or the server's name if Method is AuthSocket
-	// Owner is true for callers who are administrators without a grant: servers, and root and the agent's user on a
-	// server's own machine and in their browsers.
+	// Owner is true for callers who are administrators without needing a grant. These are the servers themselves, and
+	// root and the agent's user on a server's machine, including their browser sessions.
 	Owner bool `json:",omitempty"`
 	// Browser is true if the token is a browser token, which can't be used to get other credentials.
 	Browser bool `json:",omitempty"`

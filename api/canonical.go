@@ -97,7 +97,7 @@ func (t *Task) canonicalize() {
 	}
 }
 
-// canonicalEnv returns the sensitive keys of an environment without duplicates, and the secrets that it refers to.
+// canonicalEnv returns an environment's deduplicated sensitive keys and the secrets that the environment refers to.
 func canonicalEnv(env map[string]string, sensitive []string) ([]string, SecretVersions) {
 	slices.Sort(sensitive)
 	return slices.Compact(sensitive), unpinnedSecrets(slices.Collect(maps.Values(env))...)

@@ -77,7 +77,7 @@ type CertificateStatus struct {
 	// problem.
 	Code        ReasonCode `json:",omitempty"`
 	Message     string     `json:",omitempty"`
-	Since       time.Time  `json:",omitzero"` // when Cube started trying to get or renew the certificate
+	Since       time.Time  `json:",omitzero"` // when Cube started trying to obtain or renew the certificate
 	NextAttempt time.Time  `json:",omitzero"`
 }
 

@@ -14,8 +14,8 @@ type ClusterStatus struct {
 	Devices  []DeviceFill    `json:",omitempty"` // devices on ready, eligible nodes, by type
 	Jobs     JobCounts
 	Phases   PhaseCounts // instance counts across all jobs
-	// Used is the measured load of the ready nodes, including programs outside of Cube, and UsedOf is the size of those
-	// machines. Both are nil unless the leader responded and has received measurements.
+	// Used is the measured load of the ready nodes, including programs outside of Cube, and UsedOf is their total
+	// capacity. Both are nil unless the response came from the leader and the leader has received measurements.
 	Used, UsedOf  *MachineLoad `json:",omitempty"`
 	Problems      []Problem    // worst first; at most MaxProblems
 	MoreProblems  int          // number of problems that are not listed

@@ -20,9 +20,9 @@ type Dependency struct {
 }
 
 // Deadline returns the time at which the dependency times out, or the zero time if there is no timeout. The timer
-// resets whenever a version is submitted, the job is scaled, or the deployment starts or resumes. Once the task has
-// started an instance, the condition must have been met, so the deadline no longer applies. The deployment argument may
-// be nil.
+// resets whenever a version is submitted, the job is scaled, or the deployment starts or resumes. The deadline no
+// longer applies once the task has started an instance, since the condition was met by then. The deployment argument
+// may be nil.
 func (d Dependency) Deadline(j *Job, deployment *Deployment) time.Time {
 	if d.Timeout == 0 {
 		return time.Time{}

@@ -133,8 +133,8 @@ func (d differ) add(out *Diff, inner *Diff) {
 	}
 }
 
-// value adds a field to the diff if its old and new values differ. The boolean argument forces the field to be added.
-// This is needed for redacted values, which always compare equal.
+// value adds a field to the diff if its old and new values differ. If differs is true, the field is always added. This
+// is needed for redacted values, which always compare equal.
 func (d differ) value(out *Diff, name, a, b string, differs bool) {
 	if a == b && !differs {
 		return
@@ -312,8 +312,8 @@ func label(v reflect.Value) string {
 	return ""
 }
 
-// indexByKey converts a list of structs to a map, or returns nil if keys collide. If the boolean argument is true, each
-// struct is keyed by its entire content.
+// indexByKey converts a list of structs to a map, or returns nil if keys collide. If whole is true, each struct is
+// keyed by its entire content.
 func indexByKey(list reflect.Value, whole bool) map[string]reflect.Value {
 	out := map[string]reflect.Value{}
 	if !list.IsValid() {

@@ -76,7 +76,7 @@ type TaskForecast struct {
 	Nodes       []NodeCount  `json:",omitempty"` // where new instances and replacements would run
 	Explanation *Explanation `json:",omitempty"` // why some instances would not fit
 
-	// The remaining fields describe the ones above in words.
+	// The remaining fields are human-readable descriptions of the fields above.
 	Summary    string   // such as "2 replaced, 1 new; on n1 (2), n2"
 	GapWarning string   `json:",omitempty"`
 	Obstacles  []string `json:",omitempty"` // why instances would not be placed, or would have to wait

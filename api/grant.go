@@ -50,7 +50,7 @@ func (c Caller) Grantee() string {
 // maxGrantDuration prevents expiration times from overflowing.
 const maxGrantDuration = 10 * 365 * 24 * time.Hour
 
-// GrantRequest creates a grant, or replaces the expiry time of an existing one.
+// GrantRequest creates a grant, or updates the expiry time of an existing one.
 type GrantRequest struct {
 	Who       string
 	Role      AccessRole
@@ -122,7 +122,7 @@ func (q *AccessQuery) Check() error {
 type AccessDecision struct {
 	Allowed bool
 	Reason  string
-	Grants  []Grant // the grant that allows the access, or else all grants of the subject
+	Grants  []Grant // the grant that allows the access; if none does, all of the subject's grants
 }
 
 // Explain returns the decision of Allows together with its reason.
@@ -140,7 +140,7 @@ func (p *Permissions) Explain(c Capability, namespace string) *AccessDecision {
 	return &AccessDecision{Grants: p.Grants, Reason: p.Require(c, namespace).Error()}
 }
 
-// CallerInfo describes the sender of a request and the sender's grants.
+// CallerInfo describes a caller and the caller's grants.
 type CallerInfo struct {
 	Caller
 	Grants []Grant

@@ -8,7 +8,7 @@ const (
 	StateLost         InstanceState = "lost"
 	StateFailing      InstanceState = "failing" // the instance crashed or can't start, and its node keeps trying
 	StateUnhealthy    InstanceState = "unhealthy"
-	StateUnplaced     InstanceState = "unplaced" // the slot needs an instance and has none
+	StateUnplaced     InstanceState = "unplaced" // the slot needs an instance, but none has been placed
 	StateDisconnected InstanceState = "disconnected"
 	StateStarting     InstanceState = "starting" // the instance is not healthy yet
 	StateStopping     InstanceState = "stopping"

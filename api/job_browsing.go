@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// JobBrowser is the API for showing jobs on a screen. Unlike the responses of Jobs, its responses stay small no matter
-// how many jobs, instances and nodes there are, and they contain finished sentences. All methods support blocking
-// queries. Lists are paged with Query.Offset and Query.Limit, which defaults to DefaultPageSize.
+// JobBrowser is the API for displaying jobs in a UI. Unlike the Jobs API, it returns display-ready text, and its
+// responses stay small no matter how many jobs, instances and nodes there are. All methods support blocking queries.
+// Lists are paged with Query.Offset and Query.Limit, which defaults to DefaultPageSize.
 type JobBrowser interface {
 	// JobSummaries returns a page of the job list.
 	JobSummaries(ctx context.Context, f JobFilter, q Query) (*JobPage, ReadMeta, error)
@@ -37,7 +37,7 @@ const FilterProblems = "problems"
 type JobFilter struct {
 	Status string // a job status or FilterProblems
 	Search string // part of the name; case is ignored
-	// Parent selects the jobs that this job launched. Without it, launched jobs are left out, because there can be tens
+	// Parent selects the children of the named job. If it is empty, child jobs are omitted, because there can be tens
 	// of thousands of them.
 	Parent string
 	Sort   string
@@ -55,10 +55,10 @@ type JobPage struct {
 // JobRow is a job in a JobPage.
 type JobRow struct {
 	JobSummary
-	// Problem is what is wrong with the job or its last run. Its Hint is only set in a JobOverview.
+	// Problem describes what is wrong with the job or its last run. Problem.Hint is only set in a JobOverview.
 	Problem *Problem    `json:",omitempty"`
 	NextRun time.Time   `json:",omitzero"`  // only set for periodic jobs
-	LastRun *JobSummary `json:",omitempty"` // the job that this job launched most recently
+	LastRun *JobSummary `json:",omitempty"` // most recent child job
 }
 
 // JobOverview is the status of a job without its instances.
@@ -68,14 +68,14 @@ type JobOverview struct {
 	Origin        string          `json:",omitempty"` // file name, or how the version was derived from another one
 	Tasks         []TaskOverview  // sorted by name; includes removed tasks that still have instances
 	Deployment    *DeploymentView `json:",omitempty"` // deployment of the current version
-	RevertTo      uint64          `json:",omitempty"` // the version that a revert goes back to by default, if any
+	RevertTo      uint64          `json:",omitempty"` // default revert target, if any
 	Addresses     []JobAddress    `json:",omitempty"`
 	Periodic      *Periodic       `json:",omitempty"`
 	Parameterized *Parameterized  `json:",omitempty"`
-	Warnings      []string        `json:",omitempty"` // such as lost secrets or a skipped launch
+	Warnings      []string        `json:",omitempty"` // warnings about lost secrets, skipped launches and the like
 }
 
-// MaxShownSlots is the number of slots up to which a JobOverview lists each of them. Larger jobs only have counts.
+// MaxShownSlots is the maximum number of slots that a JobOverview lists individually. Larger jobs only report counts.
 const MaxShownSlots = 200
 
 // TaskOverview summarizes the slots of a task.
@@ -117,7 +117,7 @@ type InstancePage struct {
 	States    map[InstanceState]int // number of instances by state, ignoring InstanceFilter.State
 }
 
-// Instance is a row in an InstancePage. If it has not been placed, only the first four fields are set.
+// Instance is a row in an InstancePage. For an unplaced instance, only the first four fields are set.
 type Instance struct {
 	Name      string
 	Task      string
@@ -148,7 +148,7 @@ type Lane struct {
 	Instances []LaneInstance // oldest first
 }
 
-// LaneInstance is the lifetime of an instance. All times come from the leader's clock.
+// LaneInstance describes the lifetime of an instance. All times come from the leader's clock.
 type LaneInstance struct {
 	ID       string
 	Node     string

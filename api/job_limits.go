@@ -8,7 +8,7 @@ const (
 	MaxTaskInstances   = 100_000 // maximum number of instances per task
 	MaxJobTasks        = 256     // maximum number of tasks in a job
 	MaxNameLength      = 63      // job, task and port names must be DNS labels
-	MaxJobRoutes       = 300     // routes and exposed ports in a job; every edge node holds all of them
+	MaxJobRoutes       = 300     // routes and exposed ports per job; every edge node stores all of them
 	MinPriority        = 1
 	MaxPriority        = 100
 	MaxExplanationSize = 4 << 10

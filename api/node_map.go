@@ -11,7 +11,7 @@ const (
 	NodeStateIneligible NodeState = "ineligible"
 )
 
-// State returns the most important fact about whether the node can run instances.
+// State returns the node's state. The status takes precedence over a drain, and a drain over eligibility.
 func (n *Node) State() NodeState {
 	switch {
 	case n.Status != NodeReady:
@@ -30,8 +30,8 @@ func (n *Node) State() NodeState {
 // better than rows, because similar values are next to each other.
 type NodeMap struct {
 	Name []string
-	// ID is "" unless another node has the same name. IDs are random, so they would be larger than all other columns
-	// together.
+	// ID is "" unless another node has the same name. IDs are random and don't compress, so they would take up more
+	// space than all other columns combined.
 	ID         []string
 	Datacenter []string
 	Version    []string

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// Permissions holds the permissions that a caller had when a request arrived. It is immutable. The zero value allows
-// nothing.
+// Permissions is a snapshot of a caller's permissions at the time a request arrived. It is immutable. The zero value
+// allows nothing.
 type Permissions struct {
 	Who    string // see Caller.Grantee
 	Owner  bool   // see Caller.Owner
@@ -43,7 +43,8 @@ func (p *Permissions) AllowsAnywhere(c Capability) bool {
 	return p.Owner || slices.ContainsFunc(p.Grants, func(g Grant) bool { return g.Allows(c, g.Namespace) })
 }
 
-// ByNamespace returns the caller's capabilities in each namespace for which there is a grant, and in AllNamespaces.
+// ByNamespace returns the caller's capabilities, keyed by namespace. It has an entry for AllNamespaces and for each
+// namespace in which the caller has a grant.
 func (p *Permissions) ByNamespace() map[string][]Capability {
 	held := map[string][]Capability{AllNamespaces: nil}
 	for _, g := range p.Grants {
@@ -90,8 +91,8 @@ func (p *Permissions) Require(c Capability, namespace string) error {
 		"'cube access grant %s %s%s'", p.Who, c, inNamespace(namespace), p.roles(), ask, p.Who, suggested, flag)
 }
 
-// NamespaceHint explains how to select a namespace in which the caller has c. It returns "" if there is none, or if the
-// default namespace works.
+// NamespaceHint explains how to select a namespace in which the caller has c. It returns "" if there is no such
+// namespace, or if the caller already has c in the default namespace.
 func (p *Permissions) NamespaceHint(c Capability) string {
 	i := slices.IndexFunc(p.Grants, func(g Grant) bool { return g.Allows(c, g.Namespace) })
 	if i < 0 || p.Allows(c, DefaultNamespace) {

@@ -6,30 +6,30 @@ import (
 	"time"
 )
 
-// MaxCandidates is the maximum number of nodes, of node groups and of instances in a PlacementReport.
+// MaxCandidates limits the number of nodes, node groups and instances listed in a PlacementReport.
 const MaxCandidates = 20
 
-// PlacementReport explains where another instance of a task could run, and why its instances are where they are. It is
-// a TaskDiagnosis reduced to a size that people can read.
+// PlacementReport explains where another instance of a task could run, and why the existing instances were placed where
+// they are. It is a condensed, human-readable form of a TaskDiagnosis.
 type PlacementReport struct {
-	// Task is the task that was asked for. The default is the first task with unplaced instances, or else the first
-	// task. It is empty if the job is stopped.
+	// Task is the requested task. It defaults to the first task with unplaced instances, or to the first task if all
+	// are placed. It is empty if the job is stopped.
 	Task      string
 	Summary   string   // how many nodes can run another instance
-	NotPlaced []string `json:",omitempty"` // why the scheduler left instances unplaced, if it did
+	NotPlaced []string `json:",omitempty"` // why the scheduler left instances unplaced, if any
 	Algorithm string   `json:",omitempty"` // see TaskDiagnosis.Algorithm
 	Nodes     int      // number of nodes in the cluster
 	Fit       int      // number of nodes that can run another instance
 
-	Closest string   `json:",omitempty"` // if no node fits: the closest match, and what it would take
-	Fix     []string `json:",omitempty"` // lines for the resources block with which the closest match would fit
-	Notes   []string `json:",omitempty"` // about volumes, quotas and problems on the job's nodes
+	Closest string   `json:",omitempty"` // if no node fits, the closest match and what would have to change
+	Fix     []string `json:",omitempty"` // resources block lines that would make the task fit on the closest match
+	Notes   []string `json:",omitempty"` // notes on volumes, quotas and problems on the job's nodes
 
-	Groups     []NodeGroup `json:",omitempty"` // the largest groups first
+	Groups     []NodeGroup `json:",omitempty"` // sorted by size, largest first
 	Candidates []Candidate `json:",omitempty"` // the best nodes among those that match InstanceFilter.Node
 	Matches    int         // number of nodes that match InstanceFilter.Node
 
-	Instances []PlacedInstance `json:",omitempty"` // those that are not running come first
+	Instances []PlacedInstance `json:",omitempty"` // instances that are not running come first
 	More      int              `json:",omitempty"` // number of instances that are not listed
 }
 
@@ -45,18 +45,18 @@ type Candidate struct {
 	Name      string
 	Instances int         // number of instances of the task on the node
 	Score     *float64    `json:",omitempty"` // nil if the node is ruled out
-	Reasons   []string    // every reason why the node is ruled out, or else how it fits
+	Reasons   []string    // all reasons the node is ruled out, or a description of how well it fits
 	Remedy    string      `json:",omitempty"` // see NodeDiagnosis.Remedy
 	Shortages []Shortfall `json:",omitempty"`
 }
 
-// Shortfall is a resource of which a node has too little. For the units, see FilterKind.
+// Shortfall describes a resource that a node doesn't have enough of. See FilterKind for the units.
 type Shortfall struct {
 	Resource   FilterKind
 	Need, Free int64
 }
 
-// PlacedInstance says why an instance was placed.
+// PlacedInstance explains why an instance was placed.
 type PlacedInstance struct {
 	Name    string
 	ID      string // allocation ID
@@ -66,8 +66,7 @@ type PlacedInstance struct {
 	Reason  string
 }
 
-// BestFirst returns the nodes that fit, by score, followed by the other nodes, starting with those that miss by the
-// least.
+// BestFirst returns the nodes that fit, sorted by score, followed by the remaining nodes, closest match first.
 func (d *TaskDiagnosis) BestFirst() []NodeDiagnosis {
 	out := slices.Clone(d.Nodes)
 	slices.SortStableFunc(out, func(a, b NodeDiagnosis) int {
@@ -80,8 +79,9 @@ func (d *TaskDiagnosis) BestFirst() []NodeDiagnosis {
 	return out
 }
 
-// distance measures how far a node is from fitting: the number of filters that reject it, then the number of those
-// that no smaller request would satisfy, then the share of the requested resources that it lacks.
+// distance measures how far a node is from fitting. The elements, in order of significance, are the number of filters
+// that reject the node, how many of them would also reject a smaller request, and the fraction of the requested
+// resources that the node lacks.
 func (n *NodeDiagnosis) distance() (d [3]float64) {
 	for i := range n.Failures {
 		d[0]++

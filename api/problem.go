@@ -11,8 +11,8 @@ type Problem struct {
 	Name     string
 	Severity Severity
 	Summary  string // what is wrong, such as "1 of 3 instances not placed"
-	Reason   string // why, in full sentences
-	Hint     string `json:",omitempty"` // what would fix it, in full sentences; commands are in single quotes
+	Reason   string // the cause, in full sentences
+	Hint     string `json:",omitempty"` // how to fix it, in full sentences; commands are in single quotes
 }
 
 // ProblemKind is the kind of object that has a problem.
@@ -25,7 +25,7 @@ const (
 	ProblemRoute  ProblemKind = "route"
 )
 
-// Severity tells how urgent a problem is.
+// Severity indicates how urgent a problem is.
 type Severity string
 
 const (

@@ -2,7 +2,7 @@ package api
 
 // Reason codes that clients report for instances. Durations are in short form, such as 5m.
 const (
-	ReasonProgress ReasonCode = "progress" // args: a driver's progress during a start
+	ReasonProgress ReasonCode = "progress" // args: driver's progress message during startup
 	ReasonDriver   ReasonCode = "driver"   // args: a driver's explanation of how an instance ended
 
 	// How an instance exited, or why it failed to start.
@@ -19,7 +19,7 @@ const (
 	ReasonCheckRestart   ReasonCode = "check-restart"   // args: check, number of failures in a row, output
 	ReasonDisconnected   ReasonCode = "disconnected"    // args: time disconnected, stop_on_client_after
 	ReasonDriverDisabled ReasonCode = "driver-disabled" // args: driver
-	// The servers have recorded a higher restart count than the node has.
+	// The node is waiting for a server to provide the instance's secrets.
 	ReasonAwaitSecrets ReasonCode = "await-secrets"
 	ReasonFileChanged  ReasonCode = "file-changed" // args: path
 	ReasonLaterRun     ReasonCode = "later-run"

@@ -43,7 +43,8 @@ func TestLimitReason(t *testing.T) {
 	}
 }
 
-// TestAttackNestedReason would take years if the work grew with each level. A node can put such a reason in the log.
+// TestAttackNestedReason would take years if the work multiplied with each level of nesting. A compromised node could
+// write such a reason to the log.
 func TestAttackNestedReason(t *testing.T) {
 	for _, code := range []string{"a", strings.Repeat("a", 600)} {
 		r := ""

@@ -2,9 +2,9 @@ package api
 
 import "slices"
 
-// RenamedIn returns the counterpart of one of j's tasks in another version of the job, if the task was renamed.
-// Otherwise it returns nil. A task counts as renamed if each name only exists in its own version, and both tasks have
-// the same routes and exposed ports. Either job may be nil.
+// RenamedIn returns the task's counterpart in another version of the job if the task was renamed, and nil otherwise. A
+// task counts as renamed if each name exists in only one of the versions, and both tasks have the same routes and
+// exposed ports. Either job may be nil.
 //
 // Instances keep serving the routes under their old name until the renamed task is healthy.
 func (j *Job) RenamedIn(other *Job, task string) *Task {

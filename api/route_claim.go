@@ -36,14 +36,14 @@ func (c RouteClaim) Errorf(format string, args ...any) *RouteError {
 // RouteError explains why a claim was rejected.
 type RouteError struct {
 	Claim RouteClaim
-	Owner string // the job that holds a conflicting claim, if any; Field mentions it
+	Owner string // the job that holds a conflicting claim, if any; also named in Field
 	Field *FieldError
 }
 
 func (e *RouteError) Error() string { return e.Field.Error() }
 func (e *RouteError) Unwrap() error { return e.Field }
 
-// WithoutOwner returns the error for callers that may not see the owner's namespace.
+// WithoutOwner returns a version of the error for callers that are not allowed to see the owner's namespace.
 func (e *RouteError) WithoutOwner() *RouteError {
 	if e.Claim.Host == "" {
 		return e.Claim.Errorf("port %s is already exposed by another namespace: choose another port", e.Claim.Name)
@@ -74,11 +74,11 @@ func (c RouteClaim) ConflictWith(held RouteClaim) (err *RouteError) {
 
 // RouteClaimSet holds claims that are compatible with each other. The zero value is empty. Two claims conflict if they
 // have the same name, if they disagree about a host's TLS setting, or if they are in different namespaces and can match
-// the same host. Paths of one host share cookies and a certificate, so they can't be isolated from each other.
+// the same host. Paths on the same host share cookies and a certificate, so they can't be isolated from each other.
 type RouteClaimSet struct {
 	byName, byHost map[string]RouteClaim
-	// byWildcard holds the claims for the hosts that a wildcard would match. It keeps two claims from different
-	// namespaces, which is enough to find one outside any given namespace.
+	// byWildcard maps each wildcard to the claims whose hosts it would match. It keeps at most two claims, from
+	// different namespaces, which is enough to find a claim outside any given namespace.
 	byWildcard map[string][]RouteClaim
 }
 

@@ -10,9 +10,9 @@ const MaxSearchText = 256
 
 // Searcher is the API for finding objects by name.
 type Searcher interface {
-	// Search finds jobs, nodes and routes whose name contains the text, ignoring case. It finds instances by the
-	// beginning of their name, once the text includes the bracket, and nodes and instances by an ID prefix of at least
-	// four digits. Results are grouped by kind, best match first. Search ignores all query options except Stale.
+	// Search finds jobs, nodes and routes whose name contains the text, ignoring case. If the text includes "[", it
+	// also matches instances by name prefix. Nodes and instances can be found by an ID prefix of at least four digits.
+	// Results are grouped by kind, best match first. Search ignores all query options except Stale.
 	Search(ctx context.Context, text string, q Query) ([]SearchResult, ReadMeta, error)
 }
 

@@ -111,6 +111,7 @@ type SecretQuery struct {
 type SecretAnswer struct {
 	Inputs map[string]Inputs // keyed by sidecar or hook name; "" for the main container
 	Values map[string][]byte // keyed by secret name, without the namespace
-	// Substituted is set if a secret's current version was used because the job's version is lost or deleted.
+	// Substituted is set if a secret's current version was used because the version pinned by the job was lost or
+	// deleted.
 	Substituted bool
 }

@@ -3,7 +3,8 @@ package api
 import "time"
 
 const (
-	// BrowserLifetime covers a working day. It can't be extended, so a stolen browser token is only useful that long.
+	// BrowserLifetime is long enough for a working day. It can't be extended, which limits how long a stolen browser
+	// token is useful.
 	BrowserLifetime = 12 * time.Hour
 
 	defaultCodeLifetime = time.Minute

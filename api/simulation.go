@@ -55,11 +55,11 @@ func (r *SimulationRequest) Check() error {
 type Simulation struct {
 	Totals
 	Summary string   // one sentence that says whether everything would fit
-	Notes   []string `json:",omitempty"` // sentences about what the result leaves out
+	Notes   []string `json:",omitempty"` // sentences describing what the result does not cover
 	// Jobs lists the affected jobs. Jobs with missing instances come first, and ties are broken by name.
 	Jobs  []JobOutcome  `json:",omitempty"`
 	Nodes []NodeOutcome `json:",omitempty"` // most heavily used nodes after the change, plus lost or drained nodes
-	// Destinations lists up to MaxDestinations nodes that receive instances, starting with the one that receives most.
+	// Destinations lists up to MaxDestinations nodes that receive instances, sorted by instance count, highest first.
 	Destinations []NodeOutcome `json:",omitempty"`
 	Before       Fill          // resources across all ready, eligible nodes
 	After        Fill

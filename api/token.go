@@ -11,8 +11,8 @@ type TokenKind string
 const (
 	TokenService    TokenKind = "service"    // for CI jobs and monitoring; expires at a fixed time
 	TokenLogin      TokenKind = "login"      // for a person; expires when it has not been used for LoginLifetime
-	TokenInvitation TokenKind = "invitation" // can only be exchanged for a login token, once
-	TokenCode       TokenKind = "code"       // can only be exchanged for a browser token, once
+	TokenInvitation TokenKind = "invitation" // can be exchanged once for a login token; has no other use
+	TokenCode       TokenKind = "code"       // can be exchanged once for a browser token; has no other use
 	TokenBrowser    TokenKind = "browser"    // for the web UI; expires after BrowserLifetime
 )
 
@@ -40,7 +40,7 @@ type Token struct {
 	// Callers can create a code for their own browser. The code and its browser token then act as that caller.
 	ActsAs string `json:",omitempty"` // see Caller.Subject
 	Owner  bool   `json:",omitempty"` // see Caller.Owner
-	Parent string `json:",omitempty"` // ID of the caller's token, if any; this token is only valid while that one is
+	Parent string `json:",omitempty"` // ID of the caller's token, if any; this token is only valid while its parent is
 }
 
 // Subject returns the Caller.Subject of the token's holder.
@@ -115,7 +115,7 @@ type IssuedToken struct {
 	Pin     string   // identifies the root CA that has signed the servers' certificates
 	UI      string   `json:",omitempty"` // URL of the UI's own host name, if it has one
 
-	// For an invitation, these are the user's earlier logins and invitations.
+	// For an invitation, the following fields list the user's earlier logins and invitations.
 	Existing []Token `json:",omitempty"` // still valid
 	Revoked  []Token `json:",omitempty"` // revoked because the person had no role
 }

@@ -12,8 +12,8 @@ type Trust struct {
 	Version uint64
 
 	Root []byte // current root certificate, self-signed, in DER
-	// Chain holds a certificate for each recent root CA, newest first, each signed by the next. It lets a member that
-	// only trusts an old root CA verify the current one.
+	// Chain holds a certificate for each recent root CA, newest first, each signed by the next one in the list. It
+	// allows a member that only trusts an old root CA to verify the current one.
 	Chain       [][]byte
 	RootKey     []byte
 	RootCreated time.Time
@@ -45,10 +45,11 @@ type MemberKey struct {
 	ClusterKey []byte `json:",omitempty"` // the cluster key, encrypted for PublicKey; servers only
 	AcceptedBy string
 	AcceptedAt time.Time
-	// Edge allows a client to receive the private keys for HTTPS. Unlike Node.Edge, the node can't set it itself.
+	// Edge allows a client to receive the private keys for HTTPS. Unlike Node.Edge, this field cannot be set by the
+	// node.
 	Edge bool `json:",omitempty"`
-	// Leaving marks a server that is being removed from Raft. It is only revoked afterwards, because the removal may
-	// need its vote.
+	// Leaving marks a server that is being removed from Raft. Its key is only revoked afterward, because the removal
+	// may need the server's vote.
 	Leaving bool `json:",omitempty"`
 	Revoked bool `json:",omitempty"`
 }

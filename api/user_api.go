@@ -56,7 +56,7 @@ type Submission struct {
 type Registered struct {
 	Jobs  []RegisteredJob // in file order
 	Index uint64
-	// OutdatedSecrets lists the secrets whose current value a submitted job doesn't use, because it was rolled back.
+	// OutdatedSecrets lists the secrets for which a submitted job uses an older value because the job was rolled back.
 	OutdatedSecrets []string `json:",omitempty"`
 }
 
@@ -140,9 +140,9 @@ type Operator interface {
 	Leader(ctx context.Context) (*Leader, error)
 	Members(ctx context.Context) ([]Member, error)
 	RaftPeers(ctx context.Context) ([]RaftPeer, error)
-	// ClusterStatus returns a summary of the cluster's health. A blocking query returns after a few seconds at the
-	// latest, because load and connections change without a new index. In a large cluster, the problems of jobs and the
-	// node-loss check can lag behind the rest.
+	// ClusterStatus returns a summary of the cluster's health. A blocking query returns within a few seconds, because
+	// load and connections change without advancing the index. In a large cluster, job problems and the node-loss check
+	// can lag behind the other fields.
 	ClusterStatus(ctx context.Context, q Query) (*ClusterStatus, ReadMeta, error)
 	RemovePeer(ctx context.Context, id string, w WriteMeta) error
 	// Leave tells the receiving server to transfer leadership, leave the Raft configuration and shut down.

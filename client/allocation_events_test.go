@@ -138,8 +138,8 @@ func TestStep(t *testing.T) {
 	}
 }
 
-// nextEvent draws a possible event. It is either the result of the driver call that the allocation needs, or an event
-// that can occur at any time.
+// nextEvent draws a random event: either the result of the allocation's pending driver call, or an event that can occur
+// at any time.
 func nextEvent(t *rapid.T, a *allocation, exists map[driver.Handle]bool, now int) any {
 	switch rapid.IntRange(0, 9).Draw(t, "event") {
 	case 0:
@@ -173,7 +173,7 @@ func nextEvent(t *rapid.T, a *allocation, exists map[driver.Handle]bool, now int
 	return evTick{}
 }
 
-// TestRandomEvents checks invariants after random events: status numbers increase, progress never goes backwards, a
+// TestRandomEvents checks invariants after random events: sequence numbers increase, progress never goes backwards, a
 // terminal status is final, and no instance is forgotten.
 func TestRandomEvents(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

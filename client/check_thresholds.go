@@ -55,7 +55,7 @@ func (a *allocation) dueChecks(p *policy, now time.Time) (due []int, wake time.T
 	for i := range t.checks {
 		c := &t.checks[i]
 		at := c.due
-		if end := a.reloadEnd(p); c.began.Before(end) { // Don't make the update wait for a long interval.
+		if end := a.reloadEnd(p); c.began.Before(end) { // Probe early so that the update isn't delayed.
 			at = api.Earliest(at, end)
 		}
 		switch {

@@ -132,7 +132,7 @@ func TestProbeIntervals(t *testing.T) {
 	})
 }
 
-// probeResults replaces the prober. It maps addresses to the faults that a probe finds there.
+// probeResults is a fake prober. It maps each address to the failure that a probe returns.
 type probeResults struct {
 	mu     sync.Mutex
 	faults map[string]string
@@ -167,7 +167,7 @@ func (p *probeResults) count() int {
 	return p.probes
 }
 
-// withProbes runs a test in which the results of all probes are set by the test.
+// withProbes runs a test that controls the result of every probe.
 func withProbes(t *testing.T, story func(t *testing.T, w *world, p *probeResults)) {
 	p := &probeResults{faults: map[string]string{}}
 	inWorld(t, func(t *testing.T, w *world) {

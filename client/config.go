@@ -56,7 +56,8 @@ type Config struct {
 	// ServersChanged returns a channel that is closed when the list of discovered servers changes. The function is
 	// optional. Without it, the client takes longer to notice new servers.
 	ServersChanged func() <-chan struct{}
-	// Joined, if set, reports whether the client has a certificate. Until then, it waits for ServersChanged.
+	// Joined, if set, reports whether the client has a certificate. The client waits on ServersChanged until it has
+	// one.
 	Joined func() bool
 	// DecodeJob decodes api.JobSpec.Body.
 	DecodeJob func([]byte) (*api.Job, error)

@@ -82,8 +82,8 @@ type foundDevices struct {
 	problem string // which devices are unavailable, and why
 }
 
-// fingerprintDevices detects the node's devices. The result is published by the next call to updateNode. If the
-// argument is false, detection only runs if the previous attempt reported a problem.
+// fingerprintDevices detects the node's devices. The result is published by the next call to updateNode. Unless the
+// "all" flag is set, detection only runs if the previous attempt reported a problem.
 func (c *Client) fingerprintDevices(all bool) {
 	c.mu.Lock()
 	before := c.devices.problem

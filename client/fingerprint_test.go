@@ -49,7 +49,7 @@ func TestDevicesChange(t *testing.T) {
 		w.after(time.Second)
 		w.wantMessage(id, 1, api.PhasePending, "start failed: node node-a no longer has gpu GPU-2; restart 1 in 5m")
 		now(both, nil)
-		w.after(6 * time.Second) // after a problem, the node searches more often
+		w.after(6 * time.Second) // the node fingerprints more often after a problem
 		says(3, both, "")
 		w.after(5 * time.Minute)
 		w.wantPhase(id, 1, api.PhaseRunning)

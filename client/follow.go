@@ -12,7 +12,8 @@ import (
 const (
 	// followSpacing limits a node to 100 requests per second, regardless of how many names its containers look up.
 	followSpacing = 10 * time.Millisecond
-	// followRetry is the maximum backoff after an error. A stopping instance gives other nodes two seconds to notice.
+	// followRetry is the maximum backoff after an error. It is short because other nodes have only two seconds to
+	// notice that an instance is stopping.
 	followRetry = 500 * time.Millisecond
 )
 
@@ -103,8 +104,9 @@ func (s *session) watchFollow(ctx context.Context, sub *api.Subscription, change
 	}
 }
 
-// followRequest builds a request for a state that is at least as new as any that the node has seen. A table that is
-// left over from before a restore may have an index that the servers never reach, so the registration takes precedence.
+// followRequest builds a request for state that is at least as new as the latest state the node has seen. A routing
+// table left over from before a snapshot restore may have an index that the servers never reach, so the index from the
+// registration takes precedence.
 func (s *session) followRequest(sub *api.Subscription) *api.FollowRequest {
 	r := &api.FollowRequest{Node: s.c.id, Incarnation: s.c.incarnation, Subscription: *sub}
 	s.mu.Lock()

@@ -86,7 +86,7 @@ func TestHealth(t *testing.T) {
 	}
 }
 
-// Failed checks are visible in the status, but not every change in their output causes a new status.
+// Failed checks are visible in the status, but not every change in their output triggers a status update.
 func TestHealthMessages(t *testing.T) {
 	p := &policy{Restart: api.Restart{Attempts: 0, Interval: time.Minute, Mode: api.RestartFail}, Checks: []api.Check{
 		webCheck(), webCheck(func(c *api.Check) { c.Name, c.RestartAfter = "alive", 2 }),
@@ -199,7 +199,7 @@ func TestInstanceRecovers(t *testing.T) {
 	})
 }
 
-// A restart of the agent does not change the health of instances. Later checks find failures that happened in the
+// An agent restart does not change instance health. Subsequent probes detect any failures that occurred in the
 // meantime.
 func TestHealthSurvivesAgentRestart(t *testing.T) {
 	withProbes(t, func(t *testing.T, w *world, p *probeResults) {

@@ -16,7 +16,7 @@ func bounded(d time.Duration) func(*api.Job) {
 	}
 }
 
-// TestMaxRunDuration lets an instance exceed its time limit with each kind of restart policy.
+// TestMaxRunDuration runs an instance past its time limit under each kind of restart policy.
 func TestMaxRunDuration(t *testing.T) {
 	const text = "exceeded max_run_duration (10s)"
 	unlimited, none, two := api.DefaultRestart(), api.DefaultRestart(), api.DefaultRestart()
@@ -65,8 +65,7 @@ func TestMaxRunDuration(t *testing.T) {
 	}
 }
 
-// The limit also includes the time during which the agent is down. An instance that exited before reaching the limit is
-// complete.
+// Agent downtime counts toward the limit. An instance that exited before reaching the limit is complete.
 func TestMaxRunDurationWhileAgentIsDown(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.up()

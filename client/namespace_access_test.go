@@ -7,7 +7,7 @@ import (
 	"cube/client/driver"
 )
 
-// TestAttackForbiddenAssignment checks that the client doesn't rely on the scheduler to respect its lists.
+// TestAttackForbiddenAssignment checks that the client enforces its access lists instead of relying on the scheduler.
 func TestAttackForbiddenAssignment(t *testing.T) {
 	node := &api.Node{Volumes: []api.NodeVolume{{Name: "db"}}}
 	task := &api.Task{Volumes: []api.VolumeRequest{{Source: "db"}}}

@@ -84,7 +84,7 @@ func TestAgentRestartAdoptsInstances(t *testing.T) {
 		if st := w.wantPhase(id, 1, api.PhaseRunning); st.Seq != seq {
 			t.Errorf("status %d was reported, though nothing changed since %d", st.Seq, seq)
 		}
-		// The backoff continues after the restart. A new backoff would be over after a second.
+		// The backoff carries over the agent restart. If it had been reset, it would expire after one second.
 		w.engine.Kill(id, driver.Exit{Code: 1})
 		w.after(1500 * time.Millisecond)
 		w.wantPhase(id, 2, api.PhasePending)
@@ -134,8 +134,8 @@ func TestStartsWaitForServers(t *testing.T) {
 	})
 }
 
-// An agent has lost its state and finds an instance that has to stop. The servers accept the final status, although
-// they have already seen more statuses than this agent knows about.
+// An agent has lost its state and finds an instance that must stop. The servers accept the final status even though
+// they have seen higher sequence numbers than this agent knows about.
 func TestLostStateAndStop(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.up()

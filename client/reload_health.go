@@ -7,11 +7,11 @@ import (
 	"cube/api"
 )
 
-// reloadState tracks whether an instance stays healthy after its files have changed. It is not persisted. An agent that
-// restarts refreshes all files, which starts the wait again.
+// reloadState tracks whether an instance stays healthy after its files have changed. It is not persisted. After a
+// restart, the agent refreshes all files, and the wait starts over.
 type reloadState struct {
 	version uint64    // job version whose files have been written and signaled
-	since   time.Time // since when the instance has run with those files and without a failure; zero while it fails
+	since   time.Time // start of the current failure-free period with those files; zero while failing
 }
 
 // reloading reports whether the instance has its version's files, but has yet to prove that it is healthy with them.
@@ -28,8 +28,8 @@ func (a *allocation) reloadEnd(p *policy) time.Time {
 	return a.reload.since.Add(p.MinHealthy)
 }
 
-// updateReload sets Status.ProvenVersion once min_healthy_time is over and every check has passed after that. A single
-// failed probe starts the wait again, because it can take several to make the instance unhealthy.
+// updateReload sets Status.ProvenVersion once min_healthy_time has elapsed and every check has passed since then. A
+// single failed probe restarts the wait, because it can take several failures to make the instance unhealthy.
 func (a *allocation) updateReload(p *policy, now time.Time) {
 	if !a.reloading() || p == nil {
 		return

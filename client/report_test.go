@@ -93,8 +93,8 @@ func TestUnknownAllocationTriggersResync(t *testing.T) {
 	})
 }
 
-// The servers no longer trust their data about the node. The node reports every status again before it reports that it
-// is ready.
+// The servers no longer trust their data about the node, so the node resends every status before reporting that it is
+// ready.
 func TestReconnectedNodeReportsEverything(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.up()

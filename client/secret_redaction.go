@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// Values shorter than minRedacted occur by chance, and masking them in a well-known message would reveal them.
+	// Values shorter than minRedacted can appear by chance, and masking one in a well-known message would reveal it.
 	minRedacted = 6
-	// minRedactedPrefix is how much of a value must be left in truncated output for it to be recognized.
+	// minRedactedPrefix is the shortest prefix of a value that is recognized in truncated output.
 	minRedactedPrefix = 16
 )
 
@@ -34,8 +34,8 @@ func (c *cachedSecrets) values() (values []string) {
 	return values
 }
 
-// redact masks the values in text. Since output gets truncated, it also masks single lines of a value, and the start of
-// a value at the end of text.
+// redact masks secret values in text. Because output may be truncated, it also masks individual lines of a value, as
+// well as a partial value at the end of the text.
 func (c *cachedSecrets) redact(text string) string {
 	var found []string
 	for _, value := range c.values() {

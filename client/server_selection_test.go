@@ -27,8 +27,8 @@ func TestLeavesLeaderlessServer(t *testing.T) {
 	})
 }
 
-// Nodes leave an overloaded server after some time, but only if there is another server. The number of nodes that leave
-// is about the number that the server has too many.
+// Nodes eventually leave an overloaded server, but only if there is another server. Roughly as many nodes leave as the
+// server has in excess.
 func TestLeavesServerWithTooManyNodes(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.up()
@@ -67,7 +67,7 @@ func TestLeavesServerWithTooManyNodes(t *testing.T) {
 	})
 }
 
-// A node moves immediately when its server asks it to. If it does not find another server, it stays for some time.
+// A node switches servers immediately when asked to. If it can't find another server, it stays put for a while.
 func TestMovesOnRequest(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		on := func() string {
@@ -84,7 +84,7 @@ func TestMovesOnRequest(t *testing.T) {
 		if on() != "s2" {
 			t.Error("the client ignored the redirect")
 		}
-		w.after(minSession + time.Minute) // the node only moves once in minSession
+		w.after(minSession + time.Minute) // the node moves at most once per minSession
 		w.s.set(func() { w.s.busy = map[string]bool{"s2": true} })
 		w.after(2 * time.Minute)
 		if on() != "s1" {
@@ -119,8 +119,8 @@ func TestKeepsOnlyServer(t *testing.T) {
 	})
 }
 
-// The connection is open, but the server does not respond. If the client is waiting for an answer, it notices this
-// after a second. Otherwise, it notices when gossip reports the server as failed.
+// The connection is open, but the server does not respond. A client that is waiting for a response notices after a
+// second. Otherwise, it notices when gossip reports the server as failed.
 func TestLeavesSilentServer(t *testing.T) {
 	for name, doubt := range map[string]func(w *world, id api.ID){
 		"slow response": func(w *world, id api.ID) { w.engine.Kill(id, driver.Exit{Code: 1}) },

@@ -24,7 +24,7 @@ type servers struct {
 	nodes      map[string]*api.Node
 	down       map[string]bool // addresses that refuse connections
 	silent     map[string]bool // addresses that accept connections but never answer
-	leading    map[string]bool // false for addresses whose server does not know a leader
+	leading    map[string]bool // false for servers that have no leader
 	failing    error           // error that every call returns
 	spacing    time.Duration
 	excess     map[string]float64 // fraction of nodes that should leave, by address

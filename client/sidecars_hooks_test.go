@@ -258,7 +258,7 @@ func TestBatchWithHooks(t *testing.T) {
 	})
 }
 
-// The agent crashes and loses its state in every stage of an instance. Each hook still runs exactly once.
+// The agent crashes and loses its state at every stage of an instance's lifecycle. Each hook still runs exactly once.
 func TestAgentCrashWithHooks(t *testing.T) {
 	for _, forgetful := range []bool{false, true} {
 		for at := time.Second; at < 20*time.Second; at += 2 * time.Second {

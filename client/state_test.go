@@ -89,7 +89,7 @@ func TestStateDamagedWhileRunning(t *testing.T) {
 	})
 }
 
-// damagedOnce is a store that reports on its first write that it is damaged.
+// damagedOnce is a store whose first write of an allocation fails with errCorrupt.
 type damagedOnce struct {
 	store
 	did *atomic.Bool

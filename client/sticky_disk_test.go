@@ -75,8 +75,8 @@ func TestStickyDataOnSameNode(t *testing.T) {
 	})
 }
 
-// inherits simulates a node n0 that has the sticky data of allocation 1. place starts an instance that should take over
-// data from n0, and own returns the data directory of an allocation on the world's node.
+// inherits simulates a node, n0, that has the sticky data of allocation 1. The returned place function starts an
+// instance that should inherit that data. The own function returns an allocation's data directory on the local node.
 func (w *world) inherits(t *testing.T) (place func(slot uint32, more ...func(*api.Job)) api.ID,
 	own func(api.ID) string) {
 	left := t.TempDir()

@@ -97,8 +97,7 @@ func TestStopOnClientAfter(t *testing.T) {
 	})
 }
 
-// The disconnected time includes an agent restart, but only if the node was already disconnected when the agent
-// stopped.
+// Agent downtime counts as disconnected time only if the node was already disconnected when the agent stopped.
 func TestDisconnectedOverRestart(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.up()

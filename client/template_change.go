@@ -9,7 +9,7 @@ import (
 	"cube/api"
 )
 
-// inputState tracks the secrets and files of an allocation. Most allocations have neither, and no inputState.
+// inputState tracks an allocation's secrets and files. Most allocations have neither and don't need an inputState.
 type inputState struct {
 	// secrets lets the instance restart while the servers are unreachable. It is only kept in memory.
 	secrets atomic.Pointer[cachedSecrets]
@@ -68,7 +68,7 @@ func (a *allocation) settled() bool {
 		!slices.ContainsFunc(a.Hooks, func(h allocation) bool { return h.Stage == stageStarting })
 }
 
-// checkTemplates makes all allocations with templates check whether the node's description has changed.
+// checkTemplates marks all allocations with inputs as dirty, so that they pick up changes to the node's description.
 func (r *runner) checkTemplates() {
 	for id := range r.inputs {
 		r.dirty = append(r.dirty, id)
@@ -161,7 +161,7 @@ func (out *rendered) update(signal func(string) error) (restart string, err erro
 		case changed && f.ChangeMode == api.ChangeRestart && out.substituted:
 			continue // A rolling update delivers the new value. Don't restart all instances at once.
 		case changed && f.ChangeMode == api.ChangeRestart:
-			// The node must have changed, because the scheduler replaces the instance if the job changes.
+			// This must be due to a change to the node, since the scheduler replaces the instance if the job changes.
 			return f.Destination, nil
 		case changed && f.ChangeMode == api.ChangeSignal:
 			if err := out.dir.QueueSignal(f.ChangeSignal); err != nil {

@@ -90,7 +90,7 @@ func (c *Client) openFiles(r *startRequest, t *api.Task, p placement) (*memfile.
 		env := environment(r.main, t, p.node, p.id)
 		maps.Copy(env, r.spec.job.DispatchEnv())
 		i := interpolator{lookup: variablesOf(env, p.node, p.node.Address)}
-		user := i.text(t.User) // configure reports unknown names
+		user := i.text(t.User) // unknown variables are reported by configure
 		if i.tooLarge() {
 			return nil, permanentFailure(errRenderedTooLarge)
 		}

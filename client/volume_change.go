@@ -68,8 +68,9 @@ func (c *Client) registerVolumes() {
 	c.link.registerIfChanged(c.describe())
 }
 
-// checkNameUnmounted prevents a new volume from reusing the name of a removed one that is still mounted. The servers
-// would mistake a host directory for the new volume, and let users without api.CapHost run commands in the instance.
+// checkNameUnmounted prevents a new volume from reusing the name of a removed one that is still mounted. Otherwise, the
+// servers would mistake the mounted host directory for the new volume and let users without api.CapHost run commands in
+// the instance.
 func (c *Client) checkNameUnmounted(ctx context.Context, name string) error {
 	if c.describe().Volume(name) != nil {
 		return nil // The store distinguishes retries from conflicts.

@@ -76,7 +76,8 @@ func (*memVolumes) Receive(api.VolumeChange, io.Reader) error {
 	return api.Errorf(api.CodeNotSupported, "volumes in memory have no data")
 }
 
-// removeMountedVolume starts j with the volume data, and restarts the agent in another rack and without that volume.
+// removeMountedVolume starts j with a volume named "data", then restarts the agent in another rack and without that
+// volume.
 func (w *world) removeMountedVolume(j *api.Job) api.ID {
 	w.tune = func(c *Config) { c.Volumes = &memVolumes{list: []api.NodeVolume{{Name: "data", Path: "/srv"}}} }
 	w.up()

@@ -165,7 +165,7 @@ func (w *world) wantPhase(id api.ID, restarts uint32, phase api.Phase) api.Alloc
 	return st
 }
 
-// wantMessage also checks the message in the status.
+// wantMessage is like wantPhase, but also checks the status message.
 func (w *world) wantMessage(id api.ID, restarts uint32, phase api.Phase, message string) api.AllocationStatus {
 	w.Helper()
 	st := w.wantPhase(id, restarts, phase)

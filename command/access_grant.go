@@ -62,14 +62,14 @@ $ cube access grant alice developer -namespace shop -for 8h`,
 const roleNamespaceUsage = "Limit the role to this `namespace`. Default: the " + namespaceVariable +
 	" environment variable, or all namespaces if it is not set."
 
-// roleNamespace returns the namespace for a new role. Revocations ignore CUBE_NAMESPACE, so that it can't cause a role
-// to be left behind.
+// roleNamespace returns the namespace for a new role. Revocations don't use it, because a stray CUBE_NAMESPACE could
+// otherwise leave a role in place.
 func (s *session) roleNamespace(flagValue string) string {
 	return cmp.Or(flagValue, s.Getenv(namespaceVariable))
 }
 
-// declareGrantNamespace declares the -namespace flag for grants. It rejects an empty value. Otherwise, an unset shell
-// variable would select all namespaces.
+// declareGrantNamespace declares the -namespace flag for grants. It rejects an empty value, so that an unset shell
+// variable can't select all namespaces.
 func declareGrantNamespace(f *flag.FlagSet, namespace *string, usage string) {
 	f.Func("namespace", usage, func(value string) error {
 		if *namespace = value; value == "" {

@@ -9,7 +9,7 @@ import (
 	"cube/api"
 )
 
-// namespaceEcho is a cluster that refuses to give roles, with an error that names the requested namespace.
+// namespaceEcho is a cluster that refuses to grant roles. Its errors contain the requested namespace.
 type namespaceEcho struct{ api.Cluster }
 
 func (namespaceEcho) GrantRole(_ context.Context, r api.GrantRequest, _ api.WriteMeta) (*api.Grant, error) {

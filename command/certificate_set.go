@@ -45,7 +45,7 @@ $ cube certificate set shop -cert-secret tls.crt -key-secret tls.key`,
 				stored, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.Certificate, error) {
 					return c.SetCertificate(ctx, name, request, w)
 				})
-				if api.CodeOf(err) == api.CodeInvalid && source.chainFile != "" { // the server only sees the contents
+				if api.CodeOf(err) == api.CodeInvalid && source.chainFile != "" { // the server never sees the paths
 					err = fmt.Errorf("%w (-cert %s, -key %s)", err, source.chainFile, source.keyFile)
 				}
 				return stored, err

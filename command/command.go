@@ -22,7 +22,7 @@ type command struct {
 	example     string // usage example, printed verbatim in the help text
 	offline     bool   // Offline commands don't contact an agent, so they have no -address flag.
 	namespaced  bool   // The command accepts -namespace and CUBE_NAMESPACE.
-	jobArg      bool   // Like namespaced, and the namespace is added to the first argument.
+	jobArg      bool   // Like namespaced, but also adds the namespace to the first argument.
 	secretArg   bool   // Like jobArg, but the argument is the name of a secret or certificate.
 	// readsInput is set for commands that read files or standard input. A blocked read can't be canceled, so these
 	// commands keep the default Ctrl-C behavior until they call Meta.Interrupt.

@@ -53,8 +53,8 @@ func chooseLogin(ctx context.Context, logins []savedLogin, address string) *save
 	if cluster, isLocal := rest.LocalCluster(ctx, address); isLocal {
 		return findLogin(logins, func(l savedLogin) bool { return l.Cluster == cluster })
 	}
-	// An unknown address may be another server in the cluster of the most recent login. If it isn't, the token is not
-	// sent.
+	// An unknown address may belong to the same cluster as the most recent login. If it turns out not to, the token is
+	// not sent.
 	return cmp.Or(loginForAddress(logins, address), &logins[0])
 }
 

@@ -57,8 +57,8 @@ func TestRunEndsWithItsDeployment(t *testing.T) {
 	}
 }
 
-// A failed deployment names the failing instance. The instance's own message follows, unless the deployment already
-// contains it.
+// The error for a failed deployment names the failing instance. The instance's own message follows, unless the
+// deployment's message already includes it.
 func TestAFailedDeploymentIsExplained(t *testing.T) {
 	for _, c := range []struct {
 		reason string

@@ -14,7 +14,7 @@ import (
 
 const docsFile = "../website/docs/commands.md"
 
-// marked matches the places in the documentation that tests fill in: a comment and the code blocks after it.
+// marked matches the parts of the documentation that tests generate: a marker comment and the code blocks after it.
 func marked() *regexp.Regexp {
 	return regexp.MustCompile("(?s)<!-- (golden: [a-z_0-9]+|reference) -->\n(.*?)<!-- end -->|<!-- (golden: " +
 		"[a-z_0-9]+|reference) -->\n")
@@ -77,7 +77,7 @@ func filling(t *testing.T, name string) string {
 	return index.String() + "\n" + out.String()
 }
 
-// ownHelp returns a command's help without the options that all commands have. The page describes them once.
+// ownHelp returns a command's help without the general options, which the page only describes once.
 func ownHelp(help string) string {
 	own, rest, _ := strings.Cut(help, "General Options:\n")
 	if next := regexp.MustCompile(`(?m)^\S`).FindStringIndex(rest); next != nil {

@@ -166,7 +166,7 @@ func TestExecOnATerminal(t *testing.T) {
 	if err := pty.Setsize(tty, &pty.Winsize{Rows: 50, Cols: 120}); err != nil {
 		t.Fatal(err)
 	}
-	// The kernel sends this signal to the processes of a terminal.
+	// The kernel sends this signal when a terminal is resized.
 	if err := syscall.Kill(os.Getpid(), syscall.SIGWINCH); err != nil {
 		t.Fatal(err)
 	}

@@ -22,7 +22,7 @@ import (
 // in place of the scheduler and clients, which lets them set up states and timings that are hard to reproduce in a real
 // cluster. It takes JSON instead of task files.
 type fakeCluster struct {
-	api.Volumes    // nil: moves and releases are tested with real agents in internal/e2e
+	api.Volumes    // nil, because internal/e2e tests moves and releases with real agents
 	api.Admissions // nil, for the same reason
 	api.Access
 	api.Tokens
@@ -34,7 +34,7 @@ type fakeCluster struct {
 	api.Searcher
 	api.Secrets
 	api.TaskFiles
-	api.Namespaces // nil: quotas are tested with real agents
+	api.Namespaces // nil, because quotas are tested with real agents
 
 	mu       sync.Mutex
 	index    uint64
@@ -73,7 +73,7 @@ type fakeCluster struct {
 	restored    []byte
 	asked       []string // called methods, in order
 
-	// fail is called before each method and returns its error.
+	// fail is called before each method. If it returns an error, the method fails with that error.
 	fail func(method string, q api.Query) error
 	// registered acts as the scheduler. It is called in its own goroutine after each change to a job.
 	registered func(c *fakeCluster, job *api.Job)
@@ -93,7 +93,7 @@ type fakeOutput struct {
 	ended bool
 }
 
-// of returns the lines of a stream, or of both if stream is empty.
+// of returns the lines in the given stream, or in both streams if the name is empty.
 func (o *fakeOutput) of(stream string) []fakeLine {
 	return slices.DeleteFunc(slices.Clone(o.lines), func(l fakeLine) bool {
 		return stream != "" && stream != cmp.Or(l.stream, "stdout")
@@ -238,7 +238,7 @@ func (c *fakeCluster) logStderr(id string, lines ...string) {
 	})
 }
 
-// logAt writes lines with this timestamp.
+// logAt writes lines with the given timestamp.
 func (c *fakeCluster) logAt(at time.Time, id string, lines ...string) {
 	c.do(func() {
 		for _, text := range lines {
@@ -646,7 +646,7 @@ func (c *fakeCluster) JobEvaluations(context.Context, string, api.Query) ([]*api
 	return nil, api.ReadMeta{}, api.Errorf(api.CodeNotSupported, "not in tests")
 }
 
-// byPrefix finds the only row whose ID has the prefix.
+// byPrefix finds the row whose ID starts with prefix. The match must be unique.
 func byPrefix[T any](rows []T, what, prefix string, id func(T) string) (found T, err error) {
 	n := 0
 	for _, r := range rows {
@@ -804,7 +804,7 @@ func (c *fakeCluster) CancelRebalance(ctx context.Context, _ api.WriteMeta) (*ap
 	return status, err
 }
 
-// Rebalance finishes one more move with each call, and drops the last one.
+// Rebalance advances by one move per call. The last move is dropped instead of completed.
 func (c *fakeCluster) Rebalance(_ context.Context, q api.Query) (*api.RebalanceStatus, api.ReadMeta, error) {
 	if err := c.begin("Rebalance", q); err != nil {
 		return nil, api.ReadMeta{}, err

@@ -14,8 +14,8 @@ import (
 const (
 	// edgeWait is how long 'task run' waits for the edges to load new routes. They normally take less than a second.
 	edgeWait = 5 * time.Second
-	// edgePoll is the polling interval for the edges' status. Polling is needed because an edge's confirmation is not
-	// in the state, so it doesn't end a blocking query.
+	// edgePoll is the polling interval for the edges' status. Polling is needed because confirmations from edges are
+	// not stored in the state, so they don't wake blocking queries.
 	edgePoll = 100 * time.Millisecond
 )
 
@@ -56,8 +56,8 @@ func (m *runMonitor) printAddresses(ctx context.Context) {
 	}
 }
 
-// awaitEdges reads the status again until the edges have the job's routes, so that a script can use the URL right away.
-// If that fails, it returns the latest status that it has.
+// awaitEdges polls the status until the edges have loaded the job's routes, so that a script can use the URL right
+// away. On failure, it returns the last status it read.
 func (m *runMonitor) awaitEdges(ctx context.Context, status *api.JobStatus) *api.JobStatus {
 	updating := func(v *api.RouteView) bool { return countEdges(v, api.EdgeUpdating) > 0 }
 	for slices.ContainsFunc(status.Routes, updating) && signal.Pause(ctx, edgePoll) {

@@ -19,7 +19,7 @@ type runFlags struct {
 	check     indexFlag
 	secret    string // the secret that is being rolled out, if any
 
-	showAddresses bool // finish with the URLs and names of the jobs
+	showAddresses bool // print the jobs' URLs and names at the end
 }
 
 func (o *runFlags) declareFollow(f *flag.FlagSet) {

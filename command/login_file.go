@@ -12,7 +12,7 @@ import (
 	"cube/api/rest"
 )
 
-// savedLogin is an entry in the file that 'cube login' writes. There is one per cluster, and the latest comes first.
+// savedLogin is an entry in the file that 'cube login' writes. The file has one entry per cluster, newest first.
 type savedLogin struct {
 	Address string
 	Servers []string `json:",omitempty"` // tried if Address is unreachable
@@ -34,7 +34,7 @@ func (m *Meta) loginFile() string {
 func (m *Meta) loadLogins() (logins []savedLogin, err error) {
 	path := m.loginFile()
 	if _, err := os.Stat(path); err != nil {
-		return nil, nil // This includes HOME pointing to another user's directory, as it can after su.
+		return nil, nil // This also happens if HOME points to another user's directory, as it can after su.
 	}
 	text, err := os.ReadFile(path)
 	if err == nil {

@@ -45,7 +45,7 @@ func TestNodeStatusWithoutUsageAndEvents(t *testing.T) {
 	})
 }
 
-// Ended instances are left out, except failed ones that were not replaced.
+// Terminal instances are omitted, except for failed ones that were not replaced.
 func TestNodeStatusLeavesOutEndedInstances(t *testing.T) {
 	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
 		n, job := c.addNode("n1", nil), webJob(5)

@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-// hasDisplay reports whether a browser that starts on this machine would appear in front of the user.
+// hasDisplay reports whether the user would see a browser started on this machine.
 func (m *Meta) hasDisplay() bool {
 	if m.Getenv("SSH_CONNECTION") != "" {
 		return false
@@ -26,8 +26,8 @@ func (m *Meta) hasDisplay() bool {
 		m.Getenv("DISPLAY") != "" || m.Getenv("WAYLAND_DISPLAY") != ""
 }
 
-// openBrowser opens a link that contains a secret. On Linux and macOS, every user can read the arguments of a process,
-// so the link must not become one.
+// openBrowser opens a link that contains a secret. On Linux and macOS, any user can read a process's arguments, so the
+// link must not be passed on the command line.
 func openBrowser(ctx context.Context, link string) error {
 	switch runtime.GOOS {
 	case "windows":
@@ -40,14 +40,15 @@ func openBrowser(ctx context.Context, link string) error {
 	return openThroughRedirect(ctx, link)
 }
 
-// openThroughRedirect opens a temporary address that redirects to link, but only for processes of this user. It returns
-// once the browser has been there. A private HTML file would be simpler, but browsers from Snap can't read it.
+// openThroughRedirect opens a temporary URL that redirects to link. Only the current user's processes are redirected.
+// It returns once the browser has visited the URL. A private HTML file would be simpler, but browsers installed with
+// Snap can't read it.
 func openThroughRedirect(ctx context.Context, link string) error {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return err
 	}
-	path := "/" + rand.Text() // Web pages also connect as this user, but they can't read the arguments.
+	path := "/" + rand.Text() // Web pages also connect as this user, but they can't learn this random path.
 	done := make(chan struct{}, 1)
 	server := &http.Server{ReadHeaderTimeout: 5 * time.Second}
 	server.SetKeepAlivesEnabled(false)
@@ -104,7 +105,7 @@ func isOwnConnection(client, server string) bool {
 	return false
 }
 
-// procAddress formats an address like /proc/net/tcp does.
+// procAddress formats an address the way it appears in /proc/net/tcp.
 func procAddress(address string) string {
 	a, err := netip.ParseAddrPort(address)
 	if err != nil || !a.Addr().Is4() {

@@ -12,11 +12,11 @@ import (
 // warnAboutRoutes points out routing settings that are valid but have no effect.
 func (s *session) warnAboutRoutes(sub api.Submission) {
 	if !strings.Contains(sub.Source, "canary") && !strings.Contains(sub.Source, "traefik.") {
-		return // Large files are slow to parse.
+		return // Skip parsing, which is slow for large files.
 	}
 	file, err := jobspec.ParseIn(sub.Namespace, []byte(sub.Source), sub.FileName, sub.Variables)
 	if err != nil {
-		return // The command reports this when it uses the file.
+		return // The command reports this error later, when it uses the file.
 	}
 	for _, j := range file.Jobs {
 		for _, t := range j.Tasks {

@@ -48,7 +48,7 @@ func bubble(t *testing.T, f func(t *testing.T, c *fakeCluster, p *terminal)) {
 	})
 }
 
-// since returns the elapsed virtual time without the nanoseconds that settle takes.
+// since returns the elapsed virtual time, ignoring the nanoseconds spent in settle.
 func since(begun time.Time) time.Duration { return time.Since(begun).Truncate(time.Millisecond) }
 
 // startsAll simulates a healthy cluster in which instance n starts after n+1 seconds.
@@ -387,7 +387,7 @@ func TestRunCrashLoop(t *testing.T) {
 	}
 }
 
-// A task that crashes until another one is up is not a crash loop.
+// A task that keeps crashing until its dependency is up is not reported as a crash loop.
 func TestRunWaitsForDependency(t *testing.T) {
 	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
 		node := c.addNode("n1", nil)
@@ -500,7 +500,7 @@ func TestRunBatchJob(t *testing.T) {
 	})
 }
 
-// Instances that version 1 of a batch job completed do not count for version 2.
+// Instances that completed under version 1 of a batch job don't count toward version 2.
 func TestRunNewVersionOfBatchJob(t *testing.T) {
 	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
 		node := c.addNode("n1", nil)
@@ -782,7 +782,7 @@ func TestRunInvalidFile(t *testing.T) {
 	})
 }
 
-// A failed instance that will be rescheduled is worth waiting for, but only once.
+// The command waits for a failed instance to be rescheduled, but only once.
 func TestRunWaitsForReschedule(t *testing.T) {
 	for _, ends := range []bool{true, false} {
 		bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {

@@ -44,7 +44,8 @@ func printSecrets(s *session, f format, all []*api.Secret) {
 	}
 }
 
-// secretUsers lists each job that uses a secret, and adds the versions unless the job only uses the current one.
+// secretUsers lists the jobs that use a secret. It includes the secret's versions unless a job only uses the current
+// one.
 func secretUsers(c *api.Secret) (users []string) {
 	versions := map[string][]string{}
 	for _, v := range slices.Backward(c.Versions) {

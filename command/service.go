@@ -49,7 +49,7 @@ $ cube service db.shop.cube.internal`,
 	}
 }
 
-// parseServiceArg accepts a job, job/task or DNS name. The task is empty if the name only has a job.
+// parseServiceArg accepts a job, job/task or DNS name. The task is empty if the argument only names a job.
 func (s *session) parseServiceArg(arg string) (job, task string, err error) {
 	if arg == "" {
 		return "", "", errors.New("the name must not be empty")

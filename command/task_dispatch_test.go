@@ -43,7 +43,7 @@ func resizeJob() *api.Job {
 	return j
 }
 
-// runsFor simulates instances that run for a while and then end in a phase.
+// runsFor simulates instances that run for d and then end in the given phase.
 func runsFor(c *fakeCluster, d time.Duration, end api.Phase, message string) func(*fakeCluster, *api.Job) {
 	node := c.addNode("n1", nil)
 	return func(c *fakeCluster, j *api.Job) {
@@ -223,7 +223,7 @@ func TestDispatchErrors(t *testing.T) {
 	})
 }
 
-// The status of a parameterized job counts all runs and lists the latest. Its logs are those of the latest run.
+// The status of a parameterized job counts all runs and lists the most recent ones. Its logs come from the latest run.
 func TestManyChildJobs(t *testing.T) {
 	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
 		c.registered = runsFor(c, time.Second, api.PhaseComplete, "")

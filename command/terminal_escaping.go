@@ -95,7 +95,7 @@ func escapeIf(terminal bool, w io.Writer) io.WriteCloser {
 
 type escapingWriter struct {
 	to      io.Writer
-	partial string // beginning of a character that the next write completes
+	partial string // incomplete character left over from the last write
 }
 
 func (w *escapingWriter) Write(p []byte) (int, error) {

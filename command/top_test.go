@@ -51,7 +51,7 @@ func TestTopErrors(t *testing.T) {
 	})
 }
 
-// topModelFor returns a model with the cluster's rows on a terminal of this size.
+// topModelFor returns a model that shows the cluster's data on a terminal of the given size.
 func topModelFor(t *testing.T, c *fakeCluster, p *terminal, columns, rows int) *topModel {
 	t.Helper()
 	m := newTopModel(t.Context(), &session{Meta: p.meta}, c, topScope{}, byName)

@@ -122,8 +122,8 @@ func (s *session) openUI(ctx context.Context, o uiOptions, page string) error {
 	})
 }
 
-// showLink prints the link that signs a browser in, and opens it if it can. The code goes after the #, which browsers
-// don't send to any server.
+// showLink prints the browser sign-in link and opens it if possible. The code goes in the URL fragment, which browsers
+// never send to a server.
 func (s *session) showLink(ctx context.Context, o uiOptions, address, page string, code *api.IssuedToken) {
 	link := "http://" + address + page + "#code=" + url.QueryEscape(code.Secret)
 	lifetime := code.Expires.Sub(code.CreatedAt)

@@ -19,18 +19,18 @@ import (
 	"cube/website"
 )
 
-// signOutTimeout is how long Ctrl-C waits for the servers. It allows for one server that doesn't answer.
+// signOutTimeout is how long to wait for the servers after Ctrl-C. It allows for one unresponsive server.
 const signOutTimeout = 8 * time.Second
 
 // uiProxy serves the web UI to a browser that can't verify the servers' certificates itself. Any user of the machine
 // can connect to it, so it has no credentials of its own: each request needs the browser's token.
 type uiProxy struct {
-	files   http.Handler // from this binary, so that the UI still loads while no server answers
+	files   http.Handler // embedded, so that the UI loads even if no server responds
 	servers *http.Transport
 	forward http.Handler
 
 	mu     sync.Mutex
-	issued []string // the tokens of the browsers that have signed in through this proxy; only used to revoke them
+	issued []string // tokens of browsers that signed in through this proxy, kept only to revoke them
 }
 
 func newUIProxy(servers *http.Transport) *uiProxy {
@@ -40,13 +40,13 @@ func newUIProxy(servers *http.Transport) *uiProxy {
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.Out.URL.Scheme = "http" // The transport adds TLS.
 			r.Out.URL.Host = "cube"
-			r.Out.Header.Del("Cookie") // Browsers send the cookies of every other program on this machine.
+			r.Out.Header.Del("Cookie") // Browsers also send cookies set by other programs on this machine.
 		},
 		ModifyResponse: p.noteSignIn,
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
 			rest.WriteError(w, api.Errorf(api.CodeUnavailable, "cannot reach any server: %w", err))
 		},
-		ErrorLog: log.New(io.Discard, "", 0), // A response that is cut off already shows up in the browser.
+		ErrorLog: log.New(io.Discard, "", 0), // Truncated responses are already visible in the browser.
 	}
 	return p
 }
@@ -73,7 +73,7 @@ func (p *uiProxy) run(ctx context.Context, l net.Listener, warnings io.Writer, s
 
 func (p *uiProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch host := (&url.URL{Host: r.Host}).Hostname(); {
-	case host != "127.0.0.1" && host != "localhost": // Another name means DNS rebinding.
+	case host != "127.0.0.1" && host != "localhost": // Any other name indicates DNS rebinding.
 		rest.WriteError(w, api.Errorf(api.CodeForbidden, "host name %.80q is not allowed: use 127.0.0.1", r.Host))
 	case rest.IsCrossOrigin(r) && !website.FollowsLink(r):
 		rest.WriteError(w, api.Errorf(api.CodeForbidden, "cross-origin requests are not allowed"))

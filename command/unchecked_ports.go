@@ -9,8 +9,8 @@ import (
 	"cube/api"
 )
 
-// uncheckedTasks holds tasks without a check, by taskPath. They count as healthy even if nothing listens on their
-// ports, which misleads anyone who is looking for the cause of a 503.
+// uncheckedTasks holds the tasks that have no health check, keyed by taskPath. These tasks count as healthy even if
+// nothing listens on their ports, which is misleading when troubleshooting a 503.
 type uncheckedTasks map[string]*api.Task
 
 // load adds a job's tasks. It ignores errors, because the output is still useful without the notes.
@@ -26,7 +26,7 @@ func (u uncheckedTasks) load(ctx context.Context, c api.Cluster, job string) {
 	}
 }
 
-// note says where the task has to listen for the ports with the given labels. It is empty if the task has a check.
+// note explains where the task must listen for the ports with the given labels. It returns "" if the task has a check.
 func (u uncheckedTasks) note(job, task string, labels ...string) string {
 	t := u[taskPath(job, task)]
 	if t == nil {

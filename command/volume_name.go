@@ -18,7 +18,7 @@ func (s *session) volumeName(arg string) (namespace, name string, err error) {
 }
 
 // resolveVolumes removes the namespace prefixes from args. Volume names are not scoped by namespace, so it also checks
-// that the selected namespace has each volume on the given node, or on any node if that is empty.
+// that each volume is available to the selected namespace on the given node. An empty node matches any node.
 func (s *session) resolveVolumes(ctx context.Context, cluster api.Cluster, node string, args []string) error {
 	for i, arg := range args {
 		namespace, name, err := s.volumeName(arg)

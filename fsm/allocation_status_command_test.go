@@ -54,7 +54,7 @@ func TestStatusOnlyMovesForward(t *testing.T) {
 	}
 }
 
-// TestHealthOnlyWhileRunning checks that an instance's health is only known while it is running, and that the job's
+// TestHealthOnlyWhileRunning checks that an instance only has a health status while it is running, and that the job's
 // evaluation wakes up when the instance becomes healthy.
 func TestHealthOnlyWhileRunning(t *testing.T) {
 	c := newCluster(t)

@@ -10,7 +10,7 @@ import (
 // so Apply never waits for the disk. The window covers a few seconds at the highest write rate, and takes about 3 MiB.
 const AuditWindow = 8192
 
-// AuditTail is the end of the audit log.
+// AuditTail holds the most recent entries in the audit log.
 type AuditTail struct {
 	Head api.AuditHead
 	// Lines ends with the entry that Head refers to. Elements never change, so snapshots can share the array.
@@ -23,8 +23,8 @@ func (t AuditTail) Start() uint64 { return t.Head.Seq - uint64(len(t.Lines)) }
 // AuditTail returns the most recent audit entries.
 func (s *Snapshot) AuditTail() AuditTail { return AuditTail{s.audit.Head, slices.Clip(s.audit.Lines)} }
 
-// RecordAccess adds Command.Audit to the audit log and changes nothing else. It is used for requests such as exec,
-// which have no command of their own.
+// RecordAccess adds Command.Audit to the audit log and changes nothing else. It is used for requests that have no
+// command of their own, such as exec.
 type RecordAccess struct{}
 
 func (*RecordAccess) kind() Kind { return kindRecordAccess }

@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-// maxBrowserTokens limits the browser tokens of one subject, and separately its codes. Anyone with a role can create
-// them, so the table would otherwise be unbounded.
+// maxBrowserTokens is the maximum number of browser tokens per subject. The same limit applies separately to codes.
+// Anyone with a role can create both, so the table would otherwise be unbounded.
 const maxBrowserTokens = 50
 
-// tokenValid reports whether a stored token can be used. A browser token ends with whatever its holder used to get it:
-// another token, or an account on a server.
+// tokenValid reports whether a stored token can be used. A browser token is only valid as long as the credential used
+// to obtain it, which is either another token or a local account on a server.
 func (t *tables) tokenValid(token StoredToken, now time.Time) bool {
 	if token.Expired(now) {
 		return false
@@ -27,7 +27,7 @@ func (t *tables) tokenValid(token StoredToken, now time.Time) bool {
 	return true
 }
 
-// makeRoomForBrowser deletes the oldest token like t if the subject has reached its limit.
+// makeRoomForBrowser deletes the subject's oldest token of the same kind as t if the subject has reached its limit.
 func (s *state) makeRoomForBrowser(t StoredToken) {
 	alike := slices.DeleteFunc(s.tokens.Items(), func(old StoredToken) bool {
 		return old.Kind != t.Kind || old.Subject() != t.Subject()

@@ -22,7 +22,7 @@ type CustomCertificate struct {
 	KeyPair
 	api.CertificateSecrets
 	Problem api.Reason `json:",omitempty"` // why the secrets' current values are not in use
-	Warned  bool       `json:",omitempty"` // an event has announced the expiry
+	Warned  bool       `json:",omitempty"` // true once an expiry warning has been emitted
 
 	// The state machine sets these fields.
 	SetAt       time.Time
@@ -30,7 +30,7 @@ type CustomCertificate struct {
 	ModifyIndex uint64
 }
 
-// ACMEHost holds a host's automatic certificate and the progress toward the next one. Stored rows are immutable.
+// ACMEHost holds a host's automatic certificate and the state of its renewal. Stored rows are immutable.
 type ACMEHost struct {
 	Host      string
 	Directory string   // the CA that Renewal and Progress refer to
@@ -39,19 +39,20 @@ type ACMEHost struct {
 	Renewal   Renewal  `json:",omitzero"`
 	Progress  Progress `json:",omitzero"`
 
-	// Requested counts the renewals that users have requested. Handled is its value when the last attempt started.
+	// Requested counts the renewals that users have requested. Handled is the value that Requested had when the last
+	// attempt started.
 	Requested   uint64    `json:",omitempty"`
 	Handled     uint64    `json:",omitempty"`
 	UnusedSince time.Time `json:",omitzero"` // when the last route for the host was removed
 }
 
-// Renewal says when to replace a certificate. At is zero if the certificate has to be replaced out of turn.
+// Renewal specifies when to replace a certificate. At is zero if the certificate must be replaced ahead of schedule.
 type Renewal struct {
 	At      time.Time
 	CheckAt time.Time `json:",omitzero"` // when to ask the CA whether At is still valid; zero for never
 }
 
-// Progress records the attempts to get one certificate, so that a new leader can continue.
+// Progress records the attempts to obtain a certificate, so that a new leader can pick up where the old one left off.
 type Progress struct {
 	Since       time.Time
 	Order       *ACMEOrder     `json:",omitempty"`
@@ -106,7 +107,7 @@ func (t certificateTables) copy() certificateTables {
 	return t
 }
 
-// ACMEAccount returns the account for the given directory. It is empty if the cluster has none there.
+// ACMEAccount returns the cluster's account for the given directory, or an empty account if there is none.
 func (s *Snapshot) ACMEAccount(directory string) ACMEAccount {
 	if a := s.certificates.account; a != nil && a.Directory == directory {
 		return *a
@@ -114,7 +115,7 @@ func (s *Snapshot) ACMEAccount(directory string) ACMEAccount {
 	return ACMEAccount{Directory: directory}
 }
 
-// ACMEHost returns a copy of the host's row. It is empty if nothing has been stored for the host.
+// ACMEHost returns a copy of the host's row, or an empty row if nothing has been stored for the host.
 func (t *tables) ACMEHost(host string) ACMEHost {
 	if h, ok := t.certificates.hosts.Get(&ACMEHost{Host: host}); ok {
 		return *h

@@ -12,7 +12,7 @@ type SetCertificate struct {
 	// IfIndex, if set, makes the command a no-op unless the row has this ModifyIndex. It keeps the leader's loop from
 	// undoing a user's change.
 	IfIndex uint64     `json:",omitempty"`
-	Event   api.Reason `json:",omitempty"` // for the timelines of the jobs that use the certificate
+	Event   api.Reason `json:",omitempty"` // added to the timelines of jobs that use the certificate
 }
 
 // DeleteCertificate deletes a custom certificate that no route uses.
@@ -22,9 +22,9 @@ type DeleteCertificate struct{ Name string }
 type UpdateACME struct {
 	Account *ACMEAccount `json:",omitempty"`
 	Hosts   []ACMEHost   `json:",omitempty"`
-	Delete  []string     `json:",omitempty"` // hosts
+	Delete  []string     `json:",omitempty"` // hosts to delete
 	Job     string       `json:",omitempty"`
-	Event   api.Reason   `json:",omitempty"` // for Job's timeline
+	Event   api.Reason   `json:",omitempty"` // added to the timeline of Job
 }
 
 // RenewCertificate asks the leader to replace a host's automatic certificate now.

@@ -6,7 +6,8 @@ import (
 	"cube/api"
 )
 
-// certificateStory has the leader's loops write rows that users have changed since the loops read them.
+// certificateStory returns a cluster in which the leader's loops have tried to overwrite users' changes with stale
+// rows.
 func certificateStory(t failer) *cluster {
 	c := newCluster(t)
 	c.ok(submitRouted("web", "a.test"))

@@ -2,8 +2,8 @@ package fsm
 
 import "cube/api"
 
-// Edges receive all certificates in the same message as the routes, so they are limited for the same reason; see
-// maxRouteBytes. Unused certificates count toward the totals, because a route can start to use them at any time.
+// Edges receive certificates in the same message as routes, so certificates need size limits too; see maxRouteBytes.
+// Unused certificates count toward the totals, because a route can start using them at any time.
 const (
 	maxCustomBytes, maxNamespaceCustomBytes       = 6 << 20, 2 << 20
 	maxAutomaticBytes, maxNamespaceAutomaticBytes = 14 << 20, 7 << 20
@@ -16,7 +16,8 @@ func (p *KeyPair) size() int {
 	return len(p.Chain) + len(p.SealedKey)
 }
 
-// CheckRoomForCustom returns CodeConflict if there is no room to add c, or to replace the certificate with its name.
+// CheckRoomForCustom returns a CodeConflict error if storing c would exceed a size limit. An existing certificate with
+// the same name is not counted, because c replaces it.
 func (t *tables) CheckRoomForCustom(c *CustomCertificate) error {
 	total, own := c.size(), c.size()
 	for other := range t.certificates.custom.Scan {
@@ -35,7 +36,8 @@ func (t *tables) CheckRoomForCustom(c *CustomCertificate) error {
 	return nil
 }
 
-// CheckRoomForAutomatic returns CodeConflict if a namespace must not order a certificate for another host.
+// CheckRoomForAutomatic returns a CodeConflict error if a size limit prevents the namespace from ordering a certificate
+// for another host.
 func (s *Snapshot) CheckRoomForAutomatic(namespace string) error {
 	total, own := 0, 0
 	for h := range s.ACMEHosts() {

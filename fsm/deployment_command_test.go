@@ -11,7 +11,7 @@ import (
 	"cube/fsm/deployment"
 )
 
-// deploy submits a new version of job web with this image.
+// deploy submits a new version of the "web" job with the given image.
 func (c *cluster) deploy(image string, edit ...func(*api.Update)) *api.Deployment {
 	c.t.Helper()
 	j := imageJob("web", image, 2)

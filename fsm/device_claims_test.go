@@ -111,7 +111,7 @@ func TestDeviceClaimsAreChecked(t *testing.T) {
 	equal(t, "a task that asks for none", c.ok(&CommitPlan{Plan: p}).Accepted, 0)
 }
 
-// hold lets another job use a share of a device.
+// hold allocates a share of a device to another job.
 func (c *cluster) hold(node, kind string, share int, id string) api.ID {
 	c.t.Helper()
 	c.register(deviceJob("holder", 1, api.DeviceRequest{Type: kind, Count: 1, Share: share}))

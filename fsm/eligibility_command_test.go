@@ -9,8 +9,8 @@ import (
 	"cube/api/wording"
 )
 
-// TestEligibilityRecordsUserAndReason checks that the latest change of a node's eligibility is stored with its user and
-// reason, even after the node registers again or a snapshot is restored. A drain counts as a change of eligibility.
+// TestEligibilityRecordsUserAndReason checks that a node records who last changed its eligibility and why, and that
+// this record survives re-registration and a snapshot restore. A drain counts as an eligibility change.
 func TestEligibilityRecordsUserAndReason(t *testing.T) {
 	c, o := newRecorder(t)
 	c.nodes("n1", "n2")
@@ -60,7 +60,7 @@ func TestEligibilityRecordsUserAndReason(t *testing.T) {
 		node host-n1 is eligible again by eve: drain cancelled`)
 }
 
-// eligibilityStory returns a cluster with nodes whose eligibility has a user and a reason.
+// eligibilityStory returns a cluster whose nodes record who changed their eligibility and why.
 func eligibilityStory(t failer) *cluster {
 	c := newCluster(t)
 	c.nodes("n1", "n2", "n3", "n4")

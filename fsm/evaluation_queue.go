@@ -13,7 +13,8 @@ import (
 // queued is the position of an evaluation in a queue. Evaluations with the highest priority come first.
 type queued struct {
 	rank uint32 // rank is MaxPriority minus the priority, so higher priorities sort first.
-	// For a blocked evaluation, this is the index of the snapshot that the scheduler last used to process it.
+	// seen is only used for blocked evaluations. It is the index of the snapshot that the scheduler last used to
+	// process the evaluation.
 	seen uint64
 	id   api.ID
 }

@@ -15,7 +15,7 @@ func TestNoMissedWakeUps(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		event  func(c *cluster, own, other api.ID)
-		blocks bool // the plan is older than the event, but can still block its evaluation
+		blocks bool // whether a plan made before the event can still mark the evaluation as blocked
 	}{
 		{"nothing", func(*cluster, api.ID, api.ID) {}, true},
 		{"a status that frees nothing", func(c *cluster, _, other api.ID) { c.report(other, api.PhaseRunning) }, true},
@@ -142,8 +142,8 @@ func TestRunnableMatchesFullScan(t *testing.T) {
 	})
 }
 
-// TestRejectedPlacementWakesBlockedJobs checks that a rejected placement wakes the other jobs of the plan, because the
-// scheduler did not offer these resources to them.
+// TestRejectedPlacementWakesBlockedJobs checks that a rejected placement wakes the other jobs in the plan, because the
+// resources set aside for that placement were not offered to them.
 func TestRejectedPlacementWakesBlockedJobs(t *testing.T) {
 	c := newCluster(t)
 	c.nodes("n1")

@@ -114,7 +114,7 @@ func timelineStory(t failer) *cluster {
 	return c
 }
 
-// life takes a job through most of the events that can happen to it. The result is part of a golden log.
+// life takes a job through most of the events in its lifecycle. The result is part of a golden log.
 func life(c *cluster) {
 	c.nodes("n1", "n2")
 	web := testJob("web", api.JobService, 3)
@@ -228,7 +228,7 @@ func TestTimeline(t *testing.T) {
 		deployment of version 1 cancelled by bob: the job was stopped`
 	wants(t, "the timeline", c.timeline("web"), want)
 
-	// A server must have the same timeline after it has started from a snapshot or from the log.
+	// The timeline must be the same after restoring a snapshot and after replaying the log.
 	restored := New()
 	if err := restored.Restore(bytes.NewReader(persisted(t, c.m.Snapshot()))); err != nil {
 		t.Fatal(err)
@@ -373,8 +373,8 @@ func TestPlacementEventCause(t *testing.T) {
 		web[0] placed on host-n2: node host-n1 drained by bob: kernel update`)
 }
 
-// TestPlacementAfterUpdateHasNoFailure checks the event for a replacement after the client was disconnected or a port
-// was in use. The event must contain this cause instead of a failure.
+// TestPlacementAfterUpdateHasNoFailure checks the placement event for an instance that is replaced after a client
+// disconnect or a port conflict. The event must report that specific cause rather than a generic failure.
 func TestPlacementAfterUpdateHasNoFailure(t *testing.T) {
 	c, _ := newRecorder(t)
 	c.nodes("n1", "n2")

@@ -90,7 +90,7 @@ func deviceStory(t failer) *cluster {
 	return c
 }
 
-// historyStory returns a cluster with reverted jobs, and with versions that have users and tags.
+// historyStory returns a cluster with reverted jobs, and with versions that have submitters and tags.
 func historyStory(t failer) *cluster {
 	c := newCluster(t)
 	c.nodes("n1")
@@ -164,7 +164,7 @@ func drainStory(t failer) *cluster {
 }
 
 // restartStory returns a cluster with restarts of whole jobs and of single instances. Some are complete, and one
-// continues in a newer version.
+// carries over into a newer version.
 func restartStory(t failer) *cluster {
 	c := newCluster(t)
 	c.nodes("n1", "n2")
@@ -203,7 +203,7 @@ func rebalanceStory(t failer) *cluster {
 // keep their meaning within a version of the rules. Both states are compared in the current format, so new fields do
 // not matter.
 //
-// Until the first release, the formats can change. To write the files again, run go test ./fsm -run TestGoldenHistory
+// Until the first release, the formats can change. To regenerate the files, run go test ./fsm -run TestGoldenHistory
 // -rewrite. After the first release, keep the files of each release and add new ones.
 func TestGoldenHistory(t *testing.T) {
 	events := &recorder{}
@@ -245,7 +245,7 @@ func TestGoldenHistory(t *testing.T) {
 	}
 }
 
-// goldenLog reads the entries of a log and checks that this version encodes them in the same way.
+// goldenLog reads the entries in a log file and checks that this build encodes them identically.
 func goldenLog(t *testing.T, file string) (log [][]byte) {
 	raw, err := os.ReadFile(file)
 	if err != nil {

@@ -46,8 +46,8 @@ func (s *state) putGrant(g api.Grant) {
 	s.touch(WatchKey{Table: TableGrants})
 }
 
-// RevokeRoles deletes the selected grants of the given subjects, and the invitations that offer them. Users who are
-// left without a role are logged out.
+// RevokeRoles deletes the selected grants for the given subjects, along with any invitations that offer those grants.
+// Users who are left without a role are logged out.
 type RevokeRoles struct {
 	Subjects []string
 	api.RevokeRequest

@@ -36,7 +36,7 @@ func (s *state) initCluster(b *InitCluster) Result {
 type RaiseEpoch struct {
 	Above    uint32              `json:",omitempty"`
 	Bindings []api.VolumeBinding `json:",omitempty"` // volume bindings from before the restore
-	Trust    *TrustState         `json:",omitempty"` // the root CA and members from now on
+	Trust    *TrustState         `json:",omitempty"` // root CA and members to use after the restore
 	// Grants, Tokens and Audit, if set, replace those in the snapshot.
 	Grants *[]api.Grant   `json:",omitempty"`
 	Tokens *[]StoredToken `json:",omitempty"`

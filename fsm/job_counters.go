@@ -13,7 +13,7 @@ type counters struct {
 	wanted   int32                    // live allocations that are not stopping
 	// current counts the live allocations that run the current version and are not stopping.
 	current        int32
-	currentHealthy int32  // currentHealthy is like the "current" counter, but only includes healthy allocations.
+	currentHealthy int32  // allocations counted in current that are also healthy
 	kept           int32  // number of evaluations in the table
 	open           api.ID // the open evaluation, or 0
 	progress       uint64 // log index at which the job last made progress (see jobProgressed)

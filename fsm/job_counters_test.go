@@ -6,8 +6,8 @@ import (
 	"cube/api"
 )
 
-// TestFailedBatchJob checks that a batch job counts as failed when a failed instance is not rescheduled and all others
-// have ended.
+// TestFailedBatchJob checks that a batch job counts as failed once an instance has failed permanently and all other
+// instances have ended.
 func TestFailedBatchJob(t *testing.T) {
 	c := newCluster(t)
 	c.nodes("n1")

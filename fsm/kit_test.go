@@ -11,8 +11,8 @@ import (
 	"cube/api"
 )
 
-// cluster applies commands to a Machine as a leader would: it encodes and decodes each command, and increases the index
-// and the time. After each entry it checks all invariants.
+// cluster applies commands to a Machine as a leader would: it encodes and decodes each command and advances the index
+// and the clock. It checks all invariants after each entry.
 type cluster struct {
 	t     failer
 	m     *Machine
@@ -66,10 +66,10 @@ func (c *cluster) request(id string, body Body) Result {
 	return r
 }
 
-// sameBut reports whether two snapshots only differ in their index and time.
+// sameBut reports whether two snapshots are identical except for their index and time.
 func sameBut(a, b *Snapshot) bool {
 	if a.Due() != b.Due() {
-		return true // a quarantine has expired, which every command can cause
+		return true // any command can cause a quarantine to expire
 	}
 	x, y := *a, *b
 	x.index = y.index
@@ -174,7 +174,7 @@ func (c *cluster) live(job string) []api.ID {
 	return out
 }
 
-// report applies the next status of an allocation.
+// report applies a status update for an allocation.
 func (c *cluster) report(id api.ID, phase api.Phase, edit ...func(*api.AllocationStatus)) Result {
 	c.t.Helper()
 	row, _ := c.m.Snapshot().Row(id)
@@ -186,7 +186,7 @@ func (c *cluster) report(id api.ID, phase api.Phase, edit ...func(*api.Allocatio
 	return c.ok(&UpdateStatuses{Reports: []NodeReport{{Node: row.Node, Statuses: []api.AllocationStatus{st}}}})
 }
 
-// health returns an edit for report that sets the health.
+// health returns an option for cluster.report that sets the health status.
 func health(h api.HealthStatus) func(*api.AllocationStatus) {
 	return func(st *api.AllocationStatus) { st.Health = h }
 }

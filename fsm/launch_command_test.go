@@ -19,7 +19,7 @@ func periodicJob(name string, change ...func(*api.Periodic)) *api.Job {
 	return j
 }
 
-// launch advances the time to the next full hour and launches the job.
+// launch advances the clock to the top of the next hour and launches the job.
 func (c *cluster) launch(name string) Result {
 	c.t.Helper()
 	due := time.Unix(0, c.at).Truncate(time.Hour).Add(time.Hour)
@@ -27,7 +27,7 @@ func (c *cluster) launch(name string) Result {
 	return c.apply(&LaunchJob{launch.Request{Name: name, Time: due.Unix()}})
 }
 
-// finish runs and completes the only instance of a job that backup launched.
+// finish runs a child of the "backup" job to completion. The child has a single instance.
 func (c *cluster) finish(name string) { c.finishTask(name, "backup") }
 
 func (c *cluster) finishTask(name, task string) {
@@ -266,8 +266,8 @@ func dispatchStory(t failer) *cluster {
 	return c
 }
 
-// TestLaunchEvents checks that the parent has an event for each launch and each skipped time. Its stored timeline does
-// not contain these events, because they can be derived from the jobs.
+// TestLaunchEvents checks that the parent has an event for every launch, including skipped ones. These events are not
+// stored in the parent's timeline, because they can be derived from the jobs.
 func TestLaunchEvents(t *testing.T) {
 	c, o := newRecorder(t)
 	c.nodes("n1")

@@ -61,8 +61,8 @@ func (c *cluster) stops(job string, status api.EvaluationStatus, ids ...api.ID) 
 }
 
 // TestDisconnectedNode checks that instances with a disconnect block keep their state and slots. Instances that are
-// already stopping are lost, because no client can stop them. A reconnected node must report everything again before it
-// is ready.
+// already stopping are marked lost, because no client can stop them. A reconnected node must report all of its
+// instances again before it is ready.
 func TestDisconnectedNode(t *testing.T) {
 	c := newCluster(t)
 	c.nodes("n1", "n2")

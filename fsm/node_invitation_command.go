@@ -33,7 +33,7 @@ func (s *state) revokeNodeInvitation(b *RevokeNodeInvitation) Result {
 	return s.done()
 }
 
-// CheckNodeInvitation returns an error unless a machine with the given role can use i, which may be nil.
+// CheckNodeInvitation returns an error unless a machine with the given role can use the invitation, which may be nil.
 func CheckNodeInvitation(i *api.NodeInvitation, role api.Role, now time.Time) error {
 	command := "cube node invite"
 	if role == api.RoleServer {

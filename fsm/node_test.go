@@ -17,7 +17,7 @@ func TestNodeLifecycle(t *testing.T) {
 	c.refused(api.CodeInvalid, &RegisterNode{Node: &api.Node{ID: "x", Resources: api.Resources{CPU: -1}}})
 	c.refused(api.CodeNotFound, &NodeReady{Node: "n1", Incarnation: 1})
 	c.refused(api.CodeNotFound, &SetEligibility{Node: "n1"})
-	n.Ineligible, n.Status = true, api.NodeDown // the server decides this, so the node's values must be ignored
+	n.Ineligible, n.Status = true, api.NodeDown // the server owns these fields, so it must ignore the node's values
 	c.ok(&RegisterNode{Node: n})
 	equal(t, "new", status(), api.NodeInitializing)
 	equal(t, "eligible", c.m.Snapshot().Node("n1").Ineligible, false)

@@ -41,8 +41,8 @@ func TestPortInUseIsQuarantined(t *testing.T) {
 	}
 }
 
-// TestQuarantineGrows checks that a port that stays in use causes fewer and fewer failed starts. It also checks that
-// the first quarantine is short again after a long time.
+// TestQuarantineGrows checks that quarantines get longer while a port stays in use, so that failed starts become less
+// frequent. It also checks that the duration resets after a long time without conflicts.
 func TestQuarantineGrows(t *testing.T) {
 	c := newCluster(t)
 	c.nodes("n1")

@@ -23,10 +23,9 @@ type quarantine struct {
 	port    uint16
 	expired bool          // the port can be used again
 	wait    time.Duration // duration of the quarantine
-	// This is the time at which the quarantine ends or, if it has already expired, the time at which the row will be
-	// deleted.
+	// until is when the quarantine ends or, if it has already expired, when the row will be deleted.
 	until int64
-	// Holder identifies the Cube container that is using the port. It is empty if some other program is using it.
+	// holder identifies the Cube container that is using the port. It is empty if some other program is using it.
 	holder api.Reason
 }
 

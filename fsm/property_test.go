@@ -15,9 +15,9 @@ import (
 	"cube/fsm/launch"
 )
 
-// TestRandomHistories applies random commands and checks all invariants after each of them. Then it replays the log on
-// a second machine, and on a third one, which restores a snapshot at a random point. All three states must be the same,
-// byte for byte. If the test fails, rapid prints the seed and the shortest history.
+// TestRandomHistories applies random commands and checks all invariants after each one. It then replays the log on two
+// more machines, one of which restores a snapshot at a random point. All three states must be byte-for-byte identical.
+// If the test fails, rapid prints the seed and the shortest failing history.
 func TestRandomHistories(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		h := &history{cluster: newCluster(rt), rt: rt}
@@ -86,11 +86,11 @@ type history struct {
 	*cluster
 	rt    *rapid.T
 	draws uint64
-	past  *Snapshot // for plans of a slow scheduler
+	past  *Snapshot // older snapshot, used to simulate a slow scheduler
 }
 
-// n draws a uniform number below limit. rapid prefers small values, which would lead to uninteresting histories. To
-// avoid this, n adds the number of earlier draws.
+// n draws a uniformly distributed number below limit. rapid prefers small values, which would lead to uninteresting
+// histories, so n mixes in the number of draws so far.
 func (h *history) n(limit int, what string) int {
 	h.draws++
 	v := (rapid.Uint64().Draw(h.rt, what) + h.draws) * 0x9e3779b97f4a7c15
@@ -261,7 +261,7 @@ func (h *history) jobs() (out []*api.Job) {
 			j.Tasks[0].Devices = []api.DeviceRequest{{Type: "fpga", Count: 1, Share: 1000},
 				{Type: "gpu", Count: 1 + h.n(2, "count"), Share: 1000}}
 		}
-		if h.n(4, "routed") == 0 && !j.Launches() { // validation refuses routes in jobs that launch others
+		if h.n(4, "routed") == 0 && !j.Launches() { // validation rejects routes in jobs that launch others
 			routed(pick(h, []string{"a.test", "a.test/x", "*.test", "25"}, "route"))(j.Tasks[0])
 		}
 		out = append(out, j)
@@ -324,7 +324,7 @@ func (h *history) claims(task *api.Task, node *api.Node) (claims []api.DeviceCla
 	return claims
 }
 
-// deployment draws a deployment, usually that of a current version.
+// deployment draws a deployment, usually the one for a job's current version.
 func (h *history) deployment() *api.Deployment {
 	d := h.past.Deployment(h.name("job", 3))
 	if all := h.past.deployments.OfJob(h.name("job", 3)); h.n(4, "old one") == 0 {
@@ -333,7 +333,7 @@ func (h *history) deployment() *api.Deployment {
 	return d
 }
 
-// allocation draws an allocation. It usually exists.
+// allocation draws an allocation ID, which usually refers to an existing allocation.
 func (h *history) allocation() api.ID {
 	var ids []api.ID
 	for row := range h.past.Rows() {

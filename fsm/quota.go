@@ -14,7 +14,7 @@ type quotaRow struct {
 	api.QuotaStatus
 }
 
-// quotaTable creates its tree along with the first row, so that it costs nothing in a cluster without quotas.
+// quotaTable creates its tree when the first row is added, so that it costs nothing in a cluster without quotas.
 type quotaTable struct{ rows *btree.BTreeG[quotaRow] }
 
 func (t quotaTable) copy() quotaTable {

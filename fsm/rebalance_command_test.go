@@ -9,7 +9,7 @@ import (
 	"cube/fsm/balance"
 )
 
-// moves returns moves of a job's instances to a node.
+// moves returns a move to the given node for each of the given instances.
 func (c *cluster) moves(to string, ids ...api.ID) (out []api.Move) {
 	for _, id := range ids {
 		row, _ := c.m.Snapshot().Row(id)
@@ -33,7 +33,7 @@ func (c *cluster) beside(id api.ID, node string) api.ID {
 	return next.ID
 }
 
-// takesOver stops and ends an instance whose replacement is healthy.
+// takesOver stops an instance whose replacement is healthy and reports it as complete.
 func (c *cluster) takesOver(id api.ID) {
 	c.t.Helper()
 	row, _ := c.m.Snapshot().Row(id)
@@ -56,8 +56,8 @@ func (c *cluster) due(in time.Duration) bool {
 	return due
 }
 
-// TestRebalanceBudget checks that only the allowed number of moves is in progress. The next move begins when another
-// one succeeds, fails, does not fit or takes too long.
+// TestRebalanceBudget checks that the number of concurrent moves stays within the limit. The next move begins when
+// another one succeeds, fails, does not fit or times out.
 func TestRebalanceBudget(t *testing.T) {
 	c := newCluster(t)
 	c.nodes("n1", "n2", "n3")

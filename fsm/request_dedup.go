@@ -47,7 +47,7 @@ func withoutSubmitter(b Body) Body {
 		if j != nil {
 			anonymous := *j
 			anonymous.SubmittedBy = ""
-			anonymous.NoRevertTo = nil // The first attempt may have pushed one of these out of the history.
+			anonymous.NoRevertTo = nil // The first attempt may have pushed one of these versions out of the history.
 			out.Jobs[i] = &anonymous
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"cube/api/wording"
 )
 
-// restart restarts job web.
+// restart restarts the "web" job.
 func (c *cluster) restart(slots ...int) Result {
 	c.t.Helper()
 	return c.ok(&RestartJob{Name: "web", RestartRequest: api.RestartRequest{Instances: slots}})

@@ -11,8 +11,8 @@ import (
 	"cube/api"
 )
 
-// routeRow holds the routes and exposed ports of a job's current version. Jobs that are stopped or have neither have no
-// row. The rows are derived from the job table, so they are not part of snapshot files.
+// routeRow holds the routes and exposed ports of a job's current version. There is no row for a job that is stopped or
+// has no routes or exposed ports. The rows are derived from the job table, so they are not part of snapshot files.
 type routeRow struct {
 	job    string
 	routes []api.JobRoute
@@ -58,9 +58,9 @@ func (s *state) indexRoutes(j *job) bool {
 	return existed
 }
 
-// CheckRoutes reports whether the jobs can claim their routes and exposed ports if they are submitted together. One job
-// may claim a route or port that another releases. The error wraps an *api.RouteError, which can name a job in another
-// namespace.
+// CheckRoutes returns an error unless the jobs can claim their routes and exposed ports when submitted together. One
+// job may claim a route or port that another releases. The error wraps an *api.RouteError, which can name a job in
+// another namespace.
 func (t *tables) CheckRoutes(jobs ...*api.Job) (err error) {
 	var wanted api.RouteClaimSet
 	submitted, changed := map[string]bool{}, false

@@ -6,14 +6,14 @@ import (
 	"cube/api"
 )
 
-// Edges receive all routes in one message. If the message became too large to send, they would get no more updates at
-// all. The lower limit keeps one namespace from exhausting the space for all namespaces.
+// Edges receive all routes in one message. If the message became too large to send, they would stop receiving updates
+// altogether. The per-namespace limit keeps a single namespace from using up all the space.
 const (
 	maxRouteBytes          = 16 << 20
 	maxNamespaceRouteBytes = 4 << 20
 )
 
-// routeBytes returns roughly how much a job adds to the encoded api.Ingress.
+// routeBytes estimates how many bytes a job adds to the encoded api.Ingress.
 func routeBytes(j *api.Job) (n int) {
 	const overhead = len(`,"UDP":true,"Service":""`)
 	for _, t := range j.Tasks {

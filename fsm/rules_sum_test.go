@@ -69,15 +69,15 @@ func TestWhatChangesTheSum(t *testing.T) {
 	}
 }
 
-// sourceCode contains the declarations of a package and of the packages of this module that it imports.
+// sourceCode holds the declarations in a package and in any packages that it imports from this module.
 type sourceCode struct {
 	t            *testing.T
 	loaded       map[string]bool
 	declarations []declaration
 }
 
-// declaration is a function, method, type, variable or constant. Methods are matched by name instead of by type
-// checking, so the sum may cover too much, but not too little.
+// declaration is a function, method, type, variable or constant. Methods are matched by name, without type checking, so
+// the sum may cover more code than necessary but never less.
 type declaration struct {
 	name   string   // "api.Job"; for a method, the name of its type
 	method string   // ".Task", or ""
@@ -146,8 +146,8 @@ func (c *sourceCode) parse(text []byte) {
 	}
 }
 
-// blankMessagesAndListUses returns what n refers to. It overwrites error messages in text with spaces, because they
-// never become part of the state.
+// blankMessagesAndListUses returns the names that n refers to. It also overwrites the error messages in text with
+// spaces, because error messages never become part of the state.
 func blankMessagesAndListUses(pkg string, n ast.Node, text []byte) (uses []string) {
 	messageArgument := map[string]int{
 		"api.Errorf": 1, "Errorf": 1, "errorAt": 1, "fmt.Errorf": 0, "errors.New": 0, "r.Fail": 0,

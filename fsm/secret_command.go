@@ -6,8 +6,8 @@ import (
 	"cube/api"
 )
 
-// SetSecret stores a value and creates a version of each job that has to roll it out. The first element of
-// Result.Registered describes the secret, and the others describe the jobs. Skipped jobs have Changed unset.
+// SetSecret stores a value and creates a new version of each job that needs to roll it out. The first element of
+// Result.Registered describes the secret, and the others describe the jobs. Changed is false for skipped jobs.
 type SetSecret struct {
 	Name string
 	// Sealed must be encrypted deterministically, so that unchanged values and retried requests can be recognized.

@@ -100,10 +100,10 @@ func TestDeleteSecret(t *testing.T) {
 	c.judge(api.StepSucceed, "")
 	c.deploy("without-secret")
 	c.judge(api.StepFail, "broken")
-	inUse() // by the old instance
+	inUse() // still used by the old instance
 	c.report(id, api.PhaseFailed)
 	c.deploy("another-try")
-	inUse() // by the version that the deployment could revert to
+	inUse() // still used by the version that the deployment could revert to
 	c.judge(api.StepSucceed, "")
 	c.ok(&DeleteSecret{Name: "db"})
 	c.refused(api.CodeNotFound, &DeleteSecret{Name: "db"})

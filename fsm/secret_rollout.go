@@ -25,8 +25,9 @@ func (s *state) noteRolledBackSecrets(failed, stable *api.Job) {
 	}
 }
 
-// rolloutHalted reports whether a new version would resume a deployment that is paused, or that has failed to roll out
-// something other than secrets. A job's first deployment may be retried, since it has no working instances to lose.
+// rolloutHalted reports whether the current deployment is paused, or failed while rolling out changes other than
+// secrets. In either case, a new version would resume the rollout. A job's first deployment may be retried, since it
+// has no working instances to lose.
 func (s *state) rolloutHalted(j *job) bool {
 	d := s.deployments.Newest(j.name)
 	if d == nil || d.Version != j.current().Version {

@@ -180,7 +180,7 @@ func TestRestoreWakesAllWatchers(t *testing.T) {
 	}
 }
 
-// FuzzRestore adds a valid digest to each input.
+// FuzzRestore appends a valid digest to each input, so that inputs are not rejected by the digest check.
 func FuzzRestore(f *testing.F) {
 	raw := persisted(f, story(f).m.Snapshot())
 	f.Add(raw[:len(raw)-sha256.Size])

@@ -20,8 +20,8 @@ func TestStopAllocation(t *testing.T) {
 	equals(t, "what still lives is taken along", c.m.Snapshot().Evaluation(r.Evaluation).Stop, []api.ID{ids[0]})
 }
 
-// TestStopWithoutShutdownDelay checks that the setting applies immediately to instances that are already stopping, and
-// to others when a plan stops them. The job's next version must reset it.
+// TestStopWithoutShutdownDelay checks that NoShutdownDelay applies immediately to instances that are already stopping,
+// and to the others when a plan stops them. The job's next version must reset the setting.
 func TestStopWithoutShutdownDelay(t *testing.T) {
 	c := newCluster(t)
 	c.nodes("n1")

@@ -18,7 +18,8 @@ func TLSHostOf(job string, r *api.Route) TLSHost {
 	return h
 }
 
-// TLSHosts returns a new slice with each host once: the UI's host, then the others in the order of Routes.
+// TLSHosts returns a new slice of unique hosts. The UI's host comes first, and the rest are in the same order as
+// Routes.
 func (t *tables) TLSHosts() (hosts []TLSHost) {
 	if ui := t.UIHost(); ui.Host != "" {
 		hosts = append(hosts, TLSHost{Host: ui.Host, Certificate: ui.Certificate})

@@ -66,7 +66,7 @@ func (s *state) issueToken(b *IssueToken) Result {
 	return s.done()
 }
 
-// exchangedFor returns what must be given up for a token of the given kind, or "" if nothing.
+// exchangedFor returns the kind of token that must be exchanged for a token of the given kind, or "" if none is needed.
 func exchangedFor(kind api.TokenKind) api.TokenKind {
 	switch kind {
 	case api.TokenLogin:
@@ -77,11 +77,11 @@ func exchangedFor(kind api.TokenKind) api.TokenKind {
 	return ""
 }
 
-// prepareSubject removes what the subject of a new token must not keep.
+// prepareSubject deletes any grants or tokens that the subject must lose before the new token is stored.
 func (s *state) prepareSubject(t StoredToken) {
 	switch {
 	case t.Kind == api.TokenService:
-		s.deleteGrants(t.Subject()) // A new token must not inherit roles along with its name.
+		s.deleteGrants(t.Subject()) // A new token must not inherit roles from an old one with the same name.
 	case t.Kind == api.TokenInvitation, t.Offer != nil:
 		s.logOutIfNoRole(t.Subject()) // The name may now belong to someone else.
 	}
@@ -107,7 +107,7 @@ func (s *state) logOutIfNoRole(subject string) {
 // can't avoid revocation.
 type RevokeTokens struct {
 	Subject string
-	ID      string `json:",omitempty"` // default: all of them
+	ID      string `json:",omitempty"` // if empty, all of the subject's tokens are revoked
 }
 
 func (*RevokeTokens) kind() Kind { return kindRevokeTokens }
@@ -121,7 +121,7 @@ func (s *state) revokeTokens(b *RevokeTokens) Result {
 	return s.done()
 }
 
-// RenewLogin restarts the lifetime of a login token that is still valid.
+// RenewLogin resets the expiry time of a login token that is still valid.
 type RenewLogin struct{ ID string }
 
 func (*RenewLogin) kind() Kind { return kindRenewLogin }

@@ -13,7 +13,7 @@ type trustTables struct {
 	root         *api.Trust // nil until the cluster is initialized
 	members      *btree.BTreeG[*api.MemberKey]
 	revoked      int // number of members with Revoked set
-	revokedNodes int // how many of those are clients
+	revokedNodes int // number of revoked members that are clients
 	invitations  *btree.BTreeG[*api.NodeInvitation]
 }
 

@@ -90,7 +90,7 @@ func (s *state) acceptMember(b *AcceptMember, who string) Result {
 // RevokeMember permanently revokes a machine's key. It does nothing if the ID is unknown.
 type RevokeMember struct {
 	ID    string
-	Later bool `json:",omitempty"` // only set api.MemberKey.Leaving
+	Later bool `json:",omitempty"` // set api.MemberKey.Leaving instead of revoking the key now
 }
 
 func (*RevokeMember) kind() Kind { return kindRevokeMember }

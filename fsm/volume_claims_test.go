@@ -67,7 +67,7 @@ func TestVolumesAreChecked(t *testing.T) {
 	equal(t, "readers", hold.Readers, 2)
 }
 
-// TestSingleWriterVolume places and ends random instances. A volume with a single writer must never have a second one.
+// TestSingleWriterVolume places and terminates instances at random. A single-writer volume must never have two writers.
 func TestSingleWriterVolume(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		c := newCluster(t)

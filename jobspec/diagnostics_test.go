@@ -21,7 +21,7 @@ func inCheck(line string) string {
 	return inTask("port \"http\" {}\n  port \"admin\" {}\n check \"up\" {\n" + line + "\n}")
 }
 
-// inShop puts a line into the second task of a job with the tasks db and web, as line 5 of the file.
+// inShop puts a line into the second task of a job that has two tasks, db and web. It becomes line 5 of the file.
 func inShop(line string) string {
 	return "job \"shop\" {\n  task \"db\" { image = \"i\" }\n  task \"web\" {\n    image = \"i\"\n    " + line +
 		"\n  }\n}\n"

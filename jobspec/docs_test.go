@@ -55,7 +55,7 @@ func TestDocumentedExamples(t *testing.T) {
 	}
 }
 
-// TestReferenceIsComplete checks that the reference contains every key and every name of the language.
+// TestReferenceIsComplete checks that the reference documents every key and name in the language.
 func TestReferenceIsComplete(t *testing.T) {
 	text, err := os.ReadFile(reference)
 	if err != nil {

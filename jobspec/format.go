@@ -20,7 +20,8 @@ func Format(src []byte, fileName string) ([]byte, error) {
 	if p.parse() == nil {
 		return nil, p.err()
 	}
-	// Only a parsed file can be written to a stream. It is just used for measuring, because parsing can move tokens.
+	// Parse the file so that it can be streamed to measure its formatted size. The result is not used for the output,
+	// because parsing can move tokens.
 	file, diags := hclwrite.ParseConfig(src, fileName, hcl.InitialPos)
 	if diags.HasErrors() {
 		return nil, api.Errorf(api.CodeInvalid, "%w", diags)

@@ -8,7 +8,8 @@ import (
 	"cube/api"
 )
 
-// TestFormatLimitsItsOutput uses a file whose alignment would take 100 MB. Any viewer can ask a server to format one.
+// TestFormatLimitsItsOutput uses a file that would grow to 100 MB when aligned. The limit matters because any viewer
+// can ask a server to format a file.
 func TestFormatLimitsItsOutput(t *testing.T) {
 	var src strings.Builder
 	src.WriteString(strings.Repeat("k", 100_000) + " = 1\n")

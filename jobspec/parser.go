@@ -25,7 +25,7 @@ type parser struct {
 	claims    api.RouteClaimSet    // routes and exposed ports of the jobs read so far
 	work      int                  // evaluation cost so far, see maxWork
 	patterns  int                  // total compiled size of regular expressions, see api.MaxPatternSize
-	// Exhausted is set once a limit has been exceeded. No more expressions are evaluated after that.
+	// exhausted is set once a limit has been exceeded. No more expressions are evaluated after that.
 	exhausted    bool
 	collector    *keyCollector            // only set during collectKeys
 	keyLocations map[string][]keyLocation // cached result of collectKeys

@@ -91,8 +91,8 @@ func TestFormattingDoesNotMatter(t *testing.T) {
 	})
 }
 
-// FuzzParse checks that any text results in valid jobs or in an error with a position, and that formatted text can be
-// parsed again. Known hostile texts are in hostile_test.go, and the fuzzer looks for similar ones.
+// FuzzParse checks that any input produces either valid jobs or an error with a position, and that formatted input can
+// be parsed again. Known malicious inputs are in hostile_test.go, and the fuzzer looks for similar ones.
 func FuzzParse(f *testing.F) {
 	files, err := filepath.Glob("testdata/*.hcl")
 	if err != nil || len(files) == 0 {
@@ -207,7 +207,7 @@ func TestManyErrors(t *testing.T) {
 	}
 }
 
-// TestMessagesShowTheirLine checks the source line and the marks below a message.
+// TestMessagesShowTheirLine checks the source line and carets printed below an error message.
 func TestMessagesShowTheirLine(t *testing.T) {
 	for src, want := range map[string]string{
 		"\ttask \"t\" {\n\timagee = \"i\"\n}": "f.hcl:2:2",

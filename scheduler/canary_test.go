@@ -9,9 +9,9 @@ import (
 	"cube/scheduler/schedtest"
 )
 
-// TestDrainWithCanaries drains a node that runs a canary, or an instance that has a canary next to it. In the end,
-// there are as many canaries as the task requests, and all other instances have the previous version. Every slot always
-// has a healthy instance.
+// TestDrainWithCanaries drains a node that runs either a canary or the old instance in a canary's slot. Afterward, the
+// task must have the requested number of canaries, and all other instances must run the previous version. Every slot
+// must have a healthy instance at all times.
 func TestDrainWithCanaries(t *testing.T) {
 	for _, c := range []struct {
 		count            int

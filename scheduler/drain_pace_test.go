@@ -16,7 +16,7 @@ import (
 //	.  the slot is not involved
 //	L  a healthy instance has to leave
 //	i  an unhealthy instance has to leave
-//	t  an instance has to leave whose last replacement was not healthy in time
+//	t  an instance has to leave, but its last replacement missed the health deadline
 //	M  the replacement is starting
 //	o  the instance is not healthy yet
 //	f  the instance has failed
@@ -73,8 +73,8 @@ func TestDrainPace(t *testing.T) {
 }
 
 // TestDrainRespectsMaxParallel simulates complete drains while instances become unhealthy and fail at random. At most
-// max_parallel instances move at the same time. With stop-first, unhealthy instances count as well. In the end, all
-// instances that can move have moved.
+// max_parallel instances may move at once. With stop-first, unhealthy instances also count toward that limit. Every
+// instance that can move must eventually do so.
 func TestDrainRespectsMaxParallel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := api.Migrate{MaxParallel: rapid.IntRange(1, 4).Draw(t, "max"),

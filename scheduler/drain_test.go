@@ -11,8 +11,8 @@ import (
 	"cube/scheduler/schedtest"
 )
 
-// TestDrainWhileUpdateIsHeldBack checks that a drain moves old instances without updating them, because no update would
-// remove them from the node. They move one at a time, and only if another node has room.
+// TestDrainWhileUpdateIsHeldBack checks that a drain moves old instances without updating them while the deployment is
+// on hold, since they would otherwise never leave the node. They move one at a time, and only if another node has room.
 func TestDrainWhileUpdateIsHeldBack(t *testing.T) {
 	for _, c := range []struct {
 		status api.DeploymentStatus
@@ -104,8 +104,8 @@ func TestDrainWhileUpdateIsHeldBack(t *testing.T) {
 	}
 }
 
-// TestReplacementMatchesNewVersion lets a drain start a replacement. Then it submits a version with a constraint that
-// only the replacement's node meets. The replacement takes over in the same way as in an update.
+// TestReplacementMatchesNewVersion lets a drain start a replacement, then submits a version with a constraint that only
+// the replacement's node meets. The replacement must take over just as it would in an update.
 func TestReplacementMatchesNewVersion(t *testing.T) {
 	for _, c := range []struct {
 		status api.DeploymentStatus
@@ -243,7 +243,8 @@ func TestDrainWithoutWorkingVersion(t *testing.T) {
 	}
 }
 
-// A canary moves by stopping and starting again. With start-first, that has to wait until the old instance can serve.
+// A canary is migrated by stopping it and starting a new one. With start-first, the migration must wait until the old
+// instance is healthy.
 func TestDrainKeepsCanaryOfUnhealthyInstance(t *testing.T) {
 	w := &schedtest.World{}
 	for i, drain := range []*api.Drain{nil, {Stage: api.DrainMoving}} {

@@ -13,7 +13,7 @@ import (
 type filter struct {
 	api.Filter
 	wanted api.Reason
-	// Applies reports whether the filter is relevant to the given node. If it is nil, the filter applies to all nodes.
+	// applies reports whether the filter is relevant to the given node. If it is nil, the filter applies to all nodes.
 	applies func(node int) bool
 	passes  func(node int) bool
 	seen    func(node int) api.Reason        // the node's actual value

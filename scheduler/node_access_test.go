@@ -7,7 +7,7 @@ import (
 	"cube/scheduler/schedtest"
 )
 
-// TestAttackHugeNode checks that a node's size doesn't attract jobs from namespaces that it doesn't list.
+// TestAttackHugeNode checks that even a huge node doesn't receive jobs from namespaces that it doesn't list.
 func TestAttackHugeNode(t *testing.T) {
 	for kind, need := range map[api.FilterKind]func(*api.Task){
 		api.FilterDriver: func(t *api.Task) { t.Driver = "raw_exec" },

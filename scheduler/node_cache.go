@@ -38,7 +38,7 @@ type condition struct {
 // column holds the values of a single attribute across all nodes.
 type column struct {
 	attribute string
-	// This slice maps each node to an index in the values slice, or to -1 if the node does not have the attribute.
+	// of maps each node to an index in the values slice, or to -1 if the node does not have the attribute.
 	of     []int32
 	values []string
 	known  map[string]int32

@@ -11,7 +11,7 @@ import (
 	"cube/scheduler/schedtest"
 )
 
-// TestRankingIsExact compares the heaps with an implementation that scores every node again before each placement.
+// TestRankingIsExact compares the heaps with a reference implementation that rescores every node before each placement.
 func TestRankingIsExact(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := &schedtest.World{}

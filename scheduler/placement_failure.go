@@ -24,7 +24,7 @@ type refusal struct {
 	api.Filter
 	wanted api.Reason // only set for non-numeric filters
 	seen   api.Reason // only set for non-numeric filters
-	// These are the requested and available amounts. For non-numeric filters, they are 1 and 0, respectively.
+	// ask and free are the requested and available amounts. For non-numeric filters, they are 1 and 0, respectively.
 	ask, free int64
 }
 

@@ -76,8 +76,8 @@ func TestDynamicPortsRotate(t *testing.T) {
 	}
 }
 
-// TestSidecarsNeedRoom checks the resources of an instance. They are the sum for its main container and its sidecars,
-// or those of a prestart if that needs more.
+// TestSidecarsNeedRoom checks the resources reserved for an instance. For each resource, the instance needs either the
+// total for its main container and sidecars or the amount for a prestart hook, whichever is greater.
 func TestSidecarsNeedRoom(t *testing.T) {
 	w := &schedtest.World{}
 	w.PutNode(&api.Node{ID: "n1", Name: "n1", Status: api.NodeReady, Resources: api.Resources{CPU: 64000, Memory: 1000},

@@ -156,7 +156,7 @@ func (h *history) happen(t *rapid.T) {
 			phase := rapid.SampledFrom([]api.Phase{api.PhasePending, api.PhaseRunning, api.PhaseRunning,
 				api.PhaseComplete, api.PhaseFailed}).Draw(t, "phase")
 			if phase == api.PhaseComplete && row.Desired == api.DesiredRun && row.Job != "sum" {
-				phase = api.PhaseFailed // if a service exits, it has failed
+				phase = api.PhaseFailed // a service that exits counts as failed
 			}
 			failure := api.FailureNone
 			if phase == api.PhaseFailed && rapid.Bool().Draw(t, "bind") {
@@ -201,7 +201,7 @@ func (h *history) changeNode(t *rapid.T) {
 	case 4:
 		changed.Drivers = other.Drivers
 	case 5:
-		changed.Resources = changed.Resources.Add(other.Resources) // only grows, so the instances still fit
+		changed.Resources = changed.Resources.Add(other.Resources) // resources only grow, so the instances still fit
 	case 6:
 		for _, name := range jobNames {
 			for row := range h.world.Allocations(name) {

@@ -12,9 +12,9 @@ import (
 	"cube/scheduler/schedtest"
 )
 
-// TestRebalanceEnds rebalances random clusters. Every move must gain at least the minimum, and must go to a node that
-// has room and that the scheduler would choose. After all these moves, there must be no others left. If the test fails,
-// rapid prints how to reproduce the failure.
+// TestRebalanceEnds rebalances random clusters. Every move must achieve the minimum gain, and its target must be a node
+// that has room and that the scheduler would choose. Once the moves are applied, no further moves may be proposed. If
+// the test fails, rapid prints how to reproduce the failure.
 func TestRebalanceEnds(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w, o := drawUneven(t)
@@ -49,7 +49,7 @@ func TestRebalanceEnds(t *testing.T) {
 	})
 }
 
-// drawUneven draws a cluster of healthy jobs that were placed while the cluster had other nodes.
+// drawUneven draws an unbalanced cluster of healthy jobs by adding or replacing nodes after each job is placed.
 func drawUneven(t *rapid.T) (*schedtest.World, scheduler.Options) {
 	w, o := &schedtest.World{}, scheduler.Options{Algorithm: rapid.SampledFrom(api.Algorithms()).Draw(t, "algorithm")}
 	node := func(i int) {
@@ -98,7 +98,7 @@ func drawUneven(t *rapid.T) (*schedtest.World, scheduler.Options) {
 	return w, o
 }
 
-// carry makes a move. It first checks that the scheduler would choose the same node.
+// carry applies a move after checking that the scheduler would choose the same node.
 func carry(t *rapid.T, w *schedtest.World, o scheduler.Options, m scheduler.Relocation) {
 	row, ports, _ := w.Allocation(m.Row.ID)
 	nodes := slices.Collect(func(yield func(*api.Node) bool) {

@@ -18,7 +18,7 @@ type reconciler struct {
 	quota     api.QuotaStatus // includes the placements in this plan
 	result    *api.JobPlan
 	messages  []api.Reason
-	// Unsatisfiable caches the results of neverReady by task name. The map is only used for lookups.
+	// unsatisfiable caches the results of neverReady by task name. The map is only used for lookups.
 	unsatisfiable map[string]api.Reason
 	full          bool // the plan is full; remaining changes are deferred to the next plan
 }

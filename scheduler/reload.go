@@ -6,8 +6,8 @@ import "cube/api"
 // outdated until the rolling update reaches its slot. It then counts as starting until its node reports that it has
 // stayed healthy.
 
-// needsReload reports whether an instance that can be updated in place would get different files. Batch jobs have no
-// health to wait for. The result is cached per version.
+// needsReload reports whether an in-place update would change the instance's files. It is always false for batch jobs,
+// which have no health status to wait for. The result is cached per version.
 func (c *reconciler) needsReload(r *request, row *api.AllocationRow) bool {
 	if c.job.Type.Completes() {
 		return false

@@ -6,7 +6,8 @@ import (
 	"cube/api"
 )
 
-// renameRecheck keeps the evaluation open while a renamed task starts. Any change in health wakes it earlier.
+// renameRecheck is the wakeup delay that keeps an evaluation open while a renamed task starts. Any change in health
+// wakes the evaluation earlier.
 const renameRecheck = time.Hour
 
 // stopRemoved stops the instances of tasks that are no longer in the job. If a task with routes was only renamed, its

@@ -14,7 +14,7 @@ type updateProgress struct {
 	unready  bool  // an instance of the current version is not healthy
 	busy     []int // slots in transition: their instance is starting, stopping, unhealthy or missing
 	healthy  []int // slots with a healthy instance of an older version and no successor
-	// Unhealthy lists the slots whose outdated instance is unhealthy and can therefore be replaced without causing
+	// unhealthy lists the slots whose outdated instance is unhealthy and can therefore be replaced without causing
 	// downtime.
 	unhealthy []int
 }

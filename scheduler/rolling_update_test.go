@@ -13,8 +13,8 @@ import (
 )
 
 // TestUpdateRespectsMaxParallel deploys a version while its instances start, become unhealthy, fail and recover at
-// random. At most one slot at a time may be without a healthy instance, not counting slots whose new instance was
-// healthy before. If all new instances are healthy in the end, every slot must have one.
+// random. At most one slot at a time may lack a healthy instance, not counting slots whose new instance was previously
+// healthy. Once all new instances become healthy, every slot must have one.
 func TestUpdateRespectsMaxParallel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		count := rapid.IntRange(1, 8).Draw(t, "count")
@@ -140,8 +140,8 @@ func TestHealthyReplacementTakesOver(t *testing.T) {
 	}
 }
 
-// TestCanaryNeedsOldInstance checks that a lost instance is first replaced in the previous version. The evaluation must
-// stay open until the canary can start next to the replacement.
+// TestCanaryNeedsOldInstance checks that a lost instance is first replaced with the previous version. The evaluation
+// must stay open until the canary can start alongside the replacement.
 func TestCanaryNeedsOldInstance(t *testing.T) {
 	w := &schedtest.World{}
 	w.PutNode(&api.Node{ID: "n1", Name: "n1", Status: api.NodeReady, Resources: api.Resources{CPU: 4000, Memory: 4000},

@@ -65,8 +65,8 @@ type State interface {
 	Deployment(job string) *api.Deployment
 	// PortHeld reports whether a host port is in use on the node with the given ordinal.
 	PortHeld(node int, port int) bool
-	// NodeRows yields the allocations on a node that have changed since the given index, or all of them if the index is
-	// 0. It is only called for a few nodes, and only if preemption is enabled.
+	// NodeRows yields the allocations on a node that have changed since the given index, or all of its live allocations
+	// if the index is 0. It is only called for a few nodes, and only if preemption is enabled.
 	NodeRows(node string, since uint64) iter.Seq[api.AllocationRow]
 	// Quota returns a namespace's limits and usage. The usage only matters if a limit is set.
 	Quota(namespace string) api.QuotaStatus
@@ -144,7 +144,7 @@ type batch struct {
 	view     *view             // created lazily; reset to nil after a panic
 	capacity *preempt.Capacity // nil until needed
 	reserved []*api.Evaluation // other evaluations with reservations, highest priority first
-	// Applied counts the evaluations above whose reservations have already been subtracted from the view.
+	// applied is the number of evaluations in b.reserved whose reservations have been subtracted from the view.
 	applied int
 	// awaited holds the reserved resources on each node that are still in use by stopping instances.
 	awaited map[int]api.Resources

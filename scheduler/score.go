@@ -8,8 +8,8 @@ import (
 
 // These constants define the weight of preferences, relative to an algorithm's own score, which is at most 1:
 //
-//	affinity of weight 100     1, so it outweighs all differences that an algorithm finds between two nodes
-//	spread of weight 50        1 for each instance of a value, so the counts of the values differ by at most one
+//	affinity of weight 100     1, so it outweighs any difference between two nodes' algorithm scores
+//	spread of weight 50        1 per instance with the same attribute value, so counts differ by at most one
 //	binpack's anti-affinity    1/2 times the share of the task's instances that already run on the node
 const (
 	affinityUnit       = 1.0 / 100

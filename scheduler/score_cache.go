@@ -24,7 +24,7 @@ const (
 // jobs. Only nodes that have changed are rescored.
 type ratings struct {
 	scores []float64 // score of each feasible node; NaN if the node cannot run an instance
-	// Seen is the number of entries in view.changes that the scores already reflect. It is -1 before the first use.
+	// seen is the number of entries in view.changes that the scores already reflect. It is -1 before the first use.
 	seen int
 	// reusable is true if the ratings remain valid across batches, because the algorithm uses only data tracked by the
 	// view.

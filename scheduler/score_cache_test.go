@@ -11,8 +11,8 @@ import (
 	"cube/scheduler/schedtest"
 )
 
-// TestRatingsAreExact places many similar jobs in batches that share a Cache. It compares every choice with that of an
-// implementation that scores all nodes again for each job.
+// TestRatingsAreExact places many similar jobs in batches that share a Cache. It compares every choice against a
+// reference implementation that rescores all nodes for each job.
 func TestRatingsAreExact(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := &schedtest.World{}
@@ -138,7 +138,7 @@ func sameChoices(t *rapid.T, job *api.Job, o Options, rows []api.AllocationRow, 
 	}
 }
 
-// TestCacheIsBounded checks that a Cache drops unused conditions and old values of nodes.
+// TestCacheIsBounded checks that a Cache drops unused conditions and stale node attribute values.
 func TestCacheIsBounded(t *testing.T) {
 	w := &schedtest.World{}
 	for i := range 3 {

@@ -69,7 +69,7 @@ type occupants struct {
 	holder    *api.AllocationRow // current instance; the older one if two are running
 	successor *api.AllocationRow // replacement that runs alongside the holder
 	stopping  *api.AllocationRow // instance that was told to stop but has not exited yet
-	// Lost is an instance that was told to stop but whose node is down. It is marked as lost when the plan is applied.
+	// lost is an instance that was told to stop but whose node is down. It is marked as lost when the plan is applied.
 	lost  *api.AllocationRow
 	ended *api.AllocationRow // most recently terminated instance
 }

@@ -23,7 +23,7 @@ type request struct {
 
 	dynamic  int  // number of dynamic ports
 	distinct bool // at most one instance per node
-	// Hosts marks the nodes on which an existing instance is being kept. It is only set if the task is limited to one
+	// hosts marks the nodes on which an existing instance is being kept. It is only set if the task is limited to one
 	// instance per node.
 	hosts []bool
 	// unchanged memoizes reconciler.unchanged by job version.

@@ -15,11 +15,11 @@ import (
 // bindings holds a task's volume bindings.
 type bindings struct {
 	bySlot map[uint32][]api.VolumeBinding // never iterated
-	// Taken records the single-writer volumes that are already bound to a slot, keyed by node ID.
+	// taken records the single-writer volumes that are already bound to a slot, keyed by node ID.
 	taken map[string]string
-	// Requests caches the results of forSlot. Slots that are bound to the same nodes share a request.
+	// requests caches the results of forSlot. Slots that are bound to the same nodes share a request.
 	requests map[string]*request
-	// Choices holds the rules that determine which volumes an unbound slot may use.
+	// choices holds the rules that determine which volumes an unbound slot may use.
 	choices []*volumeChoice
 }
 

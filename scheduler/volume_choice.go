@@ -10,7 +10,7 @@ import (
 // placement binds the slot permanently, so these rules are filters rather than scores:
 //
 //   - An empty volume is ruled out while another one has data that no active job is bound to. This may be the slot's
-//     own data, if the job was renamed or the bindings were lost with the servers.
+//     own data, if the job was renamed or the servers lost their state.
 //   - Another job's volume is ruled out while there is an unbound one.
 //
 // If the choice is between an empty volume and a stopped job's data, both rules apply, and the user has to decide.

@@ -6,8 +6,8 @@ import (
 	"sync"
 )
 
-// commandsPage is the name of the file that contains the help of all commands. That is too long for one page, so each
-// command gets its own.
+// commandsPage is the name of the file that contains the help text for all commands. The file is too long for one page,
+// so each command gets its own page.
 const commandsPage = "commands"
 
 // commandURL returns the page for a command's anchor in commands.md, such as "cube-task-run".
@@ -40,8 +40,8 @@ func splitCommands(m markdown, parent *page, source []byte) (introduction []byte
 	return []byte(parts[0]), commands
 }
 
-// helpToMarkdown turns the output of -h into text that can wrap on a narrow screen. In that output, the indentation of
-// a paragraph says what it is.
+// helpToMarkdown converts the output of -h to Markdown, which can wrap on a narrow screen. It uses each paragraph's
+// indentation to determine the paragraph's type.
 func helpToMarkdown(help string) string {
 	var out []string
 	for paragraph := range strings.SplitSeq(help, "\n\n") {

@@ -42,7 +42,7 @@ func (s *Site) serveDocs(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
-	// People also try the file's name, or add a slash.
+	// Also accept URLs that end in the file extension or a slash.
 	canonical := strings.TrimSuffix(strings.TrimSuffix(r.URL.Path, "/"), ".md")
 	p := d.byURL[canonical]
 	switch {

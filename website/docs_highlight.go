@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Each language is one pattern. The name of the group that matches is the CSS class of the matched text.
+// Each language has one pattern. The name of the matching group is used as the CSS class of the matched text.
 const quotedString = `"(?:\$\{[^}\n]*\}|\\.|[^"\\\n])*"`
 
 var (
@@ -55,7 +55,8 @@ func highlightTranscript(code string) string {
 	return strings.Join(lines, "\n")
 }
 
-// highlight continues after the group that matched, so a pattern can look at what follows without consuming it.
+// highlight converts code to HTML with syntax highlighting. It resumes after the matching group rather than the whole
+// match, so a pattern can look ahead without consuming input.
 func highlight(tokens *regexp.Regexp, code string) string {
 	var out strings.Builder
 	for m := tokens.FindStringSubmatchIndex(code); m != nil; m = tokens.FindStringSubmatchIndex(code) {

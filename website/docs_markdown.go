@@ -26,8 +26,8 @@ type section struct {
 	text    string // without markup
 }
 
-// markdown renders the files in docs/. They are written for GitHub, so their links and anchors must work in both
-// places.
+// markdown renders the files in docs/. They are also read on GitHub, so their links and anchors must work both there
+// and on this site.
 type markdown struct{ goldmark.Markdown }
 
 func newMarkdown() markdown {
@@ -63,7 +63,7 @@ func (m markdown) render(p *page, name string, source []byte) {
 	p.Body = template.HTML(body.String())
 }
 
-// anchorSections gives each heading the ID that GitHub gives it, and returns the sections.
+// anchorSections assigns each heading the same ID that GitHub would, and returns the sections.
 func anchorSections(root ast.Node, source []byte) []section {
 	sections := []section{{}}
 	uses := map[string]int{}
@@ -103,7 +103,7 @@ func linkToItself(h *ast.Heading) {
 	}
 }
 
-// labelCells copies each column's header to its cells, because a phone shows the cells of a row below each other.
+// labelCells copies each column's header to its cells, because a row's cells are stacked vertically on phones.
 func labelCells(table *extast.Table, source []byte) {
 	for row := table.FirstChild().NextSibling(); row != nil; row = row.NextSibling() {
 		header := table.FirstChild().FirstChild()
@@ -114,8 +114,8 @@ func labelCells(table *extast.Table, source []byte) {
 	}
 }
 
-// resolveLink points a link between files at the corresponding page. The source code isn't part of the site, so links
-// to it are replaced by the file's name.
+// resolveLink rewrites a link to another Markdown file so that it points to the corresponding page. The source code
+// isn't part of the site, so links to source files are replaced with the file name.
 func resolveLink(link *ast.Link, from string, source []byte) {
 	if bytes.Contains(link.Destination, []byte("://")) {
 		return
@@ -163,7 +163,7 @@ func plainText(root ast.Node, source []byte) string {
 	return strings.Join(strings.Fields(string(out)), " ")
 }
 
-// descendants returns root and all nodes below it. Unlike with ast.Walk, the caller can replace nodes as it goes.
+// descendants returns root and all nodes below it. Unlike ast.Walk, it lets the caller replace nodes while iterating.
 func descendants(root ast.Node) []ast.Node {
 	nodes := []ast.Node{root}
 	for n := root.FirstChild(); n != nil; n = n.NextSibling() {

@@ -16,7 +16,7 @@ const (
 
 // searchResult is a section that matches a query. The UI's palette reads it as JSON.
 type searchResult struct {
-	Title   string // of the page
+	Title   string // page title
 	Section string // empty for the top of the page
 	URL     string
 	Snippet string
@@ -102,14 +102,14 @@ func (index searchIndex) search(query string) []searchResult {
 	return results
 }
 
-// score ranks a match in the page's title above one in a heading, and that above one in the text. It returns 0 if a
-// term is missing.
+// score ranks matches in the page title highest, followed by matches in a heading and then matches in the text. It
+// returns 0 if a term is missing.
 func (s *indexedSection) score(terms []string, phrase string) (total float64) {
 	inSection := false
 	for _, term := range terms {
 		score := float64(min(strings.Count(s.text, term), 4))
 		if strings.Contains(s.heading, term) {
-			// The fewer other words a heading has, the more likely the section is about this one.
+			// The shorter the heading, the more likely it is that the section is about this term.
 			score += 8 + 8/float64(strings.Count(s.section.Heading, " ")+1)
 			if s.section.Level == 1 {
 				score += 5
@@ -125,7 +125,7 @@ func (s *indexedSection) score(terms []string, phrase string) (total float64) {
 		total += score
 	}
 	if !inSection {
-		return 0 // The top of the page already stands for its title.
+		return 0 // If only the title matches, the page's top section already covers it.
 	}
 	if len(terms) > 1 && strings.Contains(s.heading+s.text, phrase) {
 		total += 8

@@ -84,7 +84,8 @@ func acceptsGzip(r *http.Request) bool {
 	return false
 }
 
-// contentType doesn't use package mime, whose answers depend on the machine's /etc/mime.types.
+// contentType returns the MIME type for a file name. It avoids package mime, whose results depend on the machine's
+// /etc/mime.types.
 func contentType(name string) string {
 	switch path.Ext(name) {
 	case ".html":

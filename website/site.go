@@ -16,8 +16,8 @@ import (
 //go:embed docs/*.md layout dist ui/src/styles/tokens.css
 var embedded embed.FS
 
-// Site is the handler for all paths that Serves accepts. It prepares each response when it is first requested, so an
-// agent that nobody visits spends neither time nor memory on it.
+// Site is the handler for all paths that Serves accepts. It prepares each response on first request, so the site costs
+// no time or memory until someone visits it.
 type Site struct {
 	files     fs.FS
 	ui        bool
@@ -40,8 +40,8 @@ func IsUI(path string) bool { return isUnder(path, "/ui") }
 // IsTerminal reports whether path is the page that opens a terminal in an instance.
 func IsTerminal(path string) bool { return strings.HasPrefix(path, "/ui/exec/") }
 
-// FollowsLink reports whether r loads a page of the UI or the documentation into a tab of its own. Other
-// websites may link to those pages, except for the terminal, which starts a process as soon as it opens.
+// FollowsLink reports whether r loads a UI or documentation page as a top-level document. Other websites may link to
+// those pages, except for the terminal, which starts a process as soon as it opens.
 func FollowsLink(r *http.Request) bool {
 	if r.Method != http.MethodGet || !Serves(r.URL.Path) || IsTerminal(r.URL.Path) {
 		return false

@@ -18,9 +18,9 @@ func (s *Site) serveUI(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// uiFile returns the file that answers a path below /ui/, or "" if there is none. The UI routes in the browser, so all
-// of its pages share one document. A missing asset must not get that document: browsers would report a MIME type error
-// instead of the real problem.
+// uiFile returns the file to serve for a path below /ui/, or "" if there is none. The UI uses client-side routing, so
+// all of its pages share one document. That document must not be served for a missing asset, or browsers would report a
+// MIME type error instead of the real problem.
 func uiFile(urlPath string) string {
 	name := strings.TrimPrefix(urlPath, "/ui/")
 	isTopLevelFile := !strings.Contains(name, "/") && path.Ext(name) != ""
@@ -30,7 +30,7 @@ func uiFile(urlPath string) string {
 	case !isTopLevelFile && !strings.HasPrefix(name, "assets/"):
 		return "dist/index.html"
 	case path.Ext(name) == ".html":
-		return "" // Each document is only served at the paths that have its security policy.
+		return "" // A document is only served at the paths where its security policy applies.
 	}
 	return "dist/" + name
 }

@@ -20,7 +20,7 @@ func request(h http.Handler, method, url string, headers ...string) *httptest.Re
 	return w
 }
 
-// siteWith returns a site whose files contain their own names.
+// siteWith returns a site in which each file's content is its name.
 func siteWith(names ...string) *Site {
 	files := fstest.MapFS{}
 	for _, name := range names {

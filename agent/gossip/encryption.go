@@ -12,9 +12,9 @@ import (
 	"cube/internal/seal"
 )
 
-// Gossip is encrypted below memberlist rather than with its keyring, for two reasons. The filters need to see the
-// plaintext, because a compromised node has the key too. And memberlist's 96-bit random nonces are only safe for 2^32
-// messages, which 5,000 members send within days.
+// Gossip is encrypted in the transport rather than with memberlist's keyring, for two reasons. The filters need to see
+// the plaintext, because a compromised node has the key too. And memberlist's 96-bit random nonces are only safe for
+// 2^32 messages, which 5,000 members send within days.
 
 const (
 	packetLabel = "gossip packet"

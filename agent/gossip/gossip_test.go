@@ -114,7 +114,7 @@ func TestLeaveReachesServersWithoutBroadcast(t *testing.T) {
 		n := world(t)
 		n.SetLoss(0)
 		s := start(t, n, "10.0.0.1", server(1))
-		// A quiet agent gossips so rarely that it stops before its next broadcast.
+		// A quiet agent gossips so rarely that it shuts down before it can send its next broadcast.
 		c := startWith(t, n, "10.0.0.2", Config{Self: client(1), Quiet: true}, s.ip)
 		await(t, convergence, "they see each other", func() bool { return len(s.alive())+len(c.alive()) == 4 })
 		n.Cut(s.ip, c.ip) // replies to probes would carry the broadcast
@@ -248,7 +248,7 @@ func TestOtherClustersAreRejected(t *testing.T) {
 			!strings.Contains(err.Error(), "the peer belongs to cluster aaa, but this agent belongs to cluster bbb") {
 			t.Errorf("joining another cluster: %v", err)
 		}
-		// An agent that does not know its cluster joins both. It must not connect them.
+		// An agent without a cluster ID joins both clusters. This must not merge them.
 		start(t, n, "10.0.0.5", client(5), "10.0.0.1", "10.0.0.3")
 		time.Sleep(5 * time.Minute)
 		for _, c := range []struct {

@@ -21,11 +21,11 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const seed = 42
 
-// convergence is how long news may take to reach every member. A member that misses a broadcast has to wait for a state
-// sync with a random peer, which may have missed it too.
+// convergence is how long an update may take to reach every member. A member that misses a broadcast has to wait for a
+// state sync with a random peer, which may have missed it too.
 const convergence = 20 * exchangeInterval
 
-// world is a network with latency and some packet loss.
+// world returns a network with latency and some packet loss.
 func world(t *testing.T) *memnet.Network {
 	n := memnet.New(seed)
 	n.SetLatency(time.Millisecond, time.Millisecond)
@@ -89,7 +89,7 @@ func withKey(c Config) Config {
 	return c
 }
 
-// startWith sets the transport and the logger of c.
+// startWith starts an agent with the given configuration, overriding its transport and logger.
 func startWith(t *testing.T, n *memnet.Network, ip string, c Config, join ...string) *agent {
 	t.Helper()
 	a := &agent{ip: ip, logs: &logs{}}

@@ -22,7 +22,7 @@ type memberTable struct {
 	mu    sync.Mutex
 	known map[string]*entry // by memberlist name
 	queue []string          // members with undelivered changes, oldest change first
-	wake  chan struct{}     // This channel signals that the queue is no longer empty. It has a buffer of one.
+	wake  chan struct{}     // signaled when the queue becomes non-empty; has a buffer of one
 }
 
 type entry struct {

@@ -93,7 +93,7 @@ type Pool struct {
 	mu      sync.Mutex
 	self    api.Member
 	leaving bool
-	changed chan struct{} // This channel signals that this agent's metadata has changed. It has a buffer of one.
+	changed chan struct{} // signaled when this agent's metadata changes; has a buffer of one
 
 	leave     sync.Once
 	joins     sync.WaitGroup // tracks in-flight join attempts

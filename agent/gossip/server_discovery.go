@@ -11,7 +11,8 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// maxDiscoveryAnswer is enough for the addresses of more servers than a cluster should have.
+// maxDiscoveryAnswer limits the size of a discovery response. It fits more server addresses than any cluster should
+// need.
 const maxDiscoveryAnswer = 1024
 
 // DiscoverServers asks the agents at the given gossip addresses for the RPC addresses of their servers, and returns the

@@ -49,7 +49,7 @@ func (j *Joiner) withCode(ctx context.Context, servers []string) error {
 	case fresh && err != nil:
 		c.JoinCode = nil
 	}
-	if Permanent(err) { // anyone could have sent this, so it must not stop the agent
+	if Permanent(err) { // the response is unauthenticated, so it must not stop the agent
 		return fmt.Errorf("an unverified server refused the request: %.200q", err.Error())
 	}
 	if err != nil {

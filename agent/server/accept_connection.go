@@ -53,7 +53,7 @@ func (s *Server) serve(ctx context.Context, raw net.Conn, handler session.Handle
 	case err != nil:
 		s.logger.Debug("TLS handshake failed", "from", raw.RemoteAddr(), "error", err)
 		if ctx.Err() == nil && !errors.Is(err, io.EOF) { // TCP health checks disconnect without sending anything
-			// The error contains the source port, which would keep repeated attempts from being counted together.
+			// Omit the error: it contains the source port, which would prevent repeated attempts from being merged.
 			s.RecordRefusal(api.AuditEntry{Action: "machine.connect", From: hostOf(raw.RemoteAddr()),
 				Detail: "TLS handshake failed"})
 		}

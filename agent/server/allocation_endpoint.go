@@ -22,7 +22,7 @@ func allocations(snapshot *fsm.Snapshot, rows iter.Seq[api.AllocationRow]) []*ap
 }
 
 // allocationPage is like allocations, but returns only the rows that q selects. Without a limit, it refuses to return
-// more than api.MaxPageSize rows. It doesn't truncate the list, because the caller would take it for complete.
+// more than api.MaxPageSize rows. It doesn't truncate the list, because the caller would assume that it is complete.
 func allocationPage(snapshot *fsm.Snapshot, rows iter.Seq[api.AllocationRow], q api.Query) ([]*api.Allocation, error) {
 	var page []api.AllocationRow
 	for row := range rows {

@@ -60,7 +60,8 @@ func (f *auditFiles) write(tail fsm.AuditTail, skip bool) (uint64, error) {
 	return written.Seq, f.writer.Append(tail.Lines, tail.Head)
 }
 
-// awaitAuditFiles brings the files up to date with a state that includes the entry seq, and returns that state's tail.
+// awaitAuditFiles waits until both the state and the audit files include entry seq, and returns the tail of the audit
+// log.
 func (s *Server) awaitAuditFiles(ctx context.Context, seq uint64) (fsm.AuditTail, error) {
 	ctx, cancel := context.WithTimeout(ctx, peerCallTimeout)
 	defer cancel()

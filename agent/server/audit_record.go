@@ -36,7 +36,7 @@ func (s *Server) recordChange(ctx context.Context, e *api.AuditEntry) error {
 	return err
 }
 
-// recordFailure follows up on recordChange with a second entry if err is not nil.
+// recordFailure adds a second audit entry if a change logged by recordChange has failed. It is a no-op if err is nil.
 func (s *Server) recordFailure(ctx context.Context, e *api.AuditEntry, err error) {
 	if e == nil || err == nil {
 		return

@@ -15,7 +15,7 @@ import (
 
 func (m *member) auditFile() string { return filepath.Join(m.dir, "audit", "audit-000000000001.jsonl") }
 
-// wantAudit verifies the log and compares the problems of all servers.
+// wantAudit verifies the audit log on all servers and checks that the reported problems match want.
 func (m *member) wantAudit(want string) {
 	t := m.cluster.t
 	t.Helper()

@@ -18,7 +18,8 @@ import (
 
 var execBody = api.ExecRequest{Command: []string{"sh"}}
 
-// requestFor returns a request for a route that refers to an object in the given namespace, if the route has any.
+// requestFor returns a request for the given route. If the route takes an object, the request uses one from the given
+// namespace.
 func (w tenants) requestFor(r rest.Route, namespace string) (request string, body any, namespaced bool) {
 	name := namespace + ":web"
 	a := w.instanceOf(name)
@@ -41,7 +42,8 @@ func (w tenants) requestFor(r rest.Route, namespace string) (request string, bod
 	return strings.Replace(request, "{id}", "node-1", 1), body, namespaced
 }
 
-// TestAttackEveryRouteWithEveryRole sends each request for an object in the caller's namespace and in another one.
+// TestAttackEveryRouteWithEveryRole sends each request twice: for an object in the caller's namespace and for one in
+// another namespace.
 func TestAttackEveryRouteWithEveryRole(t *testing.T) {
 	for _, role := range append(api.AccessRoles(), "") {
 		for _, scope := range []string{"shop", api.AllNamespaces} {
@@ -308,7 +310,8 @@ func TestAttackHoldingAllEventStreams(t *testing.T) {
 	})
 }
 
-// TestAttackHostVolumeWithSameName submits jobs that wait for a node on which their volume is a host directory.
+// TestAttackHostVolumeWithSameName submits jobs that wait for a node that has a host volume with the same name as
+// theirs.
 func TestAttackHostVolumeWithSameName(t *testing.T) {
 	withTenants(t, func(t *testing.T, w tenants) {
 		for name, role := range map[string]api.AccessRole{"eve": api.RoleDeveloper, "bob": api.RoleOperator} {

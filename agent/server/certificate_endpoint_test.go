@@ -33,7 +33,7 @@ func (m *member) serveCustom(r api.CertificateRequest) {
 	}
 }
 
-// wantServed checks the certificate that edges get. An empty request means none.
+// wantServed checks the certificate that edges get. If want is empty, no certificate is expected.
 func (m *member) wantServed(want api.CertificateRequest) {
 	m.cluster.t.Helper()
 	key, err := m.clusterKey()

@@ -18,7 +18,7 @@ import (
 // node. Each takes 3 to 8 ms in a large, full cluster. None are needed if there is enough spare capacity.
 const maxSimulations = 250
 
-// ownedProblem is a problem that only those who can see its owner may read.
+// ownedProblem is a problem that is only shown to callers who can see the affected job or instance.
 type ownedProblem struct {
 	api.Problem
 	owner    string // name of a job or instance
@@ -63,7 +63,8 @@ func (s *Server) addFindings(ctx context.Context, out *api.ClusterStatus, snapsh
 	return err
 }
 
-// isLarge reports whether the findings can take more than a few milliseconds. If not, they are always up to date.
+// isLarge reports whether computing the findings may take more than a few milliseconds. In smaller clusters, the
+// findings are always up to date.
 func isLarge(s *fsm.Snapshot) bool {
 	const nodeCost, jobCost, limit = 50, 5, 5000 // relative to the cost of an instance
 	cost := 0
@@ -94,7 +95,8 @@ func drainProblems(s *fsm.Snapshot) (found []ownedProblem) {
 	return found
 }
 
-// routeProblems ignores routes without healthy instances, because their job already has a problem.
+// routeProblems returns the problems with routes. A lack of healthy instances isn't included, because it is already
+// reported for the job.
 func (s *Server) routeProblems(snapshot *fsm.Snapshot) (found []ownedProblem) {
 	edges := s.edgeViews(snapshot)
 	served := slices.ContainsFunc(edges, func(e api.EdgeView) bool {

@@ -44,7 +44,7 @@ func TestOneServer(t *testing.T) {
 		if len(poll.Assignments) != 3 || len(poll.Specs) != 1 || poll.Register {
 			t.Fatalf("poll returned %+v", poll)
 		}
-		// The node's own reports do not end a poll. It waits until something else changes.
+		// The node's own reports do not end a poll, which blocks until something else changes.
 		polled := make(chan *api.PollAnswer, 1)
 		go func() { polled <- n.poll() }()
 		synctest.Wait()

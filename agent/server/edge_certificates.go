@@ -35,7 +35,7 @@ func (s *Server) certificatesFor(snapshot *fsm.Snapshot, nodeID string) *api.Cer
 // because all edges initially appear disconnected to a new leader.
 func (s *Server) awaitEdges(ctx context.Context) {
 	deadline := time.Now().Add(challengeWait)
-	recent := map[uint64]bool{} // other orders keep changing the set, and any version from now on will do
+	recent := map[uint64]bool{} // other orders keep changing the set, so accept any version from now on
 	for {
 		snapshot := s.machine.Snapshot()
 		acknowledged, _ := s.connectedEdges(snapshot) // ctx ends if leadership is lost

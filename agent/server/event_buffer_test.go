@@ -29,7 +29,7 @@ func startedEvent(index uint64, job string, slot uint32) api.Event {
 	return api.Event{Type: api.EventStarted, Index: index, Job: job, Task: job, Slot: slot, Node: "n1"}
 }
 
-// fillJournal applies log entries with a number of events each.
+// fillJournal applies log entries that each contain the given number of events.
 func fillJournal(j *journal, from, to uint64, each int) {
 	for index := from; index <= to; index++ {
 		var events []api.Event

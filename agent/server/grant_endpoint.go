@@ -102,8 +102,8 @@ func (s *Server) RevokeRoles(ctx context.Context, r api.RevokeRequest, w api.Wri
 	return out, nil
 }
 
-// subjectsToRevoke returns the subject that who refers to now, and those that are listed under this name. They differ
-// if a local account or its server has been renamed, replaced or removed.
+// subjectsToRevoke returns the subject that the given name currently refers to, plus any subjects whose grants are
+// listed under that name. These can differ if a local account or its server has been renamed, replaced or removed.
 func (s *Server) subjectsToRevoke(ctx context.Context, who string) (subjects []string, err error) {
 	names := []string{who}
 	if caller, _ := api.CallerFrom(ctx); caller.Method == api.AuthSocket {

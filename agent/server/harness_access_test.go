@@ -39,7 +39,7 @@ type apiUser struct {
 	handler http.Handler
 }
 
-// as returns a user. The name root stands for an owner.
+// as returns an API client for the named user. The user "root" is an owner.
 func (m *member) as(name string) apiUser {
 	return apiUser{m.cluster.t, apiAs(m.Server, callerNamed(name))}
 }

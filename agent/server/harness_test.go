@@ -38,7 +38,7 @@ type member struct {
 	ip, dir string
 	stop    context.CancelFunc
 	ended   chan error
-	held    atomic.Pointer[chan struct{}] // set while hold is in effect; closed to continue
+	held    atomic.Pointer[chan struct{}] // set while hold is in effect; closed to resume
 }
 
 // hold blocks the server after it has applied one more entry, until release is called.
@@ -197,14 +197,14 @@ func leaderOf(members ...*member) *member {
 	}
 }
 
-// renew makes leader m start a new leadership.
+// renew resets the leader state of m, as if it had just been elected.
 func (m *member) renew() {
 	first := m.leadership.Load()
 	first.restart()
 	m.leadsAfter(first)
 }
 
-// leadsAfter waits until leader m has started a leadership after first.
+// leadsAfter waits until m is the leader and has replaced the given leader state with a new one.
 func (m *member) leadsAfter(first *leadership) {
 	for {
 		changed := m.LeaderChanged()
@@ -215,7 +215,7 @@ func (m *member) leadsAfter(first *leadership) {
 	}
 }
 
-// until waits up to a minute of virtual time for ok to return true for the state of m.
+// until waits up to a minute of virtual time for m's state to satisfy ok.
 func (m *member) until(what string, ok func(*fsm.Snapshot) bool) {
 	m.cluster.t.Helper()
 	deadline := time.After(time.Minute)

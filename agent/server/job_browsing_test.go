@@ -217,7 +217,7 @@ func TestJobPlacement(t *testing.T) {
 		}
 		u.expect(404, "has no task", "GET /v1/jobs/big/placement?task=small", "")
 
-		// The suggested fix has to work, and each blocking query has to notice.
+		// The suggested fix must work, and it must wake every blocking query.
 		done := make(chan bool)
 		routes := []string{"job-summaries", "jobs/big/overview", "jobs/big/instances", "jobs/big/lanes",
 			"jobs/big/placement", "jobs/big/changes"}

@@ -8,7 +8,7 @@ import (
 	"cube/fsm"
 )
 
-// instance is an instance of a job, or a slot that lacks one. It is small, because a job can have 100,000 of them.
+// instance is an instance of a job, or an empty slot. The struct is kept small because a job can have 100,000 of them.
 type instance struct {
 	task    string
 	slot    uint32

@@ -82,7 +82,8 @@ func (s *Server) JobLanes(ctx context.Context, name string, f api.InstanceFilter
 	})
 }
 
-// selectInstances returns the instances that match f, in its order. The counts by state ignore f.State.
+// selectInstances returns the instances that match f, in the order that f specifies. The counts by state ignore
+// f.State.
 func selectInstances(snapshot *fsm.Snapshot, job *api.Job,
 	f api.InstanceFilter) ([]instance, map[api.InstanceState]int) {
 	nodes := nodesNamed(snapshot, f.Node)

@@ -21,7 +21,7 @@ func anyJobKeys() []fsm.WatchKey {
 // passes.
 const problemRefresh = 30 * time.Second
 
-// listedJob is what it takes to filter and sort a job.
+// listedJob holds the fields needed to filter and sort a job.
 type listedJob struct {
 	job     *api.Job
 	status  string
@@ -89,7 +89,8 @@ func (s *Server) newJobInspector(snapshot *fsm.Snapshot) *jobInspector {
 		now: time.Now(), fine: map[string]uint64{}}
 }
 
-// problemOf returns nil if nothing is wrong. A job that launches others is judged by its last run.
+// problemOf returns the job's problem, or nil if there is none. For a job that launches child jobs, it checks the most
+// recent one.
 func problemOf(in *jobInspector, j *api.Job) *api.Problem {
 	if last := lastRun(in.Snapshot, j); last != nil && !j.Stopped {
 		j = in.Job(last.Name)

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// normalWait is how long an instance may wait or start before that counts as a problem.
+	// normalWait is how long an instance can be waiting or starting before that counts as a problem.
 	normalWait = time.Minute
 	// crashMemory is how long a restarted instance must run before its crash is forgotten. Without it, a crash loop
 	// would appear and disappear with every restart.
@@ -21,9 +21,9 @@ const (
 	// failedBatchMemory is how long a failed batch job counts as a problem. It stays in the job list for much longer.
 	failedBatchMemory = 24 * time.Hour
 	// maxDiagnoses limits how many jobs get a full diagnosis, which checks every node. The others rely on what the
-	// scheduler recorded, which only names the first filter that the nearest node fails.
+	// scheduler recorded, which only names the first filter that the closest match fails.
 	maxDiagnoses = 2 * api.MaxProblems
-	// minRemembered is the job size from which it pays to remember that all instances are fine.
+	// minRemembered is the minimum job size at which it is worth caching the fact that all instances are fine.
 	minRemembered = 64
 )
 
@@ -127,7 +127,8 @@ func (in *jobInspector) scanInstances(j *api.Job,
 	return failing, unhealthy, slow
 }
 
-// matters reports whether the instance should be running. Lost and disconnected ones are their node's problem.
+// matters reports whether the instance should be running. Lost and disconnected instances are reported as a problem
+// with their node instead.
 func matters(j *api.Job, summary *api.JobSummary, row *api.AllocationRow) bool {
 	t := j.Task(row.Task)
 	if t == nil || row.Desired != api.DesiredRun || row.Disconnected ||
@@ -148,7 +149,8 @@ func (in *jobInspector) isFailing(j *api.Job, s *api.AllocationStatus) bool {
 	return s.Failure != api.FailureNone
 }
 
-// unplaced returns why the scheduler can't finish with the job, or nil if it can or the wait is still normal.
+// unplaced returns why the scheduler can't place all of the job's instances. It returns nil if they can be placed or
+// haven't been waiting unusually long.
 func (in *jobInspector) unplaced(j *api.Job) *api.Explanation {
 	e := in.Open(j.Name)
 	if e == nil || e.JobVersion != j.Version {

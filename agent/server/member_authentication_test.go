@@ -20,7 +20,7 @@ import (
 	"cube/internal/session"
 )
 
-// sayHello connects to m with the given credentials and returns the server's verdict.
+// sayHello connects to m with the given credentials and returns the result of the handshake.
 func (m *member) sayHello(c *identity.Credentials, h session.Hello) error {
 	ctx := context.Background()
 	conn, err := m.cluster.net.Host(ip(200)).Dial(ctx, m.cfg.Advertise)

@@ -44,8 +44,8 @@ type certificateSigner struct {
 	ownExpires time.Time // guarded by ownMu; detects a certificate that another server has signed
 }
 
-// renewOwnCertificate signs a new certificate for this server if one is due. That includes once after each start, since
-// the server's address may have changed.
+// renewOwnCertificate signs a new certificate for this server if one is due. One is always due after startup, since the
+// server's address may have changed.
 func (s *Server) renewOwnCertificate() {
 	s.signer.ownMu.Lock()
 	defer s.signer.ownMu.Unlock()
@@ -124,9 +124,9 @@ func (s *Server) sendCredentials(ctx context.Context, c *memberConn, k *clusterK
 	return nil
 }
 
-// auditRenewal records that a member has used its key to get a new certificate. Connected members never need to, so the
-// machine was either offline or its key was stolen. The renewal doesn't depend on the entry, because it has to work
-// without a leader.
+// auditRenewal records that a member has used its key to get a new certificate. Connected members never need to, so
+// either the machine was offline or its key was stolen. The renewal succeeds even if the entry can't be written,
+// because it has to work without a leader.
 func (s *Server) auditRenewal(ctx context.Context, m *api.MemberKey, conn *identity.Conn) {
 	if s.renewals.Add(m.ID, time.Now()) > 1 {
 		return // A compromised node must not be able to flood the log.

@@ -105,8 +105,8 @@ func (s *Server) checkConnection(ctx context.Context, c *memberConn) {
 	case c.Peer.Role == api.RoleClient, err != nil && c.session == nil:
 		c.Close()
 	case err != nil && !c.revoked.Swap(true):
-		// A server that is leaving still waits for the response to its leave request. Keep the session open for as long
-		// as it may wait. New requests are rejected by onlyFromPeer.
+		// A server that is leaving is still waiting for the response to its leave request, so keep the session open
+		// until that request would time out. New requests are rejected by onlyFromPeer.
 		s.memberConns.tasks.Go(func() {
 			signal.Wait(ctx, c.Closed(), time.Now().Add(leaveTimeout))
 			c.Close()

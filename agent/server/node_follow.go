@@ -137,7 +137,7 @@ func (s *Server) edgeChanges(ctx context.Context, call *routing.Call, r *api.Fol
 	edge := node != nil && node.Edge != nil
 	ingress, certificates := s.routing.Ingress(snapshot), s.certificatesFor(snapshot, r.Node)
 	if r.Epoch != snapshot.Epoch() {
-		r.Ingress, r.Certificates = 0, 0 // Unlike those of services, these versions are only valid within an epoch.
+		r.Ingress, r.Certificates = 0, 0 // Unlike service versions, these are only valid within an epoch.
 	}
 	has := api.EdgeVersions{Ingress: r.Ingress, Certificates: r.Certificates}
 	if has.Ingress == ingress.Version^drainingBit {

@@ -43,8 +43,8 @@ func matchNode(snapshot *fsm.Snapshot, text string, choose func([]*api.Node) []*
 	switch {
 	case len(found) > 0 && len(text) >= shortID && slices.ContainsFunc(snapshot.FindNodes(text),
 		func(n *api.Node) bool { return n.Name != text }):
-		// Nodes choose their own names, so a malicious node could use this to receive a volume that is meant for
-		// another.
+		// Nodes choose their own names, so a malicious node could name itself after another node's ID to receive that
+		// node's volume.
 		return nil, api.Errorf(api.CodeAmbiguous, "%q is one node's name and another node's ID: use a full ID", text)
 	case len(found) > 1:
 		found = choose(found)

@@ -58,7 +58,7 @@ func TestServerBehindNode(t *testing.T) {
 	})
 }
 
-// TestLostAnswerIsRepeated checks that the server repeats an answer if the node's next poll shows that it was lost.
+// TestLostAnswerIsRepeated checks that the server resends a response if the node's next poll shows that it was lost.
 func TestLostAnswerIsRepeated(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c := newCluster(t)
@@ -89,7 +89,7 @@ func TestLostAnswerIsRepeated(t *testing.T) {
 			}
 			return n
 		}
-		n.index = known // as if the answer was lost
+		n.index = known // as if the response had been lost
 		if got := n.poll().Assignments; dbs(got) != 2 {
 			t.Errorf("second poll: got %+v", got)
 		}

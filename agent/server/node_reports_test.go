@@ -13,7 +13,7 @@ import (
 	"cube/internal/memnet"
 )
 
-// TestReportsShareEntries checks that simultaneous reports of many nodes need only a few log entries.
+// TestReportsShareEntries checks that simultaneous reports from many nodes need only a few log entries.
 func TestReportsShareEntries(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c := newCluster(t)
@@ -56,7 +56,7 @@ func TestReportsShareEntries(t *testing.T) {
 	})
 }
 
-// TestForwardedReports checks that a follower forwards reports in batches and that each node gets its own answer. An
+// TestForwardedReports checks that a follower forwards reports in batches and that each node gets its own response. An
 // election only delays the reports.
 func TestForwardedReports(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {

@@ -70,8 +70,8 @@ func placement(snapshot *fsm.Snapshot, name string, f api.InstanceFilter,
 	return p, nil
 }
 
-// taskToExplain returns the named task, and why the scheduler could not place all of its instances. Without a name, it
-// picks the task that people most likely have questions about.
+// taskToExplain returns the named task, and why the scheduler could not place all of its instances. If name is empty,
+// it picks the first task with unplaced instances, falling back to the job's first task.
 func taskToExplain(snapshot *fsm.Snapshot, job *api.Job, name string) (*api.Task, []string) {
 	if e := snapshot.Open(job.Name); e != nil {
 		for i := range e.Explanations {
@@ -88,7 +88,8 @@ func taskToExplain(snapshot *fsm.Snapshot, job *api.Job, name string) (*api.Task
 	return job.Task(name), nil
 }
 
-// addCandidates groups all nodes, and lists the best of the selected ones. If selected is nil, all nodes are selected.
+// addCandidates groups all nodes, and lists the best candidates among the selected nodes. If selected is nil, all nodes
+// are selected.
 func addCandidates(p *api.PlacementReport, d *api.TaskDiagnosis, selected map[string]bool) {
 	nodes := d.BestFirst()
 	groups := wording.NodeGroups(nodes)

@@ -22,7 +22,7 @@ const enqueueTimeout = 5 * time.Second
 type proposer struct {
 	raft  *raft.Raft
 	clock clock
-	rules func() uint16 // This function returns the active rules version.
+	rules func() uint16 // returns the active rules version
 	// requests is locked for reading while a user's command is enqueued, and for writing during a restore.
 	requests sync.RWMutex
 }

@@ -21,7 +21,7 @@ const (
 // batch, so a thousand reports need only a few log entries or RPCs.
 type batcher[In, Out any] struct {
 	size    func(In) (statuses, bytes int)
-	fatal   func(error) bool // This optional callback reports whether an error should stop the batcher.
+	fatal   func(error) bool // optional; reports whether an error should stop the batcher
 	arrived signal.Broadcast
 
 	mu      sync.Mutex

@@ -149,7 +149,8 @@ func (s *Server) RevertSecret(ctx context.Context, name string, r api.SecretReve
 	if err != nil {
 		return nil, err
 	}
-	// The state machine has no key, so it would roll out a lost value. It does report a missing version.
+	// Check that the value can be decrypted. The state machine has no key, so it would roll out a lost value. Missing
+	// versions are left for the state machine to report.
 	if to, err := c.RevertTarget(r); err == nil {
 		if _, err := openSecret(key, c.Name, to); err != nil {
 			return nil, err

@@ -124,7 +124,7 @@ func (s *Server) raiseEpoch(f *os.File, o api.RestoreOptions, who string) (*raft
 	if err != nil {
 		return nil, err
 	}
-	audit := now.AuditTail() // the chain belongs to the servers' files, whichever cluster the snapshot is from
+	audit := now.AuditTail() // keep the current chain, which must match the servers' audit files
 	raise := &fsm.RaiseEpoch{Above: now.Epoch(), Trust: trust, Audit: &audit}
 	raise.Tokens = new(tokensAfterRestore(now, m.Snapshot()))
 	if now.ClusterID() == m.Snapshot().ClusterID() {
@@ -133,7 +133,7 @@ func (s *Server) raiseEpoch(f *os.File, o api.RestoreOptions, who string) (*raft
 		raise.Grants = &grants
 	} else {
 		// Other servers may have restored this snapshot before, and the nodes would remember their epoch. Skip an
-		// arbitrary number of epochs so that it is very unlikely to be reused.
+		// arbitrary number of epochs to make reuse very unlikely.
 		raise.Above = max(raise.Above, m.Snapshot().Epoch()) + uint32(time.Now().Unix()%maxSkippedEpochs)
 	}
 	c := &fsm.Command{At: s.proposer.clock.now(), Who: who, Why: "snapshot restore", Body: raise}

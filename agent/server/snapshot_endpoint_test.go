@@ -219,7 +219,8 @@ func TestRestoreNewerSnapshot(t *testing.T) {
 	})
 }
 
-// TestRestoreInTwoNewClusters loses the servers again after a restore. Nodes must be able to tell the restores apart.
+// TestRestoreInTwoNewClusters simulates losing all servers again after a restore. Nodes must be able to tell the two
+// restores apart.
 func TestRestoreInTwoNewClusters(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		start := func() *member { return leaderOf(newCluster(t).start(1, "s1", t.TempDir(), nil)) }

@@ -84,7 +84,7 @@ func (s *Server) serverStatuses(ctx context.Context, leader string) []api.Server
 			switch {
 			case errors.Is(err, context.DeadlineExceeded):
 				status.Trouble = "no response within " + statusTimeout.String()
-			case api.CodeOf(err) == api.CodeNoLeader: // It responds, but is not healthy.
+			case api.CodeOf(err) == api.CodeNoLeader: // The server is reachable but unhealthy.
 			case api.CodeOf(err) == api.CodeUnavailable:
 				status.Trouble = "cannot connect to " + status.Address // The error's advice is meant for the CLI.
 			case err != nil:

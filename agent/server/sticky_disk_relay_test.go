@@ -176,8 +176,8 @@ func TestDrainStopsWaitingForData(t *testing.T) {
 	}
 }
 
-// TestOnlyStickyDataMoves checks that instances without a sticky disk get no data, and that a lost instance was not
-// moved.
+// TestOnlyStickyDataMoves checks that instances without a sticky disk get no data, and that a lost instance is not
+// marked as moved.
 func TestOnlyStickyDataMoves(t *testing.T) {
 	r := newMigrationRig(t, func(*api.Task) {})
 	r.apply(&fsm.DrainNode{Node: "n1", Begin: &api.DrainRequest{Deadline: time.Hour}})

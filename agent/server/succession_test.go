@@ -17,8 +17,8 @@ func successors(members []*member, leader *member) []*member {
 	return others
 }
 
-// TestSuccession checks that a killed leader is replaced immediately. The failure of a whole machine is only noticed by
-// missing heartbeats.
+// TestSuccession checks that a killed leader is replaced immediately. The failure of a whole machine is only detected
+// through missed heartbeats.
 func TestSuccession(t *testing.T) {
 	for _, death := range []struct {
 		name    string

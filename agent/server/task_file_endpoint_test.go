@@ -39,7 +39,7 @@ func TestPlanWarnsAboutManualScaling(t *testing.T) {
 	})
 }
 
-// An editor only needs the newest version, and each one contains a whole file.
+// An editor only needs the newest version, and each version contains a whole file.
 func TestVersionsCanBeLimited(t *testing.T) {
 	withTenants(t, func(t *testing.T, w tenants) {
 		w.register(tenantJob("shop:web", 1))

@@ -7,10 +7,11 @@ import (
 )
 
 const (
-	// resultLifetime is how long a result is reused while the state doesn't change. It also depends on the clock and on
-	// connections.
+	// resultLifetime is how long a result is reused if the state hasn't changed. Results must expire because they also
+	// depend on the clock and on connections.
 	resultLifetime = time.Second
-	// restRatio is how long to reuse a result, as a multiple of the time it took. It limits the work to 5% of a core.
+	// restRatio is how long to reuse a result, as a multiple of the time it took to compute. It limits the work to 5%
+	// of a core.
 	restRatio = 20
 )
 
@@ -29,8 +30,8 @@ type timedResult[T any] struct {
 
 func newThrottled[T any]() *throttled[T] { return &throttled[T]{computing: make(chan struct{}, 1)} }
 
-// get returns the result for the state at index. If mayLag is set, it can be for an earlier state. Calls to compute
-// never overlap. The result is shared and must not be modified.
+// get returns the result for the state at index. If mayLag is set, the result may reflect an earlier state. Calls to
+// compute never overlap. The result is shared and must not be modified.
 func (t *throttled[T]) get(ctx context.Context, index uint64, mayLag bool, compute func() T) (v T, err error) {
 	if r := t.latest.Load(); r != nil && mayLag && len(t.computing) > 0 {
 		return r.value, nil

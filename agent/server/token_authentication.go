@@ -90,9 +90,9 @@ func (s *Server) TokenValid(id string) bool {
 	return valid && s.leader.seenWithin(maxTokenStaleness)
 }
 
-// UseToken revalidates a token. It must be called right before a request is served. It checks the token again,
-// because the server that authenticated the request may have missed a revocation. On the leader, it also keeps a login
-// from expiring.
+// UseToken revalidates a token and must be called right before a request is served. The second check is needed because
+// the server that authenticated the request may have missed a revocation. On the leader, it also keeps a login from
+// expiring.
 func (s *Server) UseToken(id string) error {
 	t, valid := s.machine.Snapshot().Token(id, time.Now())
 	if !valid {

@@ -60,7 +60,7 @@ func (s *Server) InviteUser(ctx context.Context, r api.TokenRequest, w api.Write
 	if err := cmp.Or(r.Complete(api.TokenInvitation), s.checkWrite(w)); err != nil {
 		return nil, err
 	}
-	// An invitation gives access to all of a user's roles, which could outlast the caller's own.
+	// An invitation gives access to all of a user's roles, and that access could outlast the caller's own role.
 	if api.PermissionsFrom(ctx).MayGrant(api.Grant{}) != nil {
 		return nil, api.Errorf(api.CodeForbidden, "only administrators whose role doesn't expire can invite people")
 	}

@@ -12,8 +12,8 @@ import (
 	"cube/api"
 )
 
-// TestVerifierCoalesces checks that readers share a round of heartbeats, and that the round never began before a reader
-// arrived.
+// TestVerifierCoalesces checks that readers share a round of heartbeats, and that no reader uses a round that began
+// before it arrived.
 func TestVerifierCoalesces(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var rounds atomic.Int32

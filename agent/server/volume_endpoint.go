@@ -14,7 +14,7 @@ import (
 // until its node has registered it.
 type volumes struct {
 	snapshot func() *fsm.Snapshot
-	// This function returns a channel that is closed the next time the key changes.
+	// watch returns a channel that is closed the next time the key changes.
 	watch  func(fsm.WatchKey) <-chan struct{}
 	worker func(node string) (api.Worker, error)
 	// allocations returns a node's non-terminal allocations.

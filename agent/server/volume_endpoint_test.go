@@ -188,8 +188,8 @@ func TestVolumes(t *testing.T) {
 	}
 }
 
-// TestInstancePlacedDuringVolumeDelete places an instance for a volume while the volume is being deleted. The node must
-// keep the volume.
+// TestInstancePlacedDuringVolumeDelete places an instance that uses a volume while that volume is being deleted. The
+// node must keep the volume.
 func TestInstancePlacedDuringVolumeDelete(t *testing.T) {
 	w := newVolumeRig(t)
 	if _, err := w.create("n1", "data"); err != nil {

@@ -93,7 +93,7 @@ func (s *Server) moveSource(p *api.Permissions, snapshot *fsm.Snapshot, name, fr
 				"status %[2]s'",
 			len(found), name)
 	case to.Volume(name) != nil && seesVolume(p, to.Volume(name)):
-		return to.ID, nil // CheckMove explains this
+		return to.ID, nil // let CheckMove report the error
 	}
 	return "", api.Errorf(api.CodeNotFound, "volume %.80q not found", name)
 }

@@ -82,7 +82,8 @@ func (f *feed) runUntilLeaderChanges(ctx context.Context) {
 		started := time.Now()
 		r, next := f.read(ctx, index, !hasLeader)
 		if hasLeader && lostLeader(r.code) {
-			// The leader is unreachable, but Raft still knows it. Try it again next time, without blocking.
+			// The leader is unreachable, but Raft hasn't noticed yet. Fall back to a stale read, and retry the leader
+			// next time without blocking.
 			r, _ = f.read(ctx, 0, true)
 		}
 		if r.body != nil || ctx.Err() == nil && r.code != api.CodeRoleEnded {

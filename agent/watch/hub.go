@@ -44,7 +44,8 @@ type Hub struct {
 }
 
 // feedKey identifies subscriptions that can share a feed. A feed makes its requests as the caller, so it is only shared
-// by tabs that use the same token. Below that, the server coalesces reads and bodyStore deduplicates the results.
+// by tabs that use the same token. Across feeds, the server still coalesces reads and bodyStore deduplicates the
+// results.
 type feedKey struct {
 	caller      api.Caller
 	permissions string // a new socket must not receive a body that was read before a role was revoked

@@ -19,7 +19,7 @@ const (
 // an error if the request fails, the response has another content type, or receive returns one.
 func (h *Hub) get(ctx context.Context, caller api.Caller, target *url.URL, contentType string,
 	receive func([]byte) error) (_ http.Header, err error) {
-	// Keep only the cancellation of ctx. Handlers must not see the socket or the permissions that it started with.
+	// Inherit only cancellation from ctx. Handlers must not see the socket or the permissions it was opened with.
 	requestCtx, cancel := context.WithCancel(api.WithCaller(context.Background(), caller))
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	batchDelay = 100 * time.Millisecond // how long a line waits for others, so that a busy log causes few repaints
+	batchDelay = 100 * time.Millisecond // how long to buffer lines, so that a busy log causes few repaints
 	batchSize  = 64 << 10               // A batch of this size is sent without waiting.
 )
 

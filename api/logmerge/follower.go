@@ -27,7 +27,7 @@ type Follower struct {
 	resume       func(r api.LogRequest) (next api.LogRequest, lossless bool)
 	endReported  bool // true once the instance's exit has been reported
 	receivedData bool // true if the last connection received any data
-	interrupted  bool // true from the notice of an interruption until the next connection
+	interrupted  bool // true from the time an interruption is reported until the stream reconnects
 }
 
 // Copy streams the logs over a single connection. It returns transient errors as streamErr and all others as err.

@@ -183,7 +183,7 @@ func (s *stream) enqueue(line []byte, omitted int) error {
 		return nil
 	}
 	if s.skip > 0 && s.skip == s.repeated && at.After(s.last) {
-		// After a reconnect, the node should resend the last lines we received. It didn't, so they have been deleted
+		// After a reconnect, the node should resend the last lines we received. If it doesn't, they have been deleted,
 		// and later lines may be missing too.
 		s.gap()
 	}

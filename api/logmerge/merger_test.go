@@ -64,7 +64,7 @@ func TestEndlessLineIsWritten(t *testing.T) {
 	}
 }
 
-// TestSlowReaderCostsNoMemory writes to a merger that nobody reads.
+// TestSlowReaderCostsNoMemory writes to a merger whose output is never read.
 func TestSlowReaderCostsNoMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())

@@ -1,6 +1,6 @@
 package logmerge
 
-// Notice tells the reader of a log about the streams themselves, such as an instance that has ended.
+// Notice informs the reader about a change in the log streams, such as an instance exiting.
 type Notice struct {
 	Kind     NoticeKind
 	ID, Name string // the instance, if the notice is about one
@@ -15,7 +15,7 @@ const (
 	NoticeNoInstances NoticeKind = "no_instances" // no instance has started yet
 	NoticeLimit       NoticeKind = "limit"        // there are more than MaxInstances instances
 	NoticeOutage      NoticeKind = "outage"       // the servers are unreachable, so new instances aren't picked up
-	NoticeAttached    NoticeKind = "attached"     // the instance's lines follow
+	NoticeAttached    NoticeKind = "attached"     // the instance's logs are now being streamed
 	NoticeInterrupted NoticeKind = "interrupted"  // the instance's stream was interrupted and is being retried
 	NoticeResumed     NoticeKind = "resumed"      // an interrupted stream has reconnected
 	NoticeGap         NoticeKind = "gap"          // lines were rotated out before they could be read

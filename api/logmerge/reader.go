@@ -32,7 +32,8 @@ type Output interface {
 	// Line and Flush are called from a single goroutine. Flush is called before waiting for more lines.
 	Line(Line) error
 	Flush() error
-	// Notify can be called concurrently with all methods. A notice can overtake lines that are still being sorted.
+	// Notify can be called concurrently with any method. A notice can arrive before earlier lines that are still being
+	// sorted.
 	Notify(Notice)
 }
 
@@ -52,7 +53,8 @@ type Request struct {
 	Instance       int    // instance number, or -1 for all
 	MaxLine        int    // if positive, the number of bytes to keep of each line
 
-	// RetryOutages keeps following while the job can't be read. It only helps if the source can reach other servers.
+	// RetryOutages makes the reader keep retrying while the job's status is unavailable. This only helps if the source
+	// can fail over to other servers.
 	RetryOutages bool
 	// HintName returns the name by which the user refers to a job in commands.
 	HintName func(job string) string
@@ -82,7 +84,7 @@ type Reader struct {
 
 // Open looks up the instances. It returns CodeNotFound if the job, task or instance doesn't exist.
 func Open(ctx context.Context, source Source, request Request) (*Reader, error) {
-	request.Timestamps = true // They are needed to sort the lines.
+	request.Timestamps = true // Timestamps are needed to sort the lines.
 	r := &Reader{source: source, request: request, attached: map[string]bool{}}
 	var err error
 	r.initial, r.index, err = r.status(ctx, 0)
@@ -131,7 +133,7 @@ func (r *Reader) Run(ctx context.Context, out Output) error {
 		r.abort(nil)
 	}()
 	status := r.initial
-	r.initial = nil // The status of a large job must not stay in memory for as long as the stream.
+	r.initial = nil // A large job's status must not stay in memory for the lifetime of the stream.
 	var err error
 	if r.request.Follow {
 		err = r.followAll(ctx, status)

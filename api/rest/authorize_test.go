@@ -34,7 +34,8 @@ func ownerHandler(c api.Cluster) http.Handler {
 	})
 }
 
-// TestAttackUnguardedRoute catches routes that get around the table by using the router's mux, and incomplete rows.
+// TestAttackUnguardedRoute catches incomplete rows in the route table, and routes that bypass the table by using the
+// router's mux directly.
 func TestAttackUnguardedRoute(t *testing.T) {
 	r := &router{mux: chi.NewRouter(), authority: noGrants{}}
 	(&handler{cluster: &echo{}}).register(r)
@@ -60,7 +61,7 @@ func TestAttackUnguardedRoute(t *testing.T) {
 	}
 }
 
-// revocableAdmin makes every caller an administrator until revoked is closed, which RecordAccess also does.
+// revocableAdmin makes every caller an administrator until the revoked channel is closed. RecordAccess also closes it.
 type revocableAdmin struct {
 	noGrants
 	revoked chan struct{}
@@ -102,7 +103,7 @@ func TestAttackRevocationDuringRequest(t *testing.T) {
 	}
 }
 
-// TestTableIsStrictEnough checks the table itself, which the tests for each role take for granted.
+// TestTableIsStrictEnough checks the route table itself, which the per-role tests assume is correct.
 func TestTableIsStrictEnough(t *testing.T) {
 	dryRun := regexp.MustCompile(`/(validate|fmt|variables|simulate|rebalance/plan|access/codes)$`)
 	adminOnly := regexp.MustCompile(`snapshot|recovery-key|rotate|leave|peers/|grants|tokens|quota|/value`)

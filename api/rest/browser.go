@@ -15,8 +15,8 @@ func (h *handler) browserRoutes(r *router) {
 	r.handle(routeSetUIHost, writeBody("", withoutID(h.cluster.SetUIHost)))
 }
 
-// deniedToBrowsers reports whether the route could turn a browser token into access that outlasts it. Browser tokens
-// are more exposed than others, and their short lifetime would otherwise mean nothing.
+// deniedToBrowsers reports whether the route could be used to gain access that outlasts a browser token. Browser tokens
+// are more exposed than other tokens, and such routes would defeat their short lifetime.
 func (r Route) deniedToBrowsers() bool {
 	switch r {
 	case routeCreateCode, routeAccept, routeInvite, routeAllowEdge:
@@ -25,7 +25,7 @@ func (r Route) deniedToBrowsers() bool {
 	return r.Capability == api.CapAccess || r.Capability == api.CapOperator
 }
 
-// IsSignIn reports whether r is for the only route that accepts a code as its credential.
+// IsSignIn reports whether r is a sign-in request. No other route accepts a code as its credential.
 func IsSignIn(r *http.Request) bool { return r.Method+" "+r.URL.EscapedPath() == routeSignIn.Pattern }
 
 // CreateCode implements api.Tokens.

@@ -8,12 +8,12 @@ import (
 	"cube/internal/identity"
 )
 
-// HeaderEdgeKey holds api.UIBackend.Key in the requests that an edge passes to a server.
+// HeaderEdgeKey carries api.UIBackend.Key in requests that an edge forwards to a server.
 const HeaderEdgeKey = "X-Cube-Edge-Key"
 
-// NewServerTransport returns a transport for passing on the requests of browsers. It sends them over TLS to the first
-// available server with the given root CA pin, whatever the host in their http:// URL. It adds no credentials, and it
-// never uses a Unix socket, where the connection itself is a credential. servers must not be empty.
+// NewServerTransport returns a transport for forwarding browser requests. It ignores the host in the request's http://
+// URL and connects over TLS to the first available server that matches the given root CA pin. It adds no credentials,
+// and it never uses a Unix socket, where the connection itself is a credential. servers must not be empty.
 func NewServerTransport(pin string, servers []string) *http.Transport {
 	d := &dialer{host: servers[0], fallbacks: servers, tls: identity.ClientTLS(pin, nil)}
 	return &http.Transport{DialContext: d.dial, DisableCompression: true, MaxIdleConnsPerHost: 16,
@@ -23,7 +23,7 @@ func NewServerTransport(pin string, servers []string) *http.Transport {
 // LocalUI returns the loopback address at which a server of the given cluster serves the web UI on this machine, or ""
 // if there is none. The answer comes from a trusted socket, so the port can't belong to another user.
 func (c *Client) LocalUI(ctx context.Context, cluster string) string {
-	if c.dialer.host == "" { // A socket that was given by its path may lead to another machine or network namespace.
+	if c.dialer.host == "" { // A socket specified by path may lead to another machine or network namespace.
 		return ""
 	}
 	conn, err := (&dialer{host: c.dialer.host}).dialLocal(ctx)

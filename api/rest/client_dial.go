@@ -32,7 +32,7 @@ type dialer struct {
 	host   string                     // host:port; "" if socket is set
 	socket string                     // path of a socket that the user has chosen, and therefore trusts
 	tls    *tls.Config                // set if the client has a token
-	agent  atomic.Pointer[LocalAgent] // the agent at that address, if it runs on this machine
+	agent  atomic.Pointer[LocalAgent] // the agent at host, if it runs on this machine
 
 	anyUser bool // accept the sockets of untrusted users; see Client.AllowOtherUsers
 
@@ -98,7 +98,7 @@ func (d *dialer) dialLocal(ctx context.Context) (net.Conn, error) {
 	if untrusted != nil {
 		return nil, untrusted
 	}
-	if local.IsLocal(ctx, agent.Servers[0]) { // The server is probably shutting down, so this is worth a retry.
+	if local.IsLocal(ctx, agent.Servers[0]) { // The server is probably shutting down, so the caller should retry.
 		return nil, api.Errorf(api.CodeUnavailable, "%s is a client, and the socket of its server at %s is unavailable",
 			agent.Name, agent.Servers[0])
 	}

@@ -9,16 +9,17 @@ import (
 	"cube/internal/local"
 )
 
-// AllowOtherUsers lets a client from NewClient fall back to an agent that an unprivileged user runs on this machine.
+// AllowOtherUsers lets a client created by NewClient fall back to an agent run by an unprivileged user on this machine.
 // That agent could be an impostor, so requests that can contain secrets still fail with CodeForbidden. notify is called
-// once, with the user's name, before the first request is sent there. Call AllowOtherUsers before using the client.
+// once, with the user's name, before the first request to that agent. Call AllowOtherUsers before using the client.
 func (c *Client) AllowOtherUsers(notify func(user string)) {
 	d := &dialer{host: c.dialer.host, anyUser: true}
 	c.http.Transport = &otherUserTransport{trusted: c.http.Transport, notify: notify,
 		untrusted: &http.Transport{DialContext: d.dial, DisableKeepAlives: true}}
 }
 
-// otherUserTransport uses separate transports, so that a secret can never reuse a connection to an untrusted agent.
+// otherUserTransport uses separate transports so that a request with secrets can never reuse a connection to an
+// untrusted agent.
 type otherUserTransport struct {
 	trusted, untrusted http.RoundTripper
 	notify             func(user string)

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// IsCrossOrigin reports whether a browser sent r for a page from another origin. Unlike http.CrossOriginProtection, it
-// also covers GET requests, which include images and WebSockets.
+// IsCrossOrigin reports whether a browser sent r on behalf of a page from another origin. Unlike
+// http.CrossOriginProtection, it also covers GET requests, which include images and WebSockets.
 func IsCrossOrigin(r *http.Request) bool {
 	if site := r.Header.Get("Sec-Fetch-Site"); site != "" && site != "same-origin" && site != "none" {
 		return true

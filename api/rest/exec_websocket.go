@@ -15,10 +15,10 @@ import (
 )
 
 const (
-	// maxExecIdle limits how long a forgotten tab keeps a shell open. The keepalives can't tell, because the page sends
-	// them by itself.
+	// maxExecIdle limits how long a forgotten tab keeps a shell open. Keepalives don't count as activity, because the
+	// page sends them automatically.
 	maxExecIdle = 30 * time.Minute
-	// Browsers send the request together with the token.
+	// Browsers send the exec request right after the token, so this timeout can be short.
 	execRequestTimeout = 10 * time.Second
 	maxExecRequest     = 64 << 10
 )

@@ -22,7 +22,7 @@ func (h *handler) jobBrowsingRoutes(r *router) {
 	r.handle(routeJobChanges, read(h, "name", h.cluster.JobChanges))
 }
 
-// readFiltered is like read, for an endpoint with query parameters of its own.
+// readFiltered is like read, but for an endpoint that has its own query parameters.
 func readFiltered[F, T any](h *handler, key string, parse func(url.Values) (F, error),
 	f func(context.Context, string, F, api.Query) (T, api.ReadMeta, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {

@@ -13,13 +13,13 @@ import (
 	"cube/api/logmerge"
 )
 
-// maxJobLogLine is the number of bytes kept of each line. The server buffers a line for each instance, so it can't
-// allow the 16 MiB that the log of a single instance does.
+// maxJobLogLine is the number of bytes to keep from each line. The server buffers a line for each instance, so it can't
+// afford the 16 MiB that is allowed when reading a single instance's log.
 const maxJobLogLine = 16 << 10
 
 // JobLogLine is a line in a job's merged logs. It holds a line of output, a notice, or an error that ends the stream.
 type JobLogLine struct {
-	Time     string              `json:",omitempty"` // has a fixed width, so it can be compared as a string
+	Time     string              `json:",omitempty"` // fixed width, so timestamps can be compared as strings
 	Instance string              `json:",omitempty"`
 	ID       string              `json:",omitempty"`
 	Text     string              `json:",omitempty"`

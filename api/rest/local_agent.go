@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// PathLocalAgent returns a LocalAgent. It is only served on an agent's Unix socket.
+// PathLocalAgent is the endpoint that returns a LocalAgent. It is only served on an agent's Unix socket.
 const PathLocalAgent = "/v1/agent"
 
 // greetingTimeout is the timeout for the first exchange on a new connection. It is generous because an agent opens its

@@ -66,7 +66,8 @@ func (h *handler) health(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, status, v)
 }
 
-// WriteHealthStatus responds to an anonymous health check, such as a load balancer's. It reveals nothing else.
+// WriteHealthStatus responds to an anonymous health check, such as one from a load balancer. The response reveals only
+// whether the agent is healthy.
 func WriteHealthStatus(w http.ResponseWriter, healthy bool) {
 	type body struct{ Status string }
 	if healthy {

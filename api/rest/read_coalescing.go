@@ -64,7 +64,7 @@ type sharedRead struct {
 	result response
 	err    error
 
-	// guarded by sharedReads.mu
+	// The fields below are guarded by sharedReads.mu.
 	open    bool // true while requests can join
 	waiting int  // number of waiting requests; the read is canceled when this drops to 0
 	joined  int  // total number of requests that have joined

@@ -48,8 +48,8 @@ func read[T any](h *handler, key string, f readFunc[T]) http.HandlerFunc {
 	}
 }
 
-// selection returns the parts of a URL that decide what a read returns: the path and all query parameters except those
-// that only say when to answer.
+// selection returns the parts of a URL that determine what a read returns: the path and all query parameters except
+// index and wait, which only control blocking.
 func selection(u *url.URL) string {
 	v := u.Query()
 	v.Del("index")

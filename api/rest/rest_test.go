@@ -870,7 +870,7 @@ func TestEncodeJob(t *testing.T) {
 	}
 }
 
-// TestDecodeJobFromNewerServer: during an upgrade, nodes get jobs with fields that they don't know yet.
+// TestDecodeJobFromNewerServer simulates an upgrade, during which nodes receive jobs with unknown fields.
 func TestDecodeJobFromNewerServer(t *testing.T) {
 	type newerTask struct {
 		Name, Image string
@@ -891,8 +891,8 @@ func TestDecodeJobFromNewerServer(t *testing.T) {
 	}
 }
 
-// TestRegistrationKeepsDriversApart checks that a driver without attributes does not get those of another driver. Some
-// decoders reuse the memory of one map value for the next one.
+// TestRegistrationKeepsDriversApart checks that a driver without attributes does not inherit another driver's
+// attributes. Some decoders reuse the memory of one map value for the next.
 func TestRegistrationKeepsDriversApart(t *testing.T) {
 	want := &api.Registration{Node: &api.Node{ID: "n1", Drivers: map[string]api.DriverInfo{
 		"docker":   {Detected: true, Healthy: true, Attributes: map[string]string{"version": "28"}},

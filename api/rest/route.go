@@ -63,7 +63,7 @@ func (r Route) parameter() string {
 	return name
 }
 
-// router registers handlers. It offers no way to add one without a Guard.
+// router registers handlers and ensures that each one is wrapped in a Guard.
 type router struct {
 	mux       *chi.Mux
 	authority Authority

@@ -28,7 +28,7 @@ var (
 	routeTagJob      = Route{"POST /v1/jobs/{name}/tag", api.CapRun, ScopeName, "job.tag"}
 	routeDispatchJob = Route{"POST /v1/jobs/{name}/dispatch", api.CapRun, ScopeName, "job.dispatch"}
 
-	// Jobs, in pages that fit on a screen
+	// Paged job views for the UI
 	routeJobSummaries = Route{"GET /v1/job-summaries", api.CapRead, ScopeFiltered, "job.list"}
 	routeJobOverview  = Route{"GET /v1/jobs/{name}/overview", api.CapRead, ScopeName, "job.read"}
 	routeJobInstances = Route{"GET /v1/jobs/{name}/instances", api.CapRead, ScopeName, "job.read"}

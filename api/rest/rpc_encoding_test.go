@@ -108,7 +108,7 @@ func TestLayouts(t *testing.T) {
 	checkCoder(t, "batch answer", deliverMethod().out)
 }
 
-// machines answers each call with fields from the request.
+// machines is a fake that answers each call with fields from the request.
 type machines struct {
 	api.AccessPeer
 	failing error

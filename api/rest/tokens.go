@@ -22,10 +22,10 @@ func (h *handler) tokenRoutes(r *router) {
 	}))
 }
 
-// IsLogin reports whether r is for the only route that accepts an invitation as its credential.
+// IsLogin reports whether r is a login request. No other route accepts an invitation as its credential.
 func IsLogin(r *http.Request) bool { return r.Method+" "+r.URL.EscapedPath() == routeLogin.Pattern }
 
-// IsLogout reports whether r is a request to revoke its own token.
+// IsLogout reports whether r is a logout request, which revokes the caller's own token.
 func IsLogout(r *http.Request) bool { return r.Method+" "+r.URL.EscapedPath() == routeLogout.Pattern }
 
 // ListTokens implements api.Tokens.

@@ -28,7 +28,7 @@ func (h *handler) usage(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, http.StatusOK, report)
 }
 
-// Usage implements api.Measures.
+// Usage implements api.UsageReader.
 func (c *Client) Usage(ctx context.Context, q api.UsageQuery) (*api.UsageReport, error) {
 	v := url.Values{"job": q.Jobs, "node": q.Nodes, "allocation": q.Allocations}
 	if q.Stale {

@@ -12,18 +12,19 @@ import (
 	"cube/api"
 )
 
-// WatchableRoutes decides which paths a client of RouteWatch may subscribe to: all GET routes of NewHandler, except
-// those that disclose something sensitive. Each such disclosure must be a deliberate request with its own audit entry.
+// WatchableRoutes decides which paths a client of RouteWatch may subscribe to: all of NewHandler's GET routes, except
+// those that disclose sensitive data. Such data must be requested explicitly, so that each access gets its own audit
+// entry.
 type WatchableRoutes struct{ routes *router }
 
 // NewWatchableRoutes builds the routing table. The result is safe for concurrent use.
 func NewWatchableRoutes() WatchableRoutes { return WatchableRoutes{describeRoutes()} }
 
-// Parse returns the URL to request for a path with an optional query, or an error if it can't be watched.
+// Parse converts a path with an optional query to the URL to request. It returns an error if the path can't be watched.
 func (w WatchableRoutes) Parse(path string) (*url.URL, error) {
 	u, err := url.ParseRequestURI(path)
 	if err == nil {
-		// Check the form in which the URL would be forwarded, so that the leader can't pick a different route.
+		// Check the URL exactly as it would be forwarded, so that the leader can't match a different route.
 		u, err = url.ParseRequestURI(u.RequestURI())
 	}
 	if err == nil {

@@ -12,7 +12,7 @@ import (
 	"cube/api"
 )
 
-// roleBySubject gives each caller the role that it is named after.
+// roleBySubject uses each caller's subject as the name of its role.
 type roleBySubject struct{ noGrants }
 
 func (roleBySubject) Permissions(c api.Caller) *api.Permissions {

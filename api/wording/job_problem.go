@@ -50,7 +50,7 @@ func whyNotPlaced(e *api.Explanation) string {
 	return strings.TrimSuffix("No node can run task "+e.Task+": "+strings.Join(append(reasons, note), "; "), "; ")
 }
 
-// whatWouldFit is like remedy, but names the amounts to request, so that readers don't have to subtract.
+// whatWouldFit is like remedy, but states the amounts to request instead of the shortfall.
 func whatWouldFit(nearest *api.NodeDiagnosis) string {
 	var limits, conditions []string
 	var others api.NodeDiagnosis
@@ -85,7 +85,7 @@ func whatWouldFit(nearest *api.NodeDiagnosis) string {
 	return "It would fit on " + nearest.Name + " " + strings.Join(conditions, ", and ") + ". " + action
 }
 
-// exactAmount doesn't round, because a request for the rounded amount might not fit.
+// exactAmount formats an amount without rounding, because a request for the rounded amount might not fit.
 func exactAmount(f api.Filter, n int64) string {
 	if f.Kind == api.FilterMemory || f.Kind == api.FilterDisk {
 		return fmt.Sprintf("%d MiB of %s", n, resource(f))
@@ -93,7 +93,7 @@ func exactAmount(f api.Filter, n int64) string {
 	return formatAmount(f.Kind, n) + " " + resource(f)
 }
 
-// FailingInstances describes the instances of a job that have the same kind of problem, using one as the example.
+// FailingInstances describes a job's instances that have the same kind of problem, using one of them as an example.
 type FailingInstances struct {
 	Count, Desired int
 	Row            api.AllocationRow
@@ -176,7 +176,7 @@ func checkHint(job string) string {
 		"'cube task logs " + job + "'."
 }
 
-// DeploymentProblem describes a deployment that has failed, is paused, or else is waiting for promotion.
+// DeploymentProblem describes a deployment that has failed, is paused, or is waiting for promotion.
 func DeploymentProblem(d *api.Deployment) api.Problem {
 	update := fmt.Sprintf("Update to version %d", d.Version)
 	command := func(verb string) string { return "'cube deployment " + verb + " " + d.Job + "'" }
@@ -192,7 +192,7 @@ func DeploymentProblem(d *api.Deployment) api.Problem {
 		"To update the other instances, run "+command("promote")+".")
 }
 
-// DuringUpdate adds to a job's problem that it has stopped an update, if the job's status says so.
+// DuringUpdate rewrites a job's problem to mention the update if the job's status shows a failed or stuck update.
 func DuringUpdate(p api.Problem, s *api.JobSummary) api.Problem {
 	outcome := map[string]string{api.JobUpdateFailed: "failed", api.JobUpdateStuck: "is stuck"}[s.Status]
 	if outcome != "" {

@@ -8,7 +8,7 @@ import (
 	"cube/api"
 )
 
-// TestProblems covers what in-memory clusters can't produce. The other problems are tested in internal/cubetest.
+// TestProblems covers the problems that in-memory clusters can't produce. The others are tested in internal/cubetest.
 func TestProblems(t *testing.T) {
 	now := time.Date(2026, 3, 1, 0, 0, 0, 0, time.UTC)
 	instances := func(failure api.Failure, message api.Reason) *FailingInstances {

@@ -10,11 +10,11 @@ import (
 	"cube/api"
 )
 
-// maxExamples is the number of node names, and of distinct values, that describe a group of nodes.
+// maxExamples is the maximum number of node names or distinct values listed for a group of nodes.
 const maxExamples = 3
 
-// NodeGroups groups the nodes that are ruled out by the filters that reject them. The largest group comes first.
-// Examples are taken from the start of the list.
+// NodeGroups groups the rejected nodes by the filters that they fail. The largest group comes first. Each group's
+// examples are its first few nodes.
 func NodeGroups(nodes []api.NodeDiagnosis) []api.NodeGroup {
 	var keys []string
 	members := map[string][]*api.NodeDiagnosis{}
@@ -47,7 +47,7 @@ func NodeGroups(nodes []api.NodeDiagnosis) []api.NodeGroup {
 	return groups
 }
 
-// commonFailure describes failure i of nodes that all fail the same filters.
+// commonFailure describes the i-th failure of a group of nodes that all fail the same filters.
 func commonFailure(nodes []*api.NodeDiagnosis, i int) string {
 	first := &nodes[0].Failures[i].FilterResult
 	least, most := first.Least, first.Most
@@ -65,8 +65,8 @@ func commonFailure(nodes []*api.NodeDiagnosis, i int) string {
 	return failure(first.Filter, Wanted(first), seen(first.Kind, strings.Join(values, ", "), least, most))
 }
 
-// Candidate describes whether a node can run another instance. If now is zero, the text does not say for how long a
-// node has not been ready.
+// Candidate describes whether a node can run another instance. If now is zero, the text omits how long the node has
+// been unready.
 func Candidate(n *api.NodeDiagnosis, algorithm string, now time.Time) api.Candidate {
 	c := api.Candidate{Name: n.Name, Instances: n.Instances, Remedy: n.Remedy}
 	for i := range n.Failures {
@@ -119,7 +119,8 @@ func FitSummary(d *api.TaskDiagnosis, fit int) string {
 	return strings.ToUpper(text[:1]) + text[1:]
 }
 
-// ClosestMatch names the node that comes closest to fitting, and what it would take. It returns "" if a node fits.
+// ClosestMatch names the node that comes closest to fitting and describes what would have to change. It returns "" if a
+// node fits.
 func ClosestMatch(d *api.TaskDiagnosis) string {
 	if d.Nearest < 0 || d.Nearest >= len(d.Nodes) {
 		return ""
@@ -127,11 +128,11 @@ func ClosestMatch(d *api.TaskDiagnosis) string {
 	return "Closest match: " + d.Nodes[d.Nearest].Name + ", " + d.Nodes[d.Nearest].Remedy
 }
 
-// SmallerResources returns the lines of a resources block with which the task would fit on the node. It returns nil if
-// a smaller request would not be enough.
+// SmallerResources returns the lines of a resources block that would make the task fit on the node. It returns nil if a
+// smaller request would not be enough.
 func SmallerResources(t *api.Task, n *api.NodeDiagnosis) (lines []string) {
 	for _, f := range n.Failures {
-		// Subtract instead of using what is free, because Need also covers the task's sidecars.
+		// Subtract the shortfall instead of using the free amount, because Need also covers the task's sidecars.
 		missing := f.Need - f.Least
 		switch {
 		case f.Kind == api.FilterCPU && t.Resources.CPU > missing:

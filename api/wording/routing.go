@@ -6,8 +6,8 @@ import (
 	"cube/api"
 )
 
-// ServiceProblem describes where traffic goes if a service has no healthy instance, and returns "" if it has one.
-// failsOpen specifies whether unhealthy instances can be used as a last resort.
+// ServiceProblem describes where traffic goes when a service has no healthy instance. It returns "" if the service has
+// one. failsOpen specifies whether unhealthy instances can be used as a last resort.
 func ServiceProblem(c api.EndpointCounts, failsOpen bool) string {
 	switch {
 	case c.Healthy > 0:
@@ -38,7 +38,7 @@ func EdgeProblem(edges []api.EdgeView) string {
 	return "all edge nodes are down, disconnected or draining. See 'cube node status'"
 }
 
-// NotHealthy explains why an instance that has not terminated is not a healthy endpoint.
+// NotHealthy explains why a non-terminal instance is not a healthy endpoint.
 func NotHealthy(a *api.Allocation) string {
 	text := "starting"
 	switch {

@@ -16,7 +16,7 @@ func TestLocks(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		other, err := l.Lock(t.Context(), two) // the lock of another key is free
+		other, err := l.Lock(t.Context(), two) // a different key is not blocked
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -13,7 +13,7 @@ import (
 	"cube/internal/seal"
 )
 
-// Files in Config.Dir. The edge process can only create files in workDir, and the agent never reads those.
+// Files in Config.Dir. The edge process can only create files in workDir, and the agent never reads from there.
 const (
 	socketFile     = "control.sock" // points to the current process; all processes exit when it is deleted
 	nextSocketFile = "control.next" // points to a process that is starting

@@ -39,7 +39,7 @@ type startup struct {
 	Settings Settings
 	Build    string       // see buildID
 	Block    netip.Prefix // see vip.Block; invalid if the node has none
-	Sockets  []string     // keys of the descriptors from firstSocketFD on
+	Sockets  []string     // keys of the inherited sockets, starting at firstSocketFD
 	Table    savedTable
 	// RequireNames makes startup fail if service names are not available, because the previous process is serving them.
 	RequireNames bool
@@ -98,7 +98,8 @@ func call(ctx context.Context, dir string, r request, out any) error {
 	return json.NewDecoder(conn).Decode(out)
 }
 
-// send writes a request without a trailing newline. If the process left one unread, closing would reset the connection.
+// send writes a request without a trailing newline. If the process closed the connection with the newline still unread,
+// the connection would be reset.
 func send(conn net.Conn, r request) error {
 	encoded, err := json.Marshal(r)
 	if err == nil {

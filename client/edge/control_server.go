@@ -59,7 +59,7 @@ func (p *process) streamStatus(out *json.Encoder) error {
 		}
 		select {
 		case <-heartbeat.C:
-			p.table.Ingress() // A deadlocked table must stop the heartbeat.
+			p.table.Ingress() // If the table is deadlocked, this blocks and the heartbeats stop.
 			message = nil
 			continue
 		case <-requested:

@@ -156,7 +156,7 @@ func (c *namesClient) start() {
 	c.Cleanup(c.stop)
 }
 
-// run replaces the instances of a service with one for each text.
+// run replaces a service's instances. It starts one instance per text, which replies with that text.
 func (c *namesClient) run(name string, texts ...string) {
 	s := &api.Service{Name: name, Version: 1, Ports: []api.ServicePort{{Label: "a", At: 80}, {Label: "b", At: 80,
 		UDP: true}}}
@@ -176,7 +176,7 @@ func (c *namesClient) missing(names ...string) {
 	}
 }
 
-// ask returns the address of a name, or else the response code.
+// ask returns the address of a name, or the response code if there is no address.
 func (c *namesClient) ask(conn net.Conn, name string, kind uint16, timeout time.Duration) (string, error) {
 	reply, _, err := (&mdns.Client{Timeout: timeout}).ExchangeWithConn(
 		new(mdns.Msg).SetQuestion(name+".cube.internal.", kind), &mdns.Conn{Conn: conn})
@@ -352,7 +352,7 @@ func TestNamesGetIPv6AddressesWhenContainersDo(t *testing.T) {
 	c.reaches(c.lookup("udp", "db", mdns.TypeAAAA), "db")
 }
 
-// TestNamesWithTheSystemResolver follows the search list with the C library of the machine that runs the tests.
+// TestNamesWithTheSystemResolver checks the search list against the resolver in the host's C library.
 func TestNamesWithTheSystemResolver(t *testing.T) {
 	if netnstest.Rerun(t) {
 		return

@@ -73,8 +73,9 @@ func (s *Supervisor) choosePort(scheme string, configured, standard int, running
 	return 0, fmt.Errorf("the edge's port %d %s. Check edge.bind", standard, portProblem(err))
 }
 
-// fallbackPorts returns the port that is saved in the file, followed by 5580, 5680, ... for port 80, or 5543, 5643, ...
-// for port 443. They are predictable, below the dynamic ports, and less likely than 8080 to be needed by a task.
+// fallbackPorts returns the port saved in the file, followed by 5580, 5680, ... for port 80, or 5543, 5643, ... for
+// port 443. These ports are predictable, lie below the dynamic range, and are less likely than 8080 to be needed by a
+// task.
 func fallbackPorts(standard int, file string) (ports []int) {
 	text, _ := os.ReadFile(file) // the file usually doesn't exist
 	if port, _ := strconv.Atoi(string(text)); port > 0 {
@@ -96,11 +97,11 @@ func portProblem(err error) string {
 	return fmt.Sprintf("is not available (%v)", err)
 }
 
-// openPort adds the sockets for a port to s.listeners, or none of them if it fails.
+// openPort adds the sockets for a port to s.listeners. On failure, it adds none of them.
 func (s *Supervisor) openPort(scheme string, port int, running socketFiles) error {
 	hosts := []string{s.cfg.Ingress.Bind}
 	if s.cfg.Dev && strings.HasPrefix(hosts[0], "127.") && hosts[0] != "127.0.0.1" {
-		hosts = append(hosts, "127.0.0.1") // .localhost names lead here, whatever the agent's address is
+		hosts = append(hosts, "127.0.0.1") // .localhost names always resolve to this address
 	}
 	if slices.Contains(hosts, "127.0.0.1") {
 		hosts = append(hosts, "::1") // browsers try this address first for localhost
@@ -112,7 +113,7 @@ func (s *Supervisor) openPort(scheme string, port int, running socketFiles) erro
 		f, err := running.shareOrListen(key, address, port)
 		if err == nil {
 			opened[key] = f
-		} else if i == 0 || errors.Is(err, syscall.EADDRINUSE) { // otherwise, the machine has no IPv6
+		} else if i == 0 || errors.Is(err, syscall.EADDRINUSE) { // other errors mean that the machine has no IPv6
 			opened.close()
 			return err
 		}

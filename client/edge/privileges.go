@@ -39,11 +39,11 @@ func (s *Supervisor) startUnprivileged(cmd *exec.Cmd) error {
 	return startWithoutNewPrivileges(cmd)
 }
 
-// chownFiles changes the owner of a directory and its files to the unprivileged user. They belong to root after the
-// data directory has been restored from a backup. It doesn't follow symlinks, and skips files that have multiple hard
-// links.
+// chownFiles changes the owner of a directory and its files to the unprivileged user. This is needed because root owns
+// them after the data directory is restored from a backup. chownFiles doesn't follow symlinks, and skips files that
+// have multiple hard links.
 func chownFiles(dir string) error {
-	entries, _ := os.ReadDir(dir) // the process reports files that it can't use
+	entries, _ := os.ReadDir(dir) // the edge process reports any files that it can't use
 	for _, e := range entries {
 		fd, err := unix.Open(filepath.Join(dir, e.Name()), unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 		if err != nil {
@@ -58,8 +58,7 @@ func chownFiles(dir string) error {
 	return os.Lchown(dir, unprivilegedID, unprivilegedID)
 }
 
-// permitted returns the subset of the given capabilities that the agent has. Root lacks some when it runs in a
-// container.
+// permitted returns the subset of the given capabilities that the agent has. In a container, even root may lack some.
 func permitted(capabilities ...uintptr) (have []uintptr) {
 	var sets [2]unix.CapUserData
 	_ = unix.Capget(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &sets[0]) // empty on failure

@@ -33,7 +33,8 @@ const (
 	unusedSocketTimeout = 10 * time.Second
 )
 
-// process is the state of the edge process. Goroutines that are not in serving run until the process exits.
+// process is the state of the edge process. Goroutines that aren't tracked by the serving wait group run until the
+// process exits.
 type process struct {
 	log     hclog.Logger
 	table   *table.Table
@@ -120,7 +121,7 @@ func (p *process) start(ctx context.Context, in *startup) error {
 }
 
 // listenControl listens on the socket that the agent has bound. The kernel reports the caller of listen as the peer, so
-// agents learn this process's ID without having to trust it.
+// agents can learn this process's PID without having to trust the process.
 func (p *process) listenControl() (_ *net.UnixListener, err error) {
 	if p.ownSocket, err = os.Stat("../" + nextSocketFile); err != nil {
 		return nil, err
@@ -192,6 +193,6 @@ func (p *process) apply(u *api.RoutingUpdate, bridge string) {
 		p.table.Apply(u)
 	}
 	if p.web != nil {
-		p.web.SetReady(p.table.Ingress().Version != 0) // a new edge would answer 404 for every route
+		p.web.SetReady(p.table.Ingress().Version != 0) // until then, every route would return 404
 	}
 }

@@ -46,7 +46,7 @@ const (
 )
 
 func (p *process) socketOwner() socketOwner {
-	// The agent renames nextSocketFile to socketFile, so checking them in this order can't miss both.
+	// The agent renames nextSocketFile to socketFile. Checking in this order finds the socket even during the rename.
 	if info, err := os.Stat("../" + nextSocketFile); err == nil && os.SameFile(info, p.ownSocket) {
 		return thisProcess
 	}

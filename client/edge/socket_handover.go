@@ -17,7 +17,7 @@ import (
 // predecessor, so the kernel never refuses a connection or drops a datagram during the handover.
 func socketKey(name, network, address string) string { return name + " " + network + " " + address }
 
-// socketFiles holds listening sockets by key. The files must come from os.NewFile. Those from package net switch to
+// socketFiles holds listening sockets by key. The files must come from os.NewFile. Files from package net switch to
 // blocking mode when they are passed to a child, which would affect every process that shares the socket.
 type socketFiles map[string]*os.File
 
@@ -91,7 +91,7 @@ func (s *sockets) closeUnused() {
 	s.inherited.close()
 }
 
-// open returns the sockets that were handed out. Their users may close them at any time.
+// open returns the sockets that were handed out. They may be closed at any time by the code that uses them.
 func (s *sockets) open() map[string]syscall.Conn {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -27,7 +27,7 @@ func (s *Supervisor) makeDir() error {
 	return os.Chmod(s.cfg.Dir, 0o711) // lets the unprivileged process check that its socket is still there
 }
 
-// spawn starts a process and, once it is serving, makes it the current one. If it fails, nothing has changed.
+// spawn starts a process and makes it the current one once it is serving. A failed spawn has no side effects.
 func (s *Supervisor) spawn(ctx context.Context, in startup, listeners socketFiles) error {
 	if err := s.makeDir(); err != nil {
 		return err
@@ -58,7 +58,7 @@ func (s *Supervisor) spawn(ctx context.Context, in startup, listeners socketFile
 	}
 	err = changeSocketFile(s.cfg.Dir, func() error { return os.Rename(next, filepath.Join(s.cfg.Dir, socketFile)) })
 	if err != nil {
-		return err // the process exits when it finds its socket gone
+		return err // the process exits once it notices that its socket is gone
 	}
 	raiseFileLimit(process.Pid)
 	_ = os.WriteFile(filepath.Join(s.cfg.Dir, pidFile), []byte(strconv.Itoa(process.Pid)+"\n"), 0o600)
@@ -81,7 +81,7 @@ func (s *Supervisor) startAndWait(ctx context.Context, cmd exec.Cmd, in *startup
 		input.Close()
 		return nil, err
 	}
-	go func() { // This goroutine belongs to the process, which may outlive the Supervisor.
+	go func() { // This goroutine runs until the process exits, so it may outlive the Supervisor.
 		_ = cmd.Wait()
 		input.Close()
 	}()
@@ -89,7 +89,7 @@ func (s *Supervisor) startAndWait(ctx context.Context, cmd exec.Cmd, in *startup
 	_ = errors.Join(input.SetDeadline(deadline), output.SetDeadline(deadline)) // pipes support deadlines
 	// Let a healthy process finish starting even if the agent is stopping. Killing it would leave its rules behind.
 	defer context.AfterFunc(ctx, func() { _ = output.SetDeadline(time.Now().Add(stopTimeout)) })()
-	_ = json.NewEncoder(input).Encode(in) // if this fails, the response has the error
+	_ = json.NewEncoder(input).Encode(in) // any failure surfaces when reading the response
 	answer, _ := io.ReadAll(io.LimitReader(output, 1024))
 	if string(answer) != readyMessage {
 		_ = cmd.Process.Kill() // the process has usually exited already

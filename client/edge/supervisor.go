@@ -72,7 +72,7 @@ func (s *Supervisor) Open(cfg Config) (err error) {
 			s.Close()
 			return err
 		}
-	} else if u := s.table.Update; u != nil { // this may have been an edge node
+	} else if u := s.table.Update; u != nil { // the node may previously have been an edge node
 		u.Ingress = nil
 		u.Certificates = nil
 	}
@@ -100,8 +100,8 @@ func (s *Supervisor) adopt() error {
 	return nil
 }
 
-// Run keeps the process running, from when it is first needed until ctx is done. It then leaves the process running if
-// this is an edge node or hasContainers returns true, except with Settings.Dev.
+// Run starts the process when it is first needed and keeps it running until ctx is done. On return, the process is left
+// running if this is an edge node or hasContainers returns true, unless Settings.Dev is set.
 func (s *Supervisor) Run(ctx context.Context, hasContainers func() bool) {
 	active, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -148,7 +148,8 @@ func (s *Supervisor) remove() error {
 	return errors.Join(err, s.releaseBlock(), os.RemoveAll(filepath.Join(s.cfg.Dir, tableFile)))
 }
 
-// ensureProcess starts a process unless an up-to-date one is running. If that fails, an outdated process stays current.
+// ensureProcess starts a process unless an up-to-date one is running. If the start fails, any outdated process keeps
+// serving.
 func (s *Supervisor) ensureProcess(ctx context.Context) {
 	s.updating.Lock()
 	defer s.updating.Unlock()

@@ -38,7 +38,7 @@ func (s *Supervisor) apply(ctx context.Context, r request) error {
 	if !running {
 		return errors.New("the edge process is not running")
 	}
-	// Abandoning the call could leave the process with an update that the saved table lacks.
+	// Ignore cancellation, which could leave the process with an update that the saved table lacks.
 	var latest status
 	if err := call(context.WithoutCancel(ctx), s.cfg.Dir, r, &latest); err != nil {
 		return fmt.Errorf("failed to update the edge process: %w", err)
@@ -72,7 +72,7 @@ func (s *Supervisor) ContainerDNS(ctx context.Context, job, bridge string) *driv
 		return nil
 	}
 	if bridge != previous {
-		_ = s.apply(ctx, request{Method: methodApply, Bridge: bridge}) // a new process gets it from the table
+		_ = s.apply(ctx, request{Method: methodApply, Bridge: bridge}) // a restarted process reads it from the table
 	}
 	return &driver.DNS{Server: latest.DNS, Range: latest.Settings.ServiceRange, Search: dns.SearchList(job),
 		Options: dns.Options()}

@@ -54,7 +54,7 @@ func closing(in io.Reader) io.ReadCloser {
 	return io.NopCloser(in)
 }
 
-// taking returns a migration that can use data from another node or from an older allocation on this node.
+// taking is a migration that can use data from another node or from an older allocation on this node.
 type taking struct {
 	*Migration
 	*node

@@ -22,7 +22,8 @@ func succeed(t *testing.T, errs ...error) {
 	}
 }
 
-// oddFiles returns a directory with everything that a simple copy would lose, and its stream.
+// oddFiles creates a directory with everything that a naive copy would lose. It returns the directory and its packed
+// stream.
 func oddFiles(t *testing.T) (dir string, stream []byte) {
 	dir = t.TempDir()
 	succeed(t, os.Mkdir(dir+"/sub", 0o700), os.WriteFile(dir+"/sub/rows", []byte("precious"), 0o600),

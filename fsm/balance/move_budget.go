@@ -116,8 +116,8 @@ func Next(r *api.Rebalance, stateOf func(*api.Move) State) (at time.Time) {
 		}
 	}
 	if waits && r.Budget.Per > 0 {
-		// The budget limits the number of moves per time window to MaxMoves. Among that many recent moves, find the
-		// oldest. Another move can start once it drops out of the window.
+		// The budget allows MaxMoves moves per time window. Another move can start once the oldest of the last MaxMoves
+		// moves drops out of the window.
 		slices.SortFunc(begun, func(a, b time.Time) int { return b.Compare(a) })
 		if n := len(begun); n > 0 {
 			earlier(begun[min(n, r.Budget.MaxMoves)-1].Add(r.Budget.Per))

@@ -71,7 +71,7 @@ func (w *world) dispatch(parent string, r api.DispatchRequest) (Dispatch, error)
 	return d, err
 }
 
-// due launches the periodic job parent for the next full hour.
+// due launches the given periodic job at the top of the next hour.
 func (w *world) due(parent string) (child *api.Job, note string, err error) {
 	w.now = w.now.Truncate(time.Hour).Add(time.Hour)
 	noted, child, err := w.table.Launch(&Request{Name: parent, Time: w.now.Unix()}, w.jobs[parent], w.known(), w.now)
@@ -106,7 +106,7 @@ func backup(overlap bool) *api.Job {
 	})
 }
 
-// small contains the parameters for a valid request to dispatch resize. Do not change it.
+// small holds valid dispatch parameters for the "resize" job. Tests must not modify it.
 var small = map[string]string{"size": "small"}
 
 func TestDispatch(t *testing.T) {
@@ -131,8 +131,8 @@ func TestDispatch(t *testing.T) {
 	}
 }
 
-// TestRepeatedRequestLaunchesOnce checks that a repeated request returns the job that was launched first, even if this
-// job or its parent has changed. After the launched job was deleted, the request launches a new one.
+// TestRepeatedRequestLaunchesOnce checks that a repeated request returns the originally launched job, even if that job
+// or its parent has changed. Once the launched job has been deleted, the request launches a new one.
 func TestRepeatedRequestLaunchesOnce(t *testing.T) {
 	w := newWorld(resize(func(*api.Parameterized) {}), backup(true))
 	ask := func(parent string, r api.DispatchRequest) string {
@@ -208,9 +208,9 @@ func TestSkippedLaunches(t *testing.T) {
 	}
 }
 
-// TestRandomLaunches applies random times, requests and deletions to a periodic and a parameterized job. It checks that
-// no job is launched twice or overlaps with another one, that the right jobs are kept, and that a rebuilt table is the
-// same.
+// TestRandomLaunches applies random launch times, requests and deletions to a periodic job and a parameterized job. It
+// checks that no job is launched twice or overlaps with another, that the right jobs are kept, and that rebuilding the
+// table gives the same result.
 func TestRandomLaunches(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		overlap := rapid.Bool().Draw(t, "overlap")

@@ -157,7 +157,7 @@ func awaitEvent(ctx context.Context, events <-chan event, match func(event) bool
 // timing breaks down the latency of one container start.
 type timing struct {
 	toStart time.Duration // time from task submission to the container's start event
-	// Overhead is the time spent in Cube before the container is created, plus the delay between creating and starting
+	// overhead is the time spent in Cube before the container is created, plus the delay between creating and starting
 	// it.
 	overhead  time.Duration
 	toVisible time.Duration // time from task submission until the API shows it as running

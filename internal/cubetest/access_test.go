@@ -11,7 +11,8 @@ import (
 	"cube/internal/memnet"
 )
 
-// TestAttackStreamAfterRevocation opens every kind of stream as a local user of each server, and then ends the grant.
+// TestAttackStreamAfterRevocation opens every kind of stream as a local user on each server, and then revokes the
+// grant.
 func TestAttackStreamAfterRevocation(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c := New(t, 3, 2)

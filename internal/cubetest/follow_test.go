@@ -23,7 +23,7 @@ type nodeTable struct {
 	*table.Table
 	c         *Cluster
 	edge      bool
-	leftOver  bool // the index may go back
+	leftOver  bool // allow the index to go backward
 	broken    atomic.Bool
 	questions atomic.Int64
 }
@@ -124,7 +124,7 @@ func withTables(t *testing.T, extra string, test func(t *testing.T, c *Cluster, 
 		c.NodesReady(2, 30*time.Second)
 		c.Submit(routedTask("web", 3, extra))
 		c.healthy("web", 3, time.Minute)
-		time.Sleep(10 * time.Second) // until the slow start is over
+		time.Sleep(10 * time.Second) // wait for slow start to end
 		if !tables[0].Known("web.web") || len(tables[0].Ingress().Routes) != 1 {
 			t.Fatalf("the edge did not get the route and its service: %+v", tables[0].Contents())
 		}
@@ -158,9 +158,9 @@ func TestFailingCheckEndsTraffic(t *testing.T) {
 			}
 		}
 		failChecks(ids)
-		time.Sleep(time.Second)                       // until all servers know
+		time.Sleep(time.Second)                       // wait until all servers know
 		edge.reaches("web.web", 3, time.Second)       // fails open
-		node.fails("web.web", table.ErrNoInstance, 0) // has never seen them healthy under this name
+		node.fails("web.web", table.ErrNoInstance, 0) // it never saw them healthy under this name
 	})
 }
 

@@ -29,14 +29,14 @@ var (
 
 const (
 	storm = 3 * time.Minute // how long faults are injected
-	// After this time, no canceled write is still in transit between servers.
+	// Canceled writes can remain in transit between servers for up to this long.
 	doubt = 30 * time.Second
 	calm  = 5 * time.Minute // limit for recovery, including the two minutes that servers wait after losing many nodes
 )
 
-// TestNemesis crashes, disconnects and restarts servers and clients at random. Meanwhile a writer submits, changes and
-// stops jobs, and instances fail. Afterwards there must be one leader, all acknowledged writes, the same state on all
-// servers, and exactly the instances that the servers expect.
+// TestNemesis crashes, disconnects and restarts servers and clients at random. Meanwhile, a writer submits, changes and
+// stops jobs, and instances fail. Afterwards, there must be one leader, no acknowledged write may be lost, all servers
+// must have the same state, and exactly the expected instances must be running.
 func TestNemesis(t *testing.T) {
 	first, n := uint64(1), *seeds
 	if *seedOnly != 0 {

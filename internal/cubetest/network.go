@@ -20,8 +20,8 @@ const socketPortOffset = 10000
 // host implements the agent's network on a memnet host.
 type host struct {
 	*memnet.Host
-	// Most tests aren't about joining, so their agents can use each other's sockets as if they shared a machine.
-	// A remote agent can't, and has to be accepted.
+	// Most tests aren't about joining, so their agents can use each other's sockets as if they shared a machine. A
+	// remote agent has no such access and must be accepted explicitly.
 	remote bool
 }
 

@@ -168,7 +168,7 @@ func (c *Cluster) save() []byte {
 	return b
 }
 
-// counts fails the test unless the given number of instances runs on all machines together.
+// counts fails the test unless the total number of instances running across all machines equals want.
 func (c *Cluster) counts(when string, want int) {
 	c.t.Helper()
 	total := 0

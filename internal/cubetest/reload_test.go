@@ -44,7 +44,7 @@ type reloadCluster struct {
 
 	mu      sync.Mutex
 	signals map[api.ID]int
-	times   []time.Time // of all signals
+	times   []time.Time // when each signal was sent
 	hangs   string      // the driver call that hangs for instances that have been signaled exactly once
 }
 

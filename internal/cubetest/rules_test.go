@@ -160,8 +160,8 @@ func TestRollingUpdate(t *testing.T) {
 	})
 }
 
-// TestSessionsRebalance checks that a restarted server gets some of its sessions back over time, without any
-// effect on nodes and instances.
+// TestSessionsRebalance checks that a restarted server gradually gets some of its sessions back, without affecting
+// nodes or instances.
 func TestSessionsRebalance(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c := New(t, 3, 9)
@@ -176,7 +176,7 @@ func TestSessionsRebalance(t *testing.T) {
 		if n := c.sessions(s); n != 0 {
 			t.Logf("%d nodes connected to it at once", n)
 		}
-		// Each node decides at random, every five to ten minutes, whether to move and where to.
+		// Every five to ten minutes, each node randomly decides whether to switch servers and which one to use.
 		c.Eventually("it has sessions again", 4*time.Hour, func(context.Context) error {
 			time.Sleep(15 * time.Minute)
 			if c.sessions(s) == 0 {

@@ -110,8 +110,8 @@ func TestAllServersDown(t *testing.T) {
 	})
 }
 
-// TestPartitions isolates the leader, and then a client. There must be only one leader, which answers consistent reads,
-// and in the end the right number of instances.
+// TestPartitions isolates the leader and then a client. There must be a single leader that answers consistent reads,
+// and the right number of instances must be running at the end.
 func TestPartitions(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c := New(t, 3, 3)

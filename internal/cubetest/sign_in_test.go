@@ -94,7 +94,7 @@ func TestAttackCodes(t *testing.T) {
 		}
 
 		expired := c.codeFor(c.Up())
-		time.Sleep(time.Minute + time.Second) // Failures are counted per minute, so those below start a new count.
+		time.Sleep(time.Minute + time.Second) // Wait for the per-minute failure count to reset.
 		orphan := c.codeFor(c.withToken(s, c.serviceToken("gone", 0)))
 		c.revokeTokens("gone")
 		browser := c.issued(c.withToken(s, c.codeFor(c.Up())).SignIn(ctx, api.WriteMeta{}))
@@ -127,7 +127,7 @@ func TestAttackCodes(t *testing.T) {
 	})
 }
 
-// TestAttackBrowserEscalation tries to turn the browser token of root into something that lasts longer.
+// TestAttackBrowserEscalation tries to exchange root's browser token for a longer-lived credential.
 func TestAttackBrowserEscalation(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c := New(t, 3, 0)

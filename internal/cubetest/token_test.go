@@ -256,8 +256,8 @@ func TestAttackRevokedTokenOnIsolatedServer(t *testing.T) {
 	})
 }
 
-// TestAttackTokenTiming checks that a refusal takes the same round trips and delays, whatever is wrong with the token.
-// Virtual time doesn't include CPU time, but that only depends on the token's hash.
+// TestAttackTokenTiming checks that every rejection involves the same round trips and delays, regardless of what is
+// wrong with the token. Virtual time doesn't include CPU time, but the CPU time only depends on the token's hash.
 func TestAttackTokenTiming(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c := New(t, 3, 0)

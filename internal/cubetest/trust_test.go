@@ -287,7 +287,7 @@ func TestRestoreOnNewServers(t *testing.T) {
 	}
 }
 
-// TestNoSecondCluster starts enough new servers to found a cluster, next to one that already exists.
+// TestNoSecondCluster starts enough new servers to bootstrap a second cluster alongside the existing one.
 func TestNoSecondCluster(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c := newRemote(t, 1)

@@ -87,7 +87,7 @@ func TestWatchWithoutLeader(t *testing.T) {
 	})
 }
 
-// TestWatchWithManyTabs opens more event streams than plain requests could.
+// TestWatchWithManyTabs opens more event streams than would be possible with plain requests.
 func TestWatchWithManyTabs(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		const tabs, seconds, changesPerSecond = 100, 4, 50

@@ -97,7 +97,7 @@ func (c tokenCluster) invitations(t *testing.T) {
 
 	before := c.denied(t, "machine.join", "")
 	var guesses sync.WaitGroup
-	const count = 2*identity.FreeFailures + 1 // the allowance may be renewed in between
+	const count = 2*identity.FreeFailures + 1 // the failure count may reset partway through
 	start := time.Now()
 	for range count {
 		key := newKey(t, api.RoleClient)
@@ -154,7 +154,7 @@ func (c tokenCluster) interceptedJoin(t *testing.T) {
 	pretend.Store(true)
 	wantCode(t, "a false acceptance", victim.Join(t.Context(), []string{address}), api.CodeForbidden)
 
-	// An invitation names the real root, so its secret is never sent.
+	// An invitation pins the real root CA, so its secret is never sent to the attacker.
 	err = victim.WithInvitation(t.Context(), []string{address}, c.invite(t, api.RoleClient))
 	wantCode(t, "an invitation", err, api.CodeForbidden)
 	if victim.Credentials.Joined() || latest.Load().Invitation != "" {
@@ -188,7 +188,7 @@ func (c tokenCluster) joinFlood(t *testing.T) {
 		})
 	}
 	flood.Wait()
-	// Places become free after 30 seconds, so a slow machine lets a few more in.
+	// Pending requests expire after 30 seconds, so a few more get through on a slow machine.
 	if int(busy.Load()) < count*9/10 || c.denied(t, "machine.join", "too many machines") != int(busy.Load()) {
 		t.Errorf("%d of %d were refused, %d audited", busy.Load(), count, c.denied(t, "machine.join", "too many"))
 	}

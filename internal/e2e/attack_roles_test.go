@@ -15,7 +15,7 @@ import (
 	"cube/api"
 )
 
-// TestAttackBeyondRole lets a developer with a token overstep their role, and then tampers with the audit log.
+// TestAttackBeyondRole has a developer use a token to try to exceed their role, and then tampers with the audit log.
 func TestAttackBeyondRole(t *testing.T) {
 	f := newAlone(t, "127.0.135.1")
 	server := f.servers[0]

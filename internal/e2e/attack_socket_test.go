@@ -158,7 +158,7 @@ func TestAttackSocketDirectory(t *testing.T) {
 		victim.says(1, dir+" is not safe to use because "+want, "agent", "-server", "-data-dir", home)
 	}
 
-	// Another user who takes the name can neither block the agent nor get hold of its socket.
+	// Another user who claims the directory name first can neither block the agent nor take over its socket.
 	defer os.RemoveAll(dir + "-1")
 	for name, plant := range map[string]func() error{
 		"link": link(firstTestUID), "directory": directory(firstTestUID, 0o777),
@@ -217,7 +217,7 @@ func TestAttackAPIFromContainer(t *testing.T) {
 	}
 }
 
-// attackFromBridge uses the ports for members from inside a container, which has no key.
+// attackFromBridge connects to the cluster's internal ports from a container that has no key.
 func attackFromBridge(t *testing.T, server *process) {
 	id := strings.TrimSpace(docker(t, "run", "-d", "--network", "bridge", "cube/hello:1"))
 	defer docker(t, "rm", "-f", id)
@@ -243,7 +243,8 @@ func attackFromBridge(t *testing.T, server *process) {
 			t.Fatal(err)
 		}
 	}
-	// The same ping is answered if it has the right key. Any answer to the others would have arrived before that.
+	// The same ping is answered when sent with the right key. Any replies to the earlier pings would have arrived
+	// first.
 	pong(t, inside.connect(t, "udp", gossip),
 		stealKey(t, server, api.RoleServer).GossipKeys()[0].Seal("gossip packet", ping))
 	udp.SetReadDeadline(time.Now().Add(100 * time.Millisecond))

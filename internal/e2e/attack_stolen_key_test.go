@@ -157,7 +157,7 @@ func (c tokenCluster) copiedKey(t *testing.T) {
 	}
 }
 
-// falseIdentity connects with a certificate that doesn't entitle the caller to what its hello asks for.
+// falseIdentity connects with a certificate that doesn't authorize what the caller requests in its hello.
 func (c tokenCluster) falseIdentity(t *testing.T) {
 	stolen := stealKey(t, c.clients[0], api.RoleClient)
 	n1, n2 := stealKey(t, c.servers[0], api.RoleClient).Self().ID, stolen.Self().ID
@@ -187,7 +187,7 @@ func (c tokenCluster) falseIdentity(t *testing.T) {
 	}
 }
 
-// callsForAnotherNode uses n2's session to get at n1's work and secrets, and to act as a server.
+// callsForAnotherNode uses n2's session to try to access n1's instances and secrets, and to act as a server.
 func (c tokenCluster) callsForAnotherNode(t *testing.T) {
 	c.setSecret(0, "db", "for n1 only")
 	t.Cleanup(func() { clearMemory(c.servers[0]) })
@@ -237,7 +237,7 @@ func (c tokenCluster) callsForAnotherNode(t *testing.T) {
 		c.refused(t, api.CodeForbidden, "machine.call", "client/"+n2+" "+call+" ", attack)
 	}
 
-	// Under its own name, it can't even tell whether an instance exists.
+	// Using its own identity, n2 can't even tell whether an instance exists.
 	c.refused(t, api.CodeNotFound, "machine.call", "to another node", func() error { return secrets(n2, victim) })
 	if foreign, unknown := secrets(n2, victim), secrets(n2, victim+1000); fmt.Sprint(foreign) != fmt.Sprint(unknown) {
 		t.Errorf("the refusals differ: %v, and %v", foreign, unknown)

@@ -168,7 +168,8 @@ func (c tokenCluster) leaks(t *testing.T) {
 	}
 }
 
-// streams uses a login, because a person's roles outlast the token and so can't be what ends the streams.
+// streams uses a login, because a user's roles outlive the token. This ensures that the streams end because of the
+// token and not because a role was lost.
 func (c tokenCluster) streams(t *testing.T) {
 	c.does("run", write(t, "web.hcl", "task \"web\" {\n  image = \"cube/hello:1\"\n  args = [\"-lines\", \"1\"]\n}\n"))
 	env := []string{"XDG_CONFIG_HOME=" + t.TempDir(), "CUBE_ADDR=" + tokenClient + ":5555"}

@@ -227,7 +227,7 @@ func (v *victim) pipes(t *testing.T) {
 	if err := p.Start(); err != nil {
 		t.Fatal(err)
 	}
-	// The command opens the pipe when it is ready to be interrupted. From then on, opening it without blocking works.
+	// The command only opens the pipe once it is ready to be interrupted. After that, a non-blocking open succeeds.
 	var hold *os.File
 	v.eventually("the command has opened the pipe", patience, func() (err error) {
 		hold, err = os.OpenFile(pipe, os.O_WRONLY|syscall.O_NONBLOCK, 0)
@@ -315,7 +315,7 @@ func (v *victim) agents(t *testing.T) {
 		{config(`name = "x${1e10000000}"`), "agent.hcl:1:10: expressions with ${"},
 		{config("server {\n  raft_multiplier = 1e10000000\n}"), "agent.hcl:2:21: numbers must have at most"},
 		{config("client {\n  reserved {\n    memory = -1\n  }\n}"), "client.reserved: values must not be negative"},
-		// These two directories are in use, whatever the port.
+		// These two directories are already in use, regardless of the port.
 		{[]string{"-server", "-bind", "127.0.9.3", "-data-dir", v.server.dir},
 			v.server.dir + "/server is in use by another Cube server: stop it, or"},
 		{[]string{"-client", "-bind", "127.0.9.3", "-data-dir", v.client.dir},

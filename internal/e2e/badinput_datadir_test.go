@@ -238,7 +238,7 @@ func newerState(t *testing.T, dir string) {
 	}
 }
 
-// TestJoinToNothing starts agents that cannot reach any other. They must say so, keep trying, and
+// TestJoinToNothing starts agents that cannot reach any other agent. They must report the problem, keep retrying, and
 // return the same reason from their API.
 func TestJoinToNothing(t *testing.T) {
 	for i, role := range []string{"-client", "-server"} {

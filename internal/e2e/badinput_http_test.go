@@ -58,8 +58,8 @@ func exchangeOn(t *testing.T, conn net.Conn, text string) (*http.Response, strin
 	return resp, string(b)
 }
 
-// refused fails unless the response is a 4xx. If want is not empty, it must be an API error whose first line contains
-// want. Otherwise Go's HTTP server has rejected the request.
+// refused fails the test unless the response has a 4xx status. If want is set, the body must be an API error whose
+// first line contains it. An empty want means that Go's HTTP server is expected to reject the request.
 func refused(t *testing.T, resp *http.Response, body, want string) {
 	t.Helper()
 	if resp == nil {

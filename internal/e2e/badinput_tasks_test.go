@@ -12,7 +12,7 @@ import (
 	"cube/internal/hello/helloimage"
 )
 
-// on returns a constraint for a node.
+// on returns a constraint that pins a task to the given node.
 func on(node string) string {
 	return fmt.Sprintf("constraint {\n    attribute = \"node.name\"\n    value     = %q\n  }\n", node)
 }
@@ -59,7 +59,7 @@ func (v *victim) tasks(t *testing.T) {
 // they cannot. The client must survive kill -9, and continue once space is freed.
 func TestFullDisk(t *testing.T) {
 	v := newVictim(t)
-	disk := smallDisk(t, 1) // before the cleanup of the agent, so that it is unmounted afterwards
+	disk := smallDisk(t, 1) // create it first, so that it is unmounted after the agent stops
 	full := &process{name: "full", bind: "127.0.9.3", dir: filepath.Join(disk, "data"), log: &lockedBuffer{},
 		args: append([]string{"-client", "-join", v.server.bind}, v.server.args[2:]...)}
 	full.start(t)

@@ -25,7 +25,7 @@ const patience = time.Minute
 // must be a leader, and no job may have changed.
 func TestBadInput(t *testing.T) {
 	v := newVictim(t)
-	t.Run("packets", v.packets) // first, because this test and the next one measure memory, and the heap is still small
+	t.Run("packets", v.packets) // run first: this test and the next measure memory and need a small heap
 	t.Run("bodies", v.bodies)
 	t.Run("files", v.files)
 	t.Run("commands", v.commands)

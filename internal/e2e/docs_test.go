@@ -67,7 +67,7 @@ func runPage(t *testing.T, page string, uid int) {
 		text = bytes.ReplaceAll(text, []byte("http://web.localhost"), []byte("http://web.localhost:5580"))
 	}
 	p := &reader{t: t, uid: uid, dir: homeFor(t, uid), home: homeFor(t, uid)}
-	// Agents never advertise a link-local address, so they use 127.0.0.1 as on the pages.
+	// Agents never advertise a link-local address, so they fall back to 127.0.0.1, which matches the docs.
 	p.host = bootMachine(t, "vm").withDocker(t, "--bip", "169.254.17.1/24")
 	if err := os.Symlink(binary, filepath.Join(p.home, "cube")); err != nil {
 		t.Fatal(err)
@@ -87,8 +87,9 @@ func runPage(t *testing.T, page string, uid int) {
 	}
 }
 
-// standInForImages provides the images from Docker Hub that a page runs, because the machine has no network. Each is
-// really the hello program, listening on the same port. This tests Cube's part of the page, but not the image's.
+// standInForImages provides substitutes for the Docker Hub images that a page uses, because the machine has no network.
+// Each one is the hello program, listening on the same port as the real image. This tests what the page says about
+// Cube, but not what it says about the image.
 func (p *reader) standInForImages(page string) {
 	for image, port := range map[string]int{"postgres:18": 5432, "adminer:5": 8080} {
 		if strings.Contains(page, image) {
@@ -198,7 +199,8 @@ func (p *reader) run(command string) string {
 	return out.String()
 }
 
-// command runs on the page's machine. An unprivileged user gets the group of Docker's socket.
+// command returns a command that runs on the page's machine. An unprivileged user is given the group that owns Docker's
+// socket.
 func (p *reader) command(name string, args ...string) *exec.Cmd {
 	args = append([]string{"--chdir", p.dir, name}, args...)
 	if p.uid == 0 {
@@ -215,7 +217,7 @@ func (p *reader) command(name string, args ...string) *exec.Cmd {
 func (p *reader) place(cmd *exec.Cmd) {
 	cmd.Env = append(cmd.Env, "PATH="+p.home+":"+os.Getenv("PATH"), "NO_COLOR=1", "CUBE_ADDR=",
 		"HOME="+p.home, "XDG_CONFIG_HOME=",
-		"CUBE_VAR_image=cube/hello:1") // the example of 'cube task init' needs Docker Hub otherwise
+		"CUBE_VAR_image=cube/hello:1") // otherwise the 'cube task init' example would need Docker Hub
 }
 
 // agent starts an agent in the background and waits until it has printed what the page shows.
@@ -271,7 +273,7 @@ func (p *reader) agent(command, want string) {
 		return
 	}
 	p.nodes++
-	for { // wait until its node is ready, because readers take longer than that
+	for { // wait until the node is ready, as it would be for a human reader
 		if nodes := p.run("cube node status"); strings.Contains(log.String(), "connected: server=") &&
 			strings.Count(nodes, " ready ") == p.nodes {
 			return

@@ -36,8 +36,8 @@ task "web" {
 }
 `
 
-// TestDrainAfterFailedDeployment drains a node with a job whose deployment has failed halfway. The old instances must
-// move with their old version. The failed ones must not block the drain.
+// TestDrainAfterFailedDeployment drains a node that runs a job whose deployment failed halfway. The old instances must
+// keep their version when they move. The failed ones must not block the drain.
 func TestDrainAfterFailedDeployment(t *testing.T) {
 	f := newAlone(t, "127.0.9.14")
 	file := func(args string) string {

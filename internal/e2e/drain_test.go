@@ -47,8 +47,8 @@ task "pinned" {
 }
 `
 
-// TestDrain drains a node while another one takes over its instances. They must stay healthy. An instance that cannot
-// move must stay until the deadline. Each must say why it was stopped.
+// TestDrain drains a node while another node takes over its instances, which must stay healthy. An instance that cannot
+// move must keep running until the deadline. Every stopped instance must report why it was stopped.
 func TestDrain(t *testing.T) {
 	f := newAlone(t, "127.0.9.12")
 	file := write(t, "shop.hcl", "job \"web\" {\n"+fmt.Sprintf(drainedTask, helloimage.Tag, helloimage.Tag)+"}\n")

@@ -53,7 +53,7 @@ type soloAgent struct {
 	t *testing.T
 }
 
-// newSoloAgent prepares an agent whose data directory has a path that is too long for a socket address.
+// newSoloAgent prepares an agent whose data directory path is too long for a socket address.
 func newSoloAgent(t *testing.T, m *machine, bind string, flags ...string) *soloAgent {
 	a := &soloAgent{t: t, process: &process{name: "n1", host: m, bind: bind, log: &lockedBuffer{},
 		dir:  filepath.Join(t.TempDir(), strings.Repeat("d", 120)),

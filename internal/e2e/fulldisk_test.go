@@ -30,9 +30,9 @@ func smallDisk(t *testing.T, mib int) string {
 	return disk
 }
 
-// TestLeaderDiskFull fills the disk of the leader. It must hand over its leadership, log the reason once, and lose
-// nothing that was acknowledged. Once space is freed, it must catch up without a restart. If it is killed while its
-// disk is full, it must start when there is space.
+// TestLeaderDiskFull fills the leader's disk. The leader must step down, log the reason once, and lose no acknowledged
+// writes. Once space is freed, it must catch up without a restart. If it is killed while its disk is full, it must be
+// able to start again once there is space.
 func TestLeaderDiskFull(t *testing.T) {
 	disks := map[string]string{}
 	f := &fleet{t: t}

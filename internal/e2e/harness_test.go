@@ -149,7 +149,7 @@ func newAlone(t *testing.T, bind string, more ...string) *fleet {
 	return f
 }
 
-// stableLeader returns a config file with which a leader survives short stalls of a busy machine.
+// stableLeader returns a config file that lets the leader survive short stalls on a busy machine.
 func stableLeader(t *testing.T) string {
 	return write(t, "raft.hcl", "server {\n  raft_multiplier = 5\n}\n")
 }
@@ -442,8 +442,8 @@ func (f *fleet) agree(job string, want int, within time.Duration) []container {
 // eventually repeats check until it returns nil. Polling is necessary because not every process or container change
 // produces an event.
 //
-// within is the time that an idle machine may take. A busy one gets ten times as long, though no wait is extended past
-// three minutes. Exact time limits belong in internal/cubetest, where time is virtual.
+// The within argument is the time allowed on an idle machine. It is multiplied by ten to allow for a busy one, but is
+// never extended past three minutes. Exact time limits belong in internal/cubetest, where time is virtual.
 func (f *fleet) eventually(what string, within time.Duration, check func() error) time.Duration {
 	f.t.Helper()
 	within = max(within, min(10*within, 3*time.Minute))

@@ -38,8 +38,8 @@ task "web" {
 }
 `
 
-// TestHealth uses an instance that becomes unhealthy and recovers, one that is restarted by its check, and versions
-// that never become healthy.
+// TestHealth covers an instance that becomes unhealthy and recovers, an instance that is restarted by its check, and
+// versions that never become healthy.
 func TestHealth(t *testing.T) {
 	f := newAlone(t, "127.0.9.5")
 	file := func(args, more string) string {

@@ -17,7 +17,7 @@ import (
 	"cube/internal/hello/helloimage"
 )
 
-// TestAttackHostileImage runs an image whose settings try to put its container out of the agent's reach.
+// TestAttackHostileImage runs an image whose settings are designed to put its container beyond the agent's control.
 func TestAttackHostileImage(t *testing.T) {
 	const image = "cube/hostile:1"
 	source := strings.TrimSpace(docker(t, "create", helloimage.Tag))

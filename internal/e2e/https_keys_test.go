@@ -51,10 +51,10 @@ func (f *fleet) savedState(snapshot string) (*fsm.Snapshot, *seal.Key) {
 // soughtKey is a key, or a part of one.
 type soughtKey struct {
 	name, value string
-	home        string // the end of the name of the places that must contain it; no others may
+	home        string // the key must appear in places with this name suffix, and nowhere else
 }
 
-// edgeTable ends the names of the places that only the test has decrypted.
+// edgeTable is the name suffix for edge tables that the test itself has decrypted.
 const edgeTable = "table, decrypted"
 
 // keysStaySecret searches for the cluster's own keys in everything that the old and new servers and the edges have
@@ -73,7 +73,7 @@ func (f *httpsFleet) keysStaySecret() {
 	f.collect(places)
 	readTree(places, filepath.Dir(snapshot))
 
-	// These controls show that each place was read, and that it holds what it should.
+	// These controls confirm that each place was read and has the expected content.
 	controls := map[string]string{snapshot: "web.test", "command output": "web.test", "audit log": "recovery",
 		"requests to the authority": "web.test", "process arguments": httpsEdge2, "traffic": identity.ProtocolServer}
 	// A Raft log only has the hosts for which those servers have ordered a certificate.
@@ -177,7 +177,7 @@ func (f *httpsFleet) clusterKeys(state *fsm.Snapshot, clusterKey *seal.Key) []so
 	keys := append(f.pemKey("the ACME account key", account),
 		soughtKey{name: "the recovery key", value: string(clusterKey.Bytes())},
 		soughtKey{name: "the root key", value: f.scalar(root)},
-		// The servers store a hash of the whole secret, which reveals would report.
+		// Drop the first character. The servers store a hash of the whole secret, which would count as a leak.
 		soughtKey{"the single-use invitation", singleUse.Secret[1:], "process arguments"},
 		soughtKey{name: "the reusable invitation", value: reusable.Secret[1:]})
 	for _, key := range gossip {
@@ -192,7 +192,7 @@ func (f *httpsFleet) certificateKeys(served []api.ServedCertificate) (keys []sou
 		forms[0].home = edgeTable
 		keys = append(keys, forms...)
 	}
-	// The test doesn't know the keys that renewals have replaced, but all P-256 keys in PKCS #8 start alike.
+	// The test doesn't know the keys that were replaced by renewals, but all P-256 keys in PKCS #8 share a prefix.
 	block, _ := pem.Decode(served[0].Key)
 	return append(keys, soughtKey{name: "the start of a private key in DER", value: string(block.Bytes[:36])},
 		soughtKey{"the start of a private key in PEM", strings.Split(string(served[0].Key), "\n")[1][:48], edgeTable})

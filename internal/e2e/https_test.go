@@ -32,7 +32,7 @@ type httpsFleet struct {
 	zone *pebbleZone
 
 	traffic *lockedBuffer
-	debug   []string   // flags that make an agent log and show as much as it can
+	debug   []string   // flags that make an agent's output as verbose as possible
 	retired []*process // servers that were replaced
 	// n1 joins with an invitation on its command line, and n2 with a reusable one in its environment.
 	singleUse, reusable string
@@ -79,7 +79,7 @@ func newHTTPSFleet(t *testing.T) *httpsFleet {
 	return f
 }
 
-// startServers starts three servers with empty data directories. They found a new cluster.
+// startServers starts three servers with empty data directories, which bootstrap a new cluster.
 func (f *httpsFleet) startServers(prefix string) {
 	f.retired = append(f.retired, f.servers...)
 	f.servers = nil
@@ -92,7 +92,7 @@ func (f *httpsFleet) startServers(prefix string) {
 	}
 }
 
-// route submits a job without instances, which is named after the host's first label.
+// route submits a job with no instances. The job is named after the host's first label.
 func (f *httpsFleet) route(host, settings string, addresses ...string) {
 	if len(addresses) > 0 {
 		f.zone.point(host, addresses...)
@@ -118,7 +118,7 @@ func (f *httpsFleet) handshake(edge, host string) (string, error) {
 	return conn.ConnectionState().PeerCertificates[0].SerialNumber.String(), nil
 }
 
-// served waits until both edges serve the same valid certificate, other than the one with the given serial number.
+// served waits until both edges serve the same valid certificate. Its serial number must differ from the given one.
 func (f *httpsFleet) served(host, not string) (serial string) {
 	f.t.Helper()
 	f.eventually("both edges serve "+host, 20*time.Second, func() error {
@@ -266,7 +266,7 @@ func (f *httpsFleet) renewalsAndOutage() {
 
 	var dropped atomic.Int32
 	f.ca.inject(func(_ http.ResponseWriter, r *http.Request) bool {
-		if strings.Contains(r.URL.Path, "/renewalInfo/") { // a renewal that is just finishing must schedule the next
+		if strings.Contains(r.URL.Path, "/renewalInfo/") { // let a finishing renewal schedule the next one
 			return false
 		}
 		dropped.Add(1)
@@ -354,7 +354,8 @@ func (f *httpsFleet) customCertificateAndRestore() {
 	}
 }
 
-// restoreOnNewServers loses all servers. The nodes can't use the sockets of the new ones, and nobody accepts them.
+// restoreOnNewServers replaces all servers and restores a snapshot. The nodes have no access to the new servers'
+// sockets, and must reconnect without being accepted again.
 func (f *httpsFleet) restoreOnNewServers() {
 	const password = "kept across the restore"
 	f.setSecret(0, "db", password)

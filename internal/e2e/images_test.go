@@ -40,7 +40,7 @@ func TestImageGC(t *testing.T) {
 		return remove
 	}
 
-	// The first version keeps all its images, except for the one whose tag moves on.
+	// All of the first version's images are kept, except for the one whose tag is reassigned.
 	r.push("n2")
 	batch("kept", r.push("v1"), r.push("moving"), r.repository+":${node.name}")
 	batch("kept", r.push("moving"))

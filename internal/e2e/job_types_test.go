@@ -86,8 +86,8 @@ func TestOnEveryNode(t *testing.T) {
 	}
 }
 
-// TestMaxRunDuration checks that an instance is killed when it exceeds its max_run_duration. It must only be restarted
-// if its restart policy allows that.
+// TestMaxRunDuration checks that an instance is killed when it exceeds its max_run_duration, and is only restarted if
+// its restart policy allows it.
 func TestMaxRunDuration(t *testing.T) {
 	f := newAlone(t, "127.0.9.61")
 	const file = `
@@ -127,8 +127,8 @@ func leapDay(n int) string {
 	return fmt.Sprintf("%d-02-29", year+4*n)
 }
 
-// TestPeriodicJob registers a periodic job. It must not run immediately, but show its next launch times. These must be
-// correct after a change and after a server restart. Invalid times must be rejected.
+// TestPeriodicJob registers a periodic job. The job must not run immediately, and its status must show the next launch
+// times. These must still be correct after a change and after a server restart. Invalid times must be rejected.
 func TestPeriodicJob(t *testing.T) {
 	f := newAlone(t, "127.0.0.1")
 	nightly := func(cron string) string {

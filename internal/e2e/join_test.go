@@ -73,7 +73,7 @@ func TestJoinFromAnotherMachine(t *testing.T) {
 	f.agentLogs(n3, "this node was removed from the cluster")
 	f.says(0, "Created the new root", "operator", "trust", "rotate")
 
-	// Lose the server, and restore its snapshot on a new one.
+	// Simulate losing the server, and restore its snapshot on a new one.
 	key, snapshot := write(t, "key", f.does("operator", "recovery-key")), filepath.Join(t.TempDir(), "cube.snap")
 	f.does("operator", "snapshot", "save", snapshot)
 	f.servers[0].end(t, syscall.SIGKILL)

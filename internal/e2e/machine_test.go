@@ -27,7 +27,7 @@ const (
 	routerIP6 = "fd77::254"
 )
 
-// bootScript is process 1 of a machine. It ends when its input is closed, which also happens if the test crashes. The
+// bootScript runs as PID 1 on a machine. It exits when its input is closed, which also happens if the test crashes. The
 // kernel then kills the machine's other processes, and removes its mounts, interfaces and firewall rules.
 const bootScript = `
 mount --make-rslave /
@@ -49,7 +49,7 @@ type machine struct {
 	network
 	name    string
 	ip, ip6 string
-	pid     int    // of its process 1, as the test sees it
+	pid     int    // PID of its init process, as seen by the test
 	halt    func() // kills all processes and waits for them
 }
 
@@ -79,7 +79,7 @@ func bootMachine(t *testing.T, name string) *machine {
 	return m
 }
 
-// newRouter boots the machine that connects all others. Tests use it as the world outside the cluster.
+// newRouter boots the machine that connects all the others. Tests use it to represent the world outside the cluster.
 func newRouter(t *testing.T) *machine {
 	t.Helper()
 	m := bootMachine(t, "router")
@@ -160,7 +160,7 @@ func (m *machine) sh(t *testing.T, format string, args ...any) string {
 	return out
 }
 
-// path returns the name under which the test can open one of the machine's files.
+// path returns the path at which the test can open one of the machine's files.
 func (m *machine) path(name string) string { return fmt.Sprintf("/proc/%d/root%s", m.pid, name) }
 
 func (m *machine) apiAddress() string { return "unix://" + m.path("/run/cube/127.0.0.1:5555.sock") }
@@ -210,7 +210,7 @@ func (n network) dial(ctx context.Context, protocol, address string) (net.Conn, 
 		return nil, err
 	}
 	defer leave()
-	// Leave as soon as the socket exists. Otherwise each pending connection would hold a thread.
+	// Leave the namespace as soon as the socket exists. Otherwise, each pending connection would hold a thread.
 	dialer := net.Dialer{Control: func(string, string, syscall.RawConn) error { return leave() }}
 	return dialer.DialContext(ctx, protocol, address)
 }
@@ -227,7 +227,7 @@ func (n network) connect(t *testing.T, protocol, address string) net.Conn {
 	return conn
 }
 
-// listenUDP returns a socket with a buffer so large that it loses nothing while the test is stalled.
+// listenUDP returns a socket whose buffer is large enough to avoid dropping packets while the test is stalled.
 func (n network) listenUDP(t *testing.T, address string) (conn net.PacketConn) {
 	t.Helper()
 	config := net.ListenConfig{Control: func(_, _ string, raw syscall.RawConn) (err error) {

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// namespace is a network namespace with only a loopback interface. Agents can use their default ports in it, whatever
-// else runs on this machine. A process keeps it open.
+// namespace is a network namespace with only a loopback interface. Agents can use their default ports in it, regardless
+// of what else is running on this machine. A process keeps it open.
 type namespace struct{ holder *exec.Cmd }
 
 func newNamespace(t *testing.T) *namespace {

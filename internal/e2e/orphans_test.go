@@ -51,7 +51,7 @@ func TestOrphanedContainers(t *testing.T) {
 	})
 }
 
-// TestPortHolderAfterRestore restores a snapshot that is older than the container that has a port.
+// TestPortHolderAfterRestore restores a snapshot that predates the container holding a static port.
 func TestPortHolderAfterRestore(t *testing.T) {
 	f := newAlone(t, "127.0.121.3")
 	node, snapshot := f.servers[0].name, filepath.Join(t.TempDir(), "snapshot")

@@ -32,7 +32,7 @@ const (
 	pebbleLifetime = 15 * time.Minute
 )
 
-// pebble is Let's Encrypt's test authority, behind a handler that counts orders and injects faults.
+// pebble is Let's Encrypt's test CA, wrapped in a handler that counts orders and injects faults.
 type pebble struct {
 	roots     *x509.CertPool
 	config    string // for the servers
@@ -46,7 +46,7 @@ type pebble struct {
 	received lockedBuffer // the paths and payloads of all requests that reached Pebble
 }
 
-// newPebble starts an authority. Like Let's Encrypt, it lets anyone register, unless it requires an external account.
+// newPebble starts a CA. Like Let's Encrypt, it lets anyone register, unless externalAccount is set.
 func newPebble(t *testing.T, externalAccount bool) *pebble {
 	t.Setenv("PEBBLE_VA_NOSLEEP", "1")
 	t.Setenv("PEBBLE_AUTHZREUSE", "0")

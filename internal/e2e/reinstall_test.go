@@ -71,7 +71,8 @@ func TestReinstalledNode(t *testing.T) {
 	f.says(1, "no node matches", "node", "remove", old)
 }
 
-// TestReinstalledServer loses the only server without a snapshot, and follows the advice of the new one.
+// TestReinstalledServer destroys the only server, which has no snapshot, and follows the advice that the new server
+// prints.
 func TestReinstalledServer(t *testing.T) {
 	server := &process{name: "s1", bind: "127.0.102.1", dir: filepath.Join(t.TempDir(), "data"), log: &lockedBuffer{},
 		args: []string{"-server"}}

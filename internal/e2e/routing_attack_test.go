@@ -101,7 +101,7 @@ func (r *routing) smuggling(t *testing.T, to *target) {
 		if err != nil || !slices.Contains([]int{200, 400, 501}, response.StatusCode) {
 			t.Errorf("%q: %+v, %v", framing, response, err)
 		}
-		t.Cleanup(func() { // The journal is complete by then.
+		t.Cleanup(func() { // The journal is complete by the time this runs.
 			if reached := r.journal.reached(id); len(reached) > 1 || r.journal.reached(hiddenID) != nil {
 				t.Errorf("%q reached %v, and a hidden request %v", framing, reached, r.journal.reached(hiddenID))
 			}

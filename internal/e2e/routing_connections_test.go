@@ -23,7 +23,7 @@ func TestRoutingOfLongConnections(t *testing.T) {
 }
 
 func (r *routing) slowRequest(t *testing.T) {
-	// The default of 10s would leave too little room for a stall.
+	// The default drain time of 10s would leave too little margin for a stall.
 	w := workload{name: "slow", args: abrupt, task: `drain = "80s"`}
 	r.deploy(w)
 	done := r.inFlight(r.outside(w, "/work?delay=8s")[0])
@@ -35,7 +35,7 @@ func (r *routing) slowRequest(t *testing.T) {
 	measured(t, "time from the response to the end of the stop", time.Since(a.ended), 3*time.Second)
 }
 
-// echoes fails the test unless a line that it writes comes back.
+// echoes writes a line and fails the test unless the line is echoed back.
 func echoes(t *testing.T, to io.Writer, from io.Reader) {
 	t.Helper()
 	want := rand.Text() + "\n"

@@ -31,7 +31,7 @@ const exposedEcho = `
   }
 `
 
-// The server's machine plays the load balancer.
+// The server's machine acts as the load balancer.
 const behindBalancer = `edge {
   trusted_proxies = ["10.77.0.100/32"]
   proxy_protocol  = true

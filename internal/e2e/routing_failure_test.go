@@ -42,8 +42,8 @@ func (r *routing) killUnderLoad(l *load, a *api.Allocation) death {
 	return d
 }
 
-// lostIn reports whether a request is a POST that was in flight on an instance when it died. The journal lacks it if
-// the instance had not read it yet.
+// lostIn reports whether a request is a POST that was in flight on an instance when the instance died. The request is
+// missing from the journal if the instance had not read it yet.
 func (r *routing) lostIn(d death, a *answer) bool {
 	reached := r.journal.reached(a.id)
 	return a.method == http.MethodPost && a.status == http.StatusBadGateway &&
@@ -103,8 +103,8 @@ func (r *routing) allUnhealthy(*testing.T) {
 	})
 }
 
-// TestRoutingAfterPowerLoss removes a node that gets no chance to close its connections. An edge can't tell that from a
-// slow answer, so each open connection can cost one POST.
+// TestRoutingAfterPowerLoss removes a node without letting it close its connections. An edge can't distinguish this
+// from a slow response, so one POST may be lost per open connection.
 func TestRoutingAfterPowerLoss(t *testing.T) {
 	r := newRoutingWith(t, nil, nil) // The server has to notice the loss.
 	w := workload{name: "web", count: 6}

@@ -20,7 +20,7 @@ import (
 
 var fullLength = flag.Bool("full", false, "run the long routing tests at full length (about 25 minutes more)")
 
-// edition returns the size of a long test.
+// edition chooses between the short and full sizes for a long-running test.
 func edition[T any](short, full T) T {
 	if *fullLength {
 		return full
@@ -33,10 +33,10 @@ type routing struct {
 	*site
 	edges   []*process
 	journal *journal
-	rate    int // of the load, in requests per second
+	rate    int // load in requests per second
 }
 
-// newRouting starts a site whose server doesn't give up on a node because the machine stalls.
+// newRouting starts a site whose server won't mark a node as down just because the machine stalls.
 func newRouting(t *testing.T, edgeFlags ...string) *routing {
 	t.Helper()
 	config := write(t, "grace.hcl", "server {\n  node_grace = \"5m\"\n  disconnect_after = \"5m\"\n}\n")
@@ -83,9 +83,9 @@ type workload struct {
 	name     string
 	count    int // default: 1
 	revision int // changing it replaces the instances
-	failures int // failed checks until an instance is unhealthy; by default, more than a stall can cause
+	failures int // failed checks before an instance is unhealthy; the default tolerates a stall
 	args     string
-	tls      *tls.Config // for its clients; if set, the route uses the certificate that is named after the workload
+	tls      *tls.Config // client config; if set, the route uses the certificate named after the workload
 	// These are added to the blocks of the task file.
 	task, route, update string
 }
@@ -137,7 +137,7 @@ func (w workload) String() string {
 
 func (r *routing) file(w workload) string { return write(r.t, w.name+".hcl", w.String()) }
 
-// deploy runs a workload and returns its instances once they serve and all older ones have stopped.
+// deploy runs a workload and returns its instances once they are serving and all older ones have stopped.
 func (r *routing) deploy(w workload) []*api.Allocation {
 	r.t.Helper()
 	r.does("task", "run", r.file(w))
@@ -158,7 +158,8 @@ func (r *routing) replace(w *workload) []*api.Allocation {
 	return now
 }
 
-// serving waits until the workload has exactly its count of instances, and each has answered through each edge.
+// serving waits until the workload has exactly the desired number of instances, and each one has responded through
+// every edge.
 func (r *routing) serving(w workload) (instances []*api.Allocation) {
 	r.t.Helper()
 	seen := map[[2]string]bool{}
@@ -210,7 +211,7 @@ func (r *routing) direct(a *api.Allocation, path string) *target {
 		path: path}
 }
 
-// calling returns a target for which the instance calls another host, using its own resolver.
+// calling returns a target that makes the instance call another host, using its own resolver.
 func (r *routing) calling(caller *api.Allocation, host string) *target {
 	return r.direct(caller, "/relay?to=http://"+host+"/work")
 }
@@ -228,7 +229,7 @@ func (r *routing) responds(status int, within time.Duration, targets ...*target)
 	})
 }
 
-// setHealth changes what the instances tell their check, and waits until the server knows.
+// setHealth changes how the instances respond to their health check, and waits until the server sees the change.
 func (r *routing) setHealth(want api.HealthStatus, instances ...*api.Allocation) {
 	r.t.Helper()
 	path := "/healthz?status=500"
@@ -305,7 +306,7 @@ func (g guest) memory(t *testing.T) int {
 	return kib
 }
 
-// measured logs a figure. Since the machine may be busy, it only fails the test at ten times the goal.
+// measured logs a measurement. Since the machine may be busy, the test only fails if the value is ten times the goal.
 func measured[T int | time.Duration](t *testing.T, what string, got, goal T) {
 	t.Helper()
 	t.Logf("%s: %v (goal: %v)", what, got, goal)

@@ -20,18 +20,18 @@ const (
 	// loadPath takes long enough that every instance usually has a request in flight.
 	loadPath       = "/work?delay=20ms"
 	journalAddress = routerIP + ":7000"
-	// longStall can make a timeout of the edge expire. For example, a replaced edge closes connections that were idle
-	// for five seconds, and a target uses them for three.
+	// longStall is long enough to trigger one of the edge's timeouts. For example, a replaced edge closes connections
+	// that have been idle for five seconds, and a target reuses them for up to three.
 	longStall = 2 * time.Second
 	// shortStall is only long enough to distort latencies.
 	shortStall = 100 * time.Millisecond
 )
 
-// load sends requests at a fixed rate, whether or not earlier ones have been answered. Every second one is a POST.
+// load sends requests at a fixed rate, whether or not earlier ones have been answered. Every other request is a POST.
 type load struct {
 	rate     int
 	answered signal.Broadcast
-	stalls   []period // in which the test itself did not run; only read it after run has returned
+	stalls   []period // periods when the test itself was frozen; only read after run returns
 
 	mu      sync.Mutex
 	answers []*answer
@@ -176,7 +176,7 @@ func latency(answers []*answer, percentile int) time.Duration {
 	return times[(len(times)-1)*percentile/100].Round(100 * time.Microsecond)
 }
 
-// p99WithoutStalls leaves out the requests during which the whole machine was slow, rather than the edge.
+// p99WithoutStalls returns the p99 latency, excluding requests that were slow because the whole machine stalled.
 func p99WithoutStalls(t *testing.T, answers []*answer) time.Duration {
 	t.Helper()
 	usable := those(answers, func(a *answer) bool { return !a.stalled })

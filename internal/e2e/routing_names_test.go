@@ -45,8 +45,8 @@ func (r *routing) awaitUnknown(caller *api.Allocation, name string) {
 	})
 }
 
-// callsDuringUpdate has callers that listen on the very port that they call. Half of their calls look up the name, and
-// the others use the first answer forever.
+// callsDuringUpdate uses callers that listen on the same port that they call. Half of the calls resolve the name each
+// time, and the rest keep using the first result.
 func (r *routing) callsDuringUpdate(t *testing.T) {
 	w := workload{name: "api", count: 6, args: abrupt}
 	instances := r.deploy(w)
@@ -206,7 +206,7 @@ func (r *routing) externalNames(t *testing.T) {
 	r.resolve(caller, "crawler")
 }
 
-// randomNames counts the names that are reported as unknown, since each of those took a question to the server.
+// randomNames counts the names that are reported as unknown, since each one required a query to the server.
 func (r *routing) randomNames(t *testing.T) {
 	instances := r.deploy(workload{name: "noisy", count: 2, task: on("n3")})
 	query, edge := r.rawResolver(instances[0]), r.edgeOn(r.clients[2])
@@ -233,8 +233,8 @@ func (r *routing) randomNames(t *testing.T) {
 	measured(t, "growth of the edge in KiB", edge.memory(t)-before, 5000)
 }
 
-// TestRoutingBesideNodeSoftware runs nodes that have systemd-resolved's address, a DNS server on all addresses, and a
-// firewall.
+// TestRoutingBesideNodeSoftware runs nodes alongside other software: a resolver at systemd-resolved's address, a DNS
+// server listening on all addresses, and a firewall.
 func TestRoutingBesideNodeSoftware(t *testing.T) {
 	r := newRouting(t)
 	for i, listen := range []string{"127.0.0.53:53", "0.0.0.0:53"} {

@@ -104,7 +104,7 @@ func (to *target) roundTrip(a *answer, body string) error {
 	conn.SetDeadline(time.Now().Add(2 * patience))
 	_, sendErr := fmt.Fprintf(conn, "%s %s&id=%s HTTP/1.1\r\nHost: %s\r\n%sContent-Length: %d\r\n\r\n%s",
 		a.method, to.path, a.id, to.host, to.header, len(body), body)
-	response, err := http.ReadResponse(conn.reader, nil) // A refusal can arrive even if sending failed.
+	response, err := http.ReadResponse(conn.reader, nil) // A rejection can arrive even if sending failed.
 	if err != nil {
 		conn.Close()
 		return errors.Join(sendErr, err)
@@ -123,8 +123,8 @@ func (to *target) roundTrip(a *answer, body string) error {
 	return nil
 }
 
-// connection returns one that was used or opened a moment ago. The edge may close those that stay silent, which
-// includes new ones if the test is stalled.
+// connection returns a connection that was used or opened recently. The edge may close idle connections, even new ones
+// if the test stalls.
 func (to *target) connection() (*keptConn, error) {
 	for {
 		conn := to.popIdle()

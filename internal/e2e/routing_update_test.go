@@ -15,13 +15,14 @@ import (
 	"cube/api"
 )
 
-// abrupt makes hello drop its requests on SIGTERM, so only Cube's order of steps can save them.
+// abrupt makes hello drop its requests on SIGTERM, so they only succeed if Cube drains the instance before stopping it.
 const abrupt = `"-abrupt"`
 
-// slowAnswer is longer than Docker needs to deliver a signal. Faster requests often survive a stop without any drain.
+// slowAnswer is longer than Docker takes to deliver a signal. Faster requests often survive a stop even without
+// draining.
 const slowAnswer = "250ms"
 
-// TestRoutingDuringUpdates checks that planned changes cost no requests.
+// TestRoutingDuringUpdates checks that planned changes don't drop any requests.
 func TestRoutingDuringUpdates(t *testing.T) {
 	r := newRouting(t)
 	r.scenario("graceful program", rollOut(workload{name: "graceful", count: 6}, "20ms"))
@@ -138,7 +139,8 @@ func (r *routing) canaryShare(t *testing.T) {
 		w.revision++
 		r.does("task", "run", "-detach", r.file(w))
 		r.serving(workload{name: w.name, count: 4})
-		// After a stall, an edge may avoid the canary for a moment. Another sample can't make a wrong share right.
+		// After a stall, an edge may briefly avoid the canary, so take another sample. Retrying can't hide a share that
+		// is really wrong.
 		r.eventually("the canary gets its share", 6*time.Second, func() error {
 			sample := l.next(edition(3000, 20000))
 			n := float64(len(sample))

@@ -21,7 +21,7 @@ import (
 	"cube/api/rest"
 )
 
-// reveals reports whether data contains the value or its unsalted hash, in clear, in hex or in base64.
+// reveals reports whether data contains the value or its unsalted hash, in plaintext, hex or base64.
 func reveals(data, value string) bool {
 	hash := sha256.Sum256([]byte(value))
 	var forms []string
@@ -121,7 +121,8 @@ func capture(t *testing.T, address string) *lockedBuffer {
 	return packets
 }
 
-// captured returns all packets up to now. It sends a last one in clear to an address of the network, and waits for it.
+// captured returns all packets captured so far. It sends a final plaintext packet to an address in the network and
+// waits for it to appear.
 func (f *fleet) captured(packets *lockedBuffer, address string) (all string) {
 	f.t.Helper()
 	last := rand.Text()

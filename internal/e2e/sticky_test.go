@@ -89,7 +89,7 @@ func TestStickyDiskMoves(t *testing.T) {
 		}
 		return dirs[0]
 	}
-	f.does("task", "run", "-detach", file) // fails until the file exists
+	f.does("task", "run", "-detach", file) // the task fails until the file exists
 	f.eventually("the instance has a directory", 15*time.Second, func() error {
 		if all, _ := filepath.Glob(filepath.Join(f.servers[0].dir, "client", "alloc", "*", "data")); len(all) != 1 {
 			return fmt.Errorf("directories: %v", all)

@@ -13,8 +13,8 @@ import (
 	"cube/api"
 )
 
-// TestCreateVolume creates a volume on a running node. Its data must survive tasks and restarting the agent. It must
-// not be possible to delete it while it is in use, and its data must only be deleted on request.
+// TestCreateVolume creates a volume on a running node. Its data must outlive tasks and survive agent restarts. The
+// volume can't be deleted while it is in use, and its data must only be deleted on request.
 func TestCreateVolume(t *testing.T) {
 	f := newAlone(t, "127.0.9.20")
 	volumes := func() (all []api.VolumeView) {

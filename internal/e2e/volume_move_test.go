@@ -55,7 +55,7 @@ func TestVolumeMove(t *testing.T) {
 	f.says(1, "specify a node", "volume", "create", "dbdata")
 	f.does("volume", "create", "-node", "n2", "dbdata")
 	f.does("task", "scale", "db", "0")
-	f.says(0, "db[0] (not running)", "volume", "list") // scale has waited for the stop
+	f.says(0, "db[0] (not running)", "volume", "list") // scale waits for the instance to stop
 	f.says(1, "would start with different data", "volume", "delete", "-node", "n1", "dbdata")
 	f.does("task", "scale", "db", "1")
 	runsOn("n1")

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// importTable lists each package with the packages of this module that it may import, from the bottom up. Tests may
-// import anything.
+// importTable lists each package, lowest layer first, along with the packages in this module that it may import. Tests
+// may import anything.
 const importTable = `
 .                          command
 api                        api/cron

@@ -131,8 +131,8 @@ var smallPackages = exceptions{
 	"internal/bench/packing":  "is a scenario, and each has its own package",
 }
 
-// TestPackages finds packages that should be merged into their only importer. A package needs two importers, an outside
-// dependency that it wraps, or its own protocol, which is listed as an exception.
+// TestPackages finds packages that should be merged into their only importer. To stand alone, a package must have two
+// importers, wrap an external dependency, or implement its own protocol and be listed as an exception.
 func TestPackages(t *testing.T) {
 	imports, importers, testers := map[string][]string{}, map[string][]string{}, map[string][]string{}
 	reason := map[string]bool{} // packages that do not need two importers

@@ -73,7 +73,7 @@ func (a *Acceptor) track(conn net.Conn) (done func()) {
 type throttledConn struct {
 	net.Conn
 	cpus *handshakeQueue // nil unless the connection holds the semaphore
-	ctx  context.Context // ends with the handshake; nil until its first turn
+	ctx  context.Context // canceled when the handshake ends; nil before the first turn
 }
 
 func (c *throttledConn) throttle(ctx context.Context, cpus *handshakeQueue) error {

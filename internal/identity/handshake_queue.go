@@ -8,9 +8,10 @@ import (
 
 // handshakeQueue is a semaphore for handshakes. Those that have already started go first, followed by the newest.
 //
-// In arrival order, an overloaded server would only work on handshakes that are about to time out. None would finish,
-// and the retries would keep the queue full forever. The newest handshake has the most time left, so the server keeps
-// making progress, and those that time out in the queue have cost it nothing (Maurer, "Fail at Scale", ACM Queue 2015).
+// If handshakes were served in arrival order, an overloaded server would only work on those that are about to time out.
+// None would finish, and the retries would keep the queue full forever. The newest handshake has the most time left, so
+// the server keeps making progress, and those that time out in the queue have cost it nothing (Maurer, "Fail at Scale",
+// ACM Queue 2015).
 type handshakeQueue struct {
 	mu             sync.Mutex
 	free           int

@@ -15,8 +15,8 @@ import (
 // sharedPort is a static port that several jobs compete for. Only one instance per node can have it.
 const sharedPort = 8080
 
-// volumesOf returns the volumes of a machine. Three machines have a writable volume, one of them for a single writer.
-// One has a read-only volume, and one has none.
+// volumesOf returns a machine's volumes. Three machines have a writable volume, and one of those allows only a single
+// writer. Of the other two machines, one has a read-only volume and one has none.
 func volumesOf(machine int) []api.NodeVolume {
 	if machine == machines-1 {
 		return nil
@@ -69,8 +69,8 @@ func shrinkTask(job *api.Job, task *api.Task) {
 	}
 }
 
-// checkExclusive checks that a new instance does not share a port with another instance on the machine, or a
-// single-writer volume. It considers what is actually running on the machine, not what the state says.
+// checkExclusive checks that a new instance does not share a port or a single-writer volume with another instance on
+// the machine. It considers what is actually running on the machine, not what the state says.
 func (w *world) checkExclusive(m *machine, id api.ID, i *instance) {
 	hold := map[string]api.VolumeUsers{}
 	for _, other := range m.live() {
@@ -99,8 +99,8 @@ type writer struct {
 	slot      uint32
 }
 
-// checkOwnData checks that a slot that has written to the volume of one machine never writes to that of another,
-// whatever has happened in between. It considers what the machines have run, not the bindings in the state.
+// checkOwnData checks that once a slot has written to one machine's volume, it never writes to another machine's, no
+// matter what happens in between. It considers what the machines have run, not the bindings in the state.
 func (w *world) checkOwnData(m *machine, job *api.Job, row *api.AllocationRow, t *api.Task) {
 	if len(t.Volumes) == 0 || t.Volumes[0].Reads() || job.Type.EveryNode() {
 		return

@@ -47,7 +47,7 @@ func (w *world) checkStopReasons(before, after *fsm.Snapshot) {
 	}
 }
 
-// checkPlan checks a plan against the state from which it was made.
+// checkPlan checks a plan against the state it was based on.
 func (w *world) checkPlan(s *fsm.Snapshot, p *api.Plan) {
 	for i := range p.Jobs {
 		j := &p.Jobs[i]
@@ -208,8 +208,8 @@ func (w *world) checkReconnect(s *fsm.Snapshot, t *api.Task, gone *api.Allocatio
 	}
 }
 
-// checkPlacements checks the placements of a plan. The node must be ready, the dependencies met and the delay after a
-// failure over, and no slot may get a third instance.
+// checkPlacements checks a plan's placements. The node must be ready, the dependencies must be met, any delay after a
+// failure must have passed, and no slot may get a third instance.
 func (w *world) checkPlacements(s *fsm.Snapshot, job *api.Job, t *api.Task, p *api.JobPlan) {
 	now := slots(s, job, t.Name, nil)
 	for _, a := range p.Placements {

@@ -171,8 +171,8 @@ func (w *world) checkLaunchCleanup(s *fsm.Snapshot) {
 	}
 }
 
-// awaitLaunches waits until all launched jobs have ended. If they need a volume for a single writer, they run one after
-// the other, and failed ones are retried.
+// awaitLaunches waits until all launched jobs have ended. Jobs that need a single-writer volume run one at a time, and
+// failed jobs are retried.
 func (w *world) awaitLaunches() {
 	const rounds = 240
 	for range rounds {

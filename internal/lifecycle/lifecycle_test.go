@@ -123,7 +123,7 @@ func (w *world) repair() {
 	}
 }
 
-// finish makes all nodes eligible and submits a working version of each job that fits.
+// finish makes all nodes eligible and submits a working version of each job, small enough to fit.
 func (w *world) finish() {
 	w.note("submit the final versions")
 	for n := range w.m.Snapshot().Nodes() {
@@ -141,7 +141,7 @@ func (w *world) finish() {
 			task.Image, task.Count, task.Resources.CPU = "good-last", min(task.Count, 3), 20
 			task.Update.Canary = 0
 			task.Update.AutoPromote = false
-			task.Update.Order = api.OrderAuto // must never get stuck
+			task.Update.Order = api.OrderAuto // so that the update can't get stuck
 			task.Migrate.HealthyDeadline = 0  // use the default, because instances take minutes here
 			task.DependsOn = slices.Clone(task.DependsOn)
 			for i := range task.DependsOn {

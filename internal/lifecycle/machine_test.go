@@ -243,7 +243,7 @@ func (i *instance) step(luck int) {
 	}
 }
 
-// evolve moves every instance of the machine one step. luck chooses what happens.
+// evolve advances every instance on the machine by one step. The luck function chooses what happens to each.
 func (m *machine) evolve(luck func() int) {
 	for _, id := range m.live() {
 		m.instances[id].step(luck())

@@ -83,7 +83,7 @@ func (w *world) rebalanceFully() {
 		}
 		w.settle()
 		w.runWithoutFaults(8, time.Minute)
-		// A move waits for those that leave its target node, so in the worst case they run one at a time.
+		// A move waits for other moves to vacate its target node, so in the worst case they run one at a time.
 		for i := 1; i < machines && w.m.Snapshot().Rebalancing() != nil; i++ {
 			w.runWithoutFaults(8, time.Minute)
 		}

@@ -37,7 +37,7 @@ type world struct {
 	events   []api.Event       // events of the latest entry
 	launched map[string]bool   // all jobs that others have launched, including deleted ones
 	written  map[writer]string // the machine that has the data of each slot
-	trail    []string          // the history for the error message
+	trail    []string          // history to include in failure messages
 }
 
 // entry is a proposed command.
@@ -58,7 +58,7 @@ type leader struct {
 	balancing    bool
 	reaping      bool
 	launching    map[string]bool      // by job
-	unproductive map[api.ID]attempt   // evaluations that stayed pending after a plan that changed nothing for them
+	unproductive map[api.ID]attempt   // evaluations left pending by a plan that made no progress
 	silent       map[string]time.Time // disconnected nodes, and when they disconnected
 	declared     map[string]bool      // nodes whose loss is in the log
 }
@@ -134,7 +134,7 @@ func (w *world) replaceLeader(kept int, restored bool) {
 		}
 	}
 	w.log = nil
-	if restored { // it was behind and received a snapshot
+	if restored { // the new leader was behind and received a snapshot
 		var b bytes.Buffer
 		if err := w.m.Snapshot().Persist(&b); err != nil {
 			w.fatalf("persist: %v", err)

@@ -34,7 +34,7 @@ func Listen(addr string) (net.Listener, error) {
 		return nil, err
 	}
 	if os.Symlink(filepath.Base(path), alias) != nil {
-		return socket, nil // An agent in another network namespace has the alias.
+		return socket, nil // An agent in another network namespace already owns the alias.
 	}
 	return &aliasedListener{Listener: socket, alias: alias}, nil
 }

@@ -21,7 +21,7 @@ import (
 type Network struct {
 	mu    sync.Mutex
 	hosts map[string]*Host
-	// Groups maps each host to the group that Partition assigned it to. Unlisted hosts are in group 0.
+	// groups maps each host to the group that Partition assigned it to. Unlisted hosts are in group 0.
 	groups  map[string]int
 	cuts    map[link]bool
 	streams map[*stream]struct{} // connections with at least one open end

@@ -21,7 +21,8 @@ const Patience = time.Minute
 const insideVariable = "CUBE_TEST_IN_NETNS"
 
 // Rerun runs the calling top-level test in a child process with new network and mount namespaces, and returns true. The
-// test must then return. In the child, Rerun returns false. A namespace can't be changed for a running Go process.
+// test must then return. In the child, Rerun returns false. The child is needed because a running Go process can't
+// switch namespaces.
 func Rerun(t *testing.T) bool {
 	t.Helper()
 	if os.Getenv(insideVariable) != "" {

@@ -10,8 +10,8 @@ import (
 	"cube/api"
 )
 
-// BenchmarkIdleSession reports the memory of a session over TCP while a long poll waits: for both sides, and for the
-// accepting side only.
+// BenchmarkIdleSession reports the memory used by a TCP session during a long poll, both in total and for the accepting
+// side alone.
 func BenchmarkIdleSession(b *testing.B) {
 	b.Run("both", func(b *testing.B) { idle(b, true) })
 	b.Run("accepting", func(b *testing.B) { idle(b, false) })

@@ -168,7 +168,7 @@ func TestAcceptTimeout(t *testing.T) {
 
 func TestDialTimeout(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		w := newWire(t) // nobody accepts
+		w := newWire(t) // nothing accepts the connection
 		begin := time.Now()
 		_, err := Dial(t.Context(), w.dial(t), node)
 		if api.CodeOf(err) != api.CodeUnavailable || time.Since(begin) != handshakeTimeout {

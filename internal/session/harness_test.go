@@ -42,7 +42,7 @@ func newWire(t *testing.T) *wire {
 	return &wire{n, l}
 }
 
-// calls connects the hosts. Both answer calls.
+// calls connects the hosts and serves calls on both sides.
 func (w *wire) calls(t *testing.T, onNode, onServer Handler) (dialled, taken *Session) {
 	t.Helper()
 	incoming := w.accept(t.Context(), nil)

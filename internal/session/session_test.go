@@ -151,7 +151,7 @@ func TestServeEndsWithItsContext(t *testing.T) {
 	})
 }
 
-// TestOverTCP makes many requests at once on real sockets, for the race detector.
+// TestOverTCP makes many concurrent requests over real sockets, so that the race detector can catch data races.
 func TestOverTCP(t *testing.T) {
 	lis, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

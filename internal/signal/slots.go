@@ -2,8 +2,8 @@ package signal
 
 import "sync"
 
-// Slots limits how many of something are open at once, both in total and for each holder, so that one holder can't lock
-// out the others. The zero value is ready to use.
+// Slots limits concurrent use of a resource, both in total and per holder, so that one holder can't lock out the
+// others. The zero value is ready to use.
 type Slots struct {
 	mu    sync.Mutex
 	total int

@@ -11,8 +11,8 @@ import (
 	"cube/api"
 )
 
-// findHostNames looks for services that are used as hostnames. Unlike Compose, Cube only forwards declared ports and
-// has no aliases, so the conversion could look clean although the application fails to connect.
+// findHostNames looks for service names that are used as hostnames. Unlike Compose, Cube only forwards declared ports
+// and has no aliases, so the application could fail to connect even after a seemingly clean conversion.
 func (s *service) findHostNames() {
 	check := func(key string, t *tree) {
 		text := t.text
@@ -85,7 +85,7 @@ func (s *service) converted(key string) *node {
 	return n
 }
 
-// declarePort adds the given container port unless it exists or is 0, which means unknown.
+// declarePort adds the given container port, unless it is already declared or unknown (0).
 func (s *service) declarePort(to, line int) {
 	if to == 0 || slices.ContainsFunc(s.ports, func(p port) bool { return p.to == to }) {
 		return
@@ -96,7 +96,8 @@ func (s *service) declarePort(to, line int) {
 		"use a firewall to restrict access")
 }
 
-// portAfter returns the port number that follows the given hostname in text or that its URL implies, or else 0.
+// portAfter returns the port that follows the given hostname in text, or the port implied by the URL. It returns 0 if
+// there is neither.
 func portAfter(text, name string) int {
 	for _, m := range regexp.MustCompile(`([\w.-]+):(\d+)`).FindAllStringSubmatch(text, -1) {
 		if port, err := strconv.ParseUint(m[2], 10, 16); m[1] == name && err == nil {

@@ -76,7 +76,7 @@ func fields(s string) []string {
 	return append(out, s[from:])
 }
 
-// newPort returns a port without a number, or false if Cube doesn't support the protocol.
+// newPort returns a port whose number is not set yet. It returns false if Cube doesn't support the protocol.
 func (s *service) newPort(line int, what, protocol string) (port, bool) {
 	protocol, _ = s.resolved(protocol, 0)
 	if protocol = strings.ToLower(protocol); protocol != "" && protocol != "tcp" && protocol != api.PortUDP {

@@ -15,7 +15,7 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "update the golden files")
 
-// converters returns the function for each directory of examples.
+// converters returns the conversion function for each directory of examples.
 func converters() map[string]func([]byte, Options) (*Result, error) {
 	return map[string]func([]byte, Options) (*Result, error){"compose": Compose, "nomad": Nomad}
 }
@@ -110,7 +110,7 @@ func needed(t fataler, src []byte) map[string]string {
 	return given
 }
 
-// valueOf returns a value of a type as text. n makes numbers different from each other.
+// valueOf returns a value of the given type as text. n is used to make numbers unique.
 func valueOf(of string, n int) string {
 	switch kind, _, _ := strings.Cut(of, "("); kind {
 	case "list", "set":

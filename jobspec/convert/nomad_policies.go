@@ -11,7 +11,7 @@ import (
 // inherited holds the settings that a task inherits from its group and job.
 type inherited struct {
 	placement []*node // constraints, affinities and spreads, which accumulate
-	// Blocks holds policies such as "restart" and "update". The innermost definition takes precedence.
+	// blocks holds policies such as "restart" and "update". The innermost definition takes precedence.
 	blocks []*node
 	meta   []pair
 }

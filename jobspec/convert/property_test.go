@@ -94,8 +94,8 @@ func fuzz(f *testing.F, kind string) {
 	f.Fuzz(func(t *testing.T, src string) { check(t, converters()[kind], src) })
 }
 
-// TestTextsAreEscaped checks that any text, with or without references in it, is unchanged after it was written as an
-// expression and parsed again.
+// TestTextsAreEscaped checks that any string, with or without references, survives being written as an expression and
+// parsed again.
 func TestTextsAreEscaped(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		piece := rapid.OneOf(rapid.StringMatching(`[$%{}"\\ a\n\t~]{0,8}`), rapid.String())

@@ -31,7 +31,7 @@ func (t traefik) under(prefix string) traefik {
 	return out
 }
 
-// sections returns the distinct first parts of the keys, in order.
+// sections returns the first component of each key, in order and without duplicates.
 func (t traefik) sections() []string {
 	names := map[string]bool{}
 	for key := range t {
@@ -49,10 +49,10 @@ type traefikRouter struct {
 	port          string // container port; "" for the service's default
 	strip         bool
 	sticky, h2c   bool
-	redirectsOnly bool // from HTTP to HTTPS, which Cube does by default
+	redirectsOnly bool // only redirects HTTP to HTTPS, which Cube does by default
 }
 
-// router reads one router. It fails for anything that might restrict access, because a route without that restriction
+// router reads one router. It rejects any setting that might restrict access, because a route without that restriction
 // would make the service public.
 func (t traefik) router(name string) (*traefikRouter, error) {
 	r, settings := &traefikRouter{}, t.under("http.routers."+name)

@@ -10,7 +10,8 @@ import (
 	"cube/jobspec"
 )
 
-// TestTraefikGuide checks that the guide's Compose file converts to the port and route of the task next to it.
+// TestTraefikGuide checks that converting the guide's Compose file produces the same port and route as the task shown
+// next to it.
 func TestTraefikGuide(t *testing.T) {
 	page, err := os.ReadFile("../../website/docs/from-traefik.md")
 	if err != nil {

@@ -22,9 +22,9 @@ func drawNode(t *rapid.T, first api.ID) (free api.Resources, instances []Instanc
 	return free, instances
 }
 
-// TestReserve checks which instances are preempted. Afterwards, there must be enough resources for all reservations. An
-// instance must not be preempted if its priority is too high or if that is unnecessary. If no node is found, even
-// preempting all instances must not free enough resources.
+// TestReserve checks which instances are preempted. Afterward, there must be enough resources for all reservations. An
+// instance must not be preempted unnecessarily or if its priority is too high. Reserve may only fail if preempting
+// every eligible instance would not free enough resources.
 func TestReserve(t *testing.T) {
 	const priority = 50
 	rapid.Check(t, func(t *rapid.T) {
@@ -92,8 +92,7 @@ func TestReserve(t *testing.T) {
 	})
 }
 
-// TestCheapestNode checks that preempting instances with a low priority is more important than preempting few
-// instances.
+// TestCheapestNode checks that Reserve would rather preempt more instances than preempt one with a higher priority.
 func TestCheapestNode(t *testing.T) {
 	one := api.Resources{CPU: 1, Memory: 1}
 	on := [][]Instance{

@@ -9,8 +9,8 @@ import (
 	"cube/scheduler/rollout"
 )
 
-// TestCanaryMovesWhileItWaits moves a canary that has been waiting for its promotion for longer than the
-// progress_deadline. The replacement has its own healthy_deadline, and the deployment does not fail in the meantime.
+// TestCanaryMovesWhileItWaits moves a canary that has been awaiting promotion for longer than progress_deadline. The
+// replacement gets its own healthy_deadline, and the deployment must not fail in the meantime.
 func TestCanaryMovesWhileItWaits(t *testing.T) {
 	start := time.Unix(1_700_000_000, 0)
 	task := api.DefaultTask("web")

@@ -10,8 +10,8 @@ import (
 )
 
 // TestDisconnectedInstance checks how a deployment counts a disconnected instance. If the instance has a replacement,
-// the replacement counts. Otherwise, the instance's last known health does. A disconnected instance never makes the
-// deployment fail.
+// the replacement is counted instead. Otherwise, the instance's last known health is used. A disconnected instance
+// never causes the deployment to fail.
 func TestDisconnectedInstance(t *testing.T) {
 	start := time.Unix(1_700_000_000, 0)
 	job := &api.Job{Name: "web", Type: api.JobService, Version: 2, Tasks: []*api.Task{api.DefaultTask("web")}}

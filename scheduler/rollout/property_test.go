@@ -17,13 +17,13 @@ import (
 )
 
 // cell is a small cluster without I/O. It uses the real state, scheduler and Assess, but simulates the nodes and the
-// time. It does not keep any data between two passes, so every pass is like that of a new leader.
+// clock. It caches nothing between passes, so every pass behaves as if a new leader had just taken over.
 type cell struct {
 	t     *rapid.T
 	m     *fsm.Machine
 	index uint64
 	at    time.Time
-	down  map[string]bool // nodes
+	down  map[string]bool // nodes that are down
 	trail []string        // log of events, printed if the test fails
 }
 
@@ -110,7 +110,7 @@ func (c *cell) lead() {
 	}
 }
 
-// judge assesses the deployment like the leader's loop, and reports whether it changed.
+// judge assesses the deployment as the leader's loop would, and reports whether the deployment changed.
 func (c *cell) judge() bool {
 	s := c.m.Snapshot()
 	d := s.Deployment("web")
@@ -136,7 +136,7 @@ func (c *cell) judge() bool {
 
 // bench describes the instances of one slot.
 type bench struct {
-	wanted, healthy int  // number of live instances that should keep running
+	wanted, healthy int  // live instances that should keep running, and how many of them are healthy
 	outdated        bool // one of these instances has an older version
 	held            bool // the slot has or had an instance
 }
@@ -160,8 +160,8 @@ func (c *cell) slots(s *fsm.Snapshot) map[uint32]*bench {
 	return out
 }
 
-// heed checks the stops in a plan. If an update stops a healthy instance, at most max_parallel slots may be without
-// one. With start-first, the replacement must be healthy first.
+// heed checks the stops in a plan. When an update stops a healthy instance, at most max_parallel slots may be left
+// without a healthy instance. With start-first, the replacement must already be healthy.
 func (c *cell) heed(before *fsm.Snapshot, plan *api.Plan) {
 	after := c.m.Snapshot()
 	job := after.Job("web")
@@ -227,8 +227,8 @@ func (c *cell) live() (out []api.AllocationRow) {
 	return out
 }
 
-// calm brings all nodes up and makes all instances healthy. It then runs the leader the given number of times, with the
-// given time in between.
+// calm brings all nodes up and makes all instances healthy. It then runs the leader the given number of times,
+// advancing the clock after each run.
 func (c *cell) calm(looks int, each time.Duration) {
 	for n := range nodes {
 		if id := fmt.Sprint("n", n); c.down[id] {

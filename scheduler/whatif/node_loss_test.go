@@ -84,8 +84,8 @@ func TestCheckNodeLossIsNeverWrong(t *testing.T) {
 	}
 }
 
-// TestProvablyFitsIsSound checks the nodes that do not need a simulation. A simulation must show that their instances
-// fit on other nodes, even during updates.
+// TestProvablyFitsIsSound simulates the loss of each node that provablyFits would skip. The node's instances must fit
+// on other nodes, even during updates.
 func TestProvablyFitsIsSound(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := drawCluster(t)

@@ -31,7 +31,7 @@ func (w world) NextVersion(job string) uint64 {
 	return 1
 }
 
-// Plan does not use Rows and Waiting.
+// Rows and Waiting are stubs, because Plan does not call them.
 func (w world) Rows() iter.Seq[api.AllocationRow]                   { return slices.Values([]api.AllocationRow(nil)) }
 func (w world) Waiting(api.EvaluationStatus, int) []*api.Evaluation { return nil }
 

@@ -11,7 +11,7 @@ import (
 	"cube/scheduler"
 )
 
-// updated returns the number of live instances of version 2 on each node, and of older instances.
+// updated returns the number of live version 2 instances on each node, and the total number of older instances.
 func (w world) updated() (nodes map[string]int, old int) {
 	nodes = map[string]int{}
 	for row := range w.JobRows("web") {
@@ -24,8 +24,8 @@ func (w world) updated() (nodes map[string]int, old int) {
 	return nodes, old
 }
 
-// TestUpdateMatchesPlan checks that an update only gets stuck if the plan says so, and that the default order finishes
-// whenever stop-first does.
+// TestUpdateMatchesPlan checks that an update only gets stuck if the plan predicts it, and that an update that finishes
+// with stop-first also finishes with the default order.
 func TestUpdateMatchesPlan(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		nodes := rapid.SliceOfN(rapid.SampledFrom([]int64{400, 600, 1000}), 1, 3).Draw(t, "nodes")

@@ -35,7 +35,7 @@ func (l Layout) path(file uint64) string {
 	return filepath.Join(l.Dir, fmt.Sprintf("%s-%012d.jsonl", l.Name, file))
 }
 
-// Oldest returns the Seq of the oldest entry that must exist when the chain ends at last.
+// Oldest returns the Seq of the oldest entry that must exist given the Seq of the last entry.
 func (l Layout) Oldest(last uint64) uint64 {
 	file := l.fileOf(last)
 	return file - min(file-1, l.Keep*l.PerFile)

@@ -27,7 +27,7 @@ type Refusals struct {
 
 	mu       sync.Mutex // guards the next three fields; never held during I/O
 	pending  []api.AuditEntry
-	position map[api.AuditEntry]int // index in pending, by entry without time and count
+	position map[api.AuditEntry]int // index into pending; keys have no time or count
 	distinct map[bool]int           // number of pending entries, by whether the caller is authenticated
 
 	writing sync.Mutex // guards the fields below

@@ -9,7 +9,7 @@ import (
 	"cube/api"
 )
 
-// Search returns the entries that match q, up to the entry last. q.Limit must be set.
+// Search returns the entries that match q, up to the given sequence number. q.Limit must be set.
 func (l Layout) Search(ctx context.Context, q api.AuditQuery, last uint64) (*api.AuditPage, error) {
 	first := l.oldestAvailable(last)
 	order := slices.Backward[[]string]

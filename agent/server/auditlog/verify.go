@@ -21,8 +21,8 @@ func (l Layout) damage(seq uint64, problem string) *Damage {
 	return &Damage{Seq: seq, File: filepath.Base(l.path(l.fileOf(seq))), Problem: problem}
 }
 
-// Verify checks that the files contain an unbroken chain from the oldest retained entry to the entry last. It returns a
-// *Damage if they don't.
+// Verify checks that the files contain an unbroken chain from the oldest retained entry up to the given sequence
+// number. It returns a *Damage if they don't.
 //
 // trusted maps sequence numbers to hashes from another source and must include last. Without these hashes, anyone could
 // edit an entry and recompute the hashes that follow. newest returns the current end of the chain, which may grow

@@ -116,7 +116,7 @@ func (a *attempt) updateRenewal(ctx context.Context) {
 func (a *attempt) recordFailure(err error) error {
 	p, now := &a.row.Progress, a.now()
 	p.RetryAfter = now.Add(a.observed.retryAfter)
-	if p.Order != nil && now.Sub(p.Order.Created) > maxOrderAge { // an outage may only affect this order
+	if p.Order != nil && now.Sub(p.Order.Created) > maxOrderAge { // the outage may be limited to this order
 		p.Order, p.Challenge = nil, nil
 	}
 	wait, isPostponed := errors.AsType[*postponed](err)
@@ -163,7 +163,7 @@ func (a *attempt) recordFailure(err error) error {
 func (a *attempt) orderIsDead(err error) bool {
 	problem, _ := errors.AsType[acme.Problem](err)
 	temporary := a.observed.limited || problem.Status >= 500 || errors.Is(err, context.DeadlineExceeded)
-	// Starting over after each failed download would use up the host's certificates for the week within minutes.
+	// Starting over after each failed download would use up the host's weekly certificate quota within minutes.
 	return a.row.Progress.Order == nil || !temporary && !a.issued || errors.Is(err, errRetryable)
 }
 

@@ -81,7 +81,7 @@ func (l *ACMELoop) pass(ctx context.Context, g *errgroup.Group) (next time.Time,
 	}
 	due, next := l.due(snapshot, clusterKey, hosts, now)
 	if len(due) > 0 && len(allowedEdges(snapshot)) == 0 {
-		return now.Add(2 * time.Second), nil // in a large cluster, watching all nodes would cost more
+		return now.Add(2 * time.Second), nil // polling is cheaper than watching every node in a large cluster
 	}
 	busy := map[string]int{}
 	for _, namespace := range l.running {

@@ -115,7 +115,7 @@ func (a *attempt) advance(ctx context.Context) (acme.Order, error) {
 		}
 		return a.client.FinalizeOrder(ctx, a.account, order, csr)
 	}
-	for _, url := range order.Authorizations { // if the order is invalid, this finds out why
+	for _, url := range order.Authorizations { // if the order is invalid, this reveals the reason
 		if err := a.authorize(ctx, url); err != nil {
 			return order, err
 		}

@@ -58,7 +58,7 @@ func (l *CustomLoop) refresh(snapshot *fsm.Snapshot, old *fsm.CustomCertificate)
 	if err := l.Apply(update); api.CodeOf(err) != api.CodeConflict {
 		return err
 	}
-	return nil // Another certificate has just taken the room. The next pass reports that.
+	return nil // Another certificate has just used up the remaining space. The next pass will report the problem.
 }
 
 // followSecrets copies the secrets' values into c if they are usable. The chain and the key are set one after the

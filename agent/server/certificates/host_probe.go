@@ -52,9 +52,9 @@ func probeTargets(addresses []netip.Addr, edges []*api.Node) (targets []probeTar
 	return targets
 }
 
-// probe returns the best challenge type over which any target answers c, or "" if none does.
+// probe returns the best challenge type for which at least one target serves c, or "" if there is none.
 //
-// Whoever controls the host's DNS records chooses the addresses. To keep them from scanning the servers' network, the
+// The addresses come from DNS records that an attacker may control. To prevent scans of the servers' network, the
 // request is fixed, redirects are not followed, and all failures look the same and take the same time.
 func probe(ctx context.Context, targets []probeTarget, c *api.Challenge) string {
 	ctx, cancel := context.WithTimeout(ctx, probeTime)

@@ -13,8 +13,8 @@ import (
 
 const day = 24 * time.Hour
 
-// load returns a host's row without the parts that no longer apply, because the CA has changed, the keys were lost in a
-// restore, or a user has asked for a new certificate.
+// load returns a host's row with any obsolete fields cleared. Fields become obsolete if the CA has changed, the keys
+// were lost in a restore, or a user has asked for a new certificate.
 func (a *Authority) load(snapshot *fsm.Snapshot, clusterKey *seal.Key, host string) fsm.ACMEHost {
 	row := snapshot.ACMEHost(host)
 	if row.Directory != a.directory() {
@@ -59,9 +59,9 @@ func nextAttempt(row *fsm.ACMEHost) time.Time {
 func latest(times ...time.Time) time.Time   { return slices.MaxFunc(times, time.Time.Compare) }
 func earliest(times ...time.Time) time.Time { return slices.MinFunc(times, time.Time.Compare) }
 
-// planRenewal picks a time in the CA's suggested window (RFC 9773), or shortly before two thirds of the lifetime if
-// there is none. planned is the previous choice, if any. info is nil if the CA doesn't provide renewal information, and
-// empty if the request for it failed.
+// planRenewal picks a time in the CA's suggested window (RFC 9773). If there is no window, it picks a time shortly
+// before two thirds of the lifetime have passed. planned is the previous choice, if any. info is nil if the CA doesn't
+// provide renewal information, and empty if the request for it failed.
 func planRenewal(c *fsm.KeyPair, planned time.Time, info *acme.RenewalInfo, now time.Time) fsm.Renewal {
 	life := max(c.Lifetime(), time.Second)
 	r := fsm.Renewal{At: planned}

@@ -89,7 +89,7 @@ func (c *crashLoop) fail(restarts int) {
 	}
 }
 
-// TestCrashLoopCost checks that a task that fails forever has a limited cost. Retention limits its rows, and the
+// TestCrashLoopCost checks that the cost of a task that keeps failing is bounded. Retention limits its rows, and the
 // growing delay limits its log entries. The second day must not cost more than the first.
 func TestCrashLoopCost(t *testing.T) {
 	const slots = 4

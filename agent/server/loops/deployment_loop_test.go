@@ -137,7 +137,7 @@ func TestMissingImage(t *testing.T) {
 	}
 }
 
-// TestPromoteAfterScaling checks that canaries can be promoted if they are enough for the new, lower count.
+// TestPromoteAfterScaling checks that canaries can be promoted if there are enough of them for the new, lower count.
 func TestPromoteAfterScaling(t *testing.T) {
 	r := newDeploymentRig(t, 3)
 	holders := map[uint32]api.ID{}

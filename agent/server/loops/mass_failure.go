@@ -25,9 +25,9 @@ type downEvent struct {
 	nodes int
 }
 
-// check returns the earliest time at which nodes may be marked as down, or zero if there is no need to wait. It takes
-// three node counts. The first is the number of nodes not yet marked as down. The second is the number that have missed
-// their deadline. The third is the number that have missed their deadline or will reach it within massFailureWindow.
+// check returns the earliest time at which nodes may be marked as down, or zero if there is no need to wait. The
+// arguments count the nodes that are not yet marked as down (up), have missed their deadline (due), and have missed it
+// or will do so within massFailureWindow (soon).
 func (h *massFailureDetector) check(now time.Time, up, due, soon int) (until time.Time) {
 	recent := 0
 	kept := h.recent[:0]

@@ -14,7 +14,7 @@ func TestDeadlines(t *testing.T) {
 		name    string
 		contact sessions.Contact
 		gossip  api.MemberStatus
-		want    int // deadline in seconds; negative: never
+		want    int // deadline in seconds; negative means never
 	}{
 		{"connected and alive", sessions.Contact{Connected: true}, api.MemberAlive, -1},
 		{"connected, failed in gossip", sessions.Contact{Connected: true}, api.MemberFailed, -1},
@@ -43,7 +43,7 @@ func TestMassFailureDelay(t *testing.T) {
 	type look struct {
 		at            int
 		up, due, soon int
-		want          int // wait until this second; negative: go ahead
+		want          int // end of the delay in seconds; negative means no delay
 		fall          int // number of nodes that are then declared down
 	}
 	tests := []struct {

@@ -20,7 +20,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// launchRig is a state with a series of leaders, in virtual time.
+// launchRig runs a series of leaders against the same state in virtual time.
 type launchRig struct {
 	t     *testing.T
 	m     *fsm.Machine

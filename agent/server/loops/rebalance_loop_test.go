@@ -76,7 +76,7 @@ func (r *rebalanceRig) apply(body fsm.Body) {
 	}
 }
 
-// commit applies an entry of the loop.
+// commit applies an entry written by the loop.
 func (r *rebalanceRig) commit(body fsm.Body) error {
 	b := body.(*fsm.Rebalance)
 	if f := r.first; f != nil {
@@ -256,8 +256,8 @@ func TestUserRebalanceWins(t *testing.T) {
 	})
 }
 
-// TestRebalanceOnRequest checks that without a rebalance block, no rebalance starts automatically, but those of users
-// are completed.
+// TestRebalanceOnRequest checks that without a rebalance block, no rebalance starts automatically, but rebalances
+// started by users still complete.
 func TestRebalanceOnRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRebalanceRig(t, nil)

@@ -15,7 +15,7 @@ func TestPacer(t *testing.T) {
 		last       *attempt
 		evaluation *api.Evaluation
 		at         float64
-		next       float64 // second of the next attempt; 0: admitted now
+		next       float64 // time of the next attempt in seconds; 0 if admitted immediately
 	}{
 		{"first attempt", nil, waiting(0, 5), 0, 0},
 		{"unchanged, immediate retry", &attempt{at(0), 9}, waiting(1, 9), 0.1, 1},

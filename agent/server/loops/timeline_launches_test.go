@@ -49,8 +49,8 @@ func (c *launchRig) must(b fsm.Body) {
 	}
 }
 
-// TestTimelineOfPeriodicJob checks that the timeline contains all launches, all dispatches with their user, and the
-// latest skipped launch with its reason, between the events of the job itself.
+// TestTimelineOfPeriodicJob checks that the timeline interleaves the job's own events with all launches, all dispatches
+// and their users, and the latest skipped launch and its reason.
 func TestTimelineOfPeriodicJob(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // virtual time starts at 2000-01-01 00:00 UTC
 		c := newLaunchRig(t)

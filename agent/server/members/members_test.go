@@ -147,7 +147,7 @@ func TestVoters(t *testing.T) {
 	}
 }
 
-// TestHealthyTimeRestarts checks that one failure restarts the waiting time of a new server.
+// TestHealthyTimeRestarts checks that one failure resets a new server's stabilization timer.
 func TestHealthyTimeRestarts(t *testing.T) {
 	now := time.Unix(1000, 0)
 	config := []raft.Server{{ID: "a", Address: "a:5556"}, {ID: "b", Address: "b:5556", Suffrage: raft.Nonvoter}}

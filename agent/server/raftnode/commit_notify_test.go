@@ -16,13 +16,13 @@ import (
 	"cube/fsm"
 )
 
-// TestCommitNotifications checks what a leader of term 2 announces after a series of responses and applied entries.
+// TestCommitNotifications checks what the leader in term 2 announces after a series of responses and applied entries.
 func TestCommitNotifications(t *testing.T) {
 	entries := func(last uint64) []*raft.Log { return []*raft.Log{{Index: last, Term: 2}} }
 	type acks = raft.AppendEntriesRequest
 	tests := []struct {
 		story string
-		steps []any // responses of follower f, and applied entries
+		steps []any // responses from follower f, and applied entries
 		want  string
 	}{
 		{"entry stored before it is committed", []any{

@@ -96,7 +96,7 @@ func TestDamagedDirectories(t *testing.T) {
 }
 
 // TestDamagedPages damages each page of raft.db in turn. Some pages are unused. For all others, the server must return
-// an error in one line that says that the file is damaged. A fault would kill the test binary.
+// a single-line error saying that the file is damaged. A fault would kill the test binary.
 func TestDamagedPages(t *testing.T) {
 	pristine := t.TempDir()
 	used(t, pristine, "s1")

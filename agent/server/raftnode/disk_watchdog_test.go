@@ -33,7 +33,8 @@ func TestHangingWriteIsReported(t *testing.T) {
 	})
 }
 
-// TestFullDiskIsLoggedOnce checks that a full disk is logged once, and again when there is enough free space.
+// TestFullDiskIsLoggedOnce checks that a full disk is logged once, and that another message is logged once there is
+// enough free space.
 func TestFullDiskIsLoggedOnce(t *testing.T) {
 	var log bytes.Buffer
 	free, total := uint64(0), uint64(1<<30)

@@ -56,8 +56,8 @@ func TestRefusesConnections(t *testing.T) {
 	}
 }
 
-// TestOnlyIncomingConnectionsCount checks that the end of an outgoing connection is ignored, because it can have many
-// reasons.
+// TestOnlyIncomingConnectionsCount checks that a closed outgoing connection is ignored, because that can have many
+// causes.
 func TestOnlyIncomingConnectionsCount(t *testing.T) {
 	for _, accepted := range []bool{true, false} {
 		s := NewStream("self", nil)
@@ -105,8 +105,7 @@ func TestServersBehindComeLast(t *testing.T) {
 	if err := n.Close(); err != nil {
 		t.Fatal(err)
 	}
-	// Simulate that another leader was elected while this server was disconnected, and that it has only received a
-	// heartbeat since.
+	// Simulate a server that missed an election while disconnected and has only received a heartbeat since.
 	s, err := openStore(dir, "s1", false, hclog.NewNullLogger())
 	if err != nil {
 		t.Fatal(err)

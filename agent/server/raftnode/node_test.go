@@ -26,7 +26,8 @@ func config(dir, id string) Config {
 		Logger: hclog.NewNullLogger()}
 }
 
-// live opens a node, calls f when the node is the leader, and closes the node. It bootstraps a new node first.
+// live opens a node, calls f when the node is the leader, and closes the node. If the node is new, it is bootstrapped
+// first.
 func live(t *testing.T, dir, id string, f func(n *Node)) {
 	t.Helper()
 	n, err := Open(config(dir, id))

@@ -29,9 +29,9 @@ const (
 type guardedTransport struct {
 	*raft.NetworkTransport
 	rpcs chan raft.RPC
-	// This function returns the current term. It is nil until Raft has started.
+	// term returns the current term. It is nil until Raft has started.
 	term       atomic.Pointer[func() uint64]
-	full       atomic.Pointer[func() bool] // This function reports whether the disk is full. It may be nil.
+	full       atomic.Pointer[func() bool] // reports whether the disk is full; can be nil
 	commits    commitNotifier
 	reconnects reconnects
 	closed     chan struct{}

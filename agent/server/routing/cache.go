@@ -19,7 +19,7 @@ import (
 const (
 	// syncInterval batches changes, because every snapshot makes the state machine copy some tree nodes.
 	syncInterval = 20 * time.Millisecond
-	// sweepInterval is how often jobs without followers and nodes without calls are dropped.
+	// sweepInterval is how often the cache drops idle nodes and jobs that have no followers.
 	sweepInterval = time.Minute
 )
 
@@ -36,7 +36,7 @@ type Cache struct {
 	followers map[string]*follower // by node ID
 }
 
-// job is a job name that at least one followed name refers to. The job doesn't have to exist.
+// job is the cache entry for a job that at least one followed name refers to. The job doesn't have to exist.
 type job struct {
 	name     string
 	views    map[*view]struct{}

@@ -66,7 +66,7 @@ func (c *Call) Close() {
 	}
 }
 
-// Changed receives a value when the node has changed, or Changes may have something to return.
+// Changed returns a channel that is signaled when the node changes or when Changes may have something to return.
 func (c *Call) Changed() <-chan struct{} { return c.changed }
 
 // Pace delays the node's next changes for d, unless it asks for a new name.

@@ -13,7 +13,7 @@ import (
 // or removes a port. Routes switch to the new version immediately, and the old instances have to keep serving them.
 type portLayout struct {
 	ports  []api.ServicePort
-	labels map[uint64][]string // by job version, the label that serves each of ports; "" if there is none
+	labels map[uint64][]string // per job version, the instance label for each port; "" if there is none
 }
 
 // newPortLayout lists the ports of the current version, followed by the port numbers that only older versions have.

@@ -27,7 +27,7 @@ type subset struct {
 	from   location
 	slot   int    // see fsm.ServiceTarget
 	canary uint64 // job version of the canaries
-	// The highest rank that is included, for any endpoint, for healthy ones, and for healthy canaries.
+	// The highest included rank for all endpoints, healthy endpoints and healthy canaries, respectively.
 	anyUpTo, healthyUpTo, canaryUpTo uint64
 }
 

@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// TestRate simulates busy and quiet nodes that keep to the returned spacing.
+// TestRate simulates busy and quiet nodes that respect the returned spacing.
 func TestRate(t *testing.T) {
 	for name, c := range map[string]struct {
 		nodes    int
 		wish     float64 // requests per second that each node wants to send
-		from, to float64 // expected requests per second of all nodes
+		from, to float64 // expected total requests per second
 	}{
 		"one busy node":       {1, 100, 100, 100},      // not delayed at all
 		"few busy nodes":      {100, 1000, 1900, 2000}, // each node sends every batchSpacing

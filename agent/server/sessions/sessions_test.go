@@ -31,7 +31,7 @@ func TestDirectory(t *testing.T) {
 	}
 	type step struct {
 		at     int
-		report *api.SessionReport // nil: only time passes
+		report *api.SessionReport // nil to just advance the clock
 		full   bool               // the directory must request all sessions
 		want   Contact
 	}
@@ -118,8 +118,8 @@ func TestExcess(t *testing.T) {
 	}
 }
 
-// TestLeaderHasNoSessions checks that the leader of a large cluster should have no sessions, except shortly after its
-// election and if no other server is running.
+// TestLeaderHasNoSessions checks that the leader of a large cluster is told to shed its sessions, unless it was just
+// elected or no other server is running.
 func TestLeaderHasNoSessions(t *testing.T) {
 	many := func(prefix string, n int) (out []api.NodeSession) {
 		for i := range n {

@@ -11,7 +11,7 @@ import (
 	"cube/client/driver/drivertest"
 )
 
-// hiddenNetworks is an engine whose networks don't add an address to the machine, like a rootless one.
+// hiddenNetworks simulates a rootless engine, whose networks don't add an address to the machine.
 type hiddenNetworks struct{ engine }
 
 func (hiddenNetworks) NetworkInspect(context.Context, string, network.InspectOptions) (network.Inspect, error) {

@@ -99,8 +99,8 @@ func (s *harness) reads(h driver.Handle, line string) {
 	}
 }
 
-// TestMissingDevices requests devices that this machine does not have. The error must explain on one
-// line how to fix this.
+// TestMissingDevices requests devices that this machine does not have. The error must be a single line that explains
+// how to fix the problem.
 func TestMissingDevices(t *testing.T) {
 	t.Parallel()
 	s := newHarness(t)

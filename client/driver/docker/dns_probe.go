@@ -18,7 +18,7 @@ import (
 	"cube/api"
 )
 
-// Together, these values stay below the five seconds after which a resolver in a new container gives up on its first
+// The total probe time must stay under five seconds, after which a new container's resolver gives up on its first
 // query.
 const (
 	probeAttempts = 3
@@ -47,8 +47,9 @@ func (d *Driver) reaches(ctx context.Context, id string, server netip.Addr) (boo
 	return false, nil
 }
 
-// probeFrom sends one query from a network namespace. Failing to open the socket is an error and says nothing about the
-// firewall. Otherwise, a container could turn off names for the whole node by using up its own ports.
+// probeFrom sends one query from a network namespace. Failure to open the socket is returned as an error rather than
+// blamed on the firewall. Otherwise, a container could disable service names for the whole node by exhausting its own
+// ports.
 func probeFrom(ctx context.Context, namespace *os.File, server netip.Addr) (reached bool, err error) {
 	var failure error
 	if err := inNamespace(namespace, func() { failure = queryZone(ctx, server) }); err != nil {

@@ -13,8 +13,8 @@ import (
 	"cube/client/driver/drivertest"
 )
 
-// exitCode0 runs a program that exits with code 0, either on its own or after a signal, and returns the exit that Watch
-// reports and the container.
+// exitCode0 runs a program that exits with code 0, either on its own or after a signal. It returns the exit reported by
+// Watch, along with the container.
 func (s *harness) exitCode0(signal string) (driver.Exit, container.InspectResponse) {
 	s.Helper()
 	h := s.start(drivertest.Program{Lines: 1, Ends: signal == "", After: 50 * time.Millisecond})
@@ -25,7 +25,7 @@ func (s *harness) exitCode0(signal string) (driver.Exit, container.InspectRespon
 			s.Fatal(err)
 		}
 		defer output.Close()
-		if _, err := io.ReadFull(output, make([]byte, 8)); err != nil { // it handles signals before it prints anything
+		if _, err := io.ReadFull(output, make([]byte, 8)); err != nil { // output means the signal handlers are set up
 			s.Fatal(err)
 		}
 		if err := s.fault.engine.ContainerKill(s.ctx, h.Data, signal); err != nil {
@@ -70,7 +70,7 @@ func TestInterrupted(t *testing.T) {
 		}
 	}
 
-	// If the engine no longer has the container's events, it has restarted, or newer events have replaced them.
+	// If the container's events are missing, either the engine has restarted or newer events have evicted them.
 	for others, want := range map[int]bool{3: true, eventHistorySize: false} {
 		calls := 0
 		s.fault.events = func(context.Context, events.ListOptions) (<-chan events.Message, <-chan error) {

@@ -80,7 +80,8 @@ func (f *firewallCheck) run(ctx context.Context) error {
 	return nil
 }
 
-// anyReaches tests the oldest and the newest container, so that one broken container doesn't affect the others.
+// anyReaches reports whether the oldest or the newest container can reach the DNS server. It tests both so that one
+// broken container can't disable service names for the others.
 func (d *Driver) anyReaches(ctx context.Context, running []container.Summary, dns *driver.DNS) (bool, error) {
 	var unknown error
 	for _, id := range slices.Compact([]string{running[len(running)-1].ID, running[0].ID}) {

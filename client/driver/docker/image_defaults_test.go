@@ -15,7 +15,7 @@ import (
 	"cube/client/driver/drivertest"
 )
 
-// changedImage returns an image like c's, but with other settings.
+// changedImage returns a variant of c's image with different settings.
 func (s *harness) changedImage(c *driver.Config, name string, settings container.Config) string {
 	s.Helper()
 	engine := s.fault.engine.(*client.Client)

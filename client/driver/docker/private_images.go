@@ -47,7 +47,7 @@ func (d *Driver) checkImage(ctx context.Context, c *driver.Config, name string, 
 	canonical := api.CanonicalImage(name)
 	switch {
 	case !hasName(slices.Concat(i.RepoTags, i.RepoDigests), name):
-		// Access is granted by name, so an ID or alias would bypass it.
+		// Access is granted by image name, so an ID or alias would bypass the check.
 		return &driver.StartError{Failure: api.FailureImage, Permanent: true,
 			Err: fmt.Errorf("image %s is an ID or alias: use the image's name instead", name)}
 	case mayLogIn(c, name), d.pulled.isPublic(i.ID, canonical):

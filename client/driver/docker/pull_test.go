@@ -208,8 +208,7 @@ func TestMissingImage(t *testing.T) {
 	}
 }
 
-// TestPullError checks which answers of a registry fail a deployment immediately. After all others, another attempt may
-// succeed.
+// TestPullError checks which registry responses fail a deployment immediately. All other errors are retryable.
 func TestPullError(t *testing.T) {
 	for text, want := range map[string]api.Failure{
 		"manifest for redis:99 not found: manifest unknown: manifest unknown":                 api.FailureImage,

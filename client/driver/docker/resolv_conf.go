@@ -15,8 +15,9 @@ import (
 
 const resolvConfHeader = "# Written by Cube\n"
 
-// updateResolvConf points a running container to the given DNS server or, if that is nil, to the host's. created lists
-// the servers that the container was created with. If those are right, the file is left as Docker or the task wrote it.
+// updateResolvConf points a running container to the given DNS server, or to the host's name servers if dns is nil.
+// created lists the servers that the container was created with. If they are still correct, the file is left as Docker
+// or the task wrote it.
 func updateResolvConf(id, path string, created []string, dns *driver.DNS) error {
 	// If something is mounted at /etc/resolv.conf, Docker reports the source of that mount instead of its own file.
 	if !strings.Contains(path, "/"+id+"/") {

@@ -24,7 +24,7 @@ import (
 	"cube/client/driver/drivertest"
 )
 
-// fault wraps the machine's engine. The functions that are set replace or delay those of the engine.
+// fault wraps the real engine to inject faults. Each non-nil function replaces or delays the corresponding call.
 type fault struct {
 	engine
 	create  func(ctx context.Context)
@@ -58,7 +58,7 @@ func (f *fault) Events(ctx context.Context, o events.ListOptions) (<-chan events
 	return f.engine.Events(ctx, o)
 }
 
-// harness contains a driver that uses a fault and has its own owner.
+// harness holds a driver that has its own owner and a fault-injecting engine.
 type harness struct {
 	*testing.T
 	*Driver
@@ -114,7 +114,7 @@ func (s *harness) start(p drivertest.Program) driver.Handle {
 	return h
 }
 
-// containers returns the owner's containers. It bypasses the fault.
+// containers returns the owner's containers, bypassing fault injection.
 func (s *harness) containers() []container.Summary {
 	s.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -230,7 +230,7 @@ func TestNeverStarted(t *testing.T) {
 	t.Parallel()
 	s := newHarness(t)
 	c := s.config(drivertest.Program{})
-	// If an agent crashes between the two calls, it leaves behind a container that was created but not started.
+	// An agent that crashes between the create and start calls leaves behind a container that was never started.
 	created, err := s.fault.engine.ContainerCreate(s.ctx, s.containerConfig(c, &options{}), nil, nil, nil,
 		s.name(c.Key))
 	if err != nil {
@@ -366,7 +366,7 @@ func TestLateOOM(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = io.ReadFull(output, make([]byte, 8)) // the program handles signals before it prints anything
+		_, err = io.ReadFull(output, make([]byte, 8)) // signal handlers are installed before the first output
 		if err = errors.Join(err, output.Close()); err != nil {
 			t.Fatal(err)
 		}

@@ -139,7 +139,7 @@ func (s *harness) firstLine(h driver.Handle) string {
 	return strings.TrimSpace(string(got))
 }
 
-// ended waits until a process that is not our child has ended.
+// ended waits for a process that is not our child to exit.
 func (s *harness) ended(i identity) {
 	s.Helper()
 	p, err := i.open()
@@ -435,8 +435,8 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-// TestUnifiedGroup checks that with cgroup v2, a program starts in its group and is killed together with it. This also
-// works if v2 is mounted in addition to v1 and has no controllers.
+// TestUnifiedGroup checks that on cgroup v2, a program starts in its group and is killed along with the group. The test
+// also works on hybrid hosts, where the v2 hierarchy has no controllers.
 func TestUnifiedGroup(t *testing.T) {
 	t.Parallel()
 	root := cgroup.Root

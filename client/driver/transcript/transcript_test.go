@@ -17,7 +17,7 @@ import (
 	"cube/client/driver"
 )
 
-// chunk is what one read of a program's output returns.
+// chunk is the result of a single read of a program's output.
 type chunk struct {
 	stream Stream
 	text   string
@@ -255,7 +255,7 @@ func TestFollowJoinsPartialLines(t *testing.T) {
 	}
 }
 
-// TestTimesAreKept checks the times of records. Lines without a preceding time must not have one.
+// TestTimesAreKept checks record timestamps. A line that no timestamp precedes must have the zero time.
 func TestTimesAreKept(t *testing.T) {
 	at := time.Date(2026, 11, 23, 10, 5, 1, 123_000_000, time.UTC)
 	var e encoder
@@ -431,7 +431,7 @@ func TestArchive(t *testing.T) {
 	}
 }
 
-// A follower that gets to a run after its removal is told about deleted runs, and about the deleted start of a run.
+// A follower that reaches a run after it was removed sees gaps for deleted runs and for the deleted start of a run.
 func TestGapsInSavedOutput(t *testing.T) {
 	a, err := OpenArchive(t.TempDir())
 	if err = errors.Join(err, a.Register(1, t.TempDir())); err != nil {

@@ -31,7 +31,7 @@ func upstream(t *testing.T, ip string) (stop func()) {
 	return func() { udp.Close() }
 }
 
-// await asks again after a failure, as resolvers do, since a stalled machine can exceed queryTimeout.
+// await retries failed queries, as resolvers do, because a query can exceed queryTimeout on a stalled machine.
 func await(t *testing.T, name, want string) {
 	t.Helper()
 	netnstest.Eventually(t, name+" gives "+want, func() error {
@@ -47,7 +47,7 @@ func TestForwarding(t *testing.T) {
 		return
 	}
 	netnstest.Sh(t, "ip address add 198.18.0.1/32 dev lo")
-	upstream(t, "198.18.0.1") // stands in for this server, which must not ask itself
+	upstream(t, "198.18.0.1") // simulates this server, which must not forward to itself
 	stop := upstream(t, "127.0.0.53")
 	s := serve(t, "nameserver 198.18.0.1\nnameserver 127.0.0.53")
 	for i := range 5000 {

@@ -62,7 +62,7 @@ func (l *limits) waitForNewName(ctx context.Context, client netip.Addr) error {
 	return l.node.names.Wait(ctx)
 }
 
-// startForward admits a forwarded query. If it succeeds, the caller must call done.
+// startForward reserves a slot for a forwarded query. If it succeeds, the caller must call done.
 func (l *limits) startForward(client netip.Addr) (done func(), ok bool) {
 	own := l.of(client).forwards
 	if !own.TryAcquire(1) {

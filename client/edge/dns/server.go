@@ -99,8 +99,8 @@ func (s *Server) answer(client netip.Addr, query, reply *dns.Msg) int {
 	case name == zone || strings.HasSuffix(name, "."+zone):
 		return authoritative(reply, zone, s.answerInZone(client, name, reply))
 	case dns.CountLabel(name) == 1 && (q.Qtype == dns.TypeA || q.Qtype == dns.TypeAAAA):
-		// Resolvers try the bare name after the search list. Answering it would send clients in every namespace to the
-		// default namespace.
+		// Resolvers try the bare name after exhausting the search list. Answering it would direct clients from every
+		// namespace to services in the default namespace.
 		return dns.RcodeNameError
 	}
 	if addr := parseReverseName(name); s.config.Addresses.Contains(addr) {

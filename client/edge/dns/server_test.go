@@ -90,7 +90,7 @@ func TestRecords(t *testing.T) {
 	if netnstest.Rerun(t) {
 		return
 	}
-	serve(t, "nameserver 127.0.0.53") // Nothing listens there, so whatever is forwarded fails.
+	serve(t, "nameserver 127.0.0.53") // Nothing listens there, so all forwarded queries fail.
 	reverse6, _ := dns.ReverseAddr("fd63:7562:6500::198.18.0.2")
 	for _, c := range [][3]string{
 		{"A", "db.shop.cube.internal.", "NOERROR 198.18.0.2"},

@@ -91,8 +91,8 @@ func (s *Server) lookup(client netip.Addr, name string) (*table.Service, error) 
 	return s.config.Table.Lookup(ctx, name)
 }
 
-// wellFormed reports whether name has the form [[SLOT.]TASK.]JOB[.NAMESPACE.ns]. This prevents most of the names that
-// resolvers build from the search list, such as www.example.com.cube.internal, from being looked up on the servers.
+// wellFormed reports whether name has the form [[SLOT.]TASK.]JOB[.NAMESPACE.ns]. The check avoids a server lookup for
+// most names that resolvers build from the search list, such as www.example.com.cube.internal.
 func wellFormed(name string) bool {
 	labels := strings.Split(name, ".")
 	if slices.ContainsFunc(labels, func(label string) bool { return api.CheckName(label) != nil }) {
@@ -124,7 +124,7 @@ func answerSRV(service *api.Service, label, protocol string, reply *dns.Msg) int
 	i := slices.IndexFunc(service.Ports, func(p api.ServicePort) bool {
 		return strings.EqualFold(p.Label, label) && (p.UDP && protocol == "_udp" || !p.UDP && protocol == "_tcp")
 	})
-	// A label with a slash represents a port that only older versions of the job have.
+	// A label with a slash refers to a port that exists only in older versions of the job.
 	if i < 0 || service.Ports[i].At == 0 || strings.Contains(label, "/") {
 		return dns.RcodeNameError
 	}

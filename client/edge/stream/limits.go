@@ -27,8 +27,8 @@ func connectionLimit() int {
 	return int(min(files.Cur/8, maxConnections))
 }
 
-// flowLimit lets internal and exposed UDP flows have a third of the machine's ephemeral ports each. Every flow holds
-// one, and if a flood took them all, no program on the machine could send a DNS query.
+// flowLimit limits internal and exposed UDP flows to a third of the machine's ephemeral ports each. Every flow holds a
+// port, and if a flood used them all up, no program on the machine could send a DNS query.
 func flowLimit() int {
 	first, last := 32768, 60999 // the kernel's default
 	text, _ := os.ReadFile("/proc/sys/net/ipv4/ip_local_port_range")
@@ -36,7 +36,7 @@ func flowLimit() int {
 	return (last - first + 1) / 3
 }
 
-// limit counts open connections. One client can have a quarter of them.
+// limit caps the number of open connections. A single client may use at most a quarter of the limit.
 type limit struct {
 	max     int
 	logger  hclog.Logger
@@ -52,7 +52,7 @@ func newLimit(n int, logger hclog.Logger) *limit {
 		byClient: map[netip.Addr]int{}}
 }
 
-// acquire counts a connection until release is called.
+// acquire counts a connection toward the limit until release is called.
 func (l *limit) acquire(client netip.Addr) (release func(), err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -84,7 +84,7 @@ func subscriber(client netip.Addr) netip.Addr {
 	return netip.PrefixFrom(client, 64).Masked().Addr()
 }
 
-// Limit makes the connections of l count toward the limits for this node's containers.
+// Limit wraps l so that its connections count toward the limit for traffic from this node's containers.
 func (p *Proxy) Limit(l net.Listener) net.Listener { return limitedListener{l, p.internalTCP} }
 
 type limitedListener struct {

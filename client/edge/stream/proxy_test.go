@@ -166,7 +166,7 @@ func expectReset(t *testing.T, conn net.Conn) {
 	}
 }
 
-// expectRefusal allows for the reset to arrive before Dial returns.
+// expectRefusal checks that a connection is reset. The reset may arrive before Dial returns.
 func expectRefusal(t *testing.T, ip string) {
 	t.Helper()
 	if conn, err := tryFrom(ip); !errors.Is(err, syscall.ECONNRESET) {

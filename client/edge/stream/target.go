@@ -12,7 +12,7 @@ import (
 // holdTime is how long a client waits for a healthy instance. It covers a quick restart.
 const holdTime = 5 * time.Second
 
-// target is a port of a service. Containers choose it by number, and exposed ports by label.
+// target is a port of a service. Containers select it by number, while exposed ports select it by label.
 type target struct {
 	service string
 	at      uint16
@@ -24,8 +24,8 @@ func (t target) matches(port api.ServicePort) bool {
 	return port.UDP == t.udp && (port.Label == t.label || t.at != 0 && port.At == t.at)
 }
 
-// connect calls dial for each instance in turn until it succeeds, for up to holdTime. The caller must release the
-// backend.
+// connect calls dial for each instance in turn until a call succeeds or holdTime has elapsed. The caller must release
+// the backend.
 func (p *Proxy) connect(ctx context.Context, t target, dial func(*table.Backend, api.ServicePort) error,
 ) (*table.Backend, error) {
 	if t.service == "" {

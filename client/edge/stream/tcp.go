@@ -101,7 +101,7 @@ func reset(conn *net.TCPConn) {
 	_ = conn.Close()
 }
 
-// relay forwards one direction. The direction that ends last closes the connection.
+// relay copies data in one direction. Whichever direction finishes last closes the connection.
 func (c *connection) relay(dst, src *net.TCPConn) {
 	switch err := c.copy(dst, src); {
 	case err == nil:

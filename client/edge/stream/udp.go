@@ -55,7 +55,7 @@ type flow struct {
 	mu       sync.Mutex   // guards the fields below
 	instance *net.UDPConn // nil until an instance is chosen
 	queue    [][]byte
-	flushed  bool // nothing more may be queued
+	flushed  bool // once set, no more datagrams may be queued
 }
 
 // serve runs until the socket is closed, and then ends all flows.

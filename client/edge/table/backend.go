@@ -39,7 +39,7 @@ type Backend struct {
 	ejectedUntil time.Time
 }
 
-// event is something that happens once. It is a context so that callers can wait for it without a goroutine.
+// event is a one-time notification. It is a context so that callers can wait for it without a goroutine.
 type event struct {
 	context.Context
 	fire context.CancelFunc

@@ -8,8 +8,8 @@ import (
 	"cube/api"
 )
 
-// bestRanked appends the backends with the lowest penalty to best. In a large service, it stops once best is full of
-// backends without a penalty, so it starts at a random position.
+// bestRanked appends the backends with the lowest penalty to best. In a large service, the scan stops as soon as best
+// is full of backends with no penalty. It starts at a random position to avoid favoring the first backends.
 func bestRanked(best, all []*Backend, r *Request, now time.Time) []*Backend {
 	wantCanary := r.Canary != nil && rand.Float64()*100 < *r.Canary
 	lowest, start := 0, rand.IntN(max(1, len(all)))

@@ -106,7 +106,7 @@ func (t *Table) dropUnused(now time.Time) {
 			t.drop(s)
 		}
 	}
-	// The services of deleted routes count toward the limit from now on.
+	// A service whose route was deleted now counts toward the limit.
 	for len(t.services)-len(t.routed) > api.MaxFollowedNames && t.evict() {
 	}
 }

@@ -26,7 +26,7 @@ const (
 	// defaultRegistry is outside of all data directories, because the clients on a machine share it.
 	defaultRegistry = "/var/lib/cube-addresses"
 
-	// A block has room for twice the names that a node can follow, and the default range has 64 blocks.
+	// A block holds twice as many names as a node can follow. The default range has 64 blocks.
 	blockBits = 21
 	blockSize = 1 << (32 - blockBits)
 )

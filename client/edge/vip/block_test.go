@@ -68,7 +68,7 @@ func TestBlockIsKeptUntilItsOwnerIsGone(t *testing.T) {
 	}
 	registry := t.TempDir()
 	a, b := newClient(t, registry, DefaultRange), newClient(t, registry, DefaultRange)
-	_, err := Claim(a) // The kernel knows nothing about a, as after a reboot.
+	_, err := Claim(a) // This installs nothing in the kernel, which simulates a reboot.
 	check(t, err)
 	install(t, b, "198.18.8.1")
 	first := install(t, a, "198.18.0.1")

@@ -73,7 +73,7 @@ func (c *Conntrack) UDPDestination(client, local netip.AddrPort) (netip.AddrPort
 func (c *Conntrack) destination(reply tuple) (netip.AddrPort, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	// Many kernels mark the entry as part of a list but never end the list. The acknowledgment ends it instead.
+	// Many kernels flag the reply as multipart but never terminate it. Request an acknowledgment to mark the end.
 	entries, err := c.execute(ctGet, netlink.Acknowledge, reply.request(ctaReply))
 	if err == nil && len(entries) == 1 {
 		_, err = c.conn.Receive()
@@ -90,7 +90,7 @@ func (c *Conntrack) execute(op netlink.HeaderType, flags netlink.HeaderFlags, bo
 
 // deleteStaleFlows deletes the conntrack entries that point to the sockets of a previous process, or were created while
 // the nftables table was missing. NAT rules only see the first packet of a flow, so a UDP client that keeps sending
-// would never recover.
+// would otherwise never recover.
 func (b *Block) deleteStaleFlows(r Redirect) error {
 	c, err := OpenConntrack()
 	if err != nil {

@@ -121,7 +121,7 @@ func (b *Block) chains(r Redirect) []chain {
 			to(v6).protocol(unix.IPPROTO_UDP).dnat(IPv6(local), r.Proxy6.UDP),
 			to(v6).protocol(unix.IPPROTO_ICMPV6).dnat(IPv6(local), 0))
 	}
-	// Any neighbor on the LAN can route the block through this machine.
+	// Without these rules, any host on the LAN could reach the block by routing through this machine.
 	guard := []rule{to(v4).notFrom("lo").notFrom(r.Bridge).drop(), to(v6).notFrom("lo").notFrom(r.Bridge).drop()}
 	return []chain{
 		{&nftables.Chain{Table: b.table(), Name: "guard", Type: nftables.ChainTypeFilter,

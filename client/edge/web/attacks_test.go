@@ -134,7 +134,7 @@ func TestRapidReset(t *testing.T) {
 	var err error
 	for stream := uint32(1); err == nil; stream += 2 {
 		err = errors.Join(writeRequest(f, stream, "GET", "/"), f.WriteRSTStream(stream, http2.ErrCodeCancel))
-		// This also keeps the attack below the rate at which net/http would end it.
+		// This also slows the attack enough that net/http doesn't close the connection itself.
 		if stream%200 == 1 {
 			equal(t, "another client", e.post("!").status, 200)
 		}

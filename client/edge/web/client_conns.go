@@ -42,8 +42,8 @@ type clientConnKey struct{}
 
 func clientOf(r *http.Request) *clientConn { return r.Context().Value(clientConnKey{}).(*clientConn) }
 
-// add registers a new connection. At the limit, it closes the one that has gone longest without a request, so that idle
-// connections can't lock out legitimate clients. If all others are busy, it closes the new connection.
+// add registers a new connection. At the limit, it closes the connection that has gone longest without a request, so
+// that idle connections can't lock out legitimate clients. If all other connections are busy, it closes the new one.
 func (cs *clientConns) add(ctx context.Context, conn net.Conn) context.Context {
 	c := &clientConn{conn: conn}
 	ctx, c.cancel = context.WithCancel(ctx)
@@ -79,7 +79,8 @@ func (cs *clientConns) setState(conn net.Conn, state http.ConnState) {
 	}
 }
 
-// markWaiting lets add close a connection whose request has been rejected, even if the rest of it never arrives.
+// markWaiting allows the add method to close a connection whose request was rejected, even if the rest of the request
+// never arrives.
 func (cs *clientConns) markWaiting(c *clientConn) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()

@@ -17,7 +17,7 @@ import (
 	"cube/api"
 )
 
-// textCodec saves us from generated code.
+// textCodec avoids the need for generated code.
 type textCodec struct{}
 
 func (textCodec) Name() string                  { return "text" }

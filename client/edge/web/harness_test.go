@@ -22,7 +22,7 @@ import (
 	"cube/client/edge/table"
 )
 
-// patience bounds every wait in real time.
+// patience is the wall-clock timeout for every wait.
 const patience = 70 * time.Second
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -42,7 +42,7 @@ func newEdge(t *testing.T, options ...func(*Proxy)) *edge {
 func newEdgeOn(t *testing.T, plain, secure net.Listener, options ...func(*Proxy)) *edge {
 	e := &edge{Proxy: New(Config{Table: table.New(true), HTTPSPort: 8443}), t: t, plain: plain, secure: secure}
 	e.setRoutes(to("web", api.Route{Host: "web.test"}))
-	e.clients.limit = func() int { return 10_000 } // whatever the machine's file limit is
+	e.clients.limit = func() int { return 10_000 } // independent of the machine's file limit
 	for _, option := range options {
 		option(e.Proxy)
 	}
@@ -69,10 +69,10 @@ func trustLoopback(p *Proxy) {
 	p.config.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
 }
 
-// listen uses an address of its own, so that no other package's test can take over a port that we closed.
+// listen uses a dedicated address so that tests in other packages can't take over a port that we closed.
 func listen(t *testing.T) net.Listener {
 	var config net.ListenConfig
-	config.SetMultipathTCP(false) // for unplug
+	config.SetMultipathTCP(false) // required by unplug
 	l, err := config.Listen(t.Context(), "tcp", "127.0.173.1:0")
 	check(t, err)
 	t.Cleanup(func() { l.Close() })
@@ -152,7 +152,8 @@ func (e *edge) serve(handler http.HandlerFunc) *instance {
 	return i
 }
 
-// says responds with name and the request body. It reports the request in headers that begin with "Got-".
+// says returns a handler that responds with name and the request body. It echoes details of the request in headers that
+// begin with "Got-".
 func says(name string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
@@ -215,7 +216,7 @@ func (e *edge) post(body string, headers ...string) reply {
 	return replyOf(e.open("POST", "http://web.test", strings.NewReader(body), headers...))
 }
 
-// rawConn sends what no HTTP client would.
+// rawConn sends requests that a regular HTTP client would refuse to send.
 type rawConn struct {
 	net.Conn
 	reader *bufio.Reader

@@ -6,7 +6,7 @@ const (
 	headerTimeout   = 10 * time.Second // for the TLS handshake, and again for the request header
 	idleTimeout     = 60 * time.Second // between requests, and for a client that stalls in the middle of a body
 	responseTimeout = 60 * time.Second // from the end of the request to the response header
-	// Closing an idle connection races with the client's next request. After shutdownGrace, that request is unlikely.
+	// Closing an idle connection races with the client's next request, which is unlikely to arrive after shutdownGrace.
 	shutdownGrace = 5 * time.Second
 
 	maxHeaderBytes         = 64 << 10

@@ -51,7 +51,7 @@ type Proxy struct {
 	accepting sync.WaitGroup
 }
 
-// New returns a proxy that is ready. The caller must call Shutdown.
+// New returns a proxy that initially reports itself as ready. The caller must call Shutdown.
 func New(config Config) *Proxy {
 	if config.Logger == nil {
 		config.Logger = hclog.NewNullLogger()

@@ -108,8 +108,8 @@ func (s *bodyStream) complete() bool {
 	return s.err == io.EOF
 }
 
-// Close interrupts Read, except in HTTP/1, where that would also cancel the response. It leaves an unread body open for
-// the next attempt.
+// Close interrupts Read, except in HTTP/1, where doing so would also cancel the response. If the body hasn't been read
+// yet, it stays open for the next attempt.
 func (s *bodyStream) Close() error {
 	s.mu.Lock()
 	started := s.started
@@ -120,7 +120,7 @@ func (s *bodyStream) Close() error {
 	return nil
 }
 
-// detach interrupts a pending Read, waits for it, and makes later ones fail.
+// detach interrupts any pending Read, waits for it to return, and makes later reads fail.
 func (s *bodyStream) detach() {
 	s.mu.Lock()
 	if s.err == nil {

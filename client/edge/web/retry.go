@@ -18,7 +18,8 @@ const (
 	// maxReplays limits how many times a request is replayed, because the request itself may have crashed the first
 	// instance.
 	maxReplays = 2
-	// Each request to an instance pays off one unit of debt, so at most a fifth of them are replayed in the long run.
+	// A replay adds replayCost units of debt, and each request to an instance pays off one unit. In the long run, at
+	// most a fifth of all requests are replayed.
 	replayCost    = 5
 	maxReplayDebt = 100 * replayCost
 	instanceWait  = 10 * time.Second // long enough to cover the restart of a single instance

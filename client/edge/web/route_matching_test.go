@@ -117,7 +117,7 @@ func TestStickyCookie(t *testing.T) {
 		equal(t, "new cookie", r.Get("Set-Cookie"), "")
 	}
 
-	// Only the second edge hears that the instance was replaced.
+	// Only the second edge learns that the instance was replaced.
 	edges[1].setService("web", newInstance(t, says("c")).Endpoint)
 	instances[first.body].kill()
 	for _, e := range edges {

@@ -20,8 +20,8 @@ func newSocket(conn *net.TCPConn) *socket {
 	return s
 }
 
-// quiet reports whether the peer has neither closed the connection nor sent anything. If it has, the connection must
-// not be used again.
+// quiet reports whether the peer has neither closed the connection nor sent anything. A connection that isn't quiet
+// must not be reused.
 func (s *socket) quiet() bool { return s.raw.Control(s.read) == nil && s.empty }
 
 func probeEverySecond(conn *net.TCPConn) {

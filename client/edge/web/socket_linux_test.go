@@ -79,7 +79,7 @@ func TestPostAvoidsConnectionThatTheInstanceClosed(t *testing.T) {
 	io.WriteString(conn, "HTTP/1.1 204 OK\r\n\r\n")
 	<-result
 	l.Close()
-	conn.(*net.TCPConn).SetLinger(int(patience.Seconds())) // Close waits until the edge's kernel knows.
+	conn.(*net.TCPConn).SetLinger(int(patience.Seconds())) // Close blocks until the edge's kernel acknowledges it.
 	conn.Close()
 	equal(t, "response", e.post("!").body, "second!")
 }

@@ -12,7 +12,7 @@ import (
 // without TLS.
 const strictTransport = "max-age=31536000"
 
-// uiRoute returns the route for the web UI's host, which leads to the servers instead of a service.
+// uiRoute returns the route for the web UI's host, which points to the servers instead of a service.
 func uiRoute(host string) *route {
 	return &route{ui: true, IngressRoute: &api.IngressRoute{Route: api.Route{Host: host,
 		Headers: map[string]string{"Strict-Transport-Security": strictTransport}}}}
@@ -41,8 +41,8 @@ func (p *Proxy) currentUITransport() *uiTransport {
 	return t
 }
 
-// sendToServers passes a request for the UI's host to a server. The server authenticates the user. The edge's key only
-// tells it that it can believe the host name and the client's address.
+// sendToServers forwards a request for the UI's host to a server, which authenticates the user. The edge's key only
+// tells the server that it can trust the host name and the client's address.
 func (x *exchange) sendToServers(out *http.Request) (res *http.Response, err error) {
 	t := x.proxy.currentUITransport()
 	switch {

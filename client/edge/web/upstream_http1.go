@@ -36,7 +36,7 @@ type instanceConn struct {
 	limit       io.LimitedReader // between tcp and reader
 	reader      *bufio.Reader
 	writer      *bufio.Writer
-	respondedAt time.Time // the instance's keep-alive timeout can't have started much earlier
+	respondedAt time.Time // approximate start of the instance's keep-alive timeout
 
 	// The fields below describe the current request.
 	sent     atomic.Bool  // at least one byte was written
@@ -90,7 +90,7 @@ func (c *instanceConn) roundTrip(out *http.Request, x *exchange) (*http.Response
 		out.TransferEncoding = []string{"chunked"}
 	}
 	if !fitsSocketBuffer(out) {
-		// Closing the connection and exchange.finish end this goroutine.
+		// This goroutine ends when the connection is closed or exchange.finish is called.
 		copied := *out
 		x.writers.Go(func() {
 			if c.writeRequest(&copied) != nil && x.body.failure() != nil {
@@ -196,7 +196,7 @@ func (b *http1Body) Read(p []byte) (int, error) {
 		return 0, io.EOF
 	}
 	n, err := b.source.Read(p)
-	// Extra bytes would become the response to another client's request.
+	// Don't reuse a connection with unread bytes, which would become the response to another client's request.
 	if err == io.EOF && b.keepAlive && c.wroteAll.Load() && c.reader.Buffered() == 0 && b.stop() {
 		b.conn = nil
 		c.pool.put(c)

@@ -22,8 +22,8 @@ func checkFollowers(ctx context.Context, cfg Config, _ map[string]float64) error
 	if err != nil {
 		return err
 	}
-	// These values depend on timing, so they have no baseline. The times may be ten times their target. Even without
-	// batching, a node only needs a little more than one update per change.
+	// These values depend on timing, so they have no baseline. Latencies are allowed to reach ten times their target.
+	// Even without batching, a node needs only slightly more than one update per change.
 	for name, limit := range map[string]float64{
 		"healthy instance to edges, p99":       15000,
 		"healthy instance to other nodes, p99": 15000,

@@ -15,16 +15,16 @@ import (
 type Following struct {
 	Steady, Churning               []string
 	SteadyPerNode, ChurningPerNode int // chosen at random
-	Edges                          int // The first nodes are edges, and follow up to edgeNames names of each kind.
+	Edges                          int // number of nodes that are edges; each follows up to edgeNames of each kind
 }
 
 const edgeNames = 200
 
 // Arrivals records when changes reached one kind of node.
 type Arrivals struct {
-	// Healthy holds the times from sending an instance's first healthy status until a follower had its endpoint.
+	// Healthy holds the delays between an instance first reporting healthy and a follower receiving its endpoint.
 	Healthy []time.Duration
-	// Emptied holds, by name, when followers lost the last endpoint, in Unix nanoseconds.
+	// Emptied maps each name to the times at which followers lost its last endpoint, in Unix nanoseconds.
 	Emptied map[string][]int64
 	Updates int
 }
@@ -48,7 +48,7 @@ type follower struct {
 	started   chan struct{} // closed by followers.start
 }
 
-// attach makes node number i follow names.
+// attach sets up node i to follow service names.
 func (fs *followers) attach(cfg *client.Config, following *Following, i int) {
 	f := &follower{followers: fs, endpoints: map[string][]api.ID{}, started: make(chan struct{})}
 	f.sub.Edge = i < following.Edges

@@ -76,7 +76,7 @@ func (n *nodes) start(ctx context.Context) error {
 
 func (n *nodes) wait() error { return n.running.Wait() }
 
-// maxJoins keeps the fleet below the number of joins that a server handles at once.
+// maxJoins keeps the fleet below a server's limit on concurrent joins.
 const maxJoins = 64
 
 // join gets a certificate for a node. It retries until ctx is done.

@@ -173,14 +173,14 @@ func TestNomad(t *testing.T) {
 
 func TestFragmentation(t *testing.T) {
 	c, trace := testCluster(t, "1000 1000 2")
-	use(t, c, 0, 0b01, 400, 0, 500) // free: 500 and 1000 of the GPUs, 600 CPU
+	use(t, c, 0, 0b01, 400, 0, 500) // free: 500 on one GPU, 1000 on the other, and 600 CPU
 	trace.Tasks = []Task{*task(100, 0, 1, 600), *task(100, 0, 1, 300), *task(700, 0, 1, 300), *task(100, 0, 0, 0)}
 	if err := trace.finish(); err != nil {
 		t.Fatal(err)
 	}
 	f := newFGD(c, trace, nil)
-	// Of the free 1,500, the first task can use 1,000 and the second all. The third needs more CPU, and the fourth uses
-	// no GPU.
+	// Of the 1,500 free GPU units, the first task can use 1,000 and the second can use all of them. The third needs
+	// more CPU than is free, and the fourth uses no GPU.
 	if got, want := f.fragmentation(c.machines[0].model, &c.capacities[0]), (500+0+1500+1500)/4.0; got != want {
 		t.Errorf("the fragmentation is %v, want %v", got, want)
 	}

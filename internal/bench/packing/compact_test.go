@@ -38,7 +38,7 @@ func TestCompact(t *testing.T) {
 	}
 }
 
-// odd refuses all tasks unless the cluster has one of the given sizes.
+// odd rejects all tasks unless the cluster has one of the given sizes.
 type odd struct {
 	ranked
 	sizes []int

@@ -21,8 +21,8 @@ func TestReplay(t *testing.T) {
 	trace.Tasks = []Task{*task(100, 10, 1, 600), *task(100, 10, 1, 600), *task(100, 10, 1, 800)}
 	refused := placement{machine: -1}
 	f := &fixed{spots: []placement{{0, 1}, {1, 1}, refused, {0, 1}}}
-	// The first task ends before the fourth arrives. The third is refused: there are 800 free in total, but on two
-	// GPUs.
+	// The first task ends before the fourth arrives. The third is rejected, because the 800 free units are split across
+	// two GPUs.
 	order := []arrival{{0, 0, 3}, {1, 1, math.Inf(1)}, {2, 2, math.Inf(1)}, {2, 3, math.Inf(1)}}
 	o, err := replay(context.Background(), c, trace, f, order)
 	if err != nil {

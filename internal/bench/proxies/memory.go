@@ -47,12 +47,12 @@ func (b *testbed) measureMemory(ctx context.Context, r *result.Result) error {
 			if err != nil {
 				return err
 			}
-			defer conn.Close() // only at the end, or the next measurement would reuse its memory
+			defer conn.Close() // keep it open, or the next measurement would reuse its memory
 			if err := m.begin(conn); err != nil {
 				return fmt.Errorf("%s: %w", m.program.name, err)
 			}
 		}
-		signal.Pause(ctx, time.Second) // A client can't tell when half a header has been read.
+		signal.Pause(ctx, time.Second) // There is no way to tell when the proxy has read a partial header.
 		after, err := process.ReadUsage(m.program.pid)
 		if err != nil {
 			return err

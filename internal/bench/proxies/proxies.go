@@ -21,11 +21,11 @@ type Config struct {
 	Cube, CoreDNS string  // paths of the binaries
 	Rounds        int     // at least 1
 	Scale         float64 // multiplier for the operations per round
-	Only          string  // selects the workloads whose name contains it
+	Only          string  // only run workloads whose name contains this string
 	Progress      func(format string, args ...any)
 }
 
-// workload is one comparison. Cube's time may be at most limit times that of the first peer.
+// workload is a single comparison. Cube's time must not exceed the first peer's time multiplied by limit.
 type workload struct {
 	name       string
 	operations int
@@ -47,7 +47,8 @@ func (b *testbed) workloads() []workload {
 	}
 }
 
-// Run starts all programs on loopback addresses, measures them and stops them. It fails if any request does.
+// Run starts all programs on loopback addresses, measures them and stops them. It returns an error if any request
+// fails.
 func Run(ctx context.Context, cfg Config) (*result.Result, error) {
 	b := &testbed{cfg: cfg}
 	defer b.close()
@@ -60,7 +61,7 @@ func Run(ctx context.Context, cfg Config) (*result.Result, error) {
 	if info, err := os.Stat(cfg.Cube); err == nil {
 		r.AtMost("binary", float64(info.Size())/1e6, "MB", 40)
 	}
-	// Memory comes first, because a process that has been busy has free memory to reuse.
+	// Measure memory first, because a process that has been busy has free memory to reuse.
 	if strings.Contains("memory", cfg.Only) {
 		if err := b.measureMemory(ctx, r); err != nil {
 			return nil, fmt.Errorf("memory: %w", err)

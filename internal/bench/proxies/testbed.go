@@ -130,7 +130,8 @@ func (b *testbed) startPeer(ctx context.Context, p *program, port int, binary st
 	return p.awaitPort(ctx, port, log)
 }
 
-// startEdge starts the edge process the way an agent does, and gives it a routing table in place of the servers.
+// startEdge starts the edge process the way an agent does. It supplies the routing table itself, because there are no
+// servers.
 func (b *testbed) startEdge(ctx context.Context, keyPair []byte) error {
 	binary, err := filepath.Abs(b.cfg.Cube)
 	if err != nil {

@@ -7,8 +7,8 @@ import (
 	"cube/internal/bench/result"
 )
 
-// TestRestart checks that a killed server comes back with all its data. Restarting from a snapshot is left to the
-// scenario, because the log would have to be too long for a test.
+// TestRestart checks that a killed server comes back with all its data. Only the full benchmark covers restarting from
+// a snapshot, because that needs a log that is too long for a test.
 func TestRestart(t *testing.T) {
 	b := Restart{Burst: Burst{Name: "restart", Jobs: 4, Count: 25, CPU: 0.03, Memory: 100}, Times: 2}
 	s, err := startTestbed(t.Context(), small(t, 3, 4), 4)

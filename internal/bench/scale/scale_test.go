@@ -22,7 +22,7 @@ import (
 // fleetConfigVariable replaces the configuration of the fleet process.
 const fleetConfigVariable = "CUBE_TEST_FLEET_CONFIG"
 
-// TestMain also runs the fleet process: fleet.Start re-executes the current binary.
+// TestMain also serves as the entry point for the fleet process, because fleet.Start re-executes the current binary.
 func TestMain(m *testing.M) {
 	if len(os.Args) == 2 && os.Args[1] == fleet.Command {
 		ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT)
@@ -89,7 +89,7 @@ func positive(t *testing.T, r *result.Result, names ...string) {
 	}
 }
 
-// TestBurst runs the scenario of c1m and c100k, with profiles. Run itself fails if instances are missing.
+// TestBurst runs the scenario used by c1m and c100k, with profiling enabled. Run itself fails if instances are missing.
 func TestBurst(t *testing.T) {
 	cfg := small(t, 3, 10)
 	cfg.Profile = t.TempDir()
@@ -144,10 +144,10 @@ func TestNodeLoss(t *testing.T) {
 		"first node declared down to all instances replaced")
 }
 
-// TestFleetFails checks that a run ends immediately with the error of the fleet, instead of a timeout.
+// TestFleetFails checks that a run fails immediately with the fleet's error instead of timing out.
 func TestFleetFails(t *testing.T) {
 	cfg := small(t, 1, 1)
-	// This is above any limit of open files, and more than the servers would invite.
+	// This many nodes would exceed any open file limit, and the servers would not issue an invitation for them.
 	t.Setenv(fleetConfigVariable, `{"Nodes": 1000000000000}`)
 	_, err := Burst{Name: "burst", Jobs: 1, Count: 1}.Run(t.Context(), cfg)
 	if err == nil || !strings.Contains(err.Error(), "the nodes need") ||

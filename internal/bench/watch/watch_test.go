@@ -10,7 +10,7 @@ import (
 	"cube/internal/bench/cluster"
 )
 
-// TestMain also runs the process with the clients.
+// TestMain also serves as the entry point for the watcher process.
 func TestMain(m *testing.M) {
 	if len(os.Args) != 6 || os.Args[1] != "watchers" {
 		os.Exit(m.Run())

@@ -14,8 +14,8 @@ import (
 	"cube/api"
 )
 
-// SelfSigned returns a new certificate and its key. The certificate has a lifetime of 90 days, of which the given time
-// remains.
+// SelfSigned returns a new certificate and its key. The certificate has a total lifetime of 90 days and expires after
+// the given duration.
 func SelfSigned(t testing.TB, remaining time.Duration, hosts ...string) api.CertificateRequest {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
