@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -97,14 +98,24 @@ func (s *testbed) fill(ctx context.Context, jobs []load.Job, t *load.Tracker) er
 	})
 }
 
-// fillUntilHealthy submits jobs and waits until all instances are healthy, so that the measurement does not include
-// their startup status updates.
+// waveSize is how many instances fillUntilHealthy starts at once. All nodes share one process, which would otherwise
+// fall so far behind on a slow machine that their sessions time out.
+const waveSize = 10_000
+
+// fillUntilHealthy submits jobs in waves and waits until all instances are healthy, so that the measurement does not
+// include their startup status updates.
 func (s *testbed) fillUntilHealthy(ctx context.Context, jobs []load.Job) error {
-	t := load.NewTracker(jobs)
-	if err := s.fill(ctx, jobs, t); err != nil {
-		return err
+	if len(jobs) == 0 {
+		return nil
 	}
-	return s.withTimeout(ctx, func(ctx context.Context) error { return t.AwaitHealthy(ctx, s.apiClient) })
+	for wave := range slices.Chunk(jobs, max(1, waveSize/jobs[0].Count)) {
+		if err := s.fill(ctx, wave, load.NewTracker(wave)); err != nil {
+			return err
+		}
+	}
+	return s.withTimeout(ctx, func(ctx context.Context) error {
+		return load.NewTracker(jobs).AwaitHealthy(ctx, s.apiClient)
+	})
 }
 
 // logProgress prints the progress every few seconds.

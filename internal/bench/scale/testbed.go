@@ -109,7 +109,7 @@ func (s *testbed) awaitNodes(ctx context.Context, want int) error {
 	ended := s.cancelOnFleetExit(cancel)
 	defer ended()
 	// Poll on a timer, because the node list is too large to refetch each time a node joins.
-	tick := time.NewTicker(250 * time.Millisecond)
+	tick := time.NewTicker(max(250*time.Millisecond, time.Duration(want)*time.Millisecond/2))
 	defer tick.Stop()
 	q, ready := api.Query{Wait: time.Second}, 0
 	for {
