@@ -74,6 +74,7 @@ type RegistrationAnswer struct {
 	Resend   bool
 	Servers  []string // server RPC addresses for the node to persist
 	Redirect bool     // see PollAnswer.Redirect
+	Avoid    string   // see PollAnswer.Avoid
 }
 
 // PollRequest requests all changes since a given index.
@@ -100,6 +101,8 @@ type PollAnswer struct {
 	Excess      float64   // fraction of this server's sessions that should move to other servers
 	// Redirect, if true, asks the node to switch servers immediately, provided that it knows of another server.
 	Redirect bool
+	// Avoid is the address of a server that would redirect the node, or "". The node tries it last when it reconnects.
+	Avoid string
 }
 
 // FollowRequest requests the changes to a node's routing table.

@@ -58,4 +58,6 @@ type SessionAnswer struct {
 	Share float64
 	// None, if true, tells the server to shed all its sessions. It is used to keep the leader's load low.
 	None bool
+	// AvoidLeader is true if the leader is shedding its sessions.
+	AvoidLeader bool
 }

@@ -85,6 +85,7 @@ func (s *session) applyPoll(resp *api.PollAnswer, from uint64) {
 		s.pollIndex = resp.Index
 	}
 	servers := s.cluster.Servers
+	s.avoid = resp.Avoid
 	s.mu.Unlock()
 	if len(resp.Assignments) > 0 || len(resp.Specs) > 0 {
 		s.runner.post(func() { s.runner.applyAssignments(resp.Assignments, resp.Specs) })

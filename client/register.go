@@ -58,6 +58,7 @@ func (s *session) register(ctx context.Context) error {
 		s.tableCurrent = false
 	}
 	s.registered, s.registeredNode = true, node
+	s.avoid = resp.Avoid
 	s.mu.Unlock()
 	s.reconnected()
 	if s.c.owner().ClusterID == "" {

@@ -22,8 +22,8 @@ var (
 const maxGossipCandidates = 3
 
 // candidates returns a shuffled list of servers to try. Servers discovered through gossip come first, followed by those
-// from earlier sessions. The address passed as an argument is placed last.
-func (l *link) candidates(avoid string) []string {
+// from earlier sessions. The leader of a large cluster and the server that was tried last go to the end.
+func (l *link) candidates(lastTried string) []string {
 	out := slices.Clone(l.c.cfg.Servers())
 	rand.Shuffle(len(out), func(i, j int) { out[i], out[j] = out[j], out[i] })
 	out = out[:min(len(out), maxGossipCandidates)]
@@ -34,8 +34,12 @@ func (l *link) candidates(avoid string) []string {
 			out = append(out, s)
 		}
 	}
-	if i := slices.Index(out, avoid); i >= 0 {
-		out = append(slices.Delete(out, i, i+1), avoid)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, avoid := range []string{l.avoid, lastTried} {
+		if i := slices.Index(out, avoid); i >= 0 {
+			out = append(slices.Delete(out, i, i+1), avoid)
+		}
 	}
 	return out
 }

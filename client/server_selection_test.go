@@ -102,6 +102,16 @@ func TestMovesOnRequest(t *testing.T) {
 	})
 }
 
+func TestTriesBusyLeaderLast(t *testing.T) {
+	l := &link{c: &Client{cfg: Config{Servers: func() []string { return []string{"failed", "leader", "follower"} }}},
+		avoid: "leader"}
+	for range 20 { // the list is shuffled
+		if got, want := l.candidates("failed"), []string{"follower", "leader", "failed"}; !slices.Equal(got, want) {
+			t.Fatalf("got %q, want %q", got, want)
+		}
+	}
+}
+
 func TestKeepsOnlyServer(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.addrs = []string{"s1"}

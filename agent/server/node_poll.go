@@ -110,6 +110,16 @@ func (s *Server) shouldRedirectNodes() bool {
 	return s.leadership.Load() != nil && s.registry.ShouldRedirect()
 }
 
+// serverToAvoid returns the leader's address if it would redirect nodes, or "". Without this hint, half the nodes of a
+// failed follower would make the leader do a TLS handshake just to be sent away.
+func (s *Server) serverToAvoid() string {
+	if !s.registry.AvoidLeader() {
+		return ""
+	}
+	leader, _, _ := s.LeaderInfo()
+	return leader.Address
+}
+
 // awaitPoll waits for the deadline or for a change that may affect the response.
 func awaitPoll(ctx context.Context, deadline time.Time, allocations, node, elected <-chan struct{}) error {
 	timer := time.NewTimer(time.Until(deadline))
@@ -158,6 +168,7 @@ func (s *Server) buildPollResponse(snapshot *fsm.Snapshot, r *api.PollRequest, c
 	resp.Servers = s.serverAddresses()
 	resp.Excess = s.registry.Excess()
 	resp.Redirect = s.shouldRedirectNodes()
+	resp.Avoid = s.serverToAvoid()
 	if resp.Register {
 		return resp, nil
 	}

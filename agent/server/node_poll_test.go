@@ -131,7 +131,7 @@ func TestLeaderRedirectsNodes(t *testing.T) {
 		if got := here.poll(); !got.Redirect || time.Since(start) > 20*time.Second {
 			t.Errorf("the leader answered after %s: %+v", time.Since(start), got)
 		}
-		if got := <-resp; got.Redirect || time.Since(start) < pollWait {
+		if got := <-resp; got.Redirect || got.Avoid != leader.cfg.Advertise || time.Since(start) < pollWait {
 			t.Errorf("the follower answered after %s: %+v", time.Since(start), got)
 		}
 	})

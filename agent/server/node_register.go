@@ -21,6 +21,7 @@ func (s *Server) Register(ctx context.Context, r *api.Registration) (*api.Regist
 		func(leader string) (*api.RegistrationAnswer, error) { return s.peer(leader).Enroll(ctx, r) })
 	if err == nil {
 		resp.Redirect = s.shouldRedirectNodes()
+		resp.Avoid = s.serverToAvoid()
 	}
 	return resp, err
 }

@@ -36,6 +36,7 @@ func encodePollAnswer(p *api.PollAnswer) []byte {
 	w.Float(p.Excess)
 	w.Bool(p.Redirect)
 	w.strings(p.Servers)
+	w.String(p.Avoid)
 	w.Uvarint(uint64(len(p.Specs)))
 	for i := range p.Specs {
 		w.String(p.Specs[i].Job)
@@ -50,6 +51,7 @@ func decodePollAnswer(b []byte) (*api.PollAnswer, error) {
 	r, p := newLayoutReader(b), new(api.PollAnswer)
 	p.Epoch, p.Index = r.Uvarint32(), r.Uvarint()
 	p.Register, p.NoLeader, p.Excess, p.Redirect, p.Servers = r.Bool(), r.Bool(), r.Float(), r.Bool(), r.strings()
+	p.Avoid = r.String()
 	p.Specs = wire.Slice[api.JobSpec](r.Count(3))
 	for i := range p.Specs {
 		p.Specs[i] = api.JobSpec{Job: r.String(), Version: r.Uvarint(), Body: r.Bytes()}

@@ -93,7 +93,7 @@ func (d *Directory) Report(r *api.SessionReport, now time.Time) *api.SessionAnsw
 		d.down(r.Server, n.Node, n.Incarnation, true, now)
 	}
 	share, offload := d.fairShare(now)
-	resp := &api.SessionAnswer{Share: share, None: offload && r.Server == d.leader}
+	resp := &api.SessionAnswer{Share: share, None: offload && r.Server == d.leader, AvoidLeader: offload}
 	d.mu.Unlock()
 	if changed {
 		d.Changed.Notify()

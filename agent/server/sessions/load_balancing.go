@@ -1,6 +1,10 @@
 package sessions
 
-import "time"
+import (
+	"time"
+
+	"cube/api"
+)
 
 const (
 	// offloadThreshold is the number of connected nodes at which the leader starts redirecting its nodes to the
@@ -38,21 +42,29 @@ func (r *Registry) Excess() float64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	n := float64(len(r.links))
-	if r.share == 0 || n <= r.share*tolerance || n < r.share+1 {
+	share := r.balance.Share
+	if share == 0 || n <= share*tolerance || n < share+1 {
 		return 0
 	}
-	return (n - r.share) / n
+	return (n - share) / n
 }
 
 // ShouldRedirect reports whether this server, as the leader, should redirect all of its nodes to other servers.
 func (r *Registry) ShouldRedirect() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.redirectAll
+	return r.balance.None
 }
 
-func (r *Registry) setShare(share float64, redirectAll bool) {
+// AvoidLeader reports whether nodes should stay away from the leader.
+func (r *Registry) AvoidLeader() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.share, r.redirectAll = share, redirectAll
+	return r.balance.AvoidLeader
+}
+
+func (r *Registry) setBalance(answer api.SessionAnswer) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.balance = answer
 }

@@ -26,8 +26,7 @@ type Registry struct {
 	incarnations map[string][]nodeIncarnation // keys in the links map, grouped by node ID
 	sessions     map[nodeIncarnation]bool     // changes since the last report: true if connected, false if disconnected
 	loads        map[nodeIncarnation]bool     // sessions with unreported load data
-	share        float64                      // latest api.SessionAnswer.Share
-	redirectAll  bool                         // latest api.SessionAnswer.None
+	balance      api.SessionAnswer            // the leader's latest response
 }
 
 // nodeIncarnation identifies one run of a node's agent. Two incarnations can overlap briefly during a restart, or

@@ -70,7 +70,7 @@ func (r *Reporter) Run(ctx context.Context) error {
 			continue
 		}
 		last = leader
-		r.Registry.setShare(resp.Share, resp.None)
+		r.Registry.setBalance(*resp)
 		timer := time.NewTimer(reportInterval)
 		select {
 		case <-elected:

@@ -102,7 +102,7 @@ func TestExcess(t *testing.T) {
 		for i := range test.sessions {
 			r.Add(string(rune('a'+i)), 1, &link{})
 		}
-		r.setShare(test.share, false)
+		r.setBalance(api.SessionAnswer{Share: test.share})
 		if got := r.Excess(); math.Abs(got-test.want) > 1e-9 {
 			t.Errorf("%d sessions with share %g: excess is %g, want %g", test.sessions, test.share, got, test.want)
 		}
@@ -152,7 +152,7 @@ func TestLeaderHasNoSessions(t *testing.T) {
 	}
 	r := NewRegistry()
 	r.Add("n", 1, &link{})
-	r.setShare(10, true)
+	r.setBalance(api.SessionAnswer{Share: 10, None: true})
 	if !r.ShouldRedirect() || r.Excess() != 0 {
 		t.Errorf("Redirect is %t and Excess is %g, want true and 0", r.ShouldRedirect(), r.Excess())
 	}
