@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"errors"
+	"maps"
 	"slices"
 
 	"cube/api"
@@ -61,4 +62,22 @@ func (s *state) revertFailed(d *api.Deployment) {
 	// Store the deployment first. If it were still active, registering the new version would cancel it.
 	s.putDeployment(d)
 	s.registerJob(&spec, registration{cause: api.CauseRevert, who: d.By, automatic: true})
+}
+
+// noteRolledBackSecrets updates Secret.RolledBack if new secrets are the only possible cause of a failed deployment.
+func (s *state) noteRolledBackSecrets(failed, stable *api.Job) {
+	tried, working := failed.SecretVersions(), stable.SecretVersions()
+	if len(tried) == 0 || !api.SameExceptSecrets(failed, stable) {
+		return
+	}
+	for _, name := range slices.Sorted(maps.Keys(tried)) {
+		c, err := s.Secret(name)
+		if err != nil || tried[name] != c.Last || working[name] == c.Last ||
+			slices.Contains(c.RolledBack, failed.Name) {
+			continue
+		}
+		next := *c
+		next.RolledBack = append(slices.Clone(c.RolledBack), failed.Name)
+		s.putSecret(&next)
+	}
 }

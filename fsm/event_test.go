@@ -373,9 +373,9 @@ func TestPlacementEventCause(t *testing.T) {
 		web[0] placed on host-n2: node host-n1 drained by bob: kernel update`)
 }
 
-// TestPlacementAfterUpdateHasNoFailure checks the placement event for an instance that is replaced after a client
+// TestPlacementEventNamesFailureCause checks the placement event for an instance that is replaced after a client
 // disconnect or a port conflict. The event must report that specific cause rather than a generic failure.
-func TestPlacementAfterUpdateHasNoFailure(t *testing.T) {
+func TestPlacementEventNamesFailureCause(t *testing.T) {
 	c, _ := newRecorder(t)
 	c.nodes("n1", "n2")
 	c.deploy("one")

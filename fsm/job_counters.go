@@ -122,61 +122,6 @@ func (t *tables) countOf(j *job) counters {
 	return sum
 }
 
-// desired returns how many instances a job should have. For a system job, this is the number of existing instances,
-// plus those that the scheduler could not place in its last evaluation.
-func (t *tables) desired(j *api.Job, sum *counters) (n int) {
-	switch {
-	case j.Stopped || j.Launches():
-	case j.Type.EveryNode():
-		n = int(sum.occupied)
-		if e := t.evaluations.get(sum.open); e != nil {
-			for i := range e.Explanations {
-				n += e.Explanations[i].Wanted - e.Explanations[i].Placed
-			}
-		}
-	default:
-		for _, task := range j.Tasks {
-			n += task.Count
-		}
-	}
-	return n
-}
-
-// nodesUndecided reports whether a system job has no target nodes yet, either because its evaluation is pending or
-// because no node matches.
-func (t *tables) nodesUndecided(sum *counters, desired int) bool {
-	e := t.evaluations.get(sum.open)
-	return desired == 0 || e != nil && e.Status == api.EvalPending
-}
-
-// Summary returns the named job's summary, as shown in the job list. The Name field is empty if the job does not exist.
-func (s *Snapshot) Summary(name string) api.JobSummary {
-	row := s.jobs.get(name)
-	j := row.current()
-	if j == nil {
-		return api.JobSummary{}
-	}
-	t := s.counters(row.handle)
-	sum := api.JobSummary{Name: j.Name, Type: j.Type, Priority: j.Priority, Version: j.Version, Stopped: j.Stopped,
-		Healthy: int(t.healthy), SubmittedAt: j.SubmittedAt, CreateIndex: j.CreateIndex, ModifyIndex: j.ModifyIndex}
-	sum.Parent = j.Parent
-	sum.Desired = s.desired(j, &t)
-	sum.Counts = api.PhaseCounts{
-		Queued:  max(0, sum.Desired-int(t.occupied)),
-		Pending: int(t.counts[api.PhasePending]), Preparing: int(t.counts[api.PhasePreparing]),
-		Running: int(t.counts[api.PhaseRunning]), Complete: int(t.counts[api.PhaseComplete]),
-		Failed: int(t.counts[api.PhaseFailed]), Lost: int(t.counts[api.PhaseLost]),
-	}
-	sum.Status = sum.DeriveStatus(j, int(t.live), t.open != 0)
-	if j.Type.EveryNode() && !j.Stopped && !j.Launches() && s.nodesUndecided(&t, sum.Desired) {
-		sum.Status = api.JobPending
-	}
-	if status := s.updateStatus(j, &t, sum.Desired); status != "" && sum.Status != api.JobDegraded {
-		sum.Status = status
-	}
-	return sum
-}
-
 // CurrentHealth returns the number of placed and healthy instances for the job's current version. It also returns the
 // last log index at which an instance exited, became unhealthy, was stopped or failed to pull its image. The call is
 // cheap because it only reads counters.

@@ -6,23 +6,6 @@ import (
 	"cube/api"
 )
 
-// TestFailedBatchJob checks that a batch job counts as failed once an instance has failed permanently and all other
-// instances have ended.
-func TestFailedBatchJob(t *testing.T) {
-	c := newCluster(t)
-	c.nodes("n1")
-	c.register(testJob("sum", api.JobBatch, 2))
-	ids := c.run("sum", 2, "n1")
-	status := func() string { return c.m.Snapshot().Summary("sum").Status }
-	c.report(ids[0], api.PhaseFailed)
-	equal(t, "one may be placed again", status(), api.JobDegraded)
-	c.ok(&CommitPlan{Plan: c.plan("sum", api.EvalComplete)})
-	equal(t, "the other one runs", status(), api.JobDegraded)
-	c.report(ids[1], api.PhaseComplete)
-	c.ok(&CommitPlan{Plan: c.plan("sum", api.EvalComplete)})
-	equal(t, "all is over", status(), api.JobFailed)
-}
-
 func TestSummaryCounts(t *testing.T) {
 	c := newCluster(t)
 	c.nodes("n1")

@@ -1,10 +1,6 @@
 package fsm
 
-import (
-	"slices"
-
-	"cube/api"
-)
+import "cube/api"
 
 // NodesDown marks nodes as down. Their allocations are lost, unless their tasks tolerate a disconnect.
 type NodesDown struct {
@@ -51,17 +47,6 @@ func (s *state) nodesDown(b *NodesDown) Result {
 	return s.done()
 }
 
-// keptWhileDisconnected reports whether an allocation is kept while its node is disconnected. This is the case if its
-// task has a disconnect block and the allocation is not stopping.
-func (t *tables) keptWhileDisconnected(j *job, a *allocation) bool {
-	v := j.version(uint64(a.version))
-	if v == nil || a.desired != api.DesiredRun {
-		return false
-	}
-	i := v.task(a.task)
-	return i >= 0 && v.job.Tasks[i].Disconnect.Tolerated()
-}
-
 // markLost marks an allocation on a down node as lost.
 func (s *state) markLost(j *job, old allocation, reason api.Reason) {
 	lost := old
@@ -71,94 +56,4 @@ func (s *state) markLost(j *job, old allocation, reason api.Reason) {
 	s.setMessages(text)
 	s.emit(s.eventOf(api.EventLost, &lost, reason))
 	s.change(j, old, lost)
-}
-
-// updateDisconnection records the node's disconnect time if any of its allocations are being kept. If the node
-// disconnects again before reporting its allocations, the original time is preserved.
-func (s *state) updateDisconnection(id string, kept bool) {
-	n, _ := s.nodes.get(id)
-	if n.node.Disconnection == nil && !kept || n.node.Disconnected() && kept {
-		return
-	}
-	changed := *n.node
-	changed.Disconnection = nil
-	if kept {
-		changed.Disconnection = &api.Disconnection{Since: s.time()}
-	}
-	n.node = &changed
-	s.putNode(n)
-}
-
-// reconnected records that a disconnected node has become ready again.
-func (s *state) reconnected(n nodeRow) nodeRow {
-	if n.node.Disconnected() {
-		changed := *n.node
-		changed.Disconnection = &api.Disconnection{Since: n.node.Disconnection.Since, Until: s.time()}
-		n.node = &changed
-	}
-	return n
-}
-
-// resetReports clears the health status and sequence number of each allocation on a reconnected node, since the node
-// will send fresh reports.
-func (s *state) resetReports(node uint32) {
-	for _, a := range s.liveAllocations(node) {
-		reset := a
-		reset.seq, reset.health = 0, api.HealthUnknown
-		s.change(s.jobs.get(s.names[a.job]), a, reset)
-	}
-}
-
-// evaluateKept evaluates the jobs that have allocations on a reconnected node. Some of these allocations may have been
-// replaced in the meantime.
-func (s *state) evaluateKept(n nodeRow) {
-	var jobs []string
-	for _, a := range s.liveAllocations(n.handle) {
-		jobs = append(jobs, s.names[a.job])
-	}
-	slices.Sort(jobs)
-	for _, name := range slices.Compact(jobs) {
-		if j := s.jobs.get(name); !s.fullyStopped(j) {
-			s.evaluate(j, api.CauseReconnect, n.id, nil)
-		}
-	}
-}
-
-// updateDisconnected maintains the list of disconnected nodes. In most clusters the list is empty, so isDisconnected
-// costs almost nothing.
-func (t *nodeTables) updateDisconnected(node uint32, away bool) {
-	at, listed := slices.BinarySearch(t.disconnected, node)
-	switch {
-	case listed == away:
-	case listed:
-		t.disconnected = slices.Delete(slices.Clone(t.disconnected), at, at+1)
-	default:
-		t.disconnected = slices.Insert(slices.Clone(t.disconnected), at, node)
-	}
-}
-
-// isDisconnected reports whether the allocation's node is disconnected. If so, the allocation's row holds the last
-// status reported by the node.
-func (t *tables) isDisconnected(a *allocation) bool {
-	if len(t.nodes.disconnected) == 0 || !a.live() {
-		return false
-	}
-	_, away := slices.BinarySearch(t.nodes.disconnected, a.node)
-	return away
-}
-
-// disconnectionOf returns when an allocation's node disconnected and when the allocation will be lost. It returns nil
-// if the node is connected.
-func (t *tables) disconnectionOf(a *allocation) *api.DisconnectedInstance {
-	if !t.isDisconnected(a) {
-		return nil
-	}
-	n, _ := t.nodes.get(t.names[a.node])
-	out := &api.DisconnectedInstance{Since: n.node.Disconnection.Since, LostAt: n.node.Disconnection.Since}
-	if v := t.jobs.get(t.names[a.job]).version(uint64(a.version)); v != nil {
-		if i := v.task(a.task); i >= 0 {
-			out.LostAt = out.Since.Add(v.job.Tasks[i].Disconnect.LostAfter)
-		}
-	}
-	return out
 }

@@ -111,3 +111,16 @@ func (t *Table) Parents(keep int) (out []string) {
 	})
 	return out
 }
+
+// childOf builds a child job from parent.
+func childOf(parent *api.Job, name string, origin api.Reason) *api.Job {
+	spec := *parent
+	spec.Name = name
+	spec.Parent = parent.Name
+	spec.Origin = origin
+	spec.Periodic = nil
+	spec.Parameterized = nil
+	spec.Launched = nil
+	spec.Source = nil
+	return &spec
+}

@@ -70,19 +70,6 @@ func (t *Table) blockedBy(parent *api.Job, name string, jobs Jobs) api.Reason {
 	return ""
 }
 
-// childOf builds a child job from parent.
-func childOf(parent *api.Job, name string, origin api.Reason) *api.Job {
-	spec := *parent
-	spec.Name = name
-	spec.Parent = parent.Name
-	spec.Origin = origin
-	spec.Periodic = nil
-	spec.Parameterized = nil
-	spec.Launched = nil
-	spec.Source = nil
-	return &spec
-}
-
 // LaunchedEvent returns the event that records a child job's launch in its parent's timeline. child must be the job's
 // first version.
 func LaunchedEvent(child *api.Job) api.Event {

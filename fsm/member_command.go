@@ -6,59 +6,6 @@ import (
 	"cube/api"
 )
 
-// TrustState is the complete contents of the trust tables. It is set when a cluster is created or restored.
-type TrustState struct {
-	Trust       api.Trust
-	Members     []api.MemberKey
-	Invitations []api.NodeInvitation `json:",omitempty"`
-}
-
-// TrustState returns a copy of the trust tables.
-func (s *Snapshot) TrustState() *TrustState {
-	out := &TrustState{}
-	if s.trust.root != nil {
-		out.Trust = *s.trust.root
-	}
-	for m := range s.MemberKeys() {
-		out.Members = append(out.Members, *m)
-	}
-	for i := range s.NodeInvitations() {
-		out.Invitations = append(out.Invitations, *i)
-	}
-	return out
-}
-
-// replaceTrust replaces the trust tables. It does nothing if t is nil.
-func (s *state) replaceTrust(t *TrustState) {
-	if t == nil {
-		return
-	}
-	s.trust = newTrustTables()
-	s.trust.root = &t.Trust
-	for _, m := range t.Members {
-		s.trust.setMember(&m)
-	}
-	for _, i := range t.Invitations {
-		s.trust.invitations.Set(&i)
-	}
-	s.touch(WatchKey{Table: TableTrust})
-}
-
-// SetTrust replaces the root CA or the gossip keys. The version must be one higher than the current one, so that
-// concurrent rotations can't overwrite each other.
-type SetTrust struct{ Trust api.Trust }
-
-func (*SetTrust) kind() Kind { return kindSetTrust }
-
-func (s *state) setTrust(b *SetTrust) Result {
-	if s.trust.root == nil || b.Trust.Version != s.trust.root.Version+1 {
-		return refused(s.index, api.Errorf(api.CodeBusy, "the cluster's keys have just changed: try again"))
-	}
-	s.trust.root = &b.Trust
-	s.touch(WatchKey{Table: TableTrust})
-	return s.done()
-}
-
 // AcceptMember adds a machine's key. It does nothing if the machine is already a member.
 type AcceptMember struct {
 	Member     api.MemberKey

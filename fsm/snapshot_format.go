@@ -1,0 +1,49 @@
+package fsm
+
+// Header describes a persisted snapshot.
+type Header struct {
+	Format    uint16
+	Index     uint64 // index of the latest log entry in the snapshot
+	ClusterID string
+	Epoch     uint32
+	Rules     uint16
+}
+
+// A persisted snapshot consists of the magic string, the format version and a series of sections. Each section is a tag
+// followed by length-prefixed blocks. Rows never span blocks, and a zero-length block terminates the section. The file
+// ends with the sectionEnd tag and a SHA-256 digest of all preceding bytes.
+const (
+	snapshotMagic  = "CUBESNAP"
+	snapshotFormat = 1
+	blockSize      = 64 << 10 // a block is flushed once it reaches this size
+	maxBlock       = 1 << 30  // maxBlock guards against corrupt length prefixes. It is larger than any valid row.
+)
+
+// Section tags, in file order.
+const (
+	sectionEnd uint8 = iota
+	sectionState
+	sectionNames
+	sectionRequests
+	sectionNodes
+	sectionJobs
+	sectionCompleted
+	sectionAllocations
+	sectionQuarantines
+	sectionEvaluations
+	sectionClaims
+	sectionDeployments
+	sectionTimeline
+	sectionTrackers
+	sectionRebalance
+	sectionVolumeBindings
+	sectionVolumeMoves
+	sectionTrust
+	sectionGrants
+	sectionAudit
+	sectionQuotas
+	sectionSecrets
+	sectionTokens
+	sectionCertificates
+	sectionCount
+)
