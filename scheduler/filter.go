@@ -114,3 +114,21 @@ func (r *request) requireDistinctHosts() {
 func value(text string) api.Reason {
 	return api.NewReason(api.ReasonText, api.Shorten(text, maxFilterValue))
 }
+
+// fits reports whether a node that passes the fixed filters can run another instance. It ignores dynamic ports.
+func (r *request) fits(node int) bool {
+	if !r.task.Reserved().Fits(r.view.free[node]) {
+		return false
+	}
+	for i := range r.others {
+		if !r.others[i].passes(node) {
+			return false
+		}
+	}
+	return true
+}
+
+// canStayOn reports whether an existing instance may remain on the given node.
+func (r *request) canStayOn(node int) bool {
+	return node >= 0 && r.allowed.has(node) && !(r.distinct && r.hosts[node])
+}

@@ -86,19 +86,6 @@ func newRequest(v *view, job *api.Job, t *api.Task) *request {
 	return r
 }
 
-// fits reports whether a node that passes the fixed filters can run another instance. It ignores dynamic ports.
-func (r *request) fits(node int) bool {
-	if !r.task.Reserved().Fits(r.view.free[node]) {
-		return false
-	}
-	for i := range r.others {
-		if !r.others[i].passes(node) {
-			return false
-		}
-	}
-	return true
-}
-
 // canReplace reports whether a replacement would fit on any node once the old instance has stopped. The old instance's
 // resources are treated as free, but its ports and devices are not.
 func (r *request) canReplace(old *api.AllocationRow) bool {
@@ -112,11 +99,6 @@ func (r *request) canReplace(old *api.AllocationRow) bool {
 		}
 	}
 	return false
-}
-
-// canStayOn reports whether an existing instance may remain on the given node.
-func (r *request) canStayOn(node int) bool {
-	return node >= 0 && r.allowed.has(node) && !(r.distinct && r.hosts[node])
 }
 
 // markKept records that an instance is being kept on the given node.
