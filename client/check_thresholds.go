@@ -19,14 +19,6 @@ type checkState struct {
 	output   string // why the latest probe failed; "" if it passed
 }
 
-const (
-	// startInterval caps the probe interval for a new instance until the check first passes or its start period ends.
-	// This lets new instances become healthy quickly.
-	startInterval = time.Second
-	// startSpread is the window over which initial probes are staggered.
-	startSpread = 500 * time.Millisecond
-)
-
 // evProbed is the result of one probe.
 type evProbed struct {
 	Key     driver.Key
@@ -34,43 +26,6 @@ type evProbed struct {
 	Check   int    // index of the check in the task
 	Began   time.Time
 	Failure string // "" if the check passed
-}
-
-// dueChecks returns the checks that are due and marks them as in flight. It also returns the time at which it should be
-// called again, or zero if nothing can become due until the next event.
-func (a *allocation) dueChecks(p *policy, now time.Time) (due []int, wake time.Time) {
-	if a.Stage != stageRunning || p == nil {
-		a.health = nil
-		return nil, time.Time{}
-	}
-	a.trackHealth(p, now)
-	if a.health == nil {
-		if a.Status.Health != api.HealthHealthy {
-			return nil, a.healthyAt(p)
-		}
-		return nil, a.reloadEnd(p)
-	}
-	t := *a.health
-	t.checks = slices.Clone(t.checks)
-	for i := range t.checks {
-		c := &t.checks[i]
-		at := c.due
-		if end := a.reloadEnd(p); c.began.Before(end) { // Probe early so that the update isn't delayed.
-			at = api.Earliest(at, end)
-		}
-		switch {
-		case c.inFlight:
-		case now.Before(at):
-			wake = api.Earliest(wake, at)
-		default:
-			c.inFlight = true
-			due = append(due, i)
-		}
-	}
-	if len(due) > 0 {
-		a.health = &t
-	}
-	return due, wake
 }
 
 // trackHealth keeps the health tracker in sync with the current instance and its checks. After an update, new checks
@@ -95,14 +50,6 @@ func (a *allocation) trackHealth(p *policy, now time.Time) {
 		t.passingSince = now
 	}
 	a.health = t
-}
-
-// probeJitter returns a delay between 0 and the given limit, used to stagger the initial probes when many instances
-// start at once. The delay depends only on the arguments, which keeps the state machine deterministic.
-func probeJitter(id api.ID, check int, limit time.Duration) time.Duration {
-	// Fibonacci hashing gives consecutive IDs very different delays.
-	x := (uint64(id)<<4 + uint64(check) + 1) * 0x9e3779b97f4a7c15
-	return time.Duration(float64(x>>11) / (1 << 53) * float64(limit))
 }
 
 // probed records a probe result and schedules the next probe. It restarts the instance if the check has failed too many
@@ -133,28 +80,6 @@ func (a *allocation) probed(e evProbed, p *policy, now time.Time) {
 		a.setStatus(func(s *api.AllocationStatus) { s.Failure = api.FailureCheck })
 		a.replace(p, api.NewReason(api.ReasonCheckRestart, check.Name, c.failed, c.output), now)
 	}
-}
-
-// nextProbe returns the time at which the check should run next. If the instance needs only one more passing result to
-// become healthy, the probe may be scheduled before the check's interval has elapsed.
-func (a *allocation) nextProbe(
-	p *policy, check *api.Check, c *checkState, start time.Time, starting bool, now time.Time,
-) time.Time {
-	soon := start.Add(min(check.Interval, startInterval))
-	due := start.Add(check.Interval)
-	if c.health == api.HealthUnknown && starting {
-		due = soon
-	}
-	if due.Before(now) {
-		due = now
-	}
-	if at := a.healthyAt(p); a.Status.Health != api.HealthHealthy && at.After(now) {
-		if at.Before(soon) {
-			at = soon
-		}
-		due = api.Earliest(due, at)
-	}
-	return due
 }
 
 // record updates the check's state with a probe result. During the start period, failures are ignored until the check

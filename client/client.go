@@ -173,3 +173,16 @@ func (c *Client) Current() (Conn, bool) {
 
 // CurrentChanged returns a channel that is closed when the current session changes; see Client.Current.
 func (c *Client) CurrentChanged() <-chan struct{} { return c.link.connChanged.Wait() }
+
+// HasContainers reports whether the client may have left containers running. Call it only after Run has returned.
+func (c *Client) HasContainers() bool {
+	if d := c.runner.drivers[api.DefaultDriver]; d == nil || !d.listed {
+		return true
+	}
+	for _, a := range c.runner.allocs {
+		if a.Driver == api.DefaultDriver && a.Stage != stageTerminal {
+			return true
+		}
+	}
+	return false
+}

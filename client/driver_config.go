@@ -101,32 +101,6 @@ func (r *startRequest) task() (*api.Task, error) {
 	return t, nil
 }
 
-// variablesOf returns a function that resolves runtime variables. It sees later additions to env.
-func variablesOf(env map[string]string, n *api.Node, address string) func(string) (string, bool) {
-	return func(name string) (string, bool) {
-		if v, ok := env[api.VariableName(name)]; ok {
-			return v, true
-		}
-		if name == "node.address" {
-			return address, true
-		}
-		return n.Attribute(name)
-	}
-}
-
-// runtimeEnv returns all variables that Cube sets for a container, and the mounts from its allocation directory.
-func runtimeEnv(j *api.Job, a *allocation, t *api.Task, p placement) (env map[string]string, dirs []driver.Volume) {
-	env = environment(a, t, p.node, p.id)
-	maps.Copy(env, j.DispatchEnv())
-	if p.secretsDir != "" {
-		env[api.SecretsVariable] = p.secretsDir
-	}
-	if p.dir != "" {
-		dirs = mountAllocationDir(j, t, p.dir, env)
-	}
-	return env, dirs
-}
-
 // configure returns the driver configuration for the next instance of an allocation. It returns an error if the task
 // uses an unknown ${name}, or if a device or volume no longer exists.
 func configure(j *api.Job, a *allocation, t *api.Task, p placement) (*driver.Config, error) {

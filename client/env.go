@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/client/driver"
 )
 
 // containerPort returns the port that an instance has to listen on.
@@ -66,4 +67,17 @@ func environment(a *allocation, t *api.Task, n *api.Node, id string) map[string]
 	// could refer to the share for device type "x" or to the IDs for type "x-share".
 	maps.Copy(env, devices)
 	return env
+}
+
+// runtimeEnv returns all variables that Cube sets for a container, and the mounts from its allocation directory.
+func runtimeEnv(j *api.Job, a *allocation, t *api.Task, p placement) (env map[string]string, dirs []driver.Volume) {
+	env = environment(a, t, p.node, p.id)
+	maps.Copy(env, j.DispatchEnv())
+	if p.secretsDir != "" {
+		env[api.SecretsVariable] = p.secretsDir
+	}
+	if p.dir != "" {
+		dirs = mountAllocationDir(j, t, p.dir, env)
+	}
+	return env, dirs
 }

@@ -76,3 +76,16 @@ func (i *interpolator) list(in []string) []string {
 	}
 	return out
 }
+
+// variablesOf returns a function that resolves runtime variables. It sees later additions to env.
+func variablesOf(env map[string]string, n *api.Node, address string) func(string) (string, bool) {
+	return func(name string) (string, bool) {
+		if v, ok := env[api.VariableName(name)]; ok {
+			return v, true
+		}
+		if name == "node.address" {
+			return address, true
+		}
+		return n.Attribute(name)
+	}
+}

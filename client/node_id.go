@@ -38,3 +38,19 @@ func newNodeID() string {
 	_, _ = rand.Read(b[:]) // crypto/rand.Read never fails
 	return hex.EncodeToString(b[:])
 }
+
+// resolveNodeID returns the node's ID. fromFile is the ID in the node-id file, and fromState is the ID in state.db.
+// Either can be empty.
+func resolveNodeID(dir *dataDir, fromFile, fromState string) (string, error) {
+	switch {
+	case fromFile == "" && fromState == "":
+		id := newNodeID()
+		return id, dir.setNodeID(id)
+	case fromFile == "":
+		return fromState, dir.setNodeID(fromState)
+	case fromState != "" && fromState != fromFile:
+		return "", api.Errorf(api.CodeConflict, "state.db in %s belongs to node %s, but node-id contains %s. "+
+			"Restore the correct file, or start with -new-identity", dir.path, fromState, fromFile)
+	}
+	return fromFile, nil
+}

@@ -2,12 +2,8 @@ package client
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
-	"strings"
 	"time"
-	"unicode/utf8"
 
 	"cube/api"
 	"cube/internal/signal"
@@ -73,49 +69,4 @@ func (c *Client) fetchSecrets(ctx context.Context, id api.ID) (*api.SecretAnswer
 	ctx, cancel := context.WithTimeout(ctx, secretQueryTimeout)
 	defer cancel()
 	return conn.AllocationSecrets(ctx, q)
-}
-
-// renderer expands the secrets and runtime variables in a container's environment and templates. It does so in a
-// single pass, so a value that looks like a placeholder is left alone. Its errors never contain a value.
-type renderer struct {
-	variables func(string) (string, bool)
-	secrets   map[string][]byte
-	size      int
-}
-
-func (r *renderer) lookup(name string) (string, bool) {
-	ref, ok := api.ParseSecretReference(name)
-	if !ok {
-		return r.variables(name)
-	}
-	value, ok := r.secrets[ref.Name]
-	if ref.JSON {
-		quoted, _ := json.Marshal(string(value)) // cannot fail for a string
-		value = quoted[1 : len(quoted)-1]
-	}
-	return string(value), ok
-}
-
-func (r *renderer) render(what, text string, sensitive bool) (string, error) {
-	i := interpolator{lookup: r.lookup, size: r.size}
-	out := i.text(text)
-	r.size = i.size
-	switch {
-	case len(i.unknown) > 0 && sensitive:
-		return "", fmt.Errorf("%s uses a variable that is not defined on this node", what)
-	case len(i.unknown) > 0:
-		return "", fmt.Errorf("%s uses ${%s}, which is not defined on this node", what, i.unknown[0])
-	case i.tooLarge():
-		return "", errRenderedTooLarge
-	}
-	return out, nil
-}
-
-// renderEnv renders an environment variable. It rejects binary data, which Docker would alter or quote in an error.
-func (r *renderer) renderEnv(key, text string, sensitive bool) (string, error) {
-	out, err := r.render("env "+key, text, sensitive)
-	if strings.ContainsRune(out, 0) || !utf8.ValidString(out) {
-		return "", fmt.Errorf("env %s contains binary data: use a secret block to provide it as a file", key)
-	}
-	return out, err
 }

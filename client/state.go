@@ -1,8 +1,6 @@
 package client
 
 import (
-	"errors"
-	"syscall"
 	"time"
 
 	"cube/api"
@@ -67,89 +65,6 @@ func (s *stateChanges) merge(newer *stateChanges) {
 	}
 }
 
-// openState determines the node's ID, loads state.db and creates the saver. If state.db is corrupt, it is moved aside
-// and replaced with a new file, and instances are recovered from their container labels. A full disk does not prevent
-// the client from starting.
-func (c *Client) openState(dir *dataDir) error {
-	identity := dir.nodeID
-	if c.cfg.NewIdentity {
-		identity = dir.replaceIdentity
-	}
-	id, err := identity()
-	if err != nil {
-		return err
-	}
-	if c.previous, err = dir.previousIdentities(); err != nil {
-		return err
-	}
-	st, saved, err := openStore(dir.statePath())
-	if errors.Is(err, errCorrupt) {
-		c.log.Error("state.db is corrupt and was renamed to state.db.damaged; rebuilding client state", "error", err)
-		if err := dir.setStateAside("damaged"); err != nil {
-			return err
-		}
-		st, saved, err = openStore(dir.statePath())
-	}
-	if isDiskFull(err) {
-		saved, err = &savedState{}, nil // the saver will create the file once disk space is available
-	}
-	if err != nil {
-		return err
-	}
-	if id, err = resolveNodeID(dir, id, saved.Node); err != nil {
-		if st != nil {
-			err = errors.Join(err, st.Close())
-		}
-		return err
-	}
-	c.id, c.saved = id, saved
-	c.save = newSaver(c.log, func(damaged bool) (store, error) { return c.createStore(dir, damaged) })
-	if st != nil {
-		c.save.st = c.ownStore(st)
-	}
-	return nil
-}
-
-// resolveNodeID returns the node's ID. fromFile is the ID in the node-id file, and fromState is the ID in state.db.
-// Either can be empty.
-func resolveNodeID(dir *dataDir, fromFile, fromState string) (string, error) {
-	switch {
-	case fromFile == "" && fromState == "":
-		id := newNodeID()
-		return id, dir.setNodeID(id)
-	case fromFile == "":
-		return fromState, dir.setNodeID(fromState)
-	case fromState != "" && fromState != fromFile:
-		return "", api.Errorf(api.CodeConflict, "state.db in %s belongs to node %s, but node-id contains %s. "+
-			"Restore the correct file, or start with -new-identity", dir.path, fromState, fromFile)
-	}
-	return fromFile, nil
-}
-
-// createStore opens state.db while the client is running. If the current file is corrupt, it is renamed first.
-func (c *Client) createStore(dir *dataDir, damaged bool) (store, error) {
-	if damaged {
-		if err := dir.setStateAside("damaged"); err != nil {
-			return nil, err
-		}
-	}
-	st, _, err := openStore(dir.statePath())
-	if err != nil {
-		return nil, err
-	}
-	return c.ownStore(st), nil
-}
-
-func (c *Client) ownStore(st *boltStore) *boltStore {
-	st.node = c.id
-	st.db.NoSync = c.cfg.Dev // In dev mode, the state doesn't need to survive a crash.
-	return st
-}
-
-func isDiskFull(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
-}
-
 // saveAllocation queues the allocation's state for the next flush.
 func (r *runner) saveAllocation(a *allocation) {
 	if r.save == nil {
@@ -169,16 +84,4 @@ func (r *runner) flush() {
 		r.save.put(&r.unsaved)
 		r.unsaved = stateChanges{}
 	}
-}
-
-// rewriteState repopulates state.db after it has been recreated. It requests all job versions from the servers again,
-// because the client does not keep their encoded form.
-func (r *runner) rewriteState() {
-	for _, a := range r.allocs {
-		r.saveAllocation(a)
-	}
-	for _, sp := range r.specs {
-		sp.saved = false
-	}
-	r.c.link.rewrite()
 }

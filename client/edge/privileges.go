@@ -84,3 +84,15 @@ func startWithoutNewPrivileges(cmd *exec.Cmd) error {
 	}()
 	return <-started
 }
+
+// runtimeEnv returns the environment variables that the process inherits. All others are dropped because they may
+// contain tokens and invitations.
+func runtimeEnv() []string {
+	env := []string{} // nil would mean all variables
+	for _, name := range []string{"GOGC", "GOMAXPROCS", "GOMEMLIMIT", "GODEBUG", "TZ"} {
+		if value, ok := os.LookupEnv(name); ok {
+			env = append(env, name+"="+value)
+		}
+	}
+	return env
+}

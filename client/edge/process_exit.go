@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	ossignal "os/signal"
+	"path/filepath"
 	"sync"
 	"syscall"
 	"time"
@@ -99,4 +100,21 @@ func (p *process) runUntilExit(stopped context.Context, stopAccepting func()) {
 	streamErr := p.streams.Shutdown(ctx)
 	draining.Wait()
 	p.log.Info("exiting", "pid", os.Getpid(), "connections_finished", webErr == nil && streamErr == nil)
+}
+
+// Stop stops the edge process that uses dir, and waits until it has removed its nftables table and exited. It reports
+// whether a process was running. If an agent is using the directory, the agent starts a new process.
+func Stop(dir string) (running bool, err error) {
+	h, _, attachErr := attach(dir)
+	err = changeSocketFile(dir, func() error { return os.Remove(filepath.Join(dir, socketFile)) })
+	if errors.Is(err, os.ErrNotExist) {
+		err = nil
+	}
+	_ = os.Remove(filepath.Join(dir, pidFile)) // may be missing
+	if h == nil {
+		return errors.Is(attachErr, errHung), err
+	}
+	h.waitForExit(callTimeout)
+	h.kill()
+	return true, err
 }

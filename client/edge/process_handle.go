@@ -2,11 +2,9 @@ package edge
 
 import (
 	"encoding/json"
-	"errors"
 	"io"
 	"net"
 	"os"
-	"path/filepath"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -62,21 +60,4 @@ func (h *handle) kill() {
 		h.waitForExit(stopTimeout)
 	}
 	h.conn.Close()
-}
-
-// Stop stops the edge process that uses dir, and waits until it has removed its nftables table and exited. It reports
-// whether a process was running. If an agent is using the directory, the agent starts a new process.
-func Stop(dir string) (running bool, err error) {
-	h, _, attachErr := attach(dir)
-	err = changeSocketFile(dir, func() error { return os.Remove(filepath.Join(dir, socketFile)) })
-	if errors.Is(err, os.ErrNotExist) {
-		err = nil
-	}
-	_ = os.Remove(filepath.Join(dir, pidFile)) // may be missing
-	if h == nil {
-		return errors.Is(attachErr, errHung), err
-	}
-	h.waitForExit(callTimeout)
-	h.kill()
-	return true, err
 }

@@ -115,18 +115,6 @@ func bindControl(dir string) (*os.File, error) {
 	return f, nil
 }
 
-// runtimeEnv returns the environment variables that the process inherits. All others are dropped because they may
-// contain tokens and invitations.
-func runtimeEnv() []string {
-	env := []string{} // nil would mean all variables
-	for _, name := range []string{"GOGC", "GOMAXPROCS", "GOMEMLIMIT", "GODEBUG", "TZ"} {
-		if value, ok := os.LookupEnv(name); ok {
-			env = append(env, name+"="+value)
-		}
-	}
-	return env
-}
-
 // raiseFileLimit raises the process's file descriptor limit to the kernel's default maximum, since each proxied
 // connection needs at least two. If the agent lacks permission, the process keeps the agent's hard limit.
 func raiseFileLimit(pid int) {

@@ -1,3 +1,4 @@
+// Package volume manages a node's volumes, whether statically configured or created through the API.
 package volume
 
 import (

@@ -6,7 +6,6 @@ package docker
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -32,8 +31,6 @@ const (
 	// fingerprintTimeout is the timeout for fingerprinting. An engine that is this slow to report its version can't
 	// start containers either.
 	fingerprintTimeout = 5 * time.Second
-	// pullTimeout is how long a pull may go without making progress.
-	pullTimeout = 60 * time.Second
 )
 
 // Config configures New.
@@ -152,39 +149,6 @@ func (d *Driver) Fingerprint(ctx context.Context) api.DriverInfo {
 	return found
 }
 
-// negotiate performs a one-time API version negotiation with the engine. Every exported method that talks to the engine
-// must call it first. The SDK's own negotiation has a data race, because some of its methods read the version before
-// negotiating.
-func (d *Driver) negotiate(ctx context.Context) error {
-	if d.negotiated.Load() {
-		return nil
-	}
-	callCtx, cancel := d.withTimeout(ctx)
-	defer cancel()
-	failed := func(err error) error {
-		if ctx.Err() != nil {
-			return fmt.Errorf("failed to get Docker version: %w", ctx.Err())
-		}
-		return errors.New(unreachable(d.engine.DaemonHost(), err))
-	}
-	select {
-	case d.negotiating <- struct{}{}:
-		defer func() { <-d.negotiating }()
-	case <-callCtx.Done():
-		return failed(callCtx.Err())
-	}
-	if d.negotiated.Load() {
-		return nil
-	}
-	ping, err := d.engine.Ping(callCtx)
-	if err != nil {
-		return failed(err)
-	}
-	d.engine.NegotiateAPIVersionPing(ping)
-	d.negotiated.Store(true)
-	return nil
-}
-
 func (d *Driver) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeoutCause(ctx, d.call,
 		fmt.Errorf("no response from Docker after %v: %w", d.call, context.DeadlineExceeded))
@@ -206,14 +170,6 @@ func (d *Driver) inspect(ctx context.Context, id string) (container.InspectRespo
 	ctx, cancel := d.withTimeout(ctx)
 	defer cancel()
 	return d.engine.ContainerInspect(ctx, id)
-}
-
-// ownFilters returns filters that select the owner's containers.
-func (d *Driver) ownFilters(more ...filters.KeyValuePair) filters.Args {
-	f := filters.NewArgs(more...)
-	f.Add("label", labelCluster+"="+d.owner.ClusterID)
-	f.Add("label", labelNode+"="+d.owner.NodeID)
-	return f
 }
 
 // list returns the owner's containers, including stopped ones.

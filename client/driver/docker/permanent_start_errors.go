@@ -31,19 +31,3 @@ func startError(c *driver.Config, text string) error {
 func startFailed(permanent bool, err error) startResult {
 	return startResult{err: &driver.StartError{Failure: api.FailureStart, Permanent: permanent, Err: err}}
 }
-
-// takenPort returns the host port named in the engine's message. If the message does not name one, it returns the first
-// port in c.
-func takenPort(c *driver.Config, text string) int {
-	for _, p := range c.Ports {
-		for _, end := range []string{" ", ":"} {
-			if strings.Contains(text, fmt.Sprintf(":%d%s", p.Host, end)) {
-				return p.Host
-			}
-		}
-	}
-	if len(c.Ports) == 0 {
-		return 0
-	}
-	return c.Ports[0].Host
-}

@@ -19,6 +19,9 @@ import (
 	"cube/client/driver"
 )
 
+// pullTimeout is how long a pull may go without making progress.
+const pullTimeout = 60 * time.Second
+
 // errStalled is the cancellation cause for a pull that has stopped making progress.
 var errStalled = errors.New("no progress")
 

@@ -90,19 +90,6 @@ func (d *Driver) describe(ctx context.Context, s container.Summary) *driver.Inst
 	return i
 }
 
-// handle parses a container's labels. ok is false if they are invalid.
-func (d *Driver) handle(id string, labels map[string]string) (driver.Handle, bool) {
-	allocation, ok := d.text.Parse(labels[labelAlloc])
-	restarts, err := strconv.ParseUint(labels[labelRestarts], 10, 32)
-	_, bad := strconv.ParseUint(labels[labelVersion], 10, 64)
-	k := driver.Key{Allocation: allocation, Restarts: uint32(restarts), Part: labels[labelPart]}
-	if k.Part != "" {
-		of, err := strconv.ParseUint(labels[labelRun], 10, 32)
-		k.Of, ok = uint32(of), ok && err == nil
-	}
-	return driver.Handle{Key: k, Data: id}, ok && err == nil && bad == nil
-}
-
 // hasEnded reports whether the container was started and has stopped.
 func hasEnded(s *container.State) bool {
 	return !s.Running && !s.Paused && !s.Restarting && s.Status != container.StateCreated &&

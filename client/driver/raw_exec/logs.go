@@ -15,6 +15,12 @@ import (
 	"cube/client/driver/transcript"
 )
 
+const (
+	logFileBytes = 10 << 20 // maximum size of each log file
+	// logFiles is the number of log files to keep. Together with logFileBytes, it limits disk usage.
+	logFiles = 5
+)
+
 // Logs streams an allocation's output; see driver.Driver. If r.Follow is set, it follows the newest run until that run
 // exits. Runs started afterward are not included.
 func (d *Driver) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) (io.ReadCloser, error) {

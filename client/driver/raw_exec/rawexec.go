@@ -22,12 +22,6 @@ import (
 // Name is the name of this driver in task files.
 const Name = "raw_exec"
 
-const (
-	logFileBytes = 10 << 20 // maximum size of each log file
-	// logFiles is the number of log files to keep. Together with logFileBytes, it limits disk usage.
-	logFiles = 5
-)
-
 // Config configures New.
 type Config struct {
 	Owner driver.Owner

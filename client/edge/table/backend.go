@@ -2,21 +2,11 @@ package table
 
 import (
 	"context"
-	"net"
 	"net/netip"
 	"sync/atomic"
 	"time"
 
 	"cube/api"
-)
-
-const (
-	// connectTimeout is short because a dead machine doesn't respond at all, and another instance can handle the
-	// request.
-	connectTimeout = time.Second
-	// A backend that can't be reached is ejected for minEjection. The time doubles with each further failure.
-	minEjection = time.Second
-	maxEjection = 30 * time.Second
 )
 
 // Backend is one port of one instance.
@@ -81,33 +71,4 @@ func (b *Backend) Unhealthy() context.Context {
 	b.service.mu.Lock()
 	defer b.service.mu.Unlock()
 	return b.unhealthy.Context
-}
-
-// Dial opens a TCP connection. If that fails, the backend is ejected, and it is safe to try another one.
-func (b *Backend) Dial(ctx context.Context) (*net.TCPConn, error) {
-	dialer := net.Dialer{Timeout: connectTimeout}
-	conn, err := dialer.DialTCP(ctx, "tcp", netip.AddrPort{}, b.Addr)
-	if err != nil {
-		if ctx.Err() == nil {
-			b.Eject()
-		}
-		return nil, err
-	}
-	b.service.mu.Lock()
-	defer b.service.mu.Unlock()
-	b.ejection = 0
-	b.ejectedUntil = time.Time{}
-	return conn, nil
-}
-
-// Eject makes Service.Pick avoid the backend for a while. Other nodes and the servers are not notified.
-func (b *Backend) Eject() {
-	now := time.Now()
-	b.service.mu.Lock()
-	defer b.service.mu.Unlock()
-	if now.Before(b.ejectedUntil) {
-		return // Concurrent requests fail together, and count as one failure.
-	}
-	b.ejection = min(max(2*b.ejection, minEjection), maxEjection)
-	b.ejectedUntil = now.Add(b.ejection)
 }

@@ -2,10 +2,9 @@ package web
 
 import (
 	"cmp"
-	"errors"
 	"net/http"
 	"net/http/httputil"
-	"os"
+	"net/netip"
 	"strings"
 	"sync"
 
@@ -96,26 +95,6 @@ func (x *exchange) rewriteResponse(res *http.Response) error {
 	return nil
 }
 
-func (x *exchange) fail(_ http.ResponseWriter, _ *http.Request, err error) {
-	status := http.StatusBadGateway
-	switch bodyErr := x.body.failure(); {
-	case errors.Is(bodyErr, os.ErrDeadlineExceeded):
-		status = http.StatusRequestTimeout
-	case bodyErr != nil:
-		status = http.StatusBadRequest
-	case errors.Is(err, errUnavailable):
-		status = http.StatusServiceUnavailable
-		x.w.Header().Set("Retry-After", "5")
-	case errors.Is(err, errResponseTimeout):
-		status = http.StatusGatewayTimeout
-	}
-	if status >= http.StatusInternalServerError && x.in.Context().Err() == nil {
-		x.proxy.log.log(hclog.Warn, "request failed", "route", x.route.Pattern(), "service", x.route.Service,
-			"port", x.route.Port, "status", status, "error", err)
-	}
-	x.respond(status)
-}
-
 const copyBufferSize = 32 << 10
 
 // bufferPool implements httputil.BufferPool.
@@ -129,3 +108,28 @@ func (p *bufferPool) Get() []byte {
 }
 
 func (p *bufferPool) Put(b []byte) { p.pool.Put((*[copyBufferSize]byte)(b)) }
+
+// requestCounts counts the requests in flight by client. The zero value is ready for use.
+type requestCounts struct {
+	mu       sync.Mutex
+	byClient map[netip.Addr]int
+}
+
+// add adjusts a client's request count and returns the new count.
+func (c *requestCounts) add(client netip.Addr, delta int) int {
+	if client.Is6() {
+		client = netip.PrefixFrom(client, 64).Masked().Addr() // Each IPv6 client has at least a /64.
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.byClient == nil {
+		c.byClient = map[netip.Addr]int{}
+	}
+	n := c.byClient[client] + delta
+	if n == 0 {
+		delete(c.byClient, client)
+	} else {
+		c.byClient[client] = n
+	}
+	return n
+}

@@ -1,9 +1,7 @@
 package web
 
 import (
-	"io"
 	"net/http"
-	"strconv"
 	"sync"
 	"time"
 )
@@ -48,26 +46,6 @@ func (p *Proxy) handle(w http.ResponseWriter, r *http.Request) {
 	default:
 		x.followRoute(host, certificates)
 	}
-}
-
-// respond sends a response that reveals nothing about the cluster.
-func (x *exchange) respond(status int) {
-	x.respondText(status, strconv.Itoa(status)+" "+http.StatusText(status)+"\n")
-}
-
-func (x *exchange) respondText(status int, text string) {
-	if x.in.ProtoMajor == 2 && x.in.Context().Err() != nil && !x.origin.trusted {
-		x.proxy.clients.countReset(clientOf(x.in))
-	}
-	if x.in.ProtoMajor == 1 {
-		x.proxy.clients.markWaiting(clientOf(x.in))
-	} else {
-		_ = http.NewResponseController(x.w).SetWriteDeadline(time.Now().Add(headerTimeout))
-	}
-	x.announceClose()
-	x.w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	x.w.WriteHeader(status)
-	_, _ = io.WriteString(x.w, text)
 }
 
 // announceClose makes this the connection's last response if the proxy is shutting down, or if the rest of the request

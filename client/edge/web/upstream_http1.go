@@ -11,21 +11,9 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"net/textproto"
-	"os"
 	"sync/atomic"
 	"time"
 )
-
-const (
-	// livenessInterval is how often to check that the instance's machine is alive while waiting for a response.
-	livenessInterval = time.Second
-	// After suspectAfter unanswered packets in a row, the backend is ejected and replayable requests are retried on
-	// another backend. Other requests can't be retried, so they wait for deadAfter packets (about six seconds).
-	suspectAfter = 2
-	deadAfter    = 5
-)
-
-var errUnreachable = errors.New("the machine stopped responding")
 
 // instanceConn is an HTTP/1.1 connection to an instance. We don't use http.Transport, because it doesn't report whether
 // a failed request was sent, retries on its own, and passes each request through two more goroutines.
@@ -131,34 +119,6 @@ func (c *instanceConn) writeRequest(out *http.Request) error {
 	}
 	c.wroteAll.Store(err == nil)
 	return err
-}
-
-// awaitResponse waits for the first byte of the response. A machine that loses power doesn't close its connections, but
-// unlike a slow instance it stops acknowledging packets. TCP_USER_TIMEOUT would also abort uploads that the instance
-// reads slowly.
-func (c *instanceConn) awaitResponse(x *exchange) error {
-	for probing := false; ; probing = true {
-		_ = c.tcp.SetReadDeadline(time.Now().Add(livenessInterval))
-		if _, err := c.reader.Peek(1); !errors.Is(err, os.ErrDeadlineExceeded) {
-			if probing {
-				_ = c.tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true})
-			}
-			return err
-		}
-		if lost := c.socket.unanswered(); lost >= suspectAfter {
-			c.pool.backend.Eject()
-			c.pool.closeIdle()
-			if x.replayable() || lost >= deadAfter {
-				return errUnreachable
-			}
-		}
-		if time.Duration(c.waited.Add(1))*livenessInterval >= x.proxy.responseTimeout {
-			return errResponseTimeout
-		}
-		if !probing {
-			probeEverySecond(c.tcp)
-		}
-	}
 }
 
 // readResponse forwards informational responses, such as 103 Early Hints, and returns the final one.

@@ -1,6 +1,9 @@
 package web
 
-import "time"
+import (
+	"syscall"
+	"time"
+)
 
 const (
 	headerTimeout   = 10 * time.Second // for the TLS handshake, and again for the request header
@@ -25,3 +28,9 @@ const (
 // connectionLimit gives clients a third of the file descriptors. Their requests need another third to reach the
 // instances, and the rest is for DNS and TCP traffic.
 func connectionLimit() int { return fileLimit() / 3 }
+
+func fileLimit() int {
+	limit := syscall.Rlimit{Cur: 1024}
+	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit)
+	return int(min(limit.Cur, 1<<20))
+}

@@ -32,16 +32,3 @@ func (c *Client) checkEdgePorts(t *api.Task, ports []api.PortBinding) error {
 func isUDP(t *api.Task, label string) bool {
 	return slices.ContainsFunc(t.Ports, func(p api.Port) bool { return p.Label == label && p.Protocol == api.PortUDP })
 }
-
-// HasContainers reports whether the client may have left containers running. Call it only after Run has returned.
-func (c *Client) HasContainers() bool {
-	if d := c.runner.drivers[api.DefaultDriver]; d == nil || !d.listed {
-		return true
-	}
-	for _, a := range c.runner.allocs {
-		if a.Driver == api.DefaultDriver && a.Stage != stageTerminal {
-			return true
-		}
-	}
-	return false
-}

@@ -1,6 +1,8 @@
 package driver
 
-import "context"
+import (
+	"context"
+)
 
 // ImageUse is an image that a task refers to.
 type ImageUse struct {
@@ -21,4 +23,23 @@ type ImageStore interface {
 	UnusedImages(ctx context.Context) ([]Image, error)
 	// RemoveImage removes an image if it is still unused.
 	RemoveImage(ctx context.Context, id string) error
+}
+
+// Orphan is a container that this agent started under another node ID, usually before it lost its data directory.
+type Orphan struct {
+	Name   string
+	NodeID string
+	Job    string
+}
+
+// OrphanLister is implemented by drivers that can find their instances without the data directory.
+type OrphanLister interface {
+	// Orphans returns the orphans, including stopped ones, sorted by name.
+	Orphans(ctx context.Context) ([]Orphan, error)
+}
+
+// HostUsers is implemented by drivers that run programs as users of the host.
+type HostUsers interface {
+	// UserID returns the ID of the user that an instance with the given Config.User runs as.
+	UserID(user string) (int, error)
 }

@@ -31,38 +31,6 @@ func (p *policy) shutdownDelay() time.Duration {
 	return p.ShutdownDelay
 }
 
-func (p *policy) hasHooks() bool { return p != nil && len(p.Hooks) > 0 }
-
-// hookKind returns the kind of the named hook, or "" if it is unknown.
-func (p *policy) hookKind(name string) api.PartKind {
-	if p != nil {
-		for i := range p.Hooks {
-			if p.Hooks[i].Name == name {
-				return p.Hooks[i].Kind
-			}
-		}
-	}
-	return ""
-}
-
-// hook returns the policy for the named hook.
-func (p *policy) hook(name string) *policy {
-	if p == nil {
-		return nil
-	}
-	for i := range p.Hooks {
-		h := &p.Hooks[i]
-		switch {
-		case h.Name != name:
-		case h.Kind == api.KindSidecar:
-			return &policy{Restart: p.Restart, Batch: p.Batch, Memory: h.Resources.Memory}
-		default:
-			return &policy{RunsOnce: true, Batch: true, Memory: h.Resources.Memory, MaxRun: h.Timeout}
-		}
-	}
-	return &policy{RunsOnce: true, Batch: true} // the hook is from an older job version and just needs to be stopped
-}
-
 // policy returns the policy for the named task, or nil if the task is unknown. The "moved" flag means that the instance
 // is replacing one on another node. Only the runner may call this method.
 func (s *spec) policy(task string, moved bool) *policy {

@@ -1,16 +1,63 @@
 package docker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/filters"
+	"github.com/docker/go-connections/nat"
 
 	"cube/api"
 	"cube/client/driver"
 )
+
+func portBindings(c *driver.Config) nat.PortMap {
+	host := c.Address
+	if a, err := netip.ParseAddr(host); err == nil && a.IsUnspecified() {
+		host = "" // An empty host makes Docker bind to all IPv4 and IPv6 addresses.
+	}
+	m := nat.PortMap{}
+	for _, p := range c.Ports {
+		in := containerPort(c, p)
+		m[in] = append(m[in], nat.PortBinding{HostIP: host, HostPort: strconv.Itoa(p.Host)})
+		if c.Alias != "" {
+			m[in] = append(m[in], nat.PortBinding{HostIP: c.Alias, HostPort: strconv.Itoa(p.Host)})
+		}
+	}
+	return m
+}
+
+// containerPort returns the port on which the program listens.
+func containerPort(c *driver.Config, p api.PortBinding) nat.Port {
+	protocol := "/tcp"
+	if slices.Contains(c.UDP, p.Label) {
+		protocol = "/udp"
+	}
+	return nat.Port(strconv.Itoa(cmp.Or(p.To, p.Host)) + protocol)
+}
+
+// takenPort returns the host port named in the engine's message. If the message does not name one, it returns the first
+// port in c.
+func takenPort(c *driver.Config, text string) int {
+	for _, p := range c.Ports {
+		for _, end := range []string{" ", ":"} {
+			if strings.Contains(text, fmt.Sprintf(":%d%s", p.Host, end)) {
+				return p.Host
+			}
+		}
+	}
+	if len(c.Ports) == 0 {
+		return 0
+	}
+	return c.Ports[0].Host
+}
 
 // withPortHolder annotates a port conflict error with the name of the container that is using the port, if Cube started
 // that container. Such a conflict can occur when the servers don't know about the container: it may be an orphan, be

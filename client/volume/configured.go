@@ -1,4 +1,3 @@
-// Package volume manages a node's volumes, whether statically configured or created through the API.
 package volume
 
 import (

@@ -1,0 +1,52 @@
+package web
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"os"
+	"strconv"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+)
+
+func (x *exchange) fail(_ http.ResponseWriter, _ *http.Request, err error) {
+	status := http.StatusBadGateway
+	switch bodyErr := x.body.failure(); {
+	case errors.Is(bodyErr, os.ErrDeadlineExceeded):
+		status = http.StatusRequestTimeout
+	case bodyErr != nil:
+		status = http.StatusBadRequest
+	case errors.Is(err, errUnavailable):
+		status = http.StatusServiceUnavailable
+		x.w.Header().Set("Retry-After", "5")
+	case errors.Is(err, errResponseTimeout):
+		status = http.StatusGatewayTimeout
+	}
+	if status >= http.StatusInternalServerError && x.in.Context().Err() == nil {
+		x.proxy.log.log(hclog.Warn, "request failed", "route", x.route.Pattern(), "service", x.route.Service,
+			"port", x.route.Port, "status", status, "error", err)
+	}
+	x.respond(status)
+}
+
+// respond sends a response that reveals nothing about the cluster.
+func (x *exchange) respond(status int) {
+	x.respondText(status, strconv.Itoa(status)+" "+http.StatusText(status)+"\n")
+}
+
+func (x *exchange) respondText(status int, text string) {
+	if x.in.ProtoMajor == 2 && x.in.Context().Err() != nil && !x.origin.trusted {
+		x.proxy.clients.countReset(clientOf(x.in))
+	}
+	if x.in.ProtoMajor == 1 {
+		x.proxy.clients.markWaiting(clientOf(x.in))
+	} else {
+		_ = http.NewResponseController(x.w).SetWriteDeadline(time.Now().Add(headerTimeout))
+	}
+	x.announceClose()
+	x.w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	x.w.WriteHeader(status)
+	_, _ = io.WriteString(x.w, text)
+}
