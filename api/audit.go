@@ -150,18 +150,3 @@ type AuditLog interface {
 	AuditEntries(ctx context.Context, q AuditQuery) (*AuditPage, error)
 	VerifyAudit(ctx context.Context) (*AuditVerification, error)
 }
-
-// AccessPeer contains the server-to-server RPCs for access control and auditing. Followers handle all of them except
-// CommitAudit.
-type AccessPeer interface {
-	// LookupUser finds an account on the server's machine by name or user ID.
-	LookupUser(ctx context.Context, name *string) (*LocalUser, error)
-	// CommitAudit adds an entry to the audit log and returns the new head.
-	CommitAudit(ctx context.Context, e *AuditEntry) (*AuditHead, error)
-	// AuditLines returns a batch of the oldest lines in the server's audit files that follow the given Seq.
-	AuditLines(ctx context.Context, after *uint64) (*[]string, error)
-	// Refusals returns the requests that the server has denied.
-	Refusals(ctx context.Context, q *AuditQuery) (*AuditPage, error)
-	// VerifyAuditCopy checks the server's audit files, which must include the given head.
-	VerifyAuditCopy(ctx context.Context, head *AuditHead) (*AuditCopy, error)
-}

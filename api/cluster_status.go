@@ -65,3 +65,32 @@ type DeviceFill struct {
 	Type        string
 	Held, Total int
 }
+
+// RaftPeer is a server in the Raft configuration.
+type RaftPeer struct {
+	ID       string
+	Name     string
+	Address  string
+	Leader   bool
+	Voter    bool
+	Alive    bool   // according to gossip
+	LastSeen string // formatted for display
+}
+
+// Leader identifies the current Raft leader.
+type Leader struct {
+	ID      string
+	Name    string
+	Address string
+}
+
+// Health is the response body for /v1/health. The HTTP status is 200 if the agent has a known leader and 503 otherwise.
+type Health struct {
+	Role    Role
+	Leader  string // name of the leader, as far as this agent knows; "" if there is none
+	Leading bool   // this agent is the leader
+	Index   uint64 // last applied Raft index
+	Version string
+	Cluster string
+	Node    string `json:",omitempty"` // ID of the local agent's node, if any; filled in by the API client
+}

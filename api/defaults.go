@@ -16,6 +16,9 @@ const (
 	DefaultKillTimeout = 5 * time.Second // This matches Nomad's default. Docker waits 10 seconds.
 )
 
+// DefaultDrain is the default for Task.Drain.
+const DefaultDrain = 10 * time.Second
+
 // DefaultTask returns a task with all defaults set.
 func DefaultTask(name string) *Task {
 	return &Task{
@@ -74,7 +77,8 @@ const (
 	// DefaultMinHealthyTime is long enough to catch most configuration errors, which tend to crash a program at
 	// startup, but short enough to keep small deployments fast.
 	DefaultMinHealthyTime = 5 * time.Second
-	// DefaultHealthyDeadline leaves time to pull a large image.
+	// DefaultHealthyDeadline leaves time to pull a large image. If min_healthy_time is long, the parser extends both
+	// deadlines (see jobspec/update_migrate.go).
 	DefaultHealthyDeadline = 5 * time.Minute
 	// DefaultProgressDeadline is twice DefaultHealthyDeadline. If an instance doesn't become healthy, this leaves time
 	// to try a replacement before the deployment fails.

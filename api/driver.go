@@ -1,6 +1,9 @@
 package api
 
-import "slices"
+import (
+	"math"
+	"slices"
+)
 
 // DriverTraits describes what a driver needs and how its instances differ from those of other drivers. Other packages
 // must check these traits instead of comparing driver names. The zero value describes a container driver that does not
@@ -101,4 +104,77 @@ func driverNamed(name string) *driverType {
 		return nil
 	}
 	return &driverTypes[i]
+}
+
+// OptionKind is the type of a driver option.
+type OptionKind string
+
+const (
+	OptionString   OptionKind = "string"
+	OptionBool     OptionKind = "bool"
+	OptionNumber   OptionKind = "whole number"
+	OptionList     OptionKind = "list of strings"
+	OptionMap      OptionKind = "map of strings"
+	OptionDuration OptionKind = `duration such as "10s"`
+	OptionSize     OptionKind = `size such as "10MiB"`
+)
+
+// DriverOption is an option in a task's config block.
+type DriverOption struct {
+	Name string
+	Kind OptionKind
+	Doc  string // one-sentence description
+}
+
+// OptionInt converts an integer decoded from HCL, JSON or msgpack to an int64.
+func OptionInt(v any) (int64, bool) {
+	switch n := v.(type) {
+	case int:
+		return int64(n), true
+	case int64:
+		return n, true
+	case uint64:
+		return int64(n), n <= math.MaxInt64
+	case float64:
+		return int64(n), n == math.Trunc(n) && math.Abs(n) < 1<<53
+	}
+	return 0, false
+}
+
+// OptionStrings converts a list decoded from HCL, JSON or msgpack to a []string.
+func OptionStrings(v any) ([]string, bool) {
+	switch l := v.(type) {
+	case []string:
+		return l, true
+	case []any:
+		out := make([]string, len(l))
+		for i, e := range l {
+			s, ok := e.(string)
+			if !ok {
+				return nil, false
+			}
+			out[i] = s
+		}
+		return out, true
+	}
+	return nil, false
+}
+
+// OptionStringMap converts a map decoded from HCL, JSON or msgpack to a map[string]string.
+func OptionStringMap(v any) (map[string]string, bool) {
+	switch m := v.(type) {
+	case map[string]string:
+		return m, true
+	case map[string]any:
+		out := make(map[string]string, len(m))
+		for k, e := range m {
+			s, ok := e.(string)
+			if !ok {
+				return nil, false
+			}
+			out[k] = s
+		}
+		return out, true
+	}
+	return nil, false
 }

@@ -77,6 +77,21 @@ func checkGrantNamespace(namespace string) error {
 	return checkName("namespace", namespace)
 }
 
+// MayGrant returns an error unless the caller may create g. Temporary administrators cannot create grants that outlast
+// their own.
+func (p *Permissions) MayGrant(g Grant) error {
+	if err := p.Require(CapAccess, AllNamespaces); err != nil {
+		return err
+	}
+	for _, own := range p.Grants {
+		if own.Allows(CapAccess, AllNamespaces) && !own.Expires.IsZero() && !g.Expired(own.Expires) {
+			return Errorf(CodeForbidden, "%s is an administrator until %s and cannot grant a role beyond that time: "+
+				"use a shorter -for", p.Who, own.Expires.Format(time.RFC3339))
+		}
+	}
+	return nil
+}
+
 // RevokeRequest removes the grants of a subject. Role and Namespace, if set, narrow down the selection.
 type RevokeRequest struct {
 	Who       string
@@ -158,18 +173,4 @@ type Access interface {
 	// ExplainAccess requires CapAccess, unless callers query their own access.
 	ExplainAccess(ctx context.Context, q AccessQuery) (*AccessDecision, error)
 	WhoAmI(ctx context.Context) (*CallerInfo, error)
-}
-
-// LocalUser is an account on a server's machine.
-type LocalUser struct {
-	Name  string
-	UID   int
-	Owner bool // see Caller.Owner
-}
-
-// LocalCaller returns the identity of a user who connects to a server's Unix socket. The subject includes the server,
-// because the same UID can be a different person on another machine.
-func LocalCaller(u LocalUser, serverID, serverName string) Caller {
-	return Caller{Name: u.Name + "@" + serverName, Subject: fmt.Sprintf("unix:%d@%s", u.UID, serverID),
-		Method: AuthSocket, From: serverName, Owner: u.Owner}
 }

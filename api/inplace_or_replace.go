@@ -6,19 +6,6 @@ import (
 	"slices"
 )
 
-// SpecEqual reports whether two jobs have the same specification, ignoring the source text and server-populated fields.
-// Registering an unchanged job does not create a new version.
-func SpecEqual(a, b *Job) bool { return sameJSON(a.spec(), b.spec()) }
-
-// spec returns a copy of the job with only the fields that users set.
-func (j *Job) spec() *Job {
-	return &Job{
-		Name: j.Name, Type: j.Type, Datacenters: j.Datacenters, Priority: j.Priority, Meta: j.Meta,
-		Scheduler: j.Scheduler,
-		Periodic:  j.Periodic, Parameterized: j.Parameterized, Tasks: j.Tasks,
-	}
-}
-
 // SameInstance reports whether an instance of task a can be updated to task b without being replaced. Settings that can
 // be updated in place include those for counts, placement, dependencies, checks, restarts, updates, drains and meta.
 // See Task.instance for the full list.
@@ -74,7 +61,3 @@ func sameJSON(a, b any) bool {
 
 // SameTask reports whether two tasks are equal.
 func SameTask(a, b *Task) bool { return sameJSON(a, b) }
-
-// CanRevertTo reports whether v qualifies as the default revert target for j. To qualify, v must be stable and differ
-// from j.
-func (j *Job) CanRevertTo(v *Job) bool { return v.Stable && !SpecEqual(v, j) }

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 )
@@ -151,12 +150,4 @@ func (j *Job) CheckRestart(r RestartRequest) ([]int, error) {
 		}
 	}
 	return slots, nil
-}
-
-// FirstOf joins the first few names and summarizes the rest, as in "a, b and 3 more".
-func FirstOf(names []string, limit int) string {
-	if len(names) <= limit {
-		return strings.Join(names, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:limit], ", "), len(names)-limit)
 }

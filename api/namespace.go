@@ -1,12 +1,30 @@
 package api
 
 import (
+	"context"
 	"fmt"
 	"strings"
 )
 
 // DefaultNamespace is the namespace of all names that have no prefix.
 const DefaultNamespace = "default"
+
+// Namespaces is the API for listing namespaces and setting their quotas. A namespace exists as long as it has a job or
+// a quota. The default namespace always exists.
+type Namespaces interface {
+	ListNamespaces(ctx context.Context, q Query) ([]*Namespace, ReadMeta, error) // sorted by name
+	Namespace(ctx context.Context, name string, q Query) (*Namespace, ReadMeta, error)
+	// SetQuota changes the limits that are set in change and keeps the others. It never stops instances.
+	SetQuota(ctx context.Context, name string, change Quota, w WriteMeta) (*Namespace, error)
+}
+
+// Namespace is the API representation of a namespace.
+type Namespace struct {
+	Name string
+	Jobs int // includes stopped jobs
+	QuotaStatus
+	Blocked []string `json:",omitempty"` // jobs that are waiting for quota
+}
 
 // SplitName splits a name such as "shop:web" into its namespace and the rest. It does not validate the name.
 func SplitName(name string) (namespace, rest string) {

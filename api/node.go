@@ -58,6 +58,32 @@ type Node struct {
 	ModifyIndex   uint64
 }
 
+// NodeState combines a node's status and eligibility in one word.
+type NodeState string
+
+// A node that is initializing or down has its NodeStatus as its state.
+const (
+	NodeStateReady      NodeState = "ready"
+	NodeStateDraining   NodeState = "draining"
+	NodeStateDrained    NodeState = "drained"
+	NodeStateIneligible NodeState = "ineligible"
+)
+
+// State returns the node's state. The status takes precedence over a drain, and a drain over eligibility.
+func (n *Node) State() NodeState {
+	switch {
+	case n.Status != NodeReady:
+		return NodeState(n.Status)
+	case n.Drain.Active():
+		return NodeStateDraining
+	case n.Drain != nil:
+		return NodeStateDrained
+	case n.Ineligible:
+		return NodeStateIneligible
+	}
+	return NodeStateReady
+}
+
 // EligibilityRequest specifies whether new instances can be placed on a node.
 type EligibilityRequest struct {
 	Eligible bool

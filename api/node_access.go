@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/distribution/reference"
 )
 
 // NamespaceList lists the namespaces that may use a resource on a node. An empty list means only the default namespace,
@@ -109,13 +107,4 @@ func (a *NodeAccess) registryOf(image string) (best RegistryAccess) {
 		}
 	}
 	return best
-}
-
-// ImageRepository returns an image's registry and path, such as docker.io/library/redis, or "" if the name is invalid.
-func ImageRepository(image string) string {
-	named, err := reference.ParseNormalizedNamed(image)
-	if err != nil {
-		return ""
-	}
-	return strings.TrimSuffix(strings.ToLower(reference.Domain(named)), ":443") + "/" + reference.Path(named)
 }

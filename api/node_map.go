@@ -1,31 +1,5 @@
 package api
 
-// NodeState combines a node's status and eligibility in one word.
-type NodeState string
-
-// A node that is initializing or down has its NodeStatus as its state.
-const (
-	NodeStateReady      NodeState = "ready"
-	NodeStateDraining   NodeState = "draining"
-	NodeStateDrained    NodeState = "drained"
-	NodeStateIneligible NodeState = "ineligible"
-)
-
-// State returns the node's state. The status takes precedence over a drain, and a drain over eligibility.
-func (n *Node) State() NodeState {
-	switch {
-	case n.Status != NodeReady:
-		return NodeState(n.Status)
-	case n.Drain.Active():
-		return NodeStateDraining
-	case n.Drain != nil:
-		return NodeStateDrained
-	case n.Ineligible:
-		return NodeStateIneligible
-	}
-	return NodeStateReady
-}
-
 // NodeMap is a compact summary of all nodes, sorted by name. Each field has one entry per node. Columns compress much
 // better than rows, because similar values are next to each other.
 type NodeMap struct {

@@ -144,21 +144,6 @@ func (p *Permissions) Includes(grants []Grant) bool {
 	return true
 }
 
-// MayGrant returns an error unless the caller may create g. Temporary administrators cannot create grants that outlast
-// their own.
-func (p *Permissions) MayGrant(g Grant) error {
-	if err := p.Require(CapAccess, AllNamespaces); err != nil {
-		return err
-	}
-	for _, own := range p.Grants {
-		if own.Allows(CapAccess, AllNamespaces) && !own.Expires.IsZero() && !g.Expired(own.Expires) {
-			return Errorf(CodeForbidden, "%s is an administrator until %s and cannot grant a role beyond that time: "+
-				"use a shorter -for", p.Who, own.Expires.Format(time.RFC3339))
-		}
-	}
-	return nil
-}
-
 // NextExpiry returns the time at which the first grant expires, or the zero time if all are permanent.
 func (p *Permissions) NextExpiry() (first time.Time) {
 	for _, g := range p.Grants {

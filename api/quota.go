@@ -1,26 +1,6 @@
 package api
 
-import (
-	"cmp"
-	"context"
-)
-
-// Namespaces is the API for listing namespaces and setting their quotas. A namespace exists as long as it has a job or
-// a quota. The default namespace always exists.
-type Namespaces interface {
-	ListNamespaces(ctx context.Context, q Query) ([]*Namespace, ReadMeta, error) // sorted by name
-	Namespace(ctx context.Context, name string, q Query) (*Namespace, ReadMeta, error)
-	// SetQuota changes the limits that are set in change and keeps the others. It never stops instances.
-	SetQuota(ctx context.Context, name string, change Quota, w WriteMeta) (*Namespace, error)
-}
-
-// Namespace is the API representation of a namespace.
-type Namespace struct {
-	Name string
-	Jobs int // includes stopped jobs
-	QuotaStatus
-	Blocked []string `json:",omitempty"` // jobs that are waiting for quota
-}
+import "cmp"
 
 // Quota limits the total resources that a namespace's instances may reserve. A nil field means no limit.
 type Quota struct {

@@ -1,12 +1,5 @@
 package api
 
-import (
-	"fmt"
-	"math"
-	"strconv"
-	"strings"
-)
-
 // Resources is a quantity of CPU, memory and disk. The values are integers to avoid rounding differences between
 // servers.
 type Resources struct {
@@ -71,29 +64,4 @@ func (r Resources) validate() error {
 		}
 	}
 	return nil
-}
-
-// ParseBytes parses a size such as "512MiB", "1.5 GiB" or "64k" and returns the number of bytes. The units K, M, G and
-// T are powers of 1024 and take an optional iB or B suffix. A bare number is interpreted as bytes.
-func ParseBytes(s string) (int64, error) {
-	text := strings.TrimSpace(s)
-	digits := strings.TrimRight(text, "iBbKkMmGgTt ")
-	unit := strings.ToLower(strings.TrimSpace(text[len(digits):]))
-	n, err := strconv.ParseFloat(digits, 64)
-	if err != nil || n < 0 || strings.ContainsAny(digits, "eExXpPnN") {
-		return 0, fmt.Errorf("invalid size %.40q: use a size such as 512MiB", s)
-	}
-	unit = strings.TrimSuffix(strings.TrimSuffix(unit, "b"), "i")
-	power := strings.Index("kmgt", unit) + 1
-	switch {
-	case unit == "":
-		power = 0
-	case len(unit) > 1 || power == 0:
-		return 0, fmt.Errorf("invalid unit in %.40q: use a size such as 512MiB", s)
-	}
-	n *= math.Pow(1024, float64(power))
-	if n > math.MaxInt64/2 {
-		return 0, fmt.Errorf("size %.40q is too large", s)
-	}
-	return int64(n), nil
 }

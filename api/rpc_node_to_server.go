@@ -160,3 +160,15 @@ type ReportAnswer struct {
 	// LoadEvery is the minimum interval between reports that contain only load data.
 	LoadEvery time.Duration
 }
+
+// ImageQuery asks which images on a node are still referenced by a stored job version.
+type ImageQuery struct {
+	Node  string
+	Epoch uint32
+	// Index is the latest index that the node has seen. The response is based on state at least that recent.
+	Index  uint64
+	Images []string // normalized with CanonicalImage
+}
+
+// ImageAnswer is the response to an ImageQuery.
+type ImageAnswer struct{ Needed []string }

@@ -79,9 +79,6 @@ func (t *Task) Port(label string) (Port, bool) {
 	return Port{}, false
 }
 
-// DefaultDrain is the default for Task.Drain.
-const DefaultDrain = 10 * time.Second
-
 // DrainTimeout returns how long a stopping instance may wait for its connections. It is 0 if the task has no ports.
 func (t *Task) DrainTimeout() time.Duration {
 	switch {

@@ -153,3 +153,16 @@ type Operator interface {
 	SaveSnapshot(ctx context.Context) (io.ReadCloser, error)
 	RestoreSnapshot(ctx context.Context, r io.Reader, o RestoreOptions, w WriteMeta) error
 }
+
+// DryRuns is the API for predicting and explaining scheduling decisions. Its methods run the real scheduler on a copy
+// of the current state and don't write anything.
+type DryRuns interface {
+	// PlanJobs returns what would change if the submission were registered.
+	PlanJobs(ctx context.Context, s Submission) (*Forecast, error)
+	// ExplainJob reports where the job's instances are running and why. It also reports whether each node could run
+	// another instance.
+	ExplainJob(ctx context.Context, name string) (*JobDiagnosis, error)
+	// Simulate predicts how the cluster would change in a hypothetical scenario. It ignores all query options except
+	// Stale.
+	Simulate(ctx context.Context, r SimulationRequest, q Query) (*Simulation, ReadMeta, error)
+}

@@ -77,9 +77,6 @@ func CheckDeviceAttribute(name string) error {
 	return nil
 }
 
-// FormatShare formats thousandths of a device as a fraction, such as "0.5" for 500.
-func FormatShare(thousandths int) string { return FormatCPU(int64(thousandths)) }
-
 // SortDevices sorts a node's device groups by type, model and first ID, and sorts the IDs within each group. This makes
 // the result independent of detection order.
 func SortDevices(groups []DeviceGroup) {

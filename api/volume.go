@@ -2,8 +2,6 @@ package api
 
 import (
 	"cmp"
-	"fmt"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -71,27 +69,6 @@ type VolumeRequest struct {
 	Access      string // default: AccessSingleWriter
 }
 
-// Access modes. Any number of instances can read a volume.
-const (
-	AccessSingleWriter = "single-writer" // no other instance can write
-	AccessMultiWriter  = "multi-writer"  // other instances with this mode can write as well
-	AccessMultiReader  = "multi-reader"  // read-only access
-)
-
-// AccessModes lists the access modes, with the default first.
-func AccessModes() []string {
-	return []string{AccessSingleWriter, AccessMultiWriter, AccessMultiReader}
-}
-
-// Reads reports whether the request is read-only.
-func (r *VolumeRequest) Reads() bool { return r.Access == AccessMultiReader }
-
-// Limits on the number of volumes.
-const (
-	MaxTaskVolumes = 16  // per task
-	MaxNodeVolumes = 256 // per node
-)
-
 // Volume returns the volume with the given name, or nil if there is none.
 func (n *Node) Volume(name string) *NodeVolume {
 	i, found := slices.BinarySearchFunc(n.Volumes, name,
@@ -122,121 +99,12 @@ func (n *Node) LacksVolume(j *Job, r *VolumeRequest) Reason {
 	return ""
 }
 
-// CheckVolumes validates the volumes reported by a node, which must be sorted by name. CheckVolumes runs when log
-// entries are applied, so bump the rules version if you change what it accepts.
-func CheckVolumes(volumes []NodeVolume) error {
-	if len(volumes) > MaxNodeVolumes {
-		return Errorf(CodeInvalid, "at most %d volumes are allowed, got %d", MaxNodeVolumes, len(volumes))
-	}
-	for i, v := range volumes {
-		if err := CheckName(v.Name); err != nil {
-			return Errorf(CodeInvalid, "volume name %.80q %w", v.Name, err)
-		}
-		if err := v.Namespaces.Check(); err != nil {
-			return Errorf(CodeInvalid, "volume %q: %w", v.Name, err)
-		}
-		if err := checkDirectory(v.Path); err != nil && !(v.System && v.Path == "/") {
-			return Errorf(CodeInvalid, "volume %q: path %.80q %w", v.Name, v.Path, err)
-		}
-		if i > 0 && cmp.Compare(volumes[i-1].Name, v.Name) >= 0 {
-			return Errorf(CodeInvalid, "volumes must be sorted and unique, got %q out of order", v.Name)
-		}
-	}
-	return nil
-}
-
-// checkDirectory checks that text is a clean absolute path and contains no characters that container engines treat as
-// separators. Callers should prefix the error with the path.
-func checkDirectory(text string) error {
-	switch {
-	case !strings.HasPrefix(text, "/") || path.Clean(text) != text:
-		return fmt.Errorf("must be a clean absolute path, such as /srv/data")
-	case text == "/":
-		return fmt.Errorf("must not be the root directory")
-	case len(text) > maxText || strings.ContainsAny(text, ":,") || !printable(text):
-		return fmt.Errorf("must be at most %d bytes of printable text without colons or commas", maxText)
-	}
-	return nil
-}
-
 func (t *Task) canonicalizeVolumes() {
 	slices.SortFunc(t.Volumes, func(a, b VolumeRequest) int { return cmp.Compare(a.Name, b.Name) })
 	for i := range t.Volumes {
 		v := &t.Volumes[i]
 		v.Source, v.Access = cmp.Or(v.Source, v.Name), cmp.Or(v.Access, AccessSingleWriter)
 	}
-}
-
-func (t *Task) validateVolumes() error {
-	if len(t.Volumes) > MaxTaskVolumes {
-		return tooMany("", "volumes", MaxTaskVolumes, len(t.Volumes))
-	}
-	for i := range t.Volumes {
-		v := &t.Volumes[i]
-		block := fmt.Sprintf("volume %q", v.Name)
-		if err := CheckName(v.Name); err != nil {
-			return errorAt(block, "volume name %.80q %w", v.Name, err)
-		}
-		if err := v.validate(t.Driver); err != nil {
-			return in(block, err)
-		}
-		if t.Update.Order == OrderStartFirst && v.Access == AccessSingleWriter {
-			return in("update",
-				errorAt("order", "order = %q is not allowed with the single-writer volume %q, "+
-					"because both instances would write to it: use %q, or access = %q",
-					OrderStartFirst, v.Name, OrderStopFirst, AccessMultiWriter))
-		}
-		if t.Update.Canary > 0 && v.Access == AccessSingleWriter {
-			return in("update", errorAt("canary", "canary is not allowed with the single-writer volume %q, "+
-				"because the canary and the old instance would both write to it", v.Name))
-		}
-		for _, o := range t.Volumes[:i] {
-			switch {
-			case o.Name == v.Name:
-				return errorAt(block, "volume %q is defined twice", v.Name)
-			case o.Source == v.Source:
-				return in(block, errorAt("source", "source %q is already used by volume %q", v.Source, o.Name))
-			case o.Destination == v.Destination && v.Destination != "":
-				return in(block, errorAt("destination", "destination %.80q is already used by volume %q", v.Destination,
-					o.Name))
-			}
-		}
-	}
-	return nil
-}
-
-func (r *VolumeRequest) validate(driver string) error {
-	if err := CheckName(r.Source); err != nil {
-		return errorAt("source", "source %.80q %w", r.Source, err)
-	}
-	if !slices.Contains(AccessModes(), r.Access) {
-		return notOneOf("access", r.Access, AccessModes()...)
-	}
-	hostFiles := TraitsOf(driver).HostFiles
-	switch {
-	case hostFiles && r.Destination != "":
-		return errorAt("destination",
-			"destination is not supported by the %s driver: read the path from CUBE_VOLUME_%s",
-			driver, VolumeKey(r.Name))
-	case hostFiles:
-		return nil
-	case r.Destination == "":
-		return errorAt("destination", "destination is required: specify a path in the container, such as /var/lib/data")
-	}
-	return checkDestination(r.Destination)
-}
-
-// checkDestination checks the path of a directory inside a container.
-func checkDestination(path string) error {
-	if err := checkDirectory(path); err != nil {
-		return errorAt("destination", "destination %.80q %w", path, err)
-	}
-	for _, kernel := range []string{"/proc", "/sys", "/dev"} {
-		if path == kernel || strings.HasPrefix(path, kernel+"/") {
-			return errorAt("destination", "destination must not be under %s, got %.80q", kernel, path)
-		}
-	}
-	return nil
 }
 
 // VolumeKey converts a volume name to the NAME part of its CUBE_VOLUME_NAME variable.

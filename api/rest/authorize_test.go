@@ -42,7 +42,7 @@ func TestAttackUnguardedRoute(t *testing.T) {
 	err := chi.Walk(r.mux, func(method, path string, _ http.Handler, _ ...func(http.Handler) http.Handler) error {
 		i := slices.IndexFunc(r.routes, func(r Route) bool { return r.Pattern == method+" "+path })
 		if i < 0 {
-			t.Fatalf("%s %s has no row in routes.go", method, path)
+			t.Fatalf("%s %s has no row in route_capabilities.go", method, path)
 		}
 		row := r.routes[i]
 		if row.Action == "" || (row.Capability.Check() != nil) != (row.Scope == ScopeCaller) ||

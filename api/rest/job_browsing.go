@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 
 	"cube/api"
@@ -35,14 +34,6 @@ func readFiltered[F, T any](h *handler, key string, parse func(url.Values) (F, e
 			return f(ctx, id, filter, q)
 		})(w, r)
 	}
-}
-
-// checkChoice returns an error if a query parameter is set to a value that is not allowed.
-func checkChoice[T ~string](v url.Values, name string, allowed ...T) error {
-	if s := v.Get(name); s != "" && !slices.Contains(allowed, T(s)) {
-		return api.Errorf(api.CodeInvalid, "%s must be one of %v, got %.40q", name, allowed, s)
-	}
-	return nil
 }
 
 func parseJobFilter(v url.Values) (api.JobFilter, error) {

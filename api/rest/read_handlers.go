@@ -1,13 +1,10 @@
 package rest
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"net/http"
 	"net/url"
-	"strconv"
-	"time"
 
 	"github.com/go-chi/chi/v5"
 
@@ -78,45 +75,6 @@ func list[T any](h *handler, key string, f readFunc[[]T]) http.HandlerFunc {
 func listAll[T any](h *handler, f func(ctx context.Context, q api.Query) ([]T, api.ReadMeta, error)) http.HandlerFunc {
 	return list(h, "", func(ctx context.Context, _ string, q api.Query) ([]T, api.ReadMeta, error) { return f(ctx, q) })
 }
-
-func parseQuery(v url.Values) (api.Query, error) {
-	q := api.Query{Prefix: v.Get("prefix"), Stale: isSet(v, "stale")}
-	if s := v.Get("index"); s != "" {
-		n, err := strconv.ParseUint(s, 10, 64)
-		if err != nil {
-			return q, api.Errorf(api.CodeInvalid, "index must be a number, got %.40q", s)
-		}
-		q.Index = n
-	}
-	if s := v.Get("wait"); s != "" {
-		d, err := time.ParseDuration(s)
-		if err != nil || d < 0 {
-			return q, api.Errorf(api.CodeInvalid, "wait must be a duration such as 30s, got %.40q", s)
-		}
-		q.Wait = min(d, api.MaxWait)
-	}
-	var err error
-	if q.Offset, err = parseCount(v, "offset"); err != nil {
-		return q, err
-	}
-	if q.Limit, err = parseCount(v, "limit"); q.Limit > api.MaxPageSize {
-		return q, api.Errorf(api.CodeInvalid, "limit must be at most %d, got %d", api.MaxPageSize, q.Limit)
-	}
-	return q, err
-}
-
-// parseCount parses a query parameter that is a whole number. It returns 0 if the parameter is not set.
-func parseCount(v url.Values, name string) (int, error) {
-	n, err := strconv.ParseUint(cmp.Or(v.Get(name), "0"), 10, 31)
-	if err != nil {
-		return 0, api.Errorf(api.CodeInvalid, "%s must be a non-negative integer, got %.40q", name, v.Get(name))
-	}
-	return int(n), nil
-}
-
-// isSet reports whether a boolean query parameter is enabled. For example, it returns true for ?stale and ?stale=true,
-// and false for ?stale=false.
-func isSet(v url.Values, flag string) bool { return v.Has(flag) && v.Get(flag) != "false" }
 
 // param returns the unescaped value of the named path parameter, or "" if key is empty. A name such as default:web is
 // returned in its canonical form.

@@ -6,31 +6,6 @@ import (
 	"strings"
 
 	"github.com/go-chi/chi/v5"
-
-	"cube/api"
-)
-
-// Route is a row of the table in routes.go.
-type Route struct {
-	Pattern    string // method and path
-	Capability api.Capability
-	Scope      Scope
-	Action     string // name in the audit log
-}
-
-// Scope specifies the namespace in which a caller must have a route's capability.
-type Scope int
-
-const (
-	// ScopeCluster requires a grant for all namespaces.
-	ScopeCluster Scope = iota
-	// ScopeName requires the capability in the namespace of the {name} parameter.
-	ScopeName
-	// ScopeFiltered requires the capability in any namespace. The endpoint must then use api.PermissionsFrom to check
-	// the objects that it changes and to filter those that it returns.
-	ScopeFiltered
-	// ScopeCaller only requires authentication.
-	ScopeCaller
 )
 
 // Routes returns all routes of the API.

@@ -1,18 +1,10 @@
 package api
 
-import "strings"
+import (
+	"strings"
 
-// ImageQuery asks which images on a node are still referenced by a stored job version.
-type ImageQuery struct {
-	Node  string
-	Epoch uint32
-	// Index is the latest index that the node has seen. The response is based on state at least that recent.
-	Index  uint64
-	Images []string // normalized with CanonicalImage
-}
-
-// ImageAnswer is the response to an ImageQuery.
-type ImageAnswer struct{ Needed []string }
+	"github.com/distribution/reference"
+)
 
 // CanonicalImage normalizes an image name so that equivalent references, such as redis and
 // docker.io/library/redis:latest, compare equal. Unlike Docker's parser, it accepts names that still contain runtime
@@ -30,4 +22,13 @@ func CanonicalImage(name string) string {
 		return name + "@" + digest
 	}
 	return name + tag
+}
+
+// ImageRepository returns an image's registry and path, such as docker.io/library/redis, or "" if the name is invalid.
+func ImageRepository(image string) string {
+	named, err := reference.ParseNormalizedNamed(image)
+	if err != nil {
+		return ""
+	}
+	return strings.TrimSuffix(strings.ToLower(reference.Domain(named)), ":443") + "/" + reference.Path(named)
 }

@@ -2,6 +2,29 @@ package rest
 
 import "cube/api"
 
+// Route is a row of the table below.
+type Route struct {
+	Pattern    string // method and path
+	Capability api.Capability
+	Scope      Scope
+	Action     string // name in the audit log
+}
+
+// Scope specifies the namespace in which a caller must have a route's capability.
+type Scope int
+
+const (
+	// ScopeCluster requires a grant for all namespaces.
+	ScopeCluster Scope = iota
+	// ScopeName requires the capability in the namespace of the {name} parameter.
+	ScopeName
+	// ScopeFiltered requires the capability in any namespace. The endpoint must then use api.PermissionsFrom to check
+	// the objects that it changes and to filter those that it returns.
+	ScopeFiltered
+	// ScopeCaller only requires authentication.
+	ScopeCaller
+)
+
 // This table defines who may use each route. Handlers are registered and request paths are built from its rows, so a
 // route without a row does not compile. After a change, run: go test ./api/rest -run TestRouteDocs -rewrite
 var (

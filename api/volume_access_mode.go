@@ -1,8 +1,21 @@
 package api
 
-import (
-	"fmt"
+import "fmt"
+
+// Access modes. Any number of instances can read a volume.
+const (
+	AccessSingleWriter = "single-writer" // no other instance can write
+	AccessMultiWriter  = "multi-writer"  // other instances with this mode can write as well
+	AccessMultiReader  = "multi-reader"  // read-only access
 )
+
+// AccessModes lists the access modes, with the default first.
+func AccessModes() []string {
+	return []string{AccessSingleWriter, AccessMultiWriter, AccessMultiReader}
+}
+
+// Reads reports whether the request is read-only.
+func (r *VolumeRequest) Reads() bool { return r.Access == AccessMultiReader }
 
 // VolumeUsers counts the instances that are using a volume.
 type VolumeUsers struct {

@@ -15,10 +15,6 @@ var (
 	methodVerifyAuditCopy = newJSONMethod[api.AuditHead, api.AuditCopy]("verify-audit")
 )
 
-func newJSONMethod[In, Out any](name string) method[In, Out] {
-	return method[In, Out]{name, jsonCoder[In](), jsonCoder[Out]()}
-}
-
 func serveAccessPeer(methods map[string]CallFunc, p api.Peer, sender senderFunc) {
 	serve(methods, methodLookupUser, fromServer(sender, p.LookupUser))
 	serve(methods, methodCommitAudit, fromServer(sender, p.CommitAudit))
