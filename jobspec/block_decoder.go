@@ -2,19 +2,14 @@ package jobspec
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"maps"
 	"math/big"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 	"github.com/zclconf/go-cty/cty"
-
-	"cube/api"
 )
 
 // body decodes the attributes and nested blocks of an HCL block. It records every key that is looked up, so that the
@@ -311,76 +306,4 @@ func (b *body) finish() {
 			b.reportUnknownKey(block.Type, block.TypeRange, known)
 		}
 	}
-}
-
-func (b *body) reportUnknownKey(name string, rng hcl.Range, known []string) {
-	if b.p.full() {
-		b.p.errorCount++
-		return
-	}
-	if isPlannedKey(name) {
-		b.p.add(rng, api.CodeNotSupported, fmt.Sprintf("%s is not supported yet", name))
-		return
-	}
-	hint := cmp.Or(b.hints[name], b.p.misplacedKeyHint(name, b), didYouMean(name, known))
-	if hint == "" {
-		hint = fmt.Sprintf("; %s accepts %s", b.title,
-			cmp.Or(strings.Join(slices.Compact(slices.Sorted(slices.Values(known))), ", "), "none"))
-	}
-	b.p.addf(rng, "unknown key %q%s", name, hint)
-}
-
-// isPlannedKey reports whether key belongs to a planned feature that is not yet supported.
-func isPlannedKey(key string) bool {
-	return slices.Contains([]string{"artifact", "service"}, key)
-}
-
-// locate returns the source range of the value at path, and the unresolved part of the path. If the value is not in the
-// file, it returns the range of the closest enclosing block.
-func (b *body) locate(path []string) (rng hcl.Range, left []string) {
-	here := b.block
-	for i, step := range path {
-		if a := here.Body.Attributes[step]; a != nil {
-			return a.Expr.Range(), path[i:]
-		}
-		inner := slices.IndexFunc(here.Body.Blocks, func(c *hclsyntax.Block) bool {
-			return step == c.Type ||
-				len(c.Labels) == 1 && strings.HasPrefix(step, c.Type) && step == b.p.pathStep(c)
-		})
-		if inner < 0 {
-			return here.DefRange(), path[i:]
-		}
-		here = here.Body.Blocks[inner]
-	}
-	return here.DefRange(), nil
-}
-
-// pathStep returns the name of a labeled block in an api.FieldError path.
-func (p *parser) pathStep(block *hclsyntax.Block) string {
-	if block.Type == "route" {
-		route := api.NewRoute(readRoutePattern(p.open(block, block.Type)))
-		return route.Block()
-	}
-	return fmt.Sprintf("%s %q", block.Type, block.Labels[0])
-}
-
-// reportError records a validation error from package api at the position of the invalid value. The error's field path
-// starts with the path to this block, which is skipped when locating the value. The outer argument is the length of
-// that prefix.
-func (b *body) reportError(err error, outer int) {
-	code := api.CodeInvalid
-	if api.CodeOf(err) == api.CodeNotSupported {
-		code = api.CodeNotSupported
-	}
-	var fault *api.FieldError
-	if !errors.As(err, &fault) || len(fault.Path) <= outer {
-		b.p.add(b.block.DefRange(), code, err.Error())
-		return
-	}
-	rng, left := b.locate(fault.Path[outer:])
-	text := fault.Err.Error() // Omit the field path, since the message already includes the source position.
-	if len(left) > 1 {
-		text = (&api.FieldError{Path: left, Err: fault.Err}).Error()
-	}
-	b.p.add(rng, code, text)
 }

@@ -6,20 +6,12 @@
 package jobspec
 
 import (
-	"cmp"
 	_ "embed"
 	"slices"
 
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 
 	"cube/api"
-)
-
-const (
-	maxFileName = 1024 // The file name is stored with the job, so its length in bytes is limited.
-	// maxStoredSource limits the combined size of the source stored with a file's jobs, because they must all fit in
-	// one Raft log entry.
-	maxStoredSource = 4 << 20
 )
 
 // File is a parsed task file.
@@ -72,25 +64,6 @@ func Syntax(src []byte, fileName string) (*hclsyntax.Body, error) {
 		return body, nil
 	}
 	return nil, p.err()
-}
-
-// Declared returns the variables that a task file declares, in source order. It only fails if src is not valid HCL, so
-// that callers can ask for the values before they parse the file.
-func Declared(src []byte, fileName string) ([]api.Variable, error) {
-	p := newParser(src, fileName, nil)
-	body := p.parse()
-	if body == nil {
-		return nil, p.err()
-	}
-	p.readVariables(body)
-	out := []api.Variable{}
-	for name, v := range p.variables {
-		at := p.detail(v.rng, "")
-		out = append(out, api.Variable{Name: name, Description: v.description, Type: typeName(v.typ),
-			Default: v.defaultText, Sensitive: v.sensitive, Line: at.Line, Column: at.Column})
-	}
-	slices.SortFunc(out, func(a, b api.Variable) int { return cmp.Compare(a.Line, b.Line) })
-	return out, nil
 }
 
 // IsNomad reports whether src looks like a Nomad job, that is, a job that contains a group block.

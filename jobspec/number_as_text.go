@@ -1,11 +1,16 @@
 package jobspec
 
 import (
+	"cmp"
+	"fmt"
 	"maps"
+	"math/big"
+	"strconv"
 
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 	"github.com/zclconf/go-cty/cty"
+	"github.com/zclconf/go-cty/cty/convert"
 )
 
 // sourceText is a cty mark that preserves how a number was written, so that version 1.20 doesn't turn into 1.2. The
@@ -137,4 +142,32 @@ func setOperands(n hclsyntax.Node) {
 	case *hclsyntax.IndexExpr:
 		value(&n.Key)
 	}
+}
+
+// toString converts a primitive value to a string. Numbers keep their original formatting (see sourceText).
+func toString(v cty.Value) (string, error) {
+	if v.IsMarked() {
+		plain, marks := v.Unmark()
+		for mark := range marks {
+			if text, ok := mark.(sourceText); ok {
+				return string(text), nil
+			}
+		}
+		v = plain
+	}
+	if v.IsNull() || !v.Type().IsPrimitiveType() {
+		return "", fmt.Errorf("must be a string, not %s",
+			cmp.Or(map[bool]string{true: "null"}[v.IsNull()], typeName(v.Type())))
+	}
+	if v.Type() == cty.Number {
+		if n, exact := v.AsBigFloat().Int64(); exact == big.Exact {
+			// This is about 100 times faster than formatting the value as a 512-bit float.
+			return strconv.FormatInt(n, 10), nil
+		}
+	}
+	s, err := convert.Convert(v, cty.String)
+	if err != nil {
+		return "", err
+	}
+	return s.AsString(), nil
 }

@@ -12,6 +12,13 @@ import (
 	"cube/api"
 )
 
+const (
+	maxFileName = 1024 // The file name is stored with the job, so its length in bytes is limited.
+	// maxStoredSource limits the combined size of the source stored with a file's jobs, because they must all fit in
+	// one Raft log entry.
+	maxStoredSource = 4 << 20
+)
+
 // parser holds the state for parsing a single file. It cannot be reused.
 type parser struct {
 	problems

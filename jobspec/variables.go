@@ -249,3 +249,22 @@ func ParseVariables(src []byte, fileName string) (map[string]string, error) {
 	}
 	return out, nil
 }
+
+// Declared returns the variables that a task file declares, in source order. It only fails if src is not valid HCL, so
+// that callers can ask for the values before they parse the file.
+func Declared(src []byte, fileName string) ([]api.Variable, error) {
+	p := newParser(src, fileName, nil)
+	body := p.parse()
+	if body == nil {
+		return nil, p.err()
+	}
+	p.readVariables(body)
+	out := []api.Variable{}
+	for name, v := range p.variables {
+		at := p.detail(v.rng, "")
+		out = append(out, api.Variable{Name: name, Description: v.description, Type: typeName(v.typ),
+			Default: v.defaultText, Sensitive: v.sensitive, Line: at.Line, Column: at.Column})
+	}
+	slices.SortFunc(out, func(a, b api.Variable) int { return cmp.Compare(a.Line, b.Line) })
+	return out, nil
+}

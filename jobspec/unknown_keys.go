@@ -13,6 +13,28 @@ import (
 	"cube/api"
 )
 
+func (b *body) reportUnknownKey(name string, rng hcl.Range, known []string) {
+	if b.p.full() {
+		b.p.errorCount++
+		return
+	}
+	if isPlannedKey(name) {
+		b.p.add(rng, api.CodeNotSupported, fmt.Sprintf("%s is not supported yet", name))
+		return
+	}
+	hint := cmp.Or(b.hints[name], b.p.misplacedKeyHint(name, b), didYouMean(name, known))
+	if hint == "" {
+		hint = fmt.Sprintf("; %s accepts %s", b.title,
+			cmp.Or(strings.Join(slices.Compact(slices.Sorted(slices.Values(known))), ", "), "none"))
+	}
+	b.p.addf(rng, "unknown key %q%s", name, hint)
+}
+
+// isPlannedKey reports whether key belongs to a planned feature that is not yet supported.
+func isPlannedKey(key string) bool {
+	return slices.Contains([]string{"artifact", "service"}, key)
+}
+
 // keyLocation identifies a block in which a given key is valid.
 type keyLocation struct {
 	block string // block header, such as port "name"
